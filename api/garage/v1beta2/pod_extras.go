@@ -69,12 +69,6 @@ type PodExtraVolume struct {
 	Raw json.RawMessage `json:"-"`
 }
 
-// NewPodExtraContainer wraps a container.
-func NewPodExtraContainer(container corev1.Container) PodExtraContainer {
-	raw, _ := json.Marshal(container) // Kubernetes types always encode
-	return PodExtraContainer{Name: container.Name, Raw: raw}
-}
-
 // MarshalJSON returns the complete object.
 func (c PodExtraContainer) MarshalJSON() ([]byte, error) { return encodeExtra(c.Name, c.Raw) }
 
@@ -87,12 +81,6 @@ func (c *PodExtraContainer) UnmarshalJSON(data []byte) error {
 // Resolve decodes the container. It returns an error for unknown, duplicate or mistyped fields.
 func (c PodExtraContainer) Resolve() (corev1.Container, error) {
 	return resolveExtra[corev1.Container](c)
-}
-
-// NewPodExtraVolume wraps a volume.
-func NewPodExtraVolume(volume corev1.Volume) PodExtraVolume {
-	raw, _ := json.Marshal(volume) // Kubernetes types always encode
-	return PodExtraVolume{Name: volume.Name, Raw: raw}
 }
 
 // MarshalJSON returns the complete object.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -27,7 +26,7 @@ func (s *syncer) fillStatus() {
 	} else if !slices.Contains(observed.GlobalAliases, status.GlobalAlias) {
 		status.GlobalAlias = ""
 	}
-	status.CreatedAt, status.Size = managed.Timestamp(observed.Created), formatSize(max(observed.Bytes, 0))
+	status.CreatedAt, status.Size = managed.Timestamp(observed.Created), msgfmt.Size(max(observed.Bytes, 0))
 	status.QuotaUsage = (&v1beta1.QuotaUsage{
 		ObjectCount: new(max(observed.Objects, 0)), ObjectLimit: observed.Quotas.MaxObjects,
 		SizeBytes: new(max(observed.Bytes, 0)), SizeLimit: observed.Quotas.MaxSize,
@@ -51,16 +50,6 @@ func (s *syncer) fillStatus() {
 				v1beta1.LifecycleRuleState{ID: msgfmt.Truncate(rule.ID, 255), Status: rule.Status})
 		}
 	}
-}
-
-func formatSize(bytes int64) string {
-	text, size := fmt.Sprintf("%d B", bytes), float64(bytes)
-	for _, unit := range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
-		if size /= 1024; size >= 1 {
-			text = fmt.Sprintf("%.1f %s", size, unit)
-		}
-	}
-	return text
 }
 
 // reportPermissions sets PermissionsConfigured. It is separate from Ready, so that one key cannot fail a shared bucket.

@@ -6,9 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -146,14 +144,9 @@ func (e Env) EnqueueAll(list client.ObjectList) handler.EventHandler {
 
 // Requests returns a request for each matching object. It ignores errors, because a resync makes up for a missed event.
 func (e Env) Requests(ctx context.Context, empty client.ObjectList, matching client.ListOption) []reconcile.Request {
-	var all []reconcile.Request
 	list := empty.DeepCopyObject().(client.ObjectList)
 	_ = e.Client.List(ctx, list, matching, client.UnsafeDisableDeepCopy)
-	_ = meta.EachListItem(list, func(item runtime.Object) error {
-		all = append(all, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(item.(client.Object))})
-		return nil
-	})
-	return all
+	return manager.Requests(list)
 }
 
 // SpecChanges limits a watch to changes outside the status.

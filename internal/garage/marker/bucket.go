@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -71,19 +72,14 @@ func (b Bucket) String() string {
 	return fmt.Sprintf("%062s", packed.Text(36))
 }
 
-var (
-	bucketPattern = regexp.MustCompile(`^(\w{6})(\w{32})(\w{8})(\w{6})(\w{9})(\w)(?:0{8}|(\w{8}))(\w{10})$`)
-	// earlierPattern matches a marker without a cluster and a namespace, whose serial is in base 36.
-	earlierPattern = regexp.MustCompile(
-		`^([0-9a-f]{6})([0-9a-f]{32})-([0-9a-f]{8})-([0-9a-f]{6})([0-9a-z]{7})([0-9a-f])()()$`)
-)
+var bucketPattern = regexp.MustCompile(`^(\w{6})(\w{32})(\w{8})(\w{6})(\w{9})(\w)(?:0{8}|(\w{8}))(\w{10})$`)
 
 // parseBucket returns the zero value if the alias is not a marker.
 func parseBucket(alias string) Bucket {
-	parts, base := earlierPattern.FindStringSubmatch(alias), 36
-	if len(alias) == 62 && parts == nil {
+	var parts []string
+	if len(alias) == 62 {
 		if packed, valid := new(big.Int).SetString(alias, 36); valid {
-			parts, base = bucketPattern.FindStringSubmatch(fmt.Sprintf("%080x", packed)), 16
+			parts = bucketPattern.FindStringSubmatch(fmt.Sprintf("%080x", packed))
 		}
 	}
 	if parts == nil {
@@ -93,7 +89,7 @@ func parseBucket(alias string) Bucket {
 		installation: parts[1], Identity: parts[2], Holder: parts[3], alias: parts[4],
 		Cluster: owner.Cluster(parts[7]), namespace: parts[8],
 	}
-	marked.Serial, _ = strconv.ParseInt(parts[5], base, 64) // both have only digits
+	marked.Serial, _ = strconv.ParseInt(parts[5], 16, 64) // both have only digits
 	marked.settings, _ = strconv.ParseInt(parts[6], 16, 64)
 	return marked
 }
@@ -111,12 +107,8 @@ func OfBucket(bucket adminapi.Bucket) (latest Bucket) {
 
 // Listed returns the markers of the bucket with the given ID, and whether the list has that bucket.
 func Listed(buckets []adminapi.Bucket, id string) (markers []adminapi.Alias, found bool) {
-	for _, bucket := range buckets {
-		if bucket.ID == id {
-			return bucket.Markers, true
-		}
-	}
-	return nil, false
+	bucket, found := lists.Lookup(buckets, func(bucket adminapi.Bucket) bool { return bucket.ID == id })
+	return bucket.Markers, found
 }
 
 // IsFrom reports whether the installation with the given owner ID wrote the marker.

@@ -109,10 +109,6 @@ func TestBucketMarkerFormats(t *testing.T) {
 			t.Fatalf("got %#v, want %#v", got, want)
 		}
 	}
-	earlier := parse("37a8ee" + alice.Digest() + "-1a2b3c4d-abcdef00000102")
-	if earlier.Identity != alice.Digest() || earlier.Serial != 36 || earlier.Cluster != "" || !earlier.IsFrom("") {
-		t.Errorf("got %#v", earlier)
-	}
 	if got := parse(strings.Repeat("z", 62)); got != (marker.Bucket{}) {
 		t.Errorf("got %#v", got)
 	}

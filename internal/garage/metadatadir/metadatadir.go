@@ -58,15 +58,16 @@ func flushFiles(directories ...string) (failed error) {
 		entries, err := os.ReadDir(directory)
 		for _, entry := range entries {
 			if entry.Type().IsRegular() {
-				failed = errors.Join(failed, flush(filepath.Join(directory, entry.Name())))
+				failed = errors.Join(failed, Flush(filepath.Join(directory, entry.Name())))
 			}
 		}
-		failed = errors.Join(failed, err, flush(directory))
+		failed = errors.Join(failed, err, Flush(directory))
 	}
 	return failed
 }
 
-func flush(path string) error {
+// Flush writes a file or a directory to the disk.
+func Flush(path string) error {
 	file, err := os.Open(filepath.Clean(path))
 	if err != nil {
 		return err
@@ -115,7 +116,7 @@ func replaceDatabase(metadata, snapshots, id, snapshot string) (err error) {
 		return errors.Join(err, os.RemoveAll(staged))
 	}
 	directory := filepath.Dir(target)
-	return errors.Join(os.MkdirAll(directory, 0o750), os.Rename(staged, target), flush(directory), flush(metadata))
+	return errors.Join(os.MkdirAll(directory, 0o750), os.Rename(staged, target), Flush(directory), Flush(metadata))
 }
 
 // setAside moves the database into a directory, which gets its name only when it has every file.
@@ -132,10 +133,10 @@ func setAside(metadata, aside string) error {
 	for _, file := range files {
 		err = errors.Join(err, os.Rename(file, filepath.Join(partial, filepath.Base(file))))
 	}
-	if err := errors.Join(err, flush(partial), flush(metadata)); err != nil {
+	if err := errors.Join(err, Flush(partial), Flush(metadata)); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(partial, aside), flush(metadata))
+	return errors.Join(os.Rename(partial, aside), Flush(metadata))
 }
 
 // moveOut makes room for the next database. The files stay if they are unreadable, or the other volume is full.
@@ -146,7 +147,7 @@ func moveOut(aside, to string) {
 		}
 		// Garage's cleanup fails on a subdirectory.
 		target := filepath.Join(to, strings.ReplaceAll(strings.TrimPrefix(path, aside+"/"), "/", "_"))
-		if err := errors.Join(os.MkdirAll(to, 0o750), copyFile(path, target), flush(to)); err != nil {
+		if err := errors.Join(os.MkdirAll(to, 0o750), copyFile(path, target), Flush(to)); err != nil {
 			return errors.Join(err, os.Remove(target))
 		}
 		return os.Remove(path)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"maps"
 	"os"
 	"time"
@@ -119,12 +118,10 @@ func parse(args []string, webhooks *webhook.Options) (options manager.Options, s
 		"Enable node-local pools and zoneFrom. The operator then watches and labels Kubernetes Nodes.")
 	allowUnelected := flags.Bool("unsafe-allow-no-leader-election", false,
 		"Allow --leader-elect=false. Safe only if two replicas can never run at once, because both would write layouts.")
-	if err := flags.Parse(args); err != nil {
+	if err := manager.Parse(flags, args); err != nil {
 		return options, settings, err
 	}
 	switch {
-	case flags.NArg() > 0:
-		return options, settings, fmt.Errorf("unknown argument %q", flags.Arg(0))
 	case settings.driftPeriod < time.Second:
 		return options, settings, errors.New("--drift-period must be at least 1s")
 	case settings.pools && len(options.WatchNamespaces) > 0:

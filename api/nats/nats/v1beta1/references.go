@@ -1,5 +1,7 @@
 package v1beta1
 
+import "cmp"
+
 // ObjectReference names an object whose kind is determined by the referring field.
 type ObjectReference struct {
 	// name is the object's name.
@@ -17,10 +19,7 @@ type ObjectReference struct {
 
 // NamespaceFrom returns the namespace of the referenced object, which defaults to the namespace referrer.
 func (r ObjectReference) NamespaceFrom(referrer string) string {
-	if r.Namespace == "" {
-		return referrer
-	}
-	return r.Namespace
+	return cmp.Or(r.Namespace, referrer)
 }
 
 // Credentials selects the credentials of a NATS user.

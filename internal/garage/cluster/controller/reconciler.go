@@ -77,7 +77,8 @@ type Reconciler struct {
 	// RevokeAgain, if set, runs before a node joins the S3 Service, and after it restarts.
 	RevokeAgain serving.RevokeFunc
 
-	memories memories
+	// memories has a *clusterMemory by name, because the UID of a deleted GarageCluster is no longer available.
+	memories sync.Map
 	writers  step.Locks
 	outages  apply.Outages
 }
@@ -91,7 +92,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	if orphaning || cluster.MayTearDown() {
 		return r.tearDown(ctx, cluster)
 	}
-	env, memory := r.env(), r.memories.get(cluster)
+	env, memory := r.env(), r.memoryOf(cluster)
 	out := r.newReporter(env, cluster)
 	out.resyncPeriod = r.ResyncPeriod
 	steps := reconciliation{
@@ -171,7 +172,7 @@ func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.Garag
 
 // forget drops the in-memory state of a GarageCluster that no longer exists and finalizes its remaining nodes.
 func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	r.memories.forget(request.NamespacedName)
+	r.memories.Delete(request.NamespacedName)
 	r.Metrics.Forget(v1beta2.KindGarageCluster, request.NamespacedName)
 	r.outages.Forget(request.NamespacedName)
 	return outcome.Result(removal.TearDown(ctx, r.env(), request.NamespacedName))
@@ -192,29 +193,15 @@ type clusterMemory struct {
 	ineffective string
 }
 
-// memories is keyed by name, because the UID of a deleted GarageCluster is no longer available.
-type memories struct {
-	mu     sync.Mutex
-	byName map[client.ObjectKey]*clusterMemory
-}
-
-func (m *memories) get(cluster *v1beta2.GarageCluster) *clusterMemory {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.byName == nil {
-		m.byName = map[client.ObjectKey]*clusterMemory{}
-	}
+// memoryOf returns the memory of a cluster. A recreated cluster starts with an empty one.
+func (r *Reconciler) memoryOf(cluster *v1beta2.GarageCluster) *clusterMemory {
 	key := client.ObjectKeyFromObject(cluster)
-	if memory := m.byName[key]; memory == nil || memory.uid != cluster.UID {
+	stored, _ := r.memories.Load(key)
+	memory, found := stored.(*clusterMemory)
+	if !found || memory.uid != cluster.UID {
 		memory = &clusterMemory{uid: cluster.UID, snapshots: durable.Snapshots{}}
 		memory.factor = factor.Memory{Health: &memory.Health, Resync: &memory.Resync}
-		m.byName[key] = memory
+		r.memories.Store(key, memory)
 	}
-	return m.byName[key]
-}
-
-func (m *memories) forget(key client.ObjectKey) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.byName, key)
+	return memory
 }

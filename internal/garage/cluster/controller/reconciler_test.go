@@ -32,27 +32,32 @@ func TestDeletedClusterIsForgotten(t *testing.T) {
 	}
 	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(kept).Build()
 	r := &Reconciler{Client: api, Live: api, Clock: clock.RealClock{}, Metrics: metrics.New(prometheus.NewRegistry(), "g")}
-	r.memories.get(&v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "gone"}})
+	r.memoryOf(&v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "gone"}})
 	result, err := r.ByName().Reconcile(t.Context(), reconcile.Request{
 		NamespacedName: client.ObjectKey{Namespace: "ns", Name: "gone"},
 	})
 	if err != nil || result.RequeueAfter != 0 {
 		t.Errorf("requeued after %s, %v", result.RequeueAfter, err)
 	}
-	if len(r.memories.byName) != 0 {
-		t.Errorf("in-memory state outlives the cluster: %v", r.memories.byName)
+	for key := range r.memories.Range {
+		t.Errorf("in-memory state outlives the cluster: %v", key)
 	}
 }
 
 func TestRecreatedClusterStartsWithEmptyMemory(t *testing.T) {
-	var m memories
+	var r Reconciler
 	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g", UID: "old"}}
-	old := m.get(cluster)
-	if m.get(cluster) != old {
+	old := r.memoryOf(cluster)
+	if r.memoryOf(cluster) != old {
 		t.Error("memory was lost between reconciles")
 	}
 	cluster.UID = "new"
-	if m.get(cluster) == old || len(m.byName) != 1 {
-		t.Error("the previous cluster's memory was kept")
+	if r.memoryOf(cluster) == old {
+		t.Error("the previous cluster's memory was reused")
+	}
+	for _, memory := range r.memories.Range {
+		if memory == old {
+			t.Error("the previous cluster's memory was kept")
+		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -105,11 +104,6 @@ func (r *Reconciler) ByName() reconcile.Reconciler { return manager.ByName(r.Cli
 
 // byReference maps a GarageNode to its GarageCluster.
 func byReference(_ context.Context, object client.Object) []reconcile.Request {
-	node, is := object.(*v1beta1.GarageNode)
-	if !is {
-		return nil
-	}
-	return []reconcile.Request{
-		{NamespacedName: types.NamespacedName{Namespace: node.Namespace, Name: node.Spec.ClusterRef.Name}},
-	}
+	key := client.ObjectKey{Namespace: object.GetNamespace(), Name: object.(*v1beta1.GarageNode).Spec.ClusterRef.Name}
+	return []reconcile.Request{{NamespacedName: key}}
 }

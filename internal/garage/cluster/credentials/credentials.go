@@ -142,10 +142,8 @@ func StaticName(cluster string, data map[string][]byte) string {
 // Decide returns the next Secret to create, a reason to wait, or the credentials to use.
 func Decide(in Input) Plan {
 	plan := Plan{RPC: RPCName(in.Cluster, in.RPC != nil)}
-	for _, step := range []func(Input, *Plan) bool{planRPC, planTokens} {
-		if !step(in, &plan) {
-			break
-		}
+	if planRPC(in, &plan) {
+		planTokens(in, &plan)
 	}
 	return plan
 }
@@ -200,23 +198,17 @@ var bearer = regexp.MustCompile(`^[^.[:^graph:]]{1,512}$`)
 
 const bearerForm = "up to 512 printable ASCII characters without spaces or dots"
 
-// planTokens plans the token Secret and reports whether it is ready.
-func planTokens(in Input, plan *Plan) bool {
+// planTokens plans the token Secret.
+func planTokens(in Input, plan *Plan) {
 	data, ok := tokens(in, plan)
 	if !ok {
-		return false
+		return
 	}
 	plan.Static, plan.Token = StaticName(in.Cluster, data), string(data[render.KeyAdminToken])
 	_, plan.Metrics = data[render.KeyMetricsToken]
-	stored, ok := owned(in, plan, in.Static(plan.Static), plan.Static)
-	if !ok {
-		return false
-	}
-	if stored == nil {
+	if stored, ok := owned(in, plan, in.Static(plan.Static), plan.Static); ok && stored == nil {
 		plan.Action = &Action{Kind: Publish, Name: plan.Static, Data: data}
-		return false
 	}
-	return true
 }
 
 // tokens returns the current tokens, or false if they are not available yet.
@@ -362,10 +354,7 @@ func observe(
 		if ref == nil {
 			return nil
 		}
-		if ref.Key != "" {
-			key = ref.Key
-		}
-		return &Reference{Name: ref.Name, Key: key, Secret: read(ref.Name)}
+		return &Reference{Name: ref.Name, Key: cmp.Or(ref.Key, key), Secret: read(ref.Name)}
 	}
 	in := Input{Cluster: cluster.Name, UID: cluster.UID, Namespace: cluster.Namespace, Static: readOwn}
 	in.RPC = named(rpcSource(ctx, live, cluster), render.KeyRPCSecret)

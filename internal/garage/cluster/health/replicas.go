@@ -56,13 +56,7 @@ func bestView(snap observe.Snapshot) observe.Process {
 	best, most := snap.Newest(), 0
 	for _, node := range snap.Nodes {
 		view, _ := snap.Processes.Verified(node).Get()
-		up := 0
-		for _, role := range view.Layout.Roles {
-			if view.SeesUp(role.ID) {
-				up++
-			}
-		}
-		if view.Layout.Version == best.Layout.Version && up > most {
+		if up := view.RolesUp(); view.Layout.Version == best.Layout.Version && up > most {
 			best, most = view, up
 		}
 		if most == len(best.Layout.Roles) {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -148,10 +150,7 @@ func within(part, of adminapi.LayoutChange) bool {
 
 // unexpected describes how the previewed layout differs from the current layout plus the change, or returns "".
 func unexpected(at, next adminapi.Layout, action Action) string {
-	wanted := adminapi.Layout{Redundancy: at.Redundancy}
-	if action.Change.Redundancy != nil {
-		wanted.Redundancy = *action.Change.Redundancy
-	}
+	wanted := adminapi.Layout{Redundancy: ptr.Deref(action.Change.Redundancy, at.Redundancy)}
 	changed := map[adminapi.NodeID]bool{}
 	for _, change := range action.Change.Roles {
 		changed[change.Node()] = true

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 const adminTokenVariable = "GARAGE_ADMIN_TOKEN"
@@ -126,15 +127,19 @@ func tokenRef(pod *corev1.Pod) *corev1.SecretKeySelector {
 			LocalObjectReference: corev1.LocalObjectReference{Name: name}, Key: render.KeyAdminToken,
 		}
 	}
-	for _, container := range pod.Spec.Containers {
-		if container.Name != render.ContainerGarage {
-			continue
-		}
-		for _, env := range container.Env {
-			if env.Name == adminTokenVariable && env.ValueFrom != nil && env.ValueFrom.SecretKeyRef != nil {
-				return env.ValueFrom.SecretKeyRef
-			}
+	for _, env := range podspec.Container(pod.Spec.Containers, render.ContainerGarage).Env {
+		if env.Name == adminTokenVariable && env.ValueFrom != nil && env.ValueFrom.SecretKeyRef != nil {
+			return env.ValueFrom.SecretKeyRef
 		}
 	}
 	return nil
+}
+
+// Reach returns a client for any node of the layout. It relays through a member unless the operator runs the node.
+func (a Admin) Reach(ctx context.Context, snap Snapshot, id adminapi.NodeID) (*adminapi.Client, error) {
+	if node, exists := snap.Nodes.WithID(id); exists && !node.External() {
+		return a.Client(ctx, node)
+	}
+	api, _, err := a.Relay(ctx, snap.Nodes, snap.Processes, id)
+	return api, err
 }

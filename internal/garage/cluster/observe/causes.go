@@ -36,10 +36,8 @@ func PodProblems(ctx context.Context, live client.Reader, nodes Nodes) map[strin
 // reports them.
 func (p Process) Disks() (data, metadata fact.Fact[adminapi.Space]) {
 	if _, known := p.Info.Data.Get(); !known {
-		for _, node := range p.Status.Nodes {
-			if node.ID == p.ID {
-				return node.Data, node.Metadata
-			}
+		if node := p.Status.Find(p.ID); node != nil {
+			return node.Data, node.Metadata
 		}
 	}
 	return p.Info.Data, p.Info.Metadata

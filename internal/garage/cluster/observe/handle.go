@@ -43,10 +43,7 @@ func (a Admin) ProbeEndpoint(ctx context.Context) Processes {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	health, err := a.Endpoint.GetClusterHealth(ctx)
-	if err != nil {
-		return Processes{EndpointName: fact.Unknown[Process](err.Error())}
-	}
-	return Processes{EndpointName: fact.Known(Process{Health: health})}
+	return Processes{EndpointName: fact.Of(Process{Health: health}, err)}
 }
 
 func (a Admin) observeRelayed(ctx context.Context, nodes Nodes, into Processes) {
@@ -57,12 +54,9 @@ func (a Admin) observeRelayed(ctx context.Context, nodes Nodes, into Processes) 
 			return fact.Unknown[Process]("the Admin API endpoint is not connected to the node")
 		}
 		info, err := adminapi.Through(a.Endpoint, id).GetNodeInfo(ctx)
-		if err != nil {
-			return fact.Unknown[Process](err.Error())
-		}
 		process := view
 		process.ID, process.Info = info.Node, info.Value
-		return fact.Known(process)
+		return fact.Of(process, err)
 	})
 	for i, node := range nodes {
 		into[node.Name()] = results[i]

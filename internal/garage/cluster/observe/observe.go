@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -238,4 +239,9 @@ func Recorded(node *v1beta1.GarageNode) adminapi.NodeID {
 		return adminapi.NodeID(strings.ToLower(node.Spec.NodeID))
 	}
 	return adminapi.NodeID(node.Status.NodeID)
+}
+
+// NamesWhere returns the names of the nodes that match.
+func (n Nodes) NamesWhere(matches func(Node) bool) []string {
+	return lists.Map(lists.Filter(n, matches), Node.Name)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A Process contains the Admin API responses of one Garage process, queried at its Pod's IP address.
@@ -172,4 +173,9 @@ func (p Processes) SeenByPeer(node Node) bool {
 		}
 	}
 	return false
+}
+
+// RolesUp returns the number of nodes with a role that the process is connected to.
+func (p Process) RolesUp() int {
+	return lists.Count(p.Layout.Roles, func(role adminapi.NodeRole) bool { return p.SeesUp(role.ID) })
 }

@@ -75,10 +75,8 @@ func observeNode(ctx context.Context, connect ConnectFunc, node Node) fact.Fact[
 		return fact.Unknown[Process](err.Error())
 	}
 	process := Process{PodUID: node.Pod.UID, Restarts: node.Restarts(), Started: node.started()}
-	if err := query(ctx, api, &process); err != nil {
-		return fact.Unknown[Process](err.Error())
-	}
-	return fact.Known(process)
+	err = query(ctx, api, &process)
+	return fact.Of(process, err)
 }
 
 func query(ctx context.Context, api API, p *Process) error {

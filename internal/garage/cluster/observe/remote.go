@@ -35,12 +35,9 @@ func (a Admin) WithRemoteNodes(ctx context.Context, snap Snapshot) Snapshot {
 			return fact.Unknown[Process](err.Error())
 		}
 		info, err := api.GetNodeInfo(ctx)
-		if err != nil {
-			return fact.Unknown[Process](err.Error())
-		}
-		return fact.Known(Process{
+		return fact.Of(Process{
 			ID: info.Node, Info: info.Value, Status: view.Status, Layout: view.Layout, History: view.History,
-		})
+		}, err)
 	})
 	snap.Nodes, snap.Processes = slices.Concat(snap.Nodes, remote), maps.Clone(snap.Processes)
 	for i, node := range remote {

@@ -42,11 +42,5 @@ func (n Node) StoppedForRepair() bool {
 
 // CanListKeys reports whether the member reaches half of all nodes, including gateways. S3 does not need that many.
 func (p Process) CanListKeys() bool {
-	up := 0
-	for _, role := range p.Layout.Roles {
-		if p.SeesUp(role.ID) {
-			up++
-		}
-	}
-	return 2*up >= len(p.Layout.Roles)
+	return 2*p.RolesUp() >= len(p.Layout.Roles)
 }

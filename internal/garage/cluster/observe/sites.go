@@ -37,11 +37,8 @@ func ObserveSites(ctx context.Context, all []Site) []Site {
 			return site
 		}
 		var view Process
-		if err := query(ctx, site.Client, &view); err != nil {
-			site.View = fact.Unknown[Process](err.Error())
-		} else {
-			site.View = fact.Known(view)
-		}
+		err := query(ctx, site.Client, &view)
+		site.View = fact.Of(view, err)
 		return site
 	})
 }

@@ -1,11 +1,14 @@
 package operations
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -65,20 +68,13 @@ func find(annotations map[string]string, last *v1beta2.LastOperation) (Request, 
 		request := kind.read(value, annotations)
 		request.Type, request.Annotations = strings.TrimPrefix(kind.annotation, prefix),
 			append(request.Annotations, kind.annotation)
-		if request.Value == "" {
-			request.Value = msgfmt.Truncate(value, maxValue)
-		}
+		request.Value = cmp.Or(request.Value, msgfmt.Truncate(value, maxValue))
 		if open(last) && request.matches(last) {
 			return request, true
 		}
-		if first == nil {
-			first = &request
-		}
+		first = cmp.Or(first, &request)
 	}
-	if first == nil {
-		return Request{}, false
-	}
-	return *first, true
+	return ptr.Deref(first, Request{}), first != nil
 }
 
 // matches reports whether last records this request.

@@ -102,33 +102,29 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 	out := &v1beta1.NodeStorage{Metadata: v1beta1.NodeVolume{NodeVolumeShape: nodeShape(group.Metadata.VolumeShape)}}
 	total := int64(0)
 	if len(group.Data.Paths) == 0 {
-		bytes, ok := bytesOf(orSize(group.Data.Size, defaultSize(group.Data.Type)))
+		bytes, ok := bytesOf(cmp.Or(group.Data.Size, defaultSize(group.Data.Type)))
 		if !ok {
 			return nil, 0, refuse("spec.storage.data.size", "must be between 1 byte and 64Pi")
 		}
 		out.Data, total = &v1beta1.NodeVolume{NodeVolumeShape: nodeShape(group.Data.VolumeShape)}, bytes
 	}
 	for i, path := range group.Data.Paths {
-		size := orSize(path.Capacity, path.Volume.Size)
+		size := cmp.Or(path.Capacity, path.Volume.Size)
 		bytes, ok := bytesOf(size)
 		if !ok {
 			return nil, 0, refuse("spec.storage.data.paths["+strconv.Itoa(i)+"].volume.size", "must be between 1 byte and 64Pi")
-		}
-		if !isTrue(path.ReadOnly) {
-			total += bytes
 		}
 		disk := v1beta1.NodeDataPath{
 			Path: path.Path, Capacity: wholeBytes(size), NodeVolumeShape: nodeShape(path.Volume.VolumeShape),
 		}
 		if isTrue(path.ReadOnly) {
 			disk.ReadOnly = new(true)
+		} else {
+			total += bytes
 		}
 		out.DataPaths = append(out.DataPaths, disk)
 	}
-	reserve := int64(0)
-	if group.CapacityReservePercent != nil {
-		reserve = int64(*group.CapacityReservePercent)
-	}
+	reserve := int64(deref(group.CapacityReservePercent))
 	capacity := total/100*(100-reserve) + total%100*(100-reserve)/100
 	if capacity < minCapacity {
 		return nil, 0, refuse("spec.storage.data",

@@ -35,12 +35,7 @@ var (
 
 // check validates the cluster-wide settings and returns the first error.
 func (p *Plan) check() error {
-	for _, err := range []error{p.checkName(), p.checkSecrets(), p.checkNetwork(), p.checkService(), p.checkTraceSink()} {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(p.checkName(), p.checkSecrets(), p.checkNetwork(), p.checkService(), p.checkTraceSink())
 }
 
 func (p *Plan) checkName() error {
@@ -76,10 +71,7 @@ func (p *Plan) checkNetwork() error {
 			return err
 		}
 	}
-	network := p.cluster.Spec.Network
-	if network == nil {
-		return nil
-	}
+	network := deref(p.cluster.Spec.Network)
 	if network.RPCPublicAddr != "" {
 		if err := checkAddress("spec.network.rpcPublicAddr", network.RPCPublicAddr); err != nil {
 			return err
@@ -120,11 +112,8 @@ func checkAddress(path, address string) error {
 }
 
 func (p *Plan) checkService() error {
-	if p.cluster.Spec.Network == nil || p.cluster.Spec.Network.Service == nil {
-		return nil
-	}
 	const path = "spec.network.service"
-	service := p.cluster.Spec.Network.Service
+	service := deref(deref(p.cluster.Spec.Network).Service)
 	if err := checkMetadata("", path+".labels", path+".annotations", service.Labels, service.Annotations); err != nil {
 		return err
 	}
@@ -144,32 +133,29 @@ func (p *Plan) checkService() error {
 // checkMetadata rejects labels and annotations that the API server would reject on the rendered object.
 func checkMetadata(node, labelsAt, annotationsAt string, labels, annotations map[string]string) error {
 	if at, why := podspec.CheckMetadata(labelsAt, annotationsAt, labels, annotations); why != "" {
-		return &UnsupportedError{Node: node, Path: at, Message: why}
+		return refuseNode(node, at, "%s", why)
 	}
 	return nil
 }
 
 func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
-	bad := func(path, format string, args ...any) error {
-		return &UnsupportedError{Node: node.Name, Path: path, Message: fmt.Sprintf(format, args...)}
-	}
 	switch spec := node.Spec; {
 	case IsPoolMember(p.cluster, node):
 	case node.InPool():
-		return bad("spec.backing", "only the GarageCluster creates pool members; delete this GarageNode")
+		return refuseNode(node.Name, "spec.backing", "only the GarageCluster creates pool members; delete this GarageNode")
 	case len(node.Name) > maxNodeName || len(validation.IsDNS1123Label(node.Name)) > 0:
-		return bad("metadata.name",
+		return refuseNode(node.Name, "metadata.name",
 			"must be at most %d of the characters a-z 0-9 -, and begin and end with a letter or digit", maxNodeName)
 	case !refersTo(node, p.cluster):
-		return bad("spec.clusterRef", "must refer to GarageCluster %s in namespace %s", p.cluster.Name, p.cluster.Namespace)
+		return refuseNode(node.Name, "spec.clusterRef", "must refer to GarageCluster %s in namespace %s", p.cluster.Name, p.cluster.Namespace)
 	case spec.Zone == "":
-		return bad("spec.zone", "is required")
+		return refuseNode(node.Name, "spec.zone", "is required")
 	case (spec.Storage == nil) == (spec.External == nil):
-		return bad("spec.storage", "exactly one of spec.storage and spec.external is required")
+		return refuseNode(node.Name, "spec.storage", "exactly one of spec.storage and spec.external is required")
 	}
 	if address := node.Spec.Network.RPCPublicAddr; address != "" {
 		if err := checkAddress("spec.network.rpcPublicAddr", address); err != nil {
-			return bad("spec.network.rpcPublicAddr", "%q must be host:port with a port from 1 to 65535", address)
+			return refuseNode(node.Name, "spec.network.rpcPublicAddr", "%q must be host:port with a port from 1 to 65535", address)
 		}
 	}
 	return nil
@@ -183,15 +169,12 @@ func refersTo(node *v1beta1.GarageNode, cluster *v1beta2.GarageCluster) bool {
 
 // checkVolumes rejects overlapping paths and invalid volume settings.
 func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
-	bad := func(path, format string, args ...any) error {
-		return &UnsupportedError{Node: node.Name, Path: path, Message: fmt.Sprintf(format, args...)}
-	}
-	if len(disks.data) == 0 || !slices.ContainsFunc(disks.data, func(d disk) bool { return !d.readOnly }) {
-		return bad("spec.storage", "at least one writable data volume is required")
+	if !slices.ContainsFunc(disks.data, func(d disk) bool { return !d.readOnly }) {
+		return refuseNode(node.Name, "spec.storage", "at least one writable data volume is required")
 	}
 	for i, disk := range disks.data {
 		if !diskPath.MatchString(disk.mount) || path.Clean(disk.mount) != disk.mount {
-			return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i),
+			return refuseNode(node.Name, fmt.Sprintf("spec.storage.dataPaths[%d].path", i),
 				"%q must be an absolute path without . or .. segments", disk.mount)
 		}
 		others := slices.Clone(reservedDirs)
@@ -200,7 +183,7 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 		}
 		for _, other := range others {
 			if within(disk.mount, other) || within(other, disk.mount) {
-				return bad(fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%s overlaps %s", disk.mount, other)
+				return refuseNode(node.Name, fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%s overlaps %s", disk.mount, other)
 			}
 		}
 	}
@@ -216,15 +199,13 @@ func checkDisk(node string, disk disk) error {
 	at := strings.TrimSuffix(sizePath(disk.name), ".size")
 	shape := disk.shape
 	if shape.ExistingClaim == "" && shape.Size == nil && shape.Type != v1beta2.VolumeTypeEmptyDir {
-		return &UnsupportedError{Node: node, Path: at, Message: "must set existingClaim, size or type EmptyDir"}
+		return refuseNode(node, at, "must set existingClaim, size or type EmptyDir")
 	}
-	if shape.Size != nil {
-		if _, ok := bytesOf(shape.Size); !ok {
-			return &UnsupportedError{Node: node, Path: at + ".size", Message: "must be from 1 byte to 64Pi"}
-		}
+	if _, ok := bytesOf(shape.Size); shape.Size != nil && !ok {
+		return refuseNode(node, at+".size", "must be from 1 byte to 64Pi")
 	}
 	if _, err := metav1.LabelSelectorAsSelector(shape.Selector); err != nil {
-		return &UnsupportedError{Node: node, Path: at + ".selector", Message: err.Error()}
+		return refuseNode(node, at+".selector", "%s", err.Error())
 	}
 	return checkMetadata(node, at+".labels", at+".annotations", shape.Labels, shape.Annotations)
 }
@@ -257,33 +238,24 @@ func (p *Plan) checkSnapshots(node *v1beta1.GarageNode, disks volumes) error {
 // checkTemplate reports invalid Pod settings early, rather than as an easily missed StatefulSet or Pod failure.
 func checkTemplate(node string, t template) error {
 	if !imageName.MatchString(t.image) {
-		return &UnsupportedError{
-			Node: node, Path: "spec.image", Message: fmt.Sprintf("%q is not a valid image reference", t.image),
-		}
+		return refuseNode(node, "spec.image", "%q is not a valid image reference", t.image)
 	}
 	for _, variable := range t.Env {
 		if reserved[variable.Name] {
-			return &UnsupportedError{
-				Node: node, Path: "spec.env[" + variable.Name + "]", Message: "is reserved for the operator",
-			}
+			return refuseNode(node, "spec.env["+variable.Name+"]", "is reserved for the operator")
 		}
 	}
 	for i, from := range t.EnvFrom {
 		if from.Prefix == "" || strings.HasPrefix("GARAGE_", from.Prefix) || strings.HasPrefix(from.Prefix, "GARAGE_") {
-			return &UnsupportedError{
-				Node: node, Path: fmt.Sprintf("spec.envFrom[%d].prefix", i),
-				Message: "is required and must not allow variable names that start with GARAGE_",
-			}
+			return refuseNode(node, fmt.Sprintf("spec.envFrom[%d].prefix", i),
+				"is required and must not allow variable names that start with GARAGE_")
 		}
 	}
 	if err := checkPodMetadata(node, t); err != nil {
 		return err
 	}
-	if t.Resources == nil {
-		return nil
-	}
-	if at, why := podspec.CheckResources("spec.resources", *t.Resources); why != "" {
-		return &UnsupportedError{Node: node, Path: at, Message: why}
+	if at, why := podspec.CheckResources("spec.resources", deref(t.Resources)); why != "" {
+		return refuseNode(node, at, "%s", why)
 	}
 	return nil
 }
@@ -291,10 +263,8 @@ func checkTemplate(node string, t template) error {
 func checkPodMetadata(node string, t template) error {
 	for _, key := range slices.Sorted(maps.Keys(podspec.Overlay(t.PodLabels, t.PodAnnotations))) {
 		if strings.HasPrefix(key, "garage.rajsingh.info/") {
-			return &UnsupportedError{
-				Node: node, Path: "spec.podLabels[" + key + "]",
-				Message: "labels and annotations with this prefix are reserved for the operator",
-			}
+			return refuseNode(node, "spec.podLabels["+key+"]",
+				"labels and annotations with this prefix are reserved for the operator")
 		}
 	}
 	if err := checkMetadata(node, "spec.podLabels", "spec.podAnnotations", t.PodLabels, t.PodAnnotations); err != nil {

@@ -59,7 +59,5 @@ func checkClaimNames(node *v1beta1.GarageNode) error {
 	if storage.ClaimNames == (v1beta2.ClaimNames{}) || managed(storage.Metadata) && managed(deref(storage.Data)) {
 		return nil
 	}
-	return &UnsupportedError{
-		Node: node.Name, Path: "spec.storage.claimNames", Message: "requires one metadata and one data volume with a size",
-	}
+	return refuseNode(node.Name, "spec.storage.claimNames", "requires one metadata and one data volume with a size")
 }

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"regexp"
@@ -82,12 +81,12 @@ type adminConfig struct {
 
 // encode writes top-level keys before tables, each in field order.
 func (c config) encode() []byte {
-	var out bytes.Buffer
-	if err := toml.NewEncoder(&out).Encode(c); err != nil {
+	out, err := toml.Marshal(c)
+	if err != nil {
 		// Unreachable: every field type can be encoded.
 		panic(fmt.Sprintf("encode %s: %v", ConfigKey, err))
 	}
-	return out.Bytes()
+	return out
 }
 
 // sharedConfig returns the settings common to all nodes.
@@ -130,13 +129,9 @@ func inSeconds(interval int64) string { return strconv.FormatInt(interval, 10) +
 
 func (p *Plan) addListeners(c *config) {
 	spec := p.cluster.Spec
-	if s3 := spec.S3API; s3 != nil {
-		c.S3API.S3Region, c.S3API.RootDomain = cmp.Or(s3.Region, c.S3API.S3Region), s3.RootDomain
-	}
-	if admin := spec.Admin; admin != nil {
-		c.Admin.MetricsRequireToken, c.Admin.TraceSink = isTrue(admin.MetricsRequireToken),
-			withoutCredentials(admin.TraceSink)
-	}
+	s3, admin := deref(spec.S3API), deref(spec.Admin)
+	c.S3API.S3Region, c.S3API.RootDomain = cmp.Or(s3.Region, c.S3API.S3Region), s3.RootDomain
+	c.Admin.MetricsRequireToken, c.Admin.TraceSink = isTrue(admin.MetricsRequireToken), withoutCredentials(admin.TraceSink)
 	if web := p.listeners.web; web != nil {
 		c.S3Web = &webConfig{
 			BindAddr: web.address, RootDomain: fmt.Sprintf(".%s.%s.svc", p.cluster.Name, p.cluster.Namespace),

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
@@ -58,12 +57,7 @@ func DataDirectories(
 
 // claimOf returns the name of the PVC behind a Pod volume, or "".
 func claimOf(pod *corev1.Pod, volume string) string {
-	for _, v := range pod.Spec.Volumes {
-		if v.Name == volume && v.PersistentVolumeClaim != nil {
-			return v.PersistentVolumeClaim.ClaimName
-		}
-	}
-	return ""
+	return deref(podspec.Volume(pod.Spec, volume).PersistentVolumeClaim).ClaimName
 }
 
 // DiskScanPod returns a Pod that scans a node's data directories, on the same Kubernetes node as its Garage Pod. It is
@@ -122,12 +116,8 @@ func helperPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image str
 				SecurityContext:          scanSecurityContext(pod),
 				// A ResourceQuota would reject a Pod without requests and limits.
 				Resources: corev1.ResourceRequirements{
-					Requests: corev1.ResourceList{
-						corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
-					},
-					Limits: corev1.ResourceList{
-						corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi"),
-					},
+					Requests: podspec.Resources("50m", "64Mi"),
+					Limits:   podspec.Resources("100m", "128Mi"),
 				},
 			}},
 		},
@@ -138,11 +128,9 @@ func helperPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image str
 // options.
 func scanSecurityContext(pod *corev1.Pod) *corev1.SecurityContext {
 	out := podspec.Restricted()
-	for _, container := range pod.Spec.Containers {
-		if own := container.SecurityContext; container.Name == ContainerGarage && own != nil {
-			out.RunAsUser, out.RunAsGroup, out.RunAsNonRoot, out.SELinuxOptions = own.RunAsUser, own.RunAsGroup,
-				own.RunAsNonRoot, own.SELinuxOptions
-		}
+	if own := podspec.Container(pod.Spec.Containers, ContainerGarage).SecurityContext; own != nil {
+		out.RunAsUser, out.RunAsGroup = own.RunAsUser, own.RunAsGroup
+		out.RunAsNonRoot, out.SELinuxOptions = own.RunAsNonRoot, own.SELinuxOptions
 	}
 	return out
 }

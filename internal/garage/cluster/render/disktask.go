@@ -34,11 +34,9 @@ func MetadataTaskPod(cluster *v1beta2.GarageCluster, node Node, image, task stri
 	setTask(out, task)
 	out.Spec.NodeSelector = garage.Spec.NodeSelector
 	out.Spec.Affinity = &corev1.Affinity{NodeAffinity: deref(garage.Spec.Affinity).NodeAffinity}
-	out.Spec.Volumes = []corev1.Volume{{Name: volumeMetadata, VolumeSource: corev1.VolumeSource{
-		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{
-			ClaimName: cmp.Or(claimOf(garage, volumeMetadata), MetadataPVCName(node.Name)),
-		},
-	}}}
+	out.Spec.Volumes = []corev1.Volume{
+		pvcVolume(volumeMetadata, cmp.Or(claimOf(garage, volumeMetadata), MetadataPVCName(node.Name))),
+	}
 	out.Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: volumeMetadata, MountPath: dirMetadata}}
 	return out
 }
@@ -47,15 +45,19 @@ func MetadataTaskPod(cluster *v1beta2.GarageCluster, node Node, image, task stri
 func ResetDataLayoutPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image string) *corev1.Pod {
 	out := taskPod(node.Spec.ClusterRef.Name, pod, user, image, TaskResetDataLayout)
 	out.Namespace, out.Name = node.Namespace, node.Name+"-"+TaskResetDataLayout
-	container := &out.Spec.Containers[0]
+	passDisks(&out.Spec.Containers[0], false)
+	return out
+}
+
+// passDisks adds the data directories to the arguments of a task, and sets its access to the metadata.
+func passDisks(container *corev1.Container, readOnlyMetadata bool) {
 	for i, mount := range container.VolumeMounts {
 		if mount.Name == volumeMetadata {
-			container.VolumeMounts[i].ReadOnly = false
+			container.VolumeMounts[i].ReadOnly = readOnlyMetadata
 		} else if storageVolume.MatchString(mount.Name) {
 			container.Args = append(container.Args, mount.MountPath)
 		}
 	}
-	return out
 }
 
 // CheckIdentityPod returns a Pod that fails if the pool's metadata directory on a Kubernetes Node belongs to one of the
@@ -86,12 +88,10 @@ func taskPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image, task
 	setTask(out, task)
 	isDisk := func(volume string) bool { return storageVolume.MatchString(strings.TrimPrefix(volume, markerPrefix)) }
 	out.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return !isDisk(v.Name) })
-	for _, container := range pod.Spec.Containers {
-		for _, mount := range container.VolumeMounts {
-			if container.Name == ContainerGarage && isDisk(mount.Name) {
-				mount.ReadOnly = true
-				out.Spec.Containers[0].VolumeMounts = append(out.Spec.Containers[0].VolumeMounts, mount)
-			}
+	for _, mount := range podspec.Container(pod.Spec.Containers, ContainerGarage).VolumeMounts {
+		if isDisk(mount.Name) {
+			mount.ReadOnly = true
+			out.Spec.Containers[0].VolumeMounts = append(out.Spec.Containers[0].VolumeMounts, mount)
 		}
 	}
 	return out

@@ -41,12 +41,10 @@ func durabilityOf(cluster *v1beta2.GarageCluster, own v1beta1.NodeStorage) durab
 // check refuses the settings with which Garage does not start. node is empty for the cluster's own settings.
 func (d durability) check(node string) error {
 	if _, why := snapshotInterval(d.snapshotInterval); why != "" {
-		return &UnsupportedError{Node: node, Path: "spec.storage.metadataAutoSnapshotInterval", Message: why}
+		return refuseNode(node, "spec.storage.metadataAutoSnapshotInterval", "%s", why)
 	}
 	if d.metadataFsync && d.engine == v1beta2.DatabaseFjall {
-		return &UnsupportedError{
-			Node: node, Path: "spec.storage.metadataFsync", Message: "cannot be true with the engine fjall; remove it",
-		}
+		return refuseNode(node, "spec.storage.metadataFsync", "cannot be true with the engine fjall; remove it")
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -78,15 +77,13 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 		return nil
 	}
 	if major < 2 {
-		return &UnsupportedError{
-			Node: node.Name, Path: "spec.image",
-			Message: image + " is older than Garage 2.0 and has an unsupported Admin API; use a newer image",
-		}
+		return refuseNode(node.Name, "spec.image",
+			"%s is older than Garage 2.0 and has an unsupported Admin API; use a newer image", image)
 	}
 	if ran, known := NewestVersion(node.Status).Get(); known && IsOlder(image, ran) {
-		return &UnsupportedError{Node: node.Name, Path: "spec.image", Message: fmt.Sprintf(
+		return refuseNode(node.Name, "spec.image",
 			"the node has run Garage %d.%d, and %s is older: Garage cannot be downgraded to an earlier minor "+
-				"version; use %d.%d or newer", ran.Major, ran.Minor, image, ran.Major, ran.Minor)}
+				"version; use %d.%d or newer", ran.Major, ran.Minor, image, ran.Major, ran.Minor)
 	}
 	blocks := p.cluster.Spec.Blocks
 	for _, need := range []struct {

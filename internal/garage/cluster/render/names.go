@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
@@ -118,14 +119,10 @@ func Policy(cluster *v1beta2.GarageCluster) v1beta2.LayoutPolicy {
 
 // Replicas returns how many GarageNodes the operator creates: 3 by default, and 0 with the Manual policy.
 func Replicas(cluster *v1beta2.GarageCluster) int32 {
-	switch replicas := cluster.Spec.Storage.Replicas; {
-	case Policy(cluster) == v1beta2.LayoutPolicyManual:
+	if Policy(cluster) == v1beta2.LayoutPolicyManual {
 		return 0
-	case replicas == nil:
-		return defaultReplicas
-	default:
-		return *replicas
 	}
+	return ptr.Deref(cluster.Spec.Storage.Replicas, defaultReplicas)
 }
 
 // meta returns the metadata for an object that all nodes share.

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -47,9 +48,8 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 		return Node{}, err
 	}
 	if p.cluster.IsEdge() && !node.IsGateway() {
-		return Node{}, &UnsupportedError{
-			Node: node.Name, Path: "spec.gateway", Message: "must be true, because the GarageCluster runs only edge gateways",
-		}
+		return Node{}, refuseNode(node.Name, "spec.gateway",
+			"must be true, because the GarageCluster runs only edge gateways")
 	}
 	if node.InPool() {
 		return p.poolMember(node)
@@ -59,12 +59,10 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 		return Node{}, err
 	}
 	t := p.templateOf(node)
-	for _, err := range []error{
+	if err := cmp.Or(
 		p.checkVersion(node, t.image), checkTemplate(node.Name, t), p.checkSnapshots(node, disks), checkClaimNames(node),
-	} {
-		if err != nil {
-			return Node{}, err
-		}
+	); err != nil {
+		return Node{}, err
 	}
 	config, err := p.nodeConfig(node, disks)
 	if err != nil {
@@ -146,11 +144,8 @@ func (p *Plan) statefulSet(node *v1beta1.GarageNode, t template, disks volumes) 
 // node is removed by lowering storage.replicas. The StatefulSet itself always retains them: deleting it does not prove
 // that the data is safe, and scaling it to zero is how a node is fenced.
 func DeletesPVCs(cluster *v1beta2.GarageCluster, scaledAway bool) bool {
-	policy := cluster.Spec.Storage.PVCRetentionPolicy
-	switch {
-	case policy == nil:
-		return false
-	case scaledAway:
+	policy := deref(cluster.Spec.Storage.PVCRetentionPolicy)
+	if scaledAway {
 		return policy.WhenScaled == v1beta2.RetentionDelete
 	}
 	return policy.WhenDeleted == v1beta2.RetentionDelete

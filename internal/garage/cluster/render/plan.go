@@ -3,6 +3,8 @@ package render
 import (
 	"fmt"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
@@ -51,8 +53,10 @@ func (e *UnsupportedError) Error() string {
 }
 
 // refuse returns an UnsupportedError for a GarageCluster field.
-func refuse(path, format string, args ...any) error {
-	return &UnsupportedError{Path: path, Message: fmt.Sprintf(format, args...)}
+func refuse(path, format string, args ...any) error { return refuseNode("", path, format, args...) }
+
+func refuseNode(node, path, format string, args ...any) error {
+	return &UnsupportedError{Node: node, Path: path, Message: fmt.Sprintf(format, args...)}
 }
 
 // Plan is a validated Input from which objects are rendered.
@@ -97,9 +101,4 @@ func HandlePlan(cluster *v1beta2.GarageCluster) (*Plan, error) {
 func trueOrUnset(b *bool) bool { return b == nil || *b }
 func isTrue(b *bool) bool      { return b != nil && *b }
 
-func deref[T any](of *T) T {
-	if of == nil {
-		return *new(T)
-	}
-	return *of
-}
+func deref[T any](of *T) (zero T) { return ptr.Deref(of, zero) }

@@ -35,17 +35,11 @@ func (p *Plan) podSpec(t template, configMap string, disks volumes) corev1.PodSp
 		ImagePullSecrets:              t.pullSecrets,
 		NodeSelector:                  t.NodeSelector,
 		Tolerations:                   t.Tolerations,
-		Affinity:                      t.Affinity,
+		Affinity:                      cmp.Or(t.Affinity, podspec.PreferSeparateNodes(SelectNodes(p.cluster.Name))),
 		PriorityClassName:             t.PriorityClassName,
 		TopologySpreadConstraints:     t.TopologySpreadConstraints,
-		SecurityContext:               t.SecurityContext,
+		SecurityContext:               cmp.Or(t.SecurityContext, podspec.Unprivileged(garageUser)),
 		Containers:                    []corev1.Container{p.container(t)},
-	}
-	if spec.Affinity == nil {
-		spec.Affinity = podspec.PreferSeparateNodes(SelectNodes(p.cluster.Name))
-	}
-	if spec.SecurityContext == nil {
-		spec.SecurityContext = podspec.Unprivileged(garageUser)
 	}
 	if retries := deref(p.cluster.Spec.Network).TCPRetries; retries > 0 {
 		addSysctl(spec.SecurityContext, "net.ipv4.tcp_retries2", retries)
@@ -70,7 +64,8 @@ func (p *Plan) container(t template) corev1.Container {
 		Command:         []string{"/garage", "server"},
 		Env:             p.env(t),
 		EnvFrom:         t.EnvFrom,
-		SecurityContext: t.ContainerSecurityContext,
+		SecurityContext: cmp.Or(t.ContainerSecurityContext, podspec.Restricted()),
+		Resources:       deref(t.Resources),
 		// The status quotes the last log line of a crashed container.
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		// The probe removes a hung node from the Service and counts it as disrupted without waiting for the operator.
@@ -80,12 +75,6 @@ func (p *Plan) container(t template) corev1.Container {
 			ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromString(PortS3)}},
 			PeriodSeconds: 1, TimeoutSeconds: 1, FailureThreshold: 15,
 		}),
-	}
-	if t.Resources != nil {
-		out.Resources = *t.Resources
-	}
-	if out.SecurityContext == nil {
-		out.SecurityContext = podspec.Restricted()
 	}
 	for _, l := range p.listeners.all() {
 		out.Ports = append(out.Ports, corev1.ContainerPort{Name: l.name, ContainerPort: l.port, Protocol: corev1.ProtocolTCP})
@@ -121,10 +110,5 @@ func secretEnv(name string, secret SecretKey) corev1.EnvVar {
 
 // Image returns the image of the Pod's Garage container, or "" if it has none.
 func Image(pod corev1.PodSpec) string {
-	for _, container := range pod.Containers {
-		if container.Name == ContainerGarage {
-			return container.Image
-		}
-	}
-	return ""
+	return podspec.Container(pod.Containers, ContainerGarage).Image
 }

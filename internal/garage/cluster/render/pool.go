@@ -134,7 +134,7 @@ func memberAddress(pool v1beta2.NodeLocalPoolSpec, node string) string {
 func (p *Plan) poolMember(node *v1beta1.GarageNode) (Node, error) {
 	out, known := p.pools[node.Spec.NodeLocalPoolName]
 	if !known {
-		return Node{}, &UnsupportedError{Node: node.Name, Path: "spec.nodeLocalPoolName", Message: "the pool does not exist"}
+		return Node{}, refuseNode(node.Name, "spec.nodeLocalPoolName", "the pool does not exist")
 	}
 	out.Name = node.Name
 	return out, p.checkVersion(node, Image(out.DaemonSet.Spec.Template.Spec))
@@ -213,7 +213,7 @@ func volumesOfPool(pool v1beta2.NodeLocalPoolSpec) (volumes, error) {
 	if err := hosts.Validate(); err != nil {
 		return volumes{}, refuse(at, "%v", err)
 	}
-	capacity, ok := bytesOf(orSize(pool.Capacity, nil))
+	capacity, ok := bytesOf(pool.Capacity)
 	if !ok || capacity < minCapacity {
 		return volumes{}, refuse(at+".capacity", "must be between 1Ki and 64Pi")
 	}
@@ -225,7 +225,7 @@ func volumesOfPool(pool v1beta2.NodeLocalPoolSpec) (volumes, error) {
 	writable := int64(0)
 	for i, entry := range pool.DataPaths {
 		next := disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: entry.Path, readOnly: isTrue(entry.ReadOnly)}
-		if next.capacity, ok = bytesOf(orSize(entry.Capacity, nil)); ok == next.readOnly {
+		if next.capacity, ok = bytesOf(entry.Capacity); ok == next.readOnly {
 			return volumes{}, refuse(fmt.Sprintf("%s.dataPaths[%d]", at, i), "needs either a capacity up to 64Pi or readOnly")
 		}
 		out.data, writable = append(out.data, next), writable+next.capacity

@@ -34,9 +34,7 @@ func RepairPod(node *v1beta1.GarageNode, rendered Node, image string) *corev1.Po
 	} else {
 		garage.Spec = *rendered.StatefulSet.Spec.Template.Spec.DeepCopy()
 		for _, template := range rendered.StatefulSet.Spec.VolumeClaimTemplates {
-			pvc := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: PVCName(template.Name, node.Name)}
-			garage.Spec.Volumes = append(garage.Spec.Volumes,
-				corev1.Volume{Name: template.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: pvc}})
+			garage.Spec.Volumes = append(garage.Spec.Volumes, pvcVolume(template.Name, PVCName(template.Name, node.Name)))
 		}
 	}
 	name, task := RepairTask(node)
@@ -61,14 +59,7 @@ func RepairPod(node *v1beta1.GarageNode, rendered Node, image string) *corev1.Po
 func NodeKeyPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image, task string) *corev1.Pod {
 	out, readOnly := taskPod(node.Spec.ClusterRef.Name, pod, user, image, task), task != metadatadir.TaskDiscardKey
 	out.Namespace, out.Name = node.Namespace, MetadataTaskName(node.Name, task, fmt.Sprintf("%.8s", pod.UID))
-	container := &out.Spec.Containers[0]
-	for i, mount := range container.VolumeMounts {
-		if mount.Name == volumeMetadata {
-			container.VolumeMounts[i].ReadOnly = readOnly
-		} else if storageVolume.MatchString(mount.Name) {
-			container.Args = append(container.Args, mount.MountPath)
-		}
-	}
+	passDisks(&out.Spec.Containers[0], readOnly)
 	for _, volume := range out.Spec.Volumes {
 		if pvc := volume.PersistentVolumeClaim; pvc != nil {
 			pvc.ReadOnly = readOnly // see DiskScanPod

@@ -31,9 +31,9 @@ func (p *Plan) Role(node *v1beta1.GarageNode) (Role, error) {
 	if err := p.checkNode(node); err != nil {
 		return Role{}, err
 	}
-	bytes, ok := bytesOf(orSize(node.Spec.Capacity, nil))
+	bytes, ok := bytesOf(node.Spec.Capacity)
 	if !node.IsGateway() && (!ok || bytes < minCapacity) {
-		return Role{}, &UnsupportedError{Node: node.Name, Path: "spec.capacity", Message: "must be between 1Ki and 64Pi"}
+		return Role{}, refuseNode(node.Name, "spec.capacity", "must be between 1Ki and 64Pi")
 	}
 	tags := []string{
 		ClusterTag(p.cluster),
@@ -79,10 +79,7 @@ func (p *Plan) publicAddr(node *v1beta1.GarageNode) (address string, own bool) {
 			return strings.ReplaceAll(group, ordinalMark, strconv.Itoa(ordinal)), true
 		}
 	}
-	if network := p.cluster.Spec.Network; network != nil {
-		return network.RPCPublicAddr, false
-	}
-	return "", false
+	return deref(p.cluster.Spec.Network).RPCPublicAddr, false
 }
 
 // ordinalMark is the placeholder for a node's ordinal in the storage group's address.

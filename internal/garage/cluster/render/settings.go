@@ -48,19 +48,13 @@ func DesiredFactor(cluster *v1beta2.GarageCluster) int32 {
 
 // Engine returns the metadata database engine, which defaults to LMDB.
 func Engine(cluster *v1beta2.GarageCluster) v1beta2.DatabaseEngine {
-	if cluster.Spec.Database == nil {
-		return v1beta2.DatabaseLMDB
-	}
-	return cmp.Or(cluster.Spec.Database.Engine, v1beta2.DatabaseLMDB)
+	return cmp.Or(deref(cluster.Spec.Database).Engine, v1beta2.DatabaseLMDB)
 }
 
 func settingsOf(cluster *v1beta2.GarageCluster) (settings, error) {
 	spec := cluster.Spec
 	out := settings{engine: Engine(cluster), durability: durabilityOf(cluster, v1beta1.NodeStorage{})}
-	var database v1beta2.DatabaseSpec
-	if spec.Database != nil {
-		database = *spec.Database
-	}
+	database, network := deref(spec.Database), deref(spec.Network)
 	for _, size := range []struct {
 		path string
 		of   *resource.Quantity
@@ -85,20 +79,18 @@ func settingsOf(cluster *v1beta2.GarageCluster) (settings, error) {
 			"must be at least spec.blocks.size, or uploads wait forever; the defaults are 256Mi and 1Mi")
 	}
 	var err error
-	if network := spec.Network; network != nil {
-		if out.pingTimeout, err = timeout("spec.network.rpcPingTimeout", network.RPCPingTimeout); err != nil {
-			return settings{}, err
-		}
-		if out.rpcTimeout, err = timeout("spec.network.rpcTimeout", network.RPCTimeout); err != nil {
-			return settings{}, err
-		}
+	if out.pingTimeout, err = timeout("spec.network.rpcPingTimeout", network.RPCPingTimeout); err != nil {
+		return settings{}, err
+	}
+	if out.rpcTimeout, err = timeout("spec.network.rpcTimeout", network.RPCTimeout); err != nil {
+		return settings{}, err
 	}
 	return out, out.durability.check("")
 }
 
 // bytesOf rounds a quantity up to bytes. It returns false if the quantity is not positive or exceeds maxBytes.
 func bytesOf(quantity *resource.Quantity) (int64, bool) {
-	if quantity.Sign() <= 0 || quantity.CmpInt64(maxBytes) > 0 {
+	if quantity == nil || quantity.Sign() <= 0 || quantity.CmpInt64(maxBytes) > 0 {
 		return 0, false
 	}
 	return quantity.Value(), true

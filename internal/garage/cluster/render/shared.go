@@ -26,10 +26,7 @@ func (p *Plan) Shared(nodes int32, serve bool) []client.Object {
 // service returns the client-facing Service. It selects only Pods with the S3 membership label, because a node outside
 // the layout has no access keys and rejects every request.
 func (p *Plan) service() *corev1.Service {
-	spec := v1beta2.ServiceSpec{}
-	if network := p.cluster.Spec.Network; network != nil && network.Service != nil {
-		spec = *network.Service.DeepCopy()
-	}
+	spec := deref(deref(p.cluster.Spec.Network).Service.DeepCopy())
 	out := &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: p.meta(ServiceName(p.cluster.Name)),

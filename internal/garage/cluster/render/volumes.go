@@ -52,9 +52,7 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 		return out, checkDisk(node.Name, out.metadata)
 	}
 	if storage.Data != nil && len(storage.DataPaths) > 0 {
-		return out, &UnsupportedError{
-			Node: node.Name, Path: "spec.storage.data", Message: "cannot be set together with dataPaths",
-		}
+		return out, refuseNode(node.Name, "spec.storage.data", "cannot be set together with dataPaths")
 	}
 	if storage.Data != nil {
 		out.data = []disk{{
@@ -66,20 +64,11 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 			name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, shape: path.NodeVolumeShape,
 			readOnly: isTrue(path.ReadOnly),
 		}
-		size := path.Capacity
-		if size == nil {
-			size = path.Size
-		}
 		if !next.readOnly {
-			bytes, ok := int64(0), false
-			if size != nil {
-				bytes, ok = bytesOf(size)
-			}
+			bytes, ok := bytesOf(cmp.Or(path.Capacity, path.Size))
 			if !ok {
-				return out, &UnsupportedError{
-					Node: node.Name, Path: fmt.Sprintf("spec.storage.dataPaths[%d].capacity", i), Message: "must be " +
-						"between 1 byte and 64Pi: Garage uses it to distribute blocks across the node's disks",
-				}
+				return out, refuseNode(node.Name, fmt.Sprintf("spec.storage.dataPaths[%d].capacity", i),
+					"must be between 1 byte and 64Pi: Garage uses it to distribute blocks across the node's disks")
 			}
 			next.capacity = bytes
 		}
@@ -95,22 +84,12 @@ func disksOfGroup(data *v1beta2.DataVolumeConfig) []disk {
 	}
 	var out []disk
 	for i, path := range data.Paths {
-		bytes, _ := bytesOf(orSize(path.Capacity, path.Volume.Size))
+		bytes, _ := bytesOf(cmp.Or(path.Capacity, path.Volume.Size))
 		out = append(out, disk{
 			name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, readOnly: isTrue(path.ReadOnly), capacity: bytes,
 		})
 	}
 	return out
-}
-
-func orSize(first, second *resource.Quantity) *resource.Quantity {
-	switch {
-	case first != nil:
-		return first
-	case second != nil:
-		return second
-	}
-	return &resource.Quantity{}
 }
 
 // PVC describes a PersistentVolumeClaim of a node.
@@ -158,12 +137,9 @@ func claimsOf(node string, disks volumes) []PVC {
 
 // ManagedPVCNames returns the names of the PVCs that the operator manages for the node.
 func ManagedPVCNames(node *v1beta1.GarageNode) []string {
-	if node.Spec.Storage == nil {
-		return nil
-	}
-	disks, _ := volumesOf(node) // the names are valid even if other settings are not
+	claims, _ := PVCs(node) // the names are valid even if other settings are not
 	var out []string
-	for _, claim := range claimsOf(node.Name, disks) {
+	for _, claim := range claims {
 		if !claim.Existing {
 			out = append(out, claim.Name)
 		}
@@ -242,9 +218,7 @@ func mounts(configMap string, disks volumes) ([]corev1.Volume, []corev1.VolumeMo
 		at = append(at, corev1.VolumeMount{Name: disk.name, MountPath: disk.mount})
 		switch claim := cmp.Or(disk.shape.ExistingClaim, disk.claim); {
 		case claim != "":
-			out = append(out, corev1.Volume{Name: disk.name, VolumeSource: corev1.VolumeSource{
-				PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim},
-			}})
+			out = append(out, pvcVolume(disk.name, claim))
 		case disk.shape.Type == v1beta2.VolumeTypeEmptyDir:
 			out = append(out, corev1.Volume{
 				Name: disk.name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}},
@@ -274,4 +248,9 @@ func Ephemeral(spec corev1.PodSpec) string {
 		}
 	}
 	return ""
+}
+
+func pvcVolume(name, claim string) corev1.Volume {
+	source := &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}
+	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: source}}
 }

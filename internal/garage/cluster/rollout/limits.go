@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -45,10 +46,6 @@ func nextMemoryLimit(cluster *v1beta2.GarageCluster, node observe.Node) *resourc
 }
 
 func memoryLimit(pod corev1.PodSpec) *resource.Quantity {
-	for _, container := range pod.Containers {
-		if container.Name == render.ContainerGarage {
-			return container.Resources.Limits.Memory()
-		}
-	}
-	return &resource.Quantity{}
+	limits := podspec.Container(pod.Containers, render.ContainerGarage).Resources.Limits
+	return limits.Memory()
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -40,9 +41,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		r.count(&next, nodes)
 		r.countGateways(&next, nodes)
 	}
-	if r.Endpoints != nil {
-		next.Endpoints = *r.Endpoints
-	}
+	next.Endpoints = ptr.Deref(r.Endpoints, next.Endpoints)
 	next.ScaleSelector = r.ScaleSelector
 	if view, seen := r.view(); seen {
 		next.BuildInfo.Version = msgfmt.Truncate(view.Info.GarageVersion, 128)
@@ -70,9 +69,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	}
 	r.fillFactor(&next)
 	next.CredentialSnapshots = r.snapshots(next.CredentialSnapshots)
-	if r.Operation != nil {
-		next.LastOperation = r.Operation
-	}
+	next.LastOperation = cmp.Or(r.Operation, next.LastOperation)
 	r.waits = r.publish(now, r.healthWaits(next, nodes)...)
 	if r.Cluster.IsHandle() {
 		return r.finishHandle(next, now)
@@ -167,12 +164,11 @@ func (r Report) draining(status adminapi.ClusterStatus) int32 {
 // history returns the most recent layout versions, oldest first.
 func history(reported adminapi.LayoutHistory) *v1beta2.LayoutHistory {
 	number := func(n uint64) *int64 { return new(int64(min(n, math.MaxInt64))) }
-	count := func(n uint64) *int32 { return new(int32(min(n, math.MaxInt32))) }
 	out := &v1beta2.LayoutHistory{CurrentVersion: number(reported.CurrentVersion), MinAck: number(reported.MinAck)}
 	for _, version := range reported.Versions[:min(len(reported.Versions), maxLayoutVersions)] {
 		out.Versions = append(out.Versions, v1beta2.LayoutVersion{
 			Version: number(version.Version), Status: string(version.Status),
-			StorageNodes: count(version.StorageNodes), GatewayNodes: count(version.GatewayNodes),
+			StorageNodes: countOf(version.StorageNodes), GatewayNodes: countOf(version.GatewayNodes),
 		})
 	}
 	slices.Reverse(out.Versions)
@@ -203,15 +199,14 @@ func (r Report) worst(counts func(member string, reported adminapi.ClusterHealth
 	if worst == nil {
 		return nil
 	}
-	count := func(n uint64) *int32 { return new(int32(min(n, math.MaxInt32))) }
 	return &v1beta2.ClusterHealth{
 		Status:    string(worst.Status),
 		Healthy:   new(worst.StorageNodesUp == worst.StorageNodes && worst.Status == adminapi.Healthy),
-		Available: new(worst.Status != adminapi.OutOfService), KnownNodes: count(worst.KnownNodes),
-		ConnectedNodes: count(worst.ConnectedNodes),
-		StorageNodes:   count(worst.StorageNodes), StorageNodesOK: count(worst.StorageNodesUp),
-		Partitions:       count(worst.Partitions),
-		PartitionsQuorum: count(worst.PartitionsQuorum), PartitionsAllOK: count(worst.PartitionsAllOK),
+		Available: new(worst.Status != adminapi.OutOfService), KnownNodes: countOf(worst.KnownNodes),
+		ConnectedNodes: countOf(worst.ConnectedNodes),
+		StorageNodes:   countOf(worst.StorageNodes), StorageNodesOK: countOf(worst.StorageNodesUp),
+		Partitions:       countOf(worst.Partitions),
+		PartitionsQuorum: countOf(worst.PartitionsQuorum), PartitionsAllOK: countOf(worst.PartitionsAllOK),
 	}
 }
 
@@ -258,3 +253,5 @@ func (r Report) sortedKnown() []observe.Process {
 }
 
 func toInt64(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
+
+func countOf(n uint64) *int32 { return new(int32(min(n, math.MaxInt32))) }

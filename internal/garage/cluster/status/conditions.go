@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -72,12 +73,7 @@ func (r Report) behindSpec(rolloutReady metav1.Condition) string {
 
 // unready names the existing nodes that are not ready, or returns "".
 func (r Report) unready(nodes map[string]v1beta1.GarageNodeStatus) string {
-	var names []string
-	for _, node := range r.nodes() {
-		if nodes[node.Name()].Phase != v1beta2.PhaseReady {
-			names = append(names, node.Name())
-		}
-	}
+	names := r.nodes().NamesWhere(func(node observe.Node) bool { return nodes[node.Name()].Phase != v1beta2.PhaseReady })
 	if len(names) == 0 {
 		return ""
 	}
@@ -179,12 +175,7 @@ func (r Report) removedNodes() wait.Wait {
 }
 
 func (r Report) layoutSyncing() bool {
-	for _, process := range r.sortedKnown() {
-		if !layout.Settled(process.History) {
-			return true
-		}
-	}
-	return false
+	return !lists.All(r.sortedKnown(), func(process observe.Process) bool { return layout.Settled(process.History) })
 }
 
 // quorum builds the QuorumAtRisk condition. A member without peers has just started or is partitioned, and one that a

@@ -222,19 +222,15 @@ func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id 
 
 // fillPeerView copies the address, hostname and version that a member reports for the node.
 func (r Report) fillPeerView(next *v1beta1.GarageNodeStatus, seen adminapi.ClusterStatus, id adminapi.NodeID) {
-	for _, node := range seen.Nodes {
-		if node.ID != id {
-			continue
-		}
-		if address, known := node.Addr.Get(); known {
-			next.Address = msgfmt.Truncate(address, 262)
-		}
-		if name, known := node.Hostname.Get(); known {
-			next.Hostname = msgfmt.Truncate(name, 253)
-		}
-		if version, known := node.GarageVersion.Get(); known {
-			next.Version = msgfmt.Truncate(version, 128)
-		}
+	node := ptr.Deref(seen.Find(id), adminapi.NodeStatus{})
+	if address, known := node.Addr.Get(); known {
+		next.Address = msgfmt.Truncate(address, 262)
+	}
+	if name, known := node.Hostname.Get(); known {
+		next.Hostname = msgfmt.Truncate(name, 253)
+	}
+	if version, known := node.GarageVersion.Get(); known {
+		next.Version = msgfmt.Truncate(version, 128)
 	}
 }
 

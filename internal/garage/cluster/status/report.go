@@ -4,6 +4,7 @@ import (
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -156,10 +157,7 @@ func (r Report) isMember(node observe.Node, process observe.Process) bool {
 }
 
 func (r Report) nodes() observe.Nodes {
-	if r.Nodes == nil {
-		return nil
-	}
-	return *r.Nodes
+	return ptr.Deref(r.Nodes, nil)
 }
 
 // recorded returns the node ID from the status or, for an external node, from the spec.

@@ -57,12 +57,7 @@ func (r Report) suspensionOf(node observe.Node) []metav1.Condition {
 }
 
 func (r Report) suspendedNodes() string {
-	var names []string
-	for _, node := range r.nodes() {
-		if node.Suspended() != "" {
-			names = append(names, node.Name())
-		}
-	}
+	names := r.nodes().NamesWhere(func(node observe.Node) bool { return node.Suspended() != "" })
 	if len(names) == 0 {
 		return ""
 	}

@@ -75,13 +75,13 @@ func Decide(in Input) []Request {
 		}
 		request := Request{Node: node.Name}
 		for _, other := range in.Nodes {
-			if other.ID != node.ID && other.Address != "" && !up(sees, other.ID) {
+			if other.ID != node.ID && other.Address != "" && !sees.IsUp(other.ID) {
 				request.To = append(request.To, string(other.ID)+"@"+other.Address)
 			}
 		}
 		for _, peer := range in.Static {
 			id, _, _ := strings.Cut(peer, "@")
-			if !up(sees, adminapi.NodeID(strings.ToLower(id))) {
+			if !sees.IsUp(adminapi.NodeID(strings.ToLower(id))) {
 				request.To = append(request.To, peer)
 			}
 		}
@@ -90,10 +90,6 @@ func Decide(in Input) []Request {
 		}
 	}
 	return requests
-}
-
-func up(sees adminapi.ClusterStatus, id adminapi.NodeID) bool {
-	return sees.IsUp(id)
 }
 
 // Act sends the requests and returns the joined errors. The requests run concurrently, because Garage takes ten seconds

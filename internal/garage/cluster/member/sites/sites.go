@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -128,15 +127,6 @@ func unseen(snap observe.Snapshot, view, local observe.Process) []adminapi.NodeS
 		_, isLocal := snap.Nodes.WithID(remote.ID)
 		return isLocal || !remote.Up || local.SeesUp(remote.ID) || remote.Role == nil && view.Layout.Version > 0
 	})
-}
-
-func taggedAddress(tags []string) string {
-	for _, tag := range tags {
-		if address, found := strings.CutPrefix(tag, v1beta2.TagRPCAddress); found {
-			return address
-		}
-	}
-	return ""
 }
 
 // Diagnose returns a condition reason and message for the connection to a site.

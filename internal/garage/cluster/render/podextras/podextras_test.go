@@ -103,7 +103,11 @@ func TestOverrideReplacesEachListThatIsSet(t *testing.T) {
 
 func TestWrappedContainerRoundTrips(t *testing.T) {
 	want := corev1.Container{Name: "a", Image: "i", Args: []string{"x"}}
-	wrapped := v1beta2.NewPodExtraContainer(want)
+	var wrapped v1beta2.PodExtraContainer
+	text, _ := json.Marshal(want)
+	if err := json.Unmarshal(text, &wrapped); err != nil {
+		t.Fatal(err)
+	}
 	clear(wrapped.DeepCopy().Raw)
 	if got, err := wrapped.Resolve(); err != nil || !cmp.Equal(got, want) {
 		t.Errorf("got %+v (%v), want %+v", got, err, want)

@@ -140,10 +140,7 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 }
 
 func timeFromStatus(t *metav1.Time) time.Time {
-	if t == nil {
-		return time.Time{}
-	}
-	return t.Time
+	return ptr.Deref(t, metav1.Time{}).Time
 }
 
 func repairFromStatus(stored v1beta2.DrainRepair) *Repair {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -94,10 +96,7 @@ func (p *proof) newScanRecord() *ScanRecord {
 
 // recount runs a blockRc repair on the source, which recalculates its block reference counts.
 func (p *proof) recount() stepResult {
-	record := Repair{}
-	if p.j.Recount != nil {
-		record = *p.j.Recount
-	}
+	record := ptr.Deref(p.j.Recount, Repair{})
 	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlockRC, false)
 	p.j.Recount = &record
 	seen := blocked(GateRecounted.Closed(why).On(p.j.Name))

@@ -1,6 +1,10 @@
 package drain
 
-import "github.com/holdfast-dev/holdfast/internal/kit/fact"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
 
 // Progress measures the work that remains in a drain.
 type Progress struct {
@@ -46,10 +50,5 @@ func (p *proof) progress() Progress {
 }
 
 func hasToken(token string, records ...*ScanRecord) bool {
-	for _, record := range records {
-		if record != nil && record.Token == token {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(records, func(record *ScanRecord) bool { return record != nil && record.Token == token })
 }

@@ -72,10 +72,7 @@ func dataDirectories(ctx context.Context, env step.Env, snap observe.Snapshot, n
 	if err == nil && snap.Draining() == "" {
 		err = dryRunScanPod(ctx, env, snap, node)
 	}
-	if err != nil {
-		return fact.Unknown[[]string](err.Error())
-	}
-	return fact.Known(paths)
+	return fact.Of(paths, err)
 }
 
 func scanPod(env step.Env, snap observe.Snapshot, node observe.Node, token string) (*corev1.Pod, error) {
@@ -172,11 +169,7 @@ func QueryMembers(
 			// The incarnation is a constant: a restart is detected when the node forgets its repair worker.
 			member.External, member.Incarnation, query = true, "elsewhere", q.relayed
 		}
-		if report, err := query(ctx, node); err != nil {
-			member.State = fact.Unknown[MemberState](err.Error())
-		} else {
-			member.State = fact.Known(report)
-		}
+		member.State = fact.Of(query(ctx, node))
 		return member
 	})
 }
@@ -201,22 +194,11 @@ func (q memberQuery) direct(ctx context.Context, node observe.Node) (MemberState
 	if !known {
 		return MemberState{}, errors.New(response.Why())
 	}
-	api, err := clientFor(ctx, q.admin, q.snap, process.ID)
+	api, err := q.admin.Reach(ctx, q.snap, process.ID)
 	if err != nil {
 		return MemberState{}, err
 	}
 	return q.details(ctx, api, process)
-}
-
-// clientFor returns the Admin API of a node. A node without a Pod at this site is reached through a member.
-func clientFor(
-	ctx context.Context, admin observe.Admin, snap observe.Snapshot, id adminapi.NodeID,
-) (*adminapi.Client, error) {
-	if node, exists := snap.Nodes.WithID(id); exists && !node.External() {
-		return admin.Client(ctx, node)
-	}
-	api, _, err := admin.Relay(ctx, snap.Nodes, snap.Processes, id)
-	return api, err
 }
 
 // relayed queries an external node through a member. The node's own view of the cluster is not available.
@@ -270,11 +252,7 @@ func (q memberQuery) tranquility(ctx context.Context, api *adminapi.Client, id a
 	if err := checkResponder(id, variable.Node, err); err != nil {
 		return fact.Unknown[uint64](err.Error())
 	}
-	value, err := strconv.ParseUint(variable.Value, 10, 64)
-	if err != nil {
-		return fact.Unknown[uint64](err.Error())
-	}
-	return fact.Known(value)
+	return fact.Of(strconv.ParseUint(variable.Value, 10, 64))
 }
 
 func checkResponder(want, got adminapi.NodeID, err error) error {

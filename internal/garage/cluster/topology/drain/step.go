@@ -163,7 +163,7 @@ func newActor(env step.Env, snap observe.Snapshot, rebuild step.Builder[Input]) 
 			return in, nodes
 		},
 		ClientFor: func(ctx context.Context, nodes observe.Nodes, id adminapi.NodeID) (API, error) {
-			return clientFor(ctx, env.Admin, observe.Snapshot{Nodes: nodes, Processes: snap.Processes}, id)
+			return env.Admin.Reach(ctx, observe.Snapshot{Nodes: nodes, Processes: snap.Processes}, id)
 		},
 		Witnesses: layout.Witnesses(snap),
 		ScanPod: func(node observe.Node, token string) (*corev1.Pod, error) {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 )
 
 // Tasks are the operator subcommands that run on the metadata directory of a stopped node, by name.
@@ -40,9 +41,5 @@ func purgeLayout(_ context.Context, metadata, purgeID string) error {
 	if err != nil {
 		return err
 	}
-	directory, err := os.Open(filepath.Clean(metadata))
-	if err != nil {
-		return err
-	}
-	return errors.Join(directory.Sync(), directory.Close())
+	return metadatadir.Flush(metadata)
 }

@@ -331,15 +331,6 @@ type caller struct {
 	progress *Progress
 }
 
-// connect reaches a node that the operator does not run through a member.
-func (c caller) connect(ctx context.Context, id adminapi.NodeID) (*adminapi.Client, error) {
-	if node, exists := c.snap.Nodes.WithID(id); exists && !node.External() {
-		return c.admin.Client(ctx, node)
-	}
-	api, _, err := c.admin.Relay(ctx, c.snap.Nodes, c.snap.Processes, id)
-	return api, err
-}
-
 func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 	member := Member{Name: fmt.Sprintf("node %.16s", id), ID: id}
 	if node, exists := c.snap.Nodes.WithID(id); exists {
@@ -351,7 +342,7 @@ func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 		workers observe.WorkerList
 		failed  adminapi.Answer[[]adminapi.BlockError]
 	)
-	api, err := c.connect(ctx, id)
+	api, err := c.admin.Reach(ctx, c.snap, id)
 	if err == nil {
 		workers, err = observe.PollWorkers(ctx, api.ListWorkers, func(all []adminapi.Worker) bool {
 			busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
@@ -386,7 +377,7 @@ func merkleBacklog(ctx context.Context, api *adminapi.Client) (string, error) {
 }
 
 func (c caller) launch(ctx context.Context, m Member) error {
-	api, err := c.connect(ctx, m.ID)
+	api, err := c.admin.Reach(ctx, c.snap, m.ID)
 	if err == nil && m.FailedBlocks > 0 { // a repair leaves them in their backoff of up to an hour
 		err = api.RetryBlockResync(ctx)
 	}
