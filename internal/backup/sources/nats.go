@@ -126,11 +126,7 @@ func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Acco
 	} else if err != nil {
 		return account, err
 	}
-	account.settings = task.Connection{
-		Servers: s.Servers, JetStreamDomain: connection.Spec.JetStreamDomain, TLS: s.TLS, HandshakeFirst: s.HandshakeFirst,
-		CA: s.CA, Certificate: s.Certificate, PrivateKey: s.PrivateKey, Credentials: s.Credentials, Seed: s.Seed,
-		Username: s.Username, Password: s.Password, Token: s.Token,
-	}
+	account.settings = task.Connection{Settings: s, JetStreamDomain: connection.Spec.JetStreamDomain}
 	if account.managed, err = a.managedAccount(ctx, connection); err != nil {
 		return account, err
 	}

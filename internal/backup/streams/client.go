@@ -8,8 +8,6 @@ package streams
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,7 +18,6 @@ import (
 
 	"github.com/nats-io/jsm.go/api"
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nkeys"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
@@ -53,51 +50,16 @@ func Dial(ctx context.Context, config task.Connection) (*Client, error) {
 	if config.JetStreamDomain != "" {
 		c.prefix = "$JS." + config.JetStreamDomain + ".API."
 	}
-	options, err := dialOptions(config)
+	options, err := config.Options()
 	if err == nil {
+		options = append(options,
+			nats.Name("holdfast-backup"), nats.CustomInboxPrefix(task.InboxPrefix), nats.Timeout(10*time.Second))
 		err = failure.Retry(ctx, func() (err error) {
 			c.conn, err = nats.Connect(strings.Join(config.Servers, ","), options...)
 			return err
 		})
 	}
 	return c, failure.Wrap(task.SourceFailed, err)
-}
-
-func dialOptions(config task.Connection) ([]nats.Option, error) {
-	options := []nats.Option{
-		nats.Name("holdfast-backup"), nats.CustomInboxPrefix(task.InboxPrefix), nats.Timeout(10 * time.Second),
-		nats.UserInfo(config.Username, config.Password), nats.Token(config.Token),
-	}
-	if config.Credentials != nil {
-		options = append(options, nats.UserCredentialBytes(config.Credentials))
-	}
-	if config.Seed != nil {
-		pair, err := nkeys.ParseDecoratedUserNKey(config.Seed)
-		if err != nil {
-			return nil, err
-		}
-		public, _ := pair.PublicKey() // a parsed seed has one
-		options = append(options, nats.Nkey(public, pair.Sign))
-	}
-	if !config.TLS {
-		return options, nil
-	}
-	secure := &tls.Config{MinVersion: tls.VersionTLS12}
-	if config.CA != nil {
-		secure.RootCAs = x509.NewCertPool()
-		secure.RootCAs.AppendCertsFromPEM(config.CA)
-	}
-	if config.Certificate != nil {
-		certificate, err := tls.X509KeyPair(config.Certificate, config.PrivateKey)
-		if err != nil {
-			return nil, err
-		}
-		secure.Certificates = []tls.Certificate{certificate}
-	}
-	if config.HandshakeFirst {
-		options = append(options, nats.TLSHandshakeFirst())
-	}
-	return append(options, nats.Secure(secure)), nil
 }
 
 // Close closes the connection.

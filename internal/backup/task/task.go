@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/nats/login"
 )
 
 // An Operation is what one Job does.
@@ -167,20 +168,8 @@ const InboxPrefix = "_INBOX.holdfast-backup"
 
 // A Connection has the settings of a NATS client. All but Servers are optional.
 type Connection struct {
-	Servers         []string `json:"servers"`
-	JetStreamDomain string   `json:"jetStreamDomain,omitempty"`
-	TLS             bool     `json:"tls,omitempty"`
-	HandshakeFirst  bool     `json:"handshakeFirst,omitempty"`
-	// CA, Certificate and PrivateKey are in PEM format.
-	CA          []byte `json:"ca,omitempty"`
-	Certificate []byte `json:"certificate,omitempty"`
-	PrivateKey  []byte `json:"privateKey,omitempty"`
-	// Credentials is a credentials file. Seed is the seed of a user NKey, possibly with the markers of such a file.
-	Credentials []byte `json:"credentials,omitempty"`
-	Seed        []byte `json:"seed,omitempty"`
-	Username    string `json:"username,omitempty"`
-	Password    string `json:"password,omitempty"`
-	Token       string `json:"token,omitempty"`
+	login.Settings
+	JetStreamDomain string `json:"jetStreamDomain,omitempty"`
 }
 
 // Garage is a set of buckets in one cluster, and a key for exactly those.

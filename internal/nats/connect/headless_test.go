@@ -9,6 +9,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/login"
 )
 
 // onlyAddress is a network with a single server, which completes the NATS handshake.
@@ -42,7 +44,7 @@ func TestPoolFallsBackToTheHeadlessService(t *testing.T) {
 		{"nats://demo.example.com", "demo-headless.example.com:4222", true, false},
 	} {
 		pool := Pool{Preset: "test", TryHeadless: test.enabled, Dialer: func(string) nats.CustomDialer { return test.server }}
-		conn, err := pool.dial(t.Context(), types.NamespacedName{}, Settings{Servers: []string{test.url}})
+		conn, err := pool.dial(t.Context(), types.NamespacedName{}, login.Settings{Servers: []string{test.url}})
 		if (err == nil) != test.connects {
 			t.Errorf("%+v: got error %v", test, err)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/guard"
+	"github.com/holdfast-dev/holdfast/internal/nats/login"
 )
 
 const (
@@ -177,7 +178,7 @@ func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnecti
 	return e.dialing, err
 }
 
-func (p *Pool) attempt(ctx context.Context, key types.NamespacedName, e *entry, settings Settings, onProbation bool) {
+func (p *Pool) attempt(ctx context.Context, key types.NamespacedName, e *entry, settings login.Settings, onProbation bool) {
 	conn, err := p.dial(ctx, key, settings)
 	if err == nil && onProbation {
 		<-time.After(probation)
@@ -195,11 +196,11 @@ func (p *Pool) attempt(ctx context.Context, key types.NamespacedName, e *entry, 
 	e.dialing, e.dialedAt = nil, time.Now()
 }
 
-func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings Settings) (*nats.Conn, error) {
+func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings login.Settings) (*nats.Conn, error) {
 	if err := budget.Keep(ctx, 3*budget.SizeOf(settings)); err != nil { // certificates are also kept parsed
 		return nil, err
 	}
-	options, err := settings.loginOptions()
+	options, err := settings.Options()
 	if err != nil {
 		return nil, err
 	}

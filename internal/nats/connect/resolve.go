@@ -16,7 +16,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -26,31 +25,18 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/login"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-// Settings are the servers of a NatsConnection and the contents of its Secrets. All but Servers are optional.
-type Settings struct {
-	Servers []string
-	// TLS requires TLS, and HandshakeFirst starts it before the server's INFO message.
-	TLS, HandshakeFirst bool
-	// CA, Certificate and PrivateKey are in PEM format.
-	CA, Certificate, PrivateKey []byte
-	// Credentials is a credentials file.
-	Credentials []byte
-	// Seed is the seed of a user NKey, possibly with the markers of a credentials file.
-	Seed                      []byte
-	Username, Password, Token string
-}
-
 // Resolve reads the Secrets of connection, always from its own namespace. It returns a problem if one is missing or
 // invalid. secrets must be an uncached reader.
-func Resolve(ctx context.Context, secrets client.Reader, connection *natsv1beta1.NatsConnection) (Settings, error) {
+func Resolve(ctx context.Context, secrets client.Reader, connection *natsv1beta1.NatsConnection) (login.Settings, error) {
 	r := &reader{client: secrets, namespace: connection.Namespace, secrets: map[string]*corev1.Secret{}}
 	spec := connection.Spec
 	ca, pair, user := spec.TLS.CA.SecretKeyRef, spec.TLS.ClientCertificate, spec.Credentials.SecretKeyRef
 	password, token, seed := spec.Password.SecretKeyRef, spec.Token.SecretKeyRef, spec.NKey.SecretKeyRef
-	s := Settings{
+	s := login.Settings{
 		Servers: spec.Servers, TLS: spec.TLS != natsv1beta1.ConnectionTLS{},
 		HandshakeFirst: ptr.Deref(spec.TLS.HandshakeFirst, false),
 
@@ -73,7 +59,7 @@ func Resolve(ctx context.Context, secrets client.Reader, connection *natsv1beta1
 			return nil
 		})
 	if r.err != nil {
-		return Settings{}, r.err
+		return login.Settings{}, r.err
 	}
 	return s, nil
 }
@@ -169,39 +155,4 @@ func isWellFormed(u *url.URL) bool {
 	_, err := strconv.ParseUint(cmp.Or(u.Port(), "0"), 10, 16)
 	host := u.Hostname()
 	return err == nil && host != "" && (!strings.Contains(host, ":") || strings.HasPrefix(u.Host, "["))
-}
-
-// loginOptions returns the options for TLS and authentication.
-func (s Settings) loginOptions() ([]nats.Option, error) {
-	options := []nats.Option{nats.UserInfo(s.Username, s.Password), nats.Token(s.Token)}
-	if s.Credentials != nil {
-		options = append(options, nats.UserCredentialBytes(s.Credentials))
-	}
-	if s.Seed != nil {
-		pair, err := nkeys.ParseDecoratedUserNKey(s.Seed)
-		if err != nil {
-			return nil, err
-		}
-		public, _ := pair.PublicKey() // a parsed seed has one
-		options = append(options, nats.Nkey(public, pair.Sign))
-	}
-	if !s.TLS {
-		return options, nil
-	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if s.CA != nil {
-		config.RootCAs = x509.NewCertPool()
-		config.RootCAs.AppendCertsFromPEM(s.CA)
-	}
-	if s.Certificate != nil {
-		certificate, err := tls.X509KeyPair(s.Certificate, s.PrivateKey)
-		if err != nil {
-			return nil, err
-		}
-		config.Certificates = []tls.Certificate{certificate}
-	}
-	if s.HandshakeFirst {
-		options = append(options, nats.TLSHandshakeFirst())
-	}
-	return append(options, nats.Secure(config)), nil
 }

@@ -116,10 +116,7 @@ func (c Client) get(ctx context.Context, timeout time.Duration, base, path strin
 	if err != nil {
 		return fmt.Errorf("query nats-server at %q: %w", base, err)
 	}
-	client := c.HTTP
-	if client == nil {
-		client = direct
-	}
+	client := cmp.Or(c.HTTP, direct)
 	response, err := client.Do(request)
 	if err != nil {
 		return fmt.Errorf("query nats-server at %s: %w", base, err)

@@ -37,6 +37,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/agent"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/nats/login"
 	"github.com/holdfast-dev/holdfast/test/support/process"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
@@ -349,7 +350,7 @@ func startNATS(tb testing.TB, program string, size int) (accounts []*account) {
 		}).Should(gomega.Succeed())
 		tb.Cleanup(conn.Close)
 		accounts = append(accounts, &account{
-			task.Connection{Servers: []string{servers[0].Client}, Username: name, Password: name},
+			task.Connection{Settings: login.Settings{Servers: []string{servers[0].Client}, Username: name, Password: name}},
 			must(jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute), jetstream.WithPublishAsyncMaxPending(1<<16))),
 			servers,
 		})

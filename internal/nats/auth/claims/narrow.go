@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/nats-io/jwt/v2"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
 )
 
 // Narrows reports whether the user JWT previous may allow something that wanted does not. It returns true if previous
@@ -56,14 +58,5 @@ func covers(pattern, subject string) bool {
 	if hasQueue(pattern) || hasQueue(subject) {
 		return pattern == subject
 	}
-	outer, inner := strings.Split(pattern, "."), strings.Split(subject, ".")
-	for i := range min(len(outer), len(inner)) {
-		if outer[i] == ">" {
-			return true
-		}
-		if outer[i] != inner[i] && (outer[i] != "*" || inner[i] == ">") {
-			return false
-		}
-	}
-	return len(outer) == len(inner)
+	return wildcard.Covers(pattern, subject)
 }

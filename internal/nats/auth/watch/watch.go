@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/nats-io/jwt/v2"
-	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -20,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
@@ -77,14 +76,7 @@ func (r Mapper) Requests(
 ) []reconcile.Request {
 	list, _ := kind.DeepCopyObject().(client.ObjectList)
 	r.list(ctx, list, options...)
-	var found []reconcile.Request
-	_ = meta.EachListItem(list, func(item runtime.Object) error { // fails only if the callback does
-		if object, ok := item.(client.Object); ok {
-			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)})
-		}
-		return nil
-	})
-	return found
+	return manager.Requests(list)
 }
 
 // list reads the cache without waiting for pending writes, which would block the delivery of events.

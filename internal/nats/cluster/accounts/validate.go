@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
 )
 
 // byName indexes accounts.
@@ -83,7 +84,7 @@ func (all byName) validateExports(account v1beta1.StaticAccount) error {
 			}
 		}
 		if slices.ContainsFunc(account.Exports[:i], func(e v1beta1.StaticExport) bool {
-			return e.Type == export.Type && overlap(e.Subject, export.Subject)
+			return e.Type == export.Type && wildcard.Overlap(e.Subject, export.Subject)
 		}) {
 			return fmt.Errorf("has overlapping exports of %s; combine them", export.Subject)
 		}
@@ -116,7 +117,7 @@ func (all byName) validateImports(account v1beta1.StaticAccount) error {
 // permits reports whether another account exports what the importer asks for.
 func (all byName) permits(importer v1beta1.AccountName, from v1beta1.StaticImport) bool {
 	return from.Account != importer && slices.ContainsFunc(all[from.Account].Exports, func(e v1beta1.StaticExport) bool {
-		return e.Type == from.Type && contains(e.Subject, from.Subject) &&
+		return e.Type == from.Type && wildcard.Covers(e.Subject, from.Subject) &&
 			(len(e.Importers) == 0 || slices.Contains(e.Importers, importer))
 	})
 }
@@ -139,7 +140,7 @@ func (all byName) revisits(
 		if kind == v1beta1.ExportService {
 			compared = next.Subject
 		}
-		if next.Type != kind || !overlap(subject, compared) {
+		if next.Type != kind || !wildcard.Overlap(subject, compared) {
 			return false
 		}
 		passed[at] = true
@@ -153,30 +154,4 @@ func tokens(subject v1beta1.Subject) []string { return strings.Split(string(subj
 
 func wildcards(subject v1beta1.Subject) string {
 	return strings.Join(slices.DeleteFunc(tokens(subject), func(t string) bool { return t != "*" && t != ">" }), "")
-}
-
-// contains reports whether every subject that inner matches is also matched by outer.
-func contains(outer, inner v1beta1.Subject) bool {
-	a, b := tokens(outer), tokens(inner)
-	for i := range min(len(a), len(b)) {
-		if a[i] == ">" {
-			return true
-		} else if b[i] == ">" || a[i] != "*" && a[i] != b[i] {
-			return false
-		}
-	}
-	return len(a) == len(b)
-}
-
-// overlap reports whether some subject matches both.
-func overlap(one, other v1beta1.Subject) bool {
-	a, b := tokens(one), tokens(other)
-	for i := range min(len(a), len(b)) {
-		if a[i] == ">" || b[i] == ">" {
-			return true
-		} else if a[i] != "*" && b[i] != "*" && a[i] != b[i] {
-			return false
-		}
-	}
-	return len(a) == len(b)
 }

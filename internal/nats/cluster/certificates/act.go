@@ -14,12 +14,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -155,12 +155,8 @@ func act(
 	if err != nil {
 		return fmt.Errorf("%s for the routes of %s: %w", action.Kind, cluster.Name, err)
 	}
-	secret := &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: cluster.Namespace, Labels: render.Labels(cluster.Name)},
-		Type:       corev1.SecretTypeTLS,
-		Data:       data,
-	}
+	secret := render.Secret(cluster, name, data)
+	secret.Type = corev1.SecretTypeTLS
 	var at apply.Precondition // the zero value requires that the Secret does not exist
 	for _, of := range []Reference{in.SelfSigned.CA, in.SelfSigned.TLS} {
 		if seen, _ := of.Secret.Get(); of.Name == name && seen != nil {
@@ -203,10 +199,7 @@ func (in Input) data(random io.Reader, action Action, now time.Time) (name strin
 		return in.SelfSigned.CA.Name, data, err
 	case Trust:
 		tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
-		data = map[string][]byte{
-			corev1.TLSCertKey:       tlsSecret.Data[corev1.TLSCertKey],
-			corev1.TLSPrivateKeyKey: tlsSecret.Data[corev1.TLSPrivateKeyKey],
-		}
+		data = files(tlsSecret, nil)
 	case Issue:
 		if data, err = in.signLeaf(random, ca, now); err != nil {
 			return "", nil, err
@@ -226,10 +219,8 @@ func (in Input) subjectOf(ca authority) []byte {
 	if tlsSecret == nil {
 		return nil
 	}
-	for _, root := range rootsOf(tlsSecret.Data[render.KeyCA]) {
-		if ca.matches(root) {
-			return root.RawSubject
-		}
+	if root, found := lists.Lookup(rootsOf(tlsSecret.Data[render.KeyCA]), ca.matches); found {
+		return root.RawSubject
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
@@ -103,9 +104,7 @@ func digestOf(secret *corev1.Secret, keys ...string) string {
 	sum := sha256.New()
 	for _, key := range keys {
 		data := secret.Data[key]
-		var length [8]byte
-		binary.BigEndian.PutUint64(length[:], uint64(len(data)))
-		sum.Write(length[:]) // the length prefix keeps file boundaries unambiguous
+		sum.Write(binary.BigEndian.AppendUint64(nil, uint64(len(data)))) // the length prefix keeps file boundaries unambiguous
 		sum.Write(data)
 	}
 	return hex.EncodeToString(sum.Sum(nil)[:8])
@@ -187,20 +186,14 @@ func authorityOf(secret *corev1.Secret) authority {
 		return authority{}
 	}
 	read, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		return authority{}
-	}
 	key, ok := read.(*ecdsa.PrivateKey)
-	if !ok {
+	if err != nil || !ok {
 		return authority{}
 	}
 	ca := authority{key: key}
-	for _, certificate := range rootsOf(secret.Data[corev1.TLSCertKey]) {
-		if certificate.IsCA && allowsMutualTLS(certificate) && key.PublicKey.Equal(certificate.PublicKey) {
-			ca.certificate = certificate
-			break
-		}
-	}
+	ca.certificate = lists.FirstOrZero(rootsOf(secret.Data[corev1.TLSCertKey]), func(certificate *x509.Certificate) bool {
+		return certificate.IsCA && allowsMutualTLS(certificate) && ca.matches(certificate)
+	})
 	return ca
 }
 

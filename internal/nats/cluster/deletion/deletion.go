@@ -147,10 +147,7 @@ func (in Input) checkServers() Plan {
 // checkQuorum allows deletion only if the other members of a supercluster can elect a meta leader without this one.
 // Offline members block too, because they may only be partitioned.
 func (in Input) checkQuorum(servers observe.Servers) Plan {
-	var own []string
-	for _, server := range servers {
-		own = append(own, server.Name)
-	}
+	own := servers.Names()
 	others, online := in.Settled.MetaPeersExcept(own...)
 	total := len(in.Settled.MetaPeers)
 	if others == 0 || 2*online > total {

@@ -22,9 +22,11 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 // Container is the name of the container that runs nats-server.
@@ -281,14 +283,9 @@ func (s Server) ImageTag() string {
 
 // ImageTag returns the image tag of the nats container, or "" if the image has no tag.
 func ImageTag(set *appsv1.StatefulSet) string {
-	for _, container := range set.Spec.Template.Spec.Containers {
-		if container.Name == Container {
-			image, _, _ := strings.Cut(container.Image, "@")
-			_, tag, _ := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
-			return tag
-		}
-	}
-	return ""
+	image, _, _ := strings.Cut(podspec.Container(set.Spec.Template.Spec.Containers, Container).Image, "@")
+	_, tag, _ := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
+	return tag
 }
 
 // Minor returns the major and minor version, such as "2.16". It returns an unparsable version unchanged.
@@ -451,3 +448,8 @@ func (s Server) HasRun() bool {
 
 // container returns the status of the nats container, or nil.
 func (s Server) container() *corev1.ContainerStatus { return pods.Container(s.Pod, Container) }
+
+// Names returns the name of each server.
+func (s Servers) Names() []string {
+	return lists.Map(s, func(server Server) string { return server.Name })
+}

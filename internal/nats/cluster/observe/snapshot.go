@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -40,13 +41,8 @@ func (s Snapshot) Repairing() bool {
 }
 
 // Serving returns the servers whose nats container is ready.
-func (s Snapshot) Serving() (names []string) {
-	for _, server := range s.Known() {
-		if server.WithoutSidecars().NotServing() == "" {
-			names = append(names, server.Name)
-		}
-	}
-	return names
+func (s Snapshot) Serving() []string {
+	return lists.Filter(s.Known(), func(server Server) bool { return server.WithoutSidecars().NotServing() == "" }).Names()
 }
 
 // ExcusingDamage returns the snapshot for the gates of a restart. Reported damage does not count as lag, and a server

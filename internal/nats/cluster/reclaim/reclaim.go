@@ -23,12 +23,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -97,15 +97,10 @@ func list(
 	for _, kind := range kinds {
 		err := reader.List(ctx, kind, client.InNamespace(cluster.Namespace),
 			client.MatchingLabels{v1beta1.LabelCluster: cluster.Name})
-		if err == nil {
-			err = meta.EachListItem(kind, func(item runtime.Object) error {
-				objects = append(objects, item.(client.Object))
-				return nil
-			})
-		}
 		if err != nil {
 			return nil, fmt.Errorf("listing the cluster's objects: %w", err)
 		}
+		objects = append(objects, manager.Objects(kind)...)
 	}
 	return objects, nil
 }

@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -68,10 +70,7 @@ func resume(ctx context.Context, env step.Env, snap observe.Snapshot, rendered r
 // Renew reloads the servers whose mounted certificates were renewed, and writes no object. in.Rendered needs only the
 // usable certificates. A reload reads all certificate files, so a server with an unusable one is skipped.
 func (a Actor) Renew(ctx context.Context, in Input) {
-	authorities := ""
-	if routes := in.Rendered.RoutesTLS; routes != nil {
-		authorities = routes.Authorities
-	}
+	authorities := ptr.Deref(in.Rendered.RoutesTLS, render.Certificate{}).Authorities
 	for _, server := range in.Servers {
 		if in.canRenewEarly(server, authorities) && in.coversListeners(server) {
 			_ = a.requestReload(ctx, in, server.Name) // repeated until the server presents the certificate
@@ -180,7 +179,7 @@ func WithApplyState(rendered, present *corev1.ConfigMap) *corev1.ConfigMap {
 		v1beta1.AnnotationConfigApply, v1beta1.AnnotationReloadSince, v1beta1.AnnotationRestartReason,
 	} {
 		if value, has := present.Annotations[key]; has {
-			annotate(out, key, value)
+			metav1.SetMetaDataAnnotation(&out.ObjectMeta, key, value)
 		}
 	}
 	return out
@@ -189,8 +188,8 @@ func WithApplyState(rendered, present *corev1.ConfigMap) *corev1.ConfigMap {
 // ToReload returns a copy of the ConfigMap that is marked as awaiting a reload.
 func ToReload(rendered *corev1.ConfigMap, now time.Time) *corev1.ConfigMap {
 	out := rendered.DeepCopy()
-	annotate(out, v1beta1.AnnotationConfigApply, string(v1beta1.ApplyReload))
-	annotate(out, v1beta1.AnnotationReloadSince, now.UTC().Format(time.RFC3339))
+	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta1.AnnotationConfigApply, string(v1beta1.ApplyReload))
+	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta1.AnnotationReloadSince, now.UTC().Format(time.RFC3339))
 	return out
 }
 
@@ -199,14 +198,7 @@ const maxReason = 512
 
 func toRestart(rendered *corev1.ConfigMap, reason string) *corev1.ConfigMap {
 	out := rendered.DeepCopy()
-	annotate(out, v1beta1.AnnotationConfigApply, string(v1beta1.ApplyRestart))
-	annotate(out, v1beta1.AnnotationRestartReason, msgfmt.Truncate(reason, maxReason))
+	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta1.AnnotationConfigApply, string(v1beta1.ApplyRestart))
+	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta1.AnnotationRestartReason, msgfmt.Truncate(reason, maxReason))
 	return out
-}
-
-func annotate(config *corev1.ConfigMap, key, value string) {
-	if config.Annotations == nil {
-		config.Annotations = map[string]string{}
-	}
-	config.Annotations[key] = value
 }

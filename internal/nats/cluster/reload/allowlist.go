@@ -2,11 +2,11 @@ package reload
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // rule reports whether a change from old to next can be reloaded. nil means that the key is unset.
@@ -122,13 +122,5 @@ func parse(text string) (map[string]any, error) {
 }
 
 func keysOf(a, b map[string]any) []string {
-	return slices.Compact(slices.Sorted(func(yield func(string) bool) {
-		for _, m := range []map[string]any{a, b} {
-			for key := range maps.Keys(m) {
-				if !yield(key) {
-					return
-				}
-			}
-		}
-	}))
+	return sets.List(sets.KeySet(a).Union(sets.KeySet(b)))
 }

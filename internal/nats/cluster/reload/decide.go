@@ -1,6 +1,7 @@
 package reload
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -77,10 +78,7 @@ func (in Input) need(wanted render.Server, server observe.Server, now time.Time)
 	state := applyStateOf(server)
 	if state.apply != v1beta1.ApplyReload && !startedWith(server) {
 		// An earlier reconcile chose a restart and wrote the ConfigMap, but not yet the Pod template.
-		if state.reason != "" {
-			return Restart, state.reason
-		}
-		return Restart, TemplateChanged
+		return Restart, cmp.Or(state.reason, TemplateChanged)
 	}
 	changed := differences(server.ConfigMap.Data[render.ConfigKey], wanted.ConfigMap.Data[render.ConfigKey])
 	if reason := in.configReason(server, changed); reason != "" {

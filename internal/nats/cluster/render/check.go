@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
@@ -35,35 +37,28 @@ var (
 // returns the first error.
 func check(cluster *v1beta1.NatsCluster) error {
 	spec := cluster.Spec
-	for _, err := range []error{
+	return cmp.Or(
 		checkNames(cluster),
 		checkImages(spec),
 		checkTags(spec.ServerTags),
 		checkResources("spec.resources", spec.Resources),
 		checkMetadata("spec.podTemplate.metadata", spec.PodTemplate.Metadata),
-		checkExporter(spec.Exporter),
+		checkResources("spec.exporter.resources", ptr.Deref(spec.Exporter.Resources, corev1.ResourceRequirements{})),
 		checkPeers(cluster),
 		checkPVCTemplate(spec.JetStream),
 		checkUnits(spec),
 		checkListeners(spec),
-	} {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	)
 }
 
 func checkNames(cluster *v1beta1.NatsCluster) error {
 	// A Service's name had to begin with a letter until Kubernetes 1.36.
 	if len(cluster.Name) > maxNameLength || len(validation.IsDNS1035Label(cluster.Name)) > 0 {
-		return &UnsupportedError{
-			Path: "metadata.name", Message: fmt.Sprintf("must be at most %d of the characters a-z 0-9 -, "+
-				"begin with a letter and end with a letter or digit: a Service is named after it", maxNameLength),
-		}
+		return refuse("metadata.name", "must be at most %d of the characters a-z 0-9 -, "+
+			"begin with a letter and end with a letter or digit: a Service is named after it", maxNameLength)
 	}
 	if replicas := cluster.Spec.Replicas; replicas < 1 || replicas > maxReplicas {
-		return &UnsupportedError{Path: "spec.replicas", Message: fmt.Sprintf("must be 1 to %d", maxReplicas)}
+		return refuse("spec.replicas", "must be 1 to %d", maxReplicas)
 	}
 	return nil
 }
@@ -86,28 +81,22 @@ func checkImages(spec v1beta1.NatsClusterSpec) error {
 			continue
 		}
 		if !part.pattern.MatchString(part.value) {
-			return &UnsupportedError{Path: part.path, Message: fmt.Sprintf("%q is not valid in an image reference", part.value)}
+			return refuse(part.path, "%q is not valid in an image reference", part.value)
 		}
 	}
 	return nil
 }
 
 func serverImage(spec v1beta1.NatsClusterSpec) string {
-	repository := spec.Image.Repository
-	if repository == "" {
-		repository = defaultRepository
-	}
-	return imageRef(repository, spec.Version, spec.Image.Digest)
+	return imageRef(cmp.Or(spec.Image.Repository, defaultRepository), spec.Version, spec.Image.Digest)
 }
 
 // checkTags rejects characters that the nats-server configuration parser could interpret.
 func checkTags(tags map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		if !tagKey.MatchString(key) || !tagValue.MatchString(tags[key]) {
-			return &UnsupportedError{
-				Path: fmt.Sprintf("spec.serverTags[%s]", key), Message: "keys and values are at most 63 of " +
-					"the characters A-Z a-z 0-9 _ . -, and a key has at least one",
-			}
+			return refuse(fmt.Sprintf("spec.serverTags[%s]", key),
+				"keys and values are at most 63 of the characters A-Z a-z 0-9 _ . -, and a key has at least one")
 		}
 	}
 	return nil
@@ -115,7 +104,7 @@ func checkTags(tags map[string]string) error {
 
 func checkResources(path string, resources corev1.ResourceRequirements) error {
 	if at, why := podspec.CheckResources(path, resources); why != "" {
-		return &UnsupportedError{Path: at, Message: why}
+		return refuse(at, "%s", why)
 	}
 	return nil
 }
@@ -134,8 +123,8 @@ func checkUnits(spec v1beta1.NatsClusterSpec) error {
 	}
 	for _, path := range slices.Sorted(maps.Keys(sizes)) {
 		if size := sizes[path]; size.Sign() > 0 && size.CmpInt64(1<<20) < 0 {
-			return &UnsupportedError{Path: path, Message: fmt.Sprintf("%s is less than 1Mi; use a suffix such as Mi or Gi, "+
-				"because a plain number means bytes and m means thousandths of a byte", size)}
+			return refuse(path, "%s is less than 1Mi; use a suffix such as Mi or Gi, "+
+				"because a plain number means bytes and m means thousandths of a byte", size)
 		}
 	}
 	return nil
@@ -144,16 +133,9 @@ func checkUnits(spec v1beta1.NatsClusterSpec) error {
 func checkMetadata(path string, metadata v1beta1.EmbeddedObjectMetadata) error {
 	if at, why := podspec.CheckMetadata(path+".labels", path+".annotations", metadata.Labels,
 		metadata.Annotations); why != "" {
-		return &UnsupportedError{Path: at, Message: why}
+		return refuse(at, "%s", why)
 	}
 	return nil
-}
-
-func checkExporter(exporter v1beta1.Exporter) error {
-	if exporter.Resources == nil {
-		return nil
-	}
-	return checkResources("spec.exporter.resources", *exporter.Resources)
 }
 
 func checkPeers(cluster *v1beta1.NatsCluster) error {
@@ -177,16 +159,14 @@ func checkPeer(path string, peer networkingv1.NetworkPolicyPeer) error {
 	selects := peer.PodSelector != nil || peer.NamespaceSelector != nil
 	switch {
 	case peer.IPBlock == nil && !selects:
-		return &UnsupportedError{Path: path, Message: "is empty: set podSelector, namespaceSelector or ipBlock"}
+		return refuse(path, "is empty: set podSelector, namespaceSelector or ipBlock")
 	case peer.IPBlock == nil:
 		return nil
 	case selects:
-		return &UnsupportedError{Path: path, Message: "ipBlock cannot be combined with a selector"}
+		return refuse(path, "ipBlock cannot be combined with a selector")
 	}
 	if _, err := netip.ParsePrefix(peer.IPBlock.CIDR); err != nil {
-		return &UnsupportedError{
-			Path: path + ".ipBlock.cidr", Message: fmt.Sprintf("%q is not a valid CIDR", peer.IPBlock.CIDR),
-		}
+		return refuse(path+".ipBlock.cidr", "%q is not a valid CIDR", peer.IPBlock.CIDR)
 	}
 	return nil
 }
@@ -209,12 +189,10 @@ func checkPVCTemplate(jetstream *v1beta1.JetStream) error {
 		return err
 	}
 	if storage, ok := resources.Requests[corev1.ResourceStorage]; !ok || storage.IsZero() {
-		return &UnsupportedError{Path: pathStorage, Message: "is required and must be greater than zero"}
+		return refuse(pathStorage, "is required and must be greater than zero")
 	}
 	if mode := template.Spec.VolumeMode; mode != nil && *mode == corev1.PersistentVolumeBlock {
-		return &UnsupportedError{
-			Path: path + ".spec.volumeMode", Message: "must be Filesystem: JetStream cannot use a raw block device",
-		}
+		return refuse(path+".spec.volumeMode", "must be Filesystem: JetStream cannot use a raw block device")
 	}
 	return nil
 }

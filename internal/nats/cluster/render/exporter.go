@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
@@ -31,29 +31,17 @@ func exporterOf(spec v1beta1.Exporter, defaults ExporterDefaults) (exporter, err
 	image.Repository = cmp.Or(image.Repository, defaults.Repository)
 	image.Tag = cmp.Or(image.Tag, defaults.Tag)
 	if image.Repository == "" {
-		return exporter{}, &UnsupportedError{
-			Path: "spec.exporter.image.repository", Message: "is required: the installation " +
-				"has no default exporter image; set this field, or set exporter.enabled to false",
-		}
+		return exporter{}, refuse("spec.exporter.image.repository",
+			"is required: the installation has no default exporter image; set this field, or set exporter.enabled to false")
 	}
-	out := exporter{
+	return exporter{
 		enabled: true,
 		image:   imageRef(image.Repository, image.Tag, image.Digest),
-		resources: corev1.ResourceRequirements{
-			Requests: corev1.ResourceList{
-				corev1.ResourceCPU:    resource.MustParse("10m"),
-				corev1.ResourceMemory: resource.MustParse("32Mi"),
-			},
-			Limits: corev1.ResourceList{
-				corev1.ResourceCPU:    resource.MustParse("100m"),
-				corev1.ResourceMemory: resource.MustParse("128Mi"),
-			},
-		},
-	}
-	if spec.Resources != nil {
-		out.resources = *spec.Resources
-	}
-	return out, nil
+		resources: ptr.Deref(spec.Resources, corev1.ResourceRequirements{
+			Requests: podspec.Resources("10m", "32Mi"),
+			Limits:   podspec.Resources("100m", "128Mi"),
+		}),
+	}, nil
 }
 
 func exporterContainer(e exporter) corev1.Container {

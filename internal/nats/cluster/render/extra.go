@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 // object is a decoded JSON object.
@@ -95,9 +96,7 @@ func (p *plan) addSecretConfig(secret object, text []byte) error {
 	generated := p.merged(configFor(*p, 0))
 	for _, key := range slices.Sorted(maps.Keys(extra)) {
 		if generated[key] != nil || secret[key] != nil {
-			return &UnsupportedError{
-				Path: pathSecret, Message: key + " is already set, and a Secret can only add top-level keys",
-			}
+			return refuse(pathSecret, "%s is already set, and a Secret can only add top-level keys", key)
 		}
 		secret[key] = extra[key]
 	}
@@ -140,10 +139,8 @@ func (p plan) baseFile() string {
 
 // ExtraConfigKey returns the key of the extra configuration Secret that the Pod mounts, or "".
 func ExtraConfigKey(pod corev1.PodSpec) string {
-	for _, volume := range pod.Volumes {
-		if volume.Name == volumeExtra && volume.Secret != nil && len(volume.Secret.Items) > 0 {
-			return volume.Secret.Items[0].Key
-		}
+	if secret := podspec.Volume(pod, volumeExtra).Secret; secret != nil && len(secret.Items) > 0 {
+		return secret.Items[0].Key
 	}
 	return ""
 }
@@ -153,12 +150,12 @@ func (p plan) parseExtra(path string, text []byte) (object, error) {
 	var extra object
 	text, err := yaml.YAMLToJSONStrict(text)
 	if err != nil || kjson.Unmarshal(text, &extra) != nil {
-		return nil, &UnsupportedError{Path: path, Message: "must be a YAML or JSON mapping without duplicate keys"}
+		return nil, refuse(path, "must be a YAML or JSON mapping without duplicate keys")
 	}
 	generated := p.merged(configFor(p, 0))
 	for _, key := range slices.Sorted(maps.Keys(extra)) {
 		if problem := extraProblem(path, key, extra[key], generated); problem != "" {
-			return nil, &UnsupportedError{Path: path, Message: problem}
+			return nil, refuse(path, "%s", problem)
 		}
 	}
 	return extra, nil

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"fmt"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -166,3 +167,7 @@ type UnsupportedError struct {
 
 // Error implements error.
 func (e *UnsupportedError) Error() string { return e.Path + ": " + e.Message }
+
+func refuse(path, format string, args ...any) error {
+	return &UnsupportedError{Path: path, Message: fmt.Sprintf(format, args...)}
+}

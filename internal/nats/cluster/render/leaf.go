@@ -179,8 +179,8 @@ func (p plan) resolverKind() v1beta1.ResolverKind {
 func (p plan) checkPreloads() error {
 	if len(p.cluster.Spec.LeafRemotes) > 0 && len(p.preloads) > 0 && p.pvc() == nil &&
 		p.resolverKind() == v1beta1.ResolverFull {
-		return &UnsupportedError{Path: "spec.jetstream.volumeClaimTemplate", Message: "is required on a leaf node that " +
-			"preloads accounts, which would lose their updates with each restart; add it, or set auth.resolver to Cache"}
+		return refuse("spec.jetstream.volumeClaimTemplate", "is required on a leaf node that "+
+			"preloads accounts, which would lose their updates with each restart; add it, or set auth.resolver to Cache")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ type limits struct {
 
 // limitsOf derives limits from the server's resources and applies the overrides in the spec.
 func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
-	limit, err := quantityAt(spec.Resources.Limits, corev1.ResourceMemory, "spec.resources.limits.memory")
+	limit, err := bytesOf(spec.Resources.Limits[corev1.ResourceMemory], "spec.resources.limits.memory")
 	if err != nil {
 		return limits{}, err
 	}
@@ -41,7 +41,7 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 	}
 	out.memory = percent(limit, percentMemoryStore)
 	if template := spec.JetStream.VolumeClaimTemplate; template != nil {
-		request, err := quantityAt(template.Spec.Resources.Requests, corev1.ResourceStorage, pathStorage)
+		request, err := bytesOf(template.Spec.Resources.Requests[corev1.ResourceStorage], pathStorage)
 		if err != nil {
 			return limits{}, err
 		}
@@ -61,8 +61,8 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 	// The file store may exceed the PVC request, because the volume can be larger or expanded later. The memory limit
 	// is enforced by the OOM killer.
 	if limit > 0 && out.memory > limit {
-		return limits{}, &UnsupportedError{Path: pathMaxMemory, Message: "is more than resources.limits.memory: " +
-			"the server would be killed before the store is full; lower it, or raise the limit"}
+		return limits{}, refuse(pathMaxMemory, "is more than resources.limits.memory: "+
+			"the server would be killed before the store is full; lower it, or raise the limit")
 	}
 	out.file, err = override(own.MaxFileStore, out.file, pathMaxFile)
 	return out, err
@@ -88,8 +88,7 @@ func ephemeralLimit(spec v1beta1.NatsClusterSpec) (int64, error) {
 	if spec.JetStream.VolumeClaimTemplate != nil {
 		return 0, nil
 	}
-	least, err := quantityAt(spec.Resources.Limits, corev1.ResourceEphemeralStorage,
-		"spec.resources.limits.ephemeral-storage")
+	least, err := bytesOf(spec.Resources.Limits[corev1.ResourceEphemeralStorage], "spec.resources.limits.ephemeral-storage")
 	size := sizeLimit(spec.PodTemplate.Spec)
 	if err != nil || size == nil || size.IsZero() {
 		return least, err
@@ -132,22 +131,13 @@ func override(own *resource.Quantity, derived int64, path string) (int64, error)
 	return bytesOf(*own, path)
 }
 
-// quantityAt returns the named resource in bytes, or zero if it is unset.
-func quantityAt(list corev1.ResourceList, name corev1.ResourceName, path string) (int64, error) {
-	quantity, ok := list[name]
-	if !ok {
-		return 0, nil
-	}
-	return bytesOf(quantity, path)
-}
-
 // bytesOf converts a quantity to bytes, rounding up. It rejects negative and overflowing values.
 func bytesOf(quantity resource.Quantity, path string) (int64, error) {
 	switch {
 	case quantity.Sign() < 0:
-		return 0, &UnsupportedError{Path: path, Message: "must not be negative"}
+		return 0, refuse(path, "must not be negative")
 	case quantity.CmpInt64(math.MaxInt64) >= 0: // the parser clamps larger values to MaxInt64
-		return 0, &UnsupportedError{Path: path, Message: "is too large: must be less than 8Ei"}
+		return 0, refuse(path, "is too large: must be less than 8Ei")
 	}
 	return quantity.Value(), nil
 }

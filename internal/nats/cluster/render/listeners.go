@@ -163,10 +163,10 @@ func serviceFrom(p plan, name string, from *v1beta1.ServiceTemplate, port corev1
 // checkListeners rejects settings with which nats-server does not start.
 func checkListeners(spec v1beta1.NatsClusterSpec) error {
 	if spec.Gateway != nil && spec.JetStream != nil && spec.Replicas == 1 {
-		return &UnsupportedError{Path: "spec.gateway", Message: "needs at least two servers if JetStream is enabled"}
+		return refuse("spec.gateway", "needs at least two servers if JetStream is enabled")
 	}
 	if size := spec.MaxPayload; size != nil && (size.CmpInt64(1<<10) < 0 || size.CmpInt64(64<<20) > 0) {
-		return &UnsupportedError{Path: "spec.maxPayload", Message: "must be from 1Ki to 64Mi"}
+		return refuse("spec.maxPayload", "must be from 1Ki to 64Mi")
 	}
 	return nil
 }

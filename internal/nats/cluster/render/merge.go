@@ -3,7 +3,6 @@ package render
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -30,7 +29,7 @@ func mergePod(base corev1.PodSpec, patch *runtime.RawExtension) (corev1.PodSpec,
 	}
 	merged, err := strategicMerge(base, raw)
 	if err != nil {
-		return corev1.PodSpec{}, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be merged: %v", err)}
+		return corev1.PodSpec{}, refuse(pathPodSpec, "cannot be merged: %v", err)
 	}
 	// The merge puts new containers first, but kubectl logs and exec take the first one.
 	slices.SortStableFunc(merged.Containers, func(a, b corev1.Container) int { return rank(a) - rank(b) })
@@ -63,23 +62,21 @@ func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 	}
 	raw, err := patch.MarshalJSON()
 	if err != nil {
-		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
+		return nil, nil, refuse(pathPodSpec, "is not a JSON object: %v", err)
 	}
 	if err := common.CheckDecodingCost[corev1.PodSpec](raw); err != nil {
-		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
+		return nil, nil, refuse(pathPodSpec, "cannot be read: %v", err)
 	}
 	var fields map[string]any
 	if err := unmarshalStrict(raw, &fields); err != nil {
-		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("is not a JSON object: %v", err)}
+		return nil, nil, refuse(pathPodSpec, "is not a JSON object: %v", err)
 	}
 	plain, err := json.Marshal(withoutDirectives(fields))
 	if err != nil {
-		return nil, nil, &UnsupportedError{Path: pathPodSpec, Message: fmt.Sprintf("cannot be read: %v", err)}
+		return nil, nil, refuse(pathPodSpec, "cannot be read: %v", err)
 	}
 	if err := unmarshalStrict(plain, &corev1.PodSpec{}); err != nil {
-		return nil, nil, &UnsupportedError{
-			Path: pathPodSpec, Message: fmt.Sprintf("is not a valid partial Pod spec: %v", err),
-		}
+		return nil, nil, refuse(pathPodSpec, "is not a valid partial Pod spec: %v", err)
 	}
 	return raw, fields, nil
 }

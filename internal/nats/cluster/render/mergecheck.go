@@ -15,7 +15,7 @@ import (
 func checkMerged(base, merged corev1.PodSpec) error {
 	for _, rule := range slices.Concat(podRules(base, merged), containerRules(base, merged), volumeRules(base, merged)) {
 		if rule.broken {
-			return &UnsupportedError{Path: pathPodSpec + "." + rule.field, Message: rule.message}
+			return refuse(pathPodSpec+"."+rule.field, "%s", rule.message)
 		}
 	}
 	return nil

@@ -171,12 +171,7 @@ func RoutesSecretOf(set *appsv1.StatefulSet) string {
 }
 
 func secretOf(pod corev1.PodSpec, name string) string {
-	for _, volume := range pod.Volumes {
-		if volume.Name == name && volume.Secret != nil {
-			return volume.Secret.SecretName
-		}
-	}
-	return ""
+	return ptr.Deref(podspec.Volume(pod, name).Secret, corev1.SecretVolumeSource{}).SecretName
 }
 
 // secretVolume mounts only the keys that the server reads, for its user and group alone.

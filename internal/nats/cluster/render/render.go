@@ -157,8 +157,8 @@ func planOf(in Input) (plan, error) {
 	// Without ca.crt, nats-server would verify peers against the system roots, and any publicly trusted certificate
 	// could join the cluster.
 	if in.RoutesTLS != nil && !in.RoutesTLS.CA {
-		return plan{}, &UnsupportedError{Path: "spec.routes.tls.secretRef", Message: "the Secret has no ca.crt, which the " +
-			"servers check each other against; add it"}
+		return plan{}, refuse("spec.routes.tls.secretRef",
+			"the Secret has no ca.crt, which the servers check each other against; add it")
 	}
 	p.routesTLS = orPlaceholder(in.RoutesTLS, MountedRoutesSecret(in.Cluster))
 	return p, nil
@@ -177,10 +177,7 @@ func listenerCertificates(in Input) map[string]*Certificate {
 // orPlaceholder substitutes a name-only certificate for one that is not ready, so that a TLS listener is never rendered
 // as plaintext.
 func orPlaceholder(certificate *Certificate, name string) *Certificate {
-	if certificate != nil {
-		return certificate
-	}
-	return &Certificate{SecretName: name}
+	return cmp.Or(certificate, &Certificate{SecretName: name})
 }
 
 // defaultTrue returns *b, or true if b is nil.

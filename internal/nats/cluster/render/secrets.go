@@ -65,7 +65,7 @@ func (p *plan) planEncryption(selected Keys, inline object) error {
 	current, validCurrent := takeKey(section, currentKeyNames)
 	previous, validPrevious := takeKey(section, previousKeyNames)
 	if !validCurrent || !validPrevious {
-		return &UnsupportedError{Path: pathInline, Message: "each jetstream encryption key must be one string"}
+		return refuse(pathInline, "each jetstream encryption key must be one string")
 	}
 	p.keys = Keys{current, previous}
 	js := p.cluster.Spec.JetStream
@@ -73,9 +73,7 @@ func (p *plan) planEncryption(selected Keys, inline object) error {
 		return nil
 	}
 	if cipher, _ := takeKey(section, []string{"cipher"}); p.keys != (Keys{}) || cipher != "" {
-		return &UnsupportedError{
-			Path: pathInline, Message: "spec.jetstream.encryption replaces the jetstream keys and cipher; remove them",
-		}
+		return refuse(pathInline, "spec.jetstream.encryption replaces the jetstream keys and cipher; remove them")
 	}
 	p.keys = selected
 	if js.Encryption.Cipher == v1beta1.CipherAES {

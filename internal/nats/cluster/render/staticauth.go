@@ -106,7 +106,7 @@ func (p *plan) planAccounts(revision string, secret object) error {
 	for path := range strings.FieldsSeq(`accounts authorization no_auth_user websocket.authorization mqtt.authorization
 		websocket.authentication mqtt.authentication websocket.no_auth_user mqtt.no_auth_user`) {
 		if len(lookUp(extra, strings.Split(path, ".")...)) > 0 {
-			return &UnsupportedError{Path: "spec.extraConfig", Message: path + " is replaced by spec.staticAuth; remove it"}
+			return refuse("spec.extraConfig", "%s is replaced by spec.staticAuth; remove it", path)
 		}
 	}
 	p.jetStreamAccounts = JetStreamAccounts(spec)

@@ -5,6 +5,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
 )
 
@@ -29,10 +30,5 @@ func AddStoreCheck(pod *corev1.PodSpec, image string) {
 
 // StoreCheckImage returns the image of the init container, or "" if the Pod has none.
 func StoreCheckImage(pod corev1.PodSpec) string {
-	for _, container := range pod.InitContainers {
-		if container.Name == storecheck.Command {
-			return container.Image
-		}
-	}
-	return ""
+	return podspec.Container(pod.InitContainers, storecheck.Command).Image
 }

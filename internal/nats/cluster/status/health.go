@@ -164,7 +164,5 @@ func blocksFirstElection(r Report, server observe.Server) bool {
 		return s.Retained(r.Cluster.CreationTimestamp.Time) || s.OtherPVC != nil
 	})
 	return r.Cluster.Spec.JetStream != nil && !known && !retained && r.Settled.MetaLeader == "" && !server.HasRun() &&
-		!slices.ContainsFunc(r.Cluster.Status.Servers, func(s v1beta1.ServerStatus) bool {
-			return s.Name == server.Name && s.Version != ""
-		})
+		observe.LastSeen(r.Cluster, server.Name).Version == ""
 }

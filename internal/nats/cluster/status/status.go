@@ -203,10 +203,7 @@ func EmptiedServers(cluster *v1beta1.NatsCluster, after v1beta1.NatsClusterStatu
 // serverEntries returns an entry for each existing or planned server. An unresponsive server keeps its last reported
 // values, so an empty version means that it was never seen running.
 func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
-	names := []string{}
-	for _, server := range servers.Existing() {
-		names = append(names, server.Name)
-	}
+	names := servers.Existing().Names()
 	for _, server := range planned(r) {
 		if !slices.Contains(names, server) {
 			names = append(names, server)
@@ -214,11 +211,8 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 	}
 	entries := make([]v1beta1.ServerStatus, 0, len(names))
 	for _, name := range names {
-		entry := v1beta1.ServerStatus{Name: name}
-		if i := slices.IndexFunc(r.Cluster.Status.Servers,
-			func(s v1beta1.ServerStatus) bool { return s.Name == name }); i >= 0 {
-			entry = r.Cluster.Status.Servers[i]
-		}
+		entry := observe.LastSeen(r.Cluster, name)
+		entry.Name = name
 		entry.Message = msgfmt.Truncate(whyUnready(r, servers.Get(name)), 1024)
 		entry.Ready = new(entry.Message == "")
 		entry.Joining, entry.Unsettled = trueOrNil(isJoining(r, entry)), trueOrNil(r.Settled.Concerns(name))
@@ -290,15 +284,11 @@ func commonVersion(r Report, next v1beta1.NatsClusterStatus) string {
 
 // configStatus keeps the reason of the last restart after it is done.
 func configStatus(r Report) v1beta1.ConfigStatus {
-	config := v1beta1.ConfigStatus{
+	return v1beta1.ConfigStatus{
 		Revision:      r.Rendered.Revision,
 		AppliedBy:     appliedBy(r),
-		RestartReason: r.Cluster.Status.Config.RestartReason,
+		RestartReason: cmp.Or(msgfmt.Truncate(r.RestartReason, 1024), r.Cluster.Status.Config.RestartReason),
 	}
-	if r.RestartReason != "" {
-		config.RestartReason = msgfmt.Truncate(r.RestartReason, 1024)
-	}
-	return config
 }
 
 // appliedBy returns Reload if any server received the revision by reload, and Restart otherwise.
@@ -337,9 +327,8 @@ const fastPollWindow = 10 * time.Minute
 
 // NextPoll returns the delay until the next reconcile, once the status is written. resync applies to a healthy cluster.
 func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
-	rolling := r.Rollout != nil && r.Rollout.Journal != nil
 	switch {
-	case r.busy(rolling, now):
+	case r.busy(now):
 		return step.WhenBusy
 	case r.Cluster.Status.Repair != nil && now.Sub(r.Cluster.Status.Repair.Since.Time) < fastPollWindow:
 		return step.WhenBusy
@@ -352,7 +341,7 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 }
 
 // busy reports whether an operation is expected to advance within seconds.
-func (r Report) busy(rolling bool, now time.Time) bool {
+func (r Report) busy(now time.Time) bool {
 	recent := func(since metav1.Time) bool { return now.Sub(since.Time) < fastPollWindow }
 	switch {
 	case r.Withdrawal.Open.Blocks(), len(r.Accounts.Pending) > 0:
@@ -363,5 +352,5 @@ func (r Report) busy(rolling bool, now time.Time) bool {
 		return !r.Removal.Wait.Blocks() || advancing
 	}
 	return len(r.Workload.Create)+len(r.Reload.Pending()) > 0 || r.BudgetStale ||
-		rolling && !r.Rollout.Paused && (r.Rollout.Journal.Gate == nil || recent(r.Rollout.Journal.Gate.Since))
+		isRolling(r) && !r.Rollout.Paused && (r.Rollout.Journal.Gate == nil || recent(r.Rollout.Journal.Gate.Since))
 }

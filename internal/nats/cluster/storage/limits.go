@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -39,12 +40,7 @@ func storesOf(server observe.Server, verdict settled.Verdict) (memory, file stor
 
 // limitsOf returns the resource limits of the nats container.
 func limitsOf(pod corev1.PodSpec) *corev1.ResourceList {
-	for _, container := range pod.Containers {
-		if container.Name == observe.Container {
-			return &container.Resources.Limits
-		}
-	}
-	return &corev1.ResourceList{}
+	return new(podspec.Container(pod.Containers, observe.Container).Resources.Limits)
 }
 
 // volumeSize returns the bytes that the Pod can store, or 0 if that is unknown.

@@ -10,8 +10,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
-	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -186,15 +184,8 @@ func (r *reconciler) dependents(ctx context.Context, object client.Object) (all 
 }
 
 // lookup returns the cached resources of one kind that have the index key.
-func (r *reconciler) lookup(ctx context.Context, k managed.Kind, key string) (found []reconcile.Request, err error) {
+func (r *reconciler) lookup(ctx context.Context, k managed.Kind, key string) ([]reconcile.Request, error) {
 	list := k.NewList()
-	err = r.access.Client.List(ctx, list, client.MatchingFields{index: key}, client.UnsafeDisableDeepCopy)
-	if err != nil {
-		return nil, err
-	}
-	err = meta.EachListItem(list, func(item runtime.Object) error {
-		found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(item.(client.Object))})
-		return nil
-	})
-	return found, err
+	err := r.access.Client.List(ctx, list, client.MatchingFields{index: key}, client.UnsafeDisableDeepCopy)
+	return manager.Requests(list), err
 }

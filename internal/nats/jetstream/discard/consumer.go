@@ -3,11 +3,11 @@ package discard
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
 )
 
 // ConsumerUpdate returns what replacing the configuration of a consumer discards. With a lower inactiveThreshold, that
@@ -132,40 +132,16 @@ func filters(consumer config.Config) []string {
 func Covers(patterns, subjects []string) bool {
 	return !slices.ContainsFunc(subjects, func(subject string) bool {
 		return !slices.Contains(patterns, subject) &&
-			!slices.ContainsFunc(patterns, func(pattern string) bool { return isSubset(subject, pattern) })
+			!slices.ContainsFunc(patterns, func(pattern string) bool { return wildcard.Covers(pattern, subject) })
 	})
-}
-
-func isSubset(subject, pattern string) bool {
-	want, patternRest, patternGoesOn := strings.Cut(pattern, ".")
-	token, rest, goesOn := strings.Cut(subject, ".")
-	switch {
-	case want == ">":
-		return true
-	case token == ">" || want != "*" && want != token || goesOn != patternGoesOn:
-		return false
-	}
-	return !goesOn || isSubset(rest, patternRest)
-}
-
-func overlaps(a, b string) bool {
-	first, restA, goesOnA := strings.Cut(a, ".")
-	second, restB, goesOnB := strings.Cut(b, ".")
-	switch {
-	case first == ">" || second == ">":
-		return true
-	case first != second && first != "*" && second != "*" || goesOnA != goesOnB:
-		return false
-	}
-	return !goesOnA || overlaps(restA, restB)
 }
 
 // Release returns the current subjects of a stream without those that overlap the wanted ones. Whatever both current
 // and desired match stays.
 func Release(current, desired, wanted []string) (kept []string) {
 	for _, subject := range current {
-		shared := slices.DeleteFunc(slices.Clone(desired), func(d string) bool { return !overlaps(subject, d) })
-		if slices.ContainsFunc(wanted, func(w string) bool { return overlaps(subject, w) }) &&
+		shared := slices.DeleteFunc(slices.Clone(desired), func(d string) bool { return !wildcard.Overlap(subject, d) })
+		if slices.ContainsFunc(wanted, func(w string) bool { return wildcard.Overlap(subject, w) }) &&
 			Covers([]string{subject}, shared) {
 			kept = append(kept, shared...)
 		} else {

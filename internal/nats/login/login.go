@@ -1,0 +1,63 @@
+// Package login has the settings with which the controllers and the backup agent connect to NATS.
+package login
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+)
+
+// Settings are the servers of a NatsConnection and the contents of its Secrets. All but Servers are optional.
+type Settings struct {
+	Servers []string `json:"servers"`
+	// TLS requires TLS, and HandshakeFirst starts it before the server's INFO message.
+	TLS            bool `json:"tls,omitempty"`
+	HandshakeFirst bool `json:"handshakeFirst,omitempty"`
+	// CA, Certificate and PrivateKey are in PEM format.
+	CA          []byte `json:"ca,omitempty"`
+	Certificate []byte `json:"certificate,omitempty"`
+	PrivateKey  []byte `json:"privateKey,omitempty"`
+	// Credentials is a credentials file. Seed is the seed of a user NKey, possibly with the markers of such a file.
+	Credentials []byte `json:"credentials,omitempty"`
+	Seed        []byte `json:"seed,omitempty"`
+	Username    string `json:"username,omitempty"`
+	Password    string `json:"password,omitempty"`
+	Token       string `json:"token,omitempty"`
+}
+
+// Options returns the options for TLS and authentication.
+func (s Settings) Options() ([]nats.Option, error) {
+	options := []nats.Option{nats.UserInfo(s.Username, s.Password), nats.Token(s.Token)}
+	if s.Credentials != nil {
+		options = append(options, nats.UserCredentialBytes(s.Credentials))
+	}
+	if s.Seed != nil {
+		pair, err := nkeys.ParseDecoratedUserNKey(s.Seed)
+		if err != nil {
+			return nil, err
+		}
+		public, _ := pair.PublicKey() // a parsed seed has one
+		options = append(options, nats.Nkey(public, pair.Sign))
+	}
+	if !s.TLS {
+		return options, nil
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if s.CA != nil {
+		config.RootCAs = x509.NewCertPool()
+		config.RootCAs.AppendCertsFromPEM(s.CA)
+	}
+	if s.Certificate != nil {
+		certificate, err := tls.X509KeyPair(s.Certificate, s.PrivateKey)
+		if err != nil {
+			return nil, err
+		}
+		config.Certificates = []tls.Certificate{certificate}
+	}
+	if s.HandshakeFirst {
+		options = append(options, nats.TLSHandshakeFirst())
+	}
+	return append(options, nats.Secure(config)), nil
+}

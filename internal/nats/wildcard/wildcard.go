@@ -1,0 +1,30 @@
+// Package wildcard compares NATS subjects that may contain wildcards.
+package wildcard
+
+import "strings"
+
+// Covers reports whether pattern matches everything that subject matches.
+func Covers[S ~string](pattern, subject S) bool {
+	want, patternRest, patternGoesOn := strings.Cut(string(pattern), ".")
+	token, rest, goesOn := strings.Cut(string(subject), ".")
+	switch {
+	case want == ">":
+		return true
+	case token == ">", want != "*" && want != token, goesOn != patternGoesOn:
+		return false
+	}
+	return !goesOn || Covers(patternRest, rest)
+}
+
+// Overlap reports whether some subject matches both a and b.
+func Overlap[S ~string](a, b S) bool {
+	first, restA, goesOnA := strings.Cut(string(a), ".")
+	second, restB, goesOnB := strings.Cut(string(b), ".")
+	switch {
+	case first == ">", second == ">":
+		return true
+	case first != second && first != "*" && second != "*", goesOnA != goesOnB:
+		return false
+	}
+	return !goesOnA || Overlap(restA, restB)
+}
