@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -47,7 +48,7 @@ func (l Listing) printInventory(p *view.Printer) {
 		copies = append(copies, []string{c.Kind, ItemName(c.Item), Age(c.StartedAt), Age(c.CheckedAt), count(c.Lacks)})
 	}
 	for _, c := range l.Held {
-		held = append(held, []string{c.Kind, ItemName(c.Item), c.Run, view.Size(c.Bytes), c.Reason, c.ReleaseToken})
+		held = append(held, []string{c.Kind, ItemName(c.Item), c.Run, msgfmt.Size(c.Bytes), c.Reason, c.ReleaseToken})
 	}
 	if len(l.Copies) > 0 {
 		p.Heading("Last verified copies")
@@ -123,7 +124,7 @@ func runRows(runs []v1alpha1.Run) [][]string {
 		rows = append(rows, []string{
 			run.Name, view.Age(ptr.Deref(run.StartedAt, metav1.Time{}).Time),
 			map[bool]string{true: verified, false: "no"}[run.Verified],
-			strconv.FormatInt(run.Items, 10), strconv.FormatInt(run.Entries, 10), view.Size(run.Bytes), run.ScheduleUID,
+			strconv.FormatInt(run.Items, 10), strconv.FormatInt(run.Entries, 10), msgfmt.Size(run.Bytes), run.ScheduleUID,
 		})
 	}
 	if !slices.ContainsFunc(runs, func(run v1alpha1.Run) bool { return run.ScheduleUID != runs[0].ScheduleUID }) {
@@ -146,7 +147,7 @@ func PrintItems(p *view.Printer, items []v1alpha1.Item, total int64) {
 		if item.Found != nil {
 			entries = count(*item.Found) + " of " + entries
 		}
-		rows = append(rows, []string{item.Kind, ItemName(item), entries, view.Size(item.Bytes), item.Run}[:len(rows[0])])
+		rows = append(rows, []string{item.Kind, ItemName(item), entries, msgfmt.Size(item.Bytes), item.Run}[:len(rows[0])])
 	}
 	if len(items) > 0 {
 		p.Table(rows)
@@ -232,6 +233,6 @@ func Step(status *v1alpha1.OperationStatus) string {
 		return string(status.Phase)
 	default:
 		return fmt.Sprintf("%s %s %s", status.Phase, view.Bar(int(progress.Done), int(progress.Total)),
-			view.Size(progress.Bytes))
+			msgfmt.Size(progress.Bytes))
 	}
 }

@@ -148,7 +148,7 @@ func (s *Schedule) print(p *view.Printer) {
 		p.Field(view.Yellow, "Last verified", "never")
 	} else {
 		p.Field(view.Green, "Last verified", fmt.Sprintf("%s ago: run %s, %s", view.Age(run.StartedAt.Time), run.Name,
-			view.Size(run.Bytes)))
+			msgfmt.Size(run.Bytes)))
 	}
 	if c := s.OldestCopy; c.Name != "" && c.Run != s.LastVerified.Name {
 		p.Field(view.Yellow, "Oldest copy", c.Kind+" "+backups.ItemName(c.Item)+": "+backups.Age(c.StartedAt))

@@ -142,17 +142,3 @@ func Age(t time.Time) string {
 	}
 	return duration.HumanDuration(max(time.Since(t), 0))
 }
-
-// Size returns a number of bytes in a binary unit.
-func Size(bytes int64) string {
-	size, unit := float64(bytes), ""
-	for _, larger := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if size >= 1024 {
-			size, unit = size/1024, larger
-		}
-	}
-	if unit == "" {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	return fmt.Sprintf("%.1f %s", size, unit)
-}

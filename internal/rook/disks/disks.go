@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 const (
@@ -67,7 +69,7 @@ func (d Disk) Bay() string {
 func (d Disk) StableName() string {
 	links := slices.DeleteFunc(slices.Clone(d.Links), func(link string) bool { return !strings.HasPrefix(link, byID) })
 	slices.Sort(links) // puts a link before its variants with a suffix
-	if link, found := find(links, d.hasSerialIn); found {
+	if link, found := lists.Lookup(links, d.hasSerialIn); found {
 		return link
 	}
 	return cmp.Or(append(links, d.Bay(), d.Path())...)
@@ -134,34 +136,27 @@ type Inventory struct {
 
 // Disk returns the disk with the given ID.
 func (i Inventory) Disk(id string) (Disk, bool) {
-	return find(i.Disks, func(d Disk) bool { return d.ID == id })
+	return lists.Lookup(i.Disks, func(d Disk) bool { return d.ID == id })
 }
 
 // DiskOf returns the disk that holds the data of the OSD with the given UUID.
 func (i Inventory) DiskOf(osdUUID string) (Disk, bool) {
-	return find(i.Disks, func(d Disk) bool { return slices.Contains(d.OSDs, osdUUID) })
+	return lists.Lookup(i.Disks, func(d Disk) bool { return slices.Contains(d.OSDs, osdUUID) })
 }
 
 // Volume returns the logical volume with the given LVM UUID.
 func (i Inventory) Volume(uuid string) (Volume, bool) {
-	return find(i.Volumes, func(v Volume) bool { return v.UUID == uuid })
+	return lists.Lookup(i.Volumes, func(v Volume) bool { return v.UUID == uuid })
 }
 
 // DBOf returns the DB volume of an OSD ID in the Ceph cluster, whatever UUID the OSD had.
 func (i Inventory) DBOf(fsid string, osd int) (Volume, bool) {
-	return find(i.Volumes, func(v Volume) bool { return v.IsDBOf(fsid, osd) })
+	return lists.Lookup(i.Volumes, func(v Volume) bool { return v.IsDBOf(fsid, osd) })
 }
 
 // VolumeOf returns the logical volume that has the role for the OSD with the given UUID.
 func (i Inventory) VolumeOf(osdUUID, role string) (Volume, bool) {
-	return find(i.Volumes, func(v Volume) bool { return v.OSDUUID == osdUUID && v.Role == role })
-}
-
-func find[T any](list []T, matches func(T) bool) (found T, ok bool) {
-	if i := slices.IndexFunc(list, matches); i >= 0 {
-		return list[i], true
-	}
-	return found, false
+	return lists.Lookup(i.Volumes, func(v Volume) bool { return v.OSDUUID == osdUUID && v.Role == role })
 }
 
 // A Layout is the way an OSD uses its disks. The zero value is a raw OSD.

@@ -3,6 +3,8 @@ package disks
 import (
 	"cmp"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // minSizePercent tolerates the small differences between models of one nominal size.
@@ -75,11 +77,11 @@ func Pair(vacancies []Vacancy, present []Disk, selector Selector) map[int]Match 
 }
 
 func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
-	if stale, found := find(present, v.isStale); found {
+	if stale, found := lists.Lookup(present, v.isStale); found {
 		return Match{Stale: &stale}
 	}
 	free = slices.DeleteFunc(slices.Clone(free), func(d Disk) bool { return !v.isCandidate(d, selector) })
-	if inBay, found := find(present, v.isInBay); found {
+	if inBay, found := lists.Lookup(present, v.isInBay); found {
 		free = append([]Disk{inBay}, free...)
 	}
 	lenient := v
@@ -101,7 +103,7 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 
 func (v Vacancy) accept(d Disk, free []Disk, selector Selector) Match {
 	isRival := func(other Disk) bool { return other.ID != d.ID && other.Blank && selector.Selects(other) }
-	if rival, found := find(free, isRival); found && v.Alone {
+	if rival, found := lists.Lookup(free, isRival); found && v.Alone {
 		return Match{Refused: []string{d.Path() + " fits, but Rook could use " + rival.String() + " until it is removed"}}
 	}
 	return Match{Disk: &d}

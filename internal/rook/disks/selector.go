@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A Selector is the device selection of a CephCluster for one Kubernetes node. The first of Devices, NameFilter,
@@ -53,7 +55,7 @@ func (s Selector) isForMetadata(d Disk) bool {
 }
 
 func (s Selector) entry(d Disk) (Device, bool) {
-	return find(s.Devices, func(device Device) bool { return d.IsNamed(device.Reference) })
+	return lists.Lookup(s.Devices, func(device Device) bool { return d.IsNamed(device.Reference) })
 }
 
 func matchesAny(pattern string, names ...string) bool {
@@ -85,7 +87,7 @@ func (s Selector) SelectsSuccessor(old Disk) bool {
 // Edit returns the change to the CephCluster that selects d instead of old, as an imperative clause.
 func (s Selector) Edit(old, d Disk) string {
 	// Changing the entry keeps its settings. A kernel name or a bay could meanwhile refer to another disk.
-	entry, listed := find(s.Devices, func(device Device) bool {
+	entry, listed := lists.Lookup(s.Devices, func(device Device) bool {
 		reference := device.Reference
 		return strings.HasPrefix(reference, byID) &&
 			(old.IsNamed(reference) || old.Serial != "" && strings.HasSuffix(reference, old.Serial))

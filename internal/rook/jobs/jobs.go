@@ -8,7 +8,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
@@ -106,9 +105,7 @@ func named(job *batchv1.Job) *batchv1.Job {
 func (b Builder) job(component string, command ...string) *batchv1.Job {
 	base := corev1.Container{
 		VolumeMounts: []corev1.VolumeMount{{Name: "agent", MountPath: agent.Dir}},
-		Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{
-			corev1.ResourceCPU: resource.MustParse("10m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
-		}},
+		Resources:    corev1.ResourceRequirements{Requests: podspec.Resources("10m", "64Mi")},
 		SecurityContext: &corev1.SecurityContext{
 			RunAsUser: new(nonRootUser), RunAsNonRoot: new(true), AllowPrivilegeEscalation: new(false),
 			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},

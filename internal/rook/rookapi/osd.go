@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -175,12 +176,7 @@ func Describe(d *appsv1.Deployment) OSD {
 
 // Daemon returns the container that runs the OSD, or an empty container.
 func Daemon(d *appsv1.Deployment) corev1.Container {
-	for _, container := range d.Spec.Template.Spec.Containers {
-		if container.Name == "osd" {
-			return container
-		}
-	}
-	return corev1.Container{}
+	return podspec.Container(d.Spec.Template.Spec.Containers, "osd")
 }
 
 func envOf(container corev1.Container, name string) string {

@@ -3,12 +3,11 @@ package garageoperator
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -71,9 +70,7 @@ func differences(path string, a, b any) (paths []string) {
 	if left == nil || right == nil {
 		return []string{path}
 	}
-	keys := slices.AppendSeq(slices.Collect(maps.Keys(left)), maps.Keys(right))
-	slices.Sort(keys)
-	for _, key := range slices.Compact(keys) {
+	for _, key := range sets.List(sets.KeySet(left).Union(sets.KeySet(right))) {
 		paths = append(paths, differences(path+"."+key, left[key], right[key])...)
 	}
 	return paths

@@ -1,6 +1,7 @@
 package helmchart
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path"
@@ -85,10 +86,7 @@ func (in installation) newLabels() map[string]string {
 
 func (c *conversion) convertPod() {
 	template, garage := c.set.Spec.Template.DeepCopy(), c.container()
-	config := c.takeEnv("GARAGE_CONFIG_FILE").Value
-	if config == "" {
-		config = "/etc/" + render.ConfigKey
-	}
+	config := cmp.Or(c.takeEnv("GARAGE_CONFIG_FILE").Value, "/etc/"+render.ConfigKey)
 	for _, mount := range garage.VolumeMounts {
 		if !c.usedMounts[mount.MountPath] && mount.MountPath != config && mount.MountPath != path.Dir(config) {
 			c.plan.Block("The mount at %s would be lost. Remove it from extraVolumeMounts", mount.MountPath)
