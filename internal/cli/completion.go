@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A completer returns the candidates for the next argument. It returns none on error.
@@ -47,15 +48,12 @@ func namesOf(kinds ...schema.GroupVersionKind) completer {
 	}
 }
 
-func clusterNames(ctx context.Context, s *kube.Session, args []string) (names []string) {
+func clusterNames(ctx context.Context, s *kube.Session, args []string) []string {
 	if len(args) > 0 {
 		return nil
 	}
 	found, _ := status.Read(ctx, s, "")
-	for _, cluster := range found.Clusters {
-		names = append(names, cluster.Name)
-	}
-	return names
+	return lists.Map(found.Clusters, func(cluster status.Cluster) string { return cluster.Name })
 }
 
 // memberNames completes the members of the cluster in the first argument, or of all clusters.

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -268,11 +269,8 @@ func (o *operation) recordItems(items []task.Item) {
 	o.Status.Total, o.Status.Items = total, convertItems(items, v1alpha1.MaxItems)
 }
 
-func convertItems(items []task.Item, limit int) (converted []v1alpha1.Item) {
-	for _, item := range items[:min(len(items), limit)] {
-		converted = append(converted, convertItem(item))
-	}
-	return converted
+func convertItems(items []task.Item, limit int) []v1alpha1.Item {
+	return lists.Map(items[:min(len(items), limit)], convertItem)
 }
 
 func convertItem(item task.Item) v1alpha1.Item {

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A route leads the selected items of one source to a NatsConnection or a GarageCluster.
@@ -135,8 +136,5 @@ func (r *route) checkPrefixes() error {
 }
 
 func runOf(runs []task.Run, name string) task.Run {
-	if i := slices.IndexFunc(runs, func(run task.Run) bool { return run.Name == name }); i >= 0 {
-		return runs[i]
-	}
-	return task.Run{}
+	return lists.FirstOrZero(runs, func(run task.Run) bool { return run.Name == name })
 }

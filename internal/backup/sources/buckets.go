@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -41,11 +42,8 @@ type Bucket struct {
 }
 
 // Targets returns the buckets as a Job needs them.
-func Targets(buckets []Bucket) (targets []task.Target) {
-	for _, bucket := range buckets {
-		targets = append(targets, bucket.Target)
-	}
-	return targets
+func Targets(buckets []Bucket) []task.Target {
+	return lists.Map(buckets, func(bucket Bucket) task.Target { return bucket.Target })
 }
 
 // settings is what a backup stores about a bucket.

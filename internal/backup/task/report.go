@@ -10,6 +10,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -211,10 +212,7 @@ func (i Item) Failed(format string, args ...any) Item {
 
 // Problems describes the first few items with their problems.
 func Problems(items []Item) string {
-	var clauses []string
-	for _, item := range items {
-		clauses = append(clauses, item.String()+": "+item.Problem)
-	}
+	clauses := lists.Map(items, func(item Item) string { return item.String() + ": " + item.Problem })
 	return msgfmt.Reasons(clauses)
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -127,7 +128,7 @@ func runRows(runs []v1alpha1.Run) [][]string {
 			strconv.FormatInt(run.Items, 10), strconv.FormatInt(run.Entries, 10), msgfmt.Size(run.Bytes), run.ScheduleUID,
 		})
 	}
-	if !slices.ContainsFunc(runs, func(run v1alpha1.Run) bool { return run.ScheduleUID != runs[0].ScheduleUID }) {
+	if lists.All(runs, func(run v1alpha1.Run) bool { return run.ScheduleUID == runs[0].ScheduleUID }) {
 		for i, row := range rows {
 			rows[i] = row[:len(row)-1]
 		}
@@ -170,10 +171,7 @@ func PrintUncounted(p *view.Printer, conflicts []v1alpha1.Item) {
 
 // PrintRenames writes the new name of each stream and bucket that a restore renames.
 func PrintRenames(p *view.Printer, spec v1alpha1.HoldfastRestoreSpec) {
-	var renames []v1alpha1.Rename
-	for _, target := range spec.NATS {
-		renames = append(renames, target.Rename...)
-	}
+	renames := lists.FlatMap(spec.NATS, func(target v1alpha1.NATSTarget) []v1alpha1.Rename { return target.Rename })
 	for _, target := range spec.Garage {
 		renames = append(renames, target.Rename...)
 	}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // logins are the fields of a NatsConnection that exclude each other, in the order of preference.
@@ -149,7 +150,7 @@ func (c *converter) referToNewSecret(spec tree, secret string, inline tree, logi
 }
 
 func (c *converter) keepOneLogin(spec tree) {
-	used := slices.DeleteFunc(slices.Clone(logins), func(login string) bool { return spec[login] == nil })
+	used := lists.Filter(logins, func(login string) bool { return spec[login] != nil })
 	if len(used) > 1 {
 		maps.DeleteFunc(spec, func(field string, _ any) bool { return slices.Contains(used[1:], field) })
 		c.omit("a NatsConnection has one login. Kept %s, and left out %s.", used[0], strings.Join(used[1:], " and "))
@@ -165,10 +166,7 @@ var (
 // splitURLs returns the URLs without credentials, and the kind of login that those were: "password", "token" or "".
 // A password can contain commas and any other delimiter, so everything from a scheme to the last @ is removed.
 func splitURLs(servers []any) (urls []any, login string, err error) {
-	var entries []string
-	for _, server := range servers {
-		entries = append(entries, strings.TrimSpace(server.(string)))
-	}
+	entries := lists.Map(servers, func(server any) string { return strings.TrimSpace(server.(string)) })
 	for part := range strings.SplitSeq(nextURL.ReplaceAllString(strings.Join(entries, ","), "\x00$1"), "\x00") {
 		scheme := urlScheme.FindString(part)
 		part = part[len(scheme):]

@@ -26,6 +26,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -121,10 +122,7 @@ func count(kind string, objects []unstructured.Unstructured, trusted accountSet)
 		if why == "" {
 			found.Ready++
 		}
-		var causes []string
-		for _, operation := range operationsOf(waits) {
-			causes = append(causes, operation.Causes...)
-		}
+		causes := lists.FlatMap(operationsOf(waits), func(operation Operation) []string { return operation.Causes })
 		if message := cmp.Or(msgfmt.Clauses(causes), why, msgfmt.Clauses(risks.OfStream(&object))); message != "" {
 			found.Problems = append(found.Problems,
 				Problem{Name: client.ObjectKeyFromObject(&object).String(), Ready: why == "", Message: message, Waits: waits})

@@ -25,6 +25,7 @@ import (
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -103,10 +104,7 @@ func (c *Cluster) Blocked() bool { return wait.NeedsUser(c.Waits) }
 
 // Member returns the named member, or nil.
 func (c *Cluster) Member(name string) *Member {
-	if i := slices.IndexFunc(c.Members, func(m Member) bool { return m.Name == name }); i >= 0 {
-		return &c.Members[i]
-	}
-	return nil
+	return lists.Find(c.Members, func(m Member) bool { return m.Name == name })
 }
 
 // A Member is a NATS server, Garage node or Ceph OSD.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Bucket is the configuration and usage of a bucket.
@@ -171,11 +173,7 @@ func (c *Client) ListBucketsInfo(ctx context.Context, from string, limit int) ([
 // ListBucketIDs returns the ID of every bucket.
 func (c *Client) ListBucketIDs(ctx context.Context) ([]string, error) {
 	buckets, err := c.ListBuckets(ctx)
-	ids := make([]string, len(buckets))
-	for i, bucket := range buckets {
-		ids[i] = bucket.ID
-	}
-	return ids, err
+	return lists.Map(buckets, func(bucket Bucket) string { return bucket.ID }), err
 }
 
 // GetBucket returns the bucket with the given ID, or ErrNoSuchBucket.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // WorkerState is the current activity of a worker.
@@ -129,15 +130,12 @@ func AwaitsRetry(workers []Worker, listed int) bool {
 }
 
 func findResyncBuffer(workers []Worker) (Worker, bool) {
-	if i := slices.IndexFunc(workers, func(w Worker) bool { return w.Name == ResyncBuffer }); i >= 0 {
-		return workers[i], true
-	}
-	return Worker{}, false
+	return lists.Lookup(workers, func(w Worker) bool { return w.Name == ResyncBuffer })
 }
 
 // SyncWorkers returns the table sync workers.
 func SyncWorkers(workers []Worker) []Worker {
-	return slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return !strings.HasSuffix(w.Name, SyncWorker) })
+	return lists.Filter(workers, func(w Worker) bool { return strings.HasSuffix(w.Name, SyncWorker) })
 }
 
 // Syncing reports whether a table sync worker is active or has queued work.

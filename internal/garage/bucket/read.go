@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // read observes a bucket with its markers. If only the list has them, drift checks that find nothing to change share a
@@ -78,8 +79,6 @@ func (s *syncer) removeMarker(ctx context.Context, old adminapi.Alias) error {
 	if err := s.record(s.Garage.RemoveBucketAlias(ctx, old)); err != nil {
 		return err
 	}
-	s.observed.Markers = slices.DeleteFunc(slices.Clone(s.observed.Markers), func(alias adminapi.Alias) bool {
-		return alias == old
-	})
+	s.observed.Markers = lists.Filter(s.observed.Markers, func(alias adminapi.Alias) bool { return alias != old })
 	return nil
 }

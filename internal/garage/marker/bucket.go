@@ -115,14 +115,9 @@ func Listed(buckets []adminapi.Bucket, id string) (markers []adminapi.Alias, fou
 func (b Bucket) IsFrom(id owner.ID) bool { return b.installation == short(id.String()) }
 
 // CountBuckets returns the number of buckets from the installation and the namespace of the identity.
-func CountBuckets(buckets []adminapi.Bucket, identity owner.Identity) (count int) {
+func CountBuckets(buckets []adminapi.Bucket, identity owner.Identity) int {
 	namespace := namespaceDigest(identity)
-	for _, bucket := range buckets {
-		if OfBucket(bucket).namespace == namespace {
-			count++
-		}
-	}
-	return count
+	return lists.Count(buckets, func(bucket adminapi.Bucket) bool { return OfBucket(bucket).namespace == namespace })
 }
 
 // Names reports whether this incarnation of a GarageBucket is the holder. Its status proves nothing.
@@ -143,9 +138,7 @@ func (b Bucket) Settings() (managed []string) {
 
 // Aliases returns those of the bucket's global aliases that the resource manages.
 func (b Bucket) Aliases(bucket adminapi.Bucket) []string {
-	return slices.DeleteFunc(slices.Clone(bucket.GlobalAliases), func(alias string) bool {
-		return short(alias) != b.alias
-	})
+	return lists.Filter(bucket.GlobalAliases, func(alias string) bool { return short(alias) == b.alias })
 }
 
 // FindBucket returns the ID of the bucket that carries the identity, or "". If the resource has retained several, it is

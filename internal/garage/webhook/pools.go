@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // validatePoolMember rejects a pool GarageNode that the live GarageCluster does not control.
@@ -56,10 +57,7 @@ func poolWarnings(old, object client.Object) (warnings admission.Warnings) {
 }
 
 func findPool(pools []v1beta2.NodeLocalPoolSpec, name string) *v1beta2.NodeLocalPoolSpec {
-	if i := slices.IndexFunc(pools, func(pool v1beta2.NodeLocalPoolSpec) bool { return pool.Name == name }); i >= 0 {
-		return &pools[i]
-	}
-	return nil
+	return lists.Find(pools, func(pool v1beta2.NodeLocalPoolSpec) bool { return pool.Name == name })
 }
 
 func newPoolNotes(cluster *v1beta2.GarageCluster, pool v1beta2.NodeLocalPoolSpec) (notes []string) {

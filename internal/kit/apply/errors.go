@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	kitowner "github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -40,11 +41,7 @@ func ForeignErrors(kind, namespace string, names []string) error {
 func Foreign(err error) []*ForeignError {
 	var joined interface{ Unwrap() []error }
 	if errors.As(err, &joined) {
-		var found []*ForeignError
-		for _, one := range joined.Unwrap() {
-			found = append(found, Foreign(one)...)
-		}
-		return found
+		return lists.FlatMap(joined.Unwrap(), Foreign)
 	}
 	if foreign, is := errors.AsType[*ForeignError](err); is {
 		return []*ForeignError{foreign}

@@ -73,12 +73,7 @@ func coversAt(set *fieldpath.Set, at fieldpath.PathElement, rendered any) bool {
 	case map[string]any:
 		return covers(below, rendered)
 	case []any:
-		for _, item := range rendered {
-			if !coversItem(below, item) {
-				return false
-			}
-		}
-		return true
+		return lists.All(rendered, func(item any) bool { return coversItem(below, item) })
 	default:
 		return false
 	}

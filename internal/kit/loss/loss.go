@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -76,20 +77,12 @@ func (l Loss) Without(other Loss) Loss {
 
 // Phrases describes every item.
 func (l Loss) Phrases() []string {
-	var phrases []string
-	for _, item := range l {
-		phrases = append(phrases, item.String())
-	}
-	return phrases
+	return lists.Map(l, Item.String)
 }
 
 // Names returns the name of every item.
 func (l Loss) Names() []string {
-	var names []string
-	for _, item := range l {
-		names = append(names, item.Name)
-	}
-	return names
+	return lists.Map(l, func(item Item) string { return item.Name })
 }
 
 // String describes the first five items and counts the rest. It is meant for events and other one-time messages.
@@ -98,9 +91,6 @@ func (l Loss) String() string { return msgfmt.Names(l.Phrases()) }
 // Objects names the first five objects without their counts, and counts the rest. Use it in a condition if the counts
 // can change while the action is blocked, so that a busy stream does not cause a status write in every reconcile.
 func (l Loss) Objects() string {
-	var names []string
-	for _, item := range l {
-		names = append(names, item.Kind+" "+item.Name)
-	}
+	names := lists.Map(l, func(item Item) string { return item.Kind + " " + item.Name })
 	return msgfmt.Names(names)
 }

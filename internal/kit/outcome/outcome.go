@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -138,10 +139,5 @@ func onlyConflicts(err error) bool {
 	if !errors.As(err, &joined) {
 		return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
 	}
-	for _, one := range joined.Unwrap() {
-		if !onlyConflicts(one) {
-			return false
-		}
-	}
-	return true
+	return lists.All(joined.Unwrap(), onlyConflicts)
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Ready reports whether the Pod's Ready condition is true. A terminating Pod can still be Ready.
@@ -19,12 +21,7 @@ func Container(pod *corev1.Pod, name string) *corev1.ContainerStatus {
 	if pod == nil {
 		return nil
 	}
-	for i := range pod.Status.ContainerStatuses {
-		if pod.Status.ContainerStatuses[i].Name == name {
-			return &pod.Status.ContainerStatuses[i]
-		}
-	}
-	return nil
+	return lists.Find(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Name == name })
 }
 
 // Stuck reports whether the Pod is unschedulable or has a container that cannot start.

@@ -5,6 +5,7 @@ package preview
 import (
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
@@ -80,11 +81,7 @@ func (s *Steps) Discard(cause string, lost loss.Loss) {
 
 // Loss returns everything that the steps discard.
 func (s Steps) Loss() loss.Loss {
-	var all loss.Loss
-	for _, step := range s {
-		all = append(all, step.Loss...)
-	}
-	return all
+	return lists.FlatMap(s, func(step Step) loss.Loss { return step.Loss })
 }
 
 // Has reports whether any step has one of the actions.

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -136,9 +137,7 @@ func (s *Session) publishWaits(problem *Problem) {
 	}
 	previous, ready := *waitsOf(s.saved), meta.FindStatusCondition(*conditionsOf(s.saved), ConditionReady)
 	if ready != nil && ready.ObservedGeneration != s.object.GetGeneration() { // an edit has ended the other waits
-		previous = slices.DeleteFunc(slices.Clone(previous), func(w common.Wait) bool {
-			return !slices.Contains(wait.Names(s.waits), w.Gate)
-		})
+		previous = lists.Filter(previous, func(w common.Wait) bool { return slices.Contains(wait.Names(s.waits), w.Gate) })
 	}
 	waits := wait.Publish(s.object, previous, s.Clock.Now(), s.waits, nil)
 	*waitsOf(s.object) = waits

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 )
@@ -175,24 +176,19 @@ func clean(text string) string { return msgfmt.Truncate(redact.Text(text), maxTe
 
 // Find returns the entry with the same operation, step and gate as w, or nil.
 func Find(waits common.Waits, w common.Wait) *common.Wait {
-	for i, other := range waits {
-		if other.Operation == w.Operation && other.Step == w.Step && other.Gate == w.Gate {
-			return &waits[i]
-		}
-	}
-	return nil
+	return lists.Find(waits, func(other common.Wait) bool {
+		return other.Operation == w.Operation && other.Step == w.Step && other.Gate == w.Gate
+	})
 }
 
 // Of returns the waits of the operations.
 func Of(waits common.Waits, operations ...string) common.Waits {
-	return slices.DeleteFunc(slices.Clone(waits), func(w common.Wait) bool {
-		return !slices.Contains(operations, w.Operation)
-	})
+	return lists.Filter(waits, func(w common.Wait) bool { return slices.Contains(operations, w.Operation) })
 }
 
 // ForUser returns the waits that need the user.
 func ForUser(waits common.Waits) common.Waits {
-	return slices.DeleteFunc(slices.Clone(waits), func(w common.Wait) bool { return !w.NeedsUser })
+	return lists.Filter(waits, func(w common.Wait) bool { return w.NeedsUser })
 }
 
 // NeedsUser reports whether any wait needs the user.

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // The usual values of Gate.Patience.
@@ -114,13 +116,8 @@ func (o Operation) Running(waits ...Wait) []Wait {
 }
 
 // Closed returns the waits that block, in order, or nil.
-func Closed(waits ...Wait) (closed []Wait) {
-	for _, w := range waits {
-		if w.Blocks() {
-			closed = append(closed, w)
-		}
-	}
-	return closed
+func Closed(waits ...Wait) []Wait {
+	return lists.Filter(waits, Wait.Blocks)
 }
 
 // Check runs every check, so that the user can fix all causes at once, and returns the waits that block. A check must
@@ -138,9 +135,6 @@ func Has(waits []Wait, gates ...Gate) bool {
 }
 
 // Names returns the names of the gates, in order.
-func Names(waits []Wait) (names []string) {
-	for _, w := range waits {
-		names = append(names, w.Gate.Name)
-	}
-	return names
+func Names(waits []Wait) []string {
+	return lists.Map(waits, func(w Wait) string { return w.Gate.Name })
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
@@ -145,12 +146,7 @@ func (v *Verdict) SettledExcept(exempt func(server string) bool) bool {
 // MissingRoutes returns a message for each responding server with too few routes, ignoring the server named except.
 // Without JetStream this is the only sign of a partition.
 func (v *Verdict) MissingRoutes(except string) []string {
-	var names []string
-	for _, name := range slices.Sorted(maps.Keys(v.Servers)) {
-		if name != except {
-			names = append(names, name)
-		}
-	}
+	names := lists.Filter(slices.Sorted(maps.Keys(v.Servers)), func(name string) bool { return name != except })
 	var why []string
 	for _, name := range names {
 		if knows := v.Servers[name].Remotes; knows < len(names)-1 {

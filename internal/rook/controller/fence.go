@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -24,10 +25,7 @@ func isFence(taint corev1.Taint) bool { return taint.Key == rookapi.FenceTaint }
 
 // fenceOwner returns the namespace whose replacement has tainted the node, or "".
 func fenceOwner(node *corev1.Node) string {
-	if i := slices.IndexFunc(node.Spec.Taints, isFence); i >= 0 {
-		return node.Spec.Taints[i].Value
-	}
-	return ""
+	return lists.FirstOrZero(node.Spec.Taints, isFence).Value
 }
 
 // syncFences taints exactly the nodes that need it. The trigger is created before a taint is removed and deleted

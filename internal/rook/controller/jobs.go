@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/rook/agent"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
@@ -53,10 +54,7 @@ func (s *scope) ensureJob(ctx context.Context, job *batchv1.Job) error {
 }
 
 func (s *scope) job(name string) *batchv1.Job {
-	if i := slices.IndexFunc(s.jobs, func(job batchv1.Job) bool { return job.Name == name }); i >= 0 {
-		return &s.jobs[i]
-	}
-	return nil
+	return lists.Find(s.jobs, func(job batchv1.Job) bool { return job.Name == name })
 }
 
 func (s *scope) deleteJob(ctx context.Context, job *batchv1.Job) error {

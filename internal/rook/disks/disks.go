@@ -57,17 +57,12 @@ func (d Disk) Path() string { return "/dev/" + d.Name }
 
 // Bay returns the link that names the port to which the disk is attached, or "" if there is none.
 func (d Disk) Bay() string {
-	for _, link := range d.Links {
-		if strings.HasPrefix(link, byPath) {
-			return link
-		}
-	}
-	return ""
+	return lists.FirstOrZero(d.Links, func(link string) bool { return strings.HasPrefix(link, byPath) })
 }
 
 // StableName returns the best reference to the disk for a CephCluster: preferably the link with its serial number.
 func (d Disk) StableName() string {
-	links := slices.DeleteFunc(slices.Clone(d.Links), func(link string) bool { return !strings.HasPrefix(link, byID) })
+	links := lists.Filter(d.Links, func(link string) bool { return strings.HasPrefix(link, byID) })
 	slices.Sort(links) // puts a link before its variants with a suffix
 	if link, found := lists.Lookup(links, d.hasSerialIn); found {
 		return link

@@ -80,7 +80,7 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 	if stale, found := lists.Lookup(present, v.isStale); found {
 		return Match{Stale: &stale}
 	}
-	free = slices.DeleteFunc(slices.Clone(free), func(d Disk) bool { return !v.isCandidate(d, selector) })
+	free = lists.Filter(free, func(d Disk) bool { return v.isCandidate(d, selector) })
 	if inBay, found := lists.Lookup(present, v.isInBay); found {
 		free = append([]Disk{inBay}, free...)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -180,12 +181,7 @@ func Daemon(d *appsv1.Deployment) corev1.Container {
 }
 
 func envOf(container corev1.Container, name string) string {
-	for _, variable := range container.Env {
-		if variable.Name == name {
-			return variable.Value
-		}
-	}
-	return ""
+	return lists.FirstOrZero(container.Env, func(variable corev1.EnvVar) bool { return variable.Name == name }).Value
 }
 
 // Mark records that a replacement is in progress and makes Rook skip the Deployment.

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/webhook"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A kindSchema is one of Holdfast's CRDs.
@@ -144,7 +145,7 @@ func (m *member) next() corev1.PodTemplateSpec {
 
 // running returns the members with a Pod.
 func (c *cluster) running() []*member {
-	return slices.DeleteFunc(slices.Clone(c.members), func(m *member) bool { return m.pod == nil })
+	return lists.Filter(c.members, func(m *member) bool { return m.pod != nil })
 }
 
 // convert derives s.clusters from s.objects. It needs neither the API server nor Garage.
@@ -279,10 +280,7 @@ func (c *cluster) pinAll(plan *takeover.Plan) {
 
 // pinDurability keeps Garage's own defaults for flushing and snapshots, as garage-operator does.
 func (c *cluster) pinDurability(plan *takeover.Plan) {
-	var nodes []*v1beta1.GarageNode
-	for _, m := range c.members {
-		nodes = append(nodes, m.node)
-	}
+	nodes := lists.Map(c.members, func(m *member) *v1beta1.GarageNode { return m.node })
 	before := fieldsOf(&c.Spec.Storage)
 	render.KeepGarageDefaults(&c.Spec.Storage, nodes...)
 	for name, value := range fieldsOf(&c.Spec.Storage) {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 const (
@@ -74,12 +75,9 @@ func (o objects) resources() (found []*object) {
 
 // get returns an object, or nil.
 func (o objects) get(kind, namespace, name string) *object {
-	for i := range o {
-		if o[i].GetName() == name && o[i].GetKind() == kind && o[i].GetNamespace() == namespace {
-			return &o[i]
-		}
-	}
-	return nil
+	return lists.Find(o, func(item object) bool {
+		return item.GetName() == name && item.GetKind() == kind && item.GetNamespace() == namespace
+	})
 }
 
 // as converts an object that the API server or its schema has validated.
@@ -89,11 +87,8 @@ func as[T any](from *object) *T {
 	return into
 }
 
-func typed[T any](from objects, kind string) (found []*T) {
-	for _, one := range from.of(kind) {
-		found = append(found, as[T](one))
-	}
-	return found
+func typed[T any](from objects, kind string) []*T {
+	return lists.Map(from.of(kind), func(one *object) *T { return as[T](one) })
 }
 
 // fieldsOf converts a pointer to an API struct.

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -101,12 +102,7 @@ func onHostsOf(members []*member, template corev1.PodTemplateSpec) corev1.PodTem
 func (s *Source) eachWorkload(do func(c *cluster, members []*member) error) error {
 	for _, saved := range s.objects.of(kindStatefulSet, kindDaemonSet) {
 		for _, c := range s.clusters {
-			var members []*member
-			for _, m := range c.running() {
-				if m.workload == saved {
-					members = append(members, m)
-				}
-			}
+			members := lists.Filter(c.running(), func(m *member) bool { return m.workload == saved })
 			if len(members) == 0 {
 				continue
 			}

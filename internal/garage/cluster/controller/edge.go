@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -49,10 +50,7 @@ func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.Garag
 	if view, _ := snap.Sites[0].View.Get(); !plan.Wanted && layout.Settled(view.History) {
 		return nil, nil
 	}
-	var causes []string
-	for _, w := range append(result.Waits, plan.Waits()...) {
-		causes = append(causes, w.Cause)
-	}
+	causes := lists.Map(append(result.Waits, plan.Waits()...), func(w wait.Wait) string { return w.Cause })
 	return wait.Closed(gateEdgeRoles.Closed(
 		"the removal of the gateway roles is waiting: " + cmp.Or(msgfmt.Clauses(causes), "the layout is syncing")).With(
 		wait.EditSpec("To leave the gateway roles in the layout instead, set spec.deletionPolicy to Destroy"))), nil

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -262,10 +263,7 @@ func (v view) skip() *Action {
 	if !v.requested(RequestSkip, hash) || len(late) == 0 || v.unskippable() != "" {
 		return nil
 	}
-	var names []string
-	for _, id := range late {
-		names = append(names, fmt.Sprintf("%.16s", id))
-	}
+	names := lists.Map(late, func(id adminapi.NodeID) string { return fmt.Sprintf("%.16s", id) })
 	return &Action{
 		Kind: Skip, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, AllowMissing: v.Request.AllowMissing != 0,
 		For: "continuing without acknowledgement from " + msgfmt.Names(names),

@@ -14,18 +14,14 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // Lost returns the persisted record of a lost node ID, and whether there is one.
 func Lost(cluster *v1beta2.GarageCluster, id adminapi.NodeID) (v1beta2.LostNode, bool) {
-	for _, lost := range cluster.Status.LostNodes {
-		if lost.NodeID == string(id) {
-			return lost, true
-		}
-	}
-	return v1beta2.LostNode{}, false
+	return lists.Lookup(cluster.Status.LostNodes, func(lost v1beta2.LostNode) bool { return lost.NodeID == string(id) })
 }
 
 // IsLost reports whether the operator has accepted that the node is permanently lost.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // listener is the bind address of one Garage API.
@@ -104,10 +105,5 @@ func (p *Plan) WebPort() int32 { return p.clientPort(deref(p.listeners.web)).Por
 
 // ListenerAt returns the port name of the listener with the given number, or "".
 func (p *Plan) ListenerAt(port int32) string {
-	for _, l := range p.listeners.all() {
-		if l.port == port {
-			return l.name
-		}
-	}
-	return ""
+	return lists.FirstOrZero(p.listeners.all(), func(l listener) bool { return l.port == port }).name
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redact"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
@@ -104,10 +105,7 @@ func (r Report) publish(now time.Time, problems ...wait.Wait) common.Waits {
 	if r.Processes != nil || len(problems) > 0 {
 		found[operationHealth] = problems
 	}
-	var waits []wait.Wait
-	for _, operation := range slices.Sorted(maps.Keys(found)) {
-		waits = append(waits, found[operation]...)
-	}
+	waits := lists.FlatMap(slices.Sorted(maps.Keys(found)), func(operation string) []wait.Wait { return found[operation] })
 	// In these states the other steps do not run for a long time, so nothing would end their waits.
 	halted := r.suspended() || r.Idle || wait.NeedsUser(wait.Publish(r.Cluster, previous, now, r.Failures, nil))
 	return wait.Publish(r.Cluster, previous, now, waits, func(operation string) bool {
@@ -144,10 +142,7 @@ func (r Report) finish(next *v1beta2.GarageClusterStatus, now time.Time, conditi
 
 func (r Report) warnings(ready metav1.Condition) (warnings []string) {
 	const maxWarnings, maxLength = 16, 2048
-	var nodes []*v1beta1.GarageNode
-	for _, node := range r.nodes() {
-		nodes = append(nodes, node.GarageNode)
-	}
+	nodes := lists.Map(r.nodes(), func(node observe.Node) *v1beta1.GarageNode { return node.GarageNode })
 	all := slices.Concat([]string{r.stranded()}, render.Risks(r.Cluster, nodes...), r.Warnings)
 	if ready.Status == metav1.ConditionTrue && len(r.Expansion.Waits) == 0 { // such as a PVC that is too large
 		all = append(all, msgfmt.Clauses(r.Expansion.Stuck))

@@ -7,6 +7,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -29,9 +30,6 @@ func (s *State) RecordPush(total int, behind []string, needed bool, now time.Tim
 }
 
 // bounded fits external text into a status list of at most count entries of size bytes.
-func bounded(list []string, count, size int) (result []string) {
-	for _, entry := range list[:min(len(list), count)] {
-		result = append(result, msgfmt.Truncate(entry, size))
-	}
-	return result
+func bounded(list []string, count, size int) []string {
+	return lists.Map(list[:min(len(list), count)], func(entry string) string { return msgfmt.Truncate(entry, size) })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -40,10 +41,7 @@ func Size(claims jwt.Claims) int {
 func Validate(claims jwt.Claims) error {
 	var results jwt.ValidationResults
 	claims.Validate(&results)
-	var problems []string
-	for _, err := range results.Errors() {
-		problems = append(problems, err.Error())
-	}
+	problems := lists.Map(results.Errors(), error.Error)
 	if len(problems) == 0 {
 		return nil
 	}

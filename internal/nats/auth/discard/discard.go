@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -40,29 +41,19 @@ func UserKey(key string) loss.Loss { return loss.Loss{loss.Unknown("user key", k
 // SigningKeys returns the loss of the JWTs whose signing key is in before and not in after. They cannot be counted,
 // because clients keep copies and anyone with the seed can issue more.
 func SigningKeys(before, after []string) loss.Loss {
-	var lost loss.Loss
-	for _, key := range sets.List(sets.New(before...).Delete(after...)) {
-		lost = append(lost, loss.Unknown("signing key", key, "JWT"))
-	}
-	return lost
+	return lists.Map(sets.List(sets.New(before...).Delete(after...)), func(key string) loss.Item {
+		return loss.Unknown("signing key", key, "JWT")
+	})
 }
 
 // Roles returns the loss of the JWTs of the users that have one of the roles.
 func Roles(names []v1beta1.RoleName) loss.Loss {
-	var lost loss.Loss
-	for _, name := range names {
-		lost = append(lost, loss.Unknown("role", string(name), "JWT"))
-	}
-	return lost
+	return lists.Map(names, func(name v1beta1.RoleName) loss.Item { return loss.Unknown("role", string(name), "JWT") })
 }
 
 // Claims returns the loss of the claims that an adoption drops.
 func Claims(paths []string) loss.Loss {
-	var lost loss.Loss
-	for _, path := range paths {
-		lost = append(lost, loss.Whole("claim", path))
-	}
-	return lost
+	return lists.Map(paths, func(path string) loss.Item { return loss.Whole("claim", path) })
 }
 
 // Preview predicts what the controller would discard for an edited object, which includes its live status.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/jwt/v2"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -26,13 +27,7 @@ type Stored struct {
 
 // Count returns the number of servers that replied with token.
 func (s Stored) Count(token string) int {
-	count := 0
-	for _, stored := range s.JWTs {
-		if stored == token {
-			count++
-		}
-	}
-	return count
+	return lists.Count(s.JWTs, func(stored string) bool { return stored == token })
 }
 
 // Lookup returns the JWTs that the servers store for an account.

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -105,10 +106,7 @@ type Failures map[string]string
 
 // String lists the first few failures.
 func (f Failures) String() string {
-	var causes []string
-	for _, name := range slices.Sorted(maps.Keys(f)) {
-		causes = append(causes, msgfmt.Because(name, f[name]))
-	}
+	causes := lists.Map(slices.Sorted(maps.Keys(f)), func(name string) string { return msgfmt.Because(name, f[name]) })
 	return msgfmt.Reasons(causes)
 }
 

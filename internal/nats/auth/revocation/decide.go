@@ -20,6 +20,7 @@ import (
 	"github.com/nats-io/jwt/v2"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -83,9 +84,7 @@ func Decide(account Account, pending []v1beta1.RevokedKey) Phase {
 }
 
 func covers(list jwt.RevocationList, pending []v1beta1.RevokedKey) bool {
-	return !slices.ContainsFunc(pending, func(key v1beta1.RevokedKey) bool {
-		return !list.IsRevoked(key.PublicKey, key.At.Time)
-	})
+	return lists.All(pending, func(key v1beta1.RevokedKey) bool { return list.IsRevoked(key.PublicKey, key.At.Time) })
 }
 
 // IsRejection reports whether a reason of an account's Ready condition means that no NatsOperator accepts it.

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -172,12 +173,7 @@ func (o Observation) LeafStatus(
 func (o Observation) serversWith(connections int, account string) int {
 	servers := 0
 	for _, reply := range o.Leafs {
-		count := 0
-		for _, leaf := range reply.Leafs {
-			if leaf.IsSpoke && leaf.Account == account {
-				count++
-			}
-		}
+		count := lists.Count(reply.Leafs, func(leaf monitorapi.Leaf) bool { return leaf.IsSpoke && leaf.Account == account })
 		if count >= connections {
 			servers++
 		}

@@ -88,17 +88,14 @@ func (s Servers) Running() Servers {
 
 // Existing returns the servers that have a StatefulSet.
 func (s Servers) Existing() Servers {
-	return slices.DeleteFunc(slices.Clone(s), func(server Server) bool { return server.StatefulSet == nil })
+	return lists.Filter(s, func(server Server) bool { return server.StatefulSet != nil })
 }
 
 // LastSeen returns what the status records about the named server.
 func LastSeen(cluster *v1beta1.NatsCluster, server string) v1beta1.ServerStatus {
-	for _, status := range cluster.Status.Servers {
-		if status.Name == server {
-			return status
-		}
-	}
-	return v1beta1.ServerStatus{}
+	return lists.FirstOrZero(cluster.Status.Servers, func(status v1beta1.ServerStatus) bool {
+		return status.Name == server
+	})
 }
 
 // Owns reports whether the cluster controls the object or can take it back. It is false for an object that is still

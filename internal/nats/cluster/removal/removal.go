@@ -33,6 +33,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -106,30 +107,18 @@ const cordonDelay = 3 * time.Second
 
 // Active returns the entry of the removal in progress, or nil.
 func Active(journal []v1beta1.RemovalStatus) *v1beta1.RemovalStatus {
-	for i := range journal {
-		if journal[i].Phase != v1beta1.RemovalRequested {
-			return &journal[i]
-		}
-	}
-	return nil
+	return lists.Find(journal, func(r v1beta1.RemovalStatus) bool { return r.Phase != v1beta1.RemovalRequested })
 }
 
 // Find returns the entry of the named server, or nil.
 func Find(journal []v1beta1.RemovalStatus, server string) *v1beta1.RemovalStatus {
-	for i := range journal {
-		if journal[i].Name == server {
-			return &journal[i]
-		}
-	}
-	return nil
+	return lists.Find(journal, func(r v1beta1.RemovalStatus) bool { return r.Name == server })
 }
 
 // Decide returns the next step.
 func Decide(in Input, now metav1.Time) Plan {
 	v := view{Input: in, journal: slices.Clone(in.Cluster.Status.Removals), spare: in.Cluster.Status.SpareServer, now: now}
-	v.Outdated = slices.DeleteFunc(slices.Clone(in.Outdated), func(name string) bool {
-		return name == render.SpareName(in.Cluster)
-	})
+	v.Outdated = lists.Filter(in.Outdated, func(name string) bool { return name != render.SpareName(in.Cluster) })
 	withdrawn := v.withdrawConsent()
 	var plan Plan
 	if name := v.choose(); name != "" {

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // metadataRevision is the key of server_metadata under which a server reports the revision that it runs:
@@ -167,11 +168,7 @@ func routes(p plan) []string {
 }
 
 func tags(from map[string]string) []string {
-	out := make([]string, 0, len(from))
-	for _, key := range slices.Sorted(maps.Keys(from)) {
-		out = append(out, key+":"+from[key])
-	}
-	return out
+	return lists.Map(slices.Sorted(maps.Keys(from)), func(key string) string { return key + ":" + from[key] })
 }
 
 // encodeJSON returns indented JSON without the HTML escapes that nats-server cannot read.

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Input is everything that the objects depend on.
@@ -115,12 +116,7 @@ type Output struct {
 
 // Server returns the named server and whether it is planned.
 func (o Output) Server(name string) (Server, bool) {
-	for _, server := range o.Servers {
-		if server.Name == name {
-			return server, true
-		}
-	}
-	return Server{}, false
+	return lists.Lookup(o.Servers, func(server Server) bool { return server.Name == name })
 }
 
 // Server holds the rendered objects of one server.

@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // checkMerged rejects podTemplate changes to the configuration, version, shutdown hook and derived limits, and to
@@ -116,11 +118,7 @@ func containerRules(base, merged corev1.PodSpec) []rule {
 }
 
 func containerNamed(spec corev1.PodSpec, name string) *corev1.Container {
-	i := slices.IndexFunc(spec.Containers, func(c corev1.Container) bool { return c.Name == name })
-	if i < 0 {
-		return nil
-	}
-	return &spec.Containers[i]
+	return lists.Find(spec.Containers, func(c corev1.Container) bool { return c.Name == name })
 }
 
 // samePort leaves hostPort and hostIP to the user.

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -176,10 +177,7 @@ func secretOf(pod corev1.PodSpec, name string) string {
 
 // secretVolume mounts only the keys that the server reads, for its user and group alone.
 func secretVolume(certificate *Certificate, keys ...string) corev1.VolumeSource {
-	items := make([]corev1.KeyToPath, 0, len(keys))
-	for _, key := range keys {
-		items = append(items, corev1.KeyToPath{Key: key, Path: key})
-	}
+	items := lists.Map(keys, func(key string) corev1.KeyToPath { return corev1.KeyToPath{Key: key, Path: key} })
 	return corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
 		SecretName:  certificate.SecretName,
 		Items:       items,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -44,9 +45,7 @@ func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 }
 
 func failures(waits common.Waits) common.Waits {
-	return slices.DeleteFunc(slices.Clone(waits), func(w common.Wait) bool {
-		return w.Reason != v1beta1.ReasonReconcileFailed
-	})
+	return lists.Filter(waits, func(w common.Wait) bool { return w.Reason == v1beta1.ReasonReconcileFailed })
 }
 
 func fromWaits(kind string, value metav1.ConditionStatus, waits common.Waits) metav1.Condition {

@@ -6,6 +6,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
@@ -18,10 +19,7 @@ import (
 // under load, so they keep it from becoming True, but not from staying so.
 func agreement(r Report) []metav1.Condition {
 	const kind = v1beta1.ConditionReplicasAgree
-	var messages []string
-	for _, d := range r.Damage.Streams {
-		messages = append(messages, d.Message)
-	}
+	messages := lists.Map(r.Damage.Streams, func(d v1beta1.DamagedStream) string { return d.Message })
 	stays := meta.IsStatusConditionTrue(r.Cluster.Status.Conditions, kind)
 	switch {
 	case r.Cluster.Spec.JetStream == nil:

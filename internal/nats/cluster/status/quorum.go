@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -69,11 +70,8 @@ func withQuorum(ready metav1.Condition, r Report, next v1beta1.NatsClusterStatus
 
 // countMembers returns the number of servers that count towards the quorum. Servers that are being added to a running
 // cluster do not count until they have started.
-func countMembers(next v1beta1.NatsClusterStatus) (members int) {
-	for _, entry := range next.Servers {
-		if entry.Version != "" || next.Version == "" {
-			members++
-		}
-	}
-	return members
+func countMembers(next v1beta1.NatsClusterStatus) int {
+	return lists.Count(next.Servers, func(entry v1beta1.ServerStatus) bool {
+		return entry.Version != "" || next.Version == ""
+	})
 }

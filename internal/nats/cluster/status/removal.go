@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
@@ -102,10 +103,7 @@ const (
 
 // unreplicatedStreams returns the streams to record for a server, so that they can be named after it is lost.
 func unreplicatedStreams(streams []string) []string {
-	var names []string
-	for _, name := range streams {
-		names = append(names, msgfmt.Truncate(name, maxStreamBytes))
-	}
-	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	names := lists.Map(streams, func(name string) string { return msgfmt.Truncate(name, maxStreamBytes) })
+	names = lists.Unique(names)
 	return names[:min(len(names), maxStreams)]
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -258,13 +259,7 @@ func planned(r Report) []string {
 }
 
 func countReady(entries []v1beta1.ServerStatus) int {
-	ready := 0
-	for _, entry := range entries {
-		if *entry.Ready {
-			ready++
-		}
-	}
-	return ready
+	return lists.Count(entries, func(entry v1beta1.ServerStatus) bool { return *entry.Ready })
 }
 
 // commonVersion returns the version that all planned servers report, or the previous value while they differ.

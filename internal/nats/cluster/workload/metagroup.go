@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -53,11 +54,8 @@ type gatewayRemote struct{ Name, URL string }
 func (g *gatewayConfig) open() bool { return g != nil && (len(g.Gateways) > 0 || !g.RejectUnknown) }
 
 // names returns the listed members. g may be nil.
-func (g *gatewayConfig) names() (names []string) {
-	for _, remote := range ptr.Deref(g, gatewayConfig{}).Gateways {
-		names = append(names, remote.Name)
-	}
-	return names
+func (g *gatewayConfig) names() []string {
+	return lists.Map(ptr.Deref(g, gatewayConfig{}).Gateways, func(remote gatewayRemote) string { return remote.Name })
 }
 
 // reachable returns the given members and, recursively, those that the Neighbors among them list, sorted.

@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
@@ -40,10 +41,7 @@ func (s *systemScope) observe(ctx context.Context, others neighbors) (*survey.Sn
 	if cluster := s.conn.ConnectedClusterName(); cluster != "" && cluster != state.Cluster {
 		state.Servers = nil
 	}
-	var known []string
-	for _, server := range state.Servers {
-		known = append(known, server.Name)
-	}
+	known := lists.Map(state.Servers, func(server v1beta1.ServerLoad) string { return server.Name })
 	return s.system().Cluster(ctx, known)
 }
 

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
@@ -28,7 +29,7 @@ const (
 )
 
 // Observe returns the state of a stream's origins, with the disconnected ones first.
-func Observe(stream *jsapi.Info) (list []v1beta1.OriginStatus) {
+func Observe(stream *jsapi.Info) []v1beta1.OriginStatus {
 	reported := slices.Clone(stream.Sources)
 	if stream.Mirror != nil {
 		reported = append(reported, *stream.Mirror)
@@ -40,9 +41,7 @@ func Observe(stream *jsapi.Info) (list []v1beta1.OriginStatus) {
 			reported = append(reported, origin)
 		}
 	}
-	for _, origin := range reported {
-		list = append(list, statusOf(origin, stream.Time))
-	}
+	list := lists.Map(reported, func(origin jsapi.Origin) v1beta1.OriginStatus { return statusOf(origin, stream.Time) })
 	rank := map[bool]int{true: 1}
 	slices.SortFunc(list, func(a, b v1beta1.OriginStatus) int {
 		return cmp.Or(rank[*a.Connected]-rank[*b.Connected], cmp.Compare(a.Name, b.Name), cmp.Compare(b.Lag, a.Lag))

@@ -42,6 +42,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -230,7 +231,7 @@ func (n Node) unprovedRole(report Report, ours func() referenceLayout) string {
 	}
 	if slices.ContainsFunc(roles, func(role adminapi.NodeRole) bool {
 		_, stores := role.Capacity.Storage()
-		return stores && !slices.ContainsFunc(want, func(tag string) bool { return !slices.Contains(role.Tags, tag) })
+		return stores && lists.All(want, func(tag string) bool { return slices.Contains(role.Tags, tag) })
 	}) {
 		return ""
 	}
@@ -305,13 +306,8 @@ func (n Node) confirmed() bool {
 	return n.Recorded != "" && report.ID == n.Recorded
 }
 
-func (in Input) countManaged() (count int) {
-	for _, node := range in.Nodes {
-		if !node.External {
-			count++
-		}
-	}
-	return count
+func (in Input) countManaged() int {
+	return lists.Count(in.Nodes, func(node Node) bool { return !node.External })
 }
 
 // countWithRole counts the responding nodes that have one of the given roles.

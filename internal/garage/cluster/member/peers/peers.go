@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -153,10 +154,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 		in.Static = nil // a bootstrap peer may be gone permanently, so it does not justify fast retries
 		return outcome.Outcome{Warnings: []string{err.Error()}, Incomplete: len(Decide(in)) > 0}
 	}
-	var names []string
-	for _, request := range requests {
-		names = append(names, request.Node)
-	}
+	names := lists.Map(requests, func(request Request) string { return request.Node })
 	env.Events.Action(snap.Cluster, nil, "PeersConnected", "Connect",
 		"Connected "+msgfmt.Names(names)+" to missing peers")
 	if snap.RolloutJournal() != nil {

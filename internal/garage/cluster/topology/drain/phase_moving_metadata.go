@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -48,10 +49,7 @@ const offloadGrace = 30 * time.Second
 // receives a new layout, and every ten minutes. Idle workers are not woken when the layout settles or when a row
 // arrives late. A tables repair wakes them, but does not cover every table.
 func (p *proof) awaitOffload(m *Member, left []string) stepResult {
-	var why []string
-	for _, name := range left {
-		why = append(why, fmt.Sprintf("%s still has rows in table %s", m.Name, name))
-	}
+	why := lists.Map(left, func(name string) string { return fmt.Sprintf("%s still has rows in table %s", m.Name, name) })
 	seen := blocked(GateEmpty.Closed(msgfmt.Reasons(why)).On(m.Name))
 	state, _ := m.State.Get() // known, since it reported rows
 	if p.j.SettledAt.IsZero() || p.now.Sub(p.j.SettledAt) < offloadGrace || adminapi.TableSyncPending(state.Workers) {

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -224,10 +225,7 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 			return closed
 		}
 	}
-	var ids []adminapi.NodeID
-	for _, node := range snap.Nodes {
-		ids = append(ids, observe.Recorded(node.GarageNode))
-	}
+	ids := lists.Map(snap.Nodes, func(node observe.Node) adminapi.NodeID { return observe.Recorded(node.GarageNode) })
 	task := rebuild.Task{Losses: ids, Parts: resync.IgnoreParts, EventReason: eventReason}
 	return rebuild.Advance(ctx, env, snap, &m.rebuild, task)
 }

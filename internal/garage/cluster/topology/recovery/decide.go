@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -82,11 +83,8 @@ type Plan struct {
 }
 
 // Waits returns the waits of all findings.
-func (p Plan) Waits() (waits []wait.Wait) {
-	for _, finding := range p.Findings {
-		waits = append(waits, finding.Wait)
-	}
-	return waits
+func (p Plan) Waits() []wait.Wait {
+	return lists.Map(p.Findings, func(finding Finding) wait.Wait { return finding.Wait })
 }
 
 type decision struct {

@@ -36,6 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
@@ -79,12 +80,7 @@ func (in Input) node(name string) Node {
 }
 
 func (n Node) claim(name string) *corev1.PersistentVolumeClaim {
-	for i := range n.Live {
-		if n.Live[i].Name == name {
-			return &n.Live[i]
-		}
-	}
-	return nil
+	return lists.Find(n.Live, func(p corev1.PersistentVolumeClaim) bool { return p.Name == name })
 }
 
 // Classes returns the StorageClass names of the PVCs that need expansion.
@@ -239,12 +235,7 @@ func (in Input) all() []volume {
 }
 
 func first(all []volume, is func(state) bool) string {
-	for _, one := range all {
-		if is(one.at) {
-			return one.node
-		}
-	}
-	return ""
+	return lists.FirstOrZero(all, func(one volume) bool { return is(one.at) }).node
 }
 
 // classify returns the PVC's state and, unless it is complete, an explanation.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -112,12 +113,7 @@ func (d *decision) do(p placement, kind Kind, id string) {
 
 // other returns another pool's slot on the same Node that satisfies the predicate.
 func (d *decision) other(p placement, is func(placement) bool) (placement, bool) {
-	for _, o := range d.byNode[p.Node] {
-		if o != p && is(o) {
-			return o, true
-		}
-	}
-	return placement{}, false
+	return lists.Lookup(d.byNode[p.Node], func(o placement) bool { return o != p && is(o) })
 }
 
 func (d *decision) planSlot(p placement) {
