@@ -5,6 +5,7 @@ package grants
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -55,17 +56,11 @@ func Limits(
 }
 
 func admits(grant natsv1beta1.NatsReferenceGrantSpec, from Referrer, to Referent) bool {
-	for _, f := range grant.From {
-		if (f != natsv1beta1.ReferenceGrantFrom{Group: from.Group, Kind: from.Kind, Namespace: from.Namespace}) {
-			continue
-		}
-		for _, t := range grant.To {
-			if t.Group == to.Group && t.Kind == to.Kind && (t.Name == "" || t.Name == to.Name) {
-				return true
-			}
-		}
+	referrer := natsv1beta1.ReferenceGrantFrom{Group: from.Group, Kind: from.Kind, Namespace: from.Namespace}
+	isTarget := func(t natsv1beta1.ReferenceGrantTo) bool {
+		return t.Group == to.Group && t.Kind == to.Kind && (t.Name == "" || t.Name == to.Name)
 	}
-	return false
+	return slices.Contains(grant.From, referrer) && slices.ContainsFunc(grant.To, isTarget)
 }
 
 // Refusal returns the condition message for a reference that no grant allows.
@@ -105,12 +100,8 @@ func Check(
 		return err
 	}
 	to := Referent{Group: gvk.Group, Kind: gvk.Kind, Namespace: ref.NamespaceFrom(from.Namespace), Name: ref.Name}
-	admitted, err := Admitted(ctx, reader, from, to)
-	if err != nil {
+	if admitted, err := Admitted(ctx, reader, from, to); admitted || err != nil {
 		return err
 	}
-	if !admitted {
-		return &DeniedError{From: from, To: to}
-	}
-	return nil
+	return &DeniedError{From: from, To: to}
 }

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
@@ -206,10 +207,7 @@ func (c *Client) sendCompressed(ctx context.Context, subject string, body []byte
 
 // Denied returns the last permissions violation that a server reported, or "". It explains requests that time out.
 func (c *Client) Denied() string {
-	if refused := c.refused.Load(); refused != nil {
-		return *refused
-	}
-	return ""
+	return ptr.Deref(c.refused.Load(), "")
 }
 
 // MarkSuspect makes the pool replace this connection on the next Get. Call it when most servers appear unresponsive,

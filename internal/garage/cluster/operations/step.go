@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -85,9 +83,7 @@ func emitResult(recorder events.Recorder, cluster *v1beta2.GarageCluster, last *
 		recorder.Action(cluster, nil, "OperationSucceeded", "RunOperation", note)
 		return
 	}
-	recorder.Report(cluster, []events.Event{
-		{Type: corev1.EventTypeWarning, Reason: "OperationFailed", Note: note + ": " + last.Error},
-	})
+	recorder.Warning(cluster, nil, "OperationFailed", "Reconcile", note+": "+last.Error)
 }
 
 func buildInput(ctx context.Context, snap observe.Snapshot, build layout.Builder) Input {

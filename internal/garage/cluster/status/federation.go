@@ -9,8 +9,10 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -50,19 +52,11 @@ func (r Report) fillRemotes(next *v1beta2.GarageClusterStatus, now time.Time) []
 }
 
 func (r Report) remoteStatus(remote v1beta2.RemoteCluster, connected bool, now time.Time) v1beta2.RemoteClusterStatus {
-	var nodes, healthy int32
 	view, _ := r.view()
-	for _, role := range view.Layout.Roles {
-		if role.Zone != remote.Zone {
-			continue
-		}
-		nodes++
-		if view.SeesUp(role.ID) {
-			healthy++
-		}
-	}
+	roles := lists.Filter(view.Layout.Roles, func(role adminapi.NodeRole) bool { return role.Zone == remote.Zone })
+	healthy := int32(lists.Count(roles, func(role adminapi.NodeRole) bool { return view.SeesUp(role.ID) }))
 	site := v1beta2.RemoteClusterStatus{
-		Name: remote.Name, Zone: remote.Zone, Connected: &connected, Nodes: &nodes, HealthyNodes: &healthy,
+		Name: remote.Name, Zone: remote.Zone, Connected: &connected, Nodes: new(int32(len(roles))), HealthyNodes: &healthy,
 	}
 	for _, before := range r.Cluster.Status.RemoteClusters {
 		switch {

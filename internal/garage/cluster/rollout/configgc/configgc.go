@@ -29,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -57,9 +58,8 @@ type Plan struct {
 
 // Decide returns the objects that are safe to delete.
 func Decide(in Input) Plan {
-	var plan Plan
 	if in.Rolling {
-		return plan
+		return Plan{}
 	}
 	configs, secrets := map[string]bool{}, map[string]bool{}
 	for _, template := range in.Templates {
@@ -68,17 +68,11 @@ func Decide(in Input) Plan {
 	for _, pod := range in.Pods {
 		addReferences(configs, secrets, pod.Spec)
 	}
-	for _, config := range in.Configs {
-		if !configs[config.Name] && !in.Rendered[config.Name] && config.DeletionTimestamp == nil {
-			plan.Configs = append(plan.Configs, config)
-		}
+	isUnusedConfig := func(config corev1.ConfigMap) bool {
+		return !configs[config.Name] && !in.Rendered[config.Name] && config.DeletionTimestamp == nil
 	}
-	for _, secret := range in.Secrets {
-		if !secrets[secret] && !in.Rendered[secret] {
-			plan.Secrets = append(plan.Secrets, secret)
-		}
-	}
-	return plan
+	isUnusedSecret := func(secret string) bool { return !secrets[secret] && !in.Rendered[secret] }
+	return Plan{Configs: lists.Filter(in.Configs, isUnusedConfig), Secrets: lists.Filter(in.Secrets, isUnusedSecret)}
 }
 
 // addReferences adds the ConfigMaps and Secrets that spec references to the given sets.

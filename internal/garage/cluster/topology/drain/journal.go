@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -73,25 +74,18 @@ func roundUpToPowerOfTen(count fact.Fact[uint64], previous *int64) *int64 {
 }
 
 func repairsToStatus(all []Repair) []v1beta2.DrainRepair {
-	var out []v1beta2.DrainRepair
-	for i := range all {
-		out = append(out, repairToStatus(&all[i]))
-	}
-	return out
+	return lists.Map(all, func(r Repair) v1beta2.DrainRepair { return repairToStatus(&r) })
 }
 
 func repairToStatus(r *Repair) v1beta2.DrainRepair {
 	if r == nil || r.At.IsZero() {
 		return v1beta2.DrainRepair{}
 	}
-	out := v1beta2.DrainRepair{
+	return v1beta2.DrainRepair{
 		NodeID: string(r.Node), Life: r.Incarnation, StartedAt: timeToStatus(r.At),
 		Baseline: new(toInt64(r.Baseline)), Worker: toInt64(r.Worker), DoneAt: timeToStatus(r.DoneAt),
+		Idle: lists.Map(r.Idle, toInt64),
 	}
-	for _, id := range r.Idle {
-		out.Idle = append(out.Idle, toInt64(id))
-	}
-	return out
 }
 
 func scanToStatus(l *ScanRecord) v1beta2.DrainListing {
@@ -125,12 +119,8 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 		Source:      repairFromStatus(stored.SourceRepair), Recount: repairFromStatus(stored.Recount),
 		FirstScan: scanFromStatus(stored.Listing), FinalScan: scanFromStatus(stored.LastListing),
 	}
-	for i := range stored.Copies {
-		j.Copies = append(j.Copies, *repairFromStatus(stored.Copies[i]))
-	}
-	for i := range stored.Checks {
-		j.Checks = append(j.Checks, *repairFromStatus(stored.Checks[i]))
-	}
+	repair := func(stored v1beta2.DrainRepair) Repair { return *repairFromStatus(stored) }
+	j.Copies, j.Checks = lists.Map(stored.Copies, repair), lists.Map(stored.Checks, repair)
 	for _, paced := range stored.Paced {
 		j.Unthrottled = append(j.Unthrottled, UnthrottledNode{
 			Node: adminapi.NodeID(paced.NodeID), Previous: uint64(paced.ResyncTranquility),
@@ -147,15 +137,12 @@ func repairFromStatus(stored v1beta2.DrainRepair) *Repair {
 	if stored.NodeID == "" {
 		return nil
 	}
-	r := &Repair{
+	return &Repair{
 		Node: adminapi.NodeID(stored.NodeID), Incarnation: stored.Life, At: timeFromStatus(stored.StartedAt),
 		Baseline: uint64(ptr.Deref(stored.Baseline, 0)),
 		Worker:   uint64(stored.Worker), DoneAt: timeFromStatus(stored.DoneAt),
+		Idle: lists.Map(stored.Idle, func(id int64) uint64 { return uint64(id) }),
 	}
-	for _, id := range stored.Idle {
-		r.Idle = append(r.Idle, uint64(id))
-	}
-	return r
 }
 
 func scanFromStatus(stored v1beta2.DrainListing) *ScanRecord {

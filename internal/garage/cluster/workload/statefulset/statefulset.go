@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
@@ -96,11 +97,7 @@ func controls(set backing.Workload, pod *corev1.Pod) bool {
 
 // Templates implements backing.Inventory.
 func (sets inventory) Templates() []corev1.PodTemplateSpec {
-	templates := make([]corev1.PodTemplateSpec, len(sets))
-	for i := range sets {
-		templates[i] = sets[i].Spec.Template
-	}
-	return templates
+	return lists.Map(sets, func(set appsv1.StatefulSet) corev1.PodTemplateSpec { return set.Spec.Template })
 }
 
 // Workload implements backing.Workload for a StatefulSet and the GarageNode that controls it.
