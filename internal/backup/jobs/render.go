@@ -7,6 +7,7 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -70,8 +71,10 @@ func (r Runner) render(spec Spec) *batchv1.Job {
 	template, metadata := spec.Template, r.Metadata(r.Status.Job.Name, spec.Operation)
 	agent := corev1.Container{
 		Name: Container, Image: r.Image, ImagePullPolicy: r.PullPolicy, Args: []string{taskDir + "/" + TaskKey},
-		Env:             []corev1.EnvVar{{Name: "TMPDIR", Value: scratchDir}, {Name: "HOME", Value: scratchDir}},
-		Resources:       *cmp.Or(template.Resources, &corev1.ResourceRequirements{Requests: podspec.Resources("100m", "256Mi")}),
+		Env: []corev1.EnvVar{{Name: "TMPDIR", Value: scratchDir}, {Name: "HOME", Value: scratchDir}},
+		Resources: *cmp.Or(template.Resources, &corev1.ResourceRequirements{Requests: corev1.ResourceList{
+			corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("256Mi"),
+		}}),
 		SecurityContext: podspec.Restricted(), TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: "task", MountPath: taskDir, ReadOnly: true}, {Name: "scratch", MountPath: scratchDir},

@@ -178,7 +178,9 @@ func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnecti
 	return e.dialing, err
 }
 
-func (p *Pool) attempt(ctx context.Context, key types.NamespacedName, e *entry, settings login.Settings, onProbation bool) {
+func (p *Pool) attempt(
+	ctx context.Context, key types.NamespacedName, e *entry, settings login.Settings, onProbation bool,
+) {
 	conn, err := p.dial(ctx, key, settings)
 	if err == nil && onProbation {
 		<-time.After(probation)

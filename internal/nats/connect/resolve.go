@@ -31,7 +31,9 @@ import (
 
 // Resolve reads the Secrets of connection, always from its own namespace. It returns a problem if one is missing or
 // invalid. secrets must be an uncached reader.
-func Resolve(ctx context.Context, secrets client.Reader, connection *natsv1beta1.NatsConnection) (login.Settings, error) {
+func Resolve(
+	ctx context.Context, secrets client.Reader, connection *natsv1beta1.NatsConnection,
+) (login.Settings, error) {
 	r := &reader{client: secrets, namespace: connection.Namespace, secrets: map[string]*corev1.Secret{}}
 	spec := connection.Spec
 	ca, pair, user := spec.TLS.CA.SecretKeyRef, spec.TLS.ClientCertificate, spec.Credentials.SecretKeyRef

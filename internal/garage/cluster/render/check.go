@@ -147,7 +147,8 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 		return refuseNode(node.Name, "metadata.name",
 			"must be at most %d of the characters a-z 0-9 -, and begin and end with a letter or digit", maxNodeName)
 	case !refersTo(node, p.cluster):
-		return refuseNode(node.Name, "spec.clusterRef", "must refer to GarageCluster %s in namespace %s", p.cluster.Name, p.cluster.Namespace)
+		return refuseNode(node.Name, "spec.clusterRef",
+			"must refer to GarageCluster %s in namespace %s", p.cluster.Name, p.cluster.Namespace)
 	case spec.Zone == "":
 		return refuseNode(node.Name, "spec.zone", "is required")
 	case (spec.Storage == nil) == (spec.External == nil):
@@ -155,7 +156,8 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 	}
 	if address := node.Spec.Network.RPCPublicAddr; address != "" {
 		if err := checkAddress("spec.network.rpcPublicAddr", address); err != nil {
-			return refuseNode(node.Name, "spec.network.rpcPublicAddr", "%q must be host:port with a port from 1 to 65535", address)
+			return refuseNode(node.Name, "spec.network.rpcPublicAddr",
+				"%q must be host:port with a port from 1 to 65535", address)
 		}
 	}
 	return nil

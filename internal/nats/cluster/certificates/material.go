@@ -104,7 +104,8 @@ func digestOf(secret *corev1.Secret, keys ...string) string {
 	sum := sha256.New()
 	for _, key := range keys {
 		data := secret.Data[key]
-		sum.Write(binary.BigEndian.AppendUint64(nil, uint64(len(data)))) // the length prefix keeps file boundaries unambiguous
+		// The length prefix keeps file boundaries unambiguous.
+		sum.Write(binary.BigEndian.AppendUint64(nil, uint64(len(data))))
 		sum.Write(data)
 	}
 	return hex.EncodeToString(sum.Sum(nil)[:8])

@@ -88,7 +88,8 @@ func ephemeralLimit(spec v1beta1.NatsClusterSpec) (int64, error) {
 	if spec.JetStream.VolumeClaimTemplate != nil {
 		return 0, nil
 	}
-	least, err := bytesOf(spec.Resources.Limits[corev1.ResourceEphemeralStorage], "spec.resources.limits.ephemeral-storage")
+	least, err := bytesOf(spec.Resources.Limits[corev1.ResourceEphemeralStorage],
+		"spec.resources.limits.ephemeral-storage")
 	size := sizeLimit(spec.PodTemplate.Spec)
 	if err != nil || size == nil || size.IsZero() {
 		return least, err

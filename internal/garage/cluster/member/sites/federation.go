@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -70,7 +69,7 @@ func addressOf(cluster *v1beta2.GarageCluster, at adminapi.Layout, remote admina
 		}
 	}
 	observed, _ := remote.Addr.Get()
-	return cmp.Or(render.TagValue(role.Tags, v1beta2.TagRPCAddress), templatedAddress(cluster, role), observed)
+	return cmp.Or(taggedAddress(role.Tags), templatedAddress(cluster, role), observed)
 }
 
 // podTag matches the tag with the Pod name of an operator-created node.
@@ -94,7 +93,7 @@ func templatedAddress(cluster *v1beta2.GarageCluster, role adminapi.Role) string
 // PublishedAddress returns the address at which other sites reach this one node, or "" if it has none.
 func PublishedAddress(snap observe.Snapshot, node observe.Node) string {
 	role, _ := snap.Plan.Role(node.GarageNode) // an invalid role has no tags
-	return cmp.Or(render.TagValue(role.Tags, v1beta2.TagRPCAddress), snap.Addresses[node.Name()], render.TagValue(node.GarageNode.Status.Tags, v1beta2.TagRPCAddress))
+	return cmp.Or(taggedAddress(role.Tags), snap.Addresses[node.Name()], taggedAddress(node.GarageNode.Status.Tags))
 }
 
 // Unpublished returns the nodes that other sites can reach only at a Pod address that is not declared routable.

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -127,6 +128,10 @@ func unseen(snap observe.Snapshot, view, local observe.Process) []adminapi.NodeS
 		_, isLocal := snap.Nodes.WithID(remote.ID)
 		return isLocal || !remote.Up || local.SeesUp(remote.ID) || remote.Role == nil && view.Layout.Version > 0
 	})
+}
+
+func taggedAddress(tags []string) string {
+	return render.TagValue(tags, v1beta2.TagRPCAddress)
 }
 
 // Diagnose returns a condition reason and message for the connection to a site.
