@@ -25,10 +25,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
-
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
@@ -121,44 +118,26 @@ func Decide(in Input, now time.Time) Plan {
 	return Plan{Round: round}
 }
 
-// Memory holds the current round of each cluster. It is lost when the operator restarts. The zero value is ready to
-// use.
+// Memory holds the current round of one cluster. It is lost when the operator restarts. The zero value is ready to use.
 type Memory struct {
-	mu     sync.Mutex
-	rounds map[types.UID]entry
-}
-
-// entry is a round and the fingerprint of the processes that took part in it.
-type entry struct {
+	round *Round
+	// processes is the fingerprint of the processes that took part in the round.
 	processes string
-	round     Round
 }
 
 // Observe returns the cluster's current round, or nil. It discards the round if the cluster is unhealthy or if
 // processes, a fingerprint of the running Garage processes, has changed.
-func (m *Memory) Observe(cluster types.UID, processes string, healthy bool) *Round {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	was, found := m.rounds[cluster]
-	if !found {
+func (m *Memory) Observe(processes string, healthy bool) *Round {
+	if m.round == nil || !healthy || m.processes != processes {
+		m.round = nil
 		return nil
 	}
-	if !healthy || was.processes != processes {
-		delete(m.rounds, cluster)
-		return nil
-	}
-	round := was.round
-	return &round
+	return new(*m.round)
 }
 
-// Store saves the round for the given cluster and process fingerprint.
-func (m *Memory) Store(cluster types.UID, processes string, round Round) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.rounds == nil {
-		m.rounds = map[types.UID]entry{}
-	}
-	m.rounds[cluster] = entry{processes: processes, round: round}
+// Store saves the round for the given process fingerprint.
+func (m *Memory) Store(processes string, round Round) {
+	m.round, m.processes = &round, processes
 }
 
 // Missing returns why the restarted member may still lack writes, or "" once the round is complete.
@@ -234,12 +213,12 @@ func probe(ctx context.Context, clientFor ClientFunc, member, restarted Member) 
 
 // Run starts or tracks the table sync that sends the restarted node the writes it missed. The cluster must be healthy.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, restarted string) outcome.Outcome {
-	uid, incarnations := snap.Cluster.UID, snap.Processes.Incarnations()
+	incarnations := snap.Processes.Incarnations()
 	node, _ := snap.Nodes.Get(restarted)
 	process, _ := snap.Processes.Of(restarted).Get()
 	in := Input{
 		Restarted:   Member{Name: restarted, ID: observe.Recorded(node.GarageNode)},
-		Round:       memory.Observe(uid, incarnations, true),
+		Round:       memory.Observe(incarnations, true),
 		RestartedAt: process.Started,
 		RPCTimeout:  cmp.Or(snap.Plan.RPCTimeout(), adminapi.DefaultRPCTimeout),
 	}
@@ -250,7 +229,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	now := env.Clock.Now() // no reply is older than this
 	in.Members = querySenders(ctx, env.Admin, snap, in)
 	if plan := Decide(in, now); !plan.Start {
-		memory.Store(uid, incarnations, plan.Round)
+		memory.Store(incarnations, plan.Round)
 		if plan.Round.Why == "" {
 			return step.Requeue(step.WhenActed, "the restarted node has caught up")
 		}
@@ -265,10 +244,10 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	}
 	if err := Act(ctx, connect, in, env.Clock.Now()); err != nil {
 		// The first call to a restarted peer often fails. The next reconcile reports the error and retries.
-		memory.Store(uid, incarnations, Round{Why: err.Error()})
+		memory.Store(incarnations, Round{Why: err.Error()})
 		return step.Requeue(step.WhenBusy, "the table sync did not start on every member")
 	}
-	memory.Store(uid, incarnations, Round{
+	memory.Store(incarnations, Round{
 		StartedAt: env.Clock.Now(), Why: "the other members have just started a table sync",
 	})
 	env.Events.Action(snap.Cluster, node.GarageNode, "CatchUpStarted", "SyncTables",

@@ -134,7 +134,7 @@ func TestStalledSyncReportsCauseAndDeadline(t *testing.T) {
 // A round stays valid only while the cluster is healthy and no process restarts.
 func TestMemory(t *testing.T) {
 	var m Memory
-	if m.Observe("c", "1", true) != nil {
+	if m.Observe("1", true) != nil {
 		t.Error("empty Memory returned a round")
 	}
 	for name, c := range map[string]struct {
@@ -146,16 +146,16 @@ func TestMemory(t *testing.T) {
 		"process restarted": {"2", true, false},
 		"cluster unhealthy": {"1", false, false},
 	} {
-		m.Store("c", "1", Round{StartedAt: now, Why: "x"})
-		m.Store("d", "1", Round{StartedAt: now})
-		if got := m.Observe("c", c.lives, c.whole); (got != nil) != c.kept || c.kept && got.Why != "x" {
+		m.Store("1", Round{StartedAt: now, Why: "x"})
+		if got := m.Observe(c.lives, c.whole); (got != nil) != c.kept || c.kept && got.Why != "x" {
 			t.Errorf("%s: %+v", name, got)
 		}
-		if again := m.Observe("c", "1", true); (again != nil) != c.kept {
+		if again := m.Observe("1", true); (again != nil) != c.kept {
 			t.Errorf("%s, after restoring the original state: %+v", name, again)
 		}
-		if other := m.Observe("d", "1", true); other == nil || Missing(other) != "" {
-			t.Errorf("%s: round of another cluster = %+v", name, other)
+		m.Store("1", Round{StartedAt: now})
+		if complete := m.Observe("1", true); Missing(complete) != "" {
+			t.Errorf("%s: complete round = %+v", name, complete)
 		}
 	}
 	if Missing(nil) == "" {

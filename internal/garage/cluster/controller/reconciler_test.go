@@ -51,6 +51,9 @@ func TestRecreatedClusterStartsWithEmptyMemory(t *testing.T) {
 	if r.memoryOf(cluster) != old {
 		t.Error("memory was lost between reconciles")
 	}
+	if r.memoryOf(&v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "h", UID: "other"}}) == old {
+		t.Error("two clusters share their memory")
+	}
 	cluster.UID = "new"
 	if r.memoryOf(cluster) == old {
 		t.Error("the previous cluster's memory was reused")

@@ -116,7 +116,7 @@ func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, la
 	if !out.Stops() && plan.CatchingUp {
 		out = catchup.Run(ctx, r.env, r.snap, &r.memory.CatchUp, plan.Next)
 		// Report the result now, because the next reconcile may wait for a probe before it writes the status.
-		round := r.memory.CatchUp.Observe(r.snap.Cluster.UID, r.snap.Processes.Incarnations(), true)
+		round := r.memory.CatchUp.Observe(r.snap.Processes.Incarnations(), true)
 		if plan.WaitingFor = in.CatchUp(plan.Next, catchup.Missing(round)); !plan.WaitingFor.Blocks() {
 			return r.rollOut(ctx, inputs, layoutPlan) // ends the step, after observing every node again
 		}

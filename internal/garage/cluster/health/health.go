@@ -10,10 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
-
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
@@ -157,34 +154,20 @@ func unseen(members []Member, report Report, without string) []string {
 	return slices.Sorted(maps.Values(wanted))
 }
 
-// Memory tracks how long each cluster has been continuously healthy. It is lost when the operator restarts, after which
-// two observations are needed again. The zero value is ready to use.
+// Memory tracks how long one cluster has been continuously healthy with the same processes. It is lost when the
+// operator restarts, after which two observations are needed again. The zero value is ready to use.
 type Memory struct {
-	mu    sync.Mutex
-	found map[types.UID]run
-}
-
-// run is an unbroken series of healthy observations of the same processes.
-type run struct {
 	processes string
 	since     time.Time
 }
 
 // Observe records an observation and returns the time since which the cluster has been healthy, or zero if it is
 // unhealthy. processes is a fingerprint of the running Garage processes; a change resets the time.
-func (m *Memory) Observe(cluster types.UID, processes string, isHealthy bool, now time.Time) time.Time {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (m *Memory) Observe(processes string, isHealthy bool, now time.Time) time.Time {
 	if !isHealthy {
-		delete(m.found, cluster)
-		return time.Time{}
+		*m = Memory{}
+	} else if m.since.IsZero() || m.processes != processes {
+		*m = Memory{processes: processes, since: now}
 	}
-	if was, found := m.found[cluster]; found && was.processes == processes {
-		return was.since
-	}
-	if m.found == nil {
-		m.found = map[types.UID]run{}
-	}
-	m.found[cluster] = run{processes: processes, since: now}
-	return now
+	return m.since
 }

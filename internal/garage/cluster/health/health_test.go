@@ -6,8 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
-
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -178,21 +176,19 @@ func TestMemory(t *testing.T) {
 	var m Memory
 	at := func(seconds int) time.Time { return time.Unix(int64(seconds), 0) }
 	for _, step := range []struct {
-		cluster, lives string
-		whole          bool
-		now            int
-		want           time.Time
+		lives string
+		whole bool
+		now   int
+		want  time.Time
 	}{
-		{"a", "1", false, 0, time.Time{}},
-		{"a", "1", true, 1, at(1)},
-		{"b", "1", true, 2, at(2)},
-		{"a", "1", true, 5, at(1)},
-		{"a", "2", true, 6, at(6)},
-		{"a", "2", false, 7, time.Time{}},
-		{"a", "2", true, 8, at(8)},
-		{"b", "1", true, 9, at(2)},
+		{"1", false, 0, time.Time{}},
+		{"1", true, 1, at(1)},
+		{"1", true, 5, at(1)},
+		{"2", true, 6, at(6)},
+		{"2", false, 7, time.Time{}},
+		{"2", true, 8, at(8)},
 	} {
-		if got := m.Observe(types.UID(step.cluster), step.lives, step.whole, at(step.now)); !got.Equal(step.want) {
+		if got := m.Observe(step.lives, step.whole, at(step.now)); !got.Equal(step.want) {
 			t.Errorf("%+v: since %v", step, got)
 		}
 	}

@@ -52,7 +52,7 @@ func RemoteMembers(snap observe.Snapshot) []Member {
 // long enough. It returns "" if the cluster is stable.
 func Unstable(snap observe.Snapshot, memory *Memory, now time.Time) string {
 	problem := Why(Members(snap), "")
-	since := memory.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), problem == "", now)
+	since := memory.Observe(snap.Processes.Incarnations(), problem == "", now)
 	if problem == "" && now.Sub(since) < StablePeriod {
 		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", StablePeriod)
 	}

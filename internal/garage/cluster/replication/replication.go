@@ -69,7 +69,7 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	observe.ForEach(len(m.members), func(i int) { m.members[i].read(ctx, env, snap, &m.dangling) })
 	m.track(snap)
 	m.unhealthy = health.Why(health.Members(snap), "")
-	m.missed = catchup.Missing(rounds.Observe(snap.Cluster.UID, snap.Processes.Incarnations(), m.unhealthy == ""))
+	m.missed = catchup.Missing(rounds.Observe(snap.Processes.Incarnations(), m.unhealthy == ""))
 	if m.missed == "" {
 		m.caughtUp()
 	}

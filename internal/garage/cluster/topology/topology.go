@@ -68,8 +68,8 @@ func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan l
 		return rollout.Input{}, err
 	}
 	healthy, incarnations := health.Why(in.Members, "") == "", snap.Processes.Incarnations()
-	in.HealthySince = b.Memory.Health.Observe(snap.Cluster.UID, incarnations, healthy, b.Env.Clock.Now())
-	in.Missed = catchup.Missing(b.Memory.CatchUp.Observe(snap.Cluster.UID, incarnations, healthy))
+	in.HealthySince = b.Memory.Health.Observe(incarnations, healthy, b.Env.Clock.Now())
+	in.Missed = catchup.Missing(b.Memory.CatchUp.Observe(incarnations, healthy))
 	if node, exists := snap.Nodes.Get(arbiter.InProgress(snap).Replacing); exists && node.Gateway() {
 		in.Missed = "" // it stores no objects, and Garage syncs buckets and keys every ten seconds
 	}

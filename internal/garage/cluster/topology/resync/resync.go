@@ -16,10 +16,8 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -167,34 +165,22 @@ func (s *memberProgress) allSeenIdle(workers []adminapi.Worker) bool {
 	return all
 }
 
-// Memory keeps each cluster's Progress between reconciles. It is not persisted, so observation starts over when the
+// Memory keeps one cluster's Progress between reconciles. It is not persisted, so observation starts over when the
 // operator restarts. The zero value is ready to use.
 type Memory struct {
 	Dangling Dangling
 
-	mu    sync.Mutex
-	found map[types.UID]version
-}
-
-type version struct {
-	number   uint64
+	version  uint64
 	progress Progress
 }
 
 // Progress returns the cluster's progress for a layout version, which the caller updates in place. A different version
 // starts empty. Only one reconcile at a time may use the result.
-func (m *Memory) Progress(cluster types.UID, number uint64) Progress {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if was, found := m.found[cluster]; found && was.number == number {
-		return was.progress
+func (m *Memory) Progress(version uint64) Progress {
+	if m.progress == nil || m.version != version {
+		m.version, m.progress = version, Progress{}
 	}
-	if m.found == nil {
-		m.found = map[types.UID]version{}
-	}
-	progress := Progress{}
-	m.found[cluster] = version{number, progress}
-	return progress
+	return m.progress
 }
 
 // Check blocks while blocks may still be moving after the last layout change, unless another change is safe regardless.
@@ -213,7 +199,7 @@ func Moving(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Me
 	case !current.SingleVersion:
 		return layout.GateBlocks.Closedf("layout version %d is still syncing", current.Version)
 	}
-	progress, holders := memory.Progress(snap.Cluster.UID, current.Version), dataHolders(snap)
+	progress, holders := memory.Progress(current.Version), dataHolders(snap)
 	if len(holders) < 2 && federationChanges(snap) == 0 { // a retiring site has blocks, but no role
 		return wait.Wait{}
 	}

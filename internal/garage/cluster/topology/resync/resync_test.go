@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
-
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -177,13 +175,12 @@ func TestWriteCheckDelay(t *testing.T) {
 
 func TestMemory(t *testing.T) {
 	var m Memory
-	m.Progress("a", 2)["x"] = &memberProgress{done: true}
+	m.Progress(2)["x"] = &memberProgress{done: true}
 	for _, c := range []struct {
-		store   string
 		version uint64
 		done    bool
-	}{{"a", 2, true}, {"b", 2, false}, {"a", 3, false}, {"a", 2, false}} {
-		if got := m.Progress(types.UID(c.store), c.version); got.Done("x") != c.done {
+	}{{2, true}, {3, false}, {2, false}} {
+		if got := m.Progress(c.version); got.Done("x") != c.done {
 			t.Errorf("%+v: done is %t", c, got.Done("x"))
 		}
 	}
