@@ -290,7 +290,7 @@ func TestStalledDrainNamesTheCause(t *testing.T) {
 	in.Drain = Drain{Stored: 4, Unclean: 1}
 	g.Expect(message(Decide(in))).To(gomega.Equal(before), "a change of the counts must cause no write")
 	in.Drain.Stored = 0
-	g.Expect(message(Decide(in))).To(gomega.HavePrefix("No PG remains"))
+	g.Expect(message(Decide(in))).To(gomega.HavePrefix("No PG remains on the OSD, but Ceph does not"))
 }
 
 func TestDeletingTheDeploymentCancels(t *testing.T) {

@@ -172,7 +172,7 @@ func (in Input) moving(unlimited, finite wait.Gate, format string, args ...any) 
 func (in Input) waitForDrain() Plan {
 	state, remedy := "PGs remain on the OSD, and some PGs in the cluster are not clean.", checkCeph
 	if in.Drain.Stored == 0 {
-		state = "No PG remains on the OSD, but some PGs in the cluster are not clean."
+		state = "No PG remains on the OSD, but Ceph does not yet report it as safe to destroy."
 	} else if in.Drain.Unclean == 0 {
 		// A PG for which CRUSH finds no other OSD stays active+clean+remapped.
 		state = "PGs remain on the OSD, but none is moving."
