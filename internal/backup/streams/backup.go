@@ -270,6 +270,7 @@ func (c *Client) completeLegacy(ctx context.Context, repo *repository.Repository
 		return nil, err
 	}
 	defer converted.close()
+	a.State.LastSeq = converted.State.LastSeq // the archive can have messages that replaced others during the snapshot
 	return c.complete(ctx, repo, converted)
 }
 
