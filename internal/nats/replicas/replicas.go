@@ -128,8 +128,10 @@ type Group struct {
 	Replicas []Replica
 	// Consumers maps the consumers of a stream that does not match to their leaders, which read their own replica.
 	Consumers map[string]string
-	// Position is the stream sequence of a consumer's last delivery.
-	Position uint64
+	// Position is the stream sequence of a consumer's last delivery. Passed also covers the messages that it skipped.
+	Position, Passed uint64
+	// Moving is true while the members change.
+	Moving bool
 	Finding
 }
 
@@ -226,7 +228,9 @@ func NeedsChoice(reason string) bool {
 
 // IsSole reports whether the server may have messages that no other server has.
 func IsSole(d v1beta1.DamagedStream, server string) bool {
-	if slices.Contains(d.Damaged, server) {
+	if d.Consumer != "" {
+		return false
+	} else if slices.Contains(d.Damaged, server) {
 		return d.Reason == v1beta1.ReasonReplicasDiverged || d.Reason == v1beta1.ReasonReplicasDiffer && len(d.Intact) == 0
 	}
 	return slices.Equal(d.Intact, []string{server})

@@ -51,7 +51,7 @@ func (v *Verdict) compare(groups []merged) {
 }
 
 func (v *Verdict) compareGroup(g merged) replicas.Group {
-	group := replicas.Group{Size: g.Replicas, Replicas: make([]replicas.Replica, len(g.holders))}
+	group := replicas.Group{Size: g.Replicas, Moving: g.Moving, Replicas: make([]replicas.Replica, len(g.holders))}
 	if g.Replicas == 1 && len(g.holders) == 1 { // a standalone server names no leader
 		group.Leader = g.holders[0].name
 	} else if g.claims == 1 {
@@ -59,6 +59,9 @@ func (v *Verdict) compareGroup(g merged) replicas.Group {
 	}
 	for i, h := range g.holders {
 		group.RaftGroup, group.Replicas[i].Server = cmp.Or(group.RaftGroup, h.RaftGroup), h.name
+		if cmp.Or(group.Leader, h.name) == h.name { // without a leader, any replica can become it
+			group.Passed = max(group.Passed, h.Passed)
+		}
 		if h.Contents != nil {
 			group.Replicas[i].Contents = *h.Contents
 		}
@@ -108,19 +111,29 @@ func (v *Verdict) HasFindings() bool {
 	return false
 }
 
-// Excusing returns the verdict for SettledExcept without the damaged replicas, which waiting does not make current.
+// Excusing returns the verdict for SettledExcept without what only a repair can settle: the lag of damaged replicas,
+// and the groups that have no majority without those that are out of Raft.
 func (v *Verdict) Excusing(damage []v1beta1.DamagedStream) *Verdict {
-	excused := map[string][]string{}
-	for _, d := range damage {
-		excused[v.Replicas[d.GroupReference].Title] = d.Damaged
-	}
 	next := *v
 	next.Groups = nil
 	for _, g := range v.Groups {
-		g.Servers = slices.DeleteFunc(slices.Clone(g.Servers), func(server string) bool {
-			return g.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(excused[g.Group], server)
+		rest := slices.DeleteFunc(slices.Clone(g.Servers), func(server string) bool {
+			return slices.ContainsFunc(damage, func(d v1beta1.DamagedStream) bool { return v.explains(d, g, server) })
 		})
-		next.Groups = append(next.Groups, g)
+		if g.Reason == v1beta1.ReasonGroupsCatchingUp {
+			g.Servers = rest
+		}
+		if g.Reason != v1beta1.ReasonGroupsLeaderless || len(rest) == len(g.Servers) || 2*len(rest) > len(g.Servers) {
+			next.Groups = append(next.Groups, g)
+		}
 	}
 	return &next
+}
+
+// explains reports whether the damage is why the server does not play its part in the group.
+func (v *Verdict) explains(d v1beta1.DamagedStream, g Unsettled, server string) bool {
+	title := v.Replicas[d.GroupReference].Title
+	outOfRaft := d.Reason == v1beta1.ReasonReplicasDiverged || d.Reason == v1beta1.ReasonRaftStateCorrupt
+	return slices.Contains(d.Damaged, server) &&
+		(outOfRaft && g.IsPartOf(title) || g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp)
 }

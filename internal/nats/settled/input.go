@@ -134,8 +134,8 @@ type Report struct {
 	RaftGroup string
 	// Contents describes a stream replica, and is nil for other groups.
 	Contents *replicas.Contents
-	// Position is the stream sequence of a consumer's last delivery, or 0.
-	Position uint64
+	// Position is the stream sequence of a consumer's last delivery, or 0. Passed also covers skipped messages.
+	Position, Passed uint64
 }
 
 // Member is one member of a group in another member's list.

@@ -229,6 +229,7 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 			}
 			group.Consumer = consumer.Name
 			a.addGroup(group, account.Name, consumer.WantedReplicas(stream), consumer.Cluster)
+			a.Reports[len(a.Reports)-1].Passed = consumer.Delivered.Sequence
 			if consumer.Delivered.Count > 0 { // a new consumer can start at any sequence
 				a.Reports[len(a.Reports)-1].Position = consumer.Delivered.Sequence
 			}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"path"
 	"path/filepath"
@@ -43,13 +44,21 @@ type disks struct {
 	t *testing.T
 	// stores has each server's JetStream directory while it is stopped.
 	stores map[string]string
+	// login is the user information of client URLs.
+	login string
 }
 
 func startDisks(t *testing.T, count int) *disks {
 	t.Helper()
+	return startDisksWith(t, count, "")
+}
+
+// startDisksWith takes a spec.staticAuth with appUser, or "".
+func startDisksWith(t *testing.T, count int, auth string) *disks {
+	t.Helper()
 	tier.FullOnly(t)
 	t.Parallel()
-	l := &disks{newLab(t), t, map[string]string{}}
+	l := &disks{newLab(t), t, map[string]string{}, ""}
 	l.kubelet = kubelet.Start(t, l.Env.Config, kubelet.Options{
 		Namespace: l.Namespace, Servers: kubelet.ServersFromEnv(t),
 		Init: func(container corev1.Container, root string) error {
@@ -57,7 +66,11 @@ func startDisks(t *testing.T, count int) *disks {
 		},
 	})
 	l.stopControllers = l.startController(controllerOptions{storeCheckImage: "controller:1"})
-	l.Add(withJetStream("demo", 3))
+	cluster := withJetStream("demo", 3)
+	if auth != "" {
+		cluster.Spec.StaticAuth, l.login = l.staticAuth(auth), url.UserPassword("app", oldPassword).String()+"@"
+	}
+	l.Add(loginSecret(), cluster)
 	l.untilSteady("demo")
 	l.untilMeshed(trio...)
 	for _, server := range trio {
@@ -79,7 +92,7 @@ func (l *disks) ok(_ any, err error) {
 
 func (l *disks) use(do func(jetstream.JetStream) error) {
 	l.Helper()
-	js, end := connect(l.t, l.clientURL(trio...))
+	js, end := connect(l.t, strings.ReplaceAll(l.clientURL(trio...), "//", "//"+l.login))
 	defer end()
 	l.ok(nil, do(js))
 }

@@ -39,7 +39,7 @@ func trusting(operator *testjwt.Operator, accounts ...testjwt.Account) map[strin
 func (f *fixture) documentedPermissions() (p jwt.Permissions) {
 	guide, err := os.ReadFile("../../../docs/how-to/jetstream-connections.md")
 	f.Must(err)
-	p.Pub.Allow = regexp.MustCompile(`\$JS\.API[A-Z.*]+`).FindAllString(string(guide), -1)
+	p.Pub.Allow = regexp.MustCompile(`\$JS\.(API|SNAPSHOT)[A-Z.*>]+`).FindAllString(string(guide), -1)
 	p.Sub.Allow = regexp.MustCompile(`_INBOX[a-z.>-]+`).FindAllString(string(guide), -1)
 	f.Expect(p.Pub.Allow).NotTo(gomega.BeEmpty())
 	f.Expect(p.Sub.Allow).To(gomega.ConsistOf("_INBOX.jetstream-controller.>"))

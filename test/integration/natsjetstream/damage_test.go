@@ -3,7 +3,10 @@
 package natsjetstream
 
 import (
+	"encoding/binary"
+	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -55,4 +59,82 @@ func TestEvacuationLeavesADamagedStream(t *testing.T) {
 	f.await(f.sample("jetstream-evacuation.yaml")[0], "Ready=False/StreamDamaged", "/big")
 	f.Expect(f.located(f.audit, "log")()).To(gomega.MatchRegexp(inWest))
 	f.Expect(f.sent(moveRequest)).To(gomega.Equal(1))
+}
+
+func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
+	tier.FullOnly(t)
+	f := newSupercluster(t, 3, 3)
+	f.run(f.user, f.intercept)
+	damage := map[string]func([]byte) []byte{
+		"length":  func(b []byte) []byte { b[2] ^= 0x10; return b },
+		"payload": func(b []byte) []byte { b[1000] ^= 1; return b },
+		"empty":   func([]byte) []byte { return nil },
+		"cut":     func(b []byte) []byte { return b[:binary.LittleEndian.Uint32(b)] },
+	}
+	streams, server := map[string]object{}, f.servers[2]
+	for name := range damage { // without a duplicate window, a starting server reads no old block
+		streams[name] = f.createSynced("Stream", name, onOrders+"replicas: 3, duplicates: 100ms")
+		f.Must(realnats.Publish(t.Context(), f.js, name, 1, 900))
+	}
+	f.Must(server.Stop())
+	for name, change := range damage {
+		file := filepath.Join(filepath.Dir(server.Log()), "jetstream/jetstream", f.orders.Key, "streams", name, "msgs/2.blk")
+		block, err := os.ReadFile(file)
+		f.Must(err)
+		f.Must(os.WriteFile(file, change(block), 0o600))
+	}
+	f.Must(server.Start())
+	for name := range damage {
+		f.Expect(realnats.Lead(t.Context(), f.js, name, server.Name)).
+			To(gomega.HaveField("CachedInfo().State.Msgs", uint64(900)), name)
+	}
+	for name, edit := range map[string]string{
+		"length": "placement: {cluster: west}", "empty": "replicas: 1", "cut": "replicas: 2",
+	} {
+		f.edit(streams[name], edit, "Synced=False/StreamDamaged", "east-2 did not pass")
+		f.Expect(f.stream(name).Cluster.Replicas).To(gomega.HaveLen(2))
+	}
+	f.await(f.sample("jetstream-evacuation.yaml")[0], "Ready=False/StreamDamaged", "invalid checksum")
+	f.Expect(f.sent(moveRequest)).To(gomega.BeZero())
+
+	t.Log("With an intact leader, each change completes.")
+	for name := range damage {
+		f.Must(jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(t.Context(), name, "", "east-0"))
+	}
+	for _, name := range []string{"length", "payload", "empty"} {
+		f.Eventually(f.located(f.js, name)).Should(gomega.MatchRegexp(`^west-\d messages=900`), name)
+		f.Must(realnats.ReadReplicas(t.Context(), f.js, name, 900, f.stream(name).Cluster.Leader))
+	}
+}
+
+func TestBalancersLeaveADamagedStream(t *testing.T) {
+	tier.FullOnly(t)
+	f := newSupercluster(t, 4)
+	cluster := &clusterv1beta1.NatsCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "east"},
+		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 4},
+	}
+	f.Must(f.Client.Create(t.Context(), cluster))
+	f.run(f.user, f.intercept)
+	f.place(f.js, "single", 1, "east-3") // an account sees only the servers of its streams
+	for i := range 3 {
+		stream := f.ledgerStream(i)
+		f.unpin(stream)
+		cluster.Status.DamagedStreams = append(cluster.Status.DamagedStreams, clusterv1beta1.DamagedStream{
+			GroupReference: clusterv1beta1.GroupReference{Stream: stream.GetName()}, ID: strconv.Itoa(i), Message: "damaged",
+			Created: f.stream(stream.GetName()).Created.UTC().Format(time.RFC3339Nano),
+			Reason:  clusterv1beta1.ReasonMessagesMissing,
+		})
+	}
+	f.pileLeaders(3)
+	f.Must(f.Client.Status().Update(t.Context(), cluster))
+	for kind, connection := range map[string]string{"SystemBalancer": onSystem, "Balancer": onOrders} {
+		f.await(f.create(kind, "east", connection+"interval: 1s, moves: {placement: true}"), balanced)
+	}
+	replicaMoves := func() int { return f.sent(moveRequest) + f.sent("PEER.EVACUATE") }
+	f.Expect(f.leaderMoves() + replicaMoves() + f.sent("SNAPSHOT")).To(gomega.BeZero())
+	f.Must(f.Client.Delete(t.Context(), cluster))
+	f.Eventually(replicaMoves).ShouldNot(gomega.BeZero())
+	f.Expect(f.sent("SNAPSHOT")).NotTo(gomega.BeZero())
+	f.Eventually(f.leaderMoves).ShouldNot(gomega.BeZero())
 }

@@ -6,8 +6,8 @@ const (
 	// AnnotationRecreate accepts the loss of a stream and requests an empty one. Its value is a time that the
 	// condition's message names, so that it cannot apply to a later loss. The controller removes it.
 	AnnotationRecreate = "jetstream.nats.mikluko.io/recreate"
-	// AnnotationDiscardMessages lets the controller delete or recreate a consumer although its Interest stream then drops
-	// unprocessed messages. Its value must equal status.server.created, so that it cannot apply to a later consumer.
+	// AnnotationDiscardMessages lets the controller delete or recreate a consumer whose Interest stream then drops
+	// messages, or remove replicas of a stream without checking the leader's. The status gives the value for that case.
 	AnnotationDiscardMessages = "jetstream.nats.mikluko.io/discard-messages"
 	// AnnotationHadMessages is set by the controller, to status.server.created, once a stream has stored a message. It
 	// keeps loss detection working after a restore that drops the status.

@@ -6,9 +6,11 @@ import (
 
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -79,4 +81,42 @@ func TestChoiceAllowsReplacingOnlyTheOtherSide(t *testing.T) {
 	misled := Result{Streams: cluster.Status.DamagedStreams, Misled: []settled.Group{{Stream: "o", Consumer: "x"}}}
 	g.Expect(misled.Waits(cluster, nil)[0].Remedies).
 		To(gomega.ContainElement(gomega.HaveField("Command", gomega.ContainElements("consumer", "step-down", "x"))))
+}
+
+func TestOnlyGroupsThatDamageKeepsLeaderlessAreExcused(t *testing.T) {
+	for name, tc := range map[string]struct {
+		group, reason string
+		damaged       []string
+		want          bool
+	}{
+		"no majority":       {"stream shop/o", v1beta1.ReasonReplicasDiverged, []string{"a", "b"}, true},
+		"its consumer":      {"consumer shop/o/c", v1beta1.ReasonReplicasDiverged, []string{"a", "b"}, true},
+		"another stream":    {"stream shop/oo", v1beta1.ReasonReplicasDiverged, []string{"a", "b"}, false},
+		"a majority elects": {"stream shop/o", v1beta1.ReasonReplicasDiverged, []string{"a"}, false},
+		"holes still vote":  {"stream shop/o", v1beta1.ReasonReplicasDiffer, []string{"a", "b"}, false},
+	} {
+		verdict := snapshot(nil, 0, 100, 100, 100).Settled
+		verdict.Groups = []settled.Unsettled{
+			{Group: tc.group, Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a", "b", "c"}},
+		}
+		d := v1beta1.DamagedStream{GroupReference: settled.Group{Stream: "o"}, Reason: tc.reason, Damaged: tc.damaged}
+		if verdict.Excusing([]v1beta1.DamagedStream{d}).SettledExcept(func(string) bool { return false }) != tc.want {
+			t.Errorf("%s: want %t", name, tc.want)
+		}
+	}
+}
+
+func TestDamagedConsumerBlocksOnlyTheLastReadyServer(t *testing.T) {
+	g, snap := gomega.NewWithT(t), snapshot(&v1beta1.NatsCluster{}, 0, 100, 100, 100)
+	snap.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{
+		GroupReference: settled.Group{Stream: "o", Consumer: "c"}, Reason: v1beta1.ReasonReplicasDiverged,
+		Damaged: []string{"b", "c"}, Intact: []string{"a"},
+	}}
+	servers, pod := snap.Known(), &corev1.Pod{}
+	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	servers[0].Pod = pod
+	for i, want := range []wait.Gate{observe.GateReady, {}, {}} {
+		servers[i].StatefulSet.Spec.VolumeClaimTemplates = make([]corev1.PersistentVolumeClaim, 1)
+		g.Expect(CheckStop(snap, servers[i]).Gate).To(gomega.Equal(want))
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -22,12 +23,9 @@ var (
 
 // Keep returns the consent to rebuild the replicas that differ from the server's.
 func Keep(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, server string) consent.Consent {
-	lost := loss.Loss{loss.Unknown("stream", d.Account+"/"+d.Stream, "message")}
-	if d.Reason == v1beta1.ReasonReplicasDiverged && slices.Contains(d.Damaged, server) {
-		lost = append(lost, loss.Whole("the kept messages below the consumer positions of stream", lost[0].Name))
-	}
 	return consent.Consent{
-		On: cluster, Key: v1beta1.AnnotationKeepReplica, Token: d.ID + ":" + server, List: true, Loss: lost,
+		On: cluster, Key: v1beta1.AnnotationKeepReplica, Token: d.ID + ":" + server, List: true,
+		Loss: loss.Loss{loss.Unknown("stream", d.Account+"/"+d.Stream, "message")},
 	}
 }
 
@@ -45,8 +43,6 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 		w.Cause += "; no replica is known to be intact"
 	case d.Reason == v1beta1.ReasonReplicasDiverged:
 		w.Cause += "; each side may have messages that the other lacks, and new ones do not reach " + msgfmt.Names(d.Damaged)
-		w = w.With(wait.Do("Before you keep " + d.Damaged[0] + ", stop the clients and recreate the stream's consumers. " +
-			"They would treat its messages as acknowledged up to their present position"))
 	default:
 		w.Cause += "; each side may have messages or deletions that the other lacks"
 	}
@@ -139,28 +135,42 @@ func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server 
 			givenUp = append(givenUp, now.RaftGroup)
 		}
 	}
-	return checkFindings(verdict, func(g replicas.Group) bool {
+	return checkFindings(verdict, func(_ settled.Group, g replicas.Group) bool {
 		return g.BlocksRemoval(server, g.Leader) && !slices.Contains(givenUp, g.RaftGroup)
 	})
 }
 
-// CheckStop is CheckRestart, including the findings that are not confirmed yet. Without a PVC, it is CheckRemoval.
-func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
-	if server.Ephemeral() {
-		return CheckRemoval(snap.Cluster, snap.Settled, server.Name)
-	}
-	if w := CheckRestart(snap.Cluster, snap.Cluster.Status.DamagedStreams, server.Name); w.Blocks() {
-		return w
-	}
-	return checkFindings(snap.Settled, func(g replicas.Group) bool {
-		return replicas.IsSole(v1beta1.DamagedStream{Reason: g.Reason, Damaged: g.Damaged, Intact: g.Intact}, server.Name)
-	})
+// CheckServing blocks the restart of the last server that accepts clients. Damage can keep the others from starting.
+func CheckServing(snap observe.Snapshot, server string) wait.Wait {
+	return observe.GateReady.If(len(snap.Known()) > 1 && slices.Equal(snap.Serving(), []string{server}),
+		server+" is the only server that accepts clients")
 }
 
-func checkFindings(verdict settled.Verdict, blocks func(replicas.Group) bool) wait.Wait {
+// CheckStop is CheckRestart, including the findings that are not confirmed yet, and except for the replicas that do not
+// run. Without a PVC, it is CheckRemoval.
+func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
+	all := snap.Cluster.Status.DamagedStreams
+	var last wait.Wait
+	if len(all) > 0 {
+		last = CheckServing(snap, server.Name).With(Wait(snap.Cluster, all[0]).Remedies...)
+	}
+	if server.Ephemeral() {
+		return step.First(CheckRemoval(snap.Cluster, snap.Settled, server.Name), last)
+	}
+	idle := func(d v1beta1.DamagedStream) bool {
+		return snap.Settled.Replicas[d.GroupReference].On(server.Name).State == replicas.Unloaded
+	}
+	reported := CheckRestart(snap.Cluster, slices.DeleteFunc(slices.Clone(all), idle), server.Name)
+	return step.First(reported, last, checkFindings(snap.Settled, func(id settled.Group, g replicas.Group) bool {
+		d := v1beta1.DamagedStream{GroupReference: id, Reason: g.Reason, Damaged: g.Damaged, Intact: g.Intact}
+		return replicas.IsSole(d, server.Name) && !idle(d)
+	}))
+}
+
+func checkFindings(verdict settled.Verdict, blocks func(settled.Group, replicas.Group) bool) wait.Wait {
 	var differing []string
-	for _, g := range verdict.Replicas {
-		if blocks(g) {
+	for id, g := range verdict.Replicas {
+		if blocks(id, g) {
 			differing = append(differing, g.Title)
 		}
 	}

@@ -3,7 +3,9 @@ package observe
 import (
 	"context"
 	"errors"
+	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
@@ -14,26 +16,29 @@ type leadersAPI interface {
 
 var _ leadersAPI = (*sysapi.Client)(nil)
 
-// MoveLeader makes a server the leader of a stream or, if consumer is set, of that consumer. The global account cannot
-// export that request, so it is sent without credentials, which works if the cluster requires none.
-func (o *Observer) MoveLeader(ctx context.Context, account, stream, consumer, to string) error {
-	if account == sysapi.GlobalAccount && o.Cluster.Spec.StaticAuth != nil {
+// LeadTime limits the leader moves of one step.
+const LeadTime = 5 * time.Second
+
+// MoveLeader makes a server the leader of a stream or consumer. The global account cannot export that request, so it is
+// sent without credentials, which works if the cluster requires none.
+func (o *Observer) MoveLeader(ctx context.Context, id settled.Group, to string) error {
+	if id.Account == sysapi.GlobalAccount && o.Cluster.Spec.StaticAuth != nil {
 		return errors.ErrUnsupported
 	}
 	err := o.Connect(ctx)
 	system := o.system
-	if err == nil && account == sysapi.GlobalAccount {
+	if err == nil && id.Account == sysapi.GlobalAccount {
 		var target dialConfig
 		if target, err = o.dialConfigFor(ctx, o.queried); err == nil {
 			target.options.Anonymous = true
-			system, err = o.Accounts(ctx, o.connectionKey()+"/"+account, target.options, target.trust)
+			system, err = o.Accounts(ctx, o.connectionKey()+"/"+id.Account, target.options, target.trust)
 		}
 	}
 	if err != nil {
 		return err
 	}
 	if api, supported := system.(leadersAPI); supported {
-		return api.MoveLeader(ctx, account, stream, consumer, to)
+		return api.MoveLeader(ctx, id.Account, id.Stream, id.Consumer, to)
 	}
 	return errors.ErrUnsupported
 }

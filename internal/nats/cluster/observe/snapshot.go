@@ -46,9 +46,9 @@ func (s Snapshot) Serving() []string {
 }
 
 // ExcusingDamage returns the snapshot for the gates of a restart. Reported damage does not count as lag, and a server
-// that fails only the health checks of its damaged replicas counts as ready while two others really are.
+// that fails only the health checks of its damaged replicas counts as ready.
 func (s Snapshot) ExcusingDamage() Snapshot {
-	servers, spare := slices.Clone(s.Known()), len(s.Serving()) > 1
+	servers := slices.Clone(s.Known())
 	for i, server := range servers {
 		failed := maps.Clone(s.Settled.Servers[server.Name].Health.Groups)
 		unhealthy := len(failed) > 0
@@ -57,7 +57,7 @@ func (s Snapshot) ExcusingDamage() Snapshot {
 				delete(failed, d.GroupReference)
 			}
 		}
-		servers[i].excused, s.Servers = spare && unhealthy && len(failed) == 0, fact.Known(servers)
+		servers[i].excused, s.Servers = unhealthy && len(failed) == 0, fact.Known(servers)
 	}
 	s.Settled = *s.Settled.Excusing(s.Cluster.Status.DamagedStreams)
 	return s

@@ -134,6 +134,12 @@ func (a Actor) confirm(ctx context.Context, plan *Plan, now metav1.Time) outcome
 	if Decide(in, now).Action != plan.Action || !a.NATS.Unchanged(ctx) {
 		return outcome.Continue()
 	}
+	if plan.Action == Evacuate {
+		if w := a.lead(ctx, in, in.Servers.Get(plan.Server)); w.Blocks() {
+			plan.Wait = w
+			return outcome.Continue()
+		}
+	}
 	return step.Fail(in.Cluster, a.perform(ctx, in.Cluster, plan, in.Servers.Get(plan.Server)))
 }
 

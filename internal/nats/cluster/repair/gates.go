@@ -42,12 +42,19 @@ func (v view) acceptance() consent.Consent {
 	}
 }
 
+func (v view) skipping() consent.Consent {
+	return consent.Consent{
+		On: v.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: v.step.ID + ":positions", List: true,
+		Loss: loss.Loss{loss.Whole("the deliveries that consumers skip after repair", v.step.ID)},
+	}
+}
+
 func (v view) next() decide.Plan {
 	server := v.server()
 	receipt, aside := server.RepairReceipt()
 	in := decide.Input{
 		Journal: *v.journal, Step: v.step, Groups: v.Settled.Replicas, Receipt: receipt, Accepted: v.acceptance().Given(),
-		Up:     v.Reports(server.Name),
+		Up: v.Reports(server.Name), Damage: v.Cluster.Status.DamagedStreams, MaySkip: v.skipping().Given(),
 		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkOtherDamage()),
 	}
 	if server.Pod != nil && server.Pod.DeletionTimestamp == nil {
@@ -144,9 +151,8 @@ func (v view) checkOtherDamage() wait.Wait {
 	if force.Given() || v.journal.PodUID != "" || v.server().Stopped() {
 		return wait.Wait{}
 	}
-	if slices.Equal(v.Serving(), []string{v.step.Server}) {
-		return observe.GateReady.Closed(v.step.Server + " is the only server that accepts clients").
-			With(force.Remedy("Restart it anyway, which disconnects all clients until a server is ready"))
+	if w := damage.CheckServing(v.Snapshot, v.step.Server); w.Blocks() {
+		return w.With(force.Remedy("Restart it anyway, which disconnects all clients until a server is ready"))
 	}
 	others := slices.DeleteFunc(slices.Clone(v.Cluster.Status.DamagedStreams), func(d v1beta1.DamagedStream) bool {
 		return slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool {

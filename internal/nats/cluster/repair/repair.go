@@ -93,11 +93,12 @@ func (v view) result(plan decide.Plan) *Result {
 			w = w.With(damage.StepDown(g.GroupReference, g.Keep[0]))
 		}
 	}
-	if w.Gate == decide.GateAccepted {
-		w = w.With(
-			v.acceptance().Remedy("If that is expected, and the kept server logged no corruption, delete the old files"),
-		)
-	} else if len(w.Remedies) == 0 {
+	switch {
+	case w.Gate == decide.GateAccepted:
+		w = w.With(v.acceptance().Remedy("If that is expected, and the kept server logged no damage, delete the old files"))
+	case w.Gate == decide.GateRewound:
+		w = w.With(v.skipping().Remedy("Or continue with the present positions"))
+	case len(w.Remedies) == 0:
 		w = w.With(wait.InspectPod(cluster.Namespace, v.step.Server+"-0"))
 	}
 	w = w.With(
@@ -179,12 +180,8 @@ func (a Actor) restart(ctx context.Context, v view) error {
 	}
 	a.Events.Action(v.Cluster, pod, "RepairStep", string(v.step.Action),
 		fmt.Sprintf("Restarting server %s for repair step %s", v.step.Server, v.step.Action))
-	a.Events.Discard(
-		v.Cluster,
-		pod,
-		"server "+v.step.Server+" restarts",
-		rollout.TotalLoss(v.Snapshot, false, v.step.Server),
-	)
+	lost := rollout.TotalLoss(v.Snapshot, false, v.step.Server)
+	a.Events.Discard(v.Cluster, pod, "server "+v.step.Server+" restarts", lost)
 	return nil
 }
 
@@ -216,21 +213,19 @@ func (a Actor) writeRequests(ctx context.Context, snap observe.Snapshot, journal
 	return nil
 }
 
-// leadTime limits the requests of one call of MoveLeaders.
-const leadTime = 5 * time.Second
-
 // MoveLeaders moves the leaders of damaged streams and their consumers to a replica that is intact, or that a repair
 // keeps. It returns the groups that a smaller replica still leads.
 func MoveLeaders(ctx context.Context, env step.Env, snap observe.Snapshot) (misled []settled.Group) {
-	ctx, cancel := context.WithTimeout(ctx, leadTime)
+	ctx, cancel := context.WithTimeout(ctx, observe.LeadTime)
 	defer cancel()
 	for _, d := range snap.Cluster.Status.DamagedStreams {
 		to, consumers := decide.LeaderMoves(d, snap.Settled.Replicas[d.GroupReference], snap.Cluster.Status.Repair)
 		for _, consumer := range consumers {
-			if to != "" && env.NATS.MoveLeader(ctx, d.Account, d.Stream, consumer, to) == nil {
+			id := settled.Group{Account: d.Account, Stream: d.Stream, Consumer: consumer}
+			if to != "" && env.NATS.MoveLeader(ctx, id, to) == nil {
 				env.Events.Action(snap.Cluster, nil, "LeaderMoved", "StepDown", "Moved a leader of stream "+d.Stream+" to "+to)
 			} else {
-				misled = append(misled, settled.Group{Account: d.Account, Stream: d.Stream, Consumer: consumer})
+				misled = append(misled, id)
 			}
 		}
 	}

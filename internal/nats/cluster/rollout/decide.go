@@ -223,12 +223,13 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 	if i := slices.IndexFunc(waiting, func(s Step) bool { return s.Kind == Restart && s.Server == v.Force }); i >= 0 {
 		return &waiting[i], true
 	}
+	lasting := []wait.Gate{damage.GateRepaired, observe.GateReady}
 	for _, is := range []func(Step) bool{
 		func(s Step) bool { return s.Kind == Restart && v.canSkipGates(s.Server) },
 		func(s Step) bool { return v.servers.Get(s.Server).MarkedForRestart() },
 		func(s Step) bool { return v.blocksRemoval(s.Server) },
 		func(s Step) bool { return s.Server == v.current() },
-		func(s Step) bool { return s.Server != v.Removing && v.Damage[s.Server].Gate != damage.GateRepaired },
+		func(s Step) bool { return s.Server != v.Removing && !slices.Contains(lasting, v.Damage[s.Server].Gate) },
 	} {
 		if i := slices.IndexFunc(waiting, is); i >= 0 {
 			return &waiting[i], false

@@ -60,8 +60,8 @@ type Input struct {
 	Journal *v1beta1.RolloutStatus
 }
 
-func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
-	snap = snap.ExcusingDamage()
+func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
+	snap := observed.ExcusingDamage()
 	cluster, js := snap.Cluster, snap.Cluster.Spec.JetStream
 	in := Input{
 		Target: a.Rendered.Revision, Version: cluster.Spec.Version, Servers: snap.Servers, Repairing: snap.Repairing(),
@@ -80,7 +80,7 @@ func (a Actor) input(snap observe.Snapshot, changes reload.Plan) Input {
 	}
 	for _, server := range snap.Known() {
 		in.Served[server.Name] = served(server, observe.LastSeen(cluster, server.Name))
-		in.Damage[server.Name] = damage.CheckStop(snap, server)
+		in.Damage[server.Name] = damage.CheckStop(observed, server)
 		if server.Unfinished(a.Applier, in.Target) { // finishing a creation needs no restart
 			delete(in.Restarts, server.Name)
 		}

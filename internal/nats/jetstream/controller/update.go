@@ -32,6 +32,11 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 	if current.Cluster.Name != "" {
 		request = config.NextUpdate(current.Config, request)
 	}
+	if !s.IsConsumer() && removesReplicas(current, request) {
+		if w := s.access.CheckLeader(ctx, s.Resource, current.Cluster.Leader); w.Blocks() {
+			return nil, resource.Blocked(w).After(5 * pollInterval)
+		}
+	}
 	info, err := s.send(ctx, current.Config, request)
 	if !jsapi.IsRefused(err) {
 		s.Events.Discard(s.Object, nil, next.Cause, next.Loss)
@@ -50,6 +55,14 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 		return nil, errReconfiguring
 	}
 	return info, nil
+}
+
+// removesReplicas reports whether an update can delete the message files of a follower.
+func removesReplicas(current *jsapi.Info, request config.Config) bool {
+	had := current.Config.Int("num_replicas")
+	return had > 1 && current.State.Messages > 0 && current.Config.Text("storage") != "memory" &&
+		(request.Int("num_replicas") < had ||
+			request["placement"] != nil && !config.Same(current.Config, request, "placement"))
 }
 
 // checkReplicas blocks an update that adds, moves or removes replicas of a damaged stream. NATS keeps and copies the

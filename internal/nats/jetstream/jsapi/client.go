@@ -142,6 +142,8 @@ type State struct {
 	LastSeq   uint64    `json:"last_seq"`
 	FirstTime time.Time `json:"first_ts"`
 	LastTime  time.Time `json:"last_ts"`
+	// Lost is set if the server has dropped damaged messages since it started.
+	Lost *struct{} `json:"lost"`
 }
 
 // Cluster describes the Raft group of a stream or consumer.

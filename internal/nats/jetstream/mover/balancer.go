@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
@@ -170,6 +171,14 @@ func (b *balancer) advance(ctx context.Context, snapshot *survey.Snapshot, yield
 	if delay > 0 {
 		b.report(delay, v1beta1.ReasonSettled, "The next move waits for spec.interval.")
 		return nil
+	}
+	if moves[0].Kind == v1beta1.MovePlacement {
+		if w := b.checkLeader(ctx, snapshot.Groups, placement.IDOf(moves[0])); w.Blocks() {
+			if w.Gate != access.GateRead {
+				b.skip(moves[0], errors.New(wait.Describe(w)))
+			}
+			return b.hold(v1beta1.ReasonUnsettled, w.Cause)
+		}
 	}
 	holder, err := b.acquireLease(ctx)
 	if err != nil {

@@ -47,7 +47,10 @@ const (
 type evacuation struct {
 	*pass
 	self     *v1beta1.NatsClusterEvacuation
+	streams  []*placement.Group
 	progress placement.Progress
+	// unread blocks if a stream stays because of checkLeader.
+	unread wait.Wait
 	// unverified explains why a source that lists no streams is not known to be empty.
 	unverified error
 }
@@ -67,13 +70,14 @@ func (e *evacuation) run(ctx context.Context) error {
 		e.SetConditions(state.Conditions...) // the user is expected to delete the source
 		return nil
 	}
-	next := e.selectMoves()
+	next := e.selectMoves(ctx)
 	ready := e.report()
 	if err := e.SaveStatus(ctx); err != nil { // records the moves before they are requested
 		return err
 	}
 	e.announce(eventMoveDone, "Moved", e.progress.Done)
-	if len(state.Requested) > 0 || e.unverified != nil { // the latter is usually a replica that is being removed
+	// An unverified source usually has a replica that is being removed.
+	if len(state.Requested) > 0 || e.unverified != nil || e.unread.Gate == access.GateRead {
 		e.RequeueAfter(movePollInterval)
 	}
 	if ready.Reason == v1beta1.ReasonTargetTagsInSource {
@@ -113,7 +117,7 @@ func (e *evacuation) observe(ctx context.Context) error {
 		From: from, Tags: e.self.Spec.To.ServerTags, Servers: snapshot.Servers, Streams: snapshot.Groups,
 		Requested: state.Requested, Now: time.Now(),
 	})
-	e.progress = p
+	e.progress, e.streams = p, snapshot.Groups
 	if p.Remaining == 0 && readyReason(state.MoverStatus) != v1beta1.ReasonEvacuated {
 		e.unverified = e.system().CheckLoaded(limited, snapshot.Servers, from)
 	}
@@ -126,17 +130,24 @@ func (e *evacuation) observe(ctx context.Context) error {
 }
 
 // selectMoves adds the next moves to the status and returns them. Refused streams come last, so they block no others.
-func (e *evacuation) selectMoves() (next []placement.ID) {
+func (e *evacuation) selectMoves(ctx context.Context) (next []placement.ID) {
 	state, movable := &e.self.Status, sets.New(e.progress.Movable...)
 	maps.DeleteFunc(e.refused, func(id placement.ID, _ refusal) bool { return !movable.Has(id) })
 	if ptr.Deref(e.self.Spec.DryRun, false) {
 		state.Planned = accountStreams(e.progress.Movable)
 		return nil
 	}
+	reading := 0
 	byRetry := func(a, b placement.ID) int { return e.refused[a].retry.Compare(e.refused[b].retry) }
 	for _, id := range slices.SortedStableFunc(slices.Values(e.progress.Movable), byRetry) {
-		if len(state.Requested) >= maxInFlight || time.Now().Before(e.refused[id].retry) {
+		if len(state.Requested)+reading >= maxInFlight || time.Now().Before(e.refused[id].retry) {
 			break
+		}
+		if w := e.checkLeader(ctx, e.streams, id); w.Blocks() {
+			if e.unread = w; w.Gate == access.GateRead {
+				reading++
+			}
+			continue
 		}
 		next = append(next, id)
 		state.Requested = append(state.Requested,
@@ -218,6 +229,8 @@ func (e *evacuation) check() wait.Wait {
 	case len(e.self.Status.Planned) > 0:
 		return gateDryRun.Closed("This is a dry run. See status.planned.").
 			With(wait.EditSpec("To make these moves, remove spec.dryRun"))
+	case e.unread.Blocks():
+		return e.unread
 	case len(p.Damaged) > 0:
 		return access.GateIntact.Closedf("The replicas of %s differ, or are not all current.", streamNames(p.Damaged)).
 			With(access.AskForRepair)

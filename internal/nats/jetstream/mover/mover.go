@@ -196,6 +196,8 @@ type pass struct {
 	// conn and send are set by connect.
 	conn *nats.Conn
 	send jsapi.Transport
+	// resources has the cached owners of streams, and is set by resolveOwners.
+	resources map[v1beta1.PinnedObject]managed.Resource
 	// waits belong to the latest conditions, which a pass can set several times.
 	waits []wait.Wait
 }
@@ -264,6 +266,7 @@ func (p *pass) mover(account string) jsapi.Mover {
 func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) error {
 	type identity struct{ stream, proof string }
 	owners := map[identity]placement.Owner{}
+	p.resources = map[v1beta1.PinnedObject]managed.Resource{}
 	for _, k := range managed.Kinds {
 		if k.Name == v1beta1.KindNatsConsumer {
 			continue
@@ -274,7 +277,7 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 				PinnedObject: v1beta1.PinnedObject{Kind: k.Name, Namespace: o.GetNamespace(), Name: o.GetName()},
 				Labels:       o.GetLabels(), Cluster: r.PinnedCluster(),
 			}
-			owners[identity{r.Spec.ServerName(), r.UID()}] = owner
+			owners[identity{r.Spec.ServerName(), r.UID()}], p.resources[owner.PinnedObject] = owner, r
 			owners[identity{r.Spec.ServerName(), p.OwnerID.Of(k.Name, o).String()}] = owner
 			owners[identity{r.Spec.ServerName(), string(r.Status.Server.Created)}] = owner
 		}); err != nil {
@@ -365,4 +368,14 @@ func (p *pass) markDamage(ctx context.Context, cluster string, groups []*placeme
 		g.Damaged = g.Damaged || reported.Includes(cluster, g.Stream, g.Config.Created)
 	}
 	return err
+}
+
+// checkLeader blocks the move of a replicated file stream until its leader has read every message. The system account
+// cannot request that, so it needs the stream's resource.
+func (p *pass) checkLeader(ctx context.Context, groups []*placement.Group, id placement.ID) wait.Wait {
+	g := groups[slices.IndexFunc(groups, func(g *placement.Group) bool { return g.ID == id })]
+	if g.Owner.Name == "" || len(g.Members) < 2 || g.Config.InMemory {
+		return wait.Wait{}
+	}
+	return p.options.Access.CheckLeader(ctx, p.resources[g.Owner.PinnedObject], g.Leader)
 }

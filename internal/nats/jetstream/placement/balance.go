@@ -131,8 +131,10 @@ func nextReplicaMove(servers []Server, groups []*Group) (best v1beta1.Move) {
 }
 
 // canMove follows the peer selection of nats-server. A move without an eligible server fails or leaves the cluster.
+//
+// The follower of two replicas stays. The new one would copy the leader, including damage that it has not noticed.
 func (g *Group) canMove(from string, to Server, servers map[string]Server) bool {
-	if slices.Contains(g.Members, to.Name) || !to.accepts(g.Config) {
+	if len(g.Members) == 2 && from != g.Leader || slices.Contains(g.Members, to.Name) || !to.accepts(g.Config) {
 		return false
 	}
 	isUnique := func(tag string) bool { return strings.HasPrefix(tag, to.Capacity.UniqueTag) }

@@ -80,7 +80,8 @@ func TestPlacementMovesNeedAnEligibleServer(t *testing.T) {
 		"full disk":        {func(g *Group, s *Server) { g.Config.MaxBytes, s.Capacity.Memory = 1, 1 }, ""},
 		"too many groups":  {func(g *Group, _ *Server) { g.Config.ReplicatedGroups = 1 }, ""},
 		"no zone":          {zone(), ""},
-		"zone of a member": {zone("az:2"), "0:bc"},
+		"zone of a member": {func(g *Group, s *Server) { zone("az:2")(g, s); g.Leader = "b" }, "0:bc"},
+		"only follower":    {zone("az:2"), ""},
 	} {
 		in := cluster("abc", "ab", "ab")
 		in.Replicas, in.Groups[1].FixedReplicas, in.Servers[1].Tags = true, true, []string{"az:2"}

@@ -2,11 +2,14 @@ package decide
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
@@ -19,6 +22,8 @@ var (
 	gateSource = wait.Gate{Name: "RepairSource", Patience: wait.Brief}
 	// GateLeader waits for a replica that a repair keeps to lead its stream.
 	GateLeader = wait.Gate{Name: "KeptReplicaLeads", Patience: time.Minute}
+	// GateRewound waits for the user to rewind the consumers whose positions may refer to messages that a repair discards.
+	GateRewound = wait.Gate{Name: "ConsumersRewound"}
 	// gateRoom waits for room for the new replicas beside the files that a repair sets aside.
 	gateRoom = wait.Gate{Name: "RoomForRepair"}
 	// gateRebuilt waits for a repaired server to copy its streams.
@@ -76,13 +81,14 @@ type Input struct {
 	Journal v1beta1.RepairStatus
 	Step    Step
 	Groups  Groups
+	Damage  []v1beta1.DamagedStream
 	// PodUID and Receipt are those of the Pod of the step's server. Up is true if that server runs JetStream.
 	PodUID, Receipt string
 	Up              bool
 	// Free is the unused space of its volume, in bytes.
 	Free uint64
-	// Accepted is true if the user has opened GateAccepted.
-	Accepted bool
+	// Accepted is true if the user has opened GateAccepted, and MaySkip for GateRewound.
+	Accepted, MaySkip bool
 	// Unsafe blocks if the state of the cluster does not allow its restart.
 	Unsafe wait.Wait
 }
@@ -105,7 +111,7 @@ func Next(in Input) Plan {
 	case in.PodUID == "" || in.Receipt == in.Step.Receipt() || j.PodUID != "" && j.PodUID != in.PodUID:
 		return Plan{Journal: j, Wait: restarting}
 	}
-	if closed := wait.Closed(in.checkGroups(), in.Unsafe, in.checkRoom()); len(closed) > 0 {
+	if closed := wait.Closed(in.checkGroups(), in.Unsafe, in.checkRoom(), in.checkConsumers()); len(closed) > 0 {
 		j.PodUID = ""
 		return Plan{Journal: j, Wait: closed[0]}
 	}
@@ -199,4 +205,60 @@ func (in Input) checkRoom() wait.Wait {
 	return gateRoom.If(needed > in.Free, "the volume of "+in.Step.Server+" has no room for a second copy of the streams").
 		With(wait.EditSpec("If it can expand, raise the storage request in spec.jetstream.volumeClaimTemplate"),
 			wait.Do("Otherwise cancel the repair, and replace the server"))
+}
+
+// checkConsumers blocks a step that discards one history of a stream while a consumer may have advanced in it. That
+// consumer would skip the kept messages with the same sequences, and a work queue would delete them.
+func (in Input) checkConsumers() wait.Wait {
+	emptied := func(s Step) bool { return s.Server == in.Step.Server }
+	if in.MaySkip || slices.ContainsFunc(Steps(&in.Journal)[:in.Journal.Restarts], emptied) {
+		return wait.Wait{}
+	}
+	for _, g := range in.Journal.Groups {
+		i := slices.IndexFunc(in.Damage, func(d v1beta1.DamagedStream) bool {
+			return d.GroupReference == g.GroupReference && d.Reason == v1beta1.ReasonReplicasDiverged
+		})
+		if i < 0 || g.Messages == nil || !slices.Contains(g.Rebuild, in.Step.Server) {
+			continue
+		}
+		now := in.Groups[g.GroupReference]
+		kept := now.On(g.Keep[0])
+		shared := sharedUpTo(kept, now.On(in.Step.Server), in.Damage[i].Intact)
+		if ahead := in.consumersPast(g.GroupReference, max(shared+1, kept.First.Min)); len(ahead) > 0 {
+			return GateRewound.Closedf("the positions of %s may refer to the discarded messages of %s, so they would skip "+
+				"kept ones", msgfmt.Names(ahead), now.Title).With(
+				wait.Do("Stop their clients until the repair ends, and rewind each as a user of account "+g.Account,
+					"nats", "consumer", "reset", "--sequence", strconv.FormatUint(shared+1, 10), "--", g.Stream, ahead[0]),
+				wait.Do("If its deliver policy forbids that, delete it, and create it again after the repair").
+					Discarding(loss.Whole("consumer", ahead[0])))
+		}
+	}
+	return wait.Wait{}
+}
+
+// sharedUpTo returns the last sequence that is known to mean the same message on both replicas. Counters show that only
+// if the side with the leader has stored nothing since they diverged, or if the discarded replica has merely stopped.
+func sharedUpTo(kept, discarded replicas.Replica, intact []string) uint64 {
+	led, other := kept, discarded
+	if !slices.Contains(intact, kept.Server) {
+		led, other = discarded, kept
+	}
+	switch {
+	case discarded.State == replicas.Unloaded:
+		return kept.Last.Max
+	case led.LastTime.IsZero() || led.LastTime.After(other.LastTime):
+		return 0
+	}
+	return min(led.Last.Min, other.Last.Min)
+}
+
+// consumersPast returns the consumers of a stream that will not deliver the sequence.
+func (in Input) consumersPast(stream v1beta1.GroupReference, sequence uint64) (names []string) {
+	for id, g := range in.Groups {
+		if id.Account == stream.Account && id.Stream == stream.Stream && g.Passed >= sequence {
+			names = append(names, id.Consumer)
+		}
+	}
+	slices.Sort(names)
+	return names
 }

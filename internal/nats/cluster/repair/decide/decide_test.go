@@ -2,8 +2,10 @@ package decide
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -216,5 +218,53 @@ func TestReportedDamageCountsWhileTrafficHidesIt(t *testing.T) {
 	}
 	if _, moves := LeaderMoves(r.Damage[0], group("fFf"), nil); moves != nil {
 		t.Error("the leader of a healed stream moves")
+	}
+}
+
+func TestConsumersMustNotBePastTheSharedMessages(t *testing.T) {
+	longer, shorter := request("a", "c", "Ffl"), request("c", "a", "Ffl")
+	const before, after = 1, 3 // the diverged replica's last message has the time 2
+	for name, tc := range map[string]struct {
+		request  Request
+		restarts int32
+		now      string
+		written  int64
+		passed   uint64
+		want     string // the sequence to rewind to
+	}{
+		"nothing written since":  {longer, 0, "Ffl", before, 100, ""},
+		"read the discarded end": {shorter, 0, "Ffl", before, 101, "101"},
+		"written since":          {longer, 0, "Ffl", after, 1, "1"},
+		"the other choice":       {shorter, 0, "Ffl", after, 1, "1"},
+		"time is unknown":        {longer, 0, "Ffl", 0, 1, "1"},
+		"discarded is silent":    {shorter, 0, "Ff-", before, 1, "1"},
+		"rewound":                {longer, 0, "Ffl", after, 0, ""},
+		"below the first kept":   {shorter, 0, "Ppl", after, 10, ""},
+		"advanced again":         {longer, 1, "Ful", after, 1, "1"},
+		"already discarded":      {longer, 2, "ccw", after, 1, ""},
+		"only stopped":           {request("b", "a", "wu"), 0, "wu", after, 120, ""},
+		"one history":            {request("b", "", "Fhf"), 0, "Fhf", after, 1, ""},
+	} {
+		in := input(tc.request, tc.restarts, tc.now)
+		in.Damage = tc.request.Damage
+		in.Journal.Groups = slices.Insert(in.Journal.Groups, 0, v1beta1.RepairedGroup{})
+		for i, r := range in.Groups[orders].Replicas {
+			if r.Server == "c" {
+				in.Groups[orders].Replicas[i].LastTime = time.Unix(2, 0)
+			} else if tc.written > 0 {
+				in.Groups[orders].Replicas[i].LastTime = time.Unix(tc.written, 0)
+			}
+		}
+		in.Groups[v1beta1.GroupReference{Account: "shop", Stream: "orders", Consumer: "x"}] = replicas.Group{
+			Passed: tc.passed,
+		}
+		in.Groups[v1beta1.GroupReference{Account: "shop", Stream: "other", Consumer: "a"}] = replicas.Group{Passed: 999}
+		got := ""
+		if w := Next(in).Wait; w.Gate != gateRestarted {
+			got = w.Remedies[0].Command[4]
+		}
+		if in.MaySkip = true; got != tc.want || Next(in).Wait.Gate != gateRestarted {
+			t.Errorf("%s: got %q, want %q, and no wait with consent", name, got, tc.want)
+		}
 	}
 }

@@ -1,0 +1,47 @@
+package removal
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+func TestLeavingServerLeadsFirst(t *testing.T) {
+	type group = replicas.Group
+	id := settled.Group{Account: "A", Stream: "S"}
+	third := func(_ *Input, g *group) { g.Replicas = append(g.Replicas, replicas.Replica{Server: "q-1"}) }
+	for name, tc := range map[string]struct {
+		change func(*Input, *group)
+		// moves and blocks are expected if the leader can move and if it cannot.
+		moves, blocks bool
+	}{
+		"two replicas":   {func(*Input, *group) {}, true, true},
+		"three replicas": {third, true, false},
+		"lags":           {func(_ *Input, g *group) { g.Replicas[0].State = replicas.Lagging }, false, true},
+		"leads":          {change: func(_ *Input, g *group) { g.Leader = "q-3" }},
+		"moving":         {change: func(_ *Input, g *group) { g.Moving = true }},
+		"empty":          {change: func(_ *Input, g *group) { g.Replicas[0].Messages.Max = 0 }},
+		"in memory":      {change: func(in *Input, _ *group) { in.Settled.Servers["q-3"].Streams[0].Memory = true }},
+		"damaged":        {change: func(_ *Input, g *group) { g.Damaged = []string{"q-3"} }},
+		"reported": {change: func(in *Input, _ *group) {
+			in.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{GroupReference: id, Damaged: []string{"q-3"}}}
+		}},
+		"consent": {change: func(in *Input, _ *group) { annotated(v1beta1.AnnotationKeepReplica, "vol:leaders")(in) }},
+	} {
+		in, g := given(), group{Leader: "q-0", Replicas: []replicas.Replica{
+			{Server: "q-3", State: replicas.Current, Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"},
+		}}
+		in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Account: "A", Name: "S"}}}
+		tc.change(&in, &g)
+		in.Settled.Replicas = map[settled.Group]group{id: g}
+		for _, possible := range []bool{true, false} {
+			asked := false
+			w := in.checkLeaders(in.Servers[3], func(settled.Group) bool { asked = true; return possible })
+			if asked != tc.moves || w.Blocks() != (tc.blocks || tc.moves && possible) {
+				t.Errorf("%s, possible %t: asked %t, got %+v", name, possible, asked, w)
+			}
+		}
+	}
+}

@@ -1,0 +1,192 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// membersOf returns the servers of a stream, with the leader first.
+func membersOf(info *jetstream.StreamInfo) []string {
+	names := []string{info.Cluster.Leader}
+	for _, peer := range info.Cluster.Replicas {
+		names = append(names, peer.Name)
+	}
+	return names
+}
+
+// addStream returns the members of a new stream. Without a duplicate window, a starting server reads no old block.
+func (l *disks) addStream(name string, replicas, count int) (members []string) {
+	l.use(func(js jetstream.JetStream) error {
+		stream, err := realnats.CreateStream(l.Context(), js,
+			jetstream.StreamConfig{Name: name, Replicas: replicas, Duplicates: 100 * time.Millisecond})
+		l.ok(nil, err)
+		members = membersOf(stream.CachedInfo())
+		return realnats.Publish(l.Context(), js, name, 1, count)
+	})
+	return members
+}
+
+func TestReplacementKeepsWhatTheLeaderHasLostUnnoticed(t *testing.T) {
+	l := startDisksWith(t, 1, `{accounts: [{name: A, jetstream: {}, users: [`+appUser+`]}]}`)
+	pair, streams := l.addStream("two", 2, 900), []string{"two", "three"}
+	l.addStream("three", 3, 900)
+	damaged, leaving, from := pair[0], pair[1], l.mark()
+	l.corrupt(damaged, "A/streams/t*/msgs/2.blk")
+	l.Eventually(func() bool { return l.readySince(from, damaged) }).Should(gomega.BeTrue())
+	l.untilMeshed(trio...)
+	js, end := connect(t, l.appURL(damaged, oldPassword))
+	defer end()
+	for _, name := range streams {
+		l.Expect(realnats.Lead(t.Context(), js, name, damaged)).To(gomega.HaveField("CachedInfo().State.Msgs", uint64(900)))
+	}
+	l.annotate(v1beta1.AnnotationReplaceServer, leaving)
+	l.until("demo", "replaced", func(c *v1beta1.NatsCluster) bool {
+		return len(c.Status.Removals) == 1 && c.Status.Removals[0].Phase == v1beta1.RemovalRejoining
+	})
+	for i, name := range streams {
+		stream, err := realnats.Lead(t.Context(), js, name, damaged)
+		l.ok(nil, err)
+		others := membersOf(stream.CachedInfo())[1:]
+		l.Expect(others).To(gomega.And(gomega.HaveLen(i+1), gomega.Not(gomega.ContainElement(leaving))))
+		l.ok(nil, realnats.ReadReplicas(t.Context(), js, name, 900, others...))
+	}
+
+	t.Log("Once the damage is noticed, the leader moves through the account's export.")
+	l.Expect(realnats.ReadReplicas(t.Context(), js, "three", 900, damaged)).
+		To(gomega.MatchError(gomega.HavePrefix("message")))
+	l.untilReported(v1beta1.ReasonMessagesMissing)
+	l.Eventually(js.Stream).WithArguments(t.Context(), "three").
+		Should(gomega.HaveField("CachedInfo().Cluster.Leader", gomega.Not(gomega.BeElementOf("", damaged))))
+}
+
+// command returns the first remedy of a gate, once that is closed.
+func (l *lab) command(gate string) (command string) {
+	l.Helper()
+	l.until("demo", gate, func(c *v1beta1.NatsCluster) bool {
+		for _, w := range c.Status.Waits {
+			if w.Gate == gate {
+				command = strings.Join(w.Remedies[0].Command, " ")
+			}
+		}
+		return command != ""
+	})
+	return command
+}
+
+func TestScaleDownWaitsForALeaderThatItCannotMove(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	p := startPopulated(t, 4)
+	var pair *jetstream.StreamInfo
+	p.Eventually(func() []string {
+		pair = p.addStream(2)
+		return membersOf(pair)
+	}).WithPolling(time.Second).Should(gomega.ContainElement("demo-3"))
+	js, name := p.connect(p.user), pair.Config.Name
+	defer js.Conn().Close()
+	p.Expect(realnats.Lead(t.Context(), js, name, slices.Min(membersOf(pair)))).NotTo(gomega.BeNil())
+	p.change("demo", toThreeServers)
+	p.Expect(p.command("LeavingServerLeads")).
+		To(gomega.Equal("nats stream cluster step-down --preferred demo-3 -- " + name))
+	p.Expect(js.Conn().Request("$JS.API.STREAM.LEADER.STEPDOWN."+name, []byte(`{"placement":{"preferred":"demo-3"}}`),
+		wait)).NotTo(gomega.BeNil())
+	p.untilThreeServers(wait)
+}
+
+func TestLeaderlessStreamDoesNotBlockARollout(t *testing.T) {
+	l := startDisks(t, 1)
+	pair := l.addStream("two", 2, 50)
+	l.use(func(js jetstream.JetStream) error {
+		_, err := js.CreateConsumer(t.Context(), "two", jetstream.ConsumerConfig{Durable: "worker"})
+		return err
+	})
+	l.corrupt(pair[0], "$SYS/_js_/S-R2F-*/snapshots/*")
+	l.untilReported(v1beta1.ReasonReplicasDiverged)
+	l.until("demo", "leaderless", reason(v1beta1.ConditionSettled, v1beta1.ReasonGroupsLeaderless))
+	from := l.mark()
+	l.change("demo", moreMemory)
+	l.Eventually(l.stops).WithArguments(from).Should(gomega.HaveLen(2))
+	l.until("demo", "blocked only by the last intact replica", func(c *v1beta1.NatsCluster) bool {
+		i := slices.IndexFunc(c.Status.Waits, func(w common.Wait) bool { return w.Operation == "RollingRestart" })
+		return i >= 0 && c.Status.Waits[i].Gate == "ReplicasRepaired"
+	})
+	l.Expect(l.stops(from)).NotTo(gomega.ContainElement(pair[1]))
+	l.annotate(v1beta1.AnnotationForceStep, pair[1])
+	l.until("demo", "rolled out", func(c *v1beta1.NatsCluster) bool { return c.Status.Rollout == nil })
+	l.Expect(l.stops(from)).To(gomega.ConsistOf(trio))
+	l.follow(pair[1])
+	l.expectRepaired(1)
+	l.use(func(js jetstream.JetStream) error { return realnats.ReadReplicas(t.Context(), js, "two", 50, pair...) })
+}
+
+func (l *disks) plugin(line string) string {
+	streams, _, out, errOut := genericiooptions.NewTestIOStreams()
+	args := append(strings.Fields(line), "--kubeconfig="+env.Kubeconfig(l.TB, l.Env.Config, l.Namespace))
+	return fmt.Sprint("exit ", cli.Run(l.Context(), args, streams), ": ", out, errOut)
+}
+
+// consume acknowledges the next messages of billing, and returns their payloads.
+func (l *disks) consume(count int) (payloads [][]byte) {
+	l.use(func(js jetstream.JetStream) error {
+		consumer, err := js.Consumer(l.Context(), "orders", "billing")
+		l.ok(nil, err)
+		batch, err := consumer.Fetch(count)
+		l.ok(nil, err)
+		for message := range batch.Messages() {
+			l.ok(nil, message.DoubleAck(l.Context()))
+			payloads = append(payloads, message.Data())
+		}
+		return batch.Error()
+	})
+	l.Expect(payloads).To(gomega.HaveLen(count))
+	return payloads
+}
+
+// With Interest retention, a consumer at the other side's position would also delete the kept messages.
+func TestConsumerReceivesTheKeptMessages(t *testing.T) {
+	l := startDisks(t, 20)
+	l.use(func(js jetstream.JetStream) error {
+		_, err := js.UpdateStream(t.Context(),
+			jetstream.StreamConfig{Name: "orders", Replicas: 3, Retention: jetstream.InterestPolicy})
+		return err
+	})
+	l.diverge()
+	l.use(func(js jetstream.JetStream) error { return realnats.Publish(t.Context(), js, "orders", 1021, 1030) })
+	l.consume(30)
+
+	const keep = "repair demo-1 --keep demo-0 --wait=false --yes"
+	from := l.mark()
+	l.Expect(l.plugin("repair demo-1 --yes")).To(gomega.MatchRegexp(`(?s)^exit [^0].*--keep`))
+	l.Expect(l.plugin(keep)).To(gomega.MatchRegexp(`(?s)^exit [^0].*--accept-loss`))
+	l.Expect(l.plugin(keep + " --accept-loss=demo")).To(gomega.HavePrefix("exit 0"))
+	l.untilGate("Repair", "ConsumersRewound")
+	l.Expect(l.plugin("repair demo-1 --cancel --timeout=2m")).To(gomega.HavePrefix("exit 0"))
+	l.Expect(l.cluster("demo").Status.Repair).To(gomega.BeNil())
+	l.Expect(l.plugin(keep + " --accept-loss=demo")).To(gomega.HavePrefix("exit 0"))
+	l.Expect(l.command("ConsumersRewound")).To(gomega.Equal("nats consumer reset --sequence 1 -- orders billing"))
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+	l.use(func(js jetstream.JetStream) error {
+		_, err := js.Conn().Request("$JS.API.CONSUMER.RESET.orders.billing", []byte(`{"seq":1}`), wait)
+		return err
+	})
+	l.expectRepaired(120)
+	for i, payload := range l.consume(120) {
+		l.Expect(payload).To(gomega.Equal(realnats.Payload(i + 1)))
+	}
+}
