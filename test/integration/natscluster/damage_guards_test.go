@@ -4,6 +4,8 @@ package natscluster
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -158,13 +160,16 @@ func (l *disks) consume(count int) (payloads [][]byte) {
 	return payloads
 }
 
-// With Interest retention, a consumer at the other side's position would also delete the kept messages.
+// In a work queue, a consumer at the other side's position would also delete the kept messages.
 func TestConsumerReceivesTheKeptMessages(t *testing.T) {
-	l := startDisks(t, 20)
+	l := startDisks(t, 0)
 	l.use(func(js jetstream.JetStream) error {
-		_, err := js.UpdateStream(t.Context(),
-			jetstream.StreamConfig{Name: "orders", Replicas: 3, Retention: jetstream.InterestPolicy})
-		return err
+		l.ok(nil, js.DeleteStream(t.Context(), "orders"))
+		l.ok(realnats.CreateStream(t.Context(), js,
+			jetstream.StreamConfig{Name: "orders", Replicas: 3, Retention: jetstream.WorkQueuePolicy}))
+		l.ok(js.CreateConsumer(t.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}))
+		l.ok(realnats.Lead(t.Context(), js, "orders", "demo-0"))
+		return realnats.Publish(t.Context(), js, "orders", 1, 20)
 	})
 	l.diverge()
 	l.use(func(js jetstream.JetStream) error { return realnats.Publish(t.Context(), js, "orders", 1021, 1030) })
@@ -185,8 +190,32 @@ func TestConsumerReceivesTheKeptMessages(t *testing.T) {
 		_, err := js.Conn().Request("$JS.API.CONSUMER.RESET.orders.billing", []byte(`{"seq":1}`), wait)
 		return err
 	})
+	l.until("demo", "rebuilt", func(c *v1beta1.NatsCluster) bool { return c.Status.Repair == nil || c.Status.Repair.Restarts > 2 })
 	l.expectRepaired(120)
 	for i, payload := range l.consume(120) {
 		l.Expect(payload).To(gomega.Equal(realnats.Payload(i + 1)))
 	}
+}
+
+func TestCopyFromAnUnreadableLeavingServerHasAWayOut(t *testing.T) {
+	l := startDisks(t, 1)
+	l.use(func(js jetstream.JetStream) error { return js.DeleteStream(t.Context(), "orders") })
+	pair, from := l.addStream("two", 2, 900), l.mark()
+	l.stop(pair[1])
+	file := filepath.Join(l.stores[pair[1]], "$G/streams/two/msgs/2.blk")
+	block, err := os.ReadFile(file)
+	l.ok(nil, err)
+	block[1000] ^= 1
+	l.ok(nil, os.WriteFile(file, block, 0o600))
+	l.kubelet.MarkSchedulable(pair[1] + "-0")
+	l.Eventually(func() bool { return l.readySince(from, pair[1]) }).Should(gomega.BeTrue())
+	l.annotate(v1beta1.AnnotationReplaceServer, pair[1])
+	waits := func() string { return fmt.Sprint(l.cluster("demo").Status.Waits) }
+	l.Eventually(waits).Should(gomega.ContainSubstring("Error loading message for catchup"))
+	js, end := connect(t, l.clientURL(pair[0]))
+	defer end()
+	l.ok(realnats.Lead(t.Context(), js, "two", pair[0]))
+	l.Eventually(waits).Should(gomega.ContainSubstring("Rejoining"))
+	others := slices.DeleteFunc(slices.Clone(trio), func(name string) bool { return name == pair[1] })
+	l.ok(nil, realnats.ReadReplicas(t.Context(), js, "two", 900, others...))
 }

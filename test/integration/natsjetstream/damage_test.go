@@ -3,6 +3,7 @@
 package natsjetstream
 
 import (
+	"cmp"
 	"encoding/binary"
 	"os"
 	"path/filepath"
@@ -73,7 +74,8 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 	}
 	streams, server := map[string]object{}, f.servers[2]
 	for name := range damage { // without a duplicate window, a starting server reads no old block
-		streams[name] = f.createSynced("Stream", name, onOrders+"replicas: 3, duplicates: 100ms")
+		retention := cmp.Or(map[string]string{"cut": "WorkQueue"}[name], "Limits")
+		streams[name] = f.createSynced("Stream", name, onOrders+"replicas: 3, duplicates: 100ms, retention: "+retention)
 		f.Must(realnats.Publish(t.Context(), f.js, name, 1, 900))
 	}
 	f.Must(server.Stop())
@@ -88,9 +90,8 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 		f.Expect(realnats.Lead(t.Context(), f.js, name, server.Name)).
 			To(gomega.HaveField("CachedInfo().State.Msgs", uint64(900)), name)
 	}
-	for name, edit := range map[string]string{
-		"length": "placement: {cluster: west}", "empty": "replicas: 1", "cut": "replicas: 2",
-	} {
+	f.edit(streams["cut"], "placement: {cluster: west}", "Synced=False/StreamUnchecked", "through its clients")
+	for name, edit := range map[string]string{"length": "placement: {cluster: west}", "empty": "replicas: 1"} {
 		f.edit(streams[name], edit, "Synced=False/StreamDamaged", "east-2 did not pass")
 		f.Expect(f.stream(name).Cluster.Replicas).To(gomega.HaveLen(2))
 	}
@@ -101,7 +102,7 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 	for name := range damage {
 		f.Must(jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(t.Context(), name, "", "east-0"))
 	}
-	for _, name := range []string{"length", "payload", "empty"} {
+	for name := range damage {
 		f.Eventually(f.located(f.js, name)).Should(gomega.MatchRegexp(`^west-\d messages=900`), name)
 		f.Must(realnats.ReadReplicas(t.Context(), f.js, name, 900, f.stream(name).Cluster.Leader))
 	}

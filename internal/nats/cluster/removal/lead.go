@@ -59,6 +59,18 @@ func (in Input) checkLeaders(server observe.Server, move func(settled.Group) boo
 		anyway.Remedy("Or trust the present leaders"))
 }
 
+// otherSource returns the way out of a copy that cannot finish, because the leaving server cannot read a message.
+func (v *view) otherSource() []wait.Remedy {
+	for _, g := range v.Settled.Replicas {
+		if g.Moving && g.Leader == v.server.Name && g.Size > 1 {
+			return []wait.Remedy{wait.Do(`If `+g.Leader+` logs "Error loading message for catchup", its replica is `+
+				`damaged, so run "nats stream cluster step-down" for that stream`,
+				"kubectl", "logs", g.Leader+"-0", "-c", observe.Container, "-n", v.Cluster.Namespace)}
+		}
+	}
+	return nil
+}
+
 // lead requests the leader moves of checkLeaders.
 func (a Actor) lead(ctx context.Context, in Input, server observe.Server) wait.Wait {
 	ctx, cancel := context.WithTimeout(ctx, observe.LeadTime)

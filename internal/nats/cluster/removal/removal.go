@@ -182,7 +182,7 @@ func (v *view) step() Plan {
 		return v.start()
 	case entry.Phase == v1beta1.RemovalEvacuating:
 		plan := v.evacuate()
-		plan.Cordon = v.needsCordon()
+		plan.Cordon, plan.Wait = v.needsCordon(), plan.Wait.With(v.otherSource()...)
 		return plan
 	case entry.Phase == v1beta1.RemovalRemoved:
 		return v.remove(entry)

@@ -97,7 +97,7 @@ func (v view) result(plan decide.Plan) *Result {
 	case w.Gate == decide.GateAccepted:
 		w = w.With(v.acceptance().Remedy("If that is expected, and the kept server logged no damage, delete the old files"))
 	case w.Gate == decide.GateRewound:
-		w = w.With(v.skipping().Remedy("Or continue with the present positions"))
+		w = w.With(v.skipping().Remedy("If they have read only the kept side, continue with their positions"))
 	case len(w.Remedies) == 0:
 		w = w.With(wait.InspectPod(cluster.Namespace, v.step.Server+"-0"))
 	}

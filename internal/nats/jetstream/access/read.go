@@ -2,10 +2,16 @@ package access
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/nats-io/nats.go"
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
@@ -16,14 +22,21 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
 
-// GateRead waits for a stream's leader to read every message, before other replicas are removed.
-var GateRead = wait.Gate{Name: "ReadingStream", Patience: 12 * time.Hour}
+var (
+	// GateRead waits for a stream's leader to read every message, before other replicas are removed.
+	GateRead = wait.Gate{Name: "ReadingStream", Patience: 12 * time.Hour}
+	// gateUnread waits for another attempt after a leader's read of a stream has failed, or has had no clear result.
+	gateUnread = wait.Gate{Name: "StreamUnchecked", Patience: wait.Brief}
+)
 
-// readLifetime is how long the result of a read counts, and how long a read continues that no reconcile asks for. It
-// gives the NatsCluster time to report the damage that a read has uncovered.
-const readLifetime = 3 * time.Minute
+const (
+	// readLifetime is how long the result of a read counts, and how long a read continues that no reconcile asks for.
+	readLifetime = 3 * time.Minute
+	// reportTime is how long a NatsCluster takes to report a difference.
+	reportTime = 2 * time.Minute
+)
 
-// reads has the read of each resource version and leader. Losing it only repeats them.
+// reads has the latest read of each resource and leader.
 var reads sync.Map
 
 type read struct {
@@ -42,28 +55,29 @@ func (c Connector) CheckLeader(ctx context.Context, r managed.Resource, leader s
 	if anyway.Given() {
 		return wait.Wait{}
 	}
-	skip, found := anyway.Remedy(
-		"To skip the check, trust the leader's replica",
-	), c.start(
-		ctx,
-		anyway.Token+leader,
-		r,
-		leader,
-	)
+	skip, found := anyway.Remedy("To skip the check, trust the leader's replica"), c.start(ctx, r, leader)
 	select {
+	case <-found.done:
 	case <-time.After(time.Second / 2): // enough for a small stream
 		found.expiry.Reset(readLifetime)
 		return GateRead.Closedf("%s is checking every message of %s before a replica is removed.", leader, r.Title()).
 			With(skip)
-	case <-found.done:
-		return GateIntact.If(found.err != nil, fmt.Sprintf("%s did not pass the check of %s: %v.", leader, r.Title(),
-			found.err)).With(wait.Do("If the user may take snapshots, move the leader, and have the replica repaired",
-			"nats", "stream", "cluster", "step-down", "--", r.Spec.ServerName()), skip)
 	}
+	gate, advice := gateUnread, "Stop the stream's clients, and move the leader for another check"
+	cause := fmt.Sprintf("%s did not pass the check of %s: %v.", leader, r.Title(), found.err)
+	if errors.Is(found.err, jsapi.ErrDamaged) {
+		gate, advice = GateIntact, "Move the leader to another replica, and check the NatsCluster's status"
+	} else if !errors.Is(found.err, jsapi.ErrInconclusive) {
+		return gate.If(found.err != nil, cause).With(wait.Do("Check that the resource's NATS user may take snapshots"), skip)
+	}
+	found.expiry.Reset(time.Hour) // a second read would not notice what the first one has dropped
+	return gate.Closed(cause).
+		With(wait.Do(advice, "nats", "stream", "cluster", "step-down", "--", r.Spec.ServerName()), skip)
 }
 
-// start returns the read with the key, which it begins if necessary.
-func (c Connector) start(ctx context.Context, key string, r managed.Resource, leader string) *read {
+// start returns the read by the leader, which it begins if necessary.
+func (c Connector) start(ctx context.Context, r managed.Resource, leader string) *read {
+	key := r.UID() + leader
 	if known, exists := reads.Load(key); exists {
 		return known.(*read)
 	}
@@ -83,6 +97,22 @@ func (c Connector) start(ctx context.Context, key string, r managed.Resource, le
 		defer close(next.done)
 		defer lease.Release()
 		next.err = jsapi.Client{Transport: send}.ReadAll(ctx, conn, name, leader)
+		if errors.Is(next.err, jsapi.ErrInconclusive) && c.isCompared(ctx, conn, namespace, leader) {
+			select {
+			case <-ctx.Done():
+			case <-time.After(reportTime):
+				next.err = nil // the callers check the NatsCluster's report first
+			}
+		}
 	}()
 	return next
+}
+
+// isCompared reports whether a NatsCluster compares the server's replicas.
+func (c Connector) isCompared(ctx context.Context, conn *nats.Conn, namespace, server string) bool {
+	clusters, _ := c.ReadDamage(ctx, conn, namespace) // there are none after an error
+	return slices.ContainsFunc(clusters, func(c clusterv1beta1.NatsCluster) bool {
+		return slices.ContainsFunc(c.Status.Servers, func(s clusterv1beta1.ServerStatus) bool { return s.Name == server }) &&
+			!meta.IsStatusConditionPresentAndEqual(c.Status.Conditions, clusterv1beta1.ConditionReplicasAgree, "Unknown")
+	})
 }

@@ -142,8 +142,10 @@ type State struct {
 	LastSeq   uint64    `json:"last_seq"`
 	FirstTime time.Time `json:"first_ts"`
 	LastTime  time.Time `json:"last_ts"`
-	// Lost is set if the server has dropped damaged messages since it started.
-	Lost *struct{} `json:"lost"`
+	// Lost has the damaged messages that the server has dropped since it started, if details were requested.
+	Lost *struct {
+		Sequences []uint64 `json:"msgs"`
+	} `json:"lost"`
 }
 
 // Cluster describes the Raft group of a stream or consumer.

@@ -11,7 +11,6 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 )
 
 const (
@@ -27,11 +26,12 @@ var pace = flowcontrol.NewTokenBucketRateLimiter(128, 1)
 
 func (s State) gaps() int64 { return int64(s.LastSeq+1-s.FirstSeq) - s.Messages }
 
-// makesGaps reports whether messages leave the middle of such a stream in ordinary use.
-func makesGaps(c config.Config) bool {
-	return c.Text("retention") != "limits" || c.Int("max_msgs_per_subject") > 0 || c["mirror"] != nil ||
-		c["allow_msg_ttl"] == true || c["allow_rollup_hdrs"] == true
-}
+var (
+	// ErrDamaged means that a server cannot read a message, or has dropped some.
+	ErrDamaged = errors.New("its replica is damaged")
+	// ErrInconclusive means that only a comparison with the other replicas shows whether a read dropped messages.
+	ErrInconclusive = errors.New("messages left the stream meanwhile, through its clients or through damage")
+)
 
 // ReadAll makes a stream's leader check every message, by requesting a snapshot and discarding it. It returns an error
 // unless that server still leads and has lost nothing. conn is the connection of the transport.
@@ -54,14 +54,22 @@ func (c Client) ReadAll(ctx context.Context, conn *nats.Conn, name, leader strin
 	if err != nil {
 		return err
 	}
-	// The server drops some kinds of damaged block without an error, and reports that only with the details.
-	switch after, err := c.request(ctx, "INFO", name, map[string]bool{"deleted_details": before.State.gaps() < maxGaps}); {
-	case err != nil:
-		return err
-	case after.Cluster.Leader != leader:
-		return errors.New("another server leads now")
-	case after.State.Lost != nil || after.State.gaps() > before.State.gaps() && !makesGaps(after.Config):
-		return errors.New("it has lost messages")
+	after, err := c.request(ctx, "INFO", name, map[string]bool{"deleted_details": before.State.gaps() < maxGaps})
+	if err != nil || after.Cluster.Leader != leader {
+		return cmp.Or(err, errors.New("another server leads now"))
+	}
+	return checkDropped(before.State, after.Info)
+}
+
+// checkDropped looks for the damaged blocks that a server drops without an error. It lists only some of them as lost.
+func checkDropped(before State, after Info) error {
+	now, added := after.State, int64(after.State.LastSeq-before.LastSeq)
+	idle := added == 0 && after.Config.Text("retention") == "limits" && after.Config["allow_msg_ttl"] != true
+	switch {
+	case now.Lost != nil && len(now.Lost.Sequences) > 0, idle && now.gaps() > before.gaps():
+		return ErrDamaged
+	case now.Messages < before.Messages+added && max(before.gaps(), now.gaps()) > 0:
+		return ErrInconclusive
 	}
 	return nil
 }
@@ -73,6 +81,8 @@ func discardChunk(ctx context.Context, chunks *nats.Subscription) (more bool, _ 
 	switch {
 	case err != nil:
 		return false, err
+	case chunk.Header.Get("Status") == "500":
+		return false, fmt.Errorf("%w: %.300s", ErrDamaged, chunk.Header.Get("Description"))
 	case cmp.Or(chunk.Header.Get("Status"), "204") != "204":
 		return false, fmt.Errorf("%.300s", chunk.Header.Get("Description"))
 	case chunk.Reply == "": // the last chunk, or the end
