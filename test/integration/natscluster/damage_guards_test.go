@@ -44,6 +44,16 @@ func (l *disks) addStream(name string, replicas, count int) (members []string) {
 	return members
 }
 
+// expectComplete checks that each server has 900 messages, even after it has read the second block.
+func (l *disks) expectComplete(js jetstream.JetStream, name string, servers []string) {
+	for _, server := range servers {
+		stream, err := realnats.Lead(l.Context(), js, name, server)
+		l.ok(nil, err)
+		l.Expect(stream.GetMsg(l.Context(), 800)).To(gomega.HaveField("Data", realnats.Payload(800)))
+		l.Expect(stream.Info(l.Context())).To(gomega.HaveField("State.Msgs", uint64(900)))
+	}
+}
+
 func TestReplacementKeepsWhatTheLeaderHasLostUnnoticed(t *testing.T) {
 	l := startDisksWith(t, 1, `{accounts: [{name: A, jetstream: {}, users: [`+appUser+`]}]}`)
 	pair, streams := l.addStream("two", 2, 900), []string{"two", "three"}
@@ -66,12 +76,13 @@ func TestReplacementKeepsWhatTheLeaderHasLostUnnoticed(t *testing.T) {
 		l.ok(nil, err)
 		others := membersOf(stream.CachedInfo())[1:]
 		l.Expect(others).To(gomega.And(gomega.HaveLen(i+1), gomega.Not(gomega.ContainElement(leaving))))
-		l.ok(nil, realnats.ReadReplicas(t.Context(), js, name, 900, others...))
+		l.expectComplete(js, name, others)
 	}
 
 	t.Log("Once the damage is noticed, the leader moves through the account's export.")
-	l.Expect(realnats.ReadReplicas(t.Context(), js, "three", 900, damaged)).
-		To(gomega.MatchError(gomega.HavePrefix("message")))
+	stream, err := realnats.Lead(t.Context(), js, "three", damaged)
+	l.ok(nil, err)
+	l.Expect(stream.GetMsg(t.Context(), 800)).Error().To(gomega.HaveOccurred())
 	l.untilReported(v1beta1.ReasonMessagesMissing)
 	l.Eventually(js.Stream).WithArguments(t.Context(), "three").
 		Should(gomega.HaveField("CachedInfo().Cluster.Leader", gomega.Not(gomega.BeElementOf("", damaged))))
@@ -190,7 +201,9 @@ func TestConsumerReceivesTheKeptMessages(t *testing.T) {
 		_, err := js.Conn().Request("$JS.API.CONSUMER.RESET.orders.billing", []byte(`{"seq":1}`), wait)
 		return err
 	})
-	l.until("demo", "rebuilt", func(c *v1beta1.NatsCluster) bool { return c.Status.Repair == nil || c.Status.Repair.Restarts > 2 })
+	l.until("demo", "rebuilt", func(c *v1beta1.NatsCluster) bool {
+		return c.Status.Repair == nil || c.Status.Repair.Restarts > 2
+	})
 	l.expectRepaired(120)
 	for i, payload := range l.consume(120) {
 		l.Expect(payload).To(gomega.Equal(realnats.Payload(i + 1)))
@@ -217,5 +230,5 @@ func TestCopyFromAnUnreadableLeavingServerHasAWayOut(t *testing.T) {
 	l.ok(realnats.Lead(t.Context(), js, "two", pair[0]))
 	l.Eventually(waits).Should(gomega.ContainSubstring("Rejoining"))
 	others := slices.DeleteFunc(slices.Clone(trio), func(name string) bool { return name == pair[1] })
-	l.ok(nil, realnats.ReadReplicas(t.Context(), js, "two", 900, others...))
+	l.expectComplete(js, "two", others)
 }

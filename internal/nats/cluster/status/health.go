@@ -81,7 +81,7 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
 		return gateShutdown.Closed(msgfmt.Reasons(causes)).On(names...)
 	case r.Settled.CopiesStreams() && all(func(s observe.Server) bool { return isCatchingUp(r, s) }):
-		w = gateCopied.Closed("stream replicas on " + msgfmt.Names(names) + " are catching up")
+		w = gateCopied.Closed("stream replicas on " + msgfmt.Names(names) + " are catching up").With(w.Remedies...)
 	case w.Gate == observe.GateSettled && len(causes) > 0:
 		w.Cause = msgfmt.Reasons(causes)
 	}
