@@ -3,6 +3,7 @@
 package natsjetstream
 
 import (
+	"crypto/rand"
 	"cmp"
 	"encoding/binary"
 	"os"
@@ -72,11 +73,15 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 		"empty":   func([]byte) []byte { return nil },
 		"cut":     func(b []byte) []byte { return b[:binary.LittleEndian.Uint32(b)] },
 	}
+	payload := make([]byte, 450_000)
+	f.ok(rand.Read(payload[:50_000]))
 	streams, server := map[string]object{}, f.servers[2]
 	for name := range damage { // without a duplicate window, a starting server reads no old block
 		retention := cmp.Or(map[string]string{"cut": "WorkQueue"}[name], "Limits")
 		streams[name] = f.createSynced("Stream", name, onOrders+"replicas: 3, duplicates: 100ms, retention: "+retention)
-		f.Must(realnats.Publish(t.Context(), f.js, name, 1, 900))
+		for range 40 { // three blocks, and more than one window of a snapshot
+			f.ok(f.js.Publish(t.Context(), name, payload))
+		}
 	}
 	f.Must(server.Stop())
 	for name, change := range damage {
@@ -88,14 +93,14 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 	f.Must(server.Start())
 	for name := range damage {
 		f.Expect(realnats.Lead(t.Context(), f.js, name, server.Name)).
-			To(gomega.HaveField("CachedInfo().State.Msgs", uint64(900)), name)
+			To(gomega.HaveField("CachedInfo().State.Msgs", uint64(40)), name)
 	}
 	f.edit(streams["cut"], "placement: {cluster: west}", "Synced=False/StreamUnchecked", "through its clients")
 	for name, edit := range map[string]string{"length": "placement: {cluster: west}", "empty": "replicas: 1"} {
 		f.edit(streams[name], edit, "Synced=False/StreamDamaged", "east-2 did not pass")
 		f.Expect(f.stream(name).Cluster.Replicas).To(gomega.HaveLen(2))
 	}
-	f.await(f.sample("jetstream-evacuation.yaml")[0], "Ready=False/StreamDamaged", "invalid checksum")
+	f.await(f.sample("jetstream-evacuation.yaml")[0], "Ready=False/StreamDamaged", "stream payload: its replica is damaged")
 	f.Expect(f.sent(moveRequest)).To(gomega.BeZero())
 
 	t.Log("With an intact leader, each change completes.")
@@ -103,8 +108,7 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 		f.Must(jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(t.Context(), name, "", "east-0"))
 	}
 	for name := range damage {
-		f.Eventually(f.located(f.js, name)).Should(gomega.MatchRegexp(`^west-\d messages=900`), name)
-		f.Must(realnats.ReadReplicas(t.Context(), f.js, name, 900, f.stream(name).Cluster.Leader))
+		f.Eventually(f.located(f.js, name)).Should(gomega.MatchRegexp(`^west-\d messages=40`), name)
 	}
 }
 

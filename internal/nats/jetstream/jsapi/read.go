@@ -1,12 +1,15 @@
 package jsapi
 
 import (
+	"io"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/klauspost/compress/s2"
+	"github.com/nats-io/nats-server/v2/server/archive"
 	"github.com/nats-io/nats.go"
 	"k8s.io/client-go/util/flowcontrol"
 
@@ -21,8 +24,8 @@ const (
 )
 
 // pace limits all reads together to 16 MiB per second, because what a connection has received stays charged to the
-// memory budget for two seconds.
-var pace = flowcontrol.NewTokenBucketRateLimiter(128, 1)
+// memory budget for two seconds. unpacking limits the CPU time for decompression, in reads of a few KiB.
+var pace, unpacking = flowcontrol.NewTokenBucketRateLimiter(128, 1), flowcontrol.NewTokenBucketRateLimiter(1<<15, 1<<10)
 
 func (s State) gaps() int64 { return int64(s.LastSeq+1-s.FirstSeq) - s.Messages }
 
@@ -41,16 +44,17 @@ func (c Client) ReadAll(ctx context.Context, conn *nats.Conn, name, leader strin
 		return err
 	}
 	defer func() { _ = chunks.Unsubscribe() }()
-	if err := cmp.Or(budget.Keep(ctx, 2*windowSize), chunks.SetPendingLimits(16, 2*windowSize)); err != nil {
+	if err := cmp.Or(budget.Keep(ctx, 5*windowSize), chunks.SetPendingLimits(16, 2*windowSize)); err != nil {
 		return err
 	}
 	before, err := c.request(ctx, "SNAPSHOT", name, map[string]any{
 		"deliver_subject": chunks.Subject, "no_consumers": true, "jsck": true,
 		"chunk_size": chunkSize, "window_size": windowSize,
 	})
-	for more := true; more && err == nil; {
-		more, err = discardChunk(ctx, chunks)
+	if err != nil {
+		return err
 	}
+	seen, err := scan(ctx, chunks, before.State)
 	if err != nil {
 		return err
 	}
@@ -58,7 +62,7 @@ func (c Client) ReadAll(ctx context.Context, conn *nats.Conn, name, leader strin
 	if err != nil || after.Cluster.Leader != leader {
 		return cmp.Or(err, errors.New("another server leads now"))
 	}
-	return checkDropped(before.State, after.Info)
+	return cmp.Or(seen.check(before.State, after.State), checkDropped(before.State, after.Info))
 }
 
 // checkDropped looks for the damaged blocks that a server drops without an error. It lists only some of them as lost.
@@ -74,21 +78,75 @@ func checkDropped(before State, after Info) error {
 	return nil
 }
 
-func discardChunk(ctx context.Context, chunks *nats.Subscription) (more bool, _ error) {
+// contents has the number of messages in a snapshot, and the highest sequence that it lacks.
+type contents struct {
+	messages int64
+	absent   uint64
+}
+
+// check looks for messages with a wrong checksum, which a server leaves out of a snapshot but still counts.
+func (c contents) check(before, now State) error {
+	if c.messages < now.Messages-int64(now.LastSeq-before.LastSeq) || now.gaps() == 0 && c.absent >= now.FirstSeq {
+		return ErrDamaged
+	}
+	return nil
+}
+
+type readerFunc func([]byte) (int, error)
+
+// Read implements io.Reader.
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+// scan receives the snapshot of a stream with the given state.
+func scan(ctx context.Context, chunks *nats.Subscription, state State) (seen contents, ended error) {
+	var rest []byte
+	packed := readerFunc(func(p []byte) (int, error) {
+		if len(rest) == 0 && ended == nil {
+			rest, ended = nextChunk(ctx, chunks)
+		}
+		n := copy(p, rest)
+		rest = rest[n:]
+		return n, ended
+	})
+	unpacked := s2.NewReader(packed, s2.ReaderMaxBlockSize(windowSize))
+	entries, last := archive.NewReader(readerFunc(func(p []byte) (int, error) {
+		n, err := unpacked.Read(p)
+		return n, cmp.Or(err, unpacking.Wait(ctx))
+	})), uint64(0)
+	entry, err := entries.Next()
+	if errors.Is(err, archive.ErrInvalidArchive) { // an older server sends its files, which it has checked itself
+		seen.messages, err = state.Messages, io.EOF
+	}
+	for ; err == nil; entry, err = entries.Next() {
+		if entry.Sequence > last+1 {
+			seen.absent = entry.Sequence - 1
+		}
+		if entry.Sequence > 0 {
+			seen.messages, last = seen.messages+1, entry.Sequence
+		}
+	}
+	if _, failure := io.Copy(io.Discard, packed); failure != nil || errors.Is(err, io.EOF) {
+		err = failure
+	}
+	return seen, err
+}
+
+// nextChunk acknowledges and returns a part of a snapshot, or returns io.EOF.
+func nextChunk(ctx context.Context, chunks *nats.Subscription) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
 	defer cancel()
 	chunk, err := chunks.NextMsgWithContext(ctx)
 	switch {
 	case err != nil:
-		return false, err
+		return nil, err
 	case chunk.Header.Get("Status") == "500":
-		return false, fmt.Errorf("%w: %.300s", ErrDamaged, chunk.Header.Get("Description"))
+		return nil, fmt.Errorf("%w: %.300s", ErrDamaged, chunk.Header.Get("Description"))
 	case cmp.Or(chunk.Header.Get("Status"), "204") != "204":
-		return false, fmt.Errorf("%.300s", chunk.Header.Get("Description"))
-	case chunk.Reply == "": // the last chunk, or the end
-		return len(chunk.Data) > 0, nil
-	case !strings.HasPrefix(chunk.Reply, "$JS.SNAPSHOT.ACK."): // another client must not make this one publish
-		return false, errors.New("a message is not part of the snapshot")
+		return nil, fmt.Errorf("%.300s", chunk.Header.Get("Description"))
+	case len(chunk.Data) == 0:
+		return nil, io.EOF
+	case !strings.HasPrefix(chunk.Reply, "$JS.SNAPSHOT.ACK."): // the last one; no sender may choose another subject
+		return chunk.Data, nil
 	}
-	return true, cmp.Or(pace.Wait(ctx), chunk.Respond(nil))
+	return chunk.Data, cmp.Or(pace.Wait(ctx), chunk.Respond(nil))
 }
