@@ -3,8 +3,8 @@
 package natsjetstream
 
 import (
-	"crypto/rand"
 	"cmp"
+	"crypto/rand"
 	"encoding/binary"
 	"os"
 	"path/filepath"
@@ -100,7 +100,11 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 		f.edit(streams[name], edit, "Synced=False/StreamDamaged", "east-2 did not pass")
 		f.Expect(f.stream(name).Cluster.Replicas).To(gomega.HaveLen(2))
 	}
-	f.await(f.sample("jetstream-evacuation.yaml")[0], "Ready=False/StreamDamaged", "stream payload: its replica is damaged")
+	f.await(
+		f.sample("jetstream-evacuation.yaml")[0],
+		"Ready=False/StreamDamaged",
+		"stream payload: its replica is damaged",
+	)
 	f.Expect(f.sent(moveRequest)).To(gomega.BeZero())
 
 	t.Log("With an intact leader, each change completes.")

@@ -1,11 +1,11 @@
 package jsapi
 
 import (
-	"io"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/klauspost/compress/s2"
