@@ -154,10 +154,10 @@ func (l *disks) plugin(line string) string {
 	return fmt.Sprint("exit ", cli.Run(l.Context(), args, streams), ": ", out, errOut)
 }
 
-// consume acknowledges the next messages of billing, and returns their payloads.
+// consume acknowledges the next messages of billing, which it creates if necessary, and returns their payloads.
 func (l *disks) consume(count int) (payloads [][]byte) {
 	l.use(func(js jetstream.JetStream) error {
-		consumer, err := js.Consumer(l.Context(), "orders", "billing")
+		consumer, err := js.CreateConsumer(l.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"})
 		l.ok(nil, err)
 		batch, err := consumer.Fetch(count)
 		l.ok(nil, err)
@@ -171,13 +171,17 @@ func (l *disks) consume(count int) (payloads [][]byte) {
 	return payloads
 }
 
-// In a work queue, a consumer at the other side's position would also delete the kept messages.
-func TestConsumerReceivesTheKeptMessages(t *testing.T) {
+func TestConsumerReceivesTheKeptMessages(t *testing.T) { checkConsumer(t, jetstream.LimitsPolicy) }
+
+func TestWorkQueueRetainsTheKeptMessages(t *testing.T) { checkConsumer(t, jetstream.WorkQueuePolicy) }
+
+func checkConsumer(t *testing.T, retention jetstream.RetentionPolicy) {
+	t.Helper()
 	l := startDisks(t, 0)
 	l.use(func(js jetstream.JetStream) error {
 		l.ok(nil, js.DeleteStream(t.Context(), "orders"))
 		l.ok(realnats.CreateStream(t.Context(), js,
-			jetstream.StreamConfig{Name: "orders", Replicas: 3, Retention: jetstream.WorkQueuePolicy}))
+			jetstream.StreamConfig{Name: "orders", Replicas: 3, Retention: retention}))
 		l.ok(js.CreateConsumer(t.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}))
 		l.ok(realnats.Lead(t.Context(), js, "orders", "demo-0"))
 		return realnats.Publish(t.Context(), js, "orders", 1, 20)
@@ -198,6 +202,9 @@ func TestConsumerReceivesTheKeptMessages(t *testing.T) {
 	l.Expect(l.command("ConsumersRewound")).To(gomega.Equal("nats consumer reset --sequence 1 -- orders billing"))
 	l.Expect(l.stops(from)).To(gomega.BeEmpty())
 	l.use(func(js jetstream.JetStream) error {
+		if retention == jetstream.WorkQueuePolicy {
+			return js.DeleteConsumer(t.Context(), "orders", "billing")
+		}
 		_, err := js.Conn().Request("$JS.API.CONSUMER.RESET.orders.billing", []byte(`{"seq":1}`), wait)
 		return err
 	})

@@ -227,10 +227,10 @@ func (in Input) checkConsumers() wait.Wait {
 		if ahead := in.consumersPast(g.GroupReference, max(shared+1, kept.First.Min)); len(ahead) > 0 {
 			return GateRewound.Closedf("the positions of %s may refer to the discarded messages of %s, so they would skip "+
 				"kept ones", msgfmt.Names(ahead), now.Title).With(
-				wait.Do("Stop their clients until the repair ends, and rewind each as a user of account "+g.Account+
+				wait.Do("Stop their clients until the repair ends. Except in a work queue, rewind each in account "+g.Account+
 					". They then receive every message from that sequence again",
 					"nats", "consumer", "reset", "--sequence", strconv.FormatUint(shared+1, 10), "--", g.Stream, ahead[0]),
-				wait.Do("If its deliver policy forbids that, delete it, and create it again after the repair").
+				wait.Do("In a work queue, or if NATS refuses the reset, delete it, and create it again after the repair").
 					Discarding(loss.Whole("consumer", ahead[0])))
 		}
 	}
