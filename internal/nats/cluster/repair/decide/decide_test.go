@@ -116,6 +116,8 @@ func TestGates(t *testing.T) {
 	accepted.Accepted = true
 	several, full, raftOnly := input(request("b", "", "Fhf", "Fhf"), 0, "Fh-"), input(one, 1, "Fff"), input(raft, 0, "Fuf")
 	several.Groups[several.Journal.Groups[1].GroupReference] = group("Fhf")
+	tight := input(request("b", "", "Fhf", "Fhf"), 0, "Fhf")
+	tight.Groups[tight.Journal.Groups[1].GroupReference] = group("Fhf")
 	several.Free, full.Free, raftOnly.Free = 20, 0, 0
 	for name, tc := range map[string]struct {
 		in   Input
@@ -129,6 +131,7 @@ func TestGates(t *testing.T) {
 		"kept replicas are shorter": {input(one, 0, "Shs"), gateSource},
 		"first of two streams":      {several, gateSource},
 		"kept replica is copying":   {input(raft, 0, "Fuc"), gateSource},
+		"room for one of two":       {tight, gateRoom},
 		"cleaning needs no room":    {full, gateRestarted},
 		"Raft state needs no room":  {raftOnly, gateRestarted},
 		"stream is gone":            {input(one, 0, ""), gateSource},
