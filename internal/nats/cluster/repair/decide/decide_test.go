@@ -175,6 +175,7 @@ func TestRestartHappensOnce(t *testing.T) {
 		"became unsafe": {func(in *Input) { in.Unsafe = wait.GateProgress.Closed("") }, "0  NextStep"},
 		"no room":       {func(in *Input) { in.Free-- }, "0  RoomForRepair"},
 		"no Pod":        {func(in *Input) { in.PodUID = "" }, "0 old RepairRestart"},
+		"no Pod yet":    {func(in *Input) { in.PodUID, in.Journal.PodUID, in.Free = "", "", 0 }, "0  RepairRestart"},
 		"no receipt":    {func(in *Input) { in.PodUID, in.Receipt = "new", "other" }, "0 old RepairRestart"},
 		"confirmed":     {func(in *Input) { in.PodUID, in.Receipt = "new", in.Step.Receipt() }, "1  "},
 		"starting":      {func(in *Input) { in.Receipt, in.Up = in.Step.Receipt(), false }, "0 old RepairRestart"},
@@ -246,7 +247,7 @@ func TestConsumersMustNotBePastTheSharedMessages(t *testing.T) {
 		"advanced again":         {longer, 1, "Ful", after, 1, "1"},
 		"already discarded":      {longer, 2, "ccw", after, 1, ""},
 		"only stopped":           {request("b", "a", "wu"), 0, "wu", after, 120, ""},
-		"one history":            {request("b", "", "Fhf"), 0, "Fhf", after, 1, ""},
+		"one history":            {request("b", "", "Fhf"), 0, "Fhf", after, 101, ""},
 	} {
 		in := input(tc.request, tc.restarts, tc.now)
 		in.Damage = tc.request.Damage
@@ -269,5 +270,11 @@ func TestConsumersMustNotBePastTheSharedMessages(t *testing.T) {
 		if in.MaySkip = true; got != tc.want || Next(in).Wait.Gate != gateRestarted {
 			t.Errorf("%s: got %q, want %q, and no wait with consent", name, got, tc.want)
 		}
+	}
+}
+
+func TestALongCopyDoesNotNeedTheUser(t *testing.T) {
+	if w := Next(input(request("b", "", "Fhf"), 1, "Fcf")).Wait; w.Gate.Patience < time.Hour {
+		t.Errorf("got %+v", w.Gate)
 	}
 }
