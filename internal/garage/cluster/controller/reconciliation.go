@@ -113,7 +113,7 @@ func (r *reconciliation) converge(ctx context.Context, retained workload.Retaine
 	if !ok || !r.observeMembers(ctx) {
 		return
 	}
-	r.memory.replicas.Recorded = disksettings.MinBlockReferences(holders)
+	r.memory.replicas.Recorded = disksettings.Replication(holders)
 	incomplete := disksettings.HistoryLost(r.snap, holders)
 	r.out.report.HistoryLost = &incomplete
 	if !r.out.proceed(disksettings.Record(ctx, r.env, r.snap.Cluster, holders, incomplete)) {

@@ -36,7 +36,11 @@ type sample struct {
 
 func (n *member) isBeingChecked() bool {
 	unchecked := n.Database == v1beta1.DatabaseUnconfirmed || n.sample.pending
-	return unchecked && n.UnknownBlock == "" && n.sample.failure == nil
+	return unchecked && !n.failedCheck()
+}
+
+func (n *member) failedCheck() bool {
+	return n.inDoubt() && (n.UnknownBlock != "" || n.sample.failure != nil)
 }
 
 // needsSample reports whether the doubt must not wait for a refill. A check that has begun continues, because peers
@@ -76,7 +80,8 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 	}
 	i := slices.IndexFunc(node.SamplePods, func(pod corev1.Pod) bool { return pod.Name == want.Name })
 	if i < 0 {
-		_, s.failure = env.Applier.Apply(ctx, node.GarageNode, want)
+		_, err := env.Applier.Apply(ctx, node.GarageNode, want)
+		s.failure = cmp.Or(err, s.failure)
 		return want
 	}
 	pod, task := &node.SamplePods[i], metadatadir.TaskSampleBlocks

@@ -46,8 +46,8 @@ const calmPeriod = 15 * time.Second
 // Memory holds the records of one cluster, so that an observation outlasts a failed status write. The zero value is
 // ready to use.
 type Memory struct {
-	// Recorded has the minBlockReferences that the disks record, by node name. It is nil until they have been read.
-	Recorded map[string]int64
+	// Recorded has the evidence that the disks record, by node name. It is nil until they have been read.
+	Recorded map[string]v1beta1.NodeReplication
 	// Samples enables the Pods that sample block files. Without them, only minBlockReferences can show a rollback.
 	Samples bool
 

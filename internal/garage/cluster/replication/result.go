@@ -69,6 +69,10 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 		pending = m.awaitDisks(snap.Cluster)
 	}
 	r.Condition = m.condition(pending)
+	if m.unhealthy != "" && m.names((*member).failedCheck) != nil {
+		r.Condition.Message += ". Until its peers return, a new Pod serves only if you accept its metadata, with keys that " +
+			"may have been revoked: " + wait.Describe(m.awaitAcceptance(snap.Cluster))
+	}
 	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || m.doubtStalls(snap)) {
 		r.Waits = wait.Operation{Name: Operation}.Waits(pending)
 	}

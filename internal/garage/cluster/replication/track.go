@@ -32,6 +32,8 @@ type member struct {
 	sample sample
 	// lastCount is the previous number of block references. A new process can answer before its Pod shows the restart.
 	lastCount int64
+	// counted is true once the current process has reported that number.
+	counted bool
 }
 
 func (n *member) id() adminapi.NodeID { return observe.Recorded(n.node.GarageNode) }
@@ -83,7 +85,8 @@ func (m *Memory) add(n *member) {
 		if m.Recorded == nil {
 			return
 		}
-		n.MinBlockReferences = m.Recorded[n.node.Name()]
+		recorded := m.Recorded[n.node.Name()]
+		n.MinBlockReferences, n.UnknownBlock = recorded.MinBlockReferences, recorded.UnknownBlock
 	}
 	m.members = append(m.members, n)
 }
@@ -120,6 +123,7 @@ func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Pr
 			n.Database = v1beta1.DatabaseUnconfirmed
 		}
 		n.State, n.Process, n.sample = v1beta1.ReplicationCatchingUp, process.Incarnation(), sample{}
+		n.counted = false
 		// An only replica has no peer to fetch from, and a migration repairs every node itself.
 		n.NeedsBlockRepair = new(replicated && !migrating)
 	}
@@ -130,11 +134,12 @@ func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Pr
 	}
 }
 
+// trackReferences judges a database by its first count. Later ones also fall through deletions.
 func (n *member) trackReferences(count int64) {
-	if n.inDoubt() {
-		if count < n.MinBlockReferences {
-			n.Database = v1beta1.DatabaseIncomplete
-		}
+	if n.inDoubt() && !n.counted && count < n.MinBlockReferences {
+		n.Database = v1beta1.DatabaseIncomplete
+	}
+	if n.counted = true; n.Database == v1beta1.DatabaseIncomplete {
 		return
 	}
 	count, n.lastCount = max(count, n.lastCount), count

@@ -106,10 +106,11 @@ func (f *fixture) replacePods() { f.edit("abc", func(p *observe.Process) { p.Pod
 func (f *fixture) newLeader()   { f.Memory = Memory{} }
 
 func (f *fixture) recreate(recorded, rows int64) {
-	f.Memory = Memory{Recorded: map[string]int64{}}
+	f.Memory = Memory{Recorded: map[string]v1beta1.NodeReplication{}}
 	for _, node := range f.snap.Nodes {
-		node.GarageNode.Status.Replication = v1beta1.NodeReplication{}
-		f.Recorded[node.Name()], f.rows[node.Name()] = recorded, rows
+		status := &node.GarageNode.Status.Replication
+		f.Recorded[node.Name()] = v1beta1.NodeReplication{MinBlockReferences: recorded, UnknownBlock: status.UnknownBlock}
+		*status, f.rows[node.Name()] = v1beta1.NodeReplication{}, rows
 	}
 }
 
@@ -151,7 +152,10 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 		},
 		"only replica is recreated": {1, func(f *fixture) { f.recreate(50, 0) }, incomplete},
 		"peers are remote":          {3, func(f *fixture) { f.snap.Nodes = f.snap.Nodes[:1]; f.restart("a", 0) }, incomplete},
-		"counted late":              {1, func(f *fixture) { f.restart("a", -1); f.observe(); f.rows["a"] = 0 }, incomplete},
+		"deletions while in doubt": {
+			1, func(f *fixture) { f.rollBack("a", 100); f.observe(); f.rows["a"] = 40; f.observe() }, unconfirmed,
+		},
+		"counted late": {1, func(f *fixture) { f.restart("a", -1); f.observe(); f.rows["a"] = 0 }, incomplete},
 		"empty during a migration": {1, func(f *fixture) {
 			f.snap.Cluster.Status.FactorMigration = v1beta2.FactorMigration{
 				Phase: v1beta2.FactorConverging, StartedAt: new(metav1.Now()),
@@ -213,7 +217,14 @@ func TestDoubtEndsOnlyWithAReferenceToEverySampledBlock(t *testing.T) {
 	f.trustRefilled(f.snap)
 	f.checkDisks("written since")
 	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
-	f.forgotten = ""
+	f.recreate(50, 200)
+	f.observe()
+	f.caughtUp()
+	f.checkDisks("written since")
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
+	f.unhealthy, f.members[1].silent = "b is down", "timeout"
+	g.Expect(f.result(f.snap, f.obstacle(f.snap)).Condition.Message).To(gomega.ContainSubstring("accept-metadata="))
+	f.unhealthy, f.forgotten = "", ""
 	f.checkDisks("written since")
 	g.Expect(f.obstacle(f.snap)).To(gomega.BeZero())
 }

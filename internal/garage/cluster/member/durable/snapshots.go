@@ -37,6 +37,10 @@ type attempt struct {
 func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot) (out outcome.Outcome) {
 	now := env.Clock.Now()
 	for _, node := range snap.Nodes {
+		if node.GarageNode.Status.Replication.UnknownBlock != "" && render.OperatorSnapshots(snap.Cluster, node.GarageNode) {
+			out.Warnings = append(out.Warnings, "The metadata snapshots of "+node.Name()+" are paused until you restore "+
+				"or accept its database, as the condition FullyReplicated describes")
+		}
 		if last := s[node.Name()]; last != nil && now.Sub(last.at.Time) < interval {
 			if err := last.record(ctx, env, node.GarageNode); err != nil {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" failed: "+err.Error())

@@ -182,8 +182,9 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 	}
 	h.Next.Node, h.Next.NodeID = h.Node.Name, h.Node.Status.NodeID
 	h.Next.NodeUID, h.Next.Version = h.Node.UID, h.Node.Status.NewestVersion
-	if h.Next.MinBlockReferences = h.own().MinBlockReferences; h.Node.Status.Replication.Process != "" {
-		h.Next.MinBlockReferences = h.Node.Status.Replication.MinBlockReferences
+	h.Next.MinBlockReferences, h.Next.UnknownBlock = h.own().MinBlockReferences, h.own().UnknownBlock
+	if current := h.Node.Status.Replication; current.Process != "" {
+		h.Next.MinBlockReferences, h.Next.UnknownBlock = current.MinBlockReferences, current.UnknownBlock
 	}
 	if _, requested := h.Object.GetAnnotations()[owner.AnnotationAdopt]; requested {
 		changes[owner.AnnotationAdopt] = nil

@@ -39,8 +39,9 @@ type History struct {
 	NodeUID types.UID `json:"nodeUID,omitempty"`
 	// Version is the newest Garage version that the node has run.
 	Version string `json:"version,omitempty"`
-	// MinBlockReferences shows whether the node of a recreated cluster has lost its metadata.
-	MinBlockReferences int64 `json:"minBlockReferences,omitempty"`
+	// MinBlockReferences and UnknownBlock show whether the node of a recreated cluster has lost its metadata.
+	MinBlockReferences int64  `json:"minBlockReferences,omitempty"`
+	UnknownBlock       string `json:"unknownBlock,omitempty"`
 	// Incomplete is true while the loss of an earlier history is not acknowledged.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Activation is the UID from which the activation labels of the pools are derived.
@@ -81,12 +82,15 @@ func members(holders []Holder) (names []string) {
 	return slices.Compact(names)
 }
 
-// MinBlockReferences returns that part of the records, by GarageNode name.
-func MinBlockReferences(holders []Holder) map[string]int64 {
-	found := map[string]int64{}
+// Replication returns that part of the records, by GarageNode name.
+func Replication(holders []Holder) map[string]v1beta1.NodeReplication {
+	found := map[string]v1beta1.NodeReplication{}
 	for _, h := range holders {
 		recorded := h.own()
-		found[recorded.Node] = max(found[recorded.Node], recorded.MinBlockReferences)
+		found[recorded.Node] = v1beta1.NodeReplication{
+			MinBlockReferences: max(found[recorded.Node].MinBlockReferences, recorded.MinBlockReferences),
+			UnknownBlock:       cmp.Or(found[recorded.Node].UnknownBlock, recorded.UnknownBlock),
+		}
 	}
 	return found
 }
