@@ -201,6 +201,10 @@ func TestRuleJudgesWhatTheReplacementRemoves(t *testing.T) {
 	lost := func(r *degraded.Request) { r.Pools[1].PGs[0].States = []string{"down"} }
 	presumed := func(r *degraded.Request) { r.ScrubAfter = "2027" }
 	scrubbedSince := func(r *degraded.Request) { r.ScrubAfter = "2025" }
+	scrubbedThen := func(r *degraded.Request) {
+		r.ScrubAfter = "2025"
+		lastPG(func(pg *ceph.PG) { pg.DeepScrubbed = "2025" })(r)
+	}
 	type cs = []change
 	for name, tc := range map[string]struct {
 		scenario          cephfake.Scenario
@@ -240,6 +244,7 @@ func TestRuleJudgesWhatTheReplacementRemoves(t *testing.T) {
 		"on both, dead":        {oneDown, cs{dead, errorsOn(0, 2)}, "needs 1 []", ok},
 		"on both, readable":    {oneDown, cs{readable, errorsOn(0, 2)}, repair, repair},
 		"presumed, readable":   {oneDown, cs{readable, presumed}, "pool deep-scrub test", ok},
+		"found by that scrub":  {cephfake.Healthy, cs{running, scrubbedThen, errorsOn()}, scrub, scrub},
 		"scrubbed since":       {cephfake.LiveOut, cs{running, scrubbedSince}, ok, ok},
 		"presumed":             {cephfake.LiveOut, cs{running, presumed}, "pool deep-scrub test", "pool deep-scrub test"},
 
