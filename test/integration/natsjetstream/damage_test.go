@@ -107,6 +107,17 @@ func TestUnnoticedDamageOfALeaderRemovesNoReplica(t *testing.T) {
 	)
 	f.Expect(f.sent(moveRequest)).To(gomega.BeZero())
 
+	t.Log("A NatsCluster that appears later can still judge the inconclusive read.")
+	cluster := &clusterv1beta1.NatsCluster{
+		ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "east"},
+		Spec:       clusterv1beta1.NatsClusterSpec{Version: "2.15.3", Replicas: 3},
+	}
+	f.Must(f.Client.Create(t.Context(), cluster))
+	cluster.Status.Servers = []clusterv1beta1.ServerStatus{{Name: server.Name, Ready: new(true)}}
+	f.Must(f.Client.Status().Update(t.Context(), cluster))
+	f.await(streams["cut"], "Synced=False/ReadingStream")
+	f.Must(f.Client.Delete(t.Context(), cluster))
+
 	t.Log("With an intact leader, each change completes.")
 	for name := range damage {
 		f.Must(jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(t.Context(), name, "", "east-0"))

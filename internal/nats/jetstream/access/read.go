@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -42,6 +41,7 @@ var reads sync.Map
 type read struct {
 	expiry *time.Timer
 	done   chan struct{}
+	ended  time.Time
 	err    error
 }
 
@@ -56,14 +56,21 @@ func (c Connector) CheckLeader(ctx context.Context, r managed.Resource, leader s
 		return wait.Wait{}
 	}
 	skip, found := anyway.Remedy("To skip the check, trust the leader's replica"), c.start(ctx, r, leader)
+	reading := GateRead.Closedf("%s is checking every message of %s before a replica is removed.", leader, r.Title()).
+		With(skip)
 	select {
 	case <-found.done:
 	case <-time.After(time.Second / 2): // enough for a small stream
 		found.expiry.Reset(readLifetime)
-		return GateRead.Closedf("%s is checking every message of %s before a replica is removed.", leader, r.Title()).
-			With(skip)
+		return reading
 	}
-	gate, advice := gateUnread, "Stop the stream's clients, and move the leader for another check"
+	if errors.Is(found.err, jsapi.ErrInconclusive) && c.isCompared(ctx, r, leader) {
+		if found.expiry.Reset(readLifetime); time.Since(found.ended) < reportTime {
+			return reading
+		}
+		return wait.Wait{} // the callers check the NatsCluster's report first
+	}
+	gate, advice := gateUnread, "Stop the stream's clients, and move the leader to a server that has not been checked"
 	cause := fmt.Sprintf("%s did not pass the check of %s: %v.", leader, r.Title(), found.err)
 	if errors.Is(found.err, jsapi.ErrDamaged) {
 		gate, advice = GateIntact, "Move the leader to another replica, and check the NatsCluster's status"
@@ -97,19 +104,18 @@ func (c Connector) start(ctx context.Context, r managed.Resource, leader string)
 		defer close(next.done)
 		defer lease.Release()
 		next.err = jsapi.Client{Transport: send}.ReadAll(ctx, conn, name, leader)
-		if errors.Is(next.err, jsapi.ErrInconclusive) && c.isCompared(ctx, conn, namespace, leader) {
-			select {
-			case <-ctx.Done():
-			case <-time.After(reportTime):
-				next.err = nil // the callers check the NatsCluster's report first
-			}
-		}
+		next.ended = time.Now()
 	}()
 	return next
 }
 
 // isCompared reports whether a NatsCluster compares the server's replicas.
-func (c Connector) isCompared(ctx context.Context, conn *nats.Conn, namespace, server string) bool {
+func (c Connector) isCompared(ctx context.Context, r managed.Resource, server string) bool {
+	namespace := r.Object.GetNamespace()
+	conn, _, err := c.Connect(ctx, From(r.Kind(), namespace), r.ConnectionRef, natsv1beta1.ObjectReference{})
+	if err != nil {
+		return false
+	}
 	clusters, _ := c.ReadDamage(ctx, conn, namespace) // there are none after an error
 	return slices.ContainsFunc(clusters, func(c clusterv1beta1.NatsCluster) bool {
 		return slices.ContainsFunc(c.Status.Servers, func(s clusterv1beta1.ServerStatus) bool { return s.Name == server }) &&

@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/nats-io/nats-server/v2/server/archive"
 	"github.com/nats-io/nats.go"
+	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
@@ -38,7 +39,12 @@ var (
 
 // ReadAll makes a stream's leader check every message, by requesting a snapshot and discarding it. It returns an error
 // unless that server still leads and has lost nothing. conn is the connection of the transport.
+//
+// A server before 2.15 is not checked. Its snapshot copies the files unread, and its own check stops the stream.
 func (c Client) ReadAll(ctx context.Context, conn *nats.Conn, name, leader string) error {
+	if v, err := version.ParseGeneric(conn.ConnectedServerVersion()); err == nil && v.LessThan(version.MajorMinor(2, 15)) {
+		return nil
+	}
 	chunks, err := conn.SubscribeSync(conn.NewInbox())
 	if err != nil {
 		return err
@@ -48,8 +54,7 @@ func (c Client) ReadAll(ctx context.Context, conn *nats.Conn, name, leader strin
 		return err
 	}
 	before, err := c.request(ctx, "SNAPSHOT", name, map[string]any{
-		"deliver_subject": chunks.Subject, "no_consumers": true, "jsck": true,
-		"chunk_size": chunkSize, "window_size": windowSize,
+		"deliver_subject": chunks.Subject, "no_consumers": true, "chunk_size": chunkSize, "window_size": windowSize,
 	})
 	if err != nil {
 		return err
@@ -114,7 +119,7 @@ func scan(ctx context.Context, chunks *nats.Subscription, state State) (seen con
 		return n, cmp.Or(err, unpacking.Wait(ctx))
 	})), uint64(0)
 	entry, err := entries.Next()
-	if errors.Is(err, archive.ErrInvalidArchive) { // an older server sends its files, which it has checked itself
+	if errors.Is(err, archive.ErrInvalidArchive) { // the leader is older than the connected server
 		seen.messages, err = state.Messages, io.EOF
 	}
 	for ; err == nil; entry, err = entries.Next() {
