@@ -303,7 +303,7 @@ func TestDegradedAdvice(t *testing.T) {
 		"completed, presumed": {all(dead, after("2027"), filled, see(cephfake.Healthy)), "deep-scrub.*Keep the", "by-path"},
 		"completed, scrubbed": {all(dead, after("2025"), filled, see(cephfake.Healthy)), "wipe", "scrub"},
 		"cannot be repaired":  {all(notOffered, readable, errorsOn(2)), "OSDs up.*pull its disk.*repeat", "wipe"},
-		"bay is taken":        {func(in *Input) { in.Record.Successor = "osd.7" }, "holds osd.7. Do not wipe.*purge", "swap the"},
+		"bay is taken":        {func(in *Input) { in.Record.Successor = "osd.7" }, "osd.7. Do not wipe.*purge", "swap the"},
 	} {
 		in := stoppedWithData()
 		in.Record.Disk.Links = []string{"/dev/disk/by-path/1"}

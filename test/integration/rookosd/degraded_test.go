@@ -27,7 +27,6 @@ func newThreeHosts(t *testing.T) *fixture {
 	return f
 }
 
-//nolint:unparam // callers name the object, which keeps the tests readable
 func (f *fixture) allowDegraded(id int) {
 	f.annotate(id, "osd.rook.io/replace-allow-degraded", fmt.Sprintf(`"osd.%d"`, id))
 }
