@@ -60,7 +60,9 @@ func TestScrubs(t *testing.T) {
 		if strings.HasPrefix(name, "shallow") {
 			pools[0].PGs[0].DeepScrubbed = "1"
 		}
-		gomega.NewWithT(t).Expect(c.Scrubs(t.Context(), pools, tc.known, name != "silent OSD")).To(gomega.Equal(tc.want), name)
+		gomega.NewWithT(t).
+			Expect(c.Scrubs(t.Context(), pools, tc.known, name != "silent OSD")).
+			To(gomega.Equal(tc.want), name)
 	}
 }
 

@@ -45,9 +45,9 @@ func (n *member) failedCheck() bool {
 
 // needsSample reports whether the doubt must not wait for a refill. A check that has begun continues, because peers
 // that have passed theirs only agree with their own disks.
-func (n *member) needsSample(snap observe.Snapshot, canRefill bool) bool {
+func (n *member) needsSample(snap observe.Snapshot, canRefill bool, now time.Time) bool {
 	process, responds := snap.Processes.Verified(n.node).Get()
-	alone := responds && !process.CanListKeys() && !process.Started.IsZero() && time.Since(process.Started) > time.Minute
+	alone := responds && !process.CanListKeys() && !process.Started.IsZero() && now.Sub(process.Started) > time.Minute
 	return n.inDoubt() && cmp.Or(!canRefill, alone, n.sample.pending, n.UnknownBlock != "", len(n.node.SamplePods) > 0)
 }
 
@@ -59,7 +59,7 @@ func (m *Memory) checkDisks(ctx context.Context, env step.Env, snap observe.Snap
 		defer cancel()
 		n := m.members[i]
 		var running *corev1.Pod
-		if n.sample.pending = n.needsSample(snap, canRefill); n.sample.pending && n.node.Pod != nil {
+		if n.sample.pending = n.needsSample(snap, canRefill, time.Now()); n.sample.pending && n.node.Pod != nil {
 			if m.Samples {
 				running = n.takeSample(ctx, env, snap)
 			}

@@ -92,7 +92,7 @@ func (f *fixture) restart(names string, rows int64) {
 func (f *fixture) checkDisks(hash string) {
 	canRefill := f.canRefill(f.snap)
 	for _, n := range f.members {
-		if n.sample.hashes = []string{hash}; n.needsSample(f.snap, canRefill) {
+		if n.sample.hashes = []string{hash}; n.needsSample(f.snap, canRefill, time.Now()) {
 			n.lookUpSample(func(hash string) (bool, error) {
 				return f.rows[n.node.Name()] != 0 && (hash != "newest" || !strings.Contains(f.forgotten, n.node.Name())), nil
 			})
@@ -235,7 +235,7 @@ func TestNodeIsSampledIfItsPeersStayDown(t *testing.T) {
 		f.restart("a", 100)
 		f.edit("a", func(p *observe.Process) { p.Status.Nodes, p.Started = p.Status.Nodes[:1], time.Now().Add(-uptime) })
 		f.observe()
-		gomega.NewWithT(t).Expect(f.members[0].needsSample(f.snap, f.canRefill(f.snap))).To(gomega.Equal(want))
+		gomega.NewWithT(t).Expect(f.members[0].needsSample(f.snap, f.canRefill(f.snap), time.Now())).To(gomega.Equal(want))
 	}
 }
 
