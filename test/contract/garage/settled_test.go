@@ -46,6 +46,7 @@ func settledRows() []group {
 			{name: "there is no scrub worker, and its commands are refused", run: withoutScrub},
 			{name: "a block that is lost fails, and is listed", calls: "ListBlockErrors", run: lostBlock},
 			{name: "it is traced to its object", calls: "GetBlockInfo InspectObject", realOnly: true, run: tracedBlock},
+			{name: "only that block has a reference", calls: "HasBlockReference", realOnly: true, run: referencedBlock},
 			{name: "a retry ends its backoff", calls: "RetryBlockResync", realOnly: true, run: retriedBlock},
 		}},
 		{name: "consistency mode degraded", setup: setup{nodes: 2, factor: 2, degraded: true, laidOut: true}, rows: []row{
@@ -255,6 +256,14 @@ func tracedBlock(l fixture) {
 	}
 	if _, err := api.GetBlockInfo(l.Context(), strings.Repeat("0", 64)); err == nil {
 		l.Error("an unknown block has references")
+	}
+}
+
+func referencedBlock(l fixture) {
+	for hash, want := range map[string]bool{l.onlyBlockError().Hash: true, strings.Repeat("0", 64): false} {
+		if got := must[bool](l)(l.client(0).HasBlockReference(l.Context(), hash)); got != want {
+			l.Errorf("block %s: got %t, want %t", hash, got, want)
+		}
 	}
 }
 
