@@ -69,14 +69,20 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 		pending = m.awaitDisks(snap.Cluster)
 	}
 	r.Condition = m.condition(pending)
-	if m.unhealthy != "" && m.names((*member).failedCheck) != nil {
-		r.Condition.Message += ". Until its peers return, a new Pod serves only if you accept its metadata, with keys that " +
-			"may have been revoked: " + wait.Describe(m.awaitAcceptance(snap.Cluster))
-	}
+	r.Condition.Message += m.wayIntoService(snap.Cluster)
 	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || m.doubtStalls(snap)) {
 		r.Waits = wait.Operation{Name: Operation}.Waits(pending)
 	}
 	return r
+}
+
+// wayIntoService returns a further sentence if a failed check can keep a Pod from serving, or "".
+func (m *Memory) wayIntoService(cluster *v1beta2.GarageCluster) string {
+	if m.unhealthy == "" || m.names((*member).failedCheck) == nil {
+		return ""
+	}
+	return ". If most nodes are down, a new Pod serves only once you accept its metadata, with keys that may have " +
+		"been revoked: " + wait.Describe(m.awaitAcceptance(cluster))
 }
 
 // awaitDisks waits while a node may have a block file that it cannot read. Garage does not replace such a file.
