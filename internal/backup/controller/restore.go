@@ -43,7 +43,7 @@ func (r *restore) summary() string {
 	if r.object.Spec.DryRun {
 		return "Nothing was restored. status.runs lists the runs, and status.items the contents of the selected one."
 	}
-	message := fmt.Sprintf("Run %s is restored and was read back (%s).", r.Status.Run, describeTotal(r.Status.Total))
+	message := fmt.Sprintf("Run %s is restored (%s).", r.Status.Run, describeTotal(r.Status.Total))
 	if slices.ContainsFunc(r.Status.Items, func(item v1alpha1.Item) bool { return item.Run != r.Status.Run }) {
 		message += " Some copies are from earlier runs: see status.items."
 	}
