@@ -44,6 +44,22 @@ type CertificateSource struct {
 	// certManager requests the certificate from cert-manager.
 	// +optional
 	CertManager *CertManager `json:"certManager,omitempty"`
+	// clientAuth requires client certificates. A gateway always requires them, and cannot set this field.
+	// +optional
+	ClientAuth ClientAuth `json:"clientAuth,omitzero"`
+}
+
+// ClientAuth requires a certificate from each new connection to a listener. Adding or removing it, and changing the
+// CAs, is reloaded if there is a system user. Established connections are not checked again.
+type ClientAuth struct {
+	// caSecretRef selects the PEM certificates of the CAs that sign client certificates.
+	// +required
+	CASecretRef SecretKeyReference `json:"caSecretRef,omitzero"`
+	// mapUsers logs each client in as the user of spec.staticAuth that its certificate identifies. Users with an NKey can
+	// still log in, but anonymous clients and users with a password cannot. Defaults to false. Changing it restarts the
+	// servers one at a time.
+	// +optional
+	MapUsers *bool `json:"mapUsers,omitempty"`
 }
 
 // CertManager configures the cert-manager Certificate NAME-LISTENER, whose Secret is NAME-LISTENER-tls.
@@ -113,6 +129,7 @@ type ServiceTemplate struct {
 
 // Gateway connects the cluster to the other members of a supercluster. It requires tls, which is its only
 // authentication. Its Service exists only if service is set.
+// +kubebuilder:validation:XValidation:rule="!has(self.tls) || !has(self.tls.clientAuth)",message="a gateway verifies its peers with the ca.crt of its own certificate; remove tls.clientAuth"
 type Gateway struct {
 	AdvertisedListener `json:",inline"`
 	// discovery is Explicit to accept only the listed members, or Gossip to learn further members from them.
@@ -157,8 +174,9 @@ type GatewayRemote struct {
 // LeafRemote connects one local account to a hub. With spec.auth, it must select that account.
 // +kubebuilder:validation:XValidation:rule="!has(self.localAccountTrustRef) || !has(self.localSystemAccount) || !self.localSystemAccount",message="set at most one of localAccountTrustRef and localSystemAccount"
 type LeafRemote struct {
-	// connectionRef names the NatsConnection with the hub's leaf node URLs, CA and credentials. The controller copies
-	// the credentials into this namespace. A reference to another namespace needs a NatsReferenceGrant.
+	// connectionRef names the NatsConnection with the hub's leaf node URLs, CA and login, which cannot be a token. The
+	// controller copies the login to a Secret in this namespace. A reference to another namespace needs a
+	// NatsReferenceGrant.
 	// +required
 	ConnectionRef natsv1beta1.ObjectReference `json:"connectionRef,omitzero"`
 	// localAccountTrustRef names the NatsAccountTrust of the local account. Its JWT, if any, is preloaded.

@@ -116,8 +116,8 @@ type NatsClusterSpec struct {
 	// +optional
 	Monitor Monitor `json:"monitor,omitzero"`
 
-	// tls enables TLS for client connections. Disabled by default. Changing it restarts the servers one at a time. A
-	// renewed certificate is reloaded if there is a system user, and otherwise also causes a rolling restart.
+	// tls enables TLS for client connections. Disabled by default. Adding or removing it restarts the servers one at a
+	// time. A renewed certificate is reloaded if there is a system user, and otherwise also causes a rolling restart.
 	// +optional
 	TLS *ListenerTLS `json:"tls,omitempty"`
 
@@ -175,8 +175,9 @@ type NatsClusterSpec struct {
 	// +optional
 	Leafnodes *AdvertisedListener `json:"leafnodes,omitempty"`
 
-	// leafRemotes connects every server to hubs as a leaf node. Adding the first remote or removing the last restarts
-	// the servers one at a time. Other changes are reloaded if there is a system user.
+	// leafRemotes connects every server to hubs as a leaf node. Adding the first remote, adding the first with a
+	// password or NKey, or removing the last restarts the servers one at a time. Other changes are reloaded if there is a
+	// system user.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -462,6 +463,10 @@ type ListenerTLS struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	ServerName string `json:"serverName,omitempty"`
+	// clientAuth requires client certificates. The cluster controller generates its own, in the Secret
+	// NAME-controller-tls. Each NatsConnection needs tls.clientCertificate.
+	// +optional
+	ClientAuth ClientAuth `json:"clientAuth,omitzero"`
 }
 
 // SecretReference names a Secret in the same namespace.

@@ -90,7 +90,7 @@ type AccountJetStream struct {
 }
 
 // StaticUser is a login. While its Secret is missing or invalid, the servers refuse the user.
-// +kubebuilder:validation:XValidation:rule="(has(self.passwordSecretRef) ? 1 : 0) + (has(self.nkeySecretRef) ? 1 : 0) + (has(self.anonymous) && self.anonymous ? 1 : 0) == 1",message="set exactly one of passwordSecretRef, nkeySecretRef and anonymous"
+// +kubebuilder:validation:XValidation:rule="(has(self.passwordSecretRef) ? 1 : 0) + (has(self.nkeySecretRef) ? 1 : 0) + (has(self.certificate) ? 1 : 0) + (has(self.anonymous) && self.anonymous ? 1 : 0) == 1",message="set exactly one of passwordSecretRef, nkeySecretRef, certificate and anonymous"
 type StaticUser struct {
 	// name is the user name, which must be unique across all accounts.
 	// +required
@@ -104,6 +104,13 @@ type StaticUser struct {
 	// nkeySecretRef selects the user's public NKey or its seed. The servers get only the public key.
 	// +optional
 	NKeySecretRef SecretKeyReference `json:"nkeySecretRef,omitzero"`
+	// certificate identifies the user on the listeners that set tls.clientAuth.mapUsers. It is an email address, DNS name
+	// or URI in the client certificate, or its whole subject, such as CN=app,O=Example.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	// +kubebuilder:validation:Pattern=`^[^$\s]`
+	Certificate string `json:"certificate,omitempty"`
 	// anonymous makes this the user of clients without credentials. At most one user can be. Changing it restarts the
 	// servers one at a time.
 	// +optional
