@@ -52,7 +52,7 @@ operator:
     # Optional digest (sha256:...) that pins the image.
     digest: ""
     pullPolicy: IfNotPresent
-  # Default Garage image for GarageClusters that do not set one.
+  # Default Garage image for new GarageClusters that do not set one. Existing clusters keep theirs.
   garageImage: dxflrs/garage:v2.5.0
   leaderElection:
     # Leader election prevents two replicas from writing conflicting layouts.

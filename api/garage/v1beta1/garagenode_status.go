@@ -134,6 +134,13 @@ type GarageNodeStatus struct {
 	// scrub has the time and the findings of a storage node's last scrub. It is unset for an external node.
 	// +optional
 	Scrub NodeScrub `json:"scrub,omitzero"`
+	// pendingDataPaths lists the added data paths that the node does not use yet. Their size and existingClaim can still
+	// be corrected.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:MaxLength=255
+	PendingDataPaths []string `json:"pendingDataPaths,omitempty"`
 	// managedPVCs lists the PVCs that the operator manages for this node. It excludes PVCs named by existingClaim.
 	// +optional
 	// +listType=map

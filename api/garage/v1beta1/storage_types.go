@@ -18,8 +18,9 @@ type NodeStorage struct {
 	// started.
 	// +optional
 	Data *NodeVolume `json:"data,omitempty"`
-	// dataPaths stores data blocks on several volumes, as an alternative to data. Entries cannot be added, removed or
-	// reordered once the node has started. capacity and readOnly are mutable, and size can increase.
+	// dataPaths stores data blocks on several volumes, as an alternative to data. Once the node has started, entries
+	// can only be appended, which restarts it. To add a disk to data, make that volume the first entry, with the path
+	// /data/data. capacity and readOnly are mutable, and size can increase.
 	// +optional
 	// +listType=map
 	// +listMapKey=path
@@ -29,7 +30,7 @@ type NodeStorage struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(p, self.all(q, p.path == q.path || !q.path.startsWith(p.path + '/')))",message="paths must not be nested inside each other"
 	DataPaths []NodeDataPath `json:"dataPaths,omitempty"`
 	// claimNames replaces the default names of the PVCs, metadata-<name>-0 and data-<name>-0. It requires metadata.size
-	// and data.size. Immutable once the node has started.
+	// and a size for the volume at /data/data. Immutable once the node has started.
 	// +optional
 	ClaimNames v1beta2.ClaimNames `json:"claimNames,omitzero"`
 

@@ -135,6 +135,12 @@ type GarageClusterStatus struct {
 	// endpoints are the network addresses of the Garage cluster.
 	// +optional
 	Endpoints Endpoints `json:"endpoints,omitzero"`
+	// defaultImage is the Garage image of nodes for which the spec sets none. It is the operator's default at the time
+	// the first node started, and is also recorded with the disks.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=512
+	DefaultImage string `json:"defaultImage,omitempty"`
 	// buildInfo describes the running Garage build.
 	// +optional
 	BuildInfo BuildInfo `json:"buildInfo,omitzero"`

@@ -112,7 +112,7 @@ type StorageSpec struct {
 	RPCPublicAddr string `json:"rpcPublicAddr,omitempty"`
 }
 
-// ClaimNames names the PVCs of a node with one data volume. The operator manages them like any other: it creates,
+// ClaimNames names a node's PVCs for metadata and /data/data. The operator manages them like any other: it creates,
 // expands, protects and retains them.
 // +kubebuilder:validation:XValidation:rule="self.metadata != self.data",message="metadata and data must differ"
 type ClaimNames struct {
@@ -227,7 +227,8 @@ type VolumeConfig struct {
 type DataVolumeConfig struct {
 	VolumeShape `json:",inline"`
 	// paths stores data blocks on several volumes, as an alternative to size. A node's layout capacity is the sum of
-	// their capacities. Entries cannot be added, removed or reordered once nodes have started.
+	// their capacities. Once nodes have started, entries can only be appended, which restarts them one at a time. To add
+	// a disk to a single volume, make that the first entry, with the path /data/data.
 	// +optional
 	// +listType=map
 	// +listMapKey=path

@@ -110,7 +110,7 @@ func parse(args []string, webhooks *webhook.Options) (options manager.Options, s
 	options.BindOwnerID(flags)
 	webhooks.Bind(flags)
 	flags.StringVar(&settings.garage, "default-garage-image", defaultImage,
-		"Garage image for GarageClusters that do not specify one.")
+		"Garage image for new GarageClusters that do not specify one.")
 	flags.StringVar(&settings.own, "operator-image", "", "Image of this operator. Drains need it for the disk-scan Pod.")
 	flags.DurationVar(&settings.driftPeriod, "drift-period", 10*time.Minute,
 		"Interval between checks of an unchanged bucket or key in Garage.")

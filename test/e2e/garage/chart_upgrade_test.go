@@ -14,7 +14,7 @@ import (
 )
 
 // TestChartUpgradeRestartsOnlyChangedNodes upgrades, uninstalls and reinstalls the chart under load. None of these
-// touches a node. A new default Garage image restarts each node once. No object is lost.
+// touches a node, and neither does a new default Garage image until spec.image names it. No object is lost.
 func TestChartUpgradeRestartsOnlyChangedNodes(t *testing.T) {
 	tier.FullOnly(t)
 	f := garageenv.Wrap(faults.Start(t, framework.Garage()))
@@ -37,7 +37,12 @@ func TestChartUpgradeRestartsOnlyChangedNodes(t *testing.T) {
 	f.LoadRetagged(images.GarageServer(version), "v"+version+"-next")
 	next := images.GarageServer(version + "-next")
 	f.Must(load.Mark(ctx, "new default image"))
-	f.ExpectRolledOnce(garageenv.Name, next, 3, func() { f.Upgrade("operator.garageImage=" + next) })
+	f.ExpectServersUntouched(func() { f.Upgrade("operator.garageImage=" + next) })
+	f.ExpectRolledOnce(garageenv.Name, next, 3, func() {
+		_, err := f.Kubectl(ctx, "patch", "garagecluster", garageenv.Name, "-n", f.Namespace, "--type=merge",
+			"-p", `{"spec":{"image":"`+next+`"}}`)
+		f.Must(err)
+	})
 	f.Until(3*time.Minute, "ready", garageenv.Ready)
 	f.Must(load.EndWithEnough(ctx))
 

@@ -34,6 +34,11 @@ func TestNodeLocalPoolLifecycle(t *testing.T) {
 	}
 	f.selectNodes(true, "node-0", "node-1")
 	load := f.StartLoad(f.applyLevel("1"), "--rate=1")
+	for _, pod := range f.Pods() {
+		if pod.Labels[v1beta2.LabelKubernetesNode] == "node-0" {
+			expectLabelRestored(f.Test, pod, v1beta2.LabelKubernetesNode)
+		}
+	}
 	f.checkZonesAndBudget()
 	for _, change := range []struct {
 		name string

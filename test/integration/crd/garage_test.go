@@ -45,7 +45,7 @@ const (
 	zonesTooMany       = "zoneRedundancyMinZones must not exceed the replication factor"
 	onlyGrows          = "size cannot decrease, because PVCs cannot shrink"
 	zeroReplicas       = "storage.replicas cannot decrease to 0, because the last node cannot be drained"
-	pathsImmutable     = "storage.data.paths cannot be added, changed, reordered or removed once nodes have started"
+	pathsImmutable     = "storage.data.paths can only be appended once nodes have started"
 	dataImmutable      = "storage.data cannot be removed or change type once nodes have started"
 	manualIrreversible = "layoutPolicy cannot change from Manual to Auto, because the GarageNodes are now user-managed"
 )
@@ -457,7 +457,14 @@ func TestGarageEdit(t *testing.T) {
 			two, disks(disk("/data/a", "1Gi", fields{"capacity": "2Gi"}), disk("/data/b", "1Gi", nil)), "",
 		},
 		"add path": {
-			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", nil), disk("/data/c", "1Gi", nil)), pathsImmutable,
+			two, disks(disk("/data/a", "1Gi", nil), disk("/data/b", "1Gi", nil), disk("/data/c", "1Gi", nil)), "",
+		},
+		"add path to single volume": {nil, disks(disk("/data/data", "1Ti", nil), disk("/data/b", "1Gi", nil)), ""},
+		"back to single volume":     {disks(disk("/data/data", "1Gi", nil)), nil, pathsImmutable},
+		"add EmptyDir": {
+			nil, disks(disk("/data/data", "1Ti", nil), disk("/data/b", "1Gi", fields{
+				"volume": map[string]any{"size": "1Gi", "type": "EmptyDir"},
+			})), "an added path cannot be an EmptyDir",
 		},
 		"remove path":   {two, disks(disk("/data/a", "1Gi", nil)), pathsImmutable},
 		"reorder paths": {two, disks(disk("/data/b", "1Gi", nil), disk("/data/a", "1Gi", nil)), pathsImmutable},

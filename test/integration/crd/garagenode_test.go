@@ -15,7 +15,7 @@ const (
 	exchanged         = "the volume source is immutable, because its data would be lost"
 	nodeDataOneOf     = "exactly one of data and dataPaths must be set"
 	storageOrExternal = "exactly one of storage and external must be set"
-	nodePaths         = "dataPaths cannot be added, changed, reordered or removed"
+	nodePaths         = "dataPaths can only be appended"
 	capacityKnown     = "capacity is required for a writable path that uses existingClaim or EmptyDir"
 )
 
@@ -155,14 +155,20 @@ func TestGarageNodeEdit(t *testing.T) {
 			fields{"storage.data": map[string]any{"existingClaim": "x"}},
 			fields{"storage.data": map[string]any{"existingClaim": "y"}}, exchanged,
 		},
-		"data to dataPaths": {nil, two, "a node cannot switch between data and dataPaths"},
+		"data to dataPaths": {nil, two, nodePaths},
+		"add path to data":  {nil, nodeDisks(nodeDisk("/data/data", "1Ti", nil), nodeDisk("/data/b", "1Gi", nil)), ""},
+		"dataPaths to data": {nodeDisks(nodeDisk("/data/data", "1Gi", nil)), nil, nodePaths},
+		"data to another PVC": {
+			nil, nodeDisks(nodeDisk("/data/data", "", fields{"existingClaim": "x", "capacity": "1Gi"})),
+			"must keep the volume source",
+		},
 		"reorder paths": {
 			nodeDisks(nodeDisk("/data/a", "1Gi", nil), nodeDisk("/data/b", "1Gi", nil)),
 			nodeDisks(nodeDisk("/data/b", "1Gi", nil), nodeDisk("/data/a", "1Gi", nil)), nodePaths,
 		},
 		"add path": {
 			two, nodeDisks(nodeDisk("/data/a", "1Gi", nil), nodeDisk("/data/b", "",
-				fields{"existingClaim": "x", "capacity": "1Gi"}), nodeDisk("/data/c", "1Gi", nil)), nodePaths,
+				fields{"existingClaim": "x", "capacity": "1Gi"}), nodeDisk("/data/c", "1Gi", nil)), "",
 		},
 		"remove path": {two, nodeDisks(nodeDisk("/data/a", "1Gi", nil)), nodePaths},
 		"change path PVC": {

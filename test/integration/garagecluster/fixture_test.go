@@ -3,6 +3,7 @@
 package garagecluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -142,6 +143,8 @@ type controllerOptions struct {
 	// stepTime is the lowest time limit of a reconcile's steps.
 	stepTime time.Duration
 	durable  bool
+	// defaultImage replaces image.
+	defaultImage string
 }
 
 // startController runs the controller until stop is called, or the test ends.
@@ -156,8 +159,8 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 	}
 	return env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
 		reconciler := &garagecontroller.Reconciler{
-			Clock: o.clock, Transport: o.admin, Durable: o.durable,
-			DefaultImage: image, ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID, StepTime: o.stepTime,
+			Clock: o.clock, Transport: o.admin, Durable: o.durable, DefaultImage: cmp.Or(o.defaultImage, image),
+			ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID, StepTime: o.stepTime,
 		}
 		garageenv.Wire(reconciler, mgr)
 		if o.api != nil {

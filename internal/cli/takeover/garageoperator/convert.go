@@ -224,6 +224,7 @@ func (c *cluster) render(plan *takeover.Plan) (err error) {
 	}
 	for _, m := range c.running() {
 		if err == nil {
+			render.KeepNumberedVolumes(m.node, m.pod, nil)
 			m.rendered, err = c.plan.Node(m.node)
 		}
 	}

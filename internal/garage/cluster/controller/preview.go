@@ -78,6 +78,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		workload.PreviewPVCMetadata(snap), factor.Preview(cluster), operations.Preview(cluster.Annotations, layoutInput),
 		recovery.Preview(recovery.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}))
 	previewMembers(&steps, snap)
+	workload.PreviewDisks(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)
 	if layoutInput.ReadOnly && steps.Has(preview.Create, preview.Rebalance) {
 		steps.Note(preview.Wait, wait.Describe(layout.Writable(true)))
@@ -119,8 +120,10 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 	objects, ok := r.renderSpec(ctx, secrets, retained)
 	if ok {
 		_, ok = r.checkDiskSettings(ctx, objects, func(holders []disksettings.Holder) outcome.Outcome {
-			if inherited := disksettings.Inherit(r.snap.Cluster, holders).FactorMigration; inherited.Running() {
-				steps.Note(preview.Wait, factor.Summary(inherited))
+			inherited := disksettings.Inherit(r.snap.Cluster, holders)
+			r.snap.Cluster.Status.DefaultImage = inherited.DefaultImage
+			if inherited.FactorMigration.Running() {
+				steps.Note(preview.Wait, factor.Summary(inherited.FactorMigration))
 				return step.Requeue(0, "")
 			}
 			return outcome.Continue()

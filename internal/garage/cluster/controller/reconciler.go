@@ -60,7 +60,7 @@ type Reconciler struct {
 	Clock   clock.PassiveClock
 	// ScanImage is the operator's own image, which runs the disk-scan Pod. Drains are blocked without it.
 	ScanImage string
-	// DefaultImage is the Garage image for a GarageCluster that does not specify one.
+	// DefaultImage is the Garage image for a new GarageCluster that does not specify one.
 	DefaultImage string
 	// ResyncPeriod is the interval between reconciles of a healthy, unchanged cluster. Zero means one minute.
 	ResyncPeriod time.Duration

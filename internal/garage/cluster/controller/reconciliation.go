@@ -113,6 +113,12 @@ func (r *reconciliation) converge(ctx context.Context, retained workload.Retaine
 	if !ok || !r.observeMembers(ctx) {
 		return
 	}
+	image, outdated := workload.PinImage(r.snap, r.defaultImage)
+	r.out.report.DefaultImage = image
+	r.out.proceed(outdated)
+	for i := range holders {
+		holders[i].Next.DefaultImage = image
+	}
 	r.memory.replicas.Recorded = disksettings.Replication(holders)
 	incomplete := disksettings.HistoryLost(r.snap, holders)
 	r.out.report.HistoryLost = &incomplete

@@ -3,6 +3,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -133,6 +135,24 @@ func (n Node) ManagedPVCs() []corev1.PersistentVolumeClaim {
 	names := render.ManagedPVCNames(n.GarageNode)
 	return slices.DeleteFunc(slices.Clone(n.PVCs), func(claim corev1.PersistentVolumeClaim) bool {
 		return !slices.Contains(names, claim.Name)
+	})
+}
+
+// PendingDisks returns the disks that were added to a started node, and that its Pod lacks or that have no volume yet.
+func (n Node) PendingDisks() []render.PVC {
+	if n.Workload == nil || n.GarageNode.Status.NodeID == "" {
+		return nil
+	}
+	claims, _ := render.PVCs(n.GarageNode) // the names are valid even if other settings are not
+	return lists.Filter(claims, func(claim render.PVC) bool {
+		if !claim.IsAdditional() {
+			return false
+		}
+		pod := cmp.Or(n.Pod, &corev1.Pod{Spec: n.Workload.Template().Spec}).Spec
+		pvc, mounts := n.PVC(claim.Name), podspec.Container(pod.Containers, render.ContainerGarage).VolumeMounts
+		unbound := pvc == nil && n.Pod != nil || pvc != nil && pvc.Status.Phase == corev1.ClaimPending
+		return unbound && !claim.Existing && pod.NodeName == "" ||
+			!slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return m.MountPath == claim.Mount })
 	})
 }
 

@@ -2,6 +2,7 @@ package render
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -63,24 +64,18 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 }
 
 // KeepLargerSizes returns a copy of wanted that keeps any larger volume size from the existing GarageNode, because PVCs
-// cannot shrink.
+// cannot shrink. The size of a path that is still being added can.
 func KeepLargerSizes(wanted, existing *v1beta1.GarageNode) *v1beta1.GarageNode {
 	out := wanted.DeepCopy()
 	if out.Spec.Storage == nil || existing.Spec.Storage == nil {
 		return out
 	}
-	keep := func(size **resource.Quantity, has *resource.Quantity) {
-		if *size != nil && has != nil && has.Cmp(**size) > 0 {
-			*size = wholeBytes(has)
+	to, from := shapesOf(out.Spec.Storage), shapesOf(existing.Spec.Storage)
+	for i := range min(len(to), len(from)) {
+		pending := i > 1 && slices.Contains(existing.Status.PendingDataPaths, out.Spec.Storage.DataPaths[i-1].Path)
+		if !pending && to[i].Size != nil && from[i].Size != nil && from[i].Size.Cmp(*to[i].Size) > 0 {
+			to[i].Size = wholeBytes(from[i].Size)
 		}
-	}
-	to, from := out.Spec.Storage, existing.Spec.Storage
-	keep(&to.Metadata.Size, from.Metadata.Size)
-	if to.Data != nil && from.Data != nil {
-		keep(&to.Data.Size, from.Data.Size)
-	}
-	for i := range min(len(to.DataPaths), len(from.DataPaths)) {
-		keep(&to.DataPaths[i].Size, from.DataPaths[i].Size)
 	}
 	return out
 }

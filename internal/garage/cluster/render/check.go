@@ -176,8 +176,7 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 	}
 	for i, disk := range disks.data {
 		if !diskPath.MatchString(disk.mount) || path.Clean(disk.mount) != disk.mount {
-			return refuseNode(node.Name, fmt.Sprintf("spec.storage.dataPaths[%d].path", i),
-				"%q must be an absolute path without . or .. segments", disk.mount)
+			return refuseNode(node.Name, disk.field+".path", "%q must be an absolute path without . or .. segments", disk.mount)
 		}
 		others := slices.Clone(reservedDirs)
 		for _, other := range disks.data[:i] {
@@ -185,7 +184,7 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 		}
 		for _, other := range others {
 			if within(disk.mount, other) || within(other, disk.mount) {
-				return refuseNode(node.Name, fmt.Sprintf("spec.storage.dataPaths[%d].path", i), "%s overlaps %s", disk.mount, other)
+				return refuseNode(node.Name, disk.field+".path", "%s overlaps %s", disk.mount, other)
 			}
 		}
 	}
@@ -198,8 +197,7 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 }
 
 func checkDisk(node string, disk disk) error {
-	at := strings.TrimSuffix(sizePath(disk.name), ".size")
-	shape := disk.shape
+	at, shape := disk.field, disk.shape
 	if shape.ExistingClaim == "" && shape.Size == nil && shape.Type != v1beta2.VolumeTypeEmptyDir {
 		return refuseNode(node, at, "must set existingClaim, size or type EmptyDir")
 	}

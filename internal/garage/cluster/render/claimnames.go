@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // AutoClaimNames returns storage.claimNames for the operator-created node with the given name. It is empty for any
@@ -35,7 +36,7 @@ func (n Node) ManagedClaims() []corev1.PersistentVolumeClaim {
 		return claims
 	}
 	for _, template := range n.StatefulSet.Spec.VolumeClaimTemplates {
-		template.Name = PVCName(template.Name, n.Name)
+		template.Namespace, template.Name = n.StatefulSet.Namespace, PVCName(template.Name, n.Name)
 		claims = append(claims, template)
 	}
 	return claims
@@ -47,17 +48,22 @@ func (n *Node) nameClaims(names v1beta2.ClaimNames) {
 	if names == (v1beta2.ClaimNames{}) {
 		return
 	}
-	n.NamedClaims, n.StatefulSet.Spec.VolumeClaimTemplates = n.StatefulSet.Spec.VolumeClaimTemplates, nil
+	all := n.StatefulSet.Spec.VolumeClaimTemplates
+	n.NamedClaims, n.StatefulSet.Spec.VolumeClaimTemplates = all[:2:2], all[2:]
 	for i, name := range []string{names.Metadata, names.Data} { // checkClaimNames has ensured that both exist
 		n.NamedClaims[i].Namespace, n.NamedClaims[i].Name = n.StatefulSet.Namespace, name
 	}
 }
 
-func checkClaimNames(node *v1beta1.GarageNode) error {
-	storage := node.Spec.Storage
-	managed := func(volume v1beta1.NodeVolume) bool { return volume.Size != nil && volume.ExistingClaim == "" }
-	if storage.ClaimNames == (v1beta2.ClaimNames{}) || managed(storage.Metadata) && managed(deref(storage.Data)) {
+func checkClaimNames(node *v1beta1.GarageNode, disks volumes) error {
+	named := func(d disk) bool { return d.claim != "" && d.shape.Size != nil && d.shape.ExistingClaim == "" }
+	if node.Spec.Storage.ClaimNames == (v1beta2.ClaimNames{}) || lists.Count(disks.all(), named) == 2 {
 		return nil
 	}
-	return refuseNode(node.Name, "spec.storage.claimNames", "requires one metadata and one data volume with a size")
+	return refuseNode(
+		node.Name,
+		"spec.storage.claimNames",
+		"requires a metadata and a first data volume at %s with a size",
+		dirData,
+	)
 }

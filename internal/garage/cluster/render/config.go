@@ -189,7 +189,7 @@ func (p *Plan) groupConfig() (config, bool) {
 
 // dataDirOf returns a path for the single default data volume, and a list of disks otherwise.
 func dataDirOf(disks volumes) any {
-	if len(disks.data) == 1 && disks.data[0].mount == dirData && disks.data[0].name == volumeData {
+	if len(disks.data) == 1 && disks.data[0].mount == dirData && disks.data[0].capacity == 0 {
 		return dirData
 	}
 	out := make([]dataDir, 0, len(disks.data))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -40,7 +41,7 @@ func DataDirectories(
 		return nil, err
 	}
 	var directories []string
-	for _, disk := range disks.data {
+	for _, disk := range disks.dataOf(pod) {
 		claim := claimOf(pod, disk.name)
 		if claim == "" {
 			return nil, fmt.Errorf("cannot scan %s on %s: the volume is not a PVC", disk.mount, node.Name)
@@ -53,6 +54,13 @@ func DataDirectories(
 		directories = append(directories, disk.mount)
 	}
 	return directories, nil
+}
+
+// dataOf returns the data disks, except for those that were added after the Pod was created.
+func (v volumes) dataOf(pod *corev1.Pod) []disk {
+	return lists.Filter(v.data, func(d disk) bool {
+		return !additionalVolume.MatchString(d.name) || podspec.Volume(pod.Spec, d.name).Name != ""
+	})
 }
 
 // claimOf returns the name of the PVC behind a Pod volume, or "".
@@ -83,7 +91,7 @@ func DiskScanPod(
 		return out, nil
 	}
 	disks, _ := volumesOf(node) // validated by DataDirectories
-	for _, disk := range disks.data {
+	for _, disk := range disks.dataOf(pod) {
 		out.Spec.Volumes = append(out.Spec.Volumes, corev1.Volume{Name: disk.name, VolumeSource: corev1.VolumeSource{
 			// Without ReadOnly, the container runtime may relabel the volume for SELinux and lock Garage out.
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claimOf(pod, disk.name), ReadOnly: true},

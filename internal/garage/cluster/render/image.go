@@ -1,8 +1,9 @@
 package render
 
 import (
+	"cmp"
+	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -14,17 +15,30 @@ import (
 // ImageOf returns the first that is set of the node's image or repository, the cluster's image or repository, and the
 // default image. A repository is combined with the default image's tag and digest.
 func (p *Plan) ImageOf(node *v1beta1.GarageNode) string {
-	for _, from := range []struct{ image, repository string }{
-		{node.Spec.Image, node.Spec.ImageRepository}, {p.cluster.Spec.Image, p.cluster.Spec.ImageRepository},
-	} {
-		if from.image != "" {
-			return from.image
-		}
-		if from.repository != "" {
-			return from.repository + tagOf(p.defaultImage)
-		}
+	image, repository := DeclaredImage(p.cluster, node)
+	return cmp.Or(image, WithTagOf(cmp.Or(repository, p.defaultImage), p.defaultImage))
+}
+
+// DeclaredImage returns the image and repository of the node or, if it sets neither, those of the cluster.
+func DeclaredImage(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) (image, repository string) {
+	if node.Spec.Image != "" || node.Spec.ImageRepository != "" {
+		return node.Spec.Image, node.Spec.ImageRepository
 	}
-	return p.defaultImage
+	return cluster.Spec.Image, cluster.Spec.ImageRepository
+}
+
+// WithTagOf returns the repository of image with the tag and digest of other.
+func WithTagOf(image, other string) string {
+	return strings.TrimSuffix(image, tagOf(image)) + tagOf(other)
+}
+
+// NewerImage returns b if a is empty or the tags show that b is a later version, and a otherwise.
+func NewerImage(a, b string) string {
+	first, known := versionOf(a)
+	if second, _ := versionOf(b); a == "" || known && second.Compare(first) > 0 {
+		return b
+	}
+	return a
 }
 
 // tagOf returns an image's tag and digest, including the leading ":" or "@". It ignores a registry port.
@@ -36,23 +50,19 @@ func tagOf(image string) string {
 	return ""
 }
 
-var versionTag = regexp.MustCompile(`^:v?([0-9]+)\.([0-9]+)\.([0-9]+)`)
+var versionTag = regexp.MustCompile(`^:v?[0-9]+\.[0-9]+\.[0-9]+`)
 
-// versionOf parses the major and minor version from an image tag. known is false if the tag is not a version.
-func versionOf(image string) (major, minor int, known bool) {
-	found := versionTag.FindStringSubmatch(tagOf(image))
-	if found == nil {
-		return 0, 0, false
-	}
-	major, err := strconv.Atoi(found[1])
-	minor, errMinor := strconv.Atoi(found[2])
-	return major, minor, err == nil && errMinor == nil
+// versionOf parses an image tag. known is false if the tag is not a version.
+func versionOf(image string) (version adminapi.Version, known bool) {
+	tag := strings.TrimLeft(versionTag.FindString(tagOf(image)), ":v")
+	_, err := fmt.Sscanf(tag, "%d.%d.%d", &version.Major, &version.Minor, &version.Patch)
+	return version, err == nil
 }
 
 // IsOlder reports whether the image's tag names an earlier minor version than ran.
 func IsOlder(image string, ran adminapi.Version) bool {
-	major, minor, known := versionOf(image)
-	return known && (major < ran.Major || major == ran.Major && minor < ran.Minor)
+	tag, known := versionOf(image)
+	return known && (tag.Major < ran.Major || tag.Major == ran.Major && tag.Minor < ran.Minor)
 }
 
 // NewestVersion returns the newest Garage version recorded in the given statuses.
@@ -72,11 +82,11 @@ func NewestVersion(statuses ...v1beta1.GarageNodeStatus) fact.Fact[adminapi.Vers
 // checkVersion rejects an image that would silently ignore a requested setting. It also rejects a minor version
 // downgrade, because Garage may be unable to read data written by a newer version.
 func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
-	major, minor, known := versionOf(image)
+	tag, known := versionOf(image)
 	if !known {
 		return nil
 	}
-	if major < 2 {
+	if tag.Major < 2 {
 		return refuseNode(node.Name, "spec.image",
 			"%s is older than Garage 2.0 and has an unsupported Admin API; use a newer image", image)
 	}
@@ -95,7 +105,7 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 		{"spec.blocks.maxConcurrentReads", blocks.MaxConcurrentReads != 0, 1},
 		{"spec.blocks.maxConcurrentWritesPerRequest", blocks.MaxConcurrentWritesPerRequest != 0, 2},
 	} {
-		if need.set && major == 2 && minor < need.minor {
+		if need.set && tag.Major == 2 && tag.Minor < need.minor {
 			return refuse(need.path, "requires Garage 2.%d, but the image of %s is %s; remove the field or use a newer image",
 				need.minor, node.Name, image)
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -60,7 +61,8 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	}
 	t := p.templateOf(node)
 	if err := cmp.Or(
-		p.checkVersion(node, t.image), checkTemplate(node.Name, t), p.checkSnapshots(node, disks), checkClaimNames(node),
+		p.checkVersion(node, t.image), checkTemplate(node.Name, t), p.checkSnapshots(node, disks),
+		checkClaimNames(node, disks),
 	); err != nil {
 		return Node{}, err
 	}
@@ -163,10 +165,16 @@ func (p *Plan) stamp(set *metav1.ObjectMeta, template *corev1.PodTemplateSpec, c
 }
 
 // WithPVCTemplatesOf returns a copy of rendered with the volume claim templates of live. The templates are immutable;
-// expansion resizes the PVCs directly.
+// expansion resizes the PVCs directly, and the Pod template names the PVC of an added disk.
 func WithPVCTemplatesOf(rendered, live *appsv1.StatefulSet) *appsv1.StatefulSet {
 	out := rendered.DeepCopy()
 	out.Spec.VolumeClaimTemplates = nil
+	for _, claim := range rendered.Spec.VolumeClaimTemplates {
+		same := func(other corev1.PersistentVolumeClaim) bool { return other.Name == claim.Name }
+		if pod := &out.Spec.Template.Spec; !slices.ContainsFunc(live.Spec.VolumeClaimTemplates, same) {
+			pod.Volumes = append(pod.Volumes, pvcVolume(claim.Name, PVCName(claim.Name, out.Name)))
+		}
+	}
 	for _, claim := range live.Spec.VolumeClaimTemplates {
 		claim = *claim.DeepCopy()
 		out.Spec.VolumeClaimTemplates = append(out.Spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{

@@ -144,13 +144,19 @@ func TestVolumes(t *testing.T) {
 	}
 	out := rendered(t, p, node)
 	want := []render.PVC{
-		{Name: "metadata-demo-storage-0-0", Volume: "metadata", Size: *size("1Gi"), Path: "spec.storage.metadata.size"},
 		{
-			Name: "data-0-demo-storage-0-0", Volume: "data-0", Size: *size("1Ti"),
+			Name: "metadata-demo-storage-0-0", Volume: "metadata", Mount: "/data/metadata", Size: *size("1Gi"),
+			Path: "spec.storage.metadata.size",
+		},
+		{
+			Name: "data-0-demo-storage-0-0", Volume: "data-0", Mount: "/data/a", Size: *size("1Ti"),
 			Path: "spec.storage.dataPaths[0].size", Data: true,
 		},
-		{Name: "old", Volume: "data-1", Existing: true},
-		{Name: "data-3-demo-storage-0-0", Volume: "data-3", Size: *size("1Gi"), Path: "spec.storage.dataPaths[3].size"},
+		{Name: "old", Volume: "data-1", Mount: "/data/b", Existing: true},
+		{
+			Name: "data-3-demo-storage-0-0", Volume: "data-3", Mount: "/data/d", Size: *size("1Gi"),
+			Path: "spec.storage.dataPaths[3].size",
+		},
 	}
 	if diff := cmp.Diff(want, out.PVCs); diff != "" {
 		t.Errorf("rendered PVCs (-want +got):\n%s", diff)

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
-	"strconv"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -25,6 +25,9 @@ const (
 // storageVolume matches the names of the metadata and data volumes.
 var storageVolume = regexp.MustCompile(`^(metadata|data|data-[0-9]+)$`)
 
+// additionalVolume matches the names of the volumes that a node may have gained after its first start.
+var additionalVolume = regexp.MustCompile(`^data-[1-9][0-9]*$`)
+
 type volumes struct {
 	metadata disk
 	data     []disk
@@ -34,6 +37,7 @@ type volumes struct {
 type disk struct {
 	name, mount string
 	shape       v1beta1.NodeVolumeShape
+	field       string // the path of the GarageNode field that declares it
 	claim       string // the name in storage.claimNames, if any
 	readOnly    bool
 	capacity    int64 // weight for distributing blocks across disks, in bytes; 0 if unused
@@ -42,11 +46,13 @@ type disk struct {
 // all returns the metadata disk followed by the data disks.
 func (v volumes) all() []disk { return append([]disk{v.metadata}, v.data...) }
 
-// volumesOf parses and validates a node's volumes. Data paths are named by list index, which is immutable.
+// volumesOf parses and validates a node's volumes. Data paths are named by list index, which is immutable. A first
+// path at the directory of a single volume has that volume's name, so that a node keeps it when it gains a disk.
 func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 	storage := node.Spec.Storage
 	out := volumes{metadata: disk{
 		name: volumeMetadata, mount: dirMetadata, shape: storage.Metadata.NodeVolumeShape, claim: storage.ClaimNames.Metadata,
+		field: "spec.storage.metadata",
 	}}
 	if node.IsGateway() {
 		return out, checkDisk(node.Name, out.metadata)
@@ -57,17 +63,21 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 	if storage.Data != nil {
 		out.data = []disk{{
 			name: volumeData, mount: dirData, shape: storage.Data.NodeVolumeShape, claim: storage.ClaimNames.Data,
+			field: "spec.storage.data",
 		}}
 	}
 	for i, path := range storage.DataPaths {
 		next := disk{
 			name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, shape: path.NodeVolumeShape,
-			readOnly: isTrue(path.ReadOnly),
+			readOnly: isTrue(path.ReadOnly), field: fmt.Sprintf("spec.storage.dataPaths[%d]", i),
+		}
+		if i == 0 && extendsSingleVolume(node) {
+			next.name, next.claim = volumeData, storage.ClaimNames.Data
 		}
 		if !next.readOnly {
 			bytes, ok := bytesOf(cmp.Or(path.Capacity, path.Size))
 			if !ok {
-				return out, refuseNode(node.Name, fmt.Sprintf("spec.storage.dataPaths[%d].capacity", i),
+				return out, refuseNode(node.Name, next.field+".capacity",
 					"must be between 1 byte and 64Pi: Garage uses it to distribute blocks across the node's disks")
 			}
 			next.capacity = bytes
@@ -75,6 +85,28 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 		out.data = append(out.data, next)
 	}
 	return out, checkVolumes(node, out)
+}
+
+func extendsSingleVolume(node *v1beta1.GarageNode) bool {
+	paths := deref(node.Spec.Storage).DataPaths
+	return len(paths) > 0 && paths[0].Path == dirData && node.Annotations[v1beta2.AnnotationNumberedVolumes] == ""
+}
+
+// KeepNumberedVolumes annotates a node whose Pod or PVCs show that /data/data is on the volume data-0, as in
+// garage-operator. It reports whether it changed the node. pod may be nil.
+func KeepNumberedVolumes(node *v1beta1.GarageNode, pod *corev1.Pod, pvcs []corev1.PersistentVolumeClaim) bool {
+	const first = volumeData + "-0"
+	has := func(volume string) bool {
+		return podspec.Volume(deref(pod).Spec, volume).Name != "" ||
+			slices.ContainsFunc(pvcs, func(pvc corev1.PersistentVolumeClaim) bool {
+				return pvc.Name == PVCName(volume, node.Name)
+			})
+	}
+	if !extendsSingleVolume(node) || !has(first) || has(volumeData) {
+		return false
+	}
+	metav1.SetMetaDataAnnotation(&node.ObjectMeta, v1beta2.AnnotationNumberedVolumes, "true")
+	return true
 }
 
 // disksOfGroup returns the data disks of an operator-created node.
@@ -96,8 +128,8 @@ func disksOfGroup(data *v1beta2.DataVolumeConfig) []disk {
 type PVC struct {
 	// Name is the name of the PVC.
 	Name string
-	// Volume is the name of the Pod volume that uses it.
-	Volume string
+	// Volume is the name of the Pod volume that uses it, and Mount is its directory.
+	Volume, Mount string
 	// Size is the requested size, and Path is the GarageNode field that sets it. Both are unset if Existing is true.
 	Size resource.Quantity
 	Path string
@@ -109,6 +141,9 @@ type PVC struct {
 
 // IsMetadata reports whether the PVC is the node's metadata volume.
 func (p PVC) IsMetadata() bool { return p.Volume == volumeMetadata }
+
+// IsAdditional reports whether the PVC is a data volume other than the first.
+func (p PVC) IsAdditional() bool { return additionalVolume.MatchString(p.Volume) }
 
 // PVCs returns the desired PVCs of a GarageNode. An external node has none.
 func PVCs(node *v1beta1.GarageNode) ([]PVC, error) {
@@ -124,11 +159,11 @@ func claimsOf(node string, disks volumes) []PVC {
 	for _, disk := range disks.all() {
 		switch {
 		case disk.shape.ExistingClaim != "":
-			out = append(out, PVC{Name: disk.shape.ExistingClaim, Volume: disk.name, Existing: true})
+			out = append(out, PVC{Name: disk.shape.ExistingClaim, Volume: disk.name, Mount: disk.mount, Existing: true})
 		case disk.shape.Size != nil:
 			out = append(out, PVC{
 				Name: cmp.Or(disk.claim, PVCName(disk.name, node)), Volume: disk.name, Size: disk.shape.Size.DeepCopy(),
-				Path: sizePath(disk.name), Data: disk.name != volumeMetadata && !disk.readOnly,
+				Mount: disk.mount, Path: disk.field + ".size", Data: disk.name != volumeMetadata && !disk.readOnly,
 			})
 		}
 	}
@@ -145,24 +180,6 @@ func ManagedPVCNames(node *v1beta1.GarageNode) []string {
 		}
 	}
 	return out
-}
-
-// DataPathSize returns the smaller of the requested and the provisioned size of the PVC for the data path at the given
-// index, or nil if it is unknown.
-func DataPathSize(claims []corev1.PersistentVolumeClaim, node string, path int) *resource.Quantity {
-	name := PVCName(fmt.Sprintf("%s-%d", volumeData, path), node)
-	for i := range claims {
-		has, known := claims[i].Status.Capacity[corev1.ResourceStorage]
-		if !known || claims[i].Name != name {
-			continue
-		}
-		// provisioners may round up
-		if requested := claims[i].Spec.Resources.Requests[corev1.ResourceStorage]; requested.Cmp(has) < 0 {
-			return &requested
-		}
-		return &has
-	}
-	return nil
 }
 
 // PVCName returns the name of the PVC that a node's StatefulSet creates for a volume.
@@ -226,15 +243,6 @@ func mounts(configMap string, disks volumes) ([]corev1.Volume, []corev1.VolumeMo
 		}
 	}
 	return out, at
-}
-
-// sizePath returns the path of the GarageNode field that sets a volume's size.
-func sizePath(volume string) string {
-	var number int
-	if _, err := fmt.Sscanf(volume, volumeData+"-%d", &number); err == nil {
-		return "spec.storage.dataPaths[" + strconv.Itoa(number) + "].size"
-	}
-	return "spec.storage." + volume + ".size"
 }
 
 // EphemeralMetadata reports whether the node ID and the metadata are lost with the Pod.

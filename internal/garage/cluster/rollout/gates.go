@@ -15,6 +15,8 @@ var (
 	GatePVCs = wait.Gate{Name: "PVCsRetained"}
 	// GatePVCsFound waits for the operator to find every PVC of a node before it replaces the Pod.
 	GatePVCsFound = wait.Gate{Name: "PVCsFound", Patience: wait.Brief}
+	// GateDisks waits for the PVC of an added disk to be bound, unless it binds only once a Pod uses it.
+	GateDisks = wait.Gate{Name: "AddedDisksAvailable", Patience: wait.Startup}
 	// GateLimits waits for memory and database limits that fit the node.
 	GateLimits = wait.Gate{Name: "LimitsFit"}
 	// GatePods waits for the Pods of all nodes to be ready.

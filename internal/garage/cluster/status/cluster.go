@@ -42,7 +42,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		r.countGateways(&next, nodes)
 	}
 	next.Endpoints = ptr.Deref(r.Endpoints, next.Endpoints)
-	next.ScaleSelector = r.ScaleSelector
+	next.ScaleSelector, next.DefaultImage = r.ScaleSelector, cmp.Or(r.DefaultImage, next.DefaultImage)
 	if view, seen := r.view(); seen {
 		next.BuildInfo.Version = msgfmt.Truncate(view.Info.GarageVersion, 128)
 		next.LayoutHistory = history(view.History)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -94,6 +95,7 @@ func (r Report) fillRemovalState(next *v1beta1.GarageNodeStatus, node observe.No
 		next.TeardownSince = nil // a new GarageCluster with the same name has adopted the node
 	}
 	next.ManagedPVCs = managedPVCs(node)
+	next.PendingDataPaths = lists.Map(node.PendingDisks(), func(disk render.PVC) string { return disk.Mount })
 	next.DrainProof = r.proof(node, id)
 }
 

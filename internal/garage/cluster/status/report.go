@@ -74,6 +74,8 @@ type Report struct {
 	Operation *v1beta2.LastOperation
 	// Endpoints is nil if the spec could not be rendered.
 	Endpoints *v1beta2.Endpoints
+	// DefaultImage is the image to record, or "" to keep the previous one.
+	DefaultImage string
 	// HandleReason is the reason of a management handle's ManagementHandleReady condition.
 	HandleReason string
 	// Monitoring has the MonitoringReady condition, if monitoring is enabled.

@@ -1,11 +1,13 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -54,11 +56,6 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objec
 		node, _ := snap.Nodes.Get(name)
 		errs = append(errs, eject(ctx, env, snap.Cluster, node.GarageNode))
 	}
-	for _, node := range snap.Nodes {
-		if node.Workload != nil {
-			errs = append(errs, createNamedPVCs(ctx, env, snap, node))
-		}
-	}
 	for _, name := range plan.Create {
 		node, _ := snap.Nodes.Get(name)
 		errs = append(errs, createWorkload(ctx, env, snap, node))
@@ -81,8 +78,7 @@ func applyNode(ctx context.Context, env step.Env, snap observe.Snapshot, desired
 		if !neverStarted(snap, current) {
 			desired = render.KeepLargerSizes(desired, current.GarageNode)
 		}
-		_, err := env.Applier.Apply(ctx, snap.Cluster, desired)
-		return err
+		return updateNode(ctx, env, snap.Cluster, current.GarageNode, desired)
 	}
 	if !slices.Contains(plan.Add, desired.Name) {
 		return nil
@@ -92,6 +88,22 @@ func applyNode(ctx context.Context, env step.Env, snap observe.Snapshot, desired
 	}
 	env.Events.Action(snap.Cluster, desired, "NodeCreated", "Create", "Created GarageNode "+desired.Name)
 	return nil
+}
+
+// updateNode ends the reconcile if it adds a disk, because the status would otherwise report the new spec as applied.
+func updateNode(ctx context.Context, env step.Env, cluster client.Object, current, desired *v1beta1.GarageNode) error {
+	_, err := env.Applier.Apply(ctx, cluster, desired)
+	paths, old := desired.Spec.Storage.DataPaths, current.Spec.Storage
+	if old == nil || len(paths) <= len(old.DataPaths) {
+		return err
+	}
+	if apierrors.IsInvalid(err) && old.Data != nil { // server-side apply keeps it if another manager has written to it
+		_, err = apply.Patch(ctx, env.Client, current, func(node *v1beta1.GarageNode) {
+			first := v1beta1.NodeDataPath{Path: paths[0].Path, NodeVolumeShape: old.Data.NodeVolumeShape}
+			node.Spec.Storage.Data, node.Spec.Storage.DataPaths = nil, []v1beta1.NodeDataPath{first}
+		})
+	}
+	return cmp.Or(err, fmt.Errorf("GarageNode %s %w", current.Name, step.ErrStale))
 }
 
 // AddMembers creates the GarageNodes that an inherited replication factor migration lacks, without their workloads. It
@@ -148,7 +160,7 @@ func createWorkload(ctx context.Context, env step.Env, snap observe.Snapshot, no
 	); err != nil {
 		return err
 	}
-	if err := errors.Join(applyConfig(ctx, env, snap, node), createNamedPVCs(ctx, env, snap, node)); err != nil {
+	if err := errors.Join(applyConfig(ctx, env, snap, node), createPVCs(ctx, env, snap, node)); err != nil {
 		return err
 	}
 	if err := env.Backing.Create(ctx, env.Applier, node.GarageNode, desired); err != nil {

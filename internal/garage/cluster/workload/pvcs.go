@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -44,27 +43,6 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// createNamedPVCs does for storage.claimNames what the StatefulSet controller does for its templates: it creates the
-// missing PVCs of a Pod that is not scheduled yet.
-func createNamedPVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
-	if node.Pod != nil && node.Pod.Spec.NodeName != "" || node.Suspended() != "" ||
-		node.GarageNode.DeletionTimestamp != nil {
-		return nil
-	}
-	for _, pvc := range snap.Rendered[node.Name()].NamedClaims {
-		if node.PVC(pvc.Name) != nil {
-			continue
-		}
-		switch err := env.Client.Create(ctx, pvc.DeepCopy()); {
-		case err == nil:
-			env.Events.Action(node.GarageNode, nil, "PVCCreated", "Create", "Created PVC "+pvc.Name)
-		case !apierrors.IsAlreadyExists(err):
-			return fmt.Errorf("creating PVC %s: %w", pvc.Name, err)
-		}
-	}
-	return nil
 }
 
 // rejectSharedPVCs returns an error for each PVC with a user-chosen name that another node or a running Pod uses.

@@ -90,10 +90,10 @@ func occupiedSlots(snap observe.Snapshot, pvcs []corev1.PersistentVolumeClaim) m
 // Render builds the desired objects. It blocks the reconcile if the spec is unsupported or would lose retained
 // data. The plan is returned even then, provided that the cluster-wide settings are valid.
 func Render(
-	snap observe.Snapshot, secrets credentials.Plan, retained Retained, defaultImage string,
+	snap observe.Snapshot, secrets credentials.Plan, retained Retained, operatorDefault string,
 ) (*render.Plan, Objects, outcome.Outcome) {
 	in := render.Input{
-		Cluster: snap.Cluster, DefaultImage: defaultImage, Pools: snap.Pools.Specs,
+		Cluster: snap.Cluster, DefaultImage: defaultImage(snap, operatorDefault), Pools: snap.Pools.Specs,
 		HasMetadata: retained.hasMetadata(snap.Cluster),
 		RPC:         render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
 		Admin:       render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
@@ -112,6 +112,9 @@ func Render(
 		objects, err = renderObjects(plan, snap)
 	}
 	objects.Adoptable = retained.Adoptable
+	for _, node := range objects.Nodes {
+		render.KeepNumberedVolumes(node, nil, retained.PVCs)
+	}
 	if invalid, ok := errors.AsType[*podextras.Error](err); ok {
 		objects.InvalidExtras = invalid
 		return plan, objects, step.Invalid(invalid.Error())
@@ -212,6 +215,10 @@ func Run(
 	if err := errors.Join(act(ctx, env, snap, objects, plan), syncGateways(ctx, env, snap)); err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
+	uncreated, err := syncDisks(ctx, env, snap)
+	if err != nil {
+		return plan, step.Fail(snap.Cluster, err)
+	}
 	rejected, err := syncPVCMetadata(ctx, env, snap)
 	if err != nil {
 		return plan, step.Fail(snap.Cluster, err)
@@ -222,7 +229,7 @@ func Run(
 	}
 	return plan, outcome.Outcome{
 		Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0,
-		Warnings: slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), rejected, unapplied),
+		Warnings: slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), uncreated, rejected, unapplied),
 	}
 }
 

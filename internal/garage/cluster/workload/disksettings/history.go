@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
@@ -39,6 +40,8 @@ type History struct {
 	NodeUID types.UID `json:"nodeUID,omitempty"`
 	// Version is the newest Garage version that the node has run.
 	Version string `json:"version,omitempty"`
+	// DefaultImage is the image of the nodes for which the spec sets none.
+	DefaultImage string `json:"defaultImage,omitempty"`
 	// MinBlockReferences and UnknownBlock show whether the node of a recreated cluster has lost its metadata.
 	MinBlockReferences int64  `json:"minBlockReferences,omitempty"`
 	UnknownBlock       string `json:"unknownBlock,omitempty"`
@@ -162,15 +165,17 @@ func addLost(cluster *v1beta2.GarageCluster, recorded []v1beta2.LostNode) {
 
 // Inherit returns the cluster's status, completed with the history that an earlier GarageCluster left on its disks.
 func Inherit(cluster *v1beta2.GarageCluster, holders []Holder) v1beta2.GarageClusterStatus {
-	next := cluster.DeepCopy()
+	next, image := cluster.DeepCopy(), ""
 	holders = inherited(cluster, holders)
 	for _, h := range holders {
 		recorded := h.own()
 		addLost(next, recorded.Lost)
+		image = render.NewerImage(image, recorded.DefaultImage)
 		if next.Status.PoolActivationUID == "" && hostpath.IsActivated(h.Object, cluster, recorded.Activation) {
 			next.Status.PoolActivationUID = recorded.Activation
 		}
 	}
+	next.Status.DefaultImage = cmp.Or(image, next.Status.DefaultImage)
 	if latest := latestMigration(holders); latest.Migration.Running() &&
 		latest.Migration.PurgeID != next.Status.FactorMigration.PurgeID {
 		next.Status.FactorMigration, next.Status.ReplicationFactor = latest.Migration, latest.Factor

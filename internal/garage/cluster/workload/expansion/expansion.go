@@ -4,7 +4,8 @@
 //
 // Operator-created PVCs are expanded one node at a time. An expansion is complete when the PVC's status shows that the
 // file system has the new size. Until then the node's layout capacity is not raised, because Garage would overfill the
-// disk. The capacities of all nodes are raised together, so that data moves only once.
+// disk. The capacities of all nodes are raised together, so that data moves only once. They also wait until every
+// node has mounted its added disks.
 //
 // A PVC is reported and left unchanged if another controller owns it, its StorageClass does not allow expansion, or it
 // is already larger. PVCs are never shrunk or recreated. If the storage driver rejects an expansion, the remaining
@@ -37,6 +38,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
@@ -49,6 +51,8 @@ const Operation = "VolumeExpansion"
 var (
 	// gateResized waits for the storage driver and the kubelet to resize the volumes of one node.
 	gateResized = wait.Gate{Name: "PVCResized", Patience: time.Hour}
+	// gateMounted waits for the rollout to restart each node with its added disks.
+	gateMounted = wait.Gate{Name: "AddedDisksMounted", Patience: wait.Unlimited}
 	// gateExpandable waits for a StorageClass, quota or storage driver to allow the size that the spec requests.
 	gateExpandable = wait.Gate{Name: "PVCExpandable", Patience: wait.Brief}
 )
@@ -68,6 +72,8 @@ type Node struct {
 	Name string
 	// PVCs are the desired PVCs.
 	PVCs []render.PVC
+	// Adding is true if the node has further disks, which it does not use yet.
+	Adding bool
 	// Live are the existing PVCs that carry the node's label.
 	Live []corev1.PersistentVolumeClaim
 	// Blocked explains why the node's PVCs must not be expanded now. It is empty if they may be.
@@ -177,7 +183,16 @@ func Decide(in Input) Plan {
 	}
 	plan.share(all)
 	plan.Waits = in.waits(all, turn)
+	plan.awaitDisks(lists.Filter(in.Nodes, func(n Node) bool { return n.Adding }))
 	return plan
+}
+
+func (p *Plan) awaitDisks(nodes []Node) {
+	if names := lists.Map(nodes, func(n Node) string { return n.Name }); len(names) > 0 {
+		cause := "an added disk is not mounted yet on " + msgfmt.Names(names)
+		p.Growing = append(p.Growing, cause)
+		p.Waits = append(p.Waits, wait.Operation{Name: Operation}.Waits(gateMounted.Closed(cause).On(names...))...)
+	}
 }
 
 func (in Input) waits(all []volume, turn string) (waits []wait.Wait) {
@@ -352,14 +367,18 @@ func (s Result) Rerender(snap observe.Snapshot) (map[string]render.Node, error) 
 
 func withActualCapacity(node observe.Node) *v1beta1.GarageNode {
 	capped := node.GarageNode.DeepCopy()
+	claims, _ := render.PVCs(capped) // the node was rendered before
 	for i := range capped.Spec.Storage.DataPaths {
 		disk := &capped.Spec.Storage.DataPaths[i]
-		if disk.Size == nil {
+		pvc := node.PVC(lists.FirstOrZero(claims, func(claim render.PVC) bool { return claim.Mount == disk.Path }).Name)
+		if disk.Size == nil || pvc == nil || pvc.Status.Capacity.Storage().IsZero() {
 			continue
 		}
-		actual := render.DataPathSize(node.PVCs, node.Name(), i)
-		if actual != nil && actual.Cmp(*cmp.Or(disk.Capacity, disk.Size)) < 0 {
-			disk.Capacity = actual
+		// Provisioners may round the request up.
+		for _, actual := range []*resource.Quantity{pvc.Status.Capacity.Storage(), pvc.Spec.Resources.Requests.Storage()} {
+			if actual.Cmp(*cmp.Or(disk.Capacity, disk.Size)) < 0 {
+				disk.Capacity = actual
+			}
 		}
 	}
 	return capped
@@ -370,6 +389,10 @@ func buildNodes(snap observe.Snapshot) []Node {
 	for _, node := range snap.Nodes {
 		desired, err := render.PVCs(node.GarageNode)
 		built := Node{Name: node.Name(), PVCs: desired, Live: node.PVCs}
+		for _, added := range node.PendingDisks() {
+			built.Adding = true
+			built.PVCs = slices.DeleteFunc(built.PVCs, func(claim render.PVC) bool { return claim.Name == added.Name })
+		}
 		switch {
 		case err != nil:
 			built.Blocked = err.Error()

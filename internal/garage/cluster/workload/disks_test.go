@@ -1,0 +1,104 @@
+package workload
+
+import (
+	"slices"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
+)
+
+func twoDisks() *v1beta1.GarageNode {
+	shape := v1beta1.NodeVolumeShape{Size: new(resource.MustParse("1Gi"))}
+	return &v1beta1.GarageNode{
+		ObjectMeta: metav1.ObjectMeta{Name: "n", UID: "uid"},
+		Spec: v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{
+			Metadata: v1beta1.NodeVolume{NodeVolumeShape: shape},
+			DataPaths: []v1beta1.NodeDataPath{
+				{Path: "/data/data", NodeVolumeShape: shape}, {Path: "/data/b", NodeVolumeShape: shape},
+			},
+		}},
+	}
+}
+
+func TestOnlyAnUnboundPVCIsWithdrawn(t *testing.T) {
+	type claim = corev1.PersistentVolumeClaim
+	node, template := observe.Node{GarageNode: twoDisks()}, claim{}
+	current := func(c *claim) { c.Annotations[v1beta2.AnnotationVolumeRequest] = requestOf(node, template) }
+	for name, c := range map[string]struct {
+		change func(*claim)
+		want   bool
+	}{
+		"other settings":     {func(*claim) {}, true},
+		"defaulted class":    {func(c *claim) { current(c); c.Spec.StorageClassName = new("default") }, false},
+		"deleted":            {func(c *claim) { current(c); c.DeletionTimestamp = &metav1.Time{} }, true},
+		"already released":   {func(c *claim) { c.DeletionTimestamp, c.Finalizers = &metav1.Time{}, nil }, false},
+		"bound":              {func(c *claim) { c.Status.Phase = corev1.ClaimBound }, false},
+		"binding":            {func(c *claim) { c.Spec.VolumeName = "pv" }, false},
+		"restoring":          {func(c *claim) { c.Spec.DataSourceRef = &corev1.TypedObjectReference{} }, false},
+		"created by a user":  {func(c *claim) { c.Annotations = nil }, false},
+		"of an earlier node": {func(c *claim) { c.Annotations[v1beta2.AnnotationVolumeRequest] = "old/x" }, false},
+	} {
+		pvc := claim{Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimPending}}
+		pvc.Annotations = map[string]string{v1beta2.AnnotationVolumeRequest: "uid/x"}
+		pvc.Finalizers = []string{v1beta2.FinalizerClaim}
+		if c.change(&pvc); isWithdrawn(node, pvc, template) != c.want {
+			t.Errorf("%s: want %t", name, c.want)
+		}
+	}
+}
+
+func TestFirstPathKeepsItsPVC(t *testing.T) {
+	for existing, want := range map[string]string{"": "data-n-0", "data-n-0": "data-n-0", "data-0-n-0": "data-0-n-0"} {
+		node := twoDisks()
+		render.KeepNumberedVolumes(node, nil, []corev1.PersistentVolumeClaim{{ObjectMeta: metav1.ObjectMeta{Name: existing}}})
+		if got := render.ManagedPVCNames(node); !slices.Equal(got, []string{"metadata-n-0", want, "data-1-n-0"}) {
+			t.Errorf("with PVC %q, the node uses %v", existing, got)
+		}
+	}
+}
+
+// The rollout waits for a drain, so the drain must not wait for the disk.
+func TestDrainIgnoresADiskThatIsNotMountedYet(t *testing.T) {
+	pod := &corev1.Pod{}
+	for i, volume := range []string{"data", "data-1"} {
+		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: volume}}
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: volume, VolumeSource: source})
+		if got, err := render.DataDirectories(twoDisks(), pod, nil); len(got) != i+1 {
+			t.Errorf("with %d volumes, the scan covers %v: %v", i+1, got, err)
+		}
+	}
+}
+
+func TestPinImage(t *testing.T) {
+	for name, c := range map[string]struct {
+		spec                     v1beta2.GarageClusterSpec
+		id, recorded, runs, want string
+		warns                    bool
+	}{
+		"not started":   {runs: "mistyped:v2.4.0"},
+		"current":       {id: "a", recorded: "g:v2.5.1", want: "g:v2.5.1"},
+		"newer patch":   {id: "a", recorded: "g:v2.5.0", want: "g:v2.5.0", warns: true},
+		"older default": {id: "a", recorded: "g:v2.10.0", want: "g:v2.10.0"},
+		"no record":     {id: "a", runs: "g:v2.4.0", want: "g:v2.4.0", warns: true},
+		"mirror":        {v1beta2.GarageClusterSpec{ImageRepository: "m:5/g"}, "a", "", "m:5/g:v2.4.0", "g:v2.4.0", true},
+		"own image":     {v1beta2.GarageClusterSpec{Image: "own"}, "a", "g:v2.4.0", "own", "g:v2.4.0", false},
+	} {
+		cluster, node, set := &v1beta2.GarageCluster{Spec: c.spec}, twoDisks(), &appsv1.StatefulSet{}
+		cluster.Status.DefaultImage, node.Status.NodeID = c.recorded, c.id
+		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: render.ContainerGarage, Image: c.runs}}
+		nodes := observe.Nodes{{GarageNode: node, Workload: statefulset.Workload{Set: set}}}
+		got, out := PinImage(observe.Snapshot{Cluster: cluster, Nodes: nodes}, "g:v2.5.1")
+		if got != c.want || len(out.Warnings) > 0 != c.warns {
+			t.Errorf("%s: got %q with warnings %q", name, got, out.Warnings)
+		}
+	}
+}
