@@ -27,8 +27,8 @@ func (s natsServer) words(given []string) []string {
 // config returns nats.conf even if the server starts with a file that includes it.
 func (natsServer) config(words, _ []string) string {
 	const included = "nats-config/nats.conf"
-	return strings.NewReplacer("nats-extra-config/extra.conf", included, "nats-accounts/accounts.conf", included).
-		Replace(configFlag(words))
+	return strings.NewReplacer("nats-extra-config/extra.conf", included, "nats-accounts/accounts.conf", included,
+		"nats-config/leaf.conf", included).Replace(configFlag(words))
 }
 
 func (natsServer) view(content []byte, ip string) []byte { return BindNATSListeners(content, ip) }

@@ -7,7 +7,7 @@
 //
 // An edit that would leave streams without their account is blocked. A stream that is created between that check and
 // the reload keeps its files, and is served again once the account is restored. While an edit is blocked, the file
-// keeps its users and accounts, but follows their Secrets.
+// keeps its accounts, but follows the Secrets and the removal of their users.
 //
 // # Safety
 //
@@ -52,6 +52,8 @@ const (
 	keyLeaves = "leaves.json"
 	// keyApplied holds the spec.staticAuth that the file was written from.
 	keyApplied = "applied.json"
+	// keyAccess holds a value of type access, for the last spec that was not blocked.
+	keyAccess = "access.json"
 )
 
 var (
@@ -146,7 +148,7 @@ func (r *Result) writeCredentials(ctx context.Context, env step.Env, snap observ
 	if err != nil || f.hasToken() && f.logins.token == "" {
 		return err
 	}
-	r.Revision = string(live.Data[keyRevision])
+	r.Revision, f.access = string(live.Data[keyRevision]), live.Data[keyAccess]
 	return r.write(ctx, env, snap, f, live)
 }
 
@@ -169,6 +171,10 @@ func update(
 	if blocker.Blocks() && (!inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())) {
 		return keepApplied(ctx, env, snap), step.Block(blocker)
 	}
+	if lockout := checkAccess(snap, f, live.Data[keyAccess], inUse); lockout.Blocks() {
+		return keepApplied(ctx, env, snap), step.Block(lockout)
+	}
+	f.access, _ = json.Marshal(accessOf(f.spec)) // only strings
 	f.spec.StaticAuth = deferLimits(snap, live.Data[keyJetStream])
 	if err := result.write(ctx, env, snap, f, live); err != nil {
 		return result, step.Fail(snap.Cluster, err)
@@ -179,6 +185,7 @@ func update(
 // write updates the Secret if it differs, and brings the servers up to date with it.
 func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
 	f.remoteAccounts, snap.Settled.Servers = remoteAccounts(snap.Known()), env.NATS.Processes(ctx, snap)
+	f.variables = f.needsVariables(snap.Known())
 	var recorded leaves
 	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
 	disconnectLeaves(ctx, env, snap, r.Revision, recorded)
@@ -191,9 +198,10 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	applied, _ := json.Marshal(f.spec.StaticAuth) // it was decoded from JSON
 	secret := render.Secret(snap.Cluster, render.AccountsSecretName(snap.Cluster.Name), map[string][]byte{
 		render.AccountsKey: f.encode(r.Revision), keyRevision: []byte(r.Revision),
-		keyJetStream: f.jetStream(), keyLeaves: record, keyApplied: applied,
+		keyJetStream: f.jetStream(), keyLeaves: record, keyApplied: applied, keyAccess: append([]byte{}, f.access...),
 	})
-	recordsMatch := bytes.Equal(live.Data[keyLeaves], record) && bytes.Equal(live.Data[keyApplied], applied)
+	recordsMatch := bytes.Equal(live.Data[keyLeaves], record) && bytes.Equal(live.Data[keyApplied], applied) &&
+		bytes.Equal(live.Data[keyAccess], f.access)
 	if !env.DryRun && (changed || !recordsMatch) {
 		if err := env.Applier.ApplyAt(ctx, snap.Cluster, secret, apply.At(live)); err != nil {
 			return err

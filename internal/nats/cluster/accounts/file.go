@@ -29,6 +29,10 @@ type file struct {
 	system render.SystemUsers
 	// remoteAccounts must exist, even if the spec no longer has them.
 	remoteAccounts []string
+	// variables declares render.MappedVariable.
+	variables bool
+	// access is the value of keyAccess.
+	access []byte
 }
 
 // jetStream returns the value of keyJetStream.
@@ -54,7 +58,11 @@ func (f file) encode(revision string) []byte {
 			settings["no_auth_user"] = user.Name
 		}
 	}
-	return appendSettings([]byte(render.IncludeConfig), settings)
+	var text []byte
+	if f.variables {
+		text = declareVariables(settings["SERVER_METADATA"].(object))
+	}
+	return appendSettings(append(text, render.IncludeConfig...), settings)
 }
 
 func (f file) accounts() object {
@@ -138,7 +146,9 @@ func (f file) users(specs []v1beta1.StaticUser) (users []any) {
 		var user object
 		switch login := f.logins.byUser[spec.Name]; {
 		case ptr.Deref(spec.Anonymous, false):
-			user = object{"user": spec.Name, "allowed_connection_types": []string{"STANDARD", "WEBSOCKET", "MQTT", "MQTT_WS"}}
+			user = object{"user": spec.Name, "allowed_connection_types": typesOf(spec)}
+		case spec.Certificate != "":
+			user = certificateUser(spec)
 		case login == "":
 			continue
 		case spec.NKeySecretRef.Name != "":
@@ -146,7 +156,7 @@ func (f file) users(specs []v1beta1.StaticUser) (users []any) {
 		default:
 			user = object{"user": spec.Name, "password": login}
 		}
-		if len(spec.ConnectionTypes) > 0 {
+		if len(spec.ConnectionTypes) > 0 && spec.Certificate == "" {
 			user["allowed_connection_types"] = spec.ConnectionTypes
 		}
 		if spec.Permissions != nil {
@@ -185,6 +195,9 @@ func appendSettings(text []byte, settings object) []byte {
 }
 
 func appendValue(text []byte, value any) []byte {
+	if name, is := value.(variable); is {
+		return append(text, "$"+name...)
+	}
 	switch v := reflect.ValueOf(value); v.Kind() {
 	case reflect.Map:
 		return append(appendSettings(append(text, "{\n"...), value.(object)), '}')

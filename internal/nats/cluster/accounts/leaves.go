@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/utils/ptr"
-
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -50,8 +48,7 @@ func (f file) leafUsers() map[string]string {
 		return nil
 	}
 	found := map[string]string{}
-	global := v1beta1.StaticAccount{Name: render.GlobalAccount, Users: f.spec.StaticAuth.Users}
-	for _, account := range append(slices.Clone(f.spec.StaticAuth.Accounts), global) {
+	for _, account := range withGlobal(f.spec.StaticAuth) {
 		for _, user := range f.users(slices.DeleteFunc(slices.Clone(account.Users), cannotBeLeaf)) {
 			found[digest.Of(user)] = string(account.Name)
 		}
@@ -60,10 +57,7 @@ func (f file) leafUsers() map[string]string {
 }
 
 func cannotBeLeaf(user v1beta1.StaticUser) bool {
-	if len(user.ConnectionTypes) == 0 {
-		return ptr.Deref(user.Anonymous, false)
-	}
-	return !slices.ContainsFunc(user.ConnectionTypes, func(t v1beta1.ConnectionType) bool {
+	return !slices.ContainsFunc(typesOf(user), func(t v1beta1.ConnectionType) bool {
 		return strings.HasPrefix(string(t), "LEAFNODE")
 	})
 }

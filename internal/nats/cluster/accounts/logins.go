@@ -26,23 +26,38 @@ type logins struct {
 }
 
 // useSecretsOf gives the logins in applied the Secret references that they have in wanted. The edit that changed a
-// reference may have deleted the previous Secret.
+// reference may have deleted the previous Secret. A user that was removed from an account that stays loses its login.
 func useSecretsOf(wanted, applied *v1beta1.StaticAuth) {
 	if applied.TokenSecretRef.Name != "" && wanted.TokenSecretRef.Name != "" {
 		applied.TokenSecretRef = wanted.TokenSecretRef
 	}
 	byName := map[string]v1beta1.StaticUser{}
 	for _, user := range render.StaticUsers(wanted) {
-		if !ptr.Deref(user.Anonymous, false) {
-			byName[user.Name] = user
-		}
+		byName[user.Name] = user
 	}
-	for _, account := range append(slices.Clone(applied.Accounts), v1beta1.StaticAccount{Users: applied.Users}) {
+	_, global := render.JetStreamAccounts(v1beta1.NatsClusterSpec{StaticAuth: wanted})[render.GlobalAccount]
+	stays := map[v1beta1.AccountName]bool{render.GlobalAccount: len(wanted.Users) > 0 || global && len(byName) > 0}
+	for _, account := range wanted.Accounts {
+		stays[account.Name] = true
+	}
+	for _, account := range withGlobal(applied) {
 		for i, user := range account.Users {
-			if next, kept := byName[user.Name]; kept && !ptr.Deref(user.Anonymous, false) {
-				account.Users[i].PasswordSecretRef, account.Users[i].NKeySecretRef = next.PasswordSecretRef, next.NKeySecretRef
+			if next, kept := byName[user.Name]; kept || stays[account.Name] {
+				followLogin(&account.Users[i], next)
 			}
 		}
+	}
+}
+
+// followLogin applies a changed login, or revokes the user if next has none. A change to or from a certificate depends
+// on the listeners, and one of anonymous needs a restart, so those wait.
+func followLogin(user *v1beta1.StaticUser, next v1beta1.StaticUser) {
+	switch {
+	case ptr.Deref(user.Anonymous, false), ptr.Deref(next.Anonymous, false):
+	case user.Certificate == "" && next.Certificate == "":
+		user.PasswordSecretRef, user.NKeySecretRef = next.PasswordSecretRef, next.NKeySecretRef
+	case next.PasswordSecretRef.Name+next.NKeySecretRef.Name == "" && next.Certificate != user.Certificate:
+		user.Certificate = "" // the new one has not been validated
 	}
 }
 

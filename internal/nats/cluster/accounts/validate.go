@@ -33,6 +33,9 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 			return fmt.Errorf("account %s %w", account.Name, err)
 		}
 	}
+	if hasCertificateUser(spec) && len(render.MappedTypes(spec)) == 0 {
+		return errors.New("a user has a certificate, but no listener sets tls.clientAuth.mapUsers")
+	}
 	for _, remote := range spec.LeafRemotes {
 		if _, exists := all[remote.LocalAccount]; remote.LocalAccount != "" && !exists {
 			return fmt.Errorf("account %s is not defined, but spec.leafRemotes uses it", remote.LocalAccount)
@@ -42,11 +45,16 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 }
 
 func validateUsers(users []v1beta1.StaticUser) error {
-	seen, anonymous := map[string]bool{}, ""
+	seen, logins, anonymous := map[string]bool{}, map[string]string{}, ""
 	for _, user := range users {
 		if seen[user.Name] {
 			return fmt.Errorf("user %s is in two accounts; rename one", user.Name)
 		}
+		login := cmp.Or(user.Certificate, user.Name)
+		if other, taken := logins[login]; taken {
+			return fmt.Errorf("users %s and %s both log in as %s; change one", other, user.Name, login)
+		}
+		logins[login] = user.Name
 		if seen[user.Name] = true; !ptr.Deref(user.Anonymous, false) {
 			continue
 		}

@@ -30,7 +30,7 @@ type decision func(rotation) (map[string][]byte, wait.Wait)
 
 // sync updates the copies of the usable certificates, and replaces those in result with them.
 func (c copier) sync(ctx context.Context, in Input, result *Result) error {
-	var errs []error
+	errs := []error{c.readClientCAs(ctx, result)}
 	update := func(name string, from Reference, decide decision) *render.Certificate {
 		source, _ := from.Secret.Get()
 		secret, w, err := c.update(ctx, name, source, decide)

@@ -23,6 +23,8 @@ type Result struct {
 	Client, Routes *render.Certificate
 	// Listeners has the usable certificates of the optional listeners by name.
 	Listeners map[string]*render.Certificate
+	// ClientCAs is that of render.Input. Only Run sets it.
+	ClientCAs map[string][]byte
 	// Waiting lists the certificates that are not ready, the client certificate first.
 	Waiting []wait.Wait
 	// Rotations describes the CA changes in progress, the gateway's first. Only Run sets it.

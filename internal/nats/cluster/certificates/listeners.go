@@ -15,6 +15,8 @@ var (
 	gateClient = wait.Gate{
 		Name: "ClientCertificate", Patience: wait.Startup, Reason: v1beta1.ReasonClientCertificateNotReady,
 	}
+	// gateClientCA waits for the CAs that a listener's tls.clientAuth selects.
+	gateClientCA = wait.Gate{Name: "ClientCA", Patience: wait.Brief, Reason: v1beta1.ReasonClientCertificateNotReady}
 	// gateRoute waits for a usable certificate for the routes.
 	gateRoute = wait.Gate{
 		Name: "RouteCertificate", Patience: wait.Startup, Reason: v1beta1.ReasonRouteCertificateNotReady,

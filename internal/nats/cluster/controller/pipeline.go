@@ -222,6 +222,7 @@ func (rc *reconciliation) plan(snap observe.Snapshot, spec resolved, rendered re
 	if blocker := step.First(
 		storage.CheckLimits(rc.cluster.Spec, rendered.Limits, snap.Known(), snap.Settled),
 		accounts.CheckStranded(snap, rendered.JetStreamAccounts),
+		systemuser.CheckKept(snap, rendered),
 		encryption.Check(rendered, snap.Known(), snap.Settled, in.NeverReady),
 	); blocker.Blocks() {
 		return workload.Plan{Blocker: blocker}
@@ -242,12 +243,16 @@ func (rc *reconciliation) update(
 	if out.Stops() {
 		return out
 	}
-	changes, out := reload.Run(ctx, rc.env, snap, *rendered)
+	monitored := rc.env.NATS.DespiteRefusal(ctx, snap) // a removal cannot do without the system account
+	changes, out := reload.Run(ctx, rc.env, monitored, *rendered)
 	if rc.report.Reload = changes; out.Stops() {
 		return out
 	}
 	reread := func(ctx context.Context) observe.Snapshot {
 		fresh := rc.env.NATS.Reread(ctx)
+		if !snap.Settled.Known {
+			fresh = rc.env.NATS.DespiteRefusal(ctx, fresh)
+		}
 		if blocker := rc.plan(fresh, spec, *rendered).Blocker; blocker.Blocks() {
 			fresh.Servers = fact.Unknown[observe.Servers](blocker.Cause)
 		}
@@ -257,14 +262,17 @@ func (rc *reconciliation) update(
 		Env: rc.env, Rendered: *rendered, Outdated: volumes.Outdated, Reread: reread, Journal: rc.journalRollout,
 		Lockout: rc.env.NATS.Lockout(ctx, snap, *rendered),
 	}
+	if !rc.env.DryRun {
+		restarter.Admitted = rc.env.NATS.Admitted(ctx, monitored, *rendered)
+	}
 	restarter.Removal, out = removal.Actor{
-		Env: rc.env, Outdated: volumes.Outdated, RestartDue: restarter.Due(snap, changes), Changes: changes,
+		Env: rc.env, Outdated: volumes.Outdated, RestartDue: restarter.Due(monitored, changes), Changes: changes,
 		NoSystemUser: rendered.NoSystemUser, Reread: reread, Journal: rc.journalRemoval,
 	}.Run(ctx, snap)
 	if rc.report.Removal = restarter.Removal; out.Stops() {
 		return out
 	}
-	restart, out := restarter.Run(ctx, snap, changes)
+	restart, out := restarter.Run(ctx, monitored, changes)
 	if rc.setRollout(restart); out.Stops() {
 		return out
 	}

@@ -6,20 +6,28 @@
 package links
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
+	"fmt"
+	"maps"
+	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nkeys"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -27,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
+	"github.com/holdfast-dev/holdfast/internal/nats/login"
 )
 
 // Resolved holds the contents of the referenced objects.
@@ -131,7 +140,7 @@ func (r Resolver) key(ref natsv1beta1.ObjectReference) client.ObjectKey {
 // duplicates reports whether the remotes share a NatsConnection, or nats-server could not tell them apart.
 func duplicates(a, b render.LeafRemote) bool {
 	return a.SameConnection(b) || a.Denied == "" && a.Credentials == nil && b.Credentials == nil &&
-		a.LocalAccount == b.LocalAccount && slices.Equal(a.URLs, b.URLs)
+		a.LocalAccount == b.LocalAccount && slices.Equal(a.URLs, b.URLs) && bytes.Equal(a.Login, b.Login)
 }
 
 func (r Resolver) get(
@@ -179,13 +188,48 @@ func (r Resolver) connection(
 		return remote, block(ofRemote.invalid, "NatsConnection %s: servers[%d] must have the form scheme://host:port. "+
 			"WebSocket URLs cannot be mixed with others.", remote.Connection, i)
 	}
-	if settings.Password+settings.Token+string(settings.Seed) != "" {
-		return remote, block(ofRemote.invalid, "NatsConnection %s: a leaf remote cannot use a password, token or NKey, "+
-			"which would be stored in a ConfigMap. Use credentials or tls.clientCertificate.", remote.Connection)
+	if settings.Token != "" {
+		return remote, block(ofRemote.invalid, "NatsConnection %s: a leaf remote cannot use a token, which nats-server "+
+			"would write to its log. Use a password, an NKey or credentials.", remote.Connection)
 	}
 	remote.URLs, remote.CA, remote.Credentials = settings.Servers, settings.CA, settings.Credentials
 	remote.Certificate, remote.PrivateKey = settings.Certificate, settings.PrivateKey
 	remote.TLS, remote.HandshakeFirst = settings.TLS, settings.HandshakeFirst
+	if remote.Login = loginOf(settings); remote.Login == nil {
+		return remote, wait.Wait{}
+	}
+	return r.withLoginKey(ctx, remote)
+}
+
+// loginOf returns render.LeafRemote.Login.
+func loginOf(settings login.Settings) []byte {
+	if pair, err := nkeys.ParseDecoratedUserNKey(settings.Seed); err == nil {
+		seed, _ := pair.Seed() // a parsed seed has one
+		return fmt.Appendf(nil, "nkey: %q\n", seed)
+	}
+	if settings.Password == "" {
+		return nil
+	}
+	user := url.UserPassword(settings.Username, settings.Password).String()
+	urls := lists.Map(settings.Servers, func(server string) string {
+		return strconv.Quote(strings.Replace(server, "://", "://"+user+"@", 1))
+	})
+	return fmt.Appendf(nil, "urls: [%s]\n", strings.Join(urls, ", "))
+}
+
+// withLoginKey keeps the key of a login that has been copied. A new login gets a new key, which causes a reload.
+func (r Resolver) withLoginKey(ctx context.Context, remote render.LeafRemote) (render.LeafRemote, wait.Wait) {
+	copies, name := &corev1.Secret{}, render.LeafSecretName(r.Cluster)
+	err := r.Secrets.Get(ctx, client.ObjectKey{Namespace: r.Cluster.Namespace, Name: name}, copies)
+	if client.IgnoreNotFound(err) != nil {
+		return remote, block(ofRemote.notReady, "Cannot read Secret %s: %v", name, err)
+	}
+	remote.LoginKey = remote.NewLoginKey(rand.Text())
+	for _, key := range slices.Sorted(maps.Keys(copies.Data)) {
+		if render.ConnectionOfFile(key) == remote.Connection && bytes.Equal(copies.Data[key], remote.Login) {
+			remote.LoginKey = key
+		}
+	}
 	return remote, wait.Wait{}
 }
 

@@ -105,6 +105,9 @@ func (o *Observer) dial(ctx context.Context, key, cluster string, to Servers) (S
 	}
 	target.options.Cluster = cluster
 	system, err := o.Accounts(ctx, key, target.options, target.trust)
+	if err != nil && !unreachable(err) {
+		err = loginError{err}
+	}
 	if err != nil && target.missingSecret != nil {
 		err = fmt.Errorf("%w; %w", target.missingSecret, err)
 	}
@@ -218,6 +221,9 @@ func (o *Observer) clientTLS(ctx context.Context, name string) (*tls.Config, []b
 	if name == render.ClientSecret(o.Cluster) && o.Cluster.Spec.TLS.ServerName != "" {
 		config.ServerName = o.Cluster.Spec.TLS.ServerName
 	}
+	if config.Certificates, err = o.ownCertificate(ctx); err != nil {
+		return nil, nil, err
+	}
 	ca := secret.Data[render.KeyCA]
 	if len(ca) == 0 {
 		return config, nil, nil
@@ -232,6 +238,20 @@ func (o *Observer) clientTLS(ctx context.Context, name string) (*tls.Config, []b
 		return nil, nil, fmt.Errorf("connect to the system account: Secret %s has no certificate in %s", name, render.KeyCA)
 	}
 	return config, ca, nil
+}
+
+// ownCertificate returns the controller's certificate, if any. Servers can require it although the spec does not.
+func (o *Observer) ownCertificate(ctx context.Context) ([]tls.Certificate, error) {
+	secret, err := o.secret(ctx, render.ControllerTLSSecretName(o.Cluster.Name))
+	if err == nil {
+		pair, invalid := tls.X509KeyPair(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
+		if invalid == nil {
+			return []tls.Certificate{pair}, nil
+		}
+	} else if !errors.Is(err, errNoSecret) {
+		return nil, err
+	}
+	return nil, nil
 }
 
 // serverName returns preferred if the Secret's certificate is valid for it, and otherwise a name that it is valid for.

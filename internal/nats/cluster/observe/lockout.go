@@ -2,9 +2,18 @@ package observe
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
+	"net"
 
+	"github.com/nats-io/nats.go"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
 // credentialsAPI is an optional extension of settled.MonitorAPI.
@@ -39,4 +48,73 @@ func (o *Observer) Lockout(ctx context.Context, snap Snapshot, rendered render.O
 		}
 	}
 	return wait.Wait{}
+}
+
+// GateAdmitted waits for a restarted server to accept the controller's system user, before the next one restarts.
+var GateAdmitted = wait.Gate{Name: "ControllerAdmitted", Patience: wait.Brief}
+
+// A loginError is a failure to connect to a server that can be reached.
+type loginError struct{ error }
+
+// Unwrap returns the cause.
+func (e loginError) Unwrap() error { return e.error }
+
+// unreachable reports whether the error is from opening the TCP connection.
+func unreachable(err error) bool {
+	op, is := errors.AsType[*net.OpError](err)
+	return is && op.Op == "dial" || errors.Is(err, nats.ErrNoServers)
+}
+
+// Admitted logs in to the server that the rollout restarted last, and blocks if that fails, whichever setting is the
+// cause. It tolerates a closed port or an untrusted certificate unless the next server still admits the controller.
+func (o *Observer) Admitted(ctx context.Context, snap Snapshot, rendered render.Output) wait.Wait {
+	journal := ptr.Deref(snap.Cluster.Status.Rollout, v1beta1.RolloutStatus{})
+	server := snap.Known().Get(journal.Current)
+	if _, planned := rendered.Server(server.Name); !planned || rendered.NoSystemUser != "" || !snap.accepts(server) {
+		return wait.Wait{}
+	}
+	err := o.logIn(ctx, server)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	if err == nil || (untrusted || unreachable(err)) &&
+		(len(journal.Pending) == 0 || o.logIn(ctx, snap.Known().Get(journal.Pending[0])) != nil) {
+		return wait.Wait{}
+	}
+	log.FromContext(ctx).Info("Cannot log in to a restarted server", "server", server.Name, "error", err.Error())
+	remedy := wait.Do("Find the reason in its log", "kubectl", "logs", server.Pod.Name, "-n", snap.Cluster.Namespace)
+	if untrusted {
+		remedy = wait.Do("Its certificate is not trusted: check ca.crt in its Secret, and spec.tls.serverName")
+	}
+	return GateAdmitted.Closedf("the controller cannot log in to %s since its restart", server.Name).On(server.Name).
+		With(remedy, wait.EditSpec("Or revert the change"))
+}
+
+// accepts reports whether the server responds and is not shutting down.
+func (s Snapshot) accepts(server Server) bool {
+	return s.Reports(server.Name) && server.Pod != nil && server.Pod.DeletionTimestamp == nil
+}
+
+// logIn opens and closes a connection as the system user.
+func (o *Observer) logIn(ctx context.Context, server Server) error {
+	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+	defer cancel()
+	system, err := o.dial(ctx, o.connectionKey()+"/login", "", Servers{server})
+	if closer, is := system.(interface{ Close() }); is && err == nil {
+		closer.Close()
+	}
+	return err
+}
+
+// DespiteRefusal takes the health from the monitoring ports if the servers refused the login for snap, so that a
+// rollout can undo the setting that locked the controller out.
+func (o *Observer) DespiteRefusal(ctx context.Context, snap Snapshot) Snapshot {
+	if !o.refused || snap.Settled.Known {
+		return snap
+	}
+	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+	defer cancel()
+	verdict := settled.Check(ctx, o.Monitor, targetsOf(snap.Known(), false), o.Cluster.Spec.JetStream != nil)
+	if verdict.Known {
+		snap.Settled = verdict
+	}
+	return snap
 }

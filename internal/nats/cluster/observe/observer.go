@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -31,6 +32,7 @@ type Observer struct {
 	QueryTime, ReloadTime time.Duration
 
 	system  System  // nil until connected to the system account
+	refused bool    // whether a server refused the login of the last query
 	queried Servers // the servers of the last query
 	// secrets maps the name of each Secret that the current query has read to its *secretRead.
 	secrets sync.Map
@@ -158,7 +160,8 @@ func (o *Observer) Query(
 	o.secrets.Clear()
 	if spec := o.Cluster.Spec; o.hasCredentials() {
 		system, err := o.connect(ctx, servers)
-		if err != nil {
+		if _, o.refused = errors.AsType[loginError](err); err != nil {
+			o.system = nil
 			return err
 		}
 		o.system = system

@@ -127,7 +127,7 @@ func generatedSecrets(cluster string) []string {
 	return []string{
 		render.RoutesCASecretName(cluster), render.RoutesSecretName(cluster), render.ClientCAsSecretName(cluster),
 		render.MountedSecretName(cluster, render.Routes), render.MountedSecretName(cluster, render.Gateway),
-		render.SystemUserSecretName(cluster), render.BalancerSecretName(cluster),
+		render.SystemUserSecretName(cluster), render.BalancerSecretName(cluster), render.ControllerTLSSecretName(cluster),
 	}
 }
 

@@ -17,6 +17,13 @@ func always(any, any) bool { return true }
 // kept allows a change to a setting that is neither added nor removed.
 func kept(old, next any) bool { return old != nil && next != nil }
 
+// sameMapping allows a change to the tls block of an optional listener, unless it changes how users log in.
+func sameMapping(old, next any) bool {
+	before, _ := old.(map[string]any)
+	after, _ := next.(map[string]any)
+	return kept(old, next) && (before["verify_and_map"] == nil) == (after["verify_and_map"] == nil)
+}
+
 // raised allows a limit that stays set and does not shrink, so existing data still fits.
 func raised(old, next any) bool {
 	before, ok := old.(json.Number)
@@ -40,6 +47,11 @@ var allowed = map[string]map[string]rule{
 		"jetstream.max_file_store":   raised,
 		"max_payload":                always,
 		"leafnodes.remotes":          always,
+		"tls.verify":                 always,
+		"tls.ca_file":                always,
+		"leafnodes.tls":              sameMapping,
+		"websocket.tls":              sameMapping,
+		"mqtt.tls":                   sameMapping,
 		"accounts.$SYS":              kept,
 		ListenerCertificate:          always,
 		ClientCertificate:            always,

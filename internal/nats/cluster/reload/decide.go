@@ -226,8 +226,8 @@ func (in Input) certificatesCurrent(process settled.ServerFacts) bool {
 func (in Input) configReason(server observe.Server, changed []difference) string {
 	var restartOnly, all []string
 	for _, change := range changed {
-		if change.path == "server_metadata" {
-			continue // the revision, which changes with everything
+		if change.path == "server_metadata" || strings.HasPrefix(change.path, render.MappedVariable) {
+			continue // they change only with other keys
 		}
 		all = append(all, change.path)
 		if !CanReload(in.version(server), change.path, change.old, change.next) {

@@ -54,8 +54,10 @@ type resolverConfig struct {
 type tlsConfig struct {
 	CertFile string `json:"cert_file"`
 	KeyFile  string `json:"key_file"`
-	// CAFile verifies route peers. The client listener does not request client certificates and needs none.
+	// CAFile verifies other servers and, with Verify, clients.
 	CAFile string `json:"ca_file,omitempty"`
+	Verify bool   `json:"verify,omitempty"`
+	Map    bool   `json:"verify_and_map,omitempty"`
 }
 
 type clusterConfig struct {
@@ -89,7 +91,7 @@ func configFor(p plan, ordinal int) config {
 		out.MaxPayload = size.Value()
 	}
 	if p.clientTLS != nil {
-		out.TLS = tlsAt(dirClientTLS)
+		out.TLS = p.listenerTLSAt(Client, dirClientTLS)
 	}
 	if p.clustered() {
 		out.Cluster = &clusterConfig{

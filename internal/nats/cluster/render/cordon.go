@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -49,11 +50,16 @@ func withSettings(from *corev1.ConfigMap, settings object) *corev1.ConfigMap {
 	annotations := maps.Clone(from.Annotations)
 	delete(annotations, v1beta1.AnnotationSpecDigest)
 	delete(annotations, v1beta1.AnnotationWithdrawn)
+	files := maps.Clone(from.Data)
+	files[ConfigKey] = string(encodeJSON(settings))
+	if include, _, has := strings.Cut(files[leafKey], "\n"); has {
+		files[leafKey] = leafConfig(include, settings)
+	}
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: from.Namespace, Name: from.Name, Labels: maps.Clone(from.Labels), Annotations: annotations,
 		},
-		Data: map[string]string{ConfigKey: string(encodeJSON(settings))},
+		Data: files,
 	}
 }

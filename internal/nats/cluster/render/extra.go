@@ -51,12 +51,13 @@ var (
 func (p *plan) planSections(in Input) error {
 	spec := p.cluster.Spec
 	p.sections = object{}
+	p.planClientCAs(in.ClientCAs)
 	for _, l := range p.listeners {
-		p.sections[l.Name] = l.section(p.cluster)
+		p.sections[l.Name] = l.section(p.cluster, p.listenerTLSAt(l.Name, l.dir()))
 	}
 	if len(spec.LeafRemotes) > 0 {
 		remotes, names, files := leafRemotes(in.LeafRemotes)
-		p.remotes = strings.Join(names, " ")
+		p.remotes, p.leafLogins = strings.Join(names, " "), in.usesLeafLogins()
 		mergeInto(p.sections, object{Leafnodes: object{"remotes": remotes}})
 		p.secrets = append(p.secrets, Secret(p.cluster, LeafSecretName(p.cluster), files))
 	}
@@ -67,7 +68,7 @@ func (p *plan) planSections(in Input) error {
 			return err
 		}
 	}
-	if err := p.planEncryption(in.Keys, inline); err != nil {
+	if err := cmp.Or(checkExtraTLS(spec, inline), p.planEncryption(in.Keys, inline)); err != nil {
 		return err
 	}
 	secret := takeSecrets(inline)
@@ -123,6 +124,14 @@ func (p *plan) planSecretFile(secret object) {
 
 // configFile returns the file that nats-server is started with.
 func (p plan) configFile() string {
+	if p.leafLogins {
+		return dirConfig + "/" + leafKey
+	}
+	return p.settingsFile()
+}
+
+// settingsFile returns the file that has or includes everything except the logins of leaf remotes.
+func (p plan) settingsFile() string {
 	if p.extraKey != "" {
 		return dirExtra + "/" + fileExtra
 	}

@@ -40,6 +40,10 @@ type Input struct {
 	ListenerTLS map[string]*Certificate
 	// LeafRemotes are the resolved spec.leafRemotes.
 	LeafRemotes []LeafRemote
+	// LeafLogins is true if a server already satisfies ReadsLeafLogins.
+	LeafLogins bool
+	// ClientCAs has the PEM certificates for each listener with tls.clientAuth. It is otherwise like ClientTLS.
+	ClientCAs map[string][]byte
 	// Preloads maps account public keys to the JWTs that servers load at startup.
 	Preloads map[string]string
 	// SecretConfig is the value that spec.extraConfig.secretKeyRef selects.

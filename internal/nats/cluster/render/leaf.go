@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
 // A LeafRemote is a resolved entry of spec.leafRemotes.
@@ -27,6 +28,9 @@ type LeafRemote struct {
 	CA, Credentials []byte
 	// Certificate and PrivateKey are the optional client certificate, in PEM format.
 	Certificate, PrivateKey []byte
+	// Login has the settings with a password or NKey, or is nil. LoginKey is its key in the leaf remotes Secret.
+	Login    []byte
+	LoginKey string
 	// TLS requires TLS, and HandshakeFirst starts it before the hub's INFO message.
 	TLS, HandshakeFirst bool
 	// LocalAccount is a public key or a static name, or "" for the global account.
@@ -52,7 +56,39 @@ const clientCertificateSuffix = ".client.pem"
 
 // HoldsLogin reports whether a key of the leaf remotes Secret lets a server log in to a hub.
 func HoldsLogin(key string) bool {
-	return strings.HasSuffix(key, CredentialsSuffix) || strings.HasSuffix(key, clientCertificateSuffix)
+	return strings.HasSuffix(key, CredentialsSuffix) || strings.HasSuffix(key, clientCertificateSuffix) ||
+		strings.HasSuffix(key, loginSuffix)
+}
+
+const (
+	// loginSuffix ends each key of the leaf remotes Secret that holds a LeafRemote.Login.
+	loginSuffix = ".login"
+	// loginSetting names that file in a remote of nats.conf. It sorts after urls, which the file can replace.
+	loginSetting = "with_login"
+	// leafKey is the ConfigMap's key for the result of leafConfig.
+	leafKey = "leaf.conf"
+)
+
+// NewLoginKey returns a LoginKey. ConfigMaps show it, so unique must not derive from the password.
+func (r LeafRemote) NewLoginKey(unique string) string {
+	return r.key() + "." + digest.Of(unique)[:digestLength] + loginSuffix
+}
+
+// leafConfig returns a file that starts with the line include, and replaces the leafnodes section with one that
+// includes the logins. nats.conf cannot do that, because it is JSON.
+func leafConfig(include string, settings object) string {
+	section := strings.ReplaceAll(string(encodeJSON(settings[Leafnodes])), `"`+loginSetting+`": "`, `include "../..`)
+	return include + "\n" + Leafnodes + ": " + section
+}
+
+// ReadsLeafLogins reports whether the Pod's server can reload a leaf remote with a password or NKey.
+func ReadsLeafLogins(pod corev1.PodSpec) bool {
+	return slices.Contains(podspec.Container(pod.Containers, containerNATS).Command, dirConfig+"/"+leafKey)
+}
+
+// usesLeafLogins stays true after the last login is removed or withdrawn, which therefore needs no restart.
+func (in Input) usesLeafLogins() bool {
+	return in.LeafLogins || slices.ContainsFunc(in.LeafRemotes, func(r LeafRemote) bool { return r.Login != nil })
 }
 
 // tlsSettings returns the tls block of the remote, which can be empty, and adds the files that it names.
@@ -92,6 +128,9 @@ func leafRemotes(remotes []LeafRemote) (entries []object, names []string, files 
 		if key := remote.CredentialsKey(); remote.Credentials != nil {
 			entry["credentials"], files[key] = dirConfig+"/"+key, remote.Credentials
 		}
+		if key := remote.LoginKey; remote.Login != nil {
+			entry[loginSetting], files[key] = dirConfig+"/"+key, remote.Login
+		}
 		if settings := remote.tlsSettings(files); len(settings) > 0 {
 			entry["tls"] = settings
 		}
@@ -101,7 +140,7 @@ func leafRemotes(remotes []LeafRemote) (entries []object, names []string, files 
 }
 
 // leafFile matches the keys of the leaf remotes Secret, and captures the NatsConnection's namespace and name.
-var leafFile = regexp.MustCompile(`^([^_]+)_(.+)(\.creds|\.[0-9a-f]+\.(?:ca\.crt|client\.pem))$`)
+var leafFile = regexp.MustCompile(`^([^_]+)_(.+)(\.creds|\.[0-9a-f]+\.(?:ca\.crt|client\.pem|login))$`)
 
 // ConnectionOfFile returns the NatsConnection that a key of the leaf remotes Secret was copied from, if any.
 func ConnectionOfFile(key string) client.ObjectKey {
@@ -148,10 +187,11 @@ func WithoutRemotes(from *corev1.ConfigMap, drop func(client.ObjectKey) bool) (*
 func connectionOfEntry(entry any) client.ObjectKey {
 	var files struct {
 		Credentials string    `json:"credentials"`
+		Login       string    `json:"with_login"`
 		TLS         tlsConfig `json:"tls"`
 	}
 	_ = kjson.Unmarshal(encodeJSON(entry), &files) // a manually edited field stays empty
-	return ConnectionOfFile(path.Base(cmp.Or(files.Credentials, files.TLS.CAFile, files.TLS.CertFile)))
+	return ConnectionOfFile(path.Base(cmp.Or(files.Credentials, files.Login, files.TLS.CAFile, files.TLS.CertFile)))
 }
 
 // configVolume returns the volume with nats.conf. A leaf node's credentials share it, so that the kubelet updates both

@@ -89,12 +89,11 @@ func (l Listener) secretKeys() []string {
 }
 
 // section returns the listener's part of the server configuration.
-func (l Listener) section(cluster *v1beta1.NatsCluster) object {
+func (l Listener) section(cluster *v1beta1.NatsCluster, files *tlsConfig) object {
 	out := object{"listen": fmt.Sprintf("0.0.0.0:%d", l.Port)}
 	if l.Advertise != "" {
 		out["advertise"] = l.Advertise
 	}
-	files := tlsAt(l.dir())
 	if l.Name == Gateway {
 		files.CAFile = l.dir() + "/" + KeyCA // nats-server always verifies gateway peers
 		remotes := []object{}
@@ -164,6 +163,9 @@ func serviceFrom(p plan, name string, from *v1beta1.ServiceTemplate, port corev1
 func checkListeners(spec v1beta1.NatsClusterSpec) error {
 	if spec.Gateway != nil && spec.JetStream != nil && spec.Replicas == 1 {
 		return refuse("spec.gateway", "needs at least two servers if JetStream is enabled")
+	}
+	if len(MappedTypes(spec)) > 0 && (spec.StaticAuth == nil || spec.StaticAuth.TokenSecretRef.Name != "") {
+		return refuse("spec.staticAuth", "needs users, because a listener sets tls.clientAuth.mapUsers")
 	}
 	if size := spec.MaxPayload; size != nil && (size.CmpInt64(1<<10) < 0 || size.CmpInt64(64<<20) > 0) {
 		return refuse("spec.maxPayload", "must be from 1Ki to 64Mi")

@@ -74,11 +74,13 @@ func keyChanges(b rootFS) map[string][]keyChange {
 				what: "renewed", to: renewal{"/etc/nats-routes-tls"}, reload: true, seen: []string{"cluster", "tls_cert_not_after"},
 			},
 		},
-		"max_payload":      {{what: "raised", to: 4 << 20, reload: true, seen: []string{"max_payload"}}},
-		"jetstream.domain": {{what: "set", to: "edge", seen: []string{"jetstream", "config", "domain"}}},
-		"tls.ca_file":      {{what: "set", to: b.path("/etc/nats-client-tls/ca.crt")}},
-		"cluster.name":     {{what: "changed", to: "other", seen: []string{"cluster", "name"}}},
-		"cluster.listen":   {{what: "changed", to: "127.0.0.1:1", seen: []string{"cluster", "cluster_port"}}},
+		"max_payload":        {{what: "raised", to: 4 << 20, reload: true, seen: []string{"max_payload"}}},
+		"jetstream.domain":   {{what: "set", to: "edge", seen: []string{"jetstream", "config", "domain"}}},
+		"tls.ca_file":        {{what: "set", to: b.path("/etc/nats-client-tls/ca.crt"), reload: true}},
+		"tls.verify":         {{what: "set", to: true, reload: true, seen: []string{"tls_verify"}}},
+		"tls.verify_and_map": {{what: "set", to: true, seen: []string{"tls_verify"}}},
+		"cluster.name":       {{what: "changed", to: "other", seen: []string{"cluster", "name"}}},
+		"cluster.listen":     {{what: "changed", to: "127.0.0.1:1", seen: []string{"cluster", "cluster_port"}}},
 		"cluster.routes": {
 			{
 				what: "one more", to: []string{

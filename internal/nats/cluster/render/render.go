@@ -40,6 +40,10 @@ type plan struct {
 	extraKey string
 	// extraFiles is Input.ExtraFiles.
 	extraFiles map[string][]byte
+	// files are further keys of each ConfigMap. clientCAs has the path of each listener's CAs among them.
+	files, clientCAs map[string]string
+	// leafLogins is true if the servers start with the file leafKey.
+	leafLogins bool
 	// remotes is the value of AnnotationLeafRemotes.
 	remotes string
 	// keys are the encryption keys, from Input.Keys or the inline configuration.

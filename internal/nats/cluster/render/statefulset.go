@@ -29,6 +29,10 @@ func configMap(p plan, server string, config []byte) *corev1.ConfigMap {
 	if p.remotes != "" {
 		certificates[v1beta1.AnnotationLeafRemotes] = p.remotes
 	}
+	files := podspec.Overlay(p.files, map[string]string{ConfigKey: string(config)})
+	if p.leafLogins {
+		files[leafKey] = leafConfig(`include "../..`+p.settingsFile()+`"`, p.sections)
+	}
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
@@ -37,7 +41,7 @@ func configMap(p plan, server string, config []byte) *corev1.ConfigMap {
 			Labels:      serverLabels(p.cluster.Name, server),
 			Annotations: certificates,
 		},
-		Data: map[string]string{ConfigKey: string(config)},
+		Data: files,
 	}
 }
 

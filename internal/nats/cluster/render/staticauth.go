@@ -16,8 +16,8 @@ import (
 const (
 	// GlobalAccount is the account of users that belong to no other.
 	GlobalAccount = "$G"
-	// AccountsKey is the key of the file that package accounts writes to the Secret AccountsSecretName. The file starts
-	// with IncludeConfig.
+	// AccountsKey is the key of the file that package accounts writes to the Secret AccountsSecretName. The file has
+	// the line IncludeConfig.
 	AccountsKey = "accounts.conf"
 	// IncludeConfig includes nats.conf from a file in another volume.
 	IncludeConfig = `include "../..` + dirConfig + "/" + ConfigKey + "\"\n"
@@ -34,7 +34,7 @@ func MountsAccounts(pod corev1.PodSpec) bool { return secretOf(pod, volumeAccoun
 
 // ReadsSecretConfig reports whether the Pod's server takes settings from a Secret.
 func ReadsSecretConfig(pod corev1.PodSpec) bool {
-	return ExtraConfigKey(pod) != "" || MountsAccounts(pod)
+	return ExtraConfigKey(pod) != "" || MountsAccounts(pod) || ReadsLeafLogins(pod)
 }
 
 // StaticSystemAccount returns the name of the system account of a cluster without spec.auth.

@@ -75,8 +75,11 @@ func (p *plan) planSystemUsers(users SystemUsers, secret object) {
 		return
 	}
 	if setting := conflictingSetting(p.sections, secret); setting != "" {
-		p.noSystemUser = "the controller cannot add one beside " + setting + " in spec.extraConfig, so use " +
-			"spec.staticAuth instead"
+		advice := "use spec.staticAuth instead"
+		if strings.HasPrefix(setting, "tls.") {
+			advice = "remove it. For client certificates, use spec.tls.clientAuth"
+		}
+		p.noSystemUser = "the controller cannot add one beside " + setting + " in spec.extraConfig, so " + advice
 		return
 	}
 	if p.generatesUsers = true; users.Controller == "" {

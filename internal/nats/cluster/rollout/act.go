@@ -30,8 +30,8 @@ type Actor struct {
 	// Outdated lists the servers that wait for a new volume, and Removal is the result of the removal step.
 	Outdated []string
 	Removal  *removal.Plan
-	// Lockout is that of Input.
-	Lockout wait.Wait
+	// Lockout and Admitted are those of Input.
+	Lockout, Admitted wait.Wait
 	// Reread takes a snapshot from the API server.
 	Reread func(context.Context) observe.Snapshot
 	// Journal writes the result to the cluster's status.

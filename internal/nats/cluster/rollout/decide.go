@@ -302,7 +302,7 @@ func (v view) closedGates() []wait.Wait {
 // journalName returns status.rollout.gate.waitingFor, which has one name for each check.
 func journalName(gate wait.Gate) v1beta1.GateName {
 	switch gate {
-	case observe.GateLockout, step.GateQueued:
+	case observe.GateLockout, observe.GateAdmitted, step.GateQueued:
 		return v1beta1.GateReady
 	case damage.GateCompared:
 		return v1beta1.GateSettled
@@ -342,12 +342,17 @@ func protectStreams(names []string) []wait.Remedy {
 	}
 }
 
-// notReadyOrLocksOut extends notReady to the clients that the restarted server would refuse.
+// notReadyOrLocksOut extends notReady to the clients that the next server would refuse, and to a controller that the
+// previous one refuses. That server itself can restart again, which is how an edit is reverted.
 func notReadyOrLocksOut(v view) wait.Wait {
 	if v.Repairing {
 		return step.GateQueued.Closed("waiting for the repair")
 	}
-	if w := notReady(v); w.Blocks() || !v.changesSystemUser() {
+	w := notReady(v)
+	if !v.inProgress {
+		w = step.First(w, v.Admitted)
+	}
+	if w.Blocks() || !v.changesSystemUser() {
 		return w
 	}
 	return v.Lockout

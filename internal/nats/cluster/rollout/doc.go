@@ -11,6 +11,8 @@
 // unknown. Gates never time out. A server is also not restarted while it has the only replica of a file stream on
 // ephemeral storage. Memory streams do not block a restart; Loss names them.
 //
+// The controller logs in to each restarted server before the next step, so no setting can lock it out of a second one.
+//
 // A stopped server can skip the gates, or a mistyped image could never be corrected. It does so if it has never run, if
 // its own step is in progress, or if it is stuck while no other updated server is failing. The last condition confines
 // a broken revision to one server. A running server whose step is in progress waits for all other servers, but not for

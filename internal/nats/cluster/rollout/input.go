@@ -44,6 +44,8 @@ type Input struct {
 	SystemUser string
 	// Lockout blocks if adding the system user may lock out a client.
 	Lockout wait.Wait
+	// Admitted blocks if the journalled server refuses the controller.
+	Admitted wait.Wait
 	// Leaving lists the servers that package removal takes out. They get no step here.
 	Leaving []string
 	// Removing names the server whose removal or replacement is in progress, or is "".
@@ -69,7 +71,7 @@ func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 		Journal: cluster.Status.Rollout, Restarts: changes.Restarts(), EverUp: snap.EverUp(), Served: map[string]bool{},
 		Ephemeral: js != nil && js.VolumeClaimTemplate == nil, AccountSyncTime: render.AccountSyncTime(cluster),
 		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: consent.Value(cluster, v1beta1.AnnotationForceStep),
-		Leaving: append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)), Lockout: a.Lockout,
+		Leaving: append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)), Lockout: a.Lockout, Admitted: a.Admitted,
 	}
 	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {
 		in.Removing = a.Removal.Server

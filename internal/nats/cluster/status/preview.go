@@ -71,7 +71,7 @@ func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {
 }
 
 func previewRollout(r Report) (steps preview.Steps) {
-	steps.Add(preview.Reload, "no restart is needed", r.Reload.Pending()...)
+	steps.Add(preview.Reload, "no restart is needed"+newRefusals(r), r.Reload.Pending()...)
 	steps.Add(preview.Reload, "the users or accounts change", r.Accounts.Pending...)
 	steps.Note(preview.Unknown, wait.Describe(r.Accounts.Problem))
 	if len(r.Restarts) == 0 {
@@ -83,7 +83,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 			if reason == reload.TemplateChanged {
 				reason = "the Pod template changes"
 			}
-			steps.Add(preview.Restart, reason, name)
+			steps.Add(preview.Restart, reason+newRefusals(r), name)
 			if r.Rollout.Next == nil || r.Rollout.Next.Server != name { // the gates below cover the next server
 				steps.Note(preview.Wait, damage.CheckStop(r.snapshot(), r.snapshot().Known().Get(name)).Cause)
 			}
@@ -99,6 +99,18 @@ func previewRollout(r Report) (steps preview.Steps) {
 		steps.Note(preview.Wait, msgfmt.Because(w.Gate.Name, wait.Describe(w)))
 	}
 	return steps
+}
+
+// newRefusals returns a clause about the listeners that begin to require client certificates, or "".
+func newRefusals(r Report) string {
+	for _, wanted := range r.Rendered.Servers {
+		if current := r.snapshot().Known().Get(wanted.Name).ConfigMap; current != nil {
+			if ports := render.NewlyVerified(current, wanted.ConfigMap); len(ports) > 0 {
+				return "; " + msgfmt.Names(ports) + " connections without a certificate will be refused"
+			}
+		}
+	}
+	return ""
 }
 
 func previewRemoval(r Report) (steps preview.Steps) {

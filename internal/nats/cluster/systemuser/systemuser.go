@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/nats-io/nkeys"
 	corev1 "k8s.io/api/core/v1"
@@ -24,6 +25,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
@@ -35,6 +38,20 @@ func Ensure(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (re
 	controller, errController := ensure(ctx, env, cluster, render.SystemUserSecretName(cluster.Name))
 	balancer, errBalancer := ensure(ctx, env, cluster, render.BalancerSecretName(cluster.Name))
 	return render.SystemUsers{Controller: controller, Balancer: balancer}, errors.Join(errController, errBalancer)
+}
+
+// CheckKept blocks extra configuration that would take the system user from the servers as a side effect.
+func CheckKept(snap observe.Snapshot, rendered render.Output) wait.Wait {
+	servers := snap.Known().Existing()
+	lacks := func(server observe.Server) bool {
+		return server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationSystemUser] == ""
+	}
+	if rendered.NoSystemUser == render.NoSystemUser(snap.Cluster.Spec) || snap.NeverReady() || len(servers) == 0 ||
+		slices.ContainsFunc(servers, lacks) {
+		return wait.Wait{}
+	}
+	return step.GateSupported.Closed("The servers would lose their system user: " + rendered.NoSystemUser).With(
+		wait.EditSpec("To do without reloads, scale-downs and replacements, set spec.systemUser.enabled to false"))
 }
 
 func ensure(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, name string) (string, error) {

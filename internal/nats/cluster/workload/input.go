@@ -131,6 +131,10 @@ func ReadExtraFiles(
 // Render adds the certificates and the removal in progress to in, and returns the desired objects.
 func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (*render.Output, outcome.Outcome) {
 	in.ClientTLS, in.RoutesTLS, in.ListenerTLS = certs.Client, certs.Routes, certs.Listeners
+	in.ClientCAs = certs.ClientCAs
+	in.LeafLogins = slices.ContainsFunc(snap.Known().Existing(), func(server observe.Server) bool {
+		return render.ReadsLeafLogins(server.StatefulSet.Spec.Template.Spec)
+	})
 	in.Cordoned = snap.InPhase(v1beta1.RemovalEvacuating, v1beta1.RemovalRemoved, v1beta1.RemovalDeleting)
 	for _, name := range snap.Surplus() {
 		in.Leaving = append(in.Leaving, snap.Known().Get(name).Ordinal)

@@ -1,0 +1,98 @@
+package render
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+)
+
+// ListenerOf names the listener whose settings decide how each type of connection logs in.
+var ListenerOf = map[v1beta1.ConnectionType]string{
+	"STANDARD": Client, "WEBSOCKET": WebSocket,
+	"LEAFNODE": Leafnodes, "LEAFNODE_WS": Leafnodes, "MQTT": MQTT, "MQTT_WS": MQTT,
+}
+
+// MappedVariable, followed by a connection type, is a variable that nats.conf sets to that type if its listener maps
+// certificates to users. The file of package accounts must use each, or nats-server takes it for an unknown setting.
+const MappedVariable = "mapUsers_"
+
+// ControllerTLSSecretName returns the name of the Secret with the cluster controller's client certificate.
+func ControllerTLSSecretName(cluster string) string { return cluster + "-controller-tls" }
+
+// ClientAuths returns the settings of each enabled listener. They are empty unless it requires client certificates.
+func ClientAuths(spec v1beta1.NatsClusterSpec) map[string]v1beta1.ClientAuth {
+	found := map[string]v1beta1.ClientAuth{Client: ptr.Deref(spec.TLS, v1beta1.ListenerTLS{}).ClientAuth}
+	for _, l := range Listeners(&v1beta1.NatsCluster{Spec: spec}) {
+		found[l.Name] = l.TLS.ClientAuth
+	}
+	return found
+}
+
+// MappedTypes returns the types of connection that log in by certificate, in no particular order.
+func MappedTypes(spec v1beta1.NatsClusterSpec) []v1beta1.ConnectionType {
+	auths := ClientAuths(spec)
+	return slices.DeleteFunc(slices.Collect(maps.Keys(ListenerOf)), func(kind v1beta1.ConnectionType) bool {
+		return !ptr.Deref(auths[ListenerOf[kind]].MapUsers, false)
+	})
+}
+
+// planClientCAs adds the CAs to the ConfigMap under keys that depend on their content. A new CA thereby changes
+// nats.conf, and reaches a server together with it.
+func (p *plan) planClientCAs(bundles map[string][]byte) {
+	p.files, p.clientCAs = map[string]string{}, map[string]string{}
+	for listener, auth := range ClientAuths(p.cluster.Spec) {
+		if auth.CASecretRef.Name == "" {
+			continue
+		}
+		key := listener + "." + digest.Of(bundles[listener])[:digestLength] + "." + KeyCA
+		p.files[key] = string(bundles[listener])
+		p.clientCAs[listener] = dirConfig + "/" + key
+	}
+	for _, kind := range MappedTypes(p.cluster.Spec) {
+		p.sections[MappedVariable+string(kind)] = kind
+	}
+}
+
+// listenerTLSAt returns the tls block of a listener whose certificate is in dir.
+func (p plan) listenerTLSAt(listener, dir string) *tlsConfig {
+	settings := tlsAt(dir)
+	settings.CAFile, settings.Verify = p.clientCAs[listener]
+	settings.Map = ptr.Deref(ClientAuths(p.cluster.Spec)[listener].MapUsers, false)
+	return settings
+}
+
+// checkExtraTLS rejects inline settings that compete with spec.tls.clientAuth, or that would lock out the user of
+// spec.auth.systemCredentials.
+func checkExtraTLS(spec v1beta1.NatsClusterSpec, inline object) error {
+	managed := ClientAuths(spec)[Client].CASecretRef.Name != ""
+	hasCredentials := spec.Auth != nil && spec.Auth.SystemCredentials != nil
+	for _, key := range []string{"verify", "verify_and_map", "ca_file"} {
+		values := lookUp([]any{inline}, "tls", key)
+		if managed && len(values) > 0 || hasCredentials && slices.Contains(values, any(true)) {
+			return refuse(pathInline, "tls.%s would lock out the controller; remove it, and use spec.tls.clientAuth", key)
+		}
+	}
+	for _, key := range []string{"handshake_first", "first", "immediate"} {
+		if hasCredentials && slices.Contains(lookUp([]any{inline}, "tls", key), any(true)) {
+			return refuse(pathInline, "tls.%s would lock out the controller; set it to auto", key)
+		}
+	}
+	return nil
+}
+
+// NewlyVerified returns the listeners that require client certificates in next, but not in current.
+func NewlyVerified(current, next *corev1.ConfigMap) (listeners []string) {
+	for _, key := range slices.Sorted(maps.Keys(next.Data)) {
+		listener, _, _ := strings.Cut(key, ".")
+		if strings.HasSuffix(key, KeyCA) && !strings.Contains(current.Data[ConfigKey], dirConfig+"/"+listener+".") {
+			listeners = append(listeners, listener)
+		}
+	}
+	return listeners
+}

@@ -1,0 +1,313 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"crypto/tls"
+	"strings"
+	"testing"
+	"time"
+
+	mqtt "github.com/eclipse/paho.mqtt.golang"
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/testca"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// secured is a lab with the Secrets server, for every listener of the cluster demo, and clients, with another CA.
+type secured struct {
+	*lab
+	t                *testing.T
+	servers, clients *testca.Authority
+}
+
+var verified = v1beta1.ClientAuth{CASecretRef: v1beta1.SecretKeyReference{Name: "clients", Key: render.KeyCA}}
+
+func startSecured(t *testing.T, cluster *v1beta1.NatsCluster) secured {
+	t.Helper()
+	l := secured{start(t), t, newAuthority(t), newAuthority(t)}
+	cluster.Spec.TLS = &v1beta1.ListenerTLS{SecretRef: v1beta1.SecretReference{Name: "server"}}
+	cluster.Spec.LameDuck.GracePeriodSeconds = 1
+	l.Add(tlsSecret("server", l.serverPair(time.Hour)), tlsSecret("clients", pair(t, l.clients, "app.example", time.Hour)))
+	return l
+}
+
+func (l secured) serverPair(life time.Duration) map[string][]byte {
+	return pair(l.t, l.servers, l.serviceHost("demo-leafnodes"), life)
+}
+
+// presenting returns a configuration with a client certificate for name, or without one if ca is nil.
+func (l secured) presenting(ca *testca.Authority, name string) *tls.Config {
+	config := &tls.Config{RootCAs: l.servers.Pool(), ServerName: l.serviceHost("demo-leafnodes")}
+	if ca != nil {
+		files := pair(l.t, ca, name, time.Hour)
+		certificate, err := tls.X509KeyPair(files[corev1.TLSCertKey], files[corev1.TLSPrivateKeyKey])
+		l.Expect(err).NotTo(gomega.HaveOccurred())
+		config.Certificates = []tls.Certificate{certificate}
+	}
+	return config
+}
+
+// admits reports whether demo-0 accepts a client on the port of the scheme tls, wss or mqtts.
+func (l secured) admits(scheme string, config *tls.Config, options ...nats.Option) bool {
+	ports := map[string]string{"tls": ":4222", "wss": ":8080", "mqtts": ":1883"}
+	url := scheme + "://" + l.kubelet.Addr("demo-0-0") + ports[scheme]
+	if scheme == "mqtts" {
+		device := mqtt.NewClient(mqtt.NewClientOptions().AddBroker(url).SetTLSConfig(config).SetAutoReconnect(false))
+		defer device.Disconnect(0)
+		token := device.Connect()
+		return token.WaitTimeout(wait) && token.Error() == nil
+	}
+	conn, err := nats.Connect(url, append(options, nats.Secure(config), nats.Timeout(time.Minute))...)
+	conn.Close()
+	return err == nil
+}
+
+// untilReloaded waits for the effect of a changed Secret on demo.
+func (l *lab) untilReloaded(change func()) {
+	l.Helper()
+	before := l.cluster("demo").Status.Config.Revision
+	change()
+	l.untilPolled("demo", "changed", func(c *v1beta1.NatsCluster) bool { return c.Status.Config.Revision != before })
+	l.untilSteady("demo")
+}
+
+func inline(text string) func(*v1beta1.NatsClusterSpec) {
+	return func(s *v1beta1.NatsClusterSpec) { s.ExtraConfig.Inline = &runtime.RawExtension{Raw: []byte(text)} }
+}
+
+func TestClientCertificatesAreReloaded(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	cluster, operator := trusting(plain("demo", 1)), testjwt.NewOperator("main")
+	l, user := startSecured(t, cluster), nats.UserCredentialBytes(operator.System.User("user"))
+	l.Add(trust(operator), credentials(operator), cluster)
+	l.untilSteady("demo")
+	from := l.mark()
+	l.checkBlocked("demo", v1beta1.ReasonUnsupportedSpec, []string{"spec.tls.clientAuth"},
+		inline(`{"tls": {"verify": true}}`))
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.TLS.ClientAuth = verified })
+	l.untilSteady("demo")
+	l.Expect(l.admits("tls", l.presenting(l.clients, "a"), user)).To(gomega.BeTrue())
+	l.Expect(l.admits("tls", l.presenting(nil, ""), user)).To(gomega.BeFalse())
+	l.Expect(l.admits("tls", l.presenting(l.servers, "a"), user)).To(gomega.BeFalse())
+
+	next := newAuthority(t)
+	for _, renew := range []func(){
+		func() { l.delete(env.Get(l.lab, "demo-controller-tls", &corev1.Secret{})) },
+		func() { l.replaceSecret("clients", pair(t, next, "a", time.Hour)) },
+		func() { l.replaceSecret("server", l.serverPair(2*time.Hour)) },
+	} {
+		l.untilReloaded(renew)
+		l.stopControllers() // the next change needs a new connection
+		l.stopControllers = l.startController(controllerOptions{monitor: closed{}})
+	}
+	l.Expect(l.admits("tls", l.presenting(next, "a"), user)).To(gomega.BeTrue())
+	l.Expect(l.admits("tls", l.presenting(l.clients, "a"), user)).To(gomega.BeFalse())
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.TLS.ClientAuth = v1beta1.ClientAuth{} })
+	l.untilSteady("demo")
+	l.Expect(l.admits("tls", l.presenting(nil, ""), user)).To(gomega.BeTrue())
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+}
+
+func onEveryListener(auth v1beta1.ClientAuth) func(*v1beta1.NatsClusterSpec) {
+	return func(s *v1beta1.NatsClusterSpec) {
+		listener := v1beta1.Listener{TLS: fromSecret("server")}
+		s.TLS.ClientAuth, listener.TLS.ClientAuth = auth, auth
+		s.MQTT, s.WebSocket = &listener, &v1beta1.AdvertisedListener{Listener: listener}
+		s.Leafnodes = s.WebSocket
+	}
+}
+
+// edgeOf returns a leaf node of demo and its NatsConnection, which has no login yet.
+func (l *lab) edgeOf(namespace string) (*v1beta1.NatsCluster, *natsv1beta1.NatsConnection) {
+	edge, hub := plain("edge", 1), &natsv1beta1.NatsConnection{}
+	hub.Namespace, hub.Name = namespace, "hub"
+	hub.Spec.Servers = []string{"nats://" + l.serviceHost("demo-leafnodes") + ":7422"}
+	edge.Spec.LeafRemotes = []v1beta1.LeafRemote{
+		{ConnectionRef: natsv1beta1.ObjectReference{Namespace: namespace, Name: hub.Name}},
+	}
+	return edge, hub
+}
+
+func (l *lab) leavesOfDemo() ([]monitorapi.Leaf, error) {
+	reply, err := monitorapi.Client{}.Leafz(l.Context(), "http://"+l.kubelet.Addr("demo-0-0")+":8222")
+	return reply.Leafs, err
+}
+
+func TestUsersAreIdentifiedByCertificate(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	cluster, mapped := withJetStream("demo", 1), verified
+	l := startSecured(t, cluster)
+	cluster.Spec.StaticAuth, mapped.MapUsers = l.staticAuth(`users: [{name: guest, anonymous: true}]`), new(true)
+	onEveryListener(v1beta1.ClientAuth{})(&cluster.Spec)
+	l.Add(cluster)
+	l.untilSteady("demo")
+	expect := func(want bool, config *tls.Config) {
+		t.Helper()
+		for _, scheme := range []string{"tls", "wss", "mqtts"} {
+			l.Expect(l.admits(scheme, config)).To(gomega.Equal(want), scheme)
+		}
+	}
+	from, app := l.mark(), l.presenting(l.clients, "app.example")
+	l.Expect(l.previewChange(onEveryListener(verified))).To(gomega.ConsistOf(gomega.And(
+		gomega.HaveField("Action", preview.Reload), gomega.HaveField("Reason", gomega.ContainSubstring("will be refused")))))
+	l.change("demo", onEveryListener(verified))
+	l.untilSteady("demo")
+	expect(true, app)
+	expect(false, l.presenting(nil, ""))
+	l.checkBlocked("demo", v1beta1.ReasonAccountInUse, []string{"user guest"}, onEveryListener(mapped))
+
+	// Until its restart, the server has the user but maps no certificate. The name alone must not log in.
+	identify := func(s *v1beta1.NatsClusterSpec) {
+		onEveryListener(mapped)(s)
+		s.Rollout.Paused = new(true)
+		s.StaticAuth.Users = append(s.StaticAuth.Users, v1beta1.StaticUser{Name: "app", Certificate: "app.example"},
+			v1beta1.StaticUser{Name: "other", Certificate: "CN=other"})
+	}
+	l.Expect(l.previewChange(identify)).To(gomega.ContainElement(gomega.HaveField("Action", preview.Restart)))
+	l.change("demo", identify)
+	l.Eventually(func() any { return l.varz("demo-0").Metadata }).Should(gomega.HaveKey("mapUsers_STANDARD"))
+	l.Expect(l.admits("tls", app, nats.UserInfo("CN=other", ""))).To(gomega.BeFalse())
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Rollout.Paused = nil })
+	l.untilSteady("demo")
+	expect(true, app)
+	expect(true, l.presenting(l.clients, "other"))
+	expect(false, l.presenting(l.clients, "stranger"))
+	edge, hub := l.edgeOf(l.Namespace)
+	hub.Spec.TLS.CA.SecretKeyRef.Name, hub.Spec.TLS.ClientCertificate.SecretName = "server", "clients"
+	l.Add(hub, edge)
+	l.Eventually(l.leavesOfDemo).Should(gomega.HaveLen(1))
+
+	connected := l.mustLogin(nats.Secure(app))
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth.Users = s.StaticAuth.Users[:1] })
+	l.untilSteady("demo")
+	expect(false, app)
+	l.Eventually(connected.IsClosed).Should(gomega.BeTrue())
+	l.Eventually(l.leavesOfDemo).Should(gomega.BeEmpty())
+	l.Expect(l.stops(from)).To(gomega.HaveLen(1))
+
+	l.change("demo", onEveryListener(v1beta1.ClientAuth{}))
+	l.untilSteady("demo")
+	expect(true, l.presenting(nil, ""))
+}
+
+// No validation knows pinned_certs, with which a server refuses the controller.
+func TestLockoutStopsAtTheFirstServerAndCanBeReverted(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	for name, cluster := range map[string]*v1beta1.NatsCluster{
+		"generated user": plain("demo", 2), "credentials": trusting(withJetStream("demo", 3)),
+		"credentials and one server": trusting(withJetStream("demo", 1)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l, operator := startSecured(t, cluster), testjwt.NewOperator("main")
+			cluster.Spec.TLS.ClientAuth = verified
+			l.Add(trust(operator), credentials(operator), cluster)
+			l.untilSteady("demo")
+			from := l.mark()
+			l.change("demo", inline(`{"tls": {"pinned_certs": ["`+strings.Repeat("a", 64)+`"]}}`))
+			first := l.until("demo", "stopped", func(c *v1beta1.NatsCluster) bool {
+				return strings.Contains(condition(c, v1beta1.ConditionProgressing).Message, "cannot log in")
+			}).Status.Rollout.Current
+			l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.ExtraConfig.Inline = nil })
+			l.untilSteady("demo")
+			l.Expect(l.stops(from)).To(gomega.Equal([]string{first, first}))
+		})
+	}
+}
+
+func TestSystemAccountUserLocksNoClientOut(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const admin = `accounts: [{name: $SYS, users: [` + appUser + `]}]`
+	l := start(t)
+	l.Add(loginSecret(), withJetStream("demo", 1))
+	l.untilSteady("demo")
+	fill(t, l.clientURL("demo-0"), 1)
+	l.checkBlocked("demo", v1beta1.ReasonUnsupportedSpec, []string{"lose their system user"},
+		inline(`{"authorization": {"token": "a"}}`))
+	alone := func(s *v1beta1.NatsClusterSpec) { s.StaticAuth = l.staticAuth(admin) }
+	l.Expect(l.previewChange(alone)).To(gomega.ConsistOf(gomega.HaveField("Action", preview.Blocked)))
+	l.checkBlocked("demo", v1beta1.ReasonAccountInUse, []string{"anonymous: true"}, alone)
+
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
+		s.StaticAuth = l.staticAuth(admin + "\nusers: [{name: anonymous, anonymous: true}]")
+	})
+	l.untilSteady("demo")
+	checkMessages(t, l.clientURL("demo-0"))
+	system := l.mustLogin(nats.UserInfo("app", oldPassword))
+	l.Expect(system.Request("$SYS.REQ.SERVER.PING", nil, wait)).NotTo(gomega.BeNil())
+	system.Close()
+
+	l.change("demo", alone) // now it removes a user
+	l.untilSteady("demo")
+	l.untilRefused("demo-0")
+}
+
+func TestLeafNodeLogsInWithPasswordOrNKey(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, cluster, logins := startLinked(t), plain("demo", 1), loginSecret()
+	robot, _ := nkeys.CreateUser()
+	logins.Data["robot"], _ = robot.Seed()
+	cluster.Spec.Leafnodes, cluster.Spec.StaticAuth = &v1beta1.AdvertisedListener{}, l.staticAuth(`accounts: [
+  {name: A, users: [`+appUser+`]}, {name: B, users: [{name: robot, nkeySecretRef: {name: logins, key: robot}}]}]`)
+	edge, hub := l.edgeOf(l.other)
+	edge.Spec.StaticAuth = l.staticAuth(`users: [{name: guest, anonymous: true}]`)
+	hub.Spec.Password.Username, hub.Spec.Password.SecretKeyRef.Name = "app", "hub"
+	login := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.other, Name: "hub"},
+		Data:       map[string][]byte{"password": []byte(oldPassword), "seed": logins.Data["robot"]},
+	}
+	l.Expect(l.Client.Create(t.Context(), login)).To(gomega.Succeed())
+	l.Expect(l.Client.Create(t.Context(), hub)).To(gomega.Succeed())
+	grant := l.grant("NatsConnection")
+	l.Add(logins, cluster)
+	l.untilSteady("demo")
+	l.Add(edge)
+	l.untilSteady("edge")
+	local, from := endpoint{url: l.clientURL("edge-0")}, l.mark()
+	l.expectEcho(local, endpoint{l.clientURL("demo-0"), nats.UserInfo("app", oldPassword)}, 10)
+
+	l.setLogin("app", []byte(newPassword))
+	l.Eventually(l.leavesOfDemo).Should(gomega.BeEmpty())
+	l.edit(login, func(client.Object) { login.Data["password"] = []byte(newPassword) })
+	l.poke("edge")
+	l.expectEcho(local, endpoint{l.clientURL("demo-0"), nats.UserInfo("app", newPassword)}, 10)
+	l.checkNoCanary()
+
+	l.edit(hub, func(client.Object) {
+		hub.Spec.Password, hub.Spec.NKey.SecretKeyRef.Name = natsv1beta1.PasswordLogin{}, "hub"
+	})
+	l.expectEcho(local, endpoint{l.clientURL("demo-0"), l.withSeed(logins.Data["robot"])}, 10)
+
+	l.change("edge", inline(`{"port": 1}`))
+	l.until("edge", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
+	l.delete(grant)
+	l.Eventually(l.leavesOfDemo).Should(gomega.BeEmpty())
+	l.Expect(env.Get(l.lab, "edge-leaf-remotes", &corev1.Secret{}).Data).To(gomega.BeEmpty())
+	l.change("edge", func(s *v1beta1.NatsClusterSpec) { s.ExtraConfig.Inline = nil })
+	l.untilSteady("edge")
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+}
