@@ -111,7 +111,8 @@ const (
 	ReasonExtraConfigNotReady = "ExtraConfigNotReady"
 	// ReasonUserSecretNotReady (False) means that a Secret key named by spec.staticAuth is missing or invalid.
 	ReasonUserSecretNotReady = "UserSecretNotReady"
-	// ReasonAccountInUse (False) means that a change would or may take JetStream from an account that has streams.
+	// ReasonAccountInUse (False) means that a change would or may take JetStream from an account that has streams, or
+	// would lock all users out of an account.
 	ReasonAccountInUse = "AccountInUse"
 	// ReasonAccountsNotLoaded (False) means that a server refused to reload spec.staticAuth.
 	ReasonAccountsNotLoaded = "AccountsNotLoaded"

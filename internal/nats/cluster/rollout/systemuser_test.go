@@ -38,3 +38,18 @@ func TestSystemUserGates(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheServerThatRefusesTheControllerRestarts(t *testing.T) {
+	for _, reverted := range []bool{false, true} {
+		plan := Decide(newInput(func(in *Input) {
+			in.Admitted = observe.GateAdmitted.Closed("refused")
+			in.Journal = &v1beta1.RolloutStatus{Current: "demo-2", TargetRevision: in.Target}
+			if !reverted {
+				delete(in.Restarts, "demo-2")
+			}
+		}), now)
+		if (plan.Step != nil) != reverted || wait.Has(plan.Gates, observe.GateAdmitted) == reverted {
+			t.Errorf("reverted is %t: got step %v and gates %v", reverted, plan.Step, plan.Gates)
+		}
+	}
+}
