@@ -24,32 +24,26 @@ import (
 type Garage struct {
 	// Layout is the layout of one member. Without problems, it is that of all.
 	Layout adminapi.Layout
-	// IDs and Versions contain the members that responded, by name.
-	IDs      map[string]adminapi.NodeID
-	Versions map[string]fact.Fact[adminapi.Version]
+	// IDs contains the members that responded, by name.
+	IDs map[string]adminapi.NodeID
 	// Problems explain why the cluster is not healthy and idle.
 	Problems []string
 }
 
-type memberState struct {
-	health.Member
-	version fact.Fact[adminapi.Version]
-}
-
 // CheckGarage queries every member. The cluster is healthy if the rollout gate would open, and idle if no layout change
-// is staged or syncing.
+// is staged or syncing. Like the operator, it accepts any Garage that answers on version 2 of the Admin API.
 func CheckGarage(ctx context.Context, members map[string]*adminapi.Client) Garage {
-	found := Garage{IDs: map[string]adminapi.NodeID{}, Versions: map[string]fact.Fact[adminapi.Version]{}}
+	found := Garage{IDs: map[string]adminapi.NodeID{}}
 	var all []health.Member
-	for _, member := range observe.Concurrently(slices.Sorted(maps.Keys(members)), func(name string) memberState {
+	for _, member := range observe.Concurrently(slices.Sorted(maps.Keys(members)), func(name string) health.Member {
 		return query(ctx, name, members[name])
 	}) {
-		all = append(all, member.Member)
+		all = append(all, member)
 		report, known := member.Report.Get()
 		if !known {
 			continue
 		}
-		found.Layout, found.IDs[member.Name], found.Versions[member.Name] = report.Layout, member.ID, member.version
+		found.Layout, found.IDs[member.Name] = report.Layout, member.ID
 		if len(report.Layout.Staged) > 0 || report.Layout.StagedRedundancy != nil {
 			found.Problems = append(found.Problems, member.Name+" has staged layout changes. Apply or revert them")
 		}
@@ -60,7 +54,7 @@ func CheckGarage(ctx context.Context, members map[string]*adminapi.Client) Garag
 	return found
 }
 
-func query(ctx context.Context, name string, api *adminapi.Client) memberState {
+func query(ctx context.Context, name string, api *adminapi.Client) health.Member {
 	var report health.Report
 	info, err := api.GetNodeInfo(ctx)
 	if err == nil {
@@ -72,9 +66,9 @@ func query(ctx context.Context, name string, api *adminapi.Client) memberState {
 		err = cmp.Or(errs[:]...)
 	}
 	if err != nil {
-		return memberState{Member: health.Member{Name: name, Report: fact.Unknown[health.Report](err.Error())}}
+		return health.Member{Name: name, Report: fact.Unknown[health.Report](err.Error())}
 	}
-	return memberState{health.Member{Name: name, ID: info.Node, Report: fact.Known(report)}, info.Value.Version}
+	return health.Member{Name: name, ID: info.Node, Report: fact.Known(report)}
 }
 
 // CheckGitOps blocks once for each Flux or Argo CD object that would undo a change to one of the objects.

@@ -246,14 +246,16 @@ func (r *helmRelease) uids(list client.ObjectList) map[string]types.UID {
 	return uids
 }
 
-// rings returns the assignment of partitions to nodes in each layout version on the first node's disk. The Admin API
+func (r *helmRelease) rings() []string { return partitions(r.Test, "meta-garage-0") }
+
+// partitions returns the assignment of partitions to nodes in each layout version on a PVC. The Admin API
 // reports only their number.
-func (r *helmRelease) rings() (rings []string) {
-	volume := r.mustKubectl("get", "pvc", "meta-garage-0", "-o", "jsonpath={.spec.volumeName}")
-	node := r.mustKubectl("get", "nodes", "-o", "jsonpath={.items[0].metadata.name}")
+func partitions(r *garageenv.Test, pvc string) (rings []string) {
+	var claim corev1.PersistentVolumeClaim
+	r.Must(r.Client.Get(r.Context(), client.ObjectKey{Namespace: r.Namespace, Name: pvc}, &claim))
 	var pv corev1.PersistentVolume
-	r.Must(r.Client.Get(r.Context(), client.ObjectKey{Name: volume}, &pv))
-	dir, err := r.Cluster.VarLib(node)
+	r.Must(r.Client.Get(r.Context(), client.ObjectKey{Name: claim.Spec.VolumeName}, &pv))
+	dir, err := r.Cluster.VarLib("node-0")
 	r.Must(err)
 	file, err := os.ReadFile(filepath.Join(dir, strings.TrimPrefix(pv.Spec.Local.Path, "/var/lib"), "cluster_layout"))
 	r.Must(err)

@@ -4,9 +4,9 @@ package garagetakeover_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -23,16 +23,30 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/support/operatorfixture"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 var operatorShard = &framework.Shard{Name: "e2e-garage-operator", Nodes: 1, Bare: true}
 
+// shapes run side by side, each in a namespace of its name and with a handle, because a takeover covers all namespaces.
+var shapes = map[string]operatorfixture.Installation{
+	"pool": {Host: "node-0"}, "manual": {Manual: true}, "gateway": {Gateway: true},
+}
+
+var selectedShapes = flag.String("shapes", "pool,manual,gateway", "the shapes that TestOperatorTakeover starts")
+
+// An operatorTest is the operator's namespace, or that of one shape.
 type operatorTest struct {
 	*garageenv.Test
 	old    *operatorfixture.Installation
 	plugin string
+
+	load  *ledger.Client
+	ring  []string
+	pods  map[string]types.UID
+	watch func() framework.Disruptions
 }
 
 // TestOperatorTakeover hands over, rolls back and takes over under load. It starts from our own fixture in the shape of
@@ -42,49 +56,80 @@ func TestOperatorTakeover(t *testing.T) {
 	system := framework.GarageShortDelay()
 	f := &operatorTest{Test: garageenv.Wrap(operatorShard.Start(t, system))}
 	f.install()
-	load, err := f.RunLedger(f.Context(), f.Namespace, "ledger-s3.yaml", []string{"--rate=1", "--sdk-defaults", "--debug"},
-		"http://demo-headless:3900", "http://garage-headless:3900")
-	f.Must(err)
-	ring, pods := f.partitions()[0], f.podUIDs()
-	f.Must(load.Mark(f.Context(), "takeover"))
-
+	var all []*operatorTest
+	for name := range strings.SplitSeq(*selectedShapes, ",") {
+		if !shapes[name].Gateway || f.old.OperatorImage != "" {
+			all = append(all, f.create(name))
+		}
+	}
+	for _, s := range all {
+		s.initialize()
+	}
+	f.Must(f.old.EnableWebhooks(f.Context()))
 	f.awaitUnblocked()
+	for _, s := range all {
+		s.startLoad()
+	}
+
 	f.handOver()
 	f.takeover(0, "--rollback")
 	f.awaitUnblocked()
 	f.handOver()
-	if now := f.podUIDs(); !maps.Equal(now, pods) {
-		t.Errorf("Pods were replaced before Holdfast ran: %v, want %v", now, pods)
+	for _, s := range all {
+		if now := s.podUIDs(); !maps.Equal(now, s.pods) {
+			t.Errorf("%s: Pods were replaced before Holdfast ran: %v, want %v", s.Namespace, now, s.pods)
+		}
+		s.watch = f.WatchPods(s.Namespace, client.MatchingLabels{v1beta2.LabelTier: v1beta2.TierStorage}, v1beta2.LabelNode)
 	}
-
-	watch := f.WatchPods(f.Namespace, client.MatchingLabels{v1beta2.LabelTier: v1beta2.TierStorage}, v1beta2.LabelNode)
 	f.Must(f.InstallOverCRDs(f.Context(), system))
 	f.takeover(2, "--rollback")
-	f.takeover(0, "--apply", "--timeout=8m")
-	if seen := watch(); seen.Most != 1 || len(seen.Times) != len(pods) {
-		t.Errorf("replacements: %v, %d at a time", seen.Times, seen.Most)
-	}
+	f.takeover(0, "--apply", "--timeout=12m")
 	if operatorfixture.Dir() != "" {
 		_, err := f.Helm(f.Context(), "uninstall", operatorfixture.Release, "--namespace", f.Namespace, "--wait")
 		f.Must(err)
 	}
-	f.expectSameIdentities()
-	for version, other := range f.partitions() {
-		if other != ring {
-			t.Errorf("layout %d assigns partitions to other nodes", version)
-		}
+	for _, s := range all {
+		t.Run(s.Namespace, func(t *testing.T) {
+			s.T = t
+			s.verify()
+		})
 	}
-	f.Must(load.EndWithEnough(f.Context()))
-	report := f.VerifyLoad(load)
-	f.ExpectReadThrough(report, uint64(len(pods)))
+}
+
+func (f *operatorTest) startLoad() {
+	var err error
+	f.load, err = f.RunLedger(f.Context(), f.Namespace, "ledger-s3.yaml",
+		[]string{"--rate=1", "--sdk-defaults", "--debug"}, "http://demo-headless:3900", "http://garage-headless:3900")
+	f.Must(err)
+	f.ring, f.pods = f.rings(), f.podUIDs()
+	f.Must(f.load.Mark(f.Context(), "takeover"))
+}
+
+func (f *operatorTest) rings() []string { return partitions(f.Test, "metadata-"+f.old.Nodes()[0]+"-0") }
+
+func (f *operatorTest) verify() {
+	if seen := f.watch(); seen.Most != 1 || len(seen.Times) != len(f.old.Nodes())-f.gateways() {
+		f.Errorf("replacements: %v, %d at a time", seen.Times, seen.Most)
+	}
+	f.expectSameIdentities()
+	if slices.ContainsFunc(f.rings(), func(ring string) bool { return !slices.Contains(f.ring, ring) }) {
+		f.Error("the layout assigns partitions to other nodes")
+	}
+	f.Must(f.load.EndWithEnough(f.Context()))
+	report := f.VerifyLoad(f.load)
+	f.ExpectReadThrough(report, uint64(len(f.pods)))
 	for _, change := range report.Changes {
 		if f.Log(requests(change)); change.Errors > 0 {
-			t.Fail()
+			f.Error(f.Kubectl(f.Context(), "logs", "-n", f.Namespace, "deployment/ledger"))
 		}
 	}
-	attempts, err := f.Kubectl(f.Context(), "logs", "-n", f.Namespace, "deployment/ledger")
-	f.Must(err)
-	f.Logf("the ledger's log, with each failed request and retry:\n%s", attempts)
+}
+
+func (f *operatorTest) gateways() int {
+	if f.old.Gateway {
+		return 1
+	}
+	return 0
 }
 
 func (f *operatorTest) command(args ...string) *exec.Cmd {
@@ -167,16 +212,35 @@ func (f *operatorTest) install() {
 	}
 	f.Logf("garage-operator's directory is %q, and its program is %q", operatorfixture.Dir(), program)
 	f.old = &operatorfixture.Installation{
-		Client: f.Client, Namespace: f.Namespace, Host: "node-0", Image: images.ShortDelayGarage(), Token: "static",
-		Helm: f.Helm, OperatorImage: image,
-		Call: func(node, endpoint, body string) ([]byte, error) {
-			reply, err := f.cli(node, "json-api", endpoint, body)
-			return []byte(reply), err
-		},
+		Client: f.Client, Namespace: f.Namespace, Image: images.ShortDelayGarage(), Helm: f.Helm, OperatorImage: image,
 	}
 	f.Must(f.old.InstallOperator(f.Context()))
-	f.Must(f.old.Create(f.Context()))
-	if program != "" {
+}
+
+func (f *operatorTest) create(shape string) *operatorTest {
+	old, known := shapes[shape]
+	if !known {
+		f.Fatalf("unknown shape %q", shape)
+	}
+	s := &operatorTest{Test: garageenv.Wrap(f.In(shape)), old: &old}
+	old.Client, old.Namespace, old.Image, old.OperatorImage = f.Client, shape, f.old.Image, f.old.OperatorImage
+	old.Token, old.Call = "static", func(node, endpoint, body string) ([]byte, error) {
+		reply, err := s.cli(node, "json-api", endpoint, body)
+		return []byte(reply), err
+	}
+	_, err := f.Kubectl(f.Context(), "create", "namespace", shape)
+	f.Must(err)
+	f.Cleanup(func() {
+		if f.Failed() {
+			f.Log(f.Kubectl(f.Context(), "describe", "garageclusters,garagenodes,garagebuckets,garagekeys", "-n", shape))
+		}
+	})
+	f.Must(old.Create(f.Context()))
+	return s
+}
+
+func (f *operatorTest) initialize() {
+	if f.old.OperatorImage != "" {
 		f.Must(f.old.AwaitOperator(f.Context()))
 		return
 	}
@@ -197,38 +261,21 @@ func (f *operatorTest) install() {
 	f.Must(f.old.Initialize(f.Context(), ids))
 }
 
-// partitions returns the assignment of partitions to nodes in each layout version on the pool's disk.
-func (f *operatorTest) partitions() (rings []string) {
-	dir, err := f.Cluster.VarLib(f.old.Host)
-	f.Must(err)
-	file, err := os.ReadFile(filepath.Join(dir, f.Namespace, "metadata", "cluster_layout"))
-	f.Must(err)
-	// The file is MessagePack: the key, and then a binary value of 3 replicas for each of 256 partitions.
-	for _, rest := range strings.Split(string(file), "ring_assignment_data\xc5\x03\x00")[1:] {
-		ring := []byte(rest[:3*256])
-		for replicas := range slices.Chunk(ring, 3) {
-			slices.Sort(replicas) // their order can change, and has no effect on where data is stored
-		}
-		rings = append(rings, string(ring))
-	}
-	if len(rings) == 0 {
-		f.Fatal("the layout file has no partition assignment")
-	}
-	return rings
-}
-
 func (f *operatorTest) expectSameIdentities() {
 	nodes := f.Nodes()
 	for name, pod := range f.garagePods() {
 		if got := nodes[name].Status.NodeID; got != f.old.IDs[name] || pod.Spec.Containers[0].Image != f.old.Image {
 			f.Errorf("%s has ID %q and image %s", name, got, pod.Spec.Containers[0].Image)
 		}
+		if pod.UID == f.pods[name] {
+			f.Errorf("%s still runs in its old Pod", name)
+		}
 		if slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool { return volume.Name == "rpc" }) {
 			f.Errorf("%s keeps a volume of the old template", name)
 		}
 	}
-	_, err := f.Kubectl(f.Context(), "wait", "--for=condition=Ready", "garagebucket/ledger", "garagekey/ledger",
-		"garagecluster/handle", "-n", f.Namespace, "--timeout=2m")
+	_, err := f.Kubectl(f.Context(), "wait", "--for=condition=Ready", "garagebuckets,garagekeys,garageclusters",
+		"--all", "-n", f.Namespace, "--timeout=2m")
 	f.Must(err)
 	var bucket v1beta1.GarageBucket
 	var secret corev1.Secret
@@ -239,7 +286,7 @@ func (f *operatorTest) expectSameIdentities() {
 		string(secret.Data["secret-access-key"]) != f.old.SecretAccessKey {
 		f.Errorf("the bucket %s or the key %s has changed", bucket.Status.BucketID, secret.Data["access-key-id"])
 	}
-	tokens, err := f.old.Call("manual", "ListAdminTokens", "null")
+	tokens, err := f.old.Call(f.old.Nodes()[0], "ListAdminTokens", "null")
 	f.Must(err)
 	isValid := func(token string) bool { return strings.Contains(string(tokens), token) }
 	if slices.ContainsFunc(f.old.OperatorTokenIDs, isValid) || !isValid("of-the-user") {

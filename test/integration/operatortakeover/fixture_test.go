@@ -3,6 +3,7 @@
 package operatortakeover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/operatorfixture"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestMain(m *testing.M) { env.Main(m) }
@@ -71,6 +73,9 @@ func newFixture(t *testing.T) *fixture {
 	config.Wrap(f.crashing)
 	program, err := realgarage.ShortDelay()
 	f.Must(err)
+	if !tier.Full() { // the prebuilt Garage reports a commit instead of a version, but answers slowly
+		program = cmp.Or(os.Getenv("HOLDFAST_GARAGE_PREBUILT"), program)
+	}
 	f.plugin, err = client.New(config, client.Options{Scheme: kube.Scheme})
 	f.Must(err)
 	f.servers, err = realgarage.New(program, t.TempDir(), realgarage.Options{Nodes: len(f.Nodes())})
@@ -88,6 +93,7 @@ func newFixture(t *testing.T) *fixture {
 		f.createPod(i, name)
 	}
 	f.Must(f.Initialize(t.Context(), ids))
+	f.Must(f.EnableWebhooks(t.Context()))
 	return f
 }
 

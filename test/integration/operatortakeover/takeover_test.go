@@ -133,24 +133,35 @@ func (f *fixture) checkBlockers() {
 		f.Eventually(func() string { return fmt.Sprint(f.plan(1).Blockers) }).Should(gomega.ContainSubstring(want))
 		f.Expect(f.writesLeft).To(gomega.Equal(1))
 	}
-	for _, c := range []struct{ kind, name, op, path, value, want string }{
-		{"Deployment", "garage-operator", "replace", "/spec/template/spec/containers/0/image", `"a:v0.6.29"`, "unknown"},
-		{"GarageCluster", "garage", "add", "/spec/security", `{"tls":{"enabled":true}}`, "spec.security.tls"},
-		{"GarageCluster", "garage", "add", "/spec/s3Api", `{"region":"other"}`, "s3_region would change"},
-		{"GarageCluster", "garage", "replace", "/spec/storage/replicas", `3`, "which Holdfast would add"},
-		{"GarageCluster", "garage", "add", "/spec/network/rpcSecretRef", `{"name":"token","key":"admin-token"}`, "RPC"},
-		{"GarageNode", "manual", "replace", "/spec/capacity", `"1Gi"`, "moves partitions"},
-		{"GarageNode", "manual", "replace", "/spec/storage/data", `{"existingClaim":"other"}`, "would use PVC other"},
-		{"GarageNode", "manual", "add", "/metadata/annotations", `{"garage.rajsingh.info/drain":"true"}`, "/drain"},
-	} {
-		before := f.get(c.kind, c.name)
+	change := func(kind, name, op, path, value string) (undo func()) {
+		before := f.get(kind, name)
 		changed := before.DeepCopy()
 		f.Must(f.Client.Patch(f.Context(), changed, client.RawPatch(types.JSONPatchType,
-			fmt.Appendf(nil, `[{"op":%q,"path":%q,"value":%s}]`, c.op, c.path, c.value))))
-		expect(c.want)
+			fmt.Appendf(nil, `[{"op":%q,"path":%q,"value":%s}]`, op, path, value))))
 		before.SetResourceVersion(changed.GetResourceVersion())
-		f.Must(f.Client.Update(f.Context(), before))
+		return func() { f.Must(f.Client.Update(f.Context(), before)) }
 	}
+	blocks := func(kind, name, op, path, value, want string) {
+		f.Helper()
+		defer change(kind, name, op, path, value)()
+		expect(want)
+	}
+	blocks("Deployment", "garage-operator", "replace", "/spec/template/spec/containers/0/image", `"a:v0.6.29"`, "unknown")
+	blocks("GarageCluster", "garage", "add", "/spec/security", `{"tls":{"enabled":true}}`, "spec.security.tls")
+	blocks("GarageCluster", "garage", "add", "/spec/s3Api", `{"region":"other"}`, "s3_region would change")
+	blocks("GarageCluster", "garage", "replace", "/spec/storage/replicas", `4`, "which Holdfast would add")
+	blocks("GarageCluster", "garage", "add", "/spec/network/rpcSecretRef", `{"name":"token","key":"admin-token"}`, "RPC")
+
+	const node = "garage-storage-2"
+	undo, owned := change("GarageCluster", "garage", "add", "/spec/layoutPolicy", `"Manual"`), f.get("GarageNode", node)
+	f.patch(owned.DeepCopy(), `{"metadata":{"ownerReferences":null}}`)
+	blocks("GarageNode", node, "replace", "/spec/capacity", `"1Gi"`, "moves partitions")
+	blocks("GarageNode", node, "replace", "/spec/storage/data", `{"existingClaim":"other"}`, "would use PVC other")
+	blocks("GarageNode", node, "add", "/metadata/annotations", `{"garage.rajsingh.info/drain":"true"}`, "/drain")
+	f.Expect(f.plan(1).Manifests).To(gomega.HaveLen(1), "a manual GarageNode inherits the settings")
+	owned.SetResourceVersion(f.get("GarageNode", node).GetResourceVersion())
+	f.Must(f.Client.Update(f.Context(), owned))
+	undo()
 
 	service := &corev1.Service{Spec: corev1.ServiceSpec{
 		Selector: map[string]string{"fixture": "garage"}, Ports: []corev1.ServicePort{{Port: 3900}},
@@ -172,7 +183,7 @@ func (f *fixture) checkBlockers() {
 	f.Expect(fmt.Sprint(plan.Dropped)).To(gomega.And(gomega.ContainSubstring("of-the-operator"),
 		gomega.ContainSubstring("adminTokenSecretRef.optional")))
 	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("stay valid: of-the-user"))
-	f.Expect(plan.Manifests).To(gomega.HaveLen(1), "the manual GarageNode inherits the settings")
+	f.Expect(plan.Manifests).To(gomega.HaveLen(1))
 	f.Expect(fmt.Sprint(plan.Notes)).To(gomega.ContainSubstring("With storage.dataFsync off"))
 	f.Expect(plan.Manifests[0].Spec).To(gomega.HaveKeyWithValue("storage", gomega.And(
 		gomega.HaveKeyWithValue("dataFsync", false), gomega.HaveKeyWithValue("metadataAutoSnapshotInterval", "never"))))
@@ -228,7 +239,7 @@ func (f *fixture) checkHandedOver() {
 	f.Expect(bucket.Status.BucketID).To(gomega.Equal(f.BucketID))
 	f.Expect(bucket.OwnerReferences).To(gomega.BeEmpty())
 	f.Expect(bucket.Finalizers).To(gomega.BeEmpty())
-	f.Expect(f.get("PersistentVolumeClaim", "metadata-manual-0").GetFinalizers()).
+	f.Expect(f.get("PersistentVolumeClaim", "metadata-garage-storage-2-0").GetFinalizers()).
 		NotTo(gomega.ContainElement(gomega.ContainSubstring("storage-rollout")))
 	f.Expect(f.list("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")).
 		To(gomega.BeEmpty())
@@ -257,7 +268,7 @@ func (f *fixture) finish() {
 	}
 	f.crashAtEachWrite("finish", func(plan takeover.Plan) []takeover.Step { return plan.Steps })
 
-	tokens, err := f.call("manual", "ListAdminTokens", "null")
+	tokens, err := f.call(f.Nodes()[0], "ListAdminTokens", "null")
 	f.Must(err)
 	f.Expect(string(tokens)).To(gomega.ContainSubstring("of-the-user"))
 	f.Expect(string(tokens)).NotTo(gomega.ContainSubstring("of-the-operator"))

@@ -60,10 +60,10 @@ func (i *Installation) installChart(ctx context.Context) error {
 	return cmp.Or(i.issueCertificate(ctx), i.storeOldVersion(ctx))
 }
 
-// enableWebhooks adds the chart's webhooks, which nothing answers. Those for the resources admit everything, as the
+// EnableWebhooks adds the chart's webhooks, which nothing answers. Those for the resources admit everything, as the
 // operator would. The conversion webhook and the one for PVCs reject everything, as with a stopped operator.
-func (i *Installation) enableWebhooks(ctx context.Context) error {
-	if Dir() == "" {
+func (i *Installation) EnableWebhooks(ctx context.Context) error {
+	if Dir() == "" || i.OperatorImage != "" {
 		return nil
 	}
 	if err := i.applyChart(ctx, "nodeSelector.fixture=never,webhooks.failurePolicy=Ignore"); err != nil {
@@ -145,7 +145,7 @@ func (i *Installation) AwaitOperator(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(i.awaitHealth(ctx, "manual"), i.createAsUser(ctx, "resources.yaml"))
+	err = cmp.Or(i.awaitHealth(ctx, i.Nodes()[0]), i.createAsUser(ctx, "resources.yaml"))
 	i.BucketID, i.AccessKeyID = read("GarageBucket", "ledger", "bucketId"), read("GarageKey", "ledger", "accessKeyId")
 	if err != nil {
 		return err
@@ -176,7 +176,7 @@ func (i *Installation) awaitStatus(ctx context.Context, kind, name, field string
 // recordTokens attributes all stored admin tokens to the operator, and then creates the user's.
 func (i *Installation) recordTokens() error {
 	var tokens []reply
-	body, err := i.Call("manual", "ListAdminTokens", "null")
+	body, err := i.Call(i.Nodes()[0], "ListAdminTokens", "null")
 	if err := cmp.Or(err, json.Unmarshal(body, &tokens)); err != nil {
 		return err
 	}
@@ -185,6 +185,6 @@ func (i *Installation) recordTokens() error {
 			i.OperatorTokenIDs = append(i.OperatorTokenIDs, token.ID)
 		}
 	}
-	_, err = i.Call("manual", "CreateAdminToken", userToken)
+	_, err = i.Call(i.Nodes()[0], "CreateAdminToken", userToken)
 	return err
 }

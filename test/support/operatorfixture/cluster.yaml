@@ -11,16 +11,20 @@ spec:
   admin: {adminTokenSecretRef: {name: token, key: admin-token, optional: false}}
   network: {rpcTimeout: 10s}
   layoutManagement: {autoApply: true}
+  {{if .Manual}}layoutPolicy: Manual{{end}}
+  {{if .Gateway}}gateway: {replicas: 1}{{end}}
   storage:
-    replicas: 2
+    replicas: 3
     metadata: {size: 1Gi}
     data: {size: 2Gi}
+    {{- if .Host}}
     nodeLocalPools:
       - name: disks
         capacity: 2Gi
         selector: {matchLabels: {kubernetes.io/hostname: {{.Host}}}}
         metadata: {hostPath: /var/lib/{{.Namespace}}/metadata, hostPathType: DirectoryOrCreate}
         data: {hostPath: /var/lib/{{.Namespace}}/data, hostPathType: DirectoryOrCreate}
+    {{- end}}
 ---
 apiVersion: garage.rajsingh.info/v1beta2
 kind: GarageCluster
@@ -93,7 +97,7 @@ kind: GarageNode
 metadata:
   name: {{$name}}
   finalizers: [garagenode.garage.rajsingh.info/finalizer]
-  {{if ne $name "manual"}}annotations: {owner: GarageCluster/garage}{{end}}
+  {{if not $.Manual}}annotations: {owner: GarageCluster/garage}{{end}}
 spec:
   clusterRef: {name: garage}
   zone: default
@@ -119,6 +123,7 @@ spec:
     spec:
       {{- template "pod" $}}
 {{- end}}
+{{- if .Host}}
 ---
 apiVersion: garage.rajsingh.info/v1beta1
 kind: GarageNode
@@ -144,3 +149,4 @@ spec:
       {{- template "pod" .}}
         - {name: metadata, hostPath: {path: /var/lib/{{.Namespace}}/metadata, type: DirectoryOrCreate}}
         - {name: data, hostPath: {path: /var/lib/{{.Namespace}}/data, type: DirectoryOrCreate}}
+{{- end}}

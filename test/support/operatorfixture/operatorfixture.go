@@ -1,5 +1,5 @@
-// Package operatorfixture creates objects in the shape of a garage-operator installation: two generated nodes on PVCs,
-// a manual node, a node-local pool, a handle, a bucket and a key. By default they are our own, and no operator runs.
+// Package operatorfixture creates objects in the shape of a garage-operator installation: three nodes on PVCs, an
+// optional node-local pool, a handle, a bucket and a key. By default they are our own, and no operator runs.
 //
 // If GARAGE_OPERATOR_DIR is set, Helm installs the chart in its directory "chart", with the real CRDs, RBAC objects and
 // webhook configurations. If OperatorImage is set too, that operator runs. The fixture then creates only what a user
@@ -38,8 +38,10 @@ const (
 // An Installation is the fixture in one namespace.
 type Installation struct {
 	Client client.Client
-	// Host is the Kubernetes Node of the pool, Image is Garage's, and Token is the static admin token.
+	// Host is the Kubernetes Node of the pool, if any. Image is Garage's, and Token is the static admin token.
 	Namespace, Host, Image, Token string
+	// Manual makes the user create the nodes on PVCs. Gateway adds a gateway, which needs OperatorImage.
+	Manual, Gateway bool
 	// Helm runs helm against the cluster.
 	Helm func(ctx context.Context, args ...string) (string, error)
 	// OperatorImage has the real operator's program, and its version as the tag. If it is empty, no operator runs.
@@ -57,13 +59,23 @@ type Installation struct {
 }
 
 // StatefulSets returns the names of the GarageNodes on PVCs.
-func (*Installation) StatefulSets() []string {
-	return []string{"garage-storage-0", "garage-storage-1", "manual"}
+func (i *Installation) StatefulSets() []string {
+	if i.Manual {
+		return []string{"manual-a", "manual-b", "manual-c"}
+	}
+	return []string{"garage-storage-0", "garage-storage-1", "garage-storage-2"}
 }
 
 // Nodes returns the names of all GarageNodes. The pool's member is last.
 func (i *Installation) Nodes() []string {
-	return append(i.StatefulSets(), "garage-node-local-disks-"+i.Host)
+	names := i.StatefulSets()
+	if i.Gateway {
+		names = append(names, "garage-gateway-0")
+	}
+	if i.Host != "" {
+		names = append(names, "garage-node-local-disks-"+i.Host)
+	}
+	return names
 }
 
 func retry(ctx context.Context, try func() error) (last error) {
@@ -152,6 +164,9 @@ func (i *Installation) Create(ctx context.Context) error {
 	if i.OperatorImage != "" {
 		return i.createAsUser(ctx, "cluster.yaml")
 	}
+	if i.Host == "" {
+		return i.create(ctx, "cluster.yaml")
+	}
 	host := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "Node"}}
 	host.SetName(i.Host)
 	return cmp.Or(i.Client.Patch(ctx, host, client.RawPatch(types.MergePatchType,
@@ -192,7 +207,7 @@ func (i *Installation) Initialize(ctx context.Context, ids map[string]string) (e
 	call := func(endpoint, format string, args ...any) (out reply) {
 		if err == nil {
 			err = retry(ctx, func() error {
-				body, err := i.Call("manual", endpoint, fmt.Sprintf(format, args...))
+				body, err := i.Call(i.Nodes()[0], endpoint, fmt.Sprintf(format, args...))
 				return cmp.Or(err, json.Unmarshal(body, &out))
 			})
 		}
@@ -222,7 +237,7 @@ func (i *Installation) Initialize(ctx context.Context, ids map[string]string) (e
 		{Type: "Ready", Status: metav1.ConditionTrue, Reason: "Ready", LastTransitionTime: metav1.Now()},
 	}}
 	return cmp.Or(i.create(ctx, "resources.yaml"), i.setStatus(ctx, "GarageCluster/garage", ready),
-		i.setStatus(ctx, "GarageCluster/handle", ready), i.enableWebhooks(ctx))
+		i.setStatus(ctx, "GarageCluster/handle", ready))
 }
 
 func (i *Installation) awaitHealth(ctx context.Context, node string) error {

@@ -30,3 +30,10 @@ stringData:
   bucket: ledger
   region: garage
   endpoint: http://garage.{{.Namespace}}.svc:3900
+{{- if .OperatorImage}}
+---
+apiVersion: garage.rajsingh.info/v1beta1
+kind: GarageBucket
+metadata: {name: through-handle}
+spec: {clusterRef: {name: handle}}
+{{- end}}

@@ -281,17 +281,11 @@ func (s *Source) checkLayout(plan *takeover.Plan, c *cluster, garage takeover.Ga
 			"spec.replication", describe(c.saved))
 	}
 	for _, m := range c.members {
-		version, known := garage.Versions[m.node.Name].Get()
-		switch {
-		case m.pod != nil && string(garage.IDs[m.node.Name]) != m.id():
+		if m.pod != nil && string(garage.IDs[m.node.Name]) != m.id() {
 			plan.Block("The Pod of %s has node ID %.16s, but its status has %.16q. Follow its conditions",
 				describe(m.saved), garage.IDs[m.node.Name], m.id())
-		case m.pod != nil && (!known || version.Major != 2):
-			plan.Block("%s runs an unknown version of Garage. Use a 2.x release", describe(m.saved))
-		default:
-			if err := s.checkRole(c, m, garage.Layout); err != nil {
-				plan.Block("%s: %v", describe(m.saved), err)
-			}
+		} else if err := s.checkRole(c, m, garage.Layout); err != nil {
+			plan.Block("%s: %v", describe(m.saved), err)
 		}
 	}
 }

@@ -127,11 +127,6 @@ func (r *run) checkGarage(ctx context.Context, c *conversion, ready []*corev1.Po
 	if c.plan.Blockers = append(c.plan.Blockers, garage.Problems...); len(garage.Problems) > 0 {
 		return garage
 	}
-	for _, pod := range ready {
-		if version, known := garage.Versions[pod.Name].Get(); !known || version.Major != 2 {
-			c.plan.Block("Pod %s runs an unknown version of Garage. Use a release of Garage 2", pod.Name)
-		}
-	}
 	want := string(render.Engine(c.cluster()))
 	if info, err := members[ready[0].Name].GetNodeInfo(ctx); err != nil {
 		c.plan.Block("%v. Run the command again", err)
