@@ -106,14 +106,6 @@ type StorageDrain struct {
 	// +kubebuilder:validation:MinLength=2
 	// +kubebuilder:validation:MaxLength=32
 	Step string `json:"step,omitempty"`
-	// rows is the number of rows in the node's metadata tables, rounded up to a power of ten.
-	// +optional
-	// +kubebuilder:validation:Minimum=0
-	Rows *int64 `json:"rows,omitempty"`
-	// queueLength is the node's resync queue length, rounded up to a power of ten.
-	// +optional
-	// +kubebuilder:validation:Minimum=0
-	QueueLength *int64 `json:"queueLength,omitempty"`
 	// blocks is the number of block files on the node's disks, rounded up to a power of ten.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
@@ -122,7 +114,7 @@ type StorageDrain struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	DestinationsLeft *int32 `json:"destinationsLeft,omitempty"`
-	// earliestEnd is the earliest time at which the drain can complete, given Garage's fixed delays.
+	// earliestEnd is when Garage's fixed delays end. It is unset once they have.
 	// +optional
 	EarliestEnd *metav1.Time `json:"earliestEnd,omitempty"`
 }

@@ -108,6 +108,9 @@ type GarageClusterStatus struct {
 	// replication records the last check of the replicas.
 	// +optional
 	Replication ReplicationStatus `json:"replication,omitzero"`
+	// progress is the remaining work of a drain, rebuild or migration.
+	// +optional
+	Progress Progress `json:"progress,omitzero"`
 	// factorMigration records the latest change of the replication factor.
 	// +optional
 	FactorMigration FactorMigration `json:"factorMigration,omitzero"`

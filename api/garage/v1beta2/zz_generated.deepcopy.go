@@ -2029,16 +2029,6 @@ func (in *StorageDrain) DeepCopyInto(out *StorageDrain) {
 		in, out := &in.CompletedAt, &out.CompletedAt
 		*out = (*in).DeepCopy()
 	}
-	if in.Rows != nil {
-		in, out := &in.Rows, &out.Rows
-		*out = new(int64)
-		**out = **in
-	}
-	if in.QueueLength != nil {
-		in, out := &in.QueueLength, &out.QueueLength
-		*out = new(int64)
-		**out = **in
-	}
 	if in.Blocks != nil {
 		in, out := &in.Blocks, &out.Blocks
 		*out = new(int64)

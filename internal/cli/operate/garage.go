@@ -89,7 +89,7 @@ func checkDrained(ctx context.Context, reader client.Reader, node *v1beta1.Garag
 
 // drainEffect explains a drain, and what then happens to the GarageNode.
 func drainEffect(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) string {
-	duration := "A drain takes at least eleven minutes."
+	duration := "A drain takes as long as the copy, and at least eleven minutes."
 	if render.Factor(cluster) < 3 {
 		duration += " It first scrubs every node, which reads all data."
 	}

@@ -32,6 +32,7 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	}
 	c.Object, c.Endpoint = cluster, cluster.Status.Endpoints.S3
 	c.Waits, c.Warnings = cluster.Status.Waits, cluster.Status.Warnings
+	c.Progress = describeProgress(cluster.Status.Progress, time.Now())
 	c.notePending(cluster.Status.ObservedGeneration)
 	for _, node := range nodes.Items {
 		if node.Spec.ClusterRef.Name != c.Name {
@@ -61,6 +62,24 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionGatewayConnected,
 		v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionFederationConfigured, v1beta2.ConditionPublicEndpointReady)
 	return nil
+}
+
+// describeProgress omits an end that has passed, which a stopped operator leaves behind.
+func describeProgress(p v1beta2.Progress, now time.Time) string {
+	outlook := "no estimate"
+	switch {
+	case p.RemainingRows > 0:
+		return fmt.Sprintf("%d metadata rows left, and %d blocks queued so far", p.RemainingRows, p.RemainingBlocks)
+	case p.RemainingBlocks == 0:
+		return ""
+	case p.State == v1beta2.ProgressNone:
+		outlook = "no progress on at least one node"
+	case p.State == v1beta2.ProgressDelayed:
+		outlook = "Garage has scheduled the rest for later"
+	case p.EstimatedEnd != nil && p.EstimatedEnd.After(now):
+		outlook = "done at about " + p.EstimatedEnd.In(now.Location()).Format("Jan 2 15:04 MST")
+	}
+	return view.Bar(int(p.DoneBlocks), int(p.DoneBlocks+p.RemainingBlocks)) + " blocks; " + outlook
 }
 
 // describeReplicas adds a node's backlog and its last scrub.

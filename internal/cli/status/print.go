@@ -98,6 +98,7 @@ func (c *Cluster) print(p *view.Printer) {
 	for _, operation := range c.Operations {
 		operation.print(p)
 	}
+	p.Field(view.Cyan, "Progress", c.Progress)
 	rows := [][]string{{
 		"MEMBER", "READY", "ACTIVITY", "ROLE", "VERSION", "ZONE", "CAPACITY", "DISK USED", "NODE", "BACKLOG", "LAST SCRUB",
 		"LAST SNAPSHOT",

@@ -13,7 +13,10 @@ const explainAfter = time.Minute
 
 // A ProgressLog prints one line for each step of a cluster's operations. It adds the causes if a step is
 // slow or blocked. The zero value is ready to use.
-type ProgressLog struct{ entries map[string]logEntry }
+type ProgressLog struct {
+	entries  map[string]logEntry
+	progress string
+}
 
 type logEntry struct {
 	title, message string
@@ -48,5 +51,9 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 			continue
 		}
 		l.entries[key] = next
+	}
+	if c.Progress != l.progress {
+		l.progress = c.Progress
+		p.Field(view.Cyan, now.Format(time.TimeOnly), c.Progress)
 	}
 }

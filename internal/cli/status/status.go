@@ -70,6 +70,8 @@ type Cluster struct {
 	Waits      common.Waits `json:"waits,omitempty"`
 	Operations []Operation  `json:"operations,omitempty"`
 	Warnings   []string     `json:"warnings,omitempty"`
+	// Progress describes the data that has yet to move.
+	Progress string `json:"progress,omitempty"`
 	// Next lists what to do next, in order.
 	Next []common.Remedy `json:"next,omitempty"`
 

@@ -17,7 +17,7 @@ import (
 // A Recorder exports the latest state of each object. There is one series per condition type, so a previous reason
 // never leaves a stale series.
 type Recorder struct {
-	condition, pending, wait *prometheus.Desc
+	condition, pending, wait, remaining, end *prometheus.Desc
 
 	mu      sync.Mutex
 	objects map[object]*state
@@ -38,6 +38,8 @@ type state struct {
 	conditions []conditionLabels
 	rollout    bool
 	pending    int
+	remaining  int64
+	end        *metav1.Time
 }
 
 // New registers and returns a Recorder whose metric names start with prefix. It panics if they are already registered.
@@ -51,7 +53,9 @@ func New(registry prometheus.Registerer, prefix string) *Recorder {
 		pending: describe("rollout_pending_servers", "Number of servers that still need a restart or replacement."),
 		wait: describe("wait",
 			"Entries of status.waits. The value is always 1.", "operation", "gate", "needs_user"),
-		objects: map[object]*state{},
+		remaining: describe("progress_remaining_blocks", "Number of blocks that an operation has yet to copy or check."),
+		end:       describe("progress_estimated_end_timestamp_seconds", "When those blocks are done at the measured rate."),
+		objects:   map[object]*state{},
 	}
 	registry.MustRegister(r)
 	return r
@@ -81,6 +85,11 @@ func (r *Recorder) Rollout(kind string, key types.NamespacedName, pending int) {
 	r.change(kind, key, func(s *state) { s.rollout, s.pending = true, pending })
 }
 
+// Progress sets the remaining blocks and their estimated end. Zero and nil remove the series.
+func (r *Recorder) Progress(kind string, key types.NamespacedName, remaining int64, end *metav1.Time) {
+	r.change(kind, key, func(s *state) { s.remaining, s.end = remaining, end.DeepCopy() })
+}
+
 // Forget removes all state and series of a deleted object.
 func (r *Recorder) Forget(kind string, key types.NamespacedName) {
 	r.mu.Lock()
@@ -103,6 +112,8 @@ func (r *Recorder) Describe(descriptions chan<- *prometheus.Desc) {
 	descriptions <- r.condition
 	descriptions <- r.pending
 	descriptions <- r.wait
+	descriptions <- r.remaining
+	descriptions <- r.end
 }
 
 // Collect implements prometheus.Collector.
@@ -119,6 +130,12 @@ func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 		}
 		for w := range s.waits {
 			gauge(r.wait, 1, w.operation, w.gate, w.needsUser)
+		}
+		if s.remaining > 0 {
+			gauge(r.remaining, float64(s.remaining))
+		}
+		if s.end != nil {
+			gauge(r.end, float64(s.end.Unix()))
 		}
 		if s.rollout {
 			gauge(r.pending, float64(s.pending))

@@ -25,6 +25,9 @@ func expectSeries(t *testing.T, registry *prometheus.Registry, series ...string)
 		"nats_operator_wait":                    "Entries of status.waits. The value is always 1.",
 		"nats_operator_condition":               "Current status and reason of each condition type. The value is always 1.",
 		"nats_operator_rollout_pending_servers": "Number of servers that still need a restart or replacement.",
+
+		"x_progress_remaining_blocks":                "Number of blocks that an operation has yet to copy or check.",
+		"x_progress_estimated_end_timestamp_seconds": "When those blocks are done at the measured rate.",
 	}
 	var want strings.Builder
 	for _, line := range series {
@@ -98,4 +101,14 @@ func TestRecorderDeduplicatesConditionTypes(t *testing.T) {
 	})
 	expectSeries(t, registry,
 		`nats_operator_condition{kind="NatsCluster",name="a",namespace="one",reason="R",status="False",type="Ready"} 1`)
+}
+
+func TestProgress(t *testing.T) {
+	registry := prometheus.NewPedanticRegistry()
+	recorder := metrics.New(registry, "x")
+	recorder.Progress("K", a, 7, new(metav1.Unix(99, 0)))
+	expectSeries(t, registry, `x_progress_estimated_end_timestamp_seconds{kind="K",name="a",namespace="one"} 99`,
+		`x_progress_remaining_blocks{kind="K",name="a",namespace="one"} 7`)
+	recorder.Progress("K", a, 0, nil)
+	expectSeries(t, registry)
 }

@@ -3,7 +3,9 @@ package controller
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -33,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -93,7 +96,40 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	if steps.Has(preview.Restart, preview.Drain, preview.Rebalance) {
 		steps.Note(preview.Wait, health.Why(health.Members(snap), ""))
 	}
+	for i := range steps {
+		steps[i].Reason = strings.TrimSpace(steps[i].Reason + dataToMove(ctx, env, snap, steps[i]))
+	}
 	return steps
+}
+
+// dataToMove returns a remark on how much data a step moves, or "". A node stores at most one replica of each block.
+func dataToMove(ctx context.Context, env step.Env, snap observe.Snapshot, s preview.Step) string {
+	leaves := s.Action == preview.Drain || s.Action == preview.Replace
+	joins := s.Action == preview.Create && slices.ContainsFunc(s.Targets, func(name string) bool {
+		return !slices.Contains(render.GatewayNames(snap.Cluster), name)
+	})
+	if !leaves && !joins && s.Action != preview.Rebalance && s.Action != preview.Migrate {
+		return ""
+	}
+	var bytes, blocks uint64
+	for _, role := range snap.Newest().Layout.Roles {
+		if node, exists := snap.Nodes.WithID(role.ID); !leaves || exists && slices.Contains(s.Targets, node.Name()) {
+			size, count := drain.Stored(ctx, env, snap, role.ID)
+			bytes, blocks = bytes+size, blocks+count
+		}
+	}
+	return describeData(bytes, blocks, leaves, uint64(render.Factor(snap.Cluster)))
+}
+
+func describeData(bytes, blocks uint64, leaves bool, factor uint64) string {
+	switch {
+	case blocks == 0:
+		return ""
+	case leaves:
+		return fmt.Sprintf(" (up to %s in %d blocks)", msgfmt.Size(int64(bytes)), blocks)
+	}
+	return fmt.Sprintf(" (a storage node may receive up to %s in %d blocks)", msgfmt.Size(int64(bytes/factor)),
+		blocks/factor)
 }
 
 // prepareSnapshot reads and renders the cluster as it would be once the operator has updated its GarageNodes. If that

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/monitoring"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -114,6 +115,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	}
 	done()
 	out.ineffective(workload.IneffectiveSettings(steps.snap), &memory.ineffective)
+	out.measure(&memory.meter)
 	return out.finish(ctx)
 }
 
@@ -185,6 +187,7 @@ type clusterMemory struct {
 	uid       types.UID
 	factor    factor.Memory
 	limit     timeLimit
+	meter     progress.Meter
 	pools     nodepool.Memory
 	replicas  replication.Memory
 	audit     serving.Audit

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
@@ -176,6 +177,21 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 	}
 }
 
+// measure updates the progress of the drain, or else that of the rebuild or migration.
+func (r *reporter) measure(meter *progress.Meter) {
+	was, work := r.report.Cluster.Status, meter.Unobserved()
+	switch drained := ptr.Deref(r.report.Drain, status.Drain{}); {
+	case drained.Progress.Workers != nil:
+		work = drained.Progress.Work
+	case r.report.Drain == nil && was.StorageDrain.GarageNodeName != "":
+	case r.report.Replication != nil:
+		work = r.report.Replication.Work
+	case r.report.Cluster.IsHandle():
+		work = progress.Work{}
+	}
+	r.report.Progress = new(meter.Update(work, was.Progress, r.env.Clock.Now()))
+}
+
 // finish writes the final status and returns the result of the reconcile.
 func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
 	outage := r.outages.Report(client.ObjectKeyFromObject(r.report.Cluster), r.end, r.env.Clock.Now())
@@ -224,6 +240,8 @@ func (r *reporter) recordMetrics() {
 	key := client.ObjectKeyFromObject(r.report.Cluster)
 	r.recorder.Conditions(kind, key, r.report.Cluster.Status.Conditions)
 	r.recorder.Waits(kind, key, r.report.Cluster.Status.Waits)
+	work := r.report.Cluster.Status.Progress
+	r.recorder.Progress(kind, key, work.RemainingBlocks, work.EstimatedEnd)
 	if plan := r.report.Rollout; plan != nil {
 		r.recorder.Rollout(kind, key, len(plan.Behind))
 	}

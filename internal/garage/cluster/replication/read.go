@@ -31,7 +31,8 @@ const (
 // A reading is the outcome of a member's latest query.
 type reading struct {
 	// silent explains why the member did not answer, or is "".
-	silent string
+	silent  string
+	workers []adminapi.Worker
 	// references is the number of rows in the block_ref table, if this reconcile has counted them.
 	references          fact.Fact[int64]
 	nextRead, nextCount time.Time
@@ -65,7 +66,7 @@ func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		err = n.readWorkers(ctx, api, dangling, cmp.Or(isSuspended(snap), n.node.Suspended() != ""))
 	}
 	if err != nil {
-		n.silent = err.Error()
+		n.silent, n.workers = err.Error(), nil
 		return
 	}
 	start := env.Clock.Now()
@@ -102,7 +103,7 @@ func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling
 	if count > 0 || !retrying {
 		n.BlockErrors = observe.Magnitude(uint64(count))
 	}
-	n.Backlog = observe.Magnitude(adminapi.ResyncQueue(workers))
+	n.Backlog, n.workers = observe.Magnitude(adminapi.ResyncQueue(workers)), workers
 	if n.trackScrub(adminapi.ScrubOf(workers)) && !paused {
 		_, err = api.LaunchRepairOperation(ctx, adminapi.ScrubStart)
 		n.rescrubbing = err == nil

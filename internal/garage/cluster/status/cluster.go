@@ -68,6 +68,7 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 		next.LostNodes = r.Recovery.Lost
 	}
 	r.fillFactor(&next)
+	next.Progress = ptr.Deref(r.Progress, next.Progress)
 	next.CredentialSnapshots = r.snapshots(next.CredentialSnapshots)
 	next.LastOperation = cmp.Or(r.Operation, next.LastOperation)
 	r.waits = r.publish(now, r.healthWaits(next, nodes)...)

@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -141,28 +140,15 @@ func (d Drain) isProving() bool {
 	return d.Step != drain.PhaseCancelling && d.Step != drain.PhaseSourceGone
 }
 
-// progress describes the drain using the coarse counts from the status, so that the message rarely changes.
+// progress describes the drain without the counts of status.progress, so that the message rarely changes.
 func (d Drain) progress(reported v1beta2.StorageDrain) string {
-	parts := []string{d.summary()}
+	message := d.summary()
 	if d.isProving() {
-		parts = append(parts, fmt.Sprintf("phase %s", d.Step))
+		message += ", phase " + string(d.Step)
 	}
-	for _, count := range []struct {
-		most *int64
-		what string
-	}{
-		{reported.Rows, "metadata rows left"}, {reported.QueueLength, "blocks queued for resync"},
-		{reported.Blocks, "blocks on disk"},
-	} {
-		switch {
-		case count.most == nil || !d.isProving():
-		case *count.most == 0:
-			parts = append(parts, "no "+count.what)
-		default:
-			parts = append(parts, fmt.Sprintf("at most %d %s", *count.most, count.what))
-		}
+	if files := ptr.Deref(reported.Blocks, 0); files > 0 && d.isProving() {
+		message += fmt.Sprintf(", at most %d blocks on disk", files)
 	}
-	message := strings.Join(parts, ", ")
 	if reported.EarliestEnd != nil {
 		message += ", earliest completion " + reported.EarliestEnd.UTC().Format(time.DateTime) + " UTC"
 	}

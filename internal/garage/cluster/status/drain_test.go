@@ -83,12 +83,10 @@ func TestDrainConditions(t *testing.T) {
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
 					Step: drain.PhaseMovingMetadata, Gates: blocked,
 					Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
-					Progress: drain.Progress{
-						Rows: fact.Known(uint64(42)), Queue: fact.Unknown[uint64]("x"), Files: fact.Unknown[uint64]("x"),
-					},
+					Progress: drain.Progress{Files: fact.Known(uint64(42))},
 				}}
 			},
-			"False Draining: " + name(2) + " is draining, phase MovingMetadata, at most 100 metadata rows left, " +
+			"False Draining: " + name(2) + " is draining, phase MovingMetadata, at most 100 blocks on disk, " +
 				"earliest completion " + now.UTC().Format(time.DateTime) +
 				" UTC. Waiting: rows. To cancel the drain, set spec.storage.replicas back to 3.",
 			"False Preparing: The node is draining, phase MovingMetadata: rows", "False ScaleDownSafe", false,
@@ -111,7 +109,7 @@ func TestDrainConditions(t *testing.T) {
 				marked.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
 					Step: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now},
-					Progress: drain.Progress{Rows: fact.Known(uint64(0))},
+					Progress: drain.Progress{Files: fact.Known(uint64(0))},
 				}}
 			},
 			"False Draining: " + name(2) + " is draining, phase WaitingForBlockGC, no metadata rows left. " +

@@ -68,6 +68,8 @@ type Report struct {
 	Retirement *retirement.Plan
 	// Replication is nil until the end of the reconcile, and if that did not query the nodes.
 	Replication *replication.Result
+	// Progress is nil until the end of the reconcile.
+	Progress *v1beta2.Progress
 	// ScaleDown is the reason why a scale-down is blocked, or "".
 	ScaleDown string
 	// Operation is the result of an operation requested by annotation. Nil keeps the previous result.

@@ -170,8 +170,8 @@ func showDrain(ctx context.Context, e garageenv.Env) error {
 	for _, words := range [][]string{
 		{"get", "garagenodes", "-n", garageNamespace},
 		{"get", "garagecluster", garageenv.Name, "-n", garageNamespace, "-o", "custom-columns=" + strings.Join([]string{
-			"NODE:.status.storageDrain.garageNodeName", "STEP:.status.storageDrain.step", "ROWS:.status.storageDrain.rows",
-			"NOT COPIED:.status.storageDrain.destinationsLeft", "RESYNC QUEUE:.status.storageDrain.queueLength",
+			"NODE:.status.storageDrain.garageNodeName", "STEP:.status.storageDrain.step",
+			"NOT COPIED:.status.storageDrain.destinationsLeft", "BLOCKS LEFT:.status.progress.remainingBlocks",
 			"EARLIEST END:.status.storageDrain.earliestEnd",
 			`MESSAGE:.status.conditions[?(@.type=="StorageDrainReady")].message`,
 		}, ",")},

@@ -63,7 +63,7 @@ type Plan struct {
 	RequeueAfter time.Duration
 	// Progress measures the remaining work.
 	Progress Progress
-	// Earliest is the earliest time at which the drain can complete.
+	// Earliest is the earliest time at which the drain can complete, or zero if that has passed.
 	Earliest time.Time
 	// Proved reports whether completion is recorded in the journal and every phase still passes.
 	Proved bool
@@ -309,7 +309,10 @@ func (p *proof) finish(plan Plan) Plan {
 		plan.Action, plan.Gates = nil, append(plan.Gates, unfit)
 	}
 	plan.Journal = p.j
-	plan.Earliest, plan.Progress = p.earliest(), p.progress()
+	plan.Progress = p.progress(plan.Step)
+	if end := p.earliest(); end.After(p.now) {
+		plan.Earliest = end
+	}
 	switch {
 	case plan.Action != nil:
 		plan.RequeueAfter = requeueAfterAction

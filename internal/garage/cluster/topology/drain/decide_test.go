@@ -205,8 +205,8 @@ func TestDrainCompletes(t *testing.T) {
 	if !d.plan.Proved {
 		t.Error("drain is not proved")
 	}
-	if want := start.Add(2*time.Second + resync.DeletionDelay + resync.Margin); d.plan.Earliest.Before(want) {
-		t.Errorf("earliest end %s, want %s or later", d.plan.Earliest, want)
+	if !d.plan.Earliest.IsZero() || d.plan.Progress.Workers != nil {
+		t.Errorf("a complete drain has the earliest end %s and the work %v", d.plan.Earliest, d.plan.Progress)
 	}
 	fresh := Decide(d.w, d.now.Add(time.Hour))
 	if diff := cmp.Diff(d.w.Journal, fresh.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
@@ -829,19 +829,17 @@ func TestRequestForAnotherNodeCancels(t *testing.T) {
 func TestProgress(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingDestinations)
 	d.expect(0, PhaseVerifyingDestinations, Launch, GateChecked)
-	rows, _ := d.plan.Progress.Rows.Get()
-	queue, _ := d.plan.Progress.Queue.Get()
+	rows, nodes := d.plan.Progress.Rows, len(d.plan.Progress.Workers)
 	files, listed := d.plan.Progress.Files.Get()
-	if rows != 0 || queue != 0 || files != 0 || !listed || d.plan.Progress.Destinations != 3 {
+	if rows != 0 || nodes != 3 || files != 0 || !listed || d.plan.Progress.Destinations != 3 {
 		t.Errorf("%+v", d.plan.Progress)
 	}
 	d = advanceTo(t, PhaseCopyingBlocks)
 	d.expect(0, PhaseCopyingBlocks, Launch, GateCopied)
 	editState(&d.w, source, table(adminapi.TableStatistics{Items: 4}))
 	d.expect(0, PhaseMovingMetadata, "", GateEmpty)
-	rows, _ = d.plan.Progress.Rows.Get()
-	queue, _ = d.plan.Progress.Queue.Get()
-	if _, listed := d.plan.Progress.Files.Get(); rows != 4 || queue != 3 || listed || d.plan.Progress.Destinations != 3 {
+	rows, nodes = d.plan.Progress.Rows, len(d.plan.Progress.Workers)
+	if _, listed := d.plan.Progress.Files.Get(); rows != 4 || nodes != 3 || listed || d.plan.Progress.Destinations != 3 {
 		t.Errorf("%+v", d.plan.Progress)
 	}
 }

@@ -2,6 +2,7 @@ package drain
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math/bits"
 
@@ -9,6 +10,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -73,4 +76,19 @@ func spaceOf(status adminapi.ClusterStatus, id adminapi.NodeID) (adminapi.Space,
 		}
 	}
 	return adminapi.Space{}, false
+}
+
+// Stored returns upper bounds for the bytes and blocks on a node. Both are zero if the node does not report them.
+func Stored(ctx context.Context, env step.Env, snap observe.Snapshot, id adminapi.NodeID) (bytes, blocks uint64) {
+	api, err := env.Admin.Reach(ctx, snap, id)
+	if err != nil {
+		return 0, 0
+	}
+	statistics, _ := api.GetNodeStatistics(ctx)
+	counts, _ := statistics.Value.Blocks.Get()
+	bytes = counts.RCEntries * cmp.Or(snap.Plan.BlockSize(), defaultBlockSize)
+	if space, reported := spaceOf(snap.Newest().Status, id); reported {
+		bytes = min(bytes, space.Total-min(space.Available, space.Total))
+	}
+	return bytes, counts.RCEntries
 }

@@ -3,35 +3,49 @@ package drain
 import (
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/progress"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
 // Progress measures the work that remains in a drain.
 type Progress struct {
-	// Rows, Queue and Files are the source's table rows, resync queue length and block files on disk.
-	Rows, Queue, Files fact.Fact[uint64]
+	progress.Work
+
+	// Files counts the block files on the source's disks.
+	Files fact.Fact[uint64]
 	// Corrupted lists files on the source that Garage has marked as corrupted. They do not block the drain.
 	Corrupted []string
 	// Destinations is the number of destinations that have not finished the current round of repairs.
 	Destinations int
 }
 
-func (p *proof) progress() Progress {
-	var f Progress
-	state, responded := p.sourceState()
-	if !responded {
-		f.Rows, f.Queue = fact.Unknown[uint64](p.sourceUnknown()), fact.Unknown[uint64](p.sourceUnknown())
+// work returns the source's rows, and the workers of the nodes that the phase waits for.
+func (p *proof) work(phase Phase) (w progress.Work) {
+	nodes, source := p.destinations(), p.filterMembers(func(m *Member) bool { return m.ID == p.j.ID })
+	state, _ := p.sourceState()
+	tables, _ := state.Statistics.Tables.Get()
+	switch {
+	case p.j.Cancelled:
+		nodes, tables = append(nodes, source...), nil
+	case p.j.Seen == 0, !p.j.CompletedAt.IsZero():
+		return w
+	case phase == PhaseFlushingSource:
+		nodes = source
 	}
-	if tables, known := state.Statistics.Tables.Get(); known {
-		rows := uint64(0)
-		for _, t := range tables {
-			rows += t.Items
-		}
-		f.Rows = fact.Known(rows)
+	for _, t := range tables {
+		w.Rows += t.Items
 	}
-	if blocks, known := state.Statistics.Blocks.Get(); known {
-		f.Queue = fact.Known(blocks.ResyncQueue)
+	w.Workers = map[adminapi.NodeID][]adminapi.Worker{}
+	for _, m := range nodes {
+		state, _ := m.State.Get()
+		w.Workers[m.ID] = state.Workers
 	}
+	return w
+}
+
+func (p *proof) progress(phase Phase) Progress {
+	f := Progress{Work: p.work(phase)}
 	if listing, known := p.Scan.Get(); known && listing.Failed == "" &&
 		hasToken(listing.Token, p.j.FirstScan, p.j.FinalScan) {
 		f.Files, f.Corrupted = fact.Known(uint64(listing.Blocks)), listing.Corrupted

@@ -1,0 +1,174 @@
+// Package progress measures the remaining work of a drain, rebuild or migration, and estimates its end. No decision
+// depends on the result.
+//
+// Garage reports only the length of a node's resync queue. A block repair adds every block that the node already has,
+// and checking one is far quicker than copying one. Those entries therefore count only once the others are done.
+package progress
+
+import (
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+)
+
+const (
+	// interval is the least time between two results.
+	interval = time.Minute
+	// window is the number of intervals over which a rate is measured.
+	window = 5
+	// horizon is the longest estimate. A slower rate counts as no progress.
+	horizon = 365 * 24 * time.Hour
+)
+
+// Work is one observation of an operation.
+type Work struct {
+	// Workers has the nodes that the operation waits for. The value is nil for a node that did not respond.
+	Workers map[adminapi.NodeID][]adminapi.Worker
+	// Rows is the number of metadata rows that have yet to move.
+	Rows uint64
+}
+
+// A Meter follows the work of one cluster. The zero value is ready to use.
+type Meter struct {
+	queues   map[adminapi.NodeID]*queue
+	resultAt time.Time
+}
+
+// A queue is the history of one node's resync queue.
+type queue struct {
+	// checks is the part of length that block repairs added.
+	length, checks int64
+	// repairs counts the block repairs, and repairing is true if one was new or running at the last observation.
+	repairs   int
+	repairing bool
+	// hadWork is true if the queue was not empty before the repair. Otherwise only the repair finds the missing blocks.
+	hadWork bool
+	// idle is true if no block was due at some time since the last result.
+	idle        bool
+	tranquility uint64
+	samples     []sample
+}
+
+type sample struct {
+	at        time.Time
+	remaining int64
+}
+
+// Unobserved returns the Work of a reconcile that did not query the nodes.
+func (m *Meter) Unobserved() Work {
+	silent := map[adminapi.NodeID][]adminapi.Worker{}
+	for id := range m.queues {
+		silent[id] = nil
+	}
+	return Work{Workers: silent}
+}
+
+// Update records an observation and returns status.progress. While work remains, that changes at most once a minute.
+func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1beta2.Progress {
+	if len(work.Workers) == 0 {
+		*m = Meter{}
+		return v1beta2.Progress{}
+	}
+	m.observe(work, previous)
+	if now.Sub(m.resultAt) < interval {
+		return previous
+	}
+	m.resultAt = now
+	next := v1beta2.Progress{RemainingRows: int64(work.Rows)}
+	longest, states := 2*interval, map[v1beta2.ProgressState]bool{} // the end must not pass before the next result
+	for id, q := range m.queues {
+		state, left := q.estimate(work.Workers[id], now)
+		states[state], longest = true, max(longest, left)
+		next.RemainingBlocks += q.length - q.checks
+	}
+	next.DoneBlocks = previous.DoneBlocks + max(previous.RemainingBlocks-next.RemainingBlocks, 0)
+	switch {
+	case next.RemainingBlocks+next.RemainingRows == 0:
+		return v1beta2.Progress{}
+	case states[v1beta2.ProgressUnknown], work.Rows > 0: // the rows bring further blocks
+		next.State = v1beta2.ProgressUnknown
+	case states[v1beta2.ProgressNone]:
+		next.State = v1beta2.ProgressNone
+	case states[v1beta2.ProgressProgressing]:
+		next.State, next.EstimatedEnd = v1beta2.ProgressProgressing, new(metav1.Unix(now.Add(longest).Unix(), 0))
+	default:
+		next.State = v1beta2.ProgressDelayed
+	}
+	return next
+}
+
+// observe updates the queues. After a restart of the operator, the status tells which share of them are checks.
+func (m *Meter) observe(work Work, previous v1beta2.Progress) {
+	known, total := m.queues, int64(0)
+	m.queues = map[adminapi.NodeID]*queue{}
+	for id, workers := range work.Workers {
+		if m.queues[id] = known[id]; known[id] == nil {
+			m.queues[id] = &queue{}
+		}
+		if len(adminapi.ResyncWorkers(workers)) > 0 {
+			m.queues[id].observe(workers)
+		}
+		total += m.queues[id].length
+	}
+	if known == nil && previous.State == v1beta2.ProgressProgressing && total > previous.RemainingBlocks {
+		for _, q := range m.queues {
+			q.checks = int64(float64(q.length) * float64(total-previous.RemainingBlocks) / float64(total))
+		}
+	}
+}
+
+// count records the length of the queue, and how much of it a block repair has added.
+func (q *queue) count(workers []adminapi.Worker) {
+	name, _ := adminapi.RepairBlocks.Worker()
+	repairs := slices.DeleteFunc(slices.Clone(workers), func(w adminapi.Worker) bool { return w.Name != name })
+	repairing := len(repairs) > q.repairs ||
+		slices.ContainsFunc(repairs, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerDone })
+	length := int64(adminapi.ResyncQueue(workers))
+	if len(repairs) > q.repairs {
+		q.hadWork = q.length > 0
+	}
+	if (repairing || q.repairing) && length > q.length { // a busy worker reports the new length late
+		if q.samples = nil; q.hadWork {
+			q.checks += length - q.length
+		}
+	}
+	q.length, q.repairs, q.repairing = length, len(repairs), repairing
+}
+
+func (q *queue) observe(workers []adminapi.Worker) {
+	q.count(workers)
+	resync := adminapi.ResyncWorkers(workers)
+	idle := !slices.ContainsFunc(resync, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle })
+	if q.idle = q.idle || idle; idle || q.checks >= q.length {
+		q.checks, q.samples = 0, nil
+	}
+	if tranquility, _ := resync[0].Tranquility.Get(); tranquility != q.tranquility {
+		q.tranquility, q.samples = tranquility, nil
+	}
+}
+
+// estimate takes a sample, and returns the node's state and the time that it still needs.
+func (q *queue) estimate(workers []adminapi.Worker, now time.Time) (v1beta2.ProgressState, time.Duration) {
+	resync, remaining, idle := adminapi.ResyncWorkers(workers), q.length-q.checks, q.idle
+	if q.idle = false; len(resync) == 0 {
+		return v1beta2.ProgressUnknown, 0
+	}
+	q.samples = append(q.samples[max(len(q.samples)-window, 0):], sample{now, remaining})
+	first := q.samples[0]
+	left := float64(now.Sub(first.at)) * float64(remaining) / float64(first.remaining-remaining)
+	switch failed, _ := resync[0].PersistentErrors.Get(); {
+	case 2*int64(failed) > q.length:
+	case idle, remaining == 0:
+		return v1beta2.ProgressDelayed, 0
+	case remaining < first.remaining && left < float64(horizon):
+		return v1beta2.ProgressProgressing, time.Duration(left)
+	case len(q.samples) == 1, remaining > first.remaining && adminapi.TableSyncPending(workers):
+		q.samples = q.samples[len(q.samples)-1:]
+		return v1beta2.ProgressUnknown, 0
+	}
+	return v1beta2.ProgressNone, 0
+}

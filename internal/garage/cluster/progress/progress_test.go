@@ -1,0 +1,98 @@
+package progress
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+type workers = []adminapi.Worker
+
+func busy(length uint64, others ...adminapi.Worker) workers {
+	resync := adminapi.Worker{Name: adminapi.ResyncWorker + "1", State: adminapi.WorkerBusy}
+	resync.QueueLength = fact.Known(length)
+	return append(workers{resync}, others...)
+}
+
+func idle(length, failed uint64, others ...adminapi.Worker) workers {
+	all := busy(length, others...)
+	all[0].State, all[0].PersistentErrors = adminapi.WorkerIdle, fact.Known(failed)
+	return all
+}
+
+type run struct {
+	Meter
+	now    time.Time
+	status v1beta2.Progress
+}
+
+// after returns the state, the remaining blocks and the time left.
+func (r *run) after(elapsed time.Duration, nodes ...workers) string {
+	work := Work{Workers: map[adminapi.NodeID]workers{}}
+	for i, node := range nodes {
+		work.Workers[adminapi.NodeID(fmt.Sprint(i))] = node
+	}
+	r.now = r.now.Add(elapsed)
+	r.status = r.Update(work, r.status, r.now)
+	text := fmt.Sprint(r.status.State, " ", r.status.RemainingBlocks)
+	if end := r.status.EstimatedEnd; end != nil {
+		text += " " + end.Sub(r.now).String()
+	}
+	return text
+}
+
+func TestEstimateOfOneNode(t *testing.T) {
+	name, _ := adminapi.RepairBlocks.Worker()
+	done, running := adminapi.Worker{Name: name, State: adminapi.WorkerDone}, adminapi.Worker{Name: name}
+	for name, c := range map[string]struct {
+		minutes []workers
+		want    string
+	}{
+		"one sample":    {[]workers{busy(900)}, "Unknown 900"},
+		"steady":        {[]workers{busy(900), busy(800)}, "Progressing 800 8m0s"},
+		"almost done":   {[]workers{busy(900), busy(1)}, "Progressing 1 2m0s"},
+		"stuck":         {[]workers{busy(900), busy(900)}, "NoProgress 900"},
+		"growing":       {[]workers{busy(900), busy(950)}, "NoProgress 950"},
+		"crawling":      {[]workers{busy(1e9 + 1), busy(1e9)}, "NoProgress 1000000000"},
+		"failing":       {[]workers{idle(900, 900)}, "NoProgress 900"},
+		"not due":       {[]workers{idle(900, 0), idle(900, 0)}, "Delayed 900"},
+		"silent":        {[]workers{busy(900), busy(800), nil}, "Unknown 800"},
+		"copies first":  {[]workers{busy(900), busy(3900, done), busy(3800, done)}, "Progressing 800 8m0s"},
+		"checks follow": {[]workers{busy(900), busy(3900, done), busy(2000, done)}, "Unknown 2000"},
+		"checks first": {
+			[]workers{idle(900, 0), busy(1200, done), idle(900, 0, done), busy(800, done)}, "Progressing 800 8m0s",
+		},
+		"lost disk": {
+			[]workers{idle(0, 0), busy(300, running), busy(900, done), busy(800, done)}, "Progressing 800 8m0s",
+		},
+	} {
+		r, got := run{}, ""
+		for _, node := range c.minutes {
+			got = r.after(time.Minute, node)
+		}
+		if got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestEstimateOfCluster(t *testing.T) {
+	var r run
+	expect := func(got, want string) {
+		if t.Helper(); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	r.after(time.Minute, busy(900), busy(110), idle(0, 0))
+	expect(r.after(59*time.Second, busy(810), busy(101), idle(0, 0)), "Unknown 1010")
+	expect(r.after(time.Second, busy(800), busy(100), idle(0, 0)), "Progressing 900 10m0s")
+	r.Meter = Meter{}
+	expect(r.after(time.Minute, busy(1800), busy(1800)), "Unknown 900")
+	expect(r.after(time.Minute, busy(1700), busy(1800)), "NoProgress 800")
+	expect(fmt.Sprint(r.status.DoneBlocks), "210")
+	expect(r.after(time.Second), " 0")
+}

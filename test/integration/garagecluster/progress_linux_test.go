@@ -1,0 +1,103 @@
+//go:build integration
+
+package garagecluster
+
+import (
+	"crypto/rand"
+	"fmt"
+	"math"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// inOwnNetwork reports whether the test runs in a network namespace of its own. If not, it runs the test in one.
+func inOwnNetwork(t *testing.T) bool {
+	t.Helper()
+	const variable = "HOLDFAST_OWN_NETWORK"
+	if os.Getenv(variable) != "" {
+		runCommand(t, "ip link set lo up mtu 9000")
+		runCommand(t, "ip address add 192.0.2.1/24 dev lo") // the API server needs an address to advertise
+		runCommand(t, "ip route add default via 192.0.2.1")
+		return true
+	}
+	if err := exec.CommandContext(t.Context(), "unshare", "-Urn", "tc", "qdisc").Run(); err != nil {
+		t.Skipf("needs unshare, tc and user namespaces: %v", err)
+	}
+	t.Parallel()
+	child := exec.CommandContext(t.Context(), "unshare", "-Urn", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	child.Env, child.Stdout, child.Stderr = append(os.Environ(), variable+"=1"), t.Output(), t.Output()
+	if err := child.Run(); err != nil {
+		t.Error(err)
+	}
+	return false
+}
+
+func runCommand(t *testing.T, line string) {
+	t.Helper()
+	words := strings.Fields(line)
+	if output, err := exec.CommandContext(t.Context(), words[0], words[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", line, err, output)
+	}
+}
+
+// The bandwidth between the nodes, not the host's speed, makes the copy of about 120 MiB take over five minutes.
+func TestDrainEstimatesItsEnd(t *testing.T) {
+	tier.FullOnly(t)
+	if !inOwnNetwork(t) {
+		return
+	}
+	l, _ := startDrains(t)
+	for i := range 40 {
+		content := make([]byte, 4<<20)
+		_, _ = rand.Read(content)
+		l.Must(l.bucket.Put(t.Context(), l.server(i%4), fmt.Sprint("large-", i), content))
+	}
+	l.waitForMerkleTrees(l.server(0), l.server(1), l.server(2), l.server(3))
+	runCommand(t, "tc qdisc add dev lo root handle 1: htb")
+	runCommand(t, "tc class add dev lo parent 1: classid 1:1 htb rate 2200kbit")
+	for _, end := range []string{"sport", "dport"} {
+		runCommand(t, "tc filter add dev lo parent 1: protocol ip u32 match ip "+end+" 3901 0xffff flowid 1:1")
+	}
+
+	type reading struct {
+		v1beta2.Progress
+		at time.Time
+	}
+	var estimates []reading
+	var last v1beta2.Progress
+	l.scale(l.cluster, 3)
+	l.waitForReason(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
+	start := l.clock.Now()
+	l.Eventually(func(g gomega.Gomega) bool {
+		status, now := l.getCluster(g).Status, l.clock.Now()
+		if p := status.Progress; p.RemainingBlocks != last.RemainingBlocks || p.State != last.State {
+			var left time.Duration
+			if last = p; p.EstimatedEnd != nil {
+				estimates, left = append(estimates, reading{p, now}), p.EstimatedEnd.Sub(now)
+			}
+			t.Log(realTime(now.Sub(start)), status.StorageDrain.Step, p.State, p.RemainingBlocks, realTime(left))
+		}
+		return status.StorageDrain.CompletedAt != nil || status.StorageDrain.Step == ""
+	}, 2*drainTimeout, time.Second).Should(gomega.BeTrue())
+	end := l.clock.Now()
+
+	i := slices.IndexFunc(estimates, func(r reading) bool { return r.at.Sub(start) >= end.Sub(start)/2 })
+	l.Expect(i).To(gomega.BeNumerically(">", 0), "estimates before and after the halfway point")
+	half := estimates[i]
+	estimated, actual := half.EstimatedEnd.Sub(half.at), end.Sub(half.at)
+	t.Logf("after %s: estimated %s, took %s", realTime(half.at.Sub(start)), realTime(estimated), realTime(actual))
+	l.Expect(math.Abs(estimated.Seconds()/actual.Seconds() - 1)).To(gomega.BeNumerically("<=", 0.3))
+	l.Expect(realTime(estimates[len(estimates)-1].at.Sub(estimates[0].at))).To(gomega.BeNumerically(">=", 5*time.Minute))
+}
+
+func realTime(d time.Duration) time.Duration { return (d / fastclock.Faster).Round(time.Second) }
