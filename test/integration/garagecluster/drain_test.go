@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
@@ -137,6 +138,15 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.PVCRetentionPolicy = nil })
 	pvcs, identities := l.pvcs(), l.identities()
 	l.usePolicy("garage-storage-0")
+	planner := garagecontroller.Reconciler{
+		Client: client.NewDryRunClient(l.Client), Live: l.Client, Clock: l.clock, DefaultImage: image,
+	}
+	for _, replicas := range []int32{3, 5} {
+		planned := cluster.DeepCopy()
+		planned.Spec.Storage.Replicas = &replicas
+		l.Expect(planner.Preview(t.Context(), planned, nil)).To(gomega.ContainElement(
+			gomega.HaveField("Reason", gomega.MatchRegexp(`up to [\d.]+ MiB in \d{2,3} blocks`))))
+	}
 	l.scale(cluster, 2)
 	l.waitForReason(cluster, v1beta2.ConditionStorageScaleDownBlocked, v1beta2.ReasonWouldDropBelowReplicationFactor)
 	l.scale(cluster, 3)

@@ -74,7 +74,7 @@ func newFixture(t *testing.T) *fixture {
 	program, err := realgarage.ShortDelay()
 	f.Must(err)
 	if !tier.Full() { // the prebuilt Garage reports a commit instead of a version, but answers slowly
-		program = cmp.Or(os.Getenv("HOLDFAST_GARAGE_PREBUILT"), program)
+		program.Path = cmp.Or(os.Getenv("HOLDFAST_GARAGE_PREBUILT"), program.Path)
 	}
 	f.plugin, err = client.New(config, client.Options{Scheme: kube.Scheme})
 	f.Must(err)

@@ -112,7 +112,7 @@ func TestDrainConditions(t *testing.T) {
 					Progress: drain.Progress{Files: fact.Known(uint64(0))},
 				}}
 			},
-			"False Draining: " + name(2) + " is draining, phase WaitingForBlockGC, no metadata rows left. " +
+			"False Draining: " + name(2) + " is draining, phase WaitingForBlockGC. " +
 				"Waiting: the operator is taking the next step. To cancel the drain, remove its annotation: " +
 				"kubectl annotate garagenode " + name(2) + " -n ns garage.rajsingh.info/drain-",
 			"False Preparing: ", "False ScaleDownSafe", false,
