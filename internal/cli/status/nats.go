@@ -101,6 +101,7 @@ func (c *Cluster) warnOfDeletedPVCs(ctx context.Context, reader client.Reader, r
 func natsMember(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) Member {
 	member := Member{
 		Name: server.Name, Ready: ptr.Deref(server.Ready, false), Version: server.Version, Problem: server.Message,
+		Zone: server.Zone,
 	}
 	switch server.Name {
 	case cluster.SpareServer:

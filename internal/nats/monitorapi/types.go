@@ -37,6 +37,9 @@ type Varz struct {
 	MQTT      ListenerVarz `json:"mqtt,omitzero"`
 }
 
+// TagZone is the prefix of the server tag that names a zone.
+const TagZone = "zone:"
+
 // ClusterVarz is the route listener section of /varz.
 type ClusterVarz struct {
 	// CertificateNotAfter is the expiry time of the route certificate, or zero without TLS.

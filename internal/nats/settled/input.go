@@ -88,6 +88,8 @@ type ServerFacts struct {
 	Gateway bool
 	// Cordoned is true if the server has the tag monitorapi.TagCordoned.
 	Cordoned bool
+	// Zone is the value of the server's tag monitorapi.TagZone, in lower case. UniqueTag is that of monitorapi.Limits.
+	Zone, UniqueTag string
 	// Start is when the process started.
 	Start time.Time
 	// Uptime is measured by the server's own clock.

@@ -129,6 +129,7 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 		ClientCertNotAfter: varz.CertificateNotAfter, RouteCertNotAfter: varz.Cluster.CertificateNotAfter,
 		ListenerCertNotAfter: varz.ListenerExpiry(), Gateway: varz.Gateway.Port != 0,
 		Cordoned: slices.Contains(varz.Tags, monitorapi.TagCordoned), AccountsRevision: varz.Metadata[AccountsRevisionKey],
+		Zone: zoneOf(varz.Tags),
 	}}
 	if r.jetstream {
 		if err := r.readJetStream(ctx, target.At, &answer); err != nil {
@@ -174,6 +175,7 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 		if offset == 0 {
 			total = page.Total
 			into.JetStreamUp = !page.Disabled
+			into.UniqueTag = page.Config.UniqueTag
 			into.Memory = Store{Used: int64(page.Memory), Reserved: int64(page.ReservedMemory), Limit: page.Config.MaxMemory}
 			into.File = Store{Used: int64(page.Storage), Reserved: int64(page.ReservedStorage), Limit: page.Config.MaxStorage}
 			into.addMeta(page.Meta)

@@ -1,6 +1,11 @@
 package settled
 
-import "github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+import (
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+)
 
 // AccountsRevisionKey is the key of server_metadata under which a server reports the revision of its static accounts.
 const AccountsRevisionKey = "accounts_revision"
@@ -8,7 +13,7 @@ const AccountsRevisionKey = "accounts_revision"
 // MaxReserved caps reservations, so that their sums do not overflow.
 const MaxReserved = 1 << 55
 
-// A StoredStream is what a stream needs from the limits of its account.
+// A StoredStream is what a stream needs from the limits of its account, and from its servers.
 type StoredStream struct {
 	Account, Name string
 	// Reserved is max_bytes for all replicas together, or 0. Memory is true if that is memory instead of disk space.
@@ -16,12 +21,32 @@ type StoredStream struct {
 	Memory   bool
 	// Consumers is the larger of the stream's max_consumers and its number of consumers.
 	Consumers int
+	// Replicas is the configured replica count, and ZoneTags are the placement tags that require or exclude a zone.
+	Replicas int
+	ZoneTags []string
+}
+
+// AllowsZone reports whether the stream's placement tags admit a server in the zone.
+func (s StoredStream) AllowsZone(zone string) bool {
+	return lists.All(s.ZoneTags, func(tag string) bool {
+		name, excluded := strings.CutPrefix(tag, "!")
+		return strings.EqualFold(name, monitorapi.TagZone+zone) != excluded
+	})
+}
+
+func isZoneTag(tag string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(tag, "!"), monitorapi.TagZone)
+}
+
+func zoneOf(tags []string) string {
+	return strings.TrimPrefix(lists.FirstOrZero(tags, isZoneTag), monitorapi.TagZone)
 }
 
 func storedStream(account string, stream monitorapi.Stream) StoredStream {
 	out := StoredStream{Account: account, Name: stream.Name, Consumers: stream.State.Consumers}
 	if config := stream.Config; config != nil {
 		out.Memory, out.Consumers = config.Storage == "memory", max(out.Consumers, config.MaxConsumers)
+		out.Replicas, out.ZoneTags = config.Replicas, lists.Filter(config.Placement.Tags, isZoneTag)
 		out.Reserved = min(max(config.MaxBytes, 0), MaxReserved) * int64(max(config.Replicas, 1))
 	}
 	return out

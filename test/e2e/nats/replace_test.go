@@ -154,7 +154,7 @@ func (r replacement) untilReplaced(server string, volume types.UID) {
 	_, err := r.UntilCluster(r.Context(), 15*time.Minute, r.Namespace, "demo", "done with the replacement",
 		func(cluster *v1beta1.NatsCluster) (bool, string) {
 			done, state := framework.UpToDate(cluster)
-			return done && len(cluster.Status.Removals) == 0 && len(cluster.Status.Servers) == 3, state
+			return done && len(cluster.Status.Removals) == 0 && len(cluster.Status.Servers) == int(cluster.Spec.Replicas), state
 		})
 	if r.Must(err); r.volume(server) == volume {
 		r.Fatalf("%s kept its PVC", server)

@@ -182,11 +182,11 @@ func (l *lab) checkObservedGeneration() {
 // shippedUser returns a user with exactly the RBAC permissions of the chart's ServiceAccount.
 func (l *lab) shippedUser(o controllerOptions) (config *rest.Config, namespaces []string) {
 	l.Helper()
-	rules, _ := env.ControllerRules(l.TB, "holdfast-nats", "cluster")
+	rules, clusterWide := env.ControllerRules(l.TB, "holdfast-nats", "cluster")
 	if o.everywhere {
-		return l.Env.UserWithRole(l.TB, &rbacv1.ClusterRole{Rules: rules}), nil
+		return l.Env.UserWithRole(l.TB, &rbacv1.ClusterRole{Rules: slices.Concat(rules, clusterWide)}), nil
 	}
-	var roles []client.Object
+	roles := []client.Object{&rbacv1.ClusterRole{Rules: clusterWide}}
 	for _, namespace := range []string{l.Namespace, o.also} {
 		if namespace != "" {
 			namespaces = append(namespaces, namespace)

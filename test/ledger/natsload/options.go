@@ -51,6 +51,8 @@ func (c Config) options() ([]nats.Option, error) {
 			options = append(options, nats.UserCredentials(path))
 		case "ca.crt":
 			options = append(options, nats.RootCAs(path))
+		case "tls.crt":
+			options = append(options, nats.ClientCert(path, filepath.Join(c.Access, "tls.key")))
 		}
 	}
 	return options, nil

@@ -19,7 +19,8 @@ type Config struct {
 	run.Config
 	// URL is one or more NATS URLs, comma separated.
 	URL string
-	// Access is an optional directory with user.creds, ca.crt or both. Without ca.crt, the system roots are used.
+	// Access is an optional directory with any of user.creds, tls.crt with tls.key, and ca.crt, without which the system
+	// roots are used.
 	Access string
 	// Streams and Counters are the numbers to create, and Replicas is their replication factor. Each counter has two
 	// writers.

@@ -19,6 +19,8 @@ const (
 	// ConditionReplicasColocated warns that replicas of the same data can be on one Kubernetes Node. It is absent
 	// otherwise.
 	ConditionReplicasColocated = "ReplicasColocated"
+	// ConditionZoneRedundant reports whether every stream would survive the loss of a zone. It needs spec.zones.
+	ConditionZoneRedundant = "ZoneRedundant"
 	// ConditionGatewaysConnected reports whether every remote member of the supercluster is connected.
 	ConditionGatewaysConnected = "GatewaysConnected"
 	// ConditionLeafnodesConnected reports whether every server is connected to every leaf remote.
@@ -218,6 +220,16 @@ const (
 	ReasonRetiringOldCA = "RetiringOldCA"
 	// ReasonAwaitingConfirmation (True) means that the user must confirm the state of the other supercluster members.
 	ReasonAwaitingConfirmation = "AwaitingConfirmation"
+)
+
+// Reasons for the ZoneRedundant condition.
+const (
+	// ReasonSpreadOverZones (True) means that every stream keeps its quorum without any one zone.
+	ReasonSpreadOverZones = "SpreadOverZones"
+	// ReasonQuorumNeedsZone (False) means that the loss of one zone would stop a stream or the meta group.
+	ReasonQuorumNeedsZone = "QuorumNeedsZone"
+	// ReasonZoneUnknown (Unknown) means that the zone or the streams of a server are unknown. Progressing also uses it.
+	ReasonZoneUnknown = "ZoneUnknown"
 )
 
 // ReasonNoEffect is the reason of the SettingsIgnored condition.

@@ -76,6 +76,12 @@ const (
 	// AnnotationEncryptionKey is the fingerprint of a Pod's JetStream encryption key. On a PVC, it lists those of the
 	// keys that its data may have. The controller refuses to start a server that lacks one of them.
 	AnnotationEncryptionKey = "cluster.nats.mikluko.io/encryption-key"
+	// AnnotationZone is a server's zone on its ConfigMap, and the zone that a replacement required on a Pod template.
+	AnnotationZone = "cluster.nats.mikluko.io/zone"
+	// AnnotationZoneLabel records spec.zones.nodeLabel on a ConfigMap.
+	AnnotationZoneLabel = "cluster.nats.mikluko.io/zone-label"
+	// AnnotationZoneSpread records spec.zones.spreadReplicas on a ConfigMap.
+	AnnotationZoneSpread = "cluster.nats.mikluko.io/zone-spread"
 	// AnnotationLeafRemotes lists on a ConfigMap the NatsConnection of each leaf remote, in order, as namespace/name.
 	AnnotationLeafRemotes = "cluster.nats.mikluko.io/leaf-remotes"
 	// AnnotationWithdrawn records on a ConfigMap when and which leaf remotes were removed for lack of a grant. It stays

@@ -82,6 +82,19 @@ type NatsClusterStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	SpareServer string `json:"spareServer,omitempty"`
+	// spareZone is the zone in which spareServer is created, with spec.zones.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	SpareZone string `json:"spareZone,omitempty"`
+	// notZoneRedundant lists up to 64 streams, as ACCOUNT/STREAM, that the loss of one zone would stop. The entry "meta"
+	// stands for the meta group. It needs spec.zones, and is not updated while the condition ZoneRedundant is Unknown.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=512
+	NotZoneRedundant []string `json:"notZoneRedundant,omitempty"`
 	// jetstream is the state of JetStream. It is absent if JetStream is disabled.
 	// +optional
 	JetStream *JetStreamStatus `json:"jetstream,omitempty"`
@@ -321,6 +334,11 @@ type ServerStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	Version string `json:"version,omitempty"`
+	// zone is the last known value of spec.zones.nodeLabel on the server's Node.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Zone string `json:"zone,omitempty"`
 	// ready reports whether the server's Pod is Ready and the server reports no write error.
 	// +required
 	Ready *bool `json:"ready,omitempty"`

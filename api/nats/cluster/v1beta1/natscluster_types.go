@@ -63,6 +63,8 @@ type NatsClusterList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.systemUser) || !has(self.auth)",message="systemUser cannot be combined with auth; use auth.systemCredentials"
 // +kubebuilder:validation:XValidation:rule="!has(self.monitor) || !has(self.monitor.networkPolicy) || self.monitor.networkPolicy || ((!has(self.clientsFrom) || size(self.clientsFrom) == 0) && (!has(self.gateway) || !has(self.gateway.from) || size(self.gateway.from) == 0) && (!has(self.leafnodes) || !has(self.leafnodes.from) || size(self.leafnodes.from) == 0) && (!has(self.websocket) || !has(self.websocket.from) || size(self.websocket.from) == 0) && (!has(self.mqtt) || !has(self.mqtt.from) || size(self.mqtt.from) == 0))",message="clientsFrom and a listener's from need the NetworkPolicy, so the ports would stay open; remove them or monitor.networkPolicy"
 // +kubebuilder:validation:XValidation:rule="!has(self.staticAuth) || !has(self.auth)",message="set at most one of auth and staticAuth"
+// +kubebuilder:validation:XValidation:rule="!has(self.zones) || (has(self.jetstream) && self.replicas > 1)",message="zones requires jetstream and more than one server"
+// +kubebuilder:validation:XValidation:rule="!has(self.zones) || !has(self.gateway) || has(self.zones.spreadReplicas)",message="with a gateway, set zones.spreadReplicas: false until every member of the supercluster has zone tags, and then true; a meta leader that spreads replicas places no stream on a server without one"
 type NatsClusterSpec struct {
 	// version is the nats-server version and image tag, a semantic version of at least 2.15.0. An update can move up or
 	// down by one minor version and cannot change the major version. Changing it restarts the servers one at a time.
@@ -103,6 +105,11 @@ type NatsClusterSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.matches(r'[^\\w.-]'))",message="serverTags keys may contain only A-Z a-z 0-9 _ . -"
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !self[k].matches(r'[^\\w.-]'))",message="serverTags values may contain only A-Z a-z 0-9 _ . -"
 	ServerTags map[string]string `json:"serverTags,omitempty"`
+
+	// zones tags each server with the zone of its Node, and places the replicas of a stream in different zones. It needs
+	// a system user. Disabled by default.
+	// +optional
+	Zones Zones `json:"zones,omitzero"`
 
 	// podTemplate is merged into the generated Pod template. Changing it restarts the servers one at a time.
 	// +optional
@@ -446,6 +453,12 @@ type Monitor struct {
 	// to true. Mutable.
 	// +optional
 	NetworkPolicy *bool `json:"networkPolicy,omitempty"`
+	// from lists additional peers that the NetworkPolicy allows to reach the monitoring port, such as KEDA. They can
+	// read the names and statistics of every account's streams and clients. Mutable.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	From []networkingv1.NetworkPolicyPeer `json:"from,omitempty"`
 }
 
 // ListenerTLS names the certificate of the client listener.

@@ -118,8 +118,8 @@ func streamsOf(snap observe.Snapshot) map[string]settled.StoredStream {
 			continue
 		}
 		for _, name := range observe.LastSeen(snap.Cluster, server.Name).UnreplicatedStreams {
-			if account, stream, whole := strings.Cut(name, "/"); whole {
-				found[name] = cmp.Or(found[name], settled.StoredStream{Account: account, Name: stream})
+			if account, stream, whole := strings.Cut(name, "/"); whole && found[name].Name == "" {
+				found[name] = settled.StoredStream{Account: account, Name: stream}
 			}
 		}
 	}

@@ -35,6 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/trust"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/zones"
 )
 
 // reconciliation is the state of one reconcile or preview. The steps in this file pass results as arguments. They copy
@@ -70,6 +71,8 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 	snap := rc.env.NATS.Snapshot(ctx, rc.Client)
 	tracker, _ := rc.trackers.LoadOrStore(client.ObjectKeyFromObject(rc.cluster), &damage.Tracker{})
 	rc.report.Damage = tracker.(*damage.Tracker).Observe(snap, rc.Clock.Now())
+	located := zones.Read(ctx, rc.Live, snap)
+	rc.report.Zones = located
 	if rc.report.Servers, rc.report.Settled = snap.Servers, snap.Settled; cancellation.Stops() {
 		return cancellation
 	}
@@ -77,7 +80,7 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 	if rc.report.Deletion, out = deletion.Run(ctx, rc.env, snap); out.Stops() { // before any server is created
 		return out
 	}
-	certs, out := rc.converge(ctx, snap)
+	certs, out := rc.converge(ctx, snap, located)
 	rc.report.Rotations = certificates.RenewIfStopped(ctx, rc.env, snap, certs, out)
 	return out
 }
@@ -85,7 +88,7 @@ func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 // converge validates the spec, creates what is missing and updates the servers. It returns the certificates that it got
 // as far as reading.
 func (rc *reconciliation) converge(
-	ctx context.Context, snap observe.Snapshot,
+	ctx context.Context, snap observe.Snapshot, located zones.Result,
 ) (certs certificates.Result, _ outcome.Outcome) {
 	if out := reclaim.Run(ctx, rc.env, snap); out.Stops() {
 		return certs, out
@@ -105,7 +108,7 @@ func (rc *reconciliation) converge(
 	if rc.report.Repair, out = (repair.Actor{Env: rc.env, Journal: rc.journalRepair}).Run(ctx, snap); out.Stops() {
 		return certs, out
 	}
-	spec, out := rc.resolve(ctx, snap, static)
+	spec, out := rc.resolve(ctx, snap, static, located)
 	if out.Stops() {
 		return certs, out
 	}
@@ -178,7 +181,7 @@ type resolved struct {
 
 // resolve reads the references. It rejects an unsupported change before any object, even a certificate, is written.
 func (rc *reconciliation) resolve(
-	ctx context.Context, snap observe.Snapshot, static accounts.Result,
+	ctx context.Context, snap observe.Snapshot, static accounts.Result, located zones.Result,
 ) (spec resolved, out outcome.Outcome) {
 	spec.conflict = static.Conflict
 	connections := links.Observe(ctx, rc.env, snap)
@@ -186,6 +189,7 @@ func (rc *reconciliation) resolve(
 	spec.Input = render.Input{
 		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter, StoreCheckImage: rc.StoreCheckImage,
 		Expanding: storage.SmallestUndersized(rc.cluster, snap.Known()), AccountsRevision: static.Revision,
+		Zones: located.Of,
 	}
 	if spec.Trust, out = trust.Run(ctx, rc.env, snap); out.Stops() {
 		return spec, out
@@ -212,7 +216,7 @@ func (rc *reconciliation) resolve(
 		return spec, out
 	}
 	spec.generatesUsers = rendered.GeneratesUsers
-	return spec, step.Block(rc.plan(snap, spec, *rendered).Blocker)
+	return spec, step.Block(step.First(rc.plan(snap, spec, *rendered).Blocker, located.Check(snap)))
 }
 
 // plan returns the servers to create, or the first check that blocks the spec.

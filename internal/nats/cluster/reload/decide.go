@@ -88,7 +88,7 @@ func (in Input) need(wanted render.Server, server observe.Server, now time.Time)
 		return Restart, reason
 	}
 	switch {
-	case state.revision != in.Rendered.Revision, in.edited(changed):
+	case state.revision != in.Rendered.Revision, in.edited(changed), in.missedZone(server, state):
 		return Reload, ""
 	case !in.Configs[server.Name]:
 		return Rewrite, ""
@@ -98,6 +98,24 @@ func (in Input) need(wanted render.Server, server observe.Server, now time.Time)
 		return Restart, "the process started with a manually edited configuration"
 	}
 	return Nothing, ""
+}
+
+// hasZone reports whether the process has the zone in its ConfigMap, which the revision does not cover.
+func hasZone(server observe.Server, process settled.ServerFacts) bool {
+	zone := server.ConfigMap.Annotations[v1beta1.AnnotationZone]
+	return zone == "" || strings.EqualFold(zone, process.Zone)
+}
+
+// isLoaded reports whether the process runs its ConfigMap, including the zone.
+func isLoaded(server observe.Server, process settled.ServerFacts) bool {
+	return hasLoaded(server, process, server.ConfigMap) && hasZone(server, process)
+}
+
+// missedZone reports whether the process started before the kubelet had its zone, and no reload is pending.
+func (in Input) missedZone(server observe.Server, state applyState) bool {
+	process, answers := in.Processes[server.Name]
+	return answers && state.apply != v1beta1.ApplyReload && process.ConfigRevision == state.revision &&
+		!hasZone(server, process)
 }
 
 // edited reports whether a manual ConfigMap edit can be reverted by a reload. At the target revision, any difference is
@@ -266,7 +284,7 @@ func (in Input) confirm(server observe.Server, state applyState, now time.Time) 
 	current := in.certificatesCurrent(process)
 	late := answers && now.Sub(state.since) > Window
 	switch {
-	case answers && current && hasLoaded(server, process, server.ConfigMap):
+	case answers && current && isLoaded(server, process):
 		return Nothing, ""
 	case late && process.ConfigRevision != state.revision:
 		return Restart, "reload failed: the server did not load its new configuration within three minutes"

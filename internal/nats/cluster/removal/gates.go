@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -296,5 +297,9 @@ func (v *view) notEvacuated() wait.Wait {
 
 func (v *view) underReplicated() wait.Wait {
 	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || len(g.Servers) < g.Replicas })
-	return GatePlaced.If(len(groups) > 0, "waiting for all replicas of "+msgfmt.Names(groups)).With(checkPlacement)
+	w := GatePlaced.If(len(groups) > 0, "waiting for all replicas of "+msgfmt.Names(groups)).With(checkPlacement)
+	if zones.Enforced(v.Settled) { // NATS tries a server when it joins, which can be before it has its zone
+		return w.With(wait.Do(`If a zone was added, run "nats server cluster step-down" as a system user`))
+	}
+	return w
 }

@@ -40,6 +40,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -124,7 +125,7 @@ func Decide(in Input, now metav1.Time) Plan {
 	if name := v.choose(); name != "" {
 		v.server = in.Servers.Get(name)
 		plan = v.step()
-		plan.Server, plan.NeededForQuorum = name, v.neededForQuorum()
+		plan.Server, plan.NeededForQuorum = v.server.Name, v.neededForQuorum()
 	} else {
 		plan.Server, v.spare = v.spare, "" // the spare, if any, becomes surplus
 	}
@@ -181,7 +182,7 @@ func (v *view) step() Plan {
 	case entry == nil || entry.Phase == v1beta1.RemovalRequested:
 		return v.start()
 	case entry.Phase == v1beta1.RemovalEvacuating:
-		plan := v.evacuate()
+		plan := v.evacuate(entry)
 		plan.Cordon, plan.Wait = v.needsCordon(), plan.Wait.With(v.otherSource()...)
 		return plan
 	case entry.Phase == v1beta1.RemovalRemoved:
@@ -220,6 +221,9 @@ func (v *view) start() Plan {
 	if w := v.cannotStart(); w.Blocks() {
 		return Plan{Wait: w}
 	}
+	if w := v.stranded(); w.Blocks() {
+		return v.provideZone(w)
+	}
 	if v.needsSpare() {
 		return v.addSpare()
 	}
@@ -231,7 +235,7 @@ func (v *view) addSpare() Plan {
 	return Plan{}
 }
 
-func (v *view) evacuate() Plan {
+func (v *view) evacuate(entry *v1beta1.RemovalStatus) Plan {
 	if w := v.unsafe(); w.Blocks() {
 		return Plan{Wait: w}
 	}
@@ -241,9 +245,14 @@ func (v *view) evacuate() Plan {
 	if w := v.tooManyReplicas(); w.Blocks() {
 		return Plan{Wait: w}
 	}
+	if w := v.stranded(); w.Blocks() {
+		return v.provideZone(w)
+	}
 	if w := v.notEvacuated(); w.Blocks() {
 		plan := Plan{Wait: w}
-		if len(v.groups(func(g settled.PlacedGroup) bool { return g.Includes(v.server.Name) && !g.Moving })) > 0 {
+		// The zone of a spare must have reached the meta leader.
+		early := zones.Enforced(v.Settled) && v.now.Sub(entry.Since.Time) < cordonDelay
+		if !early && len(v.groups(func(g settled.PlacedGroup) bool { return g.Includes(entry.Name) && !g.Moving })) > 0 {
 			plan.Action = Evacuate
 		}
 		return plan
@@ -326,7 +335,7 @@ func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 		return Plan{Wait: observe.GateSettled.Closed(v.Settled.Message)}
 	}
 	if w := v.underReplicated(); w.Blocks() {
-		return Plan{Wait: w}
+		return Plan{Wait: step.First(v.checkZones(v.Servers.Names(), v.Servers.Existing().Names()), w)}
 	}
 	return v.finish()
 }

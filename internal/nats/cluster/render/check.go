@@ -141,6 +141,7 @@ func checkMetadata(path string, metadata v1beta1.EmbeddedObjectMetadata) error {
 func checkPeers(cluster *v1beta1.NatsCluster) error {
 	lists := map[string][]networkingv1.NetworkPolicyPeer{
 		"exporter.from": cluster.Spec.Exporter.From, "clientsFrom": cluster.Spec.ClientsFrom,
+		"monitor.from": cluster.Spec.Monitor.From,
 	}
 	for _, l := range Listeners(cluster) {
 		lists[l.Name+".from"] = l.From

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
 // metadataRevision is the key of server_metadata under which a server reports the revision that it runs:
@@ -73,6 +74,7 @@ type jetStreamConfig struct {
 	MaxMemoryStore int64  `json:"max_memory_store,omitempty"`
 	MaxFileStore   int64  `json:"max_file_store,omitempty"`
 	SyncInterval   string `json:"sync_interval,omitempty"`
+	UniqueTag      string `json:"unique_tag,omitempty"`
 }
 
 // configFor returns one server's configuration, without the revision.
@@ -111,6 +113,9 @@ func configFor(p plan, ordinal int) config {
 			MaxMemoryStore: p.limits.memory,
 			MaxFileStore:   p.limits.file,
 			SyncInterval:   syncInterval(p.cluster.Spec.JetStream),
+		}
+		if p.cluster.Spec.Zones.Spreads() {
+			out.JetStream.UniqueTag = monitorapi.TagZone
 		}
 	}
 	if p.trust != nil {

@@ -193,6 +193,9 @@ func extraProblem(path, key string, value any, generated object) string {
 		if slices.Contains(managedSectionKeys, strings.ToLower(inner)) {
 			return key + "." + inner + managed
 		}
+		if strings.EqualFold(inner, "unique_tag") {
+			return key + ".unique_tag needs a tag that differs between the servers; remove it and use spec.zones"
+		}
 	}
 	return ""
 }

@@ -26,7 +26,10 @@ func Ignored(cluster *v1beta1.NatsCluster) (clauses []string) {
 		"exporter.resources": exporter.Resources != nil, "exporter.podMonitor": exporter.PodMonitor != nil,
 	})
 	add(!defaultTrue(spec.Monitor.NetworkPolicy), "without the NetworkPolicy the port is open to every peer",
-		map[string]bool{"exporter.from": len(exporter.From) > 0 && defaultTrue(exporter.Enabled)})
+		map[string]bool{
+			"exporter.from": len(exporter.From) > 0 && defaultTrue(exporter.Enabled),
+			"monitor.from":  len(spec.Monitor.From) > 0,
+		})
 	add(spec.Replicas == 1, "a single server has no routes", map[string]bool{
 		"routes.tls.secretRef": routes.SecretRef.Name != "", "routes.tls.certManager": routes.CertManager != nil,
 	})

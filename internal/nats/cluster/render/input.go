@@ -36,6 +36,8 @@ type Input struct {
 	Leaving []int
 	// Cordoned names the server that must get no new streams because it is being replaced, or is "".
 	Cordoned string
+	// Zones maps server names to their zones, which are not part of the revision.
+	Zones map[string]string
 	// ListenerTLS is like ClientTLS, for the optional listeners by name.
 	ListenerTLS map[string]*Certificate
 	// LeafRemotes are the resolved spec.leafRemotes.

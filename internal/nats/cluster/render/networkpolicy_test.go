@@ -104,6 +104,10 @@ func TestNetworkPolicyAdmits(t *testing.T) {
 			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) { spec.Exporter.From = scrape },
 			map[int32]string{client: all, route: "---y--", monitor: "--y---", metrics: "yyy---", other: none},
 		},
+		"monitor.from": {
+			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) { spec.Monitor.From = scrape[:1] },
+			map[int32]string{client: all, route: "---y--", monitor: "-yy---", metrics: "--y---", other: none},
+		},
 		"clientsFrom": {
 			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 				spec.ClientsFrom, spec.WebSocket = scrape[:1], &v1beta1.AdvertisedListener{}

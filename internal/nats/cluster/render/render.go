@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
 // plan is the validated Input with its derived values.
@@ -80,6 +81,9 @@ func Render(in Input) (Output, error) {
 	if err := cmp.Or(p.checkPreloads(), p.planSections(in)); err != nil {
 		return Output{}, err
 	}
+	if err := p.checkZones(); err != nil {
+		return Output{}, err
+	}
 	servers := make([]Server, Size(p.cluster))
 	configs := make([]config, len(servers))
 	for ordinal := range servers {
@@ -93,11 +97,16 @@ func Render(in Input) (Output, error) {
 	}
 	revision := revisionOf(p, servers)
 	for ordinal := range servers {
+		zone := in.Zones[servers[ordinal].Name]
+		if zone != "" {
+			configs[ordinal].ServerTags = append(configs[ordinal].ServerTags, monitorapi.TagZone+zone)
+		}
 		configs[ordinal].ServerMetadata = map[string]string{metadataRevision: revision}
 		configs[ordinal].ResolverPreload = podspec.Overlay(p.preloads, p.trust.preload())
 		servers[ordinal].Config = p.encode(configs[ordinal])
 		servers[ordinal].ConfigMap = configMap(p, servers[ordinal].Name, servers[ordinal].Config)
 		stamp(&servers[ordinal], revision)
+		recordZone(servers[ordinal].ConfigMap, p.cluster.Spec.Zones, zone)
 		if server := &servers[ordinal]; server.Name == in.Cordoned {
 			server.ConfigMap, _ = Cordon(server.ConfigMap) // the rendered configuration is valid
 			server.Config = []byte(server.ConfigMap.Data[ConfigKey])

@@ -72,9 +72,9 @@ func DisruptionBudget(cluster *v1beta1.NatsCluster) *policyv1.PodDisruptionBudge
 }
 
 // networkPolicy admits routes from the servers, and clients from the peers that the spec lists or else from anywhere.
-// The unauthenticated monitoring port is open only to the controller's namespace. The exporter serves the same data, so
-// its port additionally admits only spec.exporter.from. Loopback traffic and kubelet probes are not subject to the
-// policy.
+// The unauthenticated monitoring port is open only to the controller's namespace and spec.monitor.from. The exporter
+// serves the same data, so its port admits only that namespace and spec.exporter.from. Loopback traffic and kubelet
+// probes are not subject to the policy.
 func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 	var controller []networkingv1.NetworkPolicyPeer
 	if p.controllerNamespace != "" {
@@ -88,8 +88,8 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 	rules := append(listenerRules(p, controller),
 		networkingv1.NetworkPolicyIngressRule{Ports: policyPort(portRoute), From: servers})
 	// A rule without peers admits all traffic, so omit it instead.
-	if len(controller) > 0 {
-		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(PortMonitor), From: controller})
+	if monitors := slices.Concat(controller, p.cluster.Spec.Monitor.From); len(monitors) > 0 {
+		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(PortMonitor), From: monitors})
 	}
 	scrapers := append(slices.Clip(controller), p.cluster.Spec.Exporter.From...)
 	if p.exporter.enabled && len(scrapers) > 0 {

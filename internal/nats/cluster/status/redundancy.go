@@ -4,6 +4,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -23,4 +25,39 @@ func colocation(r Report, servers observe.Servers) []metav1.Condition {
 	return []metav1.Condition{
 		condition(v1beta1.ConditionReplicasColocated, metav1.ConditionTrue, v1beta1.ReasonSharedNode, warning),
 	}
+}
+
+// The limits of status.notZoneRedundant.
+const maxAtRisk, maxAtRiskLength = 64, 512
+
+// zoneStatus sets status.notZoneRedundant, and returns the ZoneRedundant condition if it applies.
+func zoneStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Condition {
+	if r.Cluster.Spec.Zones.NodeLabel == "" {
+		next.NotZoneRedundant = nil
+		return nil
+	}
+	is := func(value metav1.ConditionStatus, reason, message string) []metav1.Condition {
+		return []metav1.Condition{condition(v1beta1.ConditionZoneRedundant, value, reason, message)}
+	}
+	snap := r.snapshot()
+	if r.Zones.Wait.Blocks() || !r.Settled.Known || !lists.All(snap.Known().Running().Names(), snap.Reports) {
+		return is(metav1.ConditionUnknown, v1beta1.ReasonZoneUnknown, "The zone or the streams of a server are unknown.")
+	}
+	names := lists.Map(r.Zones.AtRisk(snap), func(name string) string { return msgfmt.Truncate(name, maxAtRiskLength) })
+	if next.NotZoneRedundant = names[:min(len(names), maxAtRisk)]; len(names) == 0 {
+		return is(metav1.ConditionTrue, v1beta1.ReasonSpreadOverZones, "Every stream keeps its quorum without any one zone.")
+	}
+	return is(metav1.ConditionFalse, v1beta1.ReasonQuorumNeedsZone, "The loss of one zone would stop "+
+		msgfmt.Names(names)+". Each needs members in three zones, with fewer than half of them in any one.")
+}
+
+// spareZone returns status.spareZone: the zone of the server for which the spare was added.
+func spareZone(r Report) string {
+	switch r.Removal.Spare {
+	case "":
+		return ""
+	case r.Cluster.Status.SpareServer:
+		return r.Cluster.Status.SpareZone
+	}
+	return r.Zones.Of[r.Removal.Server]
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -53,6 +54,8 @@ type Report struct {
 	Rendered *render.Output
 	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
+	// Zones has the zone of each server.
+	Zones zones.Result
 	// Workload lists the servers to create.
 	Workload workload.Plan
 	// Expansion lists the PVCs that have yet to grow.
@@ -99,6 +102,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	}
 	next.NeverReady, next.RetainedData = neverReady(r)
 	if r.Removal != nil {
+		next.SpareZone = spareZone(r)
 		next.Removals, next.SpareServer = r.Removal.Journal, r.Removal.Spare
 	}
 	if next.DamagedStreams = r.Damage.Streams; r.Repair != nil {
@@ -120,6 +124,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	wanted := append([]metav1.Condition{withQuorum(ready(r, next), r, next, now), settledCondition(r), progress},
 		kstatusConditions(progress, next.Waits)...)
 	wanted = append(wanted, optionalStatus(r, &next)...)
+	wanted = append(wanted, zoneStatus(r, &next)...)
 	wanted = slices.Concat(wanted, agreement(r), colocation(r, servers), notices(r, next.Waits))
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
 	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {
@@ -214,6 +219,9 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 	for _, name := range names {
 		entry := observe.LastSeen(r.Cluster, name)
 		entry.Name = name
+		if entry.Zone = cmp.Or(r.Zones.Of[name], entry.Zone); r.Zones.Of == nil {
+			entry.Zone = ""
+		}
 		entry.Message = msgfmt.Truncate(whyUnready(r, servers.Get(name)), 1024)
 		entry.Ready = new(entry.Message == "")
 		entry.Joining, entry.Unsettled = trueOrNil(isJoining(r, entry)), trueOrNil(r.Settled.Concerns(name))

@@ -53,6 +53,9 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 		of(opCARotation, r.Rotations...),
 		of(opDeletion, r.Deletion.Wait),
 		wait.Operation{Name: opWithdrawal, Step: msgfmt.Names(open.Members)}.Waits(open))
+	if !r.Blocker.Blocks() {
+		waits = append(waits, of(opReload, r.Zones.Wait)...)
+	}
 	if !wait.Has(changes, removal.GateLeftover) {
 		waits = append(waits, of(opCleanup, removal.Leftover(r.Cluster.Namespace, next.LeftoverPVCs...))...)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/zones"
 )
 
 // Input is the observed state that Decide uses.
@@ -147,6 +148,7 @@ func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (
 	}
 	PreservePVCTemplates(out, snap.Known())
 	addStoreChecks(out, snap.Known(), in.StoreCheckImage)
+	zones.Schedule(out, snap)
 	return &out, outcome.Continue()
 }
 

@@ -13,6 +13,7 @@ import (
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -56,4 +57,16 @@ func (d Damage) Includes(cluster, stream string, created v1beta1.Timestamp) bool
 			return s.Stream == stream && s.Created == string(created)
 		}))
 	})
+}
+
+// Zones maps servers to their zones, if only one NatsCluster has the name and it spreads replicas.
+func (d Damage) Zones(cluster string) map[string]string {
+	zones := map[string]string{}
+	named := lists.Filter(d, func(c clusterv1beta1.NatsCluster) bool { return c.Name == cluster })
+	if len(named) == 1 && named[0].Spec.Zones.Spreads() {
+		for _, server := range named[0].Status.Servers {
+			zones[server.Name] = server.Zone
+		}
+	}
+	return zones
 }

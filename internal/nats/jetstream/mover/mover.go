@@ -361,11 +361,12 @@ func condition(conditionType string, isTrue bool, reason, message string) metav1
 	return c
 }
 
-// markDamage adds the damage that the NatsCluster reports, which one observation can miss.
+// markDamage adds the damage that the NatsCluster reports, which one observation can miss, and its zones.
 func (p *pass) markDamage(ctx context.Context, cluster string, groups []*placement.Group) error {
 	reported, err := p.options.Access.ReadDamage(ctx, p.conn, p.key.Namespace)
+	zones := reported.Zones(cluster)
 	for _, g := range groups {
-		g.Damaged = g.Damaged || reported.Includes(cluster, g.Stream, g.Config.Created)
+		g.Damaged, g.Zones = g.Damaged || reported.Includes(cluster, g.Stream, g.Config.Created), zones
 	}
 	return err
 }

@@ -134,11 +134,17 @@ func nextReplicaMove(servers []Server, groups []*Group) (best v1beta1.Move) {
 //
 // The follower of two replicas stays. The new one would copy the leader, including damage that it has not noticed.
 func (g *Group) canMove(from string, to Server, servers map[string]Server) bool {
-	if len(g.Members) == 2 && from != g.Leader || slices.Contains(g.Members, to.Name) || !to.accepts(g.Config) {
-		return false
+	return (len(g.Members) != 2 || from == g.Leader) && !slices.Contains(g.Members, to.Name) && to.accepts(g.Config) &&
+		g.staysSpread(from, to, servers)
+}
+
+// staysSpread reports whether the target differs in its unique tag, if one applies, from the members that stay.
+func (g *Group) staysSpread(from string, to Server, servers map[string]Server) bool {
+	if zone := g.Zones[to.Name]; to.Capacity == nil {
+		return zone == "" || !slices.ContainsFunc(g.Members, func(m string) bool { return m != from && g.Zones[m] == zone })
 	}
 	isUnique := func(tag string) bool { return strings.HasPrefix(tag, to.Capacity.UniqueTag) }
-	if to.Capacity == nil || to.Capacity.UniqueTag == "" || slices.ContainsFunc(g.Config.Tags, isUnique) {
+	if to.Capacity.UniqueTag == "" || slices.ContainsFunc(g.Config.Tags, isUnique) {
 		return true
 	}
 	i := slices.IndexFunc(to.Tags, isUnique)

@@ -70,6 +70,8 @@ type Group struct {
 	Damaged bool
 	// Tried is true if the stream has had a placement move.
 	Tried bool
+	// Zones stands in for the unique tag of each server, which an account cannot read.
+	Zones map[string]string
 }
 
 // Config contains the stream settings that affect moves.

@@ -71,14 +71,17 @@ func TestPlacementMovesNeedAnEligibleServer(t *testing.T) {
 		change func(*Group, *Server)
 		want   string
 	}{
-		"own cluster":      {func(g *Group, _ *Server) { g.Config.Cluster = "east" }, "0:ac"},
-		"other cluster":    {func(g *Group, _ *Server) { g.Owner.Cluster = "west" }, ""},
-		"tag":              {func(g *Group, s *Server) { g.Config.Tags, s.Tags = []string{"SSD"}, []string{"ssd"} }, "0:ac"},
-		"excluded tag":     {func(g *Group, s *Server) { g.Config.Tags, s.Tags = []string{"!hdd"}, []string{"hdd"} }, ""},
-		"unknown tags":     {func(g *Group, s *Server) { g.Config.Tags, s.Capacity = []string{"!hdd"}, nil }, ""},
-		"excluded server":  {func(_ *Group, s *Server) { s.Tags = []string{"!jetstream"} }, ""},
-		"full disk":        {func(g *Group, s *Server) { g.Config.MaxBytes, s.Capacity.Memory = 1, 1 }, ""},
-		"too many groups":  {func(g *Group, _ *Server) { g.Config.ReplicatedGroups = 1 }, ""},
+		"own cluster":     {func(g *Group, _ *Server) { g.Config.Cluster = "east" }, "0:ac"},
+		"other cluster":   {func(g *Group, _ *Server) { g.Owner.Cluster = "west" }, ""},
+		"tag":             {func(g *Group, s *Server) { g.Config.Tags, s.Tags = []string{"SSD"}, []string{"ssd"} }, "0:ac"},
+		"excluded tag":    {func(g *Group, s *Server) { g.Config.Tags, s.Tags = []string{"!hdd"}, []string{"hdd"} }, ""},
+		"unknown tags":    {func(g *Group, s *Server) { g.Config.Tags, s.Capacity = []string{"!hdd"}, nil }, ""},
+		"excluded server": {func(_ *Group, s *Server) { s.Tags = []string{"!jetstream"} }, ""},
+		"full disk":       {func(g *Group, s *Server) { g.Config.MaxBytes, s.Capacity.Memory = 1, 1 }, ""},
+		"too many groups": {func(g *Group, _ *Server) { g.Config.ReplicatedGroups = 1 }, ""},
+		"zone from the status": {func(g *Group, s *Server) {
+			s.Capacity, g.Zones = nil, map[string]string{"a": "1", "b": "2", "c": "2"}
+		}, ""},
 		"no zone":          {zone(), ""},
 		"zone of a member": {func(g *Group, s *Server) { zone("az:2")(g, s); g.Leader = "b" }, "0:bc"},
 		"only follower":    {zone("az:2"), ""},

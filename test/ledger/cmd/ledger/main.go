@@ -53,7 +53,7 @@ func runNATS(ctx context.Context, args []string) error {
 	config := natsload.Config{}
 	o := newOptions("ledger nats", &config.Config, "messages", "stream and bucket names", 10)
 	o.flags.StringVar(&config.URL, "url", os.Getenv("NATS_URL"), "NATS URLs, comma separated (default $NATS_URL)")
-	o.flags.StringVar(&config.Access, "access", "", "directory with optional user.creds and ca.crt files")
+	o.flags.StringVar(&config.Access, "access", "", "directory with optional user.creds, ca.crt, tls.crt and tls.key")
 	o.flags.IntVar(&config.Streams, "streams", 5, "number of streams")
 	o.flags.IntVar(&config.Replicas, "replicas", 3, "replicas of each stream and of the bucket; 1 for a standalone server")
 	o.flags.IntVar(&config.Counters, "counters", 2, "number of key-value counters, each with two writers; 0 disables them")

@@ -1,0 +1,4 @@
+# spec.zones reads a label of each server's Node.
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [get]

@@ -1,0 +1,49 @@
+package render
+
+import (
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+)
+
+func (p plan) checkZones() error {
+	switch label := p.cluster.Spec.Zones.NodeLabel; {
+	case label == "":
+		return nil
+	case len(validation.IsQualifiedName(label)) > 0:
+		return refuse("spec.zones.nodeLabel", "is not a valid label key")
+	case p.noSystemUser != "":
+		return refuse("spec.zones", "a server gets its zone by reload, which needs a system user; %s", p.noSystemUser)
+	}
+	for _, tag := range tags(p.cluster.Spec.ServerTags) {
+		if strings.HasPrefix(strings.ToLower(tag), monitorapi.TagZone) {
+			return refuse("spec.serverTags", "the tag zone is set by spec.zones; remove it")
+		}
+	}
+	return nil
+}
+
+// recordZone annotates a server's ConfigMap with its zone, if any, and with the settings that were accepted.
+func recordZone(config *corev1.ConfigMap, spec v1beta1.Zones, zone string) {
+	if zone != "" {
+		config.Annotations[v1beta1.AnnotationZone] = zone
+	}
+	if spec.NodeLabel != "" {
+		config.Annotations[v1beta1.AnnotationZoneLabel] = spec.NodeLabel
+		config.Annotations[v1beta1.AnnotationZoneSpread] = strconv.FormatBool(spec.Spreads())
+	}
+}
+
+// PreferZones returns the soft constraint that spreads a cluster's Pods over the values of a Node label.
+func PreferZones(cluster, label string) corev1.TopologySpreadConstraint {
+	return corev1.TopologySpreadConstraint{
+		MaxSkew: 1, TopologyKey: label, WhenUnsatisfiable: corev1.ScheduleAnyway,
+		LabelSelector: &metav1.LabelSelector{MatchLabels: selectServers(cluster)},
+	}
+}

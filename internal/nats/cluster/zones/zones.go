@@ -1,0 +1,173 @@
+// Package zones reads each server's zone from its Node, and decides whether streams fit into a set of zones.
+//
+// A zone is known only once the Pod is scheduled, so it reaches the server by reload and is not part of the revision.
+// While replicas are spread, NATS places nothing on a server without a zone.
+package zones
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var (
+	// gateLabelled waits for the Node of a server to get the label in spec.zones.nodeLabel.
+	gateLabelled = wait.Gate{Name: "NodeHasZone", Reason: v1beta1.ReasonZoneUnknown}
+	// GateKnown waits for the zone of a server to be read from its Node, or to be reported by the server.
+	GateKnown = wait.Gate{Name: "ServerZoneKnown", Patience: wait.Startup, Reason: v1beta1.ReasonZoneUnknown}
+)
+
+// Result has the zones of a cluster's servers.
+type Result struct {
+	// Of maps server names to zones. A server keeps its last zone while it has no Node, or that has no label.
+	Of map[string]string
+	// Wait blocks if the zone of a Node is unknown.
+	Wait wait.Wait
+}
+
+// Read returns the zones. After spec.zones is removed, servers keep theirs until no possible meta leader needs them.
+func Read(ctx context.Context, live client.Reader, snap observe.Snapshot) Result {
+	label, servers := snap.Cluster.Spec.Zones.NodeLabel, snap.Known()
+	if label == "" && !Enforced(snap.Settled) {
+		return Result{}
+	}
+	found, waits := make([]string, len(servers)), make([]wait.Wait, len(servers))
+	observe.Concurrently(ctx, len(servers), func(i int) {
+		if label != "" && pods.NodeName(servers[i].Pod) != "" {
+			found[i], waits[i] = readNode(ctx, live, servers[i], label)
+		}
+	})
+	result := Result{Of: map[string]string{}, Wait: step.First(waits...)}
+	for i, server := range servers {
+		result.Of[server.Name] = cmp.Or(found[i], recorded(server, v1beta1.AnnotationZone))
+	}
+	return result
+}
+
+func readNode(ctx context.Context, live client.Reader, server observe.Server, label string) (string, wait.Wait) {
+	var node corev1.Node
+	if err := live.Get(ctx, client.ObjectKey{Name: server.Pod.Spec.NodeName}, &node); err != nil {
+		return "", GateKnown.Closedf("Cannot read the Node of %s: %v", server.Name, err).With(
+			wait.Do("Check that the Node exists, and that RBAC permits reading it"))
+	}
+	zone := node.Labels[label]
+	return zone, gateLabelled.If(zone == "", server.Name+" runs on Node "+node.Name+", which lacks the label "+label).With(
+		wait.Do("Label the Node with its zone"), wait.EditSpec("Or correct or remove spec.zones"))
+}
+
+func recorded(server observe.Server, annotation string) string {
+	return ptr.Deref(server.ConfigMap, corev1.ConfigMap{}).Annotations[annotation]
+}
+
+// Enforced reports whether a server would spread replicas if it were the meta leader.
+func Enforced(verdict settled.Verdict) bool {
+	for _, process := range verdict.Servers {
+		if process.UniqueTag == monitorapi.TagZone {
+			return true
+		}
+	}
+	return false
+}
+
+// Check refuses new settings that the existing servers or streams cannot meet. It never blocks settings that a server
+// already has, because the cluster must stay manageable after the loss of a zone.
+func (r Result) Check(snap observe.Snapshot) wait.Wait {
+	spec := snap.Cluster.Spec.Zones
+	if spec.NodeLabel == "" || snap.NeverReady() || slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
+		return recorded(s, v1beta1.AnnotationZoneLabel) == spec.NodeLabel &&
+			(!spec.Spreads() || recorded(s, v1beta1.AnnotationZoneSpread) == "true")
+	}) {
+		return wait.Wait{}
+	}
+	var zones []string
+	revert := wait.EditSpec("Or revert spec.zones")
+	for _, server := range snap.Known().Existing() {
+		if !snap.Reports(server.Name) {
+			return GateKnown.Closedf("spec.zones cannot be checked until %s reports its streams", server.Name).With(
+				wait.InspectPod(snap.Cluster.Namespace, server.Name+"-0"), revert)
+		}
+		if server.Ordinal < render.Size(snap.Cluster) {
+			zones = append(zones, r.Of[server.Name])
+		}
+	}
+	misfits := Misfits(snap.Settled, snap.Known().Names(), zones, spec.Spreads())
+	return step.First(r.Wait, step.GateSupported.If(len(misfits) > 0, TooFew(zones, misfits)).With(Shrink, revert))
+}
+
+// Shrink is the remedy for Misfits.
+var Shrink = wait.Do("Lower the replica count of these streams, or change their placement tags")
+
+// TooFew describes the result of Misfits.
+func TooFew(zones, misfits []string) string {
+	return "the servers in " + msgfmt.Names(
+		lists.Unique(zones),
+	) + " cannot hold all replicas of " + msgfmt.Names(
+		misfits,
+	) +
+		" in the required zones"
+}
+
+// Misfits returns the streams on the named servers that NATS could not place, given one server for each entry of zones.
+// If a stream fits, any one of its replicas also has a destination, however the others are placed.
+func Misfits(verdict settled.Verdict, servers, zones []string, spread bool) (names []string) {
+	zones = lists.Map(zones, strings.ToLower) // as nats-server does
+	distinct := lists.Count(lists.Unique(zones), func(zone string) bool { return zone != "" })
+	for _, server := range servers {
+		for _, stream := range verdict.Servers[server].Streams {
+			fits := !spread || stream.Replicas <= distinct
+			if len(stream.ZoneTags) > 0 { // they turn off the spread
+				fits = stream.Replicas <= lists.Count(zones, stream.AllowsZone)
+			}
+			if !fits {
+				names = append(names, stream.Account+"/"+stream.Name)
+			}
+		}
+	}
+	return lists.Unique(names)
+}
+
+// AtRisk returns the sorted streams that have no quorum without one of the zones. The meta group comes first, unless it
+// extends to other clusters. Every server must have reported its streams.
+func (r Result) AtRisk(snap observe.Snapshot) (names []string) {
+	var all []string
+	zones, sizes := map[string][]string{}, map[string]int{}
+	for server, process := range snap.Settled.Servers {
+		all = append(all, r.Of[server])
+		for _, stream := range process.Streams {
+			name := stream.Account + "/" + stream.Name
+			zones[name], sizes[name] = append(zones[name], r.Of[server]), max(sizes[name], stream.Replicas)
+		}
+	}
+	for name, size := range sizes {
+		if !survives(zones[name], size) {
+			names = append(names, name)
+		}
+	}
+	if slices.Sort(names); snap.Cluster.Spec.Gateway == nil && !survives(all, len(all)) {
+		return slices.Insert(names, 0, "meta")
+	}
+	return names
+}
+
+// survives reports whether a group of the size, with a member for each entry of zones, can lose any zone.
+func survives(zones []string, size int) bool {
+	return lists.All(zones, func(lost string) bool {
+		return 2*lists.Count(zones, func(zone string) bool { return zone != lost }) > size
+	})
+}

@@ -1,0 +1,126 @@
+package zones
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+func TestMisfits(t *testing.T) {
+	for name, tc := range map[string]struct {
+		replicas     int
+		tags, zones  string
+		spread, fits bool
+	}{
+		"three zones":      {3, "", "a,b,c", true, true},
+		"two zones":        {3, "", "a,b,B", true, false},
+		"no tag":           {3, "", "a,b,", true, false},
+		"only tags":        {3, "", "a,a,a", false, true},
+		"within one zone":  {2, "zone:A", "a,a", true, true},
+		"its zone shrinks": {2, "zone:a", "a,b,c", false, false},
+		"excluded zone":    {3, "!zone:a", "a,b,c", true, false},
+		"the other zones":  {3, "!zone:a", "b,b,c", true, true},
+	} {
+		verdict := settled.Verdict{Servers: map[string]settled.ServerFacts{
+			"q-0": {Streams: []settled.StoredStream{{Replicas: tc.replicas, ZoneTags: strings.Fields(tc.tags)}}},
+		}}
+		if got := Misfits(verdict, []string{"q-0"}, strings.Split(tc.zones, ","), tc.spread); len(got) == 0 != tc.fits {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestSurvives(t *testing.T) {
+	for zones, want := range map[string]bool{
+		"a": false, "ab": false, "abc": true, "aab": false, "aabc": false, "aabbc": true, "aaabc": false,
+	} {
+		if survives(strings.Split(zones, ""), len(zones)) != want {
+			t.Errorf("%s: want %v", zones, want)
+		}
+	}
+}
+
+// cluster returns three planned servers and further ones, with a zone for each letter. A dash is a missing server.
+func cluster(t *testing.T, zones string) observe.Snapshot {
+	t.Helper()
+	c := &v1beta1.NatsCluster{Spec: v1beta1.NatsClusterSpec{
+		Version: "2.15.2", Replicas: 3, JetStream: &v1beta1.JetStream{}, Zones: v1beta1.Zones{NodeLabel: "rack"},
+		Exporter: v1beta1.Exporter{Enabled: new(false)},
+	}}
+	c.Name, c.Namespace = "q", "ns"
+	var servers observe.Servers
+	for i, zone := range zones {
+		server := observe.Server{Name: fmt.Sprint("q-", i), Ordinal: i}
+		if first := rendered(t, c).Servers[0]; zone != '-' {
+			server.StatefulSet, server.ConfigMap = first.StatefulSet, first.ConfigMap
+			server.ConfigMap.Annotations[v1beta1.AnnotationZone] = string(zone)
+		}
+		servers = append(servers, server)
+	}
+	return observe.Snapshot{Cluster: c, Servers: fact.Known(servers)}
+}
+
+func rendered(t *testing.T, c *v1beta1.NatsCluster) render.Output {
+	t.Helper()
+	out, err := render.Render(render.Input{Cluster: c})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// scheduled returns the StatefulSet of q-0.
+func scheduled(t *testing.T, snap observe.Snapshot) *appsv1.StatefulSet {
+	t.Helper()
+	out := rendered(t, snap.Cluster)
+	Schedule(out, snap)
+	return out.Servers[0].StatefulSet
+}
+
+func TestZonePreferenceRestartsNoServer(t *testing.T) {
+	old, created, upgraded := cluster(t, "abc"), cluster(t, "-bc"), cluster(t, "abc")
+	if !equality.Semantic.DeepEqual(scheduled(t, old), old.Known()[0].StatefulSet) {
+		t.Error("an existing server changes")
+	}
+	created.Cluster.Spec.Zones, upgraded.Cluster.Spec.Version = v1beta1.Zones{}, "2.15.3"
+	for label, snap := range map[string]observe.Snapshot{corev1.LabelTopologyZone: created, "rack": upgraded} {
+		set := scheduled(t, snap)
+		if got := set.Spec.Template.Spec.TopologySpreadConstraints; len(got) != 1 || got[0].TopologyKey != label {
+			t.Errorf("%s: %v", label, got)
+		}
+		if snap.Known()[0].StatefulSet = set; !equality.Semantic.DeepEqual(scheduled(t, snap), set) {
+			t.Errorf("%s: the server changes again", label)
+		}
+	}
+}
+
+func TestReplacedServerFillsTheVacantZone(t *testing.T) {
+	for zones, want := range map[string]string{"-bc": "", "-bca": "a", "-abc": "c", "-aba": "a", "-abb": ""} {
+		snap := cluster(t, zones)
+		expect := func(when, want string) {
+			snap.Known()[0].StatefulSet = scheduled(t, snap)
+			if got := snap.Known()[0].StatefulSet.Spec.Template.Spec.NodeSelector["rack"]; got != want {
+				t.Errorf("%s, %s: zone %q, want %q", zones, when, got, want)
+			}
+		}
+		snap.Cluster.Status.Servers = []v1beta1.ServerStatus{{Name: "q-0", Zone: "a"}}
+		snap.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "q-0", Phase: v1beta1.RemovalRejoining}}
+		expect("rejoining", want)
+		snap.Cluster.Status.Removals = nil
+		expect("afterwards", want)
+		snap.Known()[0].Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{
+			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable},
+		}}}
+		expect("unschedulable", "")
+	}
+}

@@ -1,0 +1,19 @@
+# Five NATS servers in three zones, which require client certificates.
+apiVersion: cluster.nats.mikluko.io/v1beta1
+kind: NatsCluster
+metadata:
+  name: demo
+spec:
+  version: 2.15.2
+  replicas: 5
+  zones: {nodeLabel: topology.kubernetes.io/zone}
+  lameDuck: {durationSeconds: 30, gracePeriodSeconds: 1}
+  tls:
+    secretRef: {name: demo-client}
+    clientAuth:
+      caSecretRef: {name: ledger, key: ca.crt}
+  jetstream:
+    volumeClaimTemplate:
+      spec:
+        resources:
+          requests: {storage: 1Gi}
