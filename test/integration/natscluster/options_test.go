@@ -17,7 +17,6 @@ import (
 	"time"
 
 	mqtt "github.com/eclipse/paho.mqtt.golang"
-	"github.com/nats-io/jwt/v2"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 	"github.com/onsi/gomega"
@@ -38,6 +37,7 @@ import (
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/callout"
 	"github.com/holdfast-dev/holdfast/test/support/process"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -92,20 +92,8 @@ func TestAuthCallout(t *testing.T) {
 	l.untilSteady("demo")
 	service := l.dial(endpoint{l.clientURL("demo-0"), nats.UserInfo("auth", "auth")})
 	defer service.Close()
-	_, err = service.Subscribe("$SYS.REQ.USER.AUTH", func(m *nats.Msg) {
-		request, _ := jwt.DecodeAuthorizationRequestClaims(string(m.Data))
-		user, reply := jwt.NewUserClaims(request.UserNkey), jwt.NewAuthorizationResponseClaims(request.UserNkey)
-		user.Audience, reply.Audience = "$G", request.Server.ID
-		if request.ConnectOptions.Token == "right" {
-			reply.Jwt, _ = user.Encode(signer)
-		} else {
-			reply.Error = "unknown token"
-		}
-		text, _ := reply.Encode(signer)
-		_ = m.Respond([]byte(text))
-	})
-	l.Expect(errors.Join(err, service.FlushTimeout(wait))).To(gomega.Succeed())
-	app := endpoint{l.clientURL("demo-0"), nats.Token("right")}
+	l.Expect(callout.Service{Issuer: signer, Account: "$G"}.Serve(service)).To(gomega.Succeed())
+	app := endpoint{l.clientURL("demo-0"), nats.Token(callout.Token)}
 	l.expectEcho(app, app, 10)
 	_, err = nats.Connect(app.url, nats.Token("wrong"), nats.Timeout(time.Minute))
 	l.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("Authorization Violation")))

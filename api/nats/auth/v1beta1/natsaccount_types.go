@@ -3,6 +3,8 @@ package v1beta1
 import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 )
 
 // NatsAccount is an isolated subject namespace with its own users and limits. Deleting it removes the account from the
@@ -78,7 +80,43 @@ type NatsAccountSpec struct {
 	// +listMapKey=namespace
 	// +kubebuilder:validation:MaxItems=256
 	RoleBindings []RoleBinding `json:"roleBindings,omitempty"`
+	// mappings changes the subjects of published messages. Mutable.
+	// +optional
+	// +listType=map
+	// +listMapKey=source
+	// +kubebuilder:validation:MaxItems=1000
+	Mappings []natsv1beta1.SubjectMapping `json:"mappings,omitempty"`
+	// authCallout hands the logins of this account's users to a service, except for the users that it lists. Mutable.
+	// +optional
+	AuthCallout AuthCallout `json:"authCallout,omitzero"`
 }
+
+// AuthCallout identifies an auth callout service.
+type AuthCallout struct {
+	// users lists the NatsUsers that log in without the service, such as the service itself.
+	// +required
+	// +listType=set
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=64
+	Users []NameOrKey `json:"users,omitempty"`
+	// allowedAccounts lists the other NatsAccounts that the service can admit clients to, or only "*" for all. It also
+	// needs a signing key of each.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=256
+	AllowedAccounts []NameOrKey `json:"allowedAccounts,omitempty"`
+	// xkey is the service's public curve key, to which servers encrypt their requests. By default, they do not encrypt.
+	// +optional
+	// +kubebuilder:validation:MinLength=56
+	// +kubebuilder:validation:MaxLength=56
+	XKey string `json:"xkey,omitempty"`
+}
+
+// NameOrKey is the name of an object in the same namespace, or a public key.
+// +kubebuilder:validation:MinLength=1
+// +kubebuilder:validation:MaxLength=253
+// +kubebuilder:validation:Pattern=`^([a-z0-9.-]+|[AU][A-Z2-7]{55}|\*)$`
+type NameOrKey string
 
 // RoleName identifies a role in an account.
 // +kubebuilder:validation:MinLength=1
@@ -124,6 +162,10 @@ type AccountLimits struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=-1
 	Connections *int64 `json:"connections,omitempty"`
+	// leafNodes is the maximum number of leaf node connections.
+	// +optional
+	// +kubebuilder:validation:Minimum=-1
+	LeafNodes *int64 `json:"leafNodes,omitempty"`
 	// subscriptions is the maximum number of subscriptions per connection.
 	// +optional
 	// +kubebuilder:validation:Minimum=-1

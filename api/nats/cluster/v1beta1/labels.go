@@ -89,6 +89,8 @@ const (
 	AnnotationWithdrawn = "cluster.nats.mikluko.io/withdrawn-remotes"
 	// AnnotationPreloads is the hash of the account JWTs that a Pod preloads.
 	AnnotationPreloads = "cluster.nats.mikluko.io/preloads"
+	// AnnotationAuthCallout, on a Pod, describes the auth callout that its server started with. It contains no secrets.
+	AnnotationAuthCallout = "cluster.nats.mikluko.io/auth-callout"
 	// AnnotationStaticAuth is the hash of the parts of spec.staticAuth that a Pod's server reads only at startup.
 	AnnotationStaticAuth = "cluster.nats.mikluko.io/static-auth"
 	// AnnotationSystemUser is the public key of the generated system user that a Pod's server accepts. The key for

@@ -1,6 +1,10 @@
 package v1beta1
 
-import "k8s.io/apimachinery/pkg/api/resource"
+import (
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+)
 
 // StaticAuth defines the users and accounts in the servers' configuration.
 // +kubebuilder:validation:XValidation:rule="has(self.tokenSecretRef) != (has(self.users) || has(self.accounts))",message="set either tokenSecretRef, or users or accounts, because nats-server accepts no token beside users"
@@ -31,6 +35,40 @@ type StaticAuth struct {
 	// a new token, restarts the servers one at a time, and JetStream servers cannot be removed or replaced.
 	// +optional
 	TokenSecretRef SecretKeyReference `json:"tokenSecretRef,omitzero"`
+	// mappings changes the subjects of published messages in the default account $G, without a restart.
+	// +optional
+	// +listType=map
+	// +listMapKey=source
+	// +kubebuilder:validation:MaxItems=1000
+	Mappings []natsv1beta1.SubjectMapping `json:"mappings,omitempty"`
+	// authCallout lets a service authenticate the clients that are not declared here. Changing it, except for the timeout,
+	// restarts the servers one at a time.
+	// +optional
+	AuthCallout StaticAuthCallout `json:"authCallout,omitzero"`
+}
+
+// StaticAuthCallout identifies an auth callout service. The service can admit clients to any account.
+type StaticAuthCallout struct {
+	// user names the user that the service logs in as. The servers send their requests in its account.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=128
+	User string `json:"user,omitempty"`
+	// issuer is the public account key with which the service signs its responses.
+	// +required
+	// +kubebuilder:validation:MinLength=56
+	// +kubebuilder:validation:MaxLength=56
+	Issuer string `json:"issuer,omitempty"`
+	// xkey is the service's public curve key, to which servers encrypt their requests. By default, they do not encrypt.
+	// +optional
+	// +kubebuilder:validation:MinLength=56
+	// +kubebuilder:validation:MaxLength=56
+	XKey string `json:"xkey,omitempty"`
+	// timeoutSeconds limits each login, including the service's response. Defaults to nats-server's 2, or 3 with TLS.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=300
+	TimeoutSeconds int32 `json:"timeoutSeconds,omitempty"`
 }
 
 // AccountName is the name of a static account.
@@ -69,6 +107,16 @@ type StaticAccount struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	Imports []StaticImport `json:"imports,omitempty"`
+	// mappings changes the subjects of published messages, without a restart. The system account cannot have any.
+	// +optional
+	// +listType=map
+	// +listMapKey=source
+	// +kubebuilder:validation:MaxItems=1000
+	Mappings []natsv1beta1.SubjectMapping `json:"mappings,omitempty"`
+	// maxConnections limits the client connections of an account other than the system account. Unlimited by default.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	MaxConnections int32 `json:"maxConnections,omitempty"`
 }
 
 // AccountJetStream limits an account's use of JetStream. An unset field means no limit.

@@ -73,7 +73,8 @@ type KeyValueConfig struct {
 	// republish publishes stored messages to another subject. Set {} to remove it.
 	// +optional
 	Republish *Republish `json:"republish,omitempty" nats:"republish"`
-	// mirror replicates one other bucket, which makes this one read-only. Immutable.
+	// mirror replicates one other bucket, which makes this one read-only. It cannot be added or changed. Removing it
+	// ends the replication for good and allows writes, provided that the keys are stored under this bucket's name.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="mirror is immutable"
 	Mirror StreamSource `json:"mirror,omitzero" nats:"mirror"`

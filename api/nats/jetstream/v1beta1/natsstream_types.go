@@ -115,7 +115,8 @@ type StreamConfig struct {
 	// republish publishes stored messages to another subject. Set {} to remove it.
 	// +optional
 	Republish *Republish `json:"republish,omitempty" nats:"republish"`
-	// mirror replicates one other stream, which makes this one read-only. Immutable.
+	// mirror replicates one other stream, which makes this one read-only. It cannot be added or changed. Removing it
+	// ends the replication for good, keeps the data and allows writes.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="mirror is immutable"
 	Mirror StreamSource `json:"mirror,omitzero" nats:"mirror"`

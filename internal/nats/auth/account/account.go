@@ -38,6 +38,8 @@ type State struct {
 	OnServers []*jwt.AccountClaims
 	// Archived are the revocations in the account's record.
 	Archived []v1beta1.Revocation
+	// callout is the result of ResolveCallout.
+	callout jwt.ExternalAuthorization
 	// OwnerID is the installation.
 	OwnerID owner.ID
 	// Site decides whether the account may be taken from another Kubernetes cluster.
@@ -104,12 +106,25 @@ func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, er
 	if err != nil {
 		return nil, err
 	}
+	if wanted.Authorization = s.callout; s.callout.IsEnabled() {
+		err = claims.Validate(wanted)
+	}
 	if s.marker().Set(wanted); revocation.Capacity(wanted, s.MaxSize) < max(len(s.Revocations(set.Signers.Public())), 1) {
 		err = resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would exceed %d bytes.", s.MaxSize).
 			With(wait.EditSpec("Remove exports or imports, rotate the signing key to clear the revocations, or raise the " +
 				"servers' maxPayload"))
 	}
 	return wanted, err
+}
+
+// Retained returns the last valid claims for an invalid spec, without the access that the spec has removed.
+func (s *State) Retained(imports jwt.Imports, signers keys.Signers) *jwt.AccountClaims {
+	retained := claims.WithoutRemovedRoles(claims.Retain(s.Current, imports, signers), s.Spec.Roles)
+	var results jwt.ValidationResults
+	if s.callout.Validate(&results); s.callout.IsEnabled() && results.IsEmpty() && retained.HasExternalAuthorization() {
+		retained.Authorization = s.callout
+	}
+	return retained
 }
 
 // Recover returns the claims that wanted discards from an account whose history is unknown. It returns a problem if
@@ -159,8 +174,9 @@ func (s *State) Complete(wanted *jwt.AccountClaims, now time.Time) (revocations 
 	revocations = s.Unexpired(claims.SigningKeys(wanted), now)
 	if disabled := len(wanted.SigningKeys) == 0; disabled || s.RemovesAccess(wanted) {
 		if revocation.Capacity(wanted, s.MaxSize) < 1 {
-			wanted.Imports, wanted.Exports = nil, nil
-			lost = append(lost, loss.Whole("the imports and exports of account", s.Status.PublicKey))
+			wanted.Imports, wanted.Exports, wanted.Mappings = nil, nil, nil
+			wanted.Authorization.AllowedAccounts = nil
+			lost = append(lost, loss.Whole("the mappings, imports and exports of account", s.Status.PublicKey))
 		}
 		if revocation.Capacity(wanted, s.MaxSize) < 1 {
 			*wanted = *claims.WithoutRemovedRoles(wanted, nil) // the caller reports lost roles

@@ -36,6 +36,10 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 	if spec.Limits != nil {
 		setLimits(&claims.Limits, *spec.Limits)
 	}
+	if claims.Mappings, err = Mappings(spec.Mappings); err != nil {
+		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The account %v.", err).
+			With(wait.EditSpec("Correct spec.mappings"))
+	}
 	names := sets.New[string]()
 	for _, export := range spec.Exports {
 		for _, expanded := range expand(export) {
@@ -49,7 +53,7 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 	}
 	if Size(claims) > maxSize {
 		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large.").
-			With(wait.EditSpec("Remove exports, imports or roles"))
+			With(wait.EditSpec("Remove exports, imports, mappings or roles"))
 	}
 	return claims, Validate(claims)
 }
@@ -103,6 +107,7 @@ func NeedsRenewal(claims jwt.ClaimsData, ttl time.Duration, now time.Time) bool 
 
 func setLimits(limits *jwt.OperatorLimits, spec v1beta1.AccountLimits) {
 	limits.Conn = int32Limit(ptr.Deref(spec.Connections, jwt.NoLimit))
+	limits.LeafNodeConn = int32Limit(ptr.Deref(spec.LeafNodes, jwt.NoLimit))
 	limits.Subs = int32Limit(ptr.Deref(spec.Subscriptions, jwt.NoLimit))
 	limits.Payload = int32Limit(byteLimit(spec.Payload))
 	if spec.JetStream == nil {

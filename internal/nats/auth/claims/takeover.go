@@ -59,10 +59,16 @@ func flatten(claims *jwt.AccountClaims) paths {
 	for key, scope := range claims.SigningKeys {
 		found.addEntry("signing_keys["+key+"]", map[string]bool{"scope": scope != nil})
 	}
-	for _, tag := range claims.Tags {
-		found.addEntry("tags["+tag+"]", nil)
+	for path, entries := range map[string][]string{
+		"tags": claims.Tags, "authorization.auth_users": claims.Authorization.AuthUsers,
+		"authorization.allowed_accounts": claims.Authorization.AllowedAccounts,
+	} {
+		for _, entry := range entries {
+			found.addEntry(path+"["+entry+"]", nil)
+		}
 	}
 	other := claims.Account
+	other.Authorization.AuthUsers, other.Authorization.AllowedAccounts = nil, nil
 	other.Exports, other.Imports, other.SigningKeys, other.GenericFields = nil, nil, nil, jwt.GenericFields{}
 	other.Revocations = nil // always preserved
 	found.add("", &other)

@@ -154,7 +154,8 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 		return err
 	}
 	imports, err := a.resolveImports(ctx, true)
-	if err != nil {
+	unresolved := a.resolveCallout(ctx)
+	if err := cmp.Or(err, resource.IgnoreProblem(unresolved)); err != nil {
 		return err
 	}
 	var wanted *jwt.AccountClaims
@@ -167,14 +168,14 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 		if a.Current == nil {
 			return invalid
 		}
-		wanted = claims.WithoutRemovedRoles(claims.Retain(a.Current, imports.Allowed, set.Signers), a.Spec.Roles)
+		wanted = a.Retained(imports.Allowed, set.Signers)
 	} else if importers, err := refs.ListAccounts(ctx, a.Client, refs.To(a.ID())); err != nil {
 		return err
 	} else {
 		report.SetRetiring(a.Session, account.UsingRetiringKeys(set.Signers, a.users.Items, importers))
 	}
 	retained, err := a.publish(ctx, wanted)
-	if err := cmp.Or(err, retained, invalid, imports.Omitted); err != nil {
+	if err := cmp.Or(err, retained, invalid, imports.Omitted, unresolved); err != nil {
 		return err
 	}
 	reason, message := v1beta1.ReasonSigned, "The account is signed."
@@ -183,6 +184,14 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	}
 	a.SetCondition(v1beta1.ConditionReady, true, reason, message)
 	return nil
+}
+
+func (a *accountRun) resolveCallout(ctx context.Context) error {
+	if len(a.Spec.AuthCallout.Users) == 0 {
+		return nil
+	}
+	accounts, err := refs.ListAccounts(ctx, a.Client, refs.To(a.Operator()))
+	return cmp.Or(err, a.ResolveCallout(a.users.Items, accounts))
 }
 
 // claimKey records the account's public key, unless another account of the NATS operator has it.

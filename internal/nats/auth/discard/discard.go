@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -57,7 +58,17 @@ func Claims(paths []string) loss.Loss {
 }
 
 // Preview predicts what the controller would discard for an edited object, which includes its live status.
-func Preview(ctx context.Context, reader client.Reader, object client.Object) (steps preview.Steps, err error) {
+func Preview(ctx context.Context, reader client.Reader, object client.Object) (preview.Steps, error) {
+	steps, err := previewEdit(ctx, reader, object)
+	if account, is := object.(*v1beta1.NatsAccount); is {
+		if _, invalid := claims.Mappings(account.Spec.Mappings); invalid != nil {
+			steps.Note(preview.Blocked, "the account "+invalid.Error())
+		}
+	}
+	return steps, err
+}
+
+func previewEdit(ctx context.Context, reader client.Reader, object client.Object) (steps preview.Steps, err error) {
 	live, _ := reflect.TypeAssert[client.Object](reflect.New(reflect.TypeOf(object).Elem()))
 	if err := reader.Get(ctx, client.ObjectKeyFromObject(object), live); err != nil {
 		return previewNew(ctx, reader, object, err)
@@ -76,6 +87,7 @@ func Preview(ctx context.Context, reader client.Reader, object client.Object) (s
 		if steps, err = previewRoles(ctx, reader, refs.View(live), refs.View(o)); err != nil {
 			return nil, err
 		}
+		steps.Note(preview.Update, describeCallout(refs.View(live).Spec.AuthCallout, o.Spec.AuthCallout))
 		account(o.Spec.AccountSpec, o.Status.AccountStatus)
 	case *v1beta1.NatsSystemAccount:
 		account(o.Spec.AccountSpec, o.Status.AccountStatus)
@@ -151,6 +163,17 @@ func previewRoles(ctx context.Context, reader client.Reader, live, edited refs.A
 		}
 	}
 	return steps, nil
+}
+
+// describeCallout returns how an edit changes who can log in, or "".
+func describeCallout(live, edited v1beta1.AuthCallout) string {
+	switch {
+	case reflect.DeepEqual(live.Users, edited.Users):
+		return ""
+	case len(edited.Users) == 0:
+		return "the account's users log in without the callout service"
+	}
+	return "users that spec.authCallout.users does not list log in only if the callout service admits them"
 }
 
 func editsSigningKeys(live, edited client.Object) bool {

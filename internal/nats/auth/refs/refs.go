@@ -140,6 +140,9 @@ func IndexValues(object client.Object) (values []string) {
 		account := View(o) // it also revokes the users that the grants of its own namespace do not admit
 		values = []string{WithKey(account.Status.PublicKey)[Index], NeedingGrantIn(o.GetNamespace())[Index]}
 		add(account.Operator())
+		for _, name := range account.Spec.AuthCallout.AllowedAccounts {
+			add(Target(o, v1beta1.KindNatsAccount, natsv1beta1.ObjectReference{Name: string(name)}))
+		}
 		for _, imported := range account.Spec.Imports {
 			if imported.PublicKey == "" {
 				add(AccountTarget(o, imported.AccountRef))

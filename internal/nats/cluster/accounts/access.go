@@ -18,7 +18,8 @@ var gateAccessible = wait.Gate{Name: "AccountKeepsUsers", Reason: v1beta1.Reason
 
 // withGlobal returns the accounts, followed by the global account.
 func withGlobal(auth *v1beta1.StaticAuth) []v1beta1.StaticAccount {
-	return append(slices.Clone(auth.Accounts), v1beta1.StaticAccount{Name: render.GlobalAccount, Users: auth.Users})
+	return append(slices.Clone(auth.Accounts),
+		v1beta1.StaticAccount{Name: render.GlobalAccount, Users: auth.Users, Mappings: auth.Mappings})
 }
 
 // typesOf returns the connection types that the user is allowed.
@@ -59,7 +60,9 @@ func checkAccess(snap observe.Snapshot, f file, record []byte, inUse bool) wait.
 	}
 	previous, next := access{}, accessOf(f.spec)
 	if !inUse {
-		delete(next, render.StaticSystemAccount(f.spec))
+		if f.spec.StaticAuth.AuthCallout.User == "" {
+			delete(next, render.StaticSystemAccount(f.spec))
+		}
 		return gateAccessible.If(len(next) == 0, "spec.staticAuth would lock out every client, because no user outside "+
 			"the system account could log in").With(wait.EditSpec("To keep admitting clients without credentials, add " +
 			"{name: anonymous, anonymous: true} to spec.staticAuth.users"))

@@ -23,7 +23,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,7 +45,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-// Keys of the Secret besides render.AccountsKey. No server mounts them.
+// Keys of the Secret besides those of render.AccountsKeyFor. No server mounts them.
 const (
 	keyRevision = "revision"
 	// keyJetStream holds the file's JetStream accounts, which shows whether an edit takes anything from them.
@@ -69,6 +71,8 @@ var (
 type Result struct {
 	// Revision identifies the content of the file.
 	Revision string
+	// Callout is the value of AnnotationAuthCallout that the servers need.
+	Callout string
 	// Pending lists the servers that have yet to reload it.
 	Pending []string
 	// Problem explains why a part of spec.staticAuth has no effect. It does not block other changes.
@@ -186,6 +190,8 @@ func update(
 func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
 	f.remoteAccounts, snap.Settled.Servers = remoteAccounts(snap.Known()), env.NATS.Processes(ctx, snap)
 	f.variables = f.needsVariables(snap.Known())
+	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
+		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(resetMappings))
 	var recorded leaves
 	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
 	disconnectLeaves(ctx, env, snap, r.Revision, recorded)
@@ -197,12 +203,11 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	record, _ := json.Marshal(next)               // only strings
 	applied, _ := json.Marshal(f.spec.StaticAuth) // it was decoded from JSON
 	secret := render.Secret(snap.Cluster, render.AccountsSecretName(snap.Cluster.Name), map[string][]byte{
-		render.AccountsKey: f.encode(r.Revision), keyRevision: []byte(r.Revision),
+		keyRevision:  []byte(r.Revision),
 		keyJetStream: f.jetStream(), keyLeaves: record, keyApplied: applied, keyAccess: append([]byte{}, f.access...),
 	})
-	recordsMatch := bytes.Equal(live.Data[keyLeaves], record) && bytes.Equal(live.Data[keyApplied], applied) &&
-		bytes.Equal(live.Data[keyAccess], f.access)
-	if !env.DryRun && (changed || !recordsMatch) {
+	maps.Copy(secret.Data, f.variants(r.Revision, snap.Known()))
+	if r.Callout = f.wantedCallout(); !env.DryRun && differs(live.Data, secret.Data) {
 		if err := env.Applier.ApplyAt(ctx, snap.Cluster, secret, apply.At(live)); err != nil {
 			return err
 		}
@@ -214,6 +219,15 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	r.reload(ctx, env, snap)
 	r.awaitLeaves(snap, next)
 	return nil
+}
+
+// differs ignores keys that others have added, because applying the Secret would not remove them.
+func differs(live, wanted map[string][]byte) bool {
+	own := maps.Clone(live)
+	maps.DeleteFunc(own, func(key string, _ []byte) bool {
+		return wanted[key] == nil && !strings.HasSuffix(key, render.AccountsKey)
+	})
+	return !maps.EqualFunc(own, wanted, bytes.Equal)
 }
 
 // disconnectLeaves closes the stale leaf node connections of the servers that run revision, and deletes those servers

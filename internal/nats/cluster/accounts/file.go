@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -20,6 +21,12 @@ import (
 )
 
 type object = map[string]any
+
+// placeholder is a user that cannot connect over a network.
+const placeholder = "$placeholder"
+
+// resetMappings starts a file that has had mappings of the global account. A reload keeps them if the key is absent.
+const resetMappings = "mappings: {}\n"
 
 // file is the content of the servers' accounts file.
 type file struct {
@@ -33,6 +40,10 @@ type file struct {
 	variables bool
 	// access is the value of keyAccess.
 	access []byte
+	// mapsGlobal writes resetMappings.
+	mapsGlobal bool
+	// callout is set by variants.
+	callout callout
 }
 
 // jetStream returns the value of keyJetStream.
@@ -47,10 +58,16 @@ func (f file) hasToken() bool { return f.spec.StaticAuth.TokenSecretRef.Name != 
 func (f file) encode(revision string) []byte {
 	settings := object{"SERVER_METADATA": object{settled.AccountsRevisionKey: revision}, "accounts": f.accounts()}
 	// nats-server admits everyone if it has no user, or only those of the system account and no authorization block.
-	// The placeholder cannot connect over a network.
-	settings["authorization"] = object{"users": append(f.users(f.spec.StaticAuth.Users),
-		object{"user": "$placeholder", "allowed_connection_types": []string{"IN_PROCESS"}})}
-	if f.hasToken() {
+	authorization := object{"users": append(f.users(f.spec.StaticAuth.Users),
+		object{"user": placeholder, "allowed_connection_types": []string{"IN_PROCESS"}})}
+	if f.callout.User != "" {
+		authorization["auth_callout"] = f.callout.Settings
+	}
+	if seconds := f.spec.StaticAuth.AuthCallout.TimeoutSeconds; seconds > 0 {
+		authorization["timeout"] = seconds
+	}
+	addMappings(settings, f.spec.StaticAuth.Mappings)
+	if settings["authorization"] = authorization; f.hasToken() {
 		settings["authorization"] = object{"token": f.logins.token}
 	}
 	for _, user := range render.StaticUsers(f.spec.StaticAuth) {
@@ -59,8 +76,11 @@ func (f file) encode(revision string) []byte {
 		}
 	}
 	var text []byte
+	if f.mapsGlobal {
+		text = []byte(resetMappings)
+	}
 	if f.variables {
-		text = declareVariables(settings["SERVER_METADATA"].(object))
+		text = append(text, declareVariables(settings["SERVER_METADATA"].(object))...)
 	}
 	return appendSettings(append(text, render.IncludeConfig...), settings)
 }
@@ -106,6 +126,10 @@ func shareStepdown(account object, name string, system object, systemName string
 
 func (f file) account(spec v1beta1.StaticAccount) object {
 	out := object{"users": f.users(spec.Users)}
+	addMappings(out, spec.Mappings)
+	if spec.MaxConnections > 0 {
+		out["limits"] = object{"max_connections": spec.MaxConnections}
+	}
 	if js := spec.JetStream; js != nil {
 		out["jetstream"] = object{
 			"max_memory": bytesOf(js.MaxMemoryStore), "max_file": bytesOf(js.MaxFileStore),
@@ -129,6 +153,17 @@ func (f file) account(spec v1beta1.StaticAccount) object {
 		})
 	}
 	return out
+}
+
+func addMappings(account object, specs []natsv1beta1.SubjectMapping) {
+	mappings, _ := claims.Mappings(specs) // they were validated
+	block := object{}
+	for source, destinations := range mappings {
+		for _, to := range destinations {
+			add(block, string(source), object{"destination": to.Subject, "weight": to.Weight, "cluster": to.Cluster})
+		}
+		account["mappings"] = block
+	}
 }
 
 const unlimited = -1
@@ -159,8 +194,8 @@ func (f file) users(specs []v1beta1.StaticUser) (users []any) {
 		if len(spec.ConnectionTypes) > 0 && spec.Certificate == "" {
 			user["allowed_connection_types"] = spec.ConnectionTypes
 		}
-		if spec.Permissions != nil {
-			user["permissions"] = permissions(*spec.Permissions)
+		if allowed := f.callout.permissionsOf(spec); allowed != nil {
+			user["permissions"] = permissions(*allowed)
 		}
 		users = append(users, user)
 	}

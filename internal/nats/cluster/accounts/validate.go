@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
 )
@@ -27,8 +29,8 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 	for _, account := range spec.StaticAuth.Accounts {
 		all[account.Name] = account
 	}
-	for _, account := range spec.StaticAuth.Accounts {
-		if err := cmp.Or(validateJetStream(account, system, spec.JetStream != nil),
+	for _, account := range withGlobal(spec.StaticAuth) {
+		if err := cmp.Or(validateJetStream(account, system, spec.JetStream != nil), validateTraffic(account, system),
 			all.validateExports(account), all.validateImports(account)); err != nil {
 			return fmt.Errorf("account %s %w", account.Name, err)
 		}
@@ -41,7 +43,20 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 			return fmt.Errorf("account %s is not defined, but spec.leafRemotes uses it", remote.LocalAccount)
 		}
 	}
-	return validateUsers(render.StaticUsers(spec.StaticAuth))
+	return cmp.Or(validateUsers(render.StaticUsers(spec.StaticAuth)), validateCallout(spec.StaticAuth))
+}
+
+func validateTraffic(account v1beta1.StaticAccount, system v1beta1.AccountName) error {
+	if account.Name == system && (len(account.Mappings) > 0 || account.MaxConnections > 0) {
+		return errors.New("is the system account, where mappings or maxConnections could cut off the controller")
+	}
+	for _, mapping := range account.Mappings {
+		if strconv.Quote(mapping.Source) != `"`+mapping.Source+`"` { // nats-server has no escapes in keys
+			return fmt.Errorf("cannot map %q: it has a quote, a backslash or a control character", mapping.Source)
+		}
+	}
+	_, err := claims.Mappings(account.Mappings)
+	return err
 }
 
 func validateUsers(users []v1beta1.StaticUser) error {

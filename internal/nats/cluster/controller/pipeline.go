@@ -189,7 +189,7 @@ func (rc *reconciliation) resolve(
 	spec.Input = render.Input{
 		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter, StoreCheckImage: rc.StoreCheckImage,
 		Expanding: storage.SmallestUndersized(rc.cluster, snap.Known()), AccountsRevision: static.Revision,
-		Zones: located.Of,
+		Zones: located.Of, Callout: static.Callout,
 	}
 	if spec.Trust, out = trust.Run(ctx, rc.env, snap); out.Stops() {
 		return spec, out

@@ -157,6 +157,9 @@ func (in Input) podReason(wanted render.Server, server observe.Server) string {
 	if next[v1beta1.AnnotationStaticAuth] != has[v1beta1.AnnotationStaticAuth] {
 		return "this change of staticAuth is restart-only"
 	}
+	if next[v1beta1.AnnotationAuthCallout] != has[v1beta1.AnnotationAuthCallout] {
+		return "the auth callout and the users that it exempts are restart-only"
+	}
 	if next[v1beta1.AnnotationSystemUser] != has[v1beta1.AnnotationSystemUser] {
 		return "the generated system user is restart-only"
 	}

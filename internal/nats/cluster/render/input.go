@@ -58,6 +58,8 @@ type Input struct {
 	SystemUsers SystemUsers
 	// AccountsRevision identifies the content of the Secret AccountsSecretName.
 	AccountsRevision string
+	// Callout is the value of AnnotationAuthCallout.
+	Callout string
 }
 
 // Trust is a NATS operator and its system account.

@@ -143,8 +143,9 @@ func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 		}
 	}
 	if p.cluster.Spec.StaticAuth != nil {
-		add(volumeAccounts, dirAccounts, true,
-			secretVolume(&Certificate{SecretName: AccountsSecretName(p.cluster.Name)}, AccountsKey))
+		source := secretVolume(&Certificate{SecretName: AccountsSecretName(p.cluster.Name)}, AccountsKey)
+		source.Secret.Items[0].Key = AccountsKeyFor(p.callout)
+		add(volumeAccounts, dirAccounts, true, source)
 	}
 	if p.extraKey != "" {
 		source := secretVolume(&Certificate{SecretName: ExtraSecretName(p.cluster.Name)}, p.extraKey)

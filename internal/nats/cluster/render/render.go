@@ -52,6 +52,8 @@ type plan struct {
 	// generatesUsers, onlyGenerated and noSystemUser are those of Output. systemUser is the value of AnnotationSystemUser.
 	generatesUsers, onlyGenerated bool
 	noSystemUser, systemUser      string
+	// callout is Input.Callout.
+	callout string
 	// accounts is the value of AnnotationStaticAuth, and jetStreamAccounts is that of Output.
 	accounts          string
 	jetStreamAccounts map[string]v1beta1.AccountJetStream
@@ -160,6 +162,7 @@ func planOf(in Input) (plan, error) {
 		listenerTLS:         listenerCertificates(in),
 		preloads:            in.Preloads,
 		extraFiles:          in.ExtraFiles,
+		callout:             in.Callout,
 	}
 	if spec.TLS != nil {
 		p.clientTLS = orPlaceholder(in.ClientTLS, ClientSecret(in.Cluster))

@@ -85,6 +85,9 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	if key := p.keys.Fingerprints().Current; key != "" {
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationEncryptionKey, key)
 	}
+	if p.callout != "" {
+		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationAuthCallout, p.callout)
+	}
 	if p.accounts != "" {
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationStaticAuth, p.accounts)
 	}

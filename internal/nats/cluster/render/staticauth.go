@@ -29,6 +29,14 @@ const (
 // AccountsSecretName returns the name of the Secret with the configuration of spec.staticAuth.
 func AccountsSecretName(cluster string) string { return cluster + "-" + volumeAccounts }
 
+// AccountsKeyFor returns the key of that file for the servers with the given value of AnnotationAuthCallout.
+func AccountsKeyFor(callout string) string {
+	if callout == "" {
+		return AccountsKey
+	}
+	return digest.Of(callout)[:digestLength] + "." + AccountsKey
+}
+
 // MountsAccounts reports whether the Pod's server reads the Secret AccountsSecretName.
 func MountsAccounts(pod corev1.PodSpec) bool { return secretOf(pod, volumeAccounts) != "" }
 
@@ -103,8 +111,12 @@ func (p *plan) planAccounts(revision string, secret object) error {
 		}
 		return nil
 	}
-	for path := range strings.FieldsSeq(`accounts authorization no_auth_user websocket.authorization mqtt.authorization
-		websocket.authentication mqtt.authentication websocket.no_auth_user mqtt.no_auth_user`) {
+	replaced := `accounts authorization no_auth_user websocket.authorization mqtt.authorization
+		websocket.authentication mqtt.authentication websocket.no_auth_user mqtt.no_auth_user`
+	if len(spec.StaticAuth.Mappings) > 0 {
+		replaced += " mappings maps"
+	}
+	for path := range strings.FieldsSeq(replaced) {
 		if len(lookUp(extra, strings.Split(path, ".")...)) > 0 {
 			return refuse("spec.extraConfig", "%s is replaced by spec.staticAuth; remove it", path)
 		}

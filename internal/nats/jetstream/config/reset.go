@@ -9,6 +9,7 @@ import (
 
 var (
 	// immutable lists the fields that an update cannot change. For retention, that is true only of work queues.
+	// A mirror can be removed.
 	immutable = []string{
 		"storage", "retention", "mirror", "allow_msg_counter", "persist_mode", "ack_policy", "deliver_policy",
 		"max_waiting", "mem_storage", "opt_start_seq", "opt_start_time", "replay_policy", "flow_control", "idle_heartbeat",
@@ -63,7 +64,20 @@ func (s Spec) CanReset(current Config, field string) bool {
 	if field == "num_replicas" {
 		return s.initial()[field] == nil // a consumer then follows its stream, which has at least as many
 	}
+	if mirror, is := current[field].(object); is && field == "mirror" {
+		return !s.isBucket() || s.storesOwnKeys(mirror)
+	}
 	return !isImmutable(current, field) && !slices.Contains(irreversible, field)
+}
+
+// storesOwnKeys reports whether clients would still find the keys of a bucket without its mirror.
+func (s Spec) storesOwnKeys(mirror Config) bool {
+	transforms, _ := mirror["subject_transforms"].([]any)
+	if len(transforms) != 1 {
+		return len(transforms) == 0 && mirror.Text("name") == s.ServerName()
+	}
+	transform, _ := transforms[0].(object)
+	return transform["dest"] == keySubjects(s.Name)
 }
 
 // Reset returns current with the default values of the fields, and of those that the server derived from them.
@@ -76,6 +90,8 @@ func (s Spec) Reset(current Config, fields []string) Config {
 			changes["duplicate_window"] = initial["duplicate_window"]
 		case field == "backoff" && current[field] != nil:
 			changes["ack_wait"] = nil
+		case field == "mirror" && current[field] != nil:
+			changes["mirror_direct"], changes["subjects"] = nil, initial["subjects"]
 		}
 	}
 	return current.With(changes)

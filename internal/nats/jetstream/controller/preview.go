@@ -77,11 +77,18 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 		}
 		steps.Note(preview.Keep, next.Kept)
 		if changed := config.Diff(state.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired); len(changed) > 0 {
-			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed))
+			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed)+promotion(changed))
 		}
 	}
 	steps.Discard(next.Cause, next.Loss)
 	return steps, nil
+}
+
+func promotion(changed []string) string {
+	if slices.Contains(changed, "mirror") {
+		return "; it stops replicating, and cannot become a mirror again"
+	}
+	return ""
 }
 
 // unindexed answers lookups by index key without the manager's cache.

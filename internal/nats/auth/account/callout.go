@@ -1,0 +1,52 @@
+package account
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/nats-io/jwt/v2"
+	"github.com/nats-io/nkeys"
+
+	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
+)
+
+// ResolveCallout prepares spec.authCallout for Build, and returns a problem if it omits a name. users are those of the
+// account, and accounts are those of its NatsOperator.
+func (s *State) ResolveCallout(users []v1beta1.NatsUser, accounts []refs.Account) (omitted error) {
+	known := map[refs.ID]string{}
+	for i := range users {
+		known[refs.Of(&users[i])] = users[i].Status.PublicKey
+	}
+	for _, other := range accounts {
+		known[other.ID()] = other.Status.PublicKey
+	}
+	resolve := func(kind string, entries []v1beta1.NameOrKey) (found jwt.StringList) {
+		for _, entry := range entries {
+			id := s.ID()
+			switch id.Kind, id.Name = kind, string(entry); {
+			case entry == jwt.AnyAccount || id.Name != strings.ToLower(id.Name):
+				found.Add(id.Name)
+			case known[id] != "":
+				found.Add(known[id])
+			default:
+				omitted = cmp.Or[error](omitted, resource.Waiting(v1beta1.ReasonReferenceNotFound,
+					"spec.authCallout names %s, which is missing, has no key yet, or belongs to another account or operator.", id).
+					With(wait.Do("Create it, or correct spec.authCallout")))
+			}
+		}
+		return found
+	}
+	spec, claim := s.Spec.AuthCallout, &s.callout
+	claim.AuthUsers, claim.XKey = resolve(v1beta1.KindNatsUser, spec.Users), spec.XKey
+	claim.AllowedAccounts = resolve(v1beta1.KindNatsAccount, spec.AllowedAccounts)
+	if len(claim.AuthUsers) == 0 {
+		// An empty list would turn the callout off and admit its clients unchecked. Only the account has this key's seed.
+		raw, _ := nkeys.Decode(nkeys.PrefixByteAccount, []byte(s.Status.PublicKey)) // it was validated
+		key, _ := nkeys.Encode(nkeys.PrefixByteUser, raw)                           // the prefix is valid
+		claim.AuthUsers.Add(string(key))
+	}
+	return omitted
+}

@@ -1,0 +1,47 @@
+package accounts
+
+import (
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+)
+
+func TestValidateCalloutAndMappings(t *testing.T) {
+	const valid = "authCallout: {user: u, issuer: ADCZD3VJWC67L5S6MWXH3D7CPA5TPSTNOFMIROE246RWAM5E7SQ4SOCE"
+	for auth, want := range map[string]string{
+		valid + "}, users: [{name: u}]":                     "<nil>",
+		valid + "}, users: [{name: v}]":                     "authCallout.user",
+		valid + "}, users: [{name: u, anonymous: true}]":    "authCallout.user",
+		valid + "A}, users: [{name: u}]":                    "issuer",
+		valid + ", xkey: X}, users: [{name: u}]":            "xkey",
+		"accounts: [{name: $SYS, mappings: [{source: a}]}]": "system account",
+		"accounts: [{name: $SYS, maxConnections: 1}]":       "system account",
+		`mappings: [{source: 'a"b'}]`:                       "quote",
+		"mappings: [{source: '>'}]":                         "divert",
+	} {
+		expect(t, auth, fmt.Sprint(validate(specOf(t, auth))), want)
+	}
+}
+
+func TestCalloutVariants(t *testing.T) {
+	f := file{
+		spec: specOf(t, `authCallout: {user: s}, users: [{name: g, certificate: CN=g}], accounts: [
+			{name: A, users: [{name: s, nkeySecretRef: {name: s}}]},
+			{name: B, users: [{name: leaf}, {name: app, connectionTypes: [STANDARD]}]}]`),
+		logins: logins{byUser: map[string]string{"s": "US"}}, system: render.SystemUsers{Controller: "UC", Balancer: "UB"},
+	}
+	f.spec.Leafnodes = &v1beta1.AdvertisedListener{}
+	running, pod := f.wantedCallout(), &corev1.Pod{}
+	expect(t, "exempt", running, `"allowed_accounts":["A"],"auth_users":["$placeholder","CN=g","UB","UC","US","leaf"]`)
+
+	pod.Annotations = map[string]string{v1beta1.AnnotationAuthCallout: running}
+	f.spec = specOf(t, "users: [{name: g}]")
+	during, after := f.variants("r", observe.Servers{{Pod: pod}}), f.variants("r", nil)
+	expect(t, "removed account", string(during[render.AccountsKeyFor(running)]), `"A": {`)
+	expect(t, "pruning", fmt.Sprint(len(after), differs(during, after), differs(after, after)), "1 true false")
+}
