@@ -1,0 +1,110 @@
+//go:build linux && e2e
+
+package chaos
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"text/template"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+)
+
+// A spec is the part of the manifests that a revert undoes.
+type spec struct {
+	Replicas int
+	// Revision is part of the Pod template.
+	Revision int
+}
+
+func (r *run) change(step Step) {
+	next := r.spec
+	switch step.Kind { //nolint:exhaustive // the other kinds are faults
+	case Rollout:
+		next.Revision++
+	case Scale:
+		next.Replicas = map[int]int{3: 4, 4: 3}[next.Replicas]
+	case Revert:
+		next = r.previousSpec
+	case Replace:
+		r.replaceMember(step)
+		return
+	case Rotate:
+		r.rotateCredentials()
+		return
+	case Prune:
+		r.prune(step)
+		return
+	}
+	r.previousSpec, r.spec = r.spec, next
+	r.history.Begin(Change, string(step.Kind), fmt.Sprintf("%d replicas, revision %d", next.Replicas, next.Revision))()
+	r.sync()
+}
+
+func (r *run) replaceMember(step Step) {
+	if pod := r.target(step); pod != nil {
+		member := pod.Labels[r.memberLabel]
+		r.history.Begin(Change, string(Replace), member)()
+		r.noteRefusal(r.kubectl(r.replace(member)...))
+	}
+}
+
+func (r *run) rotateCredentials() {
+	r.rotations = append(r.rotations, len(r.rotations)+1)
+	r.history.Begin(Change, string(Rotate), fmt.Sprint("number ", len(r.rotations)))()
+	if r.rotate != nil {
+		r.rotate(r)
+	}
+	r.sync()
+}
+
+// prune deletes the cluster and some of its resources. They return with the first sync after the step.
+func (r *run) prune(step Step) {
+	r.begin(&disturbance{Step: step}, Change, strings.Join(r.pruned, ", "))
+	r.noteRefusal(r.kubectl(append([]string{"delete", "--wait=false", "--ignore-not-found"}, r.pruned...)...))
+}
+
+func (r *run) isPruned() bool {
+	return slices.ContainsFunc(r.active, func(d *disturbance) bool { return d.Kind == Prune })
+}
+
+// sync applies the manifests. The API server may refuse them during another change, but must accept them in the end.
+func (r *run) sync() {
+	if r.isPruned() {
+		return
+	}
+	err := r.applyManifests()
+	if fmt.Sprint(err) != fmt.Sprint(r.syncErr) {
+		r.noteRefusal(err)
+	}
+	r.syncedAt, r.syncErr = time.Now(), err
+}
+
+func (r *run) noteRefusal(err error) {
+	if err != nil {
+		r.history.Printf("refused: %v", err)
+	}
+}
+
+func (r *run) applyManifests() error {
+	manifests, err := template.ParseFiles("testdata/" + *systemName + ".yaml.tmpl")
+	r.Must(err)
+	var text bytes.Buffer
+	r.Must(manifests.Execute(&text, map[string]any{
+		"Spec": r.spec, "Rotations": r.rotations, "Namespace": r.Namespace, "Flush": *flush,
+	}))
+	objects, err := framework.Decode(text.Bytes())
+	r.Must(err)
+	for _, object := range objects {
+		object.SetNamespace(r.Namespace)
+		err = errors.Join(err, r.Client.Apply(r.Context(), client.ApplyConfigurationFromUnstructured(object),
+			client.FieldOwner(framework.FieldOwner), client.ForceOwnership))
+	}
+	return err
+}

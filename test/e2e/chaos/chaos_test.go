@@ -1,0 +1,240 @@
+//go:build linux && e2e
+
+package chaos
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/ledger"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+var (
+	systemName = flag.String("system", "", "nats or garage")
+	length     = flag.Duration("length", 15*time.Minute, "how long changes and faults are injected")
+	flush      = flag.Bool("flush", true, "whether the servers flush each write; without it, the run should fail")
+
+	serverNodes = []string{"node-0", "node-1", "node-2", "node-3"}
+)
+
+const (
+	// clientNode runs the load generator, which keeps its records in memory. It has no faults and no servers.
+	clientNode = "node-4"
+	// syncInterval is how often the manifests are applied again, as by a GitOps tool.
+	syncInterval = 20 * time.Second
+	// recoveryLimit allows for several Garage drains, which take at least eleven minutes each.
+	recoveryLimit = time.Hour
+	// stableFor is how long the cluster must stay healthy before the run ends.
+	stableFor = 30 * time.Second
+)
+
+func TestMain(m *testing.M) { framework.Main(m) }
+
+// A system has what differs between NATS and Garage.
+type system struct {
+	operator framework.System
+	// kinds are the resources whose status counts. The first is the cluster.
+	kinds []client.ObjectList
+	// pruned are the resources that a prune deletes, as arguments of kubectl.
+	pruned []string
+	// conditions must be true on the recovered cluster.
+	conditions []string
+	// memberLabel has a Pod's member name, and container runs the server.
+	memberLabel, container string
+	// fragile matches the files that can be damaged, as PVC/PATTERN. They all belong to one member.
+	fragile []string
+
+	// install, if set, completes the installation once the namespace is known.
+	install   func(*run)
+	startLoad func(*run) *ledger.Client
+	// replace returns the arguments with which kubectl requests the replacement of a member.
+	replace func(member string) []string
+	// rotate, if set, adds what a rotation needs besides the manifests.
+	rotate func(*run)
+	// identify returns the public identity of the credential in a Secret.
+	identify func(secret map[string][]byte) string
+	// accepts logs in to one server. It returns an error if the server neither accepts nor refuses the credential.
+	accepts func(ctx context.Context, r *run, ip string, secret map[string][]byte) (bool, error)
+}
+
+// A run is the state of the test. Only the test's goroutine changes it, unless a field says otherwise.
+type run struct {
+	*framework.Test
+	system
+	history *History
+	plugin  func(context.Context, ...string) *exec.Cmd
+	load    *ledger.Client
+
+	spec, previousSpec spec
+	rotations          []int
+	syncedAt           time.Time
+	syncErr            error
+
+	active []*disturbance
+	// calmSince is when the last disturbance ended.
+	calmSince time.Time
+	waits     map[waitKey]*openWait
+	lastPods  []corev1.Pod
+}
+
+func TestChaos(t *testing.T) {
+	tier.Needs(t, *systemName != "", "the arguments of make chaos")
+	sys, known := map[string]system{"nats": natsSystem(), "garage": garageSystem()}[*systemName]
+	if !known {
+		t.Fatal("choose SYSTEM=nats or SYSTEM=garage")
+	}
+	name := fmt.Sprintf("%s-%d", *systemName, tier.Seed())
+	shard := &framework.Shard{Name: "chaos-" + name, Nodes: len(serverNodes) + 1, VolumeDisks: true}
+	r := &run{Test: shard.Start(t, sys.operator), system: sys, waits: map[waitKey]*openWait{}}
+	r.setUp()
+
+	result := "the data was not verified"
+	save := r.record(filepath.Join(r.Box.Root, "out", "chaos", name))
+	defer func() { save(fmt.Sprintf("%s, seed %d: %s", *systemName, tier.Seed(), result)) }()
+	guests := &credentials{run: r, issued: map[string]*credential{}}
+	stopWatching := r.inBackground(r.sampleWrites, guests.watch)
+	defer stopWatching()
+
+	r.disturb(Plan(tier.Seed(), *length))
+	r.recoverAsUser()
+	stopWatching()
+	guests.verify()
+	report := r.VerifyLoad(r.load)
+	result = fmt.Sprintf("%d %s acknowledged, %d lost", report.Acknowledged, report.Unit, report.Faults[ledger.Lost])
+	r.history.Printf("%s", result)
+}
+
+func (r *run) setUp() {
+	var err error
+	r.plugin, err = r.BuildPlugin(r.Context(), r.TempDir())
+	r.Must(err)
+	if r.install != nil {
+		r.install(r)
+	}
+	r.spec = spec{Replicas: 3}
+	r.previousSpec = r.spec
+	r.Without([]string{clientNode}, func() {
+		r.Must(r.applyManifests())
+		r.Must(framework.Until(r.Context(), 3*time.Minute, "a healthy cluster", func(context.Context) (bool, string) {
+			problems := r.problems(r.resources())
+			return len(problems) == 0, strings.Join(problems, "\n")
+		}))
+	})
+	r.Without(serverNodes, func() { r.load = r.startLoad(r) })
+	r.Must(r.kubectl("cordon", clientNode))
+}
+
+// record starts the history in path.log. The returned function writes the timeline to path.svg.
+func (r *run) record(path string) (save func(title string)) {
+	r.Must(os.MkdirAll(filepath.Dir(path), 0o755))
+	log, err := os.Create(path + ".log")
+	r.Must(err)
+	started := time.Now()
+	r.history = &History{Log: io.MultiWriter(r.Output(), log), Elapsed: func() time.Duration { return time.Since(started) }}
+	return func(title string) {
+		if r.Failed() {
+			title = "FAILED: " + title
+		}
+		r.Must(log.Close())
+		r.Must(os.WriteFile(path+".svg", r.history.Timeline(title), 0o644))
+		r.Logf("the history is in %s.log, and the timeline in %[1]s.svg", path)
+	}
+}
+
+// inBackground repeats each task until stop is called.
+func (r *run) inBackground(tasks ...func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(r.Context())
+	var running sync.WaitGroup
+	for _, task := range tasks {
+		running.Go(func() { wait.UntilWithContext(ctx, task, 5*time.Second) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func (r *run) sampleWrites(ctx context.Context) {
+	if report, err := r.load.Report(ctx); err == nil {
+		r.history.Acknowledged(report.Acknowledged)
+	}
+}
+
+// disturb carries out the steps, and returns when the last has ended.
+func (r *run) disturb(steps []Step) {
+	r.Must(wait.PollUntilContextCancel(r.Context(), 2*time.Second, true, func(context.Context) (bool, error) {
+		r.end(func(d *disturbance) bool { return time.Since(d.since) >= d.For })
+		r.tend()
+		for ; len(steps) > 0 && steps[0].At <= r.history.Elapsed(); steps = steps[1:] {
+			if slices.Contains(Changes, steps[0].Kind) {
+				r.change(steps[0])
+			} else {
+				r.inject(steps[0])
+			}
+		}
+		return len(steps) == 0 && len(r.active) == 0, nil
+	}))
+	r.history.Printf("all faults have ended")
+}
+
+// recoverAsUser follows the remedies until the cluster has the last spec and stays healthy.
+func (r *run) recoverAsUser() {
+	var problems []string
+	unhealthyAt := time.Now()
+	err := wait.PollUntilContextTimeout(r.Context(), 2*time.Second, recoveryLimit, true,
+		func(context.Context) (bool, error) {
+			if problems = r.tend(); len(problems) > 0 {
+				unhealthyAt = time.Now()
+			}
+			return time.Since(unhealthyAt) > stableFor, r.deadEnd()
+		})
+	if err != nil {
+		r.Errorf("the cluster did not recover: %v\n%s", err, strings.Join(problems, "\n"))
+		return
+	}
+	r.history.Printf("the cluster has recovered")
+}
+
+// tend does what a GitOps tool and a user on call would do now. It returns what is not as it should be.
+func (r *run) tend() []string {
+	if time.Since(r.syncedAt) > syncInterval {
+		r.sync()
+	}
+	resources := r.resources()
+	r.trackWaits(resources)
+	r.checkRestarts()
+	if len(r.active) == 0 {
+		r.followRemedies()
+	}
+	return r.problems(resources)
+}
+
+func (r *run) kubectl(args ...string) error {
+	_, err := r.Kubectl(r.Context(), append([]string{"--namespace", r.Namespace}, args...)...)
+	return err
+}
+
+// servers returns the scheduled Pods of the members, sorted by name. Any goroutine may call it.
+func (r *run) servers(ctx context.Context) ([]corev1.Pod, error) {
+	var list corev1.PodList
+	err := r.Client.List(ctx, &list, client.InNamespace(r.Namespace), client.HasLabels{r.memberLabel})
+	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool {
+		return pod.Spec.NodeName == "" || pod.Spec.RestartPolicy != corev1.RestartPolicyAlways
+	}), err
+}

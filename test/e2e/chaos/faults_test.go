@@ -1,0 +1,179 @@
+//go:build linux && e2e
+
+package chaos
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/test/cluster"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+)
+
+// A disturbance is a fault or a prune that has not ended.
+type disturbance struct {
+	Step
+	nodes []string
+	since time.Time
+	// undo may be nil.
+	undo   func() error
+	record func()
+}
+
+// begin records a disturbance. It ends the earlier ones on its nodes, because a node has one fault at a time.
+func (r *run) begin(d *disturbance, group Group, detail string) {
+	r.end(func(other *disturbance) bool {
+		return slices.ContainsFunc(other.nodes, func(node string) bool { return slices.Contains(d.nodes, node) })
+	})
+	d.since, d.record = time.Now(), r.history.Begin(group, string(d.Kind), fmt.Sprintf("%s for %s", detail, d.For))
+	r.active = append(r.active, d)
+}
+
+func (r *run) end(matches func(*disturbance) bool) {
+	r.active = slices.DeleteFunc(r.active, func(d *disturbance) bool {
+		if !matches(d) {
+			return false
+		}
+		if d.undo != nil {
+			r.Must(d.undo())
+		}
+		d.record()
+		r.calmSince = time.Now()
+		return true
+	})
+}
+
+// target returns the Pod of the member that the step selects, or nil if none exists.
+func (r *run) target(step Step) *corev1.Pod {
+	pods, err := r.servers(r.Context())
+	if r.Must(err); len(pods) == 0 {
+		r.history.Printf("skipped %s: no server exists", step.Kind)
+		return nil
+	}
+	return &pods[step.Choice%len(pods)]
+}
+
+func (r *run) inject(step Step) {
+	switch step.Kind { //nolint:exhaustive // the other faults have one member as their target
+	case OperatorCrash:
+		r.crashOperators()
+	case Blackout:
+		r.cutPower(step, "all nodes", serverNodes...)
+	case Damage:
+		r.damage(step)
+	default:
+		if pod := r.target(step); pod != nil {
+			r.injectAt(step, pod)
+		}
+	}
+}
+
+func (r *run) injectAt(step Step, pod *corev1.Pod) {
+	node := pod.Spec.NodeName
+	d, detail := &disturbance{Step: step, nodes: []string{node}}, pod.Labels[r.memberLabel]+" on "+node
+	switch step.Kind { //nolint:exhaustive // see inject
+	case PowerCut:
+		r.cutPower(step, detail, node)
+	case Partition:
+		r.begin(d, Fault, detail)
+		r.Must(r.Cluster.CutNode(r.Context(), node, cluster.CutBoth))
+		d.undo = func() error { return r.Cluster.JoinNode(r.Context(), node) }
+	case Freeze:
+		r.begin(d, Fault, detail)
+		if cluster.SignalContainer(pod, r.container, unix.SIGSTOP) == 0 {
+			r.history.Printf("%s was not running", pod.Name)
+		}
+		d.undo = func() error {
+			cluster.SignalContainer(pod, r.container, unix.SIGCONT)
+			return nil
+		}
+	case FullDisk:
+		r.begin(d, Fault, detail)
+		var err error
+		d.undo, err = r.Cluster.FillVolumes(node)
+		r.Must(err)
+	}
+}
+
+func (r *run) cutPower(step Step, detail string, nodes ...string) {
+	r.begin(&disturbance{Step: step, nodes: nodes, undo: func() (err error) {
+		for _, node := range nodes {
+			err = errors.Join(err, r.Cluster.StartNode(r.Context(), node))
+		}
+		return err
+	}}, Fault, detail)
+	r.Must(r.Cluster.CutPower(r.Context(), nodes...))
+}
+
+func (r *run) crashOperators() {
+	var pods corev1.PodList
+	r.Must(r.Client.List(r.Context(), &pods, client.InNamespace(framework.Namespace)))
+	killed := 0
+	for _, pod := range pods.Items {
+		killed += cluster.SignalContainer(&pod, pod.Spec.Containers[0].Name, unix.SIGKILL)
+	}
+	r.history.Begin(Fault, string(OperatorCrash), fmt.Sprint(killed, " processes"))()
+}
+
+// damage changes a file while its node is off, so that the server has no copy of it in memory.
+func (r *run) damage(step Step) {
+	name, pattern, _ := strings.Cut(r.fragile[step.Choice%len(r.fragile)], "/")
+	var pvc corev1.PersistentVolumeClaim
+	r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), client.ObjectKey{Namespace: r.Namespace, Name: name}, &pvc)))
+	if pvc.Spec.VolumeName == "" {
+		r.history.Printf("skipped %s: %s has no volume", step.Kind, name)
+		return
+	}
+	node, dir := pvc.Annotations["volume.kubernetes.io/selected-node"], r.VolumeDir(name)
+	r.cutPower(step, name+" on "+node, node)
+	files, err := filepath.Glob(filepath.Join(dir, pattern))
+	r.Must(err)
+	for i := range files {
+		file := files[(step.Choice/len(r.fragile)+i)%len(files)]
+		info, err := os.Stat(file)
+		if r.Must(err); info.Size() == 0 {
+			continue
+		}
+		offset := info.Size() / 2
+		if filepath.Ext(file) == ".mdb" {
+			offset = 16 // LMDB has no checksums, and notices only damage to its structure, such as this magic number
+		}
+		r.Must(cluster.DamageFile(file, offset, 1))
+		r.history.Printf("inverted byte %d of %s", offset, strings.TrimPrefix(file, dir))
+		return
+	}
+	r.history.Printf("no file matches %s", pattern)
+}
+
+// noticedAfter is when an operator must know of an outage, even if it was about to act when that began.
+const noticedAfter = 15 * time.Second
+
+// checkRestarts fails the run if a rollout has just stopped a ready member although another one is cut off.
+func (r *run) checkRestarts() {
+	pods, err := r.servers(r.Context())
+	r.Must(err)
+	before := r.lastPods
+	r.lastPods = pods
+	i := slices.IndexFunc(r.active, func(d *disturbance) bool {
+		hasServer := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return slices.Contains(d.nodes, p.Spec.NodeName) })
+		return d.Kind != FullDisk && d.Kind != Freeze && hasServer && time.Since(d.since) > noticedAfter
+	})
+	if i < 0 || r.isPruned() || !r.isRollingOut() {
+		return
+	}
+	for _, was := range before {
+		stays := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return p.UID == was.UID && p.DeletionTimestamp == nil })
+		if framework.PodReady(&was) && !stays && !slices.Contains(r.active[i].nodes, was.Spec.NodeName) {
+			r.Errorf("%s was stopped during the %s of %v", was.Name, r.active[i].Kind, r.active[i].nodes)
+		}
+	}
+}

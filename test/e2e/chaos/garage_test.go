@@ -1,0 +1,55 @@
+//go:build linux && e2e
+
+package chaos
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	awscredentials "github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/ledger"
+)
+
+func garageSystem() system {
+	return system{
+		operator: framework.Garage(), memberLabel: v1beta2.LabelNode, container: "garage",
+		kinds:      []client.ObjectList{&v1beta2.GarageClusterList{}, &v1beta1.GarageBucketList{}, &v1beta1.GarageKeyList{}},
+		pruned:     []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
+		conditions: []string{v1beta2.ConditionFullyReplicated},
+		fragile:    []string{"data-garage-storage-1-0/??/??/*", "metadata-garage-storage-1-0/db.lmdb/data.mdb"},
+		startLoad: func(r *run) *ledger.Client {
+			f := garageenv.Wrap(r.Test)
+			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5")
+		},
+		replace: func(node string) []string {
+			return []string{"annotate", "garagenode/" + node, v1beta2.AnnotationCycle + "=true"}
+		},
+		identify: func(secret map[string][]byte) string { return string(secret["access-key-id"]) },
+		accepts:  garageAccepts,
+	}
+}
+
+func garageAccepts(ctx context.Context, r *run, ip string, secret map[string][]byte) (bool, error) {
+	_, err := s3.New(s3.Options{
+		BaseEndpoint: new("http://" + net.JoinHostPort(ip, "3900")), Region: "garage", Retryer: aws.NopRetryer{},
+		HTTPClient: &http.Client{Transport: &http.Transport{DialContext: r.Cluster.Dial, DisableKeepAlives: true}},
+		Credentials: awscredentials.NewStaticCredentialsProvider(
+			string(secret["access-key-id"]), string(secret["secret-access-key"]), ""),
+	}).ListBuckets(ctx, &s3.ListBucketsInput{})
+	if response, ok := errors.AsType[*awshttp.ResponseError](err); ok && response.HTTPStatusCode() == http.StatusForbidden {
+		return false, nil
+	}
+	return err == nil, err
+}

@@ -1,0 +1,79 @@
+//go:build linux && e2e
+
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/ledger"
+)
+
+func natsSystem() system {
+	const store = "data-demo-1-0/jetstream/jetstream/*/"
+	return system{
+		operator: framework.NATS(), memberLabel: natscluster.LabelServer, container: "nats",
+		kinds: []client.ObjectList{
+			&natscluster.NatsClusterList{}, &natsjetstream.NatsStreamList{}, &natsauth.NatsOperatorList{},
+			&natsauth.NatsSystemAccountList{}, &natsauth.NatsAccountList{}, &natsauth.NatsUserList{},
+		},
+		pruned:     []string{"natscluster/demo", "natsstream/ledger-0", "natsuser/guest"},
+		conditions: []string{natscluster.ConditionSettled},
+		fragile:    []string{store + "streams/ledger-*/msgs/*.blk", store + "_js_/*/snapshots/*"},
+		install: func(r *run) {
+			r.Must(r.Use(r.Context(),
+				r.operator.With("jetstream").With("auth", "auth.systemConnection="+r.Namespace+"/auth-controller")))
+		},
+		startLoad: func(r *run) *ledger.Client { return r.StartLoad(r.UpToDate(time.Minute)) },
+		replace: func(server string) []string {
+			return []string{"annotate", "natscluster/demo", natscluster.AnnotationReplaceServer + "=" + server}
+		},
+		rotate: rotateNATSKeys, identify: natsPublicKey, accepts: natsAccepts,
+	}
+}
+
+// rotateNATSKeys stores the operator's next signing key, and deletes the guest so that it returns with a new key.
+func rotateNATSKeys(r *run) {
+	pair, err := nkeys.CreateOperator()
+	r.Must(err)
+	seed, err := pair.Seed()
+	r.Must(err)
+	name := fmt.Sprint("signing-", len(r.rotations))
+	r.Must(r.kubectl("create", "secret", "generic", name, "--from-literal=seed="+string(seed)))
+	r.Must(r.kubectl("delete", "natsuser/guest", "--wait=false", "--ignore-not-found"))
+}
+
+func natsPublicKey(secret map[string][]byte) string {
+	pair, err := nkeys.ParseDecoratedUserNKey(secret["user.creds"])
+	if err != nil {
+		return ""
+	}
+	key, _ := pair.PublicKey()
+	return key
+}
+
+type dialFunc func(network, address string) (net.Conn, error)
+
+func (dial dialFunc) Dial(network, address string) (net.Conn, error) { return dial(network, address) }
+
+func natsAccepts(ctx context.Context, r *run, ip string, secret map[string][]byte) (bool, error) {
+	dial := dialFunc(func(network, address string) (net.Conn, error) { return r.Cluster.Dial(ctx, network, address) })
+	conn, err := nats.Connect(ip, nats.SetCustomDialer(dial), nats.NoReconnect(), nats.IgnoreDiscoveredServers(),
+		nats.UserCredentialBytes(secret["user.creds"]), nats.Timeout(5*time.Second))
+	conn.Close()
+	if errors.Is(err, nats.ErrAuthorization) {
+		return false, nil
+	}
+	return err == nil, err
+}

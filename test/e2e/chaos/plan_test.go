@@ -1,0 +1,50 @@
+package chaos
+
+import (
+	"encoding/xml"
+	"io"
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestPlanIsRepeatableAndHasEveryKind(t *testing.T) {
+	const length = 15 * time.Minute
+	for seed := range uint64(100) {
+		steps := Plan(seed, length)
+		if !slices.Equal(steps, Plan(seed, 2*length)[:len(steps)]) || slices.Equal(steps, Plan(seed+1, length)) {
+			t.Errorf("seed %d does not determine its steps", seed)
+		}
+		for _, kind := range slices.Concat(Changes, Faults) {
+			if !slices.ContainsFunc(steps, func(s Step) bool { return s.Kind == kind }) {
+				t.Errorf("seed %d has no %s", seed, kind)
+			}
+		}
+	}
+}
+
+func TestTimelineDrawsOpenEventsToTheEnd(t *testing.T) {
+	var now time.Duration
+	history := &History{Log: io.Discard, Elapsed: func() time.Duration { return now }}
+	end := history.Begin(Fault, "partition", "ended")
+	history.Begin(Waiting, "Rollout", "<open>")
+	now = time.Minute
+	end()
+	now = 2 * time.Minute
+
+	type box struct {
+		Width int    `xml:"width,attr"`
+		Title string `xml:"title"`
+	}
+	var image struct {
+		Boxes []box `xml:"rect"`
+	}
+	if err := xml.Unmarshal(history.Timeline("a & b"), &image); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []box{{plotWidth / 2, "ended"}, {plotWidth, "<open>"}} {
+		if !slices.Contains(image.Boxes, want) {
+			t.Errorf("%v is missing from %v", want, image.Boxes)
+		}
+	}
+}

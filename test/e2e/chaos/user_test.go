@@ -1,0 +1,211 @@
+//go:build linux && e2e
+
+package chaos
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+)
+
+const (
+	// reactionTime passes before the user tries the first remedy of a wait.
+	reactionTime = 30 * time.Second
+	// hesitation passes before each further remedy, and before one that can discard data.
+	hesitation = 2 * time.Minute
+	// giveUpAfter ends the run if no wait has begun or ended for this long, although one needs the user.
+	giveUpAfter = 12 * time.Minute
+	// longestWait bounds a wait that claims to need nobody. The clusters have only megabytes of data.
+	longestWait = 45 * time.Minute
+)
+
+// A resource has the fields that all kinds share.
+type resource struct {
+	metav1.ObjectMeta `json:"metadata"`
+	Status            struct {
+		Conditions []metav1.Condition `json:"conditions"`
+		Waits      common.Waits       `json:"waits"`
+	} `json:"status"`
+
+	ref       string
+	isCluster bool
+}
+
+func (r *run) resources() (all []resource) {
+	for i, kind := range r.kinds {
+		list, _ := kind.DeepCopyObject().(client.ObjectList)
+		r.Must(r.Client.List(r.Context(), list, client.InNamespace(r.Namespace)))
+		gvk, err := r.Client.GroupVersionKindFor(list)
+		r.Must(err)
+		text, err := json.Marshal(list)
+		r.Must(err)
+		var decoded struct {
+			Items []resource `json:"items"`
+		}
+		r.Must(json.Unmarshal(text, &decoded))
+		for _, item := range decoded.Items {
+			item.ref, item.isCluster = strings.ToLower(strings.TrimSuffix(gvk.Kind, "List"))+"/"+item.Name, i == 0
+			all = append(all, item)
+		}
+	}
+	return all
+}
+
+// problems lists how the namespace differs from a healthy one with the last spec. It does not rely on the status alone.
+func (r *run) problems(resources []resource) (problems []string) {
+	for _, one := range resources {
+		problems = append(problems, r.problemsOf(one)...)
+	}
+	if r.syncErr != nil {
+		problems = append(problems, r.syncErr.Error())
+	}
+	pods, err := r.servers(r.Context())
+	if r.Must(err); len(pods) != r.spec.Replicas {
+		problems = append(problems, fmt.Sprintf("%d servers exist, want %d", len(pods), r.spec.Replicas))
+	}
+	for _, pod := range pods {
+		if !framework.PodReady(&pod) || pod.Annotations["example.com/revision"] != fmt.Sprint(r.spec.Revision) {
+			problems = append(problems, pod.Name+" is not ready on the last revision")
+		}
+	}
+	return problems
+}
+
+func (r *run) problemsOf(one resource) (problems []string) {
+	required := []string{"Ready"}
+	if one.isCluster {
+		required = append(required, r.conditions...)
+	}
+	for _, kind := range required {
+		c := meta.FindStatusCondition(one.Status.Conditions, kind)
+		if c == nil || c.Status != metav1.ConditionTrue || c.ObservedGeneration != one.Generation {
+			problems = append(problems, fmt.Sprintf("%s is not %s: %v", one.ref, kind, c))
+		}
+	}
+	if one.DeletionTimestamp != nil {
+		problems = append(problems, one.ref+" is being deleted")
+	}
+	for _, w := range one.Status.Waits {
+		problems = append(problems, fmt.Sprintf("%s waits: %+v", one.ref, w))
+	}
+	return problems
+}
+
+type waitKey struct {
+	ref, operation, step, gate, members string
+	needsUser                           bool
+}
+
+type openWait struct {
+	common.Wait
+	seenAt, triedAt time.Time
+	tries           int
+	end             func()
+}
+
+// trackWaits records the waits that have begun or ended.
+func (r *run) trackWaits(resources []resource) {
+	ended := maps.Clone(r.waits)
+	for _, one := range resources {
+		for _, w := range one.Status.Waits {
+			key := waitKey{one.ref, w.Operation, w.Step, w.Gate, strings.Join(w.Members, ","), w.NeedsUser}
+			if delete(ended, key); r.waits[key] == nil {
+				group, row := Waiting, w.Operation
+				if w.NeedsUser {
+					group, row = NeedsUser, w.Gate
+				}
+				detail := fmt.Sprintf("%s %s: %s", one.ref, w.Gate, w.Cause)
+				r.waits[key] = &openWait{seenAt: time.Now(), end: r.history.Begin(group, row, detail)}
+			}
+			r.waits[key].Wait = w
+		}
+	}
+	for key, w := range ended {
+		w.end()
+		delete(r.waits, key)
+	}
+}
+
+func (r *run) isRollingOut() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(r.waits)), func(key waitKey) bool {
+		return key.operation == "RollingRestart"
+	})
+}
+
+// deadEnd returns an error if waiting longer is pointless.
+func (r *run) deadEnd() error {
+	unchangedFor, needsUser := time.Since(r.calmSince), ""
+	for key, w := range r.waits {
+		unchangedFor = min(unchangedFor, time.Since(w.seenAt))
+		if key.needsUser {
+			needsUser = key.gate
+		} else if min(time.Since(w.seenAt), time.Since(r.calmSince)) > longestWait {
+			return fmt.Errorf("the wait for %s needs nobody, but does not end", key.gate)
+		}
+	}
+	if needsUser != "" && unchangedFor > giveUpAfter {
+		return fmt.Errorf("no remedy ends the wait for %s", needsUser)
+	}
+	return nil
+}
+
+// followRemedies runs at most one command. It tries those of a wait in their order, for as long as the wait lasts.
+func (r *run) followRemedies() {
+	oldestFirst := func(a, b *openWait) int { return a.seenAt.Compare(b.seenAt) }
+	for _, w := range slices.SortedFunc(maps.Values(r.waits), oldestFirst) {
+		remedies := slices.DeleteFunc(slices.Clone(w.Remedies), func(remedy common.Remedy) bool {
+			return !changesSomething.MatchString(strings.Join(remedy.Command, " "))
+		})
+		if !w.NeedsUser || len(remedies) == 0 {
+			continue
+		}
+		remedy, delay := remedies[w.tries%len(remedies)], reactionTime
+		if remedy.Discards || w.tries > 0 {
+			delay = hesitation
+		}
+		if time.Since(cmp.Or(w.triedAt, w.seenAt)) > delay && time.Since(r.calmSince) > reactionTime {
+			r.history.Begin(Remedy, w.Gate, remedy.Description+": "+strings.Join(remedy.Command, " "))()
+			r.noteRefusal(r.execute(remedy.Command[1:]))
+			w.tries, w.triedAt = w.tries+1, time.Now()
+			return
+		}
+	}
+}
+
+var (
+	changesSomething = regexp.MustCompile(
+		`^kubectl (annotate|label|patch|delete|rollout|holdfast (repair|replace|restart|drain)) `)
+	acceptLoss = regexp.MustCompile(`--accept-loss \S+`)
+)
+
+// execute runs kubectl, and confirms what the plugin asks.
+func (r *run) execute(args []string) error {
+	ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
+	defer cancel()
+	if args[0] != "holdfast" {
+		_, err := r.Kubectl(ctx, args...)
+		return err
+	}
+	args = slices.Concat(args[1:], []string{"--yes", "--wait=false"})
+	out, err := r.plugin(ctx, args...).CombinedOutput()
+	if flag := acceptLoss.FindString(string(out)); err != nil && flag != "" {
+		out, err = r.plugin(ctx, append(args, strings.Fields(flag)...)...).CombinedOutput()
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
