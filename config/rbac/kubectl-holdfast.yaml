@@ -18,13 +18,15 @@ rules:
     resources: [configmaps, events, namespaces, nodes, persistentvolumeclaims, pods, services]
     verbs: [get, list]
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [patch]}
-  - {apiGroups: [""], resources: [pods/log, secrets], verbs: [get]}
+  - {apiGroups: [""], resources: [persistentvolumes, pods/log, secrets], verbs: [get]}
   - {apiGroups: [""], resources: [pods/portforward, pods/exec], verbs: [get, create]}
+  - {apiGroups: [admissionregistration.k8s.io], resources: [validatingadmissionpolicybindings], verbs: [get]}
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch]}
   - {apiGroups: [batch], resources: [jobs], verbs: [list]}
   - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get, list]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}
   - {apiGroups: [jetstream.nats.io], resources: [accounts, consumers, keyvalues, objectstores, streams], verbs: [list]}
+  - {apiGroups: [monitoring.coreos.com], resources: [prometheusrules, servicemonitors], verbs: [list]}
   - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}

@@ -104,7 +104,7 @@ func (a *app) rootCommand() *cobra.Command {
 		&cobra.Group{ID: "operate", Title: "Operations:"})
 	root.AddCommand(a.statusCommand(), a.planCommand(), a.checkNodeCommand(), a.exportCommand(), a.reportCommand(),
 		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.repairCommand(),
-		a.takeoverCommand(),
+		a.takeoverCommand(), a.auditCommand(),
 		a.backupCommand(), a.backupsCommand(), a.restoreCommand(),
 		a.recoverCommand(), a.copyCommand(), a.versionCommand())
 	for _, command := range root.Commands() {

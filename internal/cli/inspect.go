@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/audit"
 	"github.com/holdfast-dev/holdfast/internal/cli/export"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/nodecheck"
@@ -43,6 +44,32 @@ Exits with 0 for yes, 2 for no, and 3 if the answer is unknown.`,
 			return a.print(&result)
 		}),
 	})
+}
+
+func (a *app) auditCommand() *cobra.Command {
+	var skip []string
+	command := &cobra.Command{
+		Use: "audit [[TYPE/]CLUSTER]", GroupID: "inspect", Args: cobra.MaximumNArgs(1),
+		Short: "Check whether an installation is ready for production",
+		Long: `Check the NATS and Garage clusters and their operators against the production checklist, and print the fix for
+each finding. This lists the streams on the NATS servers, and tries to connect to each without credentials.
+
+Exits with 2 if a check fails, with 3 if one could not be made, and otherwise with 0, possibly with warnings.`,
+		Example: "  kubectl holdfast audit --all-namespaces --skip alerts -o json",
+		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
+			result, err := audit.Run(ctx, s, cmp.Or(args...), skip)
+			if err != nil {
+				return err
+			}
+			a.answer(result.Count(audit.Failed) > 0, result.Count(audit.Unknown) > 0)
+			return a.print(result)
+		}),
+	}
+	command.Flags().BoolVarP(&a.allNamespaces, "all-namespaces", "A", false, "Include all namespaces")
+	command.Flags().StringSliceVar(&skip, "skip", nil, "Checks to leave out, such as those that another tool covers")
+	_ = command.RegisterFlagCompletionFunc("skip",
+		cobra.FixedCompletions(audit.Checks(), cobra.ShellCompDirectiveNoFileComp))
+	return a.withOutput(command)
 }
 
 func (a *app) exportCommand() *cobra.Command {

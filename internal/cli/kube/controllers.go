@@ -42,6 +42,11 @@ type Operator struct {
 	Flags map[string]string `json:"-"`
 }
 
+// Watches reports whether the controller reconciles the objects of a namespace.
+func (o Operator) Watches(namespace string) bool {
+	return slices.Contains(strings.Split(cmp.Or(o.Flags["watch-namespaces"], namespace), ","), namespace)
+}
+
 // Operators returns the installed controllers.
 func (s *Session) Operators(ctx context.Context) ([]Operator, error) {
 	var list appsv1.DeploymentList
@@ -68,8 +73,7 @@ func (s *Session) Operators(ctx context.Context) ([]Operator, error) {
 // FindOperator returns the named controller that watches the namespace, and whether there is one.
 func FindOperator(operators []Operator, name, namespace string) (Operator, bool) {
 	for _, operator := range operators {
-		watched := cmp.Or(operator.Flags["watch-namespaces"], namespace)
-		if operator.Name == name && slices.Contains(strings.Split(watched, ","), namespace) {
+		if operator.Name == name && operator.Watches(namespace) {
 			return operator, true
 		}
 	}

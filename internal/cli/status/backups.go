@@ -4,18 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/common"
-	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
@@ -55,10 +54,7 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 		return err
 	}
 	for _, schedule := range schedules.Items {
-		if all || slices.ContainsFunc(schedule.Status.Sources, func(source v1alpha1.SourceReference) bool {
-			source.Namespace = cmp.Or(source.Namespace, schedule.Namespace)
-			return r.has(ctx, s, source)
-		}) {
+		if all || slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.IsSourceOf(ctx, s, &schedule) }) {
 			r.Schedules = append(r.Schedules, describeSchedule(&schedule))
 		}
 	}
@@ -100,18 +96,14 @@ func (r *Report) addTransfer(kind string, object client.Object, status *v1alpha1
 	}
 }
 
-// has reports whether the source is one of the report's clusters, or a NatsConnection to the Service of one.
-func (r *Report) has(ctx context.Context, reader client.Reader, source v1alpha1.SourceReference) bool {
-	return slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
-		if c.Kind != natscluster.KindNatsCluster || source.Kind != natsv1beta1.KindNatsConnection {
-			return c.Kind == source.Kind && c.Namespace == source.Namespace && c.Name == source.Name
-		}
-		var connection natsv1beta1.NatsConnection
-		_ = reader.Get(ctx, client.ObjectKey{Namespace: source.Namespace, Name: source.Name}, &connection) // or no servers
-		return slices.ContainsFunc(connection.Spec.Servers, func(server string) bool {
-			address, err := url.Parse(server)
-			return err == nil && strings.HasPrefix(address.Hostname()+".", c.Name+"."+c.Namespace+".")
-		})
+// IsSourceOf reports whether one of the schedule's sources is the cluster, or a NatsConnection to its Services.
+func (c *Cluster) IsSourceOf(
+	ctx context.Context, reader client.Reader, schedule *v1alpha1.HoldfastBackupSchedule,
+) bool {
+	all := &references{reader: reader, lists: map[target]map[string]*unstructured.Unstructured{}}
+	return slices.ContainsFunc(schedule.Status.Sources, func(source v1alpha1.SourceReference) bool {
+		key := client.ObjectKey{Namespace: cmp.Or(source.Namespace, schedule.Namespace), Name: source.Name}
+		return all.leadsTo(ctx, target{natsv1beta1.GroupVersion.WithKind(source.Kind), key}, c)
 	})
 }
 

@@ -76,6 +76,8 @@ type Cluster struct {
 	Next []common.Remedy `json:"next,omitempty"`
 
 	Object client.Object `json:"-"`
+	// Colocated describes the Nodes that can have several replicas of the same data.
+	Colocated string `json:"-"`
 
 	// outdated is true if the status does not describe the current state.
 	outdated bool
@@ -265,6 +267,7 @@ func (sys system) read(ctx context.Context, s *kube.Session, name string) ([]Clu
 		c := Cluster{
 			Kind: sys.kind.Kind, Namespace: object.GetNamespace(), Name: object.GetName(), Object: &object,
 			Health: Unknown, Members: []Member{},
+			Colocated: conditionIn(object, v1beta2.ConditionReplicasColocated).Message,
 		}
 		if err := sys.describe(ctx, s, &object, &c); err != nil {
 			return nil, err

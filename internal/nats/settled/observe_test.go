@@ -152,7 +152,9 @@ func TestObserveMapsReplies(t *testing.T) {
 		ServerFacts: ServerFacts{
 			ID: "id", Version: "2.15.3", ConfigRevision: "0123456789", Start: start, Uptime: time.Hour, KnowsMetaLeader: true,
 			Unreplicated: loss.Loss{loss.Exactly("stream", "shop/ALONE", 7, "message")},
-			Streams:      []StoredStream{{Account: "AKEY", Name: "ORDERS"}, {Account: "AKEY", Name: "ALONE"}},
+			Streams: []StoredStream{
+				{Account: "AKEY", Name: "ORDERS", Replicas: 3}, {Account: "AKEY", Name: "ALONE", Replicas: 1},
+			},
 		}, JetStreamUp: true,
 		Reports: []Report{
 			{Raft: true, Leader: "a", Members: peers},

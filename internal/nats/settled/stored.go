@@ -24,6 +24,8 @@ type StoredStream struct {
 	// Replicas is the configured replica count, and ZoneTags are the placement tags that require or exclude a zone.
 	Replicas int
 	ZoneTags []string
+	// Retention is limits, interest or workqueue.
+	Retention string
 }
 
 // AllowsZone reports whether the stream's placement tags admit a server in the zone.
@@ -47,6 +49,7 @@ func storedStream(account string, stream monitorapi.Stream) StoredStream {
 	if config := stream.Config; config != nil {
 		out.Memory, out.Consumers = config.Storage == "memory", max(out.Consumers, config.MaxConsumers)
 		out.Replicas, out.ZoneTags = config.Replicas, lists.Filter(config.Placement.Tags, isZoneTag)
+		out.Retention = config.Retention
 		out.Reserved = min(max(config.MaxBytes, 0), MaxReserved) * int64(max(config.Replicas, 1))
 	}
 	return out

@@ -1,0 +1,160 @@
+// Package audit checks a live installation against the production checklist. It changes nothing. A check that cannot
+// read its evidence is unknown, and never passes.
+package audit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// A Verdict is the result of one check.
+type Verdict string
+
+// Values of Verdict. Warning marks a recommendation that does not suit every installation.
+const (
+	Passed  Verdict = "Passed"
+	Failed  Verdict = "Failed"
+	Warning Verdict = "Warning"
+	Unknown Verdict = "Unknown"
+	Skipped Verdict = "Skipped"
+)
+
+// A Report is the output of the audit command.
+type Report struct {
+	Results []Result `json:"results"`
+
+	skip []string
+}
+
+// A Result is the outcome of one check of one object.
+type Result struct {
+	// Object has the form "KIND NAMESPACE/NAME".
+	Object  string  `json:"object"`
+	Check   string  `json:"check"`
+	Verdict Verdict `json:"verdict"`
+	Problem string  `json:"problem,omitempty"`
+	Fix     string  `json:"fix,omitempty"`
+}
+
+// A check returns the problem that it finds with its subject, or "".
+type check[T any] struct {
+	name string
+	find func(T, context.Context) (problem string, err error)
+	// verdict applies if there is a problem.
+	verdict Verdict
+	fix     string
+}
+
+// Checks returns the names of all checks, sorted.
+func Checks() []string {
+	return lists.Unique(slices.Concat(
+		names(operatorChecks), names(clusterChecks), names(natsChecks), names(garageChecks)))
+}
+
+func names[T any](checks []check[T]) []string {
+	return lists.Map(checks, func(c check[T]) string { return c.name })
+}
+
+// Run audits the operators, and the NATS and Garage clusters that match ref, which is [TYPE/]NAME or "" for all. skip
+// names the checks to leave out. It is an error if no cluster matches.
+func Run(ctx context.Context, s *kube.Session, ref string, skip []string) (*Report, error) {
+	for _, name := range skip {
+		if !slices.Contains(Checks(), name) {
+			return nil, fmt.Errorf("unknown check %q: choose from %s", name, strings.Join(Checks(), ", "))
+		}
+	}
+	found, err := status.Read(ctx, s, ref)
+	if err != nil {
+		return nil, err
+	}
+	r := &Report{skip: skip}
+	for _, summary := range found.Clusters {
+		r.addCluster(ctx, cluster{session: s, Cluster: summary})
+	}
+	if len(r.Results) == 0 {
+		return nil, errors.New("found no NatsCluster or GarageCluster with servers in " + status.Scope(s.Namespace))
+	}
+	for _, kind := range found.Denied {
+		r.Results = append(r.Results, Result{Object: kind, Check: "health", Verdict: Unknown, Problem: "Access is denied."})
+	}
+	r.addOperators(ctx, s, found.Clusters)
+	return r, nil
+}
+
+func (r *Report) addCluster(ctx context.Context, c cluster) {
+	name := c.Kind + " " + c.Namespace + "/" + c.Name
+	switch object := c.Object.(type) {
+	case *natscluster.NatsCluster:
+		run(ctx, r, name, c, clusterChecks)
+		run(ctx, r, name, newNATS(ctx, c, object), natsChecks)
+	case *v1beta2.GarageCluster:
+		if object.Spec.ConnectTo == nil {
+			run(ctx, r, name, c, clusterChecks)
+			run(ctx, r, name, garageCluster{c, object}, garageChecks)
+		}
+	}
+}
+
+func run[T any](ctx context.Context, r *Report, object string, subject T, checks []check[T]) {
+	for _, c := range checks {
+		result := Result{Object: object, Check: c.name, Verdict: Passed}
+		if slices.Contains(r.skip, c.name) {
+			result.Verdict = Skipped
+		} else if problem, err := c.find(subject, ctx); err != nil {
+			result.Verdict, result.Problem = Unknown, err.Error()
+		} else if problem != "" {
+			result.Verdict, result.Problem, result.Fix = c.verdict, problem, c.fix
+		}
+		r.Results = append(r.Results, result)
+	}
+}
+
+// when returns the problem if it exists.
+func when(exists bool, problem string) string {
+	if !exists {
+		return ""
+	}
+	return problem
+}
+
+// affecting returns the problem with the names of what it affects, or "" if there are none.
+func affecting(problem string, affected []string) string {
+	return when(len(affected) > 0, problem+": "+msgfmt.Names(lists.Unique(affected))+".")
+}
+
+// Count returns the number of results with the verdict.
+func (r *Report) Count(verdict Verdict) int {
+	return lists.Count(r.Results, func(result Result) bool { return result.Verdict == verdict })
+}
+
+// Print writes the findings for people.
+func (r *Report) Print(p *view.Printer) {
+	var heading string
+	for _, result := range r.Results {
+		if result.Problem == "" {
+			continue
+		}
+		if result.Object != heading {
+			heading = result.Object
+			p.Heading(heading)
+		}
+		color := cmp.Or(map[Verdict]view.Color{Failed: view.Red}[result.Verdict], view.Yellow)
+		p.Field(color, string(result.Verdict), result.Check+": "+result.Problem)
+		p.Field(view.Plain, "  Fix", result.Fix)
+	}
+	p.Heading(fmt.Sprintf("Passed: %d, failed: %d, unknown: %d, warnings: %d, skipped: %d",
+		r.Count(Passed), r.Count(Failed), r.Count(Unknown), r.Count(Warning), r.Count(Skipped)))
+	p.Line("The production checklist has the items that this command cannot check.")
+}

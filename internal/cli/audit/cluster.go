@@ -1,0 +1,219 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/risks"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+const (
+	fluxPrune   = "kustomize.toolkit.fluxcd.io/prune"
+	argoOptions = "argocd.argoproj.io/sync-options"
+)
+
+var clusterChecks = []check[cluster]{
+	{"health", cluster.health, Failed, "For the cause and the remedies, run: kubectl holdfast status"},
+	{"durability", cluster.durability, Failed, "Remove these settings from the spec, so that the defaults apply."},
+	{
+		"retain", cluster.retain, Failed,
+		"Set persistentVolumeReclaimPolicy to Retain on each, and use a StorageClass with reclaimPolicy Retain.",
+	},
+	{"expansion", cluster.expansion, Warning, "Set allowVolumeExpansion, if the storage driver supports it."},
+	{
+		"spread", cluster.spread, Failed,
+		"Give each server its own Node, and add a topology spread constraint with whenUnsatisfiable: DoNotSchedule. " +
+			"To move a member that has local volumes, replace it.",
+	},
+	{"requests", cluster.requests, Failed, "Set resources.requests in the cluster's spec."},
+	{
+		"backups", cluster.backups, Failed,
+		"Give a HoldfastBackupSchedule this source, a schedule, and a destination outside this Kubernetes cluster. " +
+			"Then run: kubectl holdfast backup SCHEDULE",
+	},
+	{
+		"prune", cluster.prune, Warning,
+		"Annotate it with " + fluxPrune + ": disabled, or with " + argoOptions + ": Prune=false,Delete=false.",
+	},
+}
+
+// A cluster is a NatsCluster or a GarageCluster.
+type cluster struct {
+	status.Cluster
+	session *kube.Session
+}
+
+func (c cluster) health(context.Context) (string, error) {
+	isHealthy := c.Health == status.Healthy || c.Health == status.Changing
+	return cmp.Or(when(!isHealthy, string(c.Health)+": "+c.Summary), when(c.Blocked(), "An operation needs you.")), nil
+}
+
+func (c cluster) durability(context.Context) (string, error) {
+	ofMembers := lists.FlatMap(c.Members, func(m status.Member) []string { return risks.OfServers(m.Object) })
+	return msgfmt.Clauses(append(risks.OfServers(c.Object), ofMembers...)), nil
+}
+
+// pods returns the members' Pods, because they show the settings that are in effect.
+func (c cluster) pods() (found []*corev1.Pod, err error) {
+	for _, member := range c.Members {
+		if member.Pod != nil {
+			found = append(found, member.Pod)
+		} else if !member.Ready { // a ready member without a Pod runs outside Kubernetes
+			return nil, errors.New(member.Name + " has no Pod")
+		}
+	}
+	if len(found) == 0 {
+		return nil, errors.New("the cluster has no Pods")
+	}
+	return found, nil
+}
+
+// podsWith returns the problem with the names of the Pods that have it.
+func (c cluster) podsWith(problem string, has func(*corev1.Pod) bool) (string, error) {
+	pods, err := c.pods()
+	return affecting(problem, lists.Map(lists.Filter(pods, has), (*corev1.Pod).GetName)), err
+}
+
+// server returns the container that runs nats-server or Garage.
+func server(pod *corev1.Pod) corev1.Container {
+	return lists.FirstOrZero(pod.Spec.Containers, func(c corev1.Container) bool {
+		return c.Name == "nats" || c.Name == "garage"
+	})
+}
+
+func selects(selector *metav1.LabelSelector, pod *corev1.Pod) bool {
+	parsed, err := metav1.LabelSelectorAsSelector(selector)
+	return err == nil && parsed.Matches(labels.Set(pod.Labels))
+}
+
+func (c cluster) requests(context.Context) (string, error) {
+	return c.podsWith("Without CPU and memory requests, a full Node starves or evicts", func(pod *corev1.Pod) bool {
+		requests := server(pod).Resources.Requests
+		return requests.Cpu().IsZero() || requests.Memory().IsZero()
+	})
+}
+
+func (c cluster) spread(context.Context) (string, error) {
+	if c.Colocated != "" {
+		return c.Colocated, nil
+	}
+	return c.podsWith("Nothing keeps the replacements of these Pods on separate Nodes", func(pod *corev1.Pod) bool {
+		affinity := ptr.Deref(pod.Spec.Affinity, corev1.Affinity{})
+		terms := ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
+		repels := slices.ContainsFunc(terms, func(t corev1.PodAffinityTerm) bool { return selects(t.LabelSelector, pod) })
+		spreads := slices.ContainsFunc(pod.Spec.TopologySpreadConstraints, func(t corev1.TopologySpreadConstraint) bool {
+			return t.WhenUnsatisfiable == corev1.DoNotSchedule && t.MaxSkew == 1 && selects(t.LabelSelector, pod)
+		})
+		onePerNode := ptr.Deref(metav1.GetControllerOf(pod), metav1.OwnerReference{}).Kind == "DaemonSet"
+		return !repels && !spreads && !onePerNode
+	})
+}
+
+func (c cluster) volumes(ctx context.Context) (found []corev1.PersistentVolume, err error) {
+	pods, err := c.pods()
+	for _, volume := range lists.FlatMap(pods, func(pod *corev1.Pod) []corev1.Volume { return pod.Spec.Volumes }) {
+		if volume.PersistentVolumeClaim == nil {
+			continue
+		}
+		var pvc corev1.PersistentVolumeClaim
+		var pv corev1.PersistentVolume
+		key := client.ObjectKey{Namespace: c.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}
+		if err := c.session.Get(ctx, key, &pvc); err != nil || pvc.Spec.VolumeName == "" {
+			return nil, cmp.Or(err, errors.New("PVC "+key.Name+" is not bound"))
+		}
+		if err := c.session.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &pv); err != nil {
+			return nil, err
+		}
+		found = append(found, pv)
+	}
+	return found, err
+}
+
+func (c cluster) retain(ctx context.Context) (string, error) {
+	volumes, err := c.volumes(ctx)
+	var deleted []string
+	for _, pv := range volumes {
+		if pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain {
+			deleted = append(deleted, pv.Name)
+		}
+	}
+	return affecting("Deleting the namespace would delete these PersistentVolumes", deleted), err
+}
+
+func (c cluster) expansion(ctx context.Context) (string, error) {
+	volumes, err := c.volumes(ctx)
+	var fixed []string
+	for _, pv := range volumes {
+		var class storagev1.StorageClass
+		if name := pv.Spec.StorageClassName; name != "" {
+			err = cmp.Or(err, client.IgnoreNotFound(c.session.Get(ctx, client.ObjectKey{Name: name}, &class)))
+		}
+		if !ptr.Deref(class.AllowVolumeExpansion, false) {
+			fixed = append(fixed, cmp.Or(pv.Spec.StorageClassName, "none"))
+		}
+	}
+	return affecting("Volumes of these StorageClasses cannot grow", fixed), err
+}
+
+// schedules returns those that have the cluster as a source.
+func (c cluster) schedules(ctx context.Context) ([]backupv1alpha1.HoldfastBackupSchedule, error) {
+	var list backupv1alpha1.HoldfastBackupScheduleList
+	err := c.session.List(ctx, &list)
+	if apierrors.IsForbidden(err) {
+		err = c.session.List(ctx, &list, client.InNamespace(c.Namespace))
+	}
+	if meta.IsNoMatchError(err) {
+		return nil, nil
+	}
+	return lists.Filter(list.Items, func(schedule backupv1alpha1.HoldfastBackupSchedule) bool {
+		return c.IsSourceOf(ctx, c.session, &schedule)
+	}), err
+}
+
+func (c cluster) backups(ctx context.Context) (string, error) {
+	if nats, isNATS := c.Object.(*natscluster.NatsCluster); isNATS && nats.Spec.JetStream == nil {
+		return "", nil
+	}
+	schedules, err := c.schedules(ctx)
+	problems := lists.Map(schedules, scheduleProblem)
+	return when(!slices.Contains(problems, ""), cmp.Or(strings.Join(problems, " "), "No schedule backs it up.")), err
+}
+
+func scheduleProblem(schedule backupv1alpha1.HoldfastBackupSchedule) string {
+	name, state := "Schedule "+schedule.Name, schedule.Status
+	switch {
+	case schedule.Spec.Schedule == "" || schedule.Spec.Suspend:
+		return name + " starts no backups."
+	case !meta.IsStatusConditionTrue(state.Conditions, backupv1alpha1.ConditionDestinationExternal):
+		return name + " has a destination that can be lost with this Kubernetes cluster."
+	case state.LastVerified.StartedAt == nil:
+		return name + " has no verified backup."
+	case len(state.Waits) > 0: // such as for a backup that is overdue or has failed
+		return msgfmt.Because(name+" is waiting", state.Waits[0].Cause)
+	}
+	return ""
+}
+
+func (c cluster) prune(context.Context) (string, error) {
+	annotations := c.Object.GetAnnotations()
+	isKept := annotations[fluxPrune] == "disabled" || strings.Contains(annotations[argoOptions], "Prune=false")
+	return when(!isKept, "A GitOps tool would delete the cluster if its manifest disappeared."), nil
+}

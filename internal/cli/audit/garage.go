@@ -1,0 +1,56 @@
+package audit
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+)
+
+var garageChecks = []check[garageCluster]{
+	{"replicas", garageCluster.replicas, Failed, "Raise spec.replication.factor to 3, which needs downtime."},
+	{"persistence", garageCluster.persistence, Failed, "Create the cluster with PVCs or node-local pools."},
+	{
+		"network", garageCluster.network, Failed,
+		"Add a NetworkPolicy that admits only your clients, the other members and the operators.",
+	},
+	{
+		"tcp-retries",
+		garageCluster.tcpRetries,
+		Warning,
+		"Allow the sysctl on the kubelets, and set spec.network.tcpRetries.",
+	},
+}
+
+type garageCluster struct {
+	cluster
+	object *v1beta2.GarageCluster
+}
+
+func (c garageCluster) replicas(context.Context) (string, error) {
+	return when(render.Factor(c.object) < 3, "With fewer than three replicas, requests fail during every restart."), nil
+}
+
+func (c garageCluster) persistence(context.Context) (string, error) {
+	return c.podsWith("These Pods lose their data when they are deleted", func(pod *corev1.Pod) bool {
+		return pod.Labels[v1beta2.LabelTier] != string(v1beta2.TierGateway) &&
+			slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+				holdsData := v.Name == "metadata" || strings.HasPrefix(v.Name, "data")
+				return holdsData && v.EmptyDir != nil
+			})
+	})
+}
+
+func (c garageCluster) network(ctx context.Context) (string, error) {
+	return c.openPorts(ctx, "s3", "admin")
+}
+
+func (c garageCluster) tcpRetries(context.Context) (string, error) {
+	return when(ptr.Deref(c.object.Spec.Network, v1beta2.NetworkSpec{}).TCPRetries == 0,
+		"S3 requests can hang for five minutes when a Node loses power."), nil
+}

@@ -1,0 +1,194 @@
+package audit
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var natsChecks = []check[natsCluster]{
+	{"replicas", natsCluster.replicas, Failed, "Run at least three. A single JetStream server needs a new cluster."},
+	{"persistence", natsCluster.persistence, Failed, "Set spec.jetstream.volumeClaimTemplate."},
+	{"memory-limit", natsCluster.memoryLimit, Failed, "Set spec.resources.limits.memory."},
+	{"streams", natsCluster.fragileStreams, Failed, "Give them three replicas and file storage."},
+	{"headroom", natsCluster.headroom, Failed, "Set spec.jetstream.limits.maxFileStore to half of the PVC size."},
+	{"stream-backups", natsCluster.streamBackups, Warning, "Add a source for each account to the schedule."},
+	{"authentication", natsCluster.authentication, Failed, "Set spec.staticAuth, without an anonymous user."},
+	{"accounts", natsCluster.accounts, Failed, "Set the chart value auth.systemConnection, and check that it is Ready."},
+	{"tls", natsCluster.encryption, Failed, "Give each a certificate, starting with spec.tls for clients."},
+	{"network", natsCluster.network, Failed, "Set spec.clientsFrom, and keep spec.monitor.networkPolicy on."},
+}
+
+type natsCluster struct {
+	cluster
+	spec v1beta1.NatsClusterSpec
+	// streams returns what the servers store, by ACCOUNT/NAME. That includes streams without a resource.
+	streams func() (map[string]settled.StoredStream, error)
+}
+
+func newNATS(ctx context.Context, c cluster, object *v1beta1.NatsCluster) natsCluster {
+	return natsCluster{c, object.Spec, sync.OnceValues(func() (map[string]settled.StoredStream, error) {
+		streams := map[string]settled.StoredStream{}
+		if object.Spec.JetStream == nil {
+			return streams, nil
+		}
+		reconciler, err := c.session.NATSReconciler(ctx, c.session.DryRun(), object)
+		if err != nil {
+			return nil, err
+		}
+		observer := reconciler.Observer(object)
+		observed, err := observer.Groups(ctx, observer.Snapshot(ctx, c.session).Known())
+		if _, known := observed.Streams().Get(); err != nil || !known || len(observed.Servers) == 0 {
+			return nil, cmp.Or(err, errors.New(cmp.Or(observed.Streams().Why(), "no server runs")))
+		}
+		for _, server := range observed.Servers {
+			answer, _ := server.Answer.Get()
+			for _, stream := range answer.Streams {
+				streams[stream.Account+"/"+stream.Name] = stream
+			}
+		}
+		return streams, nil
+	})}
+}
+
+func (c natsCluster) streamsWith(problem string, has func(settled.StoredStream) bool) (string, error) {
+	streams, err := c.streams()
+	var affected []string
+	for name, stream := range streams {
+		if has(stream) {
+			affected = append(affected, name)
+		}
+	}
+	return affecting(problem, affected), err
+}
+
+func (c natsCluster) replicas(context.Context) (string, error) {
+	return when(c.spec.Replicas < 3, "The cluster has fewer than three servers."), nil
+}
+
+func (c natsCluster) persistence(context.Context) (string, error) {
+	isVolatile := c.spec.JetStream != nil && c.spec.JetStream.VolumeClaimTemplate == nil
+	return when(isVolatile, "Each server loses its data with its Pod."), nil
+}
+
+func (c natsCluster) memoryLimit(context.Context) (string, error) {
+	return c.podsWith("These servers can use all memory of their Nodes", func(pod *corev1.Pod) bool {
+		limits := server(pod).Resources.Limits
+		return limits.Memory().IsZero()
+	})
+}
+
+func (c natsCluster) fragileStreams(context.Context) (string, error) {
+	return c.streamsWith("These streams stop during a restart, or are lost in a power cut",
+		func(stream settled.StoredStream) bool { return stream.Replicas < 3 || stream.Memory })
+}
+
+func (c natsCluster) headroom(context.Context) (string, error) {
+	store := ptr.Deref(c.spec.JetStream, v1beta1.JetStream{})
+	if store.VolumeClaimTemplate == nil {
+		return "", nil
+	}
+	size := store.VolumeClaimTemplate.Spec.Resources.Requests.Storage()
+	isTight := 2*cmp.Or(store.Limits.MaxFileStore, size).Value() > size.Value()
+	return c.streamsWith("These streams can use twice the size of their messages, and fill the disks",
+		func(stream settled.StoredStream) bool {
+			leavesGaps := stream.Retention != "limits" || strings.HasPrefix(stream.Name, "KV_")
+			return isTight && leavesGaps && !stream.Memory
+		})
+}
+
+// streamBackups counts by name, because a backup knows a stream's connection and not its account.
+func (c natsCluster) streamBackups(ctx context.Context) (string, error) {
+	schedules, err := c.schedules(ctx)
+	streams, streamsErr := c.streams()
+	uncopied, seen := map[string]int{}, map[[2]string]bool{}
+	for _, stream := range streams {
+		uncopied[stream.Name]++
+	}
+	for _, schedule := range schedules {
+		for _, item := range schedule.Status.Copies {
+			if key := [2]string{item.Source, item.Name}; item.Kind == "Stream" && item.StartedAt != nil && !seen[key] {
+				seen[key] = true
+				uncopied[item.Name]--
+			}
+		}
+	}
+	problem, _ := c.streamsWith("No schedule reports a verified copy of each of these streams",
+		func(stream settled.StoredStream) bool { return uncopied[stream.Name] > 0 })
+	return problem, cmp.Or(err, streamsErr)
+}
+
+// authentication tries to connect, because extraConfig and an auth callout can also admit or refuse a client.
+func (c natsCluster) authentication(context.Context) (string, error) {
+	options := nats.Options{
+		CustomDialer: c.session.Dialer(c.Namespace), Timeout: 10 * time.Second,
+		TLSConfig: &tls.Config{InsecureSkipVerify: true}, // nothing is sent that needs protection
+	}
+	var unclear error
+	problem, err := c.podsWith("A client without credentials can connect to", func(pod *corev1.Pod) bool {
+		options.Url = "nats://" + net.JoinHostPort(pod.Status.PodIP, "4222")
+		conn, err := options.Connect()
+		if err == nil {
+			conn.Close()
+		} else if !errors.Is(err, nats.ErrAuthorization) && !strings.Contains(err.Error(), "certificate required") {
+			unclear = err
+		}
+		return err == nil
+	})
+	if problem != "" {
+		return problem, nil
+	}
+	return "", cmp.Or(err, unclear)
+}
+
+func (c natsCluster) accounts(ctx context.Context) (string, error) {
+	if c.spec.Auth == nil {
+		return "", nil
+	}
+	var list natsauth.NatsAccountList
+	err := c.session.List(ctx, &list, client.InNamespace(c.Namespace))
+	var stale []string
+	for _, account := range list.Items {
+		if !meta.IsStatusConditionTrue(account.Status.Conditions, natsauth.ConditionDistributed) {
+			stale = append(stale, account.Name)
+		}
+	}
+	return affecting("These accounts can expire, because not every server has their current JWT", stale), err
+}
+
+func (c natsCluster) encryption(context.Context) (string, error) {
+	spec, none := c.spec, v1beta1.CertificateSource{}
+	var plain []string
+	for name, isPlain := range map[string]bool{
+		"clients":    spec.TLS == nil,
+		"routes":     !ptr.Deref(spec.Routes.TLS.Enabled, true),
+		"gateways":   spec.Gateway != nil && spec.Gateway.TLS == none,
+		"leaf nodes": spec.Leafnodes != nil && spec.Leafnodes.TLS == none,
+		"WebSocket":  spec.WebSocket != nil && spec.WebSocket.TLS == none,
+		"MQTT":       spec.MQTT != nil && spec.MQTT.TLS == none,
+	} {
+		if isPlain {
+			plain = append(plain, name)
+		}
+	}
+	return affecting("These connections are not encrypted", plain), nil
+}
+
+func (c natsCluster) network(ctx context.Context) (string, error) {
+	return c.openPorts(ctx, "client", "monitor")
+}

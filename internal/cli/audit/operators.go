@@ -1,0 +1,105 @@
+package audit
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+)
+
+var operatorChecks = []check[operator]{
+	{"health", operator.health, Failed, "Check the state and the events of its Pods."},
+	{"policies", operator.policies, Failed, "Use Kubernetes 1.30 or later, and set the chart value policies.install."},
+	{
+		"alerts", operator.alerts, Failed,
+		"Set the chart values metrics.prometheusRule.enabled and metrics.serviceMonitor.enabled.",
+	},
+	{
+		"namespaces", operator.namespaces, Warning,
+		"Set the chart value watchNamespaces, unless you use a feature that reads Nodes.",
+	},
+	{
+		"owner-id", operator.ownerID, Warning,
+		"For a new installation, set the chart value ownerID. Do not change it once the installation has data.",
+	},
+}
+
+// policyGroups maps the first word of a controller's name to the API group in the names of its chart's policies.
+var policyGroups = map[string]string{
+	"nats": natsv1beta1.GroupVersion.Group, "garage": v1beta2.GroupVersion.Group,
+	"backup": backupv1alpha1.GroupVersion.Group,
+}
+
+type operator struct {
+	kube.Operator
+	reader      client.Reader
+	policyGroup string
+}
+
+// addOperators audits the controllers that watch the clusters' namespaces.
+func (r *Report) addOperators(ctx context.Context, s *kube.Session, clusters []status.Cluster) {
+	all, err := s.Operators(ctx)
+	before := len(r.Results)
+	for _, found := range all {
+		system, _, _ := strings.Cut(found.Name, "-")
+		isUsed := slices.ContainsFunc(clusters, func(c status.Cluster) bool { return found.Watches(c.Namespace) })
+		if group := policyGroups[system]; group != "" && isUsed {
+			run(ctx, r, "Operator "+found.Namespace+"/"+found.Name, operator{found, s, group}, operatorChecks)
+		}
+	}
+	if len(r.Results) == before {
+		problem := errors.Join(errors.New("no operator is known to watch these clusters"), err).Error()
+		r.Results = append(r.Results, Result{Object: "Operators", Check: "health", Verdict: Unknown, Problem: problem})
+	}
+}
+
+func (o operator) health(context.Context) (string, error) {
+	return when(!o.Available, "No Pod is available."), nil
+}
+
+func (o operator) policies(ctx context.Context) (string, error) {
+	key := client.ObjectKey{Name: "token-secrets." + o.policyGroup}
+	err := o.reader.Get(ctx, key, &admissionv1.ValidatingAdmissionPolicyBinding{})
+	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+		return "The admission policies are missing. They guard deletions, and limit the operator's access to tokens.", nil
+	}
+	return "", err
+}
+
+func (o operator) alerts(ctx context.Context) (string, error) {
+	var missing []string
+	for _, kind := range []string{"PrometheusRule", "ServiceMonitor"} {
+		gvk := schema.GroupVersionKind{Group: "monitoring.coreos.com", Version: "v1", Kind: kind}
+		found, err := kube.List(ctx, o.reader, gvk, client.InNamespace(o.Namespace),
+			client.MatchingLabels{"app.kubernetes.io/name": o.Name})
+		if err != nil && !meta.IsNoMatchError(err) {
+			return "", err
+		}
+		if len(found) == 0 {
+			missing = append(missing, kind)
+		}
+	}
+	return affecting("A blocked change can wait unnoticed, because these are missing", missing), nil
+}
+
+func (o operator) namespaces(context.Context) (string, error) {
+	return when(o.Flags["watch-namespaces"] == "", "It has its permissions in every namespace."), nil
+}
+
+func (o operator) ownerID(context.Context) (string, error) {
+	return when(owner.ID(o.Flags["owner-id"]) == owner.DefaultID,
+		"It has the default owner ID. Installations that share servers or a backup destination need different ones."), nil
+}
