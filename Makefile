@@ -20,7 +20,7 @@ dev := go -C tools/dev run .
 test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value SHOW)') $(if $(FULL),-full)
 
 .PHONY: compat help demo up down test verify generate tidy lint bench mutate images deploy undeploy dist clean
-.PHONY: test-unit test-integration test-e2e test-full test-env docs recording plugin
+.PHONY: test-unit test-integration test-e2e test-race test-full chaos test-env docs recording plugin
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
@@ -50,8 +50,18 @@ test-integration: ## Run the integration tests on a real API server and real ser
 test-e2e: ## Run the short e2e tests on a local cluster (root)
 	@$(dev) test -tiers e2e $(test_flags)
 
+test-race: ## Run the controllers' unit and integration tests with the race detector (needs a C compiler)
+	@$(dev) test -race $(test_flags)
+
 test-full: ## Run every test, including the slow ones; SYSTEM=nats|garage|rook|backup|shared|qemu selects one part (root)
 	@$(dev) test -tiers unit,integration,e2e -full $(test_flags)
+	@$(if $(RUN)$(filter qemu,$(SYSTEM)),,$(MAKE) test-race)
+
+chaos: ## Overlap random changes and faults on a local cluster; SYSTEM=nats|garage, SEED=1, LENGTH=15m (root)
+	@$(if $(filter nats garage,$(SYSTEM)),,$(error choose SYSTEM=nats or SYSTEM=garage))
+	@go -C test/cluster run ./cmd/preflight -system '$(SYSTEM)'
+	@HOLDFAST_SEED='$(or $(SEED),1)' go -C test/e2e test ./chaos -tags e2e -vet=off -count=1 -timeout=0 -v -run TestChaos \
+		-system '$(SYSTEM)' -length '$(or $(LENGTH),15m)' $(ARGS)
 
 compat: ## Install the charts on every supported Kubernetes version; OLDEST=1 checks only the minimums
 	@$(dev) compat $(if $(OLDEST),-oldest=$(OLDEST))

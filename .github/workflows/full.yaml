@@ -17,9 +17,11 @@ jobs:
       fail-fast: false
       matrix:
         system: [nats, garage, rook, backup, shared]
-        tier: [unit, integration, e2e]
+        tier: [unit, integration, e2e, race]
         include:
           - {system: qemu, tier: e2e}
+          - {system: nats, tier: chaos}
+          - {system: garage, tier: chaos}
     env:
       HOLDFAST_CACHE: /opt/holdfast-cache
       # A rerun keeps its number, so it repeats the histories of the run that failed.
@@ -28,6 +30,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # the upgrade test builds an earlier commit
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
@@ -39,9 +42,12 @@ jobs:
           key: full-${{ matrix.system }}-${{ matrix.tier }}-${{ hashFiles('tools/toolbox/*.go', 'tools/**/go.sum', 'tools/**/Cargo.lock') }}
           restore-keys: tools-${{ runner.arch }}-
       - name: Test with seed ${{ github.run_number }}
+        env:
+          TARGET: ${{ matrix.tier == 'chaos' && 'chaos' || format('test-{0}', matrix.tier) }}
+          FULL: ${{ matrix.tier != 'race' && '1' || '' }}
         run: >-
           sudo --preserve-env env "PATH=$PATH" "HOME=$HOME"
-          make test-${{ matrix.tier }} FULL=1 SYSTEM=${{ matrix.system }}
+          make "$TARGET" SYSTEM=${{ matrix.system }} "SEED=$HOLDFAST_SEED"
       - name: Make the caches and results readable for upload
         if: always()
         run: sudo chown -R "$USER" out "$HOLDFAST_CACHE" "$(go env GOCACHE)" "$(go env GOMODCACHE)"
@@ -49,4 +55,6 @@ jobs:
         if: failure()
         with:
           name: ${{ matrix.system }}-${{ matrix.tier }}
-          path: out/test
+          path: |
+            out/test
+            out/chaos

@@ -35,13 +35,4 @@ jobs:
       - name: Create a draft release
         env:
           GH_TOKEN: ${{ github.token }}
-        run: |
-          mkdir out/assets
-          cp out/dist/*/*.tgz out/assets
-          for file in out/dist/*/*.yaml; do
-            name=${file#out/dist/}
-            cp "$file" "out/assets/${name/\//-}"
-          done
-          cd out/assets
-          sha256sum -- *.tgz *.yaml >SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes ./*
+        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file CHANGELOG.md out/dist/release/*

@@ -3,13 +3,16 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 )
 
 const (
@@ -18,7 +21,7 @@ const (
 )
 
 // dist writes each system's packaged chart and plain manifests to out/dist/<system>, and the kubectl plugin to
-// out/dist/plugin.
+// out/dist/plugin. out/dist/release gets everything that a release publishes.
 func dist(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("dist", flag.ContinueOnError)
 	push := set.Bool("push", false, "also build and push the images, and pin their digests in the manifests")
@@ -47,7 +50,39 @@ func dist(ctx context.Context, r *repo, args []string) error {
 		fmt.Fprintf(r.out, "The files refer to images in %s, which this run did not push. "+
 			"To push them: make dist PUSH=1 REGISTRY=<your registry>\n", o.registry)
 	}
-	return r.packagePlugin(ctx, filepath.Join(*out, "plugin"), o.version, *pluginPlatforms)
+	if err := r.packagePlugin(ctx, filepath.Join(*out, "plugin"), o.version, *pluginPlatforms); err != nil {
+		return err
+	}
+	return collectAssets(*out, r.path("CHANGELOG.md"), o)
+}
+
+// collectAssets copies the files of this release to out/release, under unique names and with their checksums.
+func collectAssets(out, changelog string, o releaseOptions) error {
+	assets := map[string]string{filepath.Base(changelog): changelog}
+	plugins, _ := filepath.Glob(filepath.Join(out, "plugin", pluginName+"-"+o.version+"-*.tgz"))
+	for _, archive := range plugins {
+		assets[filepath.Base(archive)] = archive
+	}
+	for _, op := range o.operators {
+		chart := op.chart() + "-" + o.version + ".tgz"
+		assets[chart] = filepath.Join(out, op.system, chart)
+		for _, m := range plainManifests(op, o.namespace) {
+			assets[op.system+"-"+m.file] = filepath.Join(out, op.system, m.file)
+		}
+	}
+	dir := filepath.Join(out, "release")
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
+		return err
+	}
+	var sums []byte
+	for _, name := range slices.Sorted(maps.Keys(assets)) {
+		content, err := os.ReadFile(assets[name])
+		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, name), content, 0o644)); err != nil {
+			return err
+		}
+		sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(content), name)
+	}
+	return os.WriteFile(filepath.Join(dir, "SHA256SUMS"), sums, 0o644)
 }
 
 func (r *repo) writeDist(ctx context.Context, dir string, op operator, o releaseOptions, imageFlags []string) error {

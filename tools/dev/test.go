@@ -21,10 +21,33 @@ import (
 type testOptions struct {
 	// full enables the slow tests.
 	full bool
+	// race enables the race detector, and selects the packages of racePackages.
+	race bool
 	// pattern is passed to go test -run, and system names one of systems. Empty values select everything.
 	pattern, system string
 	// show matches the lines of test output that are printed even if the test passes. It may be nil.
 	show *regexp.Regexp
+}
+
+// racePackages matches the product's packages and its integration tests. The models and tools have no controllers that
+// run concurrently.
+var racePackages = regexp.MustCompile("^" + rootModule + "/(cmd|internal|test/integration)/")
+
+func (o testOptions) omits(importPath string) bool {
+	return o.race && !racePackages.MatchString(importPath)
+}
+
+// settings returns the variables and flags of go test.
+func (o testOptions) settings(t tier) (env, flags []string) {
+	env, flags = []string{"HOLDFAST_FULL=0"}, t.flags
+	if o.full {
+		// The test cache ignores variables that are read before the first test, as the model searches do.
+		env, flags = []string{"HOLDFAST_FULL=1"}, slices.Concat(flags, t.fullFlags, []string{"-count=1"})
+	}
+	if o.race { // which needs several times as much CPU
+		env, flags = append(env, "CGO_ENABLED=1"), slices.Concat(flags, []string{"-race", "-p=2"})
+	}
+	return env, flags
 }
 
 // A result is the outcome of one tier.
@@ -40,6 +63,7 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("test", flag.ContinueOnError)
 	names := set.String("tiers", "unit,integration", "comma-separated tiers to run")
 	set.BoolVar(&o.full, "full", false, "include slow tests and every server version")
+	set.BoolVar(&o.race, "race", false, "run the tests of the controllers with the race detector")
 	set.StringVar(&o.pattern, "run", "", "run only the tests that match this pattern")
 	set.StringVar(&o.system, "system", "", "run only the tests of this system")
 	set.Func("show", "print the lines of test output that match this pattern", func(pattern string) (err error) {
@@ -93,12 +117,7 @@ func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOp
 func (r *repo) runTier(ctx context.Context, t tier, o testOptions) (result, error) {
 	r.printf("== %s tests", t.name)
 	res := result{tier: t.name}
-	env := []string{"HOLDFAST_FULL=0"}
-	if o.full {
-		env = []string{"HOLDFAST_FULL=1"}
-		// The test cache ignores variables that are read before the first test, as the model searches do.
-		t.flags = slices.Concat(t.flags, t.fullFlags, []string{"-count=1"})
-	}
+	env, flags := o.settings(t)
 	if t.name == "integration" {
 		programs, err := r.integrationEnv(ctx, selectServers(o.full, o.system))
 		if err != nil {
@@ -115,9 +134,10 @@ func (r *repo) runTier(ctx context.Context, t tier, o testOptions) (result, erro
 	start := time.Now()
 	for _, module := range modules {
 		packages, err := r.testPackages(ctx, module, t, o.system)
+		packages = slices.DeleteFunc(packages, o.omits)
 		if err == nil && len(packages) > 0 {
 			// An e2e test may have to compile its tools first, hence the long timeout.
-			args := slices.Concat([]string{"-tags=" + t.tag, "-run=" + o.pattern, "-timeout=90m"}, t.flags, packages)
+			args := slices.Concat([]string{"-tags=" + t.tag, "-run=" + o.pattern, "-timeout=90m"}, flags, packages)
 			err = r.goTest(ctx, t.name, module, env, args, events)
 		}
 		if err != nil {

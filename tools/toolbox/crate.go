@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 )
 
 // A Crate is a Rust program. The tool's source directory holds a package that depends on the crate: Cargo.toml selects
@@ -102,15 +103,44 @@ var profile = []string{
 	"CARGO_PROFILE_RELEASE_OPT_LEVEL=1", "CARGO_PROFILE_RELEASE_LTO=off", "CARGO_PROFILE_RELEASE_STRIP=true",
 }
 
-// cargo runs cargo in dir.
-func (b *Box) cargo(ctx context.Context, dir string, args ...string) error {
+// minimumRust is the oldest minor version of Rust 1 that compiles the crates.
+const minimumRust = 91
+
+// cargoCommand returns the host's cargo if that is recent and has a C compiler, and otherwise conda-forge's.
+func (b *Box) cargoCommand(ctx context.Context, args ...string) (*exec.Cmd, error) {
 	program, err := exec.LookPath("cargo")
 	if err != nil {
 		program = filepath.Join(cargoHome(), "bin", "cargo")
 	}
-	cmd := exec.CommandContext(ctx, program, args...)
+	var minor int
+	version, _ := exec.CommandContext(ctx, program, "--version").Output()
+	_, _ = fmt.Sscanf(string(version), "cargo 1.%d", &minor)
+	if isUsable := minor >= minimumRust && (Need{Command: "gcc"}).met(); isUsable || !b.Prebuilt() {
+		return exec.CommandContext(ctx, program, args...), nil
+	}
+	bin, err := b.Bin(ctx, rust)
+	if err != nil {
+		return nil, err
+	}
+	compilers, _ := filepath.Glob(filepath.Join(bin, "*-conda-linux-gnu-cc"))
+	if len(compilers) != 1 {
+		return nil, fmt.Errorf("%s has the C compilers %v, want one", bin, compilers)
+	}
+	prefix := strings.TrimSuffix(compilers[0], "cc")
+	cmd := exec.CommandContext(ctx, filepath.Join(bin, "cargo"), args...)
+	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "RUSTFLAGS=-Clinker="+prefix+"cc",
+		"CC="+prefix+"cc", "AR="+prefix+"ar", "RANLIB="+prefix+"ranlib", "NM="+prefix+"nm")
+	return cmd, nil
+}
+
+// cargo runs cargo in dir.
+func (b *Box) cargo(ctx context.Context, dir string, args ...string) error {
+	cmd, err := b.cargoCommand(ctx, args...)
+	if err != nil {
+		return err
+	}
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), profile...)
+	cmd.Env = append(cmd.Environ(), profile...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("cargo %s in %s: %w\n%s", args[0], dir, err, tail(out))
 	}

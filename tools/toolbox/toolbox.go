@@ -94,7 +94,8 @@ func (b *Box) resolve(name string) (Tool, error) {
 		return Tool{}, fmt.Errorf("%s is only available from conda-forge: unset HOLDFAST_PREBUILT and "+
 			"install micromamba with: %s", name, InstallMicromamba)
 	}
-	if tool.Conda != nil {
+	installsRust := tool.Crate != nil && b.Prebuilt()
+	if tool.Conda != nil || installsRust {
 		tool.Needs = nil
 	}
 	return tool, nil

@@ -41,6 +41,8 @@ func (t Tool) hasSource() bool { return t.Programs != nil || t.Crate != nil }
 const (
 	// Kubernetes names the Kubernetes components and kubectl, in the version that Box.KubernetesVersion returns.
 	Kubernetes = "kubernetes"
+	// rust is the toolchain, with a C compiler, for a host that lacks either.
+	rust = "rust"
 	// SourceKubernetes is the Kubernetes version that is built from source.
 	SourceKubernetes = "1.37.2"
 )
@@ -118,6 +120,7 @@ func clusterTools() []Tool {
 	const containerd = "github.com/containerd/containerd/v2/cmd/"
 	const cni = "github.com/containernetworking/plugins/plugins/"
 	return []Tool{
+		{Name: rust, Conda: conda("rust=1.96")},
 		{Name: "etcd", Conda: conda("etcd=3.4.16"), Programs: map[string]string{"etcd": "go.etcd.io/etcd/server/v3"}},
 		{Name: "containerd", Programs: map[string]string{
 			"containerd":              containerd + "containerd",

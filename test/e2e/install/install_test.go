@@ -89,6 +89,7 @@ func TestReleaseImages(t *testing.T) {
 	registry, dist := startRegistry(t), t.TempDir()
 	run(t, "make", "dist", "PUSH=1", "REGISTRY="+registry.address, "VERSION=v"+version, "PLATFORMS="+*platforms,
 		"DIST="+dist)
+	run(t, "env", "--chdir="+filepath.Join(dist, "release"), "sha256sum", "--check", "SHA256SUMS")
 	for binary, system := range map[string]string{
 		"garage-operator": "garage", "nats-cluster-controller": "nats", "nats-jetstream-controller": "nats",
 		"nats-auth-controller": "nats",
