@@ -146,7 +146,10 @@ func (r *run) record(path string) (save func(title string)) {
 	log, err := os.Create(path + ".log")
 	r.Must(err)
 	started := time.Now()
-	r.history = &History{Log: io.MultiWriter(r.Output(), log), Elapsed: func() time.Duration { return time.Since(started) }}
+	r.history = &History{
+		Log:     io.MultiWriter(r.Output(), log),
+		Elapsed: func() time.Duration { return time.Since(started) },
+	}
 	return func(title string) {
 		if r.Failed() {
 			title = "FAILED: " + title

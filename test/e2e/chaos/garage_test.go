@@ -48,7 +48,10 @@ func garageAccepts(ctx context.Context, r *run, ip string, secret map[string][]b
 		Credentials: awscredentials.NewStaticCredentialsProvider(
 			string(secret["access-key-id"]), string(secret["secret-access-key"]), ""),
 	}).ListBuckets(ctx, &s3.ListBucketsInput{})
-	if response, ok := errors.AsType[*awshttp.ResponseError](err); ok && response.HTTPStatusCode() == http.StatusForbidden {
+	if response, ok := errors.AsType[*awshttp.ResponseError](
+		err,
+	); ok &&
+		response.HTTPStatusCode() == http.StatusForbidden {
 		return false, nil
 	}
 	return err == nil, err

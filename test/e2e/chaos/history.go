@@ -105,7 +105,7 @@ func (h *History) Timeline(title string) []byte {
 		`font-size="12">`+"\n", labelWidth+plotWidth+margin, bottom+margin)
 	image.box(0, 0, labelWidth+plotWidth+margin, bottom+margin, "white", "")
 	image.text(labelWidth, rateTop/2, "start", title)
-	for at := time.Duration(0); at <= length; at += (length/10).Truncate(time.Minute) + time.Minute {
+	for at := time.Duration(0); at <= length; at += (length / 10).Truncate(time.Minute) + time.Minute {
 		image.box(x(at), rateTop, 1, bottom-rateTop, "#dddddd", "")
 		image.text(x(at), bottom+rowHeight, "middle", fmt.Sprintf("%.0f min", at.Minutes()))
 	}

@@ -29,14 +29,23 @@ func (f *Test) Without(nodes []string, create func()) {
 // and the shard needs VolumeDisks.
 func (f *Test) PowerCycle(nodes ...string) {
 	f.Helper()
-	f.Must(f.Cluster.CutPower(f.Context(), nodes...))
+	f.Must(f.CutAndRestore(f.Context(), f.System, f.Namespace, nodes...))
+}
+
+// CutAndRestore is Test.PowerCycle for the system's servers in a namespace.
+func (e *Env) CutAndRestore(ctx context.Context, system System, namespace string, nodes ...string) error {
+	if err := e.Cluster.CutPower(ctx, nodes...); err != nil {
+		return err
+	}
 	cutAt := time.Now()
 	for _, node := range nodes {
-		f.Must(f.Cluster.StartNode(f.Context(), node))
+		if err := e.Cluster.StartNode(ctx, node); err != nil {
+			return err
+		}
 	}
-	f.Must(Until(f.Context(), 3*time.Minute, "the servers to restart", func(ctx context.Context) (bool, string) {
+	return Until(ctx, 3*time.Minute, "the servers to restart", func(ctx context.Context) (bool, string) {
 		var pods corev1.PodList
-		err := f.Client.List(ctx, &pods, client.InNamespace(f.Namespace), client.HasLabels{f.System.server})
+		err := e.Client.List(ctx, &pods, client.InNamespace(namespace), client.HasLabels{system.server})
 		for _, pod := range pods.Items {
 			if !slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 				return c.State.Running != nil && c.State.Running.StartedAt.After(cutAt)
@@ -45,7 +54,7 @@ func (f *Test) PowerCycle(nodes ...string) {
 			}
 		}
 		return len(pods.Items) > 0, fmt.Sprint("no Pods: ", err)
-	}))
+	})
 }
 
 // VolumeDir returns the host directory of a PVC, in which a test can truncate a file or call cluster.DamageFile.

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
+	"github.com/holdfast-dev/holdfast/tools/toolbox"
 )
 
 // nextVersion is the version of the chart and the images that Upgrade installs.
@@ -25,6 +26,33 @@ func (f *Test) LoadRetagged(ref, tag string) {
 	archive, err := images.Retag(f.Context(), f.Box, f.TempDir(), ref, tag)
 	f.Must(err)
 	f.Must(f.Cluster.LoadImage(f.Context(), archive))
+}
+
+// InstallFrom builds the systems' operators from a commit of this repository, and installs that commit's charts.
+func (f *Test) InstallFrom(commit string, systems ...System) {
+	f.Helper()
+	ctx, root := f.Context(), f.TempDir()
+	for _, args := range [][]string{
+		{"clone", "--shared", "--no-checkout", f.Box.Root, root}, {"-C", root, "checkout", commit},
+	} {
+		_, err := f.run(ctx, "git", args...)
+		f.Must(err)
+	}
+	box, err := toolbox.New(root, f.Box.Progress)
+	f.Must(err)
+	for _, system := range systems {
+		for _, ref := range system.Images(f.Box) {
+			if !strings.HasSuffix(ref, ":"+system.tag) {
+				f.Must(f.LoadImages(ctx, ref))
+				continue
+			}
+			archive, err := images.Retag(ctx, box, f.TempDir(), ref, "earlier")
+			f.Must(err)
+			f.Must(f.Cluster.LoadImage(ctx, archive))
+		}
+		system.tag = "earlier"
+		f.Must(f.installChart(ctx, system, filepath.Join(root, "charts", system.chart)))
+	}
 }
 
 // Upgrade installs the current code as a release with a higher chart version and new operator image tags. values are

@@ -1,0 +1,157 @@
+//go:build linux && e2e
+
+// Package release_test follows an installation from an earlier version to production. It needs root, the repository's
+// history and HOLDFAST_FULL=1.
+package release_test
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/cli/audit"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
+	"github.com/holdfast-dev/holdfast/test/support/testca"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// earlierCommit is the version from which the operators are upgraded. Set it to each release once that is published.
+const earlierCommit = "dc0d9b92912e4e30a6be32812f5125e1975b560a"
+
+var systems = []framework.System{framework.NATS().With("jetstream"), framework.Garage()}
+
+func TestMain(m *testing.M) { framework.Main(m) }
+
+type fixture struct{ *framework.Test }
+
+func start(t *testing.T, name string) fixture {
+	t.Helper()
+	tier.FullOnly(t)
+	shard := &framework.Shard{Name: name, Bare: true}
+	return fixture{shard.Start(t, systems[0]).In(metav1.NamespaceDefault)}
+}
+
+func (f fixture) kubectl(line string) string {
+	f.Helper()
+	out, err := f.Kubectl(f.Context(), strings.Fields(line)...)
+	f.Must(err)
+	return out
+}
+
+func (f fixture) applySample(name string, replace ...string) {
+	f.Helper()
+	f.Must(f.Apply(f.Context(), f.Namespace, os.DirFS(f.Box.Root), "config/samples/"+name, replace...))
+}
+
+func (f fixture) awaitReady() {
+	f.Helper()
+	f.kubectl("wait natsclusters --all --for=condition=Settled --timeout=10m")
+	f.kubectl("wait natsclusters,natsstreams,garageclusters,garagebuckets,garagekeys --all " +
+		"--for=condition=Ready --timeout=10m")
+}
+
+func (f fixture) applyQuickstart() {
+	f.Helper()
+	for _, sample := range []string{"quickstart.yaml", "quickstart-stream.yaml", "garage-quickstart.yaml"} {
+		f.applySample(sample)
+	}
+	f.awaitReady()
+}
+
+func TestUpgradeFromEarlierCommitRestartsNoServer(t *testing.T) {
+	f := start(t, "e2e-upgrade")
+	f.InstallFrom(earlierCommit, systems...)
+	f.applyQuickstart()
+	f.UpToDate(time.Minute)
+	state := func() string {
+		return f.kubectl("get pods,pvc,secret -o=custom-columns=:metadata.name,:metadata.uid,:metadata.deletionTimestamp," +
+			":status.containerStatuses[*].containerID,:data.access-key-id")
+	}
+	before := state()
+
+	for _, f.System = range systems {
+		f.Upgrade()
+	}
+	// These edits need no restart. Once they are reconciled, so is every difference between the versions.
+	f.kubectl(`patch natscluster/demo --type=merge --patch={"spec":{"rollout":{"paused":false}}}`)
+	f.kubectl(`patch garagecluster/garage --type=merge --patch={"spec":{"layoutManagement":{"minNodesHealthy":3}}}`)
+	f.UpToDate(3 * time.Minute)
+	garageenv.Wrap(f.Test).Until(3*time.Minute, "ready", garageenv.Ready)
+	f.awaitReady()
+	gomega.NewWithT(t).Consistently(state, 30*time.Second, 5*time.Second).Should(gomega.Equal(before))
+}
+
+func TestAuditFailsTheQuickstartAndPassesProduction(t *testing.T) {
+	f, g := start(t, "e2e-audit"), gomega.NewWithT(t)
+	plugin, err := f.BuildPlugin(f.Context(), t.TempDir())
+	f.Must(err)
+	f.kubectl("apply -f " + f.Box.Root + "/config/rbac/kubectl-holdfast.yaml")
+	f.kubectl("create clusterrolebinding auditor --clusterrole=kubectl-holdfast --user=auditor")
+	expect := func(cluster string, exitCode int, failed ...string) {
+		t.Helper()
+		text, _ := plugin(f.Context(), "audit", cluster, "--as=auditor").CombinedOutput()
+		t.Logf("kubectl holdfast audit %s\n%s", cluster, text)
+		command := plugin(f.Context(), "audit", cluster, "--as=auditor", "--output=json")
+		text, _ = command.Output()
+		var report audit.Report
+		f.Must(json.Unmarshal(text, &report))
+		g.Expect(report.Count(audit.Unknown)).To(gomega.BeZero())
+		g.Expect(failedChecks(report)).To(gomega.ConsistOf(failed))
+		g.Expect(command.ProcessState.ExitCode()).To(gomega.Equal(exitCode))
+	}
+
+	for _, system := range systems {
+		f.Must(f.Use(f.Context(), system))
+	}
+	f.applyQuickstart()
+	expect("garage", 2, "alerts", "backups", "network", "retain", "spread")
+	f.applySample("quickstart-stream.yaml", "orders", "jobs", "ORDERS", "JOBS", "replicas: 3", "retention: WorkQueue")
+	f.awaitReady()
+	expect("demo", 2, "alerts", "authentication", "backups", "headroom", "network", "retain", "spread", "streams", "tls")
+
+	f.applyProduction()
+	expect("objects", 2, "backups")
+	out, err := plugin(f.Context(), "backup", "production", "--timeout=10m").CombinedOutput()
+	g.Expect(err).NotTo(gomega.HaveOccurred(), string(out))
+	f.kubectl("wait holdfastbackupschedule/production --for=condition=LastBackupSucceeded --timeout=2m")
+	expect("objects", 0)
+	expect("events", 0)
+}
+
+func failedChecks(report audit.Report) (names []string) {
+	for _, result := range report.Results {
+		if result.Verdict == audit.Failed && !slices.Contains(names, result.Check) {
+			names = append(names, result.Check)
+		}
+	}
+	return names
+}
+
+// applyProduction provides what the sample needs. The quickstart's Garage stands in for the external destination,
+// which the controller cannot tell from its IP address.
+func (f fixture) applyProduction() {
+	f.kubectl("apply -f testdata/platform.yaml")
+	for _, system := range append(slices.Clone(systems), framework.Backup()) {
+		f.Must(f.LoadImages(f.Context(), system.Images(f.Box)...))
+		f.Must(f.Install(f.Context(), system, "metrics.prometheusRule.enabled=true", "metrics.serviceMonitor.enabled=true"))
+	}
+	from, to := time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
+	ca, err := testca.New("test", from, to)
+	f.Must(err)
+	files, err := ca.Issue(from, to, "events.default.svc", "*.events-headless.default.svc")
+	f.Must(err)
+	f.Must(f.Client.Create(f.Context(),
+		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "events-tls"}, Data: files}))
+	ip := f.kubectl("get service/garage -o=jsonpath={.spec.clusterIP}")
+	f.applySample("production.yaml", "https://s3.example.com", "http://"+ip+":3900", "eu-central-1", "garage",
+		"bucket: backups", "bucket: data", "offsite", "app")
+	f.awaitReady()
+}
