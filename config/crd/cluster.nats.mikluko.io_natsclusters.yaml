@@ -861,6 +861,37 @@ spec:
                         required:
                         - issuerRef
                         type: object
+                      clientAuth:
+                        description: clientAuth requires client certificates. A gateway
+                          always requires them, and cannot set this field.
+                        properties:
+                          caSecretRef:
+                            description: caSecretRef selects the PEM certificates
+                              of the CAs that sign client certificates.
+                            properties:
+                              key:
+                                description: key is the key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: name is the Secret's name.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          mapUsers:
+                            description: |-
+                              mapUsers logs each client in as the user of spec.staticAuth that its certificate identifies. Users with an NKey can
+                              still log in, but anonymous clients and users with a password cannot. Defaults to false. Changing it restarts the
+                              servers one at a time.
+                            type: boolean
+                        required:
+                        - caSecretRef
+                        type: object
                       secretRef:
                         description: secretRef names a kubernetes.io/tls Secret in
                           the same namespace. For a gateway, it must include ca.crt.
@@ -881,6 +912,10 @@ spec:
                 - discovery
                 - remotes
                 type: object
+                x-kubernetes-validations:
+                - message: a gateway verifies its peers with the ca.crt of its own
+                    certificate; remove tls.clientAuth
+                  rule: '!has(self.tls) || !has(self.tls.clientAuth)'
               image:
                 description: |-
                   image selects the nats-server image. The tag is always spec.version. Changing it restarts the servers one at a
@@ -1267,16 +1302,18 @@ spec:
                     < (has(self.durationSeconds) ? self.durationSeconds : 120)'
               leafRemotes:
                 description: |-
-                  leafRemotes connects every server to hubs as a leaf node. Adding the first remote or removing the last restarts
-                  the servers one at a time. Other changes are reloaded if there is a system user.
+                  leafRemotes connects every server to hubs as a leaf node. Adding the first remote, adding the first with a
+                  password or NKey, or removing the last restarts the servers one at a time. Other changes are reloaded if there is a
+                  system user.
                 items:
                   description: LeafRemote connects one local account to a hub. With
                     spec.auth, it must select that account.
                   properties:
                     connectionRef:
                       description: |-
-                        connectionRef names the NatsConnection with the hub's leaf node URLs, CA and credentials. The controller copies
-                        the credentials into this namespace. A reference to another namespace needs a NatsReferenceGrant.
+                        connectionRef names the NatsConnection with the hub's leaf node URLs, CA and login, which cannot be a token. The
+                        controller copies the login to a Secret in this namespace. A reference to another namespace needs a
+                        NatsReferenceGrant.
                       properties:
                         name:
                           description: name is the object's name.
@@ -1578,6 +1615,37 @@ spec:
                         required:
                         - issuerRef
                         type: object
+                      clientAuth:
+                        description: clientAuth requires client certificates. A gateway
+                          always requires them, and cannot set this field.
+                        properties:
+                          caSecretRef:
+                            description: caSecretRef selects the PEM certificates
+                              of the CAs that sign client certificates.
+                            properties:
+                              key:
+                                description: key is the key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: name is the Secret's name.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          mapUsers:
+                            description: |-
+                              mapUsers logs each client in as the user of spec.staticAuth that its certificate identifies. Users with an NKey can
+                              still log in, but anonymous clients and users with a password cannot. Defaults to false. Changing it restarts the
+                              servers one at a time.
+                            type: boolean
+                        required:
+                        - caSecretRef
+                        type: object
                       secretRef:
                         description: secretRef names a kubernetes.io/tls Secret in
                           the same namespace. For a gateway, it must include ca.crt.
@@ -1609,6 +1677,145 @@ spec:
                 description: monitor configures access to the unauthenticated monitoring
                   port of the servers.
                 properties:
+                  from:
+                    description: |-
+                      from lists additional peers that the NetworkPolicy allows to reach the monitoring port, such as KEDA. They can
+                      read the names and statistics of every account's streams and clients. Mutable.
+                    items:
+                      description: |-
+                        NetworkPolicyPeer describes a peer to allow traffic to/from. Only certain combinations of
+                        fields are allowed
+                      properties:
+                        ipBlock:
+                          description: |-
+                            ipBlock defines policy on a particular IPBlock. If this field is set then
+                            neither of the other fields can be.
+                          properties:
+                            cidr:
+                              description: |-
+                                cidr is a string representing the IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                              type: string
+                            except:
+                              description: |-
+                                except is a slice of CIDRs that should not be included within an IPBlock
+                                Valid examples are "192.168.1.0/24" or "2001:db8::/64"
+                                Except values will be rejected if they are outside the cidr range
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - cidr
+                          type: object
+                        namespaceSelector:
+                          description: |-
+                            namespaceSelector selects namespaces using cluster-scoped labels. This field follows
+                            standard label selector semantics; if present but empty, it selects all namespaces.
+
+                            If podSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the namespaces selected by namespaceSelector.
+                            Otherwise it selects all pods in the namespaces selected by namespaceSelector.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                        podSelector:
+                          description: |-
+                            podSelector is a label selector which selects pods. This field follows standard label
+                            selector semantics; if present but empty, it selects all pods.
+
+                            If namespaceSelector is also set, then the NetworkPolicyPeer as a whole selects
+                            the pods matching podSelector in the Namespaces selected by NamespaceSelector.
+                            Otherwise it selects the pods matching podSelector in the policy's own namespace.
+                          properties:
+                            matchExpressions:
+                              description: matchExpressions is a list of label selector
+                                requirements. The requirements are ANDed.
+                              items:
+                                description: |-
+                                  A label selector requirement is a selector that contains values, a key, and an operator that
+                                  relates the key and values.
+                                properties:
+                                  key:
+                                    description: key is the label key that the selector
+                                      applies to.
+                                    type: string
+                                  operator:
+                                    description: |-
+                                      operator represents a key's relationship to a set of values.
+                                      Valid operators are In, NotIn, Exists and DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: |-
+                                      values is an array of string values. If the operator is In or NotIn,
+                                      the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                      the values array must be empty. This array is replaced during a strategic
+                                      merge patch.
+                                    items:
+                                      type: string
+                                    type: array
+                                    x-kubernetes-list-type: atomic
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                              x-kubernetes-list-type: atomic
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: |-
+                                matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                                map is equivalent to an element of matchExpressions, whose key field is "key", the
+                                operator is "In", and the values array contains only "value". The requirements are ANDed.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                   networkPolicy:
                     description: |-
                       networkPolicy creates a NetworkPolicy that restricts the monitoring port to the controller's namespace. Defaults
@@ -1853,6 +2060,37 @@ spec:
                             type: string
                         required:
                         - issuerRef
+                        type: object
+                      clientAuth:
+                        description: clientAuth requires client certificates. A gateway
+                          always requires them, and cannot set this field.
+                        properties:
+                          caSecretRef:
+                            description: caSecretRef selects the PEM certificates
+                              of the CAs that sign client certificates.
+                            properties:
+                              key:
+                                description: key is the key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: name is the Secret's name.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          mapUsers:
+                            description: |-
+                              mapUsers logs each client in as the user of spec.staticAuth that its certificate identifies. Users with an NKey can
+                              still log in, but anonymous clients and users with a password cannot. Defaults to false. Changing it restarts the
+                              servers one at a time.
+                            type: boolean
+                        required:
+                        - caSecretRef
                         type: object
                       secretRef:
                         description: secretRef names a kubernetes.io/tls Secret in
@@ -2265,6 +2503,77 @@ spec:
                               minimum: 1
                               type: integer
                           type: object
+                        mappings:
+                          description: mappings changes the subjects of published
+                            messages, without a restart. The system account cannot
+                            have any.
+                          items:
+                            description: SubjectMapping changes the subject of the
+                              messages that an account's clients publish.
+                            properties:
+                              destinations:
+                                description: destinations share the messages by weight.
+                                  The remainder keeps its subject, or is dropped if
+                                  the source is listed.
+                                items:
+                                  description: MappingDestination receives a share
+                                    of the messages of a mapping.
+                                  properties:
+                                    cluster:
+                                      description: cluster restricts the destination
+                                        to one NATS cluster, which then ignores the
+                                        destinations without a cluster.
+                                      maxLength: 256
+                                      minLength: 1
+                                      type: string
+                                    subject:
+                                      description: subject is the new subject. A token
+                                        can be a mapping function of nats-server,
+                                        such as wildcard or partition.
+                                      maxLength: 256
+                                      minLength: 1
+                                      type: string
+                                    weight:
+                                      description: weight is the percentage of the
+                                        messages. Defaults to 100.
+                                      format: int32
+                                      maximum: 100
+                                      minimum: 1
+                                      type: integer
+                                  required:
+                                  - subject
+                                  type: object
+                                maxItems: 100
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-map-keys:
+                                - subject
+                                x-kubernetes-list-type: map
+                              source:
+                                description: source is the published subject. It can
+                                  contain wildcards, and must not overlap another
+                                  source.
+                                maxLength: 256
+                                minLength: 1
+                                pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                                type: string
+                            required:
+                            - destinations
+                            - source
+                            type: object
+                          maxItems: 1000
+                          type: array
+                          x-kubernetes-list-map-keys:
+                          - source
+                          x-kubernetes-list-type: map
+                        maxConnections:
+                          description: maxConnections limits the client connections
+                            of an account other than the system account. Unlimited
+                            by default.
+                          format: int32
+                          maximum: 2147483647
+                          minimum: 1
+                          type: integer
                         name:
                           description: name identifies the account. Its streams are
                             stored under this name, so it cannot be renamed while
@@ -2284,6 +2593,14 @@ spec:
                                   anonymous makes this the user of clients without credentials. At most one user can be. Changing it restarts the
                                   servers one at a time.
                                 type: boolean
+                              certificate:
+                                description: |-
+                                  certificate identifies the user on the listeners that set tls.clientAuth.mapUsers. It is an email address, DNS name
+                                  or URI in the client certificate, or its whole subject, such as CN=app,O=Example.
+                                maxLength: 512
+                                minLength: 1
+                                pattern: ^[^$\s]
+                                type: string
                               connectionTypes:
                                 description: |-
                                   connectionTypes lists the protocols that the user can connect with. By default, it can use all, except that the
@@ -2428,11 +2745,11 @@ spec:
                             - name
                             type: object
                             x-kubernetes-validations:
-                            - message: set exactly one of passwordSecretRef, nkeySecretRef
-                                and anonymous
+                            - message: set exactly one of passwordSecretRef, nkeySecretRef,
+                                certificate and anonymous
                               rule: '(has(self.passwordSecretRef) ? 1 : 0) + (has(self.nkeySecretRef)
-                                ? 1 : 0) + (has(self.anonymous) && self.anonymous
-                                ? 1 : 0) == 1'
+                                ? 1 : 0) + (has(self.certificate) ? 1 : 0) + (has(self.anonymous)
+                                && self.anonymous ? 1 : 0) == 1'
                           maxItems: 256
                           type: array
                           x-kubernetes-list-map-keys:
@@ -2446,6 +2763,103 @@ spec:
                     type: array
                     x-kubernetes-list-map-keys:
                     - name
+                    x-kubernetes-list-type: map
+                  authCallout:
+                    description: |-
+                      authCallout lets a service authenticate the clients that are not declared here. Changing it, except for the timeout,
+                      restarts the servers one at a time.
+                    properties:
+                      issuer:
+                        description: issuer is the public account key with which the
+                          service signs its responses.
+                        maxLength: 56
+                        minLength: 56
+                        type: string
+                      timeoutSeconds:
+                        description: timeoutSeconds limits each login, including the
+                          service's response. Defaults to nats-server's 2, or 3 with
+                          TLS.
+                        format: int32
+                        maximum: 300
+                        minimum: 1
+                        type: integer
+                      user:
+                        description: user names the user that the service logs in
+                          as. The servers send their requests in its account.
+                        maxLength: 128
+                        minLength: 1
+                        type: string
+                      xkey:
+                        description: xkey is the service's public curve key, to which
+                          servers encrypt their requests. By default, they do not
+                          encrypt.
+                        maxLength: 56
+                        minLength: 56
+                        type: string
+                    required:
+                    - issuer
+                    - user
+                    type: object
+                  mappings:
+                    description: mappings changes the subjects of published messages
+                      in the default account $G, without a restart.
+                    items:
+                      description: SubjectMapping changes the subject of the messages
+                        that an account's clients publish.
+                      properties:
+                        destinations:
+                          description: destinations share the messages by weight.
+                            The remainder keeps its subject, or is dropped if the
+                            source is listed.
+                          items:
+                            description: MappingDestination receives a share of the
+                              messages of a mapping.
+                            properties:
+                              cluster:
+                                description: cluster restricts the destination to
+                                  one NATS cluster, which then ignores the destinations
+                                  without a cluster.
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              subject:
+                                description: subject is the new subject. A token can
+                                  be a mapping function of nats-server, such as wildcard
+                                  or partition.
+                                maxLength: 256
+                                minLength: 1
+                                type: string
+                              weight:
+                                description: weight is the percentage of the messages.
+                                  Defaults to 100.
+                                format: int32
+                                maximum: 100
+                                minimum: 1
+                                type: integer
+                            required:
+                            - subject
+                            type: object
+                          maxItems: 100
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-map-keys:
+                          - subject
+                          x-kubernetes-list-type: map
+                        source:
+                          description: source is the published subject. It can contain
+                            wildcards, and must not overlap another source.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                          type: string
+                      required:
+                      - destinations
+                      - source
+                      type: object
+                    maxItems: 1000
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - source
                     x-kubernetes-list-type: map
                   systemAccount:
                     description: systemAccount names the system account. List it in
@@ -2486,6 +2900,14 @@ spec:
                             anonymous makes this the user of clients without credentials. At most one user can be. Changing it restarts the
                             servers one at a time.
                           type: boolean
+                        certificate:
+                          description: |-
+                            certificate identifies the user on the listeners that set tls.clientAuth.mapUsers. It is an email address, DNS name
+                            or URI in the client certificate, or its whole subject, such as CN=app,O=Example.
+                          maxLength: 512
+                          minLength: 1
+                          pattern: ^[^$\s]
+                          type: string
                         connectionTypes:
                           description: |-
                             connectionTypes lists the protocols that the user can connect with. By default, it can use all, except that the
@@ -2624,11 +3046,11 @@ spec:
                       - name
                       type: object
                       x-kubernetes-validations:
-                      - message: set exactly one of passwordSecretRef, nkeySecretRef
-                          and anonymous
+                      - message: set exactly one of passwordSecretRef, nkeySecretRef,
+                          certificate and anonymous
                         rule: '(has(self.passwordSecretRef) ? 1 : 0) + (has(self.nkeySecretRef)
-                          ? 1 : 0) + (has(self.anonymous) && self.anonymous ? 1 :
-                          0) == 1'
+                          ? 1 : 0) + (has(self.certificate) ? 1 : 0) + (has(self.anonymous)
+                          && self.anonymous ? 1 : 0) == 1'
                     maxItems: 256
                     minItems: 1
                     type: array
@@ -2653,8 +3075,8 @@ spec:
                 type: object
               tls:
                 description: |-
-                  tls enables TLS for client connections. Disabled by default. Changing it restarts the servers one at a time. A
-                  renewed certificate is reloaded if there is a system user, and otherwise also causes a rolling restart.
+                  tls enables TLS for client connections. Disabled by default. Adding or removing it restarts the servers one at a
+                  time. A renewed certificate is reloaded if there is a system user, and otherwise also causes a rolling restart.
                 properties:
                   certManager:
                     description: certManager requests the certificate from cert-manager
@@ -2705,6 +3127,38 @@ spec:
                         type: string
                     required:
                     - issuerRef
+                    type: object
+                  clientAuth:
+                    description: |-
+                      clientAuth requires client certificates. The cluster controller generates its own, in the Secret
+                      NAME-controller-tls. Each NatsConnection needs tls.clientCertificate.
+                    properties:
+                      caSecretRef:
+                        description: caSecretRef selects the PEM certificates of the
+                          CAs that sign client certificates.
+                        properties:
+                          key:
+                            description: key is the key in the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: name is the Secret's name.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      mapUsers:
+                        description: |-
+                          mapUsers logs each client in as the user of spec.staticAuth that its certificate identifies. Users with an NKey can
+                          still log in, but anonymous clients and users with a password cannot. Defaults to false. Changing it restarts the
+                          servers one at a time.
+                        type: boolean
+                    required:
+                    - caSecretRef
                     type: object
                   secretRef:
                     description: |-
@@ -2986,6 +3440,37 @@ spec:
                         required:
                         - issuerRef
                         type: object
+                      clientAuth:
+                        description: clientAuth requires client certificates. A gateway
+                          always requires them, and cannot set this field.
+                        properties:
+                          caSecretRef:
+                            description: caSecretRef selects the PEM certificates
+                              of the CAs that sign client certificates.
+                            properties:
+                              key:
+                                description: key is the key in the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: name is the Secret's name.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          mapUsers:
+                            description: |-
+                              mapUsers logs each client in as the user of spec.staticAuth that its certificate identifies. Users with an NKey can
+                              still log in, but anonymous clients and users with a password cannot. Defaults to false. Changing it restarts the
+                              servers one at a time.
+                            type: boolean
+                        required:
+                        - caSecretRef
+                        type: object
                       secretRef:
                         description: secretRef names a kubernetes.io/tls Secret in
                           the same namespace. For a gateway, it must include ca.crt.
@@ -3002,6 +3487,26 @@ spec:
                     x-kubernetes-validations:
                     - message: set exactly one of secretRef and certManager
                       rule: has(self.secretRef) != has(self.certManager)
+                type: object
+              zones:
+                description: |-
+                  zones tags each server with the zone of its Node, and places the replicas of a stream in different zones. It needs
+                  a system user. Disabled by default.
+                properties:
+                  nodeLabel:
+                    description: |-
+                      nodeLabel is the Node label whose value becomes each server's tag zone:VALUE, such as topology.kubernetes.io/zone.
+                      Setting it is refused while the Node of a server lacks the label. A change is reloaded.
+                    maxLength: 317
+                    minLength: 1
+                    type: string
+                  spreadReplicas:
+                    description: |-
+                      spreadReplicas makes NATS place each new replica of a stream in a different zone. Defaults to true. Turning it on
+                      is refused while a stream has more replicas than there are zones. Changing it restarts the servers one at a time.
+                    type: boolean
+                required:
+                - nodeLabel
                 type: object
             required:
             - replicas
@@ -3030,6 +3535,12 @@ spec:
                 == 0))'
             - message: set at most one of auth and staticAuth
               rule: '!has(self.staticAuth) || !has(self.auth)'
+            - message: zones requires jetstream and more than one server
+              rule: '!has(self.zones) || (has(self.jetstream) && self.replicas > 1)'
+            - message: 'with a gateway, set zones.spreadReplicas: false until every
+                member of the supercluster has zone tags, and then true; a meta leader
+                that spreads replicas places no stream on a server without one'
+              rule: '!has(self.zones) || !has(self.gateway) || has(self.zones.spreadReplicas)'
           status:
             default:
               observedGeneration: 0
@@ -3374,6 +3885,17 @@ spec:
                 maxItems: 0
                 minItems: 1
                 type: string
+              notZoneRedundant:
+                description: |-
+                  notZoneRedundant lists up to 64 streams, as ACCOUNT/STREAM, that the loss of one zone would stop. The entry "meta"
+                  stands for the meta group. It needs spec.zones, and is not updated while the condition ZoneRedundant is Unknown.
+                items:
+                  maxLength: 512
+                  minLength: 1
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               observedGeneration:
                 description: observedGeneration is the metadata.generation that this
                   status describes, or 0 before the first reconcile.
@@ -3704,6 +4226,12 @@ spec:
                       maxLength: 64
                       minLength: 1
                       type: string
+                    zone:
+                      description: zone is the last known value of spec.zones.nodeLabel
+                        on the server's Node.
+                      maxLength: 63
+                      minLength: 1
+                      type: string
                   required:
                   - name
                   - ready
@@ -3717,6 +4245,12 @@ spec:
                 description: |-
                   spareServer names a temporary server beyond spec.replicas. It keeps streams fully replicated while other servers
                   are replaced, and is removed afterwards.
+                maxLength: 63
+                minLength: 1
+                type: string
+              spareZone:
+                description: spareZone is the zone in which spareServer is created,
+                  with spec.zones.
                 maxLength: 63
                 minLength: 1
                 type: string

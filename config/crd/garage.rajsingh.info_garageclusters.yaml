@@ -1707,8 +1707,8 @@ spec:
                     != i.name))'
               image:
                 description: |-
-                  image is the Garage image, with a tag or digest. It overrides imageRepository. Defaults to the operator's
-                  --default-garage-image. Changing it restarts the nodes one at a time.
+                  image is the Garage image, with a tag or digest. It overrides imageRepository. Defaults to status.defaultImage.
+                  Changing it restarts the nodes one at a time.
                 maxLength: 512
                 minLength: 1
                 pattern: ^[A-Za-z0-9][A-Za-z0-9._/:@+-]*$
@@ -1738,7 +1738,7 @@ spec:
                 x-kubernetes-list-type: atomic
               imageRepository:
                 description: |-
-                  imageRepository replaces the repository of the operator's default Garage image, keeping its tag and digest.
+                  imageRepository replaces the repository of status.defaultImage, keeping its tag and digest.
                   Changing it restarts the nodes one at a time.
                 maxLength: 255
                 minLength: 1
@@ -3247,7 +3247,8 @@ spec:
                       paths:
                         description: |-
                           paths stores data blocks on several volumes, as an alternative to size. A node's layout capacity is the sum of
-                          their capacities. Entries cannot be added, removed or reordered once nodes have started.
+                          their capacities. Once nodes have started, entries can only be appended, which restarts them one at a time. To add
+                          a disk to a single volume, make that the first entry, with the path /data/data.
                         items:
                           description: DataPath is one of several disks of a node.
                           properties:
@@ -5731,6 +5732,13 @@ spec:
                 maxItems: 64
                 type: array
                 x-kubernetes-list-type: set
+              defaultImage:
+                description: |-
+                  defaultImage is the Garage image of nodes for which the spec sets none. It is the operator's default at the time
+                  the first node started, and is also recorded with the disks.
+                maxLength: 512
+                minLength: 1
+                type: string
               drainingNodes:
                 description: drainingNodes is the number of nodes that are still handing
                   off data or whose drain is being verified.
@@ -6154,6 +6162,44 @@ spec:
                 maxLength: 63
                 minLength: 1
                 type: string
+              progress:
+                description: progress is the remaining work of a drain, rebuild or
+                  migration.
+                properties:
+                  doneBlocks:
+                    description: doneBlocks is by how much remainingBlocks has fallen.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  estimatedEnd:
+                    description: estimatedEnd is when the blocks are done at the measured
+                      rate.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
+                  remainingBlocks:
+                    description: remainingBlocks counts the blocks to copy or check.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  remainingRows:
+                    description: remainingRows counts a draining node's metadata rows.
+                    format: int64
+                    minimum: 1
+                    type: integer
+                  state:
+                    description: state says whether the work is decreasing.
+                    enum:
+                    - Progressing
+                    - Delayed
+                    - NoProgress
+                    - Unknown
+                    type: string
+                required:
+                - state
+                type: object
               readyMembership:
                 description: |-
                   readyMembership is the storage.replicas and the pool selectors with which the cluster was last Ready. An edit
@@ -6531,8 +6577,8 @@ spec:
                     minimum: 0
                     type: integer
                   earliestEnd:
-                    description: earliestEnd is the earliest time at which the drain
-                      can complete, given Garage's fixed delays.
+                    description: earliestEnd is when Garage's fixed delays end. It
+                      is unset once they have.
                     format: date-time
                     pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
@@ -6649,12 +6695,6 @@ spec:
                     x-kubernetes-list-map-keys:
                     - nodeId
                     x-kubernetes-list-type: map
-                  queueLength:
-                    description: queueLength is the node's resync queue length, rounded
-                      up to a power of ten.
-                    format: int64
-                    minimum: 0
-                    type: integer
                   quietSince:
                     description: quietSince is when the node's metadata tables became
                       empty.
@@ -6765,12 +6805,6 @@ spec:
                     minLength: 64
                     pattern: ^[0-9a-f]{64}$
                     type: string
-                  rows:
-                    description: rows is the number of rows in the node's metadata
-                      tables, rounded up to a power of ten.
-                    format: int64
-                    minimum: 0
-                    type: integer
                   scrubAfter:
                     description: |-
                       scrubAfter is the time, in Unix milliseconds, after which
@@ -7202,23 +7236,25 @@ spec:
             ''k'': 1e3, ''M'': 1e6, ''G'': 1e9, ''T'': 1e12, ''P'': 1e15, ''Ki'':
             1024.0, ''Mi'': 1048576.0, ''Gi'': 1073741824.0, ''Ti'': 1099511627776.0,
             ''Pi'': 1125899906842624.0}[oldSelf.spec.storage.data.size.find(''[a-zA-Z]*$'')])'
-        - message: storage.data.paths cannot be added, changed, reordered or removed
-            once nodes have started; increase a size, mark a path readOnly, or create
-            a new GarageCluster
+        - message: storage.data.paths can only be appended once nodes have started,
+            and a single volume must become the first path, /data/data; to stop writing
+            to a path, mark it readOnly
           rule: '!(has(oldSelf.status) && has(oldSelf.status.clusterId)) || !has(self.spec.storage)
             || !has(oldSelf.spec.storage) || oldSelf.spec.storage.replicas == 0 ||
-            !has(self.spec.storage.data) || !has(oldSelf.spec.storage.data) || ([has(self.spec.storage.data.paths)
-            ? self.spec.storage.data.paths.map(p, p.path) : []]) == ([has(oldSelf.spec.storage.data.paths)
-            ? oldSelf.spec.storage.data.paths.map(p, p.path) : []])'
+            !has(self.spec.storage.data) || !has(oldSelf.spec.storage.data) || (has(oldSelf.spec.storage.data.paths)
+            ? has(self.spec.storage.data.paths) && size(self.spec.storage.data.paths)
+            >= size(oldSelf.spec.storage.data.paths) && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].all(i,
+            i >= size(oldSelf.spec.storage.data.paths) || [self.spec.storage.data.paths[i].path]
+            == [oldSelf.spec.storage.data.paths[i].path]) : !has(self.spec.storage.data.paths)
+            || self.spec.storage.data.paths[0].path == ''/data/data'')'
         - message: storage.data.paths[].volume.type is immutable, because the volume's
-            data would be lost
+            data would be lost, and an added path cannot be an EmptyDir
           rule: '!(has(oldSelf.status) && has(oldSelf.status.clusterId)) || !has(self.spec.storage)
             || !has(oldSelf.spec.storage) || oldSelf.spec.storage.replicas == 0 ||
             !has(self.spec.storage.data) || !has(oldSelf.spec.storage.data) || !has(self.spec.storage.data.paths)
-            || !has(oldSelf.spec.storage.data.paths) || self.spec.storage.data.paths.all(p,
-            oldSelf.spec.storage.data.paths.all(q, p.path != q.path || (has(p.volume.type)
-            && p.volume.type == ''EmptyDir'') == (has(q.volume.type) && q.volume.type
-            == ''EmptyDir'')))'
+            || self.spec.storage.data.paths.all(p, (has(p.volume.type) && p.volume.type
+            == ''EmptyDir'') == (has(oldSelf.spec.storage.data.paths) && oldSelf.spec.storage.data.paths.exists(q,
+            p.path == q.path && has(q.volume.type) && q.volume.type == ''EmptyDir'')))'
         - message: storage.claimNames is immutable, because the nodes would start
             on empty PVCs
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.layoutVersion) || has(oldSelf.status.layoutChange)))

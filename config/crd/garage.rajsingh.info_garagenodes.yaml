@@ -909,7 +909,7 @@ spec:
                 x-kubernetes-list-type: atomic
               imageRepository:
                 description: |-
-                  imageRepository replaces the repository of the operator's default Garage image, keeping its tag and digest. It
+                  imageRepository replaces the repository of the cluster's default Garage image, keeping its tag and digest. It
                   overrides the GarageCluster's image. Changing it restarts the node.
                 maxLength: 255
                 minLength: 1
@@ -1333,7 +1333,7 @@ spec:
                   claimNames:
                     description: |-
                       claimNames replaces the default names of the PVCs, metadata-<name>-0 and data-<name>-0. It requires metadata.size
-                      and data.size. Immutable once the node has started.
+                      and a size for the volume at /data/data. Immutable once the node has started.
                     properties:
                       data:
                         description: data is the name of the data PVC.
@@ -1495,8 +1495,9 @@ spec:
                     type: boolean
                   dataPaths:
                     description: |-
-                      dataPaths stores data blocks on several volumes, as an alternative to data. Entries cannot be added, removed or
-                      reordered once the node has started. capacity and readOnly are mutable, and size can increase.
+                      dataPaths stores data blocks on several volumes, as an alternative to data. Once the node has started, entries
+                      can only be appended, which restarts it. To add a disk to data, make that volume the first entry, with the path
+                      /data/data. capacity and readOnly are mutable, and size can increase.
                     items:
                       description: NodeDataPath is one of several disks of a node.
                       properties:
@@ -2298,6 +2299,16 @@ spec:
                 maximum: 2147483647
                 minimum: 0
                 type: integer
+              pendingDataPaths:
+                description: |-
+                  pendingDataPaths lists the added data paths that the node does not use yet. Their size and existingClaim can still
+                  be corrected.
+                items:
+                  maxLength: 255
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
               phase:
                 description: phase summarizes the status as Pending, Ready, Failed
                   or Deleting.
@@ -2480,17 +2491,26 @@ spec:
           rule: '!(has(oldSelf.status) && has(oldSelf.status.everInLayout)) || (has(self.spec.nodeId)
             ? self.spec.nodeId : ''-'') == (has(oldSelf.spec.nodeId) ? oldSelf.spec.nodeId
             : ''-'')'
-        - message: a node cannot switch between data and dataPaths; create a new GarageNode
-            and drain this one
-          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
-            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || (has(self.spec.storage.data))
-            == (has(oldSelf.spec.storage.data))'
-        - message: dataPaths cannot be added, changed, reordered or removed; mark
-            a path readOnly, or create a new GarageNode and drain this one
+        - message: the path /data/data must keep the volume source of storage.data,
+            and an added path cannot be an EmptyDir
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
             || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.dataPaths)
-            || !has(oldSelf.spec.storage.dataPaths) || ([self.spec.storage.dataPaths.map(p,
-            p.path)]) == ([oldSelf.spec.storage.dataPaths.map(p, p.path)])'
+            || self.spec.storage.dataPaths.all(p, has(oldSelf.spec.storage.data) &&
+            p.path == ''/data/data'' ? (has(p.existingClaim) ? p.existingClaim : ''-'')
+            == (has(oldSelf.spec.storage.data.existingClaim) ? oldSelf.spec.storage.data.existingClaim
+            : ''-'') && has(p.size) == has(oldSelf.spec.storage.data.size) : has(p.size)
+            || has(p.existingClaim) || has(oldSelf.spec.storage.dataPaths) && oldSelf.spec.storage.dataPaths.exists(q,
+            q.path == p.path))'
+        - message: dataPaths can only be appended, and storage.data must become the
+            first path, /data/data; mark a path readOnly, or create a new GarageNode
+            and drain this one
+          rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
+            || !has(self.spec.storage) || !has(oldSelf.spec.storage) || (has(oldSelf.spec.storage.dataPaths)
+            ? has(self.spec.storage.dataPaths) && size(self.spec.storage.dataPaths)
+            >= size(oldSelf.spec.storage.dataPaths) && [0,1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31].all(i,
+            i >= size(oldSelf.spec.storage.dataPaths) || [self.spec.storage.dataPaths[i].path]
+            == [oldSelf.spec.storage.dataPaths[i].path]) : !has(self.spec.storage.dataPaths)
+            || self.spec.storage.dataPaths[0].path == ''/data/data'')'
         - message: 'storage.metadata: the volume source is immutable, because its
             data would be lost; create a new GarageNode and drain this one'
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
@@ -2511,9 +2531,11 @@ spec:
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))
             || !has(self.spec.storage) || !has(oldSelf.spec.storage) || !has(self.spec.storage.dataPaths)
             || !has(oldSelf.spec.storage.dataPaths) || self.spec.storage.dataPaths.all(p,
-            oldSelf.spec.storage.dataPaths.all(q, p.path != q.path || (has(p.existingClaim)
-            ? p.existingClaim : ''-'') == (has(q.existingClaim) ? q.existingClaim
-            : ''-'') && has(p.size) == has(q.size)))'
+            oldSelf.spec.storage.dataPaths.all(q, p.path != q.path || has(p.existingClaim)
+            && has(q.existingClaim) && has(oldSelf.status.pendingDataPaths) && p.path
+            in oldSelf.status.pendingDataPaths || (has(p.existingClaim) ? p.existingClaim
+            : ''-'') == (has(q.existingClaim) ? q.existingClaim : ''-'') && has(p.size)
+            == has(q.size)))'
         - message: storage.metadata.size cannot decrease, because PVCs cannot shrink;
             move the data to nodes with smaller volumes instead
           rule: '!(has(oldSelf.status) && (has(oldSelf.status.nodeId) || has(oldSelf.status.everInLayout)))

@@ -153,8 +153,9 @@ spec:
                 maxProperties: 1024
                 type: object
               mirror:
-                description: mirror replicates one other bucket, which makes this
-                  one read-only. Immutable.
+                description: |-
+                  mirror replicates one other bucket, which makes this one read-only. It cannot be added or changed. Removing it
+                  ends the replication for good and allows writes, provided that the keys are stored under this bucket's name.
                 properties:
                   consumer:
                     description: consumer names an existing durable consumer of the

@@ -873,6 +873,11 @@ func (in *GarageNodeStatus) DeepCopyInto(out *GarageNodeStatus) {
 	}
 	in.Replication.DeepCopyInto(&out.Replication)
 	in.Scrub.DeepCopyInto(&out.Scrub)
+	if in.PendingDataPaths != nil {
+		in, out := &in.PendingDataPaths, &out.PendingDataPaths
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.ManagedPVCs != nil {
 		in, out := &in.ManagedPVCs, &out.ManagedPVCs
 		*out = make([]ManagedPVC, len(*in))

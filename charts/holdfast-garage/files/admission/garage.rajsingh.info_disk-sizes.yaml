@@ -1,5 +1,6 @@
 # Rejects a smaller size for one of several data volumes. The CRDs check single volumes themselves, but this rule would
 # exceed their cost limit on older versions of Kubernetes. Without this policy, the PVC keeps its size.
+# A size can be corrected while a disk is being added, because its PVC may be too large to create.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -25,11 +26,13 @@ spec:
   - name: disks # before and after the update
     expression: |-
       [dyn(oldObject.spec.storage), dyn(object.spec.storage)].map(storage,
-      (storage.?dataPaths.orValue([]) + storage.?data.?paths.orValue([])).map(disk,
-      {'path': string(disk.path), 'size': string(disk.?volume.orValue(disk).?size.orValue(''))}).filter(disk, disk.size != ''))
+      (storage.?dataPaths.orValue([]) + storage.?data.?paths.orValue([storage.?data.orValue(dyn({}))])).map(disk,
+      {'path': string(disk.?path.orValue('/data/data')),
+      'size': string(disk.?volume.orValue(disk).?size.orValue(''))}).filter(disk, disk.size != ''))
   validations:
   - expression: |-
-      variables.disks[0].all(old, variables.disks[1].all(disk,
+      dyn(oldObject.status).?waits.orValue([]).exists(w, w.gate == 'AddedDisksMounted') ||
+      variables.disks[0].all(old, old.path in dyn(oldObject.status).?pendingDataPaths.orValue([]) || variables.disks[1].all(disk,
       disk.path != old.path || !quantity(disk.size).isLessThan(quantity(old.size))))
     reason: Invalid
     message: >-

@@ -67,6 +67,47 @@ spec:
           spec:
             description: spec defines the claims of the account JWT.
             properties:
+              authCallout:
+                description: authCallout hands the logins of this account's users
+                  to a service, except for the users that it lists. Mutable.
+                properties:
+                  allowedAccounts:
+                    description: |-
+                      allowedAccounts lists the other NatsAccounts that the service can admit clients to, or only "*" for all. It also
+                      needs a signing key of each.
+                    items:
+                      description: NameOrKey is the name of an object in the same
+                        namespace, or a public key.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^([a-z0-9.-]+|[AU][A-Z2-7]{55}|\*)$
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: set
+                  users:
+                    description: users lists the NatsUsers that log in without the
+                      service, such as the service itself.
+                    items:
+                      description: NameOrKey is the name of an object in the same
+                        namespace, or a public key.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^([a-z0-9.-]+|[AU][A-Z2-7]{55}|\*)$
+                      type: string
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  xkey:
+                    description: xkey is the service's public curve key, to which
+                      servers encrypt their requests. By default, they do not encrypt.
+                    maxLength: 56
+                    minLength: 56
+                    type: string
+                required:
+                - users
+                type: object
               exports:
                 description: exports lists the subjects that other accounts can import.
                   Mutable.
@@ -492,6 +533,11 @@ spec:
                         || has(self.streams) || has(self.consumers) || has(self.maxAckPending)
                         || has(self.memoryMaxStreamBytes) || has(self.diskMaxStreamBytes)
                         || has(self.maxBytesRequired))'
+                  leafNodes:
+                    description: leafNodes is the maximum number of leaf node connections.
+                    format: int64
+                    minimum: -1
+                    type: integer
                   payload:
                     anyOf:
                     - type: integer
@@ -507,6 +553,67 @@ spec:
                     minimum: -1
                     type: integer
                 type: object
+              mappings:
+                description: mappings changes the subjects of published messages.
+                  Mutable.
+                items:
+                  description: SubjectMapping changes the subject of the messages
+                    that an account's clients publish.
+                  properties:
+                    destinations:
+                      description: destinations share the messages by weight. The
+                        remainder keeps its subject, or is dropped if the source is
+                        listed.
+                      items:
+                        description: MappingDestination receives a share of the messages
+                          of a mapping.
+                        properties:
+                          cluster:
+                            description: cluster restricts the destination to one
+                              NATS cluster, which then ignores the destinations without
+                              a cluster.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          subject:
+                            description: subject is the new subject. A token can be
+                              a mapping function of nats-server, such as wildcard
+                              or partition.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          weight:
+                            description: weight is the percentage of the messages.
+                              Defaults to 100.
+                            format: int32
+                            maximum: 100
+                            minimum: 1
+                            type: integer
+                        required:
+                        - subject
+                        type: object
+                      maxItems: 100
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-map-keys:
+                      - subject
+                      x-kubernetes-list-type: map
+                    source:
+                      description: source is the published subject. It can contain
+                        wildcards, and must not overlap another source.
+                      maxLength: 256
+                      minLength: 1
+                      pattern: ^((\*|[^\s.*>{}]+)\.)*(\*|>|[^\s.*>{}]+)$
+                      type: string
+                  required:
+                  - destinations
+                  - source
+                  type: object
+                maxItems: 1000
+                type: array
+                x-kubernetes-list-map-keys:
+                - source
+                x-kubernetes-list-type: map
               operatorRef:
                 description: operatorRef names the NatsOperator that signs the account.
                   Immutable.

@@ -260,8 +260,9 @@ spec:
                 maxProperties: 1024
                 type: object
               mirror:
-                description: mirror replicates one other stream, which makes this
-                  one read-only. Immutable.
+                description: |-
+                  mirror replicates one other stream, which makes this one read-only. It cannot be added or changed. Removing it
+                  ends the replication for good, keeps the data and allows writes.
                 properties:
                   consumer:
                     description: consumer names an existing durable consumer of the
