@@ -47,12 +47,11 @@ func firstPut(b *testing.B) map[string]time.Duration {
 	defer stop()
 	change := l.withToken()
 	l.waitForController()
-	observer := l.observe(threePods...)
+	observer := l.observe(queryHealth, threePods...)
 	begun := time.Now()
 	l.cluster(change)
 	put := l.putFirst()
 	seen := l.waitHealthy(observer)
-	connected := first(seen, begun, func(now snapshot) bool { return now.meshed })
 	laidOut := first(seen, begun, snapshot.healthy)
 
 	parts, now := map[string]time.Duration{"all": put.Sub(begun)}, begun
@@ -62,8 +61,6 @@ func firstPut(b *testing.B) map[string]time.Duration {
 	}{
 		{"ours", first(seen, begun, func(now snapshot) bool { return now.sets == len(threePods) })},
 		{"pods", first(seen, begun, func(now snapshot) bool { return len(now.answering) == len(threePods) })},
-		{"ours", queried.last("ConnectClusterNodes", connected)},
-		{"connect", connected},
 		{"ours", queried.last("ApplyClusterLayout", laidOut)},
 		{"layout", laidOut},
 		{"ours", first(seen, begun, func(now snapshot) bool { return len(now.serving) > 0 })},
@@ -101,7 +98,7 @@ func (l *fixture) putFirst() time.Time {
 	ordinal := -1
 	l.Eventually(func() bool {
 		ordinal = slices.IndexFunc(threePods, func(pod string) bool {
-			return slices.Contains(l.snapshot(l.Context(), nil).serving, pod)
+			return slices.Contains(l.snapshot(l.Context(), nil, nil).serving, pod)
 		})
 		return ordinal >= 0
 	}).WithPolling(pollInterval).Should(gomega.BeTrue())
@@ -130,9 +127,9 @@ func (l *fixture) changeImage() benchutil.Rolled {
 	})
 	l.waitReady(cluster)
 	l.putFirst() // an empty server shuts down unrealistically fast
-	l.waitHealthy(l.observe(threePods...))
+	l.waitHealthy(l.observe(queryMember, threePods...))
 	past := len(l.kubelet.History())
-	observer := l.observe(threePods...)
+	observer := l.observe(queryMember, threePods...)
 	r := benchutil.Rolled{Begun: time.Now()}
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
 	l.waitReady(cluster)

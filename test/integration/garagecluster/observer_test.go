@@ -5,9 +5,11 @@ package garagecluster
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -29,8 +31,6 @@ type snapshot struct {
 	sets int
 	// serving lists the Pods in the S3 Service, and answering those whose Admin API responds.
 	serving, answering []string
-	// meshed reports whether every member responds and is connected to all the others.
-	meshed bool
 	// problems has one entry per unhealthy member.
 	problems []string
 }
@@ -48,7 +48,7 @@ type observer struct {
 }
 
 // observe polls the given Pods until the observer's end is called.
-func (l *fixture) observe(names ...string) *observer {
+func (l *fixture) observe(query memberQuery, names ...string) *observer {
 	ctx, cancel := context.WithCancel(l.Context())
 	o := &observer{}
 	var looking sync.WaitGroup
@@ -56,7 +56,7 @@ func (l *fixture) observe(names ...string) *observer {
 		tick := time.NewTicker(pollInterval)
 		defer tick.Stop()
 		for ctx.Err() == nil {
-			now := l.snapshot(ctx, names)
+			now := l.snapshot(ctx, query, names)
 			o.mu.Lock()
 			o.seen = append(o.seen, now)
 			o.mu.Unlock()
@@ -89,7 +89,7 @@ func (l *fixture) waitHealthy(o *observer) []snapshot {
 }
 
 // snapshot observes once. Anything unreadable counts as absent.
-func (l *fixture) snapshot(ctx context.Context, names []string) snapshot {
+func (l *fixture) snapshot(ctx context.Context, query memberQuery, names []string) snapshot {
 	var (
 		there   corev1.PodList
 		sets    appsv1.StatefulSetList
@@ -97,10 +97,10 @@ func (l *fixture) snapshot(ctx context.Context, names []string) snapshot {
 		members = make([]member, len(names))
 	)
 	for i, name := range names {
-		asking.Go(func() { members[i] = queryMember(ctx, l.kubelet.Addr(name), len(names)) })
+		asking.Go(func() { members[i] = query(ctx, l.kubelet.Addr(name), len(names)) })
 	}
 	asking.Wait()
-	now := snapshot{at: time.Now(), meshed: true}
+	now := snapshot{at: time.Now()}
 	_ = l.Client.List(ctx, &sets, client.InNamespace(l.Namespace))
 	_ = l.Client.List(ctx, &there, client.InNamespace(l.Namespace), client.MatchingLabels{v1beta2.LabelS3Member: "true"})
 	now.sets = len(sets.Items)
@@ -113,7 +113,6 @@ func (l *fixture) snapshot(ctx context.Context, names []string) snapshot {
 		if reported.answers {
 			now.answering = append(now.answering, names[i])
 		}
-		now.meshed = now.meshed && reported.sees
 		if reported.problem != "" {
 			now.problems = append(now.problems, names[i]+" "+reported.problem)
 		}
@@ -123,9 +122,28 @@ func (l *fixture) snapshot(ctx context.Context, names []string) snapshot {
 
 // member is one member's part of a snapshot.
 type member struct {
-	answers, sees bool
+	answers bool
 	// problem is empty if the member is healthy.
 	problem string
+}
+
+type memberQuery func(ctx context.Context, address string, nodes int) member
+
+// queryHealth needs no token. Garage hashes that on every call, so polling with it would occupy both cores.
+func queryHealth(ctx context.Context, address string, _ int) member {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+":3903/health", http.NoBody)
+	if err != nil || address == "" {
+		return member{problem: "has no address yet"}
+	}
+	response, err := (&http.Client{Timeout: 5 * time.Second}).Do(request)
+	if err != nil {
+		return member{problem: "does not answer: " + err.Error()}
+	}
+	defer response.Body.Close()
+	if text, _ := io.ReadAll(response.Body); !strings.Contains(string(text), "fully operational") {
+		return member{answers: true, problem: "reports " + string(text)}
+	}
+	return member{answers: true}
 }
 
 func queryMember(ctx context.Context, address string, nodes int) member {
@@ -146,13 +164,13 @@ func queryMember(ctx context.Context, address string, nodes int) member {
 	health, err := api.GetClusterHealth(ctx)
 	if err != nil || health.Status != adminapi.Healthy || health.StorageNodesUp != uint64(nodes) ||
 		health.PartitionsAllOK != health.Partitions {
-		return member{answers: true, sees: true, problem: fmt.Sprintf("reports %+v, %v", health, err)}
+		return member{answers: true, problem: fmt.Sprintf("reports %+v, %v", health, err)}
 	}
 	history, err := api.GetClusterLayoutHistory(ctx)
 	if err != nil || history.CurrentVersion == 0 || !history.Settled() {
-		return member{answers: true, sees: true, problem: fmt.Sprintf("has an unsettled layout: %+v, %v", history, err)}
+		return member{answers: true, problem: fmt.Sprintf("has an unsettled layout: %+v, %v", history, err)}
 	}
-	return member{answers: true, sees: true}
+	return member{answers: true}
 }
 
 // first returns the time of the first matching snapshot after the given time, or zero.

@@ -74,7 +74,7 @@ func TestSuspended(t *testing.T) {
 	l.Eventually(func() string {
 		return reports(v1beta2.ConditionSuspended)
 	}).Should(gomega.Equal("True " + v1beta2.ReasonMaintenanceSuspended))
-	observer := l.observe(threePods...)
+	observer := l.observe(queryMember, threePods...)
 	l.Consistently(func(g gomega.Gomega) {
 		g.Expect(maps.Equal(l.uids(), before)).To(gomega.BeTrue())
 		g.Expect(reports(v1beta2.ConditionReady)).To(gomega.Equal("True " + v1beta2.ReasonClusterReady))
