@@ -48,7 +48,7 @@ const (
 	AnnotationRequestedClass = "garage.rajsingh.info/requested-attributes-class"
 	// AnnotationNumberedVolumes marks a GarageNode whose first data path is /data/data, but uses the volume data-0.
 	AnnotationNumberedVolumes = "garage.rajsingh.info/numbered-volumes"
-	// AnnotationVolumeRequest identifies the GarageNode and the settings for which the operator created a PVC.
+	// AnnotationVolumeRequest is a digest of the settings with which the operator created a PVC.
 	AnnotationVolumeRequest = "garage.rajsingh.info/volume-request"
 	// AnnotationDeclaredMetadata records on a PVC which of its labels and annotations come from the spec, so that the
 	// operator can remove them again.

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -28,22 +30,19 @@ func TestAddedDiskLosesNoObjects(t *testing.T) {
 	tier.FullOnly(t)
 	f := garageenv.Wrap(changes.StartConcurrent(t, framework.GarageQuick()))
 	const two = "{paths: [{path: /data/data, volume: {size: 10Gi}}, {path: /data/disk2, volume: {size: 10Gi%s}}]}"
-	apply := func(data string) {
-		f.ApplyManifest("add-disk.yaml", "$IMAGE", images.QuickGarage(f.Box), "$DATA", data)
-	}
-	apply("{size: 10Gi}")
+	applyDisks(f, "3", "{size: 10Gi}")
 	load := f.StartLoad(f.Until(5*time.Minute, "ready", garageenv.Ready))
 	before := f.Nodes()
 	expectLabelRestored(f, f.Pods()["garage-storage-0"], v1beta2.LabelCluster)
 	watch := f.WatchPods(f.Namespace, client.MatchingLabels{v1beta2.LabelCluster: garageenv.Name}, v1beta2.LabelNode)
 
 	f.Must(load.Mark(f.Context(), "adding a disk"))
-	apply(fmt.Sprintf(two, ", storageClassName: mistyped"))
+	applyDisks(f, "3", fmt.Sprintf(two, ", storageClassName: mistyped"))
 	f.Until(2*time.Minute, "waiting for the PVC", func(c *v1beta2.GarageCluster) (bool, string) {
 		return slices.ContainsFunc(c.Status.Waits, func(w common.Wait) bool { return w.Gate == "AddedDisksAvailable" }),
 			garageenv.Summary(c)
 	})
-	apply(fmt.Sprintf(two, ""))
+	applyDisks(f, "3", fmt.Sprintf(two, ""))
 	cluster := f.Until(10*time.Minute, "ready", func(c *v1beta2.GarageCluster) (bool, string) {
 		if node := c.Status.StorageRollout.GarageNodeName; node != "" && *c.Status.LayoutVersion != 1 {
 			t.Fatalf("the layout changed before %s had restarted", node)
@@ -63,6 +62,35 @@ func TestAddedDiskLosesNoObjects(t *testing.T) {
 		expectBlocksOnSecondDisk(f, f.Pods()[name])
 	}
 	f.ExpectReadThrough(f.VerifyLoad(load), 3)
+}
+
+// TestDiskWithoutVolumeIsGivenUp adds a local disk for which no volume exists. The node returns once it is readOnly.
+func TestDiskWithoutVolumeIsGivenUp(t *testing.T) {
+	tier.FullOnly(t)
+	f := garageenv.Wrap(changes.StartConcurrent(t, framework.GarageQuick()))
+	f.Must(f.Client.Create(f.Context(), &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}, Provisioner: "kubernetes.io/no-provisioner",
+		VolumeBindingMode: new(storagev1.VolumeBindingWaitForFirstConsumer),
+	}))
+	const two = "{paths: [{path: /data/data, volume: {size: 1Gi}}, " +
+		"{path: /data/disk2, readOnly: %t, volume: {size: 1Gi, storageClassName: %s}}]}"
+	applyDisks(f, "1", "{size: 1Gi}")
+	f.Until(5*time.Minute, "ready", garageenv.Ready)
+	applyDisks(f, "1", fmt.Sprintf(two, false, f.Namespace))
+	f.Until(3*time.Minute, "waiting for a volume", func(c *v1beta2.GarageCluster) (bool, string) {
+		pod, exists := f.Pods()["garage-storage-0"]
+		waits := fmt.Sprint(c.Status.Waits)
+		return exists && pod.Spec.NodeName == "" && strings.Contains(waits, "mark the path readOnly"), waits
+	})
+	applyDisks(f, "1", fmt.Sprintf(two, true, f.Namespace))
+	if version := *f.Until(3*time.Minute, "ready", garageenv.Ready).Status.LayoutVersion; version != 1 {
+		t.Errorf("the layout has version %d, want 1", version)
+	}
+}
+
+func applyDisks(f *garageenv.Test, nodes, data string) {
+	f.Helper()
+	f.ApplyManifest("add-disk.yaml", "$IMAGE", images.QuickGarage(f.Box), "$NODES", nodes, "$DATA", data)
 }
 
 func expectBlocksOnSecondDisk(f *garageenv.Test, pod corev1.Pod) {

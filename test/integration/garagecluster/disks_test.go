@@ -18,11 +18,13 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -78,7 +80,7 @@ func TestAddDiskKilledAtEveryWrite(t *testing.T) {
 }
 
 // A disk that a LimitRange rejects restarts nothing, and its size can be corrected. The node's PVCs have custom names,
-// and the user has edited its GarageNode. A recreated cluster finds both disks.
+// and the user has edited its GarageNode. A recreated cluster starts without the rejected disk, and later with both.
 func TestRejectedDiskIsCorrected(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -108,26 +110,44 @@ func TestRejectedDiskIsCorrected(t *testing.T) {
 		"spec: {storage: {data: {size: null, paths: [{path: /data/data, volume: {size: 1Mi}}]}}}")).
 		To(gomega.MatchError(gomega.ContainSubstring("cannot decrease")))
 
-	l.edit(cluster, withDisks("1Gi", "2Ti"))
-	l.Eventually(func(g gomega.Gomega) {
-		g.Expect(l.Client.Get(t.Context(), l.Key(clusterName), cluster)).To(gomega.Succeed())
-		g.Expect(cluster.Status.Waits).To(gomega.ContainElement(gomega.HaveField("Gate", "AddedDisksAvailable")))
-		g.Expect(cluster.Status.Warnings).To(gomega.ContainElement(gomega.ContainSubstring("maximum storage usage")))
-	}, time.Minute).Should(gomega.Succeed())
+	l.edit(cluster, withDisks("2Gi", "2Ti")) // the first PVC cannot expand
+	l.waitForRejectedDisk(cluster)
 	l.Expect(l.stoppedPods()).To(gomega.BeEmpty())
 	l.Expect(*cluster.Status.LayoutVersion).To(gomega.BeEquivalentTo(1))
 
-	l.edit(cluster, withDisks("1Gi", "2Gi"))
+	recreate := func() {
+		l.deleteAndWait(cluster)
+		l.waitDeleted("token")
+		cluster = l.cluster(func(c *v1beta2.GarageCluster) { c.Spec = cluster.Spec })
+	}
+	recreate()
+	l.waitForRejectedDisk(cluster)
+	expectReadable()
+
+	l.edit(cluster, withDisks("2Gi", "2Gi"))
 	l.waitReady(cluster)
-	l.Expect(*cluster.Status.LayoutVersion).To(gomega.BeEquivalentTo(2))
+	api, err := adminapi.New(l.server(0).Admin, realgarage.Token, nil)
+	l.Must(err)
+	l.Expect(api.GetClusterLayout(t.Context())).To(
+		gomega.HaveField("Roles", gomega.ConsistOf(gomega.HaveField("Capacity", adminapi.Bytes(3<<30)))))
 	pvcs := l.pvcUIDs()
 	l.Expect(pvcs).To(gomega.HaveLen(3))
 
-	l.deleteAndWait(cluster)
-	l.waitDeleted("token")
-	l.waitReady(l.cluster(func(c *v1beta2.GarageCluster) { c.Spec = cluster.Spec }))
+	recreate()
+	l.waitReady(cluster)
 	l.Expect(l.pvcUIDs()).To(gomega.Equal(pvcs))
+	l.Expect(filepath.Join(l.kubelet.Dir(threePods[0], "/data/disk2"), "garage-marker")).To(gomega.BeARegularFile())
 	expectReadable()
+}
+
+func (l *fixture) waitForRejectedDisk(cluster *v1beta2.GarageCluster) {
+	l.Helper()
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.Client.Get(l.Context(), l.Key(clusterName), cluster)).To(gomega.Succeed())
+		g.Expect(cluster.Status.ReadyReplicas).To(gomega.HaveValue(gomega.BeEquivalentTo(1)))
+		g.Expect(cluster.Status.Waits).To(gomega.ContainElement(gomega.HaveField("Gate", "AddedDisksAvailable")))
+		g.Expect(cluster.Status.Warnings).To(gomega.ContainElement(gomega.ContainSubstring("maximum storage usage")))
+	}, 2*time.Minute).Should(gomega.Succeed())
 }
 
 // The image outlives an operator upgrade, the loss of the status and the recreation of the cluster.

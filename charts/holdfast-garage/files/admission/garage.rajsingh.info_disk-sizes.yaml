@@ -31,8 +31,9 @@ spec:
       'size': string(disk.?volume.orValue(disk).?size.orValue(''))}).filter(disk, disk.size != ''))
   validations:
   - expression: |-
-      dyn(oldObject.status).?waits.orValue([]).exists(w, w.gate == 'AddedDisksMounted') ||
-      variables.disks[0].all(old, old.path in dyn(oldObject.status).?pendingDataPaths.orValue([]) || variables.disks[1].all(disk,
+      variables.disks[0].all(old, old.path in dyn(oldObject.status).?pendingDataPaths.orValue([]) ||
+      old.path != variables.disks[0][0].path && dyn(oldObject.status).?waits.orValue([]).exists(w, w.gate == 'AddedDisksMounted') ||
+      variables.disks[1].all(disk,
       disk.path != old.path || !quantity(disk.size).isLessThan(quantity(old.size))))
     reason: Invalid
     message: >-

@@ -154,24 +154,25 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 		return steps, false
 	}
 	objects, ok := r.renderSpec(ctx, secrets, retained)
-	if ok {
-		_, ok = r.checkDiskSettings(ctx, objects, func(holders []disksettings.Holder) outcome.Outcome {
-			inherited := disksettings.Inherit(r.snap.Cluster, holders)
-			r.snap.Cluster.Status.DefaultImage = inherited.DefaultImage
-			if inherited.FactorMigration.Running() {
-				steps.Note(preview.Wait, factor.Summary(inherited.FactorMigration))
-				return step.Requeue(0, "")
-			}
-			return outcome.Continue()
-		})
-	}
 	if !ok {
-		return steps, false
+		return nil, false
 	}
+	holders, _ := workload.SettingsHolders(ctx, r.env, r.snap, objects.Nodes) // checkDiskSettings reports an error
+	inherited := disksettings.Inherit(r.snap.Cluster, append(holders, r.pools.SettingsHolders(r.snap.Plan)...))
+	r.snap.Cluster.Status.DefaultImage = inherited.DefaultImage
 	updateNodes(r.snap, slices.Concat(objects.Nodes, r.snap.Plan.Gateways(), r.pools.DesiredMembers(r.snap.Plan)))
 	r.snap.Zones = zones.Resolve(ctx, r.env.Client, r.snap.Nodes)
-	_, ok = r.renderSpec(ctx, secrets, retained)
-	return nil, ok
+	if objects, ok = r.renderSpec(ctx, secrets, retained); !ok {
+		return nil, false
+	}
+	_, ok = r.checkDiskSettings(ctx, objects, func([]disksettings.Holder) outcome.Outcome {
+		if inherited.FactorMigration.Running() {
+			steps.Note(preview.Wait, factor.Summary(inherited.FactorMigration))
+			return step.Requeue(0, "")
+		}
+		return outcome.Continue()
+	})
+	return steps, ok
 }
 
 // updateNodes copies the fields that the operator manages into the snapshot's GarageNodes.

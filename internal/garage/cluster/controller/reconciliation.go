@@ -244,6 +244,7 @@ func (r *reconciliation) checkDiskSettings(
 	if !r.out.proceed(inherit(holders)) {
 		return nil, false
 	}
+	workload.OmitUnusedDisks(r.snap, holders)
 	problem := disksettings.Check(holders)
 	return holders, !problem.Blocks() || r.out.proceed(step.Block(problem))
 }

@@ -308,7 +308,7 @@ func (in Input) compare(
 		}
 		i := slices.IndexFunc(at.Roles, func(r adminapi.NodeRole) bool { return r.ID == node.ID })
 		if i >= 0 && (in.Expanding || node.Undersized != "") {
-			node.Role.Capacity = smaller(node.Role.Capacity, at.Roles[i].Capacity)
+			node.Role.Capacity = smaller(node.Role.Capacity, at.Roles[i].Capacity, node.Provided)
 		}
 		switch {
 		case i < 0 && !in.mayJoin(at, node):
@@ -365,9 +365,13 @@ func (in Input) reachable(node Node) bool {
 		slices.ContainsFunc(in.Nodes, func(n Node) bool { seen, _ := n.View.Get(); return sees(seen, node.ID) })
 }
 
-// smaller caps the wanted capacity at the current one, unless the node is currently a gateway.
-func smaller(wanted, has adminapi.Capacity) adminapi.Capacity {
+// smaller caps the wanted capacity at the current one, unless the node is currently a gateway. The cap is provided
+// instead if that is larger by more than a rounding error, as it is after a disk was added.
+func smaller(wanted, has adminapi.Capacity, provided uint64) adminapi.Capacity {
 	if now, stores := has.Storage(); stores {
+		if provided > now+now/1000 {
+			now = provided
+		}
 		bytes, _ := wanted.Storage() // a gateway has none
 		return adminapi.Bytes(min(bytes, now))
 	}

@@ -78,6 +78,8 @@ type Node struct {
 	// Undersized explains why the node's volumes are not yet large enough for its role, if they are not. The node then
 	// gets no new role and no capacity increase.
 	Undersized string
+	// Provided is the capacity of an undersized node's disks, if it has several and they cannot expand.
+	Provided uint64
 	// MayReturn explains why the node could come back if it is down. It is empty if it cannot.
 	MayReturn string
 	// Gateway reports whether the node stores no objects, and Serves whether its Pod is in an S3 Service.

@@ -116,6 +116,10 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 	if !joinsUndersized(node, c.Shares) {
 		built.Undersized = c.Undersized[name]
 	}
+	if storage := node.GarageNode.Spec.Storage; !c.Expanding && storage != nil && len(storage.DataPaths) > 1 {
+		wanted, _ := role.Capacity.Storage()
+		built.Provided = uint64(float64(wanted) * c.Shares[name])
+	}
 	if process, known := response.Get(); known {
 		built.View = fact.Known(View{Layout: process.Layout, History: process.History, Status: process.Status})
 	}

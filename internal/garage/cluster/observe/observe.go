@@ -156,6 +156,11 @@ func (n Node) PendingDisks() []render.PVC {
 	})
 }
 
+// AddsDisk reports whether one of the PendingDisks will raise the node's capacity.
+func (n Node) AddsDisk() bool {
+	return slices.ContainsFunc(n.PendingDisks(), func(disk render.PVC) bool { return !disk.ReadOnly })
+}
+
 // Nodes is a list of nodes, sorted by name.
 type Nodes []Node
 

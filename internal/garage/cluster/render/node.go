@@ -37,14 +37,16 @@ type Node struct {
 	DaemonSet *appsv1.DaemonSet
 	// PVCs are the node's desired PVCs.
 	PVCs []PVC
+	// Omitted names the data volumes of the spec that the node runs without.
+	Omitted []string
 	// NamedClaims are the PVCs in storage.claimNames. The operator creates them instead of the StatefulSet.
 	NamedClaims []corev1.PersistentVolumeClaim
 	// PodMetadata is what the node's helper Pods inherit.
 	PodMetadata podspec.Metadata
 }
 
-// Node renders the objects of one GarageNode, which must not be external.
-func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
+// Node renders the objects of one GarageNode, which must not be external. It leaves out the omitted data volumes.
+func (p *Plan) Node(node *v1beta1.GarageNode, omitted ...string) (Node, error) {
 	if err := p.checkNode(node); err != nil {
 		return Node{}, err
 	}
@@ -66,12 +68,13 @@ func (p *Plan) Node(node *v1beta1.GarageNode) (Node, error) {
 	); err != nil {
 		return Node{}, err
 	}
+	disks = disks.without(omitted)
 	config, err := p.nodeConfig(node, disks)
 	if err != nil {
 		return Node{}, err
 	}
 	out := Node{Name: node.Name, Config: config.encode(), PVCs: claimsOf(node.Name, disks), PodMetadata: t.metadata()}
-	out.ConfigHash = hashOf(out.Config)
+	out.ConfigHash, out.Omitted = hashOf(out.Config), omitted
 	out.ConfigMap, out.Shared = p.configMap(node.Name, out.Config, out.ConfigHash)
 	out.StatefulSet = p.statefulSet(node, t, disks)
 	out.nameClaims(node.Spec.Storage.ClaimNames)

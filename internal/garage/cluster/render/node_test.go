@@ -155,7 +155,7 @@ func TestVolumes(t *testing.T) {
 		{Name: "old", Volume: "data-1", Mount: "/data/b", Existing: true},
 		{
 			Name: "data-3-demo-storage-0-0", Volume: "data-3", Mount: "/data/d", Size: *size("1Gi"),
-			Path: "spec.storage.dataPaths[3].size",
+			Path: "spec.storage.dataPaths[3].size", ReadOnly: true,
 		},
 	}
 	if diff := cmp.Diff(want, out.PVCs); diff != "" {

@@ -48,16 +48,9 @@ func RepairPod(node *v1beta1.GarageNode, rendered Node, image string) *corev1.Po
 	container, journal := &out.Spec.Containers[0], node.Status.Repair
 	container.Args = append(container.Args, settings.MetadataSnapshotsDir, journal.ID, journal.Snapshot)
 	container.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("500m")
-	mounts := container.VolumeMounts
-	container.VolumeMounts = nil
-	for _, mount := range mounts {
+	for i, mount := range container.VolumeMounts {
 		used := mount.Name == volumeMetadata || within(settings.MetadataSnapshotsDir, mount.MountPath)
-		if !used && additionalVolume.MatchString(mount.Name) { // its PVC may not exist yet
-			out.Spec.Volumes = slices.DeleteFunc(out.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == mount.Name })
-			continue
-		}
-		mount.ReadOnly = !used || task != metadatadir.TaskReplaceDatabase
-		container.VolumeMounts = append(container.VolumeMounts, mount)
+		container.VolumeMounts[i].ReadOnly = !used || task != metadatadir.TaskReplaceDatabase
 	}
 	return out
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -45,6 +46,15 @@ type disk struct {
 
 // all returns the metadata disk followed by the data disks.
 func (v volumes) all() []disk { return append([]disk{v.metadata}, v.data...) }
+
+// without omits the named data volumes. The first stays writable if no other is.
+func (v volumes) without(names []string) volumes {
+	v.data = lists.Filter(v.data, func(d disk) bool { return !slices.Contains(names, d.name) })
+	if len(v.data) > 0 && lists.All(v.data, func(d disk) bool { return d.readOnly }) {
+		v.data[0].readOnly, v.data[0].capacity = false, minCapacity
+	}
+	return v
+}
 
 // volumesOf parses and validates a node's volumes. Data paths are named by list index, which is immutable. A first
 // path at the directory of a single volume has that volume's name, so that a node keeps it when it gains a disk.
@@ -135,6 +145,8 @@ type PVC struct {
 	Path string
 	// Data reports whether the size counts towards the capacity of the node's role.
 	Data bool
+	// ReadOnly reports whether Garage writes no new blocks to it.
+	ReadOnly bool
 	// Existing reports whether the user provided the PVC. The operator never expands or deletes such a PVC.
 	Existing bool
 }
@@ -157,15 +169,16 @@ func PVCs(node *v1beta1.GarageNode) ([]PVC, error) {
 func claimsOf(node string, disks volumes) []PVC {
 	var out []PVC
 	for _, disk := range disks.all() {
+		pvc := PVC{Volume: disk.name, Mount: disk.mount, ReadOnly: disk.readOnly, Existing: disk.shape.ExistingClaim != ""}
+		pvc.Name = cmp.Or(disk.shape.ExistingClaim, disk.claim, PVCName(disk.name, node))
 		switch {
-		case disk.shape.ExistingClaim != "":
-			out = append(out, PVC{Name: disk.shape.ExistingClaim, Volume: disk.name, Mount: disk.mount, Existing: true})
+		case pvc.Existing:
 		case disk.shape.Size != nil:
-			out = append(out, PVC{
-				Name: cmp.Or(disk.claim, PVCName(disk.name, node)), Volume: disk.name, Size: disk.shape.Size.DeepCopy(),
-				Mount: disk.mount, Path: disk.field + ".size", Data: disk.name != volumeMetadata && !disk.readOnly,
-			})
+			pvc.Size, pvc.Path, pvc.Data = disk.shape.Size.DeepCopy(), disk.field+".size", !pvc.IsMetadata() && !disk.readOnly
+		default:
+			continue
 		}
+		out = append(out, pvc)
 	}
 	return out
 }

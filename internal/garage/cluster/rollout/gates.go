@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -15,8 +16,6 @@ var (
 	GatePVCs = wait.Gate{Name: "PVCsRetained"}
 	// GatePVCsFound waits for the operator to find every PVC of a node before it replaces the Pod.
 	GatePVCsFound = wait.Gate{Name: "PVCsFound", Patience: wait.Brief}
-	// GateDisks waits for the PVC of an added disk to be bound, unless it binds only once a Pod uses it.
-	GateDisks = wait.Gate{Name: "AddedDisksAvailable", Patience: wait.Startup}
 	// GateLimits waits for memory and database limits that fit the node.
 	GateLimits = wait.Gate{Name: "LimitsFit"}
 	// GatePods waits for the Pods of all nodes to be ready.
@@ -55,7 +54,11 @@ func (in Input) CatchUp(node, missed string) wait.Wait {
 // restarting returns the wait for a node that is not back. One gate covers all states, between which a crash loop
 // alternates.
 func (in Input) restarting(node Node, why string) wait.Wait {
-	closed := in.Inspect(GateRestarted.If(why != "", why).On(node.Name)).With(wait.EditSpec("Fix or revert the spec"))
+	closed := in.Inspect(GateRestarted.If(why != "", why).On(node.Name))
+	if node.AddsDisk {
+		return closed.With(workload.CorrectDisk)
+	}
+	closed = closed.With(wait.EditSpec("Fix or revert the spec"))
 	if node.Recreatable {
 		return closed.With(wait.Do("Or recreate the node, which holds no data yet",
 			"kubectl", "delete", "garagenode", node.Name, "-n", in.Namespace))

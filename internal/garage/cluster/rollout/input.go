@@ -79,6 +79,8 @@ type Node struct {
 	Predecessor bool
 	// Recreatable reports whether deleting the GarageNode is harmless: it never had a role, and would be recreated.
 	Recreatable bool
+	// AddsDisk reports whether the node is gaining a disk, which the user cannot revert.
+	AddsDisk bool
 	// Ephemeral reports whether the Pod has data on an EmptyDir, so that only the user may delete it.
 	Ephemeral bool
 	// LimitProblem explains why a limit in the desired configuration does not fit the node. It is empty if all fit.

@@ -8,11 +8,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -23,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -141,8 +140,9 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 	}
 	_, auto := render.Ordinal(node.GarageNode)
 	built.Recreatable = auto && snap.Cluster.Status.LayoutVersion != nil && observe.NeverInLayout(node.GarageNode.Status)
+	built.AddsDisk = node.AddsDisk()
 	built.PVCs, built.PVCProblem = checkVolumes(node, desired)
-	if unavailable := checkAddedDisks(ctx, env.Live, node); unavailable.Blocks() {
+	if unavailable := workload.CheckAddedDisks(ctx, env.Live, node, desired); unavailable.Blocks() {
 		built.PVCProblem = unavailable
 	}
 	if in := node.Workload; in != nil {
@@ -212,28 +212,6 @@ func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptCl
 		return pvcs, ephemeral
 	}
 	return pvcs, problem
-}
-
-// checkAddedDisks blocks while a new Pod is known to be unable to mount an added disk.
-func checkAddedDisks(ctx context.Context, live client.Reader, node observe.Node) wait.Wait {
-	for _, disk := range node.PendingDisks() {
-		pvc, key := node.PVC(disk.Name), client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: disk.Name}
-		if found := new(corev1.PersistentVolumeClaim); disk.Existing && live.Get(ctx, key, found) == nil {
-			pvc = found
-		}
-		if pvc == nil || pvc.Status.Phase != corev1.ClaimBound && !awaitsPod(ctx, live, pvc) {
-			return GateDisks.Closedf("PVC %s for the data path %s is missing or not bound", disk.Name, disk.Mount).With(
-				wait.Do("Check status.warnings and the PVC", "kubectl", "describe", "pvc", key.Name, "-n", key.Namespace),
-				wait.EditSpec("Provide a volume, or correct the path's volume settings"))
-		}
-	}
-	return wait.Wait{}
-}
-
-func awaitsPod(ctx context.Context, live client.Reader, pvc *corev1.PersistentVolumeClaim) bool {
-	var class storagev1.StorageClass
-	err := live.Get(ctx, client.ObjectKey{Name: ptr.Deref(pvc.Spec.StorageClassName, "")}, &class)
-	return err == nil && ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer
 }
 
 // checkUserPVCs blocks if an existingClaim PVC may not survive the Pod.

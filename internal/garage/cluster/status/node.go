@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,7 +20,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -95,7 +95,7 @@ func (r Report) fillRemovalState(next *v1beta1.GarageNodeStatus, node observe.No
 		next.TeardownSince = nil // a new GarageCluster with the same name has adopted the node
 	}
 	next.ManagedPVCs = managedPVCs(node)
-	next.PendingDataPaths = lists.Map(node.PendingDisks(), func(disk render.PVC) string { return disk.Mount })
+	next.PendingDataPaths = pendingPaths(node)
 	next.DrainProof = r.proof(node, id)
 }
 
@@ -140,6 +140,16 @@ func (r Report) assignsRole(id adminapi.NodeID) bool {
 		_, assigned := change.Role()
 		return assigned && change.Node() == id
 	})
+}
+
+// pendingPaths omits a disk whose PVC the operator has created and that is bound, because its size is then fixed.
+func pendingPaths(node observe.Node) (paths []string) {
+	for _, disk := range node.PendingDisks() {
+		if pvc := node.PVC(disk.Name); disk.Existing || pvc == nil || pvc.Status.Phase != corev1.ClaimBound {
+			paths = append(paths, disk.Mount)
+		}
+	}
+	return paths
 }
 
 // managedPVCs returns the node's own PVCs that carry the operator's finalizer.

@@ -3,34 +3,81 @@ package workload
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
+
+// gateDisks waits for the PVC of an added disk to be bound, unless it binds only once a Pod uses it.
+var gateDisks = wait.Gate{Name: "AddedDisksAvailable", Patience: wait.Startup}
+
+// CorrectDisk is the remedy for an added disk that gets no volume.
+var CorrectDisk = wait.EditSpec("Correct the added path's volume, or mark the path readOnly to continue without one")
+
+// CheckAddedDisks blocks while the node's next Pod must not mount an added disk, or is known to be unable to.
+func CheckAddedDisks(ctx context.Context, live client.Reader, node observe.Node, desired render.Node) wait.Wait {
+	omitted := func(disk render.PVC) bool { return slices.Contains(desired.Omitted, disk.Volume) }
+	added := slices.DeleteFunc(node.PendingDisks(), omitted)
+	if err := cmp.Or(rejectForeignPVCs(ctx, live, node, added), rejectSharedPVCs(ctx, live, node, added)); err != nil {
+		return gateDisks.Closed(err.Error()).With(wait.Do("Correct existingClaim, or remove the conflicting object"))
+	}
+	for _, disk := range added {
+		pvc, key := node.PVC(disk.Name), client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: disk.Name}
+		if found := new(corev1.PersistentVolumeClaim); disk.Existing && live.Get(ctx, key, found) == nil {
+			pvc = found
+		}
+		if pvc == nil || pvc.Status.Phase != corev1.ClaimBound && !awaitsPod(ctx, live, pvc) {
+			return gateDisks.Closedf("PVC %s for the data path %s is missing or not bound", disk.Name, disk.Mount).With(
+				wait.Do("Check status.warnings and the PVC", "kubectl", "describe", "pvc", key.Name, "-n", key.Namespace),
+				CorrectDisk)
+		}
+	}
+	return wait.Wait{}
+}
+
+func awaitsPod(ctx context.Context, live client.Reader, pvc *corev1.PersistentVolumeClaim) bool {
+	var class storagev1.StorageClass
+	err := live.Get(ctx, client.ObjectKey{Name: ptr.Deref(pvc.Spec.StorageClassName, "")}, &class)
+	return err == nil && ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer
+}
+
+// OmitUnusedDisks removes from snap.Rendered the added disks that have never had a volume, if they are read-only or if
+// the node starts outside a rollout. Only a rollout risks a start with such a disk, on one node at a time.
+func OmitUnusedDisks(snap observe.Snapshot, holders []disksettings.Holder) {
+	for _, h := range lists.Filter(holders, func(h disksettings.Holder) bool { return h.Node != nil }) {
+		var omitted []string
+		for _, disk := range h.Unused {
+			node, _ := snap.Nodes.Get(h.Node.Name)
+			if disk.ReadOnly || node.Workload == nil || snap.Cluster.Status.FactorMigration.Running() {
+				omitted = append(omitted, disk.Volume)
+			}
+		}
+		if _, valid := snap.Rendered[h.Node.Name]; valid && len(omitted) > 0 {
+			snap.Rendered[h.Node.Name], _ = snap.Plan.Node(h.Node, omitted...) // it was rendered before
+		}
+	}
+}
 
 // syncDisks provides the PVCs that an existing workload does not create. A rejected PVC is only a warning, because the
 // rollout waits for it.
 func syncDisks(ctx context.Context, env step.Env, snap observe.Snapshot) (warnings []string, _ error) {
 	for _, node := range lists.Filter(snap.Nodes, func(node observe.Node) bool { return node.Workload != nil }) {
-		added := node.PendingDisks()
-		if err := errors.Join(
-			rejectForeignPVCs(ctx, env.Live, node, added), rejectSharedPVCs(ctx, env.Live, node, added),
-		); err != nil {
-			return nil, err
-		}
 		if err := createPVCs(ctx, env, snap, node); apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 			warnings = append(warnings, "Failed "+err.Error())
 		} else if err != nil {
@@ -40,17 +87,20 @@ func syncDisks(ctx context.Context, env step.Env, snap observe.Snapshot) (warnin
 	return warnings, nil
 }
 
-// requestOf returns the value of AnnotationVolumeRequest. A PVC's own spec includes the changes of admission.
-func requestOf(node observe.Node, template corev1.PersistentVolumeClaim) string {
-	return string(node.GarageNode.UID) + "/" + digest.Of(template.Spec)
+// isBlank reports whether the PVC has no volume, and is not the restored PVC of a disk that had one.
+func isBlank(pvc corev1.PersistentVolumeClaim) bool {
+	return neverBound(pvc) && pvc.Annotations[v1beta2.AnnotationDiskSettings] == ""
 }
 
-// isWithdrawn reports whether the operator created the PVC for this GarageNode, and the user has changed its settings
-// or deleted it before it got a volume.
-func isWithdrawn(node observe.Node, pvc, template corev1.PersistentVolumeClaim) bool {
-	request := pvc.Annotations[v1beta2.AnnotationVolumeRequest]
-	return strings.HasPrefix(request, string(node.GarageNode.UID)+"/") && neverBound(pvc) &&
-		(deletedUnbound(pvc, nil) || pvc.DeletionTimestamp == nil && request != requestOf(node, template))
+func isUnusedRequest(pvc corev1.PersistentVolumeClaim) bool {
+	return isBlank(pvc) && pvc.Annotations[v1beta2.AnnotationVolumeRequest] != ""
+}
+
+// isWithdrawn reports whether the operator created the PVC, and the user has changed its settings or deleted it before
+// it got a volume. It compares a digest, because the PVC's own spec includes the changes of admission.
+func isWithdrawn(pvc, template corev1.PersistentVolumeClaim) bool {
+	changed := pvc.Annotations[v1beta2.AnnotationVolumeRequest] != digest.Of(template.Spec)
+	return isUnusedRequest(pvc) && (deletedUnbound(pvc, nil) || pvc.DeletionTimestamp == nil && changed)
 }
 
 // ownClaims returns the PVCs that the operator creates now: those of added disks and, while the Pod is not scheduled,
@@ -72,13 +122,13 @@ func ownClaims(snap observe.Snapshot, node observe.Node) []corev1.PersistentVolu
 // createPVCs creates the missing ownClaims. It deletes a withdrawn one, which a later reconcile creates again.
 func createPVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
 	for _, template := range ownClaims(snap, node) {
-		if pvc := node.PVC(template.Name); pvc != nil && isWithdrawn(node, *pvc, template) {
+		if pvc := node.PVC(template.Name); pvc != nil && isWithdrawn(*pvc, template) {
 			return cmp.Or(discardPVC(ctx, env, node, pvc), fmt.Errorf("PVC %s %w", pvc.Name, step.ErrStale))
 		} else if pvc != nil {
 			continue
 		}
 		pvc := template.DeepCopy()
-		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta2.AnnotationVolumeRequest, requestOf(node, template))
+		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta2.AnnotationVolumeRequest, digest.Of(template.Spec))
 		switch err := env.Client.Create(ctx, pvc); {
 		case err == nil:
 			env.Events.Action(node.GarageNode, nil, "PVCCreated", "Create", "Created PVC "+pvc.Name)
@@ -93,7 +143,7 @@ func createPVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node o
 func PreviewDisks(steps *preview.Steps, snap observe.Snapshot) {
 	for i, node := range snap.Nodes {
 		for _, pvc := range ownClaims(snap, node) {
-			if live := node.PVC(pvc.Name); live == nil || isWithdrawn(node, *live, pvc) {
+			if live := node.PVC(pvc.Name); live == nil || isWithdrawn(*live, pvc) {
 				steps.Add(preview.Create, "a PVC of "+pvc.Spec.Resources.Requests.Storage().String(), pvc.Name)
 				pvc.Status.Phase = corev1.ClaimBound
 				snap.Nodes[i].PVCs = append([]corev1.PersistentVolumeClaim{pvc}, snap.Nodes[i].PVCs...)

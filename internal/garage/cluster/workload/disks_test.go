@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 )
 
 func twoDisks() *v1beta1.GarageNode {
@@ -31,26 +32,26 @@ func twoDisks() *v1beta1.GarageNode {
 
 func TestOnlyAnUnboundPVCIsWithdrawn(t *testing.T) {
 	type claim = corev1.PersistentVolumeClaim
-	node, template := observe.Node{GarageNode: twoDisks()}, claim{}
-	current := func(c *claim) { c.Annotations[v1beta2.AnnotationVolumeRequest] = requestOf(node, template) }
+	var template claim
+	current := func(c *claim) { c.Annotations[v1beta2.AnnotationVolumeRequest] = digest.Of(template.Spec) }
 	for name, c := range map[string]struct {
 		change func(*claim)
 		want   bool
 	}{
-		"other settings":     {func(*claim) {}, true},
-		"defaulted class":    {func(c *claim) { current(c); c.Spec.StorageClassName = new("default") }, false},
-		"deleted":            {func(c *claim) { current(c); c.DeletionTimestamp = &metav1.Time{} }, true},
-		"already released":   {func(c *claim) { c.DeletionTimestamp, c.Finalizers = &metav1.Time{}, nil }, false},
-		"bound":              {func(c *claim) { c.Status.Phase = corev1.ClaimBound }, false},
-		"binding":            {func(c *claim) { c.Spec.VolumeName = "pv" }, false},
-		"restoring":          {func(c *claim) { c.Spec.DataSourceRef = &corev1.TypedObjectReference{} }, false},
-		"created by a user":  {func(c *claim) { c.Annotations = nil }, false},
-		"of an earlier node": {func(c *claim) { c.Annotations[v1beta2.AnnotationVolumeRequest] = "old/x" }, false},
+		"other settings":    {func(*claim) {}, true},
+		"defaulted class":   {func(c *claim) { current(c); c.Spec.StorageClassName = new("default") }, false},
+		"deleted":           {func(c *claim) { current(c); c.DeletionTimestamp = &metav1.Time{} }, true},
+		"already released":  {func(c *claim) { c.DeletionTimestamp, c.Finalizers = &metav1.Time{}, nil }, false},
+		"bound":             {func(c *claim) { c.Status.Phase = corev1.ClaimBound }, false},
+		"binding":           {func(c *claim) { c.Spec.VolumeName = "pv" }, false},
+		"restoring":         {func(c *claim) { c.Spec.DataSourceRef = &corev1.TypedObjectReference{} }, false},
+		"created by a user": {func(c *claim) { c.Annotations = nil }, false},
+		"restored":          {func(c *claim) { c.Annotations[v1beta2.AnnotationDiskSettings] = "{}" }, false},
 	} {
 		pvc := claim{Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimPending}}
-		pvc.Annotations = map[string]string{v1beta2.AnnotationVolumeRequest: "uid/x"}
+		pvc.Annotations = map[string]string{v1beta2.AnnotationVolumeRequest: "other"}
 		pvc.Finalizers = []string{v1beta2.FinalizerClaim}
-		if c.change(&pvc); isWithdrawn(node, pvc, template) != c.want {
+		if c.change(&pvc); isWithdrawn(pvc, template) != c.want {
 			t.Errorf("%s: want %t", name, c.want)
 		}
 	}

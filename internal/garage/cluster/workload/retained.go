@@ -54,6 +54,7 @@ func CheckRetained(
 		node, exists := nodes.Get(name)
 		return specs[name] == nil || claim.DeletionTimestamp != nil || exists && neverUsed(cluster, node, claim)
 	})
+	marked = slices.DeleteFunc(marked, isUnusedRequest)
 	remedy := wait.EditSpec("Restore the previous settings in the spec. To start an empty cluster, use another name")
 	if left := unmounted(specs, marked); len(left) > 0 {
 		return disksettings.GateMatch.Closedf("Retained PVCs %s may contain data, but spec.storage would not mount them",
@@ -88,6 +89,7 @@ func holdersOf(
 ) (holders []disksettings.Holder, _ error) {
 	claims, _ := render.PVCs(spec) // Render reports invalid volumes
 	node, _ := snap.Nodes.Get(spec.Name)
+	var used, unused []render.PVC
 	for _, claim := range claims {
 		reader, pvc := client.Reader(env.Client), &corev1.PersistentVolumeClaim{}
 		if claim.Existing { // the cache has only labelled PVCs
@@ -96,12 +98,19 @@ func holdersOf(
 		switch err := reader.Get(ctx, client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: claim.Name}, pvc); {
 		case client.IgnoreNotFound(err) != nil:
 			return nil, fmt.Errorf("reading PVC %s: %w", claim.Name, err)
+		case claim.IsAdditional() && (err != nil || isBlank(*pvc)) && disksettings.Lacks(holders, claim.Name):
+			unused = append(unused, claim)
+			continue
 		case err == nil && pvc.DeletionTimestamp == nil:
 			holders = append(holders, disksettings.Holder{
 				Object: pvc, Kind: "PVC", Key: v1beta2.AnnotationDiskSettings, Node: node.GarageNode,
-				Next: settingsOf(snap.Cluster, claims), Image: snap.Plan.ImageOf(spec),
+				Image: snap.Plan.ImageOf(spec),
 			})
 		}
+		used = append(used, claim)
+	}
+	for i := range holders {
+		holders[i].Next, holders[i].Unused = settingsOf(snap.Cluster, used), unused
 	}
 	return holders, nil
 }

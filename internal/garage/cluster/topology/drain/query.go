@@ -106,7 +106,8 @@ func readUserPVCs(
 			continue
 		}
 		var pvc corev1.PersistentVolumeClaim
-		if err := live.Get(ctx, client.ObjectKey{Namespace: node.Namespace, Name: volume.Name}, &pvc); err != nil {
+		err := live.Get(ctx, client.ObjectKey{Namespace: node.Namespace, Name: volume.Name}, &pvc)
+		if err != nil && !slices.Contains(node.Status.PendingDataPaths, volume.Mount) {
 			return nil, fmt.Errorf("reading PVC %s: %w", volume.Name, err)
 		}
 		pvcs = append(pvcs, pvc)

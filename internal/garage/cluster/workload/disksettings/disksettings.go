@@ -111,6 +111,8 @@ type Holder struct {
 	Kind, Key string
 	// Next are the settings in the spec.
 	Next Settings
+	// Unused are the added disks that have never had a volume. Next omits them.
+	Unused []render.PVC
 	// Image is the Garage image in the spec.
 	Image string
 	// Node is the GarageNode, or nil if it does not exist yet.
@@ -129,6 +131,19 @@ func (h Holder) records() map[string]Settings {
 		}
 	}
 	return found
+}
+
+// Lacks reports whether the holders of one node have a record, and none of the records names the data disk.
+func Lacks(holders []Holder, disk string) (lacks bool) {
+	for _, h := range holders {
+		for _, recorded := range h.records() {
+			if slices.Contains(recorded.Data, disk) {
+				return false
+			}
+			lacks = true
+		}
+	}
+	return lacks
 }
 
 // wrote reports whether the record is from this incarnation of the cluster and of the node, which is a member.

@@ -358,7 +358,7 @@ func (s Result) Rerender(snap observe.Snapshot) (map[string]render.Node, error) 
 			continue
 		}
 		var err error
-		if rendered[name], err = snap.Plan.Node(withActualCapacity(node)); err != nil {
+		if rendered[name], err = snap.Plan.Node(withActualCapacity(node), rendered[name].Omitted...); err != nil {
 			return nil, err
 		}
 	}
@@ -388,9 +388,8 @@ func buildNodes(snap observe.Snapshot) []Node {
 	var nodes []Node
 	for _, node := range snap.Nodes {
 		desired, err := render.PVCs(node.GarageNode)
-		built := Node{Name: node.Name(), PVCs: desired, Live: node.PVCs}
+		built := Node{Name: node.Name(), PVCs: desired, Live: node.PVCs, Adding: node.AddsDisk()}
 		for _, added := range node.PendingDisks() {
-			built.Adding = true
 			built.PVCs = slices.DeleteFunc(built.PVCs, func(claim render.PVC) bool { return claim.Name == added.Name })
 		}
 		switch {
