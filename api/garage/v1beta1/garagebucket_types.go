@@ -13,6 +13,7 @@ import (
 // +kubebuilder:printcolumn:name="Alias",type=string,JSONPath=`.status.globalAlias`
 // +kubebuilder:printcolumn:name="Size",type=string,JSONPath=`.status.size`
 // +kubebuilder:printcolumn:name="Objects",type=integer,JSONPath=`.status.quotaUsage.objectCount`
+// +kubebuilder:printcolumn:name="Quota%",type=integer,JSONPath=`.status.quotaUsage.percent`
 // +kubebuilder:printcolumn:name="Website",type=boolean,JSONPath=`.status.websiteEnabled`
 // +kubebuilder:printcolumn:name="Phase",type=string,JSONPath=`.status.phase`
 // +kubebuilder:printcolumn:name="Reason",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
@@ -329,6 +330,11 @@ type QuotaUsage struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	SizeLimit *int64 `json:"sizeLimit,omitempty"`
+	// percent is the used share of the fuller quota, rounded down and at most 100. It is unset without a quota.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=100
+	Percent *int32 `json:"percent,omitempty"`
 }
 
 // BucketKey is a key's access to a bucket.

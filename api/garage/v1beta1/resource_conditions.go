@@ -3,9 +3,13 @@ package v1beta1
 // Condition types of buckets and grants, in addition to Ready.
 const (
 	// ConditionPermissionsConfigured reports whether a GarageBucket's keyPermissions and localAliases are applied.
+	// On a GarageKey with allBuckets, it reports whether that matches any bucket.
 	ConditionPermissionsConfigured = "PermissionsConfigured"
+	// ConditionQuotaAvailable reports whether a GarageBucket uses less than 90% of each quota. Only a bucket with a
+	// quota has it.
+	ConditionQuotaAvailable = "QuotaAvailable"
 	// ConditionEndpointVerified reports whether Garage answers at the endpoint in a GarageKey's Secret. Only keys of a
-	// management handle have it.
+	// management handle, or of a GarageCluster that declares the endpoint, have it.
 	ConditionEndpointVerified = "EndpointVerified"
 	// ConditionWebsiteExposed reports whether the Ingress or HTTPRoute of a GarageBucket's websiteExposure is in place.
 	ConditionWebsiteExposed = "WebsiteExposed"
@@ -47,6 +51,16 @@ const (
 	ReasonBucketNotReady = "BucketNotReady"
 	// ReasonKeyNotReady (False) means that a GarageKey has not received what the GarageBucket declares.
 	ReasonKeyNotReady = "KeyNotReady"
+	// ReasonNoBucketMatched (False) means that spec.allBuckets of a GarageKey covers no bucket.
+	ReasonNoBucketMatched = "NoBucketMatched"
+	// ReasonBucketsMatched (True) means that spec.allBuckets of a GarageKey covers at least one bucket.
+	ReasonBucketsMatched = "BucketsMatched"
+	// ReasonWithinQuota (True) means that the bucket uses less than 90% of each quota.
+	ReasonWithinQuota = "WithinQuota"
+	// ReasonQuotaNearlyReached (False) means that the bucket uses at least 90% of a quota.
+	ReasonQuotaNearlyReached = "QuotaNearlyReached"
+	// ReasonQuotaReached (False) means that a quota is used up, so Garage refuses new objects.
+	ReasonQuotaReached = "QuotaReached"
 	// ReasonRotationPending (False) means that a rotation is waiting for the previous overlap to end.
 	ReasonRotationPending = "RotationPending"
 	// ReasonKeyExpired (False) means that Garage no longer accepts the key.

@@ -17,6 +17,13 @@ type S3APISpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	BindPort int32 `json:"bindPort,omitempty"`
+	// clientEndpoint is the S3 URL for the Secrets of GarageKeys, such as that of s3Exposure. Defaults to the Service.
+	// Changing it restarts no node.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=300
+	// +kubebuilder:validation:Pattern=`^https?://(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)(:[0-9]{1,5})?/?$`
+	ClientEndpoint string `json:"clientEndpoint,omitempty"`
 	// region is the S3 region that clients use to sign requests. Defaults to "garage". Changing it restarts the nodes
 	// one at a time.
 	// +optional

@@ -257,6 +257,7 @@ var kinds = map[string]struct {
 		"Alias .status.globalAlias",
 		"Size .status.size",
 		"Objects .status.quotaUsage.objectCount",
+		"Quota% .status.quotaUsage.percent",
 		"Website .status.websiteEnabled",
 		"Phase .status.phase",
 		`Reason .status.conditions[?(@.type=="Ready")].reason`,
