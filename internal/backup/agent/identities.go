@@ -1,12 +1,12 @@
 package agent
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -50,20 +50,17 @@ func storeIdentities(ctx context.Context, draft *repository.Draft, item reposito
 	return &item, err
 }
 
-func (a *agent) readIdentities(ctx context.Context, name task.Item) (content []byte, _ error) {
+func (a *agent) readIdentities(ctx context.Context, name task.Item) ([]byte, error) {
 	item, err := a.repo.Record(ctx, name)
 	if err != nil {
 		return nil, err
 	}
+	var content bytes.Buffer
 	err = failure.Retry(ctx, func() error { // not through the scratch directory, which is on the Node's disk
-		file, err := a.repo.Open(ctx, item.Path(item.Run, secretsFile), item.Files[secretsFile])
-		if err == nil {
-			defer file.Close()
-			content, err = io.ReadAll(file)
-		}
-		return err
+		content.Reset()
+		return a.repo.Download(ctx, item.Path(item.Run, secretsFile), item.Files[secretsFile], &content)
 	})
-	return content, err
+	return content.Bytes(), err
 }
 
 // reportIdentities ignores those without encryption, which any writer of the destination could have forged.

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/streams"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -69,11 +70,8 @@ func (a *agent) restore(ctx context.Context) error {
 	return a.apply(ctx, steps)
 }
 
-func namesOf(steps []*step) (names []task.Item) {
-	for _, s := range steps {
-		names = append(names, s.name)
-	}
-	return names
+func namesOf(steps []*step) []task.Item {
+	return lists.Map(steps, func(s *step) task.Item { return s.name })
 }
 
 func (a *agent) accepts(conflict task.Item) bool {
@@ -115,7 +113,7 @@ func (a *agent) apply(ctx context.Context, steps []*step) error {
 	}
 	ordered, cyclic := waves(steps)
 	for _, wave := range append(ordered, cyclic) {
-		failed := slices.DeleteFunc(slices.Clone(steps), func(s *step) bool { return s.err == nil })
+		failed := lists.Filter(steps, func(s *step) bool { return s.err != nil })
 		a.advance(ctx, wave, func(s *step) error {
 			if origin := failedOrigin(s, failed); origin != nil { // the prediction for this stream no longer holds
 				return failure.New(reasonOf(origin.err), "its origin %s was not restored", origin.name.Name)

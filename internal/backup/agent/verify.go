@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/repository"
 	"github.com/holdfast-dev/holdfast/internal/backup/streams"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 type verifier struct {
@@ -47,10 +48,7 @@ func (v verifier) checkAll(ctx context.Context, catalog repository.Catalog, run 
 	})
 	// Small copies come first, in case the Job runs out of time.
 	slices.SortStableFunc(copies, func(a, b *repository.Copy) int { return cmp.Compare(a.Bytes, b.Bytes) })
-	var items []task.Item
-	for _, c := range copies {
-		items = append(items, c.Item)
-	}
+	items := lists.Map(copies, func(c *repository.Copy) task.Item { return c.Item })
 	return v.each(ctx, items, func(i int) (err error) {
 		if !v.Resume || !copies[i].IsVerified() {
 			err = v.check(ctx, copies[i])
@@ -184,7 +182,7 @@ func (v verifier) findAllDamage(ctx context.Context, verification buckets.Verifi
 	verification.Skips = func(task.Object) bool { return false }
 	damaged, _ := verification.Run(ctx) // the first error is the one to report
 	if damaged == nil || len(damaged) > 0 {
-		damaged = slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, damaged))))
+		damaged = lists.Unique(slices.Concat(known, damaged))
 	}
 	return v.repo.AddNote(ctx, verification.Entry, repository.Damaged, damaged)
 }

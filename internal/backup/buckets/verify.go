@@ -61,7 +61,9 @@ func (v Verification) scan(ctx context.Context, group *errgroup.Group, found *fi
 			cost += object.Size + objectCost
 			err = v.Slots.start(ctx, group, object.Key, func() error {
 				defer reading.Done()
-				err := failure.Retry(ctx, func() error { return readBack(ctx, v.Repository, v.Item, object) })
+				err := failure.Retry(ctx, func() error {
+					return v.Repository.Download(ctx, v.Item.ObjectPath(object), object.Digest, io.Discard)
+				})
 				return found.add(ctx, object, err)
 			})
 		}
@@ -76,16 +78,6 @@ func (v Verification) scan(ctx context.Context, group *errgroup.Group, found *fi
 		}
 	}
 	return nil
-}
-
-func readBack(ctx context.Context, repo *repository.Repository, item repository.Item, object task.Object) error {
-	body, err := repo.Open(ctx, item.ObjectPath(object), object.Digest)
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	_, err = io.Copy(io.Discard, body)
-	return err
 }
 
 type findings struct {

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -155,7 +156,7 @@ func (r *restore) choose(found *task.Result) {
 	r.recordItems(found.Items)
 	r.recordFailure(found)
 	_, selected, invalid := planRestore(spec, r.object.Namespace, found.Items)
-	doubted := slices.DeleteFunc(slices.Clone(selected), func(item task.Item) bool { return item.Problem == "" })
+	doubted := lists.Filter(selected, func(item task.Item) bool { return item.Problem != "" })
 	switch {
 	case found.Failure != nil:
 		r.finish(false)

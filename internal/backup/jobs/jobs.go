@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -232,12 +233,9 @@ func (r Runner) observe(ctx context.Context, job *batchv1.Job) (task.Result, err
 
 func endOf(job *batchv1.Job) *batchv1.JobCondition {
 	endings := []batchv1.JobConditionType{batchv1.JobComplete, batchv1.JobFailed, batchv1.JobFailureTarget}
-	for _, condition := range job.Status.Conditions {
-		if slices.Contains(endings, condition.Type) && condition.Status == corev1.ConditionTrue {
-			return &condition
-		}
-	}
-	return nil
+	return lists.Find(job.Status.Conditions, func(c batchv1.JobCondition) bool {
+		return slices.Contains(endings, c.Type) && c.Status == corev1.ConditionTrue
+	})
 }
 
 // podOf returns the Job's Pod, or nil. The cache can learn of a Job's end before that of its Pod.

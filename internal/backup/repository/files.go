@@ -30,6 +30,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A Digester computes the Digest of what is read through it.
@@ -308,6 +309,17 @@ func (f *checkedFile) Read(p []byte) (int, error) {
 	return n, readError(f.name, err)
 }
 
+// Download copies a file to a writer and checks it, in one attempt.
+func (r *Repository) Download(ctx context.Context, name string, expected task.Digest, to io.Writer) error {
+	body, err := r.Open(ctx, name, expected)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	_, err = io.Copy(to, body)
+	return err
+}
+
 // Fetch downloads a file into a TempFile and checks it, with retries. The result is positioned at its start.
 func (r *Repository) Fetch(ctx context.Context, name string, expected task.Digest) (*os.File, error) {
 	file, err := r.TempFile()
@@ -315,13 +327,7 @@ func (r *Repository) Fetch(ctx context.Context, name string, expected task.Diges
 		return nil, err
 	}
 	err = failure.Retry(ctx, func() error {
-		body, err := r.Open(ctx, name, expected)
-		if err != nil {
-			return err
-		}
-		defer body.Close()
-		_, err = io.Copy(io.NewOffsetWriter(file, 0), body)
-		return err
+		return r.Download(ctx, name, expected, io.NewOffsetWriter(file, 0))
 	})
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -385,11 +391,7 @@ func (r *Repository) listStored(ctx context.Context, folder string) ([]string, e
 		bucket, _, _ := strings.Cut(r.files.Root(), "/")
 		return nil, fmt.Errorf("the bucket %s does not exist", bucket) // S3 has no other reason for this error
 	}
-	names := make([]string, len(entries))
-	for i, entry := range entries {
-		names[i] = path.Base(entry.Remote())
-	}
-	return names, err
+	return lists.Map(entries, func(entry fs.DirEntry) string { return path.Base(entry.Remote()) }), err
 }
 
 // listDirectory does without rclone, which lists what it cannot read as absent. A prune would then remove the objects
@@ -399,11 +401,7 @@ func listDirectory(directory string) ([]string, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
-	names := make([]string, len(entries))
-	for i, entry := range entries {
-		names[i] = entry.Name()
-	}
-	return names, err
+	return lists.Map(entries, os.DirEntry.Name), err
 }
 
 // walk visits the files below a folder with their stored sizes, in any order. After a retry it visits some again.
