@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -343,8 +344,8 @@ func (a *app) acknowledge(
 	if (consent.Consent{On: restore, Key: v1alpha1.AnnotationOverwrite, Token: token}).Given() {
 		return true, nil // the controller has yet to see it
 	}
-	effects := slices.DeleteFunc(slices.Clone(conflicts), func(item v1alpha1.Item) bool { return item.Effect == "" })
-	conflicts = slices.DeleteFunc(slices.Clone(conflicts), func(item v1alpha1.Item) bool { return item.Effect != "" })
+	effects := lists.Filter(conflicts, func(item v1alpha1.Item) bool { return item.Effect != "" })
+	conflicts = lists.Filter(conflicts, func(item v1alpha1.Item) bool { return item.Effect == "" })
 	answer, flags := "accept", []string{}
 	if len(conflicts) > 0 {
 		answer = "overwrite"

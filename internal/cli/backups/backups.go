@@ -3,6 +3,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -116,10 +117,7 @@ func ParseRestore(manifest []byte, namespace string) (*v1alpha1.HoldfastRestore,
 	if parsed.Namespace != "" && parsed.Namespace != namespace {
 		return nil, fmt.Errorf("the manifest is for another namespace: add -n %s", parsed.Namespace)
 	}
-	prefix := "restore-"
-	if parsed.Name != "" {
-		prefix = parsed.Name + "-"
-	}
+	prefix := cmp.Or(parsed.Name, "restore") + "-"
 	return &v1alpha1.HoldfastRestore{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: prefix, Labels: parsed.Labels}, Spec: parsed.Spec,
 	}, nil

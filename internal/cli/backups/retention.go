@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/retention"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
@@ -47,8 +48,7 @@ func Expiring(schedule string, known []v1alpha1.Run, before, after task.Retentio
 		runs[i].Verified = run.Verified && !run.Partial
 	}
 	names = slices.Concat(names, newlyExpired(runs), newlyExpired(append(runs, next)))
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
+	for _, name := range lists.Unique(names) {
 		lost = append(lost, loss.Whole("backup", name))
 	}
 	return lost

@@ -19,6 +19,7 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -72,12 +73,10 @@ func (s *Session) Operators(ctx context.Context) ([]Operator, error) {
 
 // FindOperator returns the named controller that watches the namespace, and whether there is one.
 func FindOperator(operators []Operator, name, namespace string) (Operator, bool) {
-	for _, operator := range operators {
-		if operator.Name == name && operator.Watches(namespace) {
-			return operator, true
-		}
-	}
-	return Operator{}, false
+	return lists.Lookup(operators, func(operator Operator) bool {
+		watched := cmp.Or(operator.Flags["watch-namespaces"], namespace)
+		return operator.Name == name && slices.Contains(strings.Split(watched, ","), namespace)
+	})
 }
 
 // OwnerID returns the owner ID of the named controller for the namespace. If the user may not read the controller's

@@ -133,10 +133,7 @@ func mapping(known fields) conversion {
 			if err != nil {
 				return nil, err
 			}
-			if f.to != "" {
-				name = f.to
-			}
-			set(to, name, converted)
+			set(to, cmp.Or(f.to, name), converted)
 		}
 		if len(to) == 0 {
 			return nil, nil

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -75,9 +76,7 @@ func (c *Cluster) judgeBudget(budget string, allowed int, evicted []string) {
 
 func selectPods(budget *policyv1.PodDisruptionBudget, all []corev1.Pod) []corev1.Pod {
 	selector, err := metav1.LabelSelectorAsSelector(budget.Spec.Selector)
-	return slices.DeleteFunc(slices.Clone(all), func(pod corev1.Pod) bool {
-		return err != nil || !selector.Matches(labels.Set(pod.Labels))
-	})
+	return lists.Filter(all, func(pod corev1.Pod) bool { return err == nil && selector.Matches(labels.Set(pod.Labels)) })
 }
 
 func ignoresBudgets(pod *corev1.Pod) bool {
