@@ -73,10 +73,7 @@ func (s *Session) Operators(ctx context.Context) ([]Operator, error) {
 
 // FindOperator returns the named controller that watches the namespace, and whether there is one.
 func FindOperator(operators []Operator, name, namespace string) (Operator, bool) {
-	return lists.Lookup(operators, func(operator Operator) bool {
-		watched := cmp.Or(operator.Flags["watch-namespaces"], namespace)
-		return operator.Name == name && slices.Contains(strings.Split(watched, ","), namespace)
-	})
+	return lists.Lookup(operators, func(o Operator) bool { return o.Name == name && o.Watches(namespace) })
 }
 
 // OwnerID returns the owner ID of the named controller for the namespace. If the user may not read the controller's
