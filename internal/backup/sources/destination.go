@@ -75,7 +75,8 @@ func Locality(spec v1alpha1.Destination, clusters []*Cluster) (reason, message s
 	}
 	host := hostOf(spec.S3.Endpoint)
 	for _, cluster := range clusters {
-		if source := hostOf(cluster.Target.S3); host == source || host+".svc" == source {
+		source := hostOf(cluster.Target.S3)
+		if host == source || host+".svc" == source || host == hostOf(cluster.Target.ClientS3) {
 			return v1alpha1.ReasonInSourceCluster,
 				"The destination is in GarageCluster " + cluster.Name.String() + ", which it backs up." + advice
 		}

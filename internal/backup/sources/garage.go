@@ -133,7 +133,7 @@ func (c *Cluster) Key(ctx context.Context, buckets []Bucket, write bool) (task.S
 	if err != nil {
 		return task.S3{}, c.explain(err)
 	}
-	region, _, err := a.Pool.Region(ctx, c.Target, c.garage)
+	region, err := a.Pool.Region(ctx, c.Target, c.garage)
 	return task.S3{Endpoint: c.Target.S3, Region: region, AccessKeyID: id, SecretAccessKey: key.Secret}, c.explain(err)
 }
 

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
+	garagev1beta1 "github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
@@ -123,12 +124,22 @@ func count(kind string, objects []unstructured.Unstructured, trusted accountSet)
 			found.Ready++
 		}
 		causes := lists.FlatMap(operationsOf(waits), func(operation Operation) []string { return operation.Causes })
-		if message := cmp.Or(msgfmt.Clauses(causes), why, msgfmt.Clauses(risks.OfStream(&object))); message != "" {
+		if message := cmp.Or(msgfmt.Clauses(causes), why, warningOf(object)); message != "" {
 			found.Problems = append(found.Problems,
 				Problem{Name: client.ObjectKeyFromObject(&object).String(), Ready: why == "", Message: message, Waits: waits})
 		}
 	}
 	return found
+}
+
+// warningOf returns what the owner of a ready object must know, or "".
+func warningOf(object unstructured.Unstructured) string {
+	for _, kind := range []string{garagev1beta1.ConditionQuotaAvailable, garagev1beta1.ConditionPermissionsConfigured} {
+		if found := conditionIn(object, kind); found.Status == metav1.ConditionFalse {
+			return found.Message
+		}
+	}
+	return msgfmt.Clauses(risks.OfStream(&object))
 }
 
 // sharedStatus has the status fields of every kind.

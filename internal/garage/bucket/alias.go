@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -33,28 +34,35 @@ func aliasOf(bucket *v1beta1.GarageBucket) string {
 
 func (s *syncer) alias() string { return aliasOf(s.bucket) }
 
-// syncAliases adds the new alias before it removes the old ones, so that the bucket keeps a name if that fails.
+// syncAliases adds the new alias before it removes the old ones, so that the bucket always has a name. In an exchange,
+// one bucket moves to a temporary name first. That derives from its ID, so it needs no journal.
 func (s *syncer) syncAliases(ctx context.Context) error {
-	if !slices.Contains(s.observed.GlobalAliases, s.alias()) {
-		err := s.record(s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: s.observed.ID, Global: s.alias()}))
-		if err = s.explainAlias(ctx, err); resource.ReasonOf(err) == v1beta1.ReasonBucketConflict && s.isSwapping(ctx) {
-			return cmp.Or(s.removeOldAliases(ctx), err)
-		}
-		if err != nil {
-			return err
-		}
-		s.Emit("AliasAdded", "Added the global alias %s", s.alias())
+	temporary, journal := fmt.Sprintf("renaming-%.32s", s.observed.ID), s.bucket.Status.ManagedGlobalAliases
+	err := s.explainAlias(ctx, s.rename(ctx, s.alias(), union(journal, temporary)))
+	if resource.ReasonOf(err) == v1beta1.ReasonBucketConflict && s.isSwapping(ctx) {
+		return cmp.Or(s.rename(ctx, temporary, journal), err)
 	}
-	return s.removeOldAliases(ctx)
+	return err
 }
 
-func (s *syncer) removeOldAliases(ctx context.Context) error {
-	for _, old := range s.bucket.Status.ManagedGlobalAliases {
-		if old == s.alias() {
+// rename gives the bucket a global alias, and then removes those of the obsolete ones that it has.
+func (s *syncer) rename(ctx context.Context, name string, obsolete []string) error {
+	id := s.observed.ID
+	if !slices.Contains(s.observed.GlobalAliases, name) {
+		if err := s.record(s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: name})); err != nil {
+			return err
+		}
+		s.Emit("AliasAdded", "Added the global alias %s", name)
+	}
+	for _, old := range obsolete {
+		if old == name || !slices.Contains(s.observed.GlobalAliases, old) {
 			continue
 		}
-		alias := adminapi.Alias{BucketID: s.observed.ID, Global: old}
-		if err := s.record(s.Garage.RemoveBucketAlias(ctx, alias)); err != nil {
+		err := s.record(s.Garage.RemoveBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: old}))
+		s.Keys.ForgetIf(s.Target, func(key adminapi.Key) bool { // a permission by globalAlias follows the name
+			return slices.ContainsFunc(key.Buckets, func(bucket adminapi.KeyBucket) bool { return bucket.ID == id })
+		})
+		if err != nil {
 			return err
 		}
 		s.Emit("AliasRemoved", "Removed the global alias %s", old)
@@ -73,11 +81,15 @@ func (s *syncer) leaving(ctx context.Context, alias string) *v1beta1.GarageBucke
 }
 
 // isSwapping reports whether the bucket waits for a name in a cycle of renames, where one must give up its own first.
+// Every other bucket must be waiting only for its name, or the exchange would not finish.
 func (s *syncer) isSwapping(ctx context.Context) bool {
 	next := s.bucket
 	for range maxSwap {
 		if next = s.leaving(ctx, aliasOf(next)); next == nil || next.UID == s.bucket.UID {
 			return next != nil
+		}
+		if next.DeletionTimestamp != nil || readyReason(next) != v1beta1.ReasonBucketConflict {
+			break
 		}
 	}
 	return false

@@ -49,7 +49,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	}
 	list := &v1beta1.GarageBucketList{}
 	watches := builder.ControllerManagedBy(mgr).
-		For(&v1beta1.GarageBucket{}, managed.SpecChanges).
+		For(&v1beta1.GarageBucket{}, managed.Edits).
 		Watches(&v1beta1.GarageKey{}, env.EnqueueLinked(list)).
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageBucket]{
@@ -70,6 +70,8 @@ type syncer struct {
 	observed adminapi.Bucket
 	isFresh  bool
 	limits   policy.Limits
+	// isNew is true if this reconcile created the bucket.
+	isNew bool
 }
 
 // syncWithRoute updates the website's route even if the bucket has a problem, because a grant may have been withdrawn.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/api/meta"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -266,14 +265,10 @@ func (s *syncer) checkUnmanaged(ctx context.Context) error {
 
 // recheckRejectedAlias keeps a GarageBucket whose name Garage has rejected from sending a write on every retry.
 func (s *syncer) recheckRejectedAlias(ctx context.Context) error {
-	ready := meta.FindStatusCondition(s.bucket.Status.Conditions, v1beta1.ConditionReady)
-	if ready == nil || ready.ObservedGeneration != s.bucket.Generation {
-		return nil
-	}
-	if ready.Reason == v1beta1.ReasonInvalidSpec {
+	switch readyReason(s.bucket) {
+	case v1beta1.ReasonInvalidSpec:
 		return s.invalidAlias()
-	}
-	if ready.Reason == v1beta1.ReasonBucketConflict {
+	case v1beta1.ReasonBucketConflict:
 		if err := s.checkAliasIsFree(ctx); resource.ReasonOf(err) != "" {
 			return err
 		}
@@ -310,6 +305,7 @@ func (s *syncer) createMarked(ctx context.Context) error {
 	if err != nil {
 		return s.explainAlias(ctx, err)
 	}
+	s.isNew = true
 	s.Emit("BucketCreated", "Created bucket %s with ID %s", s.alias(), s.observed.ID)
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -42,11 +41,17 @@ func agrees(known, listed adminapi.Bucket) bool {
 
 // isSettled reports whether the observed bucket needs no write, apart from its marker.
 func (s *syncer) isSettled() bool {
-	bucket := s.bucket
+	return readyReason(s.bucket) == v1beta1.ReasonBucketReady && s.bucket.DeletionTimestamp == nil &&
+		slices.Contains(s.observed.GlobalAliases, s.alias()) && s.pendingUpdate() == adminapi.BucketUpdate{}
+}
+
+// readyReason returns the reason of the Ready condition, or "" unless that describes the current spec.
+func readyReason(bucket *v1beta1.GarageBucket) string {
 	ready := meta.FindStatusCondition(bucket.Status.Conditions, v1beta1.ConditionReady)
-	return ready != nil && ready.Status == metav1.ConditionTrue && ready.ObservedGeneration == bucket.Generation &&
-		bucket.DeletionTimestamp == nil && slices.Contains(s.observed.GlobalAliases, s.alias()) &&
-		s.pendingUpdate() == adminapi.BucketUpdate{}
+	if ready == nil || ready.ObservedGeneration != bucket.Generation {
+		return ""
+	}
+	return ready.Reason
 }
 
 func (s *syncer) hasOnlyCurrentMarker() bool {

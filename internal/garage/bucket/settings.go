@@ -32,7 +32,7 @@ func (s *syncer) configure(ctx context.Context) error {
 	status.BucketID, status.Holder = s.observed.ID, s.Holder()
 	status.ManagedGlobalAliases = union(existing, s.alias())
 	status.ManagedSettings = union(status.ManagedSettings, append(allowed, s.imposed()...)...)
-	if err := cmp.Or(s.SaveStatus(ctx), s.ClearReclaim(ctx)); err != nil {
+	if err := cmp.Or(saveJournal(ctx, s), s.ClearReclaim(ctx)); err != nil {
 		return err
 	}
 	if err := s.applySettings(ctx, lost); err != nil {
@@ -57,6 +57,14 @@ func (s *syncer) configure(ctx context.Context) error {
 			With(wait.Do("Upgrade to Garage 2.3 or later, or remove spec.cors"))
 	}
 	return nil
+}
+
+// saveJournal writes the status, unless the bucket was created with its journal in the marker and needs no other write.
+func saveJournal(ctx context.Context, s *syncer) error {
+	if s.isNew && s.hasOnlyCurrentMarker() && s.pendingUpdate() == (adminapi.BucketUpdate{}) {
+		return nil
+	}
+	return s.SaveStatus(ctx)
 }
 
 // syncMarker records the journal in Garage. During a rename, the marker names the alias that is still to be removed.

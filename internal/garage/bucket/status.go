@@ -31,6 +31,7 @@ func (s *syncer) fillStatus() {
 		ObjectCount: new(max(observed.Objects, 0)), ObjectLimit: observed.Quotas.MaxObjects,
 		SizeBytes: new(max(observed.Bytes, 0)), SizeLimit: observed.Quotas.MaxSize,
 	}).DeepCopy()
+	reportQuota(s)
 	status.IncompleteUploads, status.IncompleteUploadBytes = max(observed.Uploads, 0), max(observed.UploadBytes, 0)
 	status.WebsiteEnabled, status.WebsiteURL = new(observed.Website.Enabled), ""
 	if observed.Website.Enabled {

@@ -35,8 +35,8 @@ type Target struct {
 	Cluster *v1beta2.GarageCluster
 	// edge is the first GarageCluster in that chain with its own gateways, if any.
 	edge *v1beta2.GarageCluster
-	// S3 is the URL for S3 clients.
-	S3 string
+	// S3 is the URL for Holdfast's own S3 clients, and ClientS3 the one for the Secrets of GarageKeys.
+	S3, ClientS3 string
 	// Path has the names of the GarageClusters that lead to Cluster, including its own.
 	Path []string
 	// Deleting is true if one of them is being deleted.
@@ -61,6 +61,7 @@ func isUsable(cluster *v1beta2.GarageCluster) bool {
 func Find(ctx context.Context, reader client.Reader, name client.ObjectKey) (Target, error) {
 	var (
 		s3       string
+		declared string
 		path     []string
 		deleting bool
 		edge     *v1beta2.GarageCluster
@@ -76,13 +77,19 @@ func Find(ctx context.Context, reader client.Reader, name client.ObjectKey) (Tar
 		}
 		path, deleting = append(path, name.Name), deleting || cluster.DeletionTimestamp != nil
 		to := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{})
+		if s3 == "" && edge == nil { // a nearer endpoint or gateway takes precedence
+			declared = cmp.Or(declared, ptr.Deref(cluster.Spec.S3API, v1beta2.S3APISpec{}).ClientEndpoint)
+		}
 		s3, name.Name = cmp.Or(s3, strings.TrimSuffix(to.S3Endpoint, "/")), to.ClusterRef.Name
 		if edge == nil && cluster.IsEdge() {
 			edge = cluster
 		}
 		if name.Name == "" {
 			fallback, err := defaultS3(cmp.Or(edge, cluster))
-			return Target{Cluster: cluster, edge: edge, S3: cmp.Or(s3, fallback), Path: path, Deleting: deleting}, err
+			return Target{
+				Cluster: cluster, edge: edge, Path: path, Deleting: deleting,
+				S3: cmp.Or(s3, fallback), ClientS3: cmp.Or(strings.TrimSuffix(declared, "/"), s3, fallback),
+			}, err
 		}
 	}
 	return Target{}, fmt.Errorf("connectTo.clusterRef forms a cycle, or a chain of over %d GarageClusters", maxHops)

@@ -23,33 +23,35 @@ const (
 	maxProbeReply  = 4096
 )
 
-// Region returns the region that S3 clients must sign for. External servers are asked for it. isVerified is true if
-// Garage answers at the target's S3 endpoint.
-func (p *Pool) Region(
-	ctx context.Context, target Target, garage Connection,
-) (region string, isVerified bool, err error) {
+// RegionAt returns the region that Garage recently reported at an S3 endpoint, or "" if it did not answer.
+func (p *Pool) RegionAt(ctx context.Context, garage Connection, endpoint string) string {
+	probed, known := p.probes.Get(garage.Member + endpoint)
+	if !known {
+		probed = p.probe(ctx, endpoint)
+		p.probes.Set(garage.Member+endpoint, probed, probeLifetime)
+	}
+	return probed.(string)
+}
+
+// Region returns the region that S3 clients must sign for. External servers are asked for it.
+func (p *Pool) Region(ctx context.Context, target Target, garage Connection) (string, error) {
 	declared := cmp.Or(target.DeclaredRegion(), defaultRegion)
 	if !target.IsExternal() {
-		return declared, false, nil
+		return declared, nil
 	}
-	probed, known := p.probes.Get(garage.Member + target.S3)
-	if !known {
-		probed = p.probe(ctx, target.S3)
-		p.probes.Set(garage.Member+target.S3, probed, probeLifetime)
-	}
-	if probed != "" {
-		return probed.(string), true, nil
+	if probed := p.RegionAt(ctx, garage, target.S3); probed != "" {
+		return probed, nil
 	}
 	reported, known := p.regions.Get(garage.Member)
 	if !known {
 		_, err := garage.GetBucket(ctx, strings.Repeat("0", 64))
 		if adminapi.IgnoreNotFound(err) != nil {
-			return "", false, err
+			return "", err
 		}
 		reported = adminapi.RegionOf(err)
 		p.regions.Set(garage.Member, reported, regionLifetime)
 	}
-	return cmp.Or(reported.(string), declared), false, nil
+	return cmp.Or(reported.(string), declared), nil
 }
 
 // probe returns the region in Garage's refusal of an anonymous S3 request, or "" if there is no such reply.

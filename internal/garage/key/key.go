@@ -24,7 +24,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -44,6 +46,15 @@ func Survey(env managed.Env) managed.Survey[adminapi.Key] {
 	}
 }
 
+// bucketChanges filters out the updates of a GarageBucket that no key depends on, such as its usage.
+var bucketChanges = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+	summary := func(b *v1beta1.GarageBucket) any {
+		s := b.Status
+		return [...]any{b.UID, b.Generation, isCreated(*b), isReleased(*b), s.BucketID, s.GlobalAlias, s.Holder, s.Phase}
+	}
+	return summary(e.ObjectOld.(*v1beta1.GarageBucket)) != summary(e.ObjectNew.(*v1beta1.GarageBucket))
+}}
+
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	if err := mgr.Add(Survey(env)); err != nil {
@@ -51,8 +62,8 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	}
 	list := &v1beta1.GarageKeyList{}
 	watches := builder.ControllerManagedBy(mgr).
-		For(&v1beta1.GarageKey{}, managed.SpecChanges).
-		Watches(&v1beta1.GarageBucket{}, env.EnqueueLinked(list)).
+		For(&v1beta1.GarageKey{}, managed.Edits).
+		Watches(&v1beta1.GarageBucket{}, env.EnqueueLinked(list), builder.WithPredicates(bucketChanges)).
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageKey]{
 		Kind: resource.Kind[*v1beta1.GarageKey]{
@@ -116,6 +127,7 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 		s.Keys.Put(s.Target, public.ID, s.Version(s.observed.Secret), public, started)
 	}
 	s.fillStatus()
+	reportAllBuckets(s, denied == nil)
 	return cmp.Or(denied, s.declared.blocked, s.checkExpiry())
 }
 
@@ -151,6 +163,10 @@ func (s *syncer) refresh(ctx context.Context, id string) (err error) {
 
 // validate delays a new key until its buckets exist, so that a Pod that waits for the Secret can use it at once.
 func (s *syncer) validate(ctx context.Context) error {
+	left := queuePatience - s.Clock.Since(s.key.CreationTimestamp.Time)
+	if s.declared.isBucketQueued && s.key.Status.AccessKeyID == "" && left > 0 {
+		return resource.Skip(left, "the operator has not reached the key's GarageBucket yet")
+	}
 	if s.declared.failed != nil || s.key.Status.AccessKeyID == "" && s.declared.blocked != nil {
 		return cmp.Or(s.declared.failed, s.declared.blocked)
 	}

@@ -98,3 +98,21 @@ func (s *syncer) add(ctx context.Context, entry v1beta1.BucketAccess) error {
 	s.Emit("PermissionsGranted", "Granted %s to key %s", describe(entry), s.observed.ID)
 	return nil
 }
+
+// reportAllBuckets sets PermissionsConfigured. It is separate from Ready, because allBuckets covers future buckets.
+func reportAllBuckets(s *syncer, mayUseCluster bool) {
+	const condition = v1beta1.ConditionPermissionsConfigured
+	scope := "It covers every bucket of the cluster."
+	if s.IsTenant() {
+		scope = "It covers only the GarageBuckets in namespace " + s.key.Namespace +
+			". List the shared buckets of other namespaces in spec.bucketPermissions."
+	}
+	switch {
+	case s.key.Spec.AllBuckets == nil || !mayUseCluster:
+		s.RemoveConditions(condition)
+	case s.declared.matched == 0:
+		s.SetCondition(condition, false, v1beta1.ReasonNoBucketMatched, "spec.allBuckets matches no bucket. "+scope)
+	default:
+		s.SetCondition(condition, true, v1beta1.ReasonBucketsMatched, "spec.allBuckets matches at least one bucket. "+scope)
+	}
+}

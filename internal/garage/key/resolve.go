@@ -32,6 +32,10 @@ type declaration struct {
 	bucketName string
 	// required lists the IDs of the buckets that the key's own spec names.
 	required []string
+	// matched is the number of buckets that spec.allBuckets covers.
+	matched int
+	// isBucketQueued is true if a bucketRef names a GarageBucket that has had no reconcile yet.
+	isBucketQueued bool
 	// blocked is the first denied or missing reference, and failed is the first error.
 	blocked, failed error
 }
@@ -122,6 +126,8 @@ func (r *resolver) declare(ctx context.Context) declaration {
 }
 
 const (
+	// queuePatience is how long a new GarageKey stays without a status while its GarageBucket has none either.
+	queuePatience = 30 * time.Second
 	// restorePatience is how long a GarageKey that took back its key waits for the other objects of a restore.
 	restorePatience = 30 * time.Second
 	// backlogPatience is how long it waits for GarageBuckets that exist, but that the operator has not reached yet.
@@ -205,6 +211,7 @@ func (r *resolver) resolveBucket(ctx context.Context, entry v1beta1.BucketPermis
 		isCreated(found[0]) {
 		return r.rely(&found[0]), found[0].Status.GlobalAlias, err
 	}
+	r.isBucketQueued = r.isBucketQueued || err == nil && len(found) > 0 && found[0].Status.Phase == ""
 	return "", "", cmp.Or[error](err, resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for GarageBucket %s.",
 		target).With(wait.Do("Check that it exists, uses the same cluster and is Ready")))
 }
@@ -340,6 +347,7 @@ func (r *resolver) addAllBuckets(ctx context.Context) (err error) {
 			ids = append(ids, bucket.Status.BucketID)
 		}
 	}
+	r.matched = len(ids)
 	for _, id := range ids {
 		r.access.Add(id, *permissions)
 	}

@@ -59,8 +59,8 @@ func (s *syncer) secretData() (data map[string][]byte, err error) {
 	put(cmp.Or(t.AccessKeyIDKey, defaultIDKey), s.observed.ID)
 	put(cmp.Or(t.SecretAccessKeyKey, defaultSecretKey), s.observed.Secret)
 	if ptr.Deref(t.IncludeEndpoint, true) {
-		scheme, host, _ := strings.Cut(s.Target.S3, "://")
-		put(cmp.Or(t.EndpointKey, "endpoint"), s.Target.S3)
+		scheme, host, _ := strings.Cut(s.Target.ClientS3, "://")
+		put(cmp.Or(t.EndpointKey, "endpoint"), s.Target.ClientS3)
 		put(cmp.Or(t.HostKey, "host"), host)
 		put(cmp.Or(t.SchemeKey, "scheme"), scheme)
 	}
@@ -132,7 +132,7 @@ func (s *syncer) claimSecret(ctx context.Context) error {
 // Ready, because clients may reach an endpoint that the operator cannot.
 func (s *syncer) checkEndpoint(ctx context.Context) error {
 	const condition = v1beta1.ConditionEndpointVerified
-	region, isVerified, err := s.Pool.Region(ctx, s.Target, s.Garage)
+	region, err := s.Pool.Region(ctx, s.Target, s.Garage)
 	if s.region = region; err != nil {
 		return err
 	}
@@ -140,14 +140,18 @@ func (s *syncer) checkEndpoint(ctx context.Context) error {
 	if declared := s.Target.DeclaredRegion(); declared != "" && declared != region {
 		note = fmt.Sprintf(" The Secret has the server's region %.64q instead of the GarageCluster's %q.", region, declared)
 	}
+	endpoint, field, isChecked := s.Target.ClientS3, "spec.connectTo.s3Endpoint", s.Target.IsExternal()
+	if endpoint != s.Target.S3 {
+		field, isChecked = "spec.s3Api.clientEndpoint", true
+	}
 	switch {
-	case !s.Target.IsExternal() || !ptr.Deref(s.key.Spec.SecretTemplate.IncludeEndpoint, true):
+	case !isChecked || !ptr.Deref(s.key.Spec.SecretTemplate.IncludeEndpoint, true):
 		s.RemoveConditions(condition)
-	case isVerified:
-		s.SetCondition(condition, true, v1beta1.ReasonEndpointAnswers, "Garage answers at "+s.Target.S3+"."+note)
+	case s.Pool.RegionAt(ctx, s.Garage, endpoint) == region:
+		s.SetCondition(condition, true, v1beta1.ReasonEndpointAnswers, "Garage answers at "+endpoint+"."+note)
 	default:
 		s.SetCondition(condition, false, v1beta1.ReasonEndpointUnverified, "The operator gets no answer from Garage at "+
-			s.Target.S3+". If clients get none either, correct spec.connectTo.s3Endpoint of the GarageCluster."+note)
+			endpoint+". If clients get none either, correct "+field+" of the GarageCluster."+note)
 	}
 	return nil
 }

@@ -151,3 +151,6 @@ func (e Env) Requests(ctx context.Context, empty client.ObjectList, matching cli
 
 // SpecChanges limits a watch to changes outside the status.
 var SpecChanges = builder.WithPredicates(manager.IgnoreStatusUpdates)
+
+// Edits is SpecChanges for a controller's own kind, whose finalizer needs no further reconcile.
+var Edits = builder.WithPredicates(manager.IgnoreStatusUpdates, manager.IgnoreFirstFinalizer)

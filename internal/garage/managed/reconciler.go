@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
@@ -24,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
@@ -68,15 +71,26 @@ type Kind[T Object] struct {
 const EventReclaimed = "Reclaimed"
 
 var eventRules = events.Rules{
-	Types: []string{v1beta1.ConditionReady, v1beta1.ConditionPermissionsConfigured, v1beta1.ConditionEndpointVerified},
+	Types: []string{
+		v1beta1.ConditionReady, v1beta1.ConditionPermissionsConfigured, v1beta1.ConditionEndpointVerified,
+		v1beta1.ConditionQuotaAvailable,
+	},
 	Warnings: []string{
 		v1beta1.ReasonReconcileFailed, v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonInvalidSpec,
 		v1beta1.ReasonBucketConflict, v1beta1.ReasonBucketMissing, v1beta1.ReasonBucketNotEmpty,
 		v1beta1.ReasonLifecycleUnsupported, v1beta1.ReasonKeyConflict, v1beta1.ReasonKeyExpired, v1beta1.ReasonTokenInUse,
 		v1beta1.ReasonAdoptionBlocked, v1beta1.ReasonDisplaced, v1beta1.ReasonEndpointUnverified,
 		v1beta1.ReasonCORSUnsupported, v1beta1.ReasonHostnameConflict, v1beta2.ReasonExposureFailed,
-		v1beta1.ReasonGrantLimitExceeded, owner.ReasonHeldByOtherCluster,
+		v1beta1.ReasonGrantLimitExceeded, owner.ReasonHeldByOtherCluster, v1beta1.ReasonNoBucketMatched,
+		v1beta1.ReasonQuotaNearlyReached, v1beta1.ReasonQuotaReached,
 	},
+}
+
+// selectEvents omits the conditions that start as True, because the creation has its own event.
+func selectEvents(previous, next []metav1.Condition) events.Rules {
+	return events.Rules{Warnings: eventRules.Warnings, Types: lists.Filter(eventRules.Types, func(name string) bool {
+		return meta.FindStatusCondition(previous, name) != nil || !meta.IsStatusConditionTrue(next, name)
+	})}
 }
 
 // Complete registers the reconciler of a kind. The concurrency in options applies to each namespace with
@@ -86,7 +100,7 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 	if kind.Cluster != nil {
 		turns, options = fair.New(options, nil)
 	}
-	kind.EventRules = resource.Always(eventRules)
+	kind.EventRules = selectEvents
 	kind.Start = func(loop *resource.Session, object T) resource.Handler {
 		s := &Session{Session: loop, Services: env.Services, Started: time.Now(), kind: kind.Name, object: object}
 		return resource.Handler{

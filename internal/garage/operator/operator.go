@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
@@ -85,6 +86,7 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 		records := unrevoked.Recorder{}.Gauge(reconciler.Live, v1beta1.KindGarageKey, v1beta1.KindGarageAdminToken)
 		return errors.Join(
 			metrics.Registry.Register(records),
+			metrics.Registry.Register(bucket.UsageMetrics(mgr.GetCache())),
 			reconciler.Setup(mgr, options.Controller()),
 			reconciler.SetupShutdowns(mgr),
 			conversion.Setup(mgr, options.Controller()),

@@ -17,6 +17,14 @@ var IgnoreStatusUpdates = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) 
 	return !reflect.DeepEqual(stableMetadata(e.ObjectOld), stableMetadata(e.ObjectNew))
 }}
 
+// IgnoreFirstFinalizer filters out the update that only gives an object its first finalizer. Use it for kinds whose
+// reconcile continues after adding that finalizer.
+var IgnoreFirstFinalizer = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+	without := stableMetadata(e.ObjectNew)
+	without.Finalizers = nil
+	return len(e.ObjectNew.GetFinalizers()) == 0 || !reflect.DeepEqual(stableMetadata(e.ObjectOld), without)
+}}
+
 // stableMetadata returns the metadata without the fields that change on every write.
 func stableMetadata(object client.Object) metav1.ObjectMeta {
 	found := meta.AsPartialObjectMetadata(object).ObjectMeta

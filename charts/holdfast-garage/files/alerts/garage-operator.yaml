@@ -63,6 +63,14 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} may have data that lacks a replica.
+- alert: GarageBucketAlmostFull
+  expr: |
+    max by (kind, namespace, name) (garage_operator_condition{type="QuotaAvailable", status="False"})
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} uses at least 90% of a quota.
 - alert: GarageBlockResyncErrors
   expr: |
     max by (namespace, pod) (block_resync_errored_blocks{job="garage"}) > 0

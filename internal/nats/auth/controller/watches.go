@@ -49,7 +49,7 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 			Watches(&v1beta1.NatsUser{}, watch.Recorder(refs.Of(kind).Kind)).
 			WatchesRawSource(r.watchRoster(list))
 	}
-	userController := control(&v1beta1.NatsUser{}, users, external)
+	userController := control(&v1beta1.NatsUser{}, users, external, manager.IgnoreFirstFinalizer)
 	for _, kind := range []client.Object{&v1beta1.NatsAccount{}, &v1beta1.NatsSystemAccount{}} {
 		userController = userController.Watches(kind, r.Referrers(users), watch.OnChange(watch.AccountSummary)).
 			Watches(kind, handler.EnqueueRequestsFromMapFunc(r.WaitingUsers))

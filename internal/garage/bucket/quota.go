@@ -1,0 +1,101 @@
+package bucket
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// warningPercent is below 100, because Garage refuses a large upload before the bucket is full.
+const warningPercent = 90
+
+// percentOf returns the used share of a quota, rounded down and at most 100, or -1 if there is no quota.
+func percentOf(used int64, limit *int64) int32 {
+	switch {
+	case limit == nil:
+		return -1
+	case used >= *limit:
+		return 100
+	}
+	return min(int32(float64(used)*100/float64(*limit)), 99)
+}
+
+// reportQuota sets QuotaAvailable from status.quotaUsage. A full bucket still matches its spec, so it stays Ready.
+func reportQuota(s *syncer) {
+	const condition = v1beta1.ConditionQuotaAvailable
+	usage := s.bucket.Status.QuotaUsage
+	bytes, objects := percentOf(*usage.SizeBytes, usage.SizeLimit), percentOf(*usage.ObjectCount, usage.ObjectLimit)
+	var quota, advice string
+	switch {
+	case objects > bytes:
+		quota, advice = fmt.Sprint(*usage.ObjectLimit, " objects"), "Delete objects, or raise spec.quotas.maxObjects"
+	case bytes >= 0:
+		quota, advice = msgfmt.Size(*usage.SizeLimit), "Delete objects, or raise spec.quotas.maxSize"
+	default:
+		s.RemoveConditions(condition)
+		return
+	}
+	if s.limits.HasQuotas() {
+		advice += " within spec.limits of the GarageReferenceGrant in namespace " + s.Target.Cluster.Namespace
+	}
+	switch usage.Percent = new(max(bytes, objects)); {
+	case *usage.Percent == 100:
+		s.SetCondition(condition, false, v1beta1.ReasonQuotaReached,
+			fmt.Sprintf("The bucket has reached its quota of %s, so Garage refuses new objects. %s.", quota, advice))
+	case *usage.Percent >= warningPercent:
+		s.SetCondition(condition, false, v1beta1.ReasonQuotaNearlyReached,
+			fmt.Sprintf("The bucket uses at least %d%% of its quota of %s. %s.", warningPercent, quota, advice))
+	default:
+		s.SetCondition(condition, true, v1beta1.ReasonWithinQuota,
+			fmt.Sprintf("The bucket used less than %d%% of each quota at the last check.", warningPercent))
+	}
+}
+
+// UsageMetrics returns a collector for status.quotaUsage of every GarageBucket.
+func UsageMetrics(cache client.Reader) prometheus.Collector {
+	describe := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, []string{"namespace", "name"}, prometheus.Labels{"kind": "GarageBucket"})
+	}
+	return usageCollector{cache, []*prometheus.Desc{
+		describe("garage_operator_bucket_size_bytes", "Total size of the bucket's objects."),
+		describe("garage_operator_bucket_quota_bytes", "Size quota of the bucket. Absent if it has none."),
+		describe("garage_operator_bucket_objects", "Number of objects in the bucket."),
+		describe("garage_operator_bucket_quota_objects", "Object quota of the bucket. Absent if it has none."),
+	}}
+}
+
+type usageCollector struct {
+	cache  client.Reader
+	gauges []*prometheus.Desc
+}
+
+// Describe implements prometheus.Collector.
+func (c usageCollector) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, gauge := range c.gauges {
+		descriptions <- gauge
+	}
+}
+
+// Collect implements prometheus.Collector. It reports nothing until the cache has synced.
+func (c usageCollector) Collect(found chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	var buckets v1beta1.GarageBucketList
+	_ = c.cache.List(ctx, &buckets, client.UnsafeDisableDeepCopy)
+	for _, bucket := range buckets.Items {
+		usage := ptr.Deref(bucket.Status.QuotaUsage, v1beta1.QuotaUsage{})
+		for i, value := range []*int64{usage.SizeBytes, usage.SizeLimit, usage.ObjectCount, usage.ObjectLimit} {
+			if value != nil {
+				found <- prometheus.MustNewConstMetric(c.gauges[i], prometheus.GaugeValue, float64(*value),
+					bucket.Namespace, bucket.Name)
+			}
+		}
+	}
+}
