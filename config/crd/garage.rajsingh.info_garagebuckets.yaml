@@ -32,6 +32,9 @@ spec:
     - jsonPath: .status.quotaUsage.objectCount
       name: Objects
       type: integer
+    - jsonPath: .status.quotaUsage.percent
+      name: Quota%
+      type: integer
     - jsonPath: .status.websiteEnabled
       name: Website
       type: boolean
@@ -750,6 +753,13 @@ spec:
                   objectLimit:
                     description: objectLimit is the object quota, if any.
                     format: int64
+                    minimum: 0
+                    type: integer
+                  percent:
+                    description: percent is the used share of the fuller quota, rounded
+                      down and at most 100. It is unset without a quota.
+                    format: int32
+                    maximum: 100
                     minimum: 0
                     type: integer
                   sizeBytes:

@@ -2475,6 +2475,14 @@ spec:
                     maximum: 65535
                     minimum: 1
                     type: integer
+                  clientEndpoint:
+                    description: |-
+                      clientEndpoint is the S3 URL for the Secrets of GarageKeys, such as that of s3Exposure. Defaults to the Service.
+                      Changing it restarts no node.
+                    maxLength: 300
+                    minLength: 1
+                    pattern: ^https?://(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9._-]+)(:[0-9]{1,5})?/?$
+                    type: string
                   region:
                     default: garage
                     description: |-
