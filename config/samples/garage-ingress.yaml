@@ -9,7 +9,7 @@ spec:
     data: {size: 10Gi}
   network:
     service: {ipFamilyPolicy: PreferDualStack}
-  s3Api: {rootDomain: .s3.example.com}
+  s3Api: {rootDomain: .s3.example.com, clientEndpoint: "https://s3.example.com"}
   webApi: {rootDomain: .web.example.com}
   s3Exposure:
     hostnames: [s3.example.com, "*.s3.example.com"]

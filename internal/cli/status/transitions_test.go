@@ -174,6 +174,8 @@ func TestNamedClusterShowsItsOwnResources(t *testing.T) {
 		"GarageBucket demo/photos":     "spec: {clusterRef: {name: garage}}",
 		"GarageKey demo/app":           "spec: {clusterRef: {name: garage}}",
 		"GarageKey demo/remote":        "spec: {clusterRef: {name: garage, namespace: far}}",
+		"GarageBucket demo/full": `spec: {clusterRef: {name: garage}}, status: {conditions: [{type: Ready, status: "True"},
+			{type: QuotaAvailable, status: "False", message: No room.}]}`,
 	} {
 		objects = append(objects, objectWith(t, name, fields))
 	}
@@ -189,6 +191,7 @@ func TestNamedClusterShowsItsOwnResources(t *testing.T) {
 		},
 		"garage/garage": {
 			"Not ready GarageBucket demo/photos", "Not ready GarageKey demo/app", "GarageKey 0/1", "!Nats",
+			"Warning GarageBucket demo/full: No room.",
 		},
 	} {
 		report, err := Read(t.Context(), s, ref)

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -99,6 +100,10 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	f.Expect(first.list()).To(beForbidden())
 	f.Must(f.s3("app", "photos").list())
 
+	f.apply(bucketKind, "plain", "deletionPolicy: Delete")
+	converge("create a bucket without settings", bucketKind, "plain", 2, 1)
+	f.Delete(bucketKind, "plain")
+	converge("delete a bucket without settings", bucketKind, "plain", 1, 1)
 	f.Delete(keyKind, "app")
 	converge("delete key", keyKind, "app", 1, 0)
 	f.Delete(bucketKind, "photos")
@@ -122,6 +127,55 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 	f.Must(f.s3("creator", "mine").write())
 	f.Expect(injector.Left()).NotTo(gomega.ContainElement(gomega.HaveField("Verb", http.MethodPost)))
 	f.Logf("%d faults injected", injector.Fired(fault))
+}
+
+// The operator crashes after each change of an alias.
+func TestBucketsKeepANameDuringAnExchange(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	f := newFixture(t, 0)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	next := map[string]string{"red": "green", "green": "blue", "blue": "red"}
+	for name := range next {
+		f.ready(bucketKind, name, "")
+	}
+	stop()
+	for name := range next {
+		f.apply(bucketKind, name, "globalAlias: %s", next[name])
+	}
+	isDone := func() bool {
+		return lists.All([]string{"red", "green", "blue"}, func(name string) bool {
+			return f.Condition(bucketKind, name, v1beta1.ConditionReady).Status == metav1.ConditionTrue
+		})
+	}
+	crashes := 0
+	for ; !isDone(); crashes++ {
+		f.Expect(crashes).To(gomega.BeNumerically("<", 40))
+		var dead atomic.Bool
+		mortal := func(through http.RoundTripper) http.RoundTripper {
+			return roundTripper(func(request *http.Request) (*http.Response, error) {
+				if dead.Load() {
+					return nil, http.ErrServerClosed
+				}
+				response, err := through.RoundTrip(request)
+				if err == nil && response.StatusCode == http.StatusOK && strings.HasSuffix(endpointOf(request), "Alias") {
+					dead.Store(true)
+				}
+				return response, err
+			})
+		}
+		stop = f.startOperator(mortal, mortal(http.DefaultTransport))
+		f.Eventually(func() bool { return dead.Load() || isDone() }).Should(gomega.BeTrue())
+		stop()
+		f.Expect(f.admin.ListBuckets(t.Context())).
+			NotTo(gomega.ContainElement(gomega.HaveField("GlobalAliases", gomega.BeEmpty())))
+	}
+	f.Expect(crashes).To(gomega.BeNumerically(">", 3))
+	for name, alias := range next {
+		f.Expect(f.observed(alias).ID).To(gomega.Equal(f.bucket(name).BucketID))
+		f.Expect(f.observed(alias).GlobalAliases).To(gomega.ConsistOf(alias))
+	}
 }
 
 // startLosingResponses uses a new Victim for each request. One Victim would spare the writes after a lost response.

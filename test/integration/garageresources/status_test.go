@@ -56,6 +56,7 @@ func TestOneCommitExchangesNames(t *testing.T) {
 		f.ready(bucketKind, name, "")
 		f.ready(keyKind, name, "")
 	}
+	f.ready(keyKind, "by-name", "bucketPermissions: [{globalAlias: blue, read: true}]")
 	for name := range other {
 		f.apply(bucketKind, name, "globalAlias: %s", other[name])
 		f.apply(keyKind, name, "secretTemplate: {name: %s}", other[name])
@@ -66,6 +67,8 @@ func TestOneCommitExchangesNames(t *testing.T) {
 		f.Expect(f.observed(other[name]).ID).To(gomega.Equal(f.bucket(name).BucketID))
 		f.Expect(f.secret(other[name])).To(gomega.HaveKeyWithValue("access-key-id", f.key(name).AccessKeyID))
 	}
+	f.Eventually(f.s3("by-name", "blue").list).Should(gomega.Succeed())
+	f.Expect(f.s3("by-name", "green").list()).To(beForbidden())
 
 	// A bucket keeps its name while the new one is taken for good.
 	f.apply(bucketKind, "blue", "")

@@ -66,6 +66,21 @@ tests:
           - {labels: '{alertname="GarageSiteDisconnected", name="f"}', value: 1}
           - {labels: '{alertname="GarageDiskAlmostFull", name="g"}', value: 1}
 
+  - name: A bucket that fills up
+    interval: 1m
+    input_series:
+      - series: garage_operator_condition{name="ok", type="QuotaAvailable", status="True", reason="WithinQuota"}
+        values: 1+0x5
+      - series: garage_operator_condition{name="a", type="QuotaAvailable", status="False", reason="QuotaNearlyReached"}
+        values: 1 1 1 stale
+      - series: garage_operator_condition{name="a", type="QuotaAvailable", status="False", reason="QuotaReached"}
+        values: _ _ _ 1 1 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="GarageBucketAlmostFull", name="a"}', value: 1}
+
   - name: NATS conditions
     interval: 1m
     input_series:
