@@ -70,6 +70,7 @@ func (l *lab) record() *versions {
 // statuses maps each condition type and reason to the required status.
 var statuses = map[string]map[string]metav1.ConditionStatus{
 	v1beta1.ConditionReady: {
+		v1beta1.ReasonZoneUnknown:     metav1.ConditionFalse,
 		v1beta1.ReasonAllServersReady: metav1.ConditionTrue, v1beta1.ReasonQuorumAvailable: metav1.ConditionTrue,
 		v1beta1.ReasonQuorumUnavailable: metav1.ConditionFalse, v1beta1.ReasonReconcileFailed: metav1.ConditionFalse,
 		v1beta1.ReasonObservationFailed: metav1.ConditionUnknown, v1beta1.ReasonGatewayWithoutTLS: metav1.ConditionFalse,
@@ -80,6 +81,7 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonGroupsCatchingUp: metav1.ConditionFalse, v1beta1.ReasonAllGroupsCurrent: metav1.ConditionTrue,
 	},
 	v1beta1.ConditionProgressing: {
+		v1beta1.ReasonZoneUnknown:     metav1.ConditionFalse,
 		v1beta1.ReasonReconcileFailed: metav1.ConditionFalse, v1beta1.ReasonUnsupportedSpec: metav1.ConditionFalse,
 		v1beta1.ReasonScaleDownBlocked: metav1.ConditionFalse, v1beta1.ReasonReplacementBlocked: metav1.ConditionFalse,
 		v1beta1.ReasonUpToDate: metav1.ConditionFalse, v1beta1.ReasonCreating: metav1.ConditionTrue,
@@ -124,6 +126,11 @@ var featureStatuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonRemotesDisconnected: metav1.ConditionFalse,
 		v1beta1.ReasonNoGrant:             metav1.ConditionFalse,
 		v1beta1.ReasonObservationFailed:   metav1.ConditionUnknown,
+	},
+	v1beta1.ConditionZoneRedundant: {
+		v1beta1.ReasonSpreadOverZones: metav1.ConditionTrue,
+		v1beta1.ReasonQuorumNeedsZone: metav1.ConditionFalse,
+		v1beta1.ReasonZoneUnknown:     metav1.ConditionUnknown,
 	},
 	v1beta1.ConditionCARotation: {
 		v1beta1.ReasonTrustingNewCA:        metav1.ConditionTrue,

@@ -75,9 +75,13 @@ func TestZonesOnAnExistingCluster(t *testing.T) {
 	l.Expect(l.previewChange(zonesBy("rack", true))).To(gomega.HaveEach(gomega.HaveField("Action", preview.Blocked)))
 	l.checkBlocked("demo", v1beta1.ReasonUnsupportedSpec, []string{"$G/KEEP"}, zonesBy("rack", true))
 
-	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas = 4 })
+	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Replicas, spec.Zones = 4, v1beta1.Zones{} })
 	l.untilSteady("demo")
-	l.changeAsPlanned(preview.Restart, zonesBy("rack", true))
+	l.Expect(l.previewChange(zonesBy("rack", true))).To(gomega.HaveEach(gomega.HaveField("Action", preview.Restart)))
+	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Zones.NodeLabel, spec.Rollout.Paused = "rack", new(true) })
+	l.until("demo", "paused", reason(v1beta1.ConditionProgressing, v1beta1.ReasonRolloutPaused))
+	l.Expect(l.monitor(l.kubelet.Addr("demo-2-0"), "/varz").Tags).To(gomega.ConsistOf("zone:b"), "tags come first")
+	l.changeAsPlanned(preview.Restart, func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = nil })
 	js, end := connect(t, l.clientURL(trio...))
 	for i := range 4 {
 		_, err := realnats.CreateStream(l.Context(), js, jetstream.StreamConfig{Name: fmt.Sprint("S", i), Replicas: 3})
@@ -97,10 +101,23 @@ func TestZonesOnAnExistingCluster(t *testing.T) {
 	checkMessages(t, l.clientURL(trio...))
 }
 
-// monitored has the parts of /varz and /jsz that KEDA's nats-jetstream scaler reads.
+func TestNewClusterIsNotReadyWithoutZones(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, cluster := startOnNodes(t, "a", "b", "c"), withJetStream("demo", 3)
+	cluster.Spec.Zones.NodeLabel = "row"
+	l.Add(cluster)
+	l.until("demo", "created", reason(v1beta1.ConditionProgressing, v1beta1.ReasonZoneUnknown))
+	l.until("demo", "not ready", reason(v1beta1.ConditionReady, v1beta1.ReasonZoneUnknown))
+	l.changeAsPlanned(preview.Reload, zonesBy("rack", true))
+	fill(t, l.clientURL(trio...), 3)
+}
+
+// monitored has the tags, and the parts of /varz and /jsz that KEDA's nats-jetstream scaler reads.
 type monitored struct {
 	Name     string   `json:"server_name"`
 	URLs     []string `json:"connect_urls"`
+	Tags     []string `json:"tags"`
 	Accounts []struct {
 		Streams []struct {
 			Consumers []jetstream.ConsumerInfo `json:"consumer_detail"`

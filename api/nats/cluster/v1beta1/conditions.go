@@ -228,7 +228,7 @@ const (
 	ReasonSpreadOverZones = "SpreadOverZones"
 	// ReasonQuorumNeedsZone (False) means that the loss of one zone would stop a stream or the meta group.
 	ReasonQuorumNeedsZone = "QuorumNeedsZone"
-	// ReasonZoneUnknown (Unknown) means that the zone or the streams of a server are unknown. Progressing also uses it.
+	// ReasonZoneUnknown (Unknown) means that the zone or the streams of a server are unknown. Ready also uses it.
 	ReasonZoneUnknown = "ZoneUnknown"
 )
 

@@ -76,7 +76,7 @@ const (
 	// AnnotationEncryptionKey is the fingerprint of a Pod's JetStream encryption key. On a PVC, it lists those of the
 	// keys that its data may have. The controller refuses to start a server that lacks one of them.
 	AnnotationEncryptionKey = "cluster.nats.mikluko.io/encryption-key"
-	// AnnotationZone is a server's zone on its ConfigMap, and the zone that a replacement required on a Pod template.
+	// AnnotationZone is a server's zone on its ConfigMap, and the zones that its streams required on a Pod template.
 	AnnotationZone = "cluster.nats.mikluko.io/zone"
 	// AnnotationZoneLabel records spec.zones.nodeLabel on a ConfigMap.
 	AnnotationZoneLabel = "cluster.nats.mikluko.io/zone-label"

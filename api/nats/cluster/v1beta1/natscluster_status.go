@@ -82,7 +82,7 @@ type NatsClusterStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	SpareServer string `json:"spareServer,omitempty"`
-	// spareZone is the zone in which spareServer is created, with spec.zones.
+	// spareZone is the zone for which spareServer is created, with spec.zones.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63

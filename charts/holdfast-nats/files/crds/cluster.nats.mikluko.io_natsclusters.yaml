@@ -4249,7 +4249,7 @@ spec:
                 minLength: 1
                 type: string
               spareZone:
-                description: spareZone is the zone in which spareServer is created,
+                description: spareZone is the zone for which spareServer is created,
                   with spec.zones.
                 maxLength: 63
                 minLength: 1

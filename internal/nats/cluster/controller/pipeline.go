@@ -187,9 +187,14 @@ func (rc *reconciliation) resolve(
 	connections := links.Observe(ctx, rc.env, snap)
 	rc.report.Links = connections
 	spec.Input = render.Input{
-		Cluster: rc.cluster, ControllerNamespace: rc.Namespace, Exporter: rc.Exporter, StoreCheckImage: rc.StoreCheckImage,
-		Expanding: storage.SmallestUndersized(rc.cluster, snap.Known()), AccountsRevision: static.Revision,
-		Zones: located.Of, Callout: static.Callout,
+		Cluster:             rc.cluster,
+		ControllerNamespace: rc.Namespace,
+		Exporter:            rc.Exporter,
+		StoreCheckImage:     rc.StoreCheckImage,
+		Expanding:           storage.SmallestUndersized(rc.cluster, snap.Known()),
+		AccountsRevision:    static.Revision,
+		Zones:               located.Of,
+		AwaitsTags:          !rc.env.DryRun && zones.AwaitsTags(snap), // a preview shows the restart Callout: static.Callout,
 	}
 	if spec.Trust, out = trust.Run(ctx, rc.env, snap); out.Stops() {
 		return spec, out

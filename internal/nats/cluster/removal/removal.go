@@ -334,8 +334,8 @@ func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 	case !v.Settled.Settled:
 		return Plan{Wait: observe.GateSettled.Closed(v.Settled.Message)}
 	}
-	if w := v.underReplicated(); w.Blocks() {
-		return Plan{Wait: step.First(v.checkZones(v.Servers.Names(), v.Servers.Existing().Names()), w)}
+	if w := v.notRestored(); w.Blocks() {
+		return Plan{Wait: w}
 	}
 	return v.finish()
 }

@@ -43,6 +43,18 @@ func (v *view) stranded() wait.Wait {
 		func(name string) bool { return name != v.server.Name }))
 }
 
+// notRestored blocks while a group lacks a replica, unless only the rollout that stops spreading can bring it back.
+func (v *view) notRestored() wait.Wait {
+	short, w := v.underReplicated(), v.checkZones(v.Servers.Names(), v.Servers.Existing().Names())
+	switch {
+	case !short.Blocks() || !w.Blocks():
+		return short
+	case !v.Cluster.Spec.Zones.Spreads():
+		return wait.Wait{}
+	}
+	return w.With(wait.EditSpec("Or set spec.zones.spreadReplicas to false. Each restart then interrupts these streams"))
+}
+
 // provideZone returns the step towards a spare in the server's zone, or w if that would not help. A spare that an
 // earlier replacement left in another zone is removed first.
 func (v *view) provideZone(w wait.Wait) Plan {

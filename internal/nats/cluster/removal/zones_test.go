@@ -12,6 +12,7 @@ import (
 func zoned(zones ...string) change {
 	return func(in *Input) {
 		stream(3, "q-0", "q-1", "q-3")(in)
+		in.Cluster.Spec.Zones.NodeLabel = "rack"
 		for i, server := range in.Servers {
 			facts := in.Settled.Servers[server.Name]
 			facts.Zone, facts.UniqueTag = zones[i], monitorapi.TagZone
@@ -28,7 +29,9 @@ func TestRemovalKeepsTheSpread(t *testing.T) {
 	started := func(in *Input) { in.Cluster.Status.Removals[0].Phase = v1beta1.RemovalEvacuating }
 	spare := func(in *Input) { in.Cluster.Status.SpareServer, in.Surplus = "q-3", nil }
 	two := zoned("a", "b", "a", "b")
+	reverted := func(in *Input) { in.Cluster.Spec.Zones = v1beta1.Zones{} }
 	off := func(in *Input) {
+		reverted(in)
 		for _, server := range in.Servers[:3] {
 			in.Settled.Servers[server.Name] = settled.ServerFacts{}
 		}
@@ -44,7 +47,10 @@ func TestRemovalKeepsTheSpread(t *testing.T) {
 		"lost server":        {given(alone, lost(3)), "q-3 Evacuating", ""},
 		"spare cannot help":  {given(two, replacing), "q-3", "EnoughZones"},
 		"old spare leaves":   {given(shared, requested("q-1")), "q-3 Evacuating", ""},
-		"old spare, started": {given(shared, spare, requested("q-1"), started), "q-1 Requested", ""},
+		"old spare, started": {given(shared, spare, requested("q-1"), started), "q-1 Requested Cordon", ""},
+		"rejoined elsewhere, reverted": {
+			given(two, replacing, phase(v1beta1.RemovalRejoining), stream(3, "q-0", "q-1"), reverted), "q-3", "",
+		},
 		"rejoined elsewhere": {
 			given(two, replacing, phase(v1beta1.RemovalRejoining), stream(3, "q-0", "q-1")), "q-3 Rejoining", "EnoughZones",
 		},

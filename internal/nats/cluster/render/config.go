@@ -114,7 +114,7 @@ func configFor(p plan, ordinal int) config {
 			MaxFileStore:   p.limits.file,
 			SyncInterval:   syncInterval(p.cluster.Spec.JetStream),
 		}
-		if p.cluster.Spec.Zones.Spreads() {
+		if p.spread == SpreadOn {
 			out.JetStream.UniqueTag = monitorapi.TagZone
 		}
 	}

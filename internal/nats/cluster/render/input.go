@@ -38,6 +38,8 @@ type Input struct {
 	Cordoned string
 	// Zones maps server names to their zones, which are not part of the revision.
 	Zones map[string]string
+	// AwaitsTags postpones spreading replicas.
+	AwaitsTags bool
 	// ListenerTLS is like ClientTLS, for the optional listeners by name.
 	ListenerTLS map[string]*Certificate
 	// LeafRemotes are the resolved spec.leafRemotes.

@@ -29,6 +29,8 @@ type plan struct {
 	trust *Trust
 	// leaving is Input.Leaving.
 	leaving []int
+	// spread is the value of AnnotationZoneSpread.
+	spread string
 	// listeners are the enabled optional listeners, and listenerTLS has their certificates by name.
 	listeners   []Listener
 	listenerTLS map[string]*Certificate
@@ -108,7 +110,7 @@ func Render(in Input) (Output, error) {
 		servers[ordinal].Config = p.encode(configs[ordinal])
 		servers[ordinal].ConfigMap = configMap(p, servers[ordinal].Name, servers[ordinal].Config)
 		stamp(&servers[ordinal], revision)
-		recordZone(servers[ordinal].ConfigMap, p.cluster.Spec.Zones, zone)
+		p.recordZone(servers[ordinal].ConfigMap, zone)
 		if server := &servers[ordinal]; server.Name == in.Cordoned {
 			server.ConfigMap, _ = Cordon(server.ConfigMap) // the rendered configuration is valid
 			server.Config = []byte(server.ConfigMap.Data[ConfigKey])
@@ -158,6 +160,7 @@ func planOf(in Input) (plan, error) {
 		limits:              limits.whileExpanding(in),
 		trust:               in.Trust,
 		leaving:             in.Leaving,
+		spread:              in.spread(),
 		listeners:           Listeners(in.Cluster),
 		listenerTLS:         listenerCertificates(in),
 		preloads:            in.Preloads,

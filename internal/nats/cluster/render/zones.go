@@ -1,7 +1,6 @@
 package render
 
 import (
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,6 +10,23 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
+
+// The values of v1beta1.AnnotationZoneSpread.
+const (
+	SpreadOff     = "false"
+	SpreadOn      = "true"
+	spreadPending = "pending"
+)
+
+func (in Input) spread() string {
+	switch {
+	case !in.Cluster.Spec.Zones.Spreads():
+		return SpreadOff
+	case in.AwaitsTags:
+		return spreadPending
+	}
+	return SpreadOn
+}
 
 func (p plan) checkZones() error {
 	switch label := p.cluster.Spec.Zones.NodeLabel; {
@@ -30,13 +46,13 @@ func (p plan) checkZones() error {
 }
 
 // recordZone annotates a server's ConfigMap with its zone, if any, and with the settings that were accepted.
-func recordZone(config *corev1.ConfigMap, spec v1beta1.Zones, zone string) {
+func (p plan) recordZone(config *corev1.ConfigMap, zone string) {
 	if zone != "" {
 		config.Annotations[v1beta1.AnnotationZone] = zone
 	}
-	if spec.NodeLabel != "" {
+	if spec := p.cluster.Spec.Zones; spec.NodeLabel != "" {
 		config.Annotations[v1beta1.AnnotationZoneLabel] = spec.NodeLabel
-		config.Annotations[v1beta1.AnnotationZoneSpread] = strconv.FormatBool(spec.Spreads())
+		config.Annotations[v1beta1.AnnotationZoneSpread] = p.spread
 	}
 }
 

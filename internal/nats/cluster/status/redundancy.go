@@ -1,6 +1,7 @@
 package status
 
 import (
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -9,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/zones"
 )
 
 // colocation returns the ReplicasColocated condition if it applies. Any two JetStream servers share data: both are in
@@ -25,6 +27,19 @@ func colocation(r Report, servers observe.Servers) []metav1.Condition {
 	return []metav1.Condition{
 		condition(v1beta1.ConditionReplicasColocated, metav1.ConditionTrue, v1beta1.ReasonSharedNode, warning),
 	}
+}
+
+// withZones keeps a cluster from becoming Ready while NATS places no stream on some of its servers.
+func withZones(ready metav1.Condition, r Report) metav1.Condition {
+	untagged := lists.Filter(planned(r), func(name string) bool {
+		return r.snapshot().Reports(name) && r.Settled.Servers[name].Zone == ""
+	})
+	if ready.Status != metav1.ConditionTrue || len(untagged) == 0 || !zones.Enforced(r.Settled) ||
+		meta.IsStatusConditionTrue(r.Cluster.Status.Conditions, ready.Type) {
+		return ready
+	}
+	return condition(ready.Type, metav1.ConditionFalse, v1beta1.ReasonZoneUnknown,
+		"Streams cannot be placed on a server until it has its zone: "+msgfmt.Names(untagged))
 }
 
 // The limits of status.notZoneRedundant.

@@ -121,7 +121,8 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	next.Waits = publish(r, next, now)
 	progress := progressing(r, next.Waits, now)
 	next.NoQuorumSince = noQuorumSince(r, next, now)
-	wanted := append([]metav1.Condition{withQuorum(ready(r, next), r, next, now), settledCondition(r), progress},
+	available := withZones(withQuorum(ready(r, next), r, next, now), r)
+	wanted := append([]metav1.Condition{available, settledCondition(r), progress},
 		kstatusConditions(progress, next.Waits)...)
 	wanted = append(wanted, optionalStatus(r, &next)...)
 	wanted = append(wanted, zoneStatus(r, &next)...)

@@ -2,6 +2,7 @@ package zones
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -10,20 +11,19 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
-	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// Schedule makes the rendered Pods prefer separate zones, and confines those of a replacement to the zone that needs
-// them. Neither is worth a restart: a server keeps what it has, and gets the preference with its next version.
+// Schedule makes the rendered Pods prefer separate zones, and confines a new server to the zones that need it. Neither
+// is worth a restart, so an existing server keeps what it has.
 func Schedule(out render.Output, snap observe.Snapshot) {
 	cluster, label := snap.Cluster.Name, snap.Cluster.Spec.Zones.NodeLabel
 	for _, wanted := range out.Servers {
 		server, template := snap.Known().Get(wanted.Name), &wanted.StatefulSet.Spec.Template
 		live := templateOf(server)
 		spread := []corev1.TopologySpreadConstraint{render.PreferZones(cluster, cmp.Or(label, corev1.LabelTopologyZone))}
-		if live != nil && (server.StatefulSet == nil || server.ImageTag() == snap.Cluster.Spec.Version) {
+		if live != nil && !restarts(server, wanted) {
 			spread = lists.Filter(live.Spec.TopologySpreadConstraints, func(c corev1.TopologySpreadConstraint) bool {
 				return equality.Semantic.DeepEqual(c, render.PreferZones(cluster, c.TopologyKey))
 			})
@@ -31,11 +31,16 @@ func Schedule(out render.Output, snap observe.Snapshot) {
 		if len(template.Spec.TopologySpreadConstraints) == 0 {
 			template.Spec.TopologySpreadConstraints = spread
 		}
-		if zone := confinement(snap, server); label != "" && zone != "" {
-			template.Annotations[v1beta1.AnnotationZone] = zone
-			template.Spec.NodeSelector = podspec.Overlay(map[string]string{label: zone}, template.Spec.NodeSelector)
+		if required := confinement(snap, server); required != nil {
+			confine(template, required)
 		}
 	}
+}
+
+// restarts reports whether the server is about to get another version, or to begin spreading replicas.
+func restarts(server observe.Server, wanted render.Server) bool {
+	begins := server.ConfigMap != nil && !spreads(server) && spreads(observe.Server{ConfigMap: wanted.ConfigMap})
+	return server.StatefulSet != nil && (begins || server.ImageTag() != observe.ImageTag(wanted.StatefulSet))
 }
 
 // templateOf returns what the server was created with, or nil for a new one.
@@ -49,36 +54,67 @@ func templateOf(server observe.Server) *corev1.PodTemplateSpec {
 	return nil
 }
 
-// confinement returns the zone in which the server must run, or "". After the replacement, it ends if it keeps the Pod
-// from being scheduled.
-func confinement(snap observe.Snapshot, server observe.Server) string {
-	cluster, live := snap.Cluster, templateOf(server)
-	switch {
-	case live != nil && (server.Pod == nil || !pods.Unschedulable(server.Pod)):
-		if zone := live.Annotations[v1beta1.AnnotationZone]; zone == live.Spec.NodeSelector[cluster.Spec.Zones.NodeLabel] {
-			return zone
-		}
-	case server.Name == render.SpareName(cluster):
-		return cluster.Status.SpareZone
-	case server.Name == snap.InPhase(v1beta1.RemovalRejoining):
+// confinement returns the requirements for the server's Node. They are set for a server without a volume, and are
+// reconsidered only if its Pod cannot be scheduled.
+func confinement(snap observe.Snapshot, server observe.Server) (required []corev1.NodeSelectorRequirement) {
+	live := templateOf(server)
+	if live != nil {
+		_ = json.Unmarshal([]byte(live.Annotations[v1beta1.AnnotationZone]), &required) // most servers have none
+	}
+	if live == nil && server.PVC == nil || required != nil && server.Pod != nil && pods.Unschedulable(server.Pod) {
 		return vacancy(snap, server.Name)
 	}
-	return ""
+	return required
 }
 
-// vacancy returns the zone in which a replaced server must take over from a spare or surplus one, or "".
-func vacancy(snap observe.Snapshot, replaced string) (zone string) {
-	var staying []string
-	for _, server := range snap.Known().Existing() { // sorted by ordinal
-		switch in := recorded(server, v1beta1.AnnotationZone); {
-		case server.Name == replaced || in == "":
-		case server.Ordinal < int(snap.Cluster.Spec.Replicas):
-			staying = append(staying, in)
-		case !slices.Contains(staying, in):
-			return in
-		case in == observe.LastSeen(snap.Cluster, replaced).Zone:
-			zone = in
+// vacancy returns the zones in which the streams need the named server, or nil if the other servers are enough.
+func vacancy(snap observe.Snapshot, name string) []corev1.NodeSelectorRequirement {
+	spec, staying := snap.Cluster.Spec.Zones, zonesBeside(snap, name)
+	fits := func(added ...string) bool {
+		return len(Misfits(snap.Settled, snap.Known().Names(), slices.Concat(staying, added), spec.Spreads())) == 0
+	}
+	unknown := spec.Spreads() && !snap.Settled.Known && !snap.NeverReady()
+	if spec.NodeLabel == "" || len(staying) == 0 || fits() && !unknown {
+		return nil
+	}
+	seen := lists.Map(snap.Cluster.Status.Servers, func(server v1beta1.ServerStatus) string { return server.Zone })
+	if named := lists.Filter(seen, func(zone string) bool { return fits(zone) }); len(named) > 0 && !fits("any other") {
+		return []corev1.NodeSelectorRequirement{
+			{Key: spec.NodeLabel, Operator: corev1.NodeSelectorOpIn, Values: lists.Unique(named)},
 		}
 	}
-	return zone
+	full := lists.Filter(staying, func(zone string) bool { return unknown || !fits(zone) })
+	return []corev1.NodeSelectorRequirement{
+		{Key: spec.NodeLabel, Operator: corev1.NodeSelectorOpExists},
+		{Key: spec.NodeLabel, Operator: corev1.NodeSelectorOpNotIn, Values: lists.Unique(append(full, ""))},
+	}
+}
+
+// zonesBeside returns the known zone of each other server that stays. That excludes the one that a spare stands in for.
+func zonesBeside(snap observe.Snapshot, name string) (zones []string) {
+	for _, server := range snap.Known() {
+		zone := recorded(server, v1beta1.AnnotationZone)
+		if zone != "" && server.Name != name && server.Ordinal < int(snap.Cluster.Spec.Replicas) {
+			zones = append(zones, zone)
+		}
+	}
+	if i := slices.Index(zones, snap.Cluster.Status.SpareZone); i >= 0 && name == render.SpareName(snap.Cluster) {
+		return slices.Delete(zones, i, i+1)
+	}
+	return zones
+}
+
+// confine adds the requirements to each term of the node affinity, and records them.
+func confine(template *corev1.PodTemplateSpec, required []corev1.NodeSelectorRequirement) {
+	text, _ := json.Marshal(required) // they have only strings
+	template.Annotations[v1beta1.AnnotationZone] = string(text)
+	affinity := cmp.Or(template.Spec.Affinity, &corev1.Affinity{})
+	nodes := cmp.Or(affinity.NodeAffinity, &corev1.NodeAffinity{})
+	selector := cmp.Or(nodes.RequiredDuringSchedulingIgnoredDuringExecution,
+		&corev1.NodeSelector{NodeSelectorTerms: make([]corev1.NodeSelectorTerm, 1)})
+	for i, term := range selector.NodeSelectorTerms {
+		selector.NodeSelectorTerms[i].MatchExpressions = slices.Concat(term.MatchExpressions, required)
+	}
+	template.Spec.Affinity, affinity.NodeAffinity = affinity, nodes
+	nodes.RequiredDuringSchedulingIgnoredDuringExecution = selector
 }

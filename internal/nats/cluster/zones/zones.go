@@ -44,7 +44,7 @@ type Result struct {
 // Read returns the zones. After spec.zones is removed, servers keep theirs until no possible meta leader needs them.
 func Read(ctx context.Context, live client.Reader, snap observe.Snapshot) Result {
 	label, servers := snap.Cluster.Spec.Zones.NodeLabel, snap.Known()
-	if label == "" && !Enforced(snap.Settled) {
+	if label == "" && !Enforced(snap.Settled) && !slices.ContainsFunc(servers, spreads) {
 		return Result{}
 	}
 	found, waits := make([]string, len(servers)), make([]wait.Wait, len(servers))
@@ -75,6 +75,18 @@ func recorded(server observe.Server, annotation string) string {
 	return ptr.Deref(server.ConfigMap, corev1.ConfigMap{}).Annotations[annotation]
 }
 
+func spreads(server observe.Server) bool {
+	return recorded(server, v1beta1.AnnotationZoneSpread) == render.SpreadOn
+}
+
+// AwaitsTags reports whether it is too early to spread replicas, because NATS would exclude a running server.
+func AwaitsTags(snap observe.Snapshot) bool {
+	return !snap.NeverReady() && !Enforced(snap.Settled) && !slices.ContainsFunc(snap.Known(), spreads) &&
+		slices.ContainsFunc(snap.Known().Existing(), func(server observe.Server) bool {
+			return server.Ordinal < render.Size(snap.Cluster) && snap.Settled.Servers[server.Name].Zone == ""
+		})
+}
+
 // Enforced reports whether a server would spread replicas if it were the meta leader.
 func Enforced(verdict settled.Verdict) bool {
 	for _, process := range verdict.Servers {
@@ -91,7 +103,7 @@ func (r Result) Check(snap observe.Snapshot) wait.Wait {
 	spec := snap.Cluster.Spec.Zones
 	if spec.NodeLabel == "" || snap.NeverReady() || slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
 		return recorded(s, v1beta1.AnnotationZoneLabel) == spec.NodeLabel &&
-			(!spec.Spreads() || recorded(s, v1beta1.AnnotationZoneSpread) == "true")
+			(!spec.Spreads() || recorded(s, v1beta1.AnnotationZoneSpread) != render.SpreadOff)
 	}) {
 		return wait.Wait{}
 	}

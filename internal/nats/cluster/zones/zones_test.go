@@ -57,7 +57,7 @@ func cluster(t *testing.T, zones string) observe.Snapshot {
 		Version: "2.15.2", Replicas: 3, JetStream: &v1beta1.JetStream{}, Zones: v1beta1.Zones{NodeLabel: "rack"},
 		Exporter: v1beta1.Exporter{Enabled: new(false)},
 	}}
-	c.Name, c.Namespace = "q", "ns"
+	c.Name, c.Namespace, c.Status.ObservedGeneration = "q", "ns", 1
 	var servers observe.Servers
 	for i, zone := range zones {
 		server := observe.Server{Name: fmt.Sprint("q-", i), Ordinal: i}
@@ -104,23 +104,62 @@ func TestZonePreferenceRestartsNoServer(t *testing.T) {
 	}
 }
 
-func TestReplacedServerFillsTheVacantZone(t *testing.T) {
-	for zones, want := range map[string]string{"-bc": "", "-bca": "a", "-abc": "c", "-aba": "a", "-abb": ""} {
-		snap := cluster(t, zones)
+func withStream(snap observe.Snapshot, replicas int, tags ...string) observe.Snapshot {
+	snap.Settled = settled.Verdict{Known: true, Servers: map[string]settled.ServerFacts{
+		"q-1": {Streams: []settled.StoredStream{{Replicas: replicas, ZoneTags: tags}}},
+	}}
+	return snap
+}
+
+func TestNewServerFillsTheVacantZone(t *testing.T) {
+	tagged := cluster(t, "-aba")
+	tagged.Cluster.Spec.Zones.SpreadReplicas = new(false)
+	for name, tc := range map[string]struct {
+		snap observe.Snapshot
+		want string
+	}{
+		"lost":            {withStream(cluster(t, "-bc"), 3), "NotIn[ b c]"},
+		"beside a spare":  {withStream(cluster(t, "-bca"), 3), "NotIn[ b c]"},
+		"unknown streams": {cluster(t, "-bc"), "NotIn[ b c]"},
+		"enough zones":    {withStream(cluster(t, "-bc"), 2), ""},
+		"only tags":       {withStream(tagged, 3), ""},
+		"placement tag":   {withStream(cluster(t, "-aba"), 2, "zone:a"), "In[a]"},
+	} {
+		snap := tc.snap
 		expect := func(when, want string) {
-			snap.Known()[0].StatefulSet = scheduled(t, snap)
-			if got := snap.Known()[0].StatefulSet.Spec.Template.Spec.NodeSelector["rack"]; got != want {
-				t.Errorf("%s, %s: zone %q, want %q", zones, when, got, want)
+			set, got := scheduled(t, snap), ""
+			if nodes := set.Spec.Template.Spec.Affinity.NodeAffinity; nodes != nil {
+				for _, last := range nodes.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0].MatchExpressions {
+					got = fmt.Sprint(last.Operator, last.Values)
+				}
+			}
+			if snap.Known()[0].StatefulSet = set; got != want {
+				t.Errorf("%s, %s: got %q, want %q", name, when, got, want)
 			}
 		}
-		snap.Cluster.Status.Servers = []v1beta1.ServerStatus{{Name: "q-0", Zone: "a"}}
-		snap.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "q-0", Phase: v1beta1.RemovalRejoining}}
-		expect("rejoining", want)
-		snap.Cluster.Status.Removals = nil
-		expect("afterwards", want)
+		snap.Cluster.Status.Servers = []v1beta1.ServerStatus{{Zone: "a"}, {Zone: "b"}}
+		expect("created", tc.want)
+		snap.Cluster.Spec.Zones = v1beta1.Zones{}
+		expect("turned off", tc.want)
 		snap.Known()[0].Pod = &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{
 			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable},
 		}}}
 		expect("unschedulable", "")
+	}
+}
+
+func TestSpareAvoidsTheZonesThatStay(t *testing.T) {
+	snap := withStream(cluster(t, "abc"), 3)
+	snap.Cluster.Status.SpareZone = "c"
+	if got := fmt.Sprint(vacancy(snap, "q-3")); !strings.Contains(got, "NotIn [ a b]") {
+		t.Error(got)
+	}
+}
+
+func TestTagsOutlastTheSpreadWithoutAnObservation(t *testing.T) {
+	snap := cluster(t, "abc")
+	snap.Cluster.Spec.Zones = v1beta1.Zones{}
+	if got := Read(t.Context(), nil, snap).Of; got["q-0"] != "a" {
+		t.Error(got)
 	}
 }
