@@ -17,6 +17,10 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/streams"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/testca"
 )
@@ -101,6 +105,27 @@ func TestConnectionLogsInWithClientCertificate(t *testing.T) {
 	f.await(connection, "Ready=False/ConnectFailed")
 	f.edit(connection, "tls: {clientCertificate: {secretName: login}}", "Ready=True/Connected")
 	f.createSynced("Stream", "s", "")
+
+	// Each new content of the Secret is presented.
+	from, to := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+	stranger, err := testca.New("stranger", from, to)
+	f.Must(err)
+	refused, err := stranger.Issue(from, to, "localhost")
+	f.Must(err)
+	refused["ca.crt"] = files["ca.crt"]
+	f.setSecret("login", refused)
+	f.await(connection, "Ready=False/ConnectFailed")
+	f.setSecret("login", files)
+	f.await(connection, "Ready=True/Connected")
+
+	// A backup logs in with the same settings.
+	typed := &natsv1beta1.NatsConnection{}
+	f.Must(f.Client.Get(t.Context(), f.Key("demo"), typed))
+	settings, err := connect.Resolve(t.Context(), f.Client, typed)
+	f.Must(err)
+	agent, err := streams.Dial(t.Context(), task.Connection{Settings: settings})
+	f.Must(err)
+	agent.Close()
 }
 
 // The sample connects to a hub with a password and a TLS-first handshake, and manages a stream on a leaf node.
