@@ -4,6 +4,7 @@ package natscluster
 
 import (
 	"crypto/tls"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -107,6 +108,8 @@ func TestClientCertificatesAreReloaded(t *testing.T) {
 	l.Expect(l.admits("tls", l.presenting(nil, ""), user)).To(gomega.BeFalse())
 	l.Expect(l.admits("tls", l.presenting(l.servers, "a"), user)).To(gomega.BeFalse())
 
+	l.checkBlocked("demo", v1beta1.ReasonUnsupportedSpec, []string{"bypass"}, inline(`{"allow_non_tls": true}`))
+
 	next := newAuthority(t)
 	for _, renew := range []func(){
 		func() { l.delete(env.Get(l.lab, "demo-controller-tls", &corev1.Secret{})) },
@@ -199,7 +202,7 @@ func TestUsersAreIdentifiedByCertificate(t *testing.T) {
 	l.Eventually(l.leavesOfDemo).Should(gomega.HaveLen(1))
 
 	connected := l.mustLogin(nats.Secure(app))
-	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth.Users = s.StaticAuth.Users[:1] })
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth.Users = slices.Delete(s.StaticAuth.Users, 1, 2) })
 	l.untilSteady("demo")
 	expect(false, app)
 	l.Eventually(connected.IsClosed).Should(gomega.BeTrue())
@@ -207,7 +210,10 @@ func TestUsersAreIdentifiedByCertificate(t *testing.T) {
 	l.Expect(l.stops(from)).To(gomega.HaveLen(1))
 
 	l.change("demo", onEveryListener(v1beta1.ClientAuth{}))
-	l.untilSteady("demo")
+	l.until("demo", "restarted, with an unused user", func(c *v1beta1.NatsCluster) bool {
+		return c.Status.Rollout == nil && strings.Contains(conditionsOf(c), "Users with a certificate cannot log in")
+	})
+	l.Expect(l.admits("tls", app, nats.UserInfo("CN=other", ""))).To(gomega.BeFalse())
 	expect(true, l.presenting(nil, ""))
 }
 

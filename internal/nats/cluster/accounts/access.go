@@ -4,13 +4,15 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // gateAccessible waits for a spec that does not lock every user out of an account as a side effect.
@@ -27,57 +29,108 @@ func typesOf(user v1beta1.StaticUser) []v1beta1.ConnectionType {
 	switch {
 	case len(user.ConnectionTypes) > 0:
 		return user.ConnectionTypes
-	case user.Anonymous != nil && *user.Anonymous:
+	case ptr.Deref(user.Anonymous, false):
 		return []v1beta1.ConnectionType{"STANDARD", "WEBSOCKET", "MQTT", "MQTT_WS"}
 	}
 	return slices.Sorted(maps.Keys(render.ListenerOf))
 }
 
-// access maps each account to its users that a listener accepts.
-type access map[string][]string
-
-// accessOf ignores the users' Secrets, because deleting one is a revocation.
-func accessOf(spec v1beta1.NatsClusterSpec) access {
-	found, listeners, mapped := access{}, render.ClientAuths(spec), render.MappedTypes(spec)
-	for _, account := range withGlobal(spec.StaticAuth) {
-		for _, user := range account.Users {
-			if slices.ContainsFunc(typesOf(user), func(kind v1beta1.ConnectionType) bool {
-				_, enabled := listeners[render.ListenerOf[kind]]
-				return enabled && (user.NKeySecretRef.Name != "" || slices.Contains(mapped, kind) == (user.Certificate != ""))
-			}) {
-				found[string(account.Name)] = append(found[string(account.Name)], user.Name)
-			}
-		}
+// accepted reports whether the user can connect as kind to a server that maps certificates for the given types.
+func accepted(user v1beta1.StaticUser, kind v1beta1.ConnectionType, mapped []v1beta1.ConnectionType) bool {
+	fits := user.PasswordSecretRef.Name != "" || ptr.Deref(user.Anonymous, false)
+	if slices.Contains(mapped, kind) {
+		fits = user.Certificate != ""
 	}
-	return found
+	return (fits || user.NKeySecretRef.Name != "") && slices.Contains(typesOf(user), kind)
 }
 
-// checkAccess blocks an edit after which no user can log in to an account, unless it removes the users that could.
-// record is the value of keyAccess, and inUse is true if a server mounts the file.
+// checkAccess blocks an edit that locks clients out as a side effect. record is the value of keyApplied, and inUse is
+// true if a server mounts the file.
 func checkAccess(snap observe.Snapshot, f file, record []byte, inUse bool) wait.Wait {
 	if len(snap.Known().Existing()) == 0 || snap.NeverReady() || f.hasToken() {
 		return wait.Wait{}
 	}
-	previous, next := access{}, accessOf(f.spec)
 	if !inUse {
-		if f.spec.StaticAuth.AuthCallout.User == "" {
-			delete(next, render.StaticSystemAccount(f.spec))
-		}
-		return gateAccessible.If(len(next) == 0, "spec.staticAuth would lock out every client, because no user outside "+
-			"the system account could log in").With(wait.EditSpec("To keep admitting clients without credentials, add " +
-			"{name: anonymous, anonymous: true} to spec.staticAuth.users"))
+		return checkFirstUsers(f.spec)
 	}
-	_ = json.Unmarshal(record, &previous) // empty if the Secret is new
-	for _, account := range withGlobal(f.spec.StaticAuth) {
-		for _, user := range account.Users {
-			if name := string(account.Name); len(next[name]) == 0 && slices.Contains(previous[name], user.Name) {
-				return gateAccessible.Closedf("No user could log in to account %s, because no listener would accept user %s",
-					name, user.Name).With(wait.EditSpec("Add a user that fits the listeners. One with tls.clientAuth.mapUsers " +
-					"accepts only certificates and NKeys. Or remove the account's users"))
+	var applied v1beta1.StaticAuth
+	_ = json.Unmarshal(record, &applied) // empty if the Secret is new
+	previous := usersByName(&applied)
+	for _, server := range snap.Known().Existing() {
+		if server.ConfigMap == nil {
+			continue
+		}
+		for _, account := range withGlobal(f.spec.StaticAuth) {
+			if w := checkAccount(f.spec, account, previous, render.MappedTypesIn(server.ConfigMap)); w.Blocks() {
+				return w
 			}
 		}
 	}
 	return wait.Wait{}
+}
+
+// checkFirstUsers blocks adding spec.staticAuth without a way in for the present clients.
+func checkFirstUsers(spec v1beta1.NatsClusterSpec) wait.Wait {
+	mapped := render.MappedTypes(spec)
+	for _, account := range withGlobal(spec.StaticAuth) {
+		for _, user := range account.Users {
+			serves := string(account.Name) != render.StaticSystemAccount(spec) || user.Name == spec.StaticAuth.AuthCallout.User
+			if serves && slices.ContainsFunc(expectedTypes(spec, user), func(kind v1beta1.ConnectionType) bool {
+				return accepted(user, kind, mapped)
+			}) {
+				return wait.Wait{}
+			}
+		}
+	}
+	return gateAccessible.Closed("spec.staticAuth would lock out every client, because no user outside the system " +
+		"account could log in").With(wait.EditSpec("Add a user for them. For clients without credentials, add " +
+		"{name: anonymous, anonymous: true} to spec.staticAuth.users"))
+}
+
+// expectedTypes returns how the user is assumed to connect: as it states, or else to the client port.
+func expectedTypes(spec v1beta1.NatsClusterSpec, user v1beta1.StaticUser) []v1beta1.ConnectionType {
+	if len(user.ConnectionTypes) == 0 {
+		return []v1beta1.ConnectionType{"STANDARD"}
+	}
+	return lists.Filter(user.ConnectionTypes, func(kind v1beta1.ConnectionType) bool {
+		_, enabled := render.ClientAuths(spec)[render.ListenerOf[kind]]
+		return enabled
+	})
+}
+
+// checkAccount blocks if a user that stays in the spec loses a listener, and no other user of its account takes over.
+// Users are reloaded at once, so they must fit both the types that a server maps now and those after its restart.
+func checkAccount(
+	spec v1beta1.NatsClusterSpec, account v1beta1.StaticAccount, previous map[string]v1beta1.StaticUser,
+	running []v1beta1.ConnectionType,
+) wait.Wait {
+	planned := render.MappedTypes(spec)
+	for _, user := range account.Users {
+		others := account.Users
+		if user.Name == spec.StaticAuth.AuthCallout.User {
+			others = []v1beta1.StaticUser{user}
+		}
+		for _, kind := range expectedTypes(spec, user) {
+			open := func(mapped []v1beta1.ConnectionType) bool {
+				return slices.ContainsFunc(others, func(u v1beta1.StaticUser) bool { return accepted(u, kind, mapped) })
+			}
+			if accepted(previous[user.Name], kind, running) && (!open(running) || !open(planned)) {
+				return gateAccessible.Closedf("The %s port would refuse user %s of account %s, and no other user replaces it",
+					render.ListenerOf[kind], user.Name, account.Name).With(wait.EditSpec(
+					"While tls.clientAuth.mapUsers changes, keep its login and add a second user with the new one, or use an " +
+						"NKey, as a callout service must. If it does not use that port, set its connectionTypes or remove it"))
+			}
+		}
+	}
+	return wait.Wait{}
+}
+
+func usersByName(auth *v1beta1.StaticAuth) map[string]v1beta1.StaticUser {
+	found := map[string]v1beta1.StaticUser{}
+	for _, user := range render.StaticUsers(auth) {
+		found[user.Name] = user
+	}
+	return found
 }
 
 // A variable is written as a reference to the setting with that name.
@@ -101,12 +154,17 @@ func declareVariables(metadata object) []byte {
 	return appendSettings(nil, defaults)
 }
 
-// needsVariables reports whether the file uses them, or a server's nats.conf sets one now or will.
-func (f file) needsVariables(servers observe.Servers) bool {
-	return len(render.MappedTypes(f.spec)) > 0 || hasCertificateUser(f.spec) ||
-		slices.ContainsFunc(servers, func(s observe.Server) bool {
-			return s.ConfigMap != nil && strings.Contains(s.ConfigMap.Data[render.ConfigKey], render.MappedVariable)
-		})
+// mapsUsers reports whether a server's nats.conf maps certificates now or will.
+func (f file) mapsUsers(servers observe.Servers) bool {
+	return len(render.MappedTypes(f.spec)) > 0 || slices.ContainsFunc(servers, func(s observe.Server) bool {
+		return s.ConfigMap != nil && len(render.MappedTypesIn(s.ConfigMap)) > 0
+	})
+}
+
+// unusedCertificates reports users that no server accepts. They block nothing, since they can outlast mapUsers.
+func (f file) unusedCertificates(servers observe.Servers) wait.Wait {
+	return step.GateSupported.If(hasCertificateUser(f.spec) && !f.mapsUsers(servers), "Users with a certificate cannot "+
+		"log in").With(wait.EditSpec("Set tls.clientAuth.mapUsers on a listener, or remove them"))
 }
 
 func hasCertificateUser(spec v1beta1.NatsClusterSpec) bool {

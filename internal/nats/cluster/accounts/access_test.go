@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 const (
@@ -15,29 +18,42 @@ const (
 )
 
 func TestCheckAccess(t *testing.T) {
-	const one, both = `users: [` + byPassword + `]`, `users: [` + byPassword + `, ` + byCertificate + `]`
+	const (
+		one, both = `users: [` + byPassword + `]`, `users: [` + byPassword + `, ` + byCertificate + `]`
+		certified = `users: [{name: u, certificate: CN=u}]`
+		device    = `users: [{name: u, passwordSecretRef: {name: s, key: u}, connectionTypes: [MQTT]}]`
+		callout   = both + `, authCallout: {user: u}`
+	)
 	for name, c := range map[string]struct {
 		before, after string
-		mapUsers      bool
+		maps, willMap bool
 		want          string
 	}{
-		"first user":               {"", one, false, ""},
-		"first token":              {"", `tokenSecretRef: {name: s, key: u}`, false, ""},
-		"only a system user":       {"", onlySystem, false, "every client"},
-		"last user removed":        {one, onlySystem, false, ""},
-		"passwords stop working":   {one, one, true, "user u"},
-		"a certificate takes over": {one, both, true, ""},
-		"NKeys keep working":       {onlySystem, onlySystem, true, ""},
-		"no listener for the user": {one, `users: [{name: u, connectionTypes: [MQTT]}]`, false, "user u"},
-		"last usable user removed": {both, `users: [` + byCertificate + `]`, false, ""},
+		"first user":                     {"", one, false, false, ""},
+		"first user cannot log in":       {"", one, false, true, "every client"},
+		"first token":                    {"", `tokenSecretRef: {name: s, key: u}`, false, false, ""},
+		"only a system user":             {"", onlySystem, false, false, "every client"},
+		"last user removed":              {one, onlySystem, false, false, ""},
+		"passwords stop working":         {one, one, false, true, "user u"},
+		"certificate before the restart": {one, certified, false, true, "user u"},
+		"certificate after the restart":  {one, certified, true, true, ""},
+		"password before the restart":    {certified, one, true, false, "user u"},
+		"a certificate takes over":       {one, both, false, true, ""},
+		"reverted":                       {both, one, true, false, ""},
+		"a password takes over":          {both, both, true, false, ""},
+		"NKeys keep working":             {onlySystem, onlySystem, false, true, ""},
+		"restricted on purpose":          {one, device, false, true, ""},
+		"last usable user removed":       {both, one, true, true, ""},
+		"callout service":                {callout, callout, false, true, "user u"},
 	} {
 		_, snap := running(t, "", "")
-		var record []byte
-		if c.before != "" {
-			record, _ = json.Marshal(accessOf(specOf(t, c.before)))
+		if snap.Known()[0].ConfigMap = new(corev1.ConfigMap); c.maps {
+			snap.Known()[0].ConfigMap.Data = map[string]string{render.ConfigKey: `{"mapUsers_STANDARD": "STANDARD"}`}
 		}
+		record, _ := json.Marshal(specOf(t, c.before).StaticAuth)
 		f := file{spec: specOf(t, c.after)}
-		f.spec.TLS = &v1beta1.ListenerTLS{ClientAuth: v1beta1.ClientAuth{MapUsers: &c.mapUsers}}
+		f.spec.TLS = &v1beta1.ListenerTLS{ClientAuth: v1beta1.ClientAuth{MapUsers: &c.willMap}}
+		f.spec.Leafnodes = &v1beta1.AdvertisedListener{} // it accepts passwords, but no applications
 		expect(t, name, checkAccess(snap, f, record, c.before != "").Cause, c.want)
 	}
 }
@@ -45,11 +61,12 @@ func TestCheckAccess(t *testing.T) {
 func TestBlockedEditStillRemovesUsers(t *testing.T) {
 	inA := func(users string) string { return `accounts: [{name: A, users: [` + users + `]}]` }
 	for wanted, want := range map[string]string{
-		inA(byPassword + "," + byCertificate): `"s" "CN=c"`,
-		inA(byPassword):                       `"s" ""`,
-		inA(byCertificate):                    `"" "CN=c"`,
-		inA(`{name: c, certificate: CN=d}`):   `"" ""`,
-		`accounts: [{name: B}]`:               `"s" "CN=c"`,
+		inA(byPassword + "," + byCertificate):           `"s" "CN=c"`,
+		inA(byPassword):                                 `"s" ""`,
+		inA(byCertificate):                              `"" "CN=c"`,
+		inA(`{name: c, certificate: CN=d}`):             `"" "CN=d"`,
+		inA(byPassword + `, {name: c, certificate: u}`): `"s" ""`,
+		`accounts: [{name: B}]`:                         `"s" "CN=c"`,
 	} {
 		applied := specOf(t, inA(byPassword+","+byCertificate)).StaticAuth
 		useSecretsOf(specOf(t, wanted).StaticAuth, applied)
@@ -60,7 +77,6 @@ func TestBlockedEditStillRemovesUsers(t *testing.T) {
 
 func TestValidateCertificateUsers(t *testing.T) {
 	spec := specOf(t, `users: [`+byPassword+`, {name: c, certificate: u}]`)
-	expect(t, "no listener", fmt.Sprint(validate(spec)), "mapUsers")
-	spec.TLS = &v1beta1.ListenerTLS{ClientAuth: v1beta1.ClientAuth{MapUsers: new(true)}}
+	expect(t, "no listener", file{spec: spec}.unusedCertificates(nil).Cause, "cannot log in")
 	expect(t, "same login", fmt.Sprint(validate(spec)), "both log in as u")
 }

@@ -54,8 +54,6 @@ const (
 	keyLeaves = "leaves.json"
 	// keyApplied holds the spec.staticAuth that the file was written from.
 	keyApplied = "applied.json"
-	// keyAccess holds a value of type access, for the last spec that was not blocked.
-	keyAccess = "access.json"
 )
 
 var (
@@ -152,7 +150,7 @@ func (r *Result) writeCredentials(ctx context.Context, env step.Env, snap observ
 	if err != nil || f.hasToken() && f.logins.token == "" {
 		return err
 	}
-	r.Revision, f.access = string(live.Data[keyRevision]), live.Data[keyAccess]
+	r.Revision = string(live.Data[keyRevision])
 	return r.write(ctx, env, snap, f, live)
 }
 
@@ -160,7 +158,7 @@ func update(
 	ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret,
 ) (Result, outcome.Outcome) {
 	inUse := slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts)
-	result := Result{Revision: string(live.Data[keyRevision])}
+	result := Result{Revision: string(live.Data[keyRevision]), Problem: f.unusedCertificates(snap.Known())}
 	if missing := msgfmt.Reasons(f.logins.problems); missing != "" {
 		result.Problem = gateSecrets.Closed(missing).With(wait.Do("Correct the Secret or spec.staticAuth"))
 		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated, and
@@ -175,10 +173,9 @@ func update(
 	if blocker.Blocks() && (!inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())) {
 		return keepApplied(ctx, env, snap), step.Block(blocker)
 	}
-	if lockout := checkAccess(snap, f, live.Data[keyAccess], inUse); lockout.Blocks() {
+	if lockout := checkAccess(snap, f, live.Data[keyApplied], inUse); lockout.Blocks() {
 		return keepApplied(ctx, env, snap), step.Block(lockout)
 	}
-	f.access, _ = json.Marshal(accessOf(f.spec)) // only strings
 	f.spec.StaticAuth = deferLimits(snap, live.Data[keyJetStream])
 	if err := result.write(ctx, env, snap, f, live); err != nil {
 		return result, step.Fail(snap.Cluster, err)
@@ -189,7 +186,7 @@ func update(
 // write updates the Secret if it differs, and brings the servers up to date with it.
 func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
 	f.remoteAccounts, snap.Settled.Servers = remoteAccounts(snap.Known()), env.NATS.Processes(ctx, snap)
-	f.variables = f.needsVariables(snap.Known())
+	f.variables = hasCertificateUser(f.spec) || f.mapsUsers(snap.Known())
 	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
 		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(resetMappings))
 	var recorded leaves
@@ -204,7 +201,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	applied, _ := json.Marshal(f.spec.StaticAuth) // it was decoded from JSON
 	secret := render.Secret(snap.Cluster, render.AccountsSecretName(snap.Cluster.Name), map[string][]byte{
 		keyRevision:  []byte(r.Revision),
-		keyJetStream: f.jetStream(), keyLeaves: record, keyApplied: applied, keyAccess: append([]byte{}, f.access...),
+		keyJetStream: f.jetStream(), keyLeaves: record, keyApplied: applied,
 	})
 	maps.Copy(secret.Data, f.variants(r.Revision, snap.Known()))
 	if r.Callout = f.wantedCallout(); !env.DryRun && differs(live.Data, secret.Data) {

@@ -38,8 +38,6 @@ type file struct {
 	remoteAccounts []string
 	// variables declares render.MappedVariable.
 	variables bool
-	// access is the value of keyAccess.
-	access []byte
 	// mapsGlobal writes resetMappings.
 	mapsGlobal bool
 	// callout is set by variants.

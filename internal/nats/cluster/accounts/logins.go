@@ -31,33 +31,38 @@ func useSecretsOf(wanted, applied *v1beta1.StaticAuth) {
 	if applied.TokenSecretRef.Name != "" && wanted.TokenSecretRef.Name != "" {
 		applied.TokenSecretRef = wanted.TokenSecretRef
 	}
-	byName := map[string]v1beta1.StaticUser{}
-	for _, user := range render.StaticUsers(wanted) {
-		byName[user.Name] = user
-	}
-	_, global := render.JetStreamAccounts(v1beta1.NatsClusterSpec{StaticAuth: wanted})[render.GlobalAccount]
-	stays := map[v1beta1.AccountName]bool{render.GlobalAccount: len(wanted.Users) > 0 || global && len(byName) > 0}
+	byName, stays := usersByName(wanted), map[v1beta1.AccountName]bool{}
+	stays[render.GlobalAccount] = len(wanted.Users) > 0 || len(byName) > 0 && onlyGlobal(wanted) == onlyGlobal(applied)
 	for _, account := range wanted.Accounts {
 		stays[account.Name] = true
 	}
 	for _, account := range withGlobal(applied) {
 		for i, user := range account.Users {
 			if next, kept := byName[user.Name]; kept || stays[account.Name] {
-				followLogin(&account.Users[i], next)
+				followLogin(applied, &account.Users[i], next)
 			}
 		}
 	}
 }
 
+// onlyGlobal reports whether there is no account but the global one and the system account.
+func onlyGlobal(auth *v1beta1.StaticAuth) bool {
+	_, global := render.JetStreamAccounts(v1beta1.NatsClusterSpec{StaticAuth: auth})[render.GlobalAccount]
+	return global
+}
+
 // followLogin applies a changed login, or revokes the user if next has none. A change to or from a certificate depends
 // on the listeners, and one of anonymous needs a restart, so those wait.
-func followLogin(user *v1beta1.StaticUser, next v1beta1.StaticUser) {
+func followLogin(applied *v1beta1.StaticAuth, user *v1beta1.StaticUser, next v1beta1.StaticUser) {
 	switch {
 	case ptr.Deref(user.Anonymous, false), ptr.Deref(next.Anonymous, false):
 	case user.Certificate == "" && next.Certificate == "":
 		user.PasswordSecretRef, user.NKeySecretRef = next.PasswordSecretRef, next.NKeySecretRef
-	case next.PasswordSecretRef.Name+next.NKeySecretRef.Name == "" && next.Certificate != user.Certificate:
-		user.Certificate = "" // the new one has not been validated
+	case next.Certificate != user.Certificate && next.PasswordSecretRef.Name+next.NKeySecretRef.Name+
+		user.PasswordSecretRef.Name+user.NKeySecretRef.Name == "":
+		if user.Certificate = next.Certificate; validateUsers(render.StaticUsers(applied)) != nil {
+			user.Certificate = ""
+		}
 	}
 }
 

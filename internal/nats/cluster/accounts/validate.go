@@ -35,9 +35,6 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 			return fmt.Errorf("account %s %w", account.Name, err)
 		}
 	}
-	if hasCertificateUser(spec) && len(render.MappedTypes(spec)) == 0 {
-		return errors.New("a user has a certificate, but no listener sets tls.clientAuth.mapUsers")
-	}
 	for _, remote := range spec.LeafRemotes {
 		if _, exists := all[remote.LocalAccount]; remote.LocalAccount != "" && !exists {
 			return fmt.Errorf("account %s is not defined, but spec.leafRemotes uses it", remote.LocalAccount)

@@ -42,6 +42,13 @@ func MappedTypes(spec v1beta1.NatsClusterSpec) []v1beta1.ConnectionType {
 	})
 }
 
+// MappedTypesIn is like MappedTypes, for a server's ConfigMap.
+func MappedTypesIn(config *corev1.ConfigMap) []v1beta1.ConnectionType {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(ListenerOf)), func(kind v1beta1.ConnectionType) bool {
+		return !strings.Contains(config.Data[ConfigKey], `"`+MappedVariable+string(kind)+`"`)
+	})
+}
+
 // planClientCAs adds the CAs to the ConfigMap under keys that depend on their content. A new CA thereby changes
 // nats.conf, and reaches a server together with it.
 func (p *plan) planClientCAs(bundles map[string][]byte) {
@@ -67,11 +74,14 @@ func (p plan) listenerTLSAt(listener, dir string) *tlsConfig {
 	return settings
 }
 
-// checkExtraTLS rejects inline settings that compete with spec.tls.clientAuth, or that would lock out the user of
+// checkExtraTLS rejects extra settings that compete with or bypass spec.tls.clientAuth, or would lock out the user of
 // spec.auth.systemCredentials.
-func checkExtraTLS(spec v1beta1.NatsClusterSpec, inline object) error {
+func checkExtraTLS(spec v1beta1.NatsClusterSpec, inline, secret object) error {
 	managed := ClientAuths(spec)[Client].CASecretRef.Name != ""
-	hasCredentials := spec.Auth != nil && spec.Auth.SystemCredentials != nil
+	if managed && slices.Contains(lookUp([]any{inline, secret}, "allow_non_tls"), any(true)) {
+		return refuse("spec.extraConfig", "allow_non_tls would let clients bypass spec.tls.clientAuth; remove it")
+	}
+	hasCredentials := ptr.Deref(spec.Auth, v1beta1.Auth{}).SystemCredentials != nil
 	for _, key := range []string{"verify", "verify_and_map", "ca_file"} {
 		values := lookUp([]any{inline}, "tls", key)
 		if managed && len(values) > 0 || hasCredentials && slices.Contains(values, any(true)) {
@@ -86,13 +96,20 @@ func checkExtraTLS(spec v1beta1.NatsClusterSpec, inline object) error {
 	return nil
 }
 
-// NewlyVerified returns the listeners that require client certificates in next, but not in current.
-func NewlyVerified(current, next *corev1.ConfigMap) (listeners []string) {
-	for _, key := range slices.Sorted(maps.Keys(next.Data)) {
-		listener, _, _ := strings.Cut(key, ".")
-		if strings.HasSuffix(key, KeyCA) && !strings.Contains(current.Data[ConfigKey], dirConfig+"/"+listener+".") {
-			listeners = append(listeners, listener)
+// NewRefusals describes the clients that a server with the ConfigMap current accepts, but would refuse with next.
+func NewRefusals(current, next *corev1.ConfigMap) (clients []string) {
+	before, after := MappedTypesIn(current), MappedTypesIn(next)
+	for _, kind := range []v1beta1.ConnectionType{"STANDARD", "LEAFNODE", "MQTT", "WEBSOCKET"} {
+		port, ca := " on the "+ListenerOf[kind]+" port", dirConfig+"/"+ListenerOf[kind]+"."
+		if strings.Contains(next.Data[ConfigKey], ca) && !strings.Contains(current.Data[ConfigKey], ca) {
+			clients = append(clients, "connections without a certificate"+port)
+		}
+		switch was, will := slices.Contains(before, kind), slices.Contains(after, kind); {
+		case will && !was:
+			clients = append(clients, "passwords and the anonymous user"+port)
+		case was && !will:
+			clients = append(clients, "certificate users"+port)
 		}
 	}
-	return listeners
+	return clients
 }

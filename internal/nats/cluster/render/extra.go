@@ -68,7 +68,7 @@ func (p *plan) planSections(in Input) error {
 			return err
 		}
 	}
-	if err := cmp.Or(checkExtraTLS(spec, inline), p.planEncryption(in.Keys, inline)); err != nil {
+	if err := p.planEncryption(in.Keys, inline); err != nil {
 		return err
 	}
 	secret := takeSecrets(inline)
@@ -79,7 +79,7 @@ func (p *plan) planSections(in Input) error {
 		}
 	}
 	p.planSystemUsers(in.SystemUsers, secret)
-	if err := p.planAccounts(in.AccountsRevision, secret); err != nil {
+	if err := cmp.Or(checkExtraTLS(spec, inline, secret), p.planAccounts(in.AccountsRevision, secret)); err != nil {
 		return err
 	}
 	if spec.ExtraConfig.SecretKeyRef.Name != "" || len(secret) > 0 || p.keys != (Keys{}) {

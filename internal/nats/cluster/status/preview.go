@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
@@ -26,7 +27,8 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 	_, known := r.Servers.Get()
 	switch {
 	case r.Blocker.Blocks():
-		return previewBlocker(r.Blocker)
+		steps = previewBlocker(r.Blocker)
+		steps.Add(preview.Reload, "changed logins apply, and removed users are disconnected, even so", r.Accounts.Pending...)
 	case failed || !known:
 		return preview.Only(preview.Unknown,
 			cmp.Or(wait.Describe(r.Failure), r.Servers.Why(), "A request to the API server failed. Try again."))
@@ -101,12 +103,12 @@ func previewRollout(r Report) (steps preview.Steps) {
 	return steps
 }
 
-// newRefusals returns a clause about the listeners that begin to require client certificates, or "".
+// newRefusals returns a clause about the clients that a change of tls.clientAuth locks out, or "".
 func newRefusals(r Report) string {
 	for _, wanted := range r.Rendered.Servers {
 		if current := r.snapshot().Known().Get(wanted.Name).ConfigMap; current != nil {
-			if ports := render.NewlyVerified(current, wanted.ConfigMap); len(ports) > 0 {
-				return "; " + msgfmt.Names(ports) + " connections without a certificate will be refused"
+			if clients := render.NewRefusals(current, wanted.ConfigMap); len(clients) > 0 {
+				return "; these will be refused: " + strings.Join(clients, ", ")
 			}
 		}
 	}
