@@ -61,7 +61,7 @@ func checkAccess(snap observe.Snapshot, f file, record []byte, inUse bool) wait.
 			continue
 		}
 		for _, account := range withGlobal(f.spec.StaticAuth) {
-			if w := checkAccount(f.spec, account, previous, render.MappedTypesIn(server.ConfigMap)); w.Blocks() {
+			if w := f.checkAccount(account, previous, render.MappedTypesIn(server.ConfigMap)); w.Blocks() {
 				return w
 			}
 		}
@@ -75,15 +75,13 @@ func checkFirstUsers(spec v1beta1.NatsClusterSpec) wait.Wait {
 	for _, account := range withGlobal(spec.StaticAuth) {
 		for _, user := range account.Users {
 			serves := string(account.Name) != render.StaticSystemAccount(spec) || user.Name == spec.StaticAuth.AuthCallout.User
-			if serves && slices.ContainsFunc(expectedTypes(spec, user), func(kind v1beta1.ConnectionType) bool {
-				return accepted(user, kind, mapped)
-			}) {
+			if serves && accepted(user, "STANDARD", mapped) {
 				return wait.Wait{}
 			}
 		}
 	}
 	return gateAccessible.Closed("spec.staticAuth would lock out every client, because no user outside the system " +
-		"account could log in").With(wait.EditSpec("Add a user for them. For clients without credentials, add " +
+		"account could use the client port").With(wait.EditSpec("Add one. For clients without credentials, add " +
 		"{name: anonymous, anonymous: true} to spec.staticAuth.users"))
 }
 
@@ -100,17 +98,19 @@ func expectedTypes(spec v1beta1.NatsClusterSpec, user v1beta1.StaticUser) []v1be
 
 // checkAccount blocks if a user that stays in the spec loses a listener, and no other user of its account takes over.
 // Users are reloaded at once, so they must fit both the types that a server maps now and those after its restart.
-func checkAccount(
-	spec v1beta1.NatsClusterSpec, account v1beta1.StaticAccount, previous map[string]v1beta1.StaticUser,
-	running []v1beta1.ConnectionType,
+func (f file) checkAccount(
+	account v1beta1.StaticAccount, previous map[string]v1beta1.StaticUser, running []v1beta1.ConnectionType,
 ) wait.Wait {
-	planned := render.MappedTypes(spec)
+	planned := render.MappedTypes(f.spec)
+	inFile := lists.Filter(account.Users, func(u v1beta1.StaticUser) bool {
+		return !hasSecret(u) || f.logins.byUser[u.Name] != ""
+	})
 	for _, user := range account.Users {
-		others := account.Users
-		if user.Name == spec.StaticAuth.AuthCallout.User {
-			others = []v1beta1.StaticUser{user}
+		others := []v1beta1.StaticUser{user}
+		if user.Name != f.spec.StaticAuth.AuthCallout.User {
+			others = append(others, inFile...)
 		}
-		for _, kind := range expectedTypes(spec, user) {
+		for _, kind := range expectedTypes(f.spec, user) {
 			open := func(mapped []v1beta1.ConnectionType) bool {
 				return slices.ContainsFunc(others, func(u v1beta1.StaticUser) bool { return accepted(u, kind, mapped) })
 			}
@@ -123,6 +123,10 @@ func checkAccount(
 		}
 	}
 	return wait.Wait{}
+}
+
+func hasSecret(user v1beta1.StaticUser) bool {
+	return user.PasswordSecretRef.Name+user.NKeySecretRef.Name != ""
 }
 
 func usersByName(auth *v1beta1.StaticAuth) map[string]v1beta1.StaticUser {
@@ -154,17 +158,18 @@ func declareVariables(metadata object) []byte {
 	return appendSettings(nil, defaults)
 }
 
-// mapsUsers reports whether a server's nats.conf maps certificates now or will.
-func (f file) mapsUsers(servers observe.Servers) bool {
-	return len(render.MappedTypes(f.spec)) > 0 || slices.ContainsFunc(servers, func(s observe.Server) bool {
+// mapsUsers reports whether a server's nats.conf maps certificates.
+func mapsUsers(servers observe.Servers) bool {
+	return slices.ContainsFunc(servers, func(s observe.Server) bool {
 		return s.ConfigMap != nil && len(render.MappedTypesIn(s.ConfigMap)) > 0
 	})
 }
 
 // unusedCertificates reports users that no server accepts. They block nothing, since they can outlast mapUsers.
 func (f file) unusedCertificates(servers observe.Servers) wait.Wait {
-	return step.GateSupported.If(hasCertificateUser(f.spec) && !f.mapsUsers(servers), "Users with a certificate cannot "+
-		"log in").With(wait.EditSpec("Set tls.clientAuth.mapUsers on a listener, or remove them"))
+	unused := hasCertificateUser(f.spec) && len(render.MappedTypes(f.spec)) == 0 && !mapsUsers(servers)
+	return step.GateSupported.If(unused, "Users with a certificate cannot log in").With(
+		wait.EditSpec("Set tls.clientAuth.mapUsers on a listener, or remove them"))
 }
 
 func hasCertificateUser(spec v1beta1.NatsClusterSpec) bool {

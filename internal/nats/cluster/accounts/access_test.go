@@ -3,6 +3,7 @@ package accounts
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,8 +30,15 @@ func TestCheckAccess(t *testing.T) {
 		maps, willMap bool
 		want          string
 	}{
-		"first user":                     {"", one, false, false, ""},
-		"first user cannot log in":       {"", one, false, true, "every client"},
+		"first user":               {"", one, false, false, ""},
+		"first user cannot log in": {"", one, false, true, "every client"},
+		"first user is a leaf node": {
+			"", strings.Replace(device, "MQTT", "LEAFNODE", 1), false, false, "every client",
+		},
+		"NKey to password": {`users: [{name: u, nkeySecretRef: {name: s, key: n}}]`, one, true, true, "user u"},
+		"successor lacks its Secret": {
+			one, strings.Replace(both, "certificate: CN=c", "nkeySecretRef: {name: s}", 1), false, true, "user u",
+		},
 		"first token":                    {"", `tokenSecretRef: {name: s, key: u}`, false, false, ""},
 		"only a system user":             {"", onlySystem, false, false, "every client"},
 		"last user removed":              {one, onlySystem, false, false, ""},
@@ -50,11 +58,15 @@ func TestCheckAccess(t *testing.T) {
 		if snap.Known()[0].ConfigMap = new(corev1.ConfigMap); c.maps {
 			snap.Known()[0].ConfigMap.Data = map[string]string{render.ConfigKey: `{"mapUsers_STANDARD": "STANDARD"}`}
 		}
-		record, _ := json.Marshal(specOf(t, c.before).StaticAuth)
-		f := file{spec: specOf(t, c.after)}
+		applied := specOf(t, c.before).StaticAuth
+		f := file{spec: specOf(t, c.after), logins: logins{byUser: map[string]string{"u": "password"}}}
 		f.spec.TLS = &v1beta1.ListenerTLS{ClientAuth: v1beta1.ClientAuth{MapUsers: &c.willMap}}
 		f.spec.Leafnodes = &v1beta1.AdvertisedListener{} // it accepts passwords, but no applications
-		expect(t, name, checkAccess(snap, f, record, c.before != "").Cause, c.want)
+		for range 2 {                                    // what applies while the edit is blocked must not unblock it
+			record, _ := json.Marshal(applied)
+			expect(t, name, checkAccess(snap, f, record, c.before != "").Cause, c.want)
+			useSecretsOf(f.spec.StaticAuth, applied)
+		}
 	}
 }
 

@@ -176,6 +176,7 @@ func update(
 	if lockout := checkAccess(snap, f, live.Data[keyApplied], inUse); lockout.Blocks() {
 		return keepApplied(ctx, env, snap), step.Block(lockout)
 	}
+	f.variables = len(render.MappedTypes(f.spec)) > 0
 	f.spec.StaticAuth = deferLimits(snap, live.Data[keyJetStream])
 	if err := result.write(ctx, env, snap, f, live); err != nil {
 		return result, step.Fail(snap.Cluster, err)
@@ -186,7 +187,7 @@ func update(
 // write updates the Secret if it differs, and brings the servers up to date with it.
 func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
 	f.remoteAccounts, snap.Settled.Servers = remoteAccounts(snap.Known()), env.NATS.Processes(ctx, snap)
-	f.variables = hasCertificateUser(f.spec) || f.mapsUsers(snap.Known())
+	f.variables = f.variables || hasCertificateUser(f.spec) || mapsUsers(snap.Known())
 	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
 		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(resetMappings))
 	var recorded leaves

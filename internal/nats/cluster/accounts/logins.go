@@ -51,15 +51,15 @@ func onlyGlobal(auth *v1beta1.StaticAuth) bool {
 	return global
 }
 
-// followLogin applies a changed login, or revokes the user if next has none. A change to or from a certificate depends
-// on the listeners, and one of anonymous needs a restart, so those wait.
+// followLogin applies a changed login, or revokes the user if next has none. A change to or from a certificate, or
+// from an NKey to a password, depends on the listeners, and one of anonymous needs a restart, so those wait.
 func followLogin(applied *v1beta1.StaticAuth, user *v1beta1.StaticUser, next v1beta1.StaticUser) {
 	switch {
 	case ptr.Deref(user.Anonymous, false), ptr.Deref(next.Anonymous, false):
+	case user.NKeySecretRef.Name != "" && next.PasswordSecretRef.Name != "":
 	case user.Certificate == "" && next.Certificate == "":
 		user.PasswordSecretRef, user.NKeySecretRef = next.PasswordSecretRef, next.NKeySecretRef
-	case next.Certificate != user.Certificate && next.PasswordSecretRef.Name+next.NKeySecretRef.Name+
-		user.PasswordSecretRef.Name+user.NKeySecretRef.Name == "":
+	case next.Certificate != user.Certificate && !hasSecret(next) && !hasSecret(*user):
 		if user.Certificate = next.Certificate; validateUsers(render.StaticUsers(applied)) != nil {
 			user.Certificate = ""
 		}

@@ -45,7 +45,7 @@ func TestOnlyTheServerThatRefusesTheControllerRestarts(t *testing.T) {
 			in.Admitted = observe.GateAdmitted.Closed("refused")
 			in.Journal = &v1beta1.RolloutStatus{Current: "demo-2", TargetRevision: in.Target}
 			if !reverted {
-				delete(in.Restarts, "demo-2")
+				with(server(0, revisionOld), server(1, revisionOld), server(2, revisionNew))(in)
 			}
 		}), now)
 		if (plan.Step != nil) != reverted || wait.Has(plan.Gates, observe.GateAdmitted) == reverted {
