@@ -194,7 +194,8 @@ func (rc *reconciliation) resolve(
 		Expanding:           storage.SmallestUndersized(rc.cluster, snap.Known()),
 		AccountsRevision:    static.Revision,
 		Zones:               located.Of,
-		AwaitsTags:          !rc.env.DryRun && zones.AwaitsTags(snap), // a preview shows the restart Callout: static.Callout,
+		AwaitsTags:          !rc.env.DryRun && zones.AwaitsTags(snap), // a preview shows the restart
+		Callout:             static.Callout,
 	}
 	if spec.Trust, out = trust.Run(ctx, rc.env, snap); out.Stops() {
 		return spec, out
