@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -18,23 +19,31 @@ import (
 // Schedule makes the rendered Pods prefer separate zones, and confines a new server to the zones that need it. Neither
 // is worth a restart, so an existing server keeps what it has.
 func Schedule(out render.Output, snap observe.Snapshot) {
-	cluster, label := snap.Cluster.Name, snap.Cluster.Spec.Zones.NodeLabel
 	for _, wanted := range out.Servers {
 		server, template := snap.Known().Get(wanted.Name), &wanted.StatefulSet.Spec.Template
-		live := templateOf(server)
-		spread := []corev1.TopologySpreadConstraint{render.PreferZones(cluster, cmp.Or(label, corev1.LabelTopologyZone))}
-		if live != nil && !restarts(server, wanted) {
-			spread = lists.Filter(live.Spec.TopologySpreadConstraints, func(c corev1.TopologySpreadConstraint) bool {
-				return equality.Semantic.DeepEqual(c, render.PreferZones(cluster, c.TopologyKey))
-			})
-		}
 		if len(template.Spec.TopologySpreadConstraints) == 0 {
-			template.Spec.TopologySpreadConstraints = spread
+			template.Spec.TopologySpreadConstraints = preference(snap.Cluster, server, wanted)
 		}
 		if required := confinement(snap, server); required != nil {
 			confine(template, required)
 		}
 	}
+}
+
+// preference returns the soft constraint. It does not count a spare, whose zone is about to be vacant again.
+func preference(c *v1beta1.NatsCluster, server observe.Server, wanted render.Server) []corev1.TopologySpreadConstraint {
+	if live := templateOf(server); live != nil && !restarts(server, wanted) {
+		return lists.Filter(live.Spec.TopologySpreadConstraints, func(has corev1.TopologySpreadConstraint) bool {
+			return equality.Semantic.DeepDerivative(render.PreferZones(c.Name, has.TopologyKey), has)
+		})
+	}
+	spread := render.PreferZones(c.Name, cmp.Or(c.Spec.Zones.NodeLabel, corev1.LabelTopologyZone))
+	if spare := c.Status.SpareServer; spare != "" {
+		spread.LabelSelector.MatchExpressions = []metav1.LabelSelectorRequirement{
+			{Key: v1beta1.LabelServer, Operator: metav1.LabelSelectorOpNotIn, Values: []string{spare}},
+		}
+	}
+	return []corev1.TopologySpreadConstraint{spread}
 }
 
 // restarts reports whether the server is about to get another version, or to begin spreading replicas.

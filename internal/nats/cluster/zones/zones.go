@@ -101,10 +101,7 @@ func Enforced(verdict settled.Verdict) bool {
 // already has, because the cluster must stay manageable after the loss of a zone.
 func (r Result) Check(snap observe.Snapshot) wait.Wait {
 	spec := snap.Cluster.Spec.Zones
-	if spec.NodeLabel == "" || snap.NeverReady() || slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
-		return recorded(s, v1beta1.AnnotationZoneLabel) == spec.NodeLabel &&
-			(!spec.Spreads() || recorded(s, v1beta1.AnnotationZoneSpread) != render.SpreadOff)
-	}) {
+	if spec.NodeLabel == "" || snap.NeverReady() || accepted(snap) {
 		return wait.Wait{}
 	}
 	var zones []string
@@ -120,6 +117,15 @@ func (r Result) Check(snap observe.Snapshot) wait.Wait {
 	}
 	misfits := Misfits(snap.Settled, snap.Known().Names(), zones, spec.Spreads())
 	return step.First(r.Wait, step.GateSupported.If(len(misfits) > 0, TooFew(zones, misfits)).With(Shrink, revert))
+}
+
+// accepted reports whether a server has the settings. Until one spreads replicas, they are checked whenever possible.
+func accepted(snap observe.Snapshot) bool {
+	spec, complete := snap.Cluster.Spec.Zones, lists.All(snap.Known().Existing().Names(), snap.Reports)
+	return slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
+		return recorded(s, v1beta1.AnnotationZoneLabel) == spec.NodeLabel &&
+			(!spec.Spreads() || spreads(s) || !complete && recorded(s, v1beta1.AnnotationZoneSpread) != render.SpreadOff)
+	})
 }
 
 // Shrink is the remedy for Misfits.

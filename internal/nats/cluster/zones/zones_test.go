@@ -163,3 +163,25 @@ func TestTagsOutlastTheSpreadWithoutAnObservation(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestPreferenceDoesNotCountTheSpare(t *testing.T) {
+	snap := cluster(t, "-bca")
+	for _, spare := range []string{"q-3", ""} { // the server stays as it is after the spare has left
+		snap.Cluster.Status.SpareServer = spare
+		set := scheduled(t, snap)
+		snap.Known()[0].StatefulSet = set
+		if got := fmt.Sprint(set.Spec.Template.Spec.TopologySpreadConstraints); !strings.Contains(got, "q-3") {
+			t.Error(got)
+		}
+	}
+}
+
+func TestStreamsAreCheckedUntilAServerSpreads(t *testing.T) {
+	for state, blocks := range map[string]bool{"pending": true, render.SpreadOn: false} {
+		snap := withStream(cluster(t, "-a"), 3)
+		snap.Known()[1].ConfigMap.Annotations[v1beta1.AnnotationZoneSpread] = state
+		if got := (Result{Of: map[string]string{"q-1": "a"}}).Check(snap); got.Blocks() != blocks {
+			t.Errorf("%s: %+v", state, got)
+		}
+	}
+}
