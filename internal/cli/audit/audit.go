@@ -15,8 +15,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 )
 
 // A Verdict is the result of one check.
@@ -97,10 +99,12 @@ func (r *Report) addCluster(ctx context.Context, c cluster) {
 	name := c.Kind + " " + c.Namespace + "/" + c.Name
 	switch object := c.Object.(type) {
 	case *natscluster.NatsCluster:
+		c.controller = natscontroller.Owner
 		run(ctx, r, name, c, clusterChecks)
 		run(ctx, r, name, newNATS(ctx, c, object), natsChecks)
 	case *v1beta2.GarageCluster:
 		if object.Spec.ConnectTo == nil {
+			c.controller = garagecontroller.Owner
 			run(ctx, r, name, c, clusterChecks)
 			run(ctx, r, name, garageCluster{c, object}, garageChecks)
 		}

@@ -16,8 +16,6 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	backupv1alpha1 "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
-	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
@@ -39,8 +37,10 @@ var clusterChecks = []check[cluster]{
 	},
 	{"expansion", cluster.expansion, Warning, "Set allowVolumeExpansion, if the storage driver supports it."},
 	{
-		"spread", cluster.spread, Failed,
-		"Give each server its own Node, and add a topology spread constraint with whenUnsatisfiable: DoNotSchedule. " +
+		"spread",
+		cluster.spread,
+		Failed,
+		"Give each server its own Node, and add a topology spread constraint by host with whenUnsatisfiable: DoNotSchedule. " +
 			"To move a member that has local volumes, replace it.",
 	},
 	{"requests", cluster.requests, Failed, "Set resources.requests in the cluster's spec."},
@@ -49,6 +49,7 @@ var clusterChecks = []check[cluster]{
 		"Give a HoldfastBackupSchedule this source, a schedule, and a destination outside this Kubernetes cluster. " +
 			"Then run: kubectl holdfast backup SCHEDULE",
 	},
+	{"identities", cluster.identities, Warning, "Set sources.identities in a schedule there, or keep a copy elsewhere."},
 	{
 		"prune", cluster.prune, Warning,
 		"Annotate it with " + fluxPrune + ": disabled, or with " + argoOptions + ": Prune=false,Delete=false.",
@@ -58,12 +59,15 @@ var clusterChecks = []check[cluster]{
 // A cluster is a NatsCluster or a GarageCluster.
 type cluster struct {
 	status.Cluster
-	session *kube.Session
+	session    *kube.Session
+	controller string
 }
 
-func (c cluster) health(context.Context) (string, error) {
+func (c cluster) health(ctx context.Context) (string, error) {
 	isHealthy := c.Health == status.Healthy || c.Health == status.Changing
-	return cmp.Or(when(!isHealthy, string(c.Health)+": "+c.Summary), when(c.Blocked(), "An operation needs you.")), nil
+	problem := cmp.Or(when(!isHealthy, string(c.Health)+": "+c.Summary), when(c.Blocked(), "An operation needs you."))
+	unwatched, err := c.unwatched(ctx, c.controller, c.Namespace)
+	return cmp.Or(unwatched, problem), err
 }
 
 func (c cluster) durability(context.Context) (string, error) {
@@ -120,7 +124,8 @@ func (c cluster) spread(context.Context) (string, error) {
 		terms := ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
 		repels := slices.ContainsFunc(terms, func(t corev1.PodAffinityTerm) bool { return selects(t.LabelSelector, pod) })
 		spreads := slices.ContainsFunc(pod.Spec.TopologySpreadConstraints, func(t corev1.TopologySpreadConstraint) bool {
-			return t.WhenUnsatisfiable == corev1.DoNotSchedule && t.MaxSkew == 1 && selects(t.LabelSelector, pod)
+			isStrict := t.WhenUnsatisfiable == corev1.DoNotSchedule && t.MaxSkew == 1
+			return isStrict && t.TopologyKey == corev1.LabelHostname && selects(t.LabelSelector, pod)
 		})
 		onePerNode := ptr.Deref(metav1.GetControllerOf(pod), metav1.OwnerReference{}).Kind == "DaemonSet"
 		return !repels && !spreads && !onePerNode
@@ -173,43 +178,23 @@ func (c cluster) expansion(ctx context.Context) (string, error) {
 	return affecting("Volumes of these StorageClasses cannot grow", fixed), err
 }
 
-// schedules returns those that have the cluster as a source.
-func (c cluster) schedules(ctx context.Context) ([]backupv1alpha1.HoldfastBackupSchedule, error) {
-	var list backupv1alpha1.HoldfastBackupScheduleList
-	err := c.session.List(ctx, &list)
+// list reads all namespaces, or else the cluster's. The list stays empty if its kind is not installed.
+func (c cluster) list(ctx context.Context, list client.ObjectList) error {
+	err := c.session.List(ctx, list)
 	if apierrors.IsForbidden(err) {
-		err = c.session.List(ctx, &list, client.InNamespace(c.Namespace))
+		err = c.session.List(ctx, list, client.InNamespace(c.Namespace))
 	}
 	if meta.IsNoMatchError(err) {
-		return nil, nil
+		return nil
 	}
-	return lists.Filter(list.Items, func(schedule backupv1alpha1.HoldfastBackupSchedule) bool {
-		return c.IsSourceOf(ctx, c.session, &schedule)
-	}), err
+	return err
 }
 
-func (c cluster) backups(ctx context.Context) (string, error) {
-	if nats, isNATS := c.Object.(*natscluster.NatsCluster); isNATS && nats.Spec.JetStream == nil {
-		return "", nil
-	}
-	schedules, err := c.schedules(ctx)
-	problems := lists.Map(schedules, scheduleProblem)
-	return when(!slices.Contains(problems, ""), cmp.Or(strings.Join(problems, " "), "No schedule backs it up.")), err
-}
-
-func scheduleProblem(schedule backupv1alpha1.HoldfastBackupSchedule) string {
-	name, state := "Schedule "+schedule.Name, schedule.Status
-	switch {
-	case schedule.Spec.Schedule == "" || schedule.Spec.Suspend:
-		return name + " starts no backups."
-	case !meta.IsStatusConditionTrue(state.Conditions, backupv1alpha1.ConditionDestinationExternal):
-		return name + " has a destination that can be lost with this Kubernetes cluster."
-	case state.LastVerified.StartedAt == nil:
-		return name + " has no verified backup."
-	case len(state.Waits) > 0: // such as for a backup that is overdue or has failed
-		return msgfmt.Because(name+" is waiting", state.Waits[0].Cause)
-	}
-	return ""
+// unwatched returns a problem unless the controller runs for the namespace. Without it, a status proves nothing.
+func (c cluster) unwatched(ctx context.Context, controller, namespace string) (string, error) {
+	operators, err := c.session.Operators(ctx)
+	found, _ := kube.FindOperator(operators, controller, namespace)
+	return when(!found.Available, "No running "+controller+" watches namespace "+namespace+"."), err
 }
 
 func (c cluster) prune(context.Context) (string, error) {

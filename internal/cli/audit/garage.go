@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -8,13 +9,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
 var garageChecks = []check[garageCluster]{
 	{"replicas", garageCluster.replicas, Failed, "Raise spec.replication.factor to 3, which needs downtime."},
 	{"persistence", garageCluster.persistence, Failed, "Create the cluster with PVCs or node-local pools."},
+	{"coverage", garageCluster.coverage, Warning, "Include them in a schedule."},
 	{
 		"network", garageCluster.network, Failed,
 		"Add a NetworkPolicy that admits only your clients, the other members and the operators.",
@@ -44,6 +48,20 @@ func (c garageCluster) persistence(context.Context) (string, error) {
 				return holdsData && v.EmptyDir != nil
 			})
 	})
+}
+
+func (c garageCluster) coverage(ctx context.Context) (string, error) {
+	var buckets v1beta1.GarageBucketList
+	if err := c.list(ctx, &buckets); err != nil {
+		return "", err
+	}
+	var names []string
+	for _, bucket := range buckets.Items {
+		if ref := bucket.Spec.ClusterRef; ref.Name == c.Name && cmp.Or(ref.Namespace, bucket.Namespace) == c.Namespace {
+			names = append(names, cmp.Or(bucket.Status.GlobalAlias, bucket.Name))
+		}
+	}
+	return c.uncopied(ctx, task.Bucket, names)
 }
 
 func (c garageCluster) network(ctx context.Context) (string, error) {

@@ -14,10 +14,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -25,13 +25,13 @@ var natsChecks = []check[natsCluster]{
 	{"replicas", natsCluster.replicas, Failed, "Run at least three. A single JetStream server needs a new cluster."},
 	{"persistence", natsCluster.persistence, Failed, "Set spec.jetstream.volumeClaimTemplate."},
 	{"memory-limit", natsCluster.memoryLimit, Failed, "Set spec.resources.limits.memory."},
-	{"streams", natsCluster.fragileStreams, Failed, "Give them three replicas and file storage."},
+	{"streams", natsCluster.fragileStreams, Failed, "Set three replicas. Copy a memory stream to a new one with files."},
 	{"headroom", natsCluster.headroom, Failed, "Set spec.jetstream.limits.maxFileStore to half of the PVC size."},
-	{"stream-backups", natsCluster.streamBackups, Warning, "Add a source for each account to the schedule."},
+	{"coverage", natsCluster.coverage, Warning, "Add a source for each account to the schedule."},
 	{"authentication", natsCluster.authentication, Failed, "Set spec.staticAuth, without an anonymous user."},
 	{"accounts", natsCluster.accounts, Failed, "Set the chart value auth.systemConnection, and check that it is Ready."},
-	{"tls", natsCluster.encryption, Failed, "Give each a certificate, starting with spec.tls for clients."},
-	{"network", natsCluster.network, Failed, "Set spec.clientsFrom, and keep spec.monitor.networkPolicy on."},
+	{"tls", natsCluster.encryption, Failed, "Set spec.tls, and tls on each listener. For routes, see the TLS guide."},
+	{"network", natsCluster.network, Failed, "Set spec.clientsFrom and from on each listener, and keep the policy on."},
 }
 
 type natsCluster struct {
@@ -104,7 +104,8 @@ func (c natsCluster) headroom(context.Context) (string, error) {
 		return "", nil
 	}
 	size := store.VolumeClaimTemplate.Spec.Resources.Requests.Storage()
-	isTight := 2*cmp.Or(store.Limits.MaxFileStore, size).Value() > size.Value()
+	limit := cmp.Or(store.Limits.MaxFileStore, size).Value()
+	isTight := limit == 0 || 2*limit > size.Value()
 	return c.streamsWith("These streams can use twice the size of their messages, and fill the disks",
 		func(stream settled.StoredStream) bool {
 			leavesGaps := stream.Retention != "limits" || strings.HasPrefix(stream.Name, "KV_")
@@ -112,25 +113,16 @@ func (c natsCluster) headroom(context.Context) (string, error) {
 		})
 }
 
-// streamBackups counts by name, because a backup knows a stream's connection and not its account.
-func (c natsCluster) streamBackups(ctx context.Context) (string, error) {
-	schedules, err := c.schedules(ctx)
-	streams, streamsErr := c.streams()
-	uncopied, seen := map[string]int{}, map[[2]string]bool{}
+func (c natsCluster) coverage(ctx context.Context) (string, error) {
+	streams, err := c.streams()
+	if err != nil {
+		return "", err
+	}
+	names := make([]string, 0, len(streams))
 	for _, stream := range streams {
-		uncopied[stream.Name]++
+		names = append(names, stream.Name)
 	}
-	for _, schedule := range schedules {
-		for _, item := range schedule.Status.Copies {
-			if key := [2]string{item.Source, item.Name}; item.Kind == "Stream" && item.StartedAt != nil && !seen[key] {
-				seen[key] = true
-				uncopied[item.Name]--
-			}
-		}
-	}
-	problem, _ := c.streamsWith("No schedule reports a verified copy of each of these streams",
-		func(stream settled.StoredStream) bool { return uncopied[stream.Name] > 0 })
-	return problem, cmp.Or(err, streamsErr)
+	return c.uncopied(ctx, task.Stream, names)
 }
 
 // authentication tries to connect, because extraConfig and an auth callout can also admit or refuse a client.
@@ -161,11 +153,18 @@ func (c natsCluster) accounts(ctx context.Context) (string, error) {
 		return "", nil
 	}
 	var list natsauth.NatsAccountList
-	err := c.session.List(ctx, &list, client.InNamespace(c.Namespace))
+	err := c.list(ctx, &list)
 	var stale []string
+	namespaces := map[string]bool{}
 	for _, account := range list.Items {
+		if !namespaces[account.Namespace] {
+			namespaces[account.Namespace] = true
+			if problem, err := c.unwatched(ctx, "nats-auth-controller", account.Namespace); problem != "" {
+				return problem, err
+			}
+		}
 		if !meta.IsStatusConditionTrue(account.Status.Conditions, natsauth.ConditionDistributed) {
-			stale = append(stale, account.Name)
+			stale = append(stale, account.Namespace+"/"+account.Name)
 		}
 	}
 	return affecting("These accounts can expire, because not every server has their current JWT", stale), err
@@ -190,5 +189,5 @@ func (c natsCluster) encryption(context.Context) (string, error) {
 }
 
 func (c natsCluster) network(ctx context.Context) (string, error) {
-	return c.openPorts(ctx, "client", "monitor")
+	return c.openPorts(ctx, "client", "monitor", "leafnodes", "websocket", "mqtt")
 }

@@ -2,7 +2,6 @@ package audit
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -52,7 +51,6 @@ type operator struct {
 // addOperators audits the controllers that watch the clusters' namespaces.
 func (r *Report) addOperators(ctx context.Context, s *kube.Session, clusters []status.Cluster) {
 	all, err := s.Operators(ctx)
-	before := len(r.Results)
 	for _, found := range all {
 		system, _, _ := strings.Cut(found.Name, "-")
 		isUsed := slices.ContainsFunc(clusters, func(c status.Cluster) bool { return found.Watches(c.Namespace) })
@@ -60,9 +58,8 @@ func (r *Report) addOperators(ctx context.Context, s *kube.Session, clusters []s
 			run(ctx, r, "Operator "+found.Namespace+"/"+found.Name, operator{found, s, group}, operatorChecks)
 		}
 	}
-	if len(r.Results) == before {
-		problem := errors.Join(errors.New("no operator is known to watch these clusters"), err).Error()
-		r.Results = append(r.Results, Result{Object: "Operators", Check: "health", Verdict: Unknown, Problem: problem})
+	if err != nil {
+		r.Results = append(r.Results, Result{Object: "Operators", Check: "health", Verdict: Unknown, Problem: err.Error()})
 	}
 }
 

@@ -54,7 +54,7 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 		return err
 	}
 	for _, schedule := range schedules.Items {
-		if all || slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.IsSourceOf(ctx, s, &schedule) }) {
+		if all || slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.SourcesIn(ctx, s, &schedule) != nil }) {
 			r.Schedules = append(r.Schedules, describeSchedule(&schedule))
 		}
 	}
@@ -96,15 +96,18 @@ func (r *Report) addTransfer(kind string, object client.Object, status *v1alpha1
 	}
 }
 
-// IsSourceOf reports whether one of the schedule's sources is the cluster, or a NatsConnection to its Services.
-func (c *Cluster) IsSourceOf(
+// SourcesIn returns the names of the schedule's sources that are the cluster, or a NatsConnection to its Services.
+func (c *Cluster) SourcesIn(
 	ctx context.Context, reader client.Reader, schedule *v1alpha1.HoldfastBackupSchedule,
-) bool {
+) (names []string) {
 	all := &references{reader: reader, lists: map[target]map[string]*unstructured.Unstructured{}}
-	return slices.ContainsFunc(schedule.Status.Sources, func(source v1alpha1.SourceReference) bool {
+	for _, source := range schedule.Status.Sources {
 		key := client.ObjectKey{Namespace: cmp.Or(source.Namespace, schedule.Namespace), Name: source.Name}
-		return all.leadsTo(ctx, target{natsv1beta1.GroupVersion.WithKind(source.Kind), key}, c)
-	})
+		if all.leadsTo(ctx, target{natsv1beta1.GroupVersion.WithKind(source.Kind), key}, c) {
+			names = append(names, source.Name)
+		}
+	}
+	return names
 }
 
 func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {

@@ -39,6 +39,9 @@ func (c *credentials) check(ctx context.Context) (problems error) {
 	if c.current = c.run.identify(secret.Data); c.current == "" {
 		return errors.New("the Secret has no credential")
 	}
+	if old := c.issued[c.current]; old != nil && old.revoked {
+		c.run.Errorf("the revoked credential %s is in the Secret again", c.current)
+	}
 	c.issued[c.current] = &credential{secret: secret.Data}
 	for id, old := range c.issued {
 		if id == c.current {
@@ -88,6 +91,9 @@ func (c *credentials) verify() {
 	}
 	if _, refused, err := c.try(c.run.Context(), c.issued[c.current]); err != nil || len(refused) > 0 {
 		c.run.Errorf("%v refuse the current credential: %v", refused, err)
+	}
+	if len(c.run.rotations) > 0 && len(c.issued) == 1 {
+		c.run.Error("no rotation has replaced the credential")
 	}
 	c.run.history.Printf("every server refuses the %d replaced credentials", len(c.issued)-1)
 }

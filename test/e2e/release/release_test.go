@@ -124,6 +124,12 @@ func TestAuditFailsTheQuickstartAndPassesProduction(t *testing.T) {
 	f.kubectl("wait holdfastbackupschedule/production --for=condition=LastBackupSucceeded --timeout=2m")
 	expect("objects", 0)
 	expect("events", 0)
+
+	f.Must(f.Uninstall(f.Context(), framework.Garage()))
+	expect("objects", 2, "health")
+	f.kubectl("patch holdfastbackupschedule/production --type=merge " +
+		`--patch={"spec":{"destination":{"s3":{"bucket":"other"}}}}`)
+	expect("events", 2, "backups")
 }
 
 func failedChecks(report audit.Report) (names []string) {
