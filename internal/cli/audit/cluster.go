@@ -40,7 +40,7 @@ var clusterChecks = []check[cluster]{
 		"spread",
 		cluster.spread,
 		Failed,
-		"Give each server its own Node, and add a topology spread constraint by host with whenUnsatisfiable: DoNotSchedule. " +
+		"Give each server its own Node, and add a spread constraint by host with whenUnsatisfiable: DoNotSchedule. " +
 			"To move a member that has local volumes, replace it.",
 	},
 	{"requests", cluster.requests, Failed, "Set resources.requests in the cluster's spec."},

@@ -46,6 +46,7 @@ func Check(ctx context.Context, stateDir string, nodes int, progress io.Writer) 
 		toolbox.Need{Command: "mount", Package: "mount"},
 		toolbox.Need{Command: "nsenter", Package: "util-linux"},
 		toolbox.Need{Command: "ip", Package: "iproute2"},
+		toolbox.Need{Command: "mkfs.ext4", Package: "e2fsprogs"},
 	); err != nil {
 		return err
 	}
