@@ -29,7 +29,7 @@ const (
 )
 
 var clusterChecks = []check[cluster]{
-	{"health", cluster.health, Failed, "For the cause and the remedies, run: kubectl holdfast status"},
+	{"health", cluster.health, Failed, "Follow the remedies that the plugin's status command prints."},
 	{"durability", cluster.durability, Failed, "Remove these settings from the spec, so that the defaults apply."},
 	{
 		"retain", cluster.retain, Failed,
@@ -47,7 +47,7 @@ var clusterChecks = []check[cluster]{
 	{
 		"backups", cluster.backups, Failed,
 		"Give a HoldfastBackupSchedule this source, a schedule, and a destination outside this Kubernetes cluster. " +
-			"Then run: kubectl holdfast backup SCHEDULE",
+			"Then take a backup.",
 	},
 	{"identities", cluster.identities, Warning, "Set sources.identities in a schedule there, or keep a copy elsewhere."},
 	{
