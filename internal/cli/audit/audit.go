@@ -86,7 +86,7 @@ func Run(ctx context.Context, s *kube.Session, ref string, skip []string) (*Repo
 		r.addCluster(ctx, cluster{session: s, Cluster: summary})
 	}
 	if len(r.Results) == 0 {
-		return nil, errors.New("found no NatsCluster or GarageCluster with servers in " + status.Scope(s.Namespace))
+		return nil, errors.New("found no NatsCluster or GarageCluster in " + status.Scope(s.Namespace))
 	}
 	for _, kind := range found.Denied {
 		r.Results = append(r.Results, Result{Object: kind, Check: "health", Verdict: Unknown, Problem: "Access is denied."})
@@ -103,12 +103,20 @@ func (r *Report) addCluster(ctx context.Context, c cluster) {
 		run(ctx, r, name, c, clusterChecks)
 		run(ctx, r, name, newNATS(ctx, c, object), natsChecks)
 	case *v1beta2.GarageCluster:
-		if object.Spec.ConnectTo == nil {
-			c.controller = garagecontroller.Owner
-			run(ctx, r, name, c, clusterChecks)
-			run(ctx, r, name, garageCluster{c, object}, garageChecks)
+		c.controller = garagecontroller.Owner
+		shared, own := clusterChecks, garageChecks
+		if object.IsEdge() {
+			shared, own = only(shared, "health", "requests"), only(own, "network")
+		} else if object.Spec.ConnectTo != nil {
+			shared, own = only(shared, "health"), nil
 		}
+		run(ctx, r, name, c, shared)
+		run(ctx, r, name, garageCluster{c, object}, own)
 	}
+}
+
+func only[T any](checks []check[T], names ...string) []check[T] {
+	return lists.Filter(checks, func(c check[T]) bool { return slices.Contains(names, c.name) })
 }
 
 func run[T any](ctx context.Context, r *Report, object string, subject T, checks []check[T]) {

@@ -7,12 +7,14 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 var garageChecks = []check[garageCluster]{
@@ -51,17 +53,14 @@ func (c garageCluster) persistence(context.Context) (string, error) {
 }
 
 func (c garageCluster) coverage(ctx context.Context) (string, error) {
-	var buckets v1beta1.GarageBucketList
-	if err := c.list(ctx, &buckets); err != nil {
+	buckets, err := c.Dependents(ctx, c.session, v1beta1.GroupVersion.WithKind(v1beta1.KindGarageBucket))
+	if err != nil {
 		return "", err
 	}
-	var names []string
-	for _, bucket := range buckets.Items {
-		if ref := bucket.Spec.ClusterRef; ref.Name == c.Name && cmp.Or(ref.Namespace, bucket.Namespace) == c.Namespace {
-			names = append(names, cmp.Or(bucket.Status.GlobalAlias, bucket.Name))
-		}
-	}
-	return c.uncopied(ctx, task.Bucket, names)
+	return c.uncopied(ctx, task.Bucket, lists.Map(buckets, func(bucket unstructured.Unstructured) string {
+		alias, _, _ := unstructured.NestedString(bucket.Object, "status", "globalAlias")
+		return cmp.Or(alias, bucket.GetName())
+	}))
 }
 
 func (c garageCluster) network(ctx context.Context) (string, error) {

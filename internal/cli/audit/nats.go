@@ -18,6 +18,7 @@ import (
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -152,11 +153,14 @@ func (c natsCluster) accounts(ctx context.Context) (string, error) {
 	if c.spec.Auth == nil {
 		return "", nil
 	}
-	var list natsauth.NatsAccountList
-	err := c.list(ctx, &list)
+	accounts, err := c.Dependents(ctx, c.session, natsauth.GroupVersion.WithKind(natsauth.KindNatsAccount))
 	var stale []string
 	namespaces := map[string]bool{}
-	for _, account := range list.Items {
+	for _, object := range accounts {
+		var account natsauth.NatsAccount
+		if kube.Scheme.Convert(&object, &account, nil) != nil || account.Status.JWT == "" {
+			continue // it was never signed, so no client depends on it
+		}
 		if !namespaces[account.Namespace] {
 			namespaces[account.Namespace] = true
 			if problem, err := c.unwatched(ctx, "nats-auth-controller", account.Namespace); problem != "" {

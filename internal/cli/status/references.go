@@ -92,7 +92,7 @@ func (r *references) leadsTo(ctx context.Context, root target, c *Cluster) bool 
 	cluster, isNATS := c.Object.(*natscluster.NatsCluster)
 	switch {
 	case !isNATS:
-		return root.kind.Kind == c.Kind && root.ObjectKey == client.ObjectKeyFromObject(c.Object)
+		return root.kind.Kind == c.Kind && root.Namespace == c.Namespace && slices.Contains(r.handles(ctx, root), c.Name)
 	case root.kind.Kind == natsv1beta1.KindNatsConnection:
 		return connectsTo(r.get(ctx, root), c)
 	case cluster.Spec.Auth == nil:
@@ -104,6 +104,29 @@ func (r *references) leadsTo(ctx context.Context, root target, c *Cluster) bool 
 		client.ObjectKey{Namespace: ref.NamespaceFrom(c.Namespace), Name: ref.Name},
 	})
 	return trust != nil && r.root(ctx, trust) == root
+}
+
+// handles returns the name of a GarageCluster, and those that it reaches through connectTo.
+func (r *references) handles(ctx context.Context, t target) (names []string) {
+	t.kind = v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)
+	for t.Name != "" && !slices.Contains(names, t.Name) {
+		names = append(names, t.Name)
+		if handle := r.get(ctx, t); handle != nil {
+			t.Name, _, _ = unstructured.NestedString(handle.Object, "spec", "connectTo", "clusterRef", "name")
+		}
+	}
+	return names
+}
+
+// Dependents returns the objects of a kind, in all namespaces, whose references lead to the cluster.
+func (c *Cluster) Dependents(
+	ctx context.Context, reader client.Reader, kind schema.GroupVersionKind,
+) ([]unstructured.Unstructured, error) {
+	all := &references{reader: reader, lists: map[target]map[string]*unstructured.Unstructured{}}
+	objects, err := kube.List(ctx, reader, kind)
+	return slices.DeleteFunc(objects, func(object unstructured.Unstructured) bool {
+		return !all.leadsTo(ctx, all.root(ctx, &object), c)
+	}), err
 }
 
 func connectsTo(connection *unstructured.Unstructured, c *Cluster) bool {

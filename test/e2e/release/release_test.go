@@ -125,6 +125,9 @@ func TestAuditFailsTheQuickstartAndPassesProduction(t *testing.T) {
 	expect("objects", 0)
 	expect("events", 0)
 
+	f.kubectl("apply -f testdata/handle.yaml")
+	out, _ = plugin(f.Context(), "audit", "objects").Output()
+	g.Expect(string(out)).To(gomega.ContainSubstring("No schedule reports a verified copy of: indirect."))
 	f.Must(f.Uninstall(f.Context(), framework.Garage()))
 	expect("objects", 2, "health")
 	f.kubectl("patch holdfastbackupschedule/production --type=merge " +
