@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
@@ -96,7 +97,6 @@ func TestRejectedDiskIsCorrected(t *testing.T) {
 	})
 	l.waitReady(cluster)
 	expectReadable := l.storeObject(threePods[0])
-	l.editNode(firstNode, func(n *v1beta1.GarageNode) { n.Spec.Storage.Data.Labels = map[string]string{"a": "b"} })
 
 	planned := cluster.DeepCopy()
 	withDisks("1Gi", "2Gi")(&planned.Spec)
@@ -110,6 +110,7 @@ func TestRejectedDiskIsCorrected(t *testing.T) {
 		"spec: {storage: {data: {size: null, paths: [{path: /data/data, volume: {size: 1Mi}}]}}}")).
 		To(gomega.MatchError(gomega.ContainSubstring("cannot decrease")))
 
+	l.editNode(firstNode, func(n *v1beta1.GarageNode) { n.Spec.Storage.Data.Labels = map[string]string{"a": "b"} })
 	l.edit(cluster, withDisks("2Gi", "2Ti")) // the first PVC cannot expand
 	l.waitForRejectedDisk(cluster)
 	l.Expect(l.stoppedPods()).To(gomega.BeEmpty())
@@ -165,7 +166,9 @@ func TestNewDefaultImageUpgradesNoCluster(t *testing.T) {
 		l.waitForAdvice(cluster, "default image is now "+image)
 		l.Expect(cluster.Status.Warnings).To(gomega.ContainElement(gomega.ContainSubstring("set spec.image")))
 		l.Expect(cluster.Status.DefaultImage).To(gomega.Equal(older))
-		l.Expect(cluster.Status.BuildInfo.Version).To(gomega.ContainSubstring("2.4.1"))
+		var pod corev1.Pod
+		l.Must(l.Client.Get(t.Context(), l.Key(threePods[0]), &pod))
+		l.Expect(render.Image(pod.Spec)).To(gomega.Equal(older))
 	}
 
 	unrecorded := cluster.DeepCopy()

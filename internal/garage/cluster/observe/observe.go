@@ -138,22 +138,39 @@ func (n Node) ManagedPVCs() []corev1.PersistentVolumeClaim {
 	})
 }
 
-// PendingDisks returns the disks that were added to a started node, and that its Pod lacks or that have no volume yet.
+// PendingDisks returns the disks that were added to a started node, and with which Garage has not started yet.
 func (n Node) PendingDisks() []render.PVC {
 	if n.Workload == nil || n.GarageNode.Status.NodeID == "" {
 		return nil
 	}
 	claims, _ := render.PVCs(n.GarageNode) // the names are valid even if other settings are not
 	return lists.Filter(claims, func(claim render.PVC) bool {
-		if !claim.IsAdditional() {
-			return false
-		}
-		pod := cmp.Or(n.Pod, &corev1.Pod{Spec: n.Workload.Template().Spec}).Spec
-		pvc, mounts := n.PVC(claim.Name), podspec.Container(pod.Containers, render.ContainerGarage).VolumeMounts
-		unbound := pvc == nil && n.Pod != nil || pvc != nil && pvc.Status.Phase == corev1.ClaimPending
-		return unbound && !claim.Existing && pod.NodeName == "" ||
-			!slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool { return m.MountPath == claim.Mount })
+		return claim.IsAdditional() && !n.StartedWith(claim) &&
+			(n.isNew(claim) || !mounts(cmp.Or(n.Pod, &corev1.Pod{Spec: n.Workload.Template().Spec}), claim))
 	})
+}
+
+// isNew tells a disk that the Pod is the first to mount from one that an earlier Pod has used.
+func (n Node) isNew(claim render.PVC) bool {
+	if claim.Existing {
+		return slices.Contains(n.GarageNode.Status.PendingDataPaths, claim.Mount)
+	}
+	if pvc := n.PVC(claim.Name); pvc != nil {
+		return pvc.Annotations[v1beta2.AnnotationDiskSettings] == ""
+	}
+	return n.Pod != nil
+}
+
+// StartedWith reports whether the Garage container of the current Pod has ever run with the disk.
+func (n Node) StartedWith(claim render.PVC) bool {
+	garage := pods.Container(n.Pod, render.ContainerGarage)
+	return garage != nil && mounts(n.Pod, claim) &&
+		(garage.State.Waiting == nil || garage.LastTerminationState.Terminated != nil || garage.RestartCount > 0)
+}
+
+func mounts(pod *corev1.Pod, claim render.PVC) bool {
+	all := podspec.Container(pod.Spec.Containers, render.ContainerGarage).VolumeMounts
+	return slices.ContainsFunc(all, func(mount corev1.VolumeMount) bool { return mount.MountPath == claim.Mount })
 }
 
 // AddsDisk reports whether one of the PendingDisks will raise the node's capacity.

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -27,8 +28,8 @@ import (
 // gateDisks waits for the PVC of an added disk to be bound, unless it binds only once a Pod uses it.
 var gateDisks = wait.Gate{Name: "AddedDisksAvailable", Patience: wait.Startup}
 
-// CorrectDisk is the remedy for an added disk that gets no volume.
-var CorrectDisk = wait.EditSpec("Correct the added path's volume, or mark the path readOnly to continue without one")
+// CorrectDisk is the remedy for an added disk that cannot be mounted.
+var CorrectDisk = wait.EditSpec("Correct the added path's volume, or mark the path readOnly to continue without it")
 
 // CheckAddedDisks blocks while the node's next Pod must not mount an added disk, or is known to be unable to.
 func CheckAddedDisks(ctx context.Context, live client.Reader, node observe.Node, desired render.Node) wait.Wait {
@@ -57,7 +58,7 @@ func awaitsPod(ctx context.Context, live client.Reader, pvc *corev1.PersistentVo
 	return err == nil && ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer
 }
 
-// OmitUnusedDisks removes from snap.Rendered the added disks that have never had a volume, if they are read-only or if
+// OmitUnusedDisks removes from snap.Rendered the added disks that Garage has never used, if they are read-only or if
 // the node starts outside a rollout. Only a rollout risks a start with such a disk, on one node at a time.
 func OmitUnusedDisks(snap observe.Snapshot, holders []disksettings.Holder) {
 	for _, h := range lists.Filter(holders, func(h disksettings.Holder) bool { return h.Node != nil }) {
@@ -78,6 +79,9 @@ func OmitUnusedDisks(snap observe.Snapshot, holders []disksettings.Holder) {
 // rollout waits for it.
 func syncDisks(ctx context.Context, env step.Env, snap observe.Snapshot) (warnings []string, _ error) {
 	for _, node := range lists.Filter(snap.Nodes, func(node observe.Node) bool { return node.Workload != nil }) {
+		if omitted := snap.Rendered[node.Name()].Omitted; len(omitted) > 0 {
+			warnings = append(warnings, node.Name()+" runs without volume "+msgfmt.Names(omitted)+", which it has never used")
+		}
 		if err := createPVCs(ctx, env, snap, node); apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 			warnings = append(warnings, "Failed "+err.Error())
 		} else if err != nil {
@@ -87,13 +91,10 @@ func syncDisks(ctx context.Context, env step.Env, snap observe.Snapshot) (warnin
 	return warnings, nil
 }
 
-// isBlank reports whether the PVC has no volume, and is not the restored PVC of a disk that had one.
-func isBlank(pvc corev1.PersistentVolumeClaim) bool {
-	return neverBound(pvc) && pvc.Annotations[v1beta2.AnnotationDiskSettings] == ""
-}
-
+// isUnusedRequest reports whether the operator created the PVC and it never had a volume, even before a restore.
 func isUnusedRequest(pvc corev1.PersistentVolumeClaim) bool {
-	return isBlank(pvc) && pvc.Annotations[v1beta2.AnnotationVolumeRequest] != ""
+	return neverBound(pvc) && pvc.Annotations[v1beta2.AnnotationDiskSettings] == "" &&
+		pvc.Annotations[v1beta2.AnnotationVolumeRequest] != ""
 }
 
 // isWithdrawn reports whether the operator created the PVC, and the user has changed its settings or deleted it before

@@ -8,11 +8,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 )
@@ -100,6 +102,44 @@ func TestPinImage(t *testing.T) {
 		got, out := PinImage(observe.Snapshot{Cluster: cluster, Nodes: nodes}, "g:v2.5.1")
 		if got != c.want || len(out.Warnings) > 0 != c.warns {
 			t.Errorf("%s: got %q with warnings %q", name, got, out.Warnings)
+		}
+	}
+}
+
+// A bound disk counts as used only once Garage has started with it, and from then on.
+func TestAddedDiskIsUnusedUntilGarageStarts(t *testing.T) {
+	for name, c := range map[string]struct{ existing, started, recorded bool }{
+		"cannot be mounted": {}, "existingClaim": {existing: true},
+		"started": {started: true}, "restarting": {recorded: true},
+	} {
+		node := observe.Node{GarageNode: twoDisks(), Pod: &corev1.Pod{}}
+		node.Workload = statefulset.Workload{Set: &appsv1.StatefulSet{}}
+		node.GarageNode.Status.NodeID = "id"
+		node.Pod.Spec.Containers = []corev1.Container{
+			{Name: render.ContainerGarage, VolumeMounts: []corev1.VolumeMount{{MountPath: "/data/b"}}},
+		}
+		node.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: render.ContainerGarage}}
+		if !c.started {
+			node.Pod.Status.ContainerStatuses[0].State.Waiting = &corev1.ContainerStateWaiting{}
+		}
+		node.PVCs = make([]corev1.PersistentVolumeClaim, 2)
+		first, added := &node.PVCs[0], &node.PVCs[1]
+		first.Name, added.Name, added.Status.Phase = "data-n-0", "data-1-n-0", corev1.ClaimBound
+		first.Annotations = map[string]string{v1beta2.AnnotationDiskSettings: `{"data":["data-n-0"]}`}
+		if c.recorded {
+			first.Annotations[v1beta2.AnnotationDiskSettings] = `{"data":["data-n-0","data-1-n-0"]}`
+			added.Annotations = first.Annotations
+		}
+		if c.existing {
+			node.GarageNode.Spec.Storage.DataPaths[1].ExistingClaim = added.Name
+			node.GarageNode.Status.PendingDataPaths = []string{"/data/b"}
+		}
+		api := fake.NewClientBuilder().WithObjects(first, added).Build()
+		snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{}, Nodes: observe.Nodes{node}}
+		snap.Plan, _ = render.HandlePlan(snap.Cluster)
+		holders, err := SettingsHolders(t.Context(), step.Env{Client: api, Live: api}, snap, nil)
+		if want := !c.started && !c.recorded; err != nil || node.AddsDisk() != want || len(holders[0].Unused) > 0 != want {
+			t.Errorf("%s: pending %v, holders %+v: %v", name, node.PendingDisks(), holders, err)
 		}
 	}
 }

@@ -98,7 +98,7 @@ func holdersOf(
 		switch err := reader.Get(ctx, client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: claim.Name}, pvc); {
 		case client.IgnoreNotFound(err) != nil:
 			return nil, fmt.Errorf("reading PVC %s: %w", claim.Name, err)
-		case claim.IsAdditional() && (err != nil || isBlank(*pvc)) && disksettings.Lacks(holders, claim.Name):
+		case claim.IsAdditional() && !node.StartedWith(claim) && disksettings.Lacks(holders, claim.Name):
 			unused = append(unused, claim)
 			continue
 		case err == nil && pvc.DeletionTimestamp == nil:

@@ -111,7 +111,7 @@ type Holder struct {
 	Kind, Key string
 	// Next are the settings in the spec.
 	Next Settings
-	// Unused are the added disks that have never had a volume. Next omits them.
+	// Unused are the added disks with which Garage has never started. Next omits them.
 	Unused []render.PVC
 	// Image is the Garage image in the spec.
 	Image string

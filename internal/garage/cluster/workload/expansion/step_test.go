@@ -43,6 +43,9 @@ func TestDiskCapacityIsCappedAtActualSize(t *testing.T) {
 			claim(0, "2Gi"), claim(1, "2Gi"), claim(2, "2Gi"), claim(3, "11Gi"), claim(4, ""), claim(5, "1Gi"),
 		},
 	}
+	for i := range node.GarageNode.Spec.Storage.DataPaths {
+		node.GarageNode.Spec.Storage.DataPaths[i].Path = fmt.Sprint("/data/", i)
+	}
 	var got []string
 	for _, path := range withActualCapacity(node).Spec.Storage.DataPaths {
 		got = append(got, path.Capacity.String())
