@@ -155,26 +155,28 @@ func (l *fixture) waitForRejectedDisk(cluster *v1beta2.GarageCluster) {
 func TestNewDefaultImageUpgradesNoCluster(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	const older = "dxflrs/garage:v2.4.1"
-	l := startServers(t, kubelet.GarageFromEnv(t))
-	stop := l.startController(controllerOptions{defaultImage: older})
+	const newer = "dxflrs/garage:v2.6.0"
+	servers := kubelet.GarageFromEnv(t)
+	servers["garage:v2.6.0"] = servers["garage:v2.5.0"]
+	l := startServers(t, servers)
+	stop := l.startController(controllerOptions{})
 	cluster := l.cluster(oneNode)
 	l.waitReady(cluster)
 	stop()
 	expectOlder := func() {
 		t.Helper()
-		l.waitForAdvice(cluster, "default image is now "+image)
+		l.waitForAdvice(cluster, "default image is now "+newer)
 		l.Expect(cluster.Status.Warnings).To(gomega.ContainElement(gomega.ContainSubstring("set spec.image")))
-		l.Expect(cluster.Status.DefaultImage).To(gomega.Equal(older))
+		l.Expect(cluster.Status.DefaultImage).To(gomega.Equal(image))
 		var pod corev1.Pod
 		l.Must(l.Client.Get(t.Context(), l.Key(threePods[0]), &pod))
-		l.Expect(render.Image(pod.Spec)).To(gomega.Equal(older))
+		l.Expect(render.Image(pod.Spec)).To(gomega.Equal(image))
 	}
 
 	unrecorded := cluster.DeepCopy()
 	unrecorded.Status.DefaultImage = ""
 	l.Must(l.Client.Status().Patch(t.Context(), unrecorded, client.MergeFrom(cluster)))
-	l.startController(controllerOptions{})
+	l.startController(controllerOptions{defaultImage: newer})
 	expectOlder()
 	l.Expect(l.stoppedPods()).To(gomega.BeEmpty())
 
@@ -183,8 +185,8 @@ func TestNewDefaultImageUpgradesNoCluster(t *testing.T) {
 	cluster = l.cluster(oneNode)
 	expectOlder()
 
-	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = image })
+	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Image = newer })
 	l.waitReady(cluster)
-	l.Expect(cluster.Status.BuildInfo.Version).To(gomega.ContainSubstring("2.5.0"))
+	l.Expect(l.kubelet.History()).To(gomega.ContainElement(gomega.HaveField("Version", "v2.6.0")))
 	l.Expect(cluster.Status.Warnings).To(gomega.BeEmpty())
 }

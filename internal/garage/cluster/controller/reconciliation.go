@@ -110,9 +110,20 @@ func (r *reconciliation) converge(ctx context.Context, retained workload.Retaine
 		return
 	}
 	holders, ok := r.restoreHistory(ctx, objects, retained)
-	if !ok || !r.observeMembers(ctx) {
+	if !ok || !r.observeMembers(ctx) || !recordHistory(ctx, r, holders) {
 		return
 	}
+	volumes, ok := r.expandPVCs(ctx)
+	if !ok || !r.isMigrationCurrent(ctx) {
+		return
+	}
+	inputs := topology.Inputs{Env: r.env, Memory: &r.memory.Memory, Volumes: volumes}
+	r.changeTopology(ctx, inputs, func(plan layout.Plan) bool { return r.prepareLayout(ctx, inputs, objects, plan) })
+}
+
+// recordHistory writes the records on the disks, which ends the reconcile. The first records follow the first layout,
+// and the nodes then join the S3 Service at once, which saves querying them again.
+func recordHistory(ctx context.Context, r *reconciliation, holders []disksettings.Holder) bool {
 	image, outdated := workload.PinImage(r.snap, r.defaultImage)
 	r.out.report.DefaultImage = image
 	r.out.proceed(outdated)
@@ -122,15 +133,13 @@ func (r *reconciliation) converge(ctx context.Context, retained workload.Retaine
 	r.memory.replicas.Recorded = disksettings.Replication(holders)
 	incomplete := disksettings.HistoryLost(r.snap, holders)
 	r.out.report.HistoryLost = &incomplete
-	if !r.out.proceed(disksettings.Record(ctx, r.env, r.snap.Cluster, holders, incomplete)) {
-		return
+	out := disksettings.Record(ctx, r.env, r.snap.Cluster, holders, incomplete)
+	proceeds := r.out.proceed(out)
+	isNew := r.snap.Cluster.Status.LayoutVersion == nil && r.snap.Cluster.Status.LayoutChange.Version == 1
+	if isNew && out.Kind() == outcome.KindRetry {
+		r.out.proceed(r.syncServiceMembership(ctx))
 	}
-	volumes, ok := r.expandPVCs(ctx)
-	if !ok || !r.isMigrationCurrent(ctx) {
-		return
-	}
-	inputs := topology.Inputs{Env: r.env, Memory: &r.memory.Memory, Volumes: volumes}
-	r.changeTopology(ctx, inputs, func(plan layout.Plan) bool { return r.prepareLayout(ctx, inputs, objects, plan) })
+	return proceeds
 }
 
 // prepareLayout creates, finalizes and connects nodes, and runs the requested operations. During a migration it only
