@@ -16,8 +16,8 @@ func TestPodGetsItsLabelsBack(t *testing.T) {
 	f := newFixture(t)
 	f.bootstrap()
 	before := f.pods()[0]
+	pod := before.DeepCopy()
 	for _, label := range []string{v1beta2.LabelKubernetesNode, v1beta2.LabelNode, v1beta2.LabelTier} {
-		pod := before.DeepCopy()
 		edit(f, pod, func(pod *corev1.Pod) { delete(pod.Labels, label) })
 		f.round()
 		f.Must(f.Client.Get(t.Context(), client.ObjectKeyFromObject(pod), pod))
