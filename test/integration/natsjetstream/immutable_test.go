@@ -92,7 +92,7 @@ func TestRemovingAMirrorPromotesIt(t *testing.T) {
 	f.ok(f.js.Publish(t.Context(), "$KV.a.old", []byte("1")))
 	bucket := f.createSynced("KeyValue", "b", "mirror: {name: a}")
 	f.Eventually(f.stream).WithArguments("KV_b").Should(gomega.HaveField("State.Msgs", uint64(1)))
-	f.edit(bucket, "mirror: null", synced, "keeps mirror") // its keys are stored under the name of the origin
+	f.edit(bucket, "mirror: null", "keeps mirror") // its keys are stored under the name of the origin
 
 	bucket = f.createSynced("KeyValue", "c",
 		`mirror: {name: a, subjectTransforms: [{source: "$KV.a.>", destination: "$KV.c.>"}]}`)

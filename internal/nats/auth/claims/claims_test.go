@@ -65,7 +65,7 @@ func TestDropped(t *testing.T) {
 		{`{"limits":{"tiered_limits":{"R3":{"streams":1}}}}`, "limits: {jetstream: {}}", "limits.tiered_limits.R3.streams"},
 		{`{"signing_keys":["k"]}`, "", "signing_keys[k]"},
 		{`{"signing_keys":[{"kind":"user_scope","key":"k"}]}`, "", "signing_keys[k], signing_keys[k].scope"},
-		{`{"authorization":{"auth_users":["u"]}}`, "", "authorization.auth_users"},
+		{`{"authorization":{"auth_users":["u"]}}`, "", "authorization.auth_users[u]"},
 		{`{"default_permissions":{"pub":{"deny":["a"]}}}`, "", "default_permissions.pub.deny"},
 		{`{"exports":[{"type":"service","subject":"s"}]}`, service, ""},
 		{`{"exports":[{"type":"service","subject":"s","token_req":true}]}`, service, "exports[service s].token_req"},

@@ -14,15 +14,15 @@ import (
 func TestValidateCalloutAndMappings(t *testing.T) {
 	const valid = "authCallout: {user: u, issuer: ADCZD3VJWC67L5S6MWXH3D7CPA5TPSTNOFMIROE246RWAM5E7SQ4SOCE"
 	for auth, want := range map[string]string{
-		valid + "}, users: [{name: u}]":                     "<nil>",
-		valid + "}, users: [{name: v}]":                     "authCallout.user",
-		valid + "}, users: [{name: u, anonymous: true}]":    "authCallout.user",
-		valid + "A}, users: [{name: u}]":                    "issuer",
-		valid + ", xkey: X}, users: [{name: u}]":            "xkey",
-		"accounts: [{name: $SYS, mappings: [{source: a}]}]": "system account",
-		"accounts: [{name: $SYS, maxConnections: 1}]":       "system account",
-		`mappings: [{source: 'a"b'}]`:                       "quote",
-		"mappings: [{source: '>'}]":                         "divert",
+		valid + "}, users: [{name: u}]":                         "<nil>",
+		valid + "}, users: [{name: v}]":                         "authCallout.user",
+		valid + "}, users: [{name: u, anonymous: true}]":        "authCallout.user",
+		"authCallout: {user: u, issuer: A}, users: [{name: u}]": "issuer",
+		valid + ", xkey: X}, users: [{name: u}]":                "xkey",
+		"accounts: [{name: $SYS, mappings: [{source: a}]}]":     "system account",
+		"accounts: [{name: $SYS, maxConnections: 1}]":           "system account",
+		`mappings: [{source: 'a"b'}]`:                           "quote",
+		"mappings: [{source: '>'}]":                             "divert",
 	} {
 		expect(t, auth, fmt.Sprint(validate(specOf(t, auth))), want)
 	}
