@@ -1,7 +1,15 @@
 // Package wildcard compares NATS subjects that may contain wildcards.
 package wildcard
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
+
+var reference = regexp.MustCompile(`(^|\.)\$[+-]?\d`)
+
+// HasReference reports whether subject has a token such as $1, which nats-server reads as the position of a wildcard.
+func HasReference[S ~string](subject S) bool { return reference.MatchString(string(subject)) }
 
 // Covers reports whether pattern matches everything that subject matches.
 func Covers[S ~string](pattern, subject S) bool {

@@ -83,7 +83,7 @@ func TestAdoptionKeepsCalloutAndMappings(t *testing.T) {
 	l.Create(accountKind, "legacy", l.operatorRef(), "keys: {identity: {secretKeyRef: {name: legacy, key: seed}}}",
 		"authCallout: {users: [other]}")
 	l.awaitReady(accountKind, "legacy", v1beta1.ReasonTakeoverDropsClaims)
-	l.Expect(l.account("legacy").DroppedClaims).To(gomega.ConsistOf("mappings.old", "limits.leaf",
+	l.Expect(l.account("legacy").DroppedClaims).To(gomega.ConsistOf("mappings[old to new]", "limits.leaf",
 		"authorization.allowed_accounts[*]", "authorization.auth_users["+user.Public+"]"))
 	l.edit(accountKind, "legacy", `mappings: [{source: old, destinations: [{subject: new}]}], limits: {leafNodes: 2}, `+
 		`authCallout: {allowedAccounts: ["*"], users: [`+user.Public+`]}`)

@@ -119,7 +119,7 @@ func TestAdoptionDropsNoClaimsSilently(t *testing.T) {
 	const adopt = "keys: {identity: {secretKeyRef: {name: legacy, key: seed}}}"
 	l.Create(accountKind, "legacy", l.operatorRef(), adopt)
 	l.awaitReady(accountKind, "legacy", v1beta1.ReasonTakeoverDropsClaims)
-	l.Expect(l.account("legacy").DroppedClaims).To(gomega.ConsistOf("mappings.old"))
+	l.Expect(l.account("legacy").DroppedClaims).To(gomega.ConsistOf("mappings[old to new]"))
 	l.removeAndWait(accountKind, "legacy")
 	l.Expect(l.operator().DeletedAccounts).To(gomega.BeEmpty())
 	l.Expect(storedJWT(l.servers[0], identity.Public)).To(gomega.Equal(token))

@@ -4,6 +4,7 @@ package natscluster
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -116,8 +117,10 @@ func TestCalloutAndMappingsInTheDefaultAccount(t *testing.T) {
 	service := callout.Service{Account: "$G"}
 	service.Issuer, _ = nkeys.CreateAccount()
 	issuer, _ := service.Issuer.PublicKey()
+	service.XKey, _ = nkeys.CreateCurveKeys()
+	xkey, _ := service.XKey.PublicKey()
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
-		s.StaticAuth.AuthCallout = v1beta1.StaticAuthCallout{User: "callout", Issuer: issuer, TimeoutSeconds: 10}
+		s.StaticAuth.AuthCallout = v1beta1.StaticAuthCallout{User: "callout", Issuer: issuer, XKey: xkey, TimeoutSeconds: 10}
 		s.Rollout.Paused = new(true)
 	})
 	l.setLogin("app", []byte(newPassword))
@@ -134,9 +137,27 @@ func TestCalloutAndMappingsInTheDefaultAccount(t *testing.T) {
 	l.Expect(spy.Publish("$SYS.REQ.END", nil)).To(gomega.Succeed())
 	l.Expect(seen.NextMsg(wait)).To(gomega.HaveField("Subject", "$SYS.REQ.END"))
 
+	// Without encryption, the service needs an account without streams. It gets there with a second user.
+	l.checkBlocked("demo", v1beta1.ReasonUnsupportedSpec, []string{"could capture"},
+		func(s *v1beta1.NatsClusterSpec) { s.StaticAuth.AuthCallout.XKey = "" })
+	move := func(s *v1beta1.NatsClusterSpec) {
+		s.StaticAuth.AuthCallout.User, s.StaticAuth.AuthCallout.XKey, s.Rollout.Paused = "second", "", new(true)
+		s.StaticAuth.Accounts = l.staticAuth(
+			`accounts: [{name: $SYS, users: [{name: second, passwordSecretRef: {name: logins, key: other}}]}]`).Accounts
+	}
+	announced := gomega.ContainSubstring("refuses user second")
+	l.Expect(l.previewChange(move)).To(gomega.ContainElement(gomega.HaveField("Reason", announced)))
+	l.change("demo", move)
+	l.Eventually(func() string { return fmt.Sprint(l.cluster("demo").Status.Waits) }).Should(announced)
+	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Rollout.Paused = nil })
+	l.untilSteady("demo")
+	service.XKey = nil
+	l.Expect(service.Serve(l.mustLogin(nats.UserInfo("second", newPassword)))).To(gomega.Succeed())
+	checkMessages(t, "nats://"+callout.Token+"@"+l.kubelet.Addr("demo-0-0")+":4222")
+
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.StaticAuth.AuthCallout = v1beta1.StaticAuthCallout{} })
 	l.untilSteady("demo")
-	l.Expect(service.Serve(l.mustLogin(nats.UserInfo("callout", newPassword)))).To(gomega.Succeed())
+	l.Expect(service.Serve(l.mustLogin(nats.UserInfo("second", newPassword)))).To(gomega.Succeed())
 	l.untilRefused("demo-0", nats.Token(callout.Token))
 	l.checkNoCanary()
 }

@@ -66,6 +66,11 @@ func TestDropped(t *testing.T) {
 		{`{"signing_keys":["k"]}`, "", "signing_keys[k]"},
 		{`{"signing_keys":[{"kind":"user_scope","key":"k"}]}`, "", "signing_keys[k], signing_keys[k].scope"},
 		{`{"authorization":{"auth_users":["u"]}}`, "", "authorization.auth_users[u]"},
+		{
+			`{"mappings":{"a":[{"subject":"b","weight":9},{"subject":"c","cluster":"x"}]}}`,
+			"mappings: [{source: a, destinations: [{subject: b}]}]",
+			"mappings[a to b].weight, mappings[a to c], mappings[a to c].cluster",
+		},
 		{`{"default_permissions":{"pub":{"deny":["a"]}}}`, "", "default_permissions.pub.deny"},
 		{`{"exports":[{"type":"service","subject":"s"}]}`, service, ""},
 		{`{"exports":[{"type":"service","subject":"s","token_req":true}]}`, service, "exports[service s].token_req"},

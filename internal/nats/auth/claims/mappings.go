@@ -42,12 +42,15 @@ func Mappings(specs []natsv1beta1.SubjectMapping) (jwt.Mapping, error) {
 
 func checkSource(source string, earlier []natsv1beta1.SubjectMapping) error {
 	// A source such as *.created overlaps these too, but matches no subject that is in use.
-	if !strings.HasPrefix(source, "*.") || strings.Trim(source, "*.>") == "" {
+	if !strings.HasPrefix(source, "*.") || strings.HasPrefix(source, "*.API.") || strings.Trim(source, "*.>") == "" {
 		for _, reserved := range []string{"$JS.API.>", "$SYS.>", "_INBOX.>"} {
 			if wildcard.Overlap(source, reserved) {
 				return fmt.Errorf("it would divert %s, which controllers and clients need", reserved)
 			}
 		}
+	}
+	if wildcard.HasReference(source) {
+		return errors.New("a token such as $1 is valid only in a destination")
 	}
 	for _, other := range earlier {
 		if wildcard.Overlap(source, other.Source) {

@@ -44,8 +44,10 @@ func TestMappings(t *testing.T) {
 		to + "[{subject: $0}]":                                                                   "source lacks",
 		"source: a.*}, {source: a.b":                                                             "overlaps",
 		"source: '*.created'}, {source: $JS.hub.API.>":                                           "<nil>",
-		"source: '*.>'":        "divert",
-		"source: $JS.API.INFO": "divert",
+		"source: '*.API.>'":                                                                      "divert",
+		"source: a.$5.*":                                                                         "only in a destination",
+		"source: '*.>'":                                                                          "divert",
+		"source: $JS.API.INFO":                                                                   "divert",
 	} {
 		var specs []natsv1beta1.SubjectMapping
 		if err := yaml.UnmarshalStrict([]byte("[{"+text+"}]"), &specs); err != nil {

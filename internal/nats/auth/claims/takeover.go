@@ -67,8 +67,14 @@ func flatten(claims *jwt.AccountClaims) paths {
 			found.addEntry(path+"["+entry+"]", nil)
 		}
 	}
+	for source, destinations := range claims.Mappings {
+		for _, to := range destinations {
+			path := fmt.Sprintf("mappings[%s to %s]", source, to.Subject)
+			found.addEntry(path, map[string]bool{"weight": to.GetWeight() != 100, "cluster": to.Cluster != ""})
+		}
+	}
 	other := claims.Account
-	other.Authorization.AuthUsers, other.Authorization.AllowedAccounts = nil, nil
+	other.Authorization.AuthUsers, other.Authorization.AllowedAccounts, other.Mappings = nil, nil, nil
 	other.Exports, other.Imports, other.SigningKeys, other.GenericFields = nil, nil, nil, jwt.GenericFields{}
 	other.Revocations = nil // always preserved
 	found.add("", &other)

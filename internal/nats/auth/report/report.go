@@ -76,7 +76,8 @@ func SetReferences(s *resource.Session, err error) error {
 
 // SetRetiring sets RetiringKeysInUse from the names of the objects that still depend on a retiring key.
 func SetRetiring(s *resource.Session, dependents []string) {
-	reason, message := v1beta1.ReasonNoneInUse, ""
+	reason := v1beta1.ReasonNoneInUse
+	message := "This covers only the controller's JWTs. Another signer, such as an auth callout service, is not checked."
 	if slices.Sort(dependents); len(dependents) > 0 {
 		reason, message = v1beta1.ReasonInUse, fmt.Sprintf(
 			"%d JWTs still depend on a retiring key: %s. They are re-signed when every server accepts the new key.",

@@ -75,6 +75,8 @@ type Result struct {
 	Pending []string
 	// Problem explains why a part of spec.staticAuth has no effect. It does not block other changes.
 	Problem wait.Wait
+	// LockedOut names the logins that need a restart of the servers.
+	LockedOut wait.Wait
 	// Conflict is the error for Secrets that belong to something else. Nothing was written then.
 	Conflict error
 }
@@ -90,6 +92,9 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	}
 	if err := validate(cluster.Spec); err != nil {
 		return keepApplied(ctx, env, snap), step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
+	}
+	if moved := checkServiceStays(cluster.Spec.StaticAuth, snap.Known()); moved.Blocks() {
+		return keepApplied(ctx, env, snap), step.Block(moved)
 	}
 	live, errLive := readSecret(ctx, env, cluster)
 	file, err := readFile(ctx, env, cluster)
@@ -189,7 +194,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	f.remoteAccounts, snap.Settled.Servers = remoteAccounts(snap.Known()), env.NATS.Processes(ctx, snap)
 	f.variables = f.variables || hasCertificateUser(f.spec) || mapsUsers(snap.Known())
 	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
-		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(resetMappings))
+		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(`"mappings"`))
 	var recorded leaves
 	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
 	disconnectLeaves(ctx, env, snap, r.Revision, recorded)
@@ -216,6 +221,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	}
 	r.reload(ctx, env, snap)
 	r.awaitLeaves(snap, next)
+	r.LockedOut = f.lockedOut(snap.Known())
 	return nil
 }
 
@@ -281,7 +287,10 @@ func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot
 func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
 	pending := gateReloaded.If(len(r.Pending) > 0, "Waiting for "+msgfmt.Names(r.Pending)+" to reload spec.staticAuth, "+
 		"which the kubelet can take two minutes to update").On(r.Pending...)
-	return wait.Closed(pending.With(wait.Do("Let the controller reach the client port"), restart(snap)), r.Problem)
+	if pending = pending.With(wait.Do("Let the controller reach the client port"), restart(snap)); r.LockedOut.Blocks() {
+		pending = r.LockedOut
+	}
+	return wait.Closed(pending, r.Problem)
 }
 
 // restart returns the remedy that applies the file without a reload.

@@ -12,83 +12,164 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
 )
 
-// calloutSubject receives the credentials of the clients that the callout service checks.
-const calloutSubject = "$SYS.REQ.USER.AUTH"
+// calloutSubject receives the credentials that the callout service checks, and calloutReply its responses.
+const calloutSubject, calloutReply = "$SYS.REQ.USER.AUTH", "$SYS._INBOX.*.*"
 
 // callout is the value of AnnotationAuthCallout. A server refuses any reload that changes it.
 type callout struct {
 	// User is the name of the service's user.
 	User string `json:"user"`
-	// Account must exist as long as a server runs with Settings.
+	// Account is delegated to the service, and must exist as long as a server has this callout.
 	Account string `json:"account"`
-	// Settings is the auth_callout block.
-	Settings object `json:"settings"`
+	// Home is the account of User.
+	Home string `json:"home"`
+	// Exempt lists the logins that the service does not decide about.
+	Exempt []string `json:"exempt"`
+	Issuer string   `json:"issuer"`
+	XKey   string   `json:"xkey,omitempty"`
 }
 
-// accountOf returns the account of a user, or "" if there is no such user or it is anonymous.
-func accountOf(auth *v1beta1.StaticAuth, user string) string {
+// settings returns the auth_callout block.
+func (c callout) settings() object {
+	block := object{"issuer": c.Issuer, "account": c.Home, "allowed_accounts": []string{c.Account}, "auth_users": c.Exempt}
+	if c.XKey != "" {
+		block["xkey"] = c.XKey
+	}
+	return block
+}
+
+// runningCallout returns the callout of the server's Pod, which has no user if there is none.
+func runningCallout(server observe.Server) (c callout) {
+	if server.Pod != nil {
+		_ = json.Unmarshal([]byte(server.Pod.Annotations[v1beta1.AnnotationAuthCallout]), &c)
+	}
+	return c
+}
+
+// findUser returns a user and its account, or zero values.
+func findUser(auth *v1beta1.StaticAuth, name string) (v1beta1.StaticUser, v1beta1.StaticAccount) {
 	for _, account := range withGlobal(auth) {
-		if slices.ContainsFunc(account.Users, func(u v1beta1.StaticUser) bool {
-			return u.Name == user && !ptr.Deref(u.Anonymous, false)
-		}) {
-			return string(account.Name)
+		if i := slices.IndexFunc(account.Users, func(u v1beta1.StaticUser) bool { return u.Name == name }); i >= 0 {
+			return account.Users[i], account
 		}
 	}
-	return ""
+	return v1beta1.StaticUser{}, v1beta1.StaticAccount{}
 }
 
-func validateCallout(auth *v1beta1.StaticAuth) error {
-	switch spec := auth.AuthCallout; {
+func validateCallout(cluster v1beta1.NatsClusterSpec) error {
+	spec := cluster.StaticAuth.AuthCallout
+	switch user, home := findUser(cluster.StaticAuth, spec.User); {
 	case spec.User == "":
-	case accountOf(auth, spec.User) == "":
+	case user.Name == "" || ptr.Deref(user.Anonymous, false):
 		return fmt.Errorf("authCallout.user %s is not a user with credentials", spec.User)
+	case !canServe(ptr.Deref(user.Permissions, v1beta1.Permissions{})):
+		return fmt.Errorf("authCallout.user %s needs permissions to subscribe to %s and respond", spec.User, calloutSubject)
 	case !nkeys.IsValidPublicAccountKey(spec.Issuer):
 		return errors.New("authCallout.issuer is not a public account key")
 	case spec.XKey != "" && !nkeys.IsValidPublicCurveKey(spec.XKey):
 		return errors.New("authCallout.xkey is not a public curve key")
+	case spec.XKey == "" && exposesRequests(cluster, home):
+		return fmt.Errorf("a stream or export of account %s could capture the clients' passwords; set authCallout.xkey, "+
+			"or give the service a user in an account without either, such as the system account", home.Name)
 	}
 	return nil
 }
 
-// wantedCallout returns the encoded callout of the spec, or "". No declared user depends on the service. nats-server
-// delegates leaf nodes, the global account and at least one more account, so those users are exempted by name.
+func canServe(p v1beta1.Permissions) bool {
+	allows := func(rule *v1beta1.SubjectPermission, subject v1beta1.Subject) bool {
+		matches := func(pattern v1beta1.Subject) bool { return wildcard.Covers(pattern, subject) }
+		return rule == nil ||
+			(len(rule.Allow) == 0 || slices.ContainsFunc(rule.Allow, matches)) && !slices.ContainsFunc(rule.Deny, matches)
+	}
+	return allows(p.Subscribe, calloutSubject) && (ptr.Deref(p.AllowResponses, false) || allows(p.Publish, calloutReply))
+}
+
+// exposesRequests reports whether the account's messages can be read without a permission to subscribe to them.
+func exposesRequests(cluster v1beta1.NatsClusterSpec, home v1beta1.StaticAccount) bool {
+	_, stores := render.JetStreamAccounts(cluster)[string(home.Name)]
+	return stores && cluster.JetStream != nil || slices.ContainsFunc(home.Exports, func(e v1beta1.StaticExport) bool {
+		return wildcard.Covers(e.Subject, calloutSubject)
+	})
+}
+
+// wantedCallout returns the encoded callout of the spec, or "". No declared user depends on the service.
 func (f file) wantedCallout() string {
 	spec := f.spec.StaticAuth.AuthCallout
 	if spec.User == "" {
 		return ""
 	}
-	delegated := accountOf(f.spec.StaticAuth, spec.User)
-	settings := object{"issuer": spec.Issuer, "account": delegated}
-	if delegated == render.GlobalAccount {
-		delegated = render.StaticSystemAccount(f.spec)
+	_, home := findUser(f.spec.StaticAuth, spec.User)
+	c := callout{User: spec.User, Home: string(home.Name), Issuer: spec.Issuer, XKey: spec.XKey}
+	if c.Account = c.Home; c.Home == render.GlobalAccount {
+		c.Account = render.StaticSystemAccount(f.spec)
 	}
-	exempt := sets.New(placeholder, f.system.Controller, f.system.Balancer)
-	for _, account := range withGlobal(f.spec.StaticAuth) {
-		all := account.Name == render.GlobalAccount || string(account.Name) == delegated
-		for _, user := range account.Users {
-			if all || f.spec.Leafnodes != nil && !cannotBeLeaf(user) {
-				exempt.Insert(f.loginName(user))
-			}
-		}
-	}
-	settings["allowed_accounts"], settings["auth_users"] = []string{delegated}, sets.List(exempt.Delete(""))
-	if spec.XKey != "" {
-		settings["xkey"] = spec.XKey
-	}
-	encoded, _ := json.Marshal(callout{User: spec.User, Account: delegated, Settings: settings}) // only strings
+	exempt := sets.KeySet(f.delegated(c)).Insert(placeholder, f.system.Controller, f.system.Balancer)
+	c.Exempt = sets.List(exempt.Delete(""))
+	encoded, _ := json.Marshal(c) // only strings
 	return string(encoded)
 }
 
-// loginName returns the name under which the servers know a user.
-func (f file) loginName(user v1beta1.StaticUser) string {
-	if user.NKeySecretRef.Name != "" {
-		return f.logins.byUser[user.Name]
+// delegated returns the users that need an exemption, by login. nats-server delegates leaf nodes, the global account
+// and at least one more account.
+func (f file) delegated(c callout) map[string]string {
+	names := map[string]string{}
+	for _, account := range withGlobal(f.spec.StaticAuth) {
+		all := account.Name == render.GlobalAccount || string(account.Name) == c.Account
+		for _, user := range account.Users {
+			login := cmp.Or(user.Certificate, user.Name)
+			if user.NKeySecretRef.Name != "" {
+				login = f.logins.byUser[user.Name]
+			}
+			if login != "" && (all || f.spec.Leafnodes != nil && !cannotBeLeaf(user)) {
+				names[login] = user.Name
+			}
+		}
 	}
-	return cmp.Or(user.Certificate, user.Name)
+	return names
+}
+
+// checkServiceStays blocks moving the service's user away from the account in which a server sends its requests.
+func checkServiceStays(auth *v1beta1.StaticAuth, servers observe.Servers) wait.Wait {
+	for _, server := range servers {
+		c := runningCallout(server)
+		if _, home := findUser(auth, c.User); auth.AuthCallout.User != "" && home.Name != "" && string(home.Name) != c.Home {
+			return step.GateSupported.Closedf("Moving user %s out of account %s would cut off the auth callout service",
+				c.User, c.Home).With(wait.EditSpec("Name a second user in authCallout.user, and keep this one until the " +
+				"servers have restarted"))
+		}
+	}
+	return wait.Wait{}
+}
+
+// lockedOut reports the logins that work only after a restart. It blocks nothing: a new key revokes the old one.
+func (f file) lockedOut(servers observe.Servers) wait.Wait {
+	for _, server := range servers {
+		c, names := runningCallout(server), sets.New[string]()
+		if c.User == "" {
+			continue
+		}
+		for login, name := range f.delegated(c) {
+			if !slices.Contains(c.Exempt, login) {
+				names.Insert("user " + name)
+			}
+		}
+		if service, _ := findUser(f.spec.StaticAuth, c.User); service.Name == "" || names.Has("user "+c.User) {
+			names.Insert("all clients of the callout service")
+		}
+		if len(names) > 0 {
+			return gateReloaded.Closedf("Until a server restarts with the new auth callout, it refuses %s",
+				msgfmt.Names(sets.List(names))).With(wait.EditSpec("Let the rollout proceed, or revert the change"))
+		}
+	}
+	return wait.Wait{}
 }
 
 // variants returns the file without a callout, and with each one that a server has or is about to get, by Secret key.

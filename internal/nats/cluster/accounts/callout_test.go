@@ -14,15 +14,19 @@ import (
 func TestValidateCalloutAndMappings(t *testing.T) {
 	const valid = "authCallout: {user: u, issuer: ADCZD3VJWC67L5S6MWXH3D7CPA5TPSTNOFMIROE246RWAM5E7SQ4SOCE"
 	for auth, want := range map[string]string{
-		valid + "}, users: [{name: u}]":                         "<nil>",
-		valid + "}, users: [{name: v}]":                         "authCallout.user",
-		valid + "}, users: [{name: u, anonymous: true}]":        "authCallout.user",
-		"authCallout: {user: u, issuer: A}, users: [{name: u}]": "issuer",
-		valid + ", xkey: X}, users: [{name: u}]":                "xkey",
-		"accounts: [{name: $SYS, mappings: [{source: a}]}]":     "system account",
-		"accounts: [{name: $SYS, maxConnections: 1}]":           "system account",
-		`mappings: [{source: 'a"b'}]`:                           "quote",
-		"mappings: [{source: '>'}]":                             "divert",
+		valid + "}, users: [{name: u}]":                                                   "could capture",
+		valid + "}, accounts: [{name: A, users: [{name: u}]}]":                            "<nil>",
+		valid + "}, accounts: [{name: A, users: [{name: u}], exports: [{subject: '>'}]}]": "could capture",
+		valid + "}, users: [{name: u, permissions: {subscribe: {allow: [a]}}}]":           "needs permissions",
+		valid + "}, users: [{name: u, permissions: {publish: {deny: ['>']}}}]":            "needs permissions",
+		valid + "}, users: [{name: v}]":                                                   "authCallout.user",
+		valid + "}, users: [{name: u, anonymous: true}]":                                  "authCallout.user",
+		"authCallout: {user: u, issuer: A}, users: [{name: u}]":                           "issuer",
+		valid + ", xkey: X}, users: [{name: u}]":                                          "xkey",
+		"accounts: [{name: $SYS, mappings: [{source: a}]}]":                               "system account",
+		"accounts: [{name: $SYS, maxConnections: 1}]":                                     "system account",
+		`mappings: [{source: 'a"b'}]`:                                                     "quote",
+		"mappings: [{source: '>'}]":                                                       "divert",
 	} {
 		expect(t, auth, fmt.Sprint(validate(specOf(t, auth))), want)
 	}
@@ -37,11 +41,17 @@ func TestCalloutVariants(t *testing.T) {
 	}
 	f.spec.Leafnodes = &v1beta1.AdvertisedListener{}
 	running, pod := f.wantedCallout(), &corev1.Pod{}
-	expect(t, "exempt", running, `"allowed_accounts":["A"],"auth_users":["$placeholder","CN=g","UB","UC","US","leaf"]`)
+	expect(t, "exempt", running, `"account":"A","home":"A","exempt":["$placeholder","CN=g","UB","UC","US","leaf"]`)
 
 	pod.Annotations = map[string]string{v1beta1.AnnotationAuthCallout: running}
+	servers := observe.Servers{{Pod: pod}}
+	expect(t, "unchanged", f.lockedOut(servers).Cause+checkServiceStays(f.spec.StaticAuth, servers).Cause, "")
+	f.logins.byUser["s"] = "UNEW"
+	expect(t, "new key", f.lockedOut(servers).Cause, "all clients")
+	moved := specOf(t, "authCallout: {user: s}, users: [{name: s}]").StaticAuth
+	expect(t, "moved", checkServiceStays(moved, servers).Cause, "out of account A")
 	f.spec = specOf(t, "users: [{name: g}]")
-	during, after := f.variants("r", observe.Servers{{Pod: pod}}), f.variants("r", nil)
+	during, after := f.variants("r", servers), f.variants("r", nil)
 	expect(t, "removed account", string(during[render.AccountsKeyFor(running)]), `"A": {`)
 	expect(t, "pruning", fmt.Sprint(len(after), differs(during, after), differs(after, after)), "1 true false")
 }

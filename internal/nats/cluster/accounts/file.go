@@ -25,9 +25,6 @@ type object = map[string]any
 // placeholder is a user that cannot connect over a network.
 const placeholder = "$placeholder"
 
-// resetMappings starts a file that has had mappings of the global account. A reload keeps them if the key is absent.
-const resetMappings = "mappings: {}\n"
-
 // file is the content of the servers' accounts file.
 type file struct {
 	spec   v1beta1.NatsClusterSpec
@@ -38,7 +35,7 @@ type file struct {
 	remoteAccounts []string
 	// variables declares render.MappedVariable.
 	variables bool
-	// mapsGlobal writes resetMappings.
+	// mapsGlobal is true once the global account has had mappings. A reload keeps them if the key is absent.
 	mapsGlobal bool
 	// callout is set by variants.
 	callout callout
@@ -59,12 +56,11 @@ func (f file) encode(revision string) []byte {
 	authorization := object{"users": append(f.users(f.spec.StaticAuth.Users),
 		object{"user": placeholder, "allowed_connection_types": []string{"IN_PROCESS"}})}
 	if f.callout.User != "" {
-		authorization["auth_callout"] = f.callout.Settings
+		authorization["auth_callout"] = f.callout.settings()
 	}
 	if seconds := f.spec.StaticAuth.AuthCallout.TimeoutSeconds; seconds > 0 {
 		authorization["timeout"] = seconds
 	}
-	addMappings(settings, f.spec.StaticAuth.Mappings)
 	if settings["authorization"] = authorization; f.hasToken() {
 		settings["authorization"] = object{"token": f.logins.token}
 	}
@@ -74,8 +70,8 @@ func (f file) encode(revision string) []byte {
 		}
 	}
 	var text []byte
-	if f.mapsGlobal {
-		text = []byte(resetMappings)
+	if f.mapsGlobal { // first, so that mappings in spec.extraConfig stay in effect while the combination is refused
+		text = appendSettings(nil, object{"mappings": mappingsOf(f.spec.StaticAuth.Mappings)})
 	}
 	if f.variables {
 		text = append(text, declareVariables(settings["SERVER_METADATA"].(object))...)
@@ -124,7 +120,9 @@ func shareStepdown(account object, name string, system object, systemName string
 
 func (f file) account(spec v1beta1.StaticAccount) object {
 	out := object{"users": f.users(spec.Users)}
-	addMappings(out, spec.Mappings)
+	if len(spec.Mappings) > 0 {
+		out["mappings"] = mappingsOf(spec.Mappings)
+	}
 	if spec.MaxConnections > 0 {
 		out["limits"] = object{"max_connections": spec.MaxConnections}
 	}
@@ -153,15 +151,15 @@ func (f file) account(spec v1beta1.StaticAccount) object {
 	return out
 }
 
-func addMappings(account object, specs []natsv1beta1.SubjectMapping) {
+func mappingsOf(specs []natsv1beta1.SubjectMapping) object {
 	mappings, _ := claims.Mappings(specs) // they were validated
 	block := object{}
 	for source, destinations := range mappings {
 		for _, to := range destinations {
 			add(block, string(source), object{"destination": to.Subject, "weight": to.Weight, "cluster": to.Cluster})
 		}
-		account["mappings"] = block
 	}
+	return block
 }
 
 const unlimited = -1

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,7 +39,7 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 			return fmt.Errorf("account %s is not defined, but spec.leafRemotes uses it", remote.LocalAccount)
 		}
 	}
-	return cmp.Or(validateUsers(render.StaticUsers(spec.StaticAuth)), validateCallout(spec.StaticAuth))
+	return cmp.Or(validateUsers(render.StaticUsers(spec.StaticAuth)), validateCallout(spec))
 }
 
 func validateTraffic(account v1beta1.StaticAccount, system v1beta1.AccountName) error {
@@ -112,9 +111,6 @@ func (all byName) validateExports(account v1beta1.StaticAccount) error {
 	return nil
 }
 
-// reference matches a token such as $1, which nats-server reads as the position of a wildcard.
-var reference = regexp.MustCompile(`(^|\.)\$[+-]?\d`)
-
 func (all byName) validateImports(account v1beta1.StaticAccount) error {
 	for i, from := range account.Imports {
 		repeats := func(o v1beta1.StaticImport) bool {
@@ -123,7 +119,7 @@ func (all byName) validateImports(account v1beta1.StaticAccount) error {
 		switch {
 		case !all.permits(account.Name, from):
 			return fmt.Errorf("imports %s, but account %s has no such %s export for it", from.Subject, from.Account, from.Type)
-		case wildcards(from.Subject) != wildcards(local(from)) || reference.MatchString(string(from.Subject+"."+local(from))):
+		case wildcards(from.Subject) != wildcards(local(from)) || wildcard.HasReference(from.Subject+"."+local(from)):
 			return fmt.Errorf("imports %s with a localSubject that does not repeat its wildcards as * and >", from.Subject)
 		case slices.ContainsFunc(account.Imports[:i], repeats):
 			return fmt.Errorf("imports %s twice", from.Subject)

@@ -76,6 +76,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 	steps.Add(preview.Reload, "no restart is needed"+newRefusals(r), r.Reload.Pending()...)
 	steps.Add(preview.Reload, "the users or accounts change", r.Accounts.Pending...)
 	steps.Note(preview.Unknown, wait.Describe(r.Accounts.Problem))
+	steps.Note(preview.Wait, r.Accounts.LockedOut.Cause)
 	if len(r.Restarts) == 0 {
 		return steps
 	}

@@ -79,9 +79,7 @@ type Server struct {
 // Check returns a resource.Problem if the server cannot store desired. current is nil for a new object. It sends a
 // request only if desired has a feature that current lacks, or if the connected server is older than 2.10.
 func (s Server) Check(ctx context.Context, spec config.Spec, current *jsapi.Info, desired config.Config) error {
-	needed := slices.DeleteFunc(slices.Clone(features), func(f feature) bool {
-		return !f.isIn(desired) || current != nil && f.isIn(current.Config)
-	})
+	needed := neededFor(current, desired)
 	connected, err := version.ParseGeneric(s.Version)
 	lacksMetadata := err == nil && connected.LessThan(version.MajorMinor(2, 10))
 	if len(needed) == 0 && !lacksMetadata {
@@ -99,6 +97,16 @@ func (s Server) Check(ctx context.Context, spec config.Spec, current *jsapi.Info
 			With(wait.Do("Upgrade the servers to 2.10 or later"))
 	}
 	return checkLevel(spec, needed, level)
+}
+
+func neededFor(current *jsapi.Info, desired config.Config) []feature {
+	needed := slices.DeleteFunc(slices.Clone(features), func(f feature) bool {
+		return !f.isIn(desired) || current != nil && f.isIn(current.Config)
+	})
+	if current != nil && current.Config["mirror"] != nil && desired["mirror"] == nil {
+		needed = append(needed, feature{since: v212, field: "mirror", detail: " removal"})
+	}
+	return needed
 }
 
 func checkLevel(spec config.Spec, needed []feature, level int) error {

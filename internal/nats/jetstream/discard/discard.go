@@ -126,8 +126,16 @@ func enablesSchedules(current, desired config.Config) bool {
 	return replicates(current) && desired["allow_msg_schedules"] == true
 }
 
+// originField returns the field with the origins of a stream, which cannot have both.
+func originField(stream config.Config) string {
+	if stream["mirror"] != nil {
+		return "mirror"
+	}
+	return "sources"
+}
+
 func replicates(stream config.Config) bool {
-	return stream["mirror"] != nil || stream["sources"] != nil
+	return stream[originField(stream)] != nil
 }
 
 // StreamUpdate returns what replacing the configuration of a stream discards. origins has the replies about the streams
@@ -156,7 +164,7 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 	if stream.State.Consumers > 0 && endangersConsumers(stream.Config, desired) {
 		effect.add("consumer_limits", loss.AtMost("stream", stream.Name(), uint64(stream.State.Consumers), "consumer"))
 	}
-	effect.add("sources", uncopied(stream.Config, desired, origins)...)
+	effect.add(originField(stream.Config), uncopied(stream.Config, desired, origins)...)
 	slices.Sort(effect.Fields)
 	effect.Fields = slices.Compact(effect.Fields)
 	return effect

@@ -127,7 +127,7 @@ func (s State) effectOf(desired config.Config) (none discard.Effect, err error) 
 		return none, nil
 	case s.IsConsumer() && s.Parent != nil:
 		return discard.ConsumerUpdate(s.Current, s.Parent, desired), nil
-	case s.IsConsumer(), s.Origins == nil && slices.Contains(changes, "sources"):
+	case s.IsConsumer(), s.Origins == nil && (slices.Contains(changes, "sources") || slices.Contains(changes, "mirror")):
 		return none, ErrNeedsStream
 	}
 	return discard.StreamUpdate(s.Current, desired, s.Origins), nil

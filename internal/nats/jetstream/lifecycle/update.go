@@ -79,6 +79,9 @@ func (s State) desired(current, declared config.Config) (desired config.Config, 
 			return nil, "", err
 		}
 		harmful := slices.Concat(effect.Fields, discard.Later(s.Current, merge()).Fields)
+		if len(discard.Origins(current)) == 0 { // a remote origin cannot be read, and only the removal can promote a mirror
+			harmful = slices.DeleteFunc(harmful, func(f string) bool { return f == "mirror" })
+		}
 		reset = slices.DeleteFunc(reset, func(f string) bool { return slices.Contains(harmful, f) })
 	}
 	desired = merge()

@@ -2,6 +2,7 @@ package lifecycle
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"testing"
 
@@ -87,6 +88,28 @@ func TestTakingBackWithAdoptionResetsNothing(t *testing.T) {
 		next, err := recreated(t, `{"adoptionPolicy": "`+policy+`"}`, `{"description": "d"}`, 1, "description").Next()
 		if err != nil || next.Desired.Text("description") != want || len(next.Desired.Owner().Fields) > 0 {
 			t.Errorf("%s: got %v, error %v", policy, next.Desired, err)
+		}
+	}
+}
+
+func TestPromotionDependsOnTheOrigin(t *testing.T) {
+	for _, c := range []struct {
+		mirror, retention string
+		kept, loses       bool
+	}{
+		{"", "limits", false, false},
+		{"", "interest", true, false},
+		{`, "external": {"api": "a"}`, "limits", false, true},
+	} {
+		s := recreated(t, "{}", `{"mirror": {"name": "o"`+c.mirror+"}}", 1, "mirror")
+		if _, _, err := s.desired(s.Current.Config, nil); !errors.Is(err, ErrNeedsStream) {
+			t.Errorf("%+v: the origin is not requested: %v", c, err)
+		}
+		s.Origins = map[string]*jsapi.Info{"o": recreated(t, "{}", `{"retention": "`+c.retention+`"}`, 5).Current}
+		desired, _, err := s.desired(s.Current.Config, nil)
+		effect, _ := s.effectOf(desired)
+		if err != nil || (desired["mirror"] != nil) != c.kept || slices.Equal(effect.Fields, []string{"mirror"}) != c.loses {
+			t.Errorf("%+v: got %v, %v, %v", c, desired, effect, err)
 		}
 	}
 }
