@@ -81,10 +81,14 @@ func TestOnlyWhatTheServerRefusesIsImmutable(t *testing.T) {
 
 func TestRemovingAMirrorPromotesIt(t *testing.T) {
 	f := start(t)
-	f.foreignStream("origin")
+	origin := f.createSynced("Stream", "origin", "retention: Interest")
+	f.createSynced("Consumer", "idle", "stream: origin")
+	f.publish("origin", 1)
 	stream := f.createSynced("Stream", "copy", "mirror: {name: origin}, mirrorDirect: true")
 	f.Eventually(f.stream).WithArguments("copy").Should(gomega.HaveField("State.Msgs", uint64(1)))
-	f.edit(stream, "mirror: null, subjects: [copy]", synced, "Ready=True")
+	f.edit(stream, "mirror: null, subjects: [copy]", "WouldDiscard", "Interest stream origin")
+	f.edit(origin, "retention: Limits", synced)
+	f.await(stream, synced, "Ready=True")
 	f.publish("copy", 1)
 	f.expectMessages("copy", 2)
 

@@ -14,8 +14,12 @@ import (
 )
 
 // ResolveCallout prepares spec.authCallout for Build, and returns a problem if it omits a name. users are those of the
-// account, and accounts are those of its NatsOperator.
-func (s *State) ResolveCallout(users []v1beta1.NatsUser, accounts []refs.Account) (omitted error) {
+// account, and list returns the accounts of its NatsOperator.
+func (s *State) ResolveCallout(users []v1beta1.NatsUser, list func() ([]refs.Account, error)) error {
+	if len(s.Spec.AuthCallout.Users) == 0 {
+		return nil
+	}
+	accounts, omitted := list()
 	known := map[refs.ID]string{}
 	for i := range users {
 		known[refs.Of(&users[i])] = users[i].Status.PublicKey

@@ -154,7 +154,9 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 		return err
 	}
 	imports, err := a.resolveImports(ctx, true)
-	unresolved := a.resolveCallout(ctx)
+	unresolved := a.ResolveCallout(a.users.Items, func() ([]refs.Account, error) {
+		return refs.ListAccounts(ctx, a.Client, refs.To(a.Operator()))
+	})
 	if err := cmp.Or(err, resource.IgnoreProblem(unresolved)); err != nil {
 		return err
 	}
@@ -184,14 +186,6 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	}
 	a.SetCondition(v1beta1.ConditionReady, true, reason, message)
 	return nil
-}
-
-func (a *accountRun) resolveCallout(ctx context.Context) error {
-	if len(a.Spec.AuthCallout.Users) == 0 {
-		return nil
-	}
-	accounts, err := refs.ListAccounts(ctx, a.Client, refs.To(a.Operator()))
-	return cmp.Or(err, a.ResolveCallout(a.users.Items, accounts))
 }
 
 // claimKey records the account's public key, unless another account of the NATS operator has it.

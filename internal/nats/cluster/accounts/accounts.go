@@ -93,8 +93,8 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	if err := validate(cluster.Spec); err != nil {
 		return keepApplied(ctx, env, snap), step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
 	}
-	if moved := checkServiceStays(cluster.Spec.StaticAuth, snap.Known()); moved.Blocks() {
-		return keepApplied(ctx, env, snap), step.Block(moved)
+	if unfit := checkRunningCallouts(cluster.Spec, snap.Known()); unfit.Blocks() {
+		return keepApplied(ctx, env, snap), step.Block(unfit)
 	}
 	live, errLive := readSecret(ctx, env, cluster)
 	file, err := readFile(ctx, env, cluster)
@@ -199,7 +199,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
 	disconnectLeaves(ctx, env, snap, r.Revision, recorded)
 	next := recorded.next(f, snap.Known())
-	changed := r.Revision == "" || !bytes.Equal(live.Data[render.AccountsKey], f.encode(r.Revision))
+	changed := r.Revision == "" || needsReload(live.Data, f.variants(r.Revision, snap.Known()))
 	if changed {
 		r.Revision = rand.Text()
 	}
@@ -223,6 +223,16 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 	r.awaitLeaves(snap, next)
 	r.LockedOut = f.lockedOut(snap.Known())
 	return nil
+}
+
+// needsReload reports whether a file changes. The variant for a new callout does not count, since no server has it.
+func needsReload(live, files map[string][]byte) bool {
+	for key, text := range files {
+		if (live[key] != nil || key == render.AccountsKey) && !bytes.Equal(live[key], text) {
+			return true
+		}
+	}
+	return false
 }
 
 // differs ignores keys that others have added, because applying the Secret would not remove them.

@@ -76,9 +76,9 @@ func validateCallout(cluster v1beta1.NatsClusterSpec) error {
 		return errors.New("authCallout.issuer is not a public account key")
 	case spec.XKey != "" && !nkeys.IsValidPublicCurveKey(spec.XKey):
 		return errors.New("authCallout.xkey is not a public curve key")
-	case spec.XKey == "" && exposesRequests(cluster, home):
-		return fmt.Errorf("a stream or export of account %s could capture the clients' passwords; set authCallout.xkey, "+
-			"or give the service a user in an account without either, such as the system account", home.Name)
+	case spec.XKey == "" && exposesRequests(cluster, string(home.Name)):
+		return fmt.Errorf("a stream, export or leaf remote of account %s could capture the clients' passwords; set "+
+			"authCallout.xkey, or give the service a user in an account without those, such as the system account", home.Name)
 	}
 	return nil
 }
@@ -93,11 +93,15 @@ func canServe(p v1beta1.Permissions) bool {
 }
 
 // exposesRequests reports whether the account's messages can be read without a permission to subscribe to them.
-func exposesRequests(cluster v1beta1.NatsClusterSpec, home v1beta1.StaticAccount) bool {
-	_, stores := render.JetStreamAccounts(cluster)[string(home.Name)]
-	return stores && cluster.JetStream != nil || slices.ContainsFunc(home.Exports, func(e v1beta1.StaticExport) bool {
-		return wildcard.Covers(e.Subject, calloutSubject)
-	})
+func exposesRequests(cluster v1beta1.NatsClusterSpec, home string) bool {
+	_, stores := render.JetStreamAccounts(cluster)[home]
+	covers := func(e v1beta1.StaticExport) bool { return wildcard.Covers(e.Subject, calloutSubject) }
+	exports := func(a v1beta1.StaticAccount) bool {
+		return string(a.Name) == home && slices.ContainsFunc(a.Exports, covers)
+	}
+	links := func(r v1beta1.LeafRemote) bool { return cmp.Or(string(r.LocalAccount), render.GlobalAccount) == home }
+	return stores && cluster.JetStream != nil || slices.ContainsFunc(cluster.StaticAuth.Accounts, exports) ||
+		slices.ContainsFunc(cluster.LeafRemotes, links)
 }
 
 // wantedCallout returns the encoded callout of the spec, or "". No declared user depends on the service.
@@ -136,10 +140,15 @@ func (f file) delegated(c callout) map[string]string {
 	return names
 }
 
-// checkServiceStays blocks moving the service's user away from the account in which a server sends its requests.
-func checkServiceStays(auth *v1beta1.StaticAuth, servers observe.Servers) wait.Wait {
+// checkRunningCallouts blocks accounts that do not fit the callout that a server keeps until it restarts.
+func checkRunningCallouts(spec v1beta1.NatsClusterSpec, servers observe.Servers) wait.Wait {
 	for _, server := range servers {
-		c := runningCallout(server)
+		c, auth := runningCallout(server), spec.StaticAuth
+		if c.User != "" && c.XKey == "" && exposesRequests(spec, c.Home) {
+			return step.GateSupported.Closedf("A stream, export or leaf remote of account %s could capture passwords from "+
+				"servers that do not encrypt callout requests yet", c.Home).
+				With(wait.EditSpec("Change only authCallout first, and the account after the servers have restarted"))
+		}
 		if _, home := findUser(auth, c.User); auth.AuthCallout.User != "" && home.Name != "" && string(home.Name) != c.Home {
 			return step.GateSupported.Closedf("Moving user %s out of account %s would cut off the auth callout service",
 				c.User, c.Home).With(wait.EditSpec("Name a second user in authCallout.user, and keep this one until the " +
@@ -176,7 +185,9 @@ func (f file) lockedOut(servers observe.Servers) wait.Wait {
 // A server that still awaits its restart can therefore reload its users.
 func (f file) variants(revision string, servers observe.Servers) map[string][]byte {
 	callouts := sets.New("", f.wantedCallout())
+	f.services = []string{f.spec.StaticAuth.AuthCallout.User}
 	for _, server := range servers {
+		f.services = append(f.services, runningCallout(server).User)
 		if server.StatefulSet != nil {
 			callouts.Insert(server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationAuthCallout])
 		}
@@ -196,8 +207,8 @@ func (f file) variants(revision string, servers observe.Servers) map[string][]by
 }
 
 // permissionsOf keeps every user but the service from subscribing to the credentials of other clients.
-func (c callout) permissionsOf(user v1beta1.StaticUser) *v1beta1.Permissions {
-	if c.User == "" || c.User == user.Name {
+func (f file) permissionsOf(user v1beta1.StaticUser) *v1beta1.Permissions {
+	if f.callout.User == "" || slices.Contains(f.services, user.Name) {
 		return user.Permissions
 	}
 	restricted := cmp.Or(user.Permissions.DeepCopy(), &v1beta1.Permissions{})

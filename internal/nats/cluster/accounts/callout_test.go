@@ -1,6 +1,7 @@
 package accounts
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 
@@ -45,11 +46,21 @@ func TestCalloutVariants(t *testing.T) {
 
 	pod.Annotations = map[string]string{v1beta1.AnnotationAuthCallout: running}
 	servers := observe.Servers{{Pod: pod}}
-	expect(t, "unchanged", f.lockedOut(servers).Cause+checkServiceStays(f.spec.StaticAuth, servers).Cause, "")
+	expect(t, "unchanged", f.lockedOut(servers).Cause+checkRunningCallouts(f.spec, servers).Cause, "")
+	f.logins.byUser["app"] = "password"
+	before := f.variants("r", servers)
+	f.spec.StaticAuth.AuthCallout.User = "app"
+	handover := f.variants("r", servers)
+	for _, encoded := range []string{running, f.wantedCallout()} { // only g is denied
+		denied := bytes.Count(handover[render.AccountsKeyFor(encoded)], []byte(calloutSubject))
+		expect(t, "handover", fmt.Sprint(denied, needsReload(before, handover)), "1 true")
+	}
+	f.spec.LeafRemotes, f.spec.StaticAuth.AuthCallout.XKey = []v1beta1.LeafRemote{{LocalAccount: "A"}}, "X"
+	expect(t, "not encrypted yet", checkRunningCallouts(f.spec, servers).Cause, "could capture")
 	f.logins.byUser["s"] = "UNEW"
 	expect(t, "new key", f.lockedOut(servers).Cause, "all clients")
-	moved := specOf(t, "authCallout: {user: s}, users: [{name: s}]").StaticAuth
-	expect(t, "moved", checkServiceStays(moved, servers).Cause, "out of account A")
+	moved := specOf(t, "authCallout: {user: s}, users: [{name: s}]")
+	expect(t, "moved", checkRunningCallouts(moved, servers).Cause, "out of account A")
 	f.spec = specOf(t, "users: [{name: g}]")
 	during, after := f.variants("r", servers), f.variants("r", nil)
 	expect(t, "removed account", string(during[render.AccountsKeyFor(running)]), `"A": {`)

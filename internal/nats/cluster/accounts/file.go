@@ -37,8 +37,9 @@ type file struct {
 	variables bool
 	// mapsGlobal is true once the global account has had mappings. A reload keeps them if the key is absent.
 	mapsGlobal bool
-	// callout is set by variants.
-	callout callout
+	// callout and services are set by variants. services has the users of the wanted and the running callouts.
+	callout  callout
+	services []string
 }
 
 // jetStream returns the value of keyJetStream.
@@ -190,7 +191,7 @@ func (f file) users(specs []v1beta1.StaticUser) (users []any) {
 		if len(spec.ConnectionTypes) > 0 && spec.Certificate == "" {
 			user["allowed_connection_types"] = spec.ConnectionTypes
 		}
-		if allowed := f.callout.permissionsOf(spec); allowed != nil {
+		if allowed := f.permissionsOf(spec); allowed != nil {
 			user["permissions"] = permissions(*allowed)
 		}
 		users = append(users, user)

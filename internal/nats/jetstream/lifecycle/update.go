@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -75,14 +76,11 @@ func (s State) desired(current, declared config.Config) (desired config.Config, 
 	merge := func() config.Config { return config.Merge(s.Spec.Reset(current, reset), declared) }
 	if len(reset) > 0 {
 		effect, err := s.effectOf(merge().OwnedBy(marker))
-		if err != nil {
+		if err := cmp.Or(err, s.checkPromotion(effect)); err != nil {
 			return nil, "", err
 		}
 		harmful := slices.Concat(effect.Fields, discard.Later(s.Current, merge()).Fields)
-		if len(discard.Origins(current)) == 0 { // a remote origin cannot be read, and only the removal can promote a mirror
-			harmful = slices.DeleteFunc(harmful, func(f string) bool { return f == "mirror" })
-		}
-		reset = slices.DeleteFunc(reset, func(f string) bool { return slices.Contains(harmful, f) })
+		reset = slices.DeleteFunc(reset, func(f string) bool { return f != "mirror" && slices.Contains(harmful, f) })
 	}
 	desired = merge()
 	stay := s.Spec.NonDefault(desired, removed)
@@ -93,6 +91,18 @@ func (s State) desired(current, declared config.Config) (desired config.Config, 
 	}
 	marker.Fields = slices.Sorted(slices.Values(append(s.resettable(current, declared), stay...)))
 	return desired.OwnedBy(marker), kept, nil
+}
+
+// checkPromotion returns a problem if removing a mirror is known to endanger messages. An origin that is remote or down
+// must not prevent a failover, so its messages are only reported as a possible loss.
+func (s State) checkPromotion(effect discard.Effect) error {
+	for name, origin := range s.Origins {
+		if slices.Contains(effect.Fields, "mirror") && origin != nil && origin.IsAuthoritative() {
+			return resource.Stalled(v1beta1.ReasonWouldDiscard, "Promoting %s could discard messages that Interest stream %s "+
+				"keeps for it.", s.Title(), name).With(wait.Do("Change that stream's retention to Limits, or revert the edit"))
+		}
+	}
+	return nil
 }
 
 // resettable returns the declared fields that are reset when they are removed. A backup of an adopting resource has the

@@ -98,17 +98,21 @@ func TestPromotionDependsOnTheOrigin(t *testing.T) {
 		kept, loses       bool
 	}{
 		{"", "limits", false, false},
-		{"", "interest", true, false},
-		{`, "external": {"api": "a"}`, "limits", false, true},
+		{"", "interest", true, true},
+		{`, "external": {"api": "a"}`, "", false, true},
+		{"", "", false, true},
 	} {
 		s := recreated(t, "{}", `{"mirror": {"name": "o"`+c.mirror+"}}", 1, "mirror")
 		if _, _, err := s.desired(s.Current.Config, nil); !errors.Is(err, ErrNeedsStream) {
 			t.Errorf("%+v: the origin is not requested: %v", c, err)
 		}
 		s.Origins = map[string]*jsapi.Info{"o": recreated(t, "{}", `{"retention": "`+c.retention+`"}`, 5).Current}
-		desired, _, err := s.desired(s.Current.Config, nil)
+		if c.retention == "" { // unreadable
+			clear(s.Origins)
+		}
+		desired, _, err := s.desired(s.Current.Config, config.Config{"subjects": []any{"a"}})
 		effect, _ := s.effectOf(desired)
-		if err != nil || (desired["mirror"] != nil) != c.kept || slices.Equal(effect.Fields, []string{"mirror"}) != c.loses {
+		if (err != nil) != c.kept || desired["mirror"] != nil || slices.Equal(effect.Fields, []string{"mirror"}) != c.loses {
 			t.Errorf("%+v: got %v, %v, %v", c, desired, effect, err)
 		}
 	}
