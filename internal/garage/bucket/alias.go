@@ -40,22 +40,25 @@ func (s *syncer) syncAliases(ctx context.Context) error {
 	temporary, journal := fmt.Sprintf("renaming-%.32s", s.observed.ID), s.bucket.Status.ManagedGlobalAliases
 	err := s.explainAlias(ctx, s.rename(ctx, s.alias(), union(journal, temporary)))
 	if resource.ReasonOf(err) == v1beta1.ReasonBucketConflict && s.isSwapping(ctx) {
-		return cmp.Or(s.rename(ctx, temporary, journal), err)
+		err = cmp.Or(s.rename(ctx, temporary, journal), err)
 	}
-	return err
+	return cmp.Or(passOnName(ctx, s), err)
 }
 
 // rename gives the bucket a global alias, and then removes those of the obsolete ones that it has.
 func (s *syncer) rename(ctx context.Context, name string, obsolete []string) error {
 	id := s.observed.ID
 	if !slices.Contains(s.observed.GlobalAliases, name) {
+		if err := checkReserved(ctx, s, name); err != nil {
+			return err
+		}
 		if err := s.record(s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: name})); err != nil {
 			return err
 		}
 		s.Emit("AliasAdded", "Added the global alias %s", name)
 	}
 	for _, old := range obsolete {
-		if old == name || !slices.Contains(s.observed.GlobalAliases, old) {
+		if old == s.alias() || !slices.Contains(s.observed.GlobalAliases, old) {
 			continue
 		}
 		err := s.record(s.Garage.RemoveBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: old}))
@@ -68,6 +71,50 @@ func (s *syncer) rename(ctx context.Context, name string, obsolete []string) err
 		s.Emit("AliasRemoved", "Removed the global alias %s", old)
 	}
 	s.bucket.Status.ManagedGlobalAliases = []string{s.alias()}
+	return nil
+}
+
+// heirOf returns the GarageBucket of the same namespace that has journalled the name in a bucket's status, or nil.
+func heirOf(ctx context.Context, s *syncer, from *v1beta1.GarageBucket) *v1beta1.GarageBucket {
+	waiting, _ := s.ListBuckets(ctx, managed.DeclaringAlias(from.Status.GlobalAlias))
+	for i, other := range waiting {
+		if other.Namespace == from.Namespace && other.DeletionTimestamp == nil &&
+			slices.Contains(other.Status.ManagedGlobalAliases, from.Status.GlobalAlias) {
+			return &waiting[i]
+		}
+	}
+	return nil
+}
+
+// passOnName gives the name that the bucket has lost to its heir. Until then it stays in the status, which reserves it.
+func passOnName(ctx context.Context, s *syncer) error {
+	name := s.bucket.Status.GlobalAlias
+	if name == "" || slices.Contains(s.observed.GlobalAliases, name) {
+		return nil
+	}
+	heir := heirOf(ctx, s, s.bucket)
+	if heir == nil || heir.UID == s.bucket.UID {
+		return nil
+	}
+	id := heir.Status.BucketID
+	if marked, err := s.ReadMarker(ctx, id); err != nil || !marked.Names(s.OwnerID, heir) {
+		return adminapi.IgnoreNotFound(err)
+	}
+	_, err := s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: name})
+	if err == nil {
+		s.Events.Action(heir, s.bucket, "AliasAdded", "Sync", "Added the global alias "+name)
+	}
+	if s.Buckets.Forget(s.Target, id); errors.Is(err, adminapi.ErrInvalidRequest) { // the heir reports that it is taken
+		return nil
+	}
+	return adminapi.IgnoreTooLarge(err)
+}
+
+// checkReserved returns a Problem while the name moves between two buckets of another namespace.
+func checkReserved(ctx context.Context, s *syncer, name string) error {
+	if from := s.leaving(ctx, name); from != nil && from.Namespace != s.bucket.Namespace && heirOf(ctx, s, from) != nil {
+		return nameTaken(name, "", false)
+	}
 	return nil
 }
 

@@ -17,8 +17,11 @@ import (
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/builder"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -48,8 +51,15 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		return err
 	}
 	list := &v1beta1.GarageBucketList{}
+	heirs := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, object client.Object) []reconcile.Request {
+		if b := object.(*v1beta1.GarageBucket); b.Status.GlobalAlias != "" && b.Status.GlobalAlias != aliasOf(b) {
+			return env.Requests(ctx, list, managed.DeclaringAlias(b.Status.GlobalAlias))
+		}
+		return nil
+	})
 	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageBucket{}, managed.Edits).
+		Watches(&v1beta1.GarageBucket{}, heirs).
 		Watches(&v1beta1.GarageKey{}, env.EnqueueLinked(list)).
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageBucket]{

@@ -277,7 +277,7 @@ func (s *syncer) recheckRejectedAlias(ctx context.Context) error {
 }
 
 func (s *syncer) create(ctx context.Context) error {
-	if err := s.recheckRejectedAlias(ctx); err != nil {
+	if err := cmp.Or(checkReserved(ctx, s, s.alias()), s.recheckRejectedAlias(ctx)); err != nil {
 		return err
 	}
 	return s.WithinLimit(s.limits.Buckets, func(after time.Time) (int, error) {

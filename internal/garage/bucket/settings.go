@@ -30,6 +30,7 @@ func (s *syncer) configure(ctx context.Context) error {
 		return !slices.Contains(s.observed.GlobalAliases, alias)
 	})
 	status.BucketID, status.Holder = s.observed.ID, s.Holder()
+	status.GlobalAlias = cmp.Or(status.GlobalAlias, cmp.Or(existing...)) // a bucket that was taken back has its old name
 	status.ManagedGlobalAliases = union(existing, s.alias())
 	status.ManagedSettings = union(status.ManagedSettings, append(allowed, s.imposed()...)...)
 	if err := cmp.Or(saveJournal(ctx, s), s.ClearReclaim(ctx)); err != nil {

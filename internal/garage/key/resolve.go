@@ -263,7 +263,7 @@ func (r *resolver) managersOf(ctx context.Context, id string) ([]v1beta1.GarageB
 	if err := r.checkpoint(ctx); err != nil {
 		return nil, err
 	}
-	marked, err := readMarker(ctx, r.Session, id)
+	marked, err := r.ReadMarker(ctx, id)
 	return slices.DeleteFunc(claims, func(b v1beta1.GarageBucket) bool { return !marked.Names(r.OwnerID, &b) }),
 		adminapi.IgnoreNotFound(err)
 }

@@ -52,14 +52,6 @@ func (s *syncer) restoreJournal() {
 	}
 }
 
-func readMarker(ctx context.Context, s *managed.Session, id string) (marker.Bucket, error) {
-	bucket, err := s.Garage.GetBucket(ctx, id)
-	if bucket.ID = id; adminapi.IgnoreTooLarge(err) == nil {
-		bucket.Markers, err = s.Inventory.Markers(ctx, s.Garage, bucket, s.Started)
-	}
-	return marker.OfBucket(bucket), err
-}
-
 // checkBucket returns a Problem unless the bucket's marker names each GarageBucket whose status led to it. It also
 // refuses a bucket of the same owner ID in another Kubernetes cluster. Sharing on purpose takes different IDs.
 func checkBucket(ctx context.Context, s *managed.Session, id string, vouchers []*v1beta1.GarageBucket) error {
@@ -71,7 +63,7 @@ func checkBucket(ctx context.Context, s *managed.Session, id string, vouchers []
 	if !slices.ContainsFunc(vouchers, isFalse) && (s.Target.IsLocal() || marked.Cluster == s.ClusterID) {
 		return nil
 	}
-	marked, err := readMarker(ctx, s, id)
+	marked, err := s.ReadMarker(ctx, id)
 	if marked.IsFrom(s.OwnerID) {
 		err = s.CheckSite("bucket "+id, marked.Cluster)
 	}

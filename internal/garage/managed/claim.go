@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -20,6 +21,15 @@ func (s *Session) Holder() string { return marker.Holder(s.object) }
 
 // IsTenant reports whether the object is outside the GarageCluster's namespace, which has access to the admin token.
 func (s *Session) IsTenant() bool { return s.object.GetNamespace() != s.Target.Cluster.Namespace }
+
+// ReadMarker returns the current marker of a bucket.
+func (s *Session) ReadMarker(ctx context.Context, id string) (marker.Bucket, error) {
+	bucket, err := s.Garage.GetBucket(ctx, id)
+	if bucket.ID = id; adminapi.IgnoreTooLarge(err) == nil {
+		bucket.Markers, err = s.Inventory.Markers(ctx, s.Garage, bucket, s.Started)
+	}
+	return marker.OfBucket(bucket), err
+}
 
 // CheckSite returns a Problem if a bucket or key, such as "key GK1", must stay with the Kubernetes cluster that its
 // marker names.

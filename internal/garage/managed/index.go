@@ -1,6 +1,7 @@
 package managed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,6 +26,7 @@ const (
 	linkBucket     = "bucket:"
 	linkBucketID   = "bucket-id:"
 	linkAlias      = "alias:"
+	linkDeclared   = "declared-alias:"
 	linkHostname   = "hostname:"
 	linkAllBuckets = "all-buckets:"
 	linkKey        = "key:"
@@ -41,6 +43,9 @@ func WithBucketName(name client.ObjectKey) client.ListOption {
 
 // WithAlias selects the GarageBuckets whose bucket has a global alias.
 func WithAlias(alias string) client.ListOption { return linked(linkAlias + alias) }
+
+// DeclaringAlias selects the GarageBuckets whose spec asks for a global alias.
+func DeclaringAlias(alias string) client.ListOption { return linked(linkDeclared + alias) }
 
 // WithHostname selects the GarageBuckets that route a host to their website.
 func WithHostname(host string) client.ListOption { return linked(linkHostname + host) }
@@ -75,7 +80,7 @@ func links(object client.Object) []string {
 func bucketLinks(bucket *v1beta1.GarageBucket) []string {
 	all := []string{
 		linkBucket + client.ObjectKeyFromObject(bucket).String(), linkBucketID + bucket.Status.BucketID,
-		linkAlias + bucket.Status.GlobalAlias,
+		linkAlias + bucket.Status.GlobalAlias, linkDeclared + cmp.Or(bucket.Spec.GlobalAlias, bucket.Name),
 		linkAllBuckets + bucket.Namespace, linkAllBuckets + bucket.Spec.ClusterRef.Namespace,
 	}
 	for _, host := range ptr.Deref(bucket.Status.WebsiteExposure, v1beta1.WebsiteExposureStatus{}).Hostnames {

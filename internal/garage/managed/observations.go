@@ -94,8 +94,8 @@ func (o *Observations[V]) ForgetIf(target connect.Target, matches func(V) bool) 
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, entry := range o.clusters[keyOf(target)] {
-		if matches(entry.value) {
-			entry.version = ""
+		if entry.version == "" || matches(entry.value) { // a running request may be about to replace either
+			entry.version, entry.stored = "", time.Now()
 		}
 	}
 }

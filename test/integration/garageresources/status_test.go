@@ -4,8 +4,13 @@ package garageresources
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
+	"io"
+	"net/http"
 	"os"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/onsi/gomega"
@@ -18,6 +23,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
@@ -74,6 +80,68 @@ func TestOneCommitExchangesNames(t *testing.T) {
 	f.apply(bucketKind, "blue", "")
 	f.await(bucketKind, "blue", v1beta1.ReasonBucketConflict)
 	f.Expect(f.observed("green").ID).To(gomega.Equal(f.bucket("blue").BucketID))
+}
+
+func TestRecreatedBucketsExchangeNames(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	other, ids := map[string]string{"blue": "green", "green": "blue"}, map[string]string{}
+	for name := range other {
+		f.ready(bucketKind, name, "")
+		ids[name] = f.bucket(name).BucketID
+		f.deleteAndWait(bucketKind, name)
+	}
+	for name := range other {
+		f.apply(bucketKind, name, "globalAlias: %s", other[name])
+	}
+	for name := range other {
+		f.await(bucketKind, name, v1beta1.ReasonBucketReady)
+		f.Expect(f.observed(other[name]).ID).To(gomega.Equal(ids[name]))
+	}
+}
+
+func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
+	t.Parallel()
+	var isFailing atomic.Bool
+	f := newFixture(t, 1)
+	var ids sync.Map
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if endpointOf(request) == "AddBucketAlias" && isFailing.Load() {
+			var alias struct{ BucketID, GlobalAlias string }
+			body, _ := io.ReadAll(request.Body)
+			request.Body, _ = io.NopCloser(bytes.NewReader(body)), json.Unmarshal(body, &alias)
+			_, isOwners := ids.Load(alias.BucketID)
+			if _, err := f.admin.GetBucketByAlias(t.Context(), "blue"); isOwners && alias.GlobalAlias == "blue" && err != nil {
+				return nil, http.ErrServerClosed // the name stays free
+			}
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	f.startServer()
+	eve, other := f.tenant(1), map[string]string{"blue": "green", "green": "blue"}
+	f.apply(grantKind, "tenants", allTenants)
+	eve.ready(bucketKind, "existing", "")
+	for name := range other {
+		f.ready(bucketKind, name, "")
+		ids.Store(f.bucket(name).BucketID, true)
+	}
+	isFailing.Store(true)
+	for name := range other {
+		f.apply(bucketKind, name, "globalAlias: %s", other[name])
+	}
+	f.Eventually(func() error {
+		_, err := f.admin.GetBucketByAlias(t.Context(), "blue")
+		return err
+	}).Should(gomega.MatchError(adminapi.ErrNoSuchBucket))
+	for _, name := range []string{"existing", "new"} {
+		eve.apply(bucketKind, name, "globalAlias: blue")
+		eve.await(bucketKind, name, v1beta1.ReasonBucketConflict)
+	}
+	isFailing.Store(false)
+	for name := range other {
+		f.await(bucketKind, name, v1beta1.ReasonBucketReady)
+		f.Expect(f.observed(other[name]).ID).To(gomega.Equal(f.bucket(name).BucketID))
+	}
 }
 
 func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
