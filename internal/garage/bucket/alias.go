@@ -96,35 +96,43 @@ func passOnName(ctx context.Context, s *syncer) error {
 	if heir == nil || heir.UID == s.bucket.UID {
 		return nil
 	}
+	if _, err := s.Garage.GetBucketByAlias(ctx, name); !errors.Is(err, adminapi.ErrNoSuchBucket) {
+		return adminapi.IgnoreTooLarge(err)
+	}
+	if checkReserved(ctx, s, name) != nil { // a Problem would end this bucket's own reservation
+		return fmt.Errorf("a GarageBucket of another namespace also has the name %s in its status", name)
+	}
 	id := heir.Status.BucketID
 	if marked, err := s.ReadMarker(ctx, id); err != nil || !marked.Names(s.OwnerID, heir) {
 		return adminapi.IgnoreNotFound(err)
 	}
 	_, err := s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: name})
-	if err == nil {
+	if s.Buckets.Forget(s.Target, id); err == nil {
 		s.Events.Action(heir, s.bucket, "AliasAdded", "Sync", "Added the global alias "+name)
 	}
-	if s.Buckets.Forget(s.Target, id); errors.Is(err, adminapi.ErrInvalidRequest) { // the heir reports that it is taken
-		return nil
-	}
-	return adminapi.IgnoreTooLarge(err)
+	return err
 }
 
-// checkReserved returns a Problem while the name moves between two buckets of another namespace.
+// checkReserved returns a Problem while the name moves between two buckets of another namespace. A tenant's
+// status, which may be forged, never restricts the cluster's namespace.
 func checkReserved(ctx context.Context, s *syncer, name string) error {
-	if from := s.leaving(ctx, name); from != nil && from.Namespace != s.bucket.Namespace && heirOf(ctx, s, from) != nil {
-		return nameTaken(name, "", false)
+	holders, err := s.ListBuckets(ctx, managed.WithAlias(name))
+	for _, from := range holders {
+		if s.IsTenant() && from.Namespace != s.bucket.Namespace && aliasOf(&from) != name && heirOf(ctx, s, &from) != nil {
+			return nameTaken(name, "", false)
+		}
 	}
-	return nil
+	return err
 }
 
-// leaving returns the GarageBucket that has the alias but declares another, or nil.
+// leaving returns the GarageBucket that has the alias but declares another, or nil. It prefers the own namespace.
 func (s *syncer) leaving(ctx context.Context, alias string) *v1beta1.GarageBucket {
 	holders, _ := s.ListBuckets(ctx, managed.WithAlias(alias))
-	if len(holders) == 0 || aliasOf(&holders[0]) == alias {
+	i := max(slices.IndexFunc(holders, func(b v1beta1.GarageBucket) bool { return b.Namespace == s.bucket.Namespace }), 0)
+	if len(holders) == 0 || aliasOf(&holders[i]) == alias {
 		return nil
 	}
-	return &holders[0]
+	return &holders[i]
 }
 
 // isSwapping reports whether the bucket waits for a name in a cycle of renames, where one must give up its own first.

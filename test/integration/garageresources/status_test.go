@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -124,6 +125,12 @@ func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
 	for name := range other {
 		f.ready(bucketKind, name, "")
 		ids.Store(f.bucket(name).BucketID, true)
+	}
+	for name := range other { // these never get a bucket, so their forged status stays
+		eve.apply(bucketKind, "a-"+name, "globalAlias: existing")
+		eve.await(bucketKind, "a-"+name, v1beta1.ReasonBucketConflict)
+		f.Must(f.Client.Status().Patch(t.Context(), eve.Object(bucketKind, "a-"+name),
+			client.RawPatch(types.MergePatchType, []byte(`{"status":{"globalAlias":"`+name+`"}}`))))
 	}
 	isFailing.Store(true)
 	for name := range other {
