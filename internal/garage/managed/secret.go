@@ -75,6 +75,8 @@ func (s *Session) WriteSecret(
 	if err := s.Applier.ApplyAt(ctx, s.object, desired, at); err != nil {
 		return err
 	}
-	s.Emit("SecretWritten", "Wrote Secret %s", live.Name)
+	if s.kind != v1beta1.KindGarageKey || s.object.CommonStatus().Phase != "" { // a new key has its own event
+		s.Emit("SecretWritten", "Wrote Secret %s", live.Name)
+	}
 	return nil
 }

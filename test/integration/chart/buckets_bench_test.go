@@ -46,7 +46,8 @@ func BenchmarkBuckets(b *testing.B) {
 	programs, err := realgarage.Programs()
 	r.Must(err)
 	program := programs[len(programs)-1]
-	target, err := url.Parse(realgarage.StartSingle(b, program, nil).Admin)
+	server := realgarage.StartSingle(b, program, nil)
+	target, err := url.Parse(server.Admin)
 	r.Must(err)
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(request *httputil.ProxyRequest) {
 		request.SetURL(target)
@@ -64,7 +65,7 @@ func BenchmarkBuckets(b *testing.B) {
 	}))
 	handle := &v1beta2.GarageCluster{ObjectMeta: named(cluster.Name)}
 	handle.Spec.ConnectTo = &v1beta2.ConnectToSpec{
-		AdminAPIEndpoint: proxy.URL, AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"},
+		AdminAPIEndpoint: proxy.URL, AdminTokenSecretRef: &v1beta2.SecretKeyRef{Name: "token"}, S3Endpoint: server.S3,
 	}
 	r.Must(r.env.Client.Create(ctx, handle))
 	r.Eventually(func() (v1beta2.Phase, error) {

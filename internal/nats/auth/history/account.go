@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/nats-io/jwt/v2"
 
@@ -97,12 +98,13 @@ func (b *Book) ReviewUsers(s *account.State, users []v1beta1.NatsUser, denied ma
 func (b *Book) AccountKeys(
 	ctx context.Context, s *account.State, operator *v1beta1.NatsOperator, users []v1beta1.NatsUser,
 ) (keys.Set, error) {
+	knownToUsers := sync.OnceValues(func() ([]string, error) { return b.knownToUsers(ctx, users) }) // for both seeds
 	set, reset, err := b.ensureKeys(ctx, keys.OwnerOf(b.object), func(ctx context.Context, id string) ([]string, error) {
 		known, err := b.knownToOperator(ctx, s.Account, operator, id)
 		if id != "" && b.keeper.hasSigningKeys(ctx, id) {
 			known = append(known, id)
 		}
-		issued, unread := b.knownToUsers(ctx, users)
+		issued, unread := knownToUsers()
 		return append(known, issued...), cmp.Or(err, unread)
 	})
 	if reset {
