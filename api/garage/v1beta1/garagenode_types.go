@@ -139,7 +139,7 @@ type GarageNodeSpec struct {
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=128
-	// +kubebuilder:validation:XValidation:rule="self.all(t, !t.startsWith('tier:') || t == 'tier:storage')",message="the only valid tag with the prefix tier: is tier:storage"
+	// +kubebuilder:validation:XValidation:rule="self.all(t, !t.startsWith('tier:') || t in ['tier:storage', 'tier:gateway'])",message="a tier is storage or gateway"
 	Tags []string `json:"tags,omitempty"`
 
 	// storage configures the volumes of a node that the operator runs. Set exactly one of storage and external. The

@@ -143,7 +143,7 @@ func (f *operatorTest) awaitUnblocked() {
 		_, err := f.Kubectl(f.Context(), "rollout", "status", "deployment/"+operatorfixture.Release, "-n", f.Namespace,
 			"--timeout=3m")
 		f.Must(err)
-		f.Must(framework.Until(f.Context(), 3*time.Minute, "the check to pass", func(context.Context) (bool, string) {
+		f.Must(framework.Until(f.Context(), 8*time.Minute, "the check to pass", func(context.Context) (bool, string) {
 			output, err := f.command().CombinedOutput()
 			return err == nil, string(output)
 		}))

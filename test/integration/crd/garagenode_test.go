@@ -46,7 +46,8 @@ func TestGarageNodeCreate(t *testing.T) {
 		"capacity 1k":                  {fields{"capacity": "1k"}, "capacity must be at least 1Ki"},
 		"capacity as a number":         {changes: fields{"capacity": int64(4096)}},
 		"small number":                 {fields{"capacity": int64(1023)}, "capacity must be at least 1Ki"},
-		"reserved tag":                 {fields{"tags": []any{"tier:x"}}, reservedTags},
+		"reserved tag":                 {fields{"tags": []any{"tier:x"}}, "a tier is storage or gateway"},
+		"tag of a gateway":             {changes: fields{"tags": []any{"tier:gateway"}}},
 		"tags":                         {changes: fields{"tags": []any{"ssd", "tier:storage"}}},
 		"neither storage nor external": {fields{"storage": nil}, storageOrExternal},
 		"both storage and external": {

@@ -121,6 +121,12 @@ func (i *Installation) createAsUser(ctx context.Context, file string) error {
 		if object.GetAnnotations()["owner"] != "" && object.GetKind() != "GarageBucket" {
 			return nil
 		}
+		if object.GetKind() == "GarageNode" { // the operator never starts a cluster whose nodes exist before its Service
+			service := client.ObjectKey{Namespace: i.Namespace, Name: "garage"}
+			if err := retry(ctx, func() error { return i.Client.Get(ctx, service, &corev1.Service{}) }); err != nil {
+				return err
+			}
+		}
 		object.SetNamespace(i.Namespace)
 		object.SetAnnotations(nil)
 		object.SetFinalizers(nil)

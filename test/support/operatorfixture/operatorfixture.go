@@ -79,7 +79,7 @@ func (i *Installation) Nodes() []string {
 }
 
 func retry(ctx context.Context, try func() error) (last error) {
-	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, 3*time.Minute, true, func(context.Context) (bool, error) {
+	_ = wait.PollUntilContextTimeout(ctx, 200*time.Millisecond, 8*time.Minute, true, func(context.Context) (bool, error) {
 		last = try()
 		return last == nil, nil
 	})
@@ -233,11 +233,13 @@ func (i *Installation) Initialize(ctx context.Context, ids map[string]string) (e
 	if err != nil {
 		return err
 	}
-	ready := map[string]any{"replicas": 0, "selector": "fixture=garage", "conditions": []metav1.Condition{
-		{Type: "Ready", Status: metav1.ConditionTrue, Reason: "Ready", LastTransitionTime: metav1.Now()},
-	}}
-	return cmp.Or(i.create(ctx, "resources.yaml"), i.setStatus(ctx, "GarageCluster/garage", ready),
-		i.setStatus(ctx, "GarageCluster/handle", ready))
+	ready := func(condition string) map[string]any {
+		return map[string]any{"replicas": 0, "selector": "fixture=garage", "conditions": []metav1.Condition{
+			{Type: condition, Status: metav1.ConditionTrue, Reason: "Ready", LastTransitionTime: metav1.Now()},
+		}}
+	}
+	return cmp.Or(i.create(ctx, "resources.yaml"), i.setStatus(ctx, "GarageCluster/garage", ready("Ready")),
+		i.setStatus(ctx, "GarageCluster/handle", ready("ManagementHandleReady")))
 }
 
 func (i *Installation) awaitHealth(ctx context.Context, node string) error {

@@ -1855,8 +1855,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
                 x-kubernetes-validations:
-                - message: 'the only valid tag with the prefix tier: is tier:storage'
-                  rule: self.all(t, !t.startsWith('tier:') || t == 'tier:storage')
+                - message: a tier is storage or gateway
+                  rule: self.all(t, !t.startsWith('tier:') || t in ['tier:storage', 'tier:gateway'])
               tolerations:
                 description: tolerations are added to the Pods. Changing it restarts
                   the affected nodes one at a time.

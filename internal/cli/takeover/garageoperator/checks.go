@@ -93,7 +93,11 @@ func checkReady(plan *takeover.Plan, cluster *object) {
 			Conditions []metav1.Condition `json:"conditions"`
 		} `json:"status"`
 	}](cluster).Status
-	if !meta.IsStatusConditionTrue(status.Conditions, v1beta2.ConditionReady) {
+	ready := v1beta2.ConditionReady
+	if meta.FindStatusCondition(status.Conditions, v1beta2.ConditionManagementHandleReady) != nil {
+		ready = v1beta2.ConditionManagementHandleReady // garage-operator sets no other on a handle
+	}
+	if !meta.IsStatusConditionTrue(status.Conditions, ready) {
 		plan.Block("%s is not Ready. Follow its conditions, or delete it if it is unused", describe(cluster))
 	}
 	for _, condition := range []string{"StorageRolloutReady", "StorageDrainReady", v1beta2.ConditionNodeLocalPoolsReady} {
