@@ -3,7 +3,10 @@
 package garagecluster
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -129,6 +132,26 @@ func (l *fixture) waitForReason(cluster *v1beta2.GarageCluster, kind, reason str
 	}, drainTimeout).Should(gomega.Succeed())
 }
 
+func (l *drainFixture) expectPlannedAmounts() {
+	planner := garagecontroller.Reconciler{
+		Client: client.NewDryRunClient(l.Client), Live: l.Client, Clock: l.clock, DefaultImage: image,
+	}
+	plan := func(replicas int32, tags ...string) string {
+		planned := l.cluster.DeepCopy()
+		planned.Spec.Storage.Replicas, planned.Spec.DefaultNodeTags = &replicas, tags
+		return fmt.Sprint(planner.Preview(l.Context(), planned, nil))
+	}
+	l.Expect([]string{plan(3), plan(5)}).To(gomega.HaveEach(gomega.MatchRegexp(`up to [\d.]+ MiB in \d{2,3} blocks`)))
+	l.Expect(plan(4, "ssd")).To(gomega.And(gomega.ContainSubstring("tags"), gomega.Not(gomega.ContainSubstring("up to"))))
+	planner.Transport = &http.Transport{Proxy: func(request *http.Request) (_ *url.URL, err error) {
+		if request.URL.Hostname() == l.kubelet.Addr("garage-storage-3-0") {
+			err = errors.New("unreachable")
+		}
+		return nil, err
+	}}
+	l.Expect([]string{plan(3), plan(5)}).To(gomega.HaveEach(gomega.ContainSubstring("an unknown amount of data")))
+}
+
 // A scale-down drains the node without losing objects, and is blocked below the replication factor. Scaling up again
 // reuses the retained PVCs and node ID. TestDrainKilledAtEveryCall covers PVC deletion.
 func TestScaleDownAndUpAgain(t *testing.T) {
@@ -138,15 +161,7 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.PVCRetentionPolicy = nil })
 	pvcs, identities := l.pvcs(), l.identities()
 	l.usePolicy("garage-storage-0")
-	planner := garagecontroller.Reconciler{
-		Client: client.NewDryRunClient(l.Client), Live: l.Client, Clock: l.clock, DefaultImage: image,
-	}
-	for _, replicas := range []int32{3, 5} {
-		planned := cluster.DeepCopy()
-		planned.Spec.Storage.Replicas = &replicas
-		l.Expect(planner.Preview(t.Context(), planned, nil)).To(gomega.ContainElement(
-			gomega.HaveField("Reason", gomega.MatchRegexp(`up to [\d.]+ MiB in \d{2,3} blocks`))))
-	}
+	l.expectPlannedAmounts()
 	l.scale(cluster, 2)
 	l.waitForReason(cluster, v1beta2.ConditionStorageScaleDownBlocked, v1beta2.ReasonWouldDropBelowReplicationFactor)
 	l.scale(cluster, 3)

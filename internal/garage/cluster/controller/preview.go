@@ -3,11 +3,11 @@ package controller
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -35,7 +35,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -96,40 +96,52 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	if steps.Has(preview.Restart, preview.Drain, preview.Rebalance) {
 		steps.Note(preview.Wait, health.Why(health.Members(snap), ""))
 	}
-	for i := range steps {
-		steps[i].Reason = strings.TrimSpace(steps[i].Reason + dataToMove(ctx, env, snap, steps[i]))
+	changing := changingStorage(snap, layoutInput, pools)
+	for i, s := range steps {
+		steps[i].Reason = strings.TrimSpace(s.Reason + dataToMove(ctx, env, snap, s, changing))
 	}
 	return steps
 }
 
-// dataToMove returns a remark on how much data a step moves, or "". A node stores at most one replica of each block.
-func dataToMove(ctx context.Context, env step.Env, snap observe.Snapshot, s preview.Step) string {
-	leaves := s.Action == preview.Drain || s.Action == preview.Replace
-	joins := s.Action == preview.Create && slices.ContainsFunc(s.Targets, func(name string) bool {
-		return !slices.Contains(render.GatewayNames(snap.Cluster), name)
-	})
-	if !leaves && !joins && s.Action != preview.Rebalance && s.Action != preview.Migrate {
-		return ""
+// changingStorage returns the names of the storage nodes that are new, or get another zone or capacity.
+func changingStorage(snap observe.Snapshot, in layout.Input, pools *nodepool.State) sets.Set[string] {
+	names := sets.New(snap.DesiredNodes()...).Insert(lists.Map(snap.WithoutGateways().Nodes, observe.Node.Name)...)
+	for _, s := range pools.Preview() {
+		names.Insert(s.Targets...)
 	}
-	var bytes, blocks uint64
-	for _, role := range snap.Newest().Layout.Roles {
-		if node, exists := snap.Nodes.WithID(role.ID); !leaves || exists && slices.Contains(s.Targets, node.Name()) {
-			size, count := drain.Stored(ctx, env, snap, role.ID)
-			bytes, blocks = bytes+size, blocks+count
+	for _, node := range in.Nodes {
+		if slices.ContainsFunc(snap.Newest().Layout.Roles, func(role adminapi.NodeRole) bool {
+			return role.ID == node.ID && role.Zone == node.Role.Zone && role.Capacity == node.Role.Capacity
+		}) {
+			names.Delete(node.Name)
 		}
 	}
-	return describeData(bytes, blocks, leaves, uint64(render.Factor(snap.Cluster)))
+	return names
 }
 
-func describeData(bytes, blocks uint64, leaves bool, factor uint64) string {
-	switch {
-	case blocks == 0:
-		return ""
-	case leaves:
-		return fmt.Sprintf(" (up to %s in %d blocks)", msgfmt.Size(int64(bytes)), blocks)
+// dataToMove returns a remark on how much data a step moves, or "". A node stores at most one replica of each block.
+func dataToMove(
+	ctx context.Context, env step.Env, snap observe.Snapshot, s preview.Step, changing sets.Set[string],
+) string {
+	leaves, subject, replicas := slices.Contains([]preview.Action{preview.Drain, preview.Replace}, s.Action), "", int32(1)
+	if !leaves {
+		moves := slices.Contains([]preview.Action{preview.Create, preview.Rebalance, preview.Migrate}, s.Action)
+		if !moves || len(s.Targets) > 0 && !changing.HasAny(s.Targets...) {
+			return ""
+		}
+		subject, replicas = "a storage node may receive ", render.Factor(snap.Cluster)
 	}
-	return fmt.Sprintf(" (a storage node may receive up to %s in %d blocks)", msgfmt.Size(int64(bytes/factor)),
-		blocks/factor)
+	var ids []adminapi.NodeID
+	for _, role := range snap.Newest().Layout.Roles {
+		node, exists := snap.Nodes.WithID(role.ID)
+		if _, stores := role.Capacity.Storage(); stores && (!leaves || exists && slices.Contains(s.Targets, node.Name())) {
+			ids = append(ids, role.ID)
+		}
+	}
+	if amount := drain.Stored(ctx, env, snap, ids, uint64(replicas)); amount != "" {
+		return " (" + subject + amount + ")"
+	}
+	return ""
 }
 
 // prepareSnapshot reads and renders the cluster as it would be once the operator has updated its GarageNodes. If that

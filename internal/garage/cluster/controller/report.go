@@ -179,9 +179,9 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 
 // measure updates the progress of the drain, or else that of the rebuild or migration.
 func (r *reporter) measure(meter *progress.Meter) {
-	was, work := r.report.Cluster.Status, meter.Unobserved()
+	was, work := r.report.Cluster.Status, progress.Work{Nodes: []progress.Node{{}}} // not observed
 	switch drained := ptr.Deref(r.report.Drain, status.Drain{}); {
-	case drained.Progress.Workers != nil:
+	case drained.Progress.Nodes != nil:
 		work = drained.Progress.Work
 	case r.report.Drain == nil && was.StorageDrain.GarageNodeName != "":
 	case r.report.Replication != nil:

@@ -6,6 +6,7 @@
 package progress
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -20,17 +21,30 @@ const (
 	interval = time.Minute
 	// window is the number of intervals over which a rate is measured.
 	window = 5
+	// minorShare excludes from the estimate a node with this many times fewer blocks than another. Client writes alone
+	// keep such a queue level.
+	minorShare = 10
 	// horizon is the longest estimate. A slower rate counts as no progress.
 	horizon = 365 * 24 * time.Hour
 )
 
 // Work is one observation of an operation.
 type Work struct {
-	// Workers has the nodes that the operation waits for. The value is nil for a node that did not respond.
-	Workers map[adminapi.NodeID][]adminapi.Worker
+	// Nodes are the nodes that the operation waits for. Without any, no operation runs.
+	Nodes []Node
 	// Rows is the number of metadata rows that have yet to move.
 	Rows uint64
 }
+
+// A Node is the response of one node. The zero value did not respond.
+type Node struct {
+	ID      adminapi.NodeID
+	Workers []adminapi.Worker
+	// Failing is true if it has block errors that the operation does not ignore.
+	Failing bool
+}
+
+func (n Node) isSilent() bool { return len(adminapi.ResyncWorkers(n.Workers)) == 0 }
 
 // A Meter follows the work of one cluster. The zero value is ready to use.
 type Meter struct {
@@ -45,8 +59,8 @@ type queue struct {
 	// repairs counts the block repairs, and repairing is true if one was new or running at the last observation.
 	repairs   int
 	repairing bool
-	// hadWork is true if the queue was not empty before the repair. Otherwise only the repair finds the missing blocks.
-	hadWork bool
+	// hadWork is true if the node was busy before the repair. Otherwise the repair's entries come first.
+	busy, hadWork bool
 	// idle is true if no block was due at some time since the last result.
 	idle        bool
 	tranquility uint64
@@ -58,32 +72,34 @@ type sample struct {
 	remaining int64
 }
 
-// Unobserved returns the Work of a reconcile that did not query the nodes.
-func (m *Meter) Unobserved() Work {
-	silent := map[adminapi.NodeID][]adminapi.Worker{}
-	for id := range m.queues {
-		silent[id] = nil
-	}
-	return Work{Workers: silent}
-}
-
 // Update records an observation and returns status.progress. While work remains, that changes at most once a minute.
 func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1beta2.Progress {
-	if len(work.Workers) == 0 {
+	switch age := now.Sub(m.resultAt); {
+	case len(work.Nodes) == 0:
 		*m = Meter{}
 		return v1beta2.Progress{}
+	case !slices.ContainsFunc(work.Nodes, Node.isSilent):
+		if m.observe(work, previous); age >= interval {
+			m.resultAt = now
+			return m.result(work, previous, now)
+		}
+	case age >= 2*interval && previous.State != "":
+		m.resultAt, previous.State, previous.EstimatedEnd = now, v1beta2.ProgressUnknown, nil
 	}
-	m.observe(work, previous)
-	if now.Sub(m.resultAt) < interval {
-		return previous
+	return previous
+}
+
+func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1beta2.Progress {
+	next, most := v1beta2.Progress{RemainingRows: int64(work.Rows)}, int64(0)
+	for _, q := range m.queues {
+		next.RemainingBlocks, most = next.RemainingBlocks+q.remaining(), max(most, q.remaining())
 	}
-	m.resultAt = now
-	next := v1beta2.Progress{RemainingRows: int64(work.Rows)}
 	longest, states := 2*interval, map[v1beta2.ProgressState]bool{} // the end must not pass before the next result
-	for id, q := range m.queues {
-		state, left := q.estimate(work.Workers[id], now)
-		states[state], longest = true, max(longest, left)
-		next.RemainingBlocks += q.length - q.checks
+	for _, node := range work.Nodes {
+		q := m.queues[node.ID]
+		if state, left := q.estimate(node, now); q.remaining()*minorShare >= most {
+			states[state], longest = true, max(longest, left)
+		}
 	}
 	next.DoneBlocks = previous.DoneBlocks + max(previous.RemainingBlocks-next.RemainingBlocks, 0)
 	switch {
@@ -105,21 +121,19 @@ func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1be
 func (m *Meter) observe(work Work, previous v1beta2.Progress) {
 	known, total := m.queues, int64(0)
 	m.queues = map[adminapi.NodeID]*queue{}
-	for id, workers := range work.Workers {
-		if m.queues[id] = known[id]; known[id] == nil {
-			m.queues[id] = &queue{}
-		}
-		if len(adminapi.ResyncWorkers(workers)) > 0 {
-			m.queues[id].observe(workers)
-		}
-		total += m.queues[id].length
+	for _, node := range work.Nodes {
+		q := cmp.Or(known[node.ID], &queue{})
+		q.observe(node.Workers)
+		m.queues[node.ID], total = q, total+q.length
 	}
-	if known == nil && previous.State == v1beta2.ProgressProgressing && total > previous.RemainingBlocks {
+	if known == nil && previous.DoneBlocks > 0 && previous.RemainingRows == 0 && total > previous.RemainingBlocks {
 		for _, q := range m.queues {
 			q.checks = int64(float64(q.length) * float64(total-previous.RemainingBlocks) / float64(total))
 		}
 	}
 }
+
+func (q *queue) remaining() int64 { return q.length - q.checks }
 
 // count records the length of the queue, and how much of it a block repair has added.
 func (q *queue) count(workers []adminapi.Worker) {
@@ -129,21 +143,22 @@ func (q *queue) count(workers []adminapi.Worker) {
 		slices.ContainsFunc(repairs, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerDone })
 	length := int64(adminapi.ResyncQueue(workers))
 	if len(repairs) > q.repairs {
-		q.hadWork = q.length > 0
+		q.hadWork = q.busy && !q.idle
 	}
 	if (repairing || q.repairing) && length > q.length { // a busy worker reports the new length late
 		if q.samples = nil; q.hadWork {
 			q.checks += length - q.length
 		}
 	}
+	q.idle = q.idle && length <= 2*q.length
 	q.length, q.repairs, q.repairing = length, len(repairs), repairing
 }
 
 func (q *queue) observe(workers []adminapi.Worker) {
 	q.count(workers)
 	resync := adminapi.ResyncWorkers(workers)
-	idle := !slices.ContainsFunc(resync, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle })
-	if q.idle = q.idle || idle; idle || q.checks >= q.length {
+	q.busy = slices.ContainsFunc(resync, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle })
+	if q.idle = q.idle || !q.busy; !q.busy || q.checks >= q.length {
 		q.checks, q.samples = 0, nil
 	}
 	if tranquility, _ := resync[0].Tranquility.Get(); tranquility != q.tranquility {
@@ -152,21 +167,19 @@ func (q *queue) observe(workers []adminapi.Worker) {
 }
 
 // estimate takes a sample, and returns the node's state and the time that it still needs.
-func (q *queue) estimate(workers []adminapi.Worker, now time.Time) (v1beta2.ProgressState, time.Duration) {
-	resync, remaining, idle := adminapi.ResyncWorkers(workers), q.length-q.checks, q.idle
-	if q.idle = false; len(resync) == 0 {
-		return v1beta2.ProgressUnknown, 0
-	}
+func (q *queue) estimate(node Node, now time.Time) (v1beta2.ProgressState, time.Duration) {
+	resync, remaining, idle := adminapi.ResyncWorkers(node.Workers), q.remaining(), q.idle
+	q.idle = false
 	q.samples = append(q.samples[max(len(q.samples)-window, 0):], sample{now, remaining})
 	first := q.samples[0]
 	left := float64(now.Sub(first.at)) * float64(remaining) / float64(first.remaining-remaining)
 	switch failed, _ := resync[0].PersistentErrors.Get(); {
-	case 2*int64(failed) > q.length:
+	case node.Failing && 2*int64(failed) > q.length:
 	case idle, remaining == 0:
 		return v1beta2.ProgressDelayed, 0
 	case remaining < first.remaining && left < float64(horizon):
 		return v1beta2.ProgressProgressing, time.Duration(left)
-	case len(q.samples) == 1, remaining > first.remaining && adminapi.TableSyncPending(workers):
+	case len(q.samples) == 1, remaining > first.remaining && adminapi.TableSyncPending(node.Workers):
 		q.samples = q.samples[len(q.samples)-1:]
 		return v1beta2.ProgressUnknown, 0
 	}

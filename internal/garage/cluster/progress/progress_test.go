@@ -15,7 +15,7 @@ type workers = []adminapi.Worker
 func busy(length uint64, others ...adminapi.Worker) workers {
 	resync := adminapi.Worker{Name: adminapi.ResyncWorker + "1", State: adminapi.WorkerBusy}
 	resync.QueueLength = fact.Known(length)
-	return append(workers{resync}, others...)
+	return append(workers{resync, {Name: "object" + adminapi.SyncWorker, State: adminapi.WorkerIdle}}, others...)
 }
 
 func idle(length, failed uint64, others ...adminapi.Worker) workers {
@@ -30,11 +30,11 @@ type run struct {
 	status v1beta2.Progress
 }
 
-// after returns the state, the remaining blocks and the time left.
+// after returns the state, the remaining blocks and the time left. Only the errors of the first node count.
 func (r *run) after(elapsed time.Duration, nodes ...workers) string {
-	work := Work{Workers: map[adminapi.NodeID]workers{}}
+	var work Work
 	for i, node := range nodes {
-		work.Workers[adminapi.NodeID(fmt.Sprint(i))] = node
+		work.Nodes = append(work.Nodes, Node{ID: adminapi.NodeID(fmt.Sprint(i)), Workers: node, Failing: i == 0})
 	}
 	r.now = r.now.Add(elapsed)
 	r.status = r.Update(work, r.status, r.now)
@@ -60,14 +60,14 @@ func TestEstimateOfOneNode(t *testing.T) {
 		"crawling":      {[]workers{busy(1e9 + 1), busy(1e9)}, "NoProgress 1000000000"},
 		"failing":       {[]workers{idle(900, 900)}, "NoProgress 900"},
 		"not due":       {[]workers{idle(900, 0), idle(900, 0)}, "Delayed 900"},
-		"silent":        {[]workers{busy(900), busy(800), nil}, "Unknown 800"},
+		"silent":        {[]workers{busy(900), busy(800), nil, nil}, "Unknown 800"},
 		"copies first":  {[]workers{busy(900), busy(3900, done), busy(3800, done)}, "Progressing 800 8m0s"},
 		"checks follow": {[]workers{busy(900), busy(3900, done), busy(2000, done)}, "Unknown 2000"},
 		"checks first": {
 			[]workers{idle(900, 0), busy(1200, done), idle(900, 0, done), busy(800, done)}, "Progressing 800 8m0s",
 		},
 		"lost disk": {
-			[]workers{idle(0, 0), busy(300, running), busy(900, done), busy(800, done)}, "Progressing 800 8m0s",
+			[]workers{idle(200, 0), busy(300, running), busy(900, done), busy(800, done)}, "Progressing 800 8m0s",
 		},
 	} {
 		r, got := run{}, ""
@@ -91,8 +91,14 @@ func TestEstimateOfCluster(t *testing.T) {
 	expect(r.after(59*time.Second, busy(810), busy(101), idle(0, 0)), "Unknown 1010")
 	expect(r.after(time.Second, busy(800), busy(100), idle(0, 0)), "Progressing 900 10m0s")
 	r.Meter = Meter{}
+	expect(r.after(time.Minute, nil), "Unknown 900")
 	expect(r.after(time.Minute, busy(1800), busy(1800)), "Unknown 900")
 	expect(r.after(time.Minute, busy(1700), busy(1800)), "NoProgress 800")
 	expect(fmt.Sprint(r.status.DoneBlocks), "210")
 	expect(r.after(time.Second), " 0")
+
+	expect(r.after(time.Minute, idle(0, 0), idle(1, 1), idle(0, 0)), "Delayed 1")
+	r.after(time.Second, idle(0, 0), idle(1, 1), idle(0, 0))
+	expect(r.after(time.Minute, busy(9000), idle(1, 1), busy(500)), "Unknown 9501")
+	expect(r.after(time.Minute, busy(8000), idle(1, 1), busy(510)), "Progressing 8511 8m0s")
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -73,24 +73,16 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 		pending = m.awaitDisks(snap.Cluster)
 	}
 	r.Condition = m.condition(pending)
-	r.Work = m.work(snap, r.Condition)
+	if r.Condition.Status != metav1.ConditionTrue {
+		r.Work.Nodes = lists.Map(m.members, func(n *member) progress.Node {
+			return progress.Node{ID: n.id(), Workers: n.workers, Failing: n.BlockErrors > 0}
+		})
+	}
 	r.Condition.Message += m.wayIntoService(snap.Cluster)
 	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || m.doubtStalls(snap)) {
 		r.Waits = wait.Operation{Name: Operation}.Waits(pending)
 	}
 	return r
-}
-
-// work continues a measurement while a member is silent, but does not start one.
-func (m *Memory) work(snap observe.Snapshot, replicated metav1.Condition) progress.Work {
-	workers := map[adminapi.NodeID][]adminapi.Worker{}
-	measuring := replicated.Status == metav1.ConditionUnknown && snap.Cluster.Status.Progress.State != ""
-	if measuring || replicated.Status == metav1.ConditionFalse {
-		for _, n := range m.members {
-			workers[n.id()] = n.workers
-		}
-	}
-	return progress.Work{Workers: workers}
 }
 
 // wayIntoService returns a further sentence if a failed check can keep a Pod from serving, or "".

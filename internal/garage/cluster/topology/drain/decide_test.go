@@ -205,7 +205,7 @@ func TestDrainCompletes(t *testing.T) {
 	if !d.plan.Proved {
 		t.Error("drain is not proved")
 	}
-	if !d.plan.Earliest.IsZero() || d.plan.Progress.Workers != nil {
+	if !d.plan.Earliest.IsZero() || d.plan.Progress.Nodes != nil {
 		t.Errorf("a complete drain has the earliest end %s and the work %v", d.plan.Earliest, d.plan.Progress)
 	}
 	fresh := Decide(d.w, d.now.Add(time.Hour))
@@ -829,7 +829,7 @@ func TestRequestForAnotherNodeCancels(t *testing.T) {
 func TestProgress(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingDestinations)
 	d.expect(0, PhaseVerifyingDestinations, Launch, GateChecked)
-	rows, nodes := d.plan.Progress.Rows, len(d.plan.Progress.Workers)
+	rows, nodes := d.plan.Progress.Rows, len(d.plan.Progress.Nodes)
 	files, listed := d.plan.Progress.Files.Get()
 	if rows != 0 || nodes != 3 || files != 0 || !listed || d.plan.Progress.Destinations != 3 {
 		t.Errorf("%+v", d.plan.Progress)
@@ -838,7 +838,7 @@ func TestProgress(t *testing.T) {
 	d.expect(0, PhaseCopyingBlocks, Launch, GateCopied)
 	editState(&d.w, source, table(adminapi.TableStatistics{Items: 4}))
 	d.expect(0, PhaseMovingMetadata, "", GateEmpty)
-	rows, nodes = d.plan.Progress.Rows, len(d.plan.Progress.Workers)
+	rows, nodes = d.plan.Progress.Rows, len(d.plan.Progress.Nodes)
 	if _, listed := d.plan.Progress.Files.Get(); rows != 4 || nodes != 3 || listed || d.plan.Progress.Destinations != 3 {
 		t.Errorf("%+v", d.plan.Progress)
 	}

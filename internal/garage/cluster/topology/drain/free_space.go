@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -78,17 +79,26 @@ func spaceOf(status adminapi.ClusterStatus, id adminapi.NodeID) (adminapi.Space,
 	return adminapi.Space{}, false
 }
 
-// Stored returns upper bounds for the bytes and blocks on a node. Both are zero if the node does not report them.
-func Stored(ctx context.Context, env step.Env, snap observe.Snapshot, id adminapi.NodeID) (bytes, blocks uint64) {
-	api, err := env.Admin.Reach(ctx, snap, id)
-	if err != nil {
-		return 0, 0
+// Stored describes the most data that the nodes store together, divided by replicas. It returns "" if they are empty.
+func Stored(ctx context.Context, env step.Env, snap observe.Snapshot, ids []adminapi.NodeID, replicas uint64) string {
+	var bytes, blocks uint64
+	for _, id := range ids {
+		var statistics adminapi.Answer[adminapi.NodeStatistics]
+		if api, err := env.Admin.Reach(ctx, snap, id); err == nil {
+			statistics, _ = api.GetNodeStatistics(ctx)
+		}
+		counts, known := statistics.Value.Blocks.Get()
+		if !known {
+			return "an unknown amount of data"
+		}
+		size := counts.RCEntries * cmp.Or(snap.Plan.BlockSize(), defaultBlockSize)
+		if space, reported := spaceOf(snap.Newest().Status, id); reported {
+			size = min(size, space.Total-min(space.Available, space.Total))
+		}
+		bytes, blocks = bytes+size, blocks+counts.RCEntries
 	}
-	statistics, _ := api.GetNodeStatistics(ctx)
-	counts, _ := statistics.Value.Blocks.Get()
-	bytes = counts.RCEntries * cmp.Or(snap.Plan.BlockSize(), defaultBlockSize)
-	if space, reported := spaceOf(snap.Newest().Status, id); reported {
-		bytes = min(bytes, space.Total-min(space.Available, space.Total))
+	if blocks == 0 {
+		return ""
 	}
-	return bytes, counts.RCEntries
+	return fmt.Sprintf("up to %s in %d blocks", msgfmt.Size(int64(bytes/replicas)), blocks/replicas)
 }

@@ -3,7 +3,6 @@ package drain
 import (
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/progress"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
@@ -36,10 +35,9 @@ func (p *proof) work(phase Phase) (w progress.Work) {
 	for _, t := range tables {
 		w.Rows += t.Items
 	}
-	w.Workers = map[adminapi.NodeID][]adminapi.Worker{}
 	for _, m := range nodes {
 		state, _ := m.State.Get()
-		w.Workers[m.ID] = state.Workers
+		w.Nodes = append(w.Nodes, progress.Node{ID: m.ID, Workers: state.Workers, Failing: blockErrors("", state) != nil})
 	}
 	return w
 }
