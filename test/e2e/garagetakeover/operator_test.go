@@ -143,6 +143,11 @@ func (f *operatorTest) awaitUnblocked() {
 		_, err := f.Kubectl(f.Context(), "rollout", "status", "deployment/"+operatorfixture.Release, "-n", f.Namespace,
 			"--timeout=3m")
 		f.Must(err)
+		for shape := range strings.SplitSeq(*selectedShapes, ",") { // cheaper than repeating the check
+			_, err := f.Kubectl(f.Context(), "wait", "--for=condition=Ready", "garagecluster/garage", "-n", shape,
+				"--timeout=8m")
+			f.Must(err)
+		}
 		f.Must(framework.Until(f.Context(), 8*time.Minute, "the check to pass", func(context.Context) (bool, string) {
 			output, err := f.command().CombinedOutput()
 			return err == nil, string(output)
@@ -166,7 +171,7 @@ func (f *operatorTest) takeover(code int, args ...string) string {
 // handOver runs the steps before the installation of Holdfast. A slow machine needs several runs.
 func (f *operatorTest) handOver() {
 	f.Must(framework.Until(f.Context(), 5*time.Minute, "the handover", func(context.Context) (bool, string) {
-		return strings.Contains(f.takeover(3, "--apply", "--timeout=20s"), "--take-ownership"), ""
+		return strings.Contains(f.takeover(3, "--apply", "--timeout=45s"), "--take-ownership"), ""
 	}))
 }
 

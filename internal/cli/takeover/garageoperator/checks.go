@@ -91,8 +91,12 @@ func checkReady(plan *takeover.Plan, cluster *object) {
 	status := as[struct {
 		Status struct {
 			Conditions []metav1.Condition `json:"conditions"`
+			Observed   int64              `json:"observedGeneration"`
 		} `json:"status"`
 	}](cluster).Status
+	if status.Observed > 0 && status.Observed < cluster.GetGeneration() { // as after a rollback
+		plan.Block("The status of %s is older than its spec. Wait until garage-operator has finished", describe(cluster))
+	}
 	ready := v1beta2.ConditionReady
 	if meta.FindStatusCondition(status.Conditions, v1beta2.ConditionManagementHandleReady) != nil {
 		ready = v1beta2.ConditionManagementHandleReady // garage-operator sets no other on a handle

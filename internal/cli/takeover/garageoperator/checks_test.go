@@ -123,3 +123,14 @@ func TestBlocksOnDroppedPortInUse(t *testing.T) {
 		}
 	}
 }
+
+func TestBlocksOnOutdatedStatus(t *testing.T) {
+	for observed, blockers := range map[int]int{1: 1, 3: 0} {
+		var plan takeover.Plan
+		checkReady(&plan, decode[object](t, `{kind: GarageCluster, metadata: {generation: 3},
+  status: {observedGeneration: %d, conditions: [{type: Ready, status: "True"}]}}`, observed))
+		if len(plan.Blockers) != blockers {
+			t.Errorf("generation %d: got %v", observed, plan.Blockers)
+		}
+	}
+}
