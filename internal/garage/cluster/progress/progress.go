@@ -145,9 +145,12 @@ func (q *queue) count(workers []adminapi.Worker) {
 	if len(repairs) > q.repairs {
 		q.hadWork = q.busy && !q.idle
 	}
-	if (repairing || q.repairing) && length > q.length { // a busy worker reports the new length late
+	// The length says nothing about the copies while a repair's entries arrive: the buffer has duplicates, and a busy
+	// worker reports the new length late.
+	if repairing || q.repairing {
+		repairing = repairing || adminapi.BufferedBlocks(workers) > 0
 		if q.samples = nil; q.hadWork {
-			q.checks += length - q.length
+			q.checks = max(length-q.remaining(), 0)
 		}
 	}
 	q.idle = q.idle && length <= 2*q.length

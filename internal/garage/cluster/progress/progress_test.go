@@ -48,21 +48,27 @@ func (r *run) after(elapsed time.Duration, nodes ...workers) string {
 func TestEstimateOfOneNode(t *testing.T) {
 	name, _ := adminapi.RepairBlocks.Worker()
 	done, running := adminapi.Worker{Name: name, State: adminapi.WorkerDone}, adminapi.Worker{Name: name}
+	buffer := adminapi.Worker{Name: adminapi.ResyncBuffer, QueueLength: fact.Known[uint64](4000)}
 	for name, c := range map[string]struct {
 		minutes []workers
 		want    string
 	}{
-		"one sample":    {[]workers{busy(900)}, "Unknown 900"},
-		"steady":        {[]workers{busy(900), busy(800)}, "Progressing 800 8m0s"},
-		"almost done":   {[]workers{busy(900), busy(1)}, "Progressing 1 2m0s"},
-		"stuck":         {[]workers{busy(900), busy(900)}, "NoProgress 900"},
-		"growing":       {[]workers{busy(900), busy(950)}, "NoProgress 950"},
-		"crawling":      {[]workers{busy(1e9 + 1), busy(1e9)}, "NoProgress 1000000000"},
-		"failing":       {[]workers{idle(900, 900)}, "NoProgress 900"},
-		"not due":       {[]workers{idle(900, 0), idle(900, 0)}, "Delayed 900"},
-		"silent":        {[]workers{busy(900), busy(800), nil, nil}, "Unknown 800"},
-		"copies first":  {[]workers{busy(900), busy(3900, done), busy(3800, done)}, "Progressing 800 8m0s"},
-		"checks follow": {[]workers{busy(900), busy(3900, done), busy(2000, done)}, "Unknown 2000"},
+		"one sample":  {[]workers{busy(900)}, "Unknown 900"},
+		"steady":      {[]workers{busy(900), busy(800)}, "Progressing 800 8m0s"},
+		"almost done": {[]workers{busy(900), busy(1)}, "Progressing 1 2m0s"},
+		"stuck":       {[]workers{busy(900), busy(900)}, "NoProgress 900"},
+		"growing":     {[]workers{busy(900), busy(950)}, "NoProgress 950"},
+		"crawling":    {[]workers{busy(1e9 + 1), busy(1e9)}, "NoProgress 1000000000"},
+		"failing":     {[]workers{idle(900, 900)}, "NoProgress 900"},
+		"not due":     {[]workers{idle(900, 0), idle(900, 0)}, "Delayed 900"},
+		"silent":      {[]workers{busy(900), busy(800), nil, nil}, "Unknown 800"},
+		"copies first": {
+			[]workers{
+				busy(900), busy(2000, done, buffer), busy(3000, done, buffer), busy(3890, done), busy(3790, done),
+			},
+			"Progressing 800 8m0s",
+		},
+		"checks follow": {[]workers{busy(900), busy(3900, done), busy(3900, done), busy(2000, done)}, "Unknown 2000"},
 		"checks first": {
 			[]workers{idle(900, 0), busy(1200, done), idle(900, 0, done), busy(800, done)}, "Progressing 800 8m0s",
 		},
