@@ -14,9 +14,10 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -50,17 +51,22 @@ func runCommand(t *testing.T, line string) {
 	}
 }
 
-// The bandwidth between the nodes, not the host's speed, makes the copy of about 120 MiB take over five minutes.
+// The bandwidth between the nodes, not the host's speed, makes the copy of about 240 MiB take a quarter of an
+// hour. That outlasts the fixed delays of a drain, so the operator runs on the real clock.
 func TestDrainEstimatesItsEnd(t *testing.T) {
 	tier.FullOnly(t)
 	if !inOwnNetwork(t) {
 		return
 	}
-	l, _ := startDrains(t)
-	for i := range 40 {
+	l := start(t)
+	cluster, _, bucket := l.clusterWithObjects(func(cluster *v1beta2.GarageCluster) {
+		cluster.Spec.Network = &v1beta2.NetworkSpec{RPCTimeout: "30s"}
+		cluster.Spec.Blocks = v1beta2.BlocksSpec{Size: new(resource.MustParse("256Ki"))}
+	})
+	for i := range 80 {
 		content := make([]byte, 4<<20)
 		_, _ = rand.Read(content)
-		l.Must(l.bucket.Put(t.Context(), l.server(i%4), fmt.Sprint("large-", i), content))
+		l.Must(bucket.Put(t.Context(), l.server(i%4), fmt.Sprint("large-", i), content))
 	}
 	l.waitForMerkleTrees(l.server(0), l.server(1), l.server(2), l.server(3))
 	runCommand(t, "tc qdisc add dev lo root handle 1: htb")
@@ -75,29 +81,31 @@ func TestDrainEstimatesItsEnd(t *testing.T) {
 	}
 	var estimates []reading
 	var last v1beta2.Progress
-	l.scale(l.cluster, 3)
-	l.waitForReason(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
-	start := l.clock.Now()
+	l.scale(cluster, 3)
+	l.waitForReason(cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonDraining)
+	start := time.Now()
 	l.Eventually(func(g gomega.Gomega) bool {
-		status, now := l.getCluster(g).Status, l.clock.Now()
+		g.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(cluster), cluster)).To(gomega.Succeed())
+		status, now := cluster.Status, time.Now()
 		if p := status.Progress; p.RemainingBlocks != last.RemainingBlocks || p.State != last.State {
 			var left time.Duration
 			if last = p; p.EstimatedEnd != nil {
 				estimates, left = append(estimates, reading{p, now}), p.EstimatedEnd.Sub(now)
 			}
-			t.Log(realTime(now.Sub(start)), status.StorageDrain.Step, p.State, p.RemainingBlocks, realTime(left))
+			t.Log(seconds(now.Sub(start)), status.StorageDrain.Step, p.State, p.RemainingBlocks, seconds(left))
 		}
 		return status.StorageDrain.CompletedAt != nil || status.StorageDrain.Step == ""
-	}, 2*drainTimeout, time.Second).Should(gomega.BeTrue())
-	end := l.clock.Now()
+	}, 3*drainTimeout, time.Second).Should(gomega.BeTrue())
+	end := time.Now()
 
 	i := slices.IndexFunc(estimates, func(r reading) bool { return r.at.Sub(start) >= end.Sub(start)/2 })
 	l.Expect(i).To(gomega.BeNumerically(">", 0), "estimates before and after the halfway point")
 	half := estimates[i]
 	estimated, actual := half.EstimatedEnd.Sub(half.at), end.Sub(half.at)
-	t.Logf("after %s: estimated %s, took %s", realTime(half.at.Sub(start)), realTime(estimated), realTime(actual))
+	t.Logf("after %s: estimated %s, took %s", seconds(half.at.Sub(start)), seconds(estimated), seconds(actual))
+	l.Expect(len(estimates)).To(gomega.BeNumerically("<=", end.Sub(start).Minutes()), "at most one a minute")
 	l.Expect(math.Abs(estimated.Seconds()/actual.Seconds() - 1)).To(gomega.BeNumerically("<=", 0.3))
-	l.Expect(realTime(estimates[len(estimates)-1].at.Sub(estimates[0].at))).To(gomega.BeNumerically(">=", 5*time.Minute))
+	l.Expect(seconds(estimates[len(estimates)-1].at.Sub(estimates[0].at))).To(gomega.BeNumerically(">=", 5*time.Minute))
 }
 
-func realTime(d time.Duration) time.Duration { return (d / fastclock.Faster).Round(time.Second) }
+func seconds(d time.Duration) time.Duration { return d.Round(time.Second) }
