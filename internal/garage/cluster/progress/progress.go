@@ -24,6 +24,8 @@ const (
 	// minorShare excludes from the estimate a node with this many times fewer blocks than another. Client writes alone
 	// keep such a queue level.
 	minorShare = 10
+	// bufferBatch is how many blocks Garage collects before it queues them. Client writes alone leave no more.
+	bufferBatch = 1024
 	// horizon is the longest estimate. A slower rate counts as no progress.
 	horizon = 365 * 24 * time.Hour
 )
@@ -92,7 +94,9 @@ func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1be
 func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1beta2.Progress {
 	next, most := v1beta2.Progress{RemainingRows: int64(work.Rows)}, int64(0)
 	for _, q := range m.queues {
-		next.RemainingBlocks, most = next.RemainingBlocks+q.remaining(), max(most, q.remaining())
+		if next.RemainingBlocks += q.remaining(); !q.idle {
+			most = max(most, q.remaining())
+		}
 	}
 	longest, states := 2*interval, map[v1beta2.ProgressState]bool{} // the end must not pass before the next result
 	for _, node := range work.Nodes {
@@ -111,6 +115,8 @@ func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1be
 		next.State = v1beta2.ProgressNone
 	case states[v1beta2.ProgressProgressing]:
 		next.State, next.EstimatedEnd = v1beta2.ProgressProgressing, new(metav1.Unix(now.Add(longest).Unix(), 0))
+	case slices.ContainsFunc(work.Nodes, func(n Node) bool { return n.Failing }):
+		next.State = v1beta2.ProgressNone
 	default:
 		next.State = v1beta2.ProgressDelayed
 	}
@@ -148,7 +154,7 @@ func (q *queue) count(workers []adminapi.Worker) {
 	// The length says nothing about the copies while a repair's entries arrive: the buffer has duplicates, and a busy
 	// worker reports the new length late.
 	if repairing || q.repairing {
-		repairing = repairing || adminapi.BufferedBlocks(workers) > 0
+		repairing = repairing || adminapi.BufferedBlocks(workers) > bufferBatch
 		if q.samples = nil; q.hadWork {
 			q.checks = max(length-q.remaining(), 0)
 		}

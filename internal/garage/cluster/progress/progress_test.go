@@ -30,11 +30,12 @@ type run struct {
 	status v1beta2.Progress
 }
 
-// after returns the state, the remaining blocks and the time left. Only the errors of the first node count.
+// after returns the state, the remaining blocks and the time left. A node with 900 errors is failing.
 func (r *run) after(elapsed time.Duration, nodes ...workers) string {
 	var work Work
 	for i, node := range nodes {
-		work.Nodes = append(work.Nodes, Node{ID: adminapi.NodeID(fmt.Sprint(i)), Workers: node, Failing: i == 0})
+		failing := node != nil && node[0].PersistentErrors == fact.Known[uint64](900)
+		work.Nodes = append(work.Nodes, Node{ID: adminapi.NodeID(fmt.Sprint(i)), Workers: node, Failing: failing})
 	}
 	r.now = r.now.Add(elapsed)
 	r.status = r.Update(work, r.status, r.now)
@@ -49,6 +50,7 @@ func TestEstimateOfOneNode(t *testing.T) {
 	name, _ := adminapi.RepairBlocks.Worker()
 	done, running := adminapi.Worker{Name: name, State: adminapi.WorkerDone}, adminapi.Worker{Name: name}
 	buffer := adminapi.Worker{Name: adminapi.ResyncBuffer, QueueLength: fact.Known[uint64](4000)}
+	writes := adminapi.Worker{Name: adminapi.ResyncBuffer, QueueLength: fact.Known[uint64](20)}
 	for name, c := range map[string]struct {
 		minutes []workers
 		want    string
@@ -60,8 +62,13 @@ func TestEstimateOfOneNode(t *testing.T) {
 		"growing":     {[]workers{busy(900), busy(950)}, "NoProgress 950"},
 		"crawling":    {[]workers{busy(1e9 + 1), busy(1e9)}, "NoProgress 1000000000"},
 		"failing":     {[]workers{idle(900, 900)}, "NoProgress 900"},
-		"not due":     {[]workers{idle(900, 0), idle(900, 0)}, "Delayed 900"},
-		"silent":      {[]workers{busy(900), busy(800), nil, nil}, "Unknown 800"},
+		"some fail":   {[]workers{idle(3000, 900)}, "NoProgress 3000"},
+		"under load": {
+			[]workers{busy(900), busy(3900, done, writes), busy(3900, done, writes), busy(3800, done, writes)},
+			"Progressing 800 8m0s",
+		},
+		"not due": {[]workers{idle(900, 0), idle(900, 0)}, "Delayed 900"},
+		"silent":  {[]workers{busy(900), busy(800), nil, nil}, "Unknown 800"},
 		"copies first": {
 			[]workers{
 				busy(900), busy(2000, done, buffer), busy(3000, done, buffer), busy(3890, done), busy(3790, done),
@@ -107,4 +114,5 @@ func TestEstimateOfCluster(t *testing.T) {
 	r.after(time.Second, idle(0, 0), idle(1, 1), idle(0, 0))
 	expect(r.after(time.Minute, busy(9000), idle(1, 1), busy(500)), "Unknown 9501")
 	expect(r.after(time.Minute, busy(8000), idle(1, 1), busy(510)), "Progressing 8511 8m0s")
+	expect(r.after(time.Minute, busy(7000), idle(1e5, 0)), "Progressing 107000 7m0s")
 }

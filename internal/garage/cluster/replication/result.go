@@ -73,16 +73,22 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 		pending = m.awaitDisks(snap.Cluster)
 	}
 	r.Condition = m.condition(pending)
-	if r.Condition.Status != metav1.ConditionTrue {
-		r.Work.Nodes = lists.Map(m.members, func(n *member) progress.Node {
-			return progress.Node{ID: n.id(), Workers: n.workers, Failing: n.BlockErrors > 0}
-		})
-	}
+	r.Work = m.work(pending)
 	r.Condition.Message += m.wayIntoService(snap.Cluster)
 	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || m.doubtStalls(snap)) {
 		r.Waits = wait.Operation{Name: Operation}.Waits(pending)
 	}
 	return r
+}
+
+// work is empty if the verification has passed, or waits for the user.
+func (m *Memory) work(pending wait.Wait) progress.Work {
+	if !pending.Blocks() || pending.Gate == gateAccepted || pending.Gate == gateDisks {
+		return progress.Work{}
+	}
+	return progress.Work{Nodes: lists.Map(m.members, func(n *member) progress.Node {
+		return progress.Node{ID: n.id(), Workers: n.workers, Failing: n.BlockErrors > 0}
+	})}
 }
 
 // wayIntoService returns a further sentence if a failed check can keep a Pod from serving, or "".
