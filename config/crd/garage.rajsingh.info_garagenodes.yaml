@@ -1856,7 +1856,8 @@ spec:
                 x-kubernetes-list-type: set
                 x-kubernetes-validations:
                 - message: a tier is storage or gateway
-                  rule: self.all(t, !t.startsWith('tier:') || t in ['tier:storage', 'tier:gateway'])
+                  rule: self.all(t, !t.startsWith('tier:') || t in ['tier:storage',
+                    'tier:gateway'])
               tolerations:
                 description: tolerations are added to the Pods. Changing it restarts
                   the affected nodes one at a time.
