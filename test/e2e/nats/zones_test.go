@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// TestStreamsSurviveTheLossOfAZone upgrades five servers in three zones under load from a client with a certificate,
+// TestStreamsSurviveTheLossOfAZone restarts five servers in three zones under load from a client with a certificate,
 // and replaces the server that is alone in its zone. It then cuts off a zone with two servers. Each Node is a zone.
 func TestStreamsSurviveTheLossOfAZone(t *testing.T) {
 	tier.FullOnly(t)
@@ -38,7 +38,7 @@ func TestStreamsSurviveTheLossOfAZone(t *testing.T) {
 
 	processes := f.Running()
 	f.Must(load.Mark(ctx, "rollout-and-replacement"))
-	f.ApplyManifest("zones.yaml", "2.15.2", "2.15.3")
+	f.ApplyManifest("zones.yaml", "before", "after")
 	f.UpToDate(8 * time.Minute)
 	f.ExpectRestarted(processes, "demo-0", "demo-1", "demo-2", "demo-3", "demo-4")
 	alone := serversInZonesOf(f, created, 1)[0].Name

@@ -4,7 +4,8 @@ kind: NatsCluster
 metadata:
   name: demo
 spec:
-  version: 2.15.2
+  version: 2.15.3
+  podTemplate: {metadata: {annotations: {example.com/release: before}}}
   replicas: 5
   zones: {nodeLabel: topology.kubernetes.io/zone}
   lameDuck: {durationSeconds: 30, gracePeriodSeconds: 1}
