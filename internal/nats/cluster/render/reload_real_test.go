@@ -105,6 +105,7 @@ func keyChanges(b rootFS) map[string][]keyChange {
 			{what: "lowered", to: 1 << 20, seen: file},
 			{what: "removed", to: nil, seen: file},
 		},
+		"jetstream.unique_tag": {{what: "set", to: "zone:", seen: []string{"jetstream", "config", "unique_tag"}}},
 		"jetstream.sync_interval": {
 			{what: "always", to: "always", seen: []string{"jetstream", "config", "sync_always"}},
 			{what: "set", to: "10s", seen: []string{"jetstream", "config", "sync_interval"}},
