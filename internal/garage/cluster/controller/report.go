@@ -202,6 +202,10 @@ func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
 	if result.RequeueAfter == step.WhenUnsettled && r.onlyExtrasAreInvalid() {
 		result.RequeueAfter = step.WhenInvalid
 	}
+	isNew := r.report.Cluster.Status.LayoutVersion == nil && r.report.Cluster.Status.Phase == v1beta2.PhasePending
+	if isNew && result.RequeueAfter == step.WhenActed {
+		result.RequeueAfter /= 6 // a new cluster has no clients that frequent queries could slow down
+	}
 	result.RequeueAfter = wait.Poll(r.report.Cluster.Status.Waits, r.env.Clock.Now(), result.RequeueAfter)
 	return result, err
 }
