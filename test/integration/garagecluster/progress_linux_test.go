@@ -70,7 +70,7 @@ func TestDrainEstimatesItsEnd(t *testing.T) {
 	}
 	l.waitForMerkleTrees(l.server(0), l.server(1), l.server(2), l.server(3))
 	runCommand(t, "tc qdisc add dev lo root handle 1: htb")
-	runCommand(t, "tc class add dev lo parent 1: classid 1:1 htb rate 2200kbit")
+	runCommand(t, "tc class add dev lo parent 1: classid 1:1 htb rate 3000kbit")
 	for _, end := range []string{"sport", "dport"} {
 		runCommand(t, "tc filter add dev lo parent 1: protocol ip u32 match ip "+end+" 3901 0xffff flowid 1:1")
 	}

@@ -34,6 +34,8 @@ const (
 type Work struct {
 	// Nodes are the nodes that the operation waits for. Without any, no operation runs.
 	Nodes []Node
+	// Source is the one of them that hands over and deletes its blocks, if any.
+	Source adminapi.NodeID
 	// Rows is the number of metadata rows that have yet to move.
 	Rows uint64
 }
@@ -83,7 +85,10 @@ func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1be
 	case !slices.ContainsFunc(work.Nodes, Node.isSilent):
 		if m.observe(work, previous); age >= interval {
 			m.resultAt = now
-			return m.result(work, previous, now)
+			previous = m.result(work, previous, now)
+			for _, q := range m.queues {
+				q.idle = false
+			}
 		}
 	case age >= 2*interval && previous.State != "":
 		m.resultAt, previous.State, previous.EstimatedEnd = now, v1beta2.ProgressUnknown, nil
@@ -91,15 +96,25 @@ func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1be
 	return previous
 }
 
+// deciding returns the nodes that determine the end. A source does only once the others have fetched their blocks,
+// because it then has nothing to send and is far quicker.
+func (m *Meter) deciding(work Work) []Node {
+	fetching := work.Source == "" ||
+		slices.ContainsFunc(work.Nodes, func(n Node) bool { return n.ID != work.Source && !m.queues[n.ID].idle })
+	return slices.DeleteFunc(slices.Clone(work.Nodes), func(n Node) bool { return (n.ID == work.Source) == fetching })
+}
+
 func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1beta2.Progress {
 	next, most := v1beta2.Progress{RemainingRows: int64(work.Rows)}, int64(0)
-	for _, q := range m.queues {
+	nodes := m.deciding(work)
+	for _, node := range nodes {
+		q := m.queues[node.ID]
 		if next.RemainingBlocks += q.remaining(); !q.idle {
 			most = max(most, q.remaining())
 		}
 	}
 	longest, states := 2*interval, map[v1beta2.ProgressState]bool{} // the end must not pass before the next result
-	for _, node := range work.Nodes {
+	for _, node := range nodes {
 		q := m.queues[node.ID]
 		if state, left := q.estimate(node, now); q.remaining()*minorShare >= most {
 			states[state], longest = true, max(longest, left)
@@ -132,7 +147,8 @@ func (m *Meter) observe(work Work, previous v1beta2.Progress) {
 		q.observe(node.Workers)
 		m.queues[node.ID], total = q, total+q.length
 	}
-	if known == nil && previous.DoneBlocks > 0 && previous.RemainingRows == 0 && total > previous.RemainingBlocks {
+	copying := previous.DoneBlocks > 0 && previous.RemainingRows == 0 && work.Source == ""
+	if known == nil && copying && total > previous.RemainingBlocks {
 		for _, q := range m.queues {
 			q.checks = int64(float64(q.length) * float64(total-previous.RemainingBlocks) / float64(total))
 		}
@@ -177,14 +193,13 @@ func (q *queue) observe(workers []adminapi.Worker) {
 
 // estimate takes a sample, and returns the node's state and the time that it still needs.
 func (q *queue) estimate(node Node, now time.Time) (v1beta2.ProgressState, time.Duration) {
-	resync, remaining, idle := adminapi.ResyncWorkers(node.Workers), q.remaining(), q.idle
-	q.idle = false
+	resync, remaining := adminapi.ResyncWorkers(node.Workers), q.remaining()
 	q.samples = append(q.samples[max(len(q.samples)-window, 0):], sample{now, remaining})
 	first := q.samples[0]
 	left := float64(now.Sub(first.at)) * float64(remaining) / float64(first.remaining-remaining)
 	switch failed, _ := resync[0].PersistentErrors.Get(); {
 	case node.Failing && 2*int64(failed) > q.length:
-	case idle, remaining == 0:
+	case q.idle, remaining == 0:
 		return v1beta2.ProgressDelayed, 0
 	case remaining < first.remaining && left < float64(horizon):
 		return v1beta2.ProgressProgressing, time.Duration(left)

@@ -26,13 +26,14 @@ func idle(length, failed uint64, others ...adminapi.Worker) workers {
 
 type run struct {
 	Meter
+	source adminapi.NodeID
 	now    time.Time
 	status v1beta2.Progress
 }
 
 // after returns the state, the remaining blocks and the time left. A node with 900 errors is failing.
 func (r *run) after(elapsed time.Duration, nodes ...workers) string {
-	var work Work
+	work := Work{Source: r.source}
 	for i, node := range nodes {
 		failing := node != nil && node[0].PersistentErrors == fact.Known[uint64](900)
 		work.Nodes = append(work.Nodes, Node{ID: adminapi.NodeID(fmt.Sprint(i)), Workers: node, Failing: failing})
@@ -115,4 +116,10 @@ func TestEstimateOfCluster(t *testing.T) {
 	expect(r.after(time.Minute, busy(9000), idle(1, 1), busy(500)), "Unknown 9501")
 	expect(r.after(time.Minute, busy(8000), idle(1, 1), busy(510)), "Progressing 8511 8m0s")
 	expect(r.after(time.Minute, busy(7000), idle(1e5, 0)), "Progressing 107000 7m0s")
+
+	r = run{source: "1"}
+	r.after(time.Minute, busy(400), busy(910))
+	expect(r.after(time.Minute, busy(300), busy(900)), "Progressing 300 3m0s")
+	r.after(time.Minute, idle(7, 0), busy(800))
+	expect(r.after(time.Minute, idle(7, 0), busy(600)), "Progressing 600 3m0s")
 }

@@ -30,7 +30,7 @@ func (p *proof) work(phase Phase) (w progress.Work) {
 	case p.j.Seen == 0, !p.j.CompletedAt.IsZero():
 		return w
 	case phase == PhaseFlushingSource:
-		nodes = source
+		nodes, w.Source = append(nodes, source...), p.j.ID
 	}
 	for _, t := range tables {
 		w.Rows += t.Items
