@@ -130,7 +130,7 @@ func (c natsCluster) coverage(ctx context.Context) (string, error) {
 func (c natsCluster) authentication(context.Context) (string, error) {
 	options := nats.Options{
 		CustomDialer: c.session.Dialer(c.Namespace), Timeout: 10 * time.Second,
-		TLSConfig: &tls.Config{InsecureSkipVerify: true}, // nothing is sent that needs protection
+		TLSConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // nothing secret is sent
 	}
 	var unclear error
 	problem, err := c.podsWith("A client without credentials can connect to", func(pod *corev1.Pod) bool {

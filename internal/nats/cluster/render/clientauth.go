@@ -18,7 +18,7 @@ var ListenerOf = map[v1beta1.ConnectionType]string{
 	"LEAFNODE": Leafnodes, "LEAFNODE_WS": Leafnodes, "MQTT": MQTT, "MQTT_WS": MQTT,
 }
 
-// MappedVariable, followed by a connection type, is a variable that nats.conf sets to that type if its listener maps
+// MappedVariable followed by a connection type is a variable that nats.conf sets to that type if its listener maps
 // certificates to users. The file of package accounts must use each, or nats-server takes it for an unknown setting.
 const MappedVariable = "mapUsers_"
 
