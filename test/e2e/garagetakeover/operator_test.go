@@ -3,6 +3,7 @@
 package garagetakeover_test
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -73,6 +74,7 @@ func TestOperatorTakeover(t *testing.T) {
 
 	f.handOver()
 	f.takeover(0, "--rollback")
+	f.wakeNodes()
 	f.awaitUnblocked()
 	f.handOver()
 	for _, s := range all {
@@ -98,8 +100,12 @@ func TestOperatorTakeover(t *testing.T) {
 
 func (f *operatorTest) startLoad() {
 	var err error
+	readers := "http://garage-headless:3900"
+	if f.old.Gateway {
+		readers = "http://garage-gateway:3900"
+	}
 	f.load, err = f.RunLedger(f.Context(), f.Namespace, "ledger-s3.yaml",
-		[]string{"--rate=1", "--sdk-defaults", "--debug"}, "http://demo-headless:3900", "http://garage-headless:3900")
+		[]string{"--rate=1", "--sdk-defaults", "--debug"}, "http://demo-headless:3900", readers)
 	f.Must(err)
 	f.ring, f.pods = f.rings(), f.podUIDs()
 	f.Must(f.load.Mark(f.Context(), "takeover"))
@@ -117,7 +123,7 @@ func (f *operatorTest) verify() {
 	}
 	f.Must(f.load.EndWithEnough(f.Context()))
 	report := f.VerifyLoad(f.load)
-	f.ExpectReadThrough(report, uint64(len(f.pods)))
+	f.ExpectReadThrough(report, uint64(cmp.Or(f.gateways(), len(f.pods))))
 	for _, change := range report.Changes {
 		if f.Log(requests(change)); change.Errors > 0 {
 			f.Error(f.Kubectl(f.Context(), "logs", "-n", f.Namespace, "deployment/ledger"))
@@ -135,6 +141,20 @@ func (f *operatorTest) gateways() int {
 func (f *operatorTest) command(args ...string) *exec.Cmd {
 	return exec.CommandContext(f.Context(), f.plugin,
 		append([]string{"takeover", "garage-operator", "--kubeconfig", f.Cluster.Kubeconfig()}, args...)...)
+}
+
+// wakeNodes follows the guide: a restarted garage-operator can be too busy for the nodes that have not changed since.
+func (f *operatorTest) wakeNodes() {
+	if f.old.OperatorImage == "" {
+		return
+	}
+	f.Must(framework.Until(f.Context(), 5*time.Minute, "a reconciled node", func(ctx context.Context) (bool, string) {
+		current, err := f.Kubectl(ctx, "get", "garagenodes", "-A", "-o",
+			"jsonpath={.items[?(@.status.observedGeneration==@.metadata.generation)].metadata.name}")
+		return err == nil && strings.TrimSpace(current) != "", fmt.Sprint(err)
+	}))
+	_, err := f.Kubectl(f.Context(), "annotate", "garagenodes", "--all", "-A", "example.com/reconcile=now")
+	f.Must(err)
 }
 
 // awaitUnblocked gives a real operator time to start and to report that it is idle.
