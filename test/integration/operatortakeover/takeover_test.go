@@ -158,7 +158,7 @@ func (f *fixture) checkBlockers() {
 	blocks("GarageNode", node, "replace", "/spec/capacity", `"1Gi"`, "moves partitions")
 	blocks("GarageNode", node, "replace", "/spec/storage/data", `{"existingClaim":"other"}`, "would use PVC other")
 	blocks("GarageNode", node, "add", "/metadata/annotations", `{"garage.rajsingh.info/drain":"true"}`, "/drain")
-	f.Expect(f.plan(1).Manifests).To(gomega.HaveLen(1), "a manual GarageNode inherits the settings")
+	f.Expect(f.plan(1).Manifests).To(gomega.HaveLen(4), "the cluster and each manual GarageNode")
 	owned.SetResourceVersion(f.get("GarageNode", node).GetResourceVersion())
 	f.Must(f.Client.Update(f.Context(), owned))
 	undo()
