@@ -63,7 +63,7 @@ func (r *run) target(step Step) *corev1.Pod {
 }
 
 func (r *run) inject(step Step) {
-	switch step.Kind { //nolint:exhaustive // the other faults have one member as their target
+	switch step.Kind {
 	case OperatorCrash:
 		r.crashOperators()
 	case Blackout:
@@ -80,7 +80,7 @@ func (r *run) inject(step Step) {
 func (r *run) injectAt(step Step, pod *corev1.Pod) {
 	node := pod.Spec.NodeName
 	d, detail := &disturbance{Step: step, nodes: []string{node}}, pod.Labels[r.memberLabel]+" on "+node
-	switch step.Kind { //nolint:exhaustive // see inject
+	switch step.Kind { //nolint:exhaustive // inject handles the other faults
 	case PowerCut:
 		r.cutPower(step, detail, node)
 	case Partition:

@@ -52,15 +52,14 @@ type Step struct {
 // Plan returns the steps of a run in order. The same seed gives the same steps, although the servers' timing varies.
 // Every kind occurs within 15 minutes.
 func Plan(seed uint64, length time.Duration) []Step {
-	steps := slices.Concat(
-		deal(rand.New(rand.NewPCG(seed, 1)), Changes, length),
-		deal(rand.New(rand.NewPCG(seed, 2)), Faults, length))
+	steps := slices.Concat(deal(rand.NewPCG(seed, 1), Changes, length), deal(rand.NewPCG(seed, 2), Faults, length))
 	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return steps
 }
 
 // deal draws the kinds like cards from a deck, which it shuffles again when it is empty.
-func deal(random *rand.Rand, kinds []Kind, length time.Duration) (steps []Step) {
+func deal(source rand.Source, kinds []Kind, length time.Duration) (steps []Step) {
+	random := rand.New(source) //nolint:gosec // a run must be repeatable
 	seconds := func(from, to int) time.Duration { return time.Duration(from+random.IntN(to-from)) * time.Second }
 	var deck []int
 	for at := seconds(5, 30); at < length; at += seconds(5, 130) {
