@@ -42,7 +42,7 @@ const (
 const maxSize = 262144
 
 // maxGarageClusterSize leaves room for v1beta1, which the chart adds.
-const maxGarageClusterSize = 200_000
+const maxGarageClusterSize = 202_000
 
 const poolPath = ".spec.storage.nodeLocalPools[]"
 
@@ -52,7 +52,7 @@ var standardFields = []string{".metadata", ".status.conditions[]", ".apiVersion"
 // embedded lists the embedded Kubernetes types, which are exempt from the schema checks.
 var embedded = map[string][]string{
 	clusterFile: {
-		".spec.resources.", ".spec.exporter.resources.", ".spec.exporter.from[]",
+		".spec.resources.", ".spec.exporter.resources.", ".spec.exporter.from[]", ".spec.monitor.from[]",
 		".spec.clientsFrom[]", ".spec.gateway.from[]", ".spec.leafnodes.from[]",
 		".spec.mqtt.from[]", ".spec.websocket.from[]",
 		".spec.jetstream.volumeClaimTemplate.spec.", ".spec.podTemplate.spec",
