@@ -516,6 +516,9 @@ func testManifests(t *testing.T, files map[string][]*unstructured.Unstructured) 
 		t.Run(file, func(t *testing.T) {
 			ns := e.Namespace(t)
 			for _, object := range objects {
+				if strings.HasPrefix(object.GetKind(), "Garage") && !isInstalled(object) {
+					continue // a sample can span systems, and Garage has another minimum version
+				}
 				object.SetNamespace(ns)
 				if err := e.Client.Create(t.Context(), object, client.FieldValidation(metav1.FieldValidationStrict)); err != nil {
 					t.Error(err)
