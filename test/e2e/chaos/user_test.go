@@ -28,7 +28,7 @@ const (
 	hesitation = 2 * time.Minute
 	// giveUpAfter ends the run if no wait has begun or ended for this long, although one needs the user.
 	giveUpAfter = 12 * time.Minute
-	// longestWait bounds a wait that claims to need nobody. The clusters have only megabytes of data.
+	// longestWait bounds a wait whose needsUser is false. The clusters have only megabytes of data.
 	longestWait = 45 * time.Minute
 )
 
@@ -153,7 +153,7 @@ func (r *run) deadEnd() error {
 		if key.needsUser {
 			needsUser = key.gate
 		} else if min(time.Since(w.seenAt), time.Since(r.calmSince)) > longestWait {
-			return fmt.Errorf("the wait for %s needs nobody, but does not end", key.gate)
+			return fmt.Errorf("the wait for %s does not end, although needsUser is false", key.gate)
 		}
 	}
 	if needsUser != "" && unchangedFor > giveUpAfter {
