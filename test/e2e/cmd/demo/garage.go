@@ -42,8 +42,8 @@ func tourGarage(ctx context.Context, e *framework.Env) error {
 	return reportGarage(os.Stdout, report, changes)
 }
 
-// runGarage applies the quickstart sample with the given image, makes the changes under load, and returns the
-// load generator's report.
+// runGarage applies the quickstart sample with the given image, makes the changes and cuts the power under load, and
+// returns the load generator's report.
 func runGarage(ctx context.Context, e garageenv.Env, image string, changes []*garageChange) (ledger.Report, error) {
 	if err := e.LoadImages(ctx, image); err != nil {
 		return ledger.Report{}, err
@@ -59,7 +59,9 @@ func runGarage(ctx context.Context, e garageenv.Env, image string, changes []*ga
 		return ledger.Report{}, err
 	}
 	logf("starting S3 clients that use a GarageKey and record every acknowledged write")
-	load, err := e.StartLedger(ctx, cluster, "--sdk-defaults")
+	load, err := startClients(ctx, e.Env, func() (*ledger.Client, error) {
+		return e.StartLedger(ctx, cluster, "--sdk-defaults")
+	})
 	if err != nil {
 		return ledger.Report{}, err
 	}
@@ -73,6 +75,12 @@ func runGarage(ctx context.Context, e garageenv.Env, image string, changes []*ga
 		if err := change.apply(ctx, e, load); err != nil {
 			return ledger.Report{}, err
 		}
+	}
+	if err := cutPower(ctx, e.Env, framework.Garage(), garageNamespace, load); err != nil {
+		return ledger.Report{}, err
+	}
+	if _, err := watchGarage(ctx, e, 4*time.Minute, "ready", garageenv.Ready); err != nil {
+		return ledger.Report{}, err
 	}
 	logf("verifying every acknowledged write through each node")
 	return load.Finish(ctx)

@@ -1,9 +1,9 @@
 //go:build linux
 
-// Command demo runs the operators on a three-node local Kubernetes cluster, changes NATS and Garage under load, and
+// Command demo runs the operators on a local Kubernetes cluster, changes NATS and Garage under load, and
 // verifies every acknowledged write. It removes the cluster afterwards.
 //
-// By default each system gets one rolling restart. -system selects a longer tour:
+// By default each system gets one rolling restart, and a power cut of all its nodes. -system selects a longer tour:
 //   - nats: a memory change, then an upgrade during which a Kubernetes node loses power.
 //   - garage: an upgrade, a fourth node, and a drain that is canceled. Garage is compiled from source.
 //   - rook: the replacement of a failed OSD disk in a real Ceph cluster, on one Kubernetes node.
@@ -92,7 +92,10 @@ func runParts(ctx context.Context, parts []part, s *summary) error {
 	}
 	var env *framework.Env
 	if err := s.measure("preparing tools and starting Kubernetes", func() (err error) {
-		env, err = framework.Up(ctx, cluster.Config{Name: clusterName, Progress: os.Stdout}, systems...)
+		config := cluster.Config{Name: clusterName, Nodes: len(serverNodes) + 1, VolumeDisks: true, Progress: os.Stdout}
+		if env, err = framework.Up(ctx, config, systems...); err == nil {
+			_, err = env.Kubectl(ctx, "cordon", clientNode)
+		}
 		return err
 	}); err != nil {
 		return err

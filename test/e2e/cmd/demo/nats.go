@@ -73,7 +73,9 @@ func createNATS(ctx context.Context, e *framework.Env, version string) (*ledger.
 	if err != nil {
 		return nil, err
 	}
-	return e.StartLedger(ctx, namespace, cluster.Status.Endpoints.Client)
+	return startClients(ctx, e, func() (*ledger.Client, error) {
+		return e.StartLedger(ctx, namespace, cluster.Status.Endpoints.Client)
+	})
 }
 
 // natsChange is one edit of the NatsCluster and its observed result.
@@ -98,7 +100,7 @@ func memoryChange(version string) *natsChange {
 	return &natsChange{name: "memory limit to " + newMemory, patch: patch, version: version}
 }
 
-// changeNATS applies the changes in order, stops the load generator and returns its report.
+// changeNATS applies the changes in order, cuts the power, stops the load generator and returns its report.
 func changeNATS(
 	ctx context.Context, e *framework.Env, load *ledger.Client, changes []*natsChange,
 ) (ledger.Report, error) {
@@ -107,6 +109,9 @@ func changeNATS(
 		if err := change.apply(ctx, e, load); err != nil {
 			return ledger.Report{}, err
 		}
+	}
+	if err := cutPower(ctx, e, framework.NATS(), namespace, load); err != nil {
+		return ledger.Report{}, err
 	}
 	logf("verifying every acknowledged message")
 	return load.Finish(ctx)

@@ -27,8 +27,8 @@ type stage struct {
 }
 
 type result struct {
-	system, change string
-	report         ledger.Report
+	system string
+	report ledger.Report
 }
 
 // measure announces a stage, runs it and records its duration.
@@ -51,7 +51,7 @@ func (s *summary) restartNATS(ctx context.Context, e *framework.Env) error {
 	if err != nil {
 		return err
 	}
-	s.results = append(s.results, result{"NATS", changes[0].name, report})
+	s.results = append(s.results, result{"NATS", report})
 	return reportNATS(io.Discard, report, changes)
 }
 
@@ -64,7 +64,7 @@ func (s *summary) restartGarage(ctx context.Context, e *framework.Env) error {
 	if err != nil {
 		return err
 	}
-	s.results = append(s.results, result{"Garage", changes[0].name, report})
+	s.results = append(s.results, result{"Garage", report})
 	return reportGarage(io.Discard, report, changes)
 }
 
@@ -78,10 +78,11 @@ func (s *summary) write(out io.Writer) error {
 	}
 	fmt.Fprintf(table, "total\t%s\n", total.Round(time.Second))
 	if len(s.results) > 0 {
-		fmt.Fprint(table, "\nSYSTEM\tROLLING CHANGE\tACKNOWLEDGED WRITES\tLOST\n")
+		fmt.Fprint(table, "\nSYSTEM\tWENT THROUGH\tACKNOWLEDGED WRITES\tLOST\n")
 	}
 	for _, r := range s.results {
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\n", r.system, r.change, r.report.Acknowledged, r.report.Faults[ledger.Lost])
+		fmt.Fprintf(table, "%s\ta rolling restart and a power cut\t%d\t%d\n",
+			r.system, r.report.Acknowledged, r.report.Faults[ledger.Lost])
 	}
 	return table.Flush()
 }
