@@ -20,7 +20,9 @@ rules:
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [patch]}
   - {apiGroups: [""], resources: [persistentvolumes, pods/log, secrets], verbs: [get]}
   - {apiGroups: [""], resources: [pods/portforward, pods/exec], verbs: [get, create]}
-  - {apiGroups: [admissionregistration.k8s.io], resources: [validatingadmissionpolicybindings], verbs: [get]}
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingadmissionpolicies, validatingadmissionpolicybindings]
+    verbs: [get]
   - {apiGroups: [apps], resources: [daemonsets, deployments, statefulsets], verbs: [get, list, patch]}
   - {apiGroups: [batch], resources: [jobs], verbs: [list]}
   - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get, list]}

@@ -16,6 +16,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -36,16 +37,25 @@ var operatorChecks = []check[operator]{
 	},
 }
 
-// policyGroups maps the first word of a controller's name to the API group in the names of its chart's policies.
-var policyGroups = map[string]string{
-	"nats": natsv1beta1.GroupVersion.Group, "garage": v1beta2.GroupVersion.Group,
-	"backup": backupv1alpha1.GroupVersion.Group,
+// guards maps the first word of a controller's name to the admission policies of its chart that deny requests. Each has
+// a binding of the same name.
+var guards = map[string][]string{
+	"backup": inGroup(backupv1alpha1.GroupVersion.Group, "status", "token-secrets"),
+	"garage": inGroup(v1beta2.GroupVersion.Group, "disk-sizes", "exposure", "garageadmintoken-delete",
+		"garagecluster-delete", "garagecluster-update", "garagekey-retain", "garagenode-create", "garagenode-delete",
+		"garagenode-loss", "status", "token-secrets"),
+	"nats": inGroup(natsv1beta1.GroupVersion.Group,
+		"finalizers.auth", "natscluster-delete.cluster", "status.auth", "token-secrets"),
+}
+
+func inGroup(group string, prefixes ...string) []string {
+	return lists.Map(prefixes, func(prefix string) string { return prefix + "." + group })
 }
 
 type operator struct {
 	kube.Operator
-	reader      client.Reader
-	policyGroup string
+	reader client.Reader
+	guards []string
 }
 
 // addOperators audits the controllers that watch the clusters' namespaces.
@@ -54,8 +64,8 @@ func (r *Report) addOperators(ctx context.Context, s *kube.Session, clusters []s
 	for _, found := range all {
 		system, _, _ := strings.Cut(found.Name, "-")
 		isUsed := slices.ContainsFunc(clusters, func(c status.Cluster) bool { return found.Watches(c.Namespace) })
-		if group := policyGroups[system]; group != "" && isUsed {
-			run(ctx, r, "Operator "+found.Namespace+"/"+found.Name, operator{found, s, group}, operatorChecks)
+		if names := guards[system]; names != nil && isUsed {
+			run(ctx, r, "Operator "+found.Namespace+"/"+found.Name, operator{found, s, names}, operatorChecks)
 		}
 	}
 	if err != nil {
@@ -68,12 +78,22 @@ func (o operator) health(context.Context) (string, error) {
 }
 
 func (o operator) policies(ctx context.Context) (string, error) {
-	key := client.ObjectKey{Name: "token-secrets." + o.policyGroup}
-	err := o.reader.Get(ctx, key, &admissionv1.ValidatingAdmissionPolicyBinding{})
-	if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
-		return "The admission policies are missing. They guard deletions, and limit the operator's access to tokens.", nil
+	var inactive []string
+	for _, name := range o.guards {
+		var binding admissionv1.ValidatingAdmissionPolicyBinding
+		for _, object := range []client.Object{&admissionv1.ValidatingAdmissionPolicy{}, &binding} {
+			err := o.reader.Get(ctx, client.ObjectKey{Name: name}, object)
+			if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+				break
+			} else if err != nil {
+				return "", err
+			}
+		}
+		if !slices.Contains(binding.Spec.ValidationActions, admissionv1.Deny) {
+			inactive = append(inactive, name)
+		}
 	}
-	return "", err
+	return affecting("These admission policies are missing or do not deny requests", inactive), nil
 }
 
 func (o operator) alerts(ctx context.Context) (string, error) {
