@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -80,9 +81,18 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 	if err := r.checkPrerequisites(ctx, selected, o); err != nil {
 		return err
 	}
+	// The servers are prepared beside the unit tests, because parts of either use only one core.
+	ctx, cancel := context.WithCancel(ctx)
+	var preparing sync.WaitGroup
+	defer preparing.Wait()
+	defer cancel()
+	programs := sync.OnceValues(func() ([]string, error) { return r.integrationEnv(ctx, selectServers(o.full, o.system)) })
+	if slices.ContainsFunc(selected, func(t tier) bool { return t.name == "integration" }) {
+		preparing.Go(func() { _, _ = programs() }) // runTier reports the error
+	}
 	var results []result
 	for _, t := range selected {
-		res, err := r.runTier(ctx, t, o)
+		res, err := r.runTier(ctx, t, o, programs)
 		if err != nil {
 			return fmt.Errorf("%s tests: %w", t.name, err)
 		}
@@ -114,16 +124,17 @@ func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOp
 	return errors.Join(problems...)
 }
 
-func (r *repo) runTier(ctx context.Context, t tier, o testOptions) (result, error) {
+// runTier runs the tests of one tier. programs returns the variables that locate the integration tests' servers.
+func (r *repo) runTier(ctx context.Context, t tier, o testOptions, programs func() ([]string, error)) (result, error) {
 	r.printf("== %s tests", t.name)
 	res := result{tier: t.name}
 	env, flags := o.settings(t)
 	if t.name == "integration" {
-		programs, err := r.integrationEnv(ctx, selectServers(o.full, o.system))
+		variables, err := programs()
 		if err != nil {
 			return res, err
 		}
-		env = append(env, programs...)
+		env = append(env, variables...)
 	}
 	modules, err := r.modules()
 	if err != nil {
