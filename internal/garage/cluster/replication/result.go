@@ -8,10 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/progress"
@@ -75,7 +73,7 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 	r.Condition = m.condition(pending)
 	r.Work = m.work(pending)
 	r.Condition.Message += m.wayIntoService(snap.Cluster)
-	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs && (pending.Gate != gateAccepted || m.doubtStalls(snap)) {
+	if m.unhealthy == "" && pending.Gate != rebuild.GateRepairs {
 		r.Waits = wait.Operation{Name: Operation}.Waits(pending)
 	}
 	return r
@@ -111,14 +109,6 @@ func (m *Memory) awaitDisks(cluster *v1beta2.GarageCluster) wait.Wait {
 	}
 	names := m.names((*member).hasReadError)
 	return rebuild.GateRepairs.If(names != nil, "the scrub of "+msgfmt.Names(names)+" is repeated after a read error")
-}
-
-// doubtStalls reports whether rows are known to be missing, or an operation needs a block repair. Doubt alone does not
-// stall the cluster, because a restart of all nodes can cause it although nothing was lost.
-func (m *Memory) doubtStalls(snap observe.Snapshot) bool {
-	return m.names(func(n *member) bool { return n.Database == v1beta1.DatabaseIncomplete }) != nil ||
-		snap.Recovering() != "" || snap.Cluster.Status.FactorMigration.Running() ||
-		slices.ContainsFunc(snap.Cluster.Status.Waits, func(w common.Wait) bool { return w.Gate == health.GateFit.Name })
 }
 
 func (m *Memory) condition(pending wait.Wait) metav1.Condition {

@@ -11,7 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -190,8 +189,6 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			g.Expect(*f.members[0].NeedsBlockRepair).To(gomega.Equal(c.factor > 1))
 			obstacle := f.obstacle(f.snap)
 			g.Expect(obstacle.Gate == gateAccepted).To(gomega.Equal(c.want != ""))
-			g.Expect(len(f.result(f.snap, obstacle).Waits) > 0).To(gomega.Equal(c.want == incomplete))
-			f.snap.Cluster.Status.Waits = common.Waits{{Gate: health.GateFit.Name}}
 			g.Expect(len(f.result(f.snap, obstacle).Waits) > 0).To(gomega.Equal(c.want != ""))
 		})
 	}
