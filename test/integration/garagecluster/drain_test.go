@@ -187,30 +187,34 @@ func TestScaleDownAndUpAgain(t *testing.T) {
 	l.expectReadable(0, 1, 2, 3)
 }
 
-// Deleting a cluster during a drain retains every PVC, despite whenScaled: Delete. A recreated, smaller cluster warns
-// about the unused PVCs.
-func TestDeletionDuringDrainRetainsPVCs(t *testing.T) {
+// Deleting a cluster during a scale-down retains every PVC, despite whenScaled: Delete. The recreated cluster drains
+// the surplus node, which has the only replica of some objects.
+func TestScaleDownContinuesAfterRecreation(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
-	pvcs := l.pvcs()
-	l.scale(l.cluster, 3)
-	l.Eventually(func() bool { return *l.nodes()["garage-storage-3"].Status.InLayout }).Should(gomega.BeFalse())
-	l.Expect(l.Client.Delete(t.Context(), l.cluster)).To(gomega.Succeed())
-	l.waitDeleted("token")
-	l.expectSamePVCs(pvcs)
+	for name, hasRole := range map[string]bool{"before the drain": true, "during the drain": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) { cluster.Spec.Replication.Factor = 1 })
+			pvcs := l.pvcs()
+			if !hasRole {
+				l.scale(l.cluster, 3)
+				l.Eventually(func() bool { return *l.nodes()["garage-storage-3"].Status.InLayout }).Should(gomega.BeFalse())
+			}
+			l.Expect(l.Client.Delete(t.Context(), l.cluster)).To(gomega.Succeed())
+			l.waitDeleted("token")
+			l.expectSamePVCs(pvcs)
 
-	l.cluster = l.cluster.DeepCopy()
-	l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.Namespace, Name: clusterName}
-	l.cluster.Spec.Storage.Replicas = new(int32(3))
-	l.Expect(l.Client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
-	l.Eventually(func(g gomega.Gomega) {
-		ready := meta.FindStatusCondition(l.getCluster(g).Status.Conditions, v1beta2.ConditionReady)
-		g.Expect(ready).NotTo(gomega.BeNil())
-		g.Expect(ready.Message).To(gomega.ContainSubstring(
-			"may hold the only replica of some data: data-garage-storage-3-0, metadata-garage-storage-3-0"))
-	}).Should(gomega.Succeed())
-	l.expectSamePVCs(pvcs)
+			l.cluster = l.cluster.DeepCopy()
+			l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.Namespace, Name: clusterName}
+			l.cluster.Spec.Storage.Replicas = new(int32(3))
+			l.Expect(l.Client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
+			l.Eventually(l.pvcs, drainTimeout).Should(gomega.HaveLen(len(pvcs) - 2))
+			l.waitReady(l.cluster)
+			l.Expect(l.nodes()).To(gomega.HaveLen(3))
+			l.expectReadable(0, 1, 2)
+		})
+	}
 }
 
 func (l *fixture) expectSamePVCs(before map[string]corev1.PersistentVolumeClaim) {

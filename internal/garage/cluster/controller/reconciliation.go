@@ -234,6 +234,7 @@ func (r *reconciliation) restoreHistory(
 	})
 	return holders, ok && r.out.proceed(disksettings.RestoreNodes(ctx, r.env, r.snap, holders)) &&
 		r.out.proceed(workload.AddMembers(ctx, r.env, r.snap, want, disksettings.MissingMembers(r.snap, holders))) &&
+		r.out.proceed(workload.AddSurplus(ctx, r.env, r.snap, retained, holders)) &&
 		r.out.proceed(cycle.Resume(ctx, r.env, r.snap, retained.PVCs))
 }
 

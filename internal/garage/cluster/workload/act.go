@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -19,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
@@ -125,6 +128,46 @@ func AddMembers(
 		result = step.Requeue(step.WhenActed, "the nodes of the migration were created")
 	}
 	return result
+}
+
+// AddSurplus creates the GarageNodes that spec.storage.replicas no longer includes, but that an earlier GarageCluster
+// had not finished draining. The scale-down then continues. It ends the reconcile if it creates one.
+func AddSurplus(
+	ctx context.Context, env step.Env, snap observe.Snapshot, retained Retained, holders []disksettings.Holder,
+) (result outcome.Outcome) {
+	for _, node := range undrainedSurplus(snap, retained, holders) {
+		if err := applyNode(ctx, env, snap, node, Plan{Add: []string{node.Name}}); err != nil {
+			return step.Fail(snap.Cluster, err)
+		}
+		result = step.Requeue(step.WhenActed, "the nodes of an unfinished scale-down were created")
+	}
+	return result
+}
+
+func undrainedSurplus(
+	snap observe.Snapshot, retained Retained, holders []disksettings.Holder,
+) (nodes []*v1beta1.GarageNode) {
+	cluster := snap.Cluster
+	if render.Policy(cluster) == v1beta2.LayoutPolicyManual {
+		return nil
+	}
+	for _, ordinal := range slices.Sorted(maps.Keys(retained.Slots)) {
+		name := retained.Slots[ordinal]
+		claims := render.AutoClaimNames(cluster, name)
+		metadata := lists.Find(retained.PVCs, func(pvc corev1.PersistentVolumeClaim) bool {
+			return pvc.Name == cmp.Or(claims.Metadata, render.MetadataPVCName(name)) && pvc.DeletionTimestamp == nil
+		})
+		if metadata == nil || !slices.Contains(retained.Orphaned, metadata.Name) ||
+			!disksettings.RanTogether(cluster, holders, metadata) {
+			continue
+		}
+		if node, err := snap.Plan.AutoNode(ordinal); err == nil { // otherwise Ready lists the unused PVCs
+			node.Name, node.Spec.Storage.ClaimNames = name, claims
+			render.KeepNumberedVolumes(node, nil, retained.PVCs)
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // eject hands a GarageNode over to the user. It keeps running and is no longer deleted with the GarageCluster.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/types"
@@ -135,6 +136,17 @@ func inherited(cluster *v1beta2.GarageCluster, holders []Holder) (found []Holder
 		}
 	}
 	return found
+}
+
+// RanTogether reports whether the PVC's node was a member beside the holders' nodes when an earlier GarageCluster was
+// deleted. It is false for a lost node, and for a PVC that remains from a cluster with other data.
+func RanTogether(cluster *v1beta2.GarageCluster, holders []Holder, pvc *corev1.PersistentVolumeClaim) bool {
+	recorded, _ := parse(pvc.Annotations[v1beta2.AnnotationDiskSettings])
+	_, lost := observe.Lost(cluster, adminapi.NodeID(recorded.NodeID))
+	return recorded.NodeID != "" && !lost && !recorded.Migration.Running() &&
+		slices.ContainsFunc(inherited(cluster, holders), func(h Holder) bool {
+			return h.own().ClusterUID == recorded.ClusterUID
+		})
 }
 
 // latestMigration returns the record with the most advanced phase of a migration, or the zero value unless all records
