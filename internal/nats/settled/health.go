@@ -34,10 +34,16 @@ type Health struct {
 	Groups map[Group]string
 }
 
-// NeedsRestart reports whether Problem names a stream that failed to load. A server does not retry that, even after it
-// receives the missing account or limits.
+// NeedsRestart reports whether the server has disabled JetStream, or Problem names a stream that failed to load. A
+// server does not retry either, even after it receives free space or the missing account or limits.
 func (h Health) NeedsRestart() bool {
-	return strings.Contains(h.Problem, "group node missing") || strings.Contains(h.Problem, "stream assignment error")
+	return h.JetStreamDisabled() ||
+		strings.Contains(h.Problem, "group node missing") || strings.Contains(h.Problem, "stream assignment error")
+}
+
+// JetStreamDisabled reports whether JetStream is configured but has shut down, as it does when the disk is full.
+func (h Health) JetStreamDisabled() bool {
+	return strings.HasPrefix(h.Problem, "JetStream not enabled")
 }
 
 // DescribeUnlisted returns Unlisted as a sentence about the named server, or "".

@@ -38,6 +38,7 @@ func TestDecide(t *testing.T) {
 		"already restarted":     {recorded("earlier"), "b"},
 		"account still missing": {func(s *state) { s.processes[0].Health.AccountMissing = true }, "b"},
 		"catching up":           {func(s *state) { s.processes[0].Health.Problem = "catching up" }, "b"},
+		"out of space":          {func(s *state) { s.processes[0].Health.Problem = "JetStream not enabled (10076)" }, "a"},
 		"serves clients":        {func(s *state) { s.servers[0].Pod.Status.ContainerStatuses[0].Ready = true }, "b"},
 		"no PVC":                {func(s *state) { s.servers[0].StatefulSet.Spec.VolumeClaimTemplates = nil }, "b"},
 		"sole memory stream":    {func(s *state) { s.processes[0].InMemory = loss.Loss{loss.Whole("stream", "S")} }, "b"},

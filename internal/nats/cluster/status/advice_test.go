@@ -8,6 +8,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -20,6 +24,7 @@ func TestRestartIsSuggestedOnlyIfItKeepsTheData(t *testing.T) {
 		want    bool
 	}{
 		"not loaded":      {unloaded, &corev1.PersistentVolumeClaim{}, true},
+		"out of space":    {"JetStream not enabled (10076)", &corev1.PersistentVolumeClaim{}, true},
 		"catching up":     {"stream catching up", &corev1.PersistentVolumeClaim{}, false},
 		"no PVC":          {unloaded, nil, false},
 		"terminating PVC": {unloaded, terminating, false},
@@ -32,5 +37,21 @@ func TestRestartIsSuggestedOnlyIfItKeepsTheData(t *testing.T) {
 		if got := fmt.Sprint(repairs(report, []string{"demo-0"})); strings.Contains(got, "delete the Pod") != test.want {
 			t.Errorf("%s: %s", name, got)
 		}
+	}
+}
+
+func TestBlockedRepairNamesTheServerThatNeedsARestart(t *testing.T) {
+	report, damaged, full := healthy(), server("demo-0", false), server("demo-1", false)
+	for _, s := range []*observe.Server{&damaged, &full} {
+		running(s)
+		s.PVC = &corev1.PersistentVolumeClaim{}
+		report.Settled.Servers[s.Name] = settled.ServerFacts{Health: settled.Health{WriteFailed: true}}
+	}
+	servers(damaged, full)(&report)
+	report.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{Damaged: []string{"demo-0"}}}
+	report.Repair = &repair.Result{Waits: []wait.Wait{observe.GateSettled.Closed("demo-1 cannot write")}}
+	got := fmt.Sprint(repairWaits(report)[0].Remedies)
+	if !strings.Contains(got, "delete pod demo-1-0") || strings.Contains(got, "demo-0-0") {
+		t.Error(got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -76,8 +77,7 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 	}
 	switch failed := r.Settled.WriteFailed; {
 	case len(failed) > 0:
-		return gateWritable.Closed(r.Settled.Message).On(failed...).With(
-			deletePod(r, failed[0], "Free space or expand the volume, then delete the Pod to clear the error"))
+		return gateWritable.Closed(r.Settled.Message).On(failed...).With(deletePod(r, failed[0], freeSpace))
 	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
 		return gateShutdown.Closed(msgfmt.Reasons(causes)).On(names...)
 	case r.Settled.CopiesStreams() && all(func(s observe.Server) bool { return isCatchingUp(r, s) }):
@@ -137,11 +137,43 @@ func repairs(r Report, names []string) []wait.Remedy {
 			"and recreate it").Discarding(loss.Whole("the PVCs of NATS cluster", r.Cluster.Name))}
 	case server.Stopped():
 		return []wait.Remedy{inspect, wait.Do("Fix the spec, the Secret or the node")}
-	case r.Settled.Servers[server.Name].Health.NeedsRestart() && server.PVC != nil && !server.PVCTerminating():
+	case restartRemedies(r, server) != nil:
+		return restartRemedies(r, server)
+	}
+	return []wait.Remedy{inspect, wait.Do("Check its log", "kubectl", "logs", server.Pod.Name, "-n", namespace), network}
+}
+
+// restartRemedies returns the way out of a failure that lasts until the server restarts, or nil if it has none.
+func restartRemedies(r Report, server observe.Server) []wait.Remedy {
+	switch health := r.Settled.Servers[server.Name].Health; {
+	case server.PVC == nil || server.PVCTerminating():
+	case health.WriteFailed || health.JetStreamDisabled():
+		return []wait.Remedy{deletePod(r, server.Name, freeSpace)}
+	case health.NeedsRestart():
 		return []wait.Remedy{deletePod(r, server.Name, "Restore the account and its limits. If the controller does not "+
 			"restart the server then, delete the Pod and keep its PVC")}
 	}
-	return []wait.Remedy{inspect, wait.Do("Check its log", "kubectl", "logs", server.Pod.Name, "-n", namespace), network}
+	return nil
+}
+
+const freeSpace = "Free space or expand the volume, then delete the Pod to clear the error"
+
+// repairWaits adds the remedies for other servers that block the repair, because nothing restarts those meanwhile.
+func repairWaits(r Report) []wait.Wait {
+	var remedies []wait.Remedy
+	for _, server := range r.snapshot().Known().Running() {
+		if !slices.ContainsFunc(r.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
+			return slices.Contains(d.Damaged, server.Name)
+		}) {
+			remedies = append(remedies, restartRemedies(r, server)...)
+		}
+	}
+	return lists.Map(r.Repair.Waits, func(w wait.Wait) wait.Wait {
+		if isSymptom(w.Gate.Name) {
+			w.Remedies = slices.Concat(remedies, w.Remedies)
+		}
+		return w
+	})
 }
 
 func deletePod(r Report, server, text string) wait.Remedy {

@@ -42,7 +42,7 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	unknown := observe.GateObserved.If(!known, r.Servers.Why()).With(wait.Do("Check the controller's RBAC permissions"))
 	changes, open := serverChanges(r, next, now), r.Withdrawal.Open
 	if r.Repair != nil {
-		changes = append(changes, r.Repair.Waits...)
+		changes = append(changes, repairWaits(r)...)
 	}
 	waits := slices.Concat(changes, r.Damage.Waits(r.Cluster, next.Repair),
 		of(wait.Reconcile, r.Failure),
