@@ -6,14 +6,20 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"text/template"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // A spec is the part of the manifests that a revert undoes.
@@ -51,8 +57,29 @@ func (r *run) replaceMember(step Step) {
 	if pod := r.target(step); pod != nil {
 		member := pod.Labels[r.memberLabel]
 		r.history.Begin(Change, string(Replace), member)()
-		r.noteRefusal(r.kubectl(r.replace(member)...))
+		err := r.kubectl(r.replace(member)...)
+		if r.noteRefusal(err); err == nil && isPermanent.MatchString(member) {
+			for _, uid := range r.pvcsOf(pod) {
+				r.replaced[uid] = member
+			}
+		}
 	}
+}
+
+// isPermanent matches the members that no scale-down removes, and thereby ends their replacement.
+var isPermanent = regexp.MustCompile(`^[a-z-]+-[012]($|-)`)
+
+func (r *run) pvcsOf(pod *corev1.Pod) (uids []types.UID) {
+	for _, volume := range pod.Spec.Volumes {
+		if source := volume.PersistentVolumeClaim; source != nil {
+			var pvc corev1.PersistentVolumeClaim
+			key := client.ObjectKey{Namespace: r.Namespace, Name: source.ClaimName}
+			if r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), key, &pvc))); pvc.UID != "" {
+				uids = append(uids, pvc.UID)
+			}
+		}
+	}
+	return uids
 }
 
 func (r *run) rotateCredentials() {
@@ -66,6 +93,7 @@ func (r *run) rotateCredentials() {
 
 // prune deletes the cluster and some of its resources. They return with the first sync after the step.
 func (r *run) prune(step Step) {
+	clear(r.replaced) // the requests are annotations, which the manifests do not have
 	r.begin(&disturbance{Step: step}, Change, strings.Join(r.pruned, ", "))
 	r.noteRefusal(r.kubectl(append([]string{"delete", "--wait=false", "--ignore-not-found"}, r.pruned...)...))
 }
@@ -92,6 +120,8 @@ func (r *run) noteRefusal(err error) {
 	}
 }
 
+// applyManifests uses kubectl's client-side apply if the seed is odd, which can cancel a deletion that waits. Otherwise
+// it uses server-side apply, which cannot.
 func (r *run) applyManifests() error {
 	manifests, err := template.ParseFiles("testdata/" + *systemName + ".yaml.tmpl")
 	r.Must(err)
@@ -99,6 +129,10 @@ func (r *run) applyManifests() error {
 	r.Must(manifests.Execute(&text, map[string]any{
 		"Spec": r.spec, "Rotations": r.rotations, "Namespace": r.Namespace, "Flush": *flush,
 	}))
+	if tier.Seed()%2 == 1 {
+		r.Must(os.WriteFile(filepath.Join(r.dir, "manifests.yaml"), text.Bytes(), 0o644))
+		return r.kubectl("apply", "--filename", filepath.Join(r.dir, "manifests.yaml"))
+	}
 	objects, err := framework.Decode(text.Bytes())
 	r.Must(err)
 	for _, object := range objects {

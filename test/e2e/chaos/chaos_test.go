@@ -13,10 +13,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -39,7 +41,7 @@ const (
 	// syncInterval is how often the manifests are applied again, as by a GitOps tool.
 	syncInterval = 20 * time.Second
 	// recoveryLimit allows for several Garage drains, which take at least eleven minutes each.
-	recoveryLimit = time.Hour
+	recoveryLimit = 2 * time.Hour
 	// stableFor is how long the cluster must stay healthy before the run ends.
 	stableFor = 30 * time.Second
 )
@@ -57,12 +59,16 @@ type system struct {
 	conditions []string
 	// memberLabel has a Pod's member name, and container runs the server.
 	memberLabel, container string
+	// servingLabel is on the Pods that the clients' Service selects.
+	servingLabel string
 	// fragile matches the files that can be damaged, as PVC/PATTERN. They all belong to one member.
 	fragile []string
 
 	// install, if set, completes the installation once the namespace is known.
 	install   func(*run)
 	startLoad func(*run) *ledger.Client
+	// verifyLoad checks that writes succeed again, and that every acknowledged one is there.
+	verifyLoad func(*run) ledger.Report
 	// replace returns the arguments with which kubectl requests the replacement of a member.
 	replace func(member string) []string
 	// rotate, if set, adds what a rotation needs besides the manifests.
@@ -77,6 +83,7 @@ type system struct {
 type run struct {
 	*framework.Test
 	system
+	dir     string
 	history *History
 	plugin  func(context.Context, ...string) *exec.Cmd
 	load    *ledger.Client
@@ -85,12 +92,18 @@ type run struct {
 	rotations          []int
 	syncedAt           time.Time
 	syncErr            error
+	// replaced maps each PVC that a requested replacement must take out of use to its member.
+	replaced map[types.UID]string
+	damages  int
 
 	active []*disturbance
 	// calmSince is when the last disturbance ended.
 	calmSince time.Time
-	waits     map[waitKey]*openWait
-	lastPods  []corev1.Pod
+	// undisturbed is calmSince while no disturbance is active, and otherwise nil. Any goroutine may read it.
+	undisturbed    atomic.Pointer[time.Time]
+	waits          map[waitKey]*openWait
+	waitsChangedAt time.Time
+	lastPods       []corev1.Pod
 }
 
 func TestChaos(t *testing.T) {
@@ -115,19 +128,20 @@ func TestChaos(t *testing.T) {
 	r.recoverAsUser()
 	stopWatching()
 	guests.verify()
-	report := r.VerifyLoad(r.load)
+	report := r.verifyLoad(r)
 	result = fmt.Sprintf("%d %s acknowledged, %d lost", report.Acknowledged, report.Unit, report.Faults[ledger.Lost])
 	r.history.Printf("%s", result)
 }
 
 func (r *run) setUp() {
 	var err error
-	r.plugin, err = r.BuildPlugin(r.Context(), r.TempDir())
+	r.dir = r.TempDir()
+	r.plugin, err = r.BuildPlugin(r.Context(), r.dir)
 	r.Must(err)
 	if r.install != nil {
 		r.install(r)
 	}
-	r.spec = spec{Replicas: 3}
+	r.spec, r.replaced = spec{Replicas: 3}, map[types.UID]string{}
 	r.previousSpec = r.spec
 	r.Without([]string{clientNode}, func() {
 		r.Must(r.applyManifests())
@@ -221,7 +235,7 @@ func (r *run) tend() []string {
 	}
 	resources := r.resources()
 	r.trackWaits(resources)
-	r.checkRestarts()
+	r.checkRestarts(resources)
 	if len(r.active) == 0 {
 		r.followRemedies()
 	}

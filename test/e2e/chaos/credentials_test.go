@@ -23,6 +23,8 @@ type credentials struct {
 
 type credential struct {
 	secret map[string][]byte
+	// seenAt is when it was last in the Secret.
+	seenAt time.Time
 	// revoked is true once it has been replaced, and every server has refused it.
 	revoked bool
 }
@@ -42,7 +44,7 @@ func (c *credentials) check(ctx context.Context) (problems error) {
 	if old := c.issued[c.current]; old != nil && old.revoked {
 		c.run.Errorf("the revoked credential %s is in the Secret again", c.current)
 	}
-	c.issued[c.current] = &credential{secret: secret.Data}
+	c.issued[c.current] = &credential{secret: secret.Data, seenAt: time.Now()}
 	for id, old := range c.issued {
 		if id == c.current {
 			continue
@@ -52,6 +54,9 @@ func (c *credentials) check(ctx context.Context) (problems error) {
 		case len(accepted) > 0 && old.revoked:
 			c.run.Errorf("after %s, %v accepted the revoked credential %s again", c.run.history.Elapsed(), accepted, id)
 			old.revoked = false
+		case len(accepted) > 0 && c.isOverdue(old):
+			c.run.Errorf("after %s, %v still accept the replaced credential %s", c.run.history.Elapsed(), accepted, id)
+			old.seenAt = time.Now()
 		case len(accepted) > 0 || len(refused) < 3 || err != nil:
 			problems = errors.Join(problems, err, fmt.Errorf("%v accept %s, and %v refuse it", accepted, id, refused))
 		default:
@@ -61,12 +66,20 @@ func (c *credentials) check(ctx context.Context) (problems error) {
 	return problems
 }
 
+// revocationLimit is how long a server may accept a replaced credential while no fault is active.
+const revocationLimit = 3 * time.Minute
+
+func (c *credentials) isOverdue(old *credential) bool {
+	calm := c.run.undisturbed.Load()
+	return calm != nil && min(time.Since(*calm), time.Since(old.seenAt)) > revocationLimit
+}
+
 // try logs in to each server that clients can reach through the Service.
 func (c *credentials) try(ctx context.Context, login *credential) (accepted, refused []string, problems error) {
 	pods, problems := c.run.servers(ctx)
 	for _, pod := range pods {
-		if !framework.PodReady(&pod) {
-			problems = errors.Join(problems, errors.New(pod.Name+" is not ready"))
+		if !framework.PodReady(&pod) || pod.Labels[c.run.servingLabel] == "" {
+			problems = errors.Join(problems, errors.New(pod.Name+" does not serve"))
 			continue
 		}
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)

@@ -36,6 +36,7 @@ func (r *run) begin(d *disturbance, group Group, detail string) {
 	})
 	d.since, d.record = time.Now(), r.history.Begin(group, string(d.Kind), fmt.Sprintf("%s for %s", detail, d.For))
 	r.active = append(r.active, d)
+	r.undisturbed.Store(nil)
 }
 
 func (r *run) end(matches func(*disturbance) bool) {
@@ -50,6 +51,9 @@ func (r *run) end(matches func(*disturbance) bool) {
 		r.calmSince = time.Now()
 		return true
 	})
+	if len(r.active) == 0 {
+		r.undisturbed.Store(new(r.calmSince))
+	}
 }
 
 // target returns the Pod of the member that the step selects, or nil if none exists.
@@ -140,13 +144,15 @@ func (r *run) damage(step Step) {
 	for i := range files {
 		file := files[(step.Choice/len(r.fragile)+i)%len(files)]
 		info, err := os.Stat(file)
-		if r.Must(err); info.Size() == 0 {
+		if r.Must(err); info.Size() < 8 {
 			continue
 		}
 		offset := info.Size() / 2
 		if filepath.Ext(file) == ".mdb" {
 			offset = 16 // LMDB has no checksums, and notices only damage to its structure, such as this magic number
 		}
+		offset += int64(r.damages % 4) // inverting a byte again would repair it
+		r.damages++
 		r.Must(cluster.DamageFile(file, offset, 1))
 		r.history.Printf("inverted byte %d of %s", offset, strings.TrimPrefix(file, dir))
 		return
@@ -158,7 +164,7 @@ func (r *run) damage(step Step) {
 const noticedAfter = 15 * time.Second
 
 // checkRestarts fails the run if a rollout has just stopped a ready member although another one is cut off.
-func (r *run) checkRestarts() {
+func (r *run) checkRestarts(resources []resource) {
 	pods, err := r.servers(r.Context())
 	r.Must(err)
 	before := r.lastPods
@@ -167,11 +173,15 @@ func (r *run) checkRestarts() {
 		hasServer := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return slices.Contains(d.nodes, p.Spec.NodeName) })
 		return d.Kind != FullDisk && d.Kind != Freeze && hasServer && time.Since(d.since) > noticedAfter
 	})
-	if i < 0 || r.isPruned() || !r.isRollingOut() {
+	isIntact := slices.ContainsFunc(resources, func(one resource) bool {
+		return one.isCluster && one.DeletionTimestamp == nil && time.Since(one.CreationTimestamp.Time) > noticedAfter
+	})
+	if i < 0 || !isIntact || !r.isRollingOut() {
 		return
 	}
 	for _, was := range before {
 		stays := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return p.UID == was.UID && p.DeletionTimestamp == nil })
+		stays = stays || r.isLeaving(was.Labels[r.memberLabel])
 		if framework.PodReady(&was) && !stays && !slices.Contains(r.active[i].nodes, was.Spec.NodeName) {
 			r.Errorf("%s was stopped during the %s of %v", was.Name, r.active[i].Kind, r.active[i].nodes)
 		}

@@ -25,13 +25,21 @@ import (
 func garageSystem() system {
 	return system{
 		operator: framework.Garage(), memberLabel: v1beta2.LabelNode, container: "garage",
-		kinds:      []client.ObjectList{&v1beta2.GarageClusterList{}, &v1beta1.GarageBucketList{}, &v1beta1.GarageKeyList{}},
-		pruned:     []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
-		conditions: []string{v1beta2.ConditionFullyReplicated},
-		fragile:    []string{"data-garage-storage-1-0/??/??/*", "metadata-garage-storage-1-0/db.lmdb/data.mdb"},
+		servingLabel: v1beta2.LabelS3Member,
+		kinds:        []client.ObjectList{&v1beta2.GarageClusterList{}, &v1beta1.GarageBucketList{}, &v1beta1.GarageKeyList{}},
+		pruned:       []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
+		conditions:   []string{v1beta2.ConditionFullyReplicated},
+		fragile:      []string{"data-garage-storage-1-0/??/??/*", "metadata-garage-storage-1-0/db.lmdb/data.mdb"},
 		startLoad: func(r *run) *ledger.Client {
 			f := garageenv.Wrap(r.Test)
 			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5")
+		},
+		verifyLoad: func(r *run) ledger.Report {
+			f := garageenv.Wrap(r.Test)
+			f.UntilWritesProgress(r.load)
+			report := f.VerifyLoad(r.load)
+			f.ExpectReadThrough(report, uint64(r.spec.Replicas))
+			return report
 		},
 		replace: func(node string) []string {
 			return []string{"annotate", "garagenode/" + node, v1beta2.AnnotationCycle + "=true"}
@@ -48,10 +56,8 @@ func garageAccepts(ctx context.Context, r *run, ip string, secret map[string][]b
 		Credentials: awscredentials.NewStaticCredentialsProvider(
 			string(secret["access-key-id"]), string(secret["secret-access-key"]), ""),
 	}).ListBuckets(ctx, &s3.ListBucketsInput{})
-	if response, ok := errors.AsType[*awshttp.ResponseError](
-		err,
-	); ok &&
-		response.HTTPStatusCode() == http.StatusForbidden {
+	response, answered := errors.AsType[*awshttp.ResponseError](err)
+	if answered && response.HTTPStatusCode() == http.StatusForbidden {
 		return false, nil
 	}
 	return err == nil, err

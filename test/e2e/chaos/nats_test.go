@@ -24,6 +24,7 @@ func natsSystem() system {
 	const store = "data-demo-1-0/jetstream/jetstream/*/"
 	return system{
 		operator: framework.NATS(), memberLabel: natscluster.LabelServer, container: "nats",
+		servingLabel: natscluster.LabelServer,
 		kinds: []client.ObjectList{
 			&natscluster.NatsClusterList{}, &natsjetstream.NatsStreamList{}, &natsauth.NatsOperatorList{},
 			&natsauth.NatsSystemAccountList{}, &natsauth.NatsAccountList{}, &natsauth.NatsUserList{},
@@ -35,7 +36,16 @@ func natsSystem() system {
 			r.Must(r.Use(r.Context(),
 				r.operator.With("jetstream").With("auth", "auth.systemConnection="+r.Namespace+"/auth-controller")))
 		},
-		startLoad: func(r *run) *ledger.Client { return r.StartLoad(r.UpToDate(time.Minute)) },
+		startLoad: func(r *run) *ledger.Client {
+			url := r.UpToDate(time.Minute).Status.Endpoints.Client
+			load, err := r.StartLedger(r.Context(), r.Namespace, url, "--rate=3", "--duplicates=3h")
+			r.Must(err)
+			return load
+		},
+		verifyLoad: func(r *run) ledger.Report {
+			r.UntilWritesProgress(r.load)
+			return r.VerifyLoad(r.load)
+		},
 		replace: func(server string) []string {
 			return []string{"annotate", "natscluster/demo", natscluster.AnnotationReplaceServer + "=" + server}
 		},

@@ -49,10 +49,14 @@ type Step struct {
 	Choice int
 }
 
+// opening is the length of the first fault.
+const opening = time.Minute
+
 // Plan returns the steps of a run in order. The same seed gives the same steps, although the servers' timing varies.
-// Every kind occurs within 15 minutes.
+// Every kind occurs within 15 minutes. Each run opens with a rollout during a partition, which must stop no other member.
 func Plan(seed uint64, length time.Duration) []Step {
-	steps := slices.Concat(deal(rand.NewPCG(seed, 1), Changes, length), deal(rand.NewPCG(seed, 2), Faults, length))
+	steps := []Step{{Kind: Partition, For: opening, Choice: int(seed % 3)}, {Kind: Rollout, At: opening / 3}}
+	steps = slices.Concat(steps, deal(rand.NewPCG(seed, 1), Changes, length), deal(rand.NewPCG(seed, 2), Faults, length))
 	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return steps
 }
@@ -62,7 +66,7 @@ func deal(source rand.Source, kinds []Kind, length time.Duration) (steps []Step)
 	random := rand.New(source) //nolint:gosec // a run must be repeatable
 	seconds := func(from, to int) time.Duration { return time.Duration(from+random.IntN(to-from)) * time.Second }
 	var deck []int
-	for at := seconds(5, 30); at < length; at += seconds(5, 130) {
+	for at := opening + seconds(5, 30); at < length; at += seconds(5, 130) {
 		if len(deck) == 0 {
 			deck = random.Perm(len(kinds))
 		}

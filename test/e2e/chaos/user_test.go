@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -28,8 +30,10 @@ const (
 	hesitation = 2 * time.Minute
 	// giveUpAfter ends the run if no wait has begun or ended for this long, although one needs the user.
 	giveUpAfter = 12 * time.Minute
-	// longestWait bounds a wait whose needsUser is false. The clusters have only megabytes of data.
+	// longestWait does the same if none needs the user. The clusters have only megabytes of data.
 	longestWait = 45 * time.Minute
+	// silentLimit does the same if the status has no wait. Verifying Garage's replicas takes twelve minutes without one.
+	silentLimit = 20 * time.Minute
 )
 
 // A resource has the fields that all kinds share.
@@ -80,6 +84,9 @@ func (r *run) problems(resources []resource) (problems []string) {
 		if !framework.PodReady(&pod) || pod.Annotations["example.com/revision"] != fmt.Sprint(r.spec.Revision) {
 			problems = append(problems, pod.Name+" is not ready on the last revision")
 		}
+		if slices.ContainsFunc(r.pvcsOf(&pod), func(uid types.UID) bool { return r.replaced[uid] != "" }) {
+			problems = append(problems, pod.Name+" is not replaced")
+		}
 	}
 	return problems
 }
@@ -128,6 +135,7 @@ func (r *run) trackWaits(resources []resource) {
 					group, row = NeedsUser, w.Gate
 				}
 				detail := fmt.Sprintf("%s %s: %s", one.ref, w.Gate, w.Cause)
+				r.waitsChangedAt = time.Now()
 				r.waits[key] = &openWait{seenAt: time.Now(), end: r.history.Begin(group, row, detail)}
 			}
 			r.waits[key].Wait = w
@@ -135,6 +143,7 @@ func (r *run) trackWaits(resources []resource) {
 	}
 	for key, w := range ended {
 		w.end()
+		r.waitsChangedAt = time.Now()
 		delete(r.waits, key)
 	}
 }
@@ -145,19 +154,28 @@ func (r *run) isRollingOut() bool {
 	})
 }
 
+// isLeaving reports whether a scale-down or a replacement is at the member, which they stop once it has no data.
+func (r *run) isLeaving(member string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(r.waits)), func(key waitKey) bool {
+		return key.step == member && slices.Contains([]string{"Scaling", "Replacement"}, key.operation)
+	})
+}
+
 // deadEnd returns an error if waiting longer is pointless.
 func (r *run) deadEnd() error {
-	unchangedFor, needsUser := time.Since(r.calmSince), ""
-	for key, w := range r.waits {
-		unchangedFor = min(unchangedFor, time.Since(w.seenAt))
+	unchangedFor, needsUser := min(time.Since(r.calmSince), time.Since(r.waitsChangedAt)), ""
+	for key := range r.waits {
 		if key.needsUser {
 			needsUser = key.gate
-		} else if min(time.Since(w.seenAt), time.Since(r.calmSince)) > longestWait {
-			return fmt.Errorf("the wait for %s does not end, although needsUser is false", key.gate)
 		}
 	}
-	if needsUser != "" && unchangedFor > giveUpAfter {
+	switch {
+	case needsUser != "" && unchangedFor > giveUpAfter:
 		return fmt.Errorf("no remedy ends the wait for %s", needsUser)
+	case len(r.waits) == 0 && unchangedFor > silentLimit:
+		return errors.New("the status has no wait")
+	case unchangedFor > longestWait:
+		return errors.New("no wait ends, although none needs the user")
 	}
 	return nil
 }
@@ -166,9 +184,7 @@ func (r *run) deadEnd() error {
 func (r *run) followRemedies() {
 	oldestFirst := func(a, b *openWait) int { return a.seenAt.Compare(b.seenAt) }
 	for _, w := range slices.SortedFunc(maps.Values(r.waits), oldestFirst) {
-		remedies := slices.DeleteFunc(slices.Clone(w.Remedies), func(remedy common.Remedy) bool {
-			return !changesSomething.MatchString(strings.Join(remedy.Command, " "))
-		})
+		remedies := acceptable(w.Remedies)
 		if !w.NeedsUser || len(remedies) == 0 {
 			continue
 		}
@@ -185,10 +201,24 @@ func (r *run) followRemedies() {
 	}
 }
 
+// acceptable returns the remedies that the user runs. Of those that can discard data, that is only the first, because
+// the others are alternatives to it. No fault destroys a volume, so the user never declares one lost.
+func acceptable(remedies []common.Remedy) (found []common.Remedy) {
+	discards := false
+	for _, remedy := range remedies {
+		command := strings.Join(remedy.Command, " ")
+		if changesSomething.MatchString(command) && !declaresLoss.MatchString(command) && (!discards || !remedy.Discards) {
+			found, discards = append(found, remedy), discards || remedy.Discards
+		}
+	}
+	return found
+}
+
 var (
 	changesSomething = regexp.MustCompile(
-		`^kubectl (annotate|label|patch|delete|rollout|holdfast (repair|replace|restart|drain)) `)
-	acceptLoss = regexp.MustCompile(`--accept-loss \S+`)
+		`^kubectl (annotate|label|patch|delete|exec|rollout|holdfast (repair|replace|restart|drain)) `)
+	declaresLoss = regexp.MustCompile(`accept-data-loss|remove-lost-role|acknowledge-lost-source|allow-missing-data`)
+	acceptLoss   = regexp.MustCompile(`--accept-loss \S+`)
 )
 
 // execute runs kubectl, and confirms what the plugin asks.

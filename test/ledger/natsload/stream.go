@@ -18,11 +18,6 @@ const (
 	ackTimeout = 500 * time.Millisecond
 	// afterFailure is the pause before the next attempt when one failed at once.
 	afterFailure = 50 * time.Millisecond
-	// deduplicate is how long the server remembers a message id.
-	deduplicate = 5 * time.Minute
-	// giveUp limits retries to the deduplication window. A later retry could create a duplicate and cause a false
-	// finding.
-	giveUp = deduplicate - 30*time.Second
 	// durable is the name of each stream's consumer.
 	durable = "ledger"
 	// redeliverAfter is how long the server waits for an acknowledgement of a delivery.
@@ -52,7 +47,7 @@ type streamLoad struct {
 func (l *streamLoad) setUp(ctx context.Context) error {
 	stream, err := l.js.CreateStream(ctx, jetstream.StreamConfig{
 		Name: l.name, Subjects: []string{l.subject}, Storage: jetstream.FileStorage, Replicas: l.load.config.Replicas,
-		Duplicates: deduplicate,
+		Duplicates: l.load.config.duplicates(),
 		// Reads must come from the leader, because a replica can lag.
 		AllowDirect: false,
 	})
@@ -94,7 +89,8 @@ func (l *streamLoad) send(ctx context.Context, id string) bool {
 	l.mu.Lock()
 	l.sending = id
 	l.mu.Unlock()
-	begin := time.Now()
+	// A retry after the duplicate window could store the message twice, and cause a false finding.
+	begin, giveUp := time.Now(), l.load.config.duplicates()-30*time.Second
 	for time.Since(begin) < giveUp && ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, ackTimeout)
 		ack, err := l.js.PublishMsg(attempt, &nats.Msg{Subject: l.subject, Data: []byte(id)},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -25,7 +26,11 @@ type Config struct {
 	// Streams and Counters are the numbers to create, and Replicas is their replication factor. Each counter has two
 	// writers.
 	Streams, Replicas, Counters int
+	// Duplicates is how long the server remembers a message ID, by default five minutes. A longer outage fails the run.
+	Duplicates time.Duration
 }
+
+func (c Config) duplicates() time.Duration { return cmp.Or(c.Duplicates, 5*time.Minute) }
 
 func (c Config) check() error {
 	switch {
