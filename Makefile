@@ -25,7 +25,7 @@ test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
 
-demo: ## Restart NATS and Garage under load on a local cluster; SYSTEM=nats|garage|rook|backup runs a longer tour (root)
+demo: ## Restart NATS and Garage under load, and cut their power; SYSTEM=nats|garage|rook|backup runs a longer tour (root)
 	@go -C test/cluster run ./cmd/preflight -system '$(SYSTEM)'
 	@echo "Compiling the demo. The first run takes a few minutes."
 	@go -C test/e2e run ./cmd/demo -started $(shell date +%s) -system '$(SYSTEM)'
