@@ -141,14 +141,20 @@ func benchCommand(ctx context.Context, r *repo, args []string) error {
 	return nil
 }
 
-// benchServers returns the servers for the benchmarks that match pattern. Only ImageChange needs an older Garage, which
-// takes several minutes to compile.
+// benchServers returns the servers for the benchmarks that match pattern. Only ImageChange needs an older Garage, and
+// only two benchmarks need the stock backup tools. Both take several minutes to compile.
 func benchServers(pattern string) servers {
 	s := selectServers(true, "")
 	top, _, _ := strings.Cut(pattern, "/")
-	if upgrades, _ := regexp.MatchString(top, "BenchmarkImageChange"); !upgrades { // go test reports a bad pattern
+	selects := func(name string) bool {
+		matches, _ := regexp.MatchString(top, "Benchmark"+name) // go test reports a bad pattern
+		return matches
+	}
+	if !selects("ImageChange") {
 		s.garage = s.garage[len(s.garage)-1:]
 	}
+	s.rclone = selects("BackupStream") || selects("BackupBucket")
+	s.natsTools = s.rclone
 	return s
 }
 
