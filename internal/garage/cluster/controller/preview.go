@@ -60,7 +60,8 @@ func (r *Reconciler) Preview(
 	state := reconciliation{
 		env: r.env(), out: &reporter{}, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
 	}
-	if steps, ok := state.prepareSnapshot(ctx, edited); !ok {
+	steps, ok := state.prepareSnapshot(ctx, edited)
+	if !ok {
 		if steps.Note(preview.Blocked, wait.Describe(state.out.report.Failures...)); len(steps) == 0 {
 			steps.Note(preview.Unknown, "A request to the API server failed. Try again.")
 		}
@@ -69,7 +70,7 @@ func (r *Reconciler) Preview(
 	env, snap := state.env, state.snap
 	env.Admin.Port, _ = snap.Plan.Ports()
 	snap.Sites, snap.Processes = sites.Observe(ctx, env, cluster), env.Admin.Observe(ctx, snap.Nodes)
-	return previewDecisions(ctx, env, snap, state.pools)
+	return append(previewDecisions(ctx, env, snap, state.pools), steps...)
 }
 
 // previewDecisions runs the decisions of the steps that follow the rendering.
@@ -145,7 +146,7 @@ func dataToMove(
 }
 
 // prepareSnapshot reads and renders the cluster as it would be once the operator has updated its GarageNodes. If that
-// fails, the steps or the reporter have the cause.
+// fails, the steps or the reporter have the cause. Otherwise the steps concern nodes that the snapshot lacks.
 func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.GarageNode) (preview.Steps, bool) {
 	retained, err := r.readObjects(ctx)
 	if err != nil {
@@ -177,14 +178,20 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 	if objects, ok = r.renderSpec(ctx, secrets, retained); !ok {
 		return nil, false
 	}
-	_, ok = r.checkDiskSettings(ctx, objects, func([]disksettings.Holder) outcome.Outcome {
+	holders, ok = r.checkDiskSettings(ctx, objects, func([]disksettings.Holder) outcome.Outcome {
 		if inherited.FactorMigration.Running() {
 			steps.Note(preview.Wait, factor.Summary(inherited.FactorMigration))
 			return step.Requeue(0, "")
 		}
 		return outcome.Continue()
 	})
-	return steps, ok
+	if !ok {
+		return steps, false
+	}
+	recreated := r.snap
+	recreated.Cluster = r.snap.Cluster.DeepCopy()
+	recreated.Cluster.Status = inherited
+	return workload.PreviewSurplus(recreated, retained, holders), true
 }
 
 // updateNodes copies the fields that the operator manages into the snapshot's GarageNodes.

@@ -26,6 +26,11 @@ const Operation = "Replication"
 // gateAccepted waits for the user to restore or accept a metadata database that no intact peer can refill.
 var gateAccepted = wait.Gate{Name: "MetadataAccepted", Reason: v1beta2.ReasonMetadataUnconfirmed}
 
+// gateSampled waits for the check of the block files after it has failed. It is repeated every five minutes.
+var gateSampled = wait.Gate{
+	Name: "BlockFilesChecked", Patience: 3 * samplePatience, Reason: v1beta2.ReasonMetadataUnconfirmed,
+}
+
 // gateDisks waits for the user to repair a disk from which a scrub could not read a block.
 var gateDisks = wait.Gate{Name: "DisksReadable", Reason: v1beta2.ReasonBlockErrors}
 
@@ -81,7 +86,7 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 
 // work is empty if the verification has passed, or waits for the user.
 func (m *Memory) work(pending wait.Wait) progress.Work {
-	if !pending.Blocks() || pending.Gate == gateAccepted || pending.Gate == gateDisks {
+	if !pending.Blocks() || pending.Gate.Reason == gateAccepted.Reason || pending.Gate == gateDisks {
 		return progress.Work{}
 	}
 	return progress.Work{Nodes: lists.Map(m.members, func(n *member) progress.Node {
@@ -121,7 +126,7 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 	case !pending.Blocks():
 		return condition(metav1.ConditionTrue, v1beta2.ReasonReplicasVerified,
 			"Every storage node has its metadata and blocks.")
-	case pending.Gate == gateAccepted:
+	case pending.Gate.Reason == gateAccepted.Reason:
 		reason = v1beta2.ReasonMetadataUnconfirmed
 	case pending.Gate == layout.GateErrors, pending.Gate == gateDisks:
 		reason = v1beta2.ReasonBlockErrors
@@ -143,7 +148,11 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 			restore = n.node.RepairRequest().Remedy("If objects are missing, repair each database, which can restore a snapshot")
 		}
 	}
-	return gateAccepted.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+
+	gate := gateAccepted
+	if m.names(func(n *member) bool { return n.UnknownBlock != "" || n.Database == v1beta1.DatabaseIncomplete }) == nil {
+		gate = gateSampled
+	}
+	return gate.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+
 		"back, and too few intact peers remain to refill it", evidence)).On(names...).With(
 		restore, m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs and snapshots"))
 }

@@ -188,7 +188,9 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			g.Expect(f.members[0].Database).To(gomega.Equal(c.want))
 			g.Expect(*f.members[0].NeedsBlockRepair).To(gomega.Equal(c.factor > 1))
 			obstacle := f.obstacle(f.snap)
-			g.Expect(obstacle.Gate == gateAccepted).To(gomega.Equal(c.want != ""))
+			g.Expect(obstacle.Gate.Reason == v1beta2.ReasonMetadataUnconfirmed).To(gomega.Equal(c.want != ""))
+			hasEvidence := c.want == incomplete || f.names(func(n *member) bool { return n.UnknownBlock != "" }) != nil
+			g.Expect(obstacle.Gate == gateAccepted).To(gomega.Equal(hasEvidence), "a failed check alone needs no user yet")
 			g.Expect(len(f.result(f.snap, obstacle).Waits) > 0).To(gomega.Equal(c.want != ""))
 		})
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
 // Objects are the desired objects of a cluster.
@@ -144,6 +145,14 @@ func AddSurplus(
 	return result
 }
 
+// PreviewSurplus returns the steps for the nodes that AddSurplus would create.
+func PreviewSurplus(snap observe.Snapshot, retained Retained, holders []disksettings.Holder) (steps preview.Steps) {
+	for _, node := range undrainedSurplus(snap, retained, holders) {
+		steps.Add(preview.Drain, "it starts on its retained PVCs first, to which whenScaled then applies", node.Name)
+	}
+	return steps
+}
+
 func undrainedSurplus(
 	snap observe.Snapshot, retained Retained, holders []disksettings.Holder,
 ) (nodes []*v1beta1.GarageNode) {
@@ -158,7 +167,7 @@ func undrainedSurplus(
 			return pvc.Name == cmp.Or(claims.Metadata, render.MetadataPVCName(name)) && pvc.DeletionTimestamp == nil
 		})
 		if metadata == nil || !slices.Contains(retained.Orphaned, metadata.Name) ||
-			!disksettings.RanTogether(cluster, holders, metadata) {
+			!disksettings.WasMember(cluster, holders, ordinal, metadata) {
 			continue
 		}
 		if node, err := snap.Plan.AutoNode(ordinal); err == nil { // otherwise Ready lists the unused PVCs

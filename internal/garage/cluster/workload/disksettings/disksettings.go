@@ -217,12 +217,14 @@ func Record(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder, incomplete bool,
 ) outcome.Outcome {
 	var result outcome.Outcome
-	joined := members(holders)
+	joined, inUse := members(holders), ordinals(holders)
 	for _, h := range holders {
 		if h.Next.OwnerID = env.Applier.Identity(cluster).ID; h.Next.Migration.Running() {
 			h.Next.Members = joined
 		}
-		h.Next.Incomplete = incomplete
+		if h.Next.Incomplete = incomplete; ordinals([]Holder{h}) > 0 {
+			h.Next.Ordinals = inUse
+		}
 		changes := h.changes(cluster)
 		if len(changes) == 0 {
 			continue

@@ -50,6 +50,9 @@ type History struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Activation is the UID from which the activation labels of the pools are derived.
 	Activation types.UID `json:"activation,omitempty"`
+	// Ordinals counts the ordinals up to the highest that a member has, on the PVCs of generated nodes. It exceeds
+	// spec.storage.replicas during a scale-down.
+	Ordinals int `json:"ordinals,omitempty"`
 	// Lost are the nodes that must never run again.
 	Lost []v1beta2.LostNode `json:"lost,omitempty"`
 	// Migration is a running change of the replication factor, and Members are the nodes that take part in it.
@@ -138,15 +141,25 @@ func inherited(cluster *v1beta2.GarageCluster, holders []Holder) (found []Holder
 	return found
 }
 
-// RanTogether reports whether the PVC's node was a member beside the holders' nodes when an earlier GarageCluster was
-// deleted. It is false for a lost node, and for a PVC that remains from a cluster with other data.
-func RanTogether(cluster *v1beta2.GarageCluster, holders []Holder, pvc *corev1.PersistentVolumeClaim) bool {
+// ordinals returns the highest ordinal of the holders' generated nodes that have had a role, plus one.
+func ordinals(holders []Holder) (count int) {
+	for _, h := range holders {
+		if h.Node != nil && !observe.NeverInLayout(h.Node.Status) {
+			if ordinal, generated := render.Ordinal(h.Node); generated {
+				count = max(count, ordinal+1)
+			}
+		}
+	}
+	return count
+}
+
+// WasMember reports whether the generated node with the ordinal and the PVC was still a member beside the holders'
+// nodes when an earlier GarageCluster was deleted. It is false for a lost node, and for a PVC from an earlier time.
+func WasMember(cluster *v1beta2.GarageCluster, holders []Holder, ordinal int, pvc *corev1.PersistentVolumeClaim) bool {
 	recorded, _ := parse(pvc.Annotations[v1beta2.AnnotationDiskSettings])
 	_, lost := observe.Lost(cluster, adminapi.NodeID(recorded.NodeID))
 	return recorded.NodeID != "" && !lost && !recorded.Migration.Running() &&
-		slices.ContainsFunc(inherited(cluster, holders), func(h Holder) bool {
-			return h.own().ClusterUID == recorded.ClusterUID
-		})
+		slices.ContainsFunc(inherited(cluster, holders), func(h Holder) bool { return ordinal < h.own().Ordinals })
 }
 
 // latestMigration returns the record with the most advanced phase of a migration, or the zero value unless all records

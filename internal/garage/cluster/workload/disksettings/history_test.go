@@ -134,28 +134,29 @@ func TestHistoryLost(t *testing.T) {
 	}
 }
 
-func TestRanTogether(t *testing.T) {
+func TestWasMember(t *testing.T) {
 	running := v1beta2.FactorMigration{Phase: v1beta2.FactorPurging, PurgeID: "p", StartedAt: new(metav1.Now())}
 	for name, c := range map[string]struct {
 		change func(surplus, other *Settings)
 		want   bool
 	}{
 		"same cluster":        {func(_, _ *Settings) {}, true},
-		"earlier cluster":     {change: func(surplus, _ *Settings) { surplus.ClusterUID = "older" }},
+		"drained long ago":    {change: func(_, other *Settings) { other.Ordinals = 3 }},
+		"recorded first":      {func(surplus, _ *Settings) { surplus.ClusterUID = "newer" }, true},
 		"others start empty":  {change: func(_, other *Settings) { *other = Settings{} }},
-		"already runs":        {change: func(surplus, other *Settings) { surplus.ClusterUID, other.ClusterUID = "new", "new" }},
+		"already runs":        {change: func(_, other *Settings) { other.ClusterUID = "new" }},
 		"lost":                {change: func(surplus, _ *Settings) { surplus.NodeID = "lost" }},
 		"never had a node ID": {change: func(surplus, _ *Settings) { surplus.NodeID = "" }},
 		"in a migration":      {change: func(surplus, _ *Settings) { surplus.Migration = running }},
 	} {
 		cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g", UID: "new"}}
 		cluster.Status.LostNodes = []v1beta2.LostNode{{NodeID: "lost"}}
-		surplus := Settings{ClusterUID: "old", History: History{Cluster: "g", NodeID: "id"}}
+		surplus := Settings{ClusterUID: "old", History: History{Cluster: "g", NodeID: "id", Ordinals: 4}}
 		other := surplus
 		c.change(&surplus, &other)
 		pvc := holding(cluster, surplus).Object.(*corev1.PersistentVolumeClaim)
 		pvc.Annotations[v1beta2.AnnotationDiskSettings] = pvc.Annotations[ownKey]
-		if got := RanTogether(cluster, []Holder{holding(cluster, other)}, pvc); got != c.want {
+		if got := WasMember(cluster, []Holder{holding(cluster, other)}, 3, pvc); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
