@@ -55,3 +55,14 @@ func TestBlockedRepairNamesTheServerThatNeedsARestart(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestRestartOfTheOnlyIntactReplicaIsMarkedAsDiscarding(t *testing.T) {
+	report := healthy()
+	report.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{
+		GroupReference: v1beta1.GroupReference{Account: "A", Stream: "S"},
+		Damaged:        []string{"demo-0", "demo-2"}, Intact: []string{"demo-1"},
+	}}
+	if remedy := deletePod(report, "demo-1", ""); len(remedy.Loss) == 0 {
+		t.Errorf("%+v discards nothing", remedy)
+	}
+}

@@ -147,8 +147,11 @@ func repairs(r Report, names []string) []wait.Remedy {
 func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 	switch health := r.Settled.Servers[server.Name].Health; {
 	case server.PVC == nil || server.PVCTerminating():
-	case health.WriteFailed || health.JetStreamDisabled():
+	case health.WriteFailed:
 		return []wait.Remedy{deletePod(r, server.Name, freeSpace)}
+	case health.JetStreamDisabled():
+		return []wait.Remedy{deletePod(r, server.Name,
+			"JetStream has shut down. Fix the cause in the server's log, usually a full volume, then delete the Pod")}
 	case health.NeedsRestart():
 		return []wait.Remedy{deletePod(r, server.Name, "Restore the account and its limits. If the controller does not "+
 			"restart the server then, delete the Pod and keep its PVC")}
@@ -158,10 +161,14 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 
 const freeSpace = "Free space or expand the volume, then delete the Pod to clear the error"
 
-// repairWaits adds the remedies for other servers that block the repair, because nothing restarts those meanwhile.
+// repairWaits adds the remedies for other servers that block the repair, because nothing restarts those meanwhile. It
+// has none while a server is down, since one that cannot write still counts for the quorum of its other groups.
 func repairWaits(r Report) []wait.Wait {
 	var remedies []wait.Remedy
 	for _, server := range r.snapshot().Known().Running() {
+		if _, answers := r.Settled.Servers[server.Name]; !answers {
+			return r.Repair.Waits
+		}
 		if !slices.ContainsFunc(r.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
 			return slices.Contains(d.Damaged, server.Name)
 		}) {
@@ -170,7 +177,7 @@ func repairWaits(r Report) []wait.Wait {
 	}
 	return lists.Map(r.Repair.Waits, func(w wait.Wait) wait.Wait {
 		if isSymptom(w.Gate.Name) {
-			w.Remedies = slices.Concat(remedies, w.Remedies)
+			w.Remedies = slices.Concat(w.Remedies, remedies)
 		}
 		return w
 	})
@@ -178,7 +185,7 @@ func repairWaits(r Report) []wait.Wait {
 
 func deletePod(r Report, server, text string) wait.Remedy {
 	return wait.Do(text, "kubectl", "delete", "pod", server+"-0", "-n", r.Cluster.Namespace).
-		Discarding(rollout.TotalLoss(r.snapshot(), true, server)...)
+		Discarding(rollout.Force(r.snapshot(), server).Loss...)
 }
 
 func podStuck(server observe.Server) bool {
