@@ -57,8 +57,9 @@ func (r *run) replaceMember(step Step) {
 	if pod := r.target(step); pod != nil {
 		member := pod.Labels[r.memberLabel]
 		r.history.Begin(Change, string(Replace), member)()
+		counts := r.isIntact(r.resources())
 		err := r.kubectl(r.replace(member)...)
-		if r.noteRefusal(err); err == nil && isPermanent.MatchString(member) {
+		if r.noteRefusal(err); err == nil && counts && isPermanent.MatchString(member) {
 			for _, uid := range r.pvcsOf(pod) {
 				r.replaced[uid] = member
 			}
@@ -100,6 +101,13 @@ func (r *run) prune(step Step) {
 
 func (r *run) isPruned() bool {
 	return slices.ContainsFunc(r.active, func(d *disturbance) bool { return d.Kind == Prune })
+}
+
+// isIntact reports whether the cluster exists, is not being deleted, and has not just been recreated.
+func (r *run) isIntact(resources []resource) bool {
+	return slices.ContainsFunc(resources, func(one resource) bool {
+		return one.isCluster && one.DeletionTimestamp == nil && time.Since(one.CreationTimestamp.Time) > noticedAfter
+	})
 }
 
 // sync applies the manifests. The API server may refuse them during another change, but must accept them in the end.

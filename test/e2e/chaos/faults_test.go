@@ -173,10 +173,7 @@ func (r *run) checkRestarts(resources []resource) {
 		hasServer := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return slices.Contains(d.nodes, p.Spec.NodeName) })
 		return d.Kind != FullDisk && d.Kind != Freeze && hasServer && time.Since(d.since) > noticedAfter
 	})
-	isIntact := slices.ContainsFunc(resources, func(one resource) bool {
-		return one.isCluster && one.DeletionTimestamp == nil && time.Since(one.CreationTimestamp.Time) > noticedAfter
-	})
-	if i < 0 || !isIntact || !r.isRollingOut() {
+	if i < 0 || !r.isIntact(resources) || !r.isRollingOut() {
 		return
 	}
 	for _, was := range before {
