@@ -229,6 +229,7 @@ func (l *fixture) expectSamePVCs(before map[string]corev1.PersistentVolumeClaim)
 
 // Cancelling after the removal restores the role and leaves no proof.
 func TestCancelledDrainRestoresRole(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startDrains(t)
 	cluster := l.cluster

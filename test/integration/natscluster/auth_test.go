@@ -116,6 +116,7 @@ func (l *lab) varz(server string) monitorapi.Varz {
 
 // Reloadable changes reach the servers without a restart.
 func TestReloads(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, _ := startTrusting(t)
 	processes := l.processes()

@@ -55,6 +55,7 @@ func (l *lab) untilRecorded(server string) (stream string) {
 
 // A request to replace a server whose Pod is Pending blocks. Once the Pod starts, every message is moved.
 func TestReplacementOfAPendingServerBlocks(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	p := startPopulated(t, 4)
 	stream, pvc := p.untilRecorded("demo-3"), env.Get(p.lab, "data-demo-3-0", &corev1.PersistentVolumeClaim{})

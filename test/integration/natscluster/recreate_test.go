@@ -288,6 +288,7 @@ func (l *lab) runAnnotate(message string, objects []client.Object) {
 
 // PVCs that a restore tool filled are adopted with one command, and no server starts before that.
 func TestRestoredPVCsAreAdopted(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	p := startPopulated(t, 3)
 	p.forceDelete("demo")

@@ -19,11 +19,13 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // Scales from three servers to five, then checks that scaling down and changing volumes are blocked without
 // a system user.
 func TestScaleUp(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withoutSystemUser(withJetStream("demo", 3)))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // absent is a version whose image does not exist.
@@ -27,6 +28,7 @@ func podTemplate(json string) func(*v1beta1.NatsClusterSpec) {
 // An invalid podTemplate, an object that the API server rejects and a missing image are each reported and can be
 // reverted safely.
 func TestInvalidSpecsAreReported(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(plain("relay", 3))

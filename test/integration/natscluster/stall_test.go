@@ -167,6 +167,7 @@ func (l *lab) journalled() string {
 // The last server's template write is delayed while another controller takes over and the user reverts the change. That
 // server needs no update any more, but the late write must still be rejected.
 func TestLateWrite(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -200,6 +201,7 @@ func TestLateWrite(t *testing.T) {
 // A controller stalls before its re-read while another one applies a newer spec and reaches its second server. The
 // first finds a healthy cluster but must abandon its step, because the NatsCluster changed.
 func TestStallsBeforeItRereads(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()

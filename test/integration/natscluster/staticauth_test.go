@@ -159,6 +159,7 @@ accounts:
 `
 
 func TestStaticAccounts(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, cluster, logins := start(t), withJetStream("demo", 1), loginSecret()
 	robot, _ := nkeys.CreateUser()
