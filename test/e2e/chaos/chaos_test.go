@@ -96,6 +96,8 @@ type run struct {
 	replaced map[types.UID]string
 	damages  int
 
+	// steps have not begun, and active have not ended.
+	steps  []Step
 	active []*disturbance
 	// calmSince is when the last disturbance ended.
 	calmSince time.Time
@@ -195,17 +197,19 @@ func (r *run) sampleWrites(ctx context.Context) {
 
 // disturb carries out the steps, and returns when the last has ended.
 func (r *run) disturb(steps []Step) {
+	r.steps = steps
 	r.Must(wait.PollUntilContextCancel(r.Context(), 2*time.Second, true, func(context.Context) (bool, error) {
 		r.end(func(d *disturbance) bool { return time.Since(d.since) >= d.For })
 		r.tend()
-		for ; len(steps) > 0 && steps[0].At <= r.history.Elapsed(); steps = steps[1:] {
-			if slices.Contains(Changes, steps[0].Kind) {
-				r.change(steps[0])
+		for len(r.steps) > 0 && r.steps[0].At <= r.history.Elapsed() {
+			step := r.steps[0]
+			if r.steps = r.steps[1:]; slices.Contains(Changes, step.Kind) {
+				r.change(step)
 			} else {
-				r.inject(steps[0])
+				r.inject(step)
 			}
 		}
-		return len(steps) == 0 && len(r.active) == 0, nil
+		return len(r.steps) == 0 && len(r.active) == 0, nil
 	}))
 	r.history.Printf("all faults have ended")
 }

@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -56,11 +57,12 @@ func (r *run) end(matches func(*disturbance) bool) {
 	}
 }
 
-// target returns the Pod of the member that the step selects, or nil if none exists.
+// target returns the Pod of the member that the step selects. If none exists, it postpones the step and
+// returns nil.
 func (r *run) target(step Step) *corev1.Pod {
 	pods, err := r.servers(r.Context())
 	if r.Must(err); len(pods) == 0 {
-		r.history.Printf("skipped %s: no server exists", step.Kind)
+		r.postpone(step)
 		return nil
 	}
 	return &pods[step.Choice%len(pods)]
@@ -128,36 +130,56 @@ func (r *run) crashOperators() {
 	r.history.Begin(Fault, string(OperatorCrash), fmt.Sprint(killed, " processes"))()
 }
 
-// damage changes a file while its node is off, so that the server has no copy of it in memory.
+// damage changes a file while its node is off, so that the server has no copy of it in memory. It postpones the step if
+// the member has no such file, as during its replacement.
 func (r *run) damage(step Step) {
+	node, files := r.fragileFiles(step)
+	if len(files) > 0 {
+		r.cutPower(step, node, node)
+		_, files = r.fragileFiles(step)
+	}
+	if len(files) == 0 {
+		r.postpone(step)
+		return
+	}
+	file := files[step.Choice/len(r.fragile)%len(files)]
+	info, err := os.Stat(file)
+	r.Must(err)
+	offset := info.Size() / 2
+	if filepath.Ext(file) == ".mdb" {
+		offset = 16 // LMDB has no checksums, and notices only damage to its structure, such as this magic number
+	}
+	offset += int64(r.damages % 4) // inverting a byte again would repair it
+	r.damages++
+	r.Must(cluster.DamageFile(file, offset, 1))
+	r.history.Printf("inverted byte %d of %s", offset, file)
+}
+
+// fragileFiles returns the files of the kind that the step selects, and their Kubernetes node.
+func (r *run) fragileFiles(step Step) (node string, files []string) {
 	name, pattern, _ := strings.Cut(r.fragile[step.Choice%len(r.fragile)], "/")
 	var pvc corev1.PersistentVolumeClaim
 	r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), client.ObjectKey{Namespace: r.Namespace, Name: name}, &pvc)))
 	if pvc.Spec.VolumeName == "" {
-		r.history.Printf("skipped %s: %s has no volume", step.Kind, name)
-		return
+		return "", nil
 	}
-	node, dir := pvc.Annotations["volume.kubernetes.io/selected-node"], r.VolumeDir(name)
-	r.cutPower(step, name+" on "+node, node)
-	files, err := filepath.Glob(filepath.Join(dir, pattern))
+	files, err := filepath.Glob(filepath.Join(r.VolumeDir(name), pattern))
 	r.Must(err)
-	for i := range files {
-		file := files[(step.Choice/len(r.fragile)+i)%len(files)]
+	return pvc.Annotations["volume.kubernetes.io/selected-node"], slices.DeleteFunc(files, func(file string) bool {
 		info, err := os.Stat(file)
-		if r.Must(err); info.Size() < 8 {
-			continue
-		}
-		offset := info.Size() / 2
-		if filepath.Ext(file) == ".mdb" {
-			offset = 16 // LMDB has no checksums, and notices only damage to its structure, such as this magic number
-		}
-		offset += int64(r.damages % 4) // inverting a byte again would repair it
-		r.damages++
-		r.Must(cluster.DamageFile(file, offset, 1))
-		r.history.Printf("inverted byte %d of %s", offset, strings.TrimPrefix(file, dir))
+		return err != nil || info.Size() < 8
+	})
+}
+
+// postpone repeats a step a little later with its next choice, unless the run is over by then.
+func (r *run) postpone(step Step) {
+	step.At, step.Choice = r.history.Elapsed()+20*time.Second, step.Choice+1
+	if step.At > *length {
+		r.history.Printf("skipped %s: it has no target", step.Kind)
 		return
 	}
-	r.history.Printf("no file matches %s", pattern)
+	r.steps = append(r.steps, step)
+	slices.SortStableFunc(r.steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 }
 
 // noticedAfter is when an operator must know of an outage, even if it was about to act when that began.
