@@ -103,8 +103,8 @@ func (in Input) driftedDuringStep(n Node) bool {
 }
 
 // candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
-// (the others would wait for it), is about to drain or was downgraded, and then the first by name. Suspended nodes and
-// nodes that fail with a proven revision come last.
+// or full (the others would wait for it), is about to drain or was downgraded, and then the first by name. Suspended
+// nodes and nodes that fail with a proven revision come last.
 func (in Input) candidate() (Node, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(in.Nodes), func(n Node) bool { return !n.behind() })
 	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool {
@@ -114,8 +114,9 @@ func (in Input) candidate() (Node, bool) {
 	}
 	older := func(node Node) bool { return in.downgrade(node).Blocks() }
 	draining := func(node Node) bool { return node.Disconnect }
+	full := func(node Node) bool { return node.Full }
 	for _, first := range []func(Node) bool{
-		Node.fresh, Node.down, Node.unready, draining, older, func(Node) bool { return true },
+		Node.fresh, Node.down, Node.unready, full, draining, older, func(Node) bool { return true },
 	} {
 		if at := slices.IndexFunc(waiting, first); at >= 0 {
 			return waiting[at], true

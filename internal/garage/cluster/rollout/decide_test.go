@@ -127,6 +127,20 @@ func TestDecide(t *testing.T) {
 		"first outdated node by name":  {func(in *Input) { in.outdate("b", "c") }, "Replace b", "pod-b"},
 		"workload drift":               {func(in *Input) { in.node("b").Workload.Rendered = false }, "Correct b", ""},
 		"workload drift on first node": {func(in *Input) { in.node("a").Workload.Rendered = false }, "Correct a", ""},
+		"full peer":                    {func(in *Input) { in.outdate("a"); in.node("b").Full = true }, "PeersWritable", ""},
+		"full node first":              {func(in *Input) { in.outdate("a", "b"); in.node("b").Full = true }, "Replace b", "pod-b"},
+		"all are full": {
+			func(in *Input) { in.outdate("a", "b"); in.node("a").Full, in.node("b").Full = true, true }, "Replace a", "pod-a",
+		},
+		"full peer of a gateway": {
+			func(in *Input) { in.outdate("a"); in.node("b").Full, in.node("a").Gateway = true, true }, "Replace a", "pod-a",
+		},
+		"full peer and an unready node": {
+			func(in *Input) { in.outdate("a"); in.node("a").Pod.Ready, in.node("b").Full = false, true }, "Replace a", "pod-a",
+		},
+		"peer fills up during a step": {
+			func(in *Input) { in.outdate("a", "b"); in.begun("a"); in.node("b").Full = true }, "Replace a", "pod-a",
+		},
 		"drift corrected before rollout": {
 			func(in *Input) { in.outdate("a"); in.node("b").Workload.Rendered = false }, "Correct b", "",
 		},

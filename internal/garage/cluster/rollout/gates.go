@@ -20,6 +20,8 @@ var (
 	GateLimits = wait.Gate{Name: "LimitsFit"}
 	// GatePods waits for the Pods of all nodes to be ready.
 	GatePods = wait.Gate{Name: "PodsReady", Patience: wait.Startup}
+	// GateWritable waits for room on a full volume of another node, without which a restart makes S3 writes fail.
+	GateWritable = wait.Gate{Name: "PeersWritable"}
 	// GateRestarted waits for a node's new Pod to start, confirm its node ID and rejoin the cluster.
 	GateRestarted = wait.Gate{Name: "NodeRestarted", Patience: wait.Startup}
 	// GateDowngrade waits for an image that is not older than the minor version of Garage that a node has run.
@@ -97,7 +99,9 @@ func (v view) checks() []func(view) wait.Wait {
 	case v.node.down(), v.noLayoutConfirmed() && !v.node.Predecessor:
 		return []func(view) wait.Wait{suspended, pvcsRetained}
 	}
-	return []func(view) wait.Wait{suspended, otherOperation, pvcsRetained, limitsFit, identified, podsReady, healthyTwice}
+	return []func(view) wait.Wait{
+		suspended, otherOperation, pvcsRetained, limitsFit, identified, podsReady, peersWritable, healthyTwice,
+	}
 }
 
 // noLayoutConfirmed reports whether every node with an ID confirms that no layout exists. No data is stored yet, and
@@ -152,6 +156,23 @@ func podsReady(v view) wait.Wait {
 		}
 	}
 	return v.Inspect(found.At(GatePods))
+}
+
+// peersWritable blocks the restart of a storage node that accepts writes while another one does not, which Garage
+// reports as healthy. A full node may restart, because the change may be what gives it room. A step or a drain that has
+// begun continues, because it would otherwise block the changes that make room.
+func peersWritable(v view) wait.Wait {
+	if v.node.Full || v.node.Gateway || v.node.Disconnect || v.without != "" || v.Journal != nil {
+		return wait.Wait{}
+	}
+	var found layout.Findings
+	for _, node := range v.Nodes {
+		if node.Full {
+			found.Add(node.Name, node.Name+" has a full volume, so S3 writes can fail while "+v.node.Name+" restarts")
+		}
+	}
+	return found.At(GateWritable).With(wait.EditSpec("Expand that volume, add a disk, or add nodes"),
+		wait.EditSpec("To drain or replace that node instead, first revert the change that needs a restart"))
 }
 
 // healthyTwice blocks until two observations a few seconds apart have found the cluster healthy. If the node itself is

@@ -83,6 +83,10 @@ type Node struct {
 	AddsDisk bool
 	// Ephemeral reports whether the Pod has data on an EmptyDir, so that only the user may delete it.
 	Ephemeral bool
+	// Gateway reports whether the node stores no objects.
+	Gateway bool
+	// Full reports whether the node has a storage role, and a volume with no room for writes.
+	Full bool
 	// LimitProblem explains why a limit in the desired configuration does not fit the node. It is empty if all fit.
 	LimitProblem wait.Wait
 	// PVCProblem explains why the node's PVCs would not outlive its Pod. It is empty if they would.

@@ -141,6 +141,8 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 	_, auto := render.Ordinal(node.GarageNode)
 	built.Recreatable = auto && snap.Cluster.Status.LayoutVersion != nil && observe.NeverInLayout(node.GarageNode.Status)
 	built.AddsDisk = node.AddsDisk()
+	built.Gateway = node.Gateway()
+	built.Full = !built.Gateway && adminapi.HasRole(process.Layout.Roles, built.ID) && process.FullDisk() != ""
 	built.PVCs, built.PVCProblem = checkVolumes(node, desired)
 	if unavailable := workload.CheckAddedDisks(ctx, env.Live, node, desired); unavailable.Blocks() {
 		built.PVCProblem = unavailable
