@@ -209,7 +209,13 @@ func TestScaleDownContinuesAfterRecreation(t *testing.T) {
 			l.cluster.ObjectMeta = metav1.ObjectMeta{Namespace: l.Namespace, Name: clusterName}
 			l.cluster.Spec.Storage.Replicas = new(int32(3))
 			l.Expect(l.Client.Create(t.Context(), l.cluster)).To(gomega.Succeed())
-			l.Eventually(l.pvcs, drainTimeout).Should(gomega.HaveLen(len(pvcs) - 2))
+			l.Eventually(func() int {
+				if conditions := l.getCluster(l).Status.Conditions; meta.IsStatusConditionTrue(conditions,
+					v1beta2.ConditionStorageScaleDownBlocked) {
+					t.Fatalf("the scale-down is reported as blocked: %v", conditions)
+				}
+				return len(l.pvcs())
+			}, drainTimeout).Should(gomega.Equal(len(pvcs) - 2))
 			l.waitReady(l.cluster)
 			l.Expect(l.nodes()).To(gomega.HaveLen(3))
 			l.expectReadable(0, 1, 2)

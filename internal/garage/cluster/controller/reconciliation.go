@@ -232,10 +232,14 @@ func (r *reconciliation) restoreHistory(
 	holders, ok := r.checkDiskSettings(ctx, want, func(holders []disksettings.Holder) outcome.Outcome {
 		return disksettings.RestoreCluster(ctx, r.env, r.snap.Cluster, holders)
 	})
-	return holders, ok && r.out.proceed(disksettings.RestoreNodes(ctx, r.env, r.snap, holders)) &&
+	ok = ok && r.out.proceed(disksettings.RestoreNodes(ctx, r.env, r.snap, holders)) &&
 		r.out.proceed(workload.AddMembers(ctx, r.env, r.snap, want, disksettings.MissingMembers(r.snap, holders))) &&
-		r.out.proceed(workload.AddSurplus(ctx, r.env, r.snap, retained, holders)) &&
+		r.out.proceed(workload.AddSurplus(ctx, r.env, r.snap, want, retained, holders)) &&
 		r.out.proceed(cycle.Resume(ctx, r.env, r.snap, retained.PVCs))
+	if isStarting := len(r.snap.Nodes) == 0 && len(want.Nodes) > 0; (isStarting || !ok) && !r.out.failed() {
+		r.out.report.Stranded = nil // the next reconciles may still find a use for them
+	}
+	return holders, ok
 }
 
 // checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data. inherit runs

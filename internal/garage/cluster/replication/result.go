@@ -151,6 +151,8 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 	gate := gateAccepted
 	if m.names(func(n *member) bool { return n.UnknownBlock != "" || n.Database == v1beta1.DatabaseIncomplete }) == nil {
 		gate = gateSampled
+		restore = wait.Do("Let the Pod that lists the block files run. The check is repeated every five minutes",
+			"kubectl", "get", "events", "-n", cluster.Namespace, "--field-selector=type=Warning")
 	}
 	return gate.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+
 		"back, and too few intact peers remain to refill it", evidence)).On(names...).With(

@@ -134,9 +134,16 @@ func AddMembers(
 // AddSurplus creates the GarageNodes that spec.storage.replicas no longer includes, but that an earlier GarageCluster
 // had not finished draining. The scale-down then continues. It ends the reconcile if it creates one.
 func AddSurplus(
-	ctx context.Context, env step.Env, snap observe.Snapshot, retained Retained, holders []disksettings.Holder,
+	ctx context.Context, env step.Env, snap observe.Snapshot, want Objects, retained Retained,
+	holders []disksettings.Holder,
 ) (result outcome.Outcome) {
-	for _, node := range undrainedSurplus(snap, retained, holders) {
+	nodes := undrainedSurplus(snap, retained, holders)
+	if len(nodes) == 0 {
+		return result
+	}
+	// Without the nodes that stay, the status would report a scale-down below the replication factor.
+	staying := lists.Filter(want.Nodes, func(node *v1beta1.GarageNode) bool { return want.Adoptable[node.Name] })
+	for _, node := range slices.Concat(staying, nodes) {
 		if err := applyNode(ctx, env, snap, node, Plan{Add: []string{node.Name}}); err != nil {
 			return step.Fail(snap.Cluster, err)
 		}
