@@ -49,9 +49,9 @@ func TestBlockedRepairNamesTheServerThatNeedsARestart(t *testing.T) {
 	}
 	servers(damaged, full)(&report)
 	report.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{Damaged: []string{"demo-0"}}}
-	report.Repair = &repair.Result{Waits: []wait.Wait{observe.GateSettled.Closed("demo-1 cannot write")}}
-	got := fmt.Sprint(repairWaits(report)[0].Remedies)
-	if !strings.Contains(got, "delete pod demo-1-0") || strings.Contains(got, "demo-0-0") {
+	report.Repair = &repair.Result{Waits: []wait.Wait{observe.GateSettled.Closed("full").With(wait.Do("Cancel"))}}
+	got := repairWaits(report)[0].Remedies
+	if len(got) != 2 || !strings.Contains(fmt.Sprint(got[0]), "delete pod demo-1-0") {
 		t.Error(got)
 	}
 }

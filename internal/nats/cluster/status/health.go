@@ -177,7 +177,7 @@ func repairWaits(r Report) []wait.Wait {
 	}
 	return lists.Map(r.Repair.Waits, func(w wait.Wait) wait.Wait {
 		if isSymptom(w.Gate.Name) {
-			w.Remedies = slices.Concat(w.Remedies, remedies)
+			w.Remedies = slices.Concat(remedies, w.Remedies)
 		}
 		return w
 	})
