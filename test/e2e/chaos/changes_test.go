@@ -68,7 +68,7 @@ func (r *run) replaceMember(step Step) {
 }
 
 // isPermanent matches the members that no scale-down removes, and thereby ends their replacement.
-var isPermanent = regexp.MustCompile(`^[a-z-]+-[012]($|-)`)
+var isPermanent = regexp.MustCompile(`-[012]$`)
 
 func (r *run) pvcsOf(pod *corev1.Pod) (uids []types.UID) {
 	for _, volume := range pod.Spec.Volumes {

@@ -46,24 +46,28 @@ func (c *credentials) check(ctx context.Context) (problems error) {
 	}
 	c.issued[c.current] = &credential{secret: secret.Data, seenAt: time.Now()}
 	for id, old := range c.issued {
-		if id == c.current {
-			continue
-		}
-		accepted, refused, err := c.try(ctx, old)
-		switch {
-		case len(accepted) > 0 && old.revoked:
-			c.run.Errorf("after %s, %v accepted the revoked credential %s again", c.run.history.Elapsed(), accepted, id)
-			old.revoked = false
-		case len(accepted) > 0 && c.isOverdue(old):
-			c.run.Errorf("after %s, %v still accept the replaced credential %s", c.run.history.Elapsed(), accepted, id)
-			old.seenAt = time.Now()
-		case len(accepted) > 0 || len(refused) < 3 || err != nil:
-			problems = errors.Join(problems, err, fmt.Errorf("%v accept %s, and %v refuse it", accepted, id, refused))
-		default:
-			old.revoked = true
+		if id != c.current {
+			problems = errors.Join(problems, c.checkReplaced(ctx, id, old))
 		}
 	}
 	return problems
+}
+
+func (c *credentials) checkReplaced(ctx context.Context, id string, old *credential) error {
+	accepted, refused, err := c.try(ctx, old)
+	switch {
+	case len(accepted) > 0 && old.revoked:
+		c.run.Errorf("after %s, %v accepted the revoked credential %s again", c.run.history.Elapsed(), accepted, id)
+		old.revoked = false
+	case len(accepted) > 0 && c.isOverdue(old):
+		c.run.Errorf("after %s, %v still accept the replaced credential %s", c.run.history.Elapsed(), accepted, id)
+		old.seenAt = time.Now()
+	case len(accepted) > 0 || len(refused) < 3 || err != nil:
+		return errors.Join(err, fmt.Errorf("%v accept %s, and %v refuse it", accepted, id, refused))
+	default:
+		old.revoked = true
+	}
+	return nil
 }
 
 // revocationLimit is how long a server may accept a replaced credential while no fault is active.

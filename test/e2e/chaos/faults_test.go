@@ -185,16 +185,19 @@ func (r *run) postpone(step Step) {
 // noticedAfter is when an operator must know of an outage, even if it was about to act when that began.
 const noticedAfter = 15 * time.Second
 
+// cutsOffOneOf reports whether the fault has made one of the Pods unreachable for long enough to be noticed.
+func (d *disturbance) cutsOffOneOf(pods []corev1.Pod) bool {
+	hasServer := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return slices.Contains(d.nodes, p.Spec.NodeName) })
+	return d.Kind != FullDisk && d.Kind != Freeze && hasServer && time.Since(d.since) > noticedAfter
+}
+
 // checkRestarts fails the run if a rollout has just stopped a ready member although another one is cut off.
 func (r *run) checkRestarts(resources []resource) {
 	pods, err := r.servers(r.Context())
 	r.Must(err)
 	before := r.lastPods
 	r.lastPods = pods
-	i := slices.IndexFunc(r.active, func(d *disturbance) bool {
-		hasServer := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return slices.Contains(d.nodes, p.Spec.NodeName) })
-		return d.Kind != FullDisk && d.Kind != Freeze && hasServer && time.Since(d.since) > noticedAfter
-	})
+	i := slices.IndexFunc(r.active, func(d *disturbance) bool { return d.cutsOffOneOf(pods) })
 	if i < 0 || !r.isIntact(resources) || !r.isRollingOut() {
 		return
 	}

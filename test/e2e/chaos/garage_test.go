@@ -24,12 +24,14 @@ import (
 
 func garageSystem() system {
 	return system{
-		operator: framework.Garage(), memberLabel: v1beta2.LabelNode, container: "garage",
-		servingLabel: v1beta2.LabelS3Member,
-		kinds:        []client.ObjectList{&v1beta2.GarageClusterList{}, &v1beta1.GarageBucketList{}, &v1beta1.GarageKeyList{}},
-		pruned:       []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
-		conditions:   []string{v1beta2.ConditionFullyReplicated},
-		fragile:      []string{"data-garage-storage-1-0/??/??/*", "metadata-garage-storage-1-0/db.lmdb/data.mdb"},
+		operator: framework.Garage(), container: "garage",
+		memberLabel: v1beta2.LabelNode, servingLabel: v1beta2.LabelS3Member,
+		kinds: []client.ObjectList{
+			&v1beta2.GarageClusterList{}, &v1beta1.GarageBucketList{}, &v1beta1.GarageKeyList{},
+		},
+		pruned:     []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
+		conditions: []string{v1beta2.ConditionFullyReplicated},
+		fragile:    []string{"data-garage-storage-1-0/??/??/*", "metadata-garage-storage-1-0/db.lmdb/data.mdb"},
 		startLoad: func(r *run) *ledger.Client {
 			f := garageenv.Wrap(r.Test)
 			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5")

@@ -53,7 +53,8 @@ type Step struct {
 const opening = time.Minute
 
 // Plan returns the steps of a run in order. The same seed gives the same steps, although the servers' timing varies.
-// Every kind occurs within 15 minutes. Each run opens with a rollout during a partition, which must stop no other member.
+// Every kind occurs within 15 minutes. Each run opens with a rollout during a partition, which must stop no
+// other member.
 func Plan(seed uint64, length time.Duration) []Step {
 	steps := []Step{{Kind: Partition, For: opening, Choice: int(seed % 3)}, {Kind: Rollout, At: opening / 3}}
 	steps = slices.Concat(steps, deal(rand.NewPCG(seed, 1), Changes, length), deal(rand.NewPCG(seed, 2), Faults, length))

@@ -56,7 +56,7 @@ func runNATS(ctx context.Context, args []string) error {
 	o.flags.StringVar(&config.Access, "access", "", "directory with optional user.creds, ca.crt, tls.crt and tls.key")
 	o.flags.IntVar(&config.Streams, "streams", 5, "number of streams")
 	o.flags.IntVar(&config.Replicas, "replicas", 3, "replicas of each stream and of the bucket; 1 for a standalone server")
-	o.flags.DurationVar(&config.Duplicates, "duplicates", 0, "duplicate window, which must outlast any outage (default 5m)")
+	o.flags.DurationVar(&config.Duplicates, "duplicates", 0, "duplicate window; must outlast outages (default 5m)")
 	o.flags.IntVar(&config.Counters, "counters", 2, "number of key-value counters, each with two writers; 0 disables them")
 	return o.run(ctx, args, func(log *slog.Logger) (*run.Runner, error) { return natsload.New(config, log) })
 }
