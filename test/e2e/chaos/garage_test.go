@@ -34,7 +34,7 @@ func garageSystem() system {
 		fragile:    []string{"data-garage-storage-1-0/??/??/*", "metadata-garage-storage-1-0/db.lmdb/data.mdb"},
 		startLoad: func(r *run) *ledger.Client {
 			f := garageenv.Wrap(r.Test)
-			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5")
+			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5", "--bound=20m")
 		},
 		verifyLoad: func(r *run) ledger.Report {
 			f := garageenv.Wrap(r.Test)
