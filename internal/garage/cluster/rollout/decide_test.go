@@ -128,7 +128,9 @@ func TestDecide(t *testing.T) {
 		"workload drift":               {func(in *Input) { in.node("b").Workload.Rendered = false }, "Correct b", ""},
 		"workload drift on first node": {func(in *Input) { in.node("a").Workload.Rendered = false }, "Correct a", ""},
 		"full peer":                    {func(in *Input) { in.outdate("a"); in.node("b").Full = true }, "PeersWritable", ""},
-		"full node first":              {func(in *Input) { in.outdate("a", "b"); in.node("b").Full = true }, "Replace b", "pod-b"},
+		"full node first": {
+			func(in *Input) { in.outdate("a", "b"); in.node("b").Full = true }, "Replace b", "pod-b",
+		},
 		"all are full": {
 			func(in *Input) { in.outdate("a", "b"); in.node("a").Full, in.node("b").Full = true, true }, "Replace a", "pod-a",
 		},
