@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -64,5 +65,32 @@ func TestRestartOfTheOnlyIntactReplicaIsMarkedAsDiscarding(t *testing.T) {
 	}}
 	if remedy := deletePod(report, "demo-1", ""); len(remedy.Loss) == 0 {
 		t.Errorf("%+v discards nothing", remedy)
+	}
+}
+
+func TestStalledCatchUpHasCommands(t *testing.T) {
+	for name, test := range map[string]struct {
+		uptime  time.Duration
+		settled bool
+		want    bool
+	}{
+		"stalled":                  {time.Hour, true, true},
+		"just started":             {time.Minute, true, false},
+		"leader sees that it lags": {time.Hour, false, false},
+	} {
+		report, unready := healthy(), server("demo-0", false)
+		running(&unready)
+		unready.PVC = &corev1.PersistentVolumeClaim{}
+		servers(unready)(&report)
+		report.Settled.Settled = test.settled
+		report.Settled.Servers["demo-0"] = settled.ServerFacts{
+			Uptime: test.uptime, Health: settled.Health{Problem: "stream 'A > S' is not current: stream catching up"},
+		}
+		got := fmt.Sprint(diagnose(report, observe.GateReady.Closed("Pod demo-0-0 is not Ready"), now))
+		for _, part := range []string{"stream catching up", "delete pod demo-0-0", "replace-server=demo-0"} {
+			if strings.Contains(got, part) != test.want {
+				t.Errorf("%s: %q in %s", name, part, got)
+			}
+		}
 	}
 }

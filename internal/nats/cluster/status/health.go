@@ -2,6 +2,7 @@ package status
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -82,7 +83,7 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 		return gateShutdown.Closed(msgfmt.Reasons(causes)).On(names...)
 	case r.Settled.CopiesStreams() && all(func(s observe.Server) bool { return isCatchingUp(r, s) }):
 		w = gateCopied.Closed("stream replicas on " + msgfmt.Names(names) + " are catching up").With(w.Remedies...)
-	case w.Gate == observe.GateSettled && len(causes) > 0:
+	case len(causes) > 0 && (w.Gate == observe.GateSettled || all(r.hasStalled)):
 		w.Cause = msgfmt.Reasons(causes)
 	}
 	return w.On(names...).With(repairs(r, names)...)
@@ -115,6 +116,14 @@ func isCatchingUp(r Report, server observe.Server) bool {
 	restarts := pods.Container(server.Pod, observe.Container).RestartCount
 	crashed := process.Uptime < time.Duration(min(restarts, 72))*wait.Startup
 	return r.Settled.Concerns(server.Name) && !crashed
+}
+
+// hasStalled reports whether a server has not passed its own check of a stream or consumer since it started, although
+// the leaders count it as current. A catch-up from a leader that has lost messages can stay in that state.
+func (r Report) hasStalled(server observe.Server) bool {
+	process := r.Settled.Servers[server.Name]
+	return r.Settled.Settled && server.WithoutSidecars().NotServing() != "" && process.Uptime > wait.Brief &&
+		!server.Stopped() && server.Pod.DeletionTimestamp == nil && strings.Contains(process.Health.Problem, "is not current")
 }
 
 // repairs returns the remedies for the first of the servers that cannot start, or else for the first one.
@@ -155,6 +164,13 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 	case health.NeedsRestart():
 		return []wait.Remedy{deletePod(r, server.Name, "Restore the account and its limits. If the controller does not "+
 			"restart the server then, delete the Pod and keep its PVC")}
+	case r.hasStalled(server):
+		remedies := []wait.Remedy{deletePod(r, server.Name, "Its catch-up has stalled. Delete the Pod to begin it again")}
+		if r.Rendered != nil && removal.CannotReplace(r.Cluster, *r.Rendered) == "" {
+			remedies = append(remedies, wait.Do("If it stalls again, copy its streams to a new volume",
+				wait.Kubectl("annotate", r.Cluster, "--overwrite", v1beta1.AnnotationReplaceServer+"="+server.Name)...))
+		}
+		return remedies
 	}
 	return nil
 }
