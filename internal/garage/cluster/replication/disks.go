@@ -29,6 +29,9 @@ type sample struct {
 	pending, taken bool
 	// hashes are those for which no reference has been found yet.
 	hashes []string
+	// unreferenced is true once the peers have been asked for UnknownBlock too. Until then, a layout change may just
+	// have moved its reference.
+	unreferenced bool
 	// failure is why the sample could not be taken or looked up, or nil.
 	failure  error
 	failedAt time.Time
@@ -36,7 +39,7 @@ type sample struct {
 
 func (n *member) isBeingChecked() bool {
 	unchecked := n.Database == v1beta1.DatabaseUnconfirmed || n.sample.pending
-	return unchecked && !n.failedCheck()
+	return unchecked && !n.sample.unreferenced && (!n.inDoubt() || n.sample.failure == nil)
 }
 
 func (n *member) failedCheck() bool {
@@ -110,10 +113,10 @@ func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
 			return
 		}
 		if !found {
-			n.UnknownBlock = hash
+			n.UnknownBlock, n.sample.unreferenced = hash, n.sample.unreferenced || !n.isCatchingUp()
 			return
 		}
-		n.UnknownBlock = ""
+		n.UnknownBlock, n.sample.unreferenced = "", false
 		n.sample.hashes = slices.DeleteFunc(n.sample.hashes, func(other string) bool { return other == hash })
 	}
 	if n.sample.pending = false; n.Database == v1beta1.DatabaseUnconfirmed {

@@ -139,17 +139,20 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 	restore := wait.Do("If objects are missing, put the newer databases back")
 	var evidence string
 	for _, n := range slices.Backward(m.members) {
-		if n.UnknownBlock != "" {
+		switch {
+		case n.sample.unreferenced:
 			evidence = fmt.Sprintf("no database refers to the file of block %.16s", n.UnknownBlock)
-		} else if n.inDoubt() && n.sample.failure != nil {
+		case n.inDoubt() && n.sample.failure != nil:
 			evidence = cmp.Or(evidence, "the block files cannot be checked: "+n.sample.failure.Error())
+		case n.UnknownBlock != "":
+			evidence = cmp.Or(evidence, fmt.Sprintf("it does not refer to the file of block %.16s", n.UnknownBlock))
 		}
 		if n.Database == v1beta1.DatabaseIncomplete {
 			restore = n.node.RepairRequest().Remedy("If objects are missing, repair each database, which can restore a snapshot")
 		}
 	}
 	gate := gateAccepted
-	if m.names(func(n *member) bool { return n.UnknownBlock != "" || n.Database == v1beta1.DatabaseIncomplete }) == nil {
+	if m.names(func(n *member) bool { return n.sample.unreferenced || n.Database == v1beta1.DatabaseIncomplete }) == nil {
 		gate = gateSampled
 		restore = wait.Do("Let the Pod that lists the block files run. The check is repeated every five minutes",
 			"kubectl", "get", "events", "-n", cluster.Namespace, "--field-selector=type=Warning")

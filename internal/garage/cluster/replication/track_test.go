@@ -181,6 +181,9 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			}
 			f.caughtUp()
 			f.trustRefilled(f.snap)
+			if c.want != "" { // the peers are asked now
+				f.checkDisks("newest")
+			}
 			node := f.snap.Nodes[0]
 			node.GarageNode.Status.Replication = f.members[0].NodeReplication
 			node.GarageNode.Status.Replication.Process = "pod/0"
@@ -367,4 +370,18 @@ func TestScrubStatusHasTheFindingsOfTheLastScrub(t *testing.T) {
 	gomega.NewWithT(t).Expect(got).To(gomega.Equal([]int64{2, 2, 2, 3, 0, 1}))
 	first := scrubStatus(v1beta1.NodeScrub{}, adminapi.Scrub{CompletedAt: time.Unix(1, 0), Corruptions: 5})
 	gomega.NewWithT(t).Expect(first.CorruptBlocks).To(gomega.BeNil())
+}
+
+func TestBlockIsReportedOnlyAfterThePeersWereAsked(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(3)
+	f.restart("bc", 100)
+	f.rollBack("a", 100)
+	f.observe()
+	f.checkDisks("newest") // while it catches up, only its own database counts
+	f.caughtUp()
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
+	f.members[0].lookUpSample(func(string) (bool, error) { return false, errors.New("timeout") })
+	g.Expect(f.obstacle(f.snap).Gate).To(gomega.Equal(gateSampled))
+	f.checkDisks("newest")
+	g.Expect(f.obstacle(f.snap).Gate).To(gomega.Equal(gateAccepted))
 }
