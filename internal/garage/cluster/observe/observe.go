@@ -80,6 +80,16 @@ func (n Node) CycleRequested() bool {
 	return strings.EqualFold(n.GarageNode.Annotations[v1beta2.AnnotationCycle], "true")
 }
 
+// CycleSource returns the node that this one was created to replace, if that still exists.
+func (n Node) CycleSource(nodes Nodes) (Node, bool) {
+	link := n.GarageNode.Labels[v1beta2.LabelCycleSibling]
+	i := slices.IndexFunc(nodes, func(other Node) bool { return link != "" && string(other.GarageNode.UID) == link })
+	if i < 0 {
+		return Node{}, false
+	}
+	return nodes[i], true
+}
+
 // Ready reports whether the Pod is ready and not terminating.
 func (n Node) Ready() bool {
 	return n.Pod != nil && n.Pod.DeletionTimestamp == nil && pods.Ready(n.Pod)

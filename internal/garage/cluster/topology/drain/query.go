@@ -53,10 +53,19 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 		in.Obstacle = in.Suspended(name, node.Suspended())
 	}
 	leaves := observe.IsSurplus(snap.Cluster, node.GarageNode) || node.CycleRequested() || snap.Cluster.IsRetiring()
-	in.Manual = !leaves && !in.Deleted
-	in.Cancel = CancelRemedy(snap.Cluster, node)
+	members := snap.WithoutLost().Nodes
+	in.Manual = !cmp.Or(leaves, isInCycle(members, name), in.Deleted)
+	in.Cancel = CancelRemedy(snap.Cluster, members, node)
 	in.Scan, in.RunningScan = latestScan(node, in.Journal)
 	return in
+}
+
+// isInCycle reports whether the node is the source or the sibling of a cycle, which deletes the one that is drained.
+func isInCycle(nodes observe.Nodes, name string) bool {
+	return slices.ContainsFunc(nodes, func(sibling observe.Node) bool {
+		source, paired := sibling.CycleSource(nodes)
+		return paired && (sibling.Name() == name || source.Name() == name)
+	})
 }
 
 // dataDirectories returns the node's data directories, or unknown if they cannot be scanned.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,6 +63,32 @@ func TestSuspensionBlocksOnlyNewDrains(t *testing.T) {
 			if want := suspended && stored.GarageNodeName == ""; in.Request == nil || !known || (busy == why) != want {
 				t.Errorf("suspended %t, journal %+v: blocked by %q, want blocked: %t", suspended, in.Journal, busy, want)
 			}
+		}
+	}
+}
+
+func TestCycleDeletesWhicheverOfItsNodesIsDrained(t *testing.T) {
+	for name, c := range map[string]struct {
+		link, otherLink string
+		manual          bool
+		cancel          string
+	}{
+		"no cycle":                     {"", "", true, "remove its annotation"},
+		"sibling of a finished cycle":  {"gone", "", true, "remove its annotation"},
+		"sibling of a cancelled cycle": {"other", "", false, "request the cycle of other again"},
+		"source without its request":   {"", "n", false, "remove its annotation"},
+	} {
+		snap, node := annotatedNodeSnapshot(t)
+		node.GarageNode.Status = v1beta1.GarageNodeStatus{NodeID: "0a", EverInLayout: new(true)}
+		other := observe.Node{GarageNode: node.GarageNode.DeepCopy()}
+		other.GarageNode.ObjectMeta = metav1.ObjectMeta{
+			Name: "other", UID: "other", Labels: map[string]string{v1beta2.LabelCycleSibling: c.otherLink},
+		}
+		node.GarageNode.UID, node.GarageNode.Labels = "n", map[string]string{v1beta2.LabelCycleSibling: c.link}
+		snap.Nodes = append(snap.Nodes, other)
+		in := WithSources(t.Context(), step.Env{}, snap, Requests(snap, nil, nil))
+		if in.Manual != c.manual || !strings.Contains(in.Cancel.Text, c.cancel) {
+			t.Errorf("%s: manual %t, %q", name, in.Manual, in.Cancel.Text)
 		}
 	}
 }

@@ -128,10 +128,11 @@ func (p *proof) failedOffload(members []*Member) wait.Wait {
 }
 
 // CancelRemedy returns how to cancel the drain of a node. Its text is empty if it is too late.
-func CancelRemedy(cluster *v1beta2.GarageCluster, node observe.Node) wait.Remedy {
+func CancelRemedy(cluster *v1beta2.GarageCluster, nodes observe.Nodes, node observe.Node) wait.Remedy {
 	const cancel = "To cancel the drain, "
 	spec := node.GarageNode.Spec
 	request := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain}
+	source, isSibling := node.CycleSource(nodes)
 	switch ordinal, auto := render.Ordinal(node.GarageNode); {
 	case node.GarageNode.DeletionTimestamp != nil:
 	case cluster.IsRetiring():
@@ -140,6 +141,8 @@ func CancelRemedy(cluster *v1beta2.GarageCluster, node observe.Node) wait.Remedy
 	case node.GarageNode.InPool() && observe.IsSurplus(cluster, node.GarageNode):
 		return wait.Do(cancel + fmt.Sprintf("select Node %s for pool %s again",
 			spec.KubernetesNodeName, spec.NodeLocalPoolName))
+	case isSibling && !source.CycleRequested(): // the operator would request the drain again
+		return wait.Do(cancel + "first request the cycle of " + source.Name() + " again")
 	case node.CycleRequested():
 		remedy := request.Withdraw(cancel + "remove the cycle and drain annotations")
 		remedy.Command = append(remedy.Command, v1beta2.AnnotationCycle+"-")
