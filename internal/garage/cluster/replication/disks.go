@@ -42,6 +42,10 @@ func (n *member) isBeingChecked() bool {
 	return unchecked && !n.sample.unreferenced && (!n.inDoubt() || n.sample.failure == nil)
 }
 
+func (n *member) lacksRows() bool {
+	return n.sample.unreferenced || n.Database == v1beta1.DatabaseIncomplete
+}
+
 func (n *member) failedCheck() bool {
 	return n.inDoubt() && (n.UnknownBlock != "" || n.sample.failure != nil)
 }
@@ -66,9 +70,7 @@ func (m *Memory) checkDisks(ctx context.Context, env step.Env, snap observe.Snap
 			if m.Samples {
 				running = n.takeSample(ctx, env, snap)
 			}
-			if n.silent == "" && (n.sample.taken || !m.Samples) {
-				n.lookUpSample(func(hash string) (bool, error) { return m.isReferenced(ctx, env, n, hash) })
-			}
+			m.compare(n, func(hash string) (bool, error) { return m.isReferenced(ctx, env, n, hash) })
 		}
 		_ = env.DeletePodsExcept(ctx, n.node.SamplePods, running) // the next reconcile tries again
 	})
@@ -100,6 +102,27 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 	return nil
 }
 
+// compare looks up the sample or, until that is taken, the block that the status has recorded.
+func (m *Memory) compare(n *member, isReferenced func(hash string) (bool, error)) {
+	switch {
+	case n.silent != "":
+	case n.sample.taken || !m.Samples:
+		n.lookUpSample(isReferenced)
+	case n.UnknownBlock != "":
+		if found, err := isReferenced(n.UnknownBlock); err == nil {
+			n.recordLookup(n.UnknownBlock, found)
+		}
+	}
+}
+
+func (n *member) recordLookup(hash string, found bool) {
+	if found {
+		n.UnknownBlock, n.sample.unreferenced = "", false
+		return
+	}
+	n.UnknownBlock, n.sample.unreferenced = hash, n.sample.unreferenced || !n.isCatchingUp()
+}
+
 // lookUpSample ends the doubt once every sampled block has a reference. A block without one stays in the status,
 // because later writes would hide it from the sample of the next process.
 func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
@@ -112,11 +135,9 @@ func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
 			}
 			return
 		}
-		if !found {
-			n.UnknownBlock, n.sample.unreferenced = hash, n.sample.unreferenced || !n.isCatchingUp()
+		if n.recordLookup(hash, found); !found {
 			return
 		}
-		n.UnknownBlock, n.sample.unreferenced = "", false
 		n.sample.hashes = slices.DeleteFunc(n.sample.hashes, func(other string) bool { return other == hash })
 	}
 	if n.sample.pending = false; n.Database == v1beta1.DatabaseUnconfirmed {

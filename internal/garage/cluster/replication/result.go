@@ -142,18 +142,19 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 		switch {
 		case n.sample.unreferenced:
 			evidence = fmt.Sprintf("no database refers to the file of block %.16s", n.UnknownBlock)
+		case n.UnknownBlock != "":
+			evidence = fmt.Sprintf("%s does not refer to its file of block %.16s", n.node.Name(), n.UnknownBlock)
 		case n.inDoubt() && n.sample.failure != nil:
 			evidence = cmp.Or(evidence, "the block files cannot be checked: "+n.sample.failure.Error())
-		case n.UnknownBlock != "":
-			evidence = cmp.Or(evidence, fmt.Sprintf("it does not refer to the file of block %.16s", n.UnknownBlock))
 		}
 		if n.Database == v1beta1.DatabaseIncomplete {
 			restore = n.node.RepairRequest().Remedy("If objects are missing, repair each database, which can restore a snapshot")
 		}
 	}
-	gate := gateAccepted
-	if m.names(func(n *member) bool { return n.sample.unreferenced || n.Database == v1beta1.DatabaseIncomplete }) == nil {
-		gate = gateSampled
+	gate := gateSampled
+	if slices.ContainsFunc(m.members, (*member).lacksRows) {
+		gate = gateAccepted
+	} else if !slices.ContainsFunc(m.members, func(n *member) bool { return n.UnknownBlock != "" }) {
 		restore = wait.Do("Let the Pod that lists the block files run. The check is repeated every five minutes",
 			"kubectl", "get", "events", "-n", cluster.Namespace, "--field-selector=type=Warning")
 	}

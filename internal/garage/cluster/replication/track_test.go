@@ -378,10 +378,24 @@ func TestBlockIsReportedOnlyAfterThePeersWereAsked(t *testing.T) {
 	f.rollBack("a", 100)
 	f.observe()
 	f.checkDisks("newest") // while it catches up, only its own database counts
+	expectRestoreAdvice := func() {
+		t.Helper()
+		g.Expect(wait.Describe(f.awaitAcceptance(f.snap.Cluster))).To(gomega.And(
+			gomega.ContainSubstring("block newest"), gomega.ContainSubstring("put the newer databases back")))
+	}
+	expectRestoreAdvice()
 	f.caughtUp()
 	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
 	f.members[0].lookUpSample(func(string) (bool, error) { return false, errors.New("timeout") })
 	g.Expect(f.obstacle(f.snap).Gate).To(gomega.Equal(gateSampled))
+	expectRestoreAdvice()
 	f.checkDisks("newest")
 	g.Expect(f.obstacle(f.snap).Gate).To(gomega.Equal(gateAccepted))
+
+	f.observe()
+	f.newLeader()
+	f.observe()
+	f.Samples = true
+	f.compare(f.members[0], func(string) (bool, error) { return false, nil }) // before its sample is taken again
+	g.Expect(f.awaitAcceptance(f.snap.Cluster).Gate).To(gomega.Equal(gateAccepted))
 }

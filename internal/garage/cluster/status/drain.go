@@ -94,7 +94,7 @@ func (r Report) cancelHint() string {
 	if !r.Drain.isProving() || !exists {
 		return ""
 	}
-	if remedy := drain.CancelRemedy(r.Cluster, r.nodes(), node); remedy.Text != "" {
+	if remedy := drain.CancelRemedy(r.Cluster, r.snapshot().WithoutLost().Nodes, node); remedy.Text != "" {
 		return remedy.String()
 	}
 	return ""
