@@ -94,3 +94,19 @@ func TestStalledCatchUpHasCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestSeveralStalledServersAreRestartedButNotReplaced(t *testing.T) {
+	report, first, second := healthy(), server("demo-0", false), server("demo-1", false)
+	for _, s := range []*observe.Server{&first, &second} {
+		running(s)
+		s.PVC = &corev1.PersistentVolumeClaim{}
+		report.Settled.Servers[s.Name] = settled.ServerFacts{
+			Uptime: time.Hour, Health: settled.Health{Problem: "stream catching up"},
+		}
+	}
+	servers(first, second)(&report)
+	got := fmt.Sprint(repairs(report, []string{"demo-0", "demo-1"}))
+	if !strings.Contains(got, "demo-0-0") || !strings.Contains(got, "demo-1-0") || strings.Contains(got, "replace-") {
+		t.Error(got)
+	}
+}

@@ -118,12 +118,12 @@ func isCatchingUp(r Report, server observe.Server) bool {
 	return r.Settled.Concerns(server.Name) && !crashed
 }
 
-// hasStalled reports whether a server has not passed its own check of a stream or consumer since it started, although
+// hasStalled reports whether a server has not passed its own check of a stream since it started, although
 // the leaders count it as current. A catch-up from a leader that has lost messages can stay in that state.
 func (r Report) hasStalled(server observe.Server) bool {
 	process := r.Settled.Servers[server.Name]
 	return r.Settled.Settled && server.WithoutSidecars().NotServing() != "" && process.Uptime > wait.Brief &&
-		!server.Stopped() && server.Pod.DeletionTimestamp == nil && strings.Contains(process.Health.Problem, "is not current")
+		!server.Stopped() && server.Pod.DeletionTimestamp == nil && strings.Contains(process.Health.Problem, "stream catching up")
 }
 
 // repairs returns the remedies for the first of the servers that cannot start, or else for the first one.
@@ -146,10 +146,28 @@ func repairs(r Report, names []string) []wait.Remedy {
 			"and recreate it").Discarding(loss.Whole("the PVCs of NATS cluster", r.Cluster.Name))}
 	case server.Stopped():
 		return []wait.Remedy{inspect, wait.Do("Fix the spec, the Secret or the node")}
+	case r.hasStalled(server):
+		return stallRemedies(r, names)
 	case restartRemedies(r, server) != nil:
 		return restartRemedies(r, server)
 	}
 	return []wait.Remedy{inspect, wait.Do("Check its log", "kubectl", "logs", server.Pod.Name, "-n", namespace), network}
+}
+
+// stallRemedies offers a replacement only if it can start, which needs all other servers ready and no repair.
+func stallRemedies(r Report, unready []string) (remedies []wait.Remedy) {
+	for _, name := range unready {
+		if server := r.snapshot().Known().Get(name); r.hasStalled(server) {
+			remedies = append(remedies, restartRemedies(r, server)...)
+		}
+	}
+	if len(unready) == 1 && r.Cluster.Status.Repair == nil && r.Rendered != nil &&
+		removal.CannotReplace(r.Cluster, *r.Rendered) == "" {
+		return append(remedies, wait.Do("If it stalls again, copy its streams to a new volume",
+			wait.Kubectl("annotate", r.Cluster, "--overwrite", v1beta1.AnnotationReplaceServer+"="+unready[0])...))
+	}
+	return append(remedies, wait.Do("If the catch-up stalls again, back the stream up, delete it and restore it").
+		Discarding(loss.Whole("the stalled streams of NATS cluster", r.Cluster.Name)))
 }
 
 // restartRemedies returns the way out of a failure that lasts until the server restarts, or nil if it has none.
@@ -165,12 +183,7 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 		return []wait.Remedy{deletePod(r, server.Name, "Restore the account and its limits. If the controller does not "+
 			"restart the server then, delete the Pod and keep its PVC")}
 	case r.hasStalled(server):
-		remedies := []wait.Remedy{deletePod(r, server.Name, "Its catch-up has stalled. Delete the Pod to begin it again")}
-		if r.Rendered != nil && removal.CannotReplace(r.Cluster, *r.Rendered) == "" {
-			remedies = append(remedies, wait.Do("If it stalls again, copy its streams to a new volume",
-				wait.Kubectl("annotate", r.Cluster, "--overwrite", v1beta1.AnnotationReplaceServer+"="+server.Name)...))
-		}
-		return remedies
+		return []wait.Remedy{deletePod(r, server.Name, "Its catch-up has stalled. Delete the Pod to begin it again")}
 	}
 	return nil
 }
