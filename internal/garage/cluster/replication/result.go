@@ -144,6 +144,9 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 			evidence = fmt.Sprintf("no database refers to the file of block %.16s", n.UnknownBlock)
 		case n.UnknownBlock != "":
 			evidence = fmt.Sprintf("%s does not refer to its file of block %.16s", n.node.Name(), n.UnknownBlock)
+			if n.sample.failure != nil {
+				evidence += ", and the check cannot finish: " + n.sample.failure.Error()
+			}
 		case n.inDoubt() && n.sample.failure != nil:
 			evidence = cmp.Or(evidence, "the block files cannot be checked: "+n.sample.failure.Error())
 		}

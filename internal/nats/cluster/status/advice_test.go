@@ -68,6 +68,11 @@ func TestRestartOfTheOnlyIntactReplicaIsMarkedAsDiscarding(t *testing.T) {
 	}
 }
 
+func catchingUp() settled.Health {
+	const failure = "JetStream stream 'A > S' is not current: stream catching up"
+	return settled.Health{Problem: failure, Groups: map[settled.Group]string{{Account: "A", Stream: "S"}: failure}}
+}
+
 func TestStalledCatchUpHasCommands(t *testing.T) {
 	for name, test := range map[string]struct {
 		uptime  time.Duration
@@ -83,9 +88,7 @@ func TestStalledCatchUpHasCommands(t *testing.T) {
 		unready.PVC = &corev1.PersistentVolumeClaim{}
 		servers(unready)(&report)
 		report.Settled.Settled = test.settled
-		report.Settled.Servers["demo-0"] = settled.ServerFacts{
-			Uptime: test.uptime, Health: settled.Health{Problem: "stream 'A > S' is not current: stream catching up"},
-		}
+		report.Settled.Servers["demo-0"] = settled.ServerFacts{Uptime: test.uptime, Health: catchingUp()}
 		got := fmt.Sprint(diagnose(report, observe.GateReady.Closed("Pod demo-0-0 is not Ready"), now))
 		for _, part := range []string{"stream catching up", "delete pod demo-0-0", "replace-server=demo-0"} {
 			if strings.Contains(got, part) != test.want {
@@ -95,18 +98,20 @@ func TestStalledCatchUpHasCommands(t *testing.T) {
 	}
 }
 
-func TestSeveralStalledServersAreRestartedButNotReplaced(t *testing.T) {
+func TestStalledServerIsReplacedOnlyIfThatCanStart(t *testing.T) {
 	report, first, second := healthy(), server("demo-0", false), server("demo-1", false)
 	for _, s := range []*observe.Server{&first, &second} {
 		running(s)
 		s.PVC = &corev1.PersistentVolumeClaim{}
-		report.Settled.Servers[s.Name] = settled.ServerFacts{
-			Uptime: time.Hour, Health: settled.Health{Problem: "stream catching up"},
-		}
+		report.Settled.Servers[s.Name] = settled.ServerFacts{Uptime: time.Hour, Health: catchingUp()}
 	}
 	servers(first, second)(&report)
 	got := fmt.Sprint(repairs(report, []string{"demo-0", "demo-1"}))
 	if !strings.Contains(got, "demo-0-0") || !strings.Contains(got, "demo-1-0") || strings.Contains(got, "replace-") {
+		t.Error(got)
+	}
+	report.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "demo-2"}}
+	if got := fmt.Sprint(repairs(report, []string{"demo-0"})); strings.Contains(got, "replace-") {
 		t.Error(got)
 	}
 }

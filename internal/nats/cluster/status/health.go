@@ -1,6 +1,7 @@
 package status
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -122,8 +123,11 @@ func isCatchingUp(r Report, server observe.Server) bool {
 // the leaders count it as current. A catch-up from a leader that has lost messages can stay in that state.
 func (r Report) hasStalled(server observe.Server) bool {
 	process := r.Settled.Servers[server.Name]
+	catchesUp := slices.ContainsFunc(slices.Collect(maps.Values(process.Health.Groups)), func(failure string) bool {
+		return strings.Contains(failure, "stream catching up")
+	})
 	return r.Settled.Settled && server.WithoutSidecars().NotServing() != "" && process.Uptime > wait.Brief &&
-		!server.Stopped() && server.Pod.DeletionTimestamp == nil && strings.Contains(process.Health.Problem, "stream catching up")
+		!server.Stopped() && server.Pod.DeletionTimestamp == nil && catchesUp
 }
 
 // repairs returns the remedies for the first of the servers that cannot start, or else for the first one.
@@ -154,20 +158,22 @@ func repairs(r Report, names []string) []wait.Remedy {
 	return []wait.Remedy{inspect, wait.Do("Check its log", "kubectl", "logs", server.Pod.Name, "-n", namespace), network}
 }
 
-// stallRemedies offers a replacement only if it can start, which needs all other servers ready and no repair.
+// stallRemedies offers a replacement only if it can start, which needs ready peers, and no repair or removal.
 func stallRemedies(r Report, unready []string) (remedies []wait.Remedy) {
 	for _, name := range unready {
 		if server := r.snapshot().Known().Get(name); r.hasStalled(server) {
 			remedies = append(remedies, restartRemedies(r, server)...)
 		}
 	}
-	if len(unready) == 1 && r.Cluster.Status.Repair == nil && r.Rendered != nil &&
+	if len(unready) == 1 && r.Cluster.Status.Repair == nil && len(r.Cluster.Status.Removals) == 0 && r.Rendered != nil &&
 		removal.CannotReplace(r.Cluster, *r.Rendered) == "" {
 		return append(remedies, wait.Do("If it stalls again, copy its streams to a new volume",
 			wait.Kubectl("annotate", r.Cluster, "--overwrite", v1beta1.AnnotationReplaceServer+"="+unready[0])...))
 	}
-	return append(remedies, wait.Do("If the catch-up stalls again, back the stream up, delete it and restore it").
-		Discarding(loss.Whole("the stalled streams of NATS cluster", r.Cluster.Name)))
+	return append(remedies,
+		wait.Do("If it stalls again, replace it once the others are ready, and no repair or other removal is running"),
+		wait.Do("If that is not possible, stop the stream's publishers, and then back it up, delete it and restore it").
+			Discarding(loss.Whole("the stalled streams of NATS cluster", r.Cluster.Name)))
 }
 
 // restartRemedies returns the way out of a failure that lasts until the server restarts, or nil if it has none.
@@ -183,7 +189,8 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 		return []wait.Remedy{deletePod(r, server.Name, "Restore the account and its limits. If the controller does not "+
 			"restart the server then, delete the Pod and keep its PVC")}
 	case r.hasStalled(server):
-		return []wait.Remedy{deletePod(r, server.Name, "Its catch-up has stalled. Delete the Pod to begin it again")}
+		return []wait.Remedy{deletePod(r, server.Name,
+			"A catch-up has stalled. To begin it again, delete one Pod at a time, and only while Settled is True")}
 	}
 	return nil
 }

@@ -60,11 +60,11 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	return in
 }
 
-// isInCycle reports whether the node is the source or the sibling of a cycle, which deletes the one that is drained.
+// isInCycle reports whether a cycle deletes the node after its drain. If both of its nodes drain, that is the sibling.
 func isInCycle(nodes observe.Nodes, name string) bool {
 	return slices.ContainsFunc(nodes, func(sibling observe.Node) bool {
 		source, paired := sibling.CycleSource(nodes)
-		return paired && (sibling.Name() == name || source.Name() == name)
+		return paired && (sibling.Name() == name || source.Name() == name && !sibling.DrainRequested())
 	})
 }
 
