@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
@@ -278,6 +279,23 @@ func (r roster) sorted(names []string) []string {
 	return names
 }
 
+// identify returns a copy in which every target has its name. A leader that has restarted while a member was down knows
+// only that member's ID.
+func (r roster) identify(members []Member) []Member {
+	members = slices.Clone(members)
+	for i, member := range members {
+		if _, named := r[member.Name]; named {
+			continue
+		}
+		for name := range r {
+			if monitorapi.IsPeer(member.Name, name) {
+				members[i].Name = name
+			}
+		}
+	}
+	return members
+}
+
 // merged combines all servers' reports of one group.
 type merged struct {
 	Report           // from the leader, or from any replica if there is none
@@ -325,9 +343,9 @@ func (r Report) claimedBy(name string) bool {
 // judgeGroups fills Groups, MetaLeader and OutsideMeta.
 func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged) {
 	for _, group := range groups {
-		if group.Group == (Group{}) {
+		if group.Members = order.identify(group.Members); group.Group == (Group{}) {
 			// A supercluster shares one meta group. Ignore members from other clusters.
-			group.Members = slices.DeleteFunc(slices.Clone(group.Members), func(m Member) bool {
+			group.Members = slices.DeleteFunc(group.Members, func(m Member) bool {
 				_, ours := order[m.Name]
 				return !ours
 			})

@@ -70,3 +70,15 @@ func TestMetaPeerIsCountedOnce(t *testing.T) {
 		t.Errorf("%d of %d other peers are online, want 1 of 2", online, others)
 	}
 }
+
+// After a power cut, the leaders know only the ID of a server that has not come back.
+func TestUnnamedMemberCanBeExempt(t *testing.T) {
+	unnamed := offline("Server name unknown at this time (peerID: " + monitorapi.PeerID("c") + ")")
+	v := Judge(Observation{JetStream: true, Servers: []Server{
+		up("a", groupReport(metaGroup, "a", good("b"), unnamed), groupReport(ordersStream, "a", good("b"), unnamed)),
+		up("b", follows(metaGroup, "a"), follows(ordersStream, "a")), silent("c"),
+	}})
+	if !v.SettledExcept(func(server string) bool { return server == "c" }) {
+		t.Error(v.Groups)
+	}
+}
