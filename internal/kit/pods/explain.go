@@ -48,6 +48,9 @@ func containerProblem(status corev1.ContainerStatus) string {
 		return ""
 	}
 	exit := describeExit(cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated))
+	if status.State.Running != nil && exit != "" { // it may be unready for another reason
+		return "restarted after " + exit
+	}
 	if status.State.Waiting == nil {
 		return exit
 	}

@@ -27,6 +27,10 @@ func TestNotReadyReasonQuotesTheCause(t *testing.T) {
 		"container main, CrashLoopBackOff: exit code 1: [FTL] permission denied": crashed(corev1.ContainerStateTerminated{
 			ExitCode: 1, Message: "starting\n[7] 2026/01/02 03:04:05.678 [FTL] permission denied\n",
 		}),
+		"container main, restarted after exit code 255": {ContainerStatuses: []corev1.ContainerStatus{{
+			Name: "main", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
+			LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 255}},
+		}}},
 		"Evicted: The node was low on memory": {Reason: "Evicted", Message: "The node was low on memory. "},
 		"not scheduled (Unschedulable): 0/3 nodes are available: 3 Insufficient cpu": {Conditions: []corev1.PodCondition{{
 			Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: "Unschedulable",

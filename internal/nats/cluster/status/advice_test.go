@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -94,6 +95,29 @@ func TestStalledCatchUpHasCommands(t *testing.T) {
 			if strings.Contains(got, part) != test.want {
 				t.Errorf("%s: %q in %s", name, part, got)
 			}
+		}
+	}
+}
+
+func TestStalledCatchUpIsNeitherSettledNorCompared(t *testing.T) {
+	for uptime, want := range map[time.Duration][]metav1.ConditionStatus{
+		time.Minute: {metav1.ConditionTrue, metav1.ConditionTrue},
+		time.Hour:   {metav1.ConditionFalse, metav1.ConditionUnknown},
+	} {
+		report, unready := healthy(), server("demo-0", false)
+		running(&unready)
+		unready.PVC = &corev1.PersistentVolumeClaim{}
+		servers(unready, server("demo-1", true), server("demo-2", true))(&report)
+		report.Settled.Servers["demo-0"] = settled.ServerFacts{Uptime: uptime, Health: catchingUp()}
+		next := Build(report, now)
+		for i, kind := range []string{v1beta1.ConditionSettled, v1beta1.ConditionReplicasAgree} {
+			if got := meta.FindStatusCondition(next.Conditions, kind); got.Status != want[i] {
+				t.Errorf("after %s: %+v", uptime, got)
+			}
+		}
+		overdue(&report)
+		if got := fmt.Sprint(Build(report, now).Waits); strings.Contains(got, "delete pod demo-0-0") != (uptime == time.Hour) {
+			t.Errorf("after %s: %s", uptime, got)
 		}
 	}
 }

@@ -130,6 +130,12 @@ func (r Report) hasStalled(server observe.Server) bool {
 		!server.Stopped() && server.Pod.DeletionTimestamp == nil && catchesUp
 }
 
+// stalled returns the names of the servers for which hasStalled is true.
+func (r Report) stalled() []string {
+	return lists.Map(lists.Filter(r.snapshot().Known().Running(), r.hasStalled),
+		func(server observe.Server) string { return server.Name })
+}
+
 // repairs returns the remedies for the first of the servers that cannot start, or else for the first one.
 func repairs(r Report, names []string) []wait.Remedy {
 	network := wait.Do("Check that the controller can reach the servers, and that they can reach each other on port 6222")
@@ -190,7 +196,7 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 			"restart the server then, delete the Pod and keep its PVC")}
 	case r.hasStalled(server):
 		return []wait.Remedy{deletePod(r, server.Name,
-			"A catch-up has stalled. To begin it again, delete one Pod at a time, and only while Settled is True")}
+			"A catch-up has stalled. To begin it again, delete one Pod, and then read status.waits again")}
 	}
 	return nil
 }
