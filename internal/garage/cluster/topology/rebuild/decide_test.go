@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -74,7 +75,7 @@ func TestSuccessfulRetryEndsAFailure(t *testing.T) {
 	}
 	workers[1].State = adminapi.WorkerBusy
 	_, waiting, failing := p.observe([]Member{{Workers: fact.Known(workers)}}, start.Add(time.Hour))
-	if len(waiting) == 0 || len(failing) > 0 {
+	if len(waiting) == 0 || failing.At(gateErrors).Blocks() {
 		t.Errorf("waiting for %q, of which %q fail", waiting, failing)
 	}
 }
@@ -130,9 +131,20 @@ func TestFailedRepairStaysAFailureWhileItIsRepeated(t *testing.T) {
 	p, member := Progress{round: 1}, Member{Workers: fact.Known(finished())}
 	for launches := range 2 {
 		p.launched(member, start)
-		if _, waiting, failing := p.observe([]Member{member}, start); len(waiting) != 1 || len(failing) != launches {
+		_, waiting, failing := p.observe([]Member{member}, start)
+		if len(waiting) != 1 || failing.At(gateErrors).Blocks() != (launches > 0) {
 			t.Errorf("after %d earlier launches: waiting for %q, failing %q", launches, waiting, failing)
 		}
+	}
+}
+
+func TestFailingRoundNamesTheErrorAndThePod(t *testing.T) {
+	var p Progress
+	member := Member{Name: "a", Workers: fact.Known(finished()), FailedBlocks: 1}
+	_, _, failing := p.observe([]Member{member}, start)
+	got := fmt.Sprint(advise(layout.Advisor{Pods: map[string]string{"a": "a-0"}}, failing.At(gateErrors)))
+	if !strings.Contains(got, "a is retrying blocks") || !strings.Contains(got, "kubectl exec a-0") {
+		t.Error(got)
 	}
 }
 

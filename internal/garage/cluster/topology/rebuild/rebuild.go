@@ -139,14 +139,16 @@ func (p *Progress) Interrupt() {
 
 // observe returns the members that need the current repair launched, what the round waits for, and which of that
 // is due to errors. If it waits for nothing, the next round begins.
-func (p *Progress) observe(members []Member, now time.Time) (launch []Member, waiting, failing []string) {
+func (p *Progress) observe(members []Member, now time.Time) (
+	launch []Member, waiting []string, failing layout.Findings,
+) {
 	for _, m := range members {
 		why, start := p.check(m, now)
 		if why != "" {
 			waiting = append(waiting, m.Name+" "+why)
 		}
-		if why != "" && p.isFailing(m) {
-			failing = append(failing, m.Name+" "+why)
+		if failure := p.failure(m); why != "" && failure != "" {
+			failing.Add(m.Name, m.Name+" "+failure)
 		}
 		if start {
 			launch = append(launch, m)
@@ -161,14 +163,23 @@ func (p *Progress) observe(members []Member, now time.Time) (launch []Member, wa
 	return launch, waiting, failing
 }
 
-// isFailing reports whether the member's part of the round has run into errors.
-func (p *Progress) isFailing(m Member) bool {
+// failure returns the error that the member's part of the round has run into, or "".
+func (p *Progress) failure(m Member) string {
 	workers, known := m.Workers.Get()
-	repeated := p.repairs[m.ID] != nil && p.repairs[m.ID].failed
-	erring := slices.ContainsFunc(slices.Concat(adminapi.SyncWorkers(workers), adminapi.ResyncWorkers(workers)),
-		func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 })
-	return !known || repeated || erring || m.FailedBlocks > m.DanglingBlocks ||
-		adminapi.AwaitsRetry(workers, m.FailedBlocks)
+	switch {
+	case !known:
+		return "did not report its workers: " + m.Workers.Why()
+	case m.FailedBlocks > m.DanglingBlocks:
+		return "is retrying blocks that it cannot fetch"
+	case adminapi.AwaitsRetry(workers, m.FailedBlocks):
+		return resync.NotRetried
+	case p.repairs[m.ID] != nil && p.repairs[m.ID].failed:
+		return "is repeating a repair that failed"
+	case slices.ContainsFunc(slices.Concat(adminapi.SyncWorkers(workers), adminapi.ResyncWorkers(workers)),
+		func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }):
+		return "has a sync or resync worker that reports errors"
+	}
+	return ""
 }
 
 func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
@@ -271,22 +282,30 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 			func(id adminapi.NodeID) Member { return c.query(ctx, id) }), now)
 		for i, err := range observe.Concurrently(launch, func(m Member) error { return c.launch(ctx, m) }) {
 			if err != nil {
-				failing = slices.Insert(failing, 0, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
+				failing.Add(launch[i].Name, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
 				continue
 			}
 			p.launched(launch[i], env.Clock.Now())
 			env.Events.Action(snap.Cluster, nil, task.EventReason, "Repair",
 				fmt.Sprintf("Started a %s repair on %s", c.repair, launch[i].Name))
 		}
-		if len(failing) > 0 {
-			return gateErrors.Closed(msgfmt.Reasons(failing)).With(
-				wait.Do("Check the logs of those nodes, and run /garage block list-errors there"))
+		if closed := failing.At(gateErrors); closed.Blocks() {
+			return advise(layout.NewAdvisor(snap), closed)
 		}
 		if len(waiting) > 0 {
 			return GateRepairs.Closed(msgfmt.Reasons(waiting))
 		}
 	}
 	return wait.Wait{}
+}
+
+// advise adds the remedies for the first failing member. None starts a block repair, for which it may be unfit.
+func advise(advisor layout.Advisor, closed wait.Wait) wait.Wait {
+	first := closed.Members[0]
+	return closed.With(
+		advisor.Garage("Expand any volume that is full, and look for the error", first, "worker", "list", "--errors"),
+		advisor.Garage("List the failed blocks, and follow the runbook of the alert GarageBlockResyncErrors", first,
+			"block", "list-errors"))
 }
 
 // resume discards the evidence unless it is about the same losses, layout and storage processes.
