@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -136,6 +137,7 @@ func (r *run) applyManifests() error {
 	var text bytes.Buffer
 	r.Must(manifests.Execute(&text, map[string]any{
 		"Spec": r.spec, "Rotations": r.rotations, "Namespace": r.Namespace, "Flush": *flush,
+		"Image": map[bool]string{true: images.ShortDelayGarage()}[*shortDelay],
 	}))
 	if tier.Seed()%2 == 1 {
 		r.Must(os.WriteFile(filepath.Join(r.dir, "manifests.yaml"), text.Bytes(), 0o644))

@@ -31,6 +31,7 @@ var (
 	systemName = flag.String("system", "", "nats or garage")
 	length     = flag.Duration("length", 15*time.Minute, "how long changes and faults are injected")
 	flush      = flag.Bool("flush", true, "whether the servers flush each write; without it, the run should fail")
+	shortDelay = flag.Bool("short-delay", false, "whether Garage is the test build, whose drains take minutes")
 
 	serverNodes = []string{"node-0", "node-1", "node-2", "node-3"}
 )

@@ -23,8 +23,12 @@ import (
 )
 
 func garageSystem() system {
+	operator := framework.Garage()
+	if *shortDelay {
+		operator = framework.GarageFastClock()
+	}
 	return system{
-		operator: framework.Garage(), container: "garage",
+		operator: operator, container: "garage",
 		memberLabel: v1beta2.LabelNode, servingLabel: v1beta2.LabelS3Member,
 		kinds: []client.ObjectList{
 			&v1beta2.GarageClusterList{}, &v1beta1.GarageBucketList{}, &v1beta1.GarageKeyList{},
