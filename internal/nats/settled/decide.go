@@ -343,9 +343,9 @@ func (r Report) claimedBy(name string) bool {
 // judgeGroups fills Groups, MetaLeader and OutsideMeta.
 func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged) {
 	for _, group := range groups {
-		if group.Members = order.identify(group.Members); group.Group == (Group{}) {
+		if group.Group == (Group{}) {
 			// A supercluster shares one meta group. Ignore members from other clusters.
-			group.Members = slices.DeleteFunc(group.Members, func(m Member) bool {
+			group.Members = slices.DeleteFunc(slices.Clone(group.Members), func(m Member) bool {
 				_, ours := order[m.Name]
 				return !ours
 			})

@@ -46,9 +46,18 @@ func (r reader) readRemoteMeta(ctx context.Context, o Observation) *Report {
 	return &Report{Raft: true, Leader: meta.Leader, Members: meta.Replicas}
 }
 
-// groups merges the answers, and completes a meta group that is led from another cluster. Without the leader's report,
-// every responding server counts as a current member.
+// groups merges the answers, and names the members that their leader knows only by ID.
 func (o Observation) groups(answers []answering) []merged {
+	groups, order := o.mergeWithRemote(answers), newRoster(o.Servers)
+	for i := range groups {
+		groups[i].Members = order.identify(groups[i].Members)
+	}
+	return groups
+}
+
+// mergeWithRemote merges the answers, and completes a meta group that is led from another cluster. Without the leader's
+// report, every responding server counts as a current member.
+func (o Observation) mergeWithRemote(answers []answering) []merged {
 	groups, leader := merge(answers), o.remoteLeader()
 	if leader == "" || o.RemoteMeta != nil && o.RemoteMeta.Leader != leader {
 		return groups

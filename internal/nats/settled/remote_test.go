@@ -82,3 +82,15 @@ func TestUnnamedMemberCanBeExempt(t *testing.T) {
 		t.Error(v.Groups)
 	}
 }
+
+func TestUnnamedMemberIsPlacedOnce(t *testing.T) {
+	unnamed := offline("Server name unknown at this time (peerID: " + monitorapi.PeerID("c") + ")")
+	p := Observation{JetStream: true, Servers: []Server{
+		up("a", groupReport(metaGroup, "a", good("b"), unnamed), groupReport(ordersStream, "a", good("b"), unnamed)),
+		up("b", follows(metaGroup, "a"), follows(ordersStream, "a")), up("c", follows(ordersStream, "")),
+	}}.Placement()
+	got := p.Groups[0]
+	if !slices.Equal(got.Servers, []string{"a", "b", "c"}) || !slices.Equal(got.Offline, []string{"c"}) {
+		t.Errorf("%+v", got)
+	}
+}
