@@ -100,24 +100,23 @@ func TestStalledCatchUpHasCommands(t *testing.T) {
 }
 
 func TestStalledCatchUpIsNeitherSettledNorCompared(t *testing.T) {
-	for uptime, want := range map[time.Duration][]metav1.ConditionStatus{
-		time.Minute: {metav1.ConditionTrue, metav1.ConditionTrue},
-		time.Hour:   {metav1.ConditionFalse, metav1.ConditionUnknown},
-	} {
-		report, unready := healthy(), server("demo-0", false)
-		running(&unready)
-		unready.PVC = &corev1.PersistentVolumeClaim{}
-		servers(unready, server("demo-1", true), server("demo-2", true))(&report)
-		report.Settled.Servers["demo-0"] = settled.ServerFacts{Uptime: uptime, Health: catchingUp()}
-		next := Build(report, now)
-		for i, kind := range []string{v1beta1.ConditionSettled, v1beta1.ConditionReplicasAgree} {
-			if got := meta.FindStatusCondition(next.Conditions, kind); got.Status != want[i] {
-				t.Errorf("after %s: %+v", uptime, got)
-			}
-		}
+	for name, test := range map[string]struct {
+		uptime time.Duration
+		ready  bool
+	}{"restarted": {time.Minute, false}, "unready": {time.Hour, false}, "ready": {time.Hour, true}} {
+		report, stalled := healthy(), server("demo-0", test.ready)
+		running(&stalled)
+		stalled.PVC = &corev1.PersistentVolumeClaim{}
+		servers(stalled, server("demo-1", true), server("demo-2", true))(&report)
+		report.Settled.Servers["demo-0"] = settled.ServerFacts{Uptime: test.uptime, Health: catchingUp()}
 		overdue(&report)
-		if got := fmt.Sprint(Build(report, now).Waits); strings.Contains(got, "delete pod demo-0-0") != (uptime == time.Hour) {
-			t.Errorf("after %s: %s", uptime, got)
+		next := Build(report, now)
+		if !meta.IsStatusConditionFalse(next.Conditions, v1beta1.ConditionSettled) || next.Servers[0].Unsettled == nil ||
+			meta.IsStatusConditionTrue(next.Conditions, v1beta1.ConditionReplicasAgree) {
+			t.Errorf("%s: %+v", name, next)
+		}
+		if got := fmt.Sprint(next.Waits); strings.Contains(got, "delete pod demo-0-0") != (test.uptime == time.Hour) {
+			t.Errorf("%s: %s", name, got)
 		}
 	}
 }
