@@ -52,7 +52,7 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	if in.Journal == nil && node.Suspended() != "" {
 		in.Obstacle = in.Suspended(name, node.Suspended())
 	}
-	leaves := observe.IsSurplus(snap.Cluster, node.GarageNode) || node.CycleRequested() || snap.Cluster.IsRetiring()
+	leaves := observe.IsSurplus(snap.Cluster, node.GarageNode) || snap.Cluster.IsRetiring()
 	members := snap.WithoutLost().Nodes
 	in.Manual = !cmp.Or(leaves, isInCycle(members, name), in.Deleted)
 	in.Cancel = CancelRemedy(snap.Cluster, members, node)

@@ -3,6 +3,7 @@ package drain
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,6 +75,7 @@ func TestCycleDeletesWhicheverOfItsNodesIsDrained(t *testing.T) {
 		cancel          string
 	}{
 		"no cycle":                     {"", "", true, "remove its annotation"},
+		"requested during the drain":   {"", "", true, "annotation"},
 		"sibling of a finished cycle":  {"gone", "", true, "remove its annotation"},
 		"sibling of a cancelled cycle": {"other", "", false, "request the cycle of other again"},
 		"source without its request":   {"", "n", false, "remove its annotation"},
@@ -84,6 +86,7 @@ func TestCycleDeletesWhicheverOfItsNodesIsDrained(t *testing.T) {
 		other.GarageNode.ObjectMeta = metav1.ObjectMeta{
 			Name: "other", UID: "other", Labels: map[string]string{v1beta2.LabelCycleSibling: c.otherLink},
 		}
+		node.GarageNode.Annotations[v1beta2.AnnotationCycle] = fmt.Sprint(strings.HasPrefix(name, "requested"))
 		node.GarageNode.UID, node.GarageNode.Labels = "n", map[string]string{v1beta2.LabelCycleSibling: c.link}
 		snap.Nodes = append(snap.Nodes, other)
 		in := WithSources(t.Context(), step.Env{}, snap, Requests(snap, nil, nil))

@@ -138,13 +138,26 @@ func TestFailedRepairStaysAFailureWhileItIsRepeated(t *testing.T) {
 	}
 }
 
-func TestFailingRoundNamesTheErrorAndThePod(t *testing.T) {
-	var p Progress
-	member := Member{Name: "a", Workers: fact.Known(finished()), FailedBlocks: 1}
-	_, _, failing := p.observe([]Member{member}, start)
-	got := fmt.Sprint(advise(layout.Advisor{Pods: map[string]string{"a": "a-0"}}, failing.At(gateErrors)))
-	if !strings.Contains(got, "a is retrying blocks") || !strings.Contains(got, "kubectl exec a-0") {
-		t.Error(got)
+func TestRunbookIsOfferedOnlyIfABlockRepairIsSafe(t *testing.T) {
+	for name, test := range map[string]struct {
+		round         int
+		unfit         string
+		fails, offers bool
+	}{
+		"fit": {1, "", true, true}, "unfit": {1, "is behind", true, false}, "tables round": {0, "", false, false},
+	} {
+		p := Progress{round: test.round}
+		members := []Member{{Name: "a", Workers: fact.Known(finished()), FailedBlocks: 1, Unfit: test.unfit}}
+		_, _, failing := p.observe(members, start)
+		if closed := failing.At(gateErrors); closed.Blocks() != test.fails {
+			t.Errorf("%s: %+v", name, closed)
+		} else if test.fails {
+			got := fmt.Sprint(p.advise(layout.Advisor{Pods: map[string]string{"a": "a-0"}}, closed, members))
+			if !strings.Contains(got, test.unfit) || !strings.Contains(got, "kubectl exec a-0") ||
+				strings.Contains(got, "runbook") != test.offers {
+				t.Errorf("%s: %s", name, got)
+			}
+		}
 	}
 }
 

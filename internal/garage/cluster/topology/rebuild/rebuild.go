@@ -147,8 +147,8 @@ func (p *Progress) observe(members []Member, now time.Time) (
 		if why != "" {
 			waiting = append(waiting, m.Name+" "+why)
 		}
-		if failure := p.failure(m); why != "" && failure != "" {
-			failing.Add(m.Name, m.Name+" "+failure)
+		if why != "" && p.isFailing(m) {
+			failing.Add(m.Name, m.Name+" has had errors and "+why)
 		}
 		if start {
 			launch = append(launch, m)
@@ -163,23 +163,17 @@ func (p *Progress) observe(members []Member, now time.Time) (
 	return launch, waiting, failing
 }
 
-// failure returns the error that the member's part of the round has run into, or "".
-func (p *Progress) failure(m Member) string {
+// isFailing reports whether the member's part of the round has run into errors. Only a blocks round lists the failed
+// blocks, and they do not hinder a table sync.
+func (p *Progress) isFailing(m Member) bool {
 	workers, known := m.Workers.Get()
-	switch {
-	case !known:
-		return "did not report its workers: " + m.Workers.Why()
-	case m.FailedBlocks > m.DanglingBlocks:
-		return "is retrying blocks that it cannot fetch"
-	case adminapi.AwaitsRetry(workers, m.FailedBlocks):
-		return resync.NotRetried
-	case p.repairs[m.ID] != nil && p.repairs[m.ID].failed:
-		return "is repeating a repair that failed"
-	case slices.ContainsFunc(slices.Concat(adminapi.SyncWorkers(workers), adminapi.ResyncWorkers(workers)),
-		func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }):
-		return "has a sync or resync worker that reports errors"
+	erring := func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
+	if !known || p.repairs[m.ID] != nil && p.repairs[m.ID].failed ||
+		slices.ContainsFunc(adminapi.SyncWorkers(workers), erring) {
+		return true
 	}
-	return ""
+	return rounds[p.round] == adminapi.RepairBlocks && (m.FailedBlocks > m.DanglingBlocks ||
+		adminapi.AwaitsRetry(workers, m.FailedBlocks) || slices.ContainsFunc(adminapi.ResyncWorkers(workers), erring))
 }
 
 func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
@@ -278,19 +272,21 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 				"the first repair is complete, and the second starts at " + p.notBefore.UTC().Format("15:04 MST"))
 		}
 		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], parts: task.Parts, progress: p}
-		launch, waiting, failing := p.observe(observe.Concurrently(task.participants(snap.Newest().Layout, p.round),
-			func(id adminapi.NodeID) Member { return c.query(ctx, id) }), now)
+		members := observe.Concurrently(task.participants(snap.Newest().Layout, p.round),
+			func(id adminapi.NodeID) Member { return c.query(ctx, id) })
+		launch, waiting, failing := p.observe(members, now)
+		var refused layout.Findings
 		for i, err := range observe.Concurrently(launch, func(m Member) error { return c.launch(ctx, m) }) {
 			if err != nil {
-				failing.Add(launch[i].Name, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
+				refused.Add(launch[i].Name, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
 				continue
 			}
 			p.launched(launch[i], env.Clock.Now())
 			env.Events.Action(snap.Cluster, nil, task.EventReason, "Repair",
 				fmt.Sprintf("Started a %s repair on %s", c.repair, launch[i].Name))
 		}
-		if closed := failing.At(gateErrors); closed.Blocks() {
-			return advise(layout.NewAdvisor(snap), closed)
+		if closed := wait.Closed(refused.At(gateErrors), failing.At(gateErrors)); len(closed) > 0 {
+			return p.advise(layout.NewAdvisor(snap), closed[0], members)
 		}
 		if len(waiting) > 0 {
 			return GateRepairs.Closed(msgfmt.Reasons(waiting))
@@ -299,13 +295,18 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 	return wait.Wait{}
 }
 
-// advise adds the remedies for the first failing member. None starts a block repair, for which it may be unfit.
-func advise(advisor layout.Advisor, closed wait.Wait) wait.Wait {
+// advise adds the remedies for the first failing member. The runbook starts a block repair, so it is offered only while
+// every member is fit for one.
+func (p *Progress) advise(advisor layout.Advisor, closed wait.Wait, members []Member) wait.Wait {
 	first := closed.Members[0]
-	return closed.With(
-		advisor.Garage("Expand any volume that is full, and look for the error", first, "worker", "list", "--errors"),
-		advisor.Garage("List the failed blocks, and follow the runbook of the alert GarageBlockResyncErrors", first,
-			"block", "list-errors"))
+	closed = closed.With(
+		advisor.Garage("Expand any volume that is full, and look for the error", first, "worker", "list", "--errors"))
+	isUnfit := func(m Member) bool { return m.Unfit != "" }
+	if rounds[p.round] != adminapi.RepairBlocks || slices.ContainsFunc(members, isUnfit) {
+		return closed
+	}
+	return closed.With(advisor.Garage(
+		"List the failed blocks, and follow the runbook of the alert GarageBlockResyncErrors", first, "block", "list-errors"))
 }
 
 // resume discards the evidence unless it is about the same losses, layout and storage processes.
