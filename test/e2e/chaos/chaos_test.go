@@ -115,6 +115,9 @@ func TestChaos(t *testing.T) {
 	if !known {
 		t.Fatal("choose SYSTEM=nats or SYSTEM=garage")
 	}
+	if *shortDelay && *systemName != "garage" {
+		t.Fatal("-short-delay needs SYSTEM=garage")
+	}
 	name := fmt.Sprintf("%s-%d", *systemName, tier.Seed())
 	shard := &framework.Shard{Name: "chaos-" + name, Nodes: len(serverNodes) + 1, VolumeDisks: true}
 	r := &run{Test: shard.Start(t, sys.operator), system: sys, waits: map[waitKey]*openWait{}}
