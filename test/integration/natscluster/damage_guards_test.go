@@ -171,6 +171,33 @@ func (l *disks) consume(count int) (payloads [][]byte) {
 	return payloads
 }
 
+// nats-server ignores the error from loading a consumer's Raft state, and runs that replica as if it were the only one.
+func TestCorruptConsumerDeliversTwiceUntilItIsRepaired(t *testing.T) {
+	l := startDisks(t, 1200)
+	countDeliveries := func() (count int) {
+		l.use(func(js jetstream.JetStream) error {
+			inbox, err := js.Conn().SubscribeSync(js.Conn().NewInbox())
+			l.ok(nil, err)
+			l.ok(nil, js.Conn().PublishRequest("$JS.API.CONSUMER.MSG.NEXT.orders.billing", inbox.Subject, []byte("1")))
+			for ; ; count++ {
+				if _, err := inbox.NextMsg(3 * time.Second); err != nil {
+					return nil //nolint:nilerr // the timeout ends the count
+				}
+			}
+		})
+		return count
+	}
+	const snapshots = "$SYS/_js_/C-R3F-*/snapshots/*"
+	l.consume(1100) // a consumer takes a snapshot after 1,024 log entries
+	l.Eventually(filepath.Glob).WithArguments(filepath.Join(l.stores["demo-1"], snapshots)).ShouldNot(gomega.BeEmpty())
+	l.corrupt("demo-1", snapshots)
+	l.Expect(l.untilReported(v1beta1.ReasonRaftStateCorrupt)).To(gomega.ContainSubstring("a second time"))
+	l.Expect(countDeliveries()).To(gomega.Equal(2))
+	l.follow("")
+	l.expectRepaired(1200)
+	l.Expect(countDeliveries()).To(gomega.Equal(1))
+}
+
 func TestConsumerReceivesTheKeptMessages(t *testing.T) { checkConsumer(t, jetstream.LimitsPolicy) }
 
 func TestWorkQueueRetainsTheKeptMessages(t *testing.T) { checkConsumer(t, jetstream.WorkQueuePolicy) }
