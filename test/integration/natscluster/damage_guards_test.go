@@ -173,7 +173,7 @@ func (l *disks) consume(count int) (payloads [][]byte) {
 
 // nats-server ignores the error from loading a consumer's Raft state, and runs that replica as if it were the only one.
 func TestCorruptConsumerDeliversTwiceUntilItIsRepaired(t *testing.T) {
-	l := startDisks(t, 1200)
+	l := startDisks(t, 50)
 	countDeliveries := func() (count int) {
 		l.use(func(js jetstream.JetStream) error {
 			inbox, err := js.Conn().SubscribeSync(js.Conn().NewInbox())
@@ -187,14 +187,13 @@ func TestCorruptConsumerDeliversTwiceUntilItIsRepaired(t *testing.T) {
 		})
 		return count
 	}
-	const snapshots = "$SYS/_js_/C-R3F-*/snapshots/*"
-	l.consume(1100) // a consumer takes a snapshot after 1,024 log entries
-	l.Eventually(filepath.Glob).WithArguments(filepath.Join(l.stores["demo-1"], snapshots)).ShouldNot(gomega.BeEmpty())
-	l.corrupt("demo-1", snapshots)
+	l.consume(10)
+	l.roll() // a consumer takes a snapshot when its server stops or has recovered
+	l.corrupt("demo-1", "$SYS/_js_/C-R3F-*/snapshots/*")
 	l.Expect(l.untilReported(v1beta1.ReasonRaftStateCorrupt)).To(gomega.ContainSubstring("a second time"))
 	l.Expect(countDeliveries()).To(gomega.Equal(2))
 	l.follow("")
-	l.expectRepaired(1200)
+	l.expectRepaired(50)
 	l.Expect(countDeliveries()).To(gomega.Equal(1))
 }
 
