@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -106,7 +107,12 @@ func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
 	var isFailing atomic.Bool
 	f := newFixture(t, 1)
 	var ids sync.Map
+	var aliases sync.Mutex // otherwise the name could become free between the lookup and the request
 	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if strings.HasSuffix(endpointOf(request), "BucketAlias") {
+			aliases.Lock()
+			defer aliases.Unlock()
+		}
 		if endpointOf(request) == "AddBucketAlias" && isFailing.Load() {
 			var alias struct{ BucketID, GlobalAlias string }
 			body, _ := io.ReadAll(request.Body)
