@@ -161,6 +161,19 @@ func TestRunbookIsOfferedOnlyIfABlockRepairIsSafe(t *testing.T) {
 	}
 }
 
+func TestFailedRequestIsNotBlamedOnTheVolume(t *testing.T) {
+	advisor := layout.Advisor{Pods: map[string]string{"a": "a-0", "b": "b-0"}}
+	all := []Member{{Name: "a"}, {Name: "b", Workers: fact.Known(finished()), FailedBlocks: 1}}
+	for count, want := range map[int]string{1: "Admin API", 2: "kubectl exec b-0"} {
+		p := Progress{round: 1}
+		_, _, failing := p.observe(all[:count], start)
+		got := fmt.Sprint(p.advise(advisor, failing.At(gateErrors), all[:count]))
+		if !strings.Contains(got, want) || strings.Contains(got, "exec a-0") || strings.Contains(got, "a has had") {
+			t.Errorf("%d members: %s", count, got)
+		}
+	}
+}
+
 func TestLosslessVerificationWaitsForQueuedBlocks(t *testing.T) {
 	for queue, want := range map[uint64]time.Duration{0: startDelay, 1: time.Hour} {
 		p, workers, now := Progress{round: lastRound, lossless: true, notBefore: start.Add(time.Hour)}, finished(), start

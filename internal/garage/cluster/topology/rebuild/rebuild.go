@@ -147,7 +147,9 @@ func (p *Progress) observe(members []Member, now time.Time) (
 		if why != "" {
 			waiting = append(waiting, m.Name+" "+why)
 		}
-		if why != "" && p.isFailing(m) {
+		if _, known := m.Workers.Get(); !known {
+			failing.Add(m.Name, m.Name+" "+why)
+		} else if why != "" && p.isFailing(m) {
 			failing.Add(m.Name, m.Name+" has had errors and "+why)
 		}
 		if start {
@@ -166,10 +168,9 @@ func (p *Progress) observe(members []Member, now time.Time) (
 // isFailing reports whether the member's part of the round has run into errors. Only a blocks round lists the failed
 // blocks, and they do not hinder a table sync.
 func (p *Progress) isFailing(m Member) bool {
-	workers, known := m.Workers.Get()
+	workers, _ := m.Workers.Get()
 	erring := func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
-	if !known || p.repairs[m.ID] != nil && p.repairs[m.ID].failed ||
-		slices.ContainsFunc(adminapi.SyncWorkers(workers), erring) {
+	if p.repairs[m.ID] != nil && p.repairs[m.ID].failed || slices.ContainsFunc(adminapi.SyncWorkers(workers), erring) {
 		return true
 	}
 	return rounds[p.round] == adminapi.RepairBlocks && (m.FailedBlocks > m.DanglingBlocks ||
@@ -275,18 +276,17 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 		members := observe.Concurrently(task.participants(snap.Newest().Layout, p.round),
 			func(id adminapi.NodeID) Member { return c.query(ctx, id) })
 		launch, waiting, failing := p.observe(members, now)
-		var refused layout.Findings
 		for i, err := range observe.Concurrently(launch, func(m Member) error { return c.launch(ctx, m) }) {
 			if err != nil {
-				refused.Add(launch[i].Name, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
+				failing.Add(launch[i].Name, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
 				continue
 			}
 			p.launched(launch[i], env.Clock.Now())
 			env.Events.Action(snap.Cluster, nil, task.EventReason, "Repair",
 				fmt.Sprintf("Started a %s repair on %s", c.repair, launch[i].Name))
 		}
-		if closed := wait.Closed(refused.At(gateErrors), failing.At(gateErrors)); len(closed) > 0 {
-			return p.advise(layout.NewAdvisor(snap), closed[0], members)
+		if closed := failing.At(gateErrors); closed.Blocks() {
+			return p.advise(layout.NewAdvisor(snap), closed, members)
 		}
 		if len(waiting) > 0 {
 			return GateRepairs.Closed(msgfmt.Reasons(waiting))
@@ -295,10 +295,16 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 	return wait.Wait{}
 }
 
-// advise adds the remedies for the first failing member. The runbook starts a block repair, so it is offered only while
-// every member is fit for one.
+// advise adds the remedies for the first member whose workers have errors. Without one, only requests have failed. The
+// runbook starts a block repair, so it is offered only while every member is fit for one.
 func (p *Progress) advise(advisor layout.Advisor, closed wait.Wait, members []Member) wait.Wait {
-	first := closed.Members[0]
+	at := slices.IndexFunc(members, func(m Member) bool {
+		return slices.Contains(closed.Members, m.Name) && p.isFailing(m)
+	})
+	if at < 0 {
+		return advisor.Inspect(closed.With(wait.Do("Check that the controller can reach the node's Admin API")))
+	}
+	first := members[at].Name
 	closed = closed.With(
 		advisor.Garage("Expand any volume that is full, and look for the error", first, "worker", "list", "--errors"))
 	isUnfit := func(m Member) bool { return m.Unfit != "" }
