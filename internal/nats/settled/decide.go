@@ -61,6 +61,9 @@ type Unsettled struct {
 	Reason string
 	// Servers lists the offline or lagging members or, for a leaderless group, every server with a replica.
 	Servers []string
+	// Disputed lists the Servers that report a catch-up although the leader counts them as current. That is brief at the
+	// end of a copy, and can last after the leader has lost messages.
+	Disputed []string
 }
 
 // IsPartOf reports whether the group has the title, or is a consumer of the stream with that title.
@@ -220,10 +223,26 @@ func (v *Verdict) Concerns(server string) bool {
 	})
 }
 
-// CopiesStreams reports whether lag is the only problem, and a stream is among the groups that lag.
+// CopiesStreams reports whether undisputed lag is the only problem, and a stream is among the groups that lag.
 func (v *Verdict) CopiesStreams() bool {
 	return v.Reason == v1beta1.ReasonGroupsCatchingUp &&
-		slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return kind(g.Group) == kind("stream") })
+		slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return kind(g.Group) == kind("stream") }) &&
+		!slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return len(g.Disputed) > 0 })
+}
+
+// Disputes reports whether any group lists the server as Disputed.
+func (v *Verdict) Disputes(server string) bool {
+	return slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return slices.Contains(g.Disputed, server) })
+}
+
+// IgnoringDisputes returns the verdict for SettledExcept as the leaders see it.
+func (v *Verdict) IgnoringDisputes() *Verdict {
+	next := *v
+	next.Groups = lists.Map(v.Groups, func(g Unsettled) Unsettled {
+		g.Servers = lists.Filter(g.Servers, func(server string) bool { return !slices.Contains(g.Disputed, server) })
+		return g
+	})
+	return &next
 }
 
 // summarizeGroups describes the groups that share the most severe reason.
@@ -243,12 +262,14 @@ func (v *Verdict) summarizeGroups(order roster) string {
 	if count == 1 {
 		groups = "1 Raft group has"
 	}
-	on := msgfmt.Names(order.sorted(slices.Collect(maps.Keys(servers))))
-	switch reason {
-	case v1beta1.ReasonGroupsLeaderless:
+	names := order.sorted(slices.Collect(maps.Keys(servers)))
+	switch on, disputed := msgfmt.Names(names), lists.Filter(names, v.Disputes); {
+	case reason == v1beta1.ReasonGroupsLeaderless:
 		return groups + " no leader"
-	case v1beta1.ReasonMembersOffline:
+	case reason == v1beta1.ReasonMembersOffline:
 		return groups + " a member offline on " + on
+	case len(disputed) > 0:
+		return "a stream is catching up on " + msgfmt.Names(disputed) + ", although its leader reports it as current"
 	default:
 		return groups + " a member on " + on + " that is not current"
 	}
@@ -351,8 +372,15 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 			})
 			v.readMeta(group, answers)
 		}
-		if reason, servers := group.judge(answers); reason != "" {
-			v.Groups = append(v.Groups, Unsettled{Group: group.title(), Reason: reason, Servers: order.sorted(servers)})
+		var u Unsettled
+		if u.Reason, u.Servers = group.judge(answers); u.Reason == "" || u.Reason == v1beta1.ReasonGroupsCatchingUp {
+			if u.Disputed = v.disputed(group, u.Servers); len(u.Disputed) > 0 {
+				u.Reason = v1beta1.ReasonGroupsCatchingUp
+			}
+		}
+		if u.Reason != "" {
+			u.Group, u.Servers = group.title(), order.sorted(slices.Concat(u.Servers, u.Disputed))
+			v.Groups = append(v.Groups, u)
 		}
 	}
 	slices.SortFunc(v.Groups, func(a, b Unsettled) int {
@@ -362,6 +390,17 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 			cmp.Compare(a.Group, b.Group),
 		)
 	})
+}
+
+// disputed returns the servers whose health check reports a catch-up, other than those that are known to be behind.
+func (v *Verdict) disputed(g merged, behind []string) (names []string) {
+	for _, h := range g.holders {
+		if strings.Contains(v.Servers[h.name].Health.Groups[g.Group], "stream catching up") &&
+			!slices.Contains(behind, h.name) {
+			names = append(names, h.name)
+		}
+	}
+	return names
 }
 
 func (v *Verdict) readMeta(meta merged, answers []answering) {

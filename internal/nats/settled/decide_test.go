@@ -64,6 +64,25 @@ func three(a, b, c []Report) []Server {
 	}
 }
 
+func TestCatchUpThatOnlyTheServerReportsBlocksChanges(t *testing.T) {
+	for name, test := range map[string]struct {
+		member   Member
+		disputed bool
+	}{"leader says current": {good("c"), true}, "leader says behind": {behind("c"), false}} {
+		follower := []Report{follows(ordersStream, "b")}
+		servers := three(follower, []Report{groupReport(ordersStream, "b", good("a"), test.member)}, follower)
+		answer, _ := servers[2].Answer.Get()
+		answer.Health.Groups = map[Group]string{ordersStream: "is not current: stream catching up"}
+		servers[2].Answer = fact.Known(answer)
+		got, nobody := Judge(Observation{Servers: servers, JetStream: true}), func(string) bool { return false }
+		if got.Settled || got.SettledExcept(nobody) || !got.SettledExcept(func(s string) bool { return s == "c" }) ||
+			got.Disputes("c") != test.disputed || got.CopiesStreams() == test.disputed ||
+			got.IgnoringDisputes().SettledExcept(nobody) != test.disputed {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
 func TestJudge(t *testing.T) {
 	const whole = "every Raft group has a leader and every member is current"
 	all := []string{"a", "b", "c"}

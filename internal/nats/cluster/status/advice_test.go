@@ -69,16 +69,39 @@ func TestRestartOfTheOnlyIntactReplicaIsMarkedAsDiscarding(t *testing.T) {
 	}
 }
 
-func catchingUp() settled.Health {
-	const failure = "JetStream stream 'A > S' is not current: stream catching up"
-	return settled.Health{Problem: failure, Groups: map[settled.Group]string{{Account: "A", Stream: "S"}: failure}}
+// stall makes a server report a catch-up that the leader does not.
+func stall(r *Report, server string, uptime time.Duration) {
+	lag(r, server)
+	r.Settled.Groups[len(r.Settled.Groups)-1].Disputed = []string{server}
+	r.Settled.Servers[server] = settled.ServerFacts{Uptime: uptime, Health: settled.Health{Problem: "stream catching up"}}
+}
+
+func lag(r *Report, server string) {
+	r.Settled.Settled, r.Settled.Reason = false, v1beta1.ReasonGroupsCatchingUp
+	r.Settled.Groups = append(r.Settled.Groups,
+		settled.Unsettled{Group: "stream A/" + server, Reason: r.Settled.Reason, Servers: []string{server}})
+}
+
+func TestOtherLagKeepsTheWaitOfAStalledCatchUp(t *testing.T) {
+	report, all := healthy(), []observe.Server{server("demo-0", true), server("demo-1", true)}
+	for i := range all {
+		running(&all[i])
+		all[i].PVC = &corev1.PersistentVolumeClaim{}
+	}
+	servers(all...)(&report)
+	stall(&report, "demo-0", time.Hour)
+	lag(&report, "demo-1")
+	got := diagnose(report, observe.GateSettled.Closed("lag"), now)
+	if got.Gate != observe.GateSettled || strings.Contains(fmt.Sprint(got), "delete pod") {
+		t.Errorf("%+v", got)
+	}
 }
 
 func TestStalledCatchUpHasCommands(t *testing.T) {
 	for name, test := range map[string]struct {
-		uptime  time.Duration
-		settled bool
-		want    bool
+		uptime   time.Duration
+		disputed bool
+		want     bool
 	}{
 		"stalled":                  {time.Hour, true, true},
 		"just started":             {time.Minute, true, false},
@@ -88,8 +111,9 @@ func TestStalledCatchUpHasCommands(t *testing.T) {
 		running(&unready)
 		unready.PVC = &corev1.PersistentVolumeClaim{}
 		servers(unready)(&report)
-		report.Settled.Settled = test.settled
-		report.Settled.Servers["demo-0"] = settled.ServerFacts{Uptime: test.uptime, Health: catchingUp()}
+		if stall(&report, "demo-0", test.uptime); !test.disputed {
+			report.Settled.Groups[0].Disputed = nil
+		}
 		got := fmt.Sprint(diagnose(report, observe.GateReady.Closed("Pod demo-0-0 is not Ready"), now))
 		for _, part := range []string{"stream catching up", "delete pod demo-0-0", "replace-server=demo-0"} {
 			if strings.Contains(got, part) != test.want {
@@ -108,7 +132,7 @@ func TestStalledCatchUpIsNeitherSettledNorCompared(t *testing.T) {
 		running(&stalled)
 		stalled.PVC = &corev1.PersistentVolumeClaim{}
 		servers(stalled, server("demo-1", true), server("demo-2", true))(&report)
-		report.Settled.Servers["demo-0"] = settled.ServerFacts{Uptime: test.uptime, Health: catchingUp()}
+		stall(&report, "demo-0", test.uptime)
 		overdue(&report)
 		next := Build(report, now)
 		if !meta.IsStatusConditionFalse(next.Conditions, v1beta1.ConditionSettled) || next.Servers[0].Unsettled == nil ||
@@ -126,7 +150,7 @@ func TestStalledServerIsReplacedOnlyIfThatCanStart(t *testing.T) {
 	for _, s := range []*observe.Server{&first, &second} {
 		running(s)
 		s.PVC = &corev1.PersistentVolumeClaim{}
-		report.Settled.Servers[s.Name] = settled.ServerFacts{Uptime: time.Hour, Health: catchingUp()}
+		stall(&report, s.Name, time.Hour)
 	}
 	servers(first, second)(&report)
 	got := fmt.Sprint(repairs(report, []string{"demo-0", "demo-1"}))

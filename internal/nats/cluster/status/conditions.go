@@ -61,9 +61,6 @@ func settledCondition(r Report) metav1.Condition {
 	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.MissingRoutes("")) > 0:
 		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline,
 			msgfmt.Reasons(r.Settled.MissingRoutes(""))+": messages do not reach clients on the disconnected servers")
-	case len(r.contradicting()) > 0:
-		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonGroupsCatchingUp,
-			"a stream is catching up on "+msgfmt.Names(r.contradicting())+", although its leader reports it as current")
 	case r.Settled.Settled:
 		value = metav1.ConditionTrue
 	}

@@ -28,7 +28,7 @@ func agreement(r Report) []metav1.Condition {
 		return []metav1.Condition{
 			condition(kind, metav1.ConditionFalse, r.Damage.Streams[0].Reason, msgfmt.Reasons(messages)),
 		}
-	case r.Settled.Settled && len(r.contradicting()) == 0 && (stays || !r.Damage.Suspected):
+	case r.Settled.Settled && (stays || !r.Damage.Suspected):
 		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonCountsMatch,
 			"the message counts of the replicas show no lasting difference")}
 	}

@@ -1,9 +1,7 @@
 package status
 
 import (
-	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -96,7 +94,7 @@ func affected(r Report) (names, causes []string) {
 	for _, server := range r.snapshot().Known().Running() {
 		if server.NotServing() != "" {
 			names, causes = append(names, server.Name), append(causes, whyUnready(r, server))
-		} else if r.isUnsettled(server.Name) {
+		} else if r.Settled.Concerns(server.Name) {
 			others = append(others, server.Name)
 		}
 	}
@@ -119,28 +117,12 @@ func isCatchingUp(r Report, server observe.Server) bool {
 	return r.Settled.Concerns(server.Name) && !crashed
 }
 
-// contradictsLeaders reports whether a server is catching up on a stream, although every leader counts it as current.
-func (r Report) contradictsLeaders(server string) bool {
-	failures := slices.Collect(maps.Values(r.Settled.Servers[server].Health.Groups))
-	return r.Settled.Settled &&
-		slices.ContainsFunc(failures, func(failure string) bool { return strings.Contains(failure, "stream catching up") })
-}
-
-// contradicting returns the sorted names of the servers for which contradictsLeaders is true.
-func (r Report) contradicting() []string {
-	return lists.Filter(slices.Sorted(maps.Keys(r.Settled.Servers)), r.contradictsLeaders)
-}
-
-// isUnsettled reports whether the server is a reason why the Settled condition is False.
-func (r Report) isUnsettled(server string) bool {
-	return r.Settled.Concerns(server) || r.contradictsLeaders(server)
-}
-
-// hasStalled reports whether a server contradicts the leaders long after its start. A catch-up from a leader that has
-// lost messages can stay in that state.
+// hasStalled reports whether a server contradicts the leaders long after its start, and nothing else is wrong, so that
+// restarting it costs no quorum. A catch-up from a leader that has lost messages can stay in that state.
 func (r Report) hasStalled(server observe.Server) bool {
-	return r.contradictsLeaders(server.Name) && r.Settled.Servers[server.Name].Uptime > wait.Brief &&
-		!server.Stopped() && server.Pod.DeletionTimestamp == nil
+	return r.Settled.Disputes(server.Name) && r.Settled.Servers[server.Name].Uptime > wait.Brief &&
+		!server.Stopped() && server.Pod.DeletionTimestamp == nil &&
+		r.Settled.IgnoringDisputes().SettledExcept(func(name string) bool { return name == server.Name })
 }
 
 // repairs returns the remedies for the first of the servers that cannot start, or else for the first one.

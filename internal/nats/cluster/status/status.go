@@ -225,7 +225,7 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 		}
 		entry.Message = msgfmt.Truncate(whyUnready(r, servers.Get(name)), 1024)
 		entry.Ready = new(entry.Message == "")
-		entry.Joining, entry.Unsettled = trueOrNil(isJoining(r, entry)), trueOrNil(r.isUnsettled(name))
+		entry.Joining, entry.Unsettled = trueOrNil(isJoining(r, entry)), trueOrNil(r.Settled.Concerns(name))
 		if reported, ok := r.Settled.Servers[name]; ok {
 			entry.Version, entry.ConfigRevision = msgfmt.Truncate(reported.Version, 64),
 				msgfmt.Truncate(reported.ConfigRevision, 63)
