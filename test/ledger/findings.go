@@ -20,6 +20,7 @@ const (
 	Unreadable  Kind = "unreadable"
 	Unlisted    Kind = "unlisted"
 	Doubled     Kind = "doubled"
+	Repeated    Kind = "repeated"
 	OutOfOrder  Kind = "out of order"
 	Unseen      Kind = "unseen"
 	Foreign     Kind = "foreign"
@@ -27,7 +28,7 @@ const (
 
 // bySeverity is the order of kinds in a report.
 var bySeverity = []Kind{
-	Lost, Stale, Corrupted, Returned, StillListed, Unreadable, Unlisted, Doubled, OutOfOrder, Unseen, Foreign,
+	Lost, Stale, Corrupted, Returned, StillListed, Unreadable, Unlisted, Doubled, Repeated, OutOfOrder, Unseen, Foreign,
 }
 
 // Finding is one fault.

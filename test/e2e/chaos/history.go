@@ -7,6 +7,7 @@ import (
 	"html"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -61,6 +62,13 @@ type History struct {
 func (h *History) Printf(format string, args ...any) {
 	seconds := int(h.Elapsed().Seconds())
 	fmt.Fprintf(h.Log, "%02d:%02d %s\n", seconds/60, seconds%60, fmt.Sprintf(format, args...))
+}
+
+// Mentions reports whether the detail of any event contains the text.
+func (h *History) Mentions(text string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.spans, func(s *span) bool { return strings.Contains(s.detail, text) })
 }
 
 // Begin records an event that lasts until end is called. Events with the same group and name share a row.

@@ -44,6 +44,12 @@ func natsSystem() system {
 		},
 		verifyLoad: func(r *run) ledger.Report {
 			r.UntilWritesProgress(r.load)
+			// The guarantees exclude this defect of nats-server, provided that the status has reported it.
+			if r.history.Mentions("can deliver messages a second time") {
+				report := r.VerifyLoad(r.load, ledger.Repeated)
+				r.history.Printf("%d deliveries repeated by a corrupt consumer", report.Faults[ledger.Repeated])
+				return report
+			}
 			return r.VerifyLoad(r.load)
 		},
 		replace: func(server string) []string {

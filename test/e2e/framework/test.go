@@ -5,6 +5,7 @@ package framework
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -134,19 +135,24 @@ func (f *Test) StartLoad(cluster *v1beta1.NatsCluster) *ledger.Client {
 	return load
 }
 
-// VerifyLoad stops the load generator and fails the test if it found lost, duplicated or corrupt data.
-func (f *Test) VerifyLoad(load *ledger.Client) ledger.Report {
+// VerifyLoad stops the load generator and fails the test if it found any fault other than the tolerated kinds.
+func (f *Test) VerifyLoad(load *ledger.Client, tolerated ...ledger.Kind) ledger.Report {
 	f.Helper()
 	report, err := load.Finish(f.Context())
 	f.Must(err)
-	if !report.OK {
-		f.Errorf("data verification failed: %v\n%+v", report.Reasons, report.Findings)
+	judged := report
+	judged.Faults = maps.Clone(report.Faults)
+	for _, kind := range tolerated {
+		delete(judged.Faults, kind)
+	}
+	if reasons := ledger.Judge(judged); len(reasons) > 0 {
+		f.Errorf("data verification failed: %v\n%+v", reasons, report.Findings)
 	}
 	for _, change := range report.Changes {
 		f.Logf("%s: %d acknowledged in %.0f s, longest gap %d ms, p99 %d ms; %d lost and %d duplicated in total",
 			change.Name, change.Acknowledged,
 			change.Seconds, change.Gaps.LongestMillis, change.Gaps.P99Millis, report.Faults[ledger.Lost],
-			report.Faults[ledger.Doubled])
+			report.Faults[ledger.Doubled]+report.Faults[ledger.Repeated])
 	}
 	return report
 }

@@ -75,7 +75,7 @@ func (f *findings) checkDeliveries(h History) (seen []Message, redelivered int) 
 		case !again:
 			seen = append(seen, d.Message)
 		case wasConfirmed && d.Sequence < highest:
-			f.add(ledger.Doubled, d.Message,
+			f.add(ledger.Repeated, d.Message,
 				fmt.Sprintf("delivered again after its acknowledgement was confirmed and sequence %d was delivered", highest))
 		default:
 			redelivered++

@@ -123,7 +123,7 @@ var compareCases = map[string]struct {
 	},
 	"the consumer went back behind a confirmed acknowledgement": {
 		history: History{Acknowledged: all, Stored: all, Delivered: got(one, two, three, two)},
-		want:    []ledger.Finding{found(ledger.Doubled, two)},
+		want:    []ledger.Finding{found(ledger.Repeated, two)},
 	},
 	"the consumer went back once it was confirmed at the second time": {
 		history: History{
@@ -131,7 +131,7 @@ var compareCases = map[string]struct {
 			Delivered: append([]Delivery{{Message: one}, unconfirmed, {Message: two, Confirmed: true}},
 				append(got(three), unconfirmed, unconfirmed)...),
 		},
-		want:        []ledger.Finding{found(ledger.Doubled, two)},
+		want:        []ledger.Finding{found(ledger.Repeated, two)},
 		redelivered: 1,
 	},
 	"unresolved and absent": {
@@ -245,7 +245,7 @@ var faultInjectors = map[string]func(*rapid.T, *History) []ledger.Finding{
 	"one delivered again long after": func(t *rapid.T, h *History) []ledger.Finding {
 		i := rapid.IntRange(0, len(h.Stored)-2).Draw(t, "which")
 		h.Delivered = append(h.Delivered, got(h.Stored[i])...)
-		return []ledger.Finding{found(ledger.Doubled, h.Stored[i])}
+		return []ledger.Finding{found(ledger.Repeated, h.Stored[i])}
 	},
 }
 
@@ -277,8 +277,8 @@ func TestCheckpoint(t *testing.T) {
 	}
 	stream.delivered = append(stream.delivered, got(all[0])...)
 	faults, _ := Compare(stream.history(all[:1]))
-	if len(faults) != 2 || faults[0].Kind != ledger.Doubled || faults[1].Kind != ledger.Lost {
-		t.Errorf("a restore from before the checkpoint has the faults %v, want a doubled and b lost", faults)
+	if len(faults) != 2 || faults[0].Kind != ledger.Repeated || faults[1].Kind != ledger.Lost {
+		t.Errorf("a restore from before the checkpoint has the faults %v, want a repeated and b lost", faults)
 	}
 }
 

@@ -71,7 +71,7 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 	}
 	terms := run.Terms{
 		Unit: "messages", Counts: []string{increments}, Harmless: []string{redelivered},
-		Kinds: []ledger.Kind{ledger.Lost, ledger.Doubled, ledger.OutOfOrder, ledger.Unseen, ledger.Foreign},
+		Kinds: []ledger.Kind{ledger.Lost, ledger.Doubled, ledger.Repeated, ledger.OutOfOrder, ledger.Unseen, ledger.Foreign},
 	}
 	l := &load{runner: run.New(config.Config, terms, log), config: config, options: options}
 	l.runner.SetWorkload(l)
