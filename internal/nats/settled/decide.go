@@ -61,8 +61,8 @@ type Unsettled struct {
 	Reason string
 	// Servers lists the offline or lagging members or, for a leaderless group, every server with a replica.
 	Servers []string
-	// Disputed lists the Servers that report a catch-up although the leader counts them as current. That is brief at the
-	// end of a copy, and can last after the leader has lost messages.
+	// Disputed lists the Servers that report a catch-up although the leader counts them as current, and that are copying
+	// no other stream. That is brief at the end of a copy, and can last after the leader has lost messages.
 	Disputed []string
 }
 
@@ -269,7 +269,8 @@ func (v *Verdict) summarizeGroups(order roster) string {
 	case reason == v1beta1.ReasonMembersOffline:
 		return groups + " a member offline on " + on
 	case len(disputed) > 0:
-		return "a stream is catching up on " + msgfmt.Names(disputed) + ", although its leader reports it as current"
+		return groups + " a member on " + on + " that is not current; a stream is catching up on " +
+			msgfmt.Names(disputed) + ", although its leader reports it as current"
 	default:
 		return groups + " a member on " + on + " that is not current"
 	}
@@ -363,6 +364,7 @@ func (r Report) claimedBy(name string) bool {
 
 // judgeGroups fills Groups, MetaLeader and OutsideMeta.
 func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged) {
+	copying := map[string]bool{}
 	for _, group := range groups {
 		if group.Group == (Group{}) {
 			// A supercluster shares one meta group. Ignore members from other clusters.
@@ -372,16 +374,24 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 			})
 			v.readMeta(group, answers)
 		}
-		var u Unsettled
-		if u.Reason, u.Servers = group.judge(answers); u.Reason == "" || u.Reason == v1beta1.ReasonGroupsCatchingUp {
-			if u.Disputed = v.disputed(group, u.Servers); len(u.Disputed) > 0 {
-				u.Reason = v1beta1.ReasonGroupsCatchingUp
+		reason, servers := group.judge(answers)
+		var disputed []string
+		for _, h := range group.holders {
+			switch {
+			case !strings.Contains(v.Servers[h.name].Health.Groups[group.Group], "stream catching up"):
+			case slices.Contains(servers, h.name):
+				copying[h.name] = true
+			case reason == "" || reason == v1beta1.ReasonGroupsCatchingUp:
+				reason, servers, disputed = v1beta1.ReasonGroupsCatchingUp, append(servers, h.name), append(disputed, h.name)
 			}
 		}
-		if u.Reason != "" {
-			u.Group, u.Servers = group.title(), order.sorted(slices.Concat(u.Servers, u.Disputed))
-			v.Groups = append(v.Groups, u)
+		if reason != "" {
+			v.Groups = append(v.Groups,
+				Unsettled{Group: group.title(), Reason: reason, Servers: order.sorted(servers), Disputed: disputed})
 		}
+	}
+	for i, g := range v.Groups { // the health checks are older than the reports, so some of the copies have ended since
+		v.Groups[i].Disputed = slices.DeleteFunc(g.Disputed, func(server string) bool { return copying[server] })
 	}
 	slices.SortFunc(v.Groups, func(a, b Unsettled) int {
 		return cmp.Or(
@@ -390,17 +400,6 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 			cmp.Compare(a.Group, b.Group),
 		)
 	})
-}
-
-// disputed returns the servers whose health check reports a catch-up, other than those that are known to be behind.
-func (v *Verdict) disputed(g merged, behind []string) (names []string) {
-	for _, h := range g.holders {
-		if strings.Contains(v.Servers[h.name].Health.Groups[g.Group], "stream catching up") &&
-			!slices.Contains(behind, h.name) {
-			names = append(names, h.name)
-		}
-	}
-	return names
 }
 
 func (v *Verdict) readMeta(meta merged, answers []answering) {

@@ -83,6 +83,23 @@ func TestCatchUpThatOnlyTheServerReportsBlocksChanges(t *testing.T) {
 	}
 }
 
+func TestServerThatCopiesAnotherStreamIsNotDisputed(t *testing.T) {
+	other := Group{Account: "A1", Stream: "OTHER"}
+	for failure, want := range map[string]bool{"stream catching up": false, "": true} {
+		follower := []Report{follows(ordersStream, "b"), follows(other, "b")}
+		servers := three(follower, []Report{
+			groupReport(ordersStream, "b", good("a"), good("c")), groupReport(other, "b", good("a"), behind("c")),
+		}, follower)
+		answer, _ := servers[2].Answer.Get()
+		answer.Health.Groups = map[Group]string{ordersStream: "stream catching up", other: failure}
+		servers[2].Answer = fact.Known(answer)
+		got := Judge(Observation{Servers: servers, JetStream: true})
+		if got.Disputes("c") != want || got.CopiesStreams() == want {
+			t.Errorf("with the failure %q: %+v", failure, got)
+		}
+	}
+}
+
 func TestJudge(t *testing.T) {
 	const whole = "every Raft group has a leader and every member is current"
 	all := []string{"a", "b", "c"}

@@ -192,9 +192,10 @@ func (v *view) unhealthy() wait.Wait {
 	verdict := v.Settled
 	switch {
 	case v.isLost(v.server.Name):
-		// A group that lost its quorum with the server can elect a leader only after the removal.
+		// A group that lost its quorum with the server can elect a leader only after the removal. A server whose catch-up
+		// has stalled can restart only then.
 		affected := v.groupsOnServer()
-		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
+		verdict.Groups = slices.DeleteFunc(verdict.IgnoringDisputes().Groups, func(g settled.Unsettled) bool {
 			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
 		})
 	case v.unlisted().Blocks():

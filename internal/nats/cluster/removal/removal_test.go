@@ -251,6 +251,22 @@ func TestOnlyLostServersAreExemptFromTheGates(t *testing.T) {
 	})
 }
 
+func TestStalledCatchUpBlocksNoRemovalThatItsRemediesWaitFor(t *testing.T) {
+	removed, rejoining := phase(v1beta1.RemovalRemoved), phase(v1beta1.RemovalRejoining)
+	stalled := func(server string) change {
+		return func(in *Input) {
+			lagging(server)(in)
+			in.Settled.Settled, in.Settled.Groups[0].Disputed = false, []string{server}
+		}
+	}
+	testDecide(t, map[string]decideCase{
+		"healthy server":          {given(removed, stalled("q-1")), "q-3 Removed", "Settled"},
+		"lost server":             {given(removed, lost(3), stalled("q-1")), "q-3 Removed RemovePeer", ""},
+		"another has stalled":     {given(rejoining, replacing, stalled("q-1")), "q-3", ""},
+		"the new one has stalled": {given(rejoining, replacing, stalled("q-3")), "q-3 Rejoining", "Settled"},
+	})
+}
+
 func TestEachPhaseChecksItsPreconditions(t *testing.T) {
 	evacuating, removed := phase(v1beta1.RemovalEvacuating), phase(v1beta1.RemovalRemoved)
 	deleting, rejoining := phase(v1beta1.RemovalDeleting), phase(v1beta1.RemovalRejoining)

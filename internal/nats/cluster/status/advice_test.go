@@ -83,17 +83,20 @@ func lag(r *Report, server string) {
 }
 
 func TestOtherLagKeepsTheWaitOfAStalledCatchUp(t *testing.T) {
-	report, all := healthy(), []observe.Server{server("demo-0", true), server("demo-1", true)}
+	all := []observe.Server{server("demo-0", true), server("demo-1", true)}
 	for i := range all {
 		running(&all[i])
 		all[i].PVC = &corev1.PersistentVolumeClaim{}
 	}
-	servers(all...)(&report)
-	stall(&report, "demo-0", time.Hour)
-	lag(&report, "demo-1")
-	got := diagnose(report, observe.GateSettled.Closed("lag"), now)
-	if got.Gate != observe.GateSettled || strings.Contains(fmt.Sprint(got), "delete pod") {
-		t.Errorf("%+v", got)
+	for _, lagging := range all {
+		report := healthy()
+		servers(all...)(&report)
+		stall(&report, "demo-0", time.Hour)
+		lag(&report, lagging.Name)
+		got := diagnose(report, observe.GateSettled.Closed("lag"), now)
+		if got.Gate != observe.GateSettled || strings.Contains(fmt.Sprint(got), "delete pod") {
+			t.Errorf("%s lags: %+v", lagging.Name, got)
+		}
 	}
 }
 

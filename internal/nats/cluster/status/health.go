@@ -122,7 +122,7 @@ func isCatchingUp(r Report, server observe.Server) bool {
 func (r Report) hasStalled(server observe.Server) bool {
 	return r.Settled.Disputes(server.Name) && r.Settled.Servers[server.Name].Uptime > wait.Brief &&
 		!server.Stopped() && server.Pod.DeletionTimestamp == nil &&
-		r.Settled.IgnoringDisputes().SettledExcept(func(name string) bool { return name == server.Name })
+		r.Settled.IgnoringDisputes().SettledExcept(func(string) bool { return false })
 }
 
 // repairs returns the remedies for the first of the servers that cannot start, or else for the first one.
@@ -185,7 +185,7 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 			"restart the server then, delete the Pod and keep its PVC")}
 	case r.hasStalled(server):
 		return []wait.Remedy{deletePod(r, server.Name,
-			"A catch-up has stalled. To begin it again, delete one Pod, and then read status.waits again")}
+			"If this lasts, a catch-up has stalled. To begin it again, delete one Pod, and then read status.waits again")}
 	}
 	return nil
 }
