@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 )
@@ -38,6 +39,7 @@ func TestPolicies(t *testing.T) {
 
 // TestMemoryLimit checks that GOMEMLIMIT is 75% of a memory limit given in Mi or Gi.
 func TestMemoryLimit(t *testing.T) {
+	tier.FullOnly(t)
 	c := garageChart()
 	for limit, want := range map[string]string{"256Mi": "192MiB", "2Gi": "1536MiB", "1G": "", "": ""} {
 		resources := map[string]any{}

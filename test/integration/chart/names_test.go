@@ -13,11 +13,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // TestAnyLegalNameRendersValidObjects uses names that YAML would parse as another type, that are not valid Service
 // names, or that become equal when sanitized or truncated.
 func TestAnyLegalNameRendersValidObjects(t *testing.T) {
+	tier.FullOnly(t)
 	e, long := env.Start(t), strings.Repeat("r", 52)
 	namespaces := map[string]string{ // by release name
 		"123": "123", "r123": "1e3", "true": "true", "null": "null", "1.5": "0x1f", "a.b": "no", "a-b": "2026-01-01",

@@ -183,6 +183,7 @@ func (l *fixture) writes() int {
 // A foreign PVC blocks a new node, but the existing nodes are still reconciled: a deleted ConfigMap is recreated and a
 // replaced Pod rejoins the S3 Service.
 func TestForeignPVCBlocksOnlyTheNewNode(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()

@@ -18,6 +18,7 @@ import (
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 const firstNode = "garage-storage-0"
@@ -54,6 +55,7 @@ func (l *fixture) waitForEventReason(kind, reason string) {
 
 // The status quotes why a Pod is refused. After a mistyped StorageClass is corrected, the unbound PVC is replaced.
 func TestMistypedStorageClassIsCorrected(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newFixture(t) // without the simulated kubelet at first, because it binds every PVC
 	l.startController(controllerOptions{})
@@ -89,6 +91,7 @@ func TestMistypedStorageClassIsCorrected(t *testing.T) {
 }
 
 func TestReplicationFactorIsCorrectedBeforeFirstLayout(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(l.withToken(), func(c *v1beta2.GarageCluster) { c.Spec.Storage.Replicas = new(int32(2)) })
@@ -133,6 +136,7 @@ func TestEphemeralClusterRestartsEmpty(t *testing.T) {
 
 // A mistyped Secret name can be corrected, a base64 token works, and the Admin API port can change.
 func TestCredentialsAndAdminPortCanBeEdited(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Expect(l.Client.Create(t.Context(), &corev1.Secret{

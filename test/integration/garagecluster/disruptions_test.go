@@ -23,6 +23,7 @@ import (
 // kubectl rollout restart adds an annotation to the Pod template, and Reloader adds a variable. Each restarts its Pod
 // once, and the Pods restart one at a time.
 func TestTemplateEditsRestartThroughTheGates(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster()

@@ -17,11 +17,13 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // While the StorageClass forbids expansion, the operator reports it and changes nothing. Once allowed, all PVCs expand
 // and the layout capacity follows in a single version.
 func TestDisksGrow(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}, Provisioner: "example.com/none"}

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // mergePatch applies a merge patch that is written in YAML.
@@ -24,6 +25,7 @@ func (l *fixture) mergePatch(object client.Object, text string) error {
 
 // Without the webhook, the CRD and the operator keep invalid extras away from the workloads.
 func TestInvalidExtrasLeaveWorkloadsUnchanged(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {

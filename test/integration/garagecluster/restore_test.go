@@ -160,6 +160,7 @@ func (l *fixture) rpcSecret() string {
 }
 
 func TestRunningPodsAreTakenBackWithoutRestart(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
 	stop := l.startController(controllerOptions{})
@@ -261,6 +262,7 @@ func TestRestoreFromBackup(t *testing.T) {
 }
 
 func TestRestoredPVCsAreAdoptedWithOneCommand(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(oneNode, l.withToken())
@@ -291,6 +293,7 @@ func TestRestoredPVCsAreAdoptedWithOneCommand(t *testing.T) {
 }
 
 func TestRecreatedClusterRefusesAnOlderImage(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(oneNode)
@@ -308,6 +311,7 @@ func TestRecreatedClusterRefusesAnOlderImage(t *testing.T) {
 
 // A restored StatefulSet starts its Pod even though the operator changes nothing.
 func TestSuspendedRestoreKeepsTheNodeID(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := l.cluster(oneNode)

@@ -76,6 +76,7 @@ func (l *fixture) startSlowController(delay time.Duration) {
 }
 
 func TestSlowAPIServerDoesNotStopALargeCluster(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	const nodes = 12
 	l := newFixture(t)

@@ -13,10 +13,12 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // No static list reserves the name of a pool's marker volume.
 func TestCollisionInTheBuiltPodIsReportedAndRetriedSlowly(t *testing.T) {
+	tier.FullOnly(t)
 	f := newFixture(t)
 	f.bootstrap()
 	before, pool := f.daemonSets()[0].Generation, f.pool(poolName)

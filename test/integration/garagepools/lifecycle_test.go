@@ -64,6 +64,7 @@ func TestPoolBootstrapsAndIsDeleted(t *testing.T) {
 }
 
 func TestReplacementJoinsBeforeMemberDrains(t *testing.T) {
+	tier.FullOnly(t)
 	f := newFixture(t)
 	f.bootstrap()
 	f.selectHosts(poolName, false, 0, 1, 2)
@@ -143,6 +144,7 @@ func TestAddedDiskRollsOutBeforeCapacityGrows(t *testing.T) {
 }
 
 func TestPodsReturnWhileSuspendedAndAfterDaemonSetLoss(t *testing.T) {
+	tier.FullOnly(t)
 	f := newFixture(t)
 	f.bootstrap()
 	edit(f, f.cluster, func(c *v1beta2.GarageCluster) { c.Spec.Maintenance.Suspended = new(true) })

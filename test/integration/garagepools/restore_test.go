@@ -18,9 +18,11 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func TestOrphanedPoolIsTakenBackWithoutRestart(t *testing.T) {
+	tier.FullOnly(t)
 	f := newFixture(t)
 	f.bootstrap()
 	uids := func() (all []types.UID) {

@@ -21,6 +21,7 @@ import (
 
 // Garage 2.2 omits the marker key from its reply about a bucket, because that key has no permissions.
 func TestMarkersThatOnlyTheListShows(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	path := os.Getenv("HOLDFAST_GARAGE_PREBUILT")
 	tier.Needs(t, path != "", "Garage 2.2 in HOLDFAST_GARAGE_PREBUILT, which needs a conda client")

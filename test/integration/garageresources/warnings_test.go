@@ -25,6 +25,7 @@ import (
 )
 
 func TestBucketWarnsBeforeItsQuota(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	const condition = v1beta1.ConditionQuotaAvailable
 	f := newFixture(t, 0)
@@ -70,6 +71,7 @@ func (f *fixture) usageMetrics() map[string]float64 {
 }
 
 func TestKeyReportsThatAllBucketsMatchesNothing(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	const condition = v1beta1.ConditionPermissionsConfigured
 	f := startHandle(t, 1)
@@ -125,6 +127,7 @@ func TestSecretHasTheClientEndpoint(t *testing.T) {
 }
 
 func TestSecretsGetTheirLabelsBack(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	f.ready(keyKind, "app", "secretTemplate: {labels: {team: a}}")

@@ -375,6 +375,7 @@ func TestInvalidTrustBlocks(t *testing.T) {
 
 // Without its credentials Secret the controller cannot observe the servers, which blocks the rollout.
 func TestMissingCredentialsBlockRollout(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, operator := startTrusting(t)
 	before := l.processes()
@@ -400,6 +401,7 @@ func TestMissingCredentialsBlockRollout(t *testing.T) {
 
 // Retained PVCs record their system account. Servers with a different one would delete every stream and must not start.
 func TestRecreateWithOtherSystemAccountIsBlocked(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // crasher is a version whose binary exits immediately with an error.
@@ -145,6 +146,7 @@ func TestScaledToZeroIsRestored(t *testing.T) {
 
 // An unlabelled StatefulSet gets its labels back. It is not treated as missing, which would bypass the gates.
 func TestLostLabelsAreRestored(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 3))
@@ -164,6 +166,7 @@ func TestLostLabelsAreRestored(t *testing.T) {
 
 // A server is not removed while the previous one is still shutting down.
 func TestTwoRemovals(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(plain("demo", 5))
@@ -182,6 +185,7 @@ func TestTwoRemovals(t *testing.T) {
 }
 
 func TestEditedConfigurations(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 3))

@@ -149,6 +149,7 @@ func TestClientCertificate(t *testing.T) {
 // The route certificate is renewed when a third of its lifetime remains. The controller's clock starts in the past,
 // because nats-server uses real time and must accept both certificates.
 func TestRouteCertificate(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := newLab(t)
 	l.startKubelet()
@@ -339,6 +340,7 @@ func (l *lab) forceRoutes(data map[string][]byte) {
 
 // Without JetStream, only the route count shows that the first restarted server is isolated. The rollout stops there.
 func TestRoutesOfAnUnrelatedAuthority(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l, cluster := start(t), plain("demo", 3)
 	cluster.Spec.Routes.TLS.SecretRef.Name = "routes"

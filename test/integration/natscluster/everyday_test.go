@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // Annotating every Pod template at once, as kubectl rollout restart does, restarts the servers one at a time.
@@ -59,6 +60,7 @@ func withStorage(size string) func(*v1beta1.NatsClusterSpec) {
 
 // Covers a limit below usage, volume expansion and a replaced volume on one server with a stream.
 func TestStorageChanges(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}, Provisioner: "example.com/disk"}

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func moreMemory(spec *v1beta1.NatsClusterSpec) { withMemory("8Gi")(spec) }
@@ -30,6 +31,7 @@ func withMemory(limit string) func(*v1beta1.NatsClusterSpec) {
 
 // Servers crash and freeze, in steady state and during a rollout.
 func TestServersThatFail(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 3))
@@ -131,6 +133,7 @@ func TestLostDiskIsResynced(t *testing.T) {
 
 // Two controllers that both act as leader still restart one server at a time.
 func TestTwoControllers(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.startController(controllerOptions{})

@@ -172,6 +172,7 @@ func TestDeletionWithoutCredentials(t *testing.T) {
 
 // A restore gives every object a new UID and another field manager, and drops the status and the owner references.
 func TestRestoreRestartsNothing(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	manifest := func() *v1beta1.NatsCluster {

@@ -12,10 +12,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // TestMemoryChange restarts three servers with a stream on them, one at a time, and checks the controller's log.
 func TestMemoryChange(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	l.Add(withJetStream("demo", 3))

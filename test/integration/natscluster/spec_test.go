@@ -62,6 +62,7 @@ func TestInvalidSpecsAreReported(t *testing.T) {
 
 // A new cluster with a nonexistent image recovers when the version is corrected.
 func TestMissingImageIsCorrected(t *testing.T) {
+	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
 	cluster := withJetStream("demo", 3)

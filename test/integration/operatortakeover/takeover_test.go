@@ -27,6 +27,7 @@ const maxWrites = 200
 
 // TestTakeover is one test, because the installation and its CRDs exist once per API server.
 func TestTakeover(t *testing.T) {
+	tier.FullOnly(t)
 	f := newFixture(t)
 	f.Eventually(func() []string { return f.plan(-1).Blockers }).Should(gomega.BeEmpty())
 	if !tier.Full() {

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // nackObjects has the server's side of testdata/nack.yaml, by NACK's documentation. Each entry is the stream of a
@@ -127,6 +128,7 @@ spec: {group: jetstream.nats.io, scope: Namespaced, names: {plural: %[1]ss, kind
 }
 
 func TestImportedNACKObjectsAreAdoptedUnchanged(t *testing.T) {
+	tier.FullOnly(t)
 	f := newFixture(t)
 	js := f.connectToExternalNATS()
 	f.createNACKObjects(js)

@@ -88,6 +88,7 @@ func (f *fixture) jetStream() jetstream.JetStream {
 }
 
 func TestInspectsAndExportsNATS(t *testing.T) {
+	tier.FullOnly(t)
 	f := newFixture(t)
 	current := f.startNATS(1, ", podTemplate: {spec: {containers: [{name: nats, env: [{name: A, value: hunter2}]}]}}")
 	js, ctx := f.jetStream(), t.Context()

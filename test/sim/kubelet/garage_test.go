@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // garageFixture runs three Garage servers, store-0 to store-2, each in its own StatefulSet.
@@ -228,6 +229,7 @@ func (b *fixture) scaled(replicas int32, names ...string) {
 
 // TestGarage runs three Garage servers through Pod and volume lifecycle events.
 func TestGarage(t *testing.T) {
+	tier.FullOnly(t)
 	b := startGarage(t, unchanged)
 	b.form()
 

@@ -155,6 +155,7 @@ func (b *fixture) formed() {
 
 // TestServers runs three NATS servers, routed by DNS name over TLS, through Pod lifecycle events.
 func TestServers(t *testing.T) {
+	tier.FullOnly(t)
 	b := start(t)
 	for i := range 3 {
 		b.rolledOut(fmt.Sprintf("demo-%d", i), 1)
