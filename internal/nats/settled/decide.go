@@ -379,9 +379,10 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 		for _, h := range group.holders {
 			switch {
 			case !strings.Contains(v.Servers[h.name].Health.Groups[group.Group], "stream catching up"):
+			case reason != "" && reason != v1beta1.ReasonGroupsCatchingUp:
 			case slices.Contains(servers, h.name):
 				copying[h.name] = true
-			case reason == "" || reason == v1beta1.ReasonGroupsCatchingUp:
+			default:
 				reason, servers, disputed = v1beta1.ReasonGroupsCatchingUp, append(servers, h.name), append(disputed, h.name)
 			}
 		}

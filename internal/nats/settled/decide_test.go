@@ -100,6 +100,18 @@ func TestServerThatCopiesAnotherStreamIsNotDisputed(t *testing.T) {
 	}
 }
 
+func TestWaitingForALeaderIsNotCopying(t *testing.T) {
+	other, follower := Group{Account: "A1", Stream: "OTHER"}, follows(ordersStream, "b")
+	servers := three([]Report{follower}, []Report{groupReport(ordersStream, "b", good("a"), good("c"))},
+		[]Report{follower, follows(other, "")})
+	answer, _ := servers[2].Answer.Get()
+	answer.Health.Groups = map[Group]string{ordersStream: "stream catching up", other: "stream catching up"}
+	servers[2].Answer = fact.Known(answer)
+	if got := Judge(Observation{Servers: servers, JetStream: true}); !got.Disputes("c") {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestJudge(t *testing.T) {
 	const whole = "every Raft group has a leader and every member is current"
 	all := []string{"a", "b", "c"}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"html"
 	"io"
+	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -64,11 +64,11 @@ func (h *History) Printf(format string, args ...any) {
 	fmt.Fprintf(h.Log, "%02d:%02d %s\n", seconds/60, seconds%60, fmt.Sprintf(format, args...))
 }
 
-// Mentions reports whether the detail of any event contains the text.
-func (h *History) Mentions(text string) bool {
+// Mentions reports whether the detail of any event matches.
+func (h *History) Mentions(pattern *regexp.Regexp) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return slices.ContainsFunc(h.spans, func(s *span) bool { return strings.Contains(s.detail, text) })
+	return slices.ContainsFunc(h.spans, func(s *span) bool { return pattern.MatchString(s.detail) })
 }
 
 // Begin records an event that lasts until end is called. Events with the same group and name share a row.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -44,18 +45,26 @@ func natsSystem() system {
 		},
 		verifyLoad: func(r *run) ledger.Report {
 			r.UntilWritesProgress(r.load)
-			// The guarantees exclude this defect of nats-server, provided that the status has reported it.
-			if r.history.Mentions("can deliver messages a second time") {
-				report := r.VerifyLoad(r.load, ledger.Repeated)
-				r.history.Printf("%d deliveries repeated by a corrupt consumer", report.Faults[ledger.Repeated])
-				return report
-			}
-			return r.VerifyLoad(r.load)
+			report := r.VerifyLoad(r.load, ledger.Repeated)
+			checkRepeated(r, report)
+			return report
 		},
 		replace: func(server string) []string {
 			return []string{"annotate", "natscluster/demo", natscluster.AnnotationReplaceServer + "=" + server}
 		},
 		rotate: rotateNATSKeys, identify: natsPublicKey, accepts: natsAccepts,
+	}
+}
+
+// checkRepeated accepts repeated deliveries only from a consumer that the status has warned of. The guarantees exclude
+// that defect of nats-server.
+func checkRepeated(r *run, report ledger.Report) {
+	r.history.Printf("%d deliveries repeated", report.Faults[ledger.Repeated])
+	for _, found := range report.Findings {
+		warning := regexp.MustCompile("/" + found.Stream + "/[^:]*:[^:]* can deliver messages a second time")
+		if found.Kind == ledger.Repeated && !r.history.Mentions(warning) {
+			r.Errorf("no wait has warned of this: %v", found)
+		}
 	}
 }
 

@@ -187,15 +187,25 @@ func (v *view) unavailable(name string) wait.Wait {
 
 func (v *view) unsafe() wait.Wait { return step.First(v.damaged(), v.unhealthy()) }
 
+// judged returns the verdict for the gates. A stalled catch-up may need a replacement, which would wait for this
+// removal, so it counts only if the removal takes a working replica from its group.
+func (v *view) judged() settled.Verdict {
+	if !v.isLost(v.server.Name) && slices.ContainsFunc(v.Settled.Groups, func(g settled.Unsettled) bool {
+		return len(g.Disputed) > 0 && slices.Contains(v.groupsOnServer(), g.Group)
+	}) {
+		return v.Settled
+	}
+	return *v.Settled.IgnoringDisputes()
+}
+
 // unhealthy blocks unless the server's groups are known and all other servers are healthy.
 func (v *view) unhealthy() wait.Wait {
-	verdict := v.Settled
+	verdict := v.judged()
 	switch {
 	case v.isLost(v.server.Name):
-		// A group that lost its quorum with the server can elect a leader only after the removal. A server whose catch-up
-		// has stalled can restart only then.
+		// A group that lost its quorum with the server can elect a leader only after the removal.
 		affected := v.groupsOnServer()
-		verdict.Groups = slices.DeleteFunc(verdict.IgnoringDisputes().Groups, func(g settled.Unsettled) bool {
+		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
 			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
 		})
 	case v.unlisted().Blocks():

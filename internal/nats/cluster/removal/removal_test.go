@@ -260,7 +260,8 @@ func TestStalledCatchUpBlocksNoRemovalThatItsRemediesWaitFor(t *testing.T) {
 		}
 	}
 	testDecide(t, map[string]decideCase{
-		"healthy server":          {given(removed, stalled("q-1")), "q-3 Removed", "Settled"},
+		"shared stream":           {given(removed, stream(3, "q-0", "q-1", "q-3"), stalled("q-1")), "q-3 Removed", "Settled"},
+		"unrelated stream":        {given(stream(3, "q-0", "q-1", "q-2"), stalled("q-1")), "q-3 Evacuating", ""},
 		"lost server":             {given(removed, lost(3), stalled("q-1")), "q-3 Removed RemovePeer", ""},
 		"another has stalled":     {given(rejoining, replacing, stalled("q-1")), "q-3", ""},
 		"the new one has stalled": {given(rejoining, replacing, stalled("q-3")), "q-3 Rejoining", "Settled"},

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -96,6 +97,32 @@ func TestOtherLagKeepsTheWaitOfAStalledCatchUp(t *testing.T) {
 		got := diagnose(report, observe.GateSettled.Closed("lag"), now)
 		if got.Gate != observe.GateSettled || strings.Contains(fmt.Sprint(got), "delete pod") {
 			t.Errorf("%s lags: %+v", lagging.Name, got)
+		}
+	}
+}
+
+func TestStalledServerCanRestartBesideWhatWaitsForIt(t *testing.T) {
+	stream := v1beta1.GroupReference{Account: "A", Stream: "demo-0"}
+	for name, change := range map[string]func(*Report){
+		"damaged": func(r *Report) {
+			lag(r, "demo-0")
+			r.Settled.Replicas = map[settled.Group]replicas.Group{stream: {Title: "stream A/demo-0"}}
+			r.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{GroupReference: stream, Damaged: []string{"demo-0"}}}
+		},
+		"lost": func(r *Report) {
+			r.Settled.Silent, r.Settled.Reason = []string{"demo-0"}, v1beta1.ReasonServersSilent
+			r.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "demo-0"}}
+		},
+	} {
+		report, stalled := healthy(), server("demo-1", false)
+		running(&stalled)
+		stalled.PVC = &corev1.PersistentVolumeClaim{}
+		servers(server("demo-0", false), stalled)(&report)
+		stall(&report, "demo-1", time.Hour)
+		change(&report)
+		got := fmt.Sprint(diagnose(report, observe.GateReady.Closed("Pod demo-1-0 is not Ready"), now))
+		if !strings.Contains(got, "delete pod demo-1-0") {
+			t.Errorf("%s: %s", name, got)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func affected(r Report) (names, causes []string) {
 	for _, server := range r.snapshot().Known().Running() {
 		if server.NotServing() != "" {
 			names, causes = append(names, server.Name), append(causes, whyUnready(r, server))
-		} else if r.Settled.Concerns(server.Name) {
+		} else if r.Settled.Concerns(server.Name) || r.hasStalled(server) {
 			others = append(others, server.Name)
 		}
 	}
@@ -117,12 +117,17 @@ func isCatchingUp(r Report, server observe.Server) bool {
 	return r.Settled.Concerns(server.Name) && !crashed
 }
 
-// hasStalled reports whether a server contradicts the leaders long after its start, and nothing else is wrong, so that
-// restarting it costs no quorum. A catch-up from a leader that has lost messages can stay in that state.
+// hasStalled reports whether a server contradicts the leaders long after its start. A catch-up from a leader that has
+// lost messages can stay in that state. Because the remedy is a restart, everything else must be healthy, except for
+// what a repair or removal is to fix, since those wait for this server.
 func (r Report) hasStalled(server observe.Server) bool {
+	isLeaving := func(name string) bool {
+		return name != server.Name &&
+			slices.ContainsFunc(r.Cluster.Status.Removals, func(e v1beta1.RemovalStatus) bool { return e.Name == name })
+	}
 	return r.Settled.Disputes(server.Name) && r.Settled.Servers[server.Name].Uptime > wait.Brief &&
 		!server.Stopped() && server.Pod.DeletionTimestamp == nil &&
-		r.Settled.IgnoringDisputes().SettledExcept(func(string) bool { return false })
+		r.Settled.Excusing(r.Cluster.Status.DamagedStreams).IgnoringDisputes().SettledExcept(isLeaving)
 }
 
 // repairs returns the remedies for the first of the servers that cannot start, or else for the first one.
@@ -136,6 +141,8 @@ func repairs(r Report, names []string) []wait.Remedy {
 	server := servers.Get(names[max(stuck, 0)])
 	inspect := wait.InspectPod(namespace, server.Name+"-0")
 	switch {
+	case slices.ContainsFunc(names, func(name string) bool { return r.hasStalled(servers.Get(name)) }):
+		return stallRemedies(r, names)
 	case server.Pod == nil:
 		return []wait.Remedy{wait.Do("Correct the spec, or the quota or policy that refuses the Pod",
 			"kubectl", "describe", "statefulset", server.Name, "-n", namespace)}
@@ -145,8 +152,6 @@ func repairs(r Report, names []string) []wait.Remedy {
 			"and recreate it").Discarding(loss.Whole("the PVCs of NATS cluster", r.Cluster.Name))}
 	case server.Stopped():
 		return []wait.Remedy{inspect, wait.Do("Fix the spec, the Secret or the node")}
-	case r.hasStalled(server):
-		return stallRemedies(r, names)
 	case restartRemedies(r, server) != nil:
 		return restartRemedies(r, server)
 	}
