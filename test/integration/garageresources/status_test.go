@@ -142,14 +142,16 @@ func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
 	for name := range other {
 		f.apply(bucketKind, name, "globalAlias: %s", other[name])
 	}
-	f.Eventually(func() error {
+	lookUp := func() error {
 		_, err := f.admin.GetBucketByAlias(t.Context(), "blue")
 		return err
-	}).Should(gomega.MatchError(adminapi.ErrNoSuchBucket))
+	}
+	f.Eventually(lookUp).Should(gomega.MatchError(adminapi.ErrNoSuchBucket))
 	for _, name := range []string{"existing", "new"} {
 		eve.apply(bucketKind, name, "globalAlias: blue")
 		eve.await(bucketKind, name, v1beta1.ReasonBucketConflict)
 	}
+	f.Expect(lookUp()).To(gomega.MatchError(adminapi.ErrNoSuchBucket), "the name was free throughout")
 	isFailing.Store(false)
 	for name := range other {
 		f.await(bucketKind, name, v1beta1.ReasonBucketReady)
