@@ -50,6 +50,8 @@ var (
 	gateScaleDown = wait.Gate{Name: "ScaleDownSafe", Reason: v1beta2.ReasonStorageScaleDownBlocked}
 	// gateAdded waits for a layout change, after which further nodes are created or a scale-down becomes safe.
 	gateAdded = wait.Gate{Name: "NodesAdded", Patience: wait.Unlimited, Reason: v1beta2.ReasonAddingMembers}
+	// gateTurn waits for the drain or replacement of another node, after which a scale-down continues.
+	gateTurn = wait.Gate{Name: "ScaleDownTurn", Patience: wait.Unlimited, Reason: v1beta2.ReasonDrainingMember}
 	// gateNodes waits for a node that no operation restarts to run, prove its identity and connect to its peers.
 	gateNodes = wait.Gate{Name: "NodesReady", Patience: wait.Startup, Reason: v1beta2.ReasonNotAllReplicasReady}
 	// gateDisk waits for the user to make room on a volume that is full.
@@ -177,7 +179,10 @@ func (r Report) scalingWaits() []wait.Wait {
 	if staying >= int(render.Factor(r.Cluster)) {
 		gate = gateAdded
 	}
+	queued := lists.Filter(r.Workload.Surplus, func(name string) bool { return name != r.Drain.Source })
 	return wait.Operation{Name: operationScaling}.Waits(
+		gateTurn.If(len(queued) > 0 && r.ScaleDown == "",
+			msgfmt.Names(queued)+" will be removed after the operations in progress").On(queued...),
 		gate.If(r.ScaleDown != "", r.ScaleDown).With(restoreReplicas),
 		gateAdded.If(len(missing) > 0, msgfmt.Names(missing)+" will be added").On(missing...))
 }

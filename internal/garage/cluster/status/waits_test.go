@@ -75,6 +75,13 @@ func TestRefusedScaleDownIsStalled(t *testing.T) {
 	r.expectWaits(t, "Scaling/NodesAdded")
 }
 
+func TestQueuedScaleDownHasAWait(t *testing.T) {
+	r := healthyReport()
+	r.Workload.Surplus, r.Drain = []string{name(2)}, &Drain{Source: name(0)}
+	r.store(now)
+	r.expectWaits(t, "Scaling/ScaleDownTurn")
+}
+
 func TestTooFewNodesAreStalledAtOnce(t *testing.T) {
 	r := healthyReport()
 	*r.Nodes, r.Wanted = (*r.Nodes)[:2], r.Wanted[:2]
