@@ -6,9 +6,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/test/support/tier"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // TestPolicies checks that policies.install controls the admission policies.
