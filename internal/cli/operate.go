@@ -142,7 +142,11 @@ func (a *app) predict(ctx context.Context, s *kube.Session, request *operate.Req
 	if request.Preview == nil {
 		return nil
 	}
-	steps, err := plan.Planner{Session: s, Warn: a.warn}.Preview(ctx, request.Preview)
+	planner := plan.Planner{Session: s, Warn: a.warn}
+	steps, err := planner.Preview(ctx, request.Preview)
+	if err == nil && steps.Has(preview.Blocked) {
+		steps = steps.Despite(planner.PreviewLive(ctx, request.Preview))
+	}
 	if err != nil {
 		a.warn("cannot check the request in advance, but the operator will: " + err.Error())
 		return nil

@@ -90,6 +90,19 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 	return withDistinctTargets(steps), cmp.Or(c.Denied(), err)
 }
 
+// PreviewLive returns the steps for the stored version of the object, or none if they cannot be predicted.
+func (p Planner) PreviewLive(ctx context.Context, object client.Object) preview.Steps {
+	live := object.DeepCopyObject().(client.Object)
+	if live.SetAnnotations(nil); p.Session.Get(ctx, client.ObjectKeyFromObject(object), live) != nil {
+		return nil
+	}
+	steps, err := p.Preview(ctx, live)
+	if err != nil {
+		return nil
+	}
+	return steps
+}
+
 // site admits every Kubernetes cluster if the user may not read the ID of this one.
 func (p Planner) site(ctx context.Context) owner.Site {
 	cluster, err := owner.ReadCluster(ctx, p.Session)

@@ -88,3 +88,24 @@ func (s Steps) Loss() loss.Loss {
 func (s Steps) Has(actions ...Action) bool {
 	return slices.ContainsFunc(s, func(step Step) bool { return slices.Contains(actions, step.Action) })
 }
+
+// Despite returns the steps of a request, given those without it. If the operator acts on the request, whatever was
+// blocked before only waits: it is another operation, and the request may be its remedy.
+func (s Steps) Despite(before Steps) Steps {
+	isOld := func(step Step) bool {
+		return slices.ContainsFunc(before, func(old Step) bool {
+			return old.Action == step.Action && old.Reason == step.Reason && slices.Equal(old.Targets, step.Targets)
+		})
+	}
+	if !slices.ContainsFunc(s, func(step Step) bool {
+		return !isOld(step) && !slices.Contains([]Action{None, Keep, Wait, Blocked, Rejected, Unknown, Skipped}, step.Action)
+	}) {
+		return s
+	}
+	return lists.Map(s, func(step Step) Step {
+		if step.Action == Blocked && isOld(step) {
+			step.Action = Wait
+		}
+		return step
+	})
+}
