@@ -144,7 +144,7 @@ func (a *app) predict(ctx context.Context, s *kube.Session, request *operate.Req
 	}
 	planner := plan.Planner{Session: s, Warn: a.warn}
 	steps, err := planner.Preview(ctx, request.Preview)
-	if err == nil && steps.Has(preview.Blocked) {
+	if err == nil && request.Overtakes && steps.Has(preview.Blocked) {
 		steps = steps.Despite(planner.PreviewLive(ctx, request.Preview))
 	}
 	if err != nil {

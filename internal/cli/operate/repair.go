@@ -59,7 +59,7 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 	annotated := cluster.DeepCopy()
 	metav1.SetMetaDataAnnotation(&annotated.ObjectMeta, v1beta1.AnnotationRepairServer, name)
 	annotated.Annotations[v1beta1.AnnotationKeepReplica] = tokens
-	r.Preview, r.Loss = annotated, damage.ChosenLoss(annotated)
+	r.Preview, r.Loss, r.Overtakes = annotated, damage.ChosenLoss(annotated), true
 	r.Effect = "The operator restarts the server with the damaged files set aside, and it copies a kept replica. " +
 		"When the replicas agree, a second restart deletes those files."
 	r.Done = func(c *status.Cluster) (bool, error) {

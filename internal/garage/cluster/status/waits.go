@@ -180,8 +180,9 @@ func (r Report) scalingWaits() []wait.Wait {
 		gate = gateAdded
 	}
 	queued := lists.Filter(r.Workload.Surplus, func(name string) bool { return name != r.Drain.Source })
+	busy := r.Drain.Source != "" || r.Cycles != nil && len(r.Cycles.Waits()) > 0
 	return wait.Operation{Name: operationScaling}.Waits(
-		gateTurn.If(len(queued) > 0 && r.ScaleDown == "",
+		gateTurn.If(busy && len(queued) > 0 && r.ScaleDown == "",
 			msgfmt.Names(queued)+" will be removed after the operations in progress").On(queued...),
 		gate.If(r.ScaleDown != "", r.ScaleDown).With(restoreReplicas),
 		gateAdded.If(len(missing) > 0, msgfmt.Names(missing)+" will be added").On(missing...))

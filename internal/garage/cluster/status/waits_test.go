@@ -80,6 +80,10 @@ func TestQueuedScaleDownHasAWait(t *testing.T) {
 	r.Workload.Surplus, r.Drain = []string{name(2)}, &Drain{Source: name(0)}
 	r.store(now)
 	r.expectWaits(t, "Scaling/ScaleDownTurn")
+
+	r.Drain = &Drain{} // nothing explains the delay, so the wait must be able to become overdue
+	r.store(now)
+	r.expectWaits(t, "Health/NextStep")
 }
 
 func TestTooFewNodesAreStalledAtOnce(t *testing.T) {
