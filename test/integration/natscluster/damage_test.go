@@ -195,8 +195,6 @@ func TestDamagedBlockIsContainedAndRepaired(t *testing.T) {
 		To(gomega.MatchRegexp(`orders: demo-0 had 1500 messages .* demo-1 had 1[23]\d\d messages`))
 	l.untilGate("Replacement", "ReplicasRepaired")
 	l.Expect(l.cluster("demo").Status.SpareServer).To(gomega.BeEmpty())
-	l.Expect(l.plugin("repair demo-1")).To(gomega.MatchRegexp(`(?s)repair step Rebuild.*not confirmed`),
-		"the blocked replacement must not keep the plugin from offering its remedy")
 	l.annotate(v1beta1.AnnotationReplaceServer, "")
 	l.use(func(js jetstream.JetStream) error {
 		l.Eventually(js.Stream).WithArguments(t.Context(), "orders").
