@@ -74,10 +74,10 @@ func TestCatchUpThatOnlyTheServerReportsBlocksChanges(t *testing.T) {
 		answer, _ := servers[2].Answer.Get()
 		answer.Health.Groups = map[Group]string{ordersStream: "is not current: stream catching up"}
 		servers[2].Answer = fact.Known(answer)
-		got, nobody := Judge(Observation{Servers: servers, JetStream: true}), func(string) bool { return false }
-		if got.Settled || got.SettledExcept(nobody) || !got.SettledExcept(func(s string) bool { return s == "c" }) ||
+		got, none := Judge(Observation{Servers: servers, JetStream: true}), func(string) bool { return false }
+		if got.Settled || got.SettledExcept(none) || !got.SettledExcept(func(s string) bool { return s == "c" }) ||
 			got.Disputes("c") != test.disputed || got.CopiesStreams() == test.disputed ||
-			got.IgnoringDisputes().SettledExcept(nobody) != test.disputed {
+			got.IgnoringDisputes().SettledExcept(none) != test.disputed {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
