@@ -32,6 +32,8 @@ type Verdict struct {
 	Down []string
 	// WriteFailed names the servers that report a write error, in the order of the targets.
 	WriteFailed []string
+	// Unchecked names the servers that answer everything except their health check, in the order of the targets.
+	Unchecked []string
 	// Groups lists the unhealthy Raft groups, sorted by severity, kind and name.
 	Groups []Unsettled
 	// MetaLeader names the server that leads the meta group, which can be in another cluster, or is "".
@@ -119,6 +121,9 @@ func (v *Verdict) collectAnswers(servers []Server) []answering {
 			if answer.Health.WriteFailed {
 				v.WriteFailed = append(v.WriteFailed, server.Name)
 			}
+			if answer.Health.Unknown {
+				v.Unchecked = append(v.Unchecked, server.Name)
+			}
 			answers = append(answers, answering{name: server.Name, Answer: answer})
 			continue
 		}
@@ -139,7 +144,7 @@ func NotObserved(why string) Verdict {
 // or a failed observation always yields false.
 func (v *Verdict) SettledExcept(exempt func(server string) bool) bool {
 	other := func(server string) bool { return !exempt(server) }
-	if !v.Known || slices.ContainsFunc(slices.Concat(v.Silent, v.Down, v.WriteFailed), other) {
+	if !v.Known || slices.ContainsFunc(slices.Concat(v.Silent, v.Down, v.WriteFailed, v.Unchecked), other) {
 		return false
 	}
 	return !slices.ContainsFunc(v.Groups, func(group Unsettled) bool {
@@ -174,7 +179,9 @@ func (a Answer) clustered() bool {
 // conclude sets Settled, Reason and Message. settled is the message for a healthy cluster.
 func (v *Verdict) conclude(order roster, settled string) {
 	v.Reason, v.Message = v.worst(order)
-	if v.Reason == "" {
+	if v.Reason == "" && len(v.Unchecked) > 0 { // only that check shows write errors and stalled catch-ups
+		v.Reason, v.Message = v1beta1.ReasonServersSilent, msgfmt.Names(v.Unchecked)+unanswered
+	} else if v.Reason == "" {
 		v.Settled, v.Reason, v.Message = true, v1beta1.ReasonAllGroupsCurrent, settled
 	}
 }
@@ -214,7 +221,7 @@ func (v *Verdict) Concerns(server string) bool {
 	case v.Reason == v1beta1.ReasonWriteFailed:
 		return slices.Contains(v.WriteFailed, server)
 	case v.Reason == v1beta1.ReasonServersSilent:
-		return slices.Contains(v.Silent, server)
+		return slices.Contains(v.Silent, server) || len(v.Silent) == 0 && slices.Contains(v.Unchecked, server)
 	case v.Reason == v1beta1.ReasonMembersOffline && len(v.Down) > 0:
 		return slices.Contains(v.Down, server)
 	}

@@ -57,11 +57,14 @@ func (h Health) DescribeUnlisted(server string) string {
 // maxProblemBytes limits the text that is quoted from a server.
 const maxProblemBytes = 400
 
+// unanswered follows the name of a server whose health is unknown.
+const unanswered = " did not answer the health check (the system user must be allowed to publish to " +
+	"$SYS.REQ.SERVER.PING.HEALTHZ)"
+
 // summarizeHealth evaluates the health checks of a server that reported the given groups. err is the request's error.
 func summarizeHealth(reply monitorapi.Healthz, err error, reports []Report) Health {
 	if err != nil {
-		return Health{Unknown: true, Unlisted: "it did not answer its health check (with auth.systemCredentials, " +
-			"allow the user to publish to $SYS.REQ.SERVER.PING.HEALTHZ)"}
+		return Health{Unknown: true, Unlisted: "it" + unanswered}
 	}
 	listed := map[Group]bool{}
 	for _, report := range reports {

@@ -10,14 +10,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
-func TestOnlyAWriteErrorOrAMissingAccountUnsettlesAServer(t *testing.T) {
+func TestWhichHealthChecksUnsettleAServer(t *testing.T) {
 	const healthy = "the server answers and its JetStream is up"
 	for errors, want := range map[string]string{
 		`[{"error":"catching up"},{"error":"stream write error: EIO"}]`: "q-0 cannot write: stream write error: EIO",
 		`[{"error":"catching up"}]`:                                     healthy,
 		`[{"error":"can not lookup account"}]`: "JetStream is not up on q-0: " +
 			"can not lookup account",
-		`malformed`: healthy,
+		`malformed`: "q-0 did not answer the health check (the system user must be allowed to publish to " +
+			"$SYS.REQ.SERVER.PING.HEALTHZ)",
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/healthz" {

@@ -427,3 +427,23 @@ func TestRecreateWithOtherSystemAccountIsBlocked(t *testing.T) {
 	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Auth.TrustRef.Name = "main" })
 	l.untilSteady("demo")
 }
+
+// Only the health check shows a write error or a stalled catch-up, so without it the servers' state is unknown.
+func TestRolloutWaitsForTheHealthCheck(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, operator := startTrusting(t)
+	permissions := testjwt.ClusterController()
+	permissions.Pub.Allow.Remove("$SYS.REQ.SERVER.PING.HEALTHZ")
+	l.replaceSecret("system", map[string][]byte{"user.creds": operator.System.User("controller", permissions)})
+	l.until("demo", "unsettled", func(c *v1beta1.NatsCluster) bool {
+		return strings.Contains(condition(c, v1beta1.ConditionSettled).Message, "$SYS.REQ.SERVER.PING.HEALTHZ")
+	})
+	from := l.mark()
+	l.change("demo", withMemory("4Gi"))
+	l.untilGate("RollingRestart", "Settled")
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+	l.replaceSecret("system", credentials(operator).Data)
+	l.untilSteady("demo")
+	l.Expect(l.stops(from)).To(gomega.HaveLen(3))
+}

@@ -131,7 +131,7 @@ func (l *disks) untilReported(why string) string {
 	return condition(seen, v1beta1.ConditionReplicasAgree).Message
 }
 
-func (l *disks) untilGate(operation, gate string) {
+func (l *lab) untilGate(operation, gate string) {
 	l.Helper()
 	l.Eventually(func() any { return l.cluster("demo").Status.Waits }).Should(gomega.ContainElement(
 		gomega.And(gomega.HaveField("Operation", operation), gomega.HaveField("Gate", gate))))
