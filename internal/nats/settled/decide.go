@@ -64,7 +64,8 @@ type Unsettled struct {
 	// Servers lists the offline or lagging members or, for a leaderless group, every server with a replica.
 	Servers []string
 	// Disputed lists the Servers that report a catch-up although the leader counts them as current, and that are copying
-	// no other stream. That is brief at the end of a copy, and can last after the leader has lost messages.
+	// no other stream. That is brief at the end of a copy, and can last after the leader has lost messages. For the meta
+	// group, it lists the servers whose health checks ended before they reached the streams.
 	Disputed []string
 }
 
@@ -141,10 +142,10 @@ func NotObserved(why string) Verdict {
 }
 
 // SettledExcept reports whether the cluster is Settled when the health of exempt servers is ignored. A leaderless group
-// or a failed observation always yields false.
+// or a failed observation always yields false. It ignores Unchecked, which must not delay a return to redundancy.
 func (v *Verdict) SettledExcept(exempt func(server string) bool) bool {
 	other := func(server string) bool { return !exempt(server) }
-	if !v.Known || slices.ContainsFunc(slices.Concat(v.Silent, v.Down, v.WriteFailed, v.Unchecked), other) {
+	if !v.Known || slices.ContainsFunc(slices.Concat(v.Silent, v.Down, v.WriteFailed), other) {
 		return false
 	}
 	return !slices.ContainsFunc(v.Groups, func(group Unsettled) bool {
@@ -180,10 +181,15 @@ func (a Answer) clustered() bool {
 func (v *Verdict) conclude(order roster, settled string) {
 	v.Reason, v.Message = v.worst(order)
 	if v.Reason == "" && len(v.Unchecked) > 0 { // only that check shows write errors and stalled catch-ups
-		v.Reason, v.Message = v1beta1.ReasonServersSilent, msgfmt.Names(v.Unchecked)+unanswered
+		v.Reason, v.Message = v1beta1.ReasonServersSilent, v.DescribeUnchecked(v.Unchecked)
 	} else if v.Reason == "" {
 		v.Settled, v.Reason, v.Message = true, v1beta1.ReasonAllGroupsCurrent, settled
 	}
+}
+
+// DescribeUnchecked explains why the health of the servers is unknown. They must be among Unchecked.
+func (v *Verdict) DescribeUnchecked(servers []string) string {
+	return msgfmt.Names(servers) + v.Servers[servers[0]].Health.unanswered()
 }
 
 // worst returns the most severe problem, or empty strings if there is none.
@@ -385,7 +391,7 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 		var disputed []string
 		for _, h := range group.holders {
 			switch {
-			case !strings.Contains(v.Servers[h.name].Health.Groups[group.Group], "stream catching up"):
+			case !v.Servers[h.name].Health.isBehind(group.Group):
 			case reason != "" && reason != v1beta1.ReasonGroupsCatchingUp:
 			case slices.Contains(servers, h.name):
 				copying[h.name] = true

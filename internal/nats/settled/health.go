@@ -3,8 +3,11 @@ package settled
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -21,6 +24,8 @@ type HealthAPI interface {
 type Health struct {
 	// Unknown is true if the request failed.
 	Unknown bool
+	// Denied is true if it failed because the user may not send it.
+	Denied bool
 	// Problem quotes one failed check, preferring a write error. Other checks also fail briefly under normal load.
 	Problem string
 	// WriteFailed is true if Problem is a write error, which lasts until the server restarts.
@@ -57,14 +62,31 @@ func (h Health) DescribeUnlisted(server string) string {
 // maxProblemBytes limits the text that is quoted from a server.
 const maxProblemBytes = 400
 
-// unanswered follows the name of a server whose health is unknown.
-const unanswered = " did not answer the health check (the system user must be allowed to publish to " +
-	"$SYS.REQ.SERVER.PING.HEALTHZ)"
+// unanswered returns what follows the name of a server whose health is unknown.
+func (h Health) unanswered() string {
+	if h.Denied {
+		return " did not receive the health check, because the system user may not publish to " + HealthSubject
+	}
+	return " did not answer the health check"
+}
+
+// HealthSubject is the subject on which the system account requests the health checks.
+const HealthSubject = "$SYS.REQ.SERVER.PING.HEALTHZ"
+
+// endedEarly reports whether a check of the server or the meta group failed, after which no stream is checked.
+func (h Health) endedEarly() bool { return h.Groups[Group{}] != "" }
+
+// isBehind reports whether the server itself says that it is not current in the group.
+func (h Health) isBehind(group Group) bool {
+	return group == Group{} && h.endedEarly() || strings.Contains(h.Groups[group], "stream catching up")
+}
 
 // summarizeHealth evaluates the health checks of a server that reported the given groups. err is the request's error.
 func summarizeHealth(reply monitorapi.Healthz, err error, reports []Report) Health {
 	if err != nil {
-		return Health{Unknown: true, Unlisted: "it" + unanswered}
+		h := Health{Unknown: true, Denied: errors.Is(err, nats.ErrPermissionViolation)}
+		h.Unlisted = "it" + h.unanswered()
+		return h
 	}
 	listed := map[Group]bool{}
 	for _, report := range reports {

@@ -5,8 +5,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
@@ -17,8 +19,7 @@ func TestWhichHealthChecksUnsettleAServer(t *testing.T) {
 		`[{"error":"catching up"}]`:                                     healthy,
 		`[{"error":"can not lookup account"}]`: "JetStream is not up on q-0: " +
 			"can not lookup account",
-		`malformed`: "q-0 did not answer the health check (the system user must be allowed to publish to " +
-			"$SYS.REQ.SERVER.PING.HEALTHZ)",
+		`malformed`: "q-0 did not answer the health check",
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/healthz" {
@@ -29,9 +30,36 @@ func TestWhichHealthChecksUnsettleAServer(t *testing.T) {
 		}))
 		got := Check(t.Context(), monitorapi.Client{}, []Target{{Name: "q-0", At: server.URL}}, true)
 		server.Close()
-		if got.Message != want || got.SettledExcept(func(string) bool { return false }) != (want == healthy) ||
+		if got.Message != want || got.Settled != (want == healthy) ||
 			got.Servers["q-0"].Health.Unknown != (errors == "malformed") {
 			t.Errorf("%s: %+v", errors, got)
+		}
+	}
+}
+
+// A server that is behind in the meta group checks no stream, and so cannot report a write error or a catch-up.
+func TestHealthChecksThatEndEarlyAreRepeated(t *testing.T) {
+	const early = `{"error":"JetStream is not current with the meta leader"}`
+	for name, tc := range map[string]struct{ later, want string }{
+		"brief":               {``, v1beta1.ReasonAllGroupsCurrent},
+		"lasting":             {early, v1beta1.ReasonGroupsCatchingUp},
+		"hides a write error": {`{"account":"A","stream":"S","error":"stream write error"}`, v1beta1.ReasonWriteFailed},
+	} {
+		var checked atomic.Bool
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path != "/healthz":
+				_, _ = fmt.Fprint(w, `{"server_id":"id","server_name":"q-0","meta_cluster":{"leader":"q-0"}}`)
+			case checked.Swap(true):
+				_, _ = fmt.Fprint(w, `{"errors":[`+tc.later+`]}`)
+			default:
+				_, _ = fmt.Fprint(w, `{"errors":[`+early+`]}`)
+			}
+		}))
+		got := Check(t.Context(), monitorapi.Client{}, []Target{{Name: "q-0", At: server.URL}}, true)
+		server.Close()
+		if got.Reason != tc.want {
+			t.Errorf("%s: %s: %s", name, got.Reason, got.Message)
 		}
 	}
 }
@@ -45,7 +73,7 @@ func TestServerThatMayHideStreamsIsUnlisted(t *testing.T) {
 		"stream is not loaded":   {`[{"account":"A","stream":"T","error":"not found"}]`, loaded, "not found"},
 		"account is unresolved":  {`[{"account":"B","error":"could not be resolved"}]`, loaded, "resolved"},
 		"checks ended early":     {`[{"error":"no meta leader"}]`, `"total":0`, "meta leader"},
-		"checks failed":          {`malformed`, `"total":0`, "HEALTHZ"},
+		"checks failed":          {`malformed`, `"total":0`, "did not answer"},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/healthz" {

@@ -23,7 +23,9 @@ func (o Observation) Merge(earlier Observation) Observation {
 		if !ok || !same(server.Name) {
 			continue
 		}
-		answer.Health = before[server.Name].Health // only the first observation runs the health checks
+		if health := before[server.Name].Health; !health.endedEarly() { // only those checks are sure to run again
+			answer.Health = health
+		}
 		answer.Reports = slices.Clone(answer.Reports)
 		for r, report := range answer.Reports {
 			if was := reported[membership{report.Group, server.Name}]; was != nil {

@@ -259,8 +259,14 @@ const (
 func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
 	r := newReader(api, jetstream).withHealth()
 	return poll(ctx, func() (Observation, func()) {
-		defer func() { r.health = nil }()
-		return r.observeLeased(ctx, targets)
+		observed, release := r.observeLeased(ctx, targets)
+		if !slices.ContainsFunc(observed.Servers, func(server Server) bool {
+			answer, _ := server.Answer.Get()
+			return answer.Health.endedEarly()
+		}) {
+			r.health = nil
+		}
+		return observed, release
 	})
 }
 

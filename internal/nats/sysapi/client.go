@@ -22,7 +22,6 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
@@ -44,7 +43,7 @@ type Client struct {
 	// filter restricts queries to one cluster or JetStream domain.
 	filter map[string]any
 	// refused holds the last permissions violation.
-	refused atomic.Pointer[string]
+	refused atomic.Pointer[violation]
 	suspect atomic.Bool
 }
 
@@ -119,11 +118,11 @@ func (c *Client) Streams(
 	return reply, err
 }
 
-// Healthz runs all health checks of the named server. Once the server has denied the request, it fails immediately.
+// Healthz runs all health checks of the named server. It fails immediately if that was recently denied.
 func (c *Client) Healthz(ctx context.Context, server string) (monitorapi.Healthz, error) {
 	var reply monitorapi.Healthz
-	if denied := c.Denied(); strings.Contains(denied, "HEALTHZ") {
-		return reply, errors.New(denied)
+	if strings.Contains(c.Denied(), "HEALTHZ") {
+		return reply, c.refused.Load().err
 	}
 	err := c.query(ctx, monitorapi.GroupsTimeout, server, "HEALTHZ", map[string]any{"details": true}, &reply)
 	return reply, err
@@ -198,16 +197,29 @@ func (c *Client) sendCompressed(ctx context.Context, subject string, body []byte
 	answer, err := c.conn.RequestMsgWithContext(ctx, message)
 	switch {
 	case err != nil && strings.Contains(c.Denied(), subject):
-		return nil, errors.New(c.Denied())
+		return nil, c.refused.Load().err
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrNoResponders):
 		return nil, errSilent
 	}
 	return answer, err
 }
 
-// Denied returns the last permissions violation that a server reported, or "". It explains requests that time out.
+// violation is a permissions violation and the time of its report.
+type violation struct {
+	err error
+	at  time.Time
+}
+
+// violationTTL limits how long a violation counts. An account's default permissions can change on an open connection.
+const violationTTL = time.Minute
+
+// Denied returns the last permissions violation that a server has reported within a minute, or "". It explains requests
+// that time out.
 func (c *Client) Denied() string {
-	return ptr.Deref(c.refused.Load(), "")
+	if last := c.refused.Load(); last != nil && time.Since(last.at) < violationTTL {
+		return last.err.Error()
+	}
+	return ""
 }
 
 // MarkSuspect makes the pool replace this connection on the next Get. Call it when most servers appear unresponsive,

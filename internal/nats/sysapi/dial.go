@@ -67,7 +67,7 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 		nats.MaxPingsOutstanding(pingsOut),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
 			if errors.Is(err, nats.ErrPermissionViolation) {
-				client.refused.Store(new(err.Error()))
+				client.refused.Store(&violation{err, time.Now()})
 			}
 		}),
 	}

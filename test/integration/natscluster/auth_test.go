@@ -436,12 +436,13 @@ func TestRolloutWaitsForTheHealthCheck(t *testing.T) {
 	permissions := testjwt.ClusterController()
 	permissions.Pub.Allow.Remove("$SYS.REQ.SERVER.PING.HEALTHZ")
 	l.replaceSecret("system", map[string][]byte{"user.creds": operator.System.User("controller", permissions)})
-	l.until("demo", "unsettled", func(c *v1beta1.NatsCluster) bool {
-		return strings.Contains(condition(c, v1beta1.ConditionSettled).Message, "$SYS.REQ.SERVER.PING.HEALTHZ")
-	})
+	l.untilGate("Health", "HealthChecked")
+	l.Expect(condition(l.cluster("demo"), v1beta1.ConditionSettled).Status).To(gomega.Equal(metav1.ConditionFalse))
 	from := l.mark()
 	l.change("demo", withMemory("4Gi"))
-	l.untilGate("RollingRestart", "Settled")
+	l.untilGate("RollingRestart", "HealthChecked")
+	l.Expect(l.cluster("demo").Status.Waits).To(gomega.ContainElement(gomega.HaveField("Remedies",
+		gomega.ContainElement(gomega.HaveField("Description", gomega.ContainSubstring("PING.HEALTHZ"))))))
 	l.Expect(l.stops(from)).To(gomega.BeEmpty())
 	l.replaceSecret("system", credentials(operator).Data)
 	l.untilSteady("demo")

@@ -89,11 +89,12 @@ func budgetMembers(snap observe.Snapshot) []disruption.Member {
 func memberState(server observe.Server, verdict settled.Verdict) disruption.State {
 	_, answers := verdict.Servers[server.Name]
 	unready := server.NotServing() != ""
+	impaired := slices.Concat(verdict.Down, verdict.WriteFailed, verdict.Unchecked, verdict.OutsideMeta)
 	switch {
 	case unready && !answers:
 		return disruption.Down
 	case unready, !answers, // an unready server that responds can still be part of a quorum
-		slices.Contains(slices.Concat(verdict.Down, verdict.WriteFailed, verdict.OutsideMeta), server.Name):
+		slices.Contains(impaired, server.Name):
 		return disruption.Impaired
 	}
 	state := disruption.Healthy
@@ -175,7 +176,8 @@ func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group 
 }
 
 func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
-	unavailable := slices.Concat(placed.Offline, v.verdict.Silent, v.verdict.Down, v.verdict.WriteFailed)
+	unavailable := slices.Concat(placed.Offline, v.verdict.Silent, v.verdict.Down, v.verdict.WriteFailed,
+		v.verdict.Unchecked)
 	for _, unsettled := range v.verdict.Groups {
 		if unsettled.Group == placed.Name {
 			unavailable = append(unavailable, unsettled.Servers...)

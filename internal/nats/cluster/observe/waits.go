@@ -1,10 +1,13 @@
 package observe
 
 import (
+	"slices"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
 var (
@@ -16,9 +19,25 @@ var (
 	GateReady = wait.Gate{Name: "Ready", Patience: wait.Startup}
 	// GateListed waits for a server to report all the streams that it stores.
 	GateListed = wait.Gate{Name: "StreamsReported", Patience: wait.Startup}
+	// GateChecked waits for every server to answer its health check, which shows write errors and stalled catch-ups.
+	GateChecked = wait.Gate{Name: "HealthChecked", Patience: wait.Startup}
 	// gateDowngraded waits for a decision about the streams that a downgraded server cannot load.
 	gateDowngraded = wait.Gate{Name: "DowngradeResolved"}
 )
+
+// Unchecked blocks while a server that is not exempt has not answered its health check.
+func Unchecked(verdict settled.Verdict, exempt func(server string) bool) wait.Wait {
+	names := slices.DeleteFunc(slices.Clone(verdict.Unchecked), exempt)
+	if len(names) == 0 {
+		return wait.Wait{}
+	}
+	w := GateChecked.Closed(verdict.DescribeUnchecked(names)).On(names...)
+	if verdict.Servers[names[0]].Health.Denied {
+		return w.With(wait.Do("Allow the user of spec.auth.systemCredentials to publish to " + settled.HealthSubject))
+	}
+	return w.With(
+		wait.Do("Check the server's log and load. It must be able to check all its streams within ten seconds"))
+}
 
 // Downgraded blocks if the server may store streams that its version cannot load.
 func (s Server) Downgraded() wait.Wait {

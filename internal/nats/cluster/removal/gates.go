@@ -191,7 +191,7 @@ func (v *view) unsafe() wait.Wait { return step.First(v.damaged(), v.unhealthy()
 // removal, so it counts only if the removal takes a working replica from its group.
 func (v *view) judged() settled.Verdict {
 	if !v.isLost(v.server.Name) && slices.ContainsFunc(v.Settled.Groups, func(g settled.Unsettled) bool {
-		return len(g.Disputed) > 0 && slices.Contains(v.groupsOnServer(), g.Group)
+		return len(g.Disputed) > 0 && (g.Group == v.Placement.Meta.Name || slices.Contains(v.groupsOnServer(), g.Group))
 	}) {
 		return v.Settled
 	}
@@ -201,13 +201,15 @@ func (v *view) judged() settled.Verdict {
 // unhealthy blocks unless the server's groups are known and all other servers are healthy.
 func (v *view) unhealthy() wait.Wait {
 	verdict := v.judged()
-	switch {
+	switch unchecked := observe.Unchecked(verdict, v.exempt); {
 	case v.isLost(v.server.Name):
 		// A group that lost its quorum with the server can elect a leader only after the removal.
 		affected := v.groupsOnServer()
 		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
 			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
 		})
+	case unchecked.Blocks():
+		return unchecked
 	case v.unlisted().Blocks():
 		return v.unlisted()
 	case !slices.Contains(v.Placement.Complete, v.server.Name):

@@ -304,7 +304,7 @@ func journalName(gate wait.Gate) v1beta1.GateName {
 	switch gate {
 	case observe.GateLockout, observe.GateAdmitted, step.GateQueued:
 		return v1beta1.GateReady
-	case damage.GateCompared:
+	case damage.GateCompared, observe.GateChecked:
 		return v1beta1.GateSettled
 	case observe.GateListed, damage.GateRepaired:
 		return v1beta1.GateEvacuated
@@ -390,7 +390,10 @@ func notSettled(v view) wait.Wait {
 		return observe.GateSettled.Closed(verdict.Message)
 	}
 	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.exempt)
-	return observe.GateSettled.If(len(outside) > 0, msgfmt.Reasons(outside)+": not in the meta leader's list of members")
+	if len(outside) > 0 {
+		return observe.GateSettled.Closed(msgfmt.Reasons(outside) + ": not in the meta leader's list of members")
+	}
+	return observe.Unchecked(verdict, v.exempt)
 }
 
 // exempt reports whether the gates ignore the server's own health. A removal exempts all surplus servers, or two failed

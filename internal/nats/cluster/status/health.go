@@ -53,6 +53,9 @@ func coversHealth(w wait.Wait) bool { return w.Gate.Patience > 0 || len(w.Member
 
 // unhealthy blocks unless the cluster is Settled and every server is ready.
 func unhealthy(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
+	if none := func(string) bool { return false }; len(r.Settled.Unchecked) > 0 && r.Settled.SettledExcept(none) {
+		return observe.Unchecked(r.Settled, none)
+	}
 	if state := settledCondition(r); state.Status != metav1.ConditionTrue {
 		return observe.GateSettled.Closed(state.Message)
 	}

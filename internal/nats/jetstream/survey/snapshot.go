@@ -109,6 +109,9 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 	if verdict.Known && !verdict.Settled {
 		s.Unsettled = append(s.Unsettled, verdict.Message)
 	}
+	if len(verdict.Unchecked) > 0 { // a shared connection does not tell a denied request from a slow one
+		s.Unsettled = append(s.Unsettled, "the user may lack the permission to publish to "+settled.HealthSubject)
+	}
 	slices.SortFunc(s.Servers, func(a, b placement.Server) int { return cmp.Compare(a.Name, b.Name) })
 	s.Missing, s.Unsettled = distinct(s.Missing), distinct(s.Unsettled)
 	return s
