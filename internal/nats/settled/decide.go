@@ -32,7 +32,8 @@ type Verdict struct {
 	Down []string
 	// WriteFailed names the servers that report a write error, in the order of the targets.
 	WriteFailed []string
-	// Unchecked names the servers that answer everything except their health check, in the order of the targets.
+	// Unchecked names the responding servers whose health checks did not reach the streams, in the order of the targets.
+	// It omits those for which the state of the meta group explains that.
 	Unchecked []string
 	// Groups lists the unhealthy Raft groups, sorted by severity, kind and name.
 	Groups []Unsettled
@@ -64,8 +65,7 @@ type Unsettled struct {
 	// Servers lists the offline or lagging members or, for a leaderless group, every server with a replica.
 	Servers []string
 	// Disputed lists the Servers that report a catch-up although the leader counts them as current, and that are copying
-	// no other stream. That is brief at the end of a copy, and can last after the leader has lost messages. For the meta
-	// group, it lists the servers whose health checks ended before they reached the streams.
+	// no other stream. That is brief at the end of a copy, and can last after the leader has lost messages.
 	Disputed []string
 }
 
@@ -142,10 +142,10 @@ func NotObserved(why string) Verdict {
 }
 
 // SettledExcept reports whether the cluster is Settled when the health of exempt servers is ignored. A leaderless group
-// or a failed observation always yields false. It ignores Unchecked, which must not delay a return to redundancy.
+// or a failed observation always yields false.
 func (v *Verdict) SettledExcept(exempt func(server string) bool) bool {
 	other := func(server string) bool { return !exempt(server) }
-	if !v.Known || slices.ContainsFunc(slices.Concat(v.Silent, v.Down, v.WriteFailed), other) {
+	if !v.Known || slices.ContainsFunc(slices.Concat(v.Silent, v.Down, v.WriteFailed, v.Unchecked), other) {
 		return false
 	}
 	return !slices.ContainsFunc(v.Groups, func(group Unsettled) bool {
@@ -189,7 +189,7 @@ func (v *Verdict) conclude(order roster, settled string) {
 
 // DescribeUnchecked explains why the health of the servers is unknown. They must be among Unchecked.
 func (v *Verdict) DescribeUnchecked(servers []string) string {
-	return msgfmt.Names(servers) + v.Servers[servers[0]].Health.unanswered()
+	return msgfmt.Names(servers) + v.Servers[servers[0]].Health.whyUnchecked()
 }
 
 // worst returns the most severe problem, or empty strings if there is none.
@@ -255,6 +255,14 @@ func (v *Verdict) IgnoringDisputes() *Verdict {
 		g.Servers = lists.Filter(g.Servers, func(server string) bool { return !slices.Contains(g.Disputed, server) })
 		return g
 	})
+	return &next
+}
+
+// IgnoringUnchecked returns the verdict for SettledExcept as if Unchecked were empty. It is for steps that restore
+// redundancy, and for those that report Unchecked separately.
+func (v *Verdict) IgnoringUnchecked() *Verdict {
+	next := *v
+	next.Unchecked = nil
 	return &next
 }
 
@@ -375,6 +383,16 @@ func (r Report) claimedBy(name string) bool {
 	return r.Leader == name && name != "" && (r.Raft || r.Replicas == 1)
 }
 
+// addEndedEarly adds the servers to Unchecked whose checks ended early, unless they are known to be unhealthy.
+func (v *Verdict) addEndedEarly(order roster, answers []answering, behindInMeta []string) {
+	explained := slices.Concat(behindInMeta, v.Down, v.WriteFailed)
+	for _, answer := range answers {
+		if answer.Health.endedEarly() && !slices.Contains(explained, answer.name) {
+			v.Unchecked = order.sorted(append(v.Unchecked, answer.name))
+		}
+	}
+}
+
 // judgeGroups fills Groups, MetaLeader and OutsideMeta.
 func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged) {
 	copying := map[string]bool{}
@@ -388,10 +406,13 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 			v.readMeta(group, answers)
 		}
 		reason, servers := group.judge(answers)
+		if group.Group == (Group{}) && reason != v1beta1.ReasonGroupsLeaderless {
+			v.addEndedEarly(order, answers, servers)
+		}
 		var disputed []string
 		for _, h := range group.holders {
 			switch {
-			case !v.Servers[h.name].Health.isBehind(group.Group):
+			case !strings.Contains(v.Servers[h.name].Health.Groups[group.Group], "stream catching up"):
 			case reason != "" && reason != v1beta1.ReasonGroupsCatchingUp:
 			case slices.Contains(servers, h.name):
 				copying[h.name] = true

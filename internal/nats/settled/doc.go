@@ -12,8 +12,7 @@
 //
 //   - A server that fails VARZ or JSZ is silent, and its partial results are discarded. One silent server makes the
 //     cluster unsettled. If all are silent, the verdict is unknown.
-//   - A server whose health checks report a write error, or do not run, makes the cluster unsettled. If they end
-//     before they reach the streams, it counts as behind in the meta group.
+//   - A server whose health checks report a write error, or do not reach the streams, makes the cluster unsettled.
 //   - Followers only show which groups exist. They list other followers as not current and may name a dead leader.
 //   - A group with two self-reported leaders counts as leaderless, because one report is stale.
 //   - A starting server reports itself as leader of all its replicas before it runs Raft. For a group configured with

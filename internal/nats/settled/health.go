@@ -62,8 +62,11 @@ func (h Health) DescribeUnlisted(server string) string {
 // maxProblemBytes limits the text that is quoted from a server.
 const maxProblemBytes = 400
 
-// unanswered returns what follows the name of a server whose health is unknown.
-func (h Health) unanswered() string {
+// whyUnchecked returns what follows the name of a server whose streams were not checked.
+func (h Health) whyUnchecked() string {
+	if h.endedEarly() {
+		return " stopped the health check before the streams: " + h.Problem
+	}
 	if h.Denied {
 		return " did not receive the health check, because the system user may not publish to " + HealthSubject
 	}
@@ -76,16 +79,11 @@ const HealthSubject = "$SYS.REQ.SERVER.PING.HEALTHZ"
 // endedEarly reports whether a check of the server or the meta group failed, after which no stream is checked.
 func (h Health) endedEarly() bool { return h.Groups[Group{}] != "" }
 
-// isBehind reports whether the server itself says that it is not current in the group.
-func (h Health) isBehind(group Group) bool {
-	return group == Group{} && h.endedEarly() || strings.Contains(h.Groups[group], "stream catching up")
-}
-
 // summarizeHealth evaluates the health checks of a server that reported the given groups. err is the request's error.
 func summarizeHealth(reply monitorapi.Healthz, err error, reports []Report) Health {
 	if err != nil {
 		h := Health{Unknown: true, Denied: errors.Is(err, nats.ErrPermissionViolation)}
-		h.Unlisted = "it" + h.unanswered()
+		h.Unlisted = "it" + h.whyUnchecked()
 		return h
 	}
 	listed := map[Group]bool{}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
@@ -30,7 +29,7 @@ func TestWhichHealthChecksUnsettleAServer(t *testing.T) {
 		}))
 		got := Check(t.Context(), monitorapi.Client{}, []Target{{Name: "q-0", At: server.URL}}, true)
 		server.Close()
-		if got.Message != want || got.Settled != (want == healthy) ||
+		if got.Message != want || got.SettledExcept(func(string) bool { return false }) != (want == healthy) ||
 			got.Servers["q-0"].Health.Unknown != (errors == "malformed") {
 			t.Errorf("%s: %+v", errors, got)
 		}
@@ -41,9 +40,9 @@ func TestWhichHealthChecksUnsettleAServer(t *testing.T) {
 func TestHealthChecksThatEndEarlyAreRepeated(t *testing.T) {
 	const early = `{"error":"JetStream is not current with the meta leader"}`
 	for name, tc := range map[string]struct{ later, want string }{
-		"brief":               {``, v1beta1.ReasonAllGroupsCurrent},
-		"lasting":             {early, v1beta1.ReasonGroupsCatchingUp},
-		"hides a write error": {`{"account":"A","stream":"S","error":"stream write error"}`, v1beta1.ReasonWriteFailed},
+		"brief":               {``, "every member is current"},
+		"lasting":             {early, "q-0 stopped the health check before the streams: JetStream is not current"},
+		"hides a write error": {`{"account":"A","stream":"S","error":"stream write error"}`, "q-0 cannot write"},
 	} {
 		var checked atomic.Bool
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -58,7 +57,7 @@ func TestHealthChecksThatEndEarlyAreRepeated(t *testing.T) {
 		}))
 		got := Check(t.Context(), monitorapi.Client{}, []Target{{Name: "q-0", At: server.URL}}, true)
 		server.Close()
-		if got.Reason != tc.want {
+		if !strings.Contains(got.Message, tc.want) {
 			t.Errorf("%s: %s: %s", name, got.Reason, got.Message)
 		}
 	}

@@ -303,6 +303,13 @@ func fromLeaders(account monitorapi.Account) Observation {
 	return o
 }
 
+// mayClearSoon reports whether another observation is likely to show that the problem was brief.
+func (v *Verdict) mayClearSoon() bool {
+	endedEarly := func(server string) bool { return v.Servers[server].Health.endedEarly() }
+	return v.Reason == v1beta1.ReasonGroupsLeaderless || v.Reason == v1beta1.ReasonGroupsCatchingUp ||
+		len(v.Silent) == 0 && (v.HasFindings() || slices.ContainsFunc(v.Unchecked, endedEarly))
+}
+
 // poll judges the observations that observe returns, each with the function that releases its memory.
 func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 	start := time.Now()
@@ -311,8 +318,7 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
 	for range maxPolls - 1 {
-		if verdict.Reason != v1beta1.ReasonGroupsLeaderless && verdict.Reason != v1beta1.ReasonGroupsCatchingUp &&
-			(len(verdict.Silent) > 0 || !verdict.HasFindings()) {
+		if !verdict.mayClearSoon() {
 			break
 		}
 		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime {

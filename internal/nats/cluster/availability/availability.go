@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
@@ -176,8 +177,7 @@ func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group 
 }
 
 func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
-	unavailable := slices.Concat(placed.Offline, v.verdict.Silent, v.verdict.Down, v.verdict.WriteFailed,
-		v.verdict.Unchecked)
+	unavailable := slices.Concat(placed.Offline, v.verdict.Silent, v.verdict.Down, v.verdict.WriteFailed)
 	for _, unsettled := range v.verdict.Groups {
 		if unsettled.Group == placed.Name {
 			unavailable = append(unavailable, unsettled.Servers...)
@@ -198,8 +198,10 @@ func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
 		})
 	}
 	group := redundancy.Majority(placed.Name, members)
-	if placed.Moving {
+	if unchecked := lists.Filter(v.verdict.Unchecked, placed.Includes); placed.Moving {
 		group.Unknown = "replicas are moving between servers"
+	} else if len(unchecked) > 0 {
+		group.Unknown = v.verdict.DescribeUnchecked(unchecked)
 	}
 	return group
 }

@@ -19,13 +19,13 @@ var (
 	GateReady = wait.Gate{Name: "Ready", Patience: wait.Startup}
 	// GateListed waits for a server to report all the streams that it stores.
 	GateListed = wait.Gate{Name: "StreamsReported", Patience: wait.Startup}
-	// GateChecked waits for every server to answer its health check, which shows write errors and stalled catch-ups.
+	// GateChecked waits for every server to complete its health check, which shows write errors and stalled catch-ups.
 	GateChecked = wait.Gate{Name: "HealthChecked", Patience: wait.Startup}
 	// gateDowngraded waits for a decision about the streams that a downgraded server cannot load.
 	gateDowngraded = wait.Gate{Name: "DowngradeResolved"}
 )
 
-// Unchecked blocks while a server that is not exempt has not answered its health check.
+// Unchecked blocks while a server that is not exempt has not completed its health check.
 func Unchecked(verdict settled.Verdict, exempt func(server string) bool) wait.Wait {
 	names := slices.DeleteFunc(slices.Clone(verdict.Unchecked), exempt)
 	if len(names) == 0 {
@@ -36,7 +36,7 @@ func Unchecked(verdict settled.Verdict, exempt func(server string) bool) wait.Wa
 		return w.With(wait.Do("Allow the user of spec.auth.systemCredentials to publish to " + settled.HealthSubject))
 	}
 	return w.With(
-		wait.Do("Check the server's log and load. It must be able to check all its streams within ten seconds"))
+		wait.Do("Check the server's log and load. It must keep up with the meta group, and check its streams in ten seconds"))
 }
 
 // Downgraded blocks if the server may store streams that its version cannot load.

@@ -191,7 +191,7 @@ func (v *view) unsafe() wait.Wait { return step.First(v.damaged(), v.unhealthy()
 // removal, so it counts only if the removal takes a working replica from its group.
 func (v *view) judged() settled.Verdict {
 	if !v.isLost(v.server.Name) && slices.ContainsFunc(v.Settled.Groups, func(g settled.Unsettled) bool {
-		return len(g.Disputed) > 0 && (g.Group == v.Placement.Meta.Name || slices.Contains(v.groupsOnServer(), g.Group))
+		return len(g.Disputed) > 0 && slices.Contains(v.groupsOnServer(), g.Group)
 	}) {
 		return v.Settled
 	}
@@ -201,14 +201,15 @@ func (v *view) judged() settled.Verdict {
 // unhealthy blocks unless the server's groups are known and all other servers are healthy.
 func (v *view) unhealthy() wait.Wait {
 	verdict := v.judged()
-	switch unchecked := observe.Unchecked(verdict, v.exempt); {
+	unchecked := observe.Unchecked(verdict, v.exempt)
+	switch verdict = *verdict.IgnoringUnchecked(); {
 	case v.isLost(v.server.Name):
 		// A group that lost its quorum with the server can elect a leader only after the removal.
 		affected := v.groupsOnServer()
 		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
 			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
 		})
-	case unchecked.Blocks():
+	case unchecked.Blocks() && verdict.SettledExcept(v.exempt):
 		return unchecked
 	case v.unlisted().Blocks():
 		return v.unlisted()
@@ -218,6 +219,11 @@ func (v *view) unhealthy() wait.Wait {
 	if !verdict.SettledExcept(v.exempt) {
 		return observe.GateSettled.Closed(verdict.Message)
 	}
+	return step.First(v.othersAbsent(), v.losesQuorum())
+}
+
+// othersAbsent blocks until every server that is not exempt is available and in the meta group.
+func (v *view) othersAbsent() wait.Wait {
 	for _, name := range slices.Concat(render.ServerNames(v.Cluster), v.Surplus) {
 		switch w := v.unavailable(name); {
 		case v.exempt(name):
@@ -227,7 +233,7 @@ func (v *view) unhealthy() wait.Wait {
 			return observe.GateSettled.Closedf("waiting for %s to join the meta group", name)
 		}
 	}
-	return v.losesQuorum()
+	return wait.Wait{}
 }
 
 // damaged blocks during a repair, and while the server may have messages that the other replicas lack.

@@ -332,7 +332,8 @@ func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 	case slices.ContainsFunc(v.journal, func(other v1beta1.RemovalStatus) bool { return v.isLost(other.Name) }):
 		return v.finish() // the groups cannot recover until that server is replaced too
 	// Another server's stalled catch-up may need a replacement, which would wait for this one.
-	case v.Settled.Disputes(entry.Name), !v.Settled.IgnoringDisputes().SettledExcept(func(string) bool { return false }):
+	case v.Settled.Disputes(entry.Name),
+		!v.Settled.IgnoringDisputes().IgnoringUnchecked().SettledExcept(func(string) bool { return false }):
 		return Plan{Wait: observe.GateSettled.Closed(v.Settled.Message)}
 	}
 	if w := v.notRestored(); w.Blocks() {

@@ -271,17 +271,9 @@ func TestStalledCatchUpBlocksNoRemovalThatItsRemediesWaitFor(t *testing.T) {
 func TestOnlyALostServerIsRemovedWithoutTheHealthChecks(t *testing.T) {
 	removed := phase(v1beta1.RemovalRemoved)
 	unchecked := func(in *Input) { in.Settled.Settled, in.Settled.Unchecked = false, []string{"q-1"} }
-	endedEarly := func(in *Input) {
-		in.Placement.Meta.Name = "meta"
-		in.Settled.Settled, in.Settled.Groups = false, []settled.Unsettled{{
-			Group: "meta", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"q-1"}, Disputed: []string{"q-1"},
-		}}
-	}
 	testDecide(t, map[string]decideCase{
-		"no answer":                {given(removed, unchecked), "q-3 Removed", "q-1 did not answer the health check"},
-		"no answer, lost server":   {given(removed, lost(3), unchecked), "q-3 Removed RemovePeer", ""},
-		"ended early":              {given(removed, endedEarly), "q-3 Removed", "Settled"},
-		"ended early, lost server": {given(removed, lost(3), endedEarly), "q-3 Removed RemovePeer", ""},
+		"no answer":              {given(removed, unchecked), "q-3 Removed", "q-1 did not answer the health check"},
+		"no answer, lost server": {given(removed, lost(3), unchecked), "q-3 Removed RemovePeer", ""},
 	})
 }
 

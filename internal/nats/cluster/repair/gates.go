@@ -106,7 +106,7 @@ func (v view) isExempt(server string) bool {
 // checkGroups requires every group to be settled that can be without a repair. A stalled catch-up does not block,
 // because its replica still counts for the quorum, and the replacement that ends it must wait for the repair.
 func (v view) checkGroups() wait.Wait {
-	verdict := v.Settled.Excusing(v.Cluster.Status.DamagedStreams).IgnoringDisputes()
+	verdict := v.Settled.Excusing(v.Cluster.Status.DamagedStreams).IgnoringDisputes().IgnoringUnchecked()
 	var stopped []string
 	for _, d := range v.Cluster.Status.DamagedStreams {
 		if g := verdict.Replicas[d.GroupReference]; d.Reason == v1beta1.ReasonReplicasDiverged &&

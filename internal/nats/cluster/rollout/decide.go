@@ -386,7 +386,7 @@ func notEvacuated(v view) wait.Wait {
 // server must also be a member of the meta group.
 func notSettled(v view) wait.Wait {
 	verdict := v.Settled
-	if !verdict.SettledExcept(v.exempt) {
+	if !verdict.IgnoringUnchecked().SettledExcept(v.exempt) {
 		return observe.GateSettled.Closed(verdict.Message)
 	}
 	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.exempt)

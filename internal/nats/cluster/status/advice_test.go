@@ -101,6 +101,25 @@ func TestOtherLagKeepsTheWaitOfAStalledCatchUp(t *testing.T) {
 	}
 }
 
+func TestNoRestartIsAdvisedWhileAnotherServerIsUnchecked(t *testing.T) {
+	unchecked := func(r *Report) { r.Settled.Settled, r.Settled.Unchecked = false, []string{"demo-1"} }
+	report := healthy(unchecked, restarting)
+	report.Rollout.Journal.Pending = []string{"demo-0", "demo-1"}
+	if got := soleUnhealthyServer(report); got != "demo-1" {
+		t.Errorf("the only unhealthy server is %q", got)
+	}
+	report, stalled := healthy(), server("demo-0", true)
+	running(&stalled)
+	stalled.PVC = &corev1.PersistentVolumeClaim{}
+	servers(stalled, server("demo-1", true), server("demo-2", true))(&report)
+	stall(&report, "demo-0", time.Hour)
+	unchecked(&report)
+	got := fmt.Sprint(unhealthy(report, report.Cluster.Status), diagnose(report, observe.GateSettled.Closed("lag"), now))
+	if strings.Contains(got, "delete pod") || !strings.Contains(got, "demo-1 did not answer the health check") {
+		t.Error(got)
+	}
+}
+
 func TestStalledServerCanRestartBesideWhatWaitsForIt(t *testing.T) {
 	stream := v1beta1.GroupReference{Account: "A", Stream: "demo-0"}
 	for name, change := range map[string]func(*Report){

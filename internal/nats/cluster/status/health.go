@@ -31,7 +31,7 @@ var (
 func isSymptom(gate string) bool {
 	return slices.Contains([]string{
 		observe.GateSettled.Name, observe.GateReady.Name, observe.GateListed.Name, rollout.GateTargetRevision.Name,
-		removal.GateReadmitted.Name,
+		removal.GateReadmitted.Name, observe.GateChecked.Name,
 	}, gate)
 }
 
@@ -53,7 +53,8 @@ func coversHealth(w wait.Wait) bool { return w.Gate.Patience > 0 || len(w.Member
 
 // unhealthy blocks unless the cluster is Settled and every server is ready.
 func unhealthy(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
-	if none := func(string) bool { return false }; len(r.Settled.Unchecked) > 0 && r.Settled.SettledExcept(none) {
+	none := func(string) bool { return false }
+	if len(r.Settled.Unchecked) > 0 && r.Settled.IgnoringDisputes().IgnoringUnchecked().SettledExcept(none) {
 		return observe.Unchecked(r.Settled, none)
 	}
 	if state := settledCondition(r); state.Status != metav1.ConditionTrue {
