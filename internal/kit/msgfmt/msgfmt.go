@@ -21,12 +21,18 @@ func Reasons(reasons []string) string { return joinLimited(reasons, maxReasons, 
 func Clauses(clauses []string) string { return joinLimited(clauses, maxNames, "; ", "; ") }
 
 // Within joins as many names as fit in the byte limit, but at least one, and counts the rest: "a, b and 2 more".
-func Within(names []string, bytes int) string {
-	limit := len(names)
-	for limit > 1 && len(joinLimited(names, limit, ", ", " ")) > bytes {
+func Within(names []string, bytes int) string { return joinWithin(names, len(names), bytes, ", ", " ") }
+
+// ReasonsWithin is like Reasons, but joins only as many as fit in the byte limit, and at least one.
+func ReasonsWithin(reasons []string, bytes int) string {
+	return joinWithin(reasons, maxReasons, bytes, "; ", "; ")
+}
+
+func joinWithin(list []string, limit, bytes int, separator, last string) string {
+	for limit > 1 && len(joinLimited(list, limit, separator, last)) > bytes {
 		limit--
 	}
-	return joinLimited(names, limit, ", ", " ")
+	return joinLimited(list, limit, separator, last)
 }
 
 func joinLimited(list []string, limit int, separator, last string) string {

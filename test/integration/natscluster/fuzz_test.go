@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/specfuzz"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -43,8 +42,8 @@ func TestRandomSpecs(t *testing.T) {
 		c := condition(cluster, v1beta1.ConditionProgressing)
 		count[c.Reason]++
 		if c.Reason == v1beta1.ReasonCreating {
-			for _, server := range servers(cluster) {
-				env.Get(l, server, &appsv1.StatefulSet{})
+			for _, server := range servers(cluster) { // a large cluster takes several reconciles
+				l.Eventually(l.Client.Get).WithArguments(t.Context(), l.Key(server), &appsv1.StatefulSet{}).Should(gomega.Succeed())
 			}
 			continue
 		}

@@ -26,7 +26,7 @@ func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 			causes = append(causes, entry.Message)
 		}
 	}
-	message := msgfmt.Because(fmt.Sprintf("%d of %d servers ready", count, wanted), msgfmt.Reasons(causes))
+	message := msgfmt.Because(fmt.Sprintf("%d of %d servers ready", count, wanted), joinCauses(causes))
 	switch failed := failures(next.Waits); {
 	case len(failed) > 0:
 		return fromWaits(v1beta1.ConditionReady, metav1.ConditionFalse, failed)

@@ -66,7 +66,7 @@ func unhealthy(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
 			causes = append(causes, entry.Message)
 		}
 	}
-	return observe.GateReady.If(len(causes) > 0, msgfmt.Reasons(causes))
+	return observe.GateReady.If(len(causes) > 0, joinCauses(causes))
 }
 
 // diagnose traces a wait for Settled or Ready to its root cause. It changes only what is reported.
@@ -83,14 +83,17 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 	case len(failed) > 0:
 		return gateWritable.Closed(r.Settled.Message).On(failed...).With(deletePod(r, failed[0], freeSpace))
 	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
-		return gateShutdown.Closed(msgfmt.Reasons(causes)).On(names...)
+		return gateShutdown.Closed(joinCauses(causes)).On(names...)
 	case r.Settled.CopiesStreams() && all(func(s observe.Server) bool { return isCatchingUp(r, s) }):
 		w = gateCopied.Closed("stream replicas on " + msgfmt.Names(names) + " are catching up").With(w.Remedies...)
 	case len(causes) > 0 && (w.Gate == observe.GateSettled || all(r.hasStalled)):
-		w.Cause = msgfmt.Reasons(causes)
+		w.Cause = joinCauses(causes)
 	}
 	return w.On(names...).With(repairs(r, names)...)
 }
+
+// joinCauses keeps a condition short when each server's cause quotes its log. status.servers has all the causes.
+func joinCauses(causes []string) string { return msgfmt.ReasonsWithin(causes, 768) }
 
 // affected returns the servers that are not ready and their causes, followed by the others that Settled concerns.
 func affected(r Report) (names, causes []string) {
