@@ -191,7 +191,7 @@ func TestCorruptConsumerDeliversTwiceUntilItIsRepaired(t *testing.T) {
 	l.roll() // a consumer takes a snapshot when its server stops or has recovered
 	l.corrupt("demo-1", "$SYS/_js_/C-R3F-*/snapshots/*")
 	l.Expect(l.untilReported(v1beta1.ReasonRaftStateCorrupt)).To(gomega.ContainSubstring("a second time"))
-	l.Expect(countDeliveries()).To(gomega.Equal(2))
+	l.Eventually(countDeliveries).Should(gomega.Equal(2)) // at about this time, the controller restarts demo-1 once
 	l.follow("")
 	l.expectRepaired(50)
 	l.Expect(countDeliveries()).To(gomega.Equal(1))

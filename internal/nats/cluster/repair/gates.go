@@ -81,13 +81,7 @@ func (v view) checkSupported() wait.Wait {
 // checkServers requires the other servers to run. One with a damaged replica can fail its startup probe, and still
 // counts for all other groups.
 func (v view) checkServers() wait.Wait {
-	var excused []string
-	for _, d := range v.Cluster.Status.DamagedStreams {
-		excused = append(excused, d.Damaged...)
-	}
-	for _, g := range v.journal.Groups {
-		excused = append(excused, g.Rebuild...)
-	}
+	excused := decide.Damaged(v.journal, v.Cluster.Status.DamagedStreams)
 	for _, server := range v.Known().Running() {
 		why := server.WithoutSidecars().Unavailable()
 		runs := !server.Stopped() && server.Pod.DeletionTimestamp == nil && !server.MarkedForRestart()

@@ -76,6 +76,24 @@ func HasRebuilt(j *v1beta1.RepairStatus, id v1beta1.GroupReference) bool {
 		!slices.ContainsFunc(Steps(j)[j.Restarts:], func(s Step) bool { return s.Action != storecheck.Clean })
 }
 
+// Damaged returns the servers that have a damaged replica, or one whose repair has not had its last restart yet.
+func Damaged(j *v1beta1.RepairStatus, reported []v1beta1.DamagedStream) (servers []string) {
+	for _, g := range j.Groups {
+		servers = append(servers, g.Rebuild...)
+	}
+	for _, d := range reported {
+		servers = append(servers, d.Damaged...)
+	}
+	for _, done := range Steps(j)[:j.Restarts] {
+		if done.Action == storecheck.Clean && !slices.ContainsFunc(reported, func(d v1beta1.DamagedStream) bool {
+			return slices.Contains(d.Damaged, done.Server) && !HasRebuilt(j, d.GroupReference)
+		}) {
+			servers = slices.DeleteFunc(servers, func(server string) bool { return server == done.Server })
+		}
+	}
+	return servers
+}
+
 // Input is the observed state for the present step.
 type Input struct {
 	Journal v1beta1.RepairStatus

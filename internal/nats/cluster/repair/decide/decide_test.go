@@ -278,3 +278,24 @@ func TestALongCopyDoesNotNeedTheUser(t *testing.T) {
 		t.Errorf("got %+v", w.Gate)
 	}
 }
+
+func TestServerIsNotExcusedAfterItsLastRestart(t *testing.T) {
+	other := v1beta1.GroupReference{Account: "shop", Stream: "other"}
+	for name, tc := range map[string]struct {
+		restarts int32
+		reported v1beta1.GroupReference
+		want     bool
+	}{
+		"rebuilt":            {2, orders, true},
+		"cleaned":            {3, orders, false},
+		"has further damage": {3, other, true},
+	} {
+		j := &v1beta1.RepairStatus{
+			Restarts: tc.restarts, Groups: []v1beta1.RepairedGroup{{GroupReference: orders, Rebuild: []string{"a", "b"}}},
+		}
+		got := Damaged(j, []v1beta1.DamagedStream{{GroupReference: tc.reported, Damaged: []string{"a"}}})
+		if slices.Contains(got, "a") != tc.want || !slices.Contains(got, "b") {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
