@@ -439,7 +439,7 @@ func TestRolloutWaitsForTheHealthCheck(t *testing.T) {
 	l.untilGate("Health", "HealthChecked")
 	l.Expect(condition(l.cluster("demo"), v1beta1.ConditionSettled).Status).To(gomega.Equal(metav1.ConditionFalse))
 	from := l.mark()
-	l.change("demo", withMemory("4Gi"))
+	l.change("demo", moreMemory)
 	l.untilGate("RollingRestart", "HealthChecked")
 	l.Expect(l.cluster("demo").Status.Waits).To(gomega.ContainElement(gomega.HaveField("Remedies",
 		gomega.ContainElement(gomega.HaveField("Description", gomega.ContainSubstring("PING.HEALTHZ"))))))
