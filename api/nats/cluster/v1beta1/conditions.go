@@ -73,7 +73,7 @@ const (
 	ReasonObservationFailed = "ObservationFailed"
 	// ReasonWriteFailed (False) means that a server cannot write to its storage.
 	ReasonWriteFailed = "WriteFailed"
-	// ReasonServersSilent (False) means that at least one server did not respond, or did not answer its health check.
+	// ReasonServersSilent (False) means that at least one server did not respond, or did not complete its health check.
 	ReasonServersSilent = "ServersSilent"
 	// ReasonGroupsLeaderless (False) means that a Raft group has no leader.
 	ReasonGroupsLeaderless = "GroupsLeaderless"
