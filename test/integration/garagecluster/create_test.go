@@ -12,6 +12,7 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -48,6 +49,24 @@ func TestClusterBootstraps(t *testing.T) {
 			client.MatchingLabels{v1beta2.LabelS3Member: "true"})).To(gomega.Succeed())
 		g.Expect(pods.Items).To(gomega.HaveLen(3))
 	}).Should(gomega.Succeed())
+}
+
+// The operator updates the records on the disks whenever the amount of data has doubled.
+func TestClusterStaysReadyWhileItsDisksAreRecorded(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := start(t)
+	cluster := l.cluster()
+	l.waitReady(cluster)
+	readiness := func() metav1.Condition { return l.Condition("GarageCluster", cluster.Name, v1beta2.ConditionReady) }
+	ready := readiness()
+	l.Consistently(readiness, 3*time.Second).Should(gomega.Equal(ready))
+
+	pvc := l.pvcs()[render.MetadataPVCName("garage-storage-0")]
+	l.Patch(&pvc, fmt.Sprintf(`{"metadata":{"annotations":{%q:null}}}`, v1beta2.AnnotationDiskSettings))
+	l.Eventually(func() map[string]string { return l.pvcs()[pvc.Name].Annotations }).
+		Should(gomega.HaveKey(v1beta2.AnnotationDiskSettings))
+	l.Consistently(readiness, 5*time.Second).Should(gomega.Equal(ready))
 }
 
 // Six new nodes must join in few layout versions, because Garage searches only the last five for blocks that have not

@@ -135,8 +135,9 @@ func recordHistory(ctx context.Context, r *reconciliation, holders []disksetting
 	r.out.report.HistoryLost = &incomplete
 	out := disksettings.Record(ctx, r.env, r.snap.Cluster, holders, incomplete)
 	proceeds := r.out.proceed(out)
+	r.out.report.Recording = out.Kind() == outcome.KindRetry
 	isNew := r.snap.Cluster.Status.LayoutVersion == nil && r.snap.Cluster.Status.LayoutChange.Version == 1
-	if isNew && out.Kind() == outcome.KindRetry {
+	if isNew && r.out.report.Recording {
 		r.out.proceed(r.syncServiceMembership(ctx))
 	}
 	return proceeds

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -90,12 +91,24 @@ func (r Report) stranded() string {
 		". To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."
 }
 
+// beforeRecording returns the previous condition if it still applies, or nil. The records on the disks follow the amount
+// of data, so a healthy cluster updates them too, and the next reconcile evaluates the topology again.
+func (r Report) beforeRecording(kind string) *metav1.Condition {
+	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, kind)
+	if !r.Recording || before == nil || before.ObservedGeneration != r.Cluster.Generation {
+		return nil
+	}
+	return before
+}
+
 // topology builds the StorageTopologyReady condition.
 func (r Report) topology() metav1.Condition {
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionFalse, reason, message)
 	}
-	switch {
+	switch before := r.beforeRecording(v1beta2.ConditionStorageTopologyReady); {
+	case before != nil:
+		return *before
 	case r.Layout == nil:
 		return notReady(v1beta2.ReasonWaitingForLayoutSync, "The operator could not evaluate the layout.")
 	case r.ScaleDown != "":

@@ -96,6 +96,8 @@ type Report struct {
 	Failures []wait.Wait
 	// Retrying is true if the action that failed before has not been repeated yet, so that its failure still applies.
 	Retrying bool
+	// Recording is true if the reconcile ended only because it updated the records on the disks.
+	Recording bool
 	// Complete is true if Warnings has those of all steps that can run. Idle is true if no operation can run.
 	Complete, Idle bool
 	// PodProblems explains, by node name, why a Pod is missing or not ready.
