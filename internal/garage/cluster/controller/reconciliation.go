@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
@@ -135,9 +136,8 @@ func recordHistory(ctx context.Context, r *reconciliation, holders []disksetting
 	r.out.report.HistoryLost = &incomplete
 	out := disksettings.Record(ctx, r.env, r.snap.Cluster, holders, incomplete)
 	proceeds := r.out.proceed(out)
-	r.out.report.Recording = out.Kind() == outcome.KindRetry
 	isNew := r.snap.Cluster.Status.LayoutVersion == nil && r.snap.Cluster.Status.LayoutChange.Version == 1
-	if isNew && r.out.report.Recording {
+	if isNew && out.Kind() == outcome.KindRetry {
 		r.out.proceed(r.syncServiceMembership(ctx))
 	}
 	return proceeds
@@ -193,6 +193,10 @@ func (r *reconciliation) readObjects(ctx context.Context) (workload.Retained, er
 	retained, err := workload.FindRetained(ctx, r.env.Client, r.snap)
 	r.snap.Slots = retained.Slots
 	r.out.report.Wanted, r.out.report.Nodes, r.out.report.Stranded = r.snap.DesiredNodes(), &nodes, retained.Orphaned
+	if cluster := r.snap.Cluster; !ptr.Deref(cluster.Spec.Maintenance.Suspended, false) &&
+		!cluster.Status.FactorMigration.Running() {
+		r.out.report.ScaleDown = drain.ScaleDownBlocker(r.snap)
+	}
 	return retained, err
 }
 
@@ -326,7 +330,7 @@ func (r *reconciliation) syncNodes(ctx context.Context, objects workload.Objects
 		return false
 	}
 	plan, out := workload.Run(ctx, r.env, r.snap, objects, layoutPlan.Idle(), keepRunning)
-	r.out.report.Workload = plan
+	r.out.setWorkload(plan)
 	return r.out.proceed(out) && r.syncPools(ctx, layoutPlan)
 }
 
@@ -338,7 +342,7 @@ func (r *reconciliation) restartNodes(ctx context.Context, objects workload.Obje
 	}
 	objects.Adoptable = nil
 	plan, out := workload.Run(ctx, r.env, r.snap, objects, false, keepRunning)
-	r.out.report.Workload = plan
+	r.out.setWorkload(plan)
 	return r.out.proceed(out)
 }
 

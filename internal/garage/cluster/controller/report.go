@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
@@ -149,6 +150,10 @@ func (r *reporter) setRecovery(plan recovery.Plan)           { r.report.Recovery
 func (r *reporter) setFactor(plan factor.Plan)               { r.report.Factor = &plan }
 func (r *reporter) setRollout(plan rollout.Plan)             { r.report.Rollout = &plan }
 func (r *reporter) setOperation(last *v1beta2.LastOperation) { r.report.Operation = last }
+
+func (r *reporter) setWorkload(plan workload.Plan) {
+	r.report.Workload, r.report.Compared = plan, true
+}
 
 func (r *reporter) setDrain(report drain.Result) {
 	r.report.Drain = &status.Drain{Plan: report.Plan, Source: report.Source}

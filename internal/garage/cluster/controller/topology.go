@@ -66,7 +66,6 @@ func (r *reconciliation) changeTopology(
 func (r *reconciliation) drainNode(
 	ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan,
 ) outcome.Outcome {
-	r.out.report.ScaleDown = drain.ScaleDownBlocker(r.snap)
 	in, err := inputs.Drain(ctx, r.snap, layoutPlan)
 	if err != nil {
 		return step.Fail(r.snap.Cluster, err)

@@ -91,28 +91,16 @@ func (r Report) stranded() string {
 		". To recover it, restore the previous spec.storage.replicas while the other nodes still have their original volumes."
 }
 
-// beforeRecording returns the previous condition if it still applies, or nil. The records on the disks follow the amount
-// of data, so a healthy cluster updates them too, and the next reconcile evaluates the topology again.
-func (r Report) beforeRecording(kind string) *metav1.Condition {
-	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, kind)
-	if !r.Recording || before == nil || before.ObservedGeneration != r.Cluster.Generation {
-		return nil
-	}
-	return before
-}
-
 // topology builds the StorageTopologyReady condition.
 func (r Report) topology() metav1.Condition {
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionFalse, reason, message)
 	}
-	switch before := r.beforeRecording(v1beta2.ConditionStorageTopologyReady); {
-	case before != nil:
-		return *before
-	case r.Layout == nil:
-		return notReady(v1beta2.ReasonWaitingForLayoutSync, "The operator could not evaluate the layout.")
+	switch {
 	case r.ScaleDown != "":
 		return notReady(v1beta2.ReasonWouldDropBelowReplicationFactor, ScaleDownMessage(r.ScaleDown))
+	case r.Layout == nil:
+		return r.topologyNotCompared()
 	case r.Drain != nil && r.Drain.Source != "":
 		return notReady(v1beta2.ReasonDrainingMember, r.Drain.summary()+". See condition StorageDrainReady.")
 	case len(r.Workload.Surplus) > 0:
@@ -128,9 +116,22 @@ func (r Report) topology() metav1.Condition {
 	case r.layoutSyncing():
 		return notReady(v1beta2.ReasonWaitingForLayoutSync,
 			joinSentences(fmt.Sprintf("Layout version %d is still syncing.", r.Layout.Version), r.lostNodeHint()))
+	case !r.Compared:
+		return r.topologyNotCompared()
 	}
 	return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionTrue, v1beta2.ReasonConverged,
 		joinSentences(fmt.Sprintf("Layout version %d includes every node.", r.Layout.Version), r.suspendedNodes()))
+}
+
+// topologyNotCompared returns the StorageTopologyReady condition of a reconcile that ended early. That also happens in a
+// healthy cluster, for example to record on the disks that its data has grown, so a recent result still applies.
+func (r Report) topologyNotCompared() metav1.Condition {
+	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageTopologyReady)
+	if before != nil && before.ObservedGeneration == r.Cluster.Generation && len(r.Failures) == 0 && !r.Overdue {
+		return *before
+	}
+	return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionFalse, v1beta2.ReasonWaitingForLayoutSync,
+		"The operator has not compared the nodes and the layout with the spec.")
 }
 
 // layoutPending reports whether the layout does not provide what the spec asks for yet. After a rebuild, new owner tags

@@ -157,9 +157,6 @@ func (d Drain) progress(reported v1beta2.StorageDrain) string {
 
 // scaleDownBlocked builds the StorageScaleDownBlocked condition.
 func (r Report) scaleDownBlocked() metav1.Condition {
-	if before := r.beforeRecording(v1beta2.ConditionStorageScaleDownBlocked); before != nil {
-		return *before
-	}
 	if r.ScaleDown != "" {
 		return condition(v1beta2.ConditionStorageScaleDownBlocked, metav1.ConditionTrue,
 			v1beta2.ReasonWouldDropBelowReplicationFactor, ScaleDownMessage(r.ScaleDown))

@@ -50,6 +50,9 @@ type Report struct {
 	Unpublished []string
 	// Layout is nil if the reconcile did not reach the layout step.
 	Layout *layout.Plan
+	// Compared is true if the reconcile has compared the GarageNodes with the spec, which follows the layout plan.
+	// Overdue is true if the reconciles have ended before that for more than a minute.
+	Compared, Overdue bool
 	// Rollout is nil if the reconcile did not reach the rollout step.
 	Rollout *rollout.Plan
 	// Drain is nil if the reconcile did not reach the drain step.
@@ -96,8 +99,6 @@ type Report struct {
 	Failures []wait.Wait
 	// Retrying is true if the action that failed before has not been repeated yet, so that its failure still applies.
 	Retrying bool
-	// Recording is true if the reconcile ended only because it updated the records on the disks.
-	Recording bool
 	// Complete is true if Warnings has those of all steps that can run. Idle is true if no operation can run.
 	Complete, Idle bool
 	// PodProblems explains, by node name, why a Pod is missing or not ready.

@@ -47,6 +47,7 @@ func healthyReport() Report {
 		Nodes:     &observe.Nodes{},
 		Processes: observe.Processes{},
 		Layout:    &layout.Plan{Version: 2, Settled: true},
+		Compared:  true,
 		Rollout:   &rollout.Plan{},
 	}
 	r.Identity.Current, r.Identity.Conflicts = map[string]bool{}, map[string]string{}
