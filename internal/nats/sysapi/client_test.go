@@ -21,12 +21,12 @@ func TestDeniedHealthCheckIsSentAgainAfterAMinute(t *testing.T) {
 		denial := fmt.Errorf("%w for Publish to %q", nats.ErrPermissionViolation, Ping("HEALTHZ"))
 		client.refused.Store(&violation{denial, time.Now()})
 
-		time.Sleep(time.Minute - time.Second)
+		<-time.After(time.Minute - time.Second)
 		if _, err := client.Healthz(t.Context(), "nats-0"); !errors.Is(err, nats.ErrPermissionViolation) || sent != 0 {
 			t.Fatalf("within a minute: %v after %d requests, want the denial and no request", err, sent)
 		}
 
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		if _, err := client.Healthz(t.Context(), "nats-0"); err != nil || sent != 1 {
 			t.Fatalf("after a minute: %v after %d requests, want one successful request", err, sent)
 		}

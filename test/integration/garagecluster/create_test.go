@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -51,8 +52,9 @@ func TestClusterBootstraps(t *testing.T) {
 	}).Should(gomega.Succeed())
 }
 
-// The operator updates the records on the disks whenever the amount of data has doubled.
-func TestClusterStaysReadyWhileItsDisksAreRecorded(t *testing.T) {
+// A reconcile ends early when it takes back an object, or updates the records on the disks. It does the latter whenever
+// the amount of data has doubled.
+func TestClusterStaysReadyWhenAReconcileEndsEarly(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := start(t)
@@ -66,7 +68,12 @@ func TestClusterStaysReadyWhileItsDisksAreRecorded(t *testing.T) {
 	l.Patch(&pvc, fmt.Sprintf(`{"metadata":{"annotations":{%q:null}}}`, v1beta2.AnnotationDiskSettings))
 	l.Eventually(func() map[string]string { return l.pvcs()[pvc.Name].Annotations }).
 		Should(gomega.HaveKey(v1beta2.AnnotationDiskSettings))
-	l.Consistently(readiness, 5*time.Second).Should(gomega.Equal(ready))
+	l.Consistently(readiness, 3*time.Second).Should(gomega.Equal(ready))
+
+	l.Patch(env.Get(l, cluster.Name, &corev1.Service{}), `{"metadata":{"ownerReferences":null}}`)
+	l.Eventually(func() []metav1.OwnerReference { return env.Get(l, cluster.Name, &corev1.Service{}).OwnerReferences }).
+		ShouldNot(gomega.BeEmpty())
+	l.Consistently(readiness, 3*time.Second).Should(gomega.Equal(ready))
 }
 
 // Six new nodes must join in few layout versions, because Garage searches only the last five for blocks that have not

@@ -96,10 +96,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	env, memory := r.env(), r.memoryOf(cluster)
 	out := r.newReporter(env, cluster)
 	out.resyncPeriod = r.ResyncPeriod
-	if memory.comparing.IsZero() {
-		memory.comparing = r.Clock.Now()
+	if memory.unfinished.IsZero() {
+		memory.unfinished = r.Clock.Now()
 	}
-	out.report.Overdue = r.Clock.Since(memory.comparing) > time.Minute
+	out.report.Overdue = r.Clock.Since(memory.unfinished) > time.Minute
 	steps := reconciliation{
 		env: env, out: out, memory: memory, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
 		durable: r.Durable,
@@ -118,12 +118,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 		out.timedOut()
 	}
 	done()
-	if out.report.Compared {
-		memory.comparing = time.Time{}
-	}
 	out.ineffective(workload.IneffectiveSettings(steps.snap), &memory.ineffective)
 	out.measure(&memory.meter)
-	return out.finish(ctx)
+	result, err := out.finish(ctx)
+	if out.report.Complete {
+		memory.unfinished = time.Time{}
+	}
+	return result, err
 }
 
 func (r *Reconciler) env() step.Env {
@@ -199,8 +200,8 @@ type clusterMemory struct {
 	replicas  replication.Memory
 	audit     serving.Audit
 	snapshots durable.Snapshots
-	// comparing is when the first reconcile began that has not compared the nodes with the spec, or zero.
-	comparing time.Time
+	// unfinished is when the first reconcile after the last complete one began, or zero.
+	unfinished time.Time
 	// ineffective is the last event about settings without effect.
 	ineffective string
 }

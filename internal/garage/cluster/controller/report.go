@@ -203,7 +203,7 @@ func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
 	r.report.Failures = append(r.report.Failures, wait.Closed(outage)...)
 	r.report.Complete = !r.end.Stops() || r.failed() || r.report.Idle
 	r.end.Waits = r.report.Failures
-	result, err := outcome.End(r.end, func() error { return r.writeStatus(ctx) }, r.requeueAfter)
+	result, err := outcome.End(r.end, func() error { return r.writeFinalStatus(ctx) }, r.requeueAfter)
 	if result.RequeueAfter == step.WhenUnsettled && r.onlyExtrasAreInvalid() {
 		result.RequeueAfter = step.WhenInvalid
 	}
@@ -213,6 +213,18 @@ func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
 	}
 	result.RequeueAfter = wait.Poll(r.report.Cluster.Status.Waits, r.env.Clock.Now(), result.RequeueAfter)
 	return result, err
+}
+
+// writeFinalStatus writes the status at the end of a reconcile. One that ended early may not have reached the step that
+// failed last time, and has nothing to report if it did not query the nodes either.
+func (r *reporter) writeFinalStatus(ctx context.Context) error {
+	if cluster := r.report.Cluster; !r.report.Complete && !r.report.Overdue {
+		if r.report.Processes == nil && cluster.Status.ObservedGeneration == cluster.Generation {
+			return nil
+		}
+		r.report.Retrying = true
+	}
+	return r.writeStatus(ctx)
 }
 
 // onlyExtrasAreInvalid reports whether nothing but invalid extras needs a retry. Unhealthy members still need polling,

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
@@ -106,6 +107,14 @@ func TestFailureRemainsDuringRetry(t *testing.T) {
 		expect("before the action", true)
 	})
 	expect("after the action", false)
+	s.reconcile(t, fail)
+	for _, overdue := range []bool{false, true} {
+		s.reconcile(t, func(r *reporter) {
+			r.report.Processes, r.report.Overdue = observe.Processes{}, overdue
+			r.proceed(step.Requeue(step.WhenActed, "an earlier step acted"))
+		})
+		expect(fmt.Sprint("after an early end, overdue: ", overdue), !overdue)
+	}
 	s.reconcile(t, fail)
 	s.cluster.Generation++
 	s.reconcile(t, skip)

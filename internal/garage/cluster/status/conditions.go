@@ -123,8 +123,8 @@ func (r Report) topology() metav1.Condition {
 		joinSentences(fmt.Sprintf("Layout version %d includes every node.", r.Layout.Version), r.suspendedNodes()))
 }
 
-// topologyNotCompared returns the StorageTopologyReady condition of a reconcile that ended early. That also happens in a
-// healthy cluster, for example to record on the disks that its data has grown, so a recent result still applies.
+// topologyNotCompared returns the StorageTopologyReady condition of a reconcile that ended early. That also happens in
+// a healthy cluster, for example to record on the disks that its data has grown, so a recent result still applies.
 func (r Report) topologyNotCompared() metav1.Condition {
 	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageTopologyReady)
 	if before != nil && before.ObservedGeneration == r.Cluster.Generation && len(r.Failures) == 0 && !r.Overdue {

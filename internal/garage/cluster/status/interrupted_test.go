@@ -25,7 +25,6 @@ func TestReconcileThatEndsEarly(t *testing.T) {
 		"healthy, after the layout":    {same, afterLayout, v1beta2.ReasonClusterReady, true},
 		"scale-down":                   {surplus, same, v1beta2.ReasonStorageTopologyNotReady, false},
 		"scale-down, after the layout": {surplus, afterLayout, v1beta2.ReasonStorageTopologyNotReady, false},
-		"earlier failure":              {fail, same, v1beta2.ReasonReconcileFailed, true},
 		"new failure":                  {same, fail, v1beta2.ReasonReconcileFailed, false},
 		"node unreachable":             {same, unreachable, v1beta2.ReasonNotAllReplicasReady, true},
 		"edited spec": {

@@ -51,7 +51,7 @@ type Report struct {
 	// Layout is nil if the reconcile did not reach the layout step.
 	Layout *layout.Plan
 	// Compared is true if the reconcile has compared the GarageNodes with the spec, which follows the layout plan.
-	// Overdue is true if the reconciles have ended before that for more than a minute.
+	// Overdue is true if the reconciles have been ending early, without a failure, for more than a minute.
 	Compared, Overdue bool
 	// Rollout is nil if the reconcile did not reach the rollout step.
 	Rollout *rollout.Plan

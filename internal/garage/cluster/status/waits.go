@@ -61,8 +61,7 @@ var (
 // operationWaits returns the waits of the operations that this reconcile has evaluated, by operation.
 func (r Report) operationWaits() map[string][]wait.Wait {
 	found := map[string][]wait.Wait{}
-	endedEarly := r.Layout == nil && !r.Complete // before it reached the step that failed last time
-	if retried := !r.Retrying && !endedEarly; retried || len(r.Failures) > 0 {
+	if len(r.Failures) > 0 || !r.Retrying {
 		found[wait.Reconcile] = r.Failures
 	}
 	if r.Layout != nil {
