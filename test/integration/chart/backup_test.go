@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
@@ -20,7 +19,5 @@ func TestBackupChartIsAcceptedAndPassesTheAgentImage(t *testing.T) {
 		"agent": map[string]any{"image": map[string]any{"repository": "registry.example.com/agent", "tag": "1"}},
 	})
 	g.Expect(args(t, found)).To(gomega.ContainElement("--agent-image=registry.example.com/agent:1"))
-	for _, object := range found {
-		g.Expect(e.Client.Create(t.Context(), object, client.DryRunAll)).To(gomega.Succeed())
-	}
+	applyDryRun(t, e, found)
 }

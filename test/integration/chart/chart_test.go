@@ -70,6 +70,17 @@ func checkValues(t *testing.T, c chart) {
 // restricted Pod Security Standard.
 func TestAPIServerAcceptsRenderedChart(t *testing.T) { forEachChart(t, checkAccepted) }
 
+// applyDryRun also works if another test has installed cluster-scoped objects with the same names.
+func applyDryRun(t *testing.T, e *env.Env, found objects) {
+	t.Helper()
+	for _, object := range found {
+		if err := e.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()),
+			client.DryRunAll, client.ForceOwnership, client.FieldOwner("helm")); err != nil {
+			t.Errorf("%s %s: %v", object.GetKind(), object.GetName(), err)
+		}
+	}
+}
+
 func checkAccepted(t *testing.T, c chart) {
 	t.Helper()
 	e := env.Start(t)
@@ -79,11 +90,8 @@ func checkAccepted(t *testing.T, c chart) {
 			found := c.rendered(t, namespace, values)
 			for _, object := range found {
 				typed(t, object)
-				if err := e.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(object.DeepCopy()),
-					client.DryRunAll, client.ForceOwnership, client.FieldOwner("helm")); err != nil {
-					t.Errorf("%s %s: %v", object.GetKind(), object.GetName(), err)
-				}
 			}
+			applyDryRun(t, e, found)
 			deployment := only[*appsv1.Deployment](t, found)
 			pod := &corev1.Pod{ObjectMeta: deployment.Spec.Template.ObjectMeta, Spec: deployment.Spec.Template.Spec}
 			pod.Name, pod.Namespace, pod.Spec.ServiceAccountName = "controller", namespace, "default"

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
@@ -18,9 +17,7 @@ func TestRookChartIsAcceptedAndPassesItsImageToJobs(t *testing.T) {
 	g, e := gomega.NewWithT(t), env.Start(t)
 	found := rookChart.rendered(t, e.Namespace(t), map[string]any{"watchNamespaces": []any{e.Namespace(t)}})
 	g.Expect(args(t, found)).To(gomega.ContainElement(gomega.HavePrefix("--agent-image=registry.example.com/c:")))
-	for _, object := range found {
-		g.Expect(e.Client.Create(t.Context(), object, client.DryRunAll)).To(gomega.Succeed())
-	}
+	applyDryRun(t, e, found)
 	checkReplicas(t, rookChart)
 }
 
