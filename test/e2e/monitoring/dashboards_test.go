@@ -7,10 +7,12 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	monitoringv1 "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -106,7 +108,11 @@ func sendS3Requests(e *garageenv.Test, p *prometheus) {
 func (p *prometheus) checkDashboards() {
 	var leaders, queries []string
 	for _, group := range p.ruleGroups(p.rendered) {
-		leaders = append(leaders, strings.TrimPrefix(group.Rules[0].Expr.String(), "absent"))
+		down := slices.IndexFunc(group.Rules, func(r monitoringv1.Rule) bool { return r.Alert == "HoldfastControllerDown" })
+		if down < 0 {
+			p.Fatalf("%s has no alert for a controller that is down", group.Name)
+		}
+		leaders = append(leaders, strings.TrimPrefix(group.Rules[down].Expr.String(), "absent"))
 	}
 	p.expectData(leaders...)
 
