@@ -127,13 +127,16 @@ func (r Report) drainWaits() []wait.Wait {
 }
 
 func (d Drain) summary() string {
-	if d.Step == drain.PhaseCancelling {
+	switch d.Step {
+	case drain.PhasePreflight:
+		return d.Source + " is waiting to drain"
+	case drain.PhaseCancelling:
 		return d.Source + " is getting its role back"
-	}
-	if d.Step == drain.PhaseSourceGone {
+	case drain.PhaseSourceGone:
 		return d.Source + " was deleted before its data was verified on the other nodes"
+	default:
+		return d.Source + " is draining"
 	}
-	return d.Source + " is draining"
 }
 
 func (d Drain) isProving() bool {
