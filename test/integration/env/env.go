@@ -64,6 +64,8 @@ type Env struct {
 	APIVersions map[string]string
 
 	plane *envtest.Environment
+	// users serializes AddUser, because the CA of envtest is not safe for concurrent use.
+	users sync.Mutex
 }
 
 var (

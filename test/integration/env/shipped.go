@@ -78,6 +78,8 @@ func (e *Env) UserWithRole(tb testing.TB, roles ...client.Object) *rest.Config {
 			}
 		}
 	}
+	e.users.Lock()
+	defer e.users.Unlock()
 	added, err := e.plane.AddUser(envtest.User{Name: user}, &rest.Config{QPS: e.Config.QPS, Burst: e.Config.Burst})
 	if err != nil {
 		tb.Fatal("creating a user:", err)
