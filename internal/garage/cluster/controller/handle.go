@@ -93,7 +93,7 @@ func (r *reconciliation) convergeExternalNodes(ctx context.Context) {
 	inputs := topology.Inputs{Env: r.env, Memory: &r.memory.Memory}
 	r.changeTopology(ctx, inputs, func(layout.Plan) bool {
 		_, ok := r.finalizeNodes(ctx)
-		r.out.report.Compared = ok // the spec has no nodes
+		r.out.report.Compared = ok // a handle's spec asks for no nodes, so only deletions can be pending
 		return ok && r.out.proceed(peers.RunThroughEndpoint(ctx, r.env, r.snap.WithoutLost(), r.routing.identities)) &&
 			r.runOperations(ctx, inputs)
 	})

@@ -215,8 +215,8 @@ func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
 	return result, err
 }
 
-// writeFinalStatus writes the status at the end of a reconcile. One that ended early may not have reached the step that
-// failed last time, and has nothing to report if it did not query the nodes either.
+// writeFinalStatus writes the status when the steps have run. A reconcile that ended early keeps the previous failure,
+// because it may not have reached that step. If it did not query the nodes either, the status stays as it is.
 func (r *reporter) writeFinalStatus(ctx context.Context) error {
 	if cluster := r.report.Cluster; !r.report.Complete && !r.report.Overdue {
 		if r.report.Processes == nil && cluster.Status.ObservedGeneration == cluster.Generation {

@@ -50,7 +50,7 @@ type Report struct {
 	Unpublished []string
 	// Layout is nil if the reconcile did not reach the layout step.
 	Layout *layout.Plan
-	// Compared is true if the reconcile has compared the GarageNodes with the spec, which follows the layout plan.
+	// Compared is true if the reconcile has reached the step that compares the GarageNodes with the spec.
 	// Overdue is true if the reconciles have been ending early, without a failure, for more than a minute.
 	Compared, Overdue bool
 	// Rollout is nil if the reconcile did not reach the rollout step.
