@@ -13,6 +13,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"pgregory.net/rapid"
@@ -106,6 +107,9 @@ func runHistory(ctx context.Context, rt *rapid.T, seen map[string]int, wrap Wrap
 	}
 	h.stopFaults(ctx)
 	if converged := h.converges(150) || h.revertOrphanedStaging() && h.converges(150); !converged {
+		h.abort(stuck)
+	}
+	if !h.verifiesReplicas(300) {
 		h.abort(stuck)
 	}
 	if revision := h.API.Revision(); !h.converges(4) || h.API.Revision() != revision {
@@ -339,7 +343,18 @@ func (h *runner) stopFaults(ctx context.Context) {
 	h.tracef("fault injection stops")
 }
 
-// converges reports whether the cluster reaches steady state within the given number of reconciles.
+// verifiesReplicas reports whether the verification that follows a restart ends within the given number of seconds.
+func (h *runner) verifiesReplicas(seconds int) bool {
+	for range seconds / 5 {
+		if h.converges(4) && meta.IsStatusConditionTrue(h.Cluster().Status.Conditions, v1beta2.ConditionFullyReplicated) {
+			return true
+		}
+		h.Pass(5 * time.Second)
+	}
+	return false
+}
+
+// converges reports whether the cluster matches its spec within the given number of reconciles.
 func (h *runner) converges(passes int) bool {
 	instance := h.Alive()[0]
 	for range passes {
