@@ -141,7 +141,8 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 		UpdateKey DeleteKey ListBucketsInfo ListKeysInfo ListAdminTokens DeleteAdminToken`) {
 		called[call] = true
 	}
-	called["GetScrub"] = true // it has no endpoint of its own, and the row of GetWorkerVariable runs it
+	// These two have no endpoint of their own. Rows of GetWorkerVariable and GetBlockInfo run them.
+	called["GetScrub"], called["HasBlockReference"] = true, true
 	methods := map[string]bool{}
 	for method := range reflect.TypeFor[*adminapi.Client]().Methods() {
 		methods[method.Name] = true

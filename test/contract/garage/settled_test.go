@@ -46,7 +46,7 @@ func settledRows() []group {
 			{name: "there is no scrub worker, and its commands are refused", run: withoutScrub},
 			{name: "a block that is lost fails, and is listed", calls: "ListBlockErrors", run: lostBlock},
 			{name: "it is traced to its object", calls: "GetBlockInfo InspectObject", realOnly: true, run: tracedBlock},
-			{name: "only that block has a reference", calls: "HasBlockReference", realOnly: true, run: referencedBlock},
+			{name: "only that block has a reference", calls: "GetBlockInfo", realOnly: true, run: referencedBlock},
 			{name: "a retry ends its backoff", calls: "RetryBlockResync", realOnly: true, run: retriedBlock},
 		}},
 		{name: "consistency mode degraded", setup: setup{nodes: 2, factor: 2, degraded: true, laidOut: true}, rows: []row{
