@@ -22,6 +22,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -226,6 +227,20 @@ func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
 	l.Expect(l.blocksOf(firstNode)).To(gomega.And(gomega.BeZero(), gomega.BeNumerically("<", files)))
 }
 
+// connectNodes stands in for an operator that is down. Garage saves its list of peers once a minute, so a node that was
+// killed earlier does not find them by itself.
+func (l *fixture) connectNodes() error {
+	var peers []string
+	for _, node := range l.nodes() {
+		peers = append(peers, node.Status.NodeID+"@"+node.Status.Address)
+	}
+	api, err := adminapi.New(l.server(0).Admin, realgarage.Token, nil)
+	if err == nil {
+		_, err = api.ConnectClusterNodes(l.Context(), peers...)
+	}
+	return err
+}
+
 // The operator is down during the rollback, the Pods stay, and only one object is newer than the snapshots. The
 // nodes accept later writes and restart again before the operator returns.
 func TestRollbackOfAllReplicasKeepsTheNewerFiles(t *testing.T) {
@@ -254,6 +269,9 @@ func TestRollbackOfAllReplicasKeepsTheNewerFiles(t *testing.T) {
 	var later []string
 	for range 2 {
 		l.Eventually(func() error {
+			if err := l.connectNodes(); err != nil {
+				return err
+			}
 			hash, err := l.putBlock(l.server(0), rand.Text())
 			later = append(later, hash)
 			return err
