@@ -38,7 +38,7 @@ type group struct {
 }
 
 func table() []group {
-	return slices.Concat(freshRows(), settledRows(), processRows(), transitionRows(), drainRows())
+	return slices.Concat(freshRows(), settledRows(), processRows(), transitionRows(), drainRows(), overwriteRows())
 }
 
 // untested gives the reason for each pitfall that no row covers.
@@ -54,6 +54,7 @@ var untested = map[int]string{
 	25: "Fjall is not compiled into the servers under test",
 	27: "the client has no bucket or key calls",
 	28: "the Admin API has no access to a node's files",
+	29: "needs a host that disappears without closing its connections",
 }
 
 func TestContract(t *testing.T) {
@@ -150,7 +151,7 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 	if diff := cmp.Diff(methods, called); diff != "" {
 		t.Errorf("calls (-client methods +covered):\n%s", diff)
 	}
-	const pitfalls = 28
+	const pitfalls = 30
 	for pitfall := 1; pitfall <= pitfalls; pitfall++ {
 		if _, reason := untested[pitfall]; covered[pitfall] == reason {
 			t.Errorf("pitfall %d: covered=%t, listed as untested=%t; want exactly one", pitfall, covered[pitfall], reason)

@@ -1,0 +1,55 @@
+//go:build integration
+
+package garage
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+)
+
+// overwriteRows covers a defect of Garage that the guarantees describe.
+func overwriteRows() []group {
+	return []group{{name: "overwrites", setup: setup{nodes: 3, laidOut: true}, rows: []row{
+		{name: "an interrupted one can delete the object", pitfalls: []int{30}, realOnly: true, run: interruptedOverwrite},
+	}}}
+}
+
+// interruptedOverwrite disconnects from each overwrite after a delay. The delay grows while the request fails and
+// shrinks when it succeeds, so it stays near the request's last step.
+func interruptedOverwrite(l fixture) {
+	const attempts = 1000
+	servers := l.cluster.(realCluster)
+	server := servers.Cluster[0]
+	bucket := must[realgarage.Bucket](l)(realgarage.NewBucket(l.Context(), server, "overwrites"))
+	l.check(servers.awaitBucketAccess(l.T, 0, bucket))
+	isGone := func(server *realgarage.Server, key string) bool {
+		_, err := bucket.Get(l.Context(), server, key)
+		return err != nil && strings.Contains(err.Error(), "NoSuchKey")
+	}
+	delay := 10 * time.Millisecond
+	for attempt := range attempts {
+		key := fmt.Sprint("o", attempt)
+		l.check(bucket.Put(l.Context(), server, key, fmt.Append(make([]byte, 4096), key, "old")))
+		ctx, cancel := context.WithTimeout(l.Context(), delay)
+		err := bucket.Put(ctx, server, key, fmt.Append(make([]byte, 4096), key, "new"))
+		cancel()
+		if err == nil {
+			delay = delay * 3 / 4
+			continue
+		}
+		delay += delay / 8
+		if l.wait(delay); !isGone(server, key) {
+			continue
+		}
+		l.Logf("overwrite %d deleted the object", attempt+1)
+		for _, server := range servers.Cluster {
+			l.always(time.Second, server.Name+" has neither version", func() bool { return isGone(server, key) })
+		}
+		return
+	}
+	l.Errorf("none of %d overwrites deleted the object; if Garage is fixed, update the guarantees", attempts)
+}
