@@ -69,7 +69,7 @@ func (s *Shard) Start(t *testing.T, system System) *Test {
 	t.Parallel()
 	s.turn.Lock()
 	t.Cleanup(s.turn.Unlock)
-	return s.begin(t, system)
+	return s.begin(t, system, false)
 }
 
 // StartConcurrent is like Start, but shares the cluster with other tests that called it. Such a test must not disrupt
@@ -85,10 +85,10 @@ func (s *Shard) StartConcurrent(t *testing.T, system System) *Test {
 		<-s.slots
 		s.turn.RUnlock()
 	})
-	return s.begin(t, system)
+	return s.begin(t, system, true)
 }
 
-func (s *Shard) begin(t *testing.T, system System) *Test {
+func (s *Shard) begin(t *testing.T, system System, concurrent bool) *Test {
 	t.Helper()
 	started := time.Now()
 	t.Cleanup(func() {
@@ -106,7 +106,7 @@ func (s *Shard) begin(t *testing.T, system System) *Test {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return env.newTest(runCtx, t, system)
+	return env.newTest(runCtx, t, system, concurrent)
 }
 
 func (s *Shard) acquire(system System) (*Env, error) {

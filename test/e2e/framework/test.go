@@ -42,7 +42,7 @@ func (f *Test) In(namespace string) *Test {
 }
 
 // newTest creates the test's namespace. After the test, it logs diagnostics on failure and deletes the namespace.
-func (e *Env) newTest(ctx context.Context, t *testing.T, system System) *Test {
+func (e *Env) newTest(ctx context.Context, t *testing.T, system System, concurrent bool) *Test {
 	t.Helper()
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: system.Name + "-"}}
 	if err := e.Client.Create(ctx, namespace); err != nil {
@@ -60,7 +60,8 @@ func (e *Env) newTest(ctx context.Context, t *testing.T, system System) *Test {
 			e.logDiagnostics(ctx, t, system, namespace.Name)
 		}
 		// The short tier runs one test per cluster. After a failure a node may be down, which would block deletion.
-		if !tier.Full() || t.Failed() || e.disposable {
+		// A concurrent test leaves the nodes running, and its load would slow down the tests that follow.
+		if !tier.Full() || t.Failed() && !concurrent || e.disposable {
 			return
 		}
 		if err := e.removeNamespace(ctx, system, namespace); err != nil {
@@ -153,6 +154,11 @@ func (f *Test) VerifyLoad(load *ledger.Client, tolerated ...ledger.Kind) ledger.
 			change.Name, change.Acknowledged,
 			change.Seconds, change.Gaps.LongestMillis, change.Gaps.P99Millis, report.Faults[ledger.Lost],
 			report.Faults[ledger.Doubled]+report.Faults[ledger.Repeated])
+	}
+	for _, count := range report.Harmless {
+		if count.Name == ledger.AbortedOverwrites {
+			f.Logf("%s: %d", count.Name, count.Number)
+		}
 	}
 	return report
 }

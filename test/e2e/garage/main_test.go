@@ -13,8 +13,9 @@ import (
 var (
 	// changes runs the tests that leave the Kubernetes nodes and the operator running.
 	changes = &framework.Shard{Name: "e2e-garage-changes"}
-	// faults runs the tests that may disrupt nodes or replace the operator, as those with a fast clock do.
-	faults = &framework.Shard{Name: "e2e-garage-faults"}
+	// faults runs the tests that may disrupt nodes or replace the operator, as those with a fast clock do. An
+	// operator with that clock keeps most of a core busy, so they run one at a time.
+	faults = &framework.Shard{Name: "e2e-garage-faults", Concurrency: 1}
 )
 
 func TestMain(m *testing.M) { framework.Main(m) }

@@ -13,6 +13,8 @@ import (
 type attempts struct {
 	aws.RetryerV2
 	failed func(error)
+	// unanswered is called after each failed request that may still have been applied.
+	unanswered func()
 	// doubtful is true if a failed request may still have been applied.
 	doubtful bool
 }
@@ -27,7 +29,12 @@ func (a *attempts) IsErrorRetryable(err error) bool {
 	return a.RetryerV2.IsErrorRetryable(err)
 }
 
-func (a *attempts) note(err error) { a.doubtful = a.doubtful || !refused(err) }
+func (a *attempts) note(err error) {
+	if !refused(err) {
+		a.doubtful = true
+		a.unanswered()
+	}
+}
 
 // refused reports whether a request certainly had no effect: the dial failed or the status was 4xx.
 func refused(err error) bool {

@@ -15,6 +15,9 @@
 // A read must return a state in the valid range: from the last write acknowledged before the read started, to the last
 // write sent before it ended.
 //
+// Garage can delete an object when a PUT that overwrites it is interrupted (pitfall 30 in docs/design/garage-server.md).
+// A missing key is therefore counted, and is no fault, from such an attempt until a later write is acknowledged.
+//
 // # Verification
 //
 // During the run, readers sample keys through each member in turn. At the end, every member must return every object

@@ -11,6 +11,8 @@ type keyState struct {
 	// acked is the number of the last acknowledged write. last and deleted are the last write and the last deletion
 	// that were sent and not refused. Zero means none.
 	acked, last, deleted uint64
+	// interrupted is the last PUT of an object with blocks that had an unanswered attempt.
+	interrupted uint64
 }
 
 // absent reports whether the last acknowledged write was a deletion, or there was none.
@@ -18,7 +20,12 @@ func (p keyState) absent() bool { return p.deleted == p.acked }
 
 // mayBeAbsent reports whether "no such key" is valid for a read that started at floor and ended at ceiling.
 func mayBeAbsent(floor, ceiling keyState) bool {
-	return floor.absent() || ceiling.deleted > floor.acked
+	return floor.absent() || ceiling.deleted > floor.acked || mayBeAborted(floor, ceiling)
+}
+
+// mayBeAborted reports whether an interrupted overwrite may have deleted the object, which is a defect of Garage.
+func mayBeAborted(floor, ceiling keyState) bool {
+	return !floor.absent() && ceiling.deleted <= floor.acked && ceiling.interrupted > floor.acked
 }
 
 // sizes returns the valid listed sizes of a key after writing has stopped. It is empty if the key must not be listed.

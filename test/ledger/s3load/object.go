@@ -32,6 +32,16 @@ func (o *object) acknowledge(doubtful bool) {
 	o.history.acked, o.frozen = o.history.last, doubtful
 }
 
+// interrupt records that an attempt of the write in flight was unanswered.
+func (o *object) interrupt() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	write := o.history.last
+	if shape := shapeOf(o.key, write); o.history.deleted != write && shape.parts == nil && shape.size >= inlineLimit {
+		o.history.interrupted = write
+	}
+}
+
 // refuse records that the write in flight can never take effect.
 func (o *object) refuse() {
 	o.mu.Lock()

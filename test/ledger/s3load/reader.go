@@ -86,7 +86,11 @@ func (m *member) check(ctx context.Context, o *object) (a answer, right bool, er
 	if err != nil {
 		return a, false, err
 	}
-	kind, detail := judge(floor, o.keyState(), a)
+	ceiling := o.keyState()
+	if a.absent && mayBeAborted(floor, ceiling) {
+		m.load.runner.Found.Harmless(ledger.AbortedOverwrites, 1)
+	}
+	kind, detail := judge(floor, ceiling, a)
 	if kind != "" {
 		m.found(kind, o.key, floor.acked, detail, begun)
 	}

@@ -96,7 +96,7 @@ func (w *writer) create() intent {
 func (w *writer) execute(ctx context.Context, i intent) {
 	ctx, cancel := context.WithTimeout(ctx, WriteTimeout)
 	defer cancel()
-	tries := &attempts{RetryerV2: w.load.retryer, failed: w.Retried}
+	tries := &attempts{RetryerV2: w.load.retryer, failed: w.Retried, unanswered: i.interrupt}
 	begin := time.Now()
 	sequence := i.begin(i.deletion)
 	shape := shapeOf(i.key, sequence)
