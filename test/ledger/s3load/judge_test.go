@@ -27,6 +27,8 @@ var (
 	gone      = keyState{acked: 4, last: 4, deleted: 4}
 	recreated = keyState{acked: 5, last: 5, deleted: 4}
 	recreates = keyState{acked: 4, last: 5, deleted: 4}
+	cutOff    = keyState{acked: 3, last: 4, interrupted: 4}
+	retried   = keyState{acked: 4, last: 4, interrupted: 4}
 )
 
 func write(sequence uint64) answer { return answer{sequence: sequence} }
@@ -44,6 +46,9 @@ func TestJudgeAnswers(t *testing.T) {
 		"the first write before its reply":                           {never, keyState{last: 1}, write(1), ""},
 		"gone":                                                       {put, put, none, ledger.Lost},
 		"gone while it is overwritten":                               {put, overwrite, none, ledger.Lost},
+		"gone after an interrupted overwrite":                        {cutOff, cutOff, none, ""},
+		"gone, and the overwrite was repeated meanwhile":             {cutOff, retried, none, ""},
+		"gone, though the overwrite was repeated before":             {retried, retried, none, ledger.Lost},
 		"the write before":                                           {put, put, write(2), ledger.Stale},
 		"the write before while it is overwritten":                   {put, overwrite, write(2), ledger.Stale},
 		"the last write while it is overwritten":                     {overwrite, overwrite, write(3), ""},
@@ -75,6 +80,25 @@ func TestJudgeAnswers(t *testing.T) {
 				t.Errorf("%q (%s), want %q", kind, detail, c.want)
 			}
 		})
+	}
+}
+
+// Only a PUT of an object with blocks can abort the version that it has just completed.
+func TestOnlyInterruptedPutsWithBlocksExcuseAMissingKey(t *testing.T) {
+	for i := range 500 {
+		o := &object{key: fmt.Sprint("k", i)}
+		o.begin(false)
+		o.acknowledge(false)
+		deletion := i%10 == 0
+		shape := shapeOf(o.key, o.begin(deletion))
+		if mayBeAborted(o.keyState(), o.keyState()) {
+			t.Errorf("%s may be aborted while its write is only in flight", o.key)
+		}
+		o.interrupt()
+		want := !deletion && shape.size >= 3072 && len(shape.parts) == 0
+		if got := mayBeAborted(o.keyState(), o.keyState()); got != want {
+			t.Errorf("%s: got %t for deletion %t and shape %+v", o.key, got, deletion, shape)
+		}
 	}
 }
 
