@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// A Restore restores one bucket of a run. It never deletes an object.
+// A Restore restores one bucket of a run. It sends no request that deletes an object.
 type Restore struct {
 	Client     *Client
 	Repository *repository.Repository

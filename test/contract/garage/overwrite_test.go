@@ -5,6 +5,7 @@ package garage
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,7 @@ func interruptedOverwrite(l fixture) {
 		_, err := bucket.Get(l.Context(), server, key)
 		return err != nil && strings.Contains(err.Error(), "NoSuchKey")
 	}
+	var interrupted []string
 	delay := 10 * time.Millisecond
 	for attempt := range attempts {
 		key := fmt.Sprint("o", attempt)
@@ -42,10 +44,14 @@ func interruptedOverwrite(l fixture) {
 			continue
 		}
 		delay += delay / 8
-		if l.wait(delay); !isGone(server, key) {
+		// Garage aborts the upload in the background, so the last few keys are read again.
+		interrupted = append(interrupted[max(0, len(interrupted)-4):], key)
+		at := slices.IndexFunc(interrupted, func(key string) bool { return isGone(server, key) })
+		if at < 0 {
 			continue
 		}
-		l.Logf("overwrite %d deleted the object", attempt+1)
+		key = interrupted[at]
+		l.Logf("%s is gone after %d overwrites", key, attempt+1)
 		for _, server := range servers.Cluster {
 			l.always(time.Second, server.Name+" has neither version", func() bool { return isGone(server, key) })
 		}

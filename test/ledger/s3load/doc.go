@@ -15,8 +15,9 @@
 // A read must return a state in the valid range: from the last write acknowledged before the read started, to the last
 // write sent before it ended.
 //
-// Garage can delete an object when a PUT that overwrites it is interrupted (pitfall 30 in docs/design/garage-server.md).
-// A missing key is therefore counted, and is no fault, from such an attempt until a later write is acknowledged.
+// Garage can delete an object when a PUT that overwrites it is interrupted (see docs/design/garage-server.md). From
+// such an attempt until a write is acknowledged, a missing key is therefore counted but is not a fault. If no retry
+// succeeds, that lasts for the rest of the run, and would hide another cause of losing that key.
 //
 // # Verification
 //

@@ -20,12 +20,17 @@ func (p keyState) absent() bool { return p.deleted == p.acked }
 
 // mayBeAbsent reports whether "no such key" is valid for a read that started at floor and ended at ceiling.
 func mayBeAbsent(floor, ceiling keyState) bool {
-	return floor.absent() || ceiling.deleted > floor.acked || mayBeAborted(floor, ceiling)
+	return mayBeDeleted(floor, ceiling) || mayBeAborted(floor, ceiling)
+}
+
+// mayBeDeleted reports whether the key may have been deleted on purpose, or was never written.
+func mayBeDeleted(floor, ceiling keyState) bool {
+	return floor.absent() || ceiling.deleted > floor.acked
 }
 
 // mayBeAborted reports whether an interrupted overwrite may have deleted the object, which is a defect of Garage.
 func mayBeAborted(floor, ceiling keyState) bool {
-	return !floor.absent() && ceiling.deleted <= floor.acked && ceiling.interrupted > floor.acked
+	return !mayBeDeleted(floor, ceiling) && ceiling.interrupted > floor.acked
 }
 
 // sizes returns the valid listed sizes of a key after writing has stopped. It is empty if the key must not be listed.

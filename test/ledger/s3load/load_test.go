@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -279,7 +280,8 @@ func unanswered(t *testing.T, s *service) {
 				o := l.writeUnanswered(t, s, write, c.tamper)
 				report := l.compare(t)
 				expect(t, report, nil)
-				if diff := cmp.Diff(c.counts, report.Harmless); diff != "" {
+				want := slices.Concat(c.counts, []ledger.Count{{Name: ledger.AbortedOverwrites}})
+				if diff := cmp.Diff(want, report.Harmless); diff != "" {
 					t.Errorf("outcomes (-want +got):\n%s", diff)
 				}
 				if report.Whole.Retries < 2 || report.Whole.Errors != 1 {
@@ -291,6 +293,27 @@ func unanswered(t *testing.T, s *service) {
 				}
 			})
 		}
+	}
+}
+
+func TestAbortedOverwriteIsCounted(t *testing.T) {
+	for name, c := range map[string]struct {
+		inline        bool
+		counted, lost uint64
+	}{"with blocks": {counted: 2}, "inline": {inline: true, lost: 1}} {
+		t.Run(name, func(t *testing.T) {
+			s := inMemory(t)
+			l := s.load(t)
+			put := writeKind{method: http.MethodPut, shape: func(s shape) bool {
+				return len(s.parts) == 0 && s.size < inlineLimit == c.inline
+			}}
+			s.remove(t, l.writeUnanswered(t, s, put, loseRequest).key)
+			report := l.compare(t)
+			want := ledger.Count{Name: ledger.AbortedOverwrites, Number: c.counted}
+			if !slices.Contains(report.Harmless, want) || report.Faults[ledger.Lost] != c.lost {
+				t.Errorf("counted %v and found %v, want %v and %d lost", report.Harmless, report.Findings, want, c.lost)
+			}
+		})
 	}
 }
 

@@ -134,7 +134,7 @@ func (v *verifier) conclude(failed []failure) {
 		_, broken := errors.AsType[*bodyReadError](f.err)
 		switch {
 		case isNoBucket(f.err):
-			if !mayBeAbsent(history, history) {
+			if !mayBeDeleted(history, history) {
 				v.found(ledger.Lost, f.key, history.acked, "no such bucket", time.Now())
 			}
 		case v.answered() && (broken || statusOf(f.err) != 0):
