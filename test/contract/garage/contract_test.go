@@ -55,6 +55,7 @@ var untested = map[int]string{
 	27: "the client has no bucket or key calls",
 	28: "the Admin API has no access to a node's files",
 	29: "needs a host that disappears without closing its connections",
+	31: "needs an old address that drops packets",
 }
 
 func TestContract(t *testing.T) {
@@ -151,7 +152,7 @@ func TestContractCoversAllCallsAndPitfalls(t *testing.T) {
 	if diff := cmp.Diff(methods, called); diff != "" {
 		t.Errorf("calls (-client methods +covered):\n%s", diff)
 	}
-	const pitfalls = 30
+	const pitfalls = 31
 	for pitfall := 1; pitfall <= pitfalls; pitfall++ {
 		if _, reason := untested[pitfall]; covered[pitfall] == reason {
 			t.Errorf("pitfall %d: covered=%t, listed as untested=%t; want exactly one", pitfall, covered[pitfall], reason)

@@ -2,6 +2,7 @@ package status
 
 import (
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -53,6 +54,19 @@ func (r Report) isPlanned(node observe.Node, reported v1beta1.GarageNodeStatus) 
 		return r.PodProblems[name] == ""
 	case node.GarageNode.DeletionTimestamp != nil && !hasRole:
 		return true
+	case !ptr.Deref(reported.Connected, false):
+		return r.isRejoining(node)
 	}
-	return !hasRole && ptr.Deref(reported.Connected, false)
+	return !hasRole
+}
+
+// rejoinPeriod is how long after the start of a new Pod a peer can still report its node as down. A dial of the old
+// address fails after ten seconds, and Garage then disregards the new connection for thirty.
+const rejoinPeriod = time.Minute
+
+// isRejoining reports whether a node answers from a new Pod that was replaced without an incident.
+func (r Report) isRejoining(node observe.Node) bool {
+	process, responds := r.Processes.Verified(node).Get()
+	return responds && process.Restarts == 0 && time.Since(process.Started) < rejoinPeriod &&
+		r.Cluster.Status.Phase == v1beta2.PhaseRunning
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -16,6 +17,13 @@ import (
 func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 	down := func(r *Report) { makeUnreachable(*r, 2); r.Identity.Current[name(2)] = false }
 	replace := func(r *Report) { down(r); r.Cluster.Status.StorageRollout.GarageNodeName = name(2) }
+	unseen := func(uptime time.Duration, restarts int32, before v1beta2.Phase) func(*Report) {
+		return func(r *Report) {
+			r.Cluster.Status.Phase = before
+			editProcess(*r, 0, func(p *observe.Process) { p.Status.Nodes[2].Up = false })
+			editProcess(*r, 2, func(p *observe.Process) { p.Started, p.Restarts = time.Now().Add(-uptime), restarts })
+		}
+	}
 	free := func(bytes uint64) fact.Fact[adminapi.Space] {
 		return fact.Known(adminapi.Space{Available: bytes, Total: 10 << 30})
 	}
@@ -30,9 +38,13 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 		phase           v1beta2.Phase
 		condition, text string
 	}{
-		"node is down":       {down, degraded, ready, "False"},
-		"node is joining":    {join, running, ready, "False"},
-		"node is restarting": {replace, running, ready, "False"},
+		"node is down":                           {down, degraded, ready, "False"},
+		"node is joining":                        {join, running, ready, "False"},
+		"node is restarting":                     {replace, running, ready, "False"},
+		"peer does not see a new Pod":            {unseen(15*time.Second, 0, running), running, ready, "False"},
+		"peer does not see an older Pod":         {unseen(2*time.Minute, 0, running), degraded, ready, "False"},
+		"peer does not see a crashed node":       {unseen(15*time.Second, 1, running), degraded, ready, "False"},
+		"peer does not see a node that was down": {unseen(15*time.Second, 0, degraded), degraded, ready, "False"},
 		"new Pod cannot start": {
 			func(r *Report) { replace(r); r.PodProblems = map[string]string{name(2): "OOMKilled"} },
 			degraded, ready, "The Pod of g-storage-2 is not running: OOMKilled",
