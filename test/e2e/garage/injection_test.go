@@ -60,7 +60,8 @@ func TestDrainAndMigrationUnderSidecarInjection(t *testing.T) {
 	f.Must(load.EndWithEnough(ctx))
 	f.ExpectReadThrough(f.VerifyLoad(load), 2)
 
-	if got, want := outlived(), []string{"listing", "probe-metadata", "purge-cluster-layout"}; !slices.Equal(got, want) {
+	want := []string{"listing", "probe-metadata", "purge-cluster-layout", "sample-blocks"}
+	if got := outlived(); !slices.Equal(got, want) {
 		t.Errorf("the sidecar outlived the tasks %v, want %v", got, want)
 	}
 	f.Must(framework.Until(ctx, time.Minute, "the helper Pods to be gone", func(ctx context.Context) (bool, string) {
