@@ -25,7 +25,8 @@ func TestFactorMigrationUnderLoad(t *testing.T) {
 		f.ApplyManifest("factor.yaml", "$IMAGE", images.ShortDelayGarage(), "$FACTOR", factor)
 		return f.Until(8*time.Minute, "ready with factor "+factor, garageenv.Ready)
 	}
-	load := f.StartLoad(apply("1"), "--rate=1")
+	// A migration supports only clients of the S3 Service. The final verification still reads through every member.
+	load := f.StartLoad(apply("1"), "--rate=1", "--sdk-defaults")
 	f.UntilWritesProgress(load)
 	before := f.Pods()
 
