@@ -43,8 +43,8 @@ const MaxFindings = 100
 // application that calls GetObject without a download manager sees each as an error.
 const DownloadsRepeated = "interrupted downloads repeated"
 
-// AbortedOverwrites names the counter of S3 reads that found no object after an overwrite of it was interrupted. That
-// is a known defect of Garage, which no operator can prevent.
+// AbortedOverwrites names the counter of S3 reads and lists that missed an object after an interrupted overwrite.
+// That is a known defect of Garage, which no operator can prevent.
 const AbortedOverwrites = "reads that found no object after an interrupted overwrite"
 
 // Count is a named counter.

@@ -300,7 +300,7 @@ func TestAbortedOverwriteIsCounted(t *testing.T) {
 	for name, c := range map[string]struct {
 		inline        bool
 		counted, lost uint64
-	}{"with blocks": {counted: 2}, "inline": {inline: true, lost: 1}} {
+	}{"with blocks": {counted: 4}, "inline": {inline: true, lost: 1}} { // two members, each read and listed
 		t.Run(name, func(t *testing.T) {
 			s := inMemory(t)
 			l := s.load(t)

@@ -231,6 +231,8 @@ func (v *verifier) compare(listed map[string][]int, begun time.Time) {
 		case v.wrong[o]: // already reported by contents
 		case len(sizes) == 0 && !mayBeAbsent(history, history):
 			v.found(ledger.Unlisted, o.key, history.acked, "not in the list", begun)
+		case len(sizes) == 0 && mayBeAborted(history, history):
+			v.load.runner.Found.Harmless(ledger.AbortedOverwrites, 1)
 		case len(sizes) == 0:
 		case len(may) == 0:
 			v.found(ledger.StillListed, o.key, history.acked,

@@ -62,9 +62,10 @@ func (r Report) isPlanned(node observe.Node, reported v1beta1.GarageNodeStatus) 
 
 // rejoinPeriod is how long after the start of a new Pod a peer can still report its node as down. A dial of the old
 // address fails after ten seconds, and Garage then disregards the new connection for thirty.
-const rejoinPeriod = time.Minute
+const rejoinPeriod = 2 * time.Minute
 
-// isRejoining reports whether a node answers from a new Pod that was replaced without an incident.
+// isRejoining reports whether a node answers from any new Pod, and the phase has shown no incident so far. The start
+// time comes from the kubelet, so it is compared with the wall clock and not with the operator's injected one.
 func (r Report) isRejoining(node observe.Node) bool {
 	process, responds := r.Processes.Verified(node).Get()
 	return responds && process.Restarts == 0 && time.Since(process.Started) < rejoinPeriod &&

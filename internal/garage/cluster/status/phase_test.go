@@ -42,7 +42,7 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 		"node is joining":                        {join, running, ready, "False"},
 		"node is restarting":                     {replace, running, ready, "False"},
 		"peer does not see a new Pod":            {unseen(15*time.Second, 0, running), running, ready, "False"},
-		"peer does not see an older Pod":         {unseen(2*time.Minute, 0, running), degraded, ready, "False"},
+		"peer does not see an older Pod":         {unseen(3*time.Minute, 0, running), degraded, ready, "False"},
 		"peer does not see a crashed node":       {unseen(15*time.Second, 1, running), degraded, ready, "False"},
 		"peer does not see a node that was down": {unseen(15*time.Second, 0, degraded), degraded, ready, "False"},
 		"new Pod cannot start": {
