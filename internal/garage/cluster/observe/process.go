@@ -26,6 +26,8 @@ type Process struct {
 	Restarts int32
 	// Started is the start time of the container, or zero if unknown.
 	Started time.Time
+	// Uptime is the wall-clock time from Started until the query, or zero if unknown.
+	Uptime  time.Duration
 	Info    adminapi.NodeInfo
 	Status  adminapi.ClusterStatus
 	Health  adminapi.ClusterHealth

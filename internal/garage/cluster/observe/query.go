@@ -75,6 +75,9 @@ func observeNode(ctx context.Context, connect ConnectFunc, node Node) fact.Fact[
 		return fact.Unknown[Process](err.Error())
 	}
 	process := Process{PodUID: node.Pod.UID, Restarts: node.Restarts(), Started: node.started()}
+	if !process.Started.IsZero() {
+		process.Uptime = time.Since(process.Started)
+	}
 	err = query(ctx, api, &process)
 	return fact.Of(process, err)
 }

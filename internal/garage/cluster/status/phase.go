@@ -64,10 +64,9 @@ func (r Report) isPlanned(node observe.Node, reported v1beta1.GarageNodeStatus) 
 // address fails after ten seconds, and Garage then disregards the new connection for thirty.
 const rejoinPeriod = 2 * time.Minute
 
-// isRejoining reports whether a node answers from any new Pod, and the phase has shown no incident so far. The start
-// time comes from the kubelet, so it is compared with the wall clock and not with the operator's injected one.
+// isRejoining reports whether a node answers from any new Pod, and the phase has shown no incident so far.
 func (r Report) isRejoining(node observe.Node) bool {
 	process, responds := r.Processes.Verified(node).Get()
-	return responds && process.Restarts == 0 && time.Since(process.Started) < rejoinPeriod &&
+	return responds && process.Restarts == 0 && process.Uptime > 0 && process.Uptime < rejoinPeriod &&
 		r.Cluster.Status.Phase == v1beta2.PhaseRunning
 }

@@ -21,7 +21,7 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 		return func(r *Report) {
 			r.Cluster.Status.Phase = before
 			editProcess(*r, 0, func(p *observe.Process) { p.Status.Nodes[2].Up = false })
-			editProcess(*r, 2, func(p *observe.Process) { p.Started, p.Restarts = time.Now().Add(-uptime), restarts })
+			editProcess(*r, 2, func(p *observe.Process) { p.Uptime, p.Restarts = uptime, restarts })
 		}
 	}
 	free := func(bytes uint64) fact.Fact[adminapi.Space] {
