@@ -13,6 +13,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -54,38 +55,58 @@ func (l *disks) expectComplete(js jetstream.JetStream, name string, servers []st
 	}
 }
 
-func TestReplacementKeepsWhatTheLeaderHasLostUnnoticed(t *testing.T) {
+// startWithDamagedLeader returns the members of the stream "S". The first leads it, and has not noticed that the block
+// with message 800 is damaged. The operator can move leaders through the account's export.
+func startWithDamagedLeader(t *testing.T, replicas int) (*disks, jetstream.JetStream, []string) {
 	l := startDisksWith(t, 1, `{accounts: [{name: A, jetstream: {}, users: [`+appUser+`]}]}`)
-	pair, streams := l.addStream("two", 2, 900), []string{"two", "three"}
-	l.addStream("three", 3, 900)
-	damaged, leaving, from := pair[0], pair[1], l.mark()
-	l.corrupt(damaged, "A/streams/t*/msgs/2.blk")
-	l.Eventually(func() bool { return l.readySince(from, damaged) }).Should(gomega.BeTrue())
+	members, from := l.addStream("S", replicas, 900), l.mark()
+	l.corrupt(members[0], "A/streams/S/msgs/2.blk")
+	l.Eventually(func() bool { return l.readySince(from, members[0]) }).Should(gomega.BeTrue())
 	l.untilMeshed(trio...)
-	js, end := connect(t, l.appURL(damaged, oldPassword))
-	defer end()
-	for _, name := range streams {
-		l.Expect(realnats.Lead(t.Context(), js, name, damaged)).To(gomega.HaveField("CachedInfo().State.Msgs", uint64(900)))
-	}
+	js, end := connect(t, l.appURL(members[0], oldPassword))
+	t.Cleanup(end)
+	l.Expect(realnats.Lead(t.Context(), js, "S", members[0])).To(gomega.HaveField("CachedInfo().State.Msgs", uint64(900)))
+	return l, js, members
+}
+
+func TestReplacementKeepsWhatTheLeaderHasLostUnnoticed(t *testing.T) {
+	l, js, members := startWithDamagedLeader(t, 2)
+	damaged, leaving := members[0], members[1]
 	l.annotate(v1beta1.AnnotationReplaceServer, leaving)
 	l.until("demo", "replaced", func(c *v1beta1.NatsCluster) bool {
 		return len(c.Status.Removals) == 1 && c.Status.Removals[0].Phase == v1beta1.RemovalRejoining
 	})
-	for i, name := range streams {
-		stream, err := realnats.Lead(t.Context(), js, name, damaged)
-		l.ok(nil, err)
-		others := membersOf(stream.CachedInfo())[1:]
-		l.Expect(others).To(gomega.And(gomega.HaveLen(i+1), gomega.Not(gomega.ContainElement(leaving))))
-		l.expectComplete(js, name, others)
-	}
+	stream, err := realnats.Lead(t.Context(), js, "S", damaged)
+	l.ok(nil, err)
+	others := membersOf(stream.CachedInfo())[1:]
+	l.Expect(others).To(gomega.HaveExactElements(gomega.Not(gomega.Equal(leaving))))
+	l.Expect(stream.GetMsg(t.Context(), 800)).Error().To(gomega.HaveOccurred())
+	l.expectComplete(js, "S", others)
+}
 
-	t.Log("Once the damage is noticed, the leader moves through the account's export.")
-	stream, err := realnats.Lead(t.Context(), js, "three", damaged)
+// With three replicas, the two that stay are a quorum, and NATS can hand the leadership to one of them before the copy
+// has begun. This test forces the worst outcome, in which the new replica is a copy of the damaged one.
+func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
+	l, js, members := startWithDamagedLeader(t, 3)
+	damaged, leaving, intact := members[0], members[1], members[2]
+	pvc := env.Get(l, "data-"+leaving+"-0", &corev1.PersistentVolumeClaim{})
+	l.annotate(v1beta1.AnnotationKeepReplica, string(pvc.UID)+":leaders")
+	l.annotate(v1beta1.AnnotationReplaceServer, leaving)
+	l.untilReported(v1beta1.ReasonReplicasDiffer)
+	l.Eventually(func() any { return l.cluster("demo").Status.DamagedStreams }).Should(gomega.HaveExactElements(gomega.And(
+		gomega.HaveField("Damaged", gomega.ConsistOf(damaged, "demo-3")),
+		gomega.HaveField("Intact", gomega.ConsistOf(intact)))))
+	l.expectComplete(js, "S", []string{intact})
+}
+
+func TestDamagedLeaderMovesThroughTheAccountsExport(t *testing.T) {
+	l, js, members := startWithDamagedLeader(t, 3)
+	stream, err := js.Stream(t.Context(), "S")
 	l.ok(nil, err)
 	l.Expect(stream.GetMsg(t.Context(), 800)).Error().To(gomega.HaveOccurred())
 	l.untilReported(v1beta1.ReasonMessagesMissing)
-	l.Eventually(js.Stream).WithArguments(t.Context(), "three").
-		Should(gomega.HaveField("CachedInfo().Cluster.Leader", gomega.Not(gomega.BeElementOf("", damaged))))
+	l.Eventually(js.Stream).WithArguments(t.Context(), "S").
+		Should(gomega.HaveField("CachedInfo().Cluster.Leader", gomega.BeElementOf(members[1:])))
 }
 
 // command returns the first remedy of a gate, once that is closed.

@@ -37,7 +37,8 @@ func (in Input) followed(server string) (streams []settled.Group) {
 
 // checkLeaders blocks the evacuation until the server leads its streams. A server notices a damaged block only when it
 // reads it, so the copy of another replica can lack messages that this one has. If move cannot give it the leadership,
-// a third replica must stay, which then shows the difference.
+// a third replica must stay, which then shows the difference. With three replicas, the leadership is not enough,
+// because NATS can pass it on before the copy begins.
 func (in Input) checkLeaders(server observe.Server, move func(settled.Group) bool) (w wait.Wait) {
 	anyway := consent.Consent{
 		On: in.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: volumeUID(in.Cluster, server) + ":leaders", List: true,
