@@ -156,7 +156,7 @@ func (f *Test) VerifyLoad(load *ledger.Client, tolerated ...ledger.Kind) ledger.
 			report.Faults[ledger.Doubled]+report.Faults[ledger.Repeated])
 	}
 	for _, count := range report.Harmless {
-		if count.Name == ledger.AbortedOverwrites && count.Number > 0 {
+		if (count.Name == ledger.AbortedOverwrites || count.Name == ledger.RefusedButApplied) && count.Number > 0 {
 			f.Logf("%s: %d", count.Name, count.Number)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/ledger/run"
 )
 
@@ -90,12 +91,7 @@ func (w *writer) raise(ctx context.Context, numbers map[string]uint64, revision 
 			w.raised(at)
 			return
 		}
-		refused := errors.Is(err, jetstream.ErrKeyRevisionMismatch)
-		if refused && !doubtful {
-			w.setUnresolved(false) // refused at the first attempt: the other writer was faster
-			return
-		}
-		if !refused {
+		if !errors.Is(err, jetstream.ErrKeyRevisionMismatch) {
 			doubtful = true
 			w.Failed(err)
 		}
@@ -106,6 +102,9 @@ func (w *writer) raise(ctx context.Context, numbers map[string]uint64, revision 
 		case at <= revision: // unchanged or stale: retry the same write
 			run.Pause(ctx, afterFailure)
 		case now[w.name] == wanted[w.name]:
+			if !doubtful {
+				w.load.runner.Found.Harmless(ledger.RefusedButApplied, 1)
+			}
 			w.raised(at)
 			return
 		default:

@@ -63,6 +63,12 @@ func applyLoseReplyThenLag(b *fakeBucket, value []byte, revision uint64) (uint64
 	return applyLoseReply(b, value, revision)
 }
 
+// applyAndRefuse is a write that reaches two leaders, of which the former one answers.
+func applyAndRefuse(b *fakeBucket, value []byte, revision uint64) (uint64, error) {
+	_, _ = apply(b, value, revision)
+	return 0, jetstream.ErrKeyRevisionMismatch
+}
+
 func loseRequest(*fakeBucket, []byte, uint64) (uint64, error) { return 0, nats.ErrTimeout }
 
 // otherFirst lets the other writer raise its number before the write arrives.
@@ -117,6 +123,7 @@ func TestRaiseResolvesLostReplies(t *testing.T) {
 	}{
 		"answered":                                     {steps: []step{apply}, raised: 1},
 		"the other was faster":                         {steps: []step{otherFirst(apply)}},
+		"applied, but refused":                         {steps: []step{applyAndRefuse}, raised: 1},
 		"applied, reply lost":                          {steps: []step{applyLoseReply}, raised: 1},
 		"applied, reply lost, then overwritten":        {steps: []step{otherAfter(applyLoseReply)}, raised: 1},
 		"applied, reply lost, and a replica that lags": {steps: []step{applyLoseReplyThenLag, apply}, raised: 1},

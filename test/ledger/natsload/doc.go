@@ -29,7 +29,10 @@
 // # Counters
 //
 // A counter stores one number per writer, which only that writer increments, using compare-and-set on the revision.
-// After a lost reply, the writer reads the counter. If its number rose, the write succeeded. If only the revision
-// changed, the write can no longer apply. If nothing changed, the writer retries with the same revision, so at most one
-// attempt applies. At the end, a number below the writer's successes is lost, and one above is doubled.
+// After a lost reply or a refusal, the writer reads the counter. If its number rose, the write succeeded. If only the
+// revision changed, the write can no longer apply. If nothing changed, the writer retries with the same revision, so at
+// most one attempt applies. At the end, a number below the writer's successes is lost, and one above is doubled.
+//
+// A refusal is not trusted, because a leader that has not noticed its successor can refuse a write that also reaches
+// that successor.
 package natsload
