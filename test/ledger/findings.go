@@ -21,6 +21,7 @@ const (
 	Unlisted    Kind = "unlisted"
 	Doubled     Kind = "doubled"
 	Repeated    Kind = "repeated"
+	Misreported Kind = "refused but applied"
 	OutOfOrder  Kind = "out of order"
 	Unseen      Kind = "unseen"
 	Foreign     Kind = "foreign"
@@ -29,6 +30,7 @@ const (
 // bySeverity is the order of kinds in a report.
 var bySeverity = []Kind{
 	Lost, Stale, Corrupted, Returned, StillListed, Unreadable, Unlisted, Doubled, Repeated, OutOfOrder, Unseen, Foreign,
+	Misreported,
 }
 
 // Finding is one fault.

@@ -47,10 +47,6 @@ const DownloadsRepeated = "interrupted downloads repeated"
 // That is a known defect of Garage, which no operator can prevent.
 const AbortedOverwrites = "reads that found no object after an interrupted overwrite"
 
-// RefusedButApplied names the counter of compare-and-set updates in a NATS bucket that took effect, although the reply
-// reported a wrong revision.
-const RefusedButApplied = "refused updates that were applied"
-
 // Count is a named counter.
 type Count struct {
 	Name   string `json:"name"`

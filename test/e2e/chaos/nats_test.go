@@ -45,7 +45,7 @@ func natsSystem() system {
 		},
 		verifyLoad: func(r *run) ledger.Report {
 			r.UntilWritesProgress(r.load)
-			report := r.VerifyLoad(r.load, ledger.Repeated)
+			report := r.VerifyLoad(r.load, ledger.Repeated, ledger.Misreported)
 			checkRepeated(r, report)
 			return report
 		},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/ledger"
 )
 
 // NodeFaults describes how two Kubernetes nodes fail during one rolling restart, and how they recover.
@@ -17,6 +18,8 @@ type NodeFaults struct {
 	// Restarting is applied during a later restart, to the node of the restarting server.
 	Restarting func(ctx context.Context, node string) error
 	Recover    func(ctx context.Context, node string) error
+	// Tolerated lists the findings of the ledger that these faults can cause.
+	Tolerated []ledger.Kind
 }
 
 // RollWithNodeFaults raises a NatsCluster's memory limit under load and injects the faults. It checks that the rollout
@@ -58,5 +61,5 @@ func (f *Test) RollWithNodeFaults(faults NodeFaults) {
 	f.ExpectOneAtATime(seen)
 	f.ExpectRestarted(processes, "demo-0", "demo-1", "demo-2")
 	// During the first fault two servers are down, so writes pause until one of them returns.
-	f.VerifyLoad(load)
+	f.VerifyLoad(load, faults.Tolerated...)
 }

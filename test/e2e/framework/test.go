@@ -144,6 +144,7 @@ func (f *Test) VerifyLoad(load *ledger.Client, tolerated ...ledger.Kind) ledger.
 	judged := report
 	judged.Faults = maps.Clone(report.Faults)
 	for _, kind := range tolerated {
+		f.Logf("%d %s, which this test tolerates", report.Faults[kind], kind)
 		delete(judged.Faults, kind)
 	}
 	if reasons := ledger.Judge(judged); len(reasons) > 0 {
@@ -156,7 +157,7 @@ func (f *Test) VerifyLoad(load *ledger.Client, tolerated ...ledger.Kind) ledger.
 			report.Faults[ledger.Doubled]+report.Faults[ledger.Repeated])
 	}
 	for _, count := range report.Harmless {
-		if (count.Name == ledger.AbortedOverwrites || count.Name == ledger.RefusedButApplied) && count.Number > 0 {
+		if count.Name == ledger.AbortedOverwrites && count.Number > 0 {
 			f.Logf("%s: %d", count.Name, count.Number)
 		}
 	}

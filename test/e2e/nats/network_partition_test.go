@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -22,5 +23,7 @@ func TestRolloutSurvivesNetworkPartition(t *testing.T) {
 	}
 	f.RollWithNodeFaults(framework.NodeFaults{
 		Waiting: cut(cluster.CutIn), Restarting: cut(cluster.CutBoth), Recover: f.Cluster.JoinNode,
+		// A leader that was cut off can refuse an update that its successor applies.
+		Tolerated: []ledger.Kind{ledger.Misreported},
 	})
 }

@@ -58,6 +58,7 @@ func (l *disks) expectComplete(js jetstream.JetStream, name string, servers []st
 // startWithDamagedLeader returns the members of the stream "S". The first leads it, and has not noticed that the block
 // with message 800 is damaged. The operator can move leaders through the account's export.
 func startWithDamagedLeader(t *testing.T, replicas int) (*disks, jetstream.JetStream, []string) {
+	t.Helper()
 	l := startDisksWith(t, 1, `{accounts: [{name: A, jetstream: {}, users: [`+appUser+`]}]}`)
 	members, from := l.addStream("S", replicas, 900), l.mark()
 	l.corrupt(members[0], "A/streams/S/msgs/2.blk")
@@ -96,7 +97,9 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 	l.Eventually(func() any { return l.cluster("demo").Status.DamagedStreams }).Should(gomega.HaveExactElements(gomega.And(
 		gomega.HaveField("Damaged", gomega.ConsistOf(damaged, "demo-3")),
 		gomega.HaveField("Intact", gomega.ConsistOf(intact)))))
-	l.expectComplete(js, "S", []string{intact})
+	l.follow(intact)
+	l.until("demo", "repaired", isRepaired)
+	l.expectComplete(js, "S", []string{intact, damaged, "demo-3"})
 }
 
 func TestDamagedLeaderMovesThroughTheAccountsExport(t *testing.T) {

@@ -103,7 +103,10 @@ func (w *writer) raise(ctx context.Context, numbers map[string]uint64, revision 
 			run.Pause(ctx, afterFailure)
 		case now[w.name] == wanted[w.name]:
 			if !doubtful {
-				w.load.runner.Found.Harmless(ledger.RefusedButApplied, 1)
+				w.load.runner.Found.Add(ledger.Finding{
+					Kind: ledger.Misreported, Stream: w.load.bucket(), ID: w.counter + "/" + w.name, Count: 1,
+					Detail: fmt.Sprintf("the update of revision %d was only refused, but took effect", revision),
+				})
 			}
 			w.raised(at)
 			return

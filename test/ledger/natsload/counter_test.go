@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/holdfast-dev/holdfast/test/ledger"
 	"github.com/holdfast-dev/holdfast/test/ledger/run"
 )
 
@@ -118,12 +119,13 @@ func oneWriter(t *testing.T) *writer {
 func TestRaiseResolvesLostReplies(t *testing.T) {
 	type step = func(*fakeBucket, []byte, uint64) (uint64, error)
 	cases := map[string]struct {
-		steps  []step
-		raised uint64
+		steps       []step
+		raised      uint64
+		misreported uint64
 	}{
 		"answered":                                     {steps: []step{apply}, raised: 1},
 		"the other was faster":                         {steps: []step{otherFirst(apply)}},
-		"applied, but refused":                         {steps: []step{applyAndRefuse}, raised: 1},
+		"applied, but refused":                         {steps: []step{applyAndRefuse}, raised: 1, misreported: 1},
 		"applied, reply lost":                          {steps: []step{applyLoseReply}, raised: 1},
 		"applied, reply lost, then overwritten":        {steps: []step{otherAfter(applyLoseReply)}, raised: 1},
 		"applied, reply lost, and a replica that lags": {steps: []step{applyLoseReplyThenLag, apply}, raised: 1},
@@ -145,6 +147,9 @@ func TestRaiseResolvesLostReplies(t *testing.T) {
 			if w.increments != c.raised || stored != c.raised || w.unresolved || len(bucket.steps) > 0 {
 				t.Errorf("counted %d (unresolved %t, %d steps not taken), stored %d, want %d", w.increments,
 					w.unresolved, len(bucket.steps), stored, c.raised)
+			}
+			if got := w.load.runner.Report().Faults[ledger.Misreported]; got != c.misreported {
+				t.Errorf("%d updates were refused but applied, want %d", got, c.misreported)
 			}
 		})
 	}

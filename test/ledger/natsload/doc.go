@@ -34,5 +34,5 @@
 // most one attempt applies. At the end, a number below the writer's successes is lost, and one above is doubled.
 //
 // A refusal is not trusted, because a leader that has not noticed its successor can refuse a write that also reaches
-// that successor.
+// that successor. Such a write counts as a success, and is reported as Misreported.
 package natsload

@@ -70,8 +70,10 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 		return nil, err
 	}
 	terms := run.Terms{
-		Unit: "messages", Counts: []string{increments}, Harmless: []string{redelivered, ledger.RefusedButApplied},
-		Kinds: []ledger.Kind{ledger.Lost, ledger.Doubled, ledger.Repeated, ledger.OutOfOrder, ledger.Unseen, ledger.Foreign},
+		Unit: "messages", Counts: []string{increments}, Harmless: []string{redelivered},
+		Kinds: []ledger.Kind{
+			ledger.Lost, ledger.Doubled, ledger.Repeated, ledger.OutOfOrder, ledger.Unseen, ledger.Foreign, ledger.Misreported,
+		},
 	}
 	l := &load{runner: run.New(config.Config, terms, log), config: config, options: options}
 	l.runner.SetWorkload(l)
