@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -88,7 +89,7 @@ func TestReplacementKeepsWhatTheLeaderHasLostUnnoticed(t *testing.T) {
 // With three replicas, the two that stay are a quorum, and NATS can hand the leadership to one of them before the copy
 // has begun. This test forces the worst outcome, in which the new replica is a copy of the damaged one.
 func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
-	l, js, members := startWithDamagedLeader(t, 3)
+	l, _, members := startWithDamagedLeader(t, 3)
 	damaged, leaving, intact := members[0], members[1], members[2]
 	pvc := env.Get(l, "data-"+leaving+"-0", &corev1.PersistentVolumeClaim{})
 	l.annotate(v1beta1.AnnotationKeepReplica, string(pvc.UID)+":leaders")
@@ -98,8 +99,14 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 		gomega.HaveField("Damaged", gomega.ConsistOf(damaged, "demo-3")),
 		gomega.HaveField("Intact", gomega.ConsistOf(intact)))))
 	l.follow(intact)
-	l.until("demo", "repaired", isRepaired)
-	l.expectComplete(js, "S", []string{intact, damaged, "demo-3"})
+	l.Eventually(func() string { return fmt.Sprint(l.cluster("demo").Status.Waits) }).
+		Should(gomega.ContainSubstring("waiting for " + leaving + " to join the meta group"))
+	l.Eventually(func() bool {
+		c := l.cluster("demo")
+		return isRepaired(c) && steadystate.NATSReached(c) && c.Status.SpareServer == "" && len(c.Status.Removals) == 0
+	}, 5*time.Minute+wait).Should(gomega.BeTrue(), func() string { return conditionsOf(l.cluster("demo")) })
+	l.untilMeshed(trio...)
+	l.use(func(js jetstream.JetStream) error { return realnats.ReadReplicas(t.Context(), js, "S", 900, trio...) })
 }
 
 func TestDamagedLeaderMovesThroughTheAccountsExport(t *testing.T) {

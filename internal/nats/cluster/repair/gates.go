@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -114,8 +115,11 @@ func (v view) checkGroups() wait.Wait {
 		return slices.ContainsFunc(stopped, g.IsPartOf) || down && g.Reason == v1beta1.ReasonGroupsLeaderless
 	})
 	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt)
-	return observe.GateSettled.If(!verdict.SettledExcept(v.isExempt) || len(outside) > 0, verdict.Message).
-		With(v.settle())
+	why := verdict.Message
+	if len(outside) > 0 && verdict.SettledExcept(v.isExempt) {
+		why = "waiting for " + msgfmt.Names(outside) + " to join the meta group, which takes five minutes after a replacement"
+	}
+	return observe.GateSettled.If(!verdict.SettledExcept(v.isExempt) || len(outside) > 0, why).With(v.settle())
 }
 
 func (v view) settle() wait.Remedy {
