@@ -100,7 +100,7 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 		gomega.HaveField("Intact", gomega.ConsistOf(intact)))))
 	l.follow(intact)
 	l.Eventually(func() string { return fmt.Sprint(l.cluster("demo").Status.Waits) }).
-		Should(gomega.ContainSubstring("waiting for " + leaving + " to join the meta group"))
+		Should(gomega.MatchRegexp("waiting for %[1]s to join the meta group.*describe pod %[1]s-0", leaving))
 	l.Eventually(func() bool {
 		c := l.cluster("demo")
 		return isRepaired(c) && steadystate.NATSReached(c) && c.Status.SpareServer == "" && len(c.Status.Removals) == 0

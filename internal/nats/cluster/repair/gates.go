@@ -114,12 +114,16 @@ func (v view) checkGroups() wait.Wait {
 	verdict.Groups = slices.DeleteFunc(verdict.Groups, func(g settled.Unsettled) bool {
 		return slices.ContainsFunc(stopped, g.IsPartOf) || down && g.Reason == v1beta1.ReasonGroupsLeaderless
 	})
-	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt)
-	why := verdict.Message
-	if len(outside) > 0 && verdict.SettledExcept(v.isExempt) {
-		why = "waiting for " + msgfmt.Names(outside) + " to join the meta group, which takes five minutes after a replacement"
+	if !verdict.SettledExcept(v.isExempt) {
+		return observe.GateSettled.Closed(verdict.Message).With(v.settle())
 	}
-	return observe.GateSettled.If(!verdict.SettledExcept(v.isExempt) || len(outside) > 0, why).With(v.settle())
+	if outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt); len(outside) > 0 {
+		return observe.GateSettled.
+			Closedf("waiting for %s to join the meta group, which takes five minutes after a replacement",
+				msgfmt.Names(outside)).
+			With(wait.InspectPod(v.Cluster.Namespace, outside[0]+"-0"))
+	}
+	return wait.Wait{}
 }
 
 func (v view) settle() wait.Remedy {
