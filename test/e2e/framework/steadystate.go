@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -32,7 +33,7 @@ func (f *Test) ExpectSteadyState() {
 		case <-tick.C:
 		}
 		if after := f.Versions(); !maps.Equal(before, after) {
-			f.Fatalf("objects changed in steady state: %v, then %v", before, after)
+			f.Fatalf("objects changed in steady state (-before +after):\n%s", cmp.Diff(before, after))
 		}
 	}
 }

@@ -184,6 +184,7 @@ func (s System) repositoryOf(controller string) string {
 func (s System) repository() string { return "holdfast.dev/" + s.program }
 
 // versionOfGarage ignores disk usage, which changes constantly because all nodes share the host's file system.
+// It also ignores the floor of the block references, which rises whenever a load has doubled the data.
 func versionOfGarage(object client.Object) string {
 	node, is := object.(*garagev1beta1.GarageNode)
 	if !is {
@@ -191,6 +192,7 @@ func versionOfGarage(object client.Object) string {
 	}
 	seen := node.DeepCopy()
 	seen.ResourceVersion, seen.ManagedFields, seen.Status.DataPartition, seen.Status.MetadataPartition = "", nil, nil, nil
+	seen.Status.Replication.MinBlockReferences = 0
 	content, err := json.Marshal(seen)
 	if err != nil {
 		return err.Error()
