@@ -29,7 +29,7 @@ func startGuest(t *testing.T) {
 	box, err := toolbox.New(".", t.Output())
 	must(t, err)
 	rootfs, err := box.Debian(t.Context(), guest.Suite, "essential",
-		"udev", "kmod", "mount", "iproute2", "nftables", "libseccomp2")
+		"udev", "kmod", "mount", "iproute2", "nftables", "libseccomp2", "e2fsprogs")
 	must(t, err)
 	input := t.TempDir()
 	config := cluster.Config{Nodes: 1, Images: buildImages(t, box)}
