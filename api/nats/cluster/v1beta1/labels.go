@@ -52,6 +52,9 @@ const (
 	// AnnotationKeepReplica accompanies AnnotationRepairServer if each side may have messages that the other lacks. It is
 	// a comma-separated list of ID:SERVER, with IDs from status.damagedStreams. The controller removes both together.
 	AnnotationKeepReplica = "cluster.nats.mikluko.io/keep-replica"
+	// AnnotationTrustLeaders on a NatsCluster is a comma-separated list of PVC UIDs. When one of their servers leaves,
+	// it is not made the leader of its streams, so NATS copies the present leaders. The controller never removes it.
+	AnnotationTrustLeaders = "cluster.nats.mikluko.io/trust-leaders"
 	// AnnotationAcceptDataLoss on a NatsCluster gives up the data of a server that does not respond, so that its pending
 	// replacement or removal can proceed. The value is SERVER:UID, with the UID of the server's PVC. Without a PVC, it has
 	// the server's volumeUID from the status, or else the NatsCluster's UID. The controller removes the annotation.

@@ -28,7 +28,7 @@ func TestLeavingServerLeadsFirst(t *testing.T) {
 		"reported": {change: func(in *Input, _ *group) {
 			in.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{GroupReference: id, Damaged: []string{"q-3"}}}
 		}},
-		"consent": {change: func(in *Input, _ *group) { annotated(v1beta1.AnnotationKeepReplica, "vol:leaders")(in) }},
+		"consent": {change: func(in *Input, _ *group) { annotated(v1beta1.AnnotationTrustLeaders, "vol")(in) }},
 	} {
 		in, g := given(), group{Leader: "q-0", Replicas: []replicas.Replica{
 			{Server: "q-3", State: replicas.Current, Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"},
