@@ -87,10 +87,14 @@ func (f *Test) Upgrade(values ...string) {
 }
 
 // ExpectServersUntouched runs change and waits for one resync period. It fails the test if a server container
-// restarted, a Pod or PVC was deleted, or any object that the operator manages was written.
-func (f *Test) ExpectServersUntouched(change func()) {
+// restarted, a Pod or PVC was deleted, or any object that the operator manages was written. Only during
+// change, the objects in written may be written. They have the form "Kind name".
+func (f *Test) ExpectServersUntouched(change func(), written ...string) {
 	f.Helper()
 	before := f.serverState()
+	for _, name := range written {
+		delete(before, name)
+	}
 	change()
 	f.ExpectSteadyState()
 	after := f.serverState()

@@ -3,9 +3,11 @@
 package garage_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework/garageenv"
@@ -37,7 +39,13 @@ func TestChartUpgradeRestartsOnlyChangedNodes(t *testing.T) {
 	f.LoadRetagged(images.GarageServer(version), "v"+version+"-next")
 	next := images.GarageServer(version + "-next")
 	f.Must(load.Mark(ctx, "new default image"))
-	f.ExpectServersUntouched(func() { f.Upgrade("operator.garageImage=" + next) })
+	f.ExpectServersUntouched(func() {
+		f.Upgrade("operator.garageImage=" + next)
+		f.Until(time.Minute, "a warning about the new default", func(c *v1beta2.GarageCluster) (bool, string) {
+			warnings := strings.Join(c.Status.Warnings, "; ")
+			return strings.Contains(warnings, next), warnings
+		})
+	}, "GarageCluster "+garageenv.Name)
 	f.ExpectRolledOnce(garageenv.Name, next, 3, func() {
 		_, err := f.Kubectl(ctx, "patch", "garagecluster", garageenv.Name, "-n", f.Namespace, "--type=merge",
 			"-p", `{"spec":{"image":"`+next+`"}}`)
