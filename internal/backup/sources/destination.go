@@ -85,7 +85,7 @@ func Locality(spec v1alpha1.Destination, clusters []*Cluster) (reason, message s
 		return v1alpha1.ReasonInSameCluster,
 			"The destination is a Service, which can be lost with this Kubernetes cluster." + advice
 	}
-	return v1alpha1.ReasonExternal, "The destination's address is neither that of a source nor that of a Service."
+	return v1alpha1.ReasonExternal, "The destination's address is not that of a source, and does not end in .svc."
 }
 
 // hostOf returns the host name in a URL, without the cluster's domain.
