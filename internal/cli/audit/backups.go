@@ -4,41 +4,101 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
+
+// correctOr begins the fix of a check whose problem can name schedules that do not work.
+const correctOr = "Correct the schedule that is named, if there is one. Otherwise "
 
 type schedule = v1alpha1.HoldfastBackupSchedule
 
-// workingSchedules returns the matching schedules that have no problem. If there is none, it explains why.
+// workingSchedules returns the matching schedules that have no problem, and the problems of the others.
 func (c cluster) workingSchedules(
 	ctx context.Context, matches func(*schedule) bool,
-) (working []schedule, problem string, err error) {
+) (working []schedule, problems string, err error) {
 	var list v1alpha1.HoldfastBackupScheduleList
-	var problems []string
 	err = c.list(ctx, &list)
 	for _, one := range list.Items {
 		if !matches(&one) {
 			continue
 		}
 		unwatched, unknown := c.unwatched(ctx, "backup-controller", one.Namespace)
-		err = cmp.Or(err, unknown)
-		if problem := cmp.Or(unwatched, scheduleProblem(one)); problem != "" {
-			problems = append(problems, problem)
+		broken, unread := brokenReference(ctx, c.session, one)
+		services, unlisted := c.services()
+		err = cmp.Or(err, unknown, unread, unlisted)
+		if problem := cmp.Or(unwatched, broken, localService(one, services), scheduleProblem(one)); problem != "" {
+			problems += " " + problem
 		} else {
 			working = append(working, one)
 		}
 	}
-	return working, when(len(working) == 0, cmp.Or(strings.Join(problems, " "), "No schedule backs it up.")), err
+	return working, strings.TrimSpace(problems), err
+}
+
+// brokenReference returns what would fail the next backup. The schedule's status shows a deleted Secret only after a
+// resync, and a refused login only after that backup.
+func brokenReference(ctx context.Context, reader client.Reader, one schedule) (string, error) {
+	to := one.Spec.Destination
+	for _, name := range []string{to.Encryption.SecretName, to.S3.CredentialsSecretName, to.S3.CASecretName} {
+		if name == "" {
+			continue
+		}
+		if err := reader.Get(ctx, client.ObjectKey{Namespace: one.Namespace, Name: name}, &corev1.Secret{}); err != nil {
+			return when(apierrors.IsNotFound(err), "Schedule "+one.Name+" needs Secret "+name+", which does not exist."),
+				client.IgnoreNotFound(err)
+		}
+	}
+	for _, source := range one.Status.Sources {
+		if source.Kind != natsv1beta1.KindNatsConnection {
+			continue
+		}
+		var connection natsv1beta1.NatsConnection
+		key := client.ObjectKey{Namespace: cmp.Or(source.Namespace, one.Namespace), Name: source.Name}
+		err := reader.Get(ctx, key, &connection)
+		if client.IgnoreNotFound(err) != nil {
+			return "", err
+		}
+		if err != nil || meta.IsStatusConditionFalse(connection.Status.Conditions, resource.ConditionReady) {
+			return "Schedule " + one.Name + " needs NatsConnection " + key.String() + ", which is not Ready.", nil
+		}
+	}
+	return "", nil
+}
+
+// localService returns a problem if the destination is a Service with Pods in this Kubernetes cluster. The controller
+// cannot read Services, so it takes their short names and IP addresses for external ones.
+func localService(one schedule, services []corev1.Service) string {
+	endpoint, err := url.Parse(one.Spec.Destination.S3.Endpoint)
+	if err != nil || endpoint.Hostname() == "" {
+		return ""
+	}
+	for _, s := range services {
+		hosts := slices.Concat([]string{s.Name + "." + s.Namespace}, s.Spec.ClusterIPs, s.Spec.ExternalIPs)
+		for _, balancer := range s.Status.LoadBalancer.Ingress {
+			hosts = append(hosts, balancer.IP, balancer.Hostname)
+		}
+		if len(s.Spec.Selector) > 0 && slices.Contains(hosts, strings.ToLower(endpoint.Hostname())) {
+			return "Schedule " + one.Name + " writes to Service " + s.Namespace + "/" + s.Name +
+				", which can be lost with this Kubernetes cluster."
+		}
+	}
+	return ""
 }
 
 func scheduleProblem(one schedule) string {
@@ -52,7 +112,8 @@ func scheduleProblem(one schedule) string {
 	case one.Spec.Schedule == "" || one.Spec.Suspend:
 		return name + " starts no backups."
 	case state.LastVerified.StartedAt == nil || slices.ContainsFunc(one.ManagedFields, isLaterEdit):
-		return name + " has no verified backup since it was last edited."
+		return name + ` has no verified backup since it was last edited: run "kubectl holdfast backup ` + one.Name +
+			" -n " + one.Namespace + `".`
 	case !meta.IsStatusConditionTrue(state.Conditions, v1alpha1.ConditionDestinationExternal):
 		return name + " has a destination that can be lost with this Kubernetes cluster."
 	case meta.IsStatusConditionFalse(state.Conditions, v1alpha1.ConditionSourcesMatched):
@@ -63,7 +124,7 @@ func scheduleProblem(one schedule) string {
 	return ""
 }
 
-func (c cluster) ownSchedules(ctx context.Context) (working []schedule, problem string, err error) {
+func (c cluster) ownSchedules(ctx context.Context) (working []schedule, problems string, err error) {
 	return c.workingSchedules(ctx, func(one *schedule) bool { return c.SourcesIn(ctx, c.session, one) != nil })
 }
 
@@ -71,24 +132,25 @@ func (c cluster) backups(ctx context.Context) (string, error) {
 	if nats, isNATS := c.Object.(*natscluster.NatsCluster); isNATS && nats.Spec.JetStream == nil {
 		return "", nil
 	}
-	_, problem, err := c.ownSchedules(ctx)
-	return problem, err
+	working, problems, err := c.ownSchedules(ctx)
+	return when(len(working) == 0, cmp.Or(problems, "No schedule backs it up.")), err
 }
 
 func (c cluster) identities(ctx context.Context) (string, error) {
 	if nats, isNATS := c.Object.(*natscluster.NatsCluster); isNATS && nats.Spec.Auth == nil {
 		return "", nil
 	}
-	working, _, err := c.workingSchedules(ctx, func(one *schedule) bool {
+	working, problems, err := c.workingSchedules(ctx, func(one *schedule) bool {
 		return one.Namespace == c.Namespace && one.Spec.Sources.Identities
 	})
-	return when(len(working) == 0, "No backup has the generated keys and credentials of its namespace."), err
+	const none = "No schedule backs up the generated keys and credentials of its namespace."
+	return when(len(working) == 0, cmp.Or(problems, none)), err
 }
 
 // uncopied names the streams or buckets without a verified copy. A stream that is in several accounts needs as many
 // sources, because a backup knows its connection and not its account.
 func (c cluster) uncopied(ctx context.Context, kind task.Kind, names []string) (string, error) {
-	working, _, err := c.ownSchedules(ctx)
+	working, problems, err := c.ownSchedules(ctx)
 	copiedFrom := map[string]sets.Set[string]{}
 	for _, one := range working {
 		sources := c.SourcesIn(ctx, c.session, &one)
@@ -98,8 +160,9 @@ func (c cluster) uncopied(ctx context.Context, kind task.Kind, names []string) (
 			}
 		}
 	}
-	return affecting("No schedule reports a verified copy of", slices.DeleteFunc(names, func(name string) bool {
+	missing := affecting("No working schedule has a verified copy of", slices.DeleteFunc(names, func(name string) bool {
 		_, found := copiedFrom[name].PopAny()
 		return found
-	})), err
+	}))
+	return when(missing != "", strings.TrimSpace(missing+" "+problems)), err
 }

@@ -29,7 +29,10 @@ const (
 )
 
 var clusterChecks = []check[cluster]{
-	{"health", cluster.health, Failed, "Follow the remedies that the plugin's status command prints."},
+	{
+		"health", cluster.health, Failed,
+		"Start the controller if none is running. Otherwise follow the remedies that the plugin's status command prints.",
+	},
 	{"durability", cluster.durability, Failed, "Remove these settings from the spec, so that the defaults apply."},
 	{
 		"retain", cluster.retain, Failed,
@@ -40,16 +43,17 @@ var clusterChecks = []check[cluster]{
 		"spread",
 		cluster.spread,
 		Failed,
-		"Give each server its own Node, and add a spread constraint by host with whenUnsatisfiable: DoNotSchedule. " +
-			"To move a member that has local volumes, replace it.",
+		"Add a topology spread constraint with topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: " +
+			"DoNotSchedule, and a labelSelector that matches these Pods. Only if members with local volumes share a " +
+			"Node, replace one.",
 	},
 	{"requests", cluster.requests, Failed, "Set resources.requests in the cluster's spec."},
 	{
 		"backups", cluster.backups, Failed,
-		"Give a HoldfastBackupSchedule this source, a schedule, and a destination outside this Kubernetes cluster. " +
-			"Then take a backup.",
+		correctOr + "give a HoldfastBackupSchedule this source, a schedule, and a destination outside this Kubernetes " +
+			"cluster. Then take a backup.",
 	},
-	{"identities", cluster.identities, Warning, "Set sources.identities in a schedule there, or keep a copy elsewhere."},
+	{"identities", cluster.identities, Warning, correctOr + "set sources.identities in one, or keep a copy elsewhere."},
 	{
 		"prune", cluster.prune, Warning,
 		"Annotate it with " + fluxPrune + ": disabled, or with " + argoOptions + ": Prune=false,Delete=false.",
@@ -61,11 +65,14 @@ type cluster struct {
 	status.Cluster
 	session    *kube.Session
 	controller string
+	// services returns the Services of all namespaces.
+	services func() ([]corev1.Service, error)
 }
 
 func (c cluster) health(ctx context.Context) (string, error) {
 	isHealthy := c.Health == status.Healthy || c.Health == status.Changing
-	problem := cmp.Or(when(!isHealthy, string(c.Health)+": "+c.Summary), when(c.Blocked(), "An operation needs you."))
+	state := string(c.Health) + ": " + cmp.Or(c.Summary, "no status yet")
+	problem := cmp.Or(when(!isHealthy, state), when(c.Blocked(), "An operation needs you."))
 	unwatched, err := c.unwatched(ctx, c.controller, c.Namespace)
 	return cmp.Or(unwatched, problem), err
 }

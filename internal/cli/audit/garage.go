@@ -20,7 +20,7 @@ import (
 var garageChecks = []check[garageCluster]{
 	{"replicas", garageCluster.replicas, Failed, "Raise spec.replication.factor to 3, which needs downtime."},
 	{"persistence", garageCluster.persistence, Failed, "Create the cluster with PVCs or node-local pools."},
-	{"coverage", garageCluster.coverage, Warning, "Include them in a schedule."},
+	{"coverage", garageCluster.coverage, Warning, correctOr + "include them in a schedule."},
 	{
 		"network", garageCluster.network, Failed,
 		"Add a NetworkPolicy that admits only your clients, the other members and the operators.",

@@ -28,8 +28,12 @@ var natsChecks = []check[natsCluster]{
 	{"memory-limit", natsCluster.memoryLimit, Failed, "Set spec.resources.limits.memory."},
 	{"streams", natsCluster.fragileStreams, Failed, "Set three replicas. Copy a memory stream to a new one with files."},
 	{"headroom", natsCluster.headroom, Failed, "Set spec.jetstream.limits.maxFileStore to half of the PVC size."},
-	{"coverage", natsCluster.coverage, Warning, "Add a source for each account to the schedule."},
-	{"authentication", natsCluster.authentication, Failed, "Set spec.staticAuth, without an anonymous user."},
+	{"coverage", natsCluster.coverage, Warning, correctOr + "add a source for each account to a schedule."},
+	{
+		"authentication", natsCluster.authentication, Failed,
+		"Set spec.staticAuth with an anonymous user. Give every client and NatsConnection a login, and then remove " +
+			"the anonymous user.",
+	},
 	{"accounts", natsCluster.accounts, Failed, "Set the chart value auth.systemConnection, and check that it is Ready."},
 	{"tls", natsCluster.encryption, Failed, "Set spec.tls, and tls on each listener. For routes, see the TLS guide."},
 	{"network", natsCluster.network, Failed, "Set spec.clientsFrom and from on each listener, and keep the policy on."},

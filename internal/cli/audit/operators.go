@@ -2,6 +2,7 @@ package audit
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -61,12 +62,17 @@ type operator struct {
 // addOperators audits the controllers that watch the clusters' namespaces.
 func (r *Report) addOperators(ctx context.Context, s *kube.Session, clusters []status.Cluster) {
 	all, err := s.Operators(ctx)
+	before := len(r.Results)
 	for _, found := range all {
 		system, _, _ := strings.Cut(found.Name, "-")
 		isUsed := slices.ContainsFunc(clusters, func(c status.Cluster) bool { return found.Watches(c.Namespace) })
 		if names := guards[system]; names != nil && isUsed {
 			run(ctx, r, "Operator "+found.Namespace+"/"+found.Name, operator{found, s, names}, operatorChecks)
 		}
+	}
+	if err == nil && len(r.Results) == before {
+		err = errors.New("found no operator for these clusters in " + status.Scope(s.OperatorNamespace) +
+			" (see --operator-namespace)")
 	}
 	if err != nil {
 		r.Results = append(r.Results, Result{Object: "Operators", Check: "health", Verdict: Unknown, Problem: err.Error()})

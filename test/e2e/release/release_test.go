@@ -125,9 +125,14 @@ func TestAuditFailsTheQuickstartAndPassesProduction(t *testing.T) {
 	expect("objects", 0)
 	expect("events", 0)
 
+	mistyped := plugin(f.Context(), "audit", "events", "--operator-namespace=holdfst", "--skip=health,backups")
+	out, _ = mistyped.Output()
+	g.Expect(string(out)).To(gomega.ContainSubstring("found no operator"))
+	g.Expect(mistyped.ProcessState.ExitCode()).To(gomega.Equal(3))
+
 	f.kubectl("apply -f testdata/handle.yaml")
 	out, _ = plugin(f.Context(), "audit", "objects").Output()
-	g.Expect(string(out)).To(gomega.ContainSubstring("No schedule reports a verified copy of: indirect."))
+	g.Expect(string(out)).To(gomega.ContainSubstring("No working schedule has a verified copy of: indirect."))
 	f.Must(f.Uninstall(f.Context(), framework.Garage()))
 	expect("objects", 2, "health")
 	f.kubectl("patch holdfastbackupschedule/production --type=merge " +
@@ -145,7 +150,7 @@ func failedChecks(report audit.Report) (names []string) {
 }
 
 // applyProduction provides what the sample needs. The quickstart's Garage stands in for the external destination,
-// which the controller cannot tell from its IP address.
+// which the audit cannot tell from the IP address of a Pod.
 func (f fixture) applyProduction() {
 	f.kubectl("apply -f testdata/platform.yaml")
 	for _, system := range append(slices.Clone(systems), framework.Backup()) {
@@ -159,7 +164,7 @@ func (f fixture) applyProduction() {
 	f.Must(err)
 	f.Must(f.Client.Create(f.Context(),
 		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: "events-tls"}, Data: files}))
-	ip := f.kubectl("get service/garage -o=jsonpath={.spec.clusterIP}")
+	ip := f.kubectl("get pod/garage-storage-0-0 -o=jsonpath={.status.podIP}")
 	f.applySample("production.yaml", "https://s3.example.com", "http://"+ip+":3900", "eu-central-1", "garage",
 		"bucket: backups", "bucket: data", "offsite", "app")
 	f.awaitReady()

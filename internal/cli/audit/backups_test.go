@@ -1,0 +1,67 @@
+package audit
+
+import (
+	"testing"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+func TestAScheduleNeedsItsSecretsAndConnections(t *testing.T) {
+	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "apps", Name: name} }
+	connection := func(ready metav1.ConditionStatus) client.Object {
+		c := &natsv1beta1.NatsConnection{ObjectMeta: named("demo")}
+		c.Status.Conditions = []metav1.Condition{{Type: resource.ConditionReady, Status: ready}}
+		return c
+	}
+	one, password := schedule{ObjectMeta: named("nightly")}, &corev1.Secret{ObjectMeta: named("password")}
+	one.Spec.Destination.Encryption.SecretName = password.Name
+	one.Status.Sources = []v1alpha1.SourceReference{
+		{Kind: "GarageCluster", ObjectReference: v1alpha1.ObjectReference{Name: "garage"}},
+		{Kind: natsv1beta1.KindNatsConnection, ObjectReference: v1alpha1.ObjectReference{Name: "demo"}},
+	}
+	for name, tc := range map[string]struct {
+		objects []client.Object
+		want    gomega.OmegaMatcher
+	}{
+		"complete":      {[]client.Object{password, connection("True")}, gomega.BeEmpty()},
+		"no password":   {[]client.Object{connection("True")}, gomega.ContainSubstring("Secret password")},
+		"refused login": {[]client.Object{password, connection("False")}, gomega.ContainSubstring("apps/demo")},
+		"no connection": {[]client.Object{password}, gomega.ContainSubstring("apps/demo")},
+	} {
+		reader := fake.NewClientBuilder().WithScheme(kube.Scheme).WithObjects(tc.objects...).Build()
+		gomega.NewWithT(t).Expect(brokenReference(t.Context(), reader, one)).To(tc.want, name)
+	}
+}
+
+func TestAServiceOfThisClusterIsNoExternalDestination(t *testing.T) {
+	services := []corev1.Service{
+		{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "offsite"},
+			Spec:       corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.7", "fd00::7"}, Selector: map[string]string{"a": "b"}},
+		},
+		{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "alias"}},
+	}
+	services[0].Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
+	for endpoint, want := range map[string]bool{
+		"http://offsite.storage:3900": true,
+		"http://10.96.0.7:3900":       true,
+		"http://[fd00::7]":            true,
+		"https://LB.example.com":      true,
+		"http://alias.storage":        false,
+		"https://s3.example.com":      false,
+		"":                            false,
+	} {
+		var one schedule
+		one.Spec.Destination.S3.Endpoint = endpoint
+		gomega.NewWithT(t).Expect(localService(one, services) != "").To(gomega.Equal(want), endpoint)
+	}
+}
