@@ -47,6 +47,9 @@ func (in Input) checkLeaders(server observe.Server, move func(settled.Group) boo
 	if anyway.Given() {
 		return w
 	}
+	if others := consent.Value(in.Cluster, anyway.Key); others != "" { // the command overwrites the list
+		anyway.Token = others + "," + anyway.Token
+	}
 	var commands []wait.Remedy
 	for _, id := range in.followed(server.Name) {
 		if g := in.Settled.Replicas[id]; g.On(server.Name).State == replicas.Current && move(id) || len(g.Replicas) < 3 {

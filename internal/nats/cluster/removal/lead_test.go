@@ -1,6 +1,7 @@
 package removal
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -43,5 +44,18 @@ func TestLeavingServerLeadsFirst(t *testing.T) {
 				t.Errorf("%s, possible %t: asked %t, got %+v", name, possible, asked, w)
 			}
 		}
+	}
+}
+
+func TestTrustingTheLeadersKeepsOtherServersInTheList(t *testing.T) {
+	in := given()
+	annotated(v1beta1.AnnotationTrustLeaders, "other")(&in)
+	in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Account: "A", Name: "S"}}}
+	in.Settled.Replicas = map[settled.Group]replicas.Group{{Account: "A", Stream: "S"}: {
+		Leader: "q-0", Replicas: []replicas.Replica{{Server: "q-3", Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"}},
+	}}
+	remedies := in.checkLeaders(in.Servers[3], func(settled.Group) bool { return false }).Remedies
+	if got := remedies[len(remedies)-1].Command; !slices.Contains(got, v1beta1.AnnotationTrustLeaders+"=other,vol") {
+		t.Errorf("the command is %q", got)
 	}
 }
