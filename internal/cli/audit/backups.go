@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -39,13 +40,13 @@ func (c cluster) workingSchedules(
 			continue
 		}
 		unwatched, unknown := c.unwatched(ctx, "backup-controller", one.Namespace)
+		err = cmp.Or(err, unknown)
 		broken, unread := brokenReference(ctx, c.session, one)
 		services, unlisted := c.services()
-		err = cmp.Or(err, unknown, unread, unlisted)
 		if problem := cmp.Or(unwatched, broken, localService(one, services), scheduleProblem(one)); problem != "" {
 			problems += " " + problem
 		} else {
-			working = append(working, one)
+			working, err = append(working, one), cmp.Or(err, unread, unlisted)
 		}
 	}
 	return working, strings.TrimSpace(problems), err
@@ -89,16 +90,27 @@ func localService(one schedule, services []corev1.Service) string {
 		return ""
 	}
 	for _, s := range services {
-		hosts := slices.Concat([]string{s.Name + "." + s.Namespace}, s.Spec.ClusterIPs, s.Spec.ExternalIPs)
-		for _, balancer := range s.Status.LoadBalancer.Ingress {
-			hosts = append(hosts, balancer.IP, balancer.Hostname)
-		}
-		if len(s.Spec.Selector) > 0 && slices.Contains(hosts, strings.ToLower(endpoint.Hostname())) {
+		if len(s.Spec.Selector) > 0 && hasAddress(s, endpoint) {
 			return "Schedule " + one.Name + " writes to Service " + s.Namespace + "/" + s.Name +
 				", which can be lost with this Kubernetes cluster."
 		}
 	}
 	return ""
+}
+
+func hasAddress(s corev1.Service, endpoint *url.URL) bool {
+	host := strings.TrimSuffix(strings.ToLower(endpoint.Hostname()), ".")
+	if strings.HasSuffix("."+host, "."+s.Name+"."+s.Namespace) || slices.Contains(s.Spec.ClusterIPs, host) {
+		return true
+	}
+	// Other ports of an external address can lead elsewhere.
+	external := slices.Clone(s.Spec.ExternalIPs)
+	for _, balancer := range s.Status.LoadBalancer.Ingress {
+		external = append(external, balancer.IP, balancer.Hostname)
+	}
+	port := cmp.Or(endpoint.Port(), when(endpoint.Scheme == "http", "80"), "443")
+	return slices.Contains(external, host) &&
+		slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return strconv.Itoa(int(p.Port)) == port })
 }
 
 func scheduleProblem(one schedule) string {

@@ -51,11 +51,16 @@ func TestAServiceOfThisClusterIsNoExternalDestination(t *testing.T) {
 		{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "alias"}},
 	}
 	services[0].Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
+	services[0].Spec.Ports = []corev1.ServicePort{{Port: 443}}
 	for endpoint, want := range map[string]bool{
 		"http://offsite.storage:3900": true,
 		"http://10.96.0.7:3900":       true,
 		"http://[fd00::7]":            true,
 		"https://LB.example.com":      true,
+		"http://s3-0.offsite.storage": true,
+		"http://offsite.storage.":     true,
+		"https://lb.example.com:9000": false,
+		"http://my-offsite.storage":   false,
 		"http://alias.storage":        false,
 		"https://s3.example.com":      false,
 		"":                            false,

@@ -43,9 +43,9 @@ var clusterChecks = []check[cluster]{
 		"spread",
 		cluster.spread,
 		Failed,
-		"Add a topology spread constraint with topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: " +
-			"DoNotSchedule, and a labelSelector that matches these Pods. Only if members with local volumes share a " +
-			"Node, replace one.",
+		"Provide a Node for each member. Add a topology spread constraint with topologyKey: kubernetes.io/hostname, " +
+			"maxSkew: 1, whenUnsatisfiable: DoNotSchedule, and a labelSelector that matches these Pods. If members " +
+			"still share a Node, restart one, or replace it if its volumes are local.",
 	},
 	{"requests", cluster.requests, Failed, "Set resources.requests in the cluster's spec."},
 	{
