@@ -72,11 +72,9 @@ func brokenReference(ctx context.Context, reader client.Reader, one schedule) (s
 		var connection natsv1beta1.NatsConnection
 		key := client.ObjectKey{Namespace: cmp.Or(source.Namespace, one.Namespace), Name: source.Name}
 		err := reader.Get(ctx, key, &connection)
-		if client.IgnoreNotFound(err) != nil {
-			return "", err
-		}
 		if err != nil || meta.IsStatusConditionFalse(connection.Status.Conditions, resource.ConditionReady) {
-			return "Schedule " + one.Name + " needs NatsConnection " + key.String() + ", which is not Ready.", nil
+			err = client.IgnoreNotFound(err)
+			return when(err == nil, "Schedule "+one.Name+" needs NatsConnection "+key.String()+", which is not Ready."), err
 		}
 	}
 	return "", nil
