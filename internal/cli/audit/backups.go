@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
@@ -122,8 +123,8 @@ func scheduleProblem(one schedule) string {
 	case one.Spec.Schedule == "" || one.Spec.Suspend:
 		return name + " starts no backups."
 	case state.LastVerified.StartedAt == nil || slices.ContainsFunc(one.ManagedFields, isLaterEdit):
-		return name + ` has no verified backup since it was last edited: run "kubectl holdfast backup ` + one.Name +
-			" -n " + one.Namespace + `".`
+		return fmt.Sprintf(`%s has no verified backup since it was last edited: run "kubectl holdfast backup %s -n %s".`,
+			name, one.Name, one.Namespace)
 	case !meta.IsStatusConditionTrue(state.Conditions, v1alpha1.ConditionDestinationExternal):
 		return name + " has a destination that can be lost with this Kubernetes cluster."
 	case meta.IsStatusConditionFalse(state.Conditions, v1alpha1.ConditionSourcesMatched):
