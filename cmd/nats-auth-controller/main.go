@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/controller"
 )
 
@@ -34,7 +34,7 @@ func run(ctx context.Context, args []string) error {
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		auth.Registry, auth.Log = metrics.Registry, mgr.GetLogger()
 		auth.ResyncPeriod, auth.OwnerID = options.ResyncPeriod, options.OwnerID
-		records := unrevoked.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
+		records := pendingrevocation.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
 		return errors.Join(metrics.Registry.Register(records), controller.Setup(ctx, mgr, options.Controller(), auth))
 	})
 }

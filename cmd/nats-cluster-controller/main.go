@@ -22,10 +22,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	clustercontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
@@ -72,7 +72,7 @@ func run(ctx context.Context, args []string) error {
 		reconciler.Events = events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()}
 		reconciler.Metrics = kitmetrics.New(metrics.Registry, "nats_operator")
 		reconciler.ResyncPeriod, reconciler.OwnerID = options.ResyncPeriod, options.OwnerID
-		records := unrevoked.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsCluster)
+		records := pendingrevocation.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsCluster)
 		return errors.Join(metrics.Registry.Register(records), reconciler.Setup(mgr, options.Controller()))
 	})
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestPurityCheckCoversEveryFileOfADecisionPackage(t *testing.T) {
-	const gates = "internal/garage/cluster/rollout/gates.go"
+	const gates = "internal/garage/cluster/operation/rollout/gates.go"
 	for name, c := range map[string]struct {
 		file, code string
 		rejected   bool

@@ -47,7 +47,7 @@ func mutateCommand(ctx context.Context, r *repo, args []string) error {
 		return err
 	}
 	if len(files) == 0 {
-		return errors.New("set PACKAGE to a directory with decision code, such as internal/nats/cluster/rollout")
+		return errors.New("set PACKAGE to a directory with decision code, such as internal/nats/cluster/operation/rollout")
 	}
 	mutants, err := r.mutatePackage(ctx, dir, files, []string{
 		// A property test that fails on a mutant must not save its input for replay.

@@ -60,7 +60,7 @@ var systems = []struct {
 	{"qemu", []string{"rooklvm", "natsguest"}},
 	{"backup", []string{"backup"}},
 	{"nats", []string{"nats"}},
-	{"garage", []string{"garage", "storemodel", "s3load", "takeover"}},
+	{"garage", []string{"garage", "drainmodel", "s3load", "takeover"}},
 	{"rook", []string{"rook"}},
 	{sharedSystem, []string{""}},
 }
@@ -90,7 +90,7 @@ func inSystem(importPath, name string) bool {
 
 // slowestPackages start first, so that the run does not end with one of them running alone.
 var slowestPackages = []string{
-	"test/sim/natsmodel", "test/sim/garagemodel", "test/sim/storemodel",
+	"test/sim/natsmodel", "test/sim/drainmodel", "test/sim/garagemodel",
 	"test/integration/garagecluster", "test/integration/natscluster", "test/contract/garage",
 	"test/e2e/garage", "test/e2e/nats",
 }

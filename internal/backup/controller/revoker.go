@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
@@ -46,10 +46,10 @@ func (r revoker) setup(mgr ctrlmanager.Manager, options controller.Options) erro
 		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q loanQueue) { enqueue(q, e.ObjectNew, e.ObjectOld, false) },
 		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q loanQueue) { enqueue(q, e.Object, nil, true) },
 	}
-	_, workers := fair.New(controller.TypedOptions[loan]{
+	_, workers := fairqueue.New(controller.TypedOptions[loan]{
 		SkipNameValidation: options.SkipNameValidation, MaxConcurrentReconciles: options.MaxConcurrentReconciles,
-	}, func(l loan) fair.Lane {
-		return fair.Lane{Group: l.credential.Source.Namespace, Tenant: l.object.GetNamespace()}
+	}, func(l loan) fairqueue.Lane {
+		return fairqueue.Lane{Group: l.credential.Source.Namespace, Tenant: l.object.GetNamespace()}
 	})
 	return builder.TypedControllerManagedBy[loan](mgr).Named("backup-credentials").WithOptions(workers).
 		Watches(&v1alpha1.HoldfastBackup{}, changes).Watches(&v1alpha1.HoldfastRestore{}, changes).

@@ -25,7 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -89,7 +89,7 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 	}
 	watch := func(kind client.Object) *builder.Builder {
 		options.RateLimiter = manager.RateLimiter()
-		return builder.ControllerManagedBy(mgr).WithOptions(fair.ByNamespace(options)).
+		return builder.ControllerManagedBy(mgr).WithOptions(fairqueue.ByNamespace(options)).
 			For(kind, builder.WithPredicates(manager.IgnoreStatusUpdates))
 	}
 	schedule := &v1alpha1.HoldfastBackupSchedule{}

@@ -28,9 +28,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -288,7 +288,7 @@ func (r Runner) read(ctx context.Context, pod *corev1.Pod, tail *int64) (task.Re
 		return task.Report{}, fmt.Errorf("reading the log of Pod %s: %w", pod.Name, err)
 	}
 	defer log.Close()
-	return task.Read(budget.Reader(ctx, log))
+	return task.Read(memlimit.Reader(ctx, log))
 }
 
 func (r Runner) resultOf(ctx context.Context, pod *corev1.Pod) (task.Result, error) {

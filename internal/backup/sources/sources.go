@@ -28,7 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	garageconnect "github.com/holdfast-dev/holdfast/internal/garage/connect"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -214,7 +214,7 @@ func (a Access) Recheck(ctx context.Context) error {
 const revokeTimeout = 20 * time.Second
 
 func (a Access) revoke(ctx context.Context, credential v1alpha1.Credential) error {
-	ctx, lease := budget.OpenFor(ctx, credential.Source.Namespace)
+	ctx, lease := memlimit.OpenFor(ctx, credential.Source.Namespace)
 	defer lease.Release()
 	ctx, cancel := context.WithTimeout(ctx, revokeTimeout)
 	defer cancel()

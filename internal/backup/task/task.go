@@ -23,7 +23,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/login"
 )
 
@@ -259,7 +259,7 @@ func Encode[T Task | Result](value T) ([]byte, error) {
 func Decode[T Task | Result](ctx context.Context, encoded []byte) (value T, err error) {
 	decompressor, err := gzip.NewReader(bytes.NewReader(encoded))
 	if err == nil {
-		err = json.NewDecoder(budget.Reader(ctx, io.LimitReader(decompressor, maxDecoded))).Decode(&value)
+		err = json.NewDecoder(memlimit.Reader(ctx, io.LimitReader(decompressor, maxDecoded))).Decode(&value)
 	}
 	return value, err
 }

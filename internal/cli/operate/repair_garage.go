@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/repair"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 )
 
@@ -35,11 +35,11 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 		r.Effect = "The node starts again. If its database was already set aside, it stays aside."
 		return r.annotating(object, fields{request.Key: nil}), nil
 	}
-	if why := repair.Unsupported(node); why != "" {
+	if why := metadatarepair.Unsupported(node); why != "" {
 		return nil, fmt.Errorf("%w: %s cannot be repaired, because %s", ErrRefused, object.Name, why)
 	}
 	if causesStaleReads(r.Cluster, object.Name) {
-		request, r.Danger = repair.AllowStaleReads(request), repair.StaleReadsWarning
+		request, r.Danger = metadatarepair.AllowStaleReads(request), metadatarepair.StaleReadsWarning
 	}
 	r.Effect = "The operator stops the node, sets its metadata database aside, and refills it from the other nodes. " +
 		"The node keeps its ID and blocks. Without an intact replica, it stays stopped until you choose a snapshot."
@@ -51,6 +51,6 @@ func causesStaleReads(cluster *status.Cluster, repaired string) bool {
 	suspects := slices.DeleteFunc(slices.Clone(cluster.Members), func(m status.Member) bool {
 		return m.Name != repaired && (m.Ready || m.Role == v1beta2.TierGateway)
 	})
-	quorum := repair.ReadQuorum(cluster.Object.(*v1beta2.GarageCluster))
+	quorum := metadatarepair.ReadQuorum(cluster.Object.(*v1beta2.GarageCluster))
 	return quorum > 0 && len(suspects) >= quorum
 }

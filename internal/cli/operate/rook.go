@@ -11,11 +11,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/rook/capacity"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
-	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
 
 func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Deployment, o Options) (*Request, error) {
@@ -77,7 +77,7 @@ func (r *Request) describeDegraded(ctx context.Context, s *kube.Session, d *apps
 		return err
 	}
 	if placement, err := toolbox.Placement(ctx); err == nil {
-		if lost := degraded.Loss(room.Check(placement, id)); len(lost) > 0 {
+		if lost := degraded.Loss(capacity.Check(placement, id)); len(lost) > 0 {
 			r.Loss = lost
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 )
 
 func describeNATS(ctx context.Context, reader client.Reader, object *unstructured.Unstructured, c *Cluster) error {

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 const (
@@ -84,7 +84,7 @@ func (op call) uncertainClass() Class {
 // direct ignores proxy environment variables. Keep-alives are disabled because open connections delay Garage's shutdown
 // by 10 s, and because the address may belong to another process by the next call.
 var direct = &http.Transport{
-	DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: budget.MaxHeaderBytes,
+	DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: memlimit.MaxHeaderBytes,
 	DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
 }
 
@@ -143,7 +143,7 @@ func Through(member *Client, node NodeID) *Client {
 // invoke sends a request and decodes the response with read. The result stays charged to the context's lease.
 func invoke[T any](ctx context.Context, c *Client, op call, body any, read func(*object) T) (T, error) {
 	var value, none T
-	leased, lease := budget.Open(ctx)
+	leased, lease := memlimit.Open(ctx)
 	defer lease.Release()
 	reply, err := c.exchange(leased, lease, op, body)
 	if err != nil {
@@ -156,7 +156,7 @@ func invoke[T any](ctx context.Context, c *Client, op call, body any, read func(
 		}
 	}
 	err = decode(reply, func(o *object) { o.shared = shared; value = read(o) })
-	if err := budget.Keep(ctx, budget.SizeOf(&value)-shared.takeSavings()); err != nil {
+	if err := memlimit.Keep(ctx, memlimit.SizeOf(&value)-shared.takeSavings()); err != nil {
 		return none, c.transportError(op, err)
 	}
 	if err != nil {
@@ -170,14 +170,14 @@ func invoke[T any](ctx context.Context, c *Client, op call, body any, read func(
 
 // send sends a request whose reply has no content.
 func (c *Client) send(ctx context.Context, op call) error {
-	ctx, lease := budget.Open(ctx)
+	ctx, lease := memlimit.Open(ctx)
 	defer lease.Release()
 	_, err := c.exchange(ctx, lease, op, nil)
 	return err
 }
 
 // exchange sends one request and returns the body of a reply with status 200. It charges the lease for decoding it.
-func (c *Client) exchange(ctx context.Context, lease *budget.Lease, op call, body any) ([]byte, error) {
+func (c *Client) exchange(ctx context.Context, lease *memlimit.Lease, op call, body any) ([]byte, error) {
 	if err := ctx.Err(); err != nil { // before anything is sent
 		e := c.fail(op, Unavailable, err.Error())
 		e.cause = err
@@ -196,7 +196,7 @@ func (c *Client) exchange(ctx context.Context, lease *budget.Lease, op call, bod
 	defer func() { _ = response.Body.Close() }()
 	reply, err := lease.ReadAll(lease.InTurn(ctx, response.Body), c.bound+1)
 	if err == nil && len(reply) <= c.bound {
-		err = lease.Add(budget.DecodingCost(reply, itemBytes) - len(reply)) // ReadAll has dropped one copy
+		err = lease.Add(memlimit.DecodingCost(reply, itemBytes) - len(reply)) // ReadAll has dropped one copy
 	}
 	switch {
 	case len(reply) > c.bound:

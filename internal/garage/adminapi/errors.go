@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 // Class categorizes a failed call by what is known about its effect.
@@ -89,7 +89,7 @@ func IgnoreTooLarge(err error) error {
 
 // IsUnread reports whether the member answered, but its reply exceeded the size limit or the memory budget.
 func IsUnread(err error) bool {
-	return err != nil && IgnoreTooLarge(err) == nil || errors.Is(err, budget.ErrExhausted)
+	return err != nil && IgnoreTooLarge(err) == nil || errors.Is(err, memlimit.ErrExhausted)
 }
 
 // RegionOf returns the S3 region in an error from Garage, or "". No successful reply of the Admin API has it.
@@ -141,7 +141,7 @@ func (c *Client) transportError(op call, err error) *Error {
 		class = Ambiguous
 	}
 	e := c.fail(op, class, err.Error())
-	for _, cause := range []error{context.DeadlineExceeded, context.Canceled, budget.ErrExhausted} {
+	for _, cause := range []error{context.DeadlineExceeded, context.Canceled, memlimit.ErrExhausted} {
 		if errors.Is(err, cause) {
 			e.cause = cause
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 // FuzzReplies passes each reply to the decoders of all calls.
@@ -50,7 +50,7 @@ func TestLongBlockHashesAreRejected(t *testing.T) {
 func TestAReplyOfTinyItemsIsNotDecoded(t *testing.T) {
 	c := client(t, "http://member:3903", replying(200, "["+strings.Repeat("0,", 5_000_000)+"0]"))
 	_, err := c.ListKeys(t.Context())
-	if IgnoreTooLarge(err) == nil || !errors.Is(err, budget.ErrExhausted) {
+	if IgnoreTooLarge(err) == nil || !errors.Is(err, memlimit.ErrExhausted) {
 		t.Errorf("got %v", err)
 	}
 }

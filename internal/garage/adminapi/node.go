@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 // NodeInfo is a node's description of itself.
@@ -117,7 +117,7 @@ func readTables(o *object, text json.RawMessage) map[string]TableStatistics {
 // it has finished. It is Refused while another snapshot is running.
 func (c *Client) CreateMetadataSnapshot(ctx context.Context) (NodeID, error) {
 	op := writeCall("CreateMetadataSnapshot", nil).within(snapshotTimeout)
-	ctx, lease := budget.Open(ctx) // the call can outlast the reconcile that started it
+	ctx, lease := memlimit.Open(ctx) // the call can outlast the reconcile that started it
 	defer lease.Release()
 	answer, err := invokeNode(ctx, c, op, nil, readNull)
 	return answer.Node, err

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 type sharedKey struct{}
@@ -60,7 +60,7 @@ func shared[T any](o *object, field string, read func(*object, string) T) T {
 	text, _ := o.fields.get(field)
 	value, found := o.shared.load(field, text).(T)
 	if found {
-		o.shared.savings.Add(int64(budget.SizeOf(value)))
+		o.shared.savings.Add(int64(memlimit.SizeOf(value)))
 	} else if value = read(o, field); *o.err == nil {
 		o.shared.store(field, text, value)
 	}

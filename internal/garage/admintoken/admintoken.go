@@ -23,10 +23,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -182,7 +182,7 @@ func release(ctx context.Context, s *managed.Session, reader client.Reader, toke
 		reportUse(s, user)
 		return cmp.Or[error](cancelDeletion(ctx, s, token), resource.Waiting(v1beta1.ReasonTokenInUse,
 			"GarageCluster %s still uses the token.", user).
-			With(wait.Do("Change or remove its adminTokenSecretRef"), undelete.Remedy))
+			With(wait.Do("Change or remove its adminTokenSecretRef"), canceldeletion.Remedy))
 	}
 	// The token of a cluster with Pods stops working with them.
 	for _, cluster := range clusters {

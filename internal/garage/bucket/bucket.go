@@ -30,10 +30,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/garage/website"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -244,6 +244,6 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 	}
 	s.fillStatus()
 	return resource.Stalled(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty.").After(s.RetryPeriod).With(
-		wait.EditSpec("To keep it, set spec.deletionPolicy to Retain"), undelete.Remedy,
+		wait.EditSpec("To keep it, set spec.deletionPolicy to Retain"), canceldeletion.Remedy,
 		wait.Do("Delete its contents").Discarding(loss.Whole("the objects of bucket", s.alias())))
 }

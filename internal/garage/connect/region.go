@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 const (
@@ -65,7 +65,7 @@ func (p *Pool) probe(ctx context.Context, endpoint string) string {
 	request.Close = true
 	transport := p.transport
 	if transport == nil {
-		transport = &http.Transport{MaxResponseHeaderBytes: budget.MaxHeaderBytes} // no proxy, as for the Admin API
+		transport = &http.Transport{MaxResponseHeaderBytes: memlimit.MaxHeaderBytes} // no proxy, as for the Admin API
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {

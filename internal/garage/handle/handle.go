@@ -37,7 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -58,7 +58,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	gone := func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 		return reconcile.Result{}, r.deleteCopy(ctx, request.NamespacedName) // a user removed the finalizer
 	}
-	return builder.ControllerManagedBy(mgr).Named("garagehandle").WithOptions(fair.ByNamespace(options)).
+	return builder.ControllerManagedBy(mgr).Named("garagehandle").WithOptions(fairqueue.ByNamespace(options)).
 		For(&v1beta2.GarageCluster{}, managed.SpecChanges).
 		Watches(&v1beta1.GarageKey{}, users, managed.SpecChanges).
 		Watches(&v1beta1.GarageAdminToken{}, users, managed.SpecChanges).

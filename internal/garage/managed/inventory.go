@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -63,7 +63,7 @@ type listing[T any] struct {
 	items             []T
 	err               error
 	started, finished time.Time
-	charge            budget.Cached
+	charge            memlimit.Cached
 }
 
 // get returns a list that was requested after the given time. Callers that waited for a request share its failure.
@@ -75,8 +75,8 @@ func (l *listing[T]) get(ctx context.Context, after time.Time, list func(context
 	if l.err == nil && !isRecent || l.err != nil && l.finished.Before(arrived) {
 		l.charge.Release()
 		l.items, l.started = nil, time.Now()
-		provider, _, _ := strings.Cut(budget.Namespace(ctx), "/") // the list serves all of its tenants
-		ctx, lease := budget.OpenFor(ctx, provider)
+		provider, _, _ := strings.Cut(memlimit.Namespace(ctx), "/") // the list serves all of its tenants
+		ctx, lease := memlimit.OpenFor(ctx, provider)
 		l.items, l.err = list(ctx)
 		lease.Release()
 		l.finished = time.Now()

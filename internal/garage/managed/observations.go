@@ -9,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 // Observations remembers what Garage last reported about each bucket or key. Garage hashes the admin token on every
@@ -44,7 +44,7 @@ type observation[V any] struct {
 	stored, confirmed, used time.Time
 	// size is that of the value at the last Put, in bytes.
 	size   int
-	charge budget.Cached
+	charge memlimit.Cached
 }
 
 // Get returns the observation that was stored with the given version, if any. The caller must not modify it. If
@@ -67,7 +67,7 @@ func (o *Observations[V]) Get(target connect.Target, id, version string, surveye
 // Put stores the response to a request that was sent after the given time. An empty version keeps the stored one. If
 // another response was stored in the meantime, either may be older, so neither is used.
 func (o *Observations[V]) Put(target connect.Target, id, version string, value V, requested time.Time) {
-	next := &observation[V]{size: budget.SizeOf(&value)}
+	next := &observation[V]{size: memlimit.SizeOf(&value)}
 	next.charge.Set(target.Cluster.Namespace, &value, 0, func() { o.Forget(target, id) })
 	o.mu.Lock()
 	defer o.mu.Unlock()

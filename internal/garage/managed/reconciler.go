@@ -23,13 +23,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -48,7 +48,7 @@ type Services struct {
 	Buckets   *Observations[adminapi.Bucket]
 	Keys      *Observations[adminapi.Key]
 	Inventory *Inventory
-	Unrevoked unrevoked.Recorder
+	Unrevoked pendingrevocation.Recorder
 }
 
 // An Object is a custom resource that this package can reconcile.
@@ -96,9 +96,9 @@ func selectEvents(previous, next []metav1.Condition) events.Rules {
 // Complete registers the reconciler of a kind. The concurrency in options applies to each namespace with
 // GarageClusters, and separately to the deletions and revocations of each tenant.
 func Complete[T Object](b *builder.Builder, options controller.Options, env Env, kind Kind[T]) error {
-	var turns *fair.Queue[reconcile.Request]
+	var turns *fairqueue.Queue[reconcile.Request]
 	if kind.Cluster != nil {
-		turns, options = fair.New(options, nil)
+		turns, options = fairqueue.New(options, nil)
 	}
 	kind.EventRules = selectEvents
 	kind.Start = func(loop *resource.Session, object T) resource.Handler {
@@ -122,7 +122,7 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 
 // takeTurn runs the function if its lane has room. Otherwise the object only revokes access while it waits.
 func (k Kind[T]) takeTurn(
-	ctx context.Context, s *Session, turns *fair.Queue[reconcile.Request], run func(context.Context, *Session, T) error,
+	ctx context.Context, s *Session, turns *fairqueue.Queue[reconcile.Request], run func(context.Context, *Session, T) error,
 ) error {
 	object := s.object.(T)
 	if k.Cluster == nil {
@@ -130,18 +130,18 @@ func (k Kind[T]) takeTurn(
 	}
 	// A tenant's replies from a shared cluster are charged apart from those of other tenants, and of its own servers.
 	provider, tenant := Locate(object, k.Cluster(object)).Namespace, object.GetNamespace()
-	ctx, lease := budget.OpenFor(ctx, strings.TrimSuffix(provider+"/"+tenant, "/"+provider))
+	ctx, lease := memlimit.OpenFor(ctx, strings.TrimSuffix(provider+"/"+tenant, "/"+provider))
 	defer lease.Release()
 	request := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)}
-	lane, urgent := fair.Lane{Group: provider, Tenant: tenant}, provider+"/urgent"
+	lane, urgent := fairqueue.Lane{Group: provider, Tenant: tenant}, provider+"/urgent"
 	if object.GetDeletionTimestamp() != nil {
-		lane = fair.Lane{Group: urgent, Name: tenant + "/deletion"}
+		lane = fairqueue.Lane{Group: urgent, Name: tenant + "/deletion"}
 	}
 	if turns.Enter(request, lane) {
 		return s.withFailover(func() error { return run(ctx, s, object) })
 	}
 	for i, revoke := range k.Revoke {
-		if !turns.Enter(request, fair.Lane{Group: urgent, Name: fmt.Sprint(tenant, "/revocation/", i)}) {
+		if !turns.Enter(request, fairqueue.Lane{Group: urgent, Name: fmt.Sprint(tenant, "/revocation/", i)}) {
 			break
 		}
 		if err := cmp.Or(s.withFailover(func() error { return revoke(ctx, s, object) }), s.SaveStatus(ctx)); err != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -113,7 +113,7 @@ func Skippable(err error) error {
 func (s *Session) RecordUnrevoked(
 	ctx context.Context, id, holder string, cluster v1beta1.ObjectReference, cause string,
 ) error {
-	return s.Unrevoked.Record(ctx, unrevoked.Credential{
+	return s.Unrevoked.Record(ctx, pendingrevocation.Credential{
 		Kind: s.kind, Namespace: s.object.GetNamespace(), Name: s.object.GetName(), ID: id, Holder: holder,
 		Server: "GarageCluster " + Locate(s.object, cluster).String(), Cause: cause,
 	})

@@ -13,7 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 const (
@@ -84,7 +84,7 @@ func (s Survey[V]) run(ctx context.Context, key clusterKey, ids []string) error 
 func (s Survey[V]) renewAll(ctx context.Context, garage *adminapi.Client, key clusterKey, ids []string) error {
 	for failures := 0; len(ids) > 0; {
 		requested := time.Now()
-		leased, lease := budget.OpenFor(ctx, key.name.Namespace)
+		leased, lease := memlimit.OpenFor(ctx, key.name.Namespace)
 		page, err := s.List(garage, leased, ids[0], surveyPage)
 		lease.Release()
 		if err != nil {
@@ -116,7 +116,7 @@ func (s Survey[V]) renew(key clusterKey, listed V, requested time.Time) {
 	defer s.Observations.mu.Unlock()
 	switch entry := s.Observations.clusters[key][s.ID(listed)]; {
 	case entry == nil || entry.version == "" || !entry.stored.Before(requested):
-	case s.Agrees(entry.value, listed) && budget.SizeOf(&listed) <= entry.size+maxGrowth:
+	case s.Agrees(entry.value, listed) && memlimit.SizeOf(&listed) <= entry.size+maxGrowth:
 		entry.value, entry.confirmed = listed, requested
 	default:
 		entry.version = ""

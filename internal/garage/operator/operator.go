@@ -21,16 +21,16 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/garage/webhook"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	kitmetrics "github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 )
 
 const defaultImage = "dxflrs/garage:v2.5.0"
@@ -40,10 +40,10 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	switch {
 	case len(args) > 1 && args[0] == "blocks":
 		return scanDisks(ctx, args[1:], terminationLog)
-	case len(args) > 2 && recovery.Tasks[args[0]] != nil:
-		return recovery.Tasks[args[0]](ctx, args[1], args[2:])
-	case len(args) == 3 && factor.Tasks[args[0]] != nil:
-		return factor.Tasks[args[0]](ctx, args[1], args[2])
+	case len(args) > 2 && lostnode.Tasks[args[0]] != nil:
+		return lostnode.Tasks[args[0]](ctx, args[1], args[2:])
+	case len(args) == 3 && replicationfactor.Tasks[args[0]] != nil:
+		return replicationfactor.Tasks[args[0]](ctx, args[1], args[2])
 	}
 	output, err := metadatadir.Run(args)
 	if errors.Is(err, metadatadir.ErrNoTask) {
@@ -83,7 +83,7 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 				return err
 			}
 		}
-		records := unrevoked.Recorder{}.Gauge(reconciler.Live, v1beta1.KindGarageKey, v1beta1.KindGarageAdminToken)
+		records := pendingrevocation.Recorder{}.Gauge(reconciler.Live, v1beta1.KindGarageKey, v1beta1.KindGarageAdminToken)
 		return errors.Join(
 			metrics.Registry.Register(records),
 			metrics.Registry.Register(bucket.UsageMetrics(mgr.GetCache())),

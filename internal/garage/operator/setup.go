@@ -26,8 +26,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 )
 
 // Cached returns the manager's cache configuration for all controllers.
@@ -63,7 +63,7 @@ func SetupResources(
 			Buckets:   managed.NewObservations[adminapi.Bucket](driftPeriod),
 			Keys:      managed.NewObservations[adminapi.Key](driftPeriod),
 			Inventory: managed.NewInventory(),
-			Unrevoked: unrevoked.Recorder{Client: clusters.Client, Events: clusters.Events},
+			Unrevoked: pendingrevocation.Recorder{Client: clusters.Client, Events: clusters.Events},
 			Applier: &apply.Applier{
 				Client: clusters.Client, Reader: clusters.Live, OwnerID: clusters.OwnerID,
 				Owner: garagecontroller.Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,

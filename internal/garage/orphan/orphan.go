@@ -39,11 +39,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 )
 
 const (
@@ -82,7 +82,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		r.requested.Delete(request.NamespacedName)
 		return reconcile.Result{}, nil
 	}
-	return builder.ControllerManagedBy(mgr).Named("garageorphans").WithOptions(fair.ByNamespace(options)).
+	return builder.ControllerManagedBy(mgr).Named("garageorphans").WithOptions(fairqueue.ByNamespace(options)).
 		For(&v1beta2.GarageCluster{}).Watches(&v1beta1.GarageKey{}, deletions).Watches(&v1beta2.GarageCluster{}, aliases).
 		Complete(manager.ByName(env.Client, r, gone))
 }
@@ -107,7 +107,7 @@ type memory struct {
 	pending  []adminapi.Key
 	since    map[string]time.Time
 	reported map[string]bool
-	charge   budget.Cached
+	charge   memlimit.Cached
 }
 
 // Reconcile revokes the orphans of one GarageCluster.
@@ -169,7 +169,7 @@ type sweep struct {
 	*memory
 	target  connect.Target
 	garage  connect.Connection
-	records []unrevoked.Credential
+	records []pendingrevocation.Credential
 }
 
 func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
@@ -209,9 +209,9 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 
 // recordsOf returns the key's records. Those of other namespaces' GarageClusters do not count, because a tenant's
 // server can report any key. A key that is newer than a record has only been imported here with the same ID.
-func (s *sweep) recordsOf(key adminapi.Key) []unrevoked.Credential {
+func (s *sweep) recordsOf(key adminapi.Key) []pendingrevocation.Credential {
 	marked := marker.OfKey(key)
-	return slices.DeleteFunc(slices.Clone(s.records), func(record unrevoked.Credential) bool {
+	return slices.DeleteFunc(slices.Clone(s.records), func(record pendingrevocation.Credential) bool {
 		return record.ID != key.ID || record.Namespace != marked.Identity.Namespace || record.Name != marked.Identity.Name ||
 			record.Holder != marked.Holder && !key.Created.Before(record.Recorded.Time) ||
 			!strings.HasPrefix(record.Server, "GarageCluster "+s.target.Cluster.Namespace+"/")
@@ -235,7 +235,7 @@ func (s *sweep) decide(ctx context.Context, reader client.Reader, key adminapi.K
 	return policy.DecideOrphan(policy.Orphan{
 		Marker: marked, IsManaged: isManaged, HasResource: err == nil, IsLocal: s.target.IsLocal(),
 		HasRecord: len(records) > 0, IsReported: s.reported[key.ID],
-		IsDeleted: slices.ContainsFunc(records, func(r unrevoked.Credential) bool { return r.Holder == marked.Holder }),
+		IsDeleted: slices.ContainsFunc(records, func(r pendingrevocation.Credential) bool { return r.Holder == marked.Holder }),
 		IsExpired: !key.Expiration.IsZero() && !key.Expiration.After(now), Age: now.Sub(s.since[key.ID]),
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 // ByName returns a reconciler that reads the requested object and passes it to r. If the object does not exist, it
@@ -17,7 +17,7 @@ func ByName[T any, P interface {
 	client.Object
 }](reader client.Reader, r reconcile.ObjectReconciler[P], gone reconcile.Func) reconcile.Reconciler {
 	return reconcile.Func(func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-		ctx, lease := budget.OpenFor(ctx, request.Namespace)
+		ctx, lease := memlimit.OpenFor(ctx, request.Namespace)
 		defer lease.Release()
 		object := P(new(T))
 		err := reader.Get(ctx, request.NamespacedName, object)

@@ -32,8 +32,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -135,7 +135,7 @@ type reconciler[T client.Object] struct {
 
 // Reconcile syncs or finalizes one object and reports the result.
 func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	ctx, lease := budget.OpenFor(ctx, request.Namespace)
+	ctx, lease := memlimit.OpenFor(ctx, request.Namespace)
 	defer lease.Release()
 	object := r.kind.Object.DeepCopyObject().(T)
 	if err := r.env.Client.Get(ctx, request.NamespacedName, object); apierrors.IsNotFound(err) {

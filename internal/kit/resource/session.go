@@ -17,10 +17,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/status"
-	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -58,7 +58,7 @@ func (s *Session) RemoveFinalizer(ctx context.Context) error {
 // Call it from a Finalize that must wait for the user. annotation records the first call. The garbage collector does
 // not delete the dependents, which the successor takes back.
 func (s *Session) CancelDeletion(ctx context.Context, annotation string, dependents ...client.Object) error {
-	canceller := undelete.Canceller{Client: s.Client, Events: s.Events, Finalizer: s.finalizer, Annotation: annotation}
+	canceller := canceldeletion.Canceller{Client: s.Client, Events: s.Events, Finalizer: s.finalizer, Annotation: annotation}
 	if requested, err := canceller.IsRequested(ctx, s.object); !requested {
 		return err
 	}

@@ -15,12 +15,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/guard"
 	"github.com/holdfast-dev/holdfast/internal/nats/login"
+	"github.com/holdfast-dev/holdfast/internal/nats/safeconn"
 )
 
 const (
@@ -68,7 +68,7 @@ type entry struct {
 	settings   string // digest
 
 	// lease has the settings of the last attempt. Releasing it ends that attempt, or closes its connection.
-	lease    *budget.Lease
+	lease    *memlimit.Lease
 	conn     *nats.Conn    // the last established connection
 	dialing  chan struct{} // non-nil during an attempt, and closed when it ends
 	err      error
@@ -98,7 +98,7 @@ func (e *entry) mayRedial() bool {
 }
 
 func (e *entry) wasRejected() bool {
-	return e.conn != nil && errors.Is(e.conn.LastError(), guard.ErrRejected)
+	return e.conn != nil && errors.Is(e.conn.LastError(), safeconn.ErrRejected)
 }
 
 // Current returns the established connection, the problem of the last attempt, or ErrConnecting. It does no I/O.
@@ -171,7 +171,7 @@ func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnecti
 	}
 	if err == nil && e.dialing == nil && !e.isConnected() && e.mayRedial() {
 		e.end()
-		leased, lease := budget.OpenFor(context.WithoutCancel(ctx), key.Namespace)
+		leased, lease := memlimit.OpenFor(context.WithoutCancel(ctx), key.Namespace)
 		e.dialing, e.lease = make(chan struct{}), lease
 		go p.attempt(leased, key, e, settings, e.wasRejected())
 	}
@@ -199,7 +199,7 @@ func (p *Pool) attempt(
 }
 
 func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings login.Settings) (*nats.Conn, error) {
-	if err := budget.Keep(ctx, 3*budget.SizeOf(settings)); err != nil { // certificates are also kept parsed
+	if err := memlimit.Keep(ctx, 3*memlimit.SizeOf(settings)); err != nil { // certificates are also kept parsed
 		return nil, err
 	}
 	options, err := settings.Options()
@@ -221,10 +221,10 @@ func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings logi
 		dialer = p.Dialer(key.Namespace)
 		options = append(options, nats.SetCustomDialer(dialer))
 	}
-	conn, err := guard.Connect(ctx, settings.Servers, options...)
+	conn, err := safeconn.Connect(ctx, settings.Servers, options...)
 	if err != nil && p.TryHeadless {
 		options = append(options, nats.SetCustomDialer(headlessDialer(dialer.Dial)))
-		if unready, err := guard.Connect(ctx, settings.Servers, options...); err == nil {
+		if unready, err := safeconn.Connect(ctx, settings.Servers, options...); err == nil {
 			return unready, nil
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 const (
@@ -33,7 +33,7 @@ const (
 // direct ignores any proxy in the environment, and follows no redirects.
 var direct = &http.Client{
 	Transport: &http.Transport{
-		IdleConnTimeout: idleTimeout, MaxIdleConns: maxIdle, MaxResponseHeaderBytes: budget.MaxHeaderBytes,
+		IdleConnTimeout: idleTimeout, MaxIdleConns: maxIdle, MaxResponseHeaderBytes: memlimit.MaxHeaderBytes,
 	},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }

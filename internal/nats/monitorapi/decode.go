@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 const (
@@ -41,10 +41,10 @@ func Decode(ctx context.Context, r io.Reader, held int, target any) error {
 }
 
 func decode(ctx context.Context, r io.Reader, held int, limit int64, target any) error {
-	if err := budget.Keep(ctx, held); err != nil {
+	if err := memlimit.Keep(ctx, held); err != nil {
 		return err
 	}
-	d := &decoder{from: r, limit: limit, expired: ctx.Err, charge: func(n int) error { return budget.Keep(ctx, n) }}
+	d := &decoder{from: r, limit: limit, expired: ctx.Err, charge: func(n int) error { return memlimit.Keep(ctx, n) }}
 	d.json = json.NewDecoder(d)
 	err := d.value(target)
 	if err != nil {
@@ -126,7 +126,7 @@ func (d *decoder) value(target any) error {
 		err = decodeArray(d, t)
 	default:
 		if err = d.json.Decode(target); err == nil {
-			err = d.retain(budget.SizeOf(target))
+			err = d.retain(memlimit.SizeOf(target))
 		}
 	}
 	return err

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 func TestDecodeMatchesUnmarshalOnRecordedReplies(t *testing.T) {
@@ -55,7 +55,7 @@ func TestDecodeRejectsIncompleteReplies(t *testing.T) {
 }
 
 func TestDecodeStaysWithinTheBudget(t *testing.T) {
-	ctx, lease := budget.OpenFor(t.Context(), "tenant")
+	ctx, lease := memlimit.OpenFor(t.Context(), "tenant")
 	defer lease.Release()
 	for range 1 << 20 {
 		if lease.Add(1<<20) != nil {
@@ -72,7 +72,7 @@ func TestDecodeStaysWithinTheBudget(t *testing.T) {
 		"many consumers":          {reply: replyWithConsumers(10_000)},
 		"many empty peers":        {reply: `{"meta_cluster":{"replicas":[` + strings.Repeat("{},", 20_000) + `{}]}}`},
 	} {
-		if err := Decode(ctx, strings.NewReader(test.reply), test.held, &Jsz{}); !errors.Is(err, budget.ErrExhausted) {
+		if err := Decode(ctx, strings.NewReader(test.reply), test.held, &Jsz{}); !errors.Is(err, memlimit.ErrExhausted) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}

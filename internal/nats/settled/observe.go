@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
@@ -45,7 +45,7 @@ func Observe(ctx context.Context, api MonitorAPI, targets []Target, jetstream bo
 
 // observeLeased is like Observe, but the result counts against the memory budget until the returned function is called.
 func (r reader) observeLeased(ctx context.Context, targets []Target) (Observation, func()) {
-	ctx, lease := budget.Open(ctx)
+	ctx, lease := memlimit.Open(ctx)
 	return r.observe(ctx, targets), lease.Release
 }
 
@@ -95,7 +95,7 @@ func (r reader) observeServer(ctx context.Context, target Target) Server {
 	switch {
 	case errors.Is(err, monitorapi.ErrTooLarge):
 		server.Cause = "its JetStream report exceeds the controller's size limit"
-	case errors.Is(err, budget.ErrExhausted):
+	case errors.Is(err, memlimit.ErrExhausted):
 		server.Cause = "its JetStream report does not fit in the controller's memory budget (raise its memory limit)"
 	case errors.As(err, &other):
 		server.Cause = fmt.Sprintf("a different server, %q, responds at its address", string(other))

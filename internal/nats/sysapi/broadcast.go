@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 )
 
@@ -106,7 +106,7 @@ func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte
 func (c *Client) DescribeAll(ctx context.Context) (all []Description) {
 	_ = Broadcast(ctx, c.conn, Ping("JSZ"), nil, func(text []byte) bool { // an error means that there is no reply
 		var reply Reply[monitorapi.Jsz]
-		if budget.Unmarshal(ctx, text, &reply) == nil && reply.Server.ID != "" {
+		if memlimit.Unmarshal(ctx, text, &reply) == nil && reply.Server.ID != "" {
 			all = append(all, Description{reply.Server, reply.Data})
 		}
 		return reply.Data.Meta != nil && reply.Data.Meta.Leader != ""

@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"github.com/holdfast-dev/holdfast/internal/nats/guard"
+	"github.com/holdfast-dev/holdfast/internal/nats/safeconn"
 )
 
 // dialTimeout bounds one connection attempt, including TLS and authentication.
@@ -76,7 +76,7 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 	}
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, cancel)() // ctx ends only the attempt
-	if client.conn, err = guard.Connect(lifetime, options.URLs, settings...); err != nil {
+	if client.conn, err = safeconn.Connect(lifetime, options.URLs, settings...); err != nil {
 		return nil, fmt.Errorf("connect to the system account: %w", cmp.Or(ctx.Err(), err))
 	}
 	return client, nil

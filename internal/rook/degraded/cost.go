@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
-	"github.com/holdfast-dev/holdfast/internal/rook/room"
+	"github.com/holdfast-dev/holdfast/internal/rook/capacity"
 )
 
 // kept returns the number of replicas that the pool's PGs keep without the OSD. An OSD that would overfill another
 // stays in, so nothing moves.
-func kept(v room.Verdict, pool room.Pool) int {
+func kept(v capacity.Verdict, pool capacity.Pool) int {
 	if v.Overfull {
 		return min(pool.Places, pool.Size-1)
 	}
@@ -30,7 +30,7 @@ func (r Request) Shortfall() string {
 }
 
 // Loss returns the replicas that a degraded replacement discards without a new copy.
-func Loss(v room.Verdict) (lost loss.Loss) {
+func Loss(v capacity.Verdict) (lost loss.Loss) {
 	for _, pool := range v.Pools {
 		if kept(v, pool) < pool.Size {
 			lost = append(lost, loss.Exactly("pool", pool.Name, 1, pool.Unit()))
@@ -52,7 +52,7 @@ func (r Request) Damaged() (lost loss.Loss) {
 }
 
 // Unfilled counts the PGs that are not known to have their data on the new OSD and on the others that are up and in.
-func Unfilled(v room.Verdict, id int) (count int) {
+func Unfilled(v capacity.Verdict, id int) (count int) {
 	for _, pool := range v.Pools {
 		count += max(0, pool.PGCount-len(pool.PGs))
 		for _, pg := range pool.PGs {
@@ -75,7 +75,7 @@ type Redundancy struct {
 }
 
 // RedundancyOf returns the current redundancy of the verdict's pools.
-func RedundancyOf(v room.Verdict) (r Redundancy) {
+func RedundancyOf(v capacity.Verdict) (r Redundancy) {
 	fewest := 0
 	for _, pool := range v.Pools {
 		r.Short += max(0, pool.PGCount-len(pool.PGs))

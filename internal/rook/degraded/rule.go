@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/rook/capacity"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
-	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
 
 var (
@@ -47,7 +47,7 @@ type Request struct {
 	OSD    int
 	Health Health
 	// Room is the result of room.Check.
-	Room room.Verdict
+	Room capacity.Verdict
 	// NoSpare is the consent to keep only min_size replicas.
 	NoSpare bool
 	// Answered has the Survivors that have just answered. ScrubHistory covers the Judged pools.
@@ -89,7 +89,7 @@ func (r Request) required(pool ceph.Pool) int {
 // Judged returns the pools that can use the OSD, or still do after a change of their rule.
 func (r Request) Judged() []ceph.Pool {
 	return slices.DeleteFunc(slices.Clone(r.Pools), func(pool ceph.Pool) bool {
-		canUse := slices.ContainsFunc(r.Room.Pools, func(p room.Pool) bool { return p.Name == pool.Name })
+		canUse := slices.ContainsFunc(r.Room.Pools, func(p capacity.Pool) bool { return p.Name == pool.Name })
 		return !canUse && !slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return slices.Contains(pg.Acting, r.OSD) })
 	})
 }

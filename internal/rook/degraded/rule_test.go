@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/internal/rook/capacity"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
-	"github.com/holdfast-dev/holdfast/internal/rook/room"
 	"github.com/holdfast-dev/holdfast/test/support/cephfake"
 )
 
@@ -57,7 +57,7 @@ func request(t *testing.T, scenario cephfake.Scenario, changes ...change) degrad
 			change(&r)
 		}
 	}
-	r.Room = room.Check(r.Placement, 1)
+	r.Room = capacity.Check(r.Placement, 1)
 	return r
 }
 

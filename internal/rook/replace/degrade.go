@@ -9,9 +9,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/rook/capacity"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
-	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
 
 var (
@@ -67,7 +67,7 @@ func (in Input) NeedsEvidence() bool { return in.OSD.AllowDegraded && in.CannotD
 
 // Rule returns what the rule for a degraded replacement judges.
 func (in Input) Rule() degraded.Request {
-	verdict := room.Check(in.Placement, in.Record.OSD)
+	verdict := capacity.Check(in.Placement, in.Record.OSD)
 	if in.isCommitted() && in.Record.KeepIn {
 		verdict.Overfull = true
 	}
@@ -263,7 +263,7 @@ func (in Input) redundancy() degraded.Redundancy {
 	if in.Placement.OSDs == nil {
 		return degraded.Unknown
 	}
-	return degraded.RedundancyOf(room.Check(in.Placement, in.Record.OSD))
+	return degraded.RedundancyOf(capacity.Check(in.Placement, in.Record.OSD))
 }
 
 // backfill follows a degraded replacement from the start of the new OSD until it has its data.
@@ -271,7 +271,7 @@ func (in Input) backfill() Plan {
 	if in.Placement.OSDs == nil {
 		return in.report(None, gateBackfillMoving, "The OSD is up and in, but Ceph reports no PGs.").with(checkCeph)
 	}
-	if degraded.Unfilled(room.Check(in.Placement, in.Record.OSD), in.Record.OSD) == 0 {
+	if degraded.Unfilled(capacity.Check(in.Placement, in.Record.OSD), in.Record.OSD) == 0 {
 		return in.completed()
 	}
 	return in.moving(gateBackfilled, gateBackfillMoving, "The OSD is up and in, and some PGs still lack a replica. "+

@@ -7,8 +7,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/rook/capacity"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
-	"github.com/holdfast-dev/holdfast/internal/rook/room"
 )
 
 var (
@@ -104,7 +104,7 @@ func (in Input) retire() Plan {
 }
 
 // drainIfMeasured keeps the OSD in, with its noout flag, while the forecast is unreliable.
-func (in Input) drainIfMeasured(verdict room.Verdict) Plan {
+func (in Input) drainIfMeasured(verdict capacity.Verdict) Plan {
 	if in.Slot.In && len(verdict.Down) > 0 {
 		return in.report(in.restart(), gateRoomKnown, "The free space cannot be estimated while other OSDs are down "+
 			"but in: %s.", msgfmt.Names(verdict.Down)).with(wait.Do("Start those OSDs, or mark them out"), in.withdraw())

@@ -27,10 +27,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -99,7 +99,7 @@ func scanDisks(args []string, folder func(string) (string, error)) (message stri
 	} else if !errors.Is(err, metadatadir.ErrNoTask) {
 		return err.Error(), 1
 	}
-	if task := factor.Tasks[args[0]]; task != nil {
+	if task := replicationfactor.Tasks[args[0]]; task != nil {
 		metadata, err := folder(args[1])
 		if err == nil {
 			err = task(context.Background(), metadata, args[2])
@@ -117,7 +117,7 @@ func scanDisks(args []string, folder func(string) (string, error)) (message stri
 		}
 		directories = append(directories, directory)
 	}
-	if task := recovery.Tasks[args[0]]; task != nil {
+	if task := lostnode.Tasks[args[0]]; task != nil {
 		if err := task(context.Background(), directories[0], directories[1:]); err != nil {
 			return err.Error(), 1
 		}

@@ -21,8 +21,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
@@ -53,7 +53,7 @@ func (l *drainFixture) recoveryCondition(g gomega.Gomega) metav1.Condition {
 
 // advice returns the arguments of the command that changes something for a recovery that needs the user, or nil.
 func advice(cluster *v1beta2.GarageCluster, reason string) []string {
-	for _, w := range kitwait.ForUser(kitwait.Of(cluster.Status.Waits, recovery.Operation)) {
+	for _, w := range kitwait.ForUser(kitwait.Of(cluster.Status.Waits, lostnode.Operation)) {
 		command := w.Remedies[len(w.Remedies)-1].Command
 		if at := slices.Index(command, "-n"); w.Reason == reason && at > 0 && command[1] != "describe" {
 			return slices.Concat(command[1:at], command[at+2:])

@@ -26,7 +26,7 @@ import (
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -44,7 +44,7 @@ func (l *drainFixture) awaitReplication(reason string) {
 
 // acceptMetadata gives that consent if the status asks for it, and reports whether it did.
 func (l *drainFixture) acceptMetadata() bool {
-	for _, w := range kitwait.ForUser(kitwait.Of(l.getCluster(l).Status.Waits, replication.Operation)) {
+	for _, w := range kitwait.ForUser(kitwait.Of(l.getCluster(l).Status.Waits, monitor.Operation)) {
 		if w.Reason == v1beta2.ReasonMetadataUnconfirmed {
 			l.kubectl(w.Remedies[len(w.Remedies)-1].Command[1:])
 			return true

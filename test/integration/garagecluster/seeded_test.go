@@ -35,7 +35,7 @@ func (f fault) over(next http.RoundTripper) http.RoundTripper {
 }
 
 // The crash tests must be able to fail. Each scenario is harmless with the real controller, and must take two nodes
-// down at once with an injected bug. test/sim/garagemodel does the same for drains.
+// down at once with an injected bug. test/sim/drainmodel does the same for drains.
 func TestCrashRunFindsSeededBugs(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()

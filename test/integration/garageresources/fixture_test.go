@@ -26,7 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
@@ -282,7 +282,7 @@ const (
 // unrevoked returns the IDs of the namespace's credentials that the operator reported as still valid.
 func (f *fixture) unrevoked() (ids []string) {
 	var list corev1.ConfigMapList
-	f.Must(f.Client.List(f.Context(), &list, client.MatchingLabels{unrevoked.Label: f.Namespace}))
+	f.Must(f.Client.List(f.Context(), &list, client.MatchingLabels{pendingrevocation.Label: f.Namespace}))
 	for _, record := range list.Items {
 		ids = append(ids, record.Data["id"])
 	}

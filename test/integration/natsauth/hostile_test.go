@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -216,7 +216,7 @@ func (l *lab) terminate() {
 func (l *lab) unrevokedKeys() (ids []string) {
 	l.Helper()
 	var records corev1.ConfigMapList
-	l.Must(l.Client.List(l.Context(), &records, client.InNamespace(l.home), client.HasLabels{unrevoked.Label}))
+	l.Must(l.Client.List(l.Context(), &records, client.InNamespace(l.home), client.HasLabels{pendingrevocation.Label}))
 	for _, record := range records.Items {
 		ids = append(ids, record.Data["id"])
 	}

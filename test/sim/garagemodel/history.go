@@ -1,102 +1,146 @@
 package garagemodel
 
 import (
+	"bufio"
+	"bytes"
 	"context"
-	"errors"
-	"fmt"
+	"io"
+	"net/http"
+	"net/http/httputil"
+	"path"
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/apimachinery/pkg/types"
+	k8sevents "k8s.io/client-go/tools/events"
+	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
 )
 
-// A History is one simulation run: a cluster and the controller instances that act on it.
-type History struct {
-	fault.Controllers
-	Cluster *Cluster
-	// Completed counts the proofs and TranquilityChanges the requests that set a node's tranquility.
-	Completed, TranquilityChanges int
-	Destroyed                     bool
+// A Wrap injects a bug into a controller by wrapping its clients.
+type Wrap func(client.Client, client.Reader) (client.Client, client.Reader)
 
-	decide Decide
-	last   drain.Plan
-	lags   []*int
-	broken error
+// A History is one simulation run: an environment and the controller instances that act on it.
+type History struct {
+	*Environment
+	fault.Controllers
+	Checker *Checker
+
+	wrap Wrap
 }
 
 // NewHistory returns an empty history. It must run inside a testing/synctest bubble.
-func NewHistory(w *Cluster, decide Decide) *History {
-	return &History{Cluster: w, Controllers: fault.Controllers{Scheduler: &fault.Scheduler{}}, decide: decide}
+func NewHistory(wrap Wrap) (*History, error) {
+	w, err := NewEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	h := &History{Environment: w, Checker: newChecker(w), wrap: wrap}
+	h.Controllers = fault.Controllers{Scheduler: &fault.Scheduler{}, After: h.Checker.after}
+	return h, nil
 }
-
-var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-
-func (h *History) now() time.Time { return epoch.Add(time.Duration(h.Cluster.Clock) * time.Second) }
 
 // Start starts one more instance of the controller.
 func (h *History) Start(ctx context.Context) *fault.Instance {
-	lag := new(int)
-	c := &controller{History: h, lag: lag}
-	h.lags = append(h.lags, lag)
-	return h.Add(ctx, "controller-", func(ctx context.Context, i *fault.Instance) {
-		c.instance = i
-		c.run(ctx, i)
-	})
+	return h.Add(ctx, instances, h.reconcile)
 }
 
-// SetLag makes an instance's cache lag by the given number of versions.
-func (h *History) SetLag(instance *fault.Instance, versions int) {
-	*h.lags[slices.Index(h.Instances, instance)] = versions
-}
+// instances is the name prefix of controller instances.
+const instances = "controller-"
 
-// Resume runs an instance's next call with the given fate. A sleep advances the virtual clock.
-func (h *History) Resume(instance *fault.Instance, fate fault.Fate) *fault.Call {
-	call := h.Scheduler.Next(instance)
-	if call == nil {
-		return nil
+// reconcile is the main loop of one instance.
+func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
+	cached := func(object client.Object) bool {
+		_, labelled := object.GetLabels()[v1beta2.LabelCluster]
+		switch object.(type) {
+		case *v1beta2.GarageCluster, *v1beta1.GarageNode:
+			return true
+		}
+		return labelled
 	}
-	if call.Class == fault.Idle {
-		seconds := int(call.After / time.Second)
-		h.Cluster.Advance((seconds + tick - 1) / tick * tick)
-		fate = fault.Fate{Kind: fault.GoOn}
+	api := fault.NewClient(h.API, h.scheme, instance, fault.Options{Cached: cached, ReadYourWrites: true, Now: time.Now})
+	var writes, live = client.Client(api), client.Reader(api.Live())
+	if h.wrap != nil {
+		writes, live = h.wrap(writes, live)
 	}
-	h.Scheduler.Resume(instance, fate)
-	return call
+	reconciler := (&controller.Reconciler{
+		Client: writes, Live: live, Transport: transport{h.Garage, instance}, Clock: clock.RealClock{},
+		DefaultImage: "dxflrs/garage:v2.4.1",
+		Events:       events.Recorder{Events: &k8sevents.FakeRecorder{}},
+		Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
+	}).ByName()
+	for {
+		result, err := reconciler.Reconcile(ctx, reconcile.Request{
+			NamespacedName: types.NamespacedName{Namespace: Namespace, Name: Name},
+		})
+		sleep := fault.Call{Verb: "sleep", Class: fault.Idle, After: result.RequeueAfter}
+		if err != nil { // retry, as controller-runtime does
+			sleep.Name, sleep.After = err.Error(), time.Second
+		}
+		_ = instance.Do(sleep, func() (func(), error) { return nil, nil })
+	}
 }
 
-// checkProof fails if an object was under-replicated both before the controller's last read and now. The controller
-// cannot know about a loss in between.
-func (h *History) checkProof(before []int) {
-	h.Completed++
-	var bad []int
-	for _, o := range h.Cluster.missing(false) {
-		if slices.Contains(before, o) {
-			bad = append(bad, o)
+// transport carries an instance's requests to the Admin APIs.
+type transport struct {
+	garage   http.RoundTripper
+	instance *fault.Instance
+}
+
+// mutatingCalls lists the endpoints that change state. The method is no guide, since some queries use POST.
+var mutatingCalls = []string{
+	"UpdateClusterLayout", "ApplyClusterLayout", "RevertClusterLayout", "ConnectClusterNodes",
+	"LaunchRepairOperation", "SetWorkerVariable",
+}
+
+// RoundTrip implements http.RoundTripper. A request can reach the server after its sender has given up.
+func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	var body []byte
+	if request.Body != nil {
+		var err error
+		if body, err = io.ReadAll(request.Body); err != nil {
+			return nil, err
 		}
 	}
-	if len(bad) > 0 {
-		h.fail(fmt.Errorf("node %d was declared drained, but objects %v have too few replicas without it",
-			h.Cluster.Source, bad))
+	sent := request.Clone(context.WithoutCancel(request.Context()))
+	var answer []byte
+	call := fault.Call{Verb: "query", Kind: path.Base(request.URL.Path), Name: request.URL.Host, Class: fault.Service}
+	if slices.Contains(mutatingCalls, call.Kind) {
+		call.Verb = "mutate"
 	}
+	err := t.instance.Do(call, func() (func(), error) {
+		sent.Body = io.NopCloser(bytes.NewReader(body))
+		raw, err := bufferedRoundTrip(t.garage, sent)
+		return func() { answer = raw }, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return http.ReadResponse(bufio.NewReader(bytes.NewReader(answer)), request)
 }
 
-// destroy deletes the source and its disks.
-func (h *History) destroy(on Record) error {
-	if h.Cluster.Record.newest().Version != on.Version || !on.Deleted {
-		return errConflict
+// bufferedRoundTrip reads and closes the response, because a crashed caller would leak the body.
+func bufferedRoundTrip(garage http.RoundTripper, request *http.Request) ([]byte, error) {
+	response, err := garage.RoundTrip(request)
+	if err != nil {
+		return nil, err
 	}
-	if bad := h.Cluster.missing(true); len(bad) > 0 {
-		h.fail(fmt.Errorf("node %d was destroyed, but objects %v have too few replicas without it", h.Cluster.Source, bad))
-	}
-	s := h.Cluster.source()
-	s.up, s.gone = false, true
-	s.disk = disk{}
-	h.Destroyed = true
-	return nil
+	defer response.Body.Close()
+	return httputil.DumpResponse(response, true)
 }
 
-func (h *History) fail(err error) { h.broken = errors.Join(h.broken, err) }
-
-// Err returns the violations found so far, or nil.
-func (h *History) Err() error { return errors.Join(h.broken, h.Scheduler.Err()) }
+// Arrive delivers a delayed request whose sender has timed out or crashed.
+func (h *History) Arrive(number int) *fault.Call {
+	call, _ := h.Scheduler.Arrive(number)
+	h.Checker.after(call)
+	return call
+}

@@ -1,138 +1,53 @@
 package garagemodel
 
 import (
-	"slices"
+	"context"
 	"testing"
-	"time"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/test/sim/fault"
+	"github.com/holdfast-dev/holdfast/test/sim/seeded"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// The search must detect each bug that is deliberately added to the decision.
-func TestSearchFindsInjectedBugs(t *testing.T) {
+// A leader crashes with a Pod deletion in flight, which arrives while its successor is replacing the next Pod.
+// Preconditions make it harmless. Without them, the checker must report a violation.
+func TestUnfenced(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	for name, p := range map[string]scenario{
-		"one member's state is used for all": newScenario(oneForAll, blocks, "power failure", "miss a resync wake-up"),
-		"unreachable member counts as healthy": newScenario(assumeHealthy, blocks, "power failure",
-			"silence the Admin API"),
-		"lost role is restored immediately":      earlyRestore(),
-		"unthrottled nodes are forgotten":        newScenario(forgetUnthrottled, blocks, "stall the resync"),
-		"unknown tranquility counts as restored": newScenario(assumeRestored, blocks, "stall the resync"),
+	for name, wrap := range map[string]Wrap{
+		"with preconditions": nil, "without preconditions": seeded.Unfenced[*v1beta2.GarageCluster],
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, found, after := p.find(t, 1000)
-			if found == nil {
-				t.Fatalf("nothing found in %d histories", after)
+			found := fault.InBubble(t, func(ctx context.Context) { lateDelete(ctx, wrap) })
+			if wrap == nil && found != nil || wrap != nil && (found == nil || found.Kind != unsafe) {
+				t.Errorf("found: %+v", found)
 			}
-			t.Logf("proof: %s, found after %d histories: %v", name, after, found.Err)
 		})
 	}
 }
 
-// earlyRestore lets another writer remove the role, and restores it before the destinations have copied their blocks.
-func earlyRestore() scenario {
-	p := newScenario(restoreImmediately, blocks, "stall the resync", "stall the offload", "stall the sync",
-		"starve the tables")
-	p.groups, p.stays = append(p.groups, group{3, []Disturbance{removeRole}}), true
-	return p
-}
-
-func restoreImmediately(w drain.Input, now time.Time) drain.Plan {
-	plan := drain.Decide(w, now)
-	if plan.Step != drain.PhaseCancelling || plan.Action == nil || plan.Action.Kind != drain.Launch {
-		return plan
+func lateDelete(ctx context.Context, wrap Wrap) {
+	h := &runner{History: must(NewHistory(wrap)), seen: map[string]int{}}
+	defer h.Stop()
+	deposed := h.Start(ctx)
+	if !h.converges(60) {
+		h.abort(stuck)
 	}
-	back := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(plan.Journal.ID, plan.Journal.Role)}}
-	plan.Gates, plan.Action = nil, &drain.Action{
-		Kind: drain.RestoreRole, Node: plan.Action.Node, Change: back, Version: plan.Journal.Seen + 1,
-		Hash: layout.Hash(back),
+	h.Edit(Edits[0])
+	if !h.until(deposed, func(call *fault.Call) bool { return call.Verb == "delete" && call.Kind == "Pod" }) {
+		h.abort("no Pod is replaced")
 	}
-	return plan
-}
-
-func forgetUnthrottled(w drain.Input, now time.Time) drain.Plan {
-	if w.Journal != nil {
-		journal := *w.Journal
-		journal.Unthrottled, w.Journal = nil, &journal
-	}
-	return drain.Decide(w, now)
-}
-
-func assumeRestored(w drain.Input, now time.Time) drain.Plan {
-	if w.Journal != nil {
-		journal := *w.Journal
-		journal.Unthrottled = slices.DeleteFunc(slices.Clone(journal.Unthrottled), func(paced drain.UnthrottledNode) bool {
-			i := slices.IndexFunc(w.Members, func(m drain.Member) bool { return m.ID == paced.Node })
-			if i < 0 {
-				return false
-			}
-			reported, answers := w.Members[i].State.Get()
-			_, known := reported.Tranquility.Get()
-			return answers && !known
-		})
-		w.Journal = &journal
-	}
-	return drain.Decide(w, now)
-}
-
-// oneForAll uses the first destination's state for every destination.
-func oneForAll(w drain.Input, now time.Time) drain.Plan {
-	source := sourceOf(w)
-	w.Members = slices.Clone(w.Members)
-	first := slices.IndexFunc(w.Members, func(m drain.Member) bool { return m.ID != source })
-	for i := range w.Members {
-		if w.Members[i].ID != source {
-			w.Members[i].State = w.Members[first].State
+	h.resume(deposed, fault.Fate{Kind: fault.CrashSending})
+	leader := h.Start(ctx)
+	for range 100 {
+		if h.finishReconcile(leader); h.Checker.Replaced == 2 {
+			h.Arrive(0)
+			h.check()
+			return
 		}
+		h.move(5)
 	}
-	return drain.Decide(w, now)
-}
-
-// assumeHealthy gives an unreachable member another member's state and pretends that its repairs finished.
-func assumeHealthy(w drain.Input, now time.Time) drain.Plan {
-	source := sourceOf(w)
-	w.Members = slices.Clone(w.Members)
-	speaks := slices.IndexFunc(w.Members, func(m drain.Member) bool {
-		_, known := m.State.Get()
-		return known && m.ID != source
-	})
-	for i := range w.Members {
-		if _, known := w.Members[i].State.Get(); known || speaks < 0 {
-			continue
-		}
-		reported, _ := w.Members[speaks].State.Get()
-		reported.Workers = []adminapi.Worker{
-			{ID: 1, Name: resyncName, State: adminapi.WorkerIdle, QueueLength: fact.Known(uint64(0))},
-		}
-		if w.Journal != nil {
-			for _, r := range slices.Concat(w.Journal.Copies, w.Journal.Checks) {
-				name, _ := adminapi.RepairBlocks.Worker()
-				if r.Node == w.Members[i].ID {
-					reported.Workers = append(reported.Workers, adminapi.Worker{
-						ID: max(r.Worker, r.Baseline+1), Name: name, State: adminapi.WorkerDone,
-					})
-				}
-			}
-		}
-		w.Members[i].State = fact.Known(reported)
-	}
-	w.Unhealthy = fact.Known("")
-	return drain.Decide(w, now)
-}
-
-// sourceOf returns the ID of the node to drain, or "".
-func sourceOf(w drain.Input) adminapi.NodeID {
-	switch {
-	case w.Journal != nil:
-		return w.Journal.ID
-	case w.Request != nil:
-		return w.Request.ID
-	}
-	return ""
+	h.abort("no second Pod is replaced")
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 const (
@@ -25,7 +25,7 @@ type timeLimit struct{ raised time.Duration }
 // start returns the context for the steps, and the function to call when they have ended. least defaults to a minute.
 func (l *timeLimit) start(ctx context.Context, least time.Duration) (context.Context, func()) {
 	began := time.Now()
-	ctx, lease := budget.Open(ctx) // its eviction must not cancel the status write
+	ctx, lease := memlimit.Open(ctx) // its eviction must not cancel the status write
 	ctx, release := step.Reserve(ctx, statusReserve)
 	ctx, cancel := context.WithTimeout(ctx, max(l.raised, cmp.Or(least, time.Minute)))
 	return ctx, func() {

@@ -14,10 +14,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -30,7 +30,7 @@ func (r *reconciliation) runHandle(ctx context.Context) {
 		return
 	}
 	hasNodes := len(r.snap.Nodes) > 0 || r.snap.Draining() != "" || r.snap.ReplacingLost() != "" ||
-		recovery.PendingRole(r.snap.Cluster) != ""
+		lostnode.PendingRole(r.snap.Cluster) != ""
 	reason, err := r.observeEndpoint(ctx, hasNodes)
 	r.out.report.HandleReason = reason
 	switch {

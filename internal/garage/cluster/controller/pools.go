@@ -8,8 +8,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -51,7 +51,7 @@ func (r *Reconciler) tearDownPools(ctx context.Context, cluster *v1beta2.GarageC
 	env := r.env()
 	if r.Pools != nil {
 		cause, err := nodepool.TearDown(ctx, env, cluster)
-		return wait.Closed(removal.GatePods.If(cause != "", cause).With(
+		return wait.Closed(deletion.GatePods.If(cause != "", cause).With(
 			wait.Do("Force-delete a Pod only if its Kubernetes Node is powered off"))), err
 	}
 	nodes, err := observe.Read(ctx, env.Client, env.Backing, cluster)

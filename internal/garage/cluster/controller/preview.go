@@ -20,21 +20,21 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/tuning"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/reclaim"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/commands"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
@@ -52,7 +52,7 @@ func (r *Reconciler) Preview(
 	case ptr.Deref(cluster.Spec.Maintenance.Suspended, false):
 		return preview.Only(preview.Wait, "spec.maintenance.suspended is true")
 	case cluster.Status.FactorMigration.Running():
-		return preview.Only(preview.Wait, factor.Summary(cluster.Status.FactorMigration))
+		return preview.Only(preview.Wait, replicationfactor.Summary(cluster.Status.FactorMigration))
 	}
 	if steps := reclaim.Preview(ctx, r.env(), cluster); len(steps) > 0 {
 		return steps
@@ -79,8 +79,8 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	layoutInput := inputs.Layout(ctx, snap)
 	layoutPlan := layout.Decide(layoutInput)
 	steps := slices.Concat(pools.Preview(), expansion.Preview(ctx, env, snap), tuning.Preview(ctx, env, snap),
-		workload.PreviewPVCMetadata(snap), factor.Preview(cluster), operations.Preview(cluster.Annotations, layoutInput),
-		recovery.Preview(recovery.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}))
+		workload.PreviewPVCMetadata(snap), replicationfactor.Preview(cluster), commands.Preview(cluster.Annotations, layoutInput),
+		lostnode.Preview(lostnode.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}))
 	previewMembers(&steps, snap)
 	workload.PreviewDisks(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)
@@ -180,7 +180,7 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 	}
 	holders, ok = r.checkDiskSettings(ctx, objects, func([]disksettings.Holder) outcome.Outcome {
 		if inherited.FactorMigration.Running() {
-			steps.Note(preview.Wait, factor.Summary(inherited.FactorMigration))
+			steps.Note(preview.Wait, replicationfactor.Summary(inherited.FactorMigration))
 			return step.Requeue(0, "")
 		}
 		return outcome.Continue()
@@ -217,7 +217,7 @@ func previewMembers(steps *preview.Steps, snap observe.Snapshot) {
 			steps.Add(preview.Create, "", name)
 		}
 	}
-	cycles := cycle.Decide(snap, true)
+	cycles := replace.Decide(snap, true)
 	for _, node := range snap.Nodes {
 		switch state := cycles[node.Name()]; {
 		case node.GarageNode.ResourceVersion == "":
@@ -317,8 +317,8 @@ var cycleGates = []wait.Gate{
 func previewCycleDrain(
 	ctx context.Context, steps *preview.Steps, inputs topology.Inputs, snap observe.Snapshot, layoutPlan layout.Plan,
 ) error {
-	cycles := cycle.Decide(snap, true)
-	i := slices.IndexFunc(snap.Nodes, func(node observe.Node) bool { return cycles[node.Name()].Action == cycle.Create })
+	cycles := replace.Decide(snap, true)
+	i := slices.IndexFunc(snap.Nodes, func(node observe.Node) bool { return cycles[node.Name()].Action == replace.Create })
 	if i < 0 {
 		return nil
 	}

@@ -22,18 +22,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/monitoring"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/progress"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/servicemonitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/garage/exposure"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -86,7 +86,7 @@ type Reconciler struct {
 
 // Reconcile moves one GarageCluster towards its spec.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
-	orphaning, err := removal.Orphaning(ctx, r.Live, cluster)
+	orphaning, err := deletion.Orphaning(ctx, r.Live, cluster)
 	if err != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
@@ -109,11 +109,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	if cluster.IsHandle() {
 		steps.runHandle(stepCtx)
 	} else {
-		out.report.Monitoring = monitoring.Sync(stepCtx, env, cluster)
+		out.report.Monitoring = servicemonitor.Sync(stepCtx, env, cluster)
 		out.report.S3Exposure = exposure.SyncS3(stepCtx, env, cluster)
 		steps.run(stepCtx)
 	}
-	out.proceed(recovery.RefuseRunning(stepCtx, env, steps.snap))
+	out.proceed(lostnode.RefuseRunning(stepCtx, env, steps.snap))
 	if errors.Is(stepCtx.Err(), context.DeadlineExceeded) {
 		out.timedOut()
 	}
@@ -153,7 +153,7 @@ func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluste
 	case len(waits) > 0:
 		out = step.Block(waits...)
 	default:
-		out = removal.TearDown(ctx, r.env(), key)
+		out = deletion.TearDown(ctx, r.env(), key)
 	}
 	if len(out.Waits) == 0 {
 		return outcome.Result(out)
@@ -171,7 +171,7 @@ func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluste
 // prepareTearDown stops the pools or removes the edge gateways' roles, unless the Pods are to be orphaned. It returns
 // what it is waiting for.
 func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.GarageCluster) ([]wait.Wait, error) {
-	switch orphaning, err := removal.Orphaning(ctx, r.Live, cluster); {
+	switch orphaning, err := deletion.Orphaning(ctx, r.Live, cluster); {
 	case err != nil || orphaning:
 		return nil, err
 	case cluster.IsEdge():
@@ -185,7 +185,7 @@ func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (rec
 	r.memories.Delete(request.NamespacedName)
 	r.Metrics.Forget(v1beta2.KindGarageCluster, request.NamespacedName)
 	r.outages.Forget(request.NamespacedName)
-	return outcome.Result(removal.TearDown(ctx, r.env(), request.NamespacedName))
+	return outcome.Result(deletion.TearDown(ctx, r.env(), request.NamespacedName))
 }
 
 // clusterMemory is all in-memory state of one GarageCluster. Only that cluster's reconcile accesses it.
@@ -193,11 +193,11 @@ type clusterMemory struct {
 	topology.Memory
 
 	uid       types.UID
-	factor    factor.Memory
+	factor    replicationfactor.Memory
 	limit     timeLimit
 	meter     progress.Meter
 	pools     nodepool.Memory
-	replicas  replication.Memory
+	replicas  monitor.Memory
 	audit     serving.Audit
 	snapshots durable.Snapshots
 	// unfinished is when the first reconcile after the last complete one began, or zero.
@@ -213,7 +213,7 @@ func (r *Reconciler) memoryOf(cluster *v1beta2.GarageCluster) *clusterMemory {
 	memory, found := stored.(*clusterMemory)
 	if !found || memory.uid != cluster.UID {
 		memory = &clusterMemory{uid: cluster.UID, snapshots: durable.Snapshots{}}
-		memory.factor = factor.Memory{Health: &memory.Health, Resync: &memory.Resync}
+		memory.factor = replicationfactor.Memory{Health: &memory.Health, Resync: &memory.Resync}
 		r.memories.Store(key, memory)
 	}
 	return memory

@@ -16,20 +16,20 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/reclaim"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/commands"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
@@ -149,7 +149,7 @@ func (r *reconciliation) prepareLayout(
 	ctx context.Context, inputs topology.Inputs, objects workload.Objects, plan layout.Plan,
 ) bool {
 	if migration := r.snap.Cluster.Status.FactorMigration; migration.Running() {
-		return !factor.KeepsNodesStopped(migration.Phase) && r.restartNodes(ctx, objects) && r.connectPeers(ctx)
+		return !replicationfactor.KeepsNodesStopped(migration.Phase) && r.restartNodes(ctx, objects) && r.connectPeers(ctx)
 	}
 	if !r.syncNodes(ctx, objects, plan) {
 		return false
@@ -163,7 +163,7 @@ func (r *reconciliation) prepareLayout(
 // operations would restart nodes that must stay stopped.
 func (r *reconciliation) isMigrationCurrent(ctx context.Context) bool {
 	cluster := r.snap.Cluster
-	return cluster.Status.FactorMigration.Running() || !factor.Pending(cluster) || r.env.Unchanged(ctx, cluster) ||
+	return cluster.Status.FactorMigration.Running() || !replicationfactor.Pending(cluster) || r.env.Unchanged(ctx, cluster) ||
 		r.out.proceed(step.Skip(outcome.Stale(step.ErrClusterChanged.Error())))
 }
 
@@ -240,7 +240,7 @@ func (r *reconciliation) restoreHistory(
 	ok = ok && r.out.proceed(disksettings.RestoreNodes(ctx, r.env, r.snap, holders)) &&
 		r.out.proceed(workload.AddMembers(ctx, r.env, r.snap, want, disksettings.MissingMembers(r.snap, holders))) &&
 		r.out.proceed(workload.AddSurplus(ctx, r.env, r.snap, want, retained, holders)) &&
-		r.out.proceed(cycle.Resume(ctx, r.env, r.snap, retained.PVCs))
+		r.out.proceed(replace.Resume(ctx, r.env, r.snap, retained.PVCs))
 	if isStarting := len(r.snap.Nodes) == 0 && len(want.Nodes) > 0; (isStarting || !ok) && !r.out.failed() {
 		r.out.report.Stranded = nil // the next reconciles may still find a use for them
 	}
@@ -318,7 +318,7 @@ func (r *reconciliation) expandPVCs(ctx context.Context) (expansion.Result, bool
 
 // finalizeNodes returns the deleted nodes that must keep running.
 func (r *reconciliation) finalizeNodes(ctx context.Context) (keepRunning map[string]bool, ok bool) {
-	removed, out := removal.Run(ctx, r.env, r.snap)
+	removed, out := deletion.Run(ctx, r.env, r.snap)
 	r.out.report.Removal, r.out.removing = removed.Plan, removed.Removing
 	return removed.KeepRunning, r.out.proceed(out)
 }
@@ -352,7 +352,7 @@ func (r *reconciliation) connectPeers(ctx context.Context) bool {
 }
 
 func (r *reconciliation) runOperations(ctx context.Context, inputs topology.Inputs) bool {
-	last, result := operations.Run(ctx, r.env, r.snap, inputs.Layout, journal(r.out, r.out.setOperation))
+	last, result := commands.Run(ctx, r.env, r.snap, inputs.Layout, journal(r.out, r.out.setOperation))
 	r.out.setOperation(last)
 	return r.out.proceed(result)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
@@ -28,7 +28,7 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 	data, roles := health.Replicas(snap), health.Roles(snap)
 	markUnhealthy(snap, data.Members)
 	markUnhealthy(snap, roles.Members)
-	replication.Discount(snap, &data)
+	monitor.Discount(snap, &data)
 	// A node without a role is not a member of data, but can have the only replica of a block that has not moved yet.
 	moving := redundancy.Group{Unknown: data.Unknown}
 	if name := snap.Recovering(); name != "" {

@@ -16,15 +16,15 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/progress"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -146,8 +146,8 @@ func (r *reporter) ineffective(warnings []string, emitted *string) {
 }
 
 func (r *reporter) setLayout(plan layout.Plan)               { r.report.Layout = &plan }
-func (r *reporter) setRecovery(plan recovery.Plan)           { r.report.Recovery = &plan }
-func (r *reporter) setFactor(plan factor.Plan)               { r.report.Factor = &plan }
+func (r *reporter) setRecovery(plan lostnode.Plan)           { r.report.Recovery = &plan }
+func (r *reporter) setFactor(plan replicationfactor.Plan)    { r.report.Factor = &plan }
 func (r *reporter) setRollout(plan rollout.Plan)             { r.report.Rollout = &plan }
 func (r *reporter) setOperation(last *v1beta2.LastOperation) { r.report.Operation = last }
 
@@ -159,7 +159,7 @@ func (r *reporter) setDrain(report drain.Result) {
 	r.report.Drain = &status.Drain{Plan: report.Plan, Source: report.Source}
 }
 
-func (r *reporter) setRetirement(plan retirement.Plan) {
+func (r *reporter) setRetirement(plan retiresite.Plan) {
 	r.report.Retirement = &plan
 	if plan.CloseDrain {
 		r.setDrain(drain.Result{})

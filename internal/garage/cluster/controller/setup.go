@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/shutdown"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
@@ -50,7 +50,7 @@ func labelled() []client.Object {
 // Setup registers the reconciler and its watches with the manager.
 func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) error {
 	options.ReconciliationTimeout = cmp.Or(options.ReconciliationTimeout, reconcileTimeout)
-	_, options = fair.New(options, func(request reconcile.Request) fair.Lane { return laneOf(mgr.GetCache(), request) })
+	_, options = fairqueue.New(options, func(request reconcile.Request) fairqueue.Lane { return laneOf(mgr.GetCache(), request) })
 	build := builder.ControllerManagedBy(mgr).
 		Named("garagecluster").
 		WithOptions(options).
@@ -78,13 +78,13 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 }
 
 // laneOf separates the handles of a namespace from its clusters, whose rollouts and drains must not wait for them.
-func laneOf(cached client.Reader, request reconcile.Request) fair.Lane {
+func laneOf(cached client.Reader, request reconcile.Request) fairqueue.Lane {
 	var cluster v1beta2.GarageCluster
 	err := cached.Get(context.Background(), request.NamespacedName, &cluster, client.UnsafeDisableDeepCopy)
 	if err == nil && cluster.IsHandle() {
-		return fair.Lane{Group: request.Namespace + "/handles"}
+		return fairqueue.Lane{Group: request.Namespace + "/handles"}
 	}
-	return fair.Lane{Group: request.Namespace}
+	return fairqueue.Lane{Group: request.Namespace}
 }
 
 // SetupShutdowns makes stopping Pods wait until their peers have disconnected.

@@ -5,19 +5,19 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/catchup"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/tuning"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout/configgc"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/tablesync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/configgc"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
@@ -26,9 +26,9 @@ import (
 func (r *reconciliation) changeTopology(
 	ctx context.Context, inputs topology.Inputs, prepareLayout func(layout.Plan) bool,
 ) {
-	plan := factor.RestrictLayout(r.snap, layout.Decide(inputs.Layout(ctx, r.snap)))
+	plan := replicationfactor.RestrictLayout(r.snap, layout.Decide(inputs.Layout(ctx, r.snap)))
 	r.out.setLayout(plan)
-	r.out.report.Setbacks = resync.Setbacks(ctx, r.env, r.snap)
+	r.out.report.Setbacks = blocksync.Setbacks(ctx, r.env, r.snap)
 	if !repairDuringMigration(ctx, r) {
 		return
 	}
@@ -36,14 +36,14 @@ func (r *reconciliation) changeTopology(
 		var out outcome.Outcome
 		switch operation {
 		case arbiter.Recovery:
-			r.out.report.Recovery, out = recovery.Run(
+			r.out.report.Recovery, out = lostnode.Run(
 				ctx, r.env, r.snap, plan, inputs.Layout, &r.memory.Rebuild, journal(r.out, r.out.setRecovery))
 		case arbiter.Retirement:
-			var retiring retirement.Plan
-			retiring, out = retirement.Run(ctx, r.env, r.snap, journal(r.out, r.out.setRetirement))
+			var retiring retiresite.Plan
+			retiring, out = retiresite.Run(ctx, r.env, r.snap, journal(r.out, r.out.setRetirement))
 			r.out.setRetirement(retiring)
 		case arbiter.Cycle:
-			r.out.report.Cycles, out = cycle.Run(ctx, r.env, r.snap, plan.Idle())
+			r.out.report.Cycles, out = replace.Run(ctx, r.env, r.snap, plan.Idle())
 		case arbiter.Drain:
 			out = r.drainNode(ctx, inputs, plan)
 		case arbiter.Layout:
@@ -54,7 +54,7 @@ func (r *reconciliation) changeTopology(
 		case arbiter.Rollout:
 			out = r.rollOut(ctx, inputs, plan)
 		case arbiter.Migration:
-			r.out.report.Factor, out = factor.Run(
+			r.out.report.Factor, out = replicationfactor.Run(
 				ctx, r.env, r.snap, inputs.Layout, &r.memory.factor, journal(r.out, r.out.setFactor))
 		}
 		if !r.out.proceed(out) {
@@ -113,10 +113,10 @@ func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, la
 		ctx, r.env, r.snap, in, topology.Replanned(inputs, inputs.Rollout), journal(r.out, r.out.setRollout))
 	r.out.setRollout(plan)
 	if !out.Stops() && plan.CatchingUp {
-		out = catchup.Run(ctx, r.env, r.snap, &r.memory.CatchUp, plan.Next)
+		out = tablesync.Run(ctx, r.env, r.snap, &r.memory.CatchUp, plan.Next)
 		// Report the result now, because the next reconcile may wait for a probe before it writes the status.
 		round := r.memory.CatchUp.Observe(r.snap.Processes.Incarnations(), true)
-		if plan.WaitingFor = in.CatchUp(plan.Next, catchup.Missing(round)); !plan.WaitingFor.Blocks() {
+		if plan.WaitingFor = in.CatchUp(plan.Next, tablesync.Missing(round)); !plan.WaitingFor.Blocks() {
 			return r.rollOut(ctx, inputs, layoutPlan) // ends the step, after observing every node again
 		}
 		r.out.setRollout(plan)
@@ -133,8 +133,8 @@ func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, la
 func repairDuringMigration(ctx context.Context, r *reconciliation) bool {
 	var out outcome.Outcome
 	migration := r.snap.Cluster.Status.FactorMigration
-	if migration.Running() && !factor.KeepsNodesStopped(migration.Phase) {
-		r.out.report.Recovery, out = recovery.RunRepairs(ctx, r.env, r.snap)
+	if migration.Running() && !replicationfactor.KeepsNodesStopped(migration.Phase) {
+		r.out.report.Recovery, out = lostnode.RunRepairs(ctx, r.env, r.snap)
 	}
 	return r.out.proceed(out)
 }

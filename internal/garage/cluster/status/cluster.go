@@ -17,8 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -111,7 +111,7 @@ func (r Report) snapshots(previous []string) []string {
 func Deleting(cluster *v1beta2.GarageCluster, waits []wait.Wait, now time.Time) v1beta2.GarageClusterStatus {
 	next := *cluster.Status.DeepCopy()
 	next.ObservedGeneration, next.Phase, next.Warnings = cluster.Generation, v1beta2.PhaseDeleting, nil
-	next.Waits = wait.Publish(cluster, next.Waits, now, wait.Operation{Name: removal.Operation}.Running(waits...), nil)
+	next.Waits = wait.Publish(cluster, next.Waits, now, wait.Operation{Name: deletion.Operation}.Running(waits...), nil)
 	ready := condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting,
 		"The cluster is being deleted: "+wait.Message(next.Waits))
 	next.Conditions = kitstatus.Set(cluster.Status.Conditions, cluster.Generation, now,

@@ -4,8 +4,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
 )
 
 // fillFactor records the replication factor once the cluster has a layout. Only a migration changes it afterwards.
@@ -22,12 +22,12 @@ func (r Report) fillFactor(next *v1beta2.GarageClusterStatus) {
 // withMigration returns the Ready condition of a cluster whose replication factor may be changing.
 func (r Report) withMigration(ready metav1.Condition, next v1beta2.GarageClusterStatus) metav1.Condition {
 	record, message := next.FactorMigration, "The nodes do not use spec.replication.factor yet."
-	pending := factor.Pending(r.Cluster) && ready.Status == metav1.ConditionTrue
+	pending := replicationfactor.Pending(r.Cluster) && ready.Status == metav1.ConditionTrue
 	if r.failure() != "" || !pending && !record.Running() {
 		return ready
 	}
 	if record.Running() || record.Phase == v1beta2.FactorValidating {
-		message = factor.Summary(record)
+		message = replicationfactor.Summary(record)
 	}
 	if r.suspended() {
 		message = joinSentences(message, suspendedMessage)

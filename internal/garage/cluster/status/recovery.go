@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -28,7 +28,7 @@ func (r Report) recoveryReady() []metav1.Condition {
 		return nil
 	}
 	return []metav1.Condition{condition(v1beta2.ConditionStorageRecoveryReady, metav1.ConditionFalse,
-		r.Recovery.Findings[0].Gate.Reason, r.message(recovery.Operation))}
+		r.Recovery.Findings[0].Gate.Reason, r.message(lostnode.Operation))}
 }
 
 // historyLost builds the HistoryLost condition, which is present only while True.
@@ -65,7 +65,7 @@ func (r Report) lossOf(node observe.Node) []metav1.Condition {
 	if !accepted && consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostSource) == "" {
 		return nil
 	}
-	for _, finding := range ptr.Deref(r.Recovery, recovery.Plan{}).Findings {
+	for _, finding := range ptr.Deref(r.Recovery, lostnode.Plan{}).Findings {
 		if finding.ID != id {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -52,7 +52,7 @@ func (r Report) fillReplication(next *v1beta2.GarageClusterStatus) []metav1.Cond
 		next.Replication = r.Replication.Cluster
 		return []metav1.Condition{r.Replication.Condition}
 	case r.Complete && previous != nil:
-		return []metav1.Condition{replication.Unobserved("the reconcile stopped before it queried the nodes")}
+		return []metav1.Condition{monitor.Unobserved("the reconcile stopped before it queried the nodes")}
 	}
 	return previous
 }

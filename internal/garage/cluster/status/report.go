@@ -13,13 +13,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
@@ -39,7 +39,7 @@ type Report struct {
 	ObservedAt time.Time
 	Identity   identity.Plan
 	Workload   workload.Plan
-	Removal    removal.Plan
+	Removal    deletion.Plan
 	Expansion  expansion.Plan
 	PodExtras  PodExtras
 	// Sites are the parts of the Garage cluster that are managed elsewhere, or nil if they were not queried.
@@ -61,16 +61,16 @@ type Report struct {
 	Pools    *membership.Plan
 	Expected int
 	// Recovery and Cycles are nil if the reconcile did not reach their steps.
-	Recovery *recovery.Plan
-	Cycles   cycle.Plan
+	Recovery *lostnode.Plan
+	Cycles   replace.Plan
 	// HistoryLost is nil if the reconcile did not reach the records on the disks.
 	HistoryLost *bool
 	// Factor is nil if the reconcile did not reach the replication factor step.
-	Factor *factor.Plan
+	Factor *replicationfactor.Plan
 	// Retirement is nil if the reconcile did not reach that step.
-	Retirement *retirement.Plan
+	Retirement *retiresite.Plan
 	// Replication is nil until the end of the reconcile, and if that did not query the nodes.
-	Replication *replication.Result
+	Replication *monitor.Result
 	// Progress is nil until the end of the reconcile.
 	Progress *v1beta2.Progress
 	// ScaleDown is the reason why a scale-down is blocked, or "".

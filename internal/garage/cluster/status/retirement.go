@@ -4,7 +4,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -23,7 +23,7 @@ func (r Report) fillRetirement(next *v1beta2.GarageClusterStatus) metav1.Conditi
 		return ofNode
 	case next.SiteRetirement == nil:
 		return condition(kind, metav1.ConditionFalse, v1beta2.ReasonRetirementBlocked,
-			"The site cannot retire: "+r.message(retirement.Operation))
+			"The site cannot retire: "+r.message(retiresite.Operation))
 	case next.SiteRetirement.CompletedAt != nil:
 		return condition(kind, metav1.ConditionTrue, v1beta2.ReasonCompleted,
 			"All data of this site is on the other sites. The GarageCluster can be deleted.")
@@ -31,7 +31,7 @@ func (r Report) fillRetirement(next *v1beta2.GarageClusterStatus) metav1.Conditi
 		return ofNode
 	}
 	return condition(kind, metav1.ConditionFalse, v1beta2.ReasonDraining,
-		"The site is retiring; "+r.message(retirement.Operation))
+		"The site is retiring; "+r.message(retiresite.Operation))
 }
 
 // withRetirement replaces the Ready condition of a site that is retiring, or must retire before it is deleted.
@@ -58,12 +58,12 @@ func (r Report) mustRetire() wait.Wait {
 	request := consent.Consent{On: r.Cluster, Key: v1beta2.AnnotationDrain, Token: consent.True}
 	return gateRetired.Closed("The deletion waits until the site is retired, or spec.deletionPolicy is Destroy").With(
 		request.Remedy("Set the policy to Drain, and retire the site"),
-		retirement.Destroy("If the namespace is being deleted, only Destroy works and it deletes the PVCs; to keep the "+
+		retiresite.Destroy("If the namespace is being deleted, only Destroy works and it deletes the PVCs; to keep the "+
 			"data, first set the reclaim policy of their PersistentVolumes to Retain"))
 }
 
 func (r Report) retirementWaits() []wait.Wait {
-	operation, deleted := wait.Operation{Name: retirement.Operation}, r.Cluster.DeletionTimestamp != nil
+	operation, deleted := wait.Operation{Name: retiresite.Operation}, r.Cluster.DeletionTimestamp != nil
 	switch plan := r.Retirement; {
 	case deleted && !r.Cluster.RetirementRequested():
 		return operation.Waits(r.mustRetire())

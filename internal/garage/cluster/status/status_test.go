@@ -22,12 +22,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
@@ -404,8 +404,8 @@ func TestConditions(t *testing.T) {
 		},
 		"a suspected loss keeps Ready true": {
 			change: func(r *Report) {
-				r.Recovery = &recovery.Plan{Findings: []recovery.Finding{{Wait: wait.Wait{
-					Operation: wait.Operation{Name: recovery.Operation}, Cause: "Advice.",
+				r.Recovery = &lostnode.Plan{Findings: []lostnode.Finding{{Wait: wait.Wait{
+					Operation: wait.Operation{Name: lostnode.Operation}, Cause: "Advice.",
 					Gate: wait.Gate{Name: "Data", Reason: "DataVolumeLost"},
 				}}}}
 			},
@@ -862,7 +862,7 @@ func TestRoleVersion(t *testing.T) {
 func TestBlockedDeletionConditionIsKept(t *testing.T) {
 	r := healthyReport()
 	node := (*r.Nodes)[0]
-	r.Removal = removal.Plan{Blocked: map[string]wait.Wait{node.Name(): removal.GatePods.Closed("it has its role")}}
+	r.Removal = deletion.Plan{Blocked: map[string]wait.Wait{node.Name(): deletion.GatePods.Closed("it has its role")}}
 	node.GarageNode.Status = r.Node(node, now)
 	const want = "False PreparationBlocked: it has its role"
 	if got := formatCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); got != want {

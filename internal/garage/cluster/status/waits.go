@@ -16,16 +16,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/cycle"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/factor"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/recovery"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/removal"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/retirement"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
@@ -65,7 +65,7 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 		found[wait.Reconcile] = r.Failures
 	}
 	if r.Layout != nil {
-		found[layout.Operation], found[resync.Operation] = r.layoutWaits(), r.Setbacks
+		found[layout.Operation], found[blocksync.Operation] = r.layoutWaits(), r.Setbacks
 	}
 	if r.Rollout != nil {
 		found[rollout.Operation] = r.Rollout.Waits()
@@ -74,22 +74,22 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 		found[drain.Operation], found[operationScaling] = r.drainWaits(), r.scalingWaits()
 	}
 	if r.Factor != nil {
-		found[factor.Operation] = r.Factor.Waits()
+		found[replicationfactor.Operation] = r.Factor.Waits()
 	}
 	if r.Recovery != nil {
-		found[recovery.Operation] = r.Recovery.Waits()
+		found[lostnode.Operation] = r.Recovery.Waits()
 	}
 	if r.Cycles != nil {
-		found[cycle.Operation] = r.Cycles.Waits()
+		found[replace.Operation] = r.Cycles.Waits()
 	}
 	if r.Replication != nil {
-		found[replication.Operation] = r.Replication.Waits
+		found[monitor.Operation] = r.Replication.Waits
 	}
 	if r.Pools != nil {
 		found[membership.Operation] = r.Pools.Changes()
 	}
 	if r.Removal.Blocked != nil {
-		found[removal.Operation] = r.Removal.Waits(r.Cluster.Namespace)
+		found[deletion.Operation] = r.Removal.Waits(r.Cluster.Namespace)
 	}
 	return found
 }
@@ -102,7 +102,7 @@ func (r Report) publish(now time.Time, problems ...wait.Wait) common.Waits {
 		found[expansion.Operation] = r.Expansion.Waits
 	}
 	if waits := r.retirementWaits(); r.Retirement != nil || len(waits) > 0 {
-		found[retirement.Operation] = waits
+		found[retiresite.Operation] = waits
 	}
 	if r.Processes != nil || len(problems) > 0 {
 		found[operationHealth] = problems
@@ -119,7 +119,7 @@ func (r Report) publish(now time.Time, problems ...wait.Wait) common.Waits {
 // mayStillWait is false after an edit, which may have been the remedy, and for what a migration keeps from running.
 func (r Report) mayStillWait(operation string) bool {
 	runs := !r.Cluster.Status.FactorMigration.Running() ||
-		slices.Contains([]string{factor.Operation, layout.Operation, wait.Reconcile}, operation)
+		slices.Contains([]string{replicationfactor.Operation, layout.Operation, wait.Reconcile}, operation)
 	return runs && r.Cluster.Status.ObservedGeneration == r.Cluster.Generation
 }
 

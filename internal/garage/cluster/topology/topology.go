@@ -7,27 +7,27 @@ import (
 	"context"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/catchup"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operations"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/commands"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/tablesync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/rebuild"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology/resync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
 // Memory contains observations that span reconciles. Losing it is safe: the operator repeats the observations.
 type Memory struct {
-	Rebuild rebuild.Progress
+	Rebuild verify.Progress
 	Health  health.Memory
-	CatchUp catchup.Memory
-	Resync  resync.Memory
+	CatchUp tablesync.Memory
+	Resync  blocksync.Memory
 }
 
 // Inputs builds decision inputs, in which lost nodes do not appear. It changes nothing in Kubernetes or Garage.
@@ -48,15 +48,15 @@ func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.Input 
 		Expanding:  len(volumes.Growing) > 0,
 		Undersized: volumes.Undersized,
 		Shares:     b.Volumes.Plan.Share,
-		Request:    operations.LayoutRequest(snap.Cluster.Annotations, snap.Cluster.Status.LastOperation),
+		Request:    commands.LayoutRequest(snap.Cluster.Annotations, snap.Cluster.Status.LastOperation),
 		MayReturn:  map[string]string{},
 	}
 	for _, node := range snap.WithoutGateways().Nodes {
-		constraints.MayReturn[node.Name()] = operations.MayReturn(node, snap.Processes.Of(node.Name()))
+		constraints.MayReturn[node.Name()] = commands.MayReturn(node, snap.Processes.Of(node.Name()))
 	}
 	in := layout.BuildInput(snap, constraints)
 	// Track block movement even when no change is pending, so that a later change does not wait needlessly.
-	in.PendingResync = resync.Check(ctx, b.Env, snap.WithoutGateways(), &b.Memory.Resync, layout.Decide(in))
+	in.PendingResync = blocksync.Check(ctx, b.Env, snap.WithoutGateways(), &b.Memory.Resync, layout.Decide(in))
 	return in
 }
 
@@ -69,7 +69,7 @@ func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan l
 	}
 	healthy, incarnations := health.Why(in.Members, "") == "", snap.Processes.Incarnations()
 	in.HealthySince = b.Memory.Health.Observe(incarnations, healthy, b.Env.Clock.Now())
-	in.Missed = catchup.Missing(b.Memory.CatchUp.Observe(incarnations, healthy))
+	in.Missed = tablesync.Missing(b.Memory.CatchUp.Observe(incarnations, healthy))
 	if node, exists := snap.Nodes.Get(arbiter.InProgress(snap).Replacing); exists && node.Gateway() {
 		in.Missed = "" // it stores no objects, and Garage syncs buckets and keys every ten seconds
 	}

@@ -13,10 +13,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/undelete"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -61,7 +61,7 @@ func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 		blocked = blocked.Gate.Closed(
 			"The account may have streams, and allows no connections because its namespace is being deleted.")
 	} else {
-		blocked.Remedies = slices.Insert(blocked.Remedies, 0, undelete.Remedy)
+		blocked.Remedies = slices.Insert(blocked.Remedies, 0, canceldeletion.Remedy)
 	}
 	if err := a.sync(ctx, disable); resource.IgnoreProblem(err) != nil {
 		return err

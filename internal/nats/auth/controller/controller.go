@@ -32,8 +32,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/capacity"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/history"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -147,7 +147,7 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 	})
 	r.records = history.NewKeeper(r.keys, env.Client, r.roster, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
 	r.unrevoked = &pending.Tracker{
-		Records: unrevoked.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
+		Records: pendingrevocation.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
 		Cache:   env.Client, Live: env.Live, Lookup: r.roster.Lookup, Period: 3 * env.RetryPeriod,
 	}
 	r.capacity = capacity.NewChecker(env.Client, r.roster)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
@@ -37,7 +37,7 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 		byGrant := func(ctx context.Context, grant client.Object) []reconcile.Request {
 			return r.Requests(ctx, list, refs.NeedingGrantIn(grant.GetNamespace()))
 		}
-		return builder.ControllerManagedBy(mgr).WithOptions(fair.ByNamespace(workers)).
+		return builder.ControllerManagedBy(mgr).WithOptions(fairqueue.ByNamespace(workers)).
 			For(kind, builder.WithPredicates(filters...)).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, handler.EnqueueRequestsFromMapFunc(byGrant))
 	}

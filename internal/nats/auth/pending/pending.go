@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/unrevoked"
+	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
@@ -27,7 +27,7 @@ const (
 
 // A Tracker sends no request while there is no record, except for one at its start.
 type Tracker struct {
-	Records     unrevoked.Recorder
+	Records     pendingrevocation.Recorder
 	Cache, Live client.Reader
 	// Lookup returns the servers' JWTs of an account.
 	Lookup func(ctx context.Context, account string) resolver.Stored
@@ -40,13 +40,13 @@ type Tracker struct {
 // Record reports that the servers of parent may still accept a key of the object id.
 func (t *Tracker) Record(ctx context.Context, id refs.ID, key v1beta1.RevokedKey, parent refs.ID, cause string) error {
 	defer t.idle.Store(false)
-	return t.Records.Record(ctx, unrevoked.Credential{
+	return t.Records.Record(ctx, pendingrevocation.Credential{
 		Kind: id.Kind, Namespace: id.Namespace, Name: id.Name, ID: key.PublicKey, IssuedUntil: key.At.Time, Cause: cause,
 		Server: serverPrefix + parent.String(),
 	})
 }
 
-func parentOf(record unrevoked.Credential) (id refs.ID) {
+func parentOf(record pendingrevocation.Credential) (id refs.ID) {
 	var key string
 	id.Kind, key, _ = strings.Cut(strings.TrimPrefix(record.Server, serverPrefix), " ")
 	id.Namespace, id.Name, _ = strings.Cut(key, "/")
@@ -96,7 +96,7 @@ type sweep struct {
 	stored map[string]resolver.Stored
 }
 
-func (s sweep) isSettled(ctx context.Context, record unrevoked.Credential) bool {
+func (s sweep) isSettled(ctx context.Context, record pendingrevocation.Credential) bool {
 	id := refs.ID{Kind: record.Kind, ObjectKey: client.ObjectKey{Namespace: record.Namespace, Name: record.Name}}
 	parent := parentOf(record)
 	if record.Kind == v1beta1.KindNatsUser {
@@ -108,7 +108,7 @@ func (s sweep) isSettled(ctx context.Context, record unrevoked.Credential) bool 
 	return s.isRemoved(ctx, record.ID, parent)
 }
 
-func (s sweep) isUserSettled(ctx context.Context, record unrevoked.Credential, id, parent refs.ID) bool {
+func (s sweep) isUserSettled(ctx context.Context, record pendingrevocation.Credential, id, parent refs.ID) bool {
 	view, ok := s.served(ctx, parent)
 	if !ok {
 		return false

@@ -24,8 +24,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
@@ -213,17 +213,17 @@ func encode(r Record) []byte {
 
 // decode reports whether content is a record. It returns an error if the memory budget does not allow an answer.
 func decode(ctx context.Context, content []byte) (r Record, ok bool, err error) {
-	leased, lease := budget.Open(ctx)
+	leased, lease := memlimit.Open(ctx)
 	defer lease.Release()
 	var text []byte
 	reader, err := gzip.NewReader(bytes.NewReader(content))
 	if err == nil {
 		text, err = lease.ReadAll(lease.InTurn(leased, reader), maxDecoded)
 	}
-	if errors.Is(err, budget.ErrExhausted) || ctx.Err() != nil {
+	if errors.Is(err, memlimit.ErrExhausted) || ctx.Err() != nil {
 		return Record{}, false, cmp.Or(ctx.Err(), err)
 	}
-	cost := budget.DecodingCost(text, itemBytes)
+	cost := memlimit.DecodingCost(text, itemBytes)
 	if cost > maxCost {
 		return Record{}, false, nil
 	}
@@ -231,7 +231,7 @@ func decode(ctx context.Context, content []byte) (r Record, ok bool, err error) 
 		return Record{}, false, err
 	}
 	r, ok = parse(text)
-	return r, ok, budget.Keep(ctx, budget.SizeOf(&r))
+	return r, ok, memlimit.Keep(ctx, memlimit.SizeOf(&r))
 }
 
 // parse drops the invalid parts of a record, so that they reach no JWT, status or log.

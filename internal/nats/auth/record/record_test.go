@@ -19,8 +19,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
@@ -189,12 +189,12 @@ func TestDecodingStaysWithinTheBudget(t *testing.T) {
 	if _, ok, err := decode(t.Context(), bomb.Bytes()); ok || err != nil {
 		t.Errorf("a record of tiny items must count as malformed: got %t and %v", ok, err)
 	}
-	ctx, lease := budget.Open(t.Context())
+	ctx, lease := memlimit.Open(t.Context())
 	defer lease.Release()
 	for size := 1 << 30; size > 0; size /= 2 {
 		_ = lease.Add(size)
 	}
-	if _, _, err := decode(ctx, encode(Record{})); !errors.Is(err, budget.ErrExhausted) {
+	if _, _, err := decode(ctx, encode(Record{})); !errors.Is(err, memlimit.ErrExhausted) {
 		t.Errorf("a full budget must not make a record absent: got %v", err)
 	}
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
@@ -61,8 +61,8 @@ func NewStore(secrets *keys.Store, writer client.Client) *Store {
 // Load reads the record of an account or NatsOperator, of which it needs only the kind, namespace and name.
 // Malformed content counts as absent.
 func (s *Store) Load(ctx context.Context, object client.Object) (stored Stored, err error) {
-	if namespace := object.GetNamespace(); namespace != budget.Namespace(ctx) { // its tenant chooses the size
-		leased, lease := budget.OpenFor(ctx, namespace)
+	if namespace := object.GetNamespace(); namespace != memlimit.Namespace(ctx) { // its tenant chooses the size
+		leased, lease := memlimit.OpenFor(ctx, namespace)
 		defer lease.Release()
 		ctx = leased
 	}
@@ -97,7 +97,7 @@ func (s *Store) Load(ctx context.Context, object client.Object) (stored Stored, 
 
 type cached struct {
 	Record
-	charge budget.Cached
+	charge memlimit.Cached
 }
 
 func (s *Store) remember(owner client.Object, record Record) {

@@ -9,33 +9,33 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/availability"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/certificates"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/encryption"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/certificates"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/encryption"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/leafrevocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/systemuser"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/trust"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/evictions"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reclaim"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/recovery"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/stuckrestart"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/systemuser"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/trust"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/zones"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/reclaim"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
 // reconciliation is the state of one reconcile or preview. The steps in this file pass results as arguments. They copy
@@ -62,7 +62,7 @@ func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliat
 // run defines the order of the steps, together with converge and update.
 func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
 	if !rc.env.DryRun { // first, so that no other step can delay it
-		rc.report.Withdrawal = withdraw.Run(ctx, rc.env, rc.cluster)
+		rc.report.Withdrawal = leafrevocation.Run(ctx, rc.env, rc.cluster)
 	}
 	cancellation := deletion.Cancel(ctx, rc.env, rc.cluster) // before the slow observation, to notice an early apply
 	if cancellation.Kind() == outcome.KindWait {
@@ -157,12 +157,12 @@ func (rc *reconciliation) ensureSystemUsers(
 
 // protect runs before the steps that can block. Evictions do not wait for a valid spec, and the record of encryption
 // keys decides whether one may be dropped.
-func (rc *reconciliation) protect(ctx context.Context, snap observe.Snapshot) (availability.Budget, outcome.Outcome) {
+func (rc *reconciliation) protect(ctx context.Context, snap observe.Snapshot) (evictions.Budget, outcome.Outcome) {
 	if rc.env.DryRun {
-		return availability.Budget{}, outcome.Continue()
+		return evictions.Budget{}, outcome.Continue()
 	}
-	debouncer, _ := rc.debouncers.LoadOrStore(client.ObjectKeyFromObject(rc.cluster), &disruption.Debouncer{})
-	budget, out := availability.SyncBudget(ctx, rc.env, snap, debouncer.(*disruption.Debouncer))
+	debouncer, _ := rc.debouncers.LoadOrStore(client.ObjectKeyFromObject(rc.cluster), &pdb.Debouncer{})
+	budget, out := evictions.SyncBudget(ctx, rc.env, snap, debouncer.(*pdb.Debouncer))
 	if rc.report.BudgetStale = budget.Stale; out.Stops() {
 		return budget, out
 	}
@@ -286,5 +286,5 @@ func (rc *reconciliation) update(
 	if rc.setRollout(restart); out.Stops() {
 		return out
 	}
-	return recovery.Run(ctx, rc.env, snap)
+	return stuckrestart.Run(ctx, rc.env, snap)
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/availability"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
@@ -91,7 +91,7 @@ func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) 
 
 // Replicas queries the servers and returns the placement and health of every Raft group. It writes nothing.
 func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta1.NatsCluster) ([]redundancy.Group, error) {
-	return availability.Groups(ctx, r.Observer(cluster))
+	return evictions.Groups(ctx, r.Observer(cluster))
 }
 
 // Observer returns a new observer of the cluster's servers.

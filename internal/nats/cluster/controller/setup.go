@@ -19,7 +19,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
@@ -50,7 +50,7 @@ func labelled() []client.Object {
 func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) error {
 	build := builder.ControllerManagedBy(mgr).
 		Named("natscluster").
-		WithOptions(fair.ByNamespace(options)).
+		WithOptions(fairqueue.ByNamespace(options)).
 		// Ignore the controller's own status updates. Annotation changes matter because they carry requests.
 		For(&v1beta1.NatsCluster{}, builder.WithPredicates(manager.IgnoreStatusUpdates))
 	for _, object := range labelled() {

@@ -9,10 +9,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair/decide"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 )
 
 // agreement returns the ReplicasAgree condition of a JetStream cluster. Brief lag and unconfirmed findings are normal
@@ -44,7 +44,7 @@ func previewRepair(r Report) (steps preview.Steps) {
 		return preview.Only(preview.Blocked, repair.Refusal)
 	}
 	var servers []string
-	for _, step := range decide.Steps(journal) {
+	for _, step := range repairplan.Steps(journal) {
 		servers = append(servers, step.Server)
 		steps.Add(preview.Restart, "repair step "+string(step.Action), step.Server)
 	}

@@ -7,13 +7,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/leafrevocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 )
 
 func TestOpenConnectionIsReportedAfterItsRemoteLeftTheSpec(t *testing.T) {
 	open := step.GateGranted.Closed("still connected")
-	report := Report{Cluster: &v1beta1.NatsCluster{}, Withdrawal: withdraw.Result{Open: open}}
+	report := Report{Cluster: &v1beta1.NatsCluster{}, Withdrawal: leafrevocation.Result{Open: open}}
 	got := meta.FindStatusCondition(Build(report, time.Time{}).Conditions, v1beta1.ConditionLeafnodesConnected)
 	if got == nil || got.Reason != v1beta1.ReasonNoGrant || got.Message != "still connected" {
 		t.Errorf("got %+v", got)

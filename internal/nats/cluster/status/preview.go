@@ -12,13 +12,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
 // Preview describes the results of a dry run. failed is true if it ended with an error.

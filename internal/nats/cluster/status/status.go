@@ -16,21 +16,21 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	kitstatus "github.com/holdfast-dev/holdfast/internal/kit/status"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/accounts"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/deletion"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/links"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/leafrevocation"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/repair"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/storage"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/withdraw"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/zones"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -82,7 +82,7 @@ type Report struct {
 	Links    links.Observation
 	Resolved links.Resolved
 	// Withdrawal describes the leaf remotes that have no grant.
-	Withdrawal withdraw.Result
+	Withdrawal leafrevocation.Result
 	// PodMonitor is the PodMonitorReady condition, or nil.
 	PodMonitor *metav1.Condition
 	// Inventory lists the optional objects. nil preserves status.inventory.

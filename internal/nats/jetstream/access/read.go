@@ -13,9 +13,9 @@ import (
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
@@ -94,7 +94,7 @@ func (c Connector) start(ctx context.Context, r managed.Resource, leader string)
 		close(next.done)
 		return next
 	}
-	ctx, lease := budget.OpenFor(context.WithoutCancel(ctx), namespace)
+	ctx, lease := memlimit.OpenFor(context.WithoutCancel(ctx), namespace)
 	next.expiry = time.AfterFunc(readLifetime, func() {
 		lease.Release()
 		reads.CompareAndDelete(key, next)

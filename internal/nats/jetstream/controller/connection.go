@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
@@ -48,7 +48,7 @@ func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controlle
 		return nil
 	})
 	return errors.Join(mgr.Add(closePool), builder.ControllerManagedBy(mgr).Named("natsconnection").
-		WithOptions(fair.ByNamespace(options)).
+		WithOptions(fairqueue.ByNamespace(options)).
 		For(&natsv1beta1.NatsConnection{}, builder.WithPredicates(manager.IgnoreStatusUpdates)).
 		WatchesRawSource(changed).
 		Complete(loop))

@@ -13,12 +13,12 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mirrorstatus"
 )
 
 // listingLifetime is how long the resources of one resync share a list.
@@ -42,7 +42,7 @@ func observe(info *jsapi.Info) observation {
 		Created:    info.CreatedAt(),
 		Leader:     msgfmt.Truncate(info.Cluster.Leader, maxName),
 		Messages:   info.State.Messages,
-		Checkpoint: contents.Checkpoint(), Origins: origins.Observe(info),
+		Checkpoint: contents.Checkpoint(), Origins: mirrorstatus.Observe(info),
 	}
 	if info.State.Bytes > 0 {
 		server.Bytes = apiresource.NewQuantity(info.State.Bytes, apiresource.BinarySI)
@@ -84,13 +84,13 @@ type listingKey struct {
 // get returns the listed state of an object, or the zero value if the list failed or does not contain it.
 func (l *listings) get(ctx context.Context, key listingKey, api jsapi.Client, name string) observation {
 	list, _ := l.shared.LoadOrStore(key, sync.OnceValue(func() map[string]observation {
-		ctx, lease := budget.Open(ctx)
+		ctx, lease := memlimit.Open(ctx)
 		found := map[string]observation{}
 		if err := api.List(ctx, func(name string, info *jsapi.Info) { found[name] = observe(info) }); err != nil {
 			log.FromContext(ctx).Info("Cannot list JetStream objects; reading them individually", "error", err.Error())
 		}
 		lease.Release()
-		new(budget.Cached).Set(budget.Namespace(ctx), found, listingLifetime, func() { l.shared.Delete(key) })
+		new(memlimit.Cached).Set(memlimit.Namespace(ctx), found, listingLifetime, func() { l.shared.Delete(key) })
 		return found
 	}))
 	return list.(func() map[string]observation)()[name]

@@ -13,14 +13,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mirrorstatus"
 )
 
 const (
@@ -48,10 +48,10 @@ var errReconfiguring = resource.Blocked(gateReconfigured.Closed(
 type reconciler struct {
 	access   access.Connector
 	listings *listings
-	lag      origins.Metrics
+	lag      mirrorstatus.Metrics
 
 	kind  managed.Kind
-	queue *fair.Queue[reconcile.Request]
+	queue *fairqueue.Queue[reconcile.Request]
 	memos sync.Map // client.ObjectKey to memo
 }
 

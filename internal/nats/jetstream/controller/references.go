@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -46,7 +46,7 @@ func (s *session) connect(ctx context.Context) error {
 	if s.conn, s.api.Transport, err = s.access.Connect(ctx, from, ref, s.StreamRef); err != nil {
 		return err
 	}
-	lane := fair.Lane{Group: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name, Tenant: s.key.Namespace}
+	lane := fairqueue.Lane{Group: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name, Tenant: s.key.Namespace}
 	if !s.queue.Enter(reconcile.Request{NamespacedName: s.key}, lane) {
 		return resource.Skip(0, "waiting for other reconciles on this connection")
 	}

@@ -25,7 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -33,8 +33,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mirrorstatus"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mover"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
 )
 
 // Owner is the controller's field manager, event source and NATS user preset.
@@ -72,7 +72,7 @@ type Controller struct {
 	env      resource.Env
 	access   access.Connector
 	listings listings
-	lag      origins.Metrics
+	lag      mirrorstatus.Metrics
 }
 
 // Setup adds the reconcilers to mgr. options.MaxConcurrentReconciles applies per kind and NatsConnection.
@@ -87,7 +87,7 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
 		ResyncPeriod: c.ResyncPeriod, RetryPeriod: recheckInterval,
 	}
-	c.lag = origins.NewMetrics(c.Registry)
+	c.lag = mirrorstatus.NewMetrics(c.Registry)
 	if err := c.setupConnections(mgr, options); err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Options, k managed.Kind) error {
 	r := &reconciler{access: c.access, listings: &c.listings, lag: c.lag, kind: k}
 	options.RateLimiter = manager.RateLimiter()
-	r.queue, options = fair.New(options, nil)
+	r.queue, options = fairqueue.New(options, nil)
 	loop := resource.NewReconciler(c.env, resource.Kind[client.Object]{
 		Name: k.Name, Object: k.Object, Finalizer: v1beta1.Finalizer,
 		EventRules: eventRules, Start: r.start, Forget: r.forget,

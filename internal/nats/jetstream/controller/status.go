@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/origins"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mirrorstatus"
 )
 
 var (
@@ -158,7 +158,7 @@ func (s *session) reportOutage(reason string, w wait.Wait) {
 
 // reportReady sets Ready after a successful sync. A stream that does not receive its origin's messages is not Ready.
 func (s *session) reportReady(message string) {
-	now, causes := s.Clock.Now(), origins.Disconnected(s.seen.server.Origins)
+	now, causes := s.Clock.Now(), mirrorstatus.Disconnected(s.seen.server.Origins)
 	if causes == "" {
 		s.memo.disconnected = time.Time{}
 		s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSynced, message)
@@ -235,7 +235,7 @@ func differsBeyondCounters(last, seen v1beta1.ServerStatus) bool {
 	return last.Created != seen.Created || last.Emptied != nil ||
 		last.Checkpoint.Sequence == 0 && seen.Checkpoint.Sequence != 0 ||
 		!slices.Equal(last.ImmutableFields, seen.ImmutableFields) ||
-		origins.Disconnected(last.Origins) != origins.Disconnected(seen.Origins)
+		mirrorstatus.Disconnected(last.Origins) != mirrorstatus.Disconnected(seen.Origins)
 }
 
 func isCatchingUp(server v1beta1.ServerStatus) bool {

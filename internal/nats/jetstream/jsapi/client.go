@@ -17,7 +17,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 )
 
@@ -241,7 +241,7 @@ func (t Transport) Request(ctx context.Context, subject string, body, out any) (
 	if data, err = t(ctx, subject, data); err != nil {
 		return err
 	}
-	if err := budget.Unmarshal(ctx, data, out); err != nil {
+	if err := memlimit.Unmarshal(ctx, data, out); err != nil {
 		return fmt.Errorf("decode the reply to %s: %w", subject, err)
 	}
 	return nil

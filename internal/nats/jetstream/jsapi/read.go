@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/util/flowcontrol"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 const (
@@ -50,7 +50,7 @@ func (c Client) ReadAll(ctx context.Context, conn *nats.Conn, name, leader strin
 		return err
 	}
 	defer func() { _ = chunks.Unsubscribe() }()
-	if err := cmp.Or(budget.Keep(ctx, 5*windowSize), chunks.SetPendingLimits(16, 2*windowSize)); err != nil {
+	if err := cmp.Or(memlimit.Keep(ctx, 5*windowSize), chunks.SetPendingLimits(16, 2*windowSize)); err != nil {
 		return err
 	}
 	before, err := c.request(ctx, "SNAPSHOT", name, map[string]any{

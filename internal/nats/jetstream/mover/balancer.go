@@ -16,9 +16,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/inventory"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
 )
 
 const (
@@ -37,10 +37,10 @@ var balance = wait.Operation{Name: "Balance"}
 // A scope contains what differs between the two balancer kinds.
 type scope interface {
 	// observe reads the groups to balance. It returns a problem if the balancer must not run.
-	observe(ctx context.Context, others neighbors) (*survey.Snapshot, error)
+	observe(ctx context.Context, others neighbors) (*inventory.Snapshot, error)
 	// assess assigns the groups of a settled snapshot to pools, restricts their moves, and updates the status.
 	// It returns the name of a NatsSystemBalancer whose move is in progress, if any.
-	assess(ctx context.Context, snapshot *survey.Snapshot, others neighbors) (yieldTo string)
+	assess(ctx context.Context, snapshot *inventory.Snapshot, others neighbors) (yieldTo string)
 }
 
 // A balancer is one pass of a NatsBalancer or NatsSystemBalancer.
@@ -132,7 +132,7 @@ func (b *balancer) trackPending(ctx context.Context, groups []*placement.Group, 
 }
 
 // restrict applies the history to the groups, and excludes the streams that an evacuation will move.
-func (b *balancer) restrict(snapshot *survey.Snapshot, evacuating bool) {
+func (b *balancer) restrict(snapshot *inventory.Snapshot, evacuating bool) {
 	maps.DeleteFunc(b.refused, func(_ placement.ID, r refusal) bool { return time.Now().After(r.retry) })
 	maps.DeleteFunc(b.leaderMoves, func(_ placement.ID, at time.Time) bool { return time.Since(at) > leaderCooldown })
 	if len(snapshot.Servers) > b.maxServers {
@@ -147,7 +147,7 @@ func (b *balancer) restrict(snapshot *survey.Snapshot, evacuating bool) {
 }
 
 // advance plans the next move of a settled cluster, and starts it if it is due.
-func (b *balancer) advance(ctx context.Context, snapshot *survey.Snapshot, yieldTo string) error {
+func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yieldTo string) error {
 	in := placement.Balance{
 		Cluster: b.status.Cluster, Servers: snapshot.Servers, Groups: snapshot.Groups, PerPool: snapshot.Account != "",
 	}

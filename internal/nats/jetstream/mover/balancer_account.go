@@ -12,8 +12,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/inventory"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
 )
 
 const defaultPool = "(default)"
@@ -62,12 +62,12 @@ type accountScope struct {
 	pools pools
 }
 
-func (a *accountScope) observe(ctx context.Context, others neighbors) (snapshot *survey.Snapshot, err error) {
+func (a *accountScope) observe(ctx context.Context, others neighbors) (snapshot *inventory.Snapshot, err error) {
 	if a.pools, err = parsePools(a.self); err != nil {
 		return nil, err
 	}
 	cluster := a.conn.ConnectedClusterName()
-	if snapshot, err = survey.Account(ctx, a.send, cluster); err != nil {
+	if snapshot, err = inventory.Account(ctx, a.send, cluster); err != nil {
 		return nil, err
 	}
 	a.self.Status.Account = snapshot.Account
@@ -78,7 +78,7 @@ func (a *accountScope) observe(ctx context.Context, others neighbors) (snapshot 
 	return snapshot, nil
 }
 
-func (a *accountScope) assess(_ context.Context, snapshot *survey.Snapshot, others neighbors) (yieldTo string) {
+func (a *accountScope) assess(_ context.Context, snapshot *inventory.Snapshot, others neighbors) (yieldTo string) {
 	a.SetConditions(a.assignPools(snapshot))
 	system := others.systemBalancer(a.conn.ConnectedServerId())
 	if system == nil || !isActive(system.Status.MoverStatus) || ptr.Deref(system.Spec.DryRun, false) {
@@ -97,7 +97,7 @@ func (a *accountScope) assess(_ context.Context, snapshot *survey.Snapshot, othe
 }
 
 // assignPools sets the pool of each group and status.pools, and returns the Overlapping condition.
-func (a *accountScope) assignPools(snapshot *survey.Snapshot) metav1.Condition {
+func (a *accountScope) assignPools(snapshot *inventory.Snapshot) metav1.Condition {
 	var overlapping []string
 	streams := map[string]int32{}
 	for _, g := range snapshot.Groups {

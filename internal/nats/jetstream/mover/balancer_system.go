@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/inventory"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
 )
 
 const (
@@ -32,7 +32,7 @@ type systemScope struct {
 	self *v1beta1.NatsSystemBalancer
 }
 
-func (s *systemScope) observe(ctx context.Context, others neighbors) (*survey.Snapshot, error) {
+func (s *systemScope) observe(ctx context.Context, others neighbors) (*inventory.Snapshot, error) {
 	state := &s.self.Status
 	if first := others.systemBalancer(s.conn.ConnectedServerId()); first != nil && compareAge(first, s.self) < 0 {
 		state.Servers, state.Skew, state.Pending = nil, v1beta1.Load{}, nil
@@ -45,7 +45,7 @@ func (s *systemScope) observe(ctx context.Context, others neighbors) (*survey.Sn
 	return s.system().Cluster(ctx, known)
 }
 
-func (s *systemScope) assess(ctx context.Context, snapshot *survey.Snapshot, others neighbors) string {
+func (s *systemScope) assess(ctx context.Context, snapshot *inventory.Snapshot, others neighbors) string {
 	state := &s.self.Status
 	leaders, replicas := placement.Count(snapshot.Groups)
 	state.Servers = nil

@@ -30,16 +30,16 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
-	"github.com/holdfast-dev/holdfast/internal/kit/fair"
+	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/inventory"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/survey"
 )
 
 var (
@@ -138,7 +138,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, o Options) error
 			kind.Finalizer = v1beta1.Finalizer
 		}
 		dependents := handler.EnqueueRequestsFromMapFunc(r.dependents)
-		if err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(fair.ByNamespace(options)).
+		if err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(fairqueue.ByNamespace(options)).
 			For(k.NewObject(), builder.WithPredicates(manager.IgnoreStatusUpdates)).
 			Watches(&natsv1beta1.NatsConnection{}, dependents).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).
@@ -253,8 +253,8 @@ func (p *pass) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-func (p *pass) system() survey.System {
-	return survey.System{Send: p.send, ServerID: p.conn.ConnectedServerId()}
+func (p *pass) system() inventory.System {
+	return inventory.System{Send: p.send, ServerID: p.conn.ConnectedServerId()}
 }
 
 func (p *pass) mover(account string) jsapi.Mover {
@@ -298,7 +298,7 @@ func (p *pass) refuse(id placement.ID, cause error, backoff time.Duration) {
 	p.refused[id] = refusal{cause: cause.Error(), retry: time.Now().Add(backoff)}
 }
 
-func checkServers(snapshot *survey.Snapshot) wait.Wait {
+func checkServers(snapshot *inventory.Snapshot) wait.Wait {
 	return gateServers.If(len(snapshot.Missing) > 0, "Moves are paused: "+msgfmt.Reasons(snapshot.Missing)+".").
 		With(wait.Do("Restore the servers, or remove them from the meta group"))
 }

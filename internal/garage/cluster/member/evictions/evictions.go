@@ -28,9 +28,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/kit/disruption"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
 
@@ -77,19 +77,19 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 	if spec.MinAvailable != nil || spec.MaxUnavailable != nil || len(nodes) < 2 {
 		return nil
 	}
-	var unhealthy []disruption.Member
+	var unhealthy []pdb.Member
 	for _, node := range nodes {
-		if state, why := classify(snap, node, restarted); state != disruption.Healthy {
-			unhealthy = append(unhealthy, disruption.Member{Name: node.Name(), State: state})
+		if state, why := classify(snap, node, restarted); state != pdb.Healthy {
+			unhealthy = append(unhealthy, pdb.Member{Name: node.Name(), State: state})
 			reasons = append(reasons, node.Name()+" "+why)
 		}
 	}
 	if name := snap.Recovering(); name != "" && len(unhealthy) == 0 { // its GarageNode may be gone, or look healthy
-		unhealthy = append(unhealthy, disruption.Member{Name: name, State: disruption.Down})
+		unhealthy = append(unhealthy, pdb.Member{Name: name, State: pdb.Down})
 		reasons = append(reasons, name+" has lost data")
 	}
 	if down := missingForMajority(snap); len(down) > 0 && len(unhealthy) == 0 {
-		unhealthy = append(unhealthy, disruption.Member{Name: render.GatewayName(snap.Cluster.Name), State: disruption.Down})
+		unhealthy = append(unhealthy, pdb.Member{Name: render.GatewayName(snap.Cluster.Name), State: pdb.Down})
 		reasons = append(reasons, majorityReason(down))
 	}
 	closeBudget(budget, snap, unhealthy)
@@ -104,10 +104,10 @@ func restrictGateways(budget *policyv1.PodDisruptionBudget, snap observe.Snapsho
 		return nil
 	}
 	needed := health.Roles(snap).Names(func(member redundancy.Member) bool { return !member.Unavailable })
-	exempt := []disruption.Member{{Name: render.GatewayName(snap.Cluster.Name), State: disruption.Down}} // no Pod has it
+	exempt := []pdb.Member{{Name: render.GatewayName(snap.Cluster.Name), State: pdb.Down}} // no Pod has it
 	for _, node := range snap.Nodes {
 		if node.Gateway() && !slices.Contains(needed, node.Name()) {
-			exempt = append(exempt, disruption.Member{Name: node.Name(), State: disruption.Down})
+			exempt = append(exempt, pdb.Member{Name: node.Name(), State: pdb.Down})
 		}
 	}
 	closeBudget(budget, snap, exempt)
@@ -118,8 +118,8 @@ func majorityReason(down []string) string {
 	return "buckets and keys would lose their majority while " + msgfmt.Names(down) + " is down"
 }
 
-func closeBudget(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, unhealthy []disruption.Member) {
-	if disruption.Restrict(budget, v1beta2.LabelNode, unhealthy) {
+func closeBudget(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, unhealthy []pdb.Member) {
+	if pdb.Restrict(budget, v1beta2.LabelNode, unhealthy) {
 		// Only an integer minAvailable works for Pods whose controller has no scale subresource.
 		budget.Spec.MinAvailable, budget.Spec.MaxUnavailable = new(intstr.FromInt(len(snap.Nodes))), nil
 		delete(budget.Spec.Selector.MatchLabels, v1beta2.LabelS3Member) // a Pod outside the Service still counts for quorum
@@ -140,30 +140,30 @@ func members(snap observe.Snapshot) observe.Nodes {
 	return slices.DeleteFunc(snap.WithoutGateways().Nodes, func(node observe.Node) bool { return !snap.StoresData(node) })
 }
 
-func classify(snap observe.Snapshot, node observe.Node, restarted []string) (disruption.State, string) {
+func classify(snap observe.Snapshot, node observe.Node, restarted []string) (pdb.State, string) {
 	process, responds := snap.Processes.Verified(node).Get()
 	switch {
 	case node.External() && snap.Processes.SeenByPeer(node):
 	case !node.Ready():
-		return disruption.Down, "is down"
+		return pdb.Down, "is down"
 	case !responds:
-		return disruption.Impaired, "does not respond with its node ID"
+		return pdb.Impaired, "does not respond with its node ID"
 	case process.Health.ConnectedNodes < 2:
-		return disruption.Impaired, "is not connected to any peer"
+		return pdb.Impaired, "is not connected to any peer"
 	case process.FullDisk() != "":
-		return disruption.Impaired, "has a full disk"
+		return pdb.Impaired, "has a full disk"
 	case node.Name() == snap.Cluster.Status.StorageRollout.GarageNodeName:
-		return disruption.Impaired, "is restarting"
+		return pdb.Impaired, "is restarting"
 	case snap.Cluster.Status.FactorMigration.Running():
-		return disruption.Impaired, "is changing its replication factor"
+		return pdb.Impaired, "is changing its replication factor"
 	case slices.Contains(restarted, node.Name()):
-		return disruption.Impaired, "is catching up after a restart"
+		return pdb.Impaired, "is catching up after a restart"
 	}
-	return disruption.Healthy, ""
+	return pdb.Healthy, ""
 }
 
 // IsHealthy reports whether a storage node can stand in for another one.
 func IsHealthy(snap observe.Snapshot, node observe.Node) bool {
 	state, _ := classify(snap, node, nil)
-	return state == disruption.Healthy && (node.External() || node.CaughtUp())
+	return state == pdb.Healthy && (node.External() || node.CaughtUp())
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/kit/budget"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
 const (
@@ -56,7 +56,7 @@ type Peers struct {
 // Disconnect returns when all peers of the Pod's node report it as down. If that cannot be confirmed, it returns when
 // ctx ends, which leaves the peers time to notice by themselves.
 func (p *Peers) Disconnect(ctx context.Context, pod *corev1.Pod) {
-	ctx, lease := budget.OpenFor(ctx, pod.Namespace)
+	ctx, lease := memlimit.OpenFor(ctx, pod.Namespace)
 	defer lease.Release()
 	log := p.Log.WithValues("pod", client.ObjectKeyFromObject(pod))
 	s, err := p.read(ctx, pod)

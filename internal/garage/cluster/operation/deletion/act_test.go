@@ -1,0 +1,86 @@
+package deletion
+
+import (
+	"context"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+)
+
+func TestFinalizePVCRemovesRolloutFinalizer(t *testing.T) {
+	held := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "ns", Name: "data-b",
+		Finalizers: []string{v1beta2.FinalizerClaim, v1beta2.FinalizerStorageRollout, "example.com/other"},
+	}}
+	api := fake.NewClientBuilder().WithObjects(held).Build()
+	key := client.ObjectKeyFromObject(held)
+	actor := Actor{
+		Applier: &apply.Applier{Client: api, Reader: api, Owner: "test"},
+		Reread: func(ctx context.Context) (Input, Objects, error) {
+			var claim corev1.PersistentVolumeClaim
+			err := api.Get(ctx, key, &claim)
+			in := Input{
+				Nodes: []Node{
+					{Name: "b", Guarded: true, Deleting: true, Marked: true, PVCs: []PVC{{Name: "data-b", Guarded: true}}},
+				},
+			}
+			node := observe.Node{
+				GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}},
+				PVCs:       []corev1.PersistentVolumeClaim{claim},
+			}
+			return in, Objects{Nodes: observe.Nodes{node}}, err
+		},
+	}
+	if done, err := actor.Act(t.Context(), Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}); !done || err != nil {
+		t.Fatalf("%v, %v", done, err)
+	}
+	var claim corev1.PersistentVolumeClaim
+	if err := api.Get(t.Context(), key, &claim); err != nil || len(claim.Finalizers) != 1 ||
+		claim.Finalizers[0] != "example.com/other" {
+		t.Errorf("%v, %v", claim.Finalizers, err)
+	}
+}
+
+func TestDrainedPVCLosesClusterAnnotation(t *testing.T) {
+	for proof, want := range map[adminapi.NodeID]string{id("b"): "", "": "u"} {
+		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+			Namespace: "ns", Name: "data-b", Finalizers: []string{v1beta2.FinalizerClaim},
+			Annotations: map[string]string{v1beta2.AnnotationClusterUID: "u", "a": "b"},
+		}}
+		there := fake.NewClientBuilder().WithObjects(claim).Build()
+		if err := there.Get(t.Context(), client.ObjectKeyFromObject(claim), claim); err != nil {
+			t.Fatal(err)
+		}
+		in := twoMembers(func(in *Input) {
+			in.Cluster.Deleting = true
+			b := &in.Nodes[1]
+			in.Nodes, b.Deleting, b.Marked, b.HasWorkload, b.HasPod, b.Proof = in.Nodes[1:], true, true, false, false, proof
+		})
+		actor := Actor{
+			Applier: &apply.Applier{Client: there, Reader: there, Owner: "test"},
+			Reread: func(context.Context) (Input, Objects, error) {
+				node := observe.Node{
+					GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "b"}},
+					PVCs:       []corev1.PersistentVolumeClaim{*claim},
+				}
+				return in, Objects{Nodes: observe.Nodes{node}}, nil
+			},
+		}
+		if done, err := actor.Act(t.Context(), Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}); !done || err != nil {
+			t.Fatalf("%v, %v", done, err)
+		}
+		if err := there.Get(t.Context(), client.ObjectKeyFromObject(claim), claim); err != nil ||
+			claim.Annotations[v1beta2.AnnotationClusterUID] != want || claim.Annotations["a"] != "b" {
+			t.Errorf("with proof %q: %v, %v", proof, claim.Annotations, err)
+		}
+	}
+}

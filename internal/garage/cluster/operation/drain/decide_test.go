@@ -1,0 +1,880 @@
+package drain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+func id(i int) adminapi.NodeID { return adminapi.NodeID(strings.Repeat(fmt.Sprintf("%02x", i+1), 32)) }
+
+var (
+	start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	role  = adminapi.Role{Zone: "a", Capacity: adminapi.Bytes(1 << 30)}
+)
+
+// source is the index of the node being drained.
+const source = 3
+
+// member returns a healthy member of a four-node layout at version 1.
+func member(i int) Member {
+	state := MemberState{
+		Info:    adminapi.NodeInfo{Version: fact.Known(adminapi.Version{Major: 2, Minor: 3}), DBEngine: "LMDB (using Heed)"},
+		Layout:  adminapi.Layout{Version: 1},
+		History: adminapi.LayoutHistory{CurrentVersion: 1},
+		Statistics: adminapi.NodeStatistics{
+			Tables: fact.Known(map[string]adminapi.TableStatistics{"object": {Items: 5}, "block_ref": {Items: 7}}),
+			Blocks: fact.Known(adminapi.BlockStatistics{RCEntries: 7, ResyncQueue: 3}),
+		},
+		Workers: []adminapi.Worker{
+			{ID: 1, Name: adminapi.ResyncWorker + "1", State: adminapi.WorkerIdle, QueueLength: fact.Known(uint64(3))},
+			{ID: 2, Name: adminapi.ResyncWorker + "2", State: adminapi.WorkerIdle}, // not enabled
+		},
+	}
+	space := fact.Known(adminapi.Space{Available: 1, Total: 2})
+	for n := range 4 {
+		state.Layout.Roles = append(state.Layout.Roles, adminapi.NodeRole{ID: id(n), Role: role})
+		state.Status.Nodes = append(state.Status.Nodes, adminapi.NodeStatus{
+			ID: id(n), Up: true, Data: space, Metadata: space,
+		})
+	}
+	return Member{
+		Name: fmt.Sprintf("g-%d", i), ID: id(i), Incarnation: fmt.Sprintf("pod-%d/0", i),
+		RPCTimeout: 300 * time.Second, State: fact.Known(state),
+	}
+}
+
+func newInput() Input {
+	w := Input{
+		Advisor: layout.Advisor{Namespace: "ns", Cluster: "g"},
+		Request: &Request{Name: "g-3", ID: id(source)}, Mode: "consistent", Factor: 3, Unhealthy: fact.Known(""),
+		Busy:        fact.Known(""),
+		Directories: fact.Known([]string{"/data"}), Scan: fact.Unknown[ScanResult]("there is none"),
+	}
+	for i := range 4 {
+		w.Members = append(w.Members, member(i))
+	}
+	return w
+}
+
+func editState(w *Input, i int, change func(*MemberState)) {
+	reported, _ := w.Members[i].State.Get()
+	reported.Workers = slices.Clone(reported.Workers)
+	reported.Layout.Roles, reported.Status.Nodes = slices.Clone(reported.Layout.Roles), slices.Clone(reported.Status.Nodes)
+	change(&reported)
+	w.Members[i].State = fact.Known(reported)
+}
+
+func editAll(w *Input, change func(*MemberState)) {
+	for i := range w.Members {
+		editState(w, i, change)
+	}
+}
+
+// applied removes the source's role in layout version 2.
+func applied(s *MemberState) {
+	s.Layout.Version, s.History.CurrentVersion = 2, 2
+	s.Layout.Roles = s.Layout.Roles[:3]
+}
+
+func empty(s *MemberState) {
+	s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "block_ref": {}})
+}
+
+// repaired adds a finished repair worker with the given ID.
+func repaired(number uint64) func(*MemberState) {
+	return func(s *MemberState) {
+		s.Workers = append(s.Workers, adminapi.Worker{ID: number, Name: "Block repair worker", State: adminapi.WorkerDone})
+	}
+}
+
+func flush(s *MemberState) {
+	s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{RCEntries: 5})
+	s.Workers[0].QueueLength = fact.Known(uint64(0))
+}
+
+// A driver steps a drain through simulated time.
+type driver struct {
+	*testing.T
+	w    Input
+	now  time.Time
+	plan Plan
+}
+
+func (d *driver) decide() { d.plan = Decide(d.w, d.now); d.w.Journal = d.plan.Journal }
+
+// expect advances the clock, decides, and checks the phase, the action and the blocking gates.
+func (d *driver) expect(after time.Duration, step Phase, kind Kind, names ...wait.Gate) {
+	d.Helper()
+	d.now = d.now.Add(after)
+	d.decide()
+	got := Kind("")
+	if d.plan.Action != nil {
+		got = d.plan.Action.Kind
+	}
+	var closed []wait.Gate
+	for _, gate := range d.plan.Gates {
+		closed = append(closed, gate.Gate)
+	}
+	if d.plan.Step != step || got != kind || !slices.Equal(closed, names) {
+		d.Fatalf("after %s: step %s, action %q, gates %v; want %s, %q, %v", d.now.Sub(start), d.plan.Step, got,
+			d.plan.Gates, step, kind, names)
+	}
+}
+
+// advanceTo runs a fault-free drain to the start of the given phase.
+func advanceTo(t *testing.T, step Phase) *driver {
+	t.Helper()
+	d := &driver{T: t, w: newInput(), now: start}
+	for _, stage := range []struct {
+		step Phase
+		pass func()
+	}{
+		{PhasePreflight, func() { d.expect(0, PhaseRemovingRole, "") }},
+		{PhaseRemovingRole, func() { d.expect(0, PhaseRemovingRole, Remove); editAll(&d.w, applied) }},
+		{PhaseSettlingLayout, func() {}},
+		{
+			PhaseMovingMetadata, func() {
+				d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
+				editState(&d.w, source, empty)
+			},
+		},
+		{PhaseCopyingBlocks, func() {
+			for i := range 3 {
+				d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+				if d.plan.Action.Node != id(i) {
+					t.Fatalf("repair launched on the wrong node %s", d.plan.Action.Node)
+				}
+				editState(&d.w, i, repaired(3))
+			}
+			d.expect(time.Second, PhaseCopyingBlocks, "", GateCopied)
+		}},
+		{PhaseWaitingForBlockGC, func() { d.expect(idleGrace, PhaseWaitingForBlockGC, "", GateDelays) }},
+		{PhaseFlushingSource, func() {
+			d.expect(11*time.Minute, PhaseFlushingSource, Launch, GateQueue)
+			editState(&d.w, source, repaired(3))
+			d.expect(time.Second, PhaseFlushingSource, "", GateQueue)
+			editState(&d.w, source, flush)
+		}},
+		{PhaseVerifyingSourceEmpty, func() {
+			d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
+			d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token})
+		}},
+		{PhaseVerifyingDestinations, func() {
+			for i := range 3 {
+				d.expect(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
+				editState(&d.w, i, repaired(4))
+			}
+			d.expect(time.Second, PhaseVerifyingDestinations, "", GateChecked)
+			d.now = d.now.Add(idleGrace)
+		}},
+		{PhaseFinalCheck, func() {
+			d.expect(0, PhaseFinalCheck, Scan, GateListedAgain)
+			d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token})
+			d.expect(time.Second, PhaseFinalCheck, Complete)
+			journal := *d.plan.Journal
+			journal.CompletedAt = d.now
+			d.w.Journal = &journal
+			d.expect(time.Second, PhaseFinalCheck, "")
+		}},
+	} {
+		if stage.step == step {
+			return d
+		}
+		stage.pass()
+	}
+	return d
+}
+
+const end Phase = "end"
+
+func TestDrainCompletes(t *testing.T) {
+	d := advanceTo(t, end)
+	if !d.plan.Proved {
+		t.Error("drain is not proved")
+	}
+	if !d.plan.Earliest.IsZero() || d.plan.Progress.Nodes != nil {
+		t.Errorf("a complete drain has the earliest end %s and the work %v", d.plan.Earliest, d.plan.Progress)
+	}
+	fresh := Decide(d.w, d.now.Add(time.Hour))
+	if diff := cmp.Diff(d.w.Journal, fresh.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
+		t.Errorf("journal changed in steady state:\n%s", diff)
+	}
+}
+
+func TestPreflightBlocks(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Input)
+		gates  []wait.Gate
+	}{
+		"nothing is known": {func(w *Input) { *w = Input{Request: w.Request, Journal: w.Journal} }, []wait.Gate{
+			layout.GateAnswers, GateMode, GateBusy, GateSurvivors, GateDirectories, health.GateHealthy,
+		}},
+		"member unreachable": {
+			func(w *Input) { w.Members[1].State = fact.Unknown[MemberState]("no answer") }, []wait.Gate{layout.GateAnswers},
+		},
+		"external source": {func(w *Input) { w.Members[source].External = true }, []wait.Gate{GatePeers}},
+		"degraded":        {func(w *Input) { w.Mode = "degraded" }, []wait.Gate{GateMode}},
+		"unmanaged node in the layout": {func(w *Input) {
+			editAll(w, func(s *MemberState) {
+				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
+			})
+		}, []wait.Gate{GatePeers}},
+		"a rollout":      {func(w *Input) { w.Busy = fact.Known("a rollout is under way") }, []wait.Gate{GateBusy}},
+		"an old version": {func(w *Input) { editAll(w, version("2.2.0")) }, []wait.Gate{GateVersions}},
+		"no version":     {func(w *Input) { editState(w, 2, version("git:abc")) }, []wait.Gate{GateVersions}},
+		"mixed versions": {func(w *Input) { editState(w, 2, version("2.4.1")) }, []wait.Gate{GateVersions}},
+		"inexact counts": {
+			func(w *Input) { editState(w, source, func(s *MemberState) { s.Info.DBEngine = "Fjall" }) }, []wait.Gate{GateEngine},
+		},
+		"below the replication factor": {func(w *Input) { w.Factor = 4 }, []wait.Gate{GateSurvivors}},
+		"below minNodesHealthy":        {func(w *Input) { w.MinHealthy = 4 }, []wait.Gate{layout.GateMinHealthy}},
+		"gateway source": {func(w *Input) {
+			editAll(w, func(s *MemberState) { s.Layout.Roles[source].Capacity = adminapi.Gateway() })
+		}, []wait.Gate{GateSurvivors}},
+		"no record of directories": {
+			func(w *Input) { w.Directories = fact.Known[[]string](nil) }, []wait.Gate{GateDirectories},
+		},
+		"foreign staging": {func(w *Input) {
+			editState(w, 0, func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} })
+		}, []wait.Gate{layout.GateStaging}},
+		"own and foreign staging": {func(w *Input) {
+			editState(w, 0, func(s *MemberState) {
+				s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2)), adminapi.Remove(id(3))}
+			})
+		}, []wait.Gate{layout.GateStaging}},
+		"layout still syncing": {func(w *Input) {
+			editState(w, 0, func(s *MemberState) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {}} })
+		}, []wait.Gate{layout.GateSettled}},
+		"a member is behind": {
+			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Layout.Version = 0 }) }, []wait.Gate{layout.GateAgrees},
+		},
+		"a block with an error": {func(w *Input) {
+			editState(w, 1, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
+		}, []wait.Gate{layout.GateErrors}},
+		"resync errors": {func(w *Input) {
+			editState(w, 1, func(s *MemberState) { s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncErrors: 1}) })
+		}, []wait.Gate{layout.GateErrors}},
+		"resync errors unknown": {func(w *Input) {
+			editState(w, 1, func(s *MemberState) { s.Statistics.Blocks = fact.Unknown[adminapi.BlockStatistics]("absent") })
+		}, []wait.Gate{layout.GateErrors}},
+		"a worker that fails": {
+			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers[0].ConsecutiveErrors = 1 }) },
+			[]wait.Gate{layout.GateErrors},
+		},
+		"no worker": {
+			func(w *Input) { editState(w, 1, func(s *MemberState) { s.Workers = nil }) }, []wait.Gate{layout.GateErrors},
+		},
+		"cluster unhealthy": {
+			func(w *Input) { w.Unhealthy = fact.Known("g-1 does not see g-2") }, []wait.Gate{health.GateHealthy},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, begun := range []bool{false, true} {
+				d := &driver{T: t, w: newInput(), now: start}
+				step := PhasePreflight
+				if begun {
+					d.expect(0, PhaseRemovingRole, "")
+					step = PhaseRemovingRole
+				}
+				c.change(&d.w)
+				journal := d.w.Journal
+				d.expect(time.Second, step, "", c.gates...)
+				if d.plan.Journal == nil != (journal == nil) {
+					t.Errorf("begun %t: journal %+v", begun, d.plan.Journal)
+				}
+			}
+		})
+	}
+}
+
+func version(name string) func(*MemberState) {
+	return func(s *MemberState) { s.Info.Version = adminapi.ParseVersion(name) }
+}
+
+func TestIdleWithoutRequest(t *testing.T) {
+	w := newInput()
+	w.Request = nil
+	if got := Decide(w, start); got.Step != "" || got.Action != nil || got.Journal != nil || got.Gates != nil {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestAssumeConsistent(t *testing.T) {
+	d := &driver{T: t, w: newInput(), now: start}
+	editAll(&d.w, func(s *MemberState) {
+		s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
+	})
+	d.w.AssumeConsistent = true
+	d.expect(0, PhaseRemovingRole, "")
+	if d.plan.Journal == nil {
+		t.Error("drain did not start")
+	}
+}
+
+// A source whose role is already gone can be drained. Cancelling assigns it the role from its spec.
+func TestRoleIsGone(t *testing.T) {
+	d := &driver{T: t, w: newInput(), now: start}
+	editAll(&d.w, applied)
+	d.expect(0, PhasePreflight, "", GateSurvivors) // no role to restore on cancellation
+	d.w.Request.Role = adminapi.Role{Zone: "b", Capacity: adminapi.Bytes(1 << 20)}
+	d.w.Factor = 4
+	d.expect(0, PhasePreflight, "", GateSurvivors)
+	d.w.Factor = 3
+	d.expect(0, PhaseRemovingRole, "")
+	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.w.Request = nil
+	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
+	for i := range 3 {
+		editState(&d.w, i, repaired(3))
+		d.expect(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
+	}
+	d.expect(idleGrace, PhaseCancelling, RestoreRole)
+	if back, _ := d.plan.Action.Change.Roles[0].Role(); back.Zone != "b" || d.plan.Action.Version != 3 {
+		t.Errorf("%+v", d.plan.Action)
+	}
+}
+
+// A role lost without a drain is restored once all members respond, ahead of any requested drain.
+func TestLostRole(t *testing.T) {
+	d := &driver{T: t, w: newInput(), now: start}
+	editAll(&d.w, applied)
+	d.w.Request.ID, d.w.Request.Name = id(1), "g-1"
+	d.w.Lost = &Request{Name: "g-3", ID: id(source), Role: role}
+	d.w.Members[1].State = fact.Unknown[MemberState]("no answer")
+	d.expect(0, PhaseCancelling, "", layout.GateAnswers)
+	d.w.Members[1] = member(1)
+	d.expect(time.Second, PhaseCancelling, "", layout.GateAgrees)
+	editState(&d.w, 1, applied)
+	if d.w.Journal != nil {
+		t.Fatalf("journal opened too early: %+v", d.w.Journal)
+	}
+	d.expect(time.Second, PhaseCancelling, "")
+	if want := (&Journal{
+		Name: "g-3", ID: id(source), Role: role, Version: 2, Hash: layout.Hash(removal(id(source))),
+		StartedAt: d.now, Cancelled: true,
+	}); !cmp.Equal(want, d.plan.Journal) {
+		t.Fatal(cmp.Diff(want, d.plan.Journal))
+	}
+	d.w.Lost = nil // the journal now tracks the node
+	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
+	for i := range 3 {
+		editState(&d.w, i, repaired(3))
+		d.expect(time.Second, PhaseCancelling, map[int]Kind{0: Launch, 1: Launch}[i], GateCopied)
+	}
+	d.expect(idleGrace, PhaseCancelling, RestoreRole)
+	if back, _ := d.plan.Action.Change.Roles[0].Role(); !back.Equal(role) || d.plan.Action.Version != 3 {
+		t.Errorf("%+v", d.plan.Action)
+	}
+
+	editAll(&d.w, func(s *MemberState) {
+		s.Layout.Version, s.History.CurrentVersion, s.Layout.Roles = 3, 3, s.Layout.Roles[:2]
+	})
+	d.expect(time.Second, PhaseCancelling, Launch, GateCopied) // a new layout assigns different blocks
+	if len(d.plan.Journal.Copies) != 2 || d.plan.Journal.Copies[0].Baseline != 3 || d.plan.Journal.Seen != 3 {
+		t.Errorf("%+v", d.plan.Journal)
+	}
+
+	for gate, change := range map[wait.Gate]func(*MemberState){
+		layout.GateStaging: stagedForeign,
+		layout.GateErrors:  func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{Hash: "b"}} },
+	} {
+		d = &driver{T: t, w: newInput(), now: start}
+		d.w.Request, d.w.Lost = nil, &Request{Name: "g-3", ID: id(source), Role: role}
+		editAll(&d.w, applied)
+		editState(&d.w, 1, change)
+		d.expect(0, PhaseCancelling, "", gate)
+		if d.plan.Journal != nil {
+			t.Errorf("%s: journal opened despite the gate", gate)
+		}
+	}
+
+	d = &driver{T: t, w: newInput(), now: start}
+	d.w.Request, d.w.Lost = nil, &Request{Name: "g-3", ID: id(source), Role: role}
+	d.expect(0, "", "") // the node still has its role
+	if d.plan.Journal != nil {
+		t.Errorf("%+v", d.plan.Journal)
+	}
+}
+
+func TestSourceRestartInvalidatesScan(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingSourceEmpty)
+	d.expect(0, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token})
+	d.w.Members[source].Incarnation = "pod-3/1"
+	d.expect(time.Millisecond, PhaseFlushingSource, Launch, GateQueue)
+	editState(&d.w, source, repaired(4))
+	d.expect(time.Millisecond, PhaseVerifyingSourceEmpty, Scan, GateListed)
+}
+
+// An unreachable member blocks every phase and leaves the journal unchanged.
+func TestUnknownPauses(t *testing.T) {
+	for step, gate := range map[Phase]wait.Gate{
+		PhaseMovingMetadata: GateShown, PhaseCopyingBlocks: GateShown, PhaseWaitingForBlockGC: GateShown,
+		PhaseFlushingSource: GateShown, PhaseVerifyingSourceEmpty: GateShown, PhaseVerifyingDestinations: GateShown,
+		PhaseFinalCheck: GateShown, end: GateShown,
+	} {
+		for i := range 4 {
+			d := advanceTo(t, step)
+			before := d.w.Journal
+			d.w.Members[i].State = fact.Unknown[MemberState]("no answer")
+			d.expect(time.Minute, PhaseRemovingRole, "", gate)
+			if diff := cmp.Diff(before, d.plan.Journal, cmpopts.EquateComparable(adminapi.Capacity{})); diff != "" {
+				t.Errorf("at %s, member %d:\n%s", step, i, diff)
+			}
+			if d.plan.Proved {
+				t.Errorf("proved in phase %s", step)
+			}
+		}
+	}
+}
+
+func TestPhasesBlock(t *testing.T) {
+	for name, c := range map[string]struct {
+		at, step Phase
+		change   func(*driver)
+		kind     Kind
+		gate     wait.Gate
+	}{
+		"still in the Service": {
+			PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Members[source].Serves = true }, "", GateServes,
+		},
+		"refused": {
+			PhaseRemovingRole, PhaseRemovingRole, func(d *driver) { d.w.Journal.Refused = "too few zones" }, "", GateRefused,
+		},
+		"member on the old layout": {
+			PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[1] = member(1) }, "", GateShown,
+		},
+		"source on the old layout": {
+			PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Members[source] = member(source) }, "", GateShown,
+		},
+		"consistency mode changed": {
+			PhaseMovingMetadata, PhaseRemovingRole, func(d *driver) { d.w.Mode = "degraded" }, "", GateMode,
+		},
+		"unmanaged node joined": {end, PhaseRemovingRole, func(d *driver) {
+			editAll(&d.w, func(s *MemberState) {
+				s.Layout.Version = 3
+				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(9), Role: role})
+			})
+		}, "", GatePeers},
+		"layout predates the drain": {end, PhaseRemovingRole, func(d *driver) {
+			for i := range d.w.Members {
+				d.w.Members[i] = member(i)
+			}
+			editState(&d.w, source, empty)
+		}, "", GateShown},
+		"something is staged": {
+			PhaseWaitingForBlockGC, PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) },
+			"", layout.GateStaging,
+		},
+		"an older version is in use": {
+			PhaseMovingMetadata, PhaseSettlingLayout, func(d *driver) { editState(&d.w, 1, draining) }, "", GateOneVersion,
+		},
+		"insert queue not empty": {
+			PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
+				editState(&d.w, source, table(adminapi.TableStatistics{InsertQueue: 1}))
+			}, "", GateEmpty,
+		},
+		"Merkle queue not empty": {
+			PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
+				editState(&d.w, source, table(adminapi.TableStatistics{MerkleQueue: 1}))
+			}, "", GateEmpty,
+		},
+		"no counts": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
+			editState(&d.w, source, func(s *MemberState) {
+				s.Statistics.Tables = fact.Unknown[map[string]adminapi.TableStatistics]("absent")
+			})
+		}, "", layout.GateAnswers},
+		"no tables": {PhaseCopyingBlocks, PhaseMovingMetadata, func(d *driver) {
+			editState(&d.w, source, func(s *MemberState) {
+				s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{})
+			})
+		}, "", layout.GateAnswers},
+		"destination still resyncing": {
+			PhaseWaitingForBlockGC, PhaseCopyingBlocks,
+			func(d *driver) { d.w.Journal.Copies[1].Idle = nil; editState(&d.w, 1, busy) }, "", GateCopied,
+		},
+		"repair failed": {
+			PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) {
+				d.w.Journal.Copies[1].DoneAt = time.Time{}
+				editState(&d.w, 1, failed)
+			}, "", GateCopied,
+		},
+		"failed repair is retried": {
+			PhaseWaitingForBlockGC, PhaseCopyingBlocks,
+			func(d *driver) { editState(&d.w, 1, failed); d.now = d.now.Add(retryDelay) }, Launch, GateCopied,
+		},
+		"repair worker disappeared": {
+			PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) {
+				editState(&d.w, 1, func(s *MemberState) { s.Workers = s.Workers[:2] })
+			}, Launch, GateCopied,
+		},
+		"a destination has an error": {PhaseWaitingForBlockGC, PhaseCopyingBlocks, func(d *driver) {
+			editState(&d.w, 1, func(s *MemberState) { s.BlockErrors = []adminapi.BlockError{{}} })
+		}, "", GateCopied},
+		"longer RPC timeout": {PhaseWaitingForBlockGC, PhaseWaitingForBlockGC, func(d *driver) {
+			d.w.Members[2].RPCTimeout = 400 * time.Second
+			d.now = d.w.Journal.SettledAt.Add(800*time.Second + blocksync.Margin - 2*time.Second)
+		}, "", GateDelays},
+		"source queue not empty": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *driver) {
+			editState(&d.w, source, func(s *MemberState) {
+				s.Statistics.Blocks = fact.Known(adminapi.BlockStatistics{ResyncQueue: 1})
+			})
+		}, "", GateQueue},
+		"source has blocks that are not queued yet": {PhaseVerifyingSourceEmpty, PhaseFlushingSource, func(d *driver) {
+			editState(&d.w, source, func(s *MemberState) {
+				s.Workers = append(s.Workers, adminapi.Worker{Name: adminapi.ResyncBuffer, QueueLength: fact.Known[uint64](1)})
+			})
+		}, "", GateQueue},
+		"moved blocks are not due yet": {PhaseVerifyingDestinations, PhaseVerifyingDestinations, func(d *driver) {
+			d.w.Members[2].RPCTimeout, d.w.Journal.SettledAt = time.Hour, start.Add(-2*time.Hour)
+		}, "", GateChecked},
+		"scan token mismatch": {
+			PhaseVerifyingDestinations, PhaseVerifyingSourceEmpty,
+			func(d *driver) { d.w.Scan = fact.Known(ScanResult{Token: "other", Blocks: 7}) }, Scan, GateListed,
+		},
+		"scan failed": {PhaseFinalCheck, PhaseFinalCheck, func(d *driver) {
+			d.expect(0, PhaseFinalCheck, Scan, GateListedAgain)
+			d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Failed: "the Pod was evicted"})
+		}, "", GateListedAgain},
+		"a member without a disk": {end, PhaseFinalCheck, func(d *driver) {
+			editState(&d.w, 1, func(s *MemberState) { s.Status.Nodes[1].Data = fact.Unknown[adminapi.Space]("absent") })
+		}, "", GatePartitions},
+		"cluster unhealthy at the end": {
+			end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Known("g-1 does not see g-2") }, "", health.GateHealthy,
+		},
+		"health unknown": {
+			end, PhaseFinalCheck, func(d *driver) { d.w.Unhealthy = fact.Fact[string]{} }, "", health.GateHealthy,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := advanceTo(t, c.at)
+			journal := *d.w.Journal
+			d.w.Journal = &journal
+			c.change(d)
+			d.expect(time.Second, c.step, c.kind, c.gate)
+			if d.plan.Proved {
+				t.Error("proved despite a blocking gate")
+			}
+		})
+	}
+}
+
+func stagedForeign(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(2))} }
+
+func draining(s *MemberState) {
+	s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Ack: 2, Sync: 2, SyncAck: 1}}
+}
+
+func busy(s *MemberState) { s.Workers[0].State = adminapi.WorkerBusy }
+
+func failed(s *MemberState) { s.Workers[len(s.Workers)-1].Errors = 1 }
+
+func table(t adminapi.TableStatistics) func(*MemberState) {
+	return func(s *MemberState) {
+		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{"object": {}, "k2v_item": t})
+	}
+}
+
+// invalidations are observations that contradict evidence, with the evidence that must survive each.
+var invalidations = map[string]struct {
+	change func(*driver)
+	step   Phase
+	kind   Kind
+	kept   func(Journal) bool
+}{
+	"another version": {
+		func(d *driver) { editAll(&d.w, func(s *MemberState) { s.Layout.Version = 3 }) }, PhaseCopyingBlocks, Launch,
+		func(j Journal) bool {
+			return j.Seen == 3 && j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0 && j.Source == nil
+		},
+	},
+	"other roles": {
+		func(d *driver) { editAll(&d.w, func(s *MemberState) { s.Layout.Roles[0].Tags = []string{"x"} }) },
+		PhaseCopyingBlocks, Launch, func(j Journal) bool {
+			return j.EmptyAt.After(start.Add(time.Minute)) && len(j.Checks) == 0
+		},
+	},
+	"an older version again": {
+		func(d *driver) { editState(&d.w, 0, draining) }, PhaseSettlingLayout, "",
+		func(j Journal) bool { return j.Seen == 0 && j.SettledAt.IsZero() },
+	},
+	"a role again": {func(d *driver) {
+		editAll(&d.w, func(s *MemberState) {
+			s.Layout.Version = 3
+			s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
+		})
+	}, PhaseRemovingRole, Remove, func(j Journal) bool { return j.Version == 4 && j.Seen == 0 && j.EmptyAt.IsZero() }},
+	"a row": {
+		func(d *driver) { editState(&d.w, source, table(adminapi.TableStatistics{Items: 1})) }, PhaseMovingMetadata,
+		"", func(j Journal) bool {
+			return j.EmptyAt.IsZero() && !j.SettledAt.IsZero() && j.Copies == nil && j.Checks == nil && j.Source == nil
+		},
+	},
+	"source restarted": {
+		func(d *driver) { d.w.Members[source].Incarnation = "pod-3/1" }, PhaseFlushingSource, Launch, func(j Journal) bool {
+			return !j.EmptyAt.IsZero() && len(j.Copies) == 3 && len(j.Checks) == 3 && j.FirstScan == nil &&
+				j.FinalScan == nil && j.Source.Baseline == 3
+		},
+	},
+	"destination restarted": {
+		func(d *driver) { d.w.Members[1].Incarnation = "pod-1/1" }, PhaseCopyingBlocks, Launch, func(j Journal) bool {
+			return len(j.Checks) == 3 && j.Source != nil && j.FirstScan != nil && j.FinalScan == nil
+		},
+	},
+	"final scan finds a block": {func(d *driver) {
+		d.w.Journal.FinalScan = nil
+		d.w.Journal.CompletedAt = time.Time{}
+		d.expect(0, PhaseFinalCheck, Scan, GateListedAgain)
+		d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Blocks: 1})
+	}, PhaseFinalCheck, "", func(j Journal) bool { return j.Source == nil && j.FirstScan == nil && len(j.Checks) == 3 }},
+}
+
+func TestOnlyContradictedEvidenceIsDiscarded(t *testing.T) {
+	for name, c := range invalidations {
+		t.Run(name, func(t *testing.T) {
+			d := advanceTo(t, end)
+			journal := *d.w.Journal
+			d.w.Journal = &journal
+			c.change(d)
+			d.now = d.now.Add(time.Second)
+			d.decide()
+			kind := Kind("")
+			if d.plan.Action != nil {
+				kind = d.plan.Action.Kind
+			}
+			if d.plan.Step != c.step || kind != c.kind || !c.kept(*d.plan.Journal) ||
+				!d.plan.Journal.CompletedAt.IsZero() || d.plan.Proved {
+				t.Errorf("step %s, action %q, proved %t, journal %+v", d.plan.Step, kind, d.plan.Proved, d.plan.Journal)
+			}
+		})
+	}
+}
+
+// The ten minutes between repairs also apply to a destination that restarted.
+func TestSecondRepairWaits(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingDestinations)
+	d.w.Members[1].Incarnation = "pod-1/1"
+	editState(&d.w, 1, func(s *MemberState) { s.Workers = s.Workers[:2] })
+	d.expect(time.Second, PhaseCopyingBlocks, Launch, GateCopied)
+	editState(&d.w, 1, repaired(3))
+	d.expect(time.Second, PhaseCopyingBlocks, "", GateCopied)
+	d.expect(idleGrace, PhaseVerifyingDestinations, Launch, GateChecked)
+	if d.plan.Action.Node != id(0) {
+		t.Fatalf("repair launched on the wrong node %s", d.plan.Action.Node)
+	}
+	for _, i := range []int{0, 2} {
+		editState(&d.w, i, repaired(4))
+		d.expect(time.Second, PhaseVerifyingDestinations, map[int]Kind{0: Launch}[i], GateChecked)
+	}
+	d.expect(9*time.Minute, PhaseVerifyingDestinations, "", GateChecked)
+	d.expect(time.Minute, PhaseVerifyingDestinations, Launch, GateChecked)
+}
+
+// Leftover files cause one recount and a new delay. If they remain, the drain blocks until the user removes them.
+func TestLeftoverFilesBlock(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingSourceEmpty)
+	d.expect(0, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Blocks: 2, Corrupted: []string{"x.corrupted"}})
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Launch, GateRecounted)
+	if d.plan.Action.Repair != adminapi.RepairBlockRC || d.plan.Action.Node != id(source) {
+		t.Fatalf("%+v", d.plan.Action)
+	}
+	editState(&d.w, source, func(s *MemberState) {
+		s.Workers = append(s.Workers, adminapi.Worker{
+			ID: 4, Name: "Block refcount repair worker", State: adminapi.WorkerDone,
+		})
+	})
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateRecounted)
+	d.expect(blocksync.DeletionDelay, PhaseWaitingForBlockGC, "", GateDelays)
+	d.expect(blocksync.Margin, PhaseFlushingSource, Launch, GateQueue)
+	editState(&d.w, source, repaired(5))
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token, Blocks: 2})
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateFiles)
+	d.expect(rescanInterval, PhaseVerifyingSourceEmpty, "", GateFiles)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
+	d.w.Scan = fact.Known(ScanResult{Token: d.plan.Action.Token})
+	d.expect(time.Second, PhaseVerifyingDestinations, Launch, GateChecked)
+}
+
+func TestRejectedRestoreWaitsForNewLayout(t *testing.T) {
+	d := advanceTo(t, PhaseFlushingSource)
+	d.w.Request = nil
+	d.w.Journal.Refused = "the removal was refused once"
+	d.expect(time.Second, PhaseCancelling, RestoreRole)
+	d.w.Journal.Refused = "too many roles"
+	d.expect(time.Second, PhaseCancelling, "", GateRefused)
+	editAll(&d.w, func(s *MemberState) { s.Layout.Version, s.History.CurrentVersion = 3, 3 })
+	d.expect(time.Second, PhaseCancelling, Launch, GateCopied)
+	if d.plan.Journal.Refused != "" {
+		t.Error("rejection survived a layout change")
+	}
+}
+
+func TestCancel(t *testing.T) {
+	ours := func(s *MemberState) { s.Layout.Staged = []adminapi.RoleChange{adminapi.Remove(id(source))} }
+	for name, c := range map[string]struct {
+		at     Phase
+		change func(*driver)
+		kind   Kind
+		gates  []wait.Gate
+		open   bool
+	}{
+		"nothing was staged": {at: PhaseRemovingRole},
+		"removal staged":     {PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, ours) }, Withdraw, nil, true},
+		"removal staged with a foreign change": {PhaseRemovingRole, func(d *driver) {
+			editState(&d.w, 0, func(s *MemberState) {
+				ours(s)
+				s.Layout.Staged = append(s.Layout.Staged, adminapi.Remove(id(2)))
+			})
+		}, "", []wait.Gate{layout.GateStaging}, true},
+		"only a foreign change staged": {
+			PhaseRemovingRole, func(d *driver) { editState(&d.w, 0, stagedForeign) }, "", nil, false,
+		},
+		"member unreachable": {
+			PhaseRemovingRole, func(d *driver) { d.w.Members[0].State = fact.Unknown[MemberState]("no answer") }, "", nil, false,
+		},
+		"removal staged and member unreachable": {PhaseRemovingRole, func(d *driver) {
+			editState(&d.w, 0, ours)
+			d.w.Members[1].State = fact.Unknown[MemberState]("no answer")
+		}, "", []wait.Gate{layout.GateAnswers}, true},
+		"removal applied and member unreachable": {
+			PhaseFlushingSource, func(d *driver) { d.w.Members[1].State = fact.Unknown[MemberState]("no answer") },
+			"", []wait.Gate{layout.GateAnswers}, true,
+		},
+		"all members unreachable": {PhaseRemovingRole, func(d *driver) {
+			for i := range d.w.Members {
+				d.w.Members[i].State = fact.Unknown[MemberState]("no answer")
+			}
+		}, "", []wait.Gate{layout.GateAnswers}, true},
+		"removal applied": {PhaseFlushingSource, func(*driver) {}, RestoreRole, nil, true},
+		"drain completed": {end, func(*driver) {}, RestoreRole, nil, true},
+		"site became read-only": {
+			PhaseFlushingSource, func(d *driver) { d.w.ReadOnly = true }, "", []wait.Gate{layout.GateWritable}, true,
+		},
+		"layout still syncing": {PhaseMovingMetadata, func(d *driver) {
+			editAll(&d.w, func(s *MemberState) { s.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{id(0): {Sync: 1}} })
+		}, "", []wait.Gate{layout.GateSettled}, true},
+		"the destinations have not copied": {PhaseCopyingBlocks, func(*driver) {}, Launch, []wait.Gate{GateCopied}, true},
+		"role assignment staged": {PhaseFlushingSource, func(d *driver) {
+			editState(&d.w, 0, func(s *MemberState) {
+				s.Layout.Staged = []adminapi.RoleChange{adminapi.Assign(id(source), role)}
+			})
+		}, RestoreRole, nil, true},
+		"foreign change staged after the removal": {
+			PhaseFlushingSource, func(d *driver) { editState(&d.w, 0, stagedForeign) },
+			"", []wait.Gate{layout.GateStaging}, true,
+		},
+		"role restored": {PhaseFlushingSource, func(d *driver) {
+			d.w.Request = nil
+			d.expect(0, PhaseCancelling, RestoreRole)
+			editAll(&d.w, func(s *MemberState) {
+				s.Layout.Version = 3
+				s.Layout.Roles = append(s.Layout.Roles, adminapi.NodeRole{ID: id(source), Role: role})
+			})
+			d.w.Request = newInput().Request // a new request does not interrupt the cancellation
+		}, "", nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := advanceTo(t, c.at)
+			d.w.Request = nil
+			if c.change != nil {
+				c.change(d)
+			}
+			step := PhaseCancelling
+			if !c.open {
+				step = ""
+			}
+			d.expect(time.Second, step, c.kind, c.gates...)
+			switch {
+			case c.open != (d.plan.Journal != nil):
+				t.Errorf("journal %+v", d.plan.Journal)
+			case c.kind == RestoreRole &&
+				(d.plan.Action.Version != 3 || d.plan.Action.Hash != layout.Hash(d.plan.Action.Change) ||
+					!d.plan.Journal.CompletedAt.IsZero() || d.plan.Journal.Checks != nil || d.plan.Journal.Source != nil):
+				t.Errorf("action %+v, journal %+v", d.plan.Action, d.plan.Journal)
+			}
+		})
+	}
+}
+
+func TestNoCancelAfterDelete(t *testing.T) {
+	d := advanceTo(t, end)
+	d.w.Request, d.w.Deleted = nil, true
+	d.expect(time.Second, PhaseFinalCheck, "")
+	if !d.plan.Proved {
+		t.Error("drain is no longer proved")
+	}
+}
+
+func TestRequestForAnotherNodeCancels(t *testing.T) {
+	d := advanceTo(t, PhaseFlushingSource)
+	d.w.Request = &Request{Name: "g-2", ID: id(2)}
+	d.expect(time.Second, PhaseCancelling, RestoreRole)
+}
+
+func TestProgress(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingDestinations)
+	d.expect(0, PhaseVerifyingDestinations, Launch, GateChecked)
+	rows, nodes := d.plan.Progress.Rows, len(d.plan.Progress.Nodes)
+	files, listed := d.plan.Progress.Files.Get()
+	if rows != 0 || nodes != 3 || files != 0 || !listed || d.plan.Progress.Destinations != 3 {
+		t.Errorf("%+v", d.plan.Progress)
+	}
+	d = advanceTo(t, PhaseCopyingBlocks)
+	d.expect(0, PhaseCopyingBlocks, Launch, GateCopied)
+	editState(&d.w, source, table(adminapi.TableStatistics{Items: 4}))
+	d.expect(0, PhaseMovingMetadata, "", GateEmpty)
+	rows, nodes = d.plan.Progress.Rows, len(d.plan.Progress.Nodes)
+	if _, listed := d.plan.Progress.Files.Get(); rows != 4 || nodes != 3 || listed || d.plan.Progress.Destinations != 3 {
+		t.Errorf("%+v", d.plan.Progress)
+	}
+}
+
+// An idle source with rows gets a tables repair. A source that is already offloading does not.
+func TestIdleSourceGetsTablesRepair(t *testing.T) {
+	d := advanceTo(t, PhaseMovingMetadata)
+	table := func(state adminapi.WorkerState, errors uint64) func(*MemberState) {
+		return func(s *MemberState) {
+			s.Workers = append(s.Workers[:2:2], adminapi.Worker{
+				ID: 9, Name: "object" + adminapi.SyncWorker, State: state, ConsecutiveErrors: errors,
+			})
+		}
+	}
+	editState(&d.w, source, table(adminapi.WorkerIdle, 0))
+	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.expect(offloadGrace-2*time.Second, PhaseMovingMetadata, "", GateEmpty)
+	d.expect(2*time.Second, PhaseMovingMetadata, Launch, GateEmpty)
+	if want := (Action{Kind: Launch, Node: id(source), Repair: adminapi.RepairTables}); !cmp.Equal(*d.plan.Action, want) {
+		t.Errorf("%+v, want %+v", *d.plan.Action, want)
+	}
+	for _, change := range []func(*MemberState){table(adminapi.WorkerBusy, 0), table(adminapi.WorkerIdle, 1)} {
+		editState(&d.w, source, change)
+		d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	}
+	// A tables repair does not cover this table.
+	editState(&d.w, source, func(s *MemberState) {
+		table(adminapi.WorkerIdle, 0)(s)
+		s.Statistics.Tables = fact.Known(map[string]adminapi.TableStatistics{
+			"object": {}, "bucket_object_counter": {Items: 1},
+		})
+	})
+	d.expect(time.Second, PhaseMovingMetadata, "", GateEmpty)
+	if want := "g-3 still has rows in table bucket_object_counter; " +
+		"Garage offloads these rows every ten minutes"; d.plan.Gates[0].Cause != want {
+		t.Errorf("%q, want %q", d.plan.Gates[0].Cause, want)
+	}
+}

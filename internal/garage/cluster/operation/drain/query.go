@@ -1,0 +1,273 @@
+package drain
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+// WithSources completes the input with the disks and disk-scan results of the nodes to drain or restore. The input
+// must have a journal or a request.
+func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in Input) Input {
+	verdict := in.Busy
+	blocker := func(node observe.Node) fact.Fact[string] {
+		if in.Journal == nil && node.Suspended() != "" { // suspension must not leave a drain half done
+			return fact.Known(node.Suspended())
+		}
+		return verdict
+	}
+	for i := range in.Others {
+		node, _ := snap.Nodes.Get(in.Others[i].Name)
+		in.Others[i].Directories, in.Others[i].Busy = dataDirectories(ctx, env, snap, node), blocker(node)
+	}
+	var name string
+	if in.Journal != nil {
+		name = in.Journal.Name
+	} else {
+		name = cmp.Or(in.Lost, in.Request).Name
+	}
+	node, exists := snap.Nodes.Get(name)
+	if !exists {
+		in.Directories = fact.Unknown[[]string]("GarageNode " + name + " does not exist")
+		in.Scan = fact.Unknown[ScanResult](noScanYet)
+		return in
+	}
+	in.Deleted = node.GarageNode.DeletionTimestamp != nil && in.Journal != nil
+	in.Directories, in.Busy = dataDirectories(ctx, env, snap, node), blocker(node)
+	if in.Journal == nil && node.Suspended() != "" {
+		in.Obstacle = in.Suspended(name, node.Suspended())
+	}
+	leaves := observe.IsSurplus(snap.Cluster, node.GarageNode) || snap.Cluster.IsRetiring()
+	members := snap.WithoutLost().Nodes
+	in.Manual = !cmp.Or(leaves, isInCycle(members, name), in.Deleted)
+	in.Cancel = CancelRemedy(snap.Cluster, members, node)
+	in.Scan, in.RunningScan = latestScan(node, in.Journal)
+	return in
+}
+
+// isInCycle reports whether a cycle deletes the node after its drain. If both of its nodes drain, that is the sibling.
+func isInCycle(nodes observe.Nodes, name string) bool {
+	return slices.ContainsFunc(nodes, func(sibling observe.Node) bool {
+		source, paired := sibling.CycleSource(nodes)
+		return paired && (sibling.Name() == name || source.Name() == name && !sibling.DrainRequested())
+	})
+}
+
+// dataDirectories returns the node's data directories, or unknown if they cannot be scanned.
+func dataDirectories(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) fact.Fact[[]string] {
+	if env.OperatorImage == "" {
+		return fact.Unknown[[]string]("set --operator-image on the operator; drains need it for the disk-scan Pod")
+	}
+	userPVCs, err := readUserPVCs(ctx, env.Live, node.GarageNode)
+	if err != nil {
+		return fact.Unknown[[]string](err.Error())
+	}
+	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.PVCs, userPVCs))
+	if err == nil && snap.Draining() == "" {
+		err = dryRunScanPod(ctx, env, snap, node)
+	}
+	return fact.Of(paths, err)
+}
+
+func scanPod(env step.Env, snap observe.Snapshot, node observe.Node, token string) (*corev1.Pod, error) {
+	user := snap.Rendered[node.Name()].PodMetadata
+	return render.DiskScanPod(snap.Cluster.Name, node.GarageNode, node.Pod, user, env.OperatorImage, token)
+}
+
+// dryRunScanPod detects a quota or policy that rejects the disk-scan Pod, before the drain removes the node's role.
+func dryRunScanPod(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
+	pod, err := scanPod(env, snap, node, "try")
+	if err != nil {
+		return err
+	}
+	if err := env.Applier.Try(ctx, node.GarageNode, pod); err != nil {
+		return fmt.Errorf("the API server would reject the disk-scan Pod: %w", err)
+	}
+	return nil
+}
+
+// readUserPVCs reads the node's existingClaim PVCs. They lack the operator's labels, so they are not cached.
+func readUserPVCs(
+	ctx context.Context, live client.Reader, node *v1beta1.GarageNode,
+) ([]corev1.PersistentVolumeClaim, error) {
+	volumes, err := render.PVCs(node)
+	if err != nil {
+		return nil, err
+	}
+	var pvcs []corev1.PersistentVolumeClaim
+	for _, volume := range volumes {
+		if !volume.Existing {
+			continue
+		}
+		var pvc corev1.PersistentVolumeClaim
+		err := live.Get(ctx, client.ObjectKey{Namespace: node.Namespace, Name: volume.Name}, &pvc)
+		if err != nil && !slices.Contains(node.Status.PendingDataPaths, volume.Mount) {
+			return nil, fmt.Errorf("reading PVC %s: %w", volume.Name, err)
+		}
+		pvcs = append(pvcs, pvc)
+	}
+	return pvcs, nil
+}
+
+const noScanYet = "no disk scan has run"
+
+// latestScan returns the result of the journal's most recent disk scan, or the scan's token while it is running.
+func latestScan(node observe.Node, journal *Journal) (result fact.Fact[ScanResult], running string) {
+	if journal == nil || journal.FirstScan == nil {
+		return fact.Unknown[ScanResult](noScanYet), ""
+	}
+	token := cmp.Or(journal.FinalScan, journal.FirstScan).Token
+	for i := range node.ScanPods {
+		pod := &node.ScanPods[i]
+		if pod.Annotations[v1beta2.AnnotationListing] != token {
+			continue
+		}
+		output, failure := render.DiskScanResult(pod)
+		switch {
+		case failure != "":
+			return fact.Known(ScanResult{Token: token, Failed: failure}), ""
+		case output != "":
+			return fact.Known(ParseScanResult(token, output)), ""
+		}
+		return fact.Unknown[ScanResult]("the disk scan is still running"), token
+	}
+	return fact.Unknown[ScanResult](noScanYet), ""
+}
+
+// QueryMembers returns every node with its workers, statistics and block errors. An external node is queried only
+// if it is or may become the source of the drain, if it lost its role, or if a management handle relays to it.
+func QueryMembers(
+	ctx context.Context, admin observe.Admin, snap observe.Snapshot, in Input, dangling *blocksync.Dangling,
+) []Member {
+	snap = admin.WithRemoteNodes(ctx, admin.WithUndeclaredNodes(ctx, snap))
+	q := memberQuery{admin: admin, snap: snap, journal: in.Journal}
+	// Only the disk scan shows that such a block is not left on the source, and an external source is not scanned.
+	if !slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
+		return node.External() && in.MayBeSource(observe.Recorded(node.GarageNode))
+	}) {
+		q.dangling = dangling
+	}
+	return observe.Concurrently(snap.Nodes, func(node observe.Node) Member {
+		member := Member{
+			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.Unobserved(),
+			Serves: node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "",
+			Remote: node.Relayed && snap.Cluster.IsFederated(), Relayed: node.Relayed, Unfit: node.UnfitForBlockRepair(),
+		}
+		if !node.Unobserved() && !member.Remote {
+			member.RPCTimeout = snap.Plan.RPCTimeout()
+		}
+		if process, known := snap.Processes.Of(node.Name()).Get(); known {
+			member.Incarnation = process.Incarnation()
+		}
+		query := q.direct
+		if needsRelay(node, in) {
+			// The incarnation is a constant: a restart is detected when the node forgets its repair worker.
+			member.External, member.Incarnation, query = true, "elsewhere", q.relayed
+		}
+		member.State = fact.Of(query(ctx, node))
+		return member
+	})
+}
+
+// needsRelay reports whether the node is external and may have blocks to hand over.
+func needsRelay(node observe.Node, in Input) bool {
+	id := observe.Recorded(node.GarageNode)
+	return node.External() && in.MayBeSource(id) || node.Unobserved() && slices.Contains(in.Roleless, id)
+}
+
+type memberQuery struct {
+	admin   observe.Admin
+	snap    observe.Snapshot
+	journal *Journal
+	// dangling is nil if every block error counts.
+	dangling *blocksync.Dangling
+}
+
+func (q memberQuery) direct(ctx context.Context, node observe.Node) (MemberState, error) {
+	response := q.snap.Processes.Verified(node)
+	process, known := response.Get()
+	if !known {
+		return MemberState{}, errors.New(response.Why())
+	}
+	api, err := q.admin.Reach(ctx, q.snap, process.ID)
+	if err != nil {
+		return MemberState{}, err
+	}
+	return q.details(ctx, api, process)
+}
+
+// relayed queries an external node through a member. The node's own view of the cluster is not available.
+func (q memberQuery) relayed(ctx context.Context, node observe.Node) (MemberState, error) {
+	id := observe.Recorded(node.GarageNode)
+	api, relayView, err := q.admin.Relay(ctx, q.snap.Nodes, q.snap.Processes, id)
+	if err != nil {
+		return MemberState{}, err
+	}
+	info, err := api.GetNodeInfo(ctx)
+	if err := checkResponder(id, info.Node, err); err != nil {
+		return MemberState{}, err
+	}
+	return q.details(ctx, api, observe.Process{ID: id, Info: info.Value, Status: relayView})
+}
+
+// details must list the workers first: only counters read after a worker was idle include all of its work.
+func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observe.Process) (MemberState, error) {
+	workers, err := observe.PollWorkers(ctx, api.ListWorkers, func(workers []adminapi.Worker) bool {
+		return q.journal.AwaitsIdleWorker(p.ID, workers)
+	})
+	if err := checkResponder(p.ID, workers.Node, err); err != nil {
+		return MemberState{}, err
+	}
+	statistics, err := api.GetNodeStatistics(ctx)
+	if err := checkResponder(p.ID, statistics.Node, err); err != nil {
+		return MemberState{}, err
+	}
+	blocks, err := api.ListBlockErrors(ctx)
+	if err := checkResponder(p.ID, blocks.Node, err); err != nil {
+		return MemberState{}, err
+	}
+	state := MemberState{
+		Info: p.Info, Status: p.Status, Layout: p.Layout, History: p.History,
+		Workers: workers.Value, Statistics: statistics.Value, BlockErrors: blocks.Value,
+		Tranquility: q.tranquility(ctx, api, p.ID),
+	}
+	if q.dangling != nil {
+		state.Dangling = q.dangling.Count(ctx, api, blocks, blocksync.IgnoreParts)
+	}
+	state.Scrub, err = api.GetScrub(ctx, workers.Value)
+	return state, err
+}
+
+// tranquility reads the node's resync-tranquility, which is needed only once repairs have started.
+func (q memberQuery) tranquility(ctx context.Context, api *adminapi.Client, id adminapi.NodeID) fact.Fact[uint64] {
+	if j := q.journal; j == nil || len(j.Copies)+len(j.Checks)+len(j.Unthrottled) == 0 {
+		return fact.Unknown[uint64]("no repair has started")
+	}
+	variable, err := api.GetWorkerVariable(ctx, adminapi.ResyncTranquility)
+	if err := checkResponder(id, variable.Node, err); err != nil {
+		return fact.Unknown[uint64](err.Error())
+	}
+	return fact.Of(strconv.ParseUint(variable.Value, 10, 64))
+}
+
+func checkResponder(want, got adminapi.NodeID, err error) error {
+	if err == nil && got != want {
+		return fmt.Errorf("node %.16s responded instead of node %.16s", got, want)
+	}
+	return err
+}

@@ -1,0 +1,412 @@
+package lostnode
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// maxLostNodes is the size limit of status.lostNodes.
+const maxLostNodes = 128
+
+// Input is the state that Decide evaluates.
+type Input struct {
+	observe.Snapshot
+	// Layout is the layout plan for the same snapshot.
+	Layout layout.Plan
+	// Rebuild is what the verification of Plan.Resyncing waits for, or the zero Wait once it has passed.
+	Rebuild fact.Fact[wait.Wait]
+	Now     time.Time
+}
+
+// A Kind is a type of action.
+type Kind string
+
+const (
+	// Accept records a node as lost. It cannot be undone.
+	Accept Kind = "Accept"
+	// AcceptRole is Accept for a role without a GarageNode, and also requests its removal.
+	AcceptRole Kind = "AcceptRole"
+	// ClearRefusal removes the mark of RefuseRunning once the acknowledgement is withdrawn.
+	ClearRefusal Kind = "ClearRefusal"
+	// Fence stops a lost node's workload.
+	Fence Kind = "Fence"
+	// ReleasePVCs stops a node and finalizes its deleted data PVCs, which can destroy their volumes.
+	ReleasePVCs Kind = "ReleasePVCs"
+	// ResetDataLayout starts the Pod that lets Garage accept an empty data directory.
+	ResetDataLayout Kind = "ResetDataLayout"
+	// Finish removes the acknowledge-lost-data annotation.
+	Finish Kind = "Finish"
+)
+
+// An Action is one operation on a GarageNode with the given node ID.
+type Action struct {
+	Kind Kind
+	Node string
+	ID   adminapi.NodeID
+	// Host is the Kubernetes Node of a pool member.
+	Host string
+}
+
+// A Finding is what one loss waits for. Its gate has the reason of the StorageRecoveryReady condition.
+type Finding struct {
+	wait.Wait
+	ID adminapi.NodeID
+}
+
+// Plan is the result of Decide.
+type Plan struct {
+	Actions []Action
+	// Lost is the next status.lostNodes. It does not include the targets of Accept actions.
+	Lost []v1beta2.LostNode
+	// Findings start with those that only the user can end.
+	Findings []Finding
+	// Resyncing lists the IDs whose recovery waits only for the verification.
+	Resyncing []adminapi.NodeID
+}
+
+// Waits returns the waits of all findings.
+func (p Plan) Waits() []wait.Wait {
+	return lists.Map(p.Findings, func(finding Finding) wait.Wait { return finding.Wait })
+}
+
+type decision struct {
+	Input
+	plan Plan
+	// witnesses are the responding members that have a role and are not lost, and the remote Admin API endpoints.
+	witnesses []observe.Process
+}
+
+// Decide returns the next recovery actions and the findings to report.
+func Decide(in Input) Plan {
+	d, live := &decision{Input: in}, in.WithoutLost().WithoutGateways().Nodes
+	for _, node := range live {
+		if p, known := in.Processes.Verified(node).Get(); known && adminapi.HasRole(p.Layout.Roles, p.ID) {
+			d.witnesses = append(d.witnesses, p)
+		}
+	}
+	if view, isHandle := in.Processes.Of(observe.EndpointName).Get(); isHandle && view.Layout.Version > 0 {
+		d.witnesses = append(d.witnesses, view)
+	}
+	d.witnesses = append(d.witnesses, remoteWitnesses(in.Snapshot)...)
+	for _, lost := range in.Cluster.Status.LostNodes {
+		d.plan.Lost = append(d.plan.Lost, d.advance(lost))
+	}
+	for _, node := range live {
+		switch {
+		case len(node.OutdatedPVCs()) > 0:
+			d.report(node, outdatedPVCs(node))
+		case consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostSource) != "":
+			d.planAcceptance(node)
+		case isRefused(node):
+			d.do(ClearRefusal, node)
+		case consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostData) != "":
+			d.planDataVolume(node)
+		default:
+			d.diagnose(node)
+		}
+	}
+	d.reportRepairs()
+	d.planRoles()
+	slices.SortStableFunc(d.plan.Findings, func(a, b Finding) int { return priority(a) - priority(b) })
+	return d.plan
+}
+
+func (d *decision) reportRepairs() {
+	for _, node := range d.WithoutLost().Nodes {
+		if w := metadatarepair.Wait(d.Snapshot, node, d.Now); w.Blocks() {
+			d.report(node, w)
+		}
+	}
+}
+
+func remoteWitnesses(snap observe.Snapshot) []observe.Process {
+	var found []observe.Process
+	for _, response := range snap.SiteViews() {
+		view, _ := response.Get()
+		found = append(found, view)
+	}
+	return found
+}
+
+func (d *decision) do(kind Kind, node observe.Node) {
+	d.plan.Actions = append(d.plan.Actions, Action{
+		kind, node.Name(), observe.Recorded(node.GarageNode), node.GarageNode.Spec.KubernetesNodeName,
+	})
+}
+
+func (d *decision) report(node observe.Node, w wait.Wait) {
+	d.reportID(observe.Recorded(node.GarageNode), node.Name(), w)
+}
+
+func (d *decision) reportID(id adminapi.NodeID, name string, w wait.Wait) {
+	w.Operation = wait.Operation{Name: Operation, Step: name}
+	d.plan.Findings = append(d.plan.Findings, Finding{w.On(name), id})
+}
+
+func (d *decision) anyWitness(is func(observe.Process) bool) bool {
+	return slices.ContainsFunc(d.witnesses, is)
+}
+
+func (d *decision) isUp(id adminapi.NodeID) bool {
+	return d.anyWitness(func(p observe.Process) bool { return p.SeesUp(id) })
+}
+
+func (d *decision) hasRole(id adminapi.NodeID) bool {
+	return d.anyWitness(func(p observe.Process) bool { return adminapi.HasRole(p.Layout.Roles, id) })
+}
+
+func (d *decision) hasStagedRole(id adminapi.NodeID) bool {
+	return d.anyWitness(func(p observe.Process) bool {
+		return slices.ContainsFunc(p.Layout.Staged, func(change adminapi.RoleChange) bool { return change.Node() == id })
+	})
+}
+
+// isTracked reports whether a layout transition involves the node.
+func (d *decision) isTracked(id adminapi.NodeID) bool {
+	return d.anyWitness(func(p observe.Process) bool { _, tracked := p.History.Trackers[id]; return tracked })
+}
+
+func (d *decision) planAcceptance(node observe.Node) {
+	var w wait.Wait
+	drain := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain, Token: consent.True}
+	lost := observe.ReplicasOf(node.Name())
+	switch invalid, up := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource), d.notProvedDown(node); {
+	case invalid != "":
+		w = gateDeclaration.Closed(invalid)
+	case up != "" && isRefused(node):
+		w = gateDeclaration.Closed(up)
+	case up != "":
+		w = gateConfirmed.Closed(up)
+	case isRefused(node):
+		refusal := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationLostSourceRefused}
+		w = gateDeclaration.Closed("it was running after that was requested").With(
+			refusal.Withdraw("If it is lost now, confirm again").Discarding(lost...))
+	case !node.DrainRequested():
+		w = gateDeclaration.Closed("it also needs the annotation " + drain.Key + "=true").With(
+			drain.Remedy("If it is lost, complete the request").Discarding(lost...))
+	case len(withRoom(d.plan.Lost, d.Nodes)) >= maxLostNodes:
+		w = gateConfirmed.Closed("too many other recoveries are in progress")
+	default:
+		d.do(Accept, node)
+		return
+	}
+	withdraw := drain.Withdraw(withdrawRequest)
+	withdraw.Command = append(withdraw.Command,
+		v1beta2.AnnotationAcknowledgeLostSource+"-", v1beta2.AnnotationRemoveLostRole+"-")
+	d.report(node, w.Gate.Closed(node.Name()+" is not accepted as lost: "+w.Cause).With(withdraw).With(w.Remedies...))
+}
+
+// mustRefuse reports whether the node is declared lost, but responds or is seen by any member. The operator never
+// queries an external node.
+func mustRefuse(snap observe.Snapshot, node observe.Node) bool {
+	if !node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || isRefused(node) || snap.IsLost(node) {
+		return false
+	}
+	_, responds := snap.Processes.Verified(node).Get()
+	return responds || seenUp(snap, node)
+}
+
+func seenUp(snap observe.Snapshot, node observe.Node) bool {
+	return snap.Processes.SeenByPeer(node) || snap.SiteViews().SeenByPeer(node)
+}
+
+func isRefused(node observe.Node) bool {
+	return metav1.HasAnnotation(node.GarageNode.ObjectMeta, v1beta2.AnnotationLostSourceRefused)
+}
+
+func invalidRequest(node observe.Node, annotation string) string {
+	if !node.Confirms(annotation) {
+		return fmt.Sprintf("%s is not its node ID %q", annotation, observe.Recorded(node.GarageNode))
+	}
+	return node.Suspended()
+}
+
+// notProvedDown returns why stopping the node could stop a working member, or "".
+func (d *decision) notProvedDown(node observe.Node) string {
+	id := observe.Recorded(node.GarageNode)
+	switch process, responds := d.Processes.Of(node.Name()).Get(); {
+	case responds && process.ID == id:
+		return "it is running"
+	case len(d.witnesses) == 0:
+		return "no other member is running to confirm that it is down"
+	case d.isUp(id):
+		return "Garage still reports it as up, which can take 90 seconds to change"
+	case responds && (d.hasRole(process.ID) || d.hasStagedRole(process.ID)):
+		return fmt.Sprintf("its Pod runs node %.16s, which has a role; remove that role with the Garage CLI", process.ID)
+	}
+	return ""
+}
+
+// withRoom returns a copy of the records. If the list is full, it omits the oldest record that is no longer in use.
+func withRoom(records []v1beta2.LostNode, nodes observe.Nodes) []v1beta2.LostNode {
+	oldest := slices.IndexFunc(records, func(lost v1beta2.LostNode) bool {
+		_, exists := nodes.WithID(adminapi.NodeID(lost.NodeID))
+		return lost.Step == v1beta2.RecoveryCompleted && !exists
+	})
+	if len(records) < maxLostNodes || oldest < 0 {
+		return slices.Clone(records)
+	}
+	return slices.Concat(records[:oldest], records[oldest+1:])
+}
+
+// advance returns the next state of a lost node's record.
+func (d *decision) advance(lost v1beta2.LostNode) v1beta2.LostNode {
+	id := adminapi.NodeID(lost.NodeID)
+	node, exists := d.Nodes.WithID(id)
+	declared := id == declaredRole(d.Cluster) && !isRoleRefused(d.Cluster, id)
+	if declared || exists && node.Confirms(v1beta2.AnnotationRemoveLostRole) {
+		lost.RemoveRole = new(true)
+	}
+	if node.Workload != nil {
+		d.do(Fence, node)
+	}
+	phase := v1beta2.RecoveryFencing
+	if node.Workload == nil && node.Pod == nil && !d.isUp(id) {
+		phase = d.phaseAfterFencing(lost)
+	}
+	if lost.Step != v1beta2.RecoveryCompleted {
+		lost.Step = phase
+	}
+	if exists || phase != v1beta2.RecoveryCompleted {
+		d.reportID(id, lost.GarageNodeName, d.progress(lost, phase, node))
+	}
+	return lost
+}
+
+func (d *decision) phaseAfterFencing(lost v1beta2.LostNode) v1beta2.RecoveryPhase {
+	switch id := adminapi.NodeID(lost.NodeID); {
+	case lost.Step == v1beta2.RecoveryCompleted || len(d.witnesses) == 0:
+		return lost.Step
+	case d.hasRole(id) && !ptr.Deref(lost.RemoveRole, false):
+		return v1beta2.RecoveryWaitingForRoleRemoval
+	case d.hasRole(id) && d.Layout.NeedsReplacement:
+		return v1beta2.RecoveryWaitingForReplacement
+	case d.hasRole(id):
+		return v1beta2.RecoveryRemovingRole
+	case d.isTracked(id):
+		return v1beta2.RecoverySettlingLayout
+	case !d.verify(id):
+		return v1beta2.RecoveryResyncing
+	}
+	return v1beta2.RecoveryCompleted
+}
+
+// verify requests the verification for id, and reports whether it has passed.
+func (d *decision) verify(id adminapi.NodeID) bool {
+	d.plan.Resyncing = append(d.plan.Resyncing, id)
+	waitingFor, known := d.Rebuild.Get()
+	return known && !waitingFor.Blocks()
+}
+
+// planDataVolume advances the replacement of a data volume.
+func (d *decision) planDataVolume(node observe.Node) {
+	_, responds := d.Processes.Verified(node).Get()
+	_, deleted := deletedPVCs(node)
+	switch why := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostData); {
+	case why != "":
+		d.report(node, gateDeclaration.Closed("The data volume of "+node.Name()+" is not replaced: "+why).With(
+			dataConsent(node).Withdraw(withdrawRequest)))
+	case node.External():
+		d.report(node, gateDeclaration.Closed("The operator cannot replace the data volume of external node "+node.Name()).
+			With(dataConsent(node).Withdraw("Repair the node on its host, and withdraw the request")))
+	case d.metadataProblem(node) != "":
+		d.diagnose(node)
+	case len(deleted) > 0:
+		d.planRelease(node, deleted)
+	case !responds || node.Pod.DeletionTimestamp != nil:
+		if len(node.TaskPods) == 0 && node.LastCrash() != nil {
+			d.do(ResetDataLayout, node)
+		}
+		d.report(node, restarting(node))
+	case d.verify(observe.Recorded(node.GarageNode)):
+		d.do(Finish, node)
+	default:
+		d.report(node, d.resyncing(node.Name()))
+	}
+}
+
+// planRelease lets the user accept the loss of a last replica only by PVC UID. The node ID outlives the volume, so it
+// would also cover the next one.
+func (d *decision) planRelease(node observe.Node, pvcs []string) {
+	if node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "" {
+		d.report(node, gateDeclaration.Closedf("Releasing PVC %s would also lose the EmptyDir of Pod %s",
+			msgfmt.Names(pvcs), node.Pod.Name).With(dataConsent(node).Withdraw(withdrawRequest),
+			wait.Do("Then delete the Pod, and replace "+node.Name()+" as a lost node").
+				Discarding(observe.ReplicasOf(node.Name())...)))
+		return
+	}
+	w, release := d.mayHaveLastReplica(node), node.Release(pvcs...)
+	if !w.Blocks() || release.Given() {
+		d.do(ReleasePVCs, node)
+		return
+	}
+	d.report(node, w.Gate.Closedf("PVC %s is kept, because it may have the last replica of some data: %s",
+		msgfmt.Names(pvcs), w.Cause).With(release.Remedy("If that cannot be resolved, accept the loss")))
+}
+
+// mayHaveLastReplica returns why the other nodes are not known to have all of the node's blocks.
+func (d *decision) mayHaveLastReplica(node observe.Node) wait.Wait {
+	switch {
+	case render.Factor(d.Cluster) == 1:
+		return gateLastReplica.Closed("the replication factor is 1")
+	case render.Consistency(d.Cluster) == v1beta2.ConsistencyDangerous:
+		return gateLastReplica.Closed("the consistency mode is dangerous")
+	case d.ReplacingLost() != "":
+		return d.copying().Closed(d.ReplacingLost() + " is lost")
+	}
+	for _, other := range d.WithoutLost().Nodes {
+		_, kept := deletedPVCs(other)
+		if len(kept) == 0 && (other.Confirms(v1beta2.AnnotationAcknowledgeLostData) || other.Repairing()) {
+			return d.copying().Closed(other.Name() + " is still restoring its blocks")
+		}
+	}
+	members := append(health.Members(d.WithoutLost()), health.RemoteMembers(d.Snapshot)...)
+	why := cmp.Or(health.Why(members, node.Name()), d.Layout.PendingResync.Cause)
+	if d.Layout.PendingResync.Gate.Patience == wait.Unlimited {
+		return d.copying().If(why != "", why)
+	}
+	return gateOtherReplicas.If(why != "", why)
+}
+
+// copying returns the gate at which a deleted PVC waits for other nodes to copy data. The user is offered to give up
+// the PVC only if that work needs the user, and not because it takes long.
+func (d *decision) copying() wait.Gate {
+	for _, w := range wait.ForUser(d.Cluster.Status.Waits) {
+		if w.Gate != gateOtherReplicas.Name {
+			return gateOtherReplicas
+		}
+	}
+	return gateOthersCopied
+}
+
+// deletedPVCs returns the names of the node's deleted PVCs that the operator's finalizer preserves.
+func deletedPVCs(node observe.Node) (metadata string, data []string) {
+	for _, pvc := range node.ManagedPVCs() {
+		switch {
+		case pvc.DeletionTimestamp == nil || !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
+		case pvc.Name == render.MetadataPVCOf(node.GarageNode):
+			metadata = pvc.Name
+		default:
+			data = append(data, pvc.Name)
+		}
+	}
+	return metadata, data
+}

@@ -1,0 +1,32 @@
+// Package lostnode restores full redundancy after a node or a data volume is permanently lost. It reports what it
+// suspects, but acts only on an annotation that contains the node's ID.
+//
+// # Lost nodes
+//
+// An acknowledgement is accepted only while Garage reports the node as down, and never after the node was seen
+// running with it: a restart must not complete a declaration that was left behind. The ID is then recorded in
+// status.lostNodes and never runs again: the operator stops its workload and marks its PVCs. Garage forgets deletions
+// after a day, so a removed node that returned would restore deleted objects.
+//
+// Rollouts and drains treat a recorded node as deleted, which ends their work on it. Package layout replaces its role,
+// and package rebuild verifies the remaining nodes. Data that existed only on the lost node cannot be verified.
+//
+// # Roles without a GarageNode
+//
+// A storage role outlives its GarageNode if the cluster is recreated without that node's volumes, or a finalizer is
+// removed by hand. The user declares such a role lost on the GarageCluster, under the same rules. A GarageNode that
+// later turns out to have its ID is stopped like any other lost node.
+//
+// # Lost data volumes
+//
+// The node keeps its ID and role. The operator finalizes a data PVC that the user has deleted, but only while every
+// other node is healthy and has its blocks. A short-lived Pod then lets Garage accept the empty directory, and package
+// rebuild fetches the blocks. This package never deletes a PVC itself.
+//
+// # Crash safety
+//
+// Accepting a loss and finalizing a PVC are decided again on live state and written with resourceVersion
+// preconditions. The record is persisted before anything is stopped or released. It outlives the GarageNode, so a
+// replacement can reuse the name. For a data volume, the annotation is the record and is removed last. Every other
+// action is idempotent and derived from observed state.
+package lostnode

@@ -1,0 +1,213 @@
+package lostnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+const eventReason = "StorageRecovery"
+
+// Run advances every recovery. It takes at most one irreversible action.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, layoutPlan layout.Plan, build layout.Builder,
+	progress *verify.Progress, journal step.Journal[Plan],
+) (*Plan, outcome.Outcome) {
+	if err := prepare(ctx, env, snap); err != nil {
+		return nil, step.Fail(snap.Cluster, err)
+	}
+	in := Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}
+	plan := Decide(in)
+	if len(plan.Resyncing) == 0 {
+		*progress = verify.Progress{}
+	} else {
+		members := env.Admin.WithUndeclaredNodes(ctx, snap).WithoutLost().WithoutGateways()
+		task := verify.Task{Losses: plan.Resyncing, Parts: blocksync.NeedParts, EventReason: eventReason}
+		in.Rebuild = fact.Known(verify.Advance(ctx, env, members, progress, task))
+		plan = Decide(in)
+	}
+	for _, action := range plan.Actions {
+		if slices.Contains([]Kind{Accept, AcceptRole, ReleasePVCs}, action.Kind) {
+			return confirmAndAct(ctx, env, snap, plan, action, build, journal)
+		}
+		node, _ := snap.Nodes.Get(action.Node)
+		if err := act(ctx, env, snap, action.Kind, node); err != nil {
+			return &plan, step.Fail(snap.Cluster, err)
+		}
+	}
+	if len(plan.Actions) > 0 || !equality.Semantic.DeepEqual(plan.Lost, snap.Cluster.Status.LostNodes) {
+		return &plan, step.Requeue(step.WhenActed, "the recovery advanced") // later steps read the persisted records
+	}
+	out := metadatarepair.Run(ctx, env, snap)
+	out.Incomplete = snap.Recovering() != ""
+	return &plan, out
+}
+
+// RunRepairs is Run during a change of the replication factor, which waits for a node with a damaged database.
+func RunRepairs(ctx context.Context, env step.Env, snap observe.Snapshot) (*Plan, outcome.Outcome) {
+	d := decision{Input: Input{Snapshot: snap, Now: env.Clock.Now()}, plan: Plan{Lost: snap.Cluster.Status.LostNodes}}
+	d.reportRepairs()
+	return &d.plan, metadatarepair.Run(ctx, env, snap)
+}
+
+// RefuseRunning marks the nodes that are declared lost but still run, so that the declaration does not apply to a later
+// outage. It must also run while the cluster is suspended, blocked or migrating.
+func RefuseRunning(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
+	for _, node := range snap.Nodes {
+		if !mustRefuse(snap, node) {
+			continue
+		}
+		if err := apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
+			node.Annotations[v1beta2.AnnotationLostSourceRefused] = "true"
+		}, client.FieldOwner(env.Applier.Owner+"-recovery")); err != nil {
+			return step.Fail(snap.Cluster, err)
+		}
+		env.Events.Warning(node.GarageNode, nil, eventReason, "Refuse",
+			"The node is declared lost, but Garage reports it as up. The declaration does not apply to a later outage")
+	}
+	return refuseRunningRole(ctx, env, snap)
+}
+
+// prepare marks the PVCs of lost nodes, before any plan can allow their deletion, and deletes obsolete task Pods.
+func prepare(ctx context.Context, env step.Env, snap observe.Snapshot) error {
+	var errs []error
+	for _, node := range snap.Nodes {
+		errs = append(errs, recordLostPin(ctx, env, snap.Cluster, node))
+		if snap.IsLost(node) {
+			errs = append(errs, markPVCs(ctx, env, node), copyDeclaration(ctx, env, node))
+		}
+		if node.LastCrash() == nil || !node.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
+			errs = append(errs, env.DeletePodsExcept(ctx, node.TaskPods, nil))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func markPVCs(ctx context.Context, env step.Env, node observe.Node) error {
+	volumes, _ := render.PVCs(node.GarageNode) // the names are valid even if other settings are not
+	for _, volume := range volumes {
+		pvc := &corev1.PersistentVolumeClaim{}
+		err := env.Live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: volume.Name}, pvc)
+		if err == nil && pvc.Annotations[v1beta2.AnnotationLostNodeID] == "" {
+			err = apply.Edit(ctx, env.Client, pvc, func(pvc *corev1.PersistentVolumeClaim) {
+				observe.MarkOutdated(pvc, observe.Recorded(node.GarageNode))
+			})
+		}
+		if client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("marking PVC %s as outdated: %w", volume.Name, err)
+		}
+	}
+	return nil
+}
+
+func confirmAndAct(
+	ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, action Action, build layout.Builder,
+	journal step.Journal[Plan],
+) (*Plan, outcome.Outcome) {
+	fresh, nodes, err := step.Reread(ctx, env, snap, func(ctx context.Context, live observe.Snapshot) (Plan, error) {
+		return Decide(Input{Snapshot: live, Layout: layout.Decide(build(ctx, live)), Now: env.Clock.Now()}), nil
+	})
+	if err != nil || !slices.Contains(fresh.Actions, action) {
+		return &plan, step.Skip(outcome.Stale("cluster state changed before recovery action " + string(action.Kind)))
+	}
+	node, _ := nodes.Get(action.Node)
+	if action.Kind != ReleasePVCs {
+		record := v1beta2.LostNode{
+			NodeID: string(action.ID), GarageNodeName: action.Node, KubernetesNodeName: action.Host,
+			Step: v1beta2.RecoveryFencing,
+		}
+		if action.Kind == AcceptRole {
+			record.RemoveRole = new(true)
+		}
+		plan.Lost = append(withRoom(plan.Lost, nodes), record)
+		if err := journal.Record(ctx, plan); err != nil {
+			return nil, step.Abort(err)
+		}
+	}
+	if action.Kind == AcceptRole {
+		env.Events.Action(snap.Cluster, nil, eventReason, string(AcceptRole),
+			fmt.Sprintf("Recorded node %s as permanently lost", action.ID))
+		env.Events.Discard(snap.Cluster, nil, declaredLost, observe.ReplicasOf(action.Node))
+	} else if err := act(ctx, env, snap, action.Kind, node); err != nil {
+		return &plan, step.Fail(snap.Cluster, err)
+	}
+	return &plan, step.Requeue(step.WhenActed, "the recovery advanced")
+}
+
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, node observe.Node) (err error) {
+	var note string
+	lost, cause := discards(kind, node)
+	switch kind {
+	case ClearRefusal:
+		note = "The declaration of a loss was withdrawn"
+		err = consent.Spend(ctx, env.Client, node.GarageNode, v1beta2.AnnotationLostSourceRefused)
+	case AcceptRole: // has no GarageNode, so the caller reports it
+	case Accept:
+		note = fmt.Sprintf("Recorded node %s as permanently lost", observe.Recorded(node.GarageNode))
+	case Fence:
+		note, err = "Stopped the workload of the lost node", node.Workload.Stop(ctx, env.Applier)
+	case ReleasePVCs:
+		note, err = "Finalized the deleted data PVCs", releasePVCs(ctx, env, node)
+	case ResetDataLayout:
+		note, err = "Started a Pod that prepares the empty data volume", startReset(ctx, env, snap, node)
+	case Finish:
+		note = "Restored the blocks of the lost data volume"
+		err = consent.Spend(ctx, env.Client, node.GarageNode,
+			v1beta2.AnnotationAcknowledgeLostData, v1beta2.AnnotationAllowMissingData)
+	}
+	if err != nil {
+		return fmt.Errorf("recovery action %s on %s: %w", kind, node.Name(), err)
+	}
+	env.Events.Action(node.GarageNode, nil, eventReason, string(kind), note)
+	env.Events.Discard(node.GarageNode, nil, cause, lost)
+	return nil
+}
+
+// releasePVCs also stops the workload, which a later reconcile recreates. The StatefulSet controller does not watch
+// PVCs, and would otherwise retry only after a backoff of up to 16 minutes.
+func releasePVCs(ctx context.Context, env step.Env, node observe.Node) error {
+	if node.Workload != nil {
+		if err := node.Workload.Stop(ctx, env.Applier); err != nil {
+			return err
+		}
+	}
+	_, deleted := deletedPVCs(node)
+	for _, name := range deleted {
+		if err := apply.Edit(ctx, env.Client, node.PVC(name), func(pvc *corev1.PersistentVolumeClaim) {
+			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerClaim)
+			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerStorageRollout)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func startReset(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
+	if env.OperatorImage == "" {
+		return errors.New("set --operator-image on the operator")
+	}
+	pod := render.ResetDataLayoutPod(node.GarageNode, node.Pod, snap.Rendered[node.Name()].PodMetadata, env.OperatorImage)
+	_, err := env.Applier.Apply(ctx, node.GarageNode, pod)
+	return err
+}

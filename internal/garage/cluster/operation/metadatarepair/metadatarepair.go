@@ -1,0 +1,127 @@
+// Package metadatarepair replaces the damaged metadata database of a storage node (see ADR 52 in docs/adr).
+//
+// # Guarantees
+//
+// A repair starts only on request. The node keeps its ID, its layout and its blocks. Its database is set aside while
+// it is stopped. It starts empty if intact peers have every row. Otherwise the user chooses a snapshot that has passed
+// a check. It joins the S3 Service after its tables have caught up. Package replication then verifies its blocks.
+//
+// # Crash safety
+//
+// The journal is in the GarageNode's status, and no other step starts the node before the step CatchingUp. Each action
+// is decided again from live state. The task records the repair's ID on the volume, so a repeated or delayed Pod leaves
+// the new database alone. A request names the Pod from before the repair, so applying it again has no effect.
+package metadatarepair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair/decision"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+// notes has the event of each action.
+var notes = map[decision.Next]string{
+	decision.Begin:      "Started to repair the metadata database",
+	decision.Stop:       "Stopped the node",
+	decision.StartTask:  "Started a Pod on the node's volumes",
+	decision.DeleteTask: "Deleted the Pod of the cancelled repair",
+	decision.Refill:     "The database is set aside, and the peers refill an empty one",
+	decision.Restore:    "The database is set aside, and replaced as the user has chosen",
+	decision.Restart:    "The node starts again, outside the S3 Service",
+	decision.Finish:     "The node has caught up, which ends the repair",
+	decision.Abandon:    "The repair ended without success",
+}
+
+// Run takes the next action of at most one repair.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
+	for _, node := range snap.Nodes {
+		s := examine(snap, node, env.Clock.Now())
+		if err := env.DeletePodsExcept(ctx, node.RepairPods, s.task); err != nil {
+			return step.Fail(snap.Cluster, err)
+		}
+		next := decision.Decide(s.Input)
+		if notes[next] == "" || s.isUnderWay(next) {
+			continue
+		}
+		confirmed, _, _ := step.Reread(ctx, env, snap, func(_ context.Context, live observe.Snapshot) (bool, error) {
+			now, exists := live.Nodes.Get(node.Name())
+			return exists && now.GarageNode.ResourceVersion == node.GarageNode.ResourceVersion &&
+				decision.Decide(examine(live, now, env.Clock.Now()).Input) == next, nil
+		})
+		if !confirmed {
+			return step.Skip(outcome.Stale("cluster state changed before repair action " + string(next)))
+		}
+		if err := s.act(ctx, env, snap, next); err != nil {
+			return step.Fail(snap.Cluster, fmt.Errorf("repair action %s on %s: %w", next, node.Name(), err))
+		}
+		env.Events.Action(node.GarageNode, nil, "MetadataRepair", string(next), notes[next])
+		return step.Requeue(step.WhenActed, "the repair advanced")
+	}
+	return outcome.Continue()
+}
+
+// isUnderWay reports whether the action was taken, and only waits for a Pod to terminate.
+func (s *subject) isUnderWay(next decision.Next) bool {
+	switch {
+	case next != decision.Stop:
+		return next == decision.DeleteTask && s.task.DeletionTimestamp != nil
+	case s.node.GarageNode.InPool():
+		return s.node.Pod.DeletionTimestamp != nil
+	}
+	return s.node.Workload == nil
+}
+
+func (s *subject) act(ctx context.Context, env step.Env, snap observe.Snapshot, next decision.Next) error {
+	switch node := s.node; {
+	case next == decision.Stop && node.GarageNode.InPool():
+		return env.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
+	case next == decision.Stop:
+		return node.Workload.Stop(ctx, env.Applier)
+	case next == decision.DeleteTask:
+		return env.Applier.Delete(ctx, s.task, apply.At(s.task))
+	case next == decision.StartTask:
+		rendered, known := snap.Rendered[node.Name()]
+		if !known || env.OperatorImage == "" {
+			return errors.New("the node needs a valid spec, and the operator needs --operator-image")
+		}
+		_, err := env.Applier.Apply(ctx, node.GarageNode, render.RepairPod(node.GarageNode, rendered, env.OperatorImage))
+		return err
+	}
+	return s.record(ctx, env, next)
+}
+
+// record writes the journal. It fails with a conflict if the GarageNode has changed.
+func (s *subject) record(ctx context.Context, env step.Env, next decision.Next) error {
+	object, journal := s.node.GarageNode, s.node.GarageNode.Status.Repair
+	switch next {
+	case decision.Begin:
+		journal = v1beta1.MetadataRepair{ID: s.Now.UTC().Format("20060102150405"), Step: v1beta1.RepairPreparing}
+	case decision.Refill:
+		journal.Step = v1beta1.RepairReplacing
+	case decision.Restore:
+		if journal.Step = v1beta1.RepairReplacing; s.Choice != decision.NoSnapshot {
+			journal.Snapshot = s.Choice
+		}
+		given := s.consentTo(s.Choice)
+		env.Events.Discard(object, nil, "the annotation "+given.Key+" permits it", given.Loss)
+	case decision.Restart:
+		journal.Step = v1beta1.RepairCatchingUp
+	default:
+		journal = v1beta1.MetadataRepair{}
+		err := consent.Spend(ctx, env.Client, object, v1beta2.AnnotationRepairMetadata, v1beta2.AnnotationRestoreSnapshot)
+		if err != nil {
+			return err
+		}
+	}
+	return env.EditStatus(ctx, object, func(status *v1beta1.GarageNodeStatus) { status.Repair = journal })
+}

@@ -1,0 +1,268 @@
+package replicationfactor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// GateConfirmed waits for the user to accept the downtime of changing the replication factor.
+	GateConfirmed = wait.Gate{Name: "FactorConfirmed"}
+	// GateSupported waits for the user to resolve a setting with which the replication factor cannot change.
+	GateSupported = wait.Gate{Name: "FactorSupported"}
+	// GateBusy waits for other operations to finish before the replication factor changes.
+	GateBusy = wait.Gate{Name: "NoOtherOperation", Patience: wait.Unlimited}
+	// GateRoles waits for every node to have a role, before and after the replication factor changes.
+	GateRoles = wait.Gate{Name: "RolesAssigned", Patience: 30 * time.Minute}
+	// GateForeign waits for the removal of nodes that would keep the old replication factor.
+	GateForeign = wait.Gate{Name: "NoForeignNodes"}
+	// GateSpace waits for enough free space for the additional replicas.
+	GateSpace = wait.Gate{Name: "EnoughSpace"}
+	// GateAdmitted waits for the API server to admit the Pods that purge the layout.
+	GateAdmitted = wait.Gate{Name: "TaskPodsAdmitted", Patience: time.Minute}
+	// GateStatistics waits for a version of Garage that reports the statistics that a migration needs.
+	GateStatistics = wait.Gate{Name: "StatisticsReported"}
+	// GateSnapshots waits for every storage node to write a metadata snapshot.
+	GateSnapshots = wait.Gate{Name: "MetadataSnapshots", Patience: time.Hour}
+	// GateStopped waits for all Garage Pods to stop.
+	GateStopped = wait.Gate{Name: "NodesStopped", Patience: wait.Startup}
+	// GateTasks waits for a Pod to check or purge the layout on each metadata volume.
+	GateTasks = wait.Gate{Name: "MetadataTasksDone", Patience: 30 * time.Minute}
+	// GateIndexed waits for the nodes to index the last writes before they stopped.
+	GateIndexed = wait.Gate{Name: "MetadataIndexed", Patience: wait.Unlimited}
+)
+
+const forceSuffix = ",force"
+
+// specChecks need no running node, and are repeated until the purge begins.
+var specChecks = []func(Input) wait.Wait{Input.unconfirmed, Input.unsupported, Input.tooFewNodes}
+
+var liveChecks = []func(Input) wait.Wait{
+	Input.unhealthy, Input.busy, Input.foreignNodes, Input.tooLittleSpace, Input.volumesAtRisk, Input.rejected,
+	func(in Input) wait.Wait { return in.orUnknown(in.Unsynced) },
+}
+
+var restoreFactor = wait.EditSpec("Restore spec.replication.factor")
+
+func (in Input) inspect(closed wait.Wait) wait.Wait {
+	return layout.NewAdvisor(in.Snapshot).Inspect(closed)
+}
+
+// orUnknown returns the fact's value, and blocks if it is unknown.
+func (in Input) orUnknown(f fact.Fact[wait.Wait]) wait.Wait {
+	if closed, known := f.Get(); known {
+		return closed
+	}
+	return in.inspect(layout.GateAnswers.Closed(cmp.Or(f.Why(), "the state is unknown")))
+}
+
+func (in Input) unhealthy() wait.Wait {
+	return health.Wait(layout.NewAdvisor(in.Snapshot), problem(in.Unhealthy), in.Layout.Syncing)
+}
+
+func (in Input) rejected() wait.Wait {
+	return GateAdmitted.If(in.Rejected != "", in.Rejected).
+		With(wait.Do("Allow the Pod in the admission policy"), restoreFactor)
+}
+
+// confirmation is the consent to the desired factor. With forceSuffix, it also overrides some checks.
+func (in Input) confirmation(suffix string) consent.Consent {
+	to := render.DesiredFactor(in.Cluster)
+	lost, _ := Discards(in.Cluster, render.Factor(in.Cluster), to)
+	return consent.Consent{
+		On: in.Cluster, Key: v1beta2.AnnotationPurgeClusterLayout, Token: fmt.Sprintf("factor=%d%s", to, suffix), Loss: lost,
+	}
+}
+
+// abort is the consent to abandon the running migration.
+func (in Input) abort() consent.Consent {
+	return consent.Consent{
+		On: in.Cluster, Key: v1beta2.AnnotationPurgeClusterLayoutAbort, Token: in.Cluster.Status.FactorMigration.PurgeID,
+	}
+}
+
+func (in Input) forced() bool { return in.confirmation(forceSuffix).Given() }
+
+func (in Input) force() wait.Remedy {
+	return in.confirmation(forceSuffix).Remedy("Or migrate regardless")
+}
+
+func (in Input) unconfirmed() wait.Wait {
+	if abort := in.abort(); consent.Value(in.Cluster, abort.Key) != "" {
+		return GateConfirmed.Closed("the annotation "+abort.Key+" is set").
+			With(restoreFactor, abort.Withdraw("Or remove the annotation"))
+	}
+	return GateConfirmed.If(!in.confirmation("").Given() && !in.forced(),
+		"the migration stops all nodes, and is not confirmed").
+		With(restoreFactor, in.confirmation("").Remedy("Or accept the downtime"))
+}
+
+func (in Input) unsupported() wait.Wait {
+	switch {
+	case len(in.Pools.Specs) > 0:
+		return GateSupported.Closed("clusters with node-local pools cannot be migrated").With(restoreFactor)
+	case len(in.Sites) > 0:
+		return GateSupported.Closed("federated clusters cannot be migrated").With(restoreFactor)
+	case in.Image == "":
+		return GateSupported.Closed("the task Pods have no image").With(wait.Do("Set --operator-image on the operator"))
+	case in.Cluster.Spec.Replication.ConsistencyMode == v1beta2.ConsistencyDangerous && !in.forced():
+		return GateSupported.Closed("consistencyMode dangerous acknowledges writes on one node").With(
+			wait.EditSpec("Change spec.replication.consistencyMode"),
+			in.force().Discarding(loss.Unknown("cluster", in.Cluster.Name, "unreplicated write")))
+	}
+	return firstOf(in.Nodes, in.cannotRestart)
+}
+
+func (in Input) cannotRestart(node observe.Node) wait.Wait {
+	switch set := in.Rendered[node.Name()].StatefulSet; {
+	case set == nil:
+		return GateSupported.Closed(node.Name()+" is not run by a StatefulSet").
+			With(restoreFactor, wait.Do("Or drain the node first"))
+	case !node.Gateway() && render.Ephemeral(set.Spec.Template.Spec) != "":
+		return GateSupported.Closed(node.Name() + " would lose the data on its EmptyDir").With(restoreFactor)
+	case node.Suspended() != "":
+		return layout.NewAdvisor(in.Snapshot).Suspended(node.Name(), node.Suspended())
+	case node.GarageNode.DeletionTimestamp != nil, node.DrainRequested(), node.CycleRequested(),
+		observe.IsSurplus(in.Cluster, node.GarageNode):
+		return GateBusy.Closed(node.Name() + " is being removed")
+	}
+	return wait.Wait{}
+}
+
+// tooFewNodes anticipates Garage's own checks, which would reject the new layout only after the old one is gone.
+func (in Input) tooFewNodes() wait.Wait {
+	nodes, zones := storageNodes(in.Snapshot), map[string]bool{}
+	for _, node := range nodes {
+		zones[node.GarageNode.Status.Zone] = true
+	}
+	gate := layout.GateEnoughNodes
+	if in.Layout.Wanted || in.joining().Blocks() {
+		gate = GateRoles
+	}
+	if factor := int(render.DesiredFactor(in.Cluster)); len(nodes) < factor {
+		return gate.Closedf("the layout has %d of the %d storage nodes that the factor needs", len(nodes), factor).
+			With(wait.EditSpec("Add nodes, or restore spec.replication.factor"))
+	}
+	return gate.If(len(zones) < int(in.Cluster.Spec.Replication.ZoneRedundancyMinZones),
+		fmt.Sprintf("the storage nodes are in %d zones", len(zones))).
+		With(wait.EditSpec("Lower zoneRedundancyMinZones or add nodes"))
+}
+
+func (in Input) busy() wait.Wait {
+	state := arbiter.InProgress(in.Snapshot)
+	state.Layout.Pending, state.Layout.Foreign = in.Layout.Wanted, len(in.Layout.Foreign) > 0
+	if why := state.BlocksStart(arbiter.Migration); why != "" {
+		return GateBusy.Closed(why)
+	}
+	if closed := in.joining(); closed.Blocks() {
+		return closed
+	}
+	if closed := forEach(health.GateFit, in.Nodes, observe.Node.UnfitForBlockRepair); closed.Blocks() {
+		return closed
+	}
+	gate := rollout.GatePods
+	if len(wait.Of(in.Cluster.Status.Waits, rollout.Operation)) > 0 { // it reports the Pods that do not become ready
+		gate = GateBusy
+	}
+	return forEach(gate, in.Nodes, func(node observe.Node) string {
+		if !node.Ready() || in.isOutdated(node, node.Pod.Annotations) {
+			return "must be ready with the current spec"
+		}
+		return ""
+	})
+}
+
+func (in Input) joining() wait.Wait {
+	for _, name := range in.DesiredNodes() {
+		if _, exists := in.Nodes.Get(name); !exists {
+			return in.inspect(GateRoles.Closed(name + " must join first").On(name))
+		}
+	}
+	return in.withoutRole(in.Nodes)
+}
+
+func (in Input) volumesAtRisk() wait.Wait {
+	return firstOf(in.Nodes, func(node observe.Node) wait.Wait { return in.PVCProblems[node.Name()] }).
+		With(restoreFactor)
+}
+
+func (in Input) withoutRole(nodes observe.Nodes) wait.Wait {
+	var remedy wait.Remedy
+	roles := in.Newest().Layout.Roles
+	closed := forEach(GateRoles, nodes, func(node observe.Node) string {
+		switch {
+		case adminapi.HasRole(roles, observe.Recorded(node.GarageNode)):
+			return ""
+		case node.DrainRequested():
+			remedy = consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain}.Withdraw("Remove the annotation")
+			return "gets no role while it has the annotation " + v1beta2.AnnotationDrain
+		}
+		return "has no role"
+	})
+	return in.inspect(closed.With(remedy))
+}
+
+// foreignNodes reports the nodes that would keep the old factor. Garage exits when it meets a peer with a higher one.
+func (in Input) foreignNodes() wait.Wait {
+	found := map[string]bool{}
+	note := func(id adminapi.NodeID, counts bool) {
+		if _, managed := in.Nodes.WithID(id); counts && !managed {
+			found[fmt.Sprintf("%.16s", id)] = true
+		}
+	}
+	for _, response := range in.Processes {
+		process, _ := response.Get() // another gate blocks on an unknown response
+		for _, role := range process.Layout.Roles {
+			note(role.ID, !slices.Contains(in.Layout.Tombstones, string(role.ID)))
+		}
+		for _, peer := range process.Status.Nodes {
+			note(peer.ID, peer.Up)
+		}
+	}
+	switch {
+	case len(found) > 0:
+		return GateForeign.Closed("this GarageCluster cannot stop "+msgfmt.Names(slices.Sorted(maps.Keys(found)))).
+			With(restoreFactor, wait.Do("Or remove the edge gateways and other nodes that it does not manage"))
+	case len(in.Layout.Tombstones) > 0 && !in.forced():
+		return GateForeign.Closed("the layout has the roles in status.pendingGatewayTombstones").
+			With(wait.EditSpec("Set spec.layoutManagement.autoApply to remove them"), in.force())
+	}
+	return wait.Wait{}
+}
+
+// tooLittleSpace scales each data volume's usage by the ratio of the factors. It skips a file system that is much
+// larger than the node's capacity, because other workloads probably share it.
+func (in Input) tooLittleSpace() wait.Wait {
+	growth := float64(render.DesiredFactor(in.Cluster))/float64(render.Factor(in.Cluster)) - 1
+	capacities := map[adminapi.NodeID]uint64{}
+	for _, role := range in.Newest().Layout.Roles {
+		capacities[role.ID], _ = role.Capacity.Storage()
+	}
+	return forEach(GateSpace, storageNodes(in.Snapshot), func(node observe.Node) string {
+		process, _ := in.Processes.Verified(node).Get()
+		data, _ := process.Disks()
+		space, _ := data.Get()
+		fits := growth*float64(space.Total-space.Available) <= float64(space.Available)
+		if in.forced() || process.FullDisk() == "" && (fits || space.Total > 2*capacities[process.ID]) {
+			return ""
+		}
+		return "has too little free space"
+	}).With(wait.EditSpec("Expand the volumes"), in.force())
+}

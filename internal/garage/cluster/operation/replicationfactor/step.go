@@ -1,0 +1,303 @@
+package replicationfactor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+const eventReason = v1beta2.ReasonFactorMigration
+
+// Memory contains one cluster's evidence for the current phase.
+type Memory struct {
+	// Health and Resync are shared with the other operations, and must be set.
+	Health *health.Memory
+	Resync *blocksync.Memory
+
+	phase     v1beta2.FactorMigrationPhase
+	snapshots map[string]*snapshot
+	rebuild   verify.Progress
+}
+
+// Run advances the migration by at most one phase. It returns a nil plan if the status must not change.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, build layout.Builder, memory *Memory,
+	journal step.Journal[Plan],
+) (*Plan, outcome.Outcome) {
+	before := snap.Cluster.Status.FactorMigration
+	if memory.phase != before.Phase {
+		*memory = Memory{Health: memory.Health, Resync: memory.Resync, phase: before.Phase}
+	}
+	decide := func(ctx context.Context, snap observe.Snapshot) (Plan, error) {
+		return Decide(memory.observe(ctx, env, snap, build)), nil
+	}
+	plan, _ := decide(ctx, snap)
+	if advances(before, plan.Record) || len(plan.Actions) > 0 {
+		return confirmAndAct(ctx, env, snap, decide, journal)
+	}
+	if plan.TakeSnapshots {
+		if err := memory.takeSnapshots(ctx, env, snap); err != nil {
+			return &plan, step.Fail(snap.Cluster, err)
+		}
+	}
+	confirmed := Pending(snap.Cluster) && !Input{Snapshot: snap}.unconfirmed().Blocks()
+	return &plan, outcome.Outcome{Incomplete: confirmed || before.Running()}
+}
+
+func advances(before, after v1beta2.FactorMigration) bool {
+	return before.Phase != after.Phase || before.Offline() != after.Offline()
+}
+
+func confirmAndAct(
+	ctx context.Context, env step.Env, snap observe.Snapshot, decide step.Builder[Plan], journal step.Journal[Plan],
+) (*Plan, outcome.Outcome) {
+	plan, nodes, err := step.Reread(ctx, env, snap, decide)
+	if err != nil {
+		return nil, step.Skip(outcome.Stale(err.Error()))
+	}
+	if advances(snap.Cluster.Status.FactorMigration, plan.Record) {
+		if err := journal.Record(ctx, plan); err != nil {
+			return nil, step.Abort(err)
+		}
+		env.Events.Action(snap.Cluster, nil, eventReason, cmp.Or(string(plan.Record.Phase), "Cancel"),
+			Summary(plan.Record))
+		if plan.Record.Phase == v1beta2.FactorPurging {
+			lost, consent := Discards(snap.Cluster, plan.Record.FromFactor, plan.Record.ToFactor)
+			env.Events.Discard(snap.Cluster, nil, consent, lost)
+		}
+	}
+	for _, action := range plan.Actions {
+		node, _ := nodes.Get(action.Node)
+		if err := act(ctx, env, snap, node, action); err != nil {
+			return &plan, step.Fail(snap.Cluster, err)
+		}
+	}
+	return &plan, step.Requeue(step.WhenActed, "the replication factor migration advanced")
+}
+
+// Preview returns the migration that the spec requests, if any.
+func Preview(cluster *v1beta2.GarageCluster) (steps preview.Steps) {
+	if from, to := render.Factor(cluster), render.DesiredFactor(cluster); from != to {
+		steps.Note(preview.Migrate, fmt.Sprintf("Changing the replication factor from %d to %d stops all nodes, "+
+			"so S3 is unavailable. It starts once the annotation %s confirms it and its checks pass.",
+			from, to, v1beta2.AnnotationPurgeClusterLayout))
+		lost, consent := Discards(cluster, from, to)
+		steps.Discard(consent, lost)
+	}
+	return steps
+}
+
+// Summary describes the state of a migration for a condition or an event.
+func Summary(m v1beta2.FactorMigration) string {
+	if m.Phase == "" {
+		return "The replication factor migration was cancelled"
+	}
+	summary := fmt.Sprintf("The migration from replication factor %d to %d is in phase %s",
+		m.FromFactor, m.ToFactor, m.Phase)
+	if m.Offline() {
+		summary += ", and S3 is unavailable"
+	}
+	return msgfmt.Because(summary, m.Message)
+}
+
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, action Action) (err error) {
+	var note string
+	switch action.Kind {
+	case Stop:
+		note, err = "Stopped the workload", node.Workload.Stop(ctx, env.Applier)
+	case Correct:
+		note, err = "Restored the workload", node.Workload.Update(ctx, env.Applier, snap.Rendered[node.Name()])
+	case StartTask:
+		pod := render.MetadataTaskPod(snap.Cluster, snap.Rendered[node.Name()], env.OperatorImage, action.Target)
+		note, err = "Created Pod "+pod.Name, env.Applier.ApplyAt(ctx, node.GarageNode, pod, apply.Precondition{})
+	case DeleteTask:
+		pod := &node.TaskPods[slices.IndexFunc(node.TaskPods, func(p corev1.Pod) bool { return p.Name == action.Target })]
+		note, err = "Deleted Pod "+pod.Name, env.Applier.Delete(ctx, pod, apply.At(pod))
+	}
+	if err != nil {
+		return fmt.Errorf("migrating the replication factor of %s: %w", node.Name(), err)
+	}
+	env.Events.Action(node.GarageNode, nil, eventReason, string(action.Kind), note)
+	return nil
+}
+
+// observe collects the facts that the current phase needs. In the Converging phase it also launches repairs.
+func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapshot, build layout.Builder) Input {
+	in := Input{Snapshot: snap, Now: env.Clock.Now(), Image: env.OperatorImage}
+	switch record := snap.Cluster.Status.FactorMigration; {
+	case KeepsNodesStopped(record.Phase):
+		*m.Resync = blocksync.Memory{} // layout versions start again from 1
+	case record.Running():
+		in.Layout, in.Drifted = layout.Decide(build(ctx, snap)), driftedNodes(env.Applier, snap)
+		in.PVCProblems = pvcProblems(ctx, env.Live, snap)
+		snap.Nodes = storageNodes(snap)
+		in.Unhealthy = fact.Known(health.Why(health.Members(snap), ""))
+		if record.Phase == v1beta2.FactorConverging {
+			in.Rebuild = fact.Known(m.verify(ctx, env, snap))
+			in.TablesSynced, in.BlocksFetched = m.rebuild.Copied()
+		}
+	case Pending(snap.Cluster):
+		in.Layout = layout.Decide(build(ctx, snap))
+		in.Unhealthy = fact.Known(health.Unstable(snap, m.Health, in.Now))
+		in.Unsynced = fact.Known(mostUrgent(
+			blocksync.Moving(ctx, env, snap, m.Resync, in.Layout), query(ctx, env, snap, m.failedBlocks)))
+		in.Snapshots = fact.Known(m.missingSnapshots(snap, in.Now))
+		if len(wait.Check(in, specChecks...)) == 0 {
+			in.PVCProblems = pvcProblems(ctx, env.Live, snap)
+			in.Rejected = rejectedTask(in, func(node observe.Node, pod *corev1.Pod) error {
+				return env.Applier.Try(ctx, node.GarageNode, pod)
+			})
+		}
+	}
+	return in
+}
+
+// driftedNodes returns the set of nodes whose workload is known to differ from the rendered one.
+func driftedNodes(applier *apply.Applier, snap observe.Snapshot) map[string]bool {
+	drifted := map[string]bool{}
+	for _, node := range snap.Nodes {
+		if desired := snap.Rendered[node.Name()]; node.Workload != nil && desired.StatefulSet != nil {
+			matches, err := node.Workload.Matches(applier, desired)
+			drifted[node.Name()] = err == nil && !matches
+		}
+	}
+	return drifted
+}
+
+// pvcProblems returns Input.PVCProblems. A node that has never run has nothing to lose, and may have no PVCs yet.
+func pvcProblems(ctx context.Context, live client.Reader, snap observe.Snapshot) map[string]wait.Wait {
+	problems, running := map[string]wait.Wait{}, snap.Cluster.Status.FactorMigration.Running()
+	for _, node := range snap.Nodes {
+		if mayStop := !running || !isWorking(snap, node); mayStop && !node.Unscheduled() {
+			problems[node.Name()] = rollout.PVCProblem(ctx, live, snap, node)
+		}
+	}
+	return problems
+}
+
+// rejectedTask finds a policy that rejects a task Pod, before the nodes stop. It ignores quotas, because the task Pods
+// run instead of the Garage Pods. The specChecks must have passed.
+func rejectedTask(in Input, dryRun func(observe.Node, *corev1.Pod) error) string {
+	cluster := in.Cluster.DeepCopy()
+	cluster.Status.FactorMigration.PurgeID = "try"
+	return cmp.Or(observe.Concurrently(members(in.Nodes), func(node observe.Node) string {
+		rendered := in.Rendered[node.Name()]
+		if render.EphemeralMetadata(rendered.StatefulSet.Spec.Template.Spec) {
+			return ""
+		}
+		err := dryRun(node, render.MetadataTaskPod(cluster, rendered, in.Image, render.TaskProbeMetadata))
+		if err == nil || strings.Contains(err.Error(), "exceeded quota") {
+			return ""
+		}
+		return "the API server would reject the task Pod of " + node.Name() + ": " + err.Error()
+	})...)
+}
+
+// verify advances the repairs on the snapshot's nodes, and returns what they are waiting for.
+func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
+	if synced, _ := m.rebuild.Copied(); !synced && snap.Cluster.Status.FactorMigration.Offline() {
+		if closed := query(ctx, env, snap, queuedRows); closed.Blocks() {
+			m.rebuild = verify.Progress{}
+			return closed
+		}
+	}
+	ids := lists.Map(snap.Nodes, func(node observe.Node) adminapi.NodeID { return observe.Recorded(node.GarageNode) })
+	task := verify.Task{Losses: ids, Parts: blocksync.IgnoreParts, EventReason: eventReason}
+	return verify.Advance(ctx, env, snap, &m.rebuild, task)
+}
+
+// mostUrgent returns the closed gate with the least patience, so that bulk work does not hide a failure.
+func mostUrgent(waits ...wait.Wait) wait.Wait {
+	if waits = wait.Closed(waits...); len(waits) == 0 {
+		return wait.Wait{}
+	}
+	return slices.MinFunc(waits, func(a, b wait.Wait) int { return cmp.Compare(a.Gate.Patience, b.Gate.Patience) })
+}
+
+// query checks the statistics of every storage node. It puts the node's name before the cause that check returns.
+func query(
+	ctx context.Context, env step.Env, snap observe.Snapshot,
+	check func(context.Context, *adminapi.Client, adminapi.NodeStatistics) wait.Wait,
+) wait.Wait {
+	closed := mostUrgent(observe.Concurrently(storageNodes(snap), func(node observe.Node) wait.Wait {
+		api, err := env.Admin.Client(ctx, node)
+		if _, responds := snap.Processes.Verified(node).Get(); err != nil || !responds {
+			return layout.GateAnswers.Closed("does not respond").On(node.Name())
+		}
+		statistics, err := api.GetNodeStatistics(ctx)
+		if err != nil {
+			return layout.GateAnswers.Closedf("did not report its statistics: %v", err).On(node.Name())
+		}
+		return check(ctx, api, statistics.Value).On(node.Name())
+	})...)
+	if !closed.Blocks() {
+		return closed
+	}
+	advisor, name := layout.NewAdvisor(snap), closed.Members[0]
+	closed.Cause = name + " " + closed.Cause
+	if closed.Gate == layout.GateErrors {
+		return closed.With(advisor.Garage("List the errors", name, "block", "list-errors"))
+	}
+	return advisor.Inspect(closed)
+}
+
+var noStatistics = GateStatistics.Closed("reports no statistics, which need Garage 2.3 or later").
+	With(wait.EditSpec("Set spec.image to Garage 2.3 or later"))
+
+// failedBlocks reports resync errors, which would keep the migration from completing.
+func (m *Memory) failedBlocks(ctx context.Context, api *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
+	switch blocks, known := statistics.Blocks.Get(); {
+	case !known:
+		return noStatistics
+	case blocks.ResyncErrors == 0:
+		return wait.Wait{}
+	}
+	counted, lease := memlimit.Open(ctx) // the list is not kept
+	defer lease.Release()
+	failed, err := api.ListBlockErrors(counted)
+	if err != nil {
+		return layout.GateAnswers.Closedf("did not report its block errors: %v", err)
+	}
+	if m.Resync.Dangling.Count(ctx, api, failed, blocksync.IgnoreParts) < len(failed.Value) {
+		return layout.GateErrors.Closed("has blocks that fail to resync")
+	}
+	return wait.Wait{}
+}
+
+// queuedRows reports rows that a table sync would miss, such as the last writes before the node stopped.
+func queuedRows(_ context.Context, _ *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
+	tables, known := statistics.Tables.Get()
+	if !known {
+		return noStatistics
+	}
+	for _, table := range tables {
+		if table.Queued() > 0 {
+			return GateIndexed.Closed("is indexing metadata")
+		}
+	}
+	return wait.Wait{}
+}

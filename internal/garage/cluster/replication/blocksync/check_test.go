@@ -1,0 +1,86 @@
+package blocksync
+
+import (
+	"slices"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+func TestOneReplicaStays(t *testing.T) {
+	for name, c := range map[string]struct {
+		factor  int32
+		since   []int64 // the version in which each node joined
+		version uint64
+		stays   bool
+	}{
+		"one joined":               {3, []int64{1, 1, 1, 2}, 2, true},
+		"factor minus one joined":  {3, []int64{1, 1, 1, 2, 2}, 2, true},
+		"factor joined":            {3, []int64{1, 1, 1, 2, 2, 2}, 2, false},
+		"joined over two versions": {2, []int64{1, 1, 2, 2, 3}, 3, false},
+		"five versions ago":        {3, []int64{1, 1, 1, 2, 2, 2}, 7, true},
+		"four versions ago":        {3, []int64{1, 1, 1, 2, 2, 2}, 6, false},
+		"none joined":              {2, []int64{1, 1, 0}, 3, true},
+		"factor 1":                 {1, []int64{1, 1}, 3, false},
+	} {
+		cluster := &v1beta2.GarageCluster{}
+		cluster.Spec.Replication.Factor = c.factor
+		var nodes observe.Nodes
+		for _, since := range c.since {
+			nodes = append(nodes, observe.Node{
+				GarageNode: &v1beta1.GarageNode{
+					ObjectMeta: metav1.ObjectMeta{Name: "n"}, Status: v1beta1.GarageNodeStatus{RoleVersion: since},
+				},
+			})
+		}
+		if got := oneReplicaStays(observe.Snapshot{Cluster: cluster, Nodes: nodes}, c.version); got != c.stays {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
+
+func TestChangesAtOtherSitesDelayTheNextChange(t *testing.T) {
+	for name, c := range map[string]struct {
+		factor int32
+		sizes  []uint64 // the storage nodes in each layout version, from version 0
+		waits  bool
+	}{
+		"no storage change":        {3, []uint64{0, 3, 3}, false},
+		"factor minus one joined":  {3, []uint64{0, 3, 5}, false},
+		"one joined at each site":  {3, []uint64{0, 3, 4, 5, 6}, true},
+		"a site is retiring":       {2, []uint64{0, 4, 2}, true},
+		"one node remains":         {1, []uint64{0, 2, 1}, true},
+		"joined four versions ago": {2, []uint64{0, 2, 4, 4, 4, 4, 4}, true},
+		"joined five versions ago": {2, []uint64{0, 2, 4, 4, 4, 4, 4, 4}, false},
+	} {
+		cluster := &v1beta2.GarageCluster{}
+		cluster.Spec.Replication.Factor, cluster.Spec.RemoteClusters = c.factor, []v1beta2.RemoteCluster{{Zone: "west"}}
+		var view observe.Process
+		for version, size := range c.sizes {
+			view.Layout.Version = uint64(version)
+			view.History.Versions = slices.Insert(view.History.Versions, 0,
+				adminapi.LayoutVersion{Version: uint64(version), StorageNodes: size})
+		}
+		// This node does not respond, so the change waits if the node is checked at all.
+		view.Layout.Roles = []adminapi.NodeRole{{ID: "0123456789abcdef", Role: adminapi.Role{Capacity: adminapi.Bytes(1)}}}
+		snap := observe.Snapshot{
+			Cluster:   cluster,
+			Nodes:     observe.Nodes{{GarageNode: &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "new"}}}},
+			Processes: observe.Processes{"new": fact.Known(view)},
+		}
+		why := Check(t.Context(), step.Env{Clock: clock.RealClock{}}, snap, &Memory{},
+			layout.Plan{Version: view.Layout.Version, SingleVersion: true})
+		if why.Blocks() != c.waits {
+			t.Errorf("%s: %q", name, why.Cause)
+		}
+	}
+}

@@ -1,0 +1,163 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+)
+
+// samplePatience is how long the Pod that takes a sample may stay pending, and the pause after one has failed.
+const samplePatience = 5 * time.Minute
+
+// A sample has some of the newest block files from before the current process. A rollback loses their references.
+type sample struct {
+	// pending is true from when the sample is needed until all of it has been found.
+	pending, taken bool
+	// hashes are those for which no reference has been found yet.
+	hashes []string
+	// unreferenced is true once the peers have been asked for UnknownBlock too. Until then, a layout change may just
+	// have moved its reference.
+	unreferenced bool
+	// failure is why the sample could not be taken or looked up, or nil.
+	failure  error
+	failedAt time.Time
+}
+
+func (n *member) isBeingChecked() bool {
+	unchecked := n.Database == v1beta1.DatabaseUnconfirmed || n.sample.pending
+	return unchecked && !n.sample.unreferenced && (!n.inDoubt() || n.sample.failure == nil)
+}
+
+func (n *member) lacksRows() bool {
+	return n.sample.unreferenced || n.Database == v1beta1.DatabaseIncomplete
+}
+
+func (n *member) failedCheck() bool {
+	return n.inDoubt() && (n.UnknownBlock != "" || n.sample.failure != nil)
+}
+
+// needsSample reports whether the doubt must not wait for a refill. A check that has begun continues, because peers
+// that have passed theirs only agree with their own disks.
+func (n *member) needsSample(snap observe.Snapshot, canRefill bool, now time.Time) bool {
+	process, responds := snap.Processes.Verified(n.node).Get()
+	alone := responds && !process.CanListKeys() && !process.Started.IsZero() && now.Sub(process.Started) > time.Minute
+	return n.inDoubt() && cmp.Or(!canRefill, alone, n.sample.pending, n.UnknownBlock != "", len(n.node.SamplePods) > 0)
+}
+
+// checkDisks compares the block files with each database that is in doubt, unless intact peers will refill it.
+func (m *Memory) checkDisks(ctx context.Context, env step.Env, snap observe.Snapshot) {
+	canRefill := m.canRefill(snap)
+	observe.ForEach(len(m.members), func(i int) {
+		ctx, cancel := context.WithTimeout(ctx, readTimeout)
+		defer cancel()
+		n := m.members[i]
+		var running *corev1.Pod
+		if n.sample.pending = n.needsSample(snap, canRefill, time.Now()); n.sample.pending && n.node.Pod != nil {
+			if m.Samples {
+				running = n.takeSample(ctx, env, snap)
+			}
+			m.compare(n, func(hash string) (bool, error) { return m.isReferenced(ctx, env, n, hash) })
+		}
+		_ = env.DeletePodsExcept(ctx, n.node.SamplePods, running) // the next reconcile tries again
+	})
+}
+
+// takeSample returns the Pod whose result it waits for, or nil.
+func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snapshot) *corev1.Pod {
+	node, s := n.node, &n.sample
+	want := render.BlockSamplePod(node.GarageNode, node.Pod, snap.Rendered[node.Name()].PodMetadata, env.OperatorImage)
+	if want == nil || s.taken || time.Since(s.failedAt) < samplePatience {
+		return nil
+	}
+	i := slices.IndexFunc(node.SamplePods, func(pod corev1.Pod) bool { return pod.Name == want.Name })
+	if i < 0 {
+		_, err := env.Applier.Apply(ctx, node.GarageNode, want)
+		s.failure = cmp.Or(err, s.failure)
+		return want
+	}
+	pod, task := &node.SamplePods[i], metadatadir.TaskSampleBlocks
+	switch container := ptr.Deref(pods.Container(pod, task), corev1.ContainerStatus{}).State; {
+	case container.Terminated != nil && container.Terminated.ExitCode == 0:
+		s.taken, s.hashes, s.failure = true, strings.Fields(container.Terminated.Message), nil
+	case pods.TaskEnded(pod, task), container.Running == nil && time.Since(pod.CreationTimestamp.Time) > samplePatience:
+		s.failedAt = time.Now()
+		s.failure = errors.New(msgfmt.Because("Pod "+pod.Name+" failed", pods.TaskProblem(pod, task)))
+	default:
+		return pod
+	}
+	return nil
+}
+
+// compare looks up the sample or, until that is taken, the block that the status has recorded.
+func (m *Memory) compare(n *member, isReferenced func(hash string) (bool, error)) {
+	switch {
+	case n.silent != "":
+	case n.sample.taken || !m.Samples:
+		n.lookUpSample(isReferenced)
+	case n.UnknownBlock != "":
+		if found, err := isReferenced(n.UnknownBlock); err == nil {
+			n.recordLookup(n.UnknownBlock, found)
+		}
+	}
+}
+
+func (n *member) recordLookup(hash string, found bool) {
+	if found {
+		n.UnknownBlock, n.sample.unreferenced = "", false
+		return
+	}
+	n.UnknownBlock, n.sample.unreferenced = hash, n.sample.unreferenced || !n.isCatchingUp()
+}
+
+// lookUpSample ends the doubt once every sampled block has a reference. A block without one stays in the status,
+// because later writes would hide it from the sample of the next process.
+func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
+	n.sample.failure = nil
+	for i, hash := range slices.Concat(strings.Fields(n.UnknownBlock), n.sample.hashes) {
+		found, err := isReferenced(hash)
+		if err != nil {
+			if i == 0 { // otherwise the time may just have run out
+				n.sample.failure = err
+			}
+			return
+		}
+		if n.recordLookup(hash, found); !found {
+			return
+		}
+		n.sample.hashes = slices.DeleteFunc(n.sample.hashes, func(other string) bool { return other == hash })
+	}
+	if n.sample.pending = false; n.Database == v1beta1.DatabaseUnconfirmed {
+		n.Database = ""
+	}
+}
+
+// isReferenced also queries the peers of a member that has caught up, because a layout change moves references first.
+func (m *Memory) isReferenced(ctx context.Context, env step.Env, n *member, hash string) (found bool, failed error) {
+	for i, holder := range slices.Concat([]*member{n}, m.members) {
+		if i > 0 && (holder == n || n.isCatchingUp()) {
+			continue
+		}
+		api, err := env.Admin.Client(ctx, holder.node)
+		if err == nil {
+			found, err = api.HasBlockReference(ctx, hash)
+		}
+		if failed = cmp.Or(failed, err); found {
+			return true, nil
+		}
+	}
+	return false, failed
+}

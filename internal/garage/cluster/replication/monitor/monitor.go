@@ -1,0 +1,186 @@
+// Package monitor tracks whether every storage node has its metadata and blocks, and restores that state after a
+// restart, a disconnection or a layout change (see ADR 51 in docs/adr).
+//
+// # Guarantees
+//
+// A node that missed writes first receives the tables of its peers (package catchup). Once no other operation runs,
+// package rebuild verifies all nodes, with one block repair on each that restarted. No operation waits for that.
+//
+// A block repair deletes the files that the node's tables do not refer to. None starts unasked while any database may
+// be empty or rolled back. That doubt begins with every restart. It ends when intact peers have refilled the database,
+// when the database refers to the newest block files on the node's disks, or with the user's consent.
+//
+// # Crash safety
+//
+// The statuses record the processes and the layout that were verified, so a new leader notices the restarts and layout
+// changes that it did not see. It repeats an unfinished verification, except for the block repairs that had ended.
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/tablesync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// calmPeriod keeps a verification from starting between two steps of a rollout.
+const calmPeriod = 15 * time.Second
+
+// Memory holds the records of one cluster, so that an observation outlasts a failed status write. The zero value is
+// ready to use.
+type Memory struct {
+	// Recorded has the evidence that the disks record, by node name. It is nil until they have been read.
+	Recorded map[string]v1beta1.NodeReplication
+	// Samples enables the Pods that sample block files. Without them, only minBlockReferences can show a rollback.
+	Samples bool
+
+	cluster *v1beta2.ReplicationStatus
+	// members store data, and joining are the new nodes that have no role yet.
+	members, joining []*member
+	progress         verify.Progress
+	dangling         blocksync.Dangling
+	// busyAt is when the verification last had to wait for something else.
+	busyAt time.Time
+	// unhealthy is why the cluster is not healthy, and missed why no table sync has completed. Either can be "".
+	unhealthy, missed string
+}
+
+// Observe updates the records, and returns the names of the nodes that may lack metadata. The snapshot must not include
+// lost nodes.
+func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapshot, rounds *tablesync.Memory) []string {
+	m.load(snap)
+	observe.ForEach(len(m.members), func(i int) { m.members[i].read(ctx, env, snap, &m.dangling) })
+	m.track(snap)
+	m.unhealthy = health.Why(health.Members(snap), "")
+	m.missed = tablesync.Missing(rounds.Observe(snap.Processes.Incarnations(), m.unhealthy == ""))
+	if m.missed == "" {
+		m.caughtUp()
+	}
+	m.checkDisks(ctx, env, snap)
+	m.trustRefilled(snap)
+	if m.acceptance(snap.Cluster).Given() {
+		env.Events.Action(snap.Cluster, nil, "MetadataAccepted", "Accept",
+			"Accepted the metadata database of "+msgfmt.Names(m.names((*member).inDoubt)))
+		for _, n := range m.members {
+			if n.inDoubt() {
+				n.accept()
+			}
+		}
+	}
+	return m.names((*member).isCatchingUp)
+}
+
+// Restore advances the catch-up or the verification. It follows Observe with the same snapshot.
+func (m *Memory) Restore(
+	ctx context.Context, env step.Env, snap observe.Snapshot, rounds *tablesync.Memory,
+) (Result, outcome.Outcome) {
+	out, behind := outcome.Continue(), m.names(func(n *member) bool { return n.isCatchingUp() && n.silent == "" })
+	// A rollout runs the catch-up of its own node.
+	if len(behind) > 0 && m.unhealthy == "" &&
+		!slices.Contains(behind, snap.Cluster.Status.StorageRollout.GarageNodeName) {
+		out = tablesync.Run(ctx, env, snap, rounds, behind[0])
+		out.Incomplete = true
+	}
+	var pending wait.Wait
+	if len(m.members) > 0 && ptr.Deref(m.cluster.Outdated, m.cluster.VerifiedAt == nil) {
+		pending = m.verify(ctx, env, snap)
+	}
+	return m.result(snap, pending), out
+}
+
+// verify returns what the verification waits for. If that is nothing, it records the success.
+func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
+	now, current := env.Clock.Now(), snap.Newest().Layout
+	switch obstacle := m.obstacle(snap); {
+	case obstacle.Blocks():
+		m.busyAt = now
+		m.progress.Interrupt()
+		return obstacle
+	case m.isNew(current):
+	case now.Sub(m.busyAt) < calmPeriod:
+		return verify.GateRepairs.Closed("the verification is about to start")
+	default:
+		if pending := m.repair(ctx, env, snap); pending.Blocks() {
+			return pending
+		}
+	}
+	for _, n := range m.members {
+		n.State = v1beta1.ReplicationVerified
+	}
+	m.progress, m.cluster = verify.Progress{}, &v1beta2.ReplicationStatus{
+		VerifiedAt: new(metav1.NewTime(now.Truncate(time.Second))), LayoutHash: placement(current),
+	}
+	return wait.Wait{}
+}
+
+// obstacle returns what the verification must wait for.
+func (m *Memory) obstacle(snap observe.Snapshot) wait.Wait {
+	status, waiting := snap.Cluster.Status, verify.GateRepairs.Closed
+	busy := cmp.Or(snap.Recovering(), status.StorageRollout.GarageNodeName)
+	if status.StorageDrain.CompletedAt == nil {
+		busy = cmp.Or(busy, snap.Draining())
+	}
+	suspended := m.names(func(n *member) bool { return n.isBehind() && n.node.Suspended() != "" })
+	checking := m.names((*member).isBeingChecked)
+	switch behind := m.names((*member).isCatchingUp); {
+	case m.unhealthy != "":
+		return waiting(m.unhealthy)
+	case len(behind) > 0:
+		return waiting(msgfmt.Because(msgfmt.Names(behind)+" may lack metadata", m.missed))
+	case len(m.names((*member).inDoubt)) > 0 && len(checking) == 0:
+		return m.awaitAcceptance(snap.Cluster)
+	case busy != "":
+		return waiting("the recovery, restart or drain of " + busy + " must finish first")
+	case status.FactorMigration.Running():
+		return waiting("the replication factor is changing")
+	case len(suspended) > 0, isSuspended(snap):
+		return waiting("spec.maintenance.suspended is true for " + cmp.Or(msgfmt.Names(suspended), "the cluster"))
+	case len(checking) > 0:
+		return waiting("the block files of " + msgfmt.Names(checking) + " are being compared with the metadata")
+	}
+	return wait.Wait{}
+}
+
+func isSuspended(snap observe.Snapshot) bool {
+	return ptr.Deref(snap.Cluster.Spec.Maintenance.Suspended, false)
+}
+
+// isNew reports whether every storage node has been up since before the first layout, and so before the first write.
+func (m *Memory) isNew(current adminapi.Layout) bool {
+	joined := m.names(func(n *member) bool { return n.State == v1beta1.ReplicationJoining })
+	return current.Version == 1 && len(joined) == layout.StorageNodesExcept(current.Roles, "")
+}
+
+func (m *Memory) repair(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
+	var restarted []adminapi.NodeID
+	for _, n := range m.members {
+		if ptr.Deref(n.NeedsBlockRepair, false) {
+			restarted = append(restarted, n.id())
+		}
+	}
+	task := verify.Task{Restarted: restarted, Parts: blocksync.IgnoreParts, EventReason: "VerifyingReplicas"}
+	pending := verify.Advance(ctx, env, snap.WithoutGateways(), &m.progress, task)
+	for _, n := range m.members {
+		if m.progress.Scanned() {
+			n.NeedsBlockRepair = nil
+		}
+	}
+	return pending
+}

@@ -1,0 +1,145 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+const (
+	readTimeout = 10 * time.Second
+	// countPause is the time between two counts of a node's rows, as a multiple of their duration. SQLite reads every row.
+	countPause = 100
+	// maxReadError is the limit of status.scrub.readError.
+	maxReadError = 256
+)
+
+// A reading is the outcome of a member's latest query.
+type reading struct {
+	// silent explains why the member did not answer, or is "".
+	silent  string
+	workers []adminapi.Worker
+	// references is the number of rows in the block_ref table, if this reconcile has counted them.
+	references          fact.Fact[int64]
+	nextRead, nextCount time.Time
+}
+
+// A scrubWatch is what the operator has seen of the current process's scrubs.
+type scrubWatch struct {
+	// unreadable is true once one has failed to read a block, or if none can try again.
+	unreadable bool
+	// rescrubbing is true once the one that can clear scrub.ReadError has started.
+	rescrubbing bool
+}
+
+// read queries a new process at once, and any other when it is due.
+func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, dangling *blocksync.Dangling) {
+	response := snap.Processes.Verified(n.node)
+	process, responds := response.Get()
+	if responds && process.Incarnation() != n.Process {
+		n.scrubWatch = scrubWatch{}
+	}
+	if n.references = fact.Unknown[int64]("not counted"); cmp.Or(!responds, process.Incarnation() != n.Process) {
+		n.reading = reading{silent: response.Why()}
+	}
+	if !responds || env.Clock.Now().Before(n.nextRead) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	api, err := env.Admin.Client(ctx, n.node)
+	if err == nil {
+		err = n.readWorkers(ctx, api, dangling, cmp.Or(isSuspended(snap), n.node.Suspended() != ""))
+	}
+	if err != nil {
+		n.silent, n.workers = err.Error(), nil
+		return
+	}
+	start := env.Clock.Now()
+	if n.silent, n.nextRead = "", start.Add(step.WhenUnsettled); start.Before(n.nextCount) {
+		return
+	}
+	statistics, _ := api.GetNodeStatistics(ctx) // the block files show a rollback without it
+	n.nextCount = start.Add(countPause * env.Clock.Since(start))
+	if tables, known := statistics.Value.Tables.Get(); known && statistics.Node == n.id() {
+		n.references = fact.Known(int64(tables["block_ref"].Items))
+	}
+}
+
+func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling *blocksync.Dangling, paused bool) error {
+	list, err := api.ListWorkers(ctx)
+	response := observe.WorkersOf(n.id(), list, err)
+	workers, known := response.Get()
+	if !known {
+		return errors.New(response.Why())
+	}
+	counted, lease := memlimit.Open(ctx) // the list is not kept
+	defer lease.Release()
+	var failed adminapi.Answer[[]adminapi.BlockError]
+	if adminapi.MayHaveBlockErrors(workers) {
+		if failed, err = api.ListBlockErrors(counted); err != nil {
+			return err
+		}
+	}
+	failed.Node = n.id() // a reply must not choose the key under which it is remembered
+	retrying := adminapi.AwaitsRetry(workers, len(failed.Value))
+	// Every deletion fails while a peer is down, but the node lacks nothing. The verification waits for handovers.
+	failed.Value = slices.DeleteFunc(failed.Value, func(block adminapi.BlockError) bool { return block.References == 0 })
+	count := len(failed.Value) - dangling.Count(ctx, api, failed, blocksync.IgnoreParts)
+	if count > 0 || !retrying {
+		n.BlockErrors = observe.Magnitude(uint64(count))
+	}
+	n.Backlog, n.workers = observe.Magnitude(adminapi.ResyncQueue(workers)), workers
+	if n.trackScrub(adminapi.ScrubOf(workers)) && !paused {
+		_, err = api.LaunchRepairOperation(ctx, adminapi.ScrubStart)
+		n.rescrubbing = err == nil
+	}
+	return err
+}
+
+// trackScrub reports whether a scrub must start. A restart forgets a read error, and a resumed scrub skips that block,
+// so only a whole new scrub clears the error.
+func (n *member) trackScrub(reported adminapi.Scrub) bool {
+	failed := reported.ReadError != nil && !strings.HasSuffix(reported.ReadError.Message, "acquire timeout") // only busy
+	before := n.scrub.CompletedAt
+	n.scrub, n.unreadable = scrubStatus(n.scrub, reported), n.unreadable || failed
+	switch {
+	case failed:
+		n.scrub.ReadError = msgfmt.Truncate(cmp.Or(n.scrub.ReadError, reported.ReadError.Message), maxReadError)
+	case n.rescrubbing && !n.unreadable && !before.Equal(n.scrub.CompletedAt):
+		n.scrub.ReadError = ""
+	}
+	n.unreadable = n.unreadable || n.hasReadError() && !reported.Enabled
+	return n.hasReadError() && !n.unreadable && !reported.Running
+}
+
+// scrubStatus derives the findings of the last scrub from Garage's running total.
+func scrubStatus(status v1beta1.NodeScrub, reported adminapi.Scrub) v1beta1.NodeScrub {
+	at, total := metav1.NewTime(reported.CompletedAt.Truncate(time.Second)), int64(reported.Corruptions)
+	if status.Running == nil && total > 0 && !at.IsZero() { // it is unknown which scrub found them
+		status.CompletedAt, status.TotalCorruptBlocks = &at, total
+	}
+	status.Running = &reported.Running
+	if !at.IsZero() && !at.Equal(status.CompletedAt) {
+		if total < status.TotalCorruptBlocks { // the metadata volume was replaced
+			status.TotalCorruptBlocks = 0
+		}
+		status.CompletedAt, status.CorruptBlocks = &at, new(total-status.TotalCorruptBlocks)
+		status.TotalCorruptBlocks = total
+	}
+	return status
+}

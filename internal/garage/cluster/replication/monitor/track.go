@@ -1,0 +1,220 @@
+package monitor
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+)
+
+// A member is a storage node that the operator runs.
+type member struct {
+	v1beta1.NodeReplication
+	reading
+	scrubWatch
+
+	node   observe.Node
+	scrub  v1beta1.NodeScrub
+	sample sample
+	// lastCount is the previous number of block references. A new process can answer before its Pod shows the restart.
+	lastCount int64
+	// counted is true once the current process has reported that number.
+	counted bool
+}
+
+func (n *member) id() adminapi.NodeID { return observe.Recorded(n.node.GarageNode) }
+func (n *member) inDoubt() bool       { return n.Database != "" }
+func (n *member) hasReadError() bool  { return n.scrub.ReadError != "" }
+func (n *member) isBehind() bool      { return n.State != v1beta1.ReplicationVerified }
+func (n *member) isCatchingUp() bool  { return n.State == v1beta1.ReplicationCatchingUp }
+
+// names returns the names of the members that match.
+func (m *Memory) names(matches func(*member) bool) (names []string) {
+	for _, n := range m.members {
+		if matches(n) {
+			names = append(names, n.node.Name())
+		}
+	}
+	return names
+}
+
+// load selects the members, and takes the records that are not in memory from the statuses.
+func (m *Memory) load(snap observe.Snapshot) {
+	if m.cluster == nil {
+		m.cluster = snap.Cluster.Status.Replication.DeepCopy()
+	}
+	previous, roles := slices.Concat(m.members, m.joining), snap.Newest().Layout.Roles
+	m.members, m.joining = nil, nil
+	for _, node := range snap.WithoutGateways().Nodes {
+		status, id := node.GarageNode.Status, observe.Recorded(node.GarageNode)
+		n := &member{NodeReplication: status.Replication, scrub: status.Scrub}
+		if i := slices.IndexFunc(previous, func(n *member) bool { return n.id() == id }); i >= 0 {
+			n = previous[i]
+		}
+		n.node = node
+		switch {
+		case node.External(), id == "":
+		case adminapi.HasRole(roles, id), snap.StoresData(node):
+			m.add(n)
+		case observe.NeverInLayout(status), ptr.Deref(status.Joining, false):
+			if process, responds := snap.Processes.Verified(node).Get(); responds {
+				n.State, n.Process = v1beta1.ReplicationJoining, process.Incarnation()
+			}
+			m.joining = append(m.joining, n)
+		}
+	}
+}
+
+// add adds a member. One without a record in its status must wait for the record on its disks.
+func (m *Memory) add(n *member) {
+	if n.Process == "" {
+		if m.Recorded == nil {
+			return
+		}
+		recorded := m.Recorded[n.node.Name()]
+		n.MinBlockReferences, n.UnknownBlock = recorded.MinBlockReferences, recorded.UnknownBlock
+	}
+	m.members = append(m.members, n)
+}
+
+// track records the restarts, disconnections and layout changes that the snapshot shows.
+func (m *Memory) track(snap observe.Snapshot) {
+	down, current := health.Replicas(snap).Down(), snap.Newest().Layout
+	moved, partitioned := current.Version > 0 && placement(current) != m.cluster.LayoutHash, len(down) > 0
+	for _, n := range m.members {
+		if cmp.Or(moved, n.BlockErrors > 0) && !n.isBehind() {
+			n.State = v1beta1.ReplicationResyncing
+		}
+		if n.State == "" || slices.Contains(down, n.node.Name()) {
+			n.State = v1beta1.ReplicationCatchingUp
+		}
+		if process, responds := snap.Processes.Verified(n.node).Get(); responds {
+			partitioned = partitioned || process.Health.StorageNodesUp < process.Health.StorageNodes
+			n.trackProcess(snap.Cluster, process)
+		}
+	}
+	if partitioned {
+		m.progress = verify.Progress{}
+	}
+	if cmp.Or(moved, partitioned, snap.Recovering() != "", len(m.names((*member).isBehind)) > 0) {
+		m.cluster.Outdated = new(true)
+	}
+}
+
+func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Process) {
+	replicated, migrating := render.Factor(cluster) > 1, cluster.Status.FactorMigration.Running()
+	purging := migrating && cluster.Status.FactorMigration.Phase != v1beta2.FactorConverging
+	if n.Process != process.Incarnation() {
+		if n.inDoubt() || !purging {
+			n.Database = v1beta1.DatabaseUnconfirmed
+		}
+		n.State, n.Process, n.sample = v1beta1.ReplicationCatchingUp, process.Incarnation(), sample{}
+		n.counted = false
+		// An only replica has no peer to fetch from, and a migration repairs every node itself.
+		n.NeedsBlockRepair = new(replicated && !migrating)
+	}
+	if cmp.Or(purging, process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID)) {
+		n.MinBlockReferences, n.lastCount = 0, 0 // its rows are moving to other nodes
+	} else if count, known := n.references.Get(); known {
+		n.trackReferences(count)
+	}
+}
+
+// trackReferences judges a database by its first count. Later ones also fall through deletions.
+func (n *member) trackReferences(count int64) {
+	if n.inDoubt() && !n.counted && count < n.MinBlockReferences {
+		n.Database = v1beta1.DatabaseIncomplete
+	}
+	if n.counted = true; n.Database == v1beta1.DatabaseIncomplete {
+		return
+	}
+	count, n.lastCount = max(count, n.lastCount), count
+	if 2*count < 3*n.MinBlockReferences || count > 4*n.MinBlockReferences {
+		n.MinBlockReferences = (count + 1) / 2
+	}
+}
+
+// canRefill reports whether every row had a replica on a member that is not in doubt: any write quorum, or any set of
+// replicas, must include one.
+func (m *Memory) canRefill(snap observe.Snapshot) bool {
+	// The database of a node that the operator does not run is no more known to be intact than a lost one.
+	others := slices.DeleteFunc(health.Replicas(snap).Members, func(holder redundancy.Member) bool {
+		return slices.ContainsFunc(m.members, func(n *member) bool { return string(n.id()) == holder.ID })
+	})
+	factor, lost := int(render.Factor(snap.Cluster)), len(others)
+	for _, node := range snap.Cluster.Status.LostNodes {
+		if node.Step != v1beta2.RecoveryCompleted {
+			lost++
+		}
+	}
+	unproven := m.names(func(n *member) bool { return n.inDoubt() || n.isBehind() })
+	return !snap.Cluster.Status.FactorMigration.Running() &&
+		(lost+len(m.names((*member).inDoubt)) <= factor/2 || lost+len(unproven) < factor)
+}
+
+// caughtUp records that the members have pushed their tables to each other.
+func (m *Memory) caughtUp() {
+	for _, n := range m.members {
+		if n.isCatchingUp() {
+			n.State = v1beta1.ReplicationResyncing
+		}
+	}
+}
+
+// trustRefilled ends the doubts that a catch-up has resolved.
+func (m *Memory) trustRefilled(snap observe.Snapshot) {
+	refilled := m.missed == "" && m.canRefill(snap)
+	for _, n := range m.members {
+		if refilled && !n.sample.pending && n.UnknownBlock == "" {
+			n.Database = ""
+		}
+	}
+}
+
+// accept ends the doubt with the user's consent. Even an only replica then loses its unknown files, or they would
+// raise the doubt again after each restart.
+func (n *member) accept() {
+	if n.UnknownBlock != "" {
+		n.NeedsBlockRepair = new(true)
+	}
+	n.Database, n.UnknownBlock, n.MinBlockReferences, n.lastCount, n.sample = "", "", 0, 0, sample{}
+}
+
+// acceptance returns the consent to trust the databases that are in doubt. It names their current processes.
+func (m *Memory) acceptance(cluster *v1beta2.GarageCluster) consent.Consent {
+	accept := consent.Consent{On: cluster, Key: v1beta2.AnnotationAcceptMetadata}
+	for _, n := range m.members {
+		if n.inDoubt() {
+			accept.Token = fmt.Sprintf("%.6x", sha256.Sum256([]byte(accept.Token+n.Process)))
+			accept.Loss = append(accept.Loss, loss.Unknown("node", n.node.Name(), "unreferenced block file"))
+		}
+	}
+	return accept
+}
+
+// placement returns a digest of what determines the owners of blocks. Gateways and tags do not.
+func placement(current adminapi.Layout) string {
+	change := adminapi.LayoutChange{Redundancy: &current.Redundancy}
+	for _, role := range current.Roles {
+		if _, stores := role.Capacity.Storage(); stores {
+			partitions, _ := role.StoredPartitions.Get()
+			share := adminapi.Role{Zone: role.Zone, Capacity: adminapi.Bytes(partitions)}
+			change.Roles = append(change.Roles, adminapi.Assign(role.ID, share))
+		}
+	}
+	return layout.Hash(change)
+}

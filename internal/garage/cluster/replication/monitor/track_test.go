@@ -1,0 +1,401 @@
+package monitor
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// A fixture is a verified cluster whose nodes a, b and c have 100 block references each.
+type fixture struct {
+	Memory
+
+	snap observe.Snapshot
+	rows map[string]int64
+	// forgotten has the nodes whose database lacks the newest block.
+	forgotten string
+}
+
+func newFixture(factor int32) *fixture {
+	f := &fixture{rows: map[string]int64{"a": 100, "b": 100, "c": 100}}
+	f.snap = observe.Snapshot{Cluster: &v1beta2.GarageCluster{}, Processes: observe.Processes{}}
+	f.snap.Cluster.Spec.Replication.Factor = factor
+	view := observe.Process{PodUID: "pod", Layout: adminapi.Layout{Version: 1}}
+	for _, id := range []adminapi.NodeID{"a", "b", "c"} {
+		role := adminapi.Role{Zone: "z", Capacity: adminapi.Bytes(1)}
+		view.Layout.Roles = append(view.Layout.Roles, adminapi.NodeRole{ID: id, Role: role})
+		view.Status.Nodes = append(view.Status.Nodes, adminapi.NodeStatus{ID: id, Up: true})
+	}
+	for _, name := range []string{"a", "b", "c"} {
+		node := observe.Node{GarageNode: &v1beta1.GarageNode{}, Pod: &corev1.Pod{}}
+		node.GarageNode.Name, node.Pod.UID, view.ID = name, "pod", adminapi.NodeID(name)
+		node.GarageNode.Status = v1beta1.GarageNodeStatus{
+			NodeID: name, InLayout: new(true),
+			Replication: v1beta1.NodeReplication{State: v1beta1.ReplicationVerified, Process: "pod/0"},
+		}
+		f.snap.Nodes, f.snap.Processes[name] = append(f.snap.Nodes, node), fact.Known(view)
+	}
+	f.snap.Cluster.Status.Replication = v1beta2.ReplicationStatus{
+		VerifiedAt: new(metav1.Now()), LayoutHash: placement(view.Layout),
+	}
+	f.observe()
+	return f
+}
+
+// observe tracks the snapshot and writes the statuses. A negative number of rows is unknown.
+func (f *fixture) observe() {
+	f.load(f.snap)
+	for _, n := range f.members {
+		if n.references = fact.Unknown[int64]("failed"); f.rows[n.node.Name()] >= 0 {
+			n.references = fact.Known(f.rows[n.node.Name()])
+		}
+	}
+	f.track(f.snap)
+	result := f.result(f.snap, wait.Wait{})
+	f.snap.Cluster.Status.Replication = result.Cluster
+	for _, node := range f.snap.Nodes {
+		node.GarageNode.Status.Replication = result.Nodes[node.Name()]
+	}
+}
+
+// edit changes the responses of the nodes with these one-letter names.
+func (f *fixture) edit(names string, change func(*observe.Process)) {
+	for _, name := range names {
+		p, _ := f.snap.Processes[string(name)].Get()
+		p.Status.Nodes, p.Layout.Roles = slices.Clone(p.Status.Nodes), slices.Clone(p.Layout.Roles)
+		change(&p)
+		f.snap.Processes[string(name)] = fact.Known(p)
+	}
+}
+
+func (f *fixture) restart(names string, rows int64) {
+	f.edit(names, func(p *observe.Process) { p.Restarts++; f.rows[string(p.ID)] = rows })
+}
+
+// checkDisks looks up a sample of one block on each node that is in doubt. An empty database refers to nothing.
+func (f *fixture) checkDisks(hash string) {
+	canRefill := f.canRefill(f.snap)
+	for _, n := range f.members {
+		if n.sample.hashes = []string{hash}; n.needsSample(f.snap, canRefill, time.Now()) {
+			n.lookUpSample(func(hash string) (bool, error) {
+				return f.rows[n.node.Name()] != 0 && (hash != "newest" || !strings.Contains(f.forgotten, n.node.Name())), nil
+			})
+		}
+	}
+}
+
+func (f *fixture) rollBack(names string, rows int64) { f.restart(names, rows); f.forgotten = names }
+
+func (f *fixture) replacePods() { f.edit("abc", func(p *observe.Process) { p.PodUID = "new" }) }
+func (f *fixture) newLeader()   { f.Memory = Memory{} }
+
+func (f *fixture) recreate(recorded, rows int64) {
+	f.Memory = Memory{Recorded: map[string]v1beta1.NodeReplication{}}
+	for _, node := range f.snap.Nodes {
+		status := &node.GarageNode.Status.Replication
+		f.Recorded[node.Name()] = v1beta1.NodeReplication{MinBlockReferences: recorded, UnknownBlock: status.UnknownBlock}
+		*status, f.rows[node.Name()] = v1beta1.NodeReplication{}, rows
+	}
+}
+
+func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
+	const unconfirmed, incomplete = v1beta1.DatabaseUnconfirmed, v1beta1.DatabaseIncomplete
+	for name, c := range map[string]struct {
+		factor int32
+		change func(*fixture)
+		want   v1beta1.DatabaseDoubt
+	}{
+		"one is empty":                 {3, func(f *fixture) { f.restart("a", 0) }, ""},
+		"one is empty after a crash":   {3, func(f *fixture) { f.restart("bc", 100); f.restart("a", 0) }, ""},
+		"two are empty":                {3, func(f *fixture) { f.restart("ab", 0) }, ""},
+		"two are empty, one is behind": {3, func(f *fixture) { f.restart("ab", 0); f.restart("c", 100) }, incomplete},
+		"both replicas are empty":      {2, func(f *fixture) { f.restart("ab", 0) }, incomplete},
+		"all crashed":                  {3, func(f *fixture) { f.restart("abc", 100) }, ""},
+		"all Pods replaced":            {3, (*fixture).replacePods, ""},
+		"all rolled back by one row":   {3, func(f *fixture) { f.rollBack("abc", 99) }, unconfirmed},
+		"all rolled back to more rows": {3, func(f *fixture) { f.rollBack("abc", 150) }, unconfirmed},
+		"only one has the newer files": {3, func(f *fixture) { f.restart("bc", 100); f.rollBack("a", 100) }, unconfirmed},
+		"rolled back unobserved":       {3, func(f *fixture) { f.newLeader(); f.rollBack("abc", 99) }, unconfirmed},
+		"recreated from snapshots":     {3, func(f *fixture) { f.recreate(50, 99); f.forgotten = "abc" }, unconfirmed},
+		"taken over empty":             {3, func(f *fixture) { f.recreate(0, 0) }, unconfirmed},
+		"only replica is rolled back":  {1, func(f *fixture) { f.rollBack("a", 99) }, unconfirmed},
+		"all uncounted":                {3, func(f *fixture) { f.restart("abc", -1) }, ""},
+		"power cut with the operator":  {3, func(f *fixture) { f.newLeader(); f.restart("abc", 50) }, ""},
+		"rolled back in that cut":      {3, func(f *fixture) { f.newLeader(); f.restart("abc", 49) }, incomplete},
+		"Pods replaced unobserved":     {3, func(f *fixture) { f.newLeader(); f.replacePods() }, ""},
+		"recreated":                    {3, func(f *fixture) { f.recreate(50, 100) }, ""},
+		"recreated empty":              {3, func(f *fixture) { f.recreate(50, 0) }, incomplete},
+		"only replica is empty":        {1, func(f *fixture) { f.restart("a", 0) }, incomplete},
+		"only replica lost tombstones": {1, func(f *fixture) { f.restart("a", 50) }, ""},
+		"only replica is put back":     {1, func(f *fixture) { f.restart("a", 0); f.observe(); f.restart("a", 100) }, ""},
+		"empty, written to, restarted": {
+			3, func(f *fixture) { f.restart("abc", 0); f.observe(); f.rollBack("abc", 200) }, unconfirmed,
+		},
+		"empty before the Pod shows the restart": {
+			1, func(f *fixture) { f.rows["a"] = 0; f.observe(); f.restart("a", 0) }, incomplete,
+		},
+		"only replica is recreated": {1, func(f *fixture) { f.recreate(50, 0) }, incomplete},
+		"peers are remote":          {3, func(f *fixture) { f.snap.Nodes = f.snap.Nodes[:1]; f.restart("a", 0) }, incomplete},
+		"deletions while in doubt": {
+			1, func(f *fixture) { f.rollBack("a", 100); f.observe(); f.rows["a"] = 40; f.observe() }, unconfirmed,
+		},
+		"counted late": {1, func(f *fixture) { f.restart("a", -1); f.observe(); f.rows["a"] = 0 }, incomplete},
+		"empty during a migration": {1, func(f *fixture) {
+			f.snap.Cluster.Status.FactorMigration = v1beta2.FactorMigration{
+				Phase: v1beta2.FactorConverging, StartedAt: new(metav1.Now()),
+			}
+			f.restart("a", 0)
+		}, incomplete},
+		"one is empty, one is lost": {2, func(f *fixture) {
+			f.snap.Nodes, f.snap.Cluster.Status.LostNodes = f.snap.Nodes[:2], []v1beta2.LostNode{{NodeID: "c"}}
+			f.restart("a", 0)
+		}, incomplete},
+		"taken over": {3, func(f *fixture) { f.recreate(0, 100) }, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, f := gomega.NewWithT(t), newFixture(c.factor)
+			c.change(f)
+			f.observe()
+			g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("may lack metadata"))
+			f.newLeader()
+			f.observe()
+			f.checkDisks("newest")
+			if c.want == "" { // the peers refill it
+				f.rows["a"] = 100
+				f.checkDisks("newest")
+			}
+			f.caughtUp()
+			f.trustRefilled(f.snap)
+			if c.want != "" { // the peers are asked now
+				f.checkDisks("newest")
+			}
+			node := f.snap.Nodes[0]
+			node.GarageNode.Status.Replication = f.members[0].NodeReplication
+			node.GarageNode.Status.Replication.Process = "pod/0"
+			g.Expect(node.UnfitForBlockRepair() != "").To(gomega.Equal(c.want != ""))
+			g.Expect(f.members[0].Database).To(gomega.Equal(c.want))
+			g.Expect(*f.members[0].NeedsBlockRepair).To(gomega.Equal(c.factor > 1))
+			obstacle := f.obstacle(f.snap)
+			g.Expect(obstacle.Gate.Reason == v1beta2.ReasonMetadataUnconfirmed).To(gomega.Equal(c.want != ""))
+			hasEvidence := c.want == incomplete || f.names(func(n *member) bool { return n.UnknownBlock != "" }) != nil
+			g.Expect(obstacle.Gate == gateAccepted).To(gomega.Equal(hasEvidence), "a failed check alone needs no user yet")
+			g.Expect(len(f.result(f.snap, obstacle).Waits) > 0).To(gomega.Equal(c.want != ""))
+		})
+	}
+}
+
+func TestDoubtEndsOnlyWithAReferenceToEverySampledBlock(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(1)
+	f.rollBack("a", 100)
+	f.observe()
+	f.caughtUp()
+	f.trustRefilled(f.snap)
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
+	f.members[0].sample.hashes = []string{"newest"}
+	f.members[0].lookUpSample(func(string) (bool, error) { return false, errors.New("timeout") })
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("cannot be checked: timeout"))
+	f.checkDisks("newest")
+	f.observe()
+
+	f.newLeader()
+	f.restart("a", 200)
+	f.observe()
+	f.caughtUp()
+	f.trustRefilled(f.snap)
+	f.checkDisks("written since")
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
+	f.recreate(50, 200)
+	f.observe()
+	f.caughtUp()
+	f.checkDisks("written since")
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
+	f.unhealthy, f.members[1].silent = "b is down", "timeout"
+	g.Expect(f.result(f.snap, f.obstacle(f.snap)).Condition.Message).To(gomega.ContainSubstring("accept-metadata="))
+	f.unhealthy, f.forgotten = "", ""
+	f.checkDisks("written since")
+	g.Expect(f.obstacle(f.snap)).To(gomega.BeZero())
+}
+
+func TestNodeIsSampledIfItsPeersStayDown(t *testing.T) {
+	for uptime, want := range map[time.Duration]bool{0: false, time.Hour: true} {
+		f := newFixture(3)
+		f.restart("a", 100)
+		f.edit("a", func(p *observe.Process) { p.Status.Nodes, p.Started = p.Status.Nodes[:1], time.Now().Add(-uptime) })
+		f.observe()
+		gomega.NewWithT(t).Expect(f.members[0].needsSample(f.snap, f.canRefill(f.snap), time.Now())).To(gomega.Equal(want))
+	}
+}
+
+func TestOnlyAWholeNewScrubClearsAReadError(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(3)
+	n := f.members[0]
+	expect := func(reported adminapi.Scrub, starts bool, reason string, down ...string) {
+		t.Helper()
+		g.Expect(n.trackScrub(reported)).To(gomega.Equal(starts))
+		n.rescrubbing, n.node.GarageNode.Status.Scrub = starts, n.scrub
+		g.Expect(f.result(f.snap, wait.Wait{}).Condition.Reason).To(gomega.Equal(reason))
+		data := health.Replicas(f.snap)
+		Discount(f.snap, &data)
+		g.Expect(data.Down()).To(gomega.Equal(down))
+	}
+	busy := &adminapi.WorkerError{Message: "read block: read_semaphore acquire timeout"}
+	expect(adminapi.Scrub{Enabled: true, ReadError: busy}, false, v1beta2.ReasonReplicasVerified)
+	failure := &adminapi.WorkerError{Message: "IO error"}
+	expect(adminapi.Scrub{Enabled: true, ReadError: failure}, false, v1beta2.ReasonBlockErrors, "a")
+	n.rescrubbing = true // and another error has replaced that one
+	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(9, 0)}, false, v1beta2.ReasonBlockErrors, "a")
+	n.scrubWatch = scrubWatch{}
+	expect(adminapi.Scrub{}, false, v1beta2.ReasonBlockErrors, "a")
+	n.scrubWatch = scrubWatch{}
+	expect(adminapi.Scrub{Enabled: true, Running: true}, false, v1beta2.ReasonRestoringReplicas, "a") // resumed
+	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(1, 0)}, true, v1beta2.ReasonRestoringReplicas, "a")
+	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(1, 0)}, true, v1beta2.ReasonRestoringReplicas, "a")
+	expect(adminapi.Scrub{Enabled: true, CompletedAt: time.Unix(2, 0)}, false, v1beta2.ReasonReplicasVerified)
+}
+
+func TestAcceptanceDoesNotCoverALaterRestart(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(3)
+	f.restart("abc", 0)
+	f.observe()
+	f.snap.Cluster.Annotations = map[string]string{v1beta2.AnnotationAcceptMetadata: f.acceptance(f.snap.Cluster).Token}
+	g.Expect(f.acceptance(f.snap.Cluster).Given()).To(gomega.BeTrue())
+	f.restart("a", 0)
+	f.observe()
+	g.Expect(f.acceptance(f.snap.Cluster).Given()).To(gomega.BeFalse())
+}
+
+func TestOnlyVerifiedNodesCountAsReplicas(t *testing.T) {
+	type process = observe.Process
+	cut := func(p *process) { p.Status.Nodes[0].Up, p.Health.StorageNodes = false, 3 }
+	for name, c := range map[string]struct {
+		nodes   string
+		change  func(*process)
+		behind  []string
+		unknown bool
+	}{
+		"restart":           {"a", func(p *process) { p.Restarts++ }, []string{"a"}, false},
+		"disconnection":     {"abc", cut, []string{"a"}, false},
+		"partial partition": {"b", cut, nil, true},
+		"new zone":          {"abc", func(p *process) { p.Layout.Roles[0].Zone = "y" }, []string{"a", "b", "c"}, true},
+		"new gateway": {"abc", func(p *process) {
+			p.Layout.Version, p.Layout.Roles = 2, append(p.Layout.Roles, adminapi.NodeRole{ID: "g"})
+			p.Layout.Roles[3].Capacity = adminapi.Gateway()
+		}, nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, f := gomega.NewWithT(t), newFixture(3)
+			f.edit(c.nodes, c.change)
+			f.observe()
+			f.edit("abc", func(p *process) { p.Status.Nodes[0].Up, p.Health.StorageNodes = true, 0 })
+			f.newLeader()
+			f.observe()
+			data := health.Replicas(f.snap)
+			Discount(f.snap, &data)
+			g.Expect(data.Down()).To(gomega.Equal(c.behind))
+			g.Expect(data.Unknown != "").To(gomega.Equal(c.unknown), data.Unknown)
+			g.Expect(f.cluster.Outdated != nil).To(gomega.Equal(c.unknown || c.behind != nil))
+		})
+	}
+}
+
+func TestRestartCountsBeforeTheStatusShowsIt(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(3)
+	f.snap.Nodes[0].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+		{Name: render.ContainerGarage, RestartCount: 1},
+	}
+	data := health.Replicas(f.snap)
+	Discount(f.snap, &data)
+	g.Expect(data.Down()).To(gomega.ConsistOf("a"))
+	g.Expect(f.snap.Nodes[0].UnfitForBlockRepair()).NotTo(gomega.BeEmpty())
+	g.Expect(f.snap.Nodes[1].UnfitForBlockRepair()).To(gomega.BeEmpty())
+}
+
+func TestBlockErrorsAndSilenceEndTheReassurance(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(3)
+	g.Expect(f.result(f.snap, wait.Wait{}).Condition.Status).To(gomega.Equal(metav1.ConditionTrue))
+	f.members[1].BlockErrors = 1
+	g.Expect(f.result(f.snap, wait.Wait{}).Condition.Reason).To(gomega.Equal(v1beta2.ReasonBlockErrors))
+	g.Expect(f.result(f.snap, wait.Wait{}).Waits).To(gomega.HaveLen(1))
+	f.observe()
+	f.members[1].BlockErrors = 0 // cleared, but not fetched yet
+	f.observe()
+	g.Expect(f.cluster.Outdated).To(gomega.HaveValue(gomega.BeTrue()))
+	f.members[0].silent = "timeout"
+	g.Expect(f.result(f.snap, wait.Wait{}).Condition.Status).To(gomega.Equal(metav1.ConditionUnknown))
+}
+
+func TestReferenceFloorChangesRarely(t *testing.T) {
+	var (
+		n   member
+		got []int64
+	)
+	for _, count := range []int64{1, 1, 100, 200, 75, 75, 74, 74, 149, 0, 0} {
+		n.trackReferences(count)
+		got = append(got, n.MinBlockReferences)
+	}
+	gomega.NewWithT(t).Expect(got).To(gomega.Equal([]int64{1, 1, 50, 50, 50, 50, 50, 37, 75, 75, 0}))
+}
+
+func TestScrubStatusHasTheFindingsOfTheLastScrub(t *testing.T) {
+	var (
+		status = scrubStatus(v1beta1.NodeScrub{}, adminapi.Scrub{})
+		got    []int64
+	)
+	for _, reported := range []adminapi.Scrub{
+		{CompletedAt: time.Unix(1, 5), Corruptions: 2},
+		{CompletedAt: time.Unix(1, 5), Corruptions: 2},
+		{Running: true, Corruptions: 5},
+		{CompletedAt: time.Unix(2, 0), Corruptions: 5},
+		{CompletedAt: time.Unix(3, 0), Corruptions: 5},
+		{CompletedAt: time.Unix(4, 0), Corruptions: 1},
+	} {
+		status = scrubStatus(status, reported)
+		got = append(got, *status.CorruptBlocks)
+	}
+	gomega.NewWithT(t).Expect(got).To(gomega.Equal([]int64{2, 2, 2, 3, 0, 1}))
+	first := scrubStatus(v1beta1.NodeScrub{}, adminapi.Scrub{CompletedAt: time.Unix(1, 0), Corruptions: 5})
+	gomega.NewWithT(t).Expect(first.CorruptBlocks).To(gomega.BeNil())
+}
+
+func TestBlockIsReportedOnlyAfterThePeersWereAsked(t *testing.T) {
+	g, f := gomega.NewWithT(t), newFixture(3)
+	f.restart("bc", 100)
+	f.rollBack("a", 100)
+	f.observe()
+	f.checkDisks("newest") // while it catches up, only its own database counts
+	expectRestoreAdvice := func() {
+		t.Helper()
+		g.Expect(wait.Describe(f.awaitAcceptance(f.snap.Cluster))).To(gomega.And(
+			gomega.ContainSubstring("block newest"), gomega.ContainSubstring("put the newer databases back")))
+	}
+	expectRestoreAdvice()
+	f.caughtUp()
+	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
+	f.members[0].lookUpSample(func(string) (bool, error) { return false, errors.New("timeout") })
+	g.Expect(f.obstacle(f.snap).Gate).To(gomega.Equal(gateSampled))
+	expectRestoreAdvice()
+	f.checkDisks("newest")
+	g.Expect(f.obstacle(f.snap).Gate).To(gomega.Equal(gateAccepted))
+
+	f.observe()
+	f.newLeader()
+	f.observe()
+	f.Samples = true
+	f.compare(f.members[0], func(string) (bool, error) { return false, nil }) // before its sample is taken again
+	g.Expect(f.awaitAcceptance(f.snap.Cluster).Gate).To(gomega.Equal(gateAccepted))
+}

@@ -1,0 +1,111 @@
+package tablesync
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+)
+
+const (
+	// stallPeriod is how long a sync worker must stay on one partition to be reported as stalled.
+	stallPeriod = 10 * time.Second
+	// fullSyncInterval is how often Garage syncs buckets and keys, and so how soon it uses a dead connection.
+	fullSyncInterval = 10 * time.Second
+	// pingFailurePeriod is how long five pings take to fail, after which Garage replaces a dead connection.
+	pingFailurePeriod = 90 * time.Second
+	// partitionStep rounds the number of partitions left, so that the status changes rarely.
+	partitionStep = 32
+)
+
+type workerKey struct{ member, worker string }
+
+// progress is a sync worker's queue length, and when it was first observed.
+type progress struct {
+	queue uint64
+	since time.Time
+}
+
+// busy returns why the member has not finished syncing, or "". It records the member's progress in round.
+func (in Input) busy(m Member, round *Round, now time.Time) string {
+	workers, known := m.Workers.Get()
+	if !known {
+		return "did not report its table sync progress: " + m.Workers.Why()
+	}
+	tables := adminapi.SyncWorkers(workers)
+	if len(tables) == 0 {
+		return "reports no table sync workers"
+	}
+	var why, stalled string
+	for _, table := range tables {
+		name := strings.TrimSuffix(table.Name, adminapi.SyncWorker)
+		switch {
+		case table.LastError != nil && table.ConsecutiveErrors > 0:
+			why = cmp.Or(why, fmt.Sprintf("failed to sync table %s and retries within %s: %s",
+				name, backoff(table.ConsecutiveErrors), table.LastError.Message))
+		case table.Syncing():
+			why = cmp.Or(why, syncing(name, table))
+		default:
+			continue
+		}
+		since := round.track(in.Round, workerKey{m.Name, table.Name}, table, now)
+		if table.State == adminapi.WorkerBusy && now.Sub(since) >= stallPeriod {
+			stalled = cmp.Or(stalled, in.stalled(name, now))
+		}
+	}
+	return cmp.Or(stalled, why)
+}
+
+// track records a worker's queue length, and returns the time since which it has not changed.
+func (r *Round) track(previous *Round, key workerKey, worker adminapi.Worker, now time.Time) time.Time {
+	queue, _ := worker.QueueLength.Get()
+	seen, found := previous.queues[key]
+	if !found || seen.queue != queue || worker.State != adminapi.WorkerBusy {
+		seen = progress{queue: queue, since: now}
+	}
+	if r.queues == nil {
+		r.queues = map[workerKey]progress{}
+	}
+	r.queues[key] = seen
+	return seen.since
+}
+
+// backoff returns Garage's pause after a worker's consecutive errors, rounded up to seconds.
+func backoff(errors uint64) time.Duration {
+	return time.Duration(math.Ceil(math.Pow(1.5, float64(min(errors-1, 10))))) * time.Second
+}
+
+func syncing(name string, worker adminapi.Worker) string {
+	queue, _ := worker.QueueLength.Get()
+	if queue <= 1 { // the tables of buckets and keys have one partition
+		return "is syncing table " + name
+	}
+	return fmt.Sprintf("is syncing table %s, with at most %d partitions left", name,
+		(queue+partitionStep-1)/partitionStep*partitionStep)
+}
+
+// stalled explains a sync that makes no progress, or returns "" once no request to the previous Pod can be pending.
+// Such a request was usually sent just after that Pod stopped, and never after the round began.
+func (in Input) stalled(table string, now time.Time) string {
+	for _, sent := range []time.Time{in.RestartedAt.Add(fullSyncInterval), in.Round.StartedAt} {
+		if end := sent.Add(in.RPCTimeout); !now.After(end) {
+			return fmt.Sprintf("makes no progress on table %s, probably because of a request to the previous Pod of %s, "+
+				"which times out by %s", table, in.Restarted.Name, clockTime(end))
+		}
+	}
+	return ""
+}
+
+// unanswered explains a probe of the restarted member that timed out.
+func (in Input) unanswered(now time.Time) string {
+	why := "gets no reply from " + in.Restarted.Name
+	if end := in.RestartedAt.Add(max(fullSyncInterval+in.RPCTimeout, pingFailurePeriod)); !now.After(end) {
+		why += ", probably over a connection to its previous Pod, which Garage abandons by " + clockTime(end)
+	}
+	return why
+}
+
+func clockTime(t time.Time) string { return t.UTC().Format(time.TimeOnly) + " UTC" }

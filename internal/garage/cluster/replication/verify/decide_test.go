@@ -1,0 +1,203 @@
+package verify
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// finished returns an idle table worker, an idle resync worker and a finished block repair.
+func finished() []adminapi.Worker {
+	return []adminapi.Worker{
+		{ID: 1, Name: "object sync", State: adminapi.WorkerIdle},
+		{ID: 2, Name: adminapi.ResyncWorker + "1", State: adminapi.WorkerIdle, QueueLength: fact.Known[uint64](9)},
+		{ID: 3, Name: "Block repair worker", State: adminapi.WorkerDone},
+	}
+}
+
+func TestRoundEndsOnlyAfterACleanRepair(t *testing.T) {
+	const tables, blocks = 0, 1
+	type workers = []adminapi.Worker
+	for name, c := range map[string]struct {
+		round    int
+		change   func(*Member, workers)
+		want     string
+		relaunch bool
+	}{
+		"tables busy":     {tables, func(_ *Member, w workers) { w[0].State = adminapi.WorkerBusy }, "syncing", false},
+		"tables failing":  {tables, func(_ *Member, w workers) { w[0].ConsecutiveErrors = 1 }, "syncing", false},
+		"no table worker": {tables, func(_ *Member, w workers) { w[0].Name = "" }, "syncing", false},
+		"unknown":         {blocks, func(m *Member, _ workers) { *m = Member{} }, "did not report", false},
+		"repair running":  {blocks, func(_ *Member, w workers) { w[2].State = adminapi.WorkerBusy }, "running", false},
+		"repair failed":   {blocks, func(_ *Member, w workers) { w[2].Errors = 1 }, "failed", true},
+		"earlier repair":  {blocks, func(_ *Member, w workers) { w[2].ID = 2 }, "failed", true},
+		"resync busy":     {blocks, func(_ *Member, w workers) { w[1].State = adminapi.WorkerThrottled }, "fetching", false},
+		"buffer busy": {blocks, func(_ *Member, w workers) {
+			w[0] = adminapi.Worker{Name: adminapi.ResyncBuffer, State: adminapi.WorkerBusy}
+		}, "fetching", false},
+		"errors cleared without a retry": {blocks, func(_ *Member, w workers) {
+			w[0] = adminapi.Worker{Name: adminapi.ResyncBuffer, State: adminapi.WorkerIdle}
+			w[1].PersistentErrors = fact.Known[uint64](1)
+		}, "has not retried", false},
+		"error cleared beside a dangling one": {blocks, func(m *Member, w workers) {
+			m.FailedBlocks, m.DanglingBlocks = 1, 1
+			w[0] = adminapi.Worker{Name: adminapi.ResyncBuffer, State: adminapi.WorkerIdle}
+			w[1].PersistentErrors = fact.Known[uint64](2)
+		}, "has not retried", false},
+		"missing block": {blocks, func(m *Member, _ workers) { m.FailedBlocks = 1 }, "cannot fetch", false},
+		"missing block beside a dangling one": {
+			blocks, func(m *Member, _ workers) { m.FailedBlocks, m.DanglingBlocks = 2, 1 }, "cannot fetch", false,
+		},
+	} {
+		p, after := Progress{round: c.round}, finished()
+		p.launched(Member{Workers: fact.Known(after[:2])}, start)
+		member := Member{Workers: fact.Known(after)}
+		c.change(&member, after)
+		p.observe([]Member{member}, start.Add(time.Hour))
+		launch, waiting, _ := p.observe([]Member{member}, start.Add(2*time.Hour))
+		if p.round != c.round || !strings.Contains(fmt.Sprint(waiting), c.want) || len(launch) > 0 != c.relaunch {
+			t.Errorf("%s: round %d, waiting for %q, %d launches", name, p.round, waiting, len(launch))
+		}
+	}
+}
+
+func TestSuccessfulRetryEndsAFailure(t *testing.T) {
+	p, workers := Progress{round: 1}, finished()
+	for range 2 {
+		p.launched(Member{Workers: fact.Known(workers[:2])}, start)
+	}
+	workers[1].State = adminapi.WorkerBusy
+	_, waiting, failing := p.observe([]Member{{Workers: fact.Known(workers)}}, start.Add(time.Hour))
+	if len(waiting) == 0 || failing.At(gateErrors).Blocks() {
+		t.Errorf("waiting for %q, of which %q fail", waiting, failing)
+	}
+}
+
+func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
+	var p Progress
+	now := start
+	for round, want := range []time.Duration{startDelay, 2 * startDelay, startDelay} {
+		began := now
+		for ; p.round == round && now.Sub(began) < time.Hour; now = now.Add(time.Second) {
+			if launch, _, _ := p.observe([]Member{{Workers: fact.Known(finished())}}, now); len(launch) > 0 {
+				p.launched(Member{}, now)
+			}
+		}
+		if got := now.Sub(began) - time.Second; got != want {
+			t.Errorf("round %d took %s, want %s", round, got, want)
+		}
+	}
+	if wait := p.notBefore.Sub(now); wait < 10*time.Minute {
+		t.Errorf("the last repair starts %s after the last table sync", wait)
+	}
+}
+
+func TestDisconnectionRepeatsOnlyTableRounds(t *testing.T) {
+	for round, kept := range []int{0, 1, 0, 1, 1} {
+		p := Progress{round: round}
+		p.launched(Member{}, start)
+		if p.Interrupt(); len(p.repairs) != kept {
+			t.Errorf("round %d keeps %d repairs, want %d", round, len(p.repairs), kept)
+		}
+	}
+}
+
+func TestBlocksCountAsCopiedAfterTheRepairThatReachesThem(t *testing.T) {
+	buffer := adminapi.Worker{ID: 4, Name: adminapi.ResyncBuffer, State: adminapi.WorkerIdle}
+	cases := map[int][]adminapi.Worker{secondPass: finished(), len(rounds): append(finished(), buffer)}
+	for round, workers := range cases {
+		p, now := Progress{rpcTimeout: time.Hour}, start
+		for copied := false; !copied && p.round < len(rounds); now = now.Add(startDelay) {
+			if launch, _, _ := p.observe([]Member{{Workers: fact.Known(workers)}}, now); len(launch) > 0 {
+				p.launched(Member{}, now)
+			}
+			_, copied = p.Copied()
+		}
+		if _, copied := p.Copied(); !copied || p.round != round ||
+			round > secondPass && p.notBefore.Sub(start) < 2*time.Hour {
+			t.Errorf("copied is %t in round %d, want round %d; second pass at %s", copied, p.round, round, p.notBefore)
+		}
+	}
+}
+
+func TestFailedRepairStaysAFailureWhileItIsRepeated(t *testing.T) {
+	p, member := Progress{round: 1}, Member{Workers: fact.Known(finished())}
+	for launches := range 2 {
+		p.launched(member, start)
+		_, waiting, failing := p.observe([]Member{member}, start)
+		if len(waiting) != 1 || failing.At(gateErrors).Blocks() != (launches > 0) {
+			t.Errorf("after %d earlier launches: waiting for %q, failing %q", launches, waiting, failing)
+		}
+	}
+}
+
+func TestRunbookIsOfferedOnlyIfABlockRepairIsSafe(t *testing.T) {
+	for name, test := range map[string]struct {
+		round         int
+		unfit         string
+		fails, offers bool
+	}{
+		"fit": {1, "", true, true}, "unfit": {1, "is behind", true, false}, "tables round": {0, "", false, false},
+	} {
+		p := Progress{round: test.round}
+		members := []Member{{Name: "a", Workers: fact.Known(finished()), FailedBlocks: 1, Unfit: test.unfit}}
+		_, _, failing := p.observe(members, start)
+		if closed := failing.At(gateErrors); closed.Blocks() != test.fails {
+			t.Errorf("%s: %+v", name, closed)
+		} else if test.fails {
+			got := fmt.Sprint(p.advise(layout.Advisor{Pods: map[string]string{"a": "a-0"}}, closed, members))
+			if !strings.Contains(got, test.unfit) || !strings.Contains(got, "kubectl exec a-0") ||
+				strings.Contains(got, "runbook") != test.offers {
+				t.Errorf("%s: %s", name, got)
+			}
+		}
+	}
+}
+
+func TestFailedRequestIsNotBlamedOnTheVolume(t *testing.T) {
+	advisor := layout.Advisor{Pods: map[string]string{"a": "a-0", "b": "b-0"}}
+	all := []Member{{Name: "a"}, {Name: "b", Workers: fact.Known(finished()), FailedBlocks: 1}}
+	for count, want := range map[int]string{1: "Admin API", 2: "kubectl exec b-0"} {
+		p := Progress{round: 1}
+		_, _, failing := p.observe(all[:count], start)
+		got := fmt.Sprint(p.advise(advisor, failing.At(gateErrors), all[:count]))
+		if !strings.Contains(got, want) || strings.Contains(got, "exec a-0") || strings.Contains(got, "a has had") {
+			t.Errorf("%d members: %s", count, got)
+		}
+	}
+}
+
+func TestLosslessVerificationWaitsForQueuedBlocks(t *testing.T) {
+	for queue, want := range map[uint64]time.Duration{0: startDelay, 1: time.Hour} {
+		p, workers, now := Progress{round: lastRound, lossless: true, notBefore: start.Add(time.Hour)}, finished(), start
+		workers[1].QueueLength = fact.Known(queue)
+		for ; now.Sub(start) < 2*time.Hour; now = now.Add(time.Second) {
+			if launch, waiting, _ := p.observe([]Member{{Workers: fact.Known(workers)}}, now); len(launch) > 0 {
+				t.Fatal("the last round launched a repair")
+			} else if len(waiting) == 0 {
+				break
+			}
+		}
+		if got := now.Sub(start); got != want {
+			t.Errorf("with %d queued blocks, the round took %s, want %s", queue, got, want)
+		}
+	}
+}
+
+func TestRepairWaitsForAFitNode(t *testing.T) {
+	repairing := finished()
+	repairing[2].State = adminapi.WorkerBusy
+	for _, member := range []Member{{Workers: fact.Known(finished()), Unfit: "empty"}, {Workers: fact.Known(repairing)}} {
+		p := Progress{round: 1}
+		if launch, waiting, _ := p.observe([]Member{member}, start); len(launch) > 0 || len(waiting) == 0 {
+			t.Errorf("%d launches, waiting for %q", len(launch), waiting)
+		}
+	}
+}

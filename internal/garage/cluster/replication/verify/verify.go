@@ -1,0 +1,418 @@
+// Package verify restores lost replicas from the surviving ones and verifies the result.
+//
+// A settled layout is no evidence of that. A quorum of the old nodes settles it, and Garage fetches a block only ten
+// minutes after its metadata arrives, or never if only the block file was lost. So every storage node first pushes its
+// tables and then repairs its blocks. The tables are pushed again once their Merkle trees, which a sync compares, are
+// current. A quiet period follows the last row, because since Garage 2.5 a repair skips the blocks whose metadata has
+// just arrived. It also covers resync workers that missed a wake-up. Then the blocks are repaired again.
+//
+// If nothing was lost, only the nodes that restarted get a block repair, and only the first one. Every other missing
+// block is in a resync queue, so the last round waits for each queue to be empty, or idle after the quiet period.
+//
+// Progress is kept in memory, because repeating a repair is harmless. It is discarded when a process restarts or the
+// layout changes. A member whose state is unknown has not finished.
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+var (
+	// GateRepairs waits for the repairs that restore and verify the replicas.
+	GateRepairs = wait.Gate{
+		Name: "ReplicasRestored", Patience: wait.Unlimited, Reason: string(v1beta2.RecoveryResyncing),
+	}
+	// gateErrors waits for a failed repair, or the blocks that a repair could not fetch, to succeed when retried.
+	gateErrors = wait.Gate{Name: "RepairsSucceed", Patience: time.Hour, Reason: string(v1beta2.RecoveryResyncing)}
+	// gateMembers waits for all members to be healthy, so that the repairs can continue.
+	gateMembers = wait.Gate{
+		Name: "RepairMembersHealthy", Patience: wait.Startup, Reason: string(v1beta2.RecoveryResyncing),
+	}
+)
+
+// rounds are the repairs in order. The quiet period precedes the round at index lastRound.
+var rounds = []adminapi.Repair{
+	adminapi.RepairTables, adminapi.RepairBlocks, adminapi.RepairTables, adminapi.RepairBlocks,
+}
+
+const (
+	secondPass, lastRound = 2, 3
+	// maxQueuedRows is the longest queue of a Merkle tree that still keeps up. Under load, it is rarely empty.
+	maxQueuedRows = 100
+	// startDelay is how long an idle or absent worker may simply not have started yet.
+	startDelay = 30 * time.Second
+)
+
+// A Task says what to verify.
+type Task struct {
+	// Losses are the nodes that have lost data.
+	Losses []adminapi.NodeID
+	// Restarted are the nodes that may have forgotten to fetch a block. They count only without Losses.
+	Restarted   []adminapi.NodeID
+	Parts       blocksync.Parts
+	EventReason string
+}
+
+// A Member is a storage node and its responses.
+type Member struct {
+	Name    string
+	ID      adminapi.NodeID
+	Workers fact.Fact[[]adminapi.Worker]
+	// FailedBlocks counts the blocks whose resync has failed. It must be read after Workers.
+	FailedBlocks int
+	// DanglingBlocks counts those of them that no complete object needs.
+	DanglingBlocks int
+	// Unfit explains why the current round's repair must not start on the node yet, or is "".
+	Unfit string
+}
+
+// Progress is the state of one cluster's verification. The zero value has not started.
+type Progress struct {
+	// subject identifies the losses, layout and processes that the evidence is valid for.
+	subject   string
+	round     int
+	notBefore time.Time
+	repairs   map[adminapi.NodeID]*repair
+	// rpcTimeout is the members' rpc_timeout_msec, or 0 for Garage's default.
+	rpcTimeout time.Duration
+	// postponed means that a member's first block repair skips the blocks whose metadata has just arrived.
+	postponed bool
+	// lossless means that the task has no Losses.
+	lossless bool
+	dangling blocksync.Dangling
+}
+
+// Scanned reports whether the first block repair has ended on every node that needed one.
+func (p *Progress) Scanned() bool { return p.round >= secondPass }
+
+// Copied reports whether every member has received the tables, and whether it has fetched their blocks.
+func (p *Progress) Copied() (tables, blocks bool) {
+	return p.round > 0, p.round == len(rounds) || p.round >= secondPass && !p.postponed
+}
+
+// A repair is one member's part of the current round.
+type repair struct {
+	startedAt, doneAt time.Time
+	// baseline is the highest worker ID before the launch.
+	baseline uint64
+	// failed is true if an earlier launch of the round ended with errors.
+	failed bool
+	// idle holds the workers that were seen idle afterwards. Under load, they are never all idle at once.
+	idle map[uint64]bool
+}
+
+// launched records that the member has accepted the current round's repair.
+func (p *Progress) launched(m Member, now time.Time) {
+	r := &repair{startedAt: now, idle: map[uint64]bool{}}
+	workers, _ := m.Workers.Get()
+	for _, worker := range workers {
+		r.baseline = max(r.baseline, worker.ID)
+	}
+	if p.repairs == nil {
+		p.repairs = map[adminapi.NodeID]*repair{}
+	}
+	r.failed = p.repairs[m.ID] != nil // only a failed repair is launched again
+	p.repairs[m.ID] = r
+}
+
+// Interrupt repeats a table round, because a table sync succeeds without a peer that is disconnected.
+func (p *Progress) Interrupt() {
+	if p.round < len(rounds) && rounds[p.round] == adminapi.RepairTables {
+		p.repairs = nil
+	}
+}
+
+// observe returns the members that need the current repair launched, what the round waits for, and which of that
+// is due to errors. If it waits for nothing, the next round begins.
+func (p *Progress) observe(members []Member, now time.Time) (
+	launch []Member, waiting []string, failing layout.Findings,
+) {
+	for _, m := range members {
+		why, start := p.check(m, now)
+		if why != "" {
+			waiting = append(waiting, m.Name+" "+why)
+		}
+		if _, known := m.Workers.Get(); !known {
+			failing.Add(m.Name, m.Name+" "+why)
+		} else if why != "" && p.isFailing(m) {
+			failing.Add(m.Name, m.Name+" has had errors and "+why)
+		}
+		if start {
+			launch = append(launch, m)
+		}
+	}
+	if len(waiting) == 0 {
+		p.round, p.repairs = p.round+1, nil
+		if p.round == lastRound {
+			p.notBefore = now.Add(max(blocksync.DeletionDelay, blocksync.WriteCheckDelay(p.rpcTimeout)) + blocksync.Margin)
+		}
+	}
+	return launch, waiting, failing
+}
+
+// isFailing reports whether the member's part of the round has run into errors. Only a blocks round lists the failed
+// blocks, and they do not hinder a table sync.
+func (p *Progress) isFailing(m Member) bool {
+	workers, _ := m.Workers.Get()
+	erring := func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
+	if p.repairs[m.ID] != nil && p.repairs[m.ID].failed || slices.ContainsFunc(adminapi.SyncWorkers(workers), erring) {
+		return true
+	}
+	return rounds[p.round] == adminapi.RepairBlocks && (m.FailedBlocks > m.DanglingBlocks ||
+		adminapi.AwaitsRetry(workers, m.FailedBlocks) || slices.ContainsFunc(adminapi.ResyncWorkers(workers), erring))
+}
+
+func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
+	workers, known := m.Workers.Get()
+	p.postponed = p.postponed || adminapi.PostponesRepairs(workers)
+	switch r := p.repairs[m.ID]; {
+	case !known:
+		return "did not report its workers: " + m.Workers.Why(), false
+	case p.lossless && p.round == lastRound:
+		return p.checkQueue(m, workers, now), false
+	case m.Unfit != "":
+		return m.Unfit, false
+	case r == nil && slices.ContainsFunc(workers, p.runsRepair):
+		return "is finishing an earlier blocks repair", false
+	case r == nil || now.Sub(r.startedAt) < startDelay:
+		return "is starting a " + string(rounds[p.round]) + " repair", r == nil
+	case rounds[p.round] == adminapi.RepairBlocks:
+		return r.checkBlocks(m, workers, now)
+	case !r.allSeenIdle(adminapi.SyncWorkers(workers), adminapi.Worker.Syncing):
+		return "is syncing tables", false
+	}
+	return "", false
+}
+
+func (p *Progress) runsRepair(w adminapi.Worker) bool {
+	name, hasWorker := rounds[p.round].Worker()
+	return hasWorker && w.Name == name && w.State != adminapi.WorkerDone
+}
+
+// checkQueue returns why the member may not have processed the blocks that were queued before the quiet period.
+func (p *Progress) checkQueue(m Member, workers []adminapi.Worker, now time.Time) string {
+	if p.repairs[m.ID] == nil {
+		p.launched(m, now)
+		p.repairs[m.ID].doneAt = now
+	}
+	if now.Before(p.notBefore) && adminapi.ResyncQueue(workers) > uint64(m.FailedBlocks) {
+		clear(p.repairs[m.ID].idle)
+		return "has queued blocks, which Garage checks by " + p.notBefore.UTC().Format("15:04 MST")
+	}
+	return p.repairs[m.ID].checkResync(m, workers, now)
+}
+
+func (r *repair) checkBlocks(m Member, workers []adminapi.Worker, now time.Time) (why string, launch bool) {
+	name, _ := adminapi.RepairBlocks.Worker()
+	at := slices.IndexFunc(workers, func(w adminapi.Worker) bool { return w.Name == name && w.ID > r.baseline })
+	switch {
+	case at >= 0 && workers[at].State != adminapi.WorkerDone:
+		return "is running a blocks repair", false
+	case at < 0 || workers[at].Errors > 0:
+		return "failed its blocks repair", true
+	case r.doneAt.IsZero():
+		r.doneAt, r.failed = now, false
+	}
+	return r.checkResync(m, workers, now), false
+}
+
+func (r *repair) checkResync(m Member, workers []adminapi.Worker, now time.Time) string {
+	busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
+	switch {
+	case m.FailedBlocks > m.DanglingBlocks:
+		clear(r.idle) // a retry clears the errors before it fetches the blocks
+		return "is retrying blocks that it cannot fetch"
+	case adminapi.AwaitsRetry(workers, m.FailedBlocks):
+		return blocksync.NotRetried
+	case now.Sub(r.doneAt) < startDelay || !r.allSeenIdle(adminapi.ResyncWorkers(workers), busy):
+		return "is fetching blocks"
+	}
+	return ""
+}
+
+func (r *repair) allSeenIdle(workers []adminapi.Worker, busy func(adminapi.Worker) bool) bool {
+	all, before := len(workers) > 0, r.idle
+	r.idle = map[uint64]bool{} // forgets the workers that are no longer listed
+	for _, worker := range workers {
+		r.idle[worker.ID] = before[worker.ID] || !busy(worker) && worker.ConsecutiveErrors == 0
+		all = all && r.idle[worker.ID]
+	}
+	return all
+}
+
+// Advance continues a verification. It returns what that waits for, or the zero Wait once it has passed. The snapshot
+// must not include lost nodes or gateways.
+func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progress, task Task) wait.Wait {
+	if why := health.Why(health.Members(snap), ""); why != "" {
+		p.Interrupt()
+		if newest := snap.Newest(); newest.Layout.Version > 0 && !layout.Settled(newest.History) {
+			return GateRepairs.Closed(why) // the layout change reports the nodes that are down meanwhile
+		}
+		return gateMembers.Closed(why).With(wait.Do("Bring the unavailable nodes back"))
+	}
+	p.resume(snap, task)
+	for p.round < len(rounds) {
+		now := env.Clock.Now()
+		if now.Before(p.notBefore) && !p.lossless {
+			return GateRepairs.Closed(
+				"the first repair is complete, and the second starts at " + p.notBefore.UTC().Format("15:04 MST"))
+		}
+		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], parts: task.Parts, progress: p}
+		members := observe.Concurrently(task.participants(snap.Newest().Layout, p.round),
+			func(id adminapi.NodeID) Member { return c.query(ctx, id) })
+		launch, waiting, failing := p.observe(members, now)
+		for i, err := range observe.Concurrently(launch, func(m Member) error { return c.launch(ctx, m) }) {
+			if err != nil {
+				failing.Add(launch[i].Name, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
+				continue
+			}
+			p.launched(launch[i], env.Clock.Now())
+			env.Events.Action(snap.Cluster, nil, task.EventReason, "Repair",
+				fmt.Sprintf("Started a %s repair on %s", c.repair, launch[i].Name))
+		}
+		if closed := failing.At(gateErrors); closed.Blocks() {
+			return p.advise(layout.NewAdvisor(snap), closed, members)
+		}
+		if len(waiting) > 0 {
+			return GateRepairs.Closed(msgfmt.Reasons(waiting))
+		}
+	}
+	return wait.Wait{}
+}
+
+// advise adds the remedies for the first member whose workers have errors. Without one, only requests have failed. The
+// runbook starts a block repair, so it is offered only while every member is fit for one.
+func (p *Progress) advise(advisor layout.Advisor, closed wait.Wait, members []Member) wait.Wait {
+	at := slices.IndexFunc(members, func(m Member) bool {
+		return slices.Contains(closed.Members, m.Name) && p.isFailing(m)
+	})
+	if at < 0 {
+		return advisor.Inspect(closed.With(wait.Do("Check that the controller can reach the node's Admin API")))
+	}
+	first := members[at].Name
+	closed = closed.With(
+		advisor.Garage("Expand any volume that is full, and look for the error", first, "worker", "list", "--errors"))
+	isUnfit := func(m Member) bool { return m.Unfit != "" }
+	if rounds[p.round] != adminapi.RepairBlocks || slices.ContainsFunc(members, isUnfit) {
+		return closed
+	}
+	return closed.With(advisor.Garage(
+		"List the failed blocks, and follow the runbook of the alert GarageBlockResyncErrors", first, "block", "list-errors"))
+}
+
+// resume discards the evidence unless it is about the same losses, layout and storage processes.
+func (p *Progress) resume(snap observe.Snapshot, task Task) {
+	processes := observe.Processes{}
+	for _, node := range snap.Nodes {
+		processes[node.Name()] = snap.Processes.Of(node.Name())
+	}
+	if subject := fmt.Sprint(task.Losses, snap.Newest().Layout.Version, processes.Incarnations()); p.subject != subject {
+		*p = Progress{subject: subject, lossless: len(task.Losses) == 0}
+	}
+	if snap.Plan != nil {
+		p.rpcTimeout = max(p.rpcTimeout, snap.Plan.RPCTimeout())
+	}
+}
+
+// participants returns the nodes of a round. If the nodes with losses kept their roles, only they lack blocks.
+func (t Task) participants(current adminapi.Layout, round int) []adminapi.NodeID {
+	removed := func(id adminapi.NodeID) bool { return !adminapi.HasRole(current.Roles, id) }
+	switch {
+	case rounds[round] == adminapi.RepairTables, slices.ContainsFunc(t.Losses, removed):
+	case len(t.Losses) > 0:
+		return t.Losses
+	case round < lastRound:
+		return slices.DeleteFunc(slices.Clone(t.Restarted), removed)
+	}
+	var ids []adminapi.NodeID
+	for _, role := range current.Roles {
+		if _, stores := role.Capacity.Storage(); stores {
+			ids = append(ids, role.ID)
+		}
+	}
+	return ids
+}
+
+// A caller sends the Admin API requests of one round.
+type caller struct {
+	admin    observe.Admin
+	snap     observe.Snapshot
+	repair   adminapi.Repair
+	parts    blocksync.Parts
+	progress *Progress
+}
+
+func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
+	member := Member{Name: fmt.Sprintf("node %.16s", id), ID: id}
+	if node, exists := c.snap.Nodes.WithID(id); exists {
+		if member.Name = node.Name(); c.repair == adminapi.RepairBlocks {
+			member.Unfit = node.UnfitForBlockRepair()
+		}
+	}
+	var (
+		workers observe.WorkerList
+		failed  adminapi.Answer[[]adminapi.BlockError]
+	)
+	api, err := c.admin.Reach(ctx, c.snap, id)
+	if err == nil {
+		workers, err = observe.PollWorkers(ctx, api.ListWorkers, func(all []adminapi.Worker) bool {
+			busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
+			return c.repair == adminapi.RepairBlocks && slices.ContainsFunc(adminapi.ResyncWorkers(all), busy)
+		})
+	}
+	counted, lease := memlimit.Open(ctx) // the list is not kept
+	defer lease.Release()
+	if err == nil && c.repair == adminapi.RepairBlocks {
+		failed, err = api.ListBlockErrors(counted)
+	}
+	if err == nil && c.progress.round == secondPass && c.progress.repairs[id] == nil {
+		member.Unfit, err = merkleBacklog(ctx, api)
+	}
+	member.Workers, member.FailedBlocks = observe.WorkersOf(id, workers, err), len(failed.Value)
+	if member.FailedBlocks > 0 {
+		member.DanglingBlocks = c.progress.dangling.Count(ctx, api, failed, c.parts)
+	}
+	return member
+}
+
+// merkleBacklog explains why a table sync would skip some of the node's rows, or returns "".
+func merkleBacklog(ctx context.Context, api *adminapi.Client) (string, error) {
+	statistics, err := api.GetNodeStatistics(ctx)
+	tables, _ := statistics.Value.Tables.Get() // unknown before Garage 2.3
+	for _, table := range tables {
+		if table.Queued() > maxQueuedRows {
+			return "has rows that are not in its Merkle trees yet", nil
+		}
+	}
+	return "", err
+}
+
+func (c caller) launch(ctx context.Context, m Member) error {
+	api, err := c.admin.Reach(ctx, c.snap, m.ID)
+	if err == nil && m.FailedBlocks > 0 { // a repair leaves them in their backoff of up to an hour
+		err = api.RetryBlockResync(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	responder, err := api.LaunchRepairOperation(ctx, c.repair)
+	if err == nil && responder != m.ID {
+		return fmt.Errorf("node %.16s responded instead", responder)
+	}
+	return err
+}

@@ -1,0 +1,128 @@
+package fairqueue
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+)
+
+// A fixture has the workers of a controller. A request is GROUP/LANE/TENANT/NAME, and hangs until it is finished.
+type fixture struct {
+	*Queue[string]
+	started chan string
+}
+
+func start(t *testing.T, width int) fixture {
+	t.Helper()
+	q, options := New(controller.TypedOptions[string]{MaxConcurrentReconciles: width}, func(request string) Lane {
+		parts := strings.Split(request, "/")
+		return Lane{parts[0], parts[1], parts[2]}
+	})
+	options.NewQueue("", workqueue.DefaultTypedItemBasedRateLimiter[string]())
+	t.Cleanup(q.ShutDown)
+	f := fixture{q, make(chan string, options.MaxConcurrentReconciles)}
+	for range options.MaxConcurrentReconciles {
+		go f.work()
+	}
+	return f
+}
+
+func (f fixture) work() {
+	if request, _, shutdown := f.GetWithPriority(); !shutdown {
+		f.started <- request
+	}
+}
+
+func (f fixture) add(priority int, requests ...string) (started []string) {
+	for _, request := range requests {
+		f.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, request)
+		synctest.Wait()
+	}
+	for synctest.Wait(); len(f.started) > 0; {
+		started = append(started, <-f.started)
+	}
+	return started
+}
+
+func (f fixture) finish(request string) []string {
+	f.Done(request)
+	go f.work()
+	return f.add(0)
+}
+
+func expect(t *testing.T, got []string, want ...string) {
+	t.Helper()
+	if !slices.Equal(got, want) {
+		t.Fatalf("started %q, want %q", got, want)
+	}
+}
+
+func TestHangingNamespacesLeaveAWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, 8)
+		for i := range 1000 {
+			f.add(0, fmt.Sprintf("greedy/%d//%d", i/10, i))
+		}
+		for i := range (groupReserve - 1) * 10 {
+			f.add(0, fmt.Sprintf("hostile%d/%d//", i/10, i))
+		}
+		expect(t, f.add(0, "victim///", "late///"), "victim///")
+		expect(t, f.finish("hostile0/0//"), "late///") // ahead of every backlog
+	})
+}
+
+func TestTenantsTakeTurnsInALane(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, 1)
+		expect(t, f.add(-1, "//a/1", "//a/2", "//a/3", "//a/4", "//b/1", "//b/2"), "//a/1")
+		expect(t, f.add(0, "//a/4"))
+		order := []string{"//a/1", "//b/1", "//a/4", "//b/2", "//a/2", "//a/3"}
+		for i, request := range order {
+			expect(t, f.finish(request), order[i+1:min(i+2, len(order))]...)
+		}
+		if len(f.tickets)+len(f.shares)+len(f.waiting)+f.running != 0 {
+			t.Error("the idle queue keeps state")
+		}
+	})
+}
+
+func TestWaitingKeepsTheBackoffAndAnUnusedTurnPassesOn(t *testing.T) {
+	q, options := New(controller.TypedOptions[string]{}, nil)
+	backoff := workqueue.DefaultTypedItemBasedRateLimiter[string]()
+	defer options.NewQueue("", backoff).ShutDown()
+	q.Enter("first", Lane{})
+	for _, request := range []string{"deleted", "last"} {
+		backoff.When(request)
+		admitted := q.Enter(request, Lane{})
+		q.Forget(request)
+		if q.Done(request); admitted || backoff.NumRequeues(request) != 1 {
+			t.Fatalf("%s was admitted, or lost its backoff", request)
+		}
+	}
+	q.Done("first")
+	q.Done("deleted")
+	if q.Enter("newcomer", Lane{}) || !q.Enter("last", Lane{}) {
+		t.Error("the turn did not pass to the next in line")
+	}
+	if q.Forget("last"); backoff.NumRequeues("last") != 0 {
+		t.Error("a successful reconcile kept its backoff")
+	}
+}
+
+func TestAReconcileChangesLanesWhenTheControllerIsFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, 1)
+		for i := range 200 {
+			f.add(0, fmt.Sprint(i, "///"))
+		}
+		if !f.Enter("0///", Lane{Group: "0", Name: "next"}) || f.Enter("1///", Lane{Group: "2"}) {
+			t.Error("only the width of the next lane may stop a reconcile")
+		}
+	})
+}

@@ -1,0 +1,157 @@
+package memlimit
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// setBudget gives a test a budget of the given size, all of which must be free afterwards.
+func setBudget(t *testing.T, size int) {
+	t.Helper()
+	original := process
+	process = &pool{free: size, accounts: map[string]*account{}}
+	t.Cleanup(func() {
+		if process.free != size || len(process.accounts) > 0 {
+			t.Errorf("%d of %d bytes are free, with %d accounts", process.free, size, len(process.accounts))
+		}
+		process = original
+	})
+}
+
+func take(t *testing.T, namespace string, size int, want error) context.Context {
+	t.Helper()
+	ctx, lease := OpenFor(t.Context(), namespace)
+	t.Cleanup(lease.Release)
+	if err := lease.Add(size); !errors.Is(err, want) {
+		t.Errorf("%d bytes for %s: got %v, want %v", size, namespace, err, want)
+	}
+	return ctx
+}
+
+func TestTheLargestNamespaceLosesItsMemory(t *testing.T) {
+	setBudget(t, 100)
+	synctest.Test(t, func(t *testing.T) {
+		modest, large := take(t, "modest", 30, nil), take(t, "greedy", 25, nil)
+		small, _, _ := take(t, "greedy", 15, nil), take(t, "greedy", 15, nil), take(t, "greedy", 15, nil)
+		take(t, "greedy", 26, ErrExhausted)
+		take(t, "new", 71, ErrExhausted)
+		if large.Err() != nil {
+			t.Error("a refused charge evicted a lease")
+		}
+		take(t, "new", 20, nil)
+		if modest.Err() != nil || small.Err() != nil || large.Err() == nil || Keep(large, 1) == nil {
+			t.Errorf("wrong eviction: %v, %v, %v", modest.Err(), small.Err(), large.Err())
+		}
+	})
+}
+
+func TestCachedValuesAreDropped(t *testing.T) {
+	setBudget(t, 100)
+	synctest.Test(t, func(t *testing.T) {
+		var charge Cached
+		dropped := make(chan string, 4)
+		set := func(name string, size int, lifetime time.Duration) {
+			charge.Set("cache", strings.Repeat("x", smallValue+size), lifetime, func() { dropped <- name })
+			synctest.Wait()
+		}
+		set("replaced", 90, 0)
+		set("evicted", 90, 0)
+		take(t, "other", 20, nil)
+		set("too large", 90, 0)
+		set("expired", 10, time.Minute)
+		for _, want := range []string{"evicted", "too large", "expired"} {
+			if got := <-dropped; got != want {
+				t.Errorf("dropped %q, want %q", got, want)
+			}
+		}
+	})
+}
+
+func TestCachedValuesYieldToRequests(t *testing.T) {
+	setBudget(t, 89)
+	synctest.Test(t, func(t *testing.T) {
+		for range 88 {
+			charge := &Cached{}
+			charge.Set("provider", strings.Repeat("x", smallValue+1), 0, func() {})
+			t.Cleanup(charge.Release)
+		}
+		take(t, "provider", 5, nil)
+	})
+}
+
+func TestARequestDoesNotCancelItsReconcile(t *testing.T) {
+	setBudget(t, 100)
+	synctest.Test(t, func(t *testing.T) {
+		reconcile := take(t, "tenant", 90, nil)
+		_, request := Open(reconcile)
+		defer request.Release()
+		if request.Add(20) == nil || reconcile.Err() != nil {
+			t.Error("the request evicted its reconcile")
+		}
+	})
+}
+
+func TestLargeRepliesTakeTurns(t *testing.T) {
+	const size = 4 << 20
+	setBudget(t, 3*size)
+	synctest.Test(t, func(t *testing.T) {
+		var all sync.WaitGroup
+		for range 8 {
+			all.Go(func() {
+				ctx, lease := OpenFor(t.Context(), "tenant")
+				defer lease.Release()
+				_, err := lease.ReadAll(lease.InTurn(ctx, bytes.NewReader(make([]byte, size))), size)
+				if <-time.After(time.Second); err != nil || ctx.Err() != nil {
+					t.Errorf("got %v and %v", err, ctx.Err())
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+func TestUnmarshalChargesForItemsAndResults(t *testing.T) {
+	setBudget(t, 100_000)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, colons := take(t, "tenant", 0, nil), `"\"`+strings.Repeat(":", 40_000)+`"`
+		for i, test := range []struct {
+			text string
+			want error
+		}{
+			{"[" + strings.Repeat("0,", 200) + colons + "]", ErrExhausted}, {colons, nil}, {colons, ErrExhausted},
+		} {
+			if err := Unmarshal(ctx, []byte(test.text), new(any)); !errors.Is(err, test.want) {
+				t.Errorf("reply %d: got %v, want %v", i, err, test.want)
+			}
+		}
+	})
+}
+
+func TestEstimatesCoverTheHeap(t *testing.T) {
+	heap := func() int {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.GC() // empties the pools
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	for _, item := range []string{
+		strings.Repeat(`{"":`, 20) + "0" + strings.Repeat("}", 20), `[[[[1]]]]`, `{"a":1,"b":"c"}`, `"a"`,
+	} {
+		var value any
+		text := []byte("[" + strings.Repeat(item+",", 5000) + "0]")
+		before := heap()
+		err := json.Unmarshal(text, &value)
+		if used := heap() - before; err != nil || DecodingCost(text, structBytes) < used || 2*SizeOf(value) < used {
+			t.Errorf("%s: %d bytes, estimated as %d and %d: %v", item, used, DecodingCost(text, structBytes), SizeOf(value), err)
+		}
+	}
+}

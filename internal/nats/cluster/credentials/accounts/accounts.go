@@ -1,0 +1,311 @@
+// Package accounts applies spec.staticAuth. It writes the users and accounts to one file in the Secret NAME-accounts,
+// which every server mounts, and reloads the servers until each reports the file's revision.
+//
+// The file is not part of the configuration revision. A changed password therefore takes effect while a rollout is
+// paused or the rest of the spec is blocked. Its own revision is random, because servers publish it on their monitoring
+// port and a hash would allow guessing the passwords.
+//
+// An edit that would leave streams without their account is blocked. A stream that is created between that check and
+// the reload keeps its files, and is served again once the account is restored. While an edit is blocked, the file
+// keeps its accounts, but follows the Secrets and the removal of their users.
+//
+// # Safety
+//
+// Crash: the Secret is the only write, and reload requests are idempotent. Leaf nodes may be disconnected twice.
+//
+// Stale cache or two leaders: Secrets are read from the API server, and the write has a resourceVersion precondition.
+package accounts
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/systemuser"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
+)
+
+// Keys of the Secret besides those of render.AccountsKeyFor. No server mounts them.
+const (
+	keyRevision = "revision"
+	// keyJetStream holds the file's JetStream accounts, which shows whether an edit takes anything from them.
+	keyJetStream = "jetstream.json"
+	// keyLeaves holds a value of type leaves.
+	keyLeaves = "leaves.json"
+	// keyApplied holds the spec.staticAuth that the file was written from.
+	keyApplied = "applied.json"
+)
+
+var (
+	// gateSecrets waits for the Secrets that spec.staticAuth selects.
+	gateSecrets = wait.Gate{Name: "StaticAuthSecrets", Patience: wait.Brief, Reason: v1beta1.ReasonUserSecretNotReady}
+	// gateReloaded waits for every server to load spec.staticAuth. Until then, previous passwords stay valid.
+	gateReloaded = wait.Gate{Name: "StaticAuthReloaded", Patience: wait.Brief, Reason: v1beta1.ReasonReloadPending}
+	// gateAccepted waits for a correction or a restart after a server has refused to reload spec.staticAuth.
+	gateAccepted = wait.Gate{Name: "StaticAuthAccepted", Reason: v1beta1.ReasonAccountsNotLoaded}
+)
+
+// Result is the state of spec.staticAuth on the servers.
+type Result struct {
+	// Revision identifies the content of the file.
+	Revision string
+	// Callout is the value of AnnotationAuthCallout that the servers need.
+	Callout string
+	// Pending lists the servers that have yet to reload it.
+	Pending []string
+	// Problem explains why a part of spec.staticAuth has no effect. It does not block other changes.
+	Problem wait.Wait
+	// LockedOut names the logins that need a restart of the servers.
+	LockedOut wait.Wait
+	// Conflict is the error for Secrets that belong to something else. Nothing was written then.
+	Conflict error
+}
+
+// Run writes the file unless that is unsafe, and reloads the servers that do not have it.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
+	cluster := snap.Cluster
+	if blocker := checkSystemAccount(env.Applier, snap); blocker.Blocks() || cluster.Spec.StaticAuth == nil {
+		return Result{}, step.Block(blocker)
+	}
+	if _, known := snap.Servers.Get(); !known {
+		return Result{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
+	}
+	if err := validate(cluster.Spec); err != nil {
+		return keepApplied(ctx, env, snap), step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
+	}
+	if unfit := checkRunningCallouts(cluster.Spec, snap.Known()); unfit.Blocks() {
+		return keepApplied(ctx, env, snap), step.Block(unfit)
+	}
+	live, errLive := readSecret(ctx, env, cluster)
+	file, err := readFile(ctx, env, cluster)
+	err = errors.Join(errLive, err)
+	if len(apply.Foreign(err)) > 0 && !env.DryRun {
+		return Result{Conflict: err}, outcome.Continue()
+	} else if err != nil {
+		return Result{}, step.Fail(cluster, err)
+	}
+	return update(ctx, env, snap, file, live)
+}
+
+// readSecret returns the present Secret, which has no name if it does not exist.
+func readSecret(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (*corev1.Secret, error) {
+	live, name := &corev1.Secret{}, render.AccountsSecretName(cluster.Name)
+	err := env.Live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, live)
+	if err == nil {
+		err = env.Claim(ctx, cluster, live)
+	}
+	return live, client.IgnoreNotFound(err)
+}
+
+// readFile returns the content for the file.
+func readFile(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (file, error) {
+	f := file{spec: cluster.Spec}
+	var errUsers, errLogins error
+	if render.NoSystemUser(cluster.Spec) == "" {
+		f.system, errUsers = systemuser.Ensure(ctx, env, cluster)
+	}
+	f.logins, errLogins = readLogins(ctx, env.Live, cluster)
+	return f, errors.Join(errUsers, errLogins)
+}
+
+// keepApplied updates only the credentials in the file, so that a blocked edit cannot delay a revocation. It logs an
+// error, because the status has the reason for the block.
+func keepApplied(ctx context.Context, env step.Env, snap observe.Snapshot) (result Result) {
+	if !slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts) {
+		return result
+	}
+	if err := result.writeCredentials(ctx, env, snap); err != nil {
+		log.FromContext(ctx).Error(err, "Cannot update the credentials of the present users")
+	}
+	return result
+}
+
+func (r *Result) writeCredentials(ctx context.Context, env step.Env, snap observe.Snapshot) error {
+	live, err := readSecret(ctx, env, snap.Cluster)
+	if err != nil || live.Data[keyApplied] == nil {
+		return err
+	}
+	cluster := snap.Cluster.DeepCopy()
+	cluster.Spec.StaticAuth = &v1beta1.StaticAuth{}
+	if err := json.Unmarshal(live.Data[keyApplied], cluster.Spec.StaticAuth); err != nil {
+		return fmt.Errorf("reading key %s of Secret %s: %w", keyApplied, live.Name, err)
+	}
+	useSecretsOf(snap.Cluster.Spec.StaticAuth, cluster.Spec.StaticAuth)
+	f, err := readFile(ctx, env, cluster)
+	if err != nil || f.hasToken() && f.logins.token == "" {
+		return err
+	}
+	r.Revision = string(live.Data[keyRevision])
+	return r.write(ctx, env, snap, f, live)
+}
+
+func update(
+	ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret,
+) (Result, outcome.Outcome) {
+	inUse := slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts)
+	result := Result{Revision: string(live.Data[keyRevision]), Problem: f.unusedCertificates(snap.Known())}
+	if missing := msgfmt.Reasons(f.logins.problems); missing != "" {
+		result.Problem = gateSecrets.Closed(missing).With(wait.Do("Correct the Secret or spec.staticAuth"))
+		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated, and
+		// leaving the token out would admit everyone.
+		if !inUse || f.hasToken() {
+			return keepApplied(ctx, env, snap), step.Block(result.Problem)
+		}
+		result.Problem.Cause += ". The servers refuse such a user"
+	}
+	// Streams can violate the limits without any edit. That blocks the later steps, but must not delay a revocation.
+	blocker := checkEdit(snap, live.Data[keyJetStream], inUse)
+	if blocker.Blocks() && (!inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())) {
+		return keepApplied(ctx, env, snap), step.Block(blocker)
+	}
+	if lockout := checkAccess(snap, f, live.Data[keyApplied], inUse); lockout.Blocks() {
+		return keepApplied(ctx, env, snap), step.Block(lockout)
+	}
+	f.variables = len(render.MappedTypes(f.spec)) > 0
+	f.spec.StaticAuth = deferLimits(snap, live.Data[keyJetStream])
+	if err := result.write(ctx, env, snap, f, live); err != nil {
+		return result, step.Fail(snap.Cluster, err)
+	}
+	return result, step.Block(blocker)
+}
+
+// write updates the Secret if it differs, and brings the servers up to date with it.
+func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
+	f.remoteAccounts, snap.Settled.Servers = remoteAccounts(snap.Known()), env.NATS.Processes(ctx, snap)
+	f.variables = f.variables || hasCertificateUser(f.spec) || mapsUsers(snap.Known())
+	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
+		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(`"mappings"`))
+	var recorded leaves
+	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
+	disconnectLeaves(ctx, env, snap, r.Revision, recorded)
+	next := recorded.next(f, snap.Known())
+	changed := r.Revision == "" || needsReload(live.Data, f.variants(r.Revision, snap.Known()))
+	if changed {
+		r.Revision = rand.Text()
+	}
+	record, _ := json.Marshal(next)               // only strings
+	applied, _ := json.Marshal(f.spec.StaticAuth) // it was decoded from JSON
+	secret := render.Secret(snap.Cluster, render.AccountsSecretName(snap.Cluster.Name), map[string][]byte{
+		keyRevision:  []byte(r.Revision),
+		keyJetStream: f.jetStream(), keyLeaves: record, keyApplied: applied,
+	})
+	maps.Copy(secret.Data, f.variants(r.Revision, snap.Known()))
+	if r.Callout = f.wantedCallout(); !env.DryRun && differs(live.Data, secret.Data) {
+		if err := env.Applier.ApplyAt(ctx, snap.Cluster, secret, apply.At(live)); err != nil {
+			return err
+		}
+		if changed {
+			env.Events.Action(snap.Cluster, secret, "AccountsUpdated", "Apply",
+				"Wrote the users and accounts to Secret "+secret.Name)
+		}
+	}
+	r.reload(ctx, env, snap)
+	r.awaitLeaves(snap, next)
+	r.LockedOut = f.lockedOut(snap.Known())
+	return nil
+}
+
+// needsReload reports whether a file changes. The variant for a new callout does not count, since no server has it.
+func needsReload(live, files map[string][]byte) bool {
+	for key, text := range files {
+		if (live[key] != nil || key == render.AccountsKey) && !bytes.Equal(live[key], text) {
+			return true
+		}
+	}
+	return false
+}
+
+// differs ignores keys that others have added, because applying the Secret would not remove them.
+func differs(live, wanted map[string][]byte) bool {
+	own := maps.Clone(live)
+	maps.DeleteFunc(own, func(key string, _ []byte) bool {
+		return wanted[key] == nil && !strings.HasSuffix(key, render.AccountsKey)
+	})
+	return !maps.EqualFunc(own, wanted, bytes.Equal)
+}
+
+// disconnectLeaves closes the stale leaf node connections of the servers that run revision, and deletes those servers
+// from the record.
+func disconnectLeaves(ctx context.Context, env step.Env, snap observe.Snapshot, revision string, record leaves) {
+	for server, accounts := range record.Stale {
+		process, answers := snap.Settled.Servers[server]
+		if env.DryRun || !answers || process.AccountsRevision != revision {
+			continue
+		}
+		if err := env.NATS.DisconnectLeaves(ctx, server, process.ID, accounts); err != nil {
+			log.FromContext(ctx).Error(err, "Cannot disconnect the leaf nodes of a changed user", "server", server)
+			continue
+		}
+		delete(record.Stale, server)
+	}
+}
+
+// awaitLeaves adds the servers that have reloaded to Pending while they may have a leaf node with an old login.
+func (r *Result) awaitLeaves(snap observe.Snapshot, record leaves) {
+	for _, server := range snap.Known() {
+		if len(record.Stale[server.Name]) > 0 && snap.Settled.Servers[server.Name].AccountsRevision == r.Revision {
+			r.Pending = append(r.Pending, server.Name)
+		}
+	}
+}
+
+// reload sends a request to each server with an older file. A server without a system user is left to the rollout, and
+// one that does not respond at all is reloaded when it does.
+func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot) {
+	reloader := env.NATS.Reloader(len(snap.Known()))
+	for _, server := range snap.Known() {
+		process, answers := snap.Settled.Servers[server.Name]
+		if !answers || process.AccountsRevision == r.Revision || render.SystemUserOf(server.Pod) == "" ||
+			!render.MountsAccounts(server.Pod.Spec) {
+			continue
+		}
+		var err error
+		if !env.DryRun && server.ConfigMap != nil && reload.SafeToReload(server, process) {
+			err = reloader(ctx, process.ID)
+		}
+		if !errors.Is(err, sysapi.ErrRefused) {
+			r.Pending = append(r.Pending, server.Name)
+			continue
+		}
+		r.Problem = gateAccepted.Closedf("%s keeps its previous users and accounts: %v", server.Name,
+			reload.WithoutValues(err, server)).On(server.Name).With(
+			wait.EditSpec("If its log names an error in them, revert the edit before a server restarts"), restart(snap))
+	}
+}
+
+// Waits returns why the servers do not run spec.staticAuth yet.
+func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
+	pending := gateReloaded.If(len(r.Pending) > 0, "Waiting for "+msgfmt.Names(r.Pending)+" to reload spec.staticAuth, "+
+		"which the kubelet can take two minutes to update").On(r.Pending...)
+	if pending = pending.With(wait.Do("Let the controller reach the client port"), restart(snap)); r.LockedOut.Blocks() {
+		pending = r.LockedOut
+	}
+	return wait.Closed(pending, r.Problem)
+}
+
+// restart returns the remedy that applies the file without a reload.
+func restart(snap observe.Snapshot) wait.Remedy {
+	return wait.Do("Otherwise restart the servers", "kubectl", "rollout", "restart", "statefulset",
+		"-l", v1beta1.LabelCluster+"="+snap.Cluster.Name, "-n", snap.Cluster.Namespace,
+	).Discarding(rollout.TotalLoss(snap, false)...)
+}

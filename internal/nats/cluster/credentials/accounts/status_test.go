@@ -1,0 +1,30 @@
+package accounts_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
+)
+
+func TestPasswordThatIsNeverReloadedNeedsTheUser(t *testing.T) {
+	snap, result := accounts.RunWithNewPassword(t)
+	snap.Settled.Known, snap.Settled.Settled = true, true
+	report := status.Report{Cluster: snap.Cluster, Servers: snap.Servers, Settled: snap.Settled, Accounts: result}
+	start := time.Now()
+	for _, elapsed := range []time.Duration{0, 3 * time.Minute, 5 * time.Minute, 72 * time.Hour} {
+		snap.Cluster.Status = status.Build(report, start.Add(elapsed))
+		got, overdue := snap.Cluster.Status, elapsed >= 5*time.Minute
+		if len(got.Waits) != 1 || got.Waits[0].Reason != v1beta1.ReasonReloadPending || got.Waits[0].NeedsUser != overdue ||
+			meta.IsStatusConditionTrue(got.Conditions, v1beta1.ConditionStalled) != overdue ||
+			strings.Contains(wait.Message(got.Waits), "kubectl rollout restart") != overdue {
+			t.Errorf("after %s: %+v", elapsed, got)
+		}
+	}
+}

@@ -1,0 +1,275 @@
+package certificates
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+)
+
+const (
+	year         = 365 * 24 * time.Hour
+	caLifetime   = 10 * year
+	leafLifetime = year
+	// backdated moves NotBefore into the past to tolerate clock skew.
+	backdated = time.Hour
+	// maxSteps bounds the loop in ensure. No state needs more than three writes: create the CA, renew it, and issue a
+	// certificate.
+	maxSteps = 4
+)
+
+// Run returns the certificates to mount. A name conflict does not stop the reconcile, because package workload reports
+// all foreign objects together.
+func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
+	cluster, copies := snap.Cluster, copier{Env: env, snap: snap, create: true}
+	if env.DryRun {
+		return preview(ctx, copies)
+	}
+	in, certs, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+	err = errors.Join(err, copies.sync(ctx, in, &certs))
+	if len(apply.Foreign(err)) > 0 {
+		certs.Conflict = err
+		certs.Waiting = append(certs.Waiting, apply.GateNames.Closed(err.Error()))
+	} else if err != nil {
+		return Result{}, step.Fail(cluster, err)
+	}
+	return certs, outcome.Continue()
+}
+
+// preview is Run without writes.
+func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
+	cluster := copies.snap.Cluster
+	in := readInput(ctx, copies.Applier, cluster)
+	plan := Decide(in, copies.Clock.Now())
+	err := errors.Join(apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign), copies.sync(ctx, in, &plan.Result))
+	if len(apply.Foreign(err)) > 0 {
+		return plan.Result, step.Block(step.GateSupported.Closed(err.Error()))
+	}
+	if plan.Action != nil {
+		plan.wait(gateRoute, "")
+	}
+	return plan.Result, step.Fail(cluster, err)
+}
+
+// RenewIfStopped renews and reloads the mounted certificates if the reconcile ended, with out, before it could. A
+// cluster can stay blocked for longer than they are valid. It returns the CA changes in progress.
+func RenewIfStopped(
+	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, out outcome.Outcome,
+) []wait.Wait {
+	servers := snap.Known()
+	stopped := len(out.Waits)+len(certs.Waiting) > 0
+	if env.DryRun || len(servers.Existing()) == 0 || !stopped {
+		return certs.Rotations
+	}
+	if w := step.First(out.Waits...); w.Blocks() && !step.IsFailure(w) {
+		cluster := snap.Cluster.DeepCopy()
+		mounted := render.RoutesSecretOf(servers.Existing()[0].StatefulSet)
+		if mounted != render.MountedRoutesSecret(cluster) {
+			cluster.Spec.Routes.TLS.Enabled = new(false) // create no Secret for the blocked spec
+		}
+		in, renewed, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+		if err = errors.Join(err, copier{Env: env, snap: snap}.sync(ctx, in, &renewed)); err != nil {
+			log.FromContext(ctx).Error(err, "Cannot renew the certificates")
+		}
+		certs = renewed
+	}
+	reload.Actor{Reloader: env.NATS.Reloader(len(servers))}.Renew(ctx, reload.Input{
+		Rendered: render.Output{ClientTLS: certs.Client, RoutesTLS: certs.Routes, ListenerTLS: certs.Listeners},
+		Servers:  servers, Processes: snap.Settled.Servers, Credentials: true,
+	})
+	return certs.Rotations
+}
+
+// ensure creates or renews the self-signed route certificate, and returns the Secrets and the usable certificates. It
+// returns an *apply.ForeignError if a Secret it manages exists but is not controlled by the cluster, and a conflict if
+// another client wrote the Secret concurrently.
+func ensure(
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, now time.Time,
+) (Input, Result, error) {
+	for range maxSteps {
+		in := readInput(ctx, applier, cluster)
+		if err := in.SelfSigned.reclaim(ctx, applier, cluster); err != nil {
+			return in, Result{}, err
+		}
+		plan := Decide(in, now)
+		if len(plan.Foreign) > 0 {
+			return in, plan.Result, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign)
+		}
+		if plan.Action == nil {
+			return in, plan.Result, nil
+		}
+		if err := act(ctx, applier, recorder, cluster, in, *plan.Action, now); err != nil {
+			return in, plan.Result, err
+		}
+	}
+	return Input{}, Result{}, fmt.Errorf(
+		"the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
+		cluster.Name, maxSteps, render.RoutesSecretName(cluster.Name))
+}
+
+// reclaim takes back the Secrets and sets Edited. s may be nil.
+func (s *SelfSigned) reclaim(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster) error {
+	if s == nil {
+		return nil
+	}
+	if secret, _ := s.TLS.Secret.Get(); secret != nil {
+		s.Edited = !applier.Intact(secret, "data", corev1.TLSCertKey)
+	}
+	for _, of := range []Reference{s.CA, s.TLS} {
+		if secret, _ := of.Secret.Get(); secret != nil {
+			if _, err := applier.Reclaim(ctx, cluster, secret); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// act writes one Secret. The write fails if the Secret changed after it was read.
+func act(
+	ctx context.Context, applier *apply.Applier, recorder events.Recorder, cluster *v1beta1.NatsCluster, in Input,
+	action Action, now time.Time,
+) error {
+	name, data, err := in.data(rand.Reader, action, now)
+	if err != nil {
+		return fmt.Errorf("%s for the routes of %s: %w", action.Kind, cluster.Name, err)
+	}
+	secret := render.Secret(cluster, name, data)
+	secret.Type = corev1.SecretTypeTLS
+	var at apply.Precondition // the zero value requires that the Secret does not exist
+	for _, of := range []Reference{in.SelfSigned.CA, in.SelfSigned.TLS} {
+		if seen, _ := of.Secret.Get(); of.Name == name && seen != nil {
+			at = apply.At(seen)
+		}
+	}
+	if err := applier.ApplyAt(ctx, cluster, secret, at); err != nil {
+		return err
+	}
+	note := actionNotes[action.Kind] + " in Secret " + name
+	recorder.Action(cluster, secret, "RouteCertificateUpdated", string(action.Kind), note)
+	if mounted, _ := in.SelfSigned.TLS.Secret.Get(); action.Kind == CreateCA && mounted != nil {
+		recorder.Warning(cluster, secret, "RouteCALost", string(action.Kind), "The key in Secret "+name+
+			" was missing and has been replaced. The servers restart one at a time to trust the new CA.")
+	}
+	return nil
+}
+
+var actionNotes = map[ActionKind]string{
+	CreateCA: "Created the route CA",
+	RenewCA:  "Renewed the route CA",
+	Trust:    "Added the new route CA to ca.crt",
+	Issue:    "Issued the route certificate",
+}
+
+// data returns the name and new content of the Secret that the action writes.
+func (in Input) data(random io.Reader, action Action, now time.Time) (name string, data map[string][]byte, err error) {
+	caSecret, _ := in.SelfSigned.CA.Secret.Get()
+	ca := authorityOf(caSecret)
+	switch action.Kind {
+	case CreateCA:
+		key, err := ecdsa.GenerateKey(elliptic.P256(), random)
+		if err != nil {
+			return "", nil, err
+		}
+		data, err = in.signCA(random, key, nil, now)
+		return in.SelfSigned.CA.Name, data, err
+	case RenewCA:
+		data, err = in.signCA(random, ca.key, in.subjectOf(ca), now)
+		return in.SelfSigned.CA.Name, data, err
+	case Trust:
+		tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
+		data = files(tlsSecret, nil)
+	case Issue:
+		if data, err = in.signLeaf(random, ca, now); err != nil {
+			return "", nil, err
+		}
+	}
+	data[render.KeyCA] = encodeAll(append([]*x509.Certificate{ca.certificate}, action.ExtraCAs...)...)
+	return in.SelfSigned.TLS.Name, data, nil
+}
+
+// subjectOf returns the CA's existing subject, or nil if no certificate for its key remains. A renewed CA must keep its
+// subject so that the previous CA certificate still verifies new leaf certificates.
+func (in Input) subjectOf(ca authority) []byte {
+	if ca.certificate != nil {
+		return ca.certificate.RawSubject
+	}
+	tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
+	if tlsSecret == nil {
+		return nil
+	}
+	if root, found := lists.Lookup(rootsOf(tlsSecret.Data[render.KeyCA]), ca.matches); found {
+		return root.RawSubject
+	}
+	return nil
+}
+
+// signCA self-signs a CA certificate for key. subject is DER-encoded; nil selects the default subject.
+func (in Input) signCA(
+	random io.Reader, key *ecdsa.PrivateKey, subject []byte, now time.Time,
+) (map[string][]byte, error) {
+	template := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: in.Cluster + " route CA"},
+		RawSubject:            subject,
+		NotBefore:             now.Add(-backdated),
+		NotAfter:              now.Add(caLifetime),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+		MaxPathLenZero:        true,
+		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
+	}
+	return sign(random, template, template, key, key)
+}
+
+func (in Input) signLeaf(random io.Reader, ca authority, now time.Time) (map[string][]byte, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), random)
+	if err != nil {
+		return nil, err
+	}
+	template := &x509.Certificate{
+		Subject:     pkix.Name{CommonName: in.Cluster + " routes"},
+		DNSNames:    routeNames(in.RouteDomain),
+		NotBefore:   now.Add(-backdated),
+		NotAfter:    now.Add(leafLifetime),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
+	return sign(random, template, ca.certificate, key, ca.key)
+}
+
+// sign returns the certificate and key as Secret data. x509.CreateCertificate picks a random serial number.
+func sign(random io.Reader, template, parent *x509.Certificate, key, by *ecdsa.PrivateKey) (map[string][]byte, error) {
+	certificate, err := x509.CreateCertificate(random, template, parent, key.Public(), by)
+	if err != nil {
+		return nil, err
+	}
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, err
+	}
+	return map[string][]byte{
+		corev1.TLSCertKey:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+		corev1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),
+	}, nil
+}

@@ -1,0 +1,207 @@
+// Package evictions works out which servers can stop without making data unavailable. The PodDisruptionBudget and
+// the kubectl plugin's check-node use it.
+package evictions
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// Budget is the result of SyncBudget.
+type Budget struct {
+	// Managed is true if the rendered PodDisruptionBudget must not be applied, and Stale if the step must run again.
+	Managed, Stale bool
+}
+
+// SyncBudget makes the PodDisruptionBudget follow the servers' health. Package workload creates the budget.
+func SyncBudget(
+	ctx context.Context, env step.Env, snap observe.Snapshot, debouncer *pdb.Debouncer,
+) (result Budget, _ outcome.Outcome) {
+	cluster, live := snap.Cluster, &policyv1.PodDisruptionBudget{}
+	if err := env.Client.Get(ctx, client.ObjectKeyFromObject(cluster), live); client.IgnoreNotFound(err) != nil {
+		return result, outcome.Failed(err)
+	}
+	// Without Raft groups there is no quorum to protect, and the rendered budget applies.
+	result.Managed = metav1.IsControlledBy(live, cluster) && cluster.Spec.JetStream != nil && !snap.NeverReady()
+	if _, known := snap.Servers.Get(); !known || !result.Managed {
+		return result, outcome.Continue()
+	}
+	budget, reason, note := render.DisruptionBudget(cluster), "EvictionsAllowed", "One server at a time can be evicted"
+	if pdb.Restrict(budget, v1beta1.LabelServer, debouncer.Observe(budgetMembers(snap), env.Clock.Now())) {
+		reason, note = "EvictionsRestricted", "Healthy servers cannot be evicted until every server is ready and current"
+	}
+	switch _, err := env.Applier.Apply(ctx, cluster, budget); {
+	case apierrors.IsConflict(err): // Kubernetes updates the budget's status whenever a Pod changes
+		result.Stale = true
+	case err != nil:
+		return result, step.Fail(cluster, err)
+	case live.Spec.MaxUnavailable.String() != budget.Spec.MaxUnavailable.String():
+		env.Events.Action(cluster, budget, reason, "Apply", note)
+	}
+	return result, outcome.Continue()
+}
+
+// budgetMembers returns the health of every planned or running server.
+func budgetMembers(snap observe.Snapshot) []pdb.Member {
+	servers, names := snap.Known(), render.ServerNames(snap.Cluster)
+	for _, server := range servers.Running() {
+		if !slices.Contains(names, server.Name) {
+			names = append(names, server.Name)
+		}
+	}
+	// One budget cannot both protect the only intact replica and limit the evictions of the other servers.
+	frozen := snap.Repairing() ||
+		slices.ContainsFunc(names, func(name string) bool { return len(damage.RestartLoss(snap.Cluster, name)) > 0 })
+	members := make([]pdb.Member, 0, len(names))
+	for _, name := range names {
+		state := memberState(servers.Get(name), snap.Settled)
+		if active := removal.Active(snap.Cluster.Status.Removals); active != nil && active.Name == name {
+			state = max(state, pdb.Impaired) // its groups are changing members
+		}
+		if frozen {
+			state = max(state, pdb.Impaired)
+		}
+		members = append(members, pdb.Member{Name: name, State: state})
+	}
+	return members
+}
+
+func memberState(server observe.Server, verdict settled.Verdict) pdb.State {
+	_, answers := verdict.Servers[server.Name]
+	unready := server.NotServing() != ""
+	impaired := slices.Concat(verdict.Down, verdict.WriteFailed, verdict.Unchecked, verdict.OutsideMeta)
+	switch {
+	case unready && !answers:
+		return pdb.Down
+	case unready, !answers, // an unready server that responds can still be part of a quorum
+		slices.Contains(impaired, server.Name):
+		return pdb.Impaired
+	}
+	state := pdb.Healthy
+	for _, group := range verdict.Groups {
+		if !slices.Contains(group.Servers, server.Name) {
+			continue
+		}
+		if group.Reason == v1beta1.ReasonMembersOffline {
+			return pdb.Impaired
+		}
+		state = pdb.Lagging
+	}
+	return state
+}
+
+// Groups queries the servers and returns the placement and health of every Raft group.
+func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, error) {
+	snap := nats.Snapshot(ctx, nats.Live)
+	servers, known := snap.Servers.Get()
+	if !known || !snap.Settled.Known {
+		return nil, errors.New(cmp.Or(snap.Servers.Why(), snap.Settled.Message))
+	}
+	view := replicaView{servers: servers.Running(), verdict: snap.Settled, damage: snap.Cluster.Status.DamagedStreams}
+	for _, server := range view.servers {
+		view.all.Servers = append(view.all.Servers, server.Name)
+	}
+	if snap.Cluster.Spec.JetStream == nil {
+		service := view.group(view.all)
+		service.Name, service.Quorum = "the client Service", 1
+		return []redundancy.Group{service}, nil
+	}
+	observed, err := nats.Groups(ctx, servers)
+	if err != nil {
+		return nil, err
+	}
+	groups := view.raftGroups(observed.Placement())
+	for _, name := range view.all.Servers {
+		// raftGroups reports a silent server as unknown.
+		if lost := rollout.TotalLoss(snap, true, name); len(lost) > 0 && !slices.Contains(snap.Settled.Silent, name) {
+			volatile := view.group(settled.PlacedGroup{Servers: []string{name}})
+			volatile.Loss = lost
+			groups = append(groups, volatile)
+		}
+	}
+	return groups, nil
+}
+
+type replicaView struct {
+	servers observe.Servers
+	verdict settled.Verdict
+	all     settled.PlacedGroup
+	damage  []v1beta1.DamagedStream
+}
+
+func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group {
+	standalone, first := len(v.servers) == 1, v.group(v.all)
+	switch {
+	case placement.MetaLeader != "":
+		first = v.group(placement.Meta)
+		first.Name = "the JetStream meta group"
+	case standalone:
+		first.Name = "the client Service"
+	default:
+		first.Unknown = "no meta leader reports the JetStream members"
+	}
+	groups := []redundancy.Group{first}
+	for _, placed := range placement.Groups {
+		groups = append(groups, v.group(placed))
+	}
+	for _, server := range v.servers {
+		if !standalone && !slices.Contains(placement.Complete, server.Name) &&
+			memberState(server.WithoutSidecars(), v.verdict) != pdb.Down {
+			silent := v.group(settled.PlacedGroup{Servers: []string{server.Name}})
+			silent.Unknown = server.Name + " did not report its streams"
+			groups = append(groups, silent)
+		}
+	}
+	return groups
+}
+
+func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
+	unavailable := slices.Concat(placed.Offline, v.verdict.Silent, v.verdict.Down, v.verdict.WriteFailed)
+	for _, unsettled := range v.verdict.Groups {
+		if unsettled.Group == placed.Name {
+			unavailable = append(unavailable, unsettled.Servers...)
+		}
+	}
+	for _, d := range v.damage {
+		if placed.Name != "" && v.verdict.Replicas[d.GroupReference].Title == placed.Name {
+			unavailable = append(unavailable, d.Damaged...)
+		}
+	}
+	var members []redundancy.Member
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(placed.Servers))) {
+		server := v.servers.Get(name)
+		members = append(members, redundancy.Member{
+			Name: name, ID: name, Node: pods.NodeName(server.Pod),
+			Unavailable: slices.Contains(unavailable, name) ||
+				server.Pod != nil && server.WithoutSidecars().Unavailable() != "",
+		})
+	}
+	group := redundancy.Majority(placed.Name, members)
+	if unchecked := lists.Filter(v.verdict.Unchecked, placed.Includes); placed.Moving {
+		group.Unknown = "replicas are moving between servers"
+	} else if len(unchecked) > 0 {
+		group.Unknown = v.verdict.DescribeUnchecked(unchecked)
+	}
+	return group
+}

@@ -1,0 +1,47 @@
+package evictions
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// uncheckedView returns three ready servers that respond. The last one did not answer its health check.
+func uncheckedView() replicaView {
+	view := replicaView{verdict: settled.Verdict{Known: true, Unchecked: []string{"nats-2"}}}
+	view.verdict.Servers = map[string]settled.ServerFacts{}
+	for _, name := range []string{"nats-0", "nats-1", "nats-2"} {
+		pod := &corev1.Pod{Status: corev1.PodStatus{
+			Phase:      corev1.PodRunning,
+			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
+		}}
+		view.servers = append(view.servers, observe.Server{Name: name, Pod: pod})
+		view.verdict.Servers[name] = settled.ServerFacts{}
+	}
+	return view
+}
+
+func TestBudgetCountsAnUncheckedServerAsImpaired(t *testing.T) {
+	view := uncheckedView()
+	for name, want := range map[string]pdb.State{"nats-1": pdb.Healthy, "nats-2": pdb.Impaired} {
+		if got := memberState(view.servers.Get(name), view.verdict); got != want {
+			t.Errorf("the state of %s is %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestReplicasOnAnUncheckedServerCannotBeCounted(t *testing.T) {
+	view := uncheckedView()
+	for want, servers := range map[string][]string{
+		"":                                       {"nats-0", "nats-1"},
+		"nats-2 did not answer the health check": {"nats-0", "nats-1", "nats-2"},
+	} {
+		if got := view.group(settled.PlacedGroup{Servers: servers}).Unknown; got != want {
+			t.Errorf("a group on %v is unknown because %q, want %q", servers, got, want)
+		}
+	}
+}

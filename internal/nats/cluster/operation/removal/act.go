@@ -1,0 +1,193 @@
+package removal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+)
+
+// An Actor advances a scale-down or replacement.
+type Actor struct {
+	step.Env
+	// Outdated, RestartDue and NoSystemUser are those of Input, and Changes is the result of the reload step.
+	Outdated     []string
+	RestartDue   bool
+	NoSystemUser string
+	Changes      reload.Plan
+	// Reread takes a snapshot from the API server.
+	Reread func(context.Context) observe.Snapshot
+	// Journal writes the plan to the cluster's status.
+	Journal func(context.Context, *Plan) error
+}
+
+// Run consumes the user's requests and performs at most one action. The caller journals the plan, which is nil if there
+// is nothing to do.
+func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Plan, outcome.Outcome) {
+	cluster, now := snap.Cluster, metav1.NewTime(a.Clock.Now())
+	requested, err := a.consumeRequests(ctx, a.input(snap), now)
+	if err != nil {
+		return requested, outcome.Failed(err)
+	}
+	if len(cluster.Status.Removals)+len(snap.Surplus())+len(a.Outdated) == 0 && cluster.Status.SpareServer == "" {
+		return requested, outcome.Continue()
+	}
+	in := a.observe(ctx, snap)
+	in.RestartDue = a.RestartDue
+	plan := Decide(in, now)
+	if a.DryRun {
+		return &plan, outcome.Continue()
+	}
+	if plan.Cordon {
+		err = a.cordon(ctx, snap, in.Servers.Get(plan.Server))
+	}
+	if err != nil || plan.Action == "" {
+		return &plan, step.Fail(cluster, err)
+	}
+	return &plan, a.confirm(ctx, &plan, now)
+}
+
+// consumeRequests journals the replace-server and accept-data-loss annotations and then removes them.
+func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (*Plan, error) {
+	requests := ReadRequests(in, now)
+	plan := &Plan{Journal: requests.Journal, Server: requests.Server, Spare: in.Cluster.Status.SpareServer}
+	if requests.Wait.Blocks() {
+		plan.Wait = requests.Wait
+		return plan, nil
+	} else if len(requests.Consumed) == 0 {
+		return nil, nil
+	}
+	if err := a.Journal(ctx, plan); err != nil || a.DryRun {
+		return plan, err
+	}
+	if err := consent.Spend(ctx, a.Client, in.Cluster, requests.Consumed...); err != nil {
+		return plan, err
+	}
+	for reason, note := range requests.Ignored {
+		a.Events.Warning(in.Cluster, nil, reason, "Replace", note)
+	}
+	return plan, nil
+}
+
+func (a Actor) input(snap observe.Snapshot) Input {
+	return Input{
+		Cluster: snap.Cluster, Servers: slices.Clone(snap.Known()), Surplus: snap.Surplus(), Outdated: a.Outdated,
+		Settled: snap.Settled, NoSystemUser: a.NoSystemUser,
+	}
+}
+
+// observe returns the Input with the current placement of all groups.
+func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
+	in := a.input(snap)
+	observed, _ := a.NATS.Groups(ctx, in.Servers) // after an error there is no meta leader, and the verdict has the cause
+	in.Placement = observed.Placement()
+	if err := a.NATS.Connect(ctx); err != nil {
+		in.NotConnected = err.Error()
+	}
+	return in
+}
+
+// cordon tags the server's current configuration and then reloads it. The reload step does not cover a surplus server,
+// or one that waits for a restart.
+func (a Actor) cordon(ctx context.Context, snap observe.Snapshot, server observe.Server) error {
+	if need := a.Changes.Of(server.Name).Need; need == reload.Reload || need == reload.Rewrite {
+		return nil // the reload step has just written the tag
+	}
+	config, err := render.Cordon(server.ConfigMap)
+	if err != nil {
+		return err
+	}
+	if config.Data[render.ConfigKey] == server.ConfigMap.Data[render.ConfigKey] {
+		err = a.NATS.Reloader(1)(ctx, snap.Settled.Servers[server.Name].ID) // repeated until the server reports the tag
+		log.FromContext(ctx).V(1).Info("Sent reload request", "server", server.Name, "error", err)
+		return nil
+	}
+	if err = a.Applier.ApplyAt(ctx, snap.Cluster, config, apply.At(server.ConfigMap)); err == nil {
+		a.Events.Action(snap.Cluster, config, "ServerCordoned", "Apply", "Excluded "+server.Name+" from stream placement")
+	}
+	return err
+}
+
+// confirm performs the plan's action if uncached reads lead to the same decision.
+func (a Actor) confirm(ctx context.Context, plan *Plan, now metav1.Time) outcome.Outcome {
+	fresh := a.Reread(ctx)
+	if _, known := fresh.Servers.Get(); !known {
+		return outcome.Continue()
+	}
+	in := a.observe(ctx, fresh)
+	// The observation takes time, during which another leader may have moved on.
+	if Decide(in, now).Action != plan.Action || !a.NATS.Unchanged(ctx) {
+		return outcome.Continue()
+	}
+	if plan.Action == Evacuate {
+		if w := a.lead(ctx, in, in.Servers.Get(plan.Server)); w.Blocks() {
+			plan.Wait = w
+			return outcome.Continue()
+		}
+	}
+	return step.Fail(in.Cluster, a.perform(ctx, in.Cluster, plan, in.Servers.Get(plan.Server)))
+}
+
+// perform sends the plan's request. A NATS error is only reported, because the next observation shows whether the
+// request must be repeated.
+func (a Actor) perform(ctx context.Context, cluster *v1beta1.NatsCluster, plan *Plan, server observe.Server) error {
+	membership, ok := a.NATS.Membership()
+	if !ok {
+		return errors.New("the system account connection cannot change the meta group")
+	}
+	var err error
+	switch plan.Action {
+	case Evacuate:
+		err = membership.Evacuate(ctx, server.Name)
+	case StepDown:
+		err = membership.StepDown(ctx)
+	case RemovePeer:
+		err = membership.Remove(ctx, server.Name)
+	case DeleteStatefulSet:
+		return a.Delete(ctx, cluster, "StatefulSet", server.StatefulSet)
+	case DeletePVC:
+		return a.Delete(ctx, cluster, "PVC", server.PVC)
+	case DeleteConfigMap:
+		return a.Delete(ctx, cluster, "ConfigMap", server.ConfigMap)
+	}
+	log.FromContext(ctx).V(1).Info("Sent membership request", "server", server.Name, "action", plan.Action, "error", err)
+	if err != nil { // the gate stays the same, so that an intermittent error does not restart its clock
+		plan.Wait.Gate, plan.Wait.Cause = cmp.Or(plan.Wait.Gate, wait.GateProgress), "retrying: "+err.Error()
+	}
+	return nil
+}
+
+// Record emits an event for each phase that was entered or completed since before.
+func Record(recorder events.Recorder, cluster *v1beta1.NatsCluster, before []v1beta1.RemovalStatus) {
+	after := cluster.Status.Removals
+	for _, entry := range after {
+		if old := Find(before, entry.Name); old != nil && old.Phase == entry.Phase {
+			continue
+		}
+		recorder.Action(cluster, nil, "RemovalStep", string(entry.Phase),
+			fmt.Sprintf("Server %s entered removal phase %s", entry.Name, entry.Phase))
+		if entry.Phase == v1beta1.RemovalDeleting && entry.AcceptDataLoss != nil {
+			recorder.Discard(cluster, nil, CauseAcknowledged, Loss(cluster, entry.Name))
+		}
+	}
+	for _, entry := range before {
+		if Find(after, entry.Name) == nil {
+			recorder.Action(cluster, nil, "RemovalCompleted", "Remove", "Finished removing or replacing server "+entry.Name)
+		}
+	}
+}

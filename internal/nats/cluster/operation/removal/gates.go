@@ -1,0 +1,324 @@
+package removal
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var (
+	// gateSupported waits for a spec with which streams can be moved off a server.
+	gateSupported = wait.Gate{Name: "RemovalSupported"}
+	// gateEnough waits for every stream to have no more replicas than spec.replicas.
+	gateEnough = wait.Gate{Name: "EnoughServers"}
+	// GateConnected waits for the controller to connect as the system user.
+	GateConnected = wait.Gate{Name: "SystemUserConnected", Patience: wait.Startup}
+	// gateQuorum waits for the meta group to have a majority online without the server that leaves.
+	gateQuorum = wait.Gate{Name: "QuorumWithoutServer", Patience: wait.Startup}
+	// gateAccounts waits for the missing accounts of a server that leaves, without which its streams cannot move.
+	gateAccounts = wait.Gate{Name: "AccountsRestored"}
+	// gateRecovered waits for a server that leaves, but cannot start, to be repaired or given up.
+	gateRecovered = wait.Gate{Name: "ServerRecovered"}
+	// GatePlaced waits for NATS to find servers for all replicas. Copying them is a separate wait.
+	GatePlaced = wait.Gate{Name: "ReplicasPlaced", Patience: 30 * time.Minute}
+	// gateCordoned waits for a server that leaves to be excluded from stream placement.
+	gateCordoned = wait.Gate{Name: "ServerCordoned", Patience: wait.Brief}
+	// gateDeleted waits for a removed server to leave its Raft groups, and for its PVC to be deleted.
+	gateDeleted = wait.Gate{Name: "ServerDeleted", Patience: wait.Startup}
+	// GateLeftover waits for the user to delete the PVC of a removed server, because it lacks the labels.
+	GateLeftover = wait.Gate{Name: "LeftoverPVCDeleted", Reason: v1beta1.ReasonReconcileFailed}
+	// GateReadmitted waits for NATS to readmit a replaced server, which takes five minutes.
+	GateReadmitted = wait.Gate{Name: "ServerReadmitted", Patience: wait.Startup}
+)
+
+// Unsupported returns why the cluster's spec does not allow removing the server, or "".
+func Unsupported(cluster *v1beta1.NatsCluster, server string) string {
+	switch spec := cluster.Spec; {
+	case spec.JetStream == nil:
+		return "a server without JetStream has no volume to replace; delete its Pod instead"
+	case spec.Replicas == 1:
+		return "a standalone server has no peer to move its streams to; back them up and restore them in a new NatsCluster"
+	case render.NoSystemUser(spec) != "":
+		return NeedsSystemUser(render.NoSystemUser(spec))
+	case spec.Replicas == 2 && slices.Contains(render.ServerNames(cluster), server):
+		return "a replacement needs at least three servers; raise spec.replicas first"
+	}
+	return ""
+}
+
+// NeedsSystemUser turns render.Output.NoSystemUser into the reason why no server can be removed, or "".
+func NeedsSystemUser(advice string) string {
+	if advice == "" {
+		return ""
+	}
+	return "moving streams needs a system user; " + advice
+}
+
+// CannotReplace returns why the cluster's servers cannot be replaced, or "".
+func CannotReplace(cluster *v1beta1.NatsCluster, rendered render.Output) string {
+	return cmp.Or(Unsupported(cluster, render.ServerName(cluster.Name, 0)), NeedsSystemUser(rendered.NoSystemUser))
+}
+
+func (v *view) planned() bool { return slices.Contains(render.ServerNames(v.Cluster), v.server.Name) }
+
+// isLost reports whether the user has given up the server's data, and Kubernetes confirms that it cannot start.
+func (v *view) isLost(name string) bool {
+	entry := Find(v.journal, name)
+	return entry != nil && ptr.Deref(entry.AcceptDataLoss, false) && v.cannotRun(name)
+}
+
+// cannotRun reports whether the server is silent and will not start without a change. Its volume may well be intact.
+func (v *view) cannotRun(name string) bool {
+	server := v.Servers.Get(name)
+	_, answers := v.Settled.Servers[name]
+	return !answers && (server.Stuck() || server.Cause != "" || server.StatefulSet == nil && server.Pod == nil)
+}
+
+// exempt reports whether the gates ignore the health of a group member: the server being removed, or a lost one.
+func (v *view) exempt(member string) bool {
+	return monitorapi.IsPeer(member, v.server.Name) || slices.ContainsFunc(v.journal, func(e v1beta1.RemovalStatus) bool {
+		return monitorapi.IsPeer(member, e.Name) && v.isLost(e.Name)
+	})
+}
+
+// groups returns the names of the matching streams and consumers.
+func (v *view) groups(matches func(settled.PlacedGroup) bool) []string {
+	var names []string
+	for _, group := range v.Placement.Groups {
+		if matches(group) {
+			names = append(names, group.Name)
+		}
+	}
+	return names
+}
+
+func (v *view) groupsOnServer() []string {
+	return v.groups(func(g settled.PlacedGroup) bool { return g.Includes(v.server.Name) })
+}
+
+// neededForQuorum returns Plan.NeededForQuorum. An evacuation with no destination drops the leaving server's replica.
+func (v *view) neededForQuorum() []string {
+	var names []string
+	for _, group := range v.Placement.Groups {
+		staying := len(group.Servers)
+		if group.Includes(v.server.Name) {
+			staying--
+		}
+		if staying >= group.Replicas {
+			continue
+		}
+		for _, server := range v.Servers {
+			if server.Name != v.server.Name && !slices.Contains(names, server.Name) && group.Includes(server.Name) {
+				names = append(names, server.Name)
+			}
+		}
+	}
+	return names
+}
+
+// needsSpare reports whether a replacement must first add a server, because a group has a replica on every server or
+// has already lost one for lack of a destination.
+func (v *view) needsSpare() bool {
+	return v.planned() && !v.isLost(v.server.Name) && v.spare != render.SpareName(v.Cluster) &&
+		slices.ContainsFunc(v.Placement.Groups, func(g settled.PlacedGroup) bool {
+			return g.Replicas >= int(v.Cluster.Spec.Replicas) || !g.Moving && len(g.Servers) < g.Replicas
+		})
+}
+
+// needsCordon reports whether NATS can still place streams on the server. Without a ConfigMap, it cannot be cordoned.
+func (v *view) needsCordon() bool {
+	process, answers := v.Settled.Servers[v.server.Name]
+	return answers && !process.Cordoned && v.server.ConfigMap != nil
+}
+
+func unsupported(why string) wait.Wait {
+	return gateSupported.Closed(why).With(wait.EditSpec("Correct or revert the spec"))
+}
+
+func (v *view) tooManyReplicas() wait.Wait {
+	size := int(v.Cluster.Spec.Replicas)
+	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Replicas > size })
+	if len(groups) == 0 || v.planned() {
+		return wait.Wait{}
+	}
+	return gateEnough.Closedf("%d servers are too few for %s", size, msgfmt.Names(groups)).With(
+		wait.EditSpec("Lower the replica count, or restore spec.replicas"))
+}
+
+func (v *view) cannotStart() wait.Wait {
+	switch {
+	case ptr.Deref(v.Cluster.Spec.Rollout.Paused, false):
+		return step.Paused(v.Cluster)
+	case v.isLost(v.server.Name):
+		return v.unsafe()
+	case v.RestartDue && v.planned():
+		return step.GateQueued.Closed("waiting for the rolling restart")
+	case Find(v.journal, v.server.Name) == nil: // only the user can choose a server that is not ready
+		return step.First(v.unsafe(), v.unavailable(v.server.Name), v.underReplicated())
+	}
+	return step.First(v.unsafe(), v.underReplicated())
+}
+
+// unavailable ignores the restart mark of a surplus server, because the rollout never finishes that restart. A late
+// deletion of its Pod is tolerable: a removal stops no server that is still a member of a group.
+func (v *view) unavailable(name string) wait.Wait {
+	server := v.Servers.Get(name)
+	why := server.Unavailable()
+	if server.MarkedForRestart() && slices.Contains(v.Surplus, name) {
+		why = server.NotServing()
+	}
+	return observe.GateReady.If(why != "", why).With(v.postponeRestart(server)...)
+}
+
+func (v *view) unsafe() wait.Wait { return step.First(v.damaged(), v.unhealthy()) }
+
+// judged returns the verdict for the gates. A stalled catch-up may need a replacement, which would wait for this
+// removal, so it counts only if the removal takes a working replica from its group.
+func (v *view) judged() settled.Verdict {
+	if !v.isLost(v.server.Name) && slices.ContainsFunc(v.Settled.Groups, func(g settled.Unsettled) bool {
+		return len(g.Disputed) > 0 && slices.Contains(v.groupsOnServer(), g.Group)
+	}) {
+		return v.Settled
+	}
+	return *v.Settled.IgnoringDisputes()
+}
+
+// unhealthy blocks unless the server's groups are known and all other servers are healthy.
+func (v *view) unhealthy() wait.Wait {
+	verdict := v.judged()
+	unchecked := observe.Unchecked(verdict, v.exempt)
+	switch verdict = *verdict.IgnoringUnchecked(); {
+	case v.isLost(v.server.Name):
+		// A group that lost its quorum with the server can elect a leader only after the removal.
+		affected := v.groupsOnServer()
+		verdict.Groups = slices.DeleteFunc(slices.Clone(verdict.Groups), func(g settled.Unsettled) bool {
+			return g.Reason == v1beta1.ReasonGroupsLeaderless && slices.Contains(affected, g.Group)
+		})
+	case unchecked.Blocks() && verdict.SettledExcept(v.exempt):
+		return unchecked
+	case v.unlisted().Blocks():
+		return v.unlisted()
+	case !slices.Contains(v.Placement.Complete, v.server.Name):
+		return v.unreachable()
+	}
+	if !verdict.SettledExcept(v.exempt) {
+		return observe.GateSettled.Closed(verdict.Message)
+	}
+	return step.First(v.othersAbsent(), v.losesQuorum())
+}
+
+// othersAbsent blocks until every server that is not exempt is available and in the meta group.
+func (v *view) othersAbsent() wait.Wait {
+	for _, name := range slices.Concat(render.ServerNames(v.Cluster), v.Surplus) {
+		switch w := v.unavailable(name); {
+		case v.exempt(name):
+		case w.Blocks():
+			return w
+		case !slices.Contains(v.Placement.Complete, name) || !v.Placement.Meta.Includes(name):
+			return observe.GateSettled.Closedf("waiting for %s to join the meta group", name)
+		}
+	}
+	return wait.Wait{}
+}
+
+// damaged blocks during a repair, and while the server may have messages that the other replicas lack.
+func (v *view) damaged() wait.Wait {
+	switch {
+	case observe.Snapshot{Cluster: v.Cluster}.Repairing():
+		return step.GateQueued.Closed("waiting for the repair")
+	case v.isLost(v.server.Name):
+		return wait.Wait{}
+	}
+	return damage.CheckRemoval(v.Cluster, v.Settled, v.server.Name)
+}
+
+// postponeRestart names the way out if the server's interrupted restart and the removal of a lost server wait for
+// each other. Finishing the restart instead would take a second server down.
+func (v *view) postponeRestart(server observe.Server) []wait.Remedy {
+	if !v.isLost(v.server.Name) || !server.MarkedForRestart() || slices.Contains(v.Surplus, server.Name) {
+		return nil
+	}
+	return []wait.Remedy{consent.Consent{On: server.StatefulSet, Key: v1beta1.AnnotationRestartPod}.Withdraw(
+		server.Name + " cannot restart while " + v.server.Name + " is down, so postpone that until after the removal")}
+}
+
+// losesQuorum blocks if the meta group of a supercluster would have no majority online after the removal.
+func (v *view) losesQuorum() wait.Wait {
+	others, online := v.Settled.MetaPeersExcept(v.server.Name)
+	if others == 0 || 2*online > others {
+		return wait.Wait{}
+	}
+	return gateQuorum.Closedf("only %d of %d meta group servers would be online, which stops the JetStream API",
+		online, others).With(
+		wait.Do("Restore the offline servers, or remove them from the meta group: " + msgfmt.Names(v.Settled.MetaOffline)))
+}
+
+// unlisted blocks while a responding server may store streams that it does not report.
+func (v *view) unlisted() wait.Wait {
+	gate, why := observe.GateListed, v.Placement.Unlisted[v.server.Name]
+	if why == "" {
+		return v.server.Downgraded()
+	}
+	if v.Settled.Servers[v.server.Name].Health.AccountMissing {
+		gate = gateAccounts
+	}
+	return gate.Closed(why).On(v.server.Name).With(
+		wait.Do(`Follow "Replace a server that has not loaded its streams" in the maintenance guide`))
+}
+
+// unreachable explains how to proceed with a server that cannot be evacuated.
+func (v *view) unreachable() wait.Wait {
+	name, gate := v.server.Name, observe.GateListed
+	if v.cannotRun(name) {
+		gate = gateRecovered
+	}
+	w := gate.Closed(msgfmt.Because("waiting for "+name+" to respond with JetStream up, so that its streams can move",
+		v.server.NotServing())).On(name).With(wait.Do("Let its Pod start, for example by uncordoning its Node"))
+	if entry := Find(v.journal, name); entry != nil && ptr.Deref(entry.AcceptDataLoss, false) {
+		return w.With(wait.Do("If its Kubernetes node is lost for good, delete the Node, so that Kubernetes reports that " +
+			"it cannot start").Discarding(Loss(v.Cluster, name)...))
+	}
+	if !v.planned() { // a surplus server keeps its template
+		w = w.With(wait.Do(fmt.Sprintf("A spec change reaches it only with spec.replicas %d", v.server.Ordinal+1)))
+	}
+	return w.With(Acknowledgement(v.Cluster, v.server).Remedy(
+		"If its volume is lost for good, give up every stream that has its only replica there"))
+}
+
+var checkPlacement = wait.Do("Check placement tags and free storage on the other servers")
+
+// notEvacuated blocks while the server has a group or may be the destination of one, or a group lacks a replica.
+func (v *view) notEvacuated() wait.Wait {
+	if v.isLost(v.server.Name) {
+		return wait.Wait{}
+	}
+	moving := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || g.Includes(v.server.Name) })
+	if len(moving) > 0 {
+		return GatePlaced.Closed("moving " + msgfmt.Names(moving)).With(checkPlacement)
+	}
+	return v.underReplicated()
+}
+
+func (v *view) underReplicated() wait.Wait {
+	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || len(g.Servers) < g.Replicas })
+	w := GatePlaced.If(len(groups) > 0, "waiting for all replicas of "+msgfmt.Names(groups)).With(checkPlacement)
+	if zones.Enforced(v.Settled) { // NATS tries a server when it joins, which can be before it has its zone
+		return w.With(wait.Do(`If a zone was added, run "nats server cluster step-down" as a system user`))
+	}
+	return w
+}

@@ -1,0 +1,83 @@
+package removal
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// gateLeads waits for a server that leaves to lead its streams, so that NATS copies the replicas that it removes.
+var gateLeads = wait.Gate{Name: "LeavingServerLeads", Patience: wait.Brief}
+
+// followed returns the file streams of which an evacuation would replace the server's replica by a copy of another,
+// unless its own is known to be damaged.
+func (in Input) followed(server string) (streams []settled.Group) {
+	for _, stored := range in.Settled.Servers[server].Streams {
+		id := settled.Group{Account: stored.Account, Stream: stored.Name}
+		g := in.Settled.Replicas[id]
+		damaged := slices.Contains(g.Damaged, server) ||
+			slices.ContainsFunc(in.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
+				return d.GroupReference == id && slices.Contains(d.Damaged, server)
+			})
+		if !stored.Memory && !g.Moving && !damaged && g.Leader != server && g.On(server).Messages.Max > 0 {
+			streams = append(streams, id)
+		}
+	}
+	return streams
+}
+
+// checkLeaders blocks the evacuation until the server leads its streams. A server notices a damaged block only when it
+// reads it, so the copy of another replica can lack messages that this one has. If move cannot give it the leadership,
+// a third replica must stay, which then shows the difference. With three replicas, the leadership is not enough,
+// because NATS can pass it on before the copy begins.
+func (in Input) checkLeaders(server observe.Server, move func(settled.Group) bool) (w wait.Wait) {
+	anyway := consent.Consent{
+		On: in.Cluster, Key: v1beta1.AnnotationTrustLeaders, Token: volumeUID(in.Cluster, server), List: true,
+		Loss: loss.Loss{loss.Unknown("server", server.Name, "message")},
+	}
+	if anyway.Given() {
+		return w
+	}
+	if others := consent.Value(in.Cluster, anyway.Key); others != "" { // the command overwrites the list
+		anyway.Token = others + "," + anyway.Token
+	}
+	var commands []wait.Remedy
+	for _, id := range in.followed(server.Name) {
+		if g := in.Settled.Replicas[id]; g.On(server.Name).State == replicas.Current && move(id) || len(g.Replicas) < 3 {
+			commands = append(commands, damage.StepDown(id, server.Name))
+		}
+	}
+	slices.SortFunc(commands, func(a, b wait.Remedy) int { return strings.Compare(a.Text, b.Text) })
+	return gateLeads.If(len(commands) > 0, "NATS copies each stream's leader, which may have a damaged block that it "+
+		"has not read, so "+server.Name+" must lead its streams first").With(commands[:min(len(commands), 3)]...).With(
+		wait.Do("Or give such accounts the jetstream-stepdown export, or their streams three replicas"),
+		anyway.Remedy("Or trust the present leaders"))
+}
+
+// otherSource returns the way out of a copy that cannot finish, because the leaving server cannot read a message.
+func (v *view) otherSource() []wait.Remedy {
+	for _, g := range v.Settled.Replicas {
+		if g.Moving && g.Leader == v.server.Name && g.Size > 1 {
+			return []wait.Remedy{wait.Do(`If `+g.Leader+` logs "Error loading message for catchup", its replica is `+
+				`damaged, so run "nats stream cluster step-down" for that stream`,
+				"kubectl", "logs", g.Leader+"-0", "-c", observe.Container, "-n", v.Cluster.Namespace)}
+		}
+	}
+	return nil
+}
+
+// lead requests the leader moves of checkLeaders.
+func (a Actor) lead(ctx context.Context, in Input, server observe.Server) wait.Wait {
+	ctx, cancel := context.WithTimeout(ctx, observe.LeadTime)
+	defer cancel()
+	return in.checkLeaders(server, func(id settled.Group) bool { return a.NATS.MoveLeader(ctx, id, server.Name) == nil })
+}

@@ -1,0 +1,343 @@
+// Package removal decides how to take a JetStream server out of its cluster, for a scale-down or a replacement.
+//
+// One server at a time passes through the phases in status.removals. Its Raft groups are evacuated, it gives up the
+// meta leadership, it is removed from the meta group, and its StatefulSet, PVC and ConfigMap are deleted. If the spec
+// still includes the server, package workload creates it again, and the next removal waits until it has rejoined.
+//
+// An evacuation with no free destination drops a replica, and nats-server never gives it back to a server of the same
+// name. A replacement therefore adds a spare server if a stream needs one, and scales it down at the end.
+//
+// A server is removed without evacuation only if the user acknowledged the loss of its volume while it did not respond,
+// and Kubernetes reports that it cannot start. A request, a Pod's state or a timeout is never consent. A server that
+// responds but may store streams that it has not loaded is not removed at all.
+//
+// # Safety
+//
+// Crash: a plan either changes the journal or has one idempotent action, so each phase is recorded before its actions.
+// The phase alone never justifies an action: the servers must confirm the evacuation again before the removal, and
+// both before every deletion.
+//
+// Stale cache or two leaders: the journal is written with a resourceVersion precondition. Before an action, the Actor
+// decides again from uncached reads and checks that the NatsCluster is unchanged. Deletions have UID preconditions.
+//
+// NATS has no conditional removal, and would recreate a single-replica stream empty if it was placed on the server
+// after the last observation. The server is therefore cordoned with a tag first. It announces the tag to the meta
+// leader within a second, but no API confirms that the leader has received it.
+package removal
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// Input is the observed state that Decide uses.
+type Input struct {
+	// Cluster supplies the spec and the journal.
+	Cluster *v1beta1.NatsCluster
+	// Servers holds the Kubernetes objects of each server.
+	Servers observe.Servers
+	// Surplus lists the servers beyond spec.replicas that may have data, and Outdated the planned servers that need a new
+	// volume. Both are sorted by ordinal.
+	Surplus, Outdated []string
+	// Settled and Placement describe the Raft groups.
+	Settled   settled.Verdict
+	Placement settled.Placement
+	// RestartDue is true if the rollout can restart a server now. Restarts precede replacements.
+	RestartDue bool
+	// NoSystemUser is that of render.Output. NotConnected explains why the generated user cannot connect, or is "".
+	NoSystemUser, NotConnected string
+}
+
+// Action is one request to NATS or Kubernetes.
+type Action string
+
+// The actions of a removal, in order.
+const (
+	Evacuate          Action = "Evacuate"
+	StepDown          Action = "StepDown"
+	RemovePeer        Action = "RemovePeer"
+	DeleteStatefulSet Action = "DeleteStatefulSet"
+	DeletePVC         Action = "DeletePVC"
+	DeleteConfigMap   Action = "DeleteConfigMap"
+)
+
+// Plan is the next step of a removal.
+type Plan struct {
+	// Journal is the new status.removals.
+	Journal []v1beta1.RemovalStatus
+	// Spare is the new status.spareServer.
+	Spare string
+	// Server is the server that is being removed or is next, or "".
+	Server string
+	// Action is the request to send now, if any. Journal is then unchanged.
+	Action Action
+	// Cordon is true if the server must be excluded from stream placement. That is harmless, and can accompany Action.
+	Cordon bool
+	// Wait is what the removal waits for.
+	Wait wait.Wait
+	// NeededForQuorum lists the members of the groups that lack a replica, or will lack one without Server.
+	NeededForQuorum []string
+	// Finished is true if this plan completes the server's removal or replacement.
+	Finished bool
+}
+
+// Blocked reports whether only the user can make the removal possible. A pause does not count.
+func (p Plan) Blocked() bool {
+	return p.Wait.Blocks() && p.Wait.Gate.Patience == 0 && p.Wait.Gate != step.GatePaused
+}
+
+// tombstone is how long nats-server keeps a removed peer from rejoining the meta group.
+const tombstone = 5 * time.Minute
+
+// cordonDelay allows for the tag to reach the meta leader, and for streams that were placed before that to appear.
+const cordonDelay = 3 * time.Second
+
+// Active returns the entry of the removal in progress, or nil.
+func Active(journal []v1beta1.RemovalStatus) *v1beta1.RemovalStatus {
+	return lists.Find(journal, func(r v1beta1.RemovalStatus) bool { return r.Phase != v1beta1.RemovalRequested })
+}
+
+// Find returns the entry of the named server, or nil.
+func Find(journal []v1beta1.RemovalStatus, server string) *v1beta1.RemovalStatus {
+	return lists.Find(journal, func(r v1beta1.RemovalStatus) bool { return r.Name == server })
+}
+
+// Decide returns the next step.
+func Decide(in Input, now metav1.Time) Plan {
+	v := view{Input: in, journal: slices.Clone(in.Cluster.Status.Removals), spare: in.Cluster.Status.SpareServer, now: now}
+	v.Outdated = lists.Filter(in.Outdated, func(name string) bool { return name != render.SpareName(in.Cluster) })
+	withdrawn := v.withdrawConsent()
+	var plan Plan
+	if name := v.choose(); name != "" {
+		v.server = in.Servers.Get(name)
+		plan = v.step()
+		plan.Server, plan.NeededForQuorum = v.server.Name, v.neededForQuorum()
+	} else {
+		plan.Server, v.spare = v.spare, "" // the spare, if any, becomes surplus
+	}
+	if withdrawn { // the journal changes
+		plan.Action = ""
+	}
+	plan.Journal, plan.Spare = v.journal, v.spare
+	return plan
+}
+
+// view is the Input together with the server being removed and a journal that can be modified.
+type view struct {
+	Input
+	journal []v1beta1.RemovalStatus
+	spare   string
+	server  observe.Server
+	now     metav1.Time
+}
+
+// choose returns the server in progress, or else the next one: requests first, since an unhealthy server blocks all
+// others, then surplus servers and outdated ones, each from the highest ordinal down. The meta leader is replaced last.
+func (v *view) choose() string {
+	if active := Active(v.journal); active != nil {
+		return active.Name
+	}
+	if len(v.journal) > 0 {
+		lost := slices.IndexFunc(v.journal, func(entry v1beta1.RemovalStatus) bool { return v.isLost(entry.Name) })
+		return v.journal[max(lost, 0)].Name
+	}
+	if len(v.Surplus) > 0 {
+		return v.Surplus[len(v.Surplus)-1]
+	}
+	for _, name := range slices.Backward(v.Outdated) {
+		if name != v.Placement.MetaLeader || len(v.Outdated) == 1 {
+			return name
+		}
+	}
+	return ""
+}
+
+func (v *view) step() Plan {
+	if why := cmp.Or(Unsupported(v.Cluster, v.server.Name), NeedsSystemUser(v.NoSystemUser)); why != "" {
+		return Plan{Wait: unsupported(why)}
+	}
+	if v.Placement.MetaLeader == "" {
+		return Plan{Wait: observe.GateSettled.Closed("waiting for a meta leader: " + v.Settled.Message)}
+	}
+	if v.NotConnected != "" {
+		return Plan{Wait: GateConnected.Closed("waiting for the system user: " + v.NotConnected).With(
+			wait.Do("Let the controller reach the client port"))}
+	}
+	entry := Find(v.journal, v.server.Name)
+	switch {
+	case entry == nil || entry.Phase == v1beta1.RemovalRequested:
+		return v.start()
+	case entry.Phase == v1beta1.RemovalEvacuating:
+		plan := v.evacuate(entry)
+		plan.Cordon, plan.Wait = v.needsCordon(), plan.Wait.With(v.otherSource()...)
+		return plan
+	case entry.Phase == v1beta1.RemovalRemoved:
+		return v.remove(entry)
+	case entry.Phase == v1beta1.RemovalDeleting:
+		return v.deleteObjects()
+	}
+	return v.rejoin(entry)
+}
+
+// enter moves the server to a new phase.
+func (v *view) enter(phase v1beta1.RemovalPhase) Plan {
+	if Find(v.journal, v.server.Name) == nil {
+		v.journal = append(v.journal, v1beta1.RemovalStatus{Name: v.server.Name})
+	}
+	entry := Find(v.journal, v.server.Name)
+	entry.Phase, entry.Since = phase, v.now
+	if phase == v1beta1.RemovalDeleting {
+		entry.RejoinAfter = new(metav1.NewTime(v.now.Add(tombstone)))
+	}
+	if phase == v1beta1.RemovalRemoved && v.isLost(entry.Name) {
+		entry.LostStreams = observe.LastSeen(v.Cluster, entry.Name).UnreplicatedStreams
+	}
+	return Plan{}
+}
+
+func (v *view) finish() Plan {
+	v.journal = slices.DeleteFunc(v.journal, func(entry v1beta1.RemovalStatus) bool { return entry.Name == v.server.Name })
+	return Plan{Finished: true}
+}
+
+func (v *view) start() Plan {
+	if w := v.tooManyReplicas(); w.Blocks() {
+		return Plan{Wait: w}
+	}
+	if w := v.cannotStart(); w.Blocks() {
+		return Plan{Wait: w}
+	}
+	if w := v.stranded(); w.Blocks() {
+		return v.provideZone(w)
+	}
+	if v.needsSpare() {
+		return v.addSpare()
+	}
+	return v.enter(v1beta1.RemovalEvacuating)
+}
+
+func (v *view) addSpare() Plan {
+	v.spare = render.SpareName(v.Cluster)
+	return Plan{}
+}
+
+func (v *view) evacuate(entry *v1beta1.RemovalStatus) Plan {
+	if w := v.unsafe(); w.Blocks() {
+		return Plan{Wait: w}
+	}
+	if v.needsSpare() {
+		return v.addSpare()
+	}
+	if w := v.tooManyReplicas(); w.Blocks() {
+		return Plan{Wait: w}
+	}
+	if w := v.stranded(); w.Blocks() {
+		return v.provideZone(w)
+	}
+	if w := v.notEvacuated(); w.Blocks() {
+		plan := Plan{Wait: w}
+		// The zone of a spare must have reached the meta leader.
+		early := zones.Enforced(v.Settled) && v.now.Sub(entry.Since.Time) < cordonDelay
+		if !early && len(v.groups(func(g settled.PlacedGroup) bool { return g.Includes(entry.Name) && !g.Moving })) > 0 {
+			plan.Action = Evacuate
+		}
+		return plan
+	}
+	if v.Placement.MetaLeader == v.server.Name {
+		return Plan{Action: StepDown}
+	}
+	if v.needsCordon() {
+		return Plan{Wait: gateCordoned.Closed("waiting for it to reload the tag that excludes it from stream placement").With(
+			wait.Do("Delete its Pod, which has no streams left",
+				"kubectl", "delete", "pod", v.server.Name+"-0", "-n", v.Cluster.Namespace))}
+	}
+	return v.enter(v1beta1.RemovalRemoved)
+}
+
+func (v *view) remove(entry *v1beta1.RemovalStatus) Plan {
+	if !v.Placement.Meta.Includes(v.server.Name) {
+		return v.enter(v1beta1.RemovalDeleting)
+	}
+	if w := v.unsafe(); w.Blocks() {
+		return Plan{Wait: w}
+	}
+	if v.notEvacuated().Blocks() || v.Placement.MetaLeader == v.server.Name || v.needsCordon() {
+		return v.enter(v1beta1.RemovalEvacuating)
+	}
+	if v.now.Sub(entry.Since.Time) < cordonDelay {
+		return Plan{Wait: wait.GateProgress.Closed("waiting for the meta leader to exclude it from stream placement")}
+	}
+	return Plan{Action: RemovePeer}
+}
+
+func (v *view) deleteObjects() Plan {
+	if v.Placement.Meta.Includes(v.server.Name) { // it restarted and rejoined while the controller was down
+		return v.enter(v1beta1.RemovalEvacuating)
+	}
+	if groups := v.groupsOnServer(); len(groups) > 0 {
+		return Plan{Wait: gateDeleted.Closed("waiting for it to leave " + msgfmt.Names(groups)).With(checkPlacement)}
+	}
+	switch server := v.server; {
+	case server.StatefulSet != nil:
+		return Plan{Action: DeleteStatefulSet}
+	case server.Pod != nil:
+		return Plan{Wait: observe.GateReady.Closedf("waiting for Pod %s to shut down", server.Pod.Name)}
+	case server.PVCTerminating():
+		return Plan{Wait: gateDeleted.Closedf("waiting for PVC %s to be deleted", server.PVC.Name).With(
+			wait.Do("Find the Pod that still uses it, and stop that Pod", wait.Kubectl("describe", server.PVC)...))}
+	case server.PVCLabelled(v.Cluster.Name):
+		return Plan{Action: DeletePVC}
+	case server.PVC != nil && v.planned(): // the new server would start on it
+		return Plan{Wait: Leftover(v.Cluster.Namespace, server.PVC.Name)}
+	case server.ConfigMap != nil:
+		return Plan{Action: DeleteConfigMap}
+	case v.planned():
+		return v.enter(v1beta1.RemovalRejoining)
+	}
+	return v.finish()
+}
+
+// Leftover returns the wait for the PVCs of removed servers that the controller must not delete, if there are any.
+func Leftover(namespace string, pvcs ...string) wait.Wait {
+	return GateLeftover.If(len(pvcs) > 0,
+		"The controller does not delete PVCs that lack their server's labels: "+msgfmt.Names(pvcs)).With(
+		wait.Do("Their streams were moved or given up when the server was removed, so delete them",
+			slices.Concat([]string{"kubectl", "delete", "pvc"}, pvcs, []string{"-n", namespace})...,
+		).Discarding(loss.Whole("PVC", msgfmt.Names(pvcs))))
+}
+
+func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
+	switch {
+	case !v.planned():
+		return v.finish()
+	case v.server.Stopped():
+		return Plan{Wait: observe.GateReady.Closed("waiting for the new server: " + v.server.NotServing())}
+	case !v.Placement.Meta.Includes(entry.Name) && entry.RejoinAfter != nil:
+		return Plan{Wait: GateReadmitted.Closed("NATS readmits a removed server after five minutes, at about " +
+			entry.RejoinAfter.UTC().Format(time.RFC3339)).With(wait.InspectPod(v.Cluster.Namespace, entry.Name+"-0"))}
+	case slices.ContainsFunc(v.journal, func(other v1beta1.RemovalStatus) bool { return v.isLost(other.Name) }):
+		return v.finish() // the groups cannot recover until that server is replaced too
+	// Another server's stalled catch-up may need a replacement, which would wait for this one.
+	case v.Settled.Disputes(entry.Name),
+		!v.Settled.IgnoringDisputes().IgnoringUnchecked().SettledExcept(func(string) bool { return false }):
+		return Plan{Wait: observe.GateSettled.Closed(v.Settled.Message)}
+	}
+	if w := v.notRestored(); w.Blocks() {
+		return Plan{Wait: w}
+	}
+	return v.finish()
+}

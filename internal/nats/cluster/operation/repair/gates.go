@@ -1,0 +1,171 @@
+package repair
+
+import (
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+var (
+	// gateSupported waits for a server to have a PVC and the init container that repairs it.
+	gateSupported = wait.Gate{Name: "RepairSupported"}
+	// gateCompacted waits for a new snapshot of the meta group, which the servers take every minute.
+	gateCompacted = wait.Gate{Name: "MetaSnapshotTaken", Patience: wait.Brief}
+)
+
+// view is a snapshot together with the repair and its present step.
+type view struct {
+	observe.Snapshot
+	journal *v1beta1.RepairStatus
+	step    repairplan.Step
+}
+
+func (v view) server() observe.Server { return v.Known().Get(v.step.Server) }
+
+func (v view) acceptance() consent.Consent {
+	return consent.Consent{
+		On: v.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: v.step.ID + ":rebuilt", List: true,
+		Loss: loss.Loss{loss.Whole("the old files of repair", v.step.ID)},
+	}
+}
+
+func (v view) skipping() consent.Consent {
+	return consent.Consent{
+		On: v.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: v.step.ID + ":positions", List: true,
+		Loss: loss.Loss{loss.Whole("the deliveries that consumers skip after repair", v.step.ID)},
+	}
+}
+
+func (v view) next() repairplan.Plan {
+	server := v.server()
+	receipt, aside := server.RepairReceipt()
+	in := repairplan.Input{
+		Journal: *v.journal, Step: v.step, Groups: v.Settled.Replicas, Receipt: receipt, Accepted: v.acceptance().Given(),
+		Up: v.Reports(server.Name), Damage: v.Cluster.Status.DamagedStreams, MaySkip: v.skipping().Given(),
+		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkOtherDamage()),
+	}
+	if server.Pod != nil && server.Pod.DeletionTimestamp == nil {
+		in.PodUID = string(server.Pod.UID)
+	}
+	if server.PVC != nil { // a tenth is left for the file system and the Raft logs
+		size := server.PVC.Status.Capacity.Storage().Value()
+		in.Free = uint64(max(0, size-size/10-aside-v.Settled.Servers[server.Name].File.Used))
+	}
+	return repairplan.Next(in)
+}
+
+func (v view) checkSupported() wait.Wait {
+	switch server := v.server(); {
+	case server.StatefulSet == nil || server.ConfigMap == nil:
+		return observe.GateReady.Closed(server.Name + " lacks its StatefulSet or ConfigMap")
+	case server.Ephemeral() || render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec) == "":
+		return gateSupported.Closedf("%s has no lasting PVC, or no %s init container", server.Name, storecheck.Command).
+			With(wait.Do(`Follow "Repair a server without the init container" in the guide to damaged NATS replicas`))
+	}
+	return wait.Wait{}
+}
+
+// checkServers requires the other servers to run. One with a damaged replica can fail its startup probe, and still
+// counts for all other groups.
+func (v view) checkServers() wait.Wait {
+	excused := repairplan.Damaged(v.journal, v.Cluster.Status.DamagedStreams)
+	for _, server := range v.Known().Running() {
+		why := server.WithoutSidecars().Unavailable()
+		runs := !server.Stopped() && server.Pod.DeletionTimestamp == nil && !server.MarkedForRestart()
+		if why != "" && !v.isExempt(server.Name) && (!runs || !slices.Contains(excused, server.Name)) {
+			return observe.GateReady.Closed(why).With(wait.InspectPod(v.Cluster.Namespace, server.Name+"-0"))
+		}
+	}
+	return wait.Wait{}
+}
+
+// isExempt reports whether the server's health is ignored. Before its old files are deleted, it must have recovered.
+func (v view) isExempt(server string) bool {
+	return server == v.step.Server && v.step.Action != storecheck.Clean
+}
+
+// checkGroups requires every group to be settled that can be without a repair. A stalled catch-up does not block,
+// because its replica still counts for the quorum, and the replacement that ends it must wait for the repair.
+func (v view) checkGroups() wait.Wait {
+	verdict := v.Settled.Excusing(v.Cluster.Status.DamagedStreams).IgnoringDisputes().IgnoringUnchecked()
+	var stopped []string
+	for _, d := range v.Cluster.Status.DamagedStreams {
+		if g := verdict.Replicas[d.GroupReference]; d.Reason == v1beta1.ReasonReplicasDiverged &&
+			(g.Leader == "" || ptr.Deref(v.journal.Offline, false)) {
+			stopped = append(stopped, g.Title)
+		}
+	}
+	// A stream can need a server that is down for its quorum. The meta group must not, since its leader is copied.
+	down := v.isExempt(v.step.Server) && !v.Reports(v.step.Server) && verdict.MetaLeader != ""
+	verdict.Groups = slices.DeleteFunc(verdict.Groups, func(g settled.Unsettled) bool {
+		return slices.ContainsFunc(stopped, g.IsPartOf) || down && g.Reason == v1beta1.ReasonGroupsLeaderless
+	})
+	if !verdict.SettledExcept(v.isExempt) {
+		return observe.GateSettled.Closed(verdict.Message).With(v.settle())
+	}
+	if outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt); len(outside) > 0 {
+		return observe.GateSettled.
+			Closedf("waiting for %s to join the meta group, which takes five minutes after a replacement",
+				msgfmt.Names(outside)).
+			With(wait.InspectPod(v.Cluster.Namespace, outside[0]+"-0"))
+	}
+	return wait.Wait{}
+}
+
+func (v view) settle() wait.Remedy {
+	if all := v.Cluster.Status.DamagedStreams; len(all) > 0 && all[0].Stream == "" && v.journal.Groups[0].Stream != "" {
+		return wait.Do("Cancel this repair, and first repair the meta group on " + all[0].Damaged[0])
+	}
+	return wait.Do("Bring the other servers back. If most of them cannot start, restore the streams from a backup")
+}
+
+// checkMetaLog blocks the rebuild of the meta group's state while its log has entries from before the request. The
+// server would apply old stream limits again, and so delete messages.
+func (v view) checkMetaLog() wait.Wait {
+	if v.step.Action != storecheck.Rebuild || v.journal.Groups[0].Stream != "" { // the meta group sorts first
+		return wait.Wait{}
+	}
+	for name, server := range v.Settled.Servers {
+		if log := server.MetaLog; name != v.step.Server && log.Entries > 0 && !log.Compacted.After(v.journal.Since.Time) {
+			return gateCompacted.Closed("waiting for the other servers to take a snapshot of the meta group").
+				With(wait.EditSpec("Remove meta_compact and meta_compact_size from spec.extraConfig"))
+		}
+	}
+	return wait.Wait{}
+}
+
+// checkOtherDamage protects the last ready server, and the streams for which the server's replica is not rebuilt.
+func (v view) checkOtherDamage() wait.Wait {
+	force := rollout.Force(v.Snapshot, v.step.Server)
+	if force.Given() || v.journal.PodUID != "" || v.server().Stopped() {
+		return wait.Wait{}
+	}
+	if w := damage.CheckServing(v.Snapshot, v.step.Server); w.Blocks() {
+		return w.With(force.Remedy("Restart it anyway, which disconnects all clients until a server is ready"))
+	}
+	others := slices.DeleteFunc(slices.Clone(v.Cluster.Status.DamagedStreams), func(d v1beta1.DamagedStream) bool {
+		return slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool {
+			return g.GroupReference == d.GroupReference && slices.Contains(g.Rebuild, v.step.Server)
+		})
+	})
+	w := damage.CheckRestart(v.Cluster, others, v.step.Server)
+	w.Remedies = []wait.Remedy{
+		wait.Do("Unless this repairs the meta group, cancel it and repair that stream first"),
+		force.Remedy("Otherwise restart the server anyway"),
+	}
+	return w
+}

@@ -1,0 +1,233 @@
+// Package repair rebuilds damaged replicas on request, and moves leaders off them.
+//
+// Each step restarts one server with a request in its ConfigMap, which the init container carries out. The first
+// restart sets the damaged files aside, and the server copies the leader. A second one deletes those files, after the
+// replicas have been compared.
+//
+// # Safety
+//
+// Crash: the Pod's UID is journalled before the request is written and the Pod is deleted, so a step restarts a server
+// once. It ends when the new Pod confirms the request. The volume records what was set aside, so a repeated request
+// changes nothing. A request without a journal is withdrawn.
+//
+// Stale cache or two leaders: the journal and the ConfigMap have resourceVersion preconditions, and the deletion a UID
+// precondition. The step is decided again from uncached reads. No other operation stops a server meanwhile.
+package repair
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// Operation is the name of a repair in status.waits.
+const Operation = "Repair"
+
+// An Actor advances a repair.
+type Actor struct {
+	step.Env
+	// Journal writes status.repair.
+	Journal func(context.Context, *v1beta1.RepairStatus) error
+}
+
+// Result has the next status.repair and its waits.
+type Result struct {
+	Journal *v1beta1.RepairStatus
+	Waits   []wait.Wait
+}
+
+// Run consumes the user's request and restarts at most one server. A nil result leaves the status as it is.
+func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome.Outcome) {
+	cluster := snap.Cluster
+	if _, known := snap.Servers.Get(); !known {
+		return nil, outcome.Continue()
+	}
+	if err := a.consumeRequest(ctx, snap); err != nil {
+		return nil, step.Fail(cluster, err)
+	}
+	journal := cluster.Status.Repair
+	if a.DryRun {
+		return &Result{Journal: journal}, outcome.Continue()
+	}
+	if journal == nil || int(journal.Restarts) >= len(repairplan.Steps(journal)) {
+		return &Result{}, step.Fail(cluster, a.finish(ctx, snap))
+	}
+	v := view{snap, journal, repairplan.Steps(journal)[journal.Restarts]}
+	plan := v.next()
+	result := v.result(plan)
+	if plan.Journal.PodUID != journal.PodUID || plan.Journal.Restarts != journal.Restarts {
+		if err := a.Journal(ctx, result.Journal); err != nil {
+			return nil, step.Fail(cluster, err)
+		}
+	}
+	if v.journal = result.Journal; v.journal.PodUID == "" {
+		return result, step.Fail(cluster, a.writeRequests(ctx, snap, v.journal))
+	}
+	return result, step.Fail(cluster, a.restart(ctx, v))
+}
+
+func (v view) result(plan repairplan.Plan) *Result {
+	w, cluster := plan.Wait.On(v.step.Server), v.Cluster
+	for _, g := range v.journal.Groups {
+		if w.Gate == repairplan.GateLeader && len(w.Remedies) == 0 && len(g.Keep) > 0 &&
+			!slices.Contains(g.Keep, v.Settled.Replicas[g.GroupReference].Leader) {
+			w = w.With(damage.StepDown(g.GroupReference, g.Keep[0]))
+		}
+	}
+	switch {
+	case w.Gate == repairplan.GateAccepted:
+		w = w.With(v.acceptance().Remedy("If that is expected, and the kept server logged no damage, delete the old files"))
+	case w.Gate == repairplan.GateRewound:
+		w = w.With(v.skipping().Remedy("If they have read only the kept side, continue with their positions"))
+	case len(w.Remedies) == 0:
+		w = w.With(wait.InspectPod(cluster.Namespace, v.step.Server+"-0"))
+	}
+	w = w.With(
+		wait.Do("Or cancel the repair, which keeps the old files on the volume, and request it again if damage remains",
+			"kubectl", "holdfast", "repair", cluster.Name+"/"+v.journal.Server, "-n", cluster.Namespace, "--cancel"),
+	)
+	return &Result{Journal: &plan.Journal, Waits: wait.Operation{
+		Name: Operation, Step: string(v.step.Action) + " " + v.step.Server,
+		Done: int(v.journal.Restarts), Total: len(repairplan.Steps(v.journal)),
+	}.Running(w)}
+}
+
+// consumeRequest journals the repair-server annotation, and then removes it together with keep-replica.
+func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error {
+	cluster, journal := snap.Cluster, snap.Cluster.Status.Repair
+	name, requested := cluster.Annotations[v1beta1.AnnotationRepairServer]
+	switch {
+	case !requested:
+		return nil
+	case name == "":
+		journal = nil
+	case journal == nil:
+		journal = repairplan.Accept(repairplan.Request{
+			Server: name, Damage: cluster.Status.DamagedStreams, Groups: snap.Settled.Replicas,
+			Keeps: func(d v1beta1.DamagedStream, server string) bool { return damage.Keep(cluster, d, server).Given() },
+		}, metav1.NewTime(a.Clock.Now().Truncate(time.Second)))
+	}
+	if err := a.Journal(ctx, journal); err != nil || a.DryRun {
+		return err
+	}
+	a.announce(cluster, name)
+	return consent.Spend(ctx, a.Client, cluster, v1beta1.AnnotationRepairServer, v1beta1.AnnotationKeepReplica)
+}
+
+// Refusal explains why a request starts no repair.
+const Refusal = "A repair needs damage that status.damagedStreams reports and the running servers still show, a kept " +
+	"replica that has loaded its Raft state, any choice that status.waits asks for, and no other repair in progress."
+
+func (a Actor) announce(cluster *v1beta1.NatsCluster, requested string) {
+	switch journal := cluster.Status.Repair; {
+	case requested == "":
+		a.Events.Action(cluster, nil, "RepairCancelled", Operation, "Cancelled the repair. Files that were set aside remain")
+	case journal == nil || journal.Server != requested:
+		a.Events.Warning(cluster, nil, "RepairIgnored", Operation, fmt.Sprintf("Did not repair %q. %s", requested, Refusal))
+	default:
+		a.Events.Discard(cluster, nil, "a replica to keep was chosen", damage.ChosenLoss(cluster))
+	}
+}
+
+func (a Actor) finish(ctx context.Context, snap observe.Snapshot) error {
+	if journal := snap.Cluster.Status.Repair; journal != nil {
+		if err := a.Journal(ctx, nil); err != nil {
+			return err
+		}
+		a.Events.Action(snap.Cluster, nil, "RepairCompleted", Operation, "Repaired "+journal.Server)
+	}
+	return a.writeRequests(ctx, snap, nil)
+}
+
+// restart deletes the journalled Pod if it still exists and uncached reads lead to the same decision.
+func (a Actor) restart(ctx context.Context, v view) error {
+	pod := v.server().Pod
+	if pod == nil || pod.DeletionTimestamp != nil || string(pod.UID) != v.journal.PodUID {
+		return a.writeRequests(ctx, v.Snapshot, v.journal)
+	}
+	if force := rollout.Force(v.Snapshot, v.step.Server); force.Given() {
+		if err := force.Spend(ctx, a.Client, a.Events); err != nil {
+			return err
+		}
+	}
+	if v.Snapshot = a.NATS.Reread(ctx); v.server().Pod == nil || v.next().Journal.PodUID != string(pod.UID) {
+		return nil
+	}
+	if err := a.writeRequests(ctx, v.Snapshot, v.journal); err != nil {
+		return err
+	}
+	if err := a.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	a.Events.Action(v.Cluster, pod, "RepairStep", string(v.step.Action),
+		fmt.Sprintf("Restarting server %s for repair step %s", v.step.Server, v.step.Action))
+	lost := rollout.TotalLoss(v.Snapshot, false, v.step.Server)
+	a.Events.Discard(v.Cluster, pod, "server "+v.step.Server+" restarts", lost)
+	return nil
+}
+
+// writeRequests gives each server the request of its latest step that has begun, and withdraws all others.
+func (a Actor) writeRequests(ctx context.Context, snap observe.Snapshot, journal *v1beta1.RepairStatus) error {
+	wanted := map[string][]byte{}
+	if journal != nil {
+		for i, s := range repairplan.Steps(journal) {
+			if done := int(journal.Restarts); i < done || i == done && journal.PodUID != "" {
+				wanted[s.Server], _ = json.Marshal(s.Request) // it has only strings
+			}
+		}
+	}
+	for _, server := range snap.Known() {
+		text := wanted[server.Name]
+		if server.ConfigMap == nil || slices.Equal(server.ConfigMap.BinaryData[storecheck.RequestKey], text) {
+			continue
+		}
+		written, err := apply.Patch(ctx, a.Client, server.ConfigMap, func(config *corev1.ConfigMap) {
+			if config.BinaryData = nil; text != nil {
+				config.BinaryData = map[string][]byte{storecheck.RequestKey: text}
+			}
+		}, client.FieldOwner(a.Applier.Owner+"-repair"))
+		if err != nil {
+			return fmt.Errorf("writing the repair request of %s: %w", server.Name, err)
+		}
+		*server.ConfigMap = *written
+	}
+	return nil
+}
+
+// MoveLeaders moves the leaders of damaged streams and their consumers to a replica that is intact, or that a repair
+// keeps. It returns the groups that a smaller replica still leads.
+func MoveLeaders(ctx context.Context, env step.Env, snap observe.Snapshot) (misled []settled.Group) {
+	ctx, cancel := context.WithTimeout(ctx, observe.LeadTime)
+	defer cancel()
+	for _, d := range snap.Cluster.Status.DamagedStreams {
+		to, consumers := repairplan.LeaderMoves(d, snap.Settled.Replicas[d.GroupReference], snap.Cluster.Status.Repair)
+		for _, consumer := range consumers {
+			id := settled.Group{Account: d.Account, Stream: d.Stream, Consumer: consumer}
+			if to != "" && env.NATS.MoveLeader(ctx, id, to) == nil {
+				env.Events.Action(snap.Cluster, nil, "LeaderMoved", "StepDown", "Moved a leader of stream "+d.Stream+" to "+to)
+			} else {
+				misled = append(misled, id)
+			}
+		}
+	}
+	return misled
+}

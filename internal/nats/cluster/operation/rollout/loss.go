@@ -1,0 +1,49 @@
+package rollout
+
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// Loss returns what deleting the server's Pod discards: the memory streams that have no other replica. If ungated is
+// true, it includes the file streams on ephemeral storage, for which the Evacuated gate would block a restart.
+func Loss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.Verdict, ungated bool) loss.Loss {
+	if cluster.Spec.JetStream == nil || server.Pod == nil {
+		return nil
+	}
+	files := ungated && server.HasRun() && server.Ephemeral()
+	process, answers := verdict.Servers[server.Name]
+	lost, incomplete := slices.Clone(process.InMemory), !answers && !server.Stopped()
+	if files {
+		lost = append(lost, process.Unreplicated...)
+		incomplete = !answers || process.Health.Unlisted != "" || slices.Contains(verdict.Down, server.Name)
+	}
+	if incomplete {
+		lost = append(lost, loss.Unknown("server", server.Name, "stream"))
+	}
+	return lost
+}
+
+// TotalLoss returns the Loss of the named servers, or of all servers.
+func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) (lost loss.Loss) {
+	for _, server := range snap.Known() {
+		if len(names) == 0 || slices.Contains(names, server.Name) {
+			lost = append(lost, Loss(snap.Cluster, server, snap.Settled, ungated)...)
+		}
+	}
+	return lost
+}
+
+// Force returns the consent to restart the server through every gate.
+func Force(snap observe.Snapshot, server string) consent.Consent {
+	return consent.Consent{
+		On: snap.Cluster, Key: v1beta1.AnnotationForceStep, Token: server,
+		Loss: append(TotalLoss(snap, true, server), damage.RestartLoss(snap.Cluster, server)...),
+	}
+}

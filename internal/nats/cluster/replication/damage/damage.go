@@ -1,0 +1,184 @@
+// Package damage decides which differences between replicas are reported, and what the user can do about them.
+package damage
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+const (
+	// confirmTime is how long every observation must have the same finding before it is reported.
+	confirmTime = 25 * time.Second
+	// enoughSamples is the number of replies below which a finding must recur with the same sequences.
+	enoughSamples = 4
+)
+
+// A Tracker remembers since when each unreported finding has lasted. Losing it only delays a report.
+type Tracker struct{ since map[string]time.Time }
+
+// Result is the damage of a cluster.
+type Result struct {
+	// Streams is status.damagedStreams.
+	Streams []v1beta1.DamagedStream
+	// Suspected is true if a finding has yet to be confirmed.
+	Suspected bool
+	// Misled lists the streams and consumers that a damaged replica leads, and that the controller has not moved.
+	Misled []settled.Group
+}
+
+// Observe returns the damage to report. An entry stays until its replicas have been compared again, so that stopping
+// an intact server does not clear it.
+func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
+	found, since, entries := findings(snap), map[string]time.Time{}, map[settled.Group]v1beta1.DamagedStream{}
+	for _, d := range snap.Cluster.Status.DamagedStreams {
+		g, persists := found[d.GroupReference]
+		if persists || !isResolved(snap, d) {
+			entries[d.GroupReference] = d
+		}
+		if !supersedes(snap, g, d) {
+			delete(found, d.GroupReference)
+		}
+	}
+	for id, g := range found {
+		key := fingerprint(id, g)
+		if since[key] = cmp.Or(t.since[key], now); now.Sub(since[key]) >= confirmTime {
+			entries[id] = entry(id, g, since[key])
+		}
+	}
+	if slices.ContainsFunc(snap.Serving(), func(name string) bool { return slices.Contains(snap.Settled.Silent, name) }) {
+		maps.Copy(since, t.since) // a missed reply does not contradict a finding
+	}
+	t.since = since
+	all := slices.SortedFunc(maps.Values(entries), func(a, b v1beta1.DamagedStream) int { // consumers last
+		return cmp.Or(cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream))
+	})
+	return Result{Streams: all[:min(len(all), v1beta1.MaxDamagedStreams)], Suspected: len(since) > 0}
+}
+
+// supersedes reports whether a finding differs from the entry, and does not rest on fewer replicas.
+func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream) bool {
+	if d.Reason == g.Reason && slices.Equal(d.Damaged, g.Damaged) && slices.Equal(d.Intact, g.Intact) {
+		return false
+	}
+	partial := slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unknown })
+	worse := g.Reason == v1beta1.ReasonReplicasDiverged && d.Reason != g.Reason
+	return d.Stream == "" || allReport(snap, slices.Concat(d.Damaged, d.Intact)) && (!partial || worse)
+}
+
+// findings returns the groups that show damage now, except the streams that a repair is rebuilding.
+func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
+	found := map[settled.Group]replicas.Group{}
+	for id, g := range snap.Settled.Replicas {
+		if g.Reason == "" && id.Consumer != "" {
+			g.Finding = forkedLog(snap, g)
+		}
+		if g.Reason != "" {
+			found[id] = g
+		}
+	}
+	if repair := snap.Cluster.Status.Repair; snap.Repairing() {
+		for _, g := range repair.Groups {
+			delete(found, g.GroupReference)
+		}
+	}
+	meta := replicas.Group{Title: "the meta group", Finding: replicas.Finding{Reason: v1beta1.ReasonRaftStateCorrupt}}
+	for _, server := range snap.Known() {
+		if server.MetaStateCorrupt() && !snap.Reports(server.Name) || hasForked(snap, server.Name, "meta") {
+			meta.Damaged = append(meta.Damaged, server.Name)
+			found[settled.Group{}] = meta
+		}
+	}
+	return found
+}
+
+// hasForked reports whether a server with a diverged stream lags in the group with the title. The writes that its peers
+// lost included other Raft logs, and it never catches up in those either.
+func hasForked(snap observe.Snapshot, server, title string) bool {
+	reported := snap.Cluster.Status.DamagedStreams
+	return !snap.Repairing() && slices.ContainsFunc(reported, func(d v1beta1.DamagedStream) bool {
+		return d.Reason == v1beta1.ReasonReplicasDiverged && slices.Contains(d.Damaged, server)
+	}) &&
+		slices.ContainsFunc(snap.Settled.Groups, func(g settled.Unsettled) bool {
+			return g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(g.Servers, server)
+		})
+}
+
+// forkedLog compares the replicas of a consumer as if those with a forked log had not loaded it.
+func forkedLog(snap observe.Snapshot, g replicas.Group) replicas.Finding {
+	g.Replicas = slices.Clone(g.Replicas)
+	for i, r := range g.Replicas {
+		if r.State == replicas.Lagging && hasForked(snap, r.Server, g.Title) {
+			g.Replicas[i].State = replicas.Unloaded
+		}
+	}
+	return g.Compare()
+}
+
+// allReport reports whether each of the servers lists all its streams, or has been removed.
+func allReport(snap observe.Snapshot, servers []string) bool {
+	return snap.Settled.Known && !slices.ContainsFunc(servers, func(name string) bool {
+		server := snap.Known().Get(name)
+		return (server.StatefulSet != nil || server.PVC != nil) && !snap.Reports(name)
+	})
+}
+
+// isResolved reports whether the replicas agree, or the group has been deleted.
+func isResolved(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
+	if g, exists := snap.Settled.Replicas[d.GroupReference]; exists {
+		return g.Matches() || g.Agrees() && repairplan.HasRebuilt(snap.Cluster.Status.Repair, d.GroupReference)
+	}
+	return allReport(snap, slices.Concat(d.Damaged, d.Intact, snap.Settled.Silent, snap.Settled.Down))
+}
+
+// fingerprint changes if a replica that seemed to stand still has advanced.
+func fingerprint(id settled.Group, g replicas.Group) string {
+	key := []any{id, g.Finding, g.Position}
+	for _, server := range g.Damaged {
+		if r := g.On(server); r.Samples < enoughSamples && r.State != replicas.Unloaded {
+			key = append(key, r.Last, r.Messages)
+		} else if g.Reason == v1beta1.ReasonReplicasDiverged && r.Last.Min == r.Last.Max {
+			key = append(key, r.Last)
+		}
+	}
+	return fmt.Sprint(key)
+}
+
+func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedStream {
+	d := v1beta1.DamagedStream{
+		GroupReference: id, ID: digest.Of([]any{id, g.Finding, since})[:8], Reason: g.Reason, Damaged: g.Damaged,
+		Intact: g.Intact,
+	}
+	var parts []string
+	switch {
+	case g.Reason == v1beta1.ReasonConsumerAhead:
+		parts = []string{fmt.Sprintf("its position %d is beyond the stream's end, so it skips new messages", g.Position)}
+	// nats-server runs a consumer whose Raft state fails to load as a second leader. One with a forked log only lags.
+	case id.Consumer != "" &&
+		slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unloaded }):
+		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state, and can deliver messages a second time"}
+	case id.Consumer != "" || g.Reason == v1beta1.ReasonRaftStateCorrupt:
+		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state"}
+	default:
+		for _, r := range g.Replicas {
+			parts = append(parts, fmt.Sprintf("%s had %d messages (sequences %d to %d)",
+				r.Server, r.Messages.Max, r.First.Max, r.Last.Max))
+		}
+	}
+	if id.Stream != "" && id.Consumer == "" {
+		d.Created = g.On(cmp.Or(g.Leader, g.Damaged[0])).Created.UTC().Format(time.RFC3339Nano)
+	}
+	d.Message = msgfmt.Truncate(g.Title+": "+strings.Join(parts, ", "), 1024)
+	return d
+}

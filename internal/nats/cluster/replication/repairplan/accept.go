@@ -1,0 +1,119 @@
+// Package repairplan makes the decisions of a repair. All its functions are pure.
+package repairplan
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+)
+
+// Groups has the present state of the streams, and of the consumers that are not known to be healthy.
+type Groups = map[v1beta1.GroupReference]replicas.Group
+
+// A Request asks for the repair of a server.
+type Request struct {
+	Server string
+	Damage []v1beta1.DamagedStream
+	Groups Groups
+	// Keeps reports whether the user has chosen the server's replica.
+	Keeps func(d v1beta1.DamagedStream, server string) bool
+}
+
+// Accept returns the journal of a repair, or nil if the server has no damage that can be repaired with the given
+// choices. Streams that must go offline are repaired apart from all others, so that their kept server never restarts.
+func Accept(r Request, now metav1.Time) *v1beta1.RepairStatus {
+	var online, offline []v1beta1.RepairedGroup
+	for _, d := range r.Damage {
+		switch g := r.group(d); {
+		case g.RaftGroup == "" || !slices.Contains(g.Rebuild, r.Server):
+		case d.Reason != v1beta1.ReasonReplicasDiverged || r.canLead(d, g.Keep[0]):
+			online = append(online, g)
+		case len(offline) == 0 || slices.Equal(offline[0].Keep, g.Keep):
+			offline = append(offline, g)
+		}
+	}
+	if len(offline) > 0 {
+		return &v1beta1.RepairStatus{Server: r.Server, Since: now, Groups: offline, Offline: new(true)}
+	} else if len(online) > 0 {
+		return &v1beta1.RepairStatus{Server: r.Server, Since: now, Groups: online}
+	}
+	return nil
+}
+
+func (r Request) canLead(d v1beta1.DamagedStream, server string) bool {
+	return slices.Contains(d.Intact, server) && r.Groups[d.GroupReference].Leader != ""
+}
+
+// group returns the repair of one entry. It rebuilds nothing without a replica to keep.
+func (r Request) group(d v1beta1.DamagedStream) (none v1beta1.RepairedGroup) {
+	if d.Stream == "" {
+		others := func(server string) bool { return server != r.Server }
+		return v1beta1.RepairedGroup{RaftGroup: "_meta_", Rebuild: slices.DeleteFunc(slices.Clone(d.Damaged), others)}
+	}
+	now := r.Groups[d.GroupReference]
+	g := v1beta1.RepairedGroup{GroupReference: d.GroupReference, RaftGroup: now.RaftGroup}
+	if g.Keep, g.Rebuild = r.sides(d); len(g.Keep) == 0 || !stillApplies(d, now) {
+		return none
+	}
+	kept := now.On(g.Keep[0])
+	if kept.Server == "" || kept.State == replicas.Unloaded {
+		return none
+	}
+	if d.Reason != v1beta1.ReasonRaftStateCorrupt && d.Consumer == "" {
+		g.Messages = &v1beta1.KeptMessages{
+			LastSequence: int64(min(kept.Last.Min, math.MaxInt64)), Removed: int64(min(kept.Removed.Max, math.MaxInt64)),
+		}
+	}
+	// A replica that takes no part in the quorum comes first.
+	slices.SortStableFunc(g.Rebuild, func(a, b string) int { return int(now.On(b).State - now.On(a).State) })
+	return g
+}
+
+// stillApplies reports whether the servers show the reported damage, or are too busy to rule it out.
+func stillApplies(d v1beta1.DamagedStream, now replicas.Group) bool {
+	if d.Consumer != "" && now.Reason == "" { // a forked log shows only as lag
+		return !now.Agrees()
+	}
+	return now.Reason == d.Reason && slices.Equal(now.Damaged, d.Damaged) || now.Agrees() && !now.Matches()
+}
+
+func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
+	all := slices.Concat(d.Damaged, d.Intact)
+	chosen := slices.DeleteFunc(slices.Clone(all), func(server string) bool { return !r.Keeps(d, server) })
+	switch {
+	case !replicas.NeedsChoice(d.Reason):
+	case len(chosen) != 1:
+		return nil, nil
+	case !slices.Contains(d.Intact, chosen[0]):
+		return chosen, slices.DeleteFunc(all, func(server string) bool { return server == chosen[0] })
+	}
+	return d.Intact, slices.Clone(d.Damaged)
+}
+
+// LeaderMoves returns the consumers whose leader should move to a server. An empty name stands for the stream.
+// There is no such server if the larger replicas are a minority that the user has not chosen.
+func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairStatus) (to string, consumers []string) {
+	good, trusted := d.Intact, 2*len(d.Intact) > now.Size
+	for _, g := range ptr.Deref(j, v1beta1.RepairStatus{}).Groups {
+		if g.GroupReference == d.GroupReference {
+			good, trusted = g.Keep, true
+		}
+	}
+	i := slices.IndexFunc(good, func(server string) bool { return now.On(server).State == replicas.Current })
+	if i < 0 || now.Matches() || d.Consumer != "" {
+		return "", nil
+	}
+	leaders := map[string]string{"": now.Leader}
+	maps.Copy(leaders, now.Consumers)
+	maps.DeleteFunc(leaders, func(_, leader string) bool { return leader == "" || slices.Contains(good, leader) })
+	if trusted {
+		to = good[i]
+	}
+	return to, slices.Sorted(maps.Keys(leaders))
+}

@@ -1,0 +1,283 @@
+package repairplan
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+)
+
+var (
+	// gateRestarted waits for a server to restart and carry out a step of a repair.
+	gateRestarted = wait.Gate{Name: "RepairRestart", Patience: wait.Startup}
+	// gateSource waits for the replicas that a repair copies to be current, and to show no new damage.
+	gateSource = wait.Gate{Name: "RepairSource", Patience: wait.Brief}
+	// GateLeader waits for a replica that a repair keeps to lead its stream.
+	GateLeader = wait.Gate{Name: "KeptReplicaLeads", Patience: time.Minute}
+	// GateRewound waits for the user to rewind the consumers whose positions may refer to messages that a repair discards.
+	GateRewound = wait.Gate{Name: "ConsumersRewound"}
+	// gateRoom waits for room for the new replicas beside the files that a repair sets aside.
+	gateRoom = wait.Gate{Name: "RoomForRepair"}
+	// gateRebuilt waits for a repaired server to copy its streams.
+	gateRebuilt = wait.Gate{Name: "ReplicasRebuilt", Patience: 12 * time.Hour}
+	// gateChecked waits for the rebuilt replicas to match the kept one. The old files stay until then.
+	gateChecked = wait.Gate{Name: "RepairChecked", Patience: wait.Brief}
+	// GateAccepted waits for consent to delete the old files of a repair whose result the counts cannot prove.
+	GateAccepted = wait.Gate{Name: "RepairAccepted"}
+)
+
+// A Step is one restart.
+type Step struct {
+	Server string
+	storecheck.Request
+}
+
+// Steps returns the restarts of a repair, in order. An offline repair first suspends all replicas to rebuild but one.
+// None of them can then copy another, and only the kept replica can be elected.
+func Steps(j *v1beta1.RepairStatus) (steps []Step) {
+	var servers []string
+	requests := map[string]storecheck.Request{}
+	for _, g := range j.Groups {
+		for _, server := range g.Rebuild {
+			r, listed := requests[server]
+			if !listed {
+				servers = append(servers, server)
+			}
+			r.ID, r.RaftGroups = j.Since.UTC().Format("20060102T150405Z"), append(r.RaftGroups, g.RaftGroup)
+			if g.Messages != nil {
+				r.Streams = append(r.Streams, [2]string{g.Account, g.Stream})
+			}
+			requests[server] = r
+		}
+	}
+	for _, action := range []storecheck.Action{storecheck.Suspend, storecheck.Rebuild, storecheck.Clean} {
+		for i, server := range servers {
+			if r := requests[server]; action != storecheck.Suspend || i > 0 && ptr.Deref(j.Offline, false) {
+				r.Action = action
+				steps = append(steps, Step{server, r})
+			}
+		}
+	}
+	return steps
+}
+
+// HasRebuilt reports whether the repair, which may be nil, covers the group and only has old files left to delete.
+func HasRebuilt(j *v1beta1.RepairStatus, id v1beta1.GroupReference) bool {
+	return j != nil &&
+		slices.ContainsFunc(j.Groups, func(g v1beta1.RepairedGroup) bool { return g.GroupReference == id }) &&
+		!slices.ContainsFunc(Steps(j)[j.Restarts:], func(s Step) bool { return s.Action != storecheck.Clean })
+}
+
+// Damaged returns the servers that have a damaged replica, or one whose repair has not had its last restart yet.
+func Damaged(j *v1beta1.RepairStatus, reported []v1beta1.DamagedStream) (servers []string) {
+	for _, g := range j.Groups {
+		servers = append(servers, g.Rebuild...)
+	}
+	for _, d := range reported {
+		servers = append(servers, d.Damaged...)
+	}
+	for _, done := range Steps(j)[:j.Restarts] {
+		if done.Action == storecheck.Clean && !slices.ContainsFunc(reported, func(d v1beta1.DamagedStream) bool {
+			return slices.Contains(d.Damaged, done.Server) && !HasRebuilt(j, d.GroupReference)
+		}) {
+			servers = slices.DeleteFunc(servers, func(server string) bool { return server == done.Server })
+		}
+	}
+	return servers
+}
+
+// Input is the observed state for the present step.
+type Input struct {
+	Journal v1beta1.RepairStatus
+	Step    Step
+	Groups  Groups
+	Damage  []v1beta1.DamagedStream
+	// PodUID and Receipt are those of the Pod of the step's server. Up is true if that server runs JetStream.
+	PodUID, Receipt string
+	Up              bool
+	// Free is the unused space of its volume, in bytes.
+	Free uint64
+	// Accepted is true if the user has opened GateAccepted, and MaySkip for GateRewound.
+	Accepted, MaySkip bool
+	// Unsafe blocks if the state of the cluster does not allow its restart.
+	Unsafe wait.Wait
+}
+
+// Plan is the next journal. If that has a PodUID, the Pod is deleted after the journal and the request are written.
+type Plan struct {
+	Journal v1beta1.RepairStatus
+	Wait    wait.Wait
+}
+
+// Next advances a repair. It checks the gates again for as long as the old Pod exists.
+func Next(in Input) Plan {
+	j := in.Journal
+	restarting := gateRestarted.Closed("waiting for " + in.Step.Server + " to restart and confirm the request").
+		With(wait.Do("Check its Pod. If that has started without the request, delete it again"))
+	switch {
+	case in.Receipt == in.Step.Receipt() && in.Up:
+		j.Restarts, j.PodUID = j.Restarts+1, ""
+		return Plan{Journal: j}
+	case in.PodUID == "" || in.Receipt == in.Step.Receipt() || j.PodUID != "" && j.PodUID != in.PodUID:
+		return Plan{Journal: j, Wait: restarting}
+	}
+	if closed := wait.Closed(in.checkGroups(), in.Unsafe, in.checkRoom(), in.checkConsumers()); len(closed) > 0 {
+		j.PodUID = ""
+		return Plan{Journal: j, Wait: closed[0]}
+	}
+	j.PodUID = in.PodUID
+	return Plan{Journal: j, Wait: restarting}
+}
+
+func (in Input) checkGroups() (w wait.Wait) {
+	for _, g := range in.Journal.Groups {
+		switch now, listed := in.Groups[g.GroupReference]; {
+		case !listed && g.Messages == nil: // Unsafe covers the meta group and healthy consumers
+		case now.RaftGroup != g.RaftGroup && in.Step.Action == storecheck.Clean: // its owner has deleted it
+		case now.RaftGroup != g.RaftGroup:
+			w = gateSource.Closedf("stream %s is unavailable, or has been deleted or replaced", g.Stream)
+		case in.Step.Action == storecheck.Clean:
+			w = in.checkResult(g, now)
+		case slices.Contains(g.Rebuild, in.Step.Server):
+			w = in.checkSource(g, now)
+		}
+		if w.Blocks() {
+			break
+		}
+	}
+	return w
+}
+
+// reaches reports whether a replica ends no earlier than the kept one did.
+func reaches(r replicas.Replica, kept *v1beta1.KeptMessages) bool {
+	return kept == nil || r.Last.Max >= uint64(kept.LastSequence)
+}
+
+// checkSource blocks unless the step's server will copy a kept replica.
+func (in Input) checkSource(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
+	offline := ptr.Deref(in.Journal.Offline, false)
+	for _, server := range g.Keep {
+		r := now.On(server)
+		takesPart := r.State == replicas.Current || offline && r.Server != "" && r.State != replicas.Unloaded
+		if !takesPart || !reaches(r, g.Messages) || len(g.Keep) > 1 && slices.Contains(now.Damaged, server) {
+			return gateSource.Closedf("the kept replica of %s on %s is not current, or has lost messages", now.Title, server)
+		}
+	}
+	if offline {
+		return wait.Wait{}
+	}
+	return in.checkQuorum(g, now)
+}
+
+// checkQuorum blocks unless the stream continues under a kept leader. If only one replica is rebuilt, its restart
+// leaves no other candidates.
+func (in Input) checkQuorum(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
+	for _, step := range Steps(&in.Journal)[:in.Journal.Restarts] {
+		if slices.Contains(g.Rebuild, step.Server) && now.On(step.Server).State != replicas.Current {
+			return copying(now)
+		}
+	}
+	return GateLeader.If(len(g.Keep)+1 < now.Size && !slices.Contains(g.Keep, now.Leader),
+		"a rebuilt replica copies the leader, but "+g.Keep[0]+" does not lead "+now.Title)
+}
+
+// checkResult blocks unless the old files are no longer needed. A difference in messages that were not rebuilt is left
+// to another repair.
+func (in Input) checkResult(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
+	switch {
+	case slices.ContainsFunc(g.Rebuild, func(server string) bool { return now.On(server).State != replicas.Current }):
+		return copying(now)
+	case g.Messages == nil:
+		return wait.Wait{}
+	case !now.Agrees() || !reaches(now.On(now.Leader), g.Messages):
+		return gateChecked.Closedf("the replicas of %s still differ, or end too early", now.Title)
+	}
+	// Copying can uncover damage in its source. A second kept replica would then differ.
+	return GateAccepted.If(len(g.Keep) == 1 && now.On(now.Leader).Removed.Min > uint64(g.Messages.Removed) && !in.Accepted,
+		"messages left "+now.Title+" during the repair, through its limits and clients or through damage to the kept replica")
+}
+
+func copying(now replicas.Group) wait.Wait {
+	if now.Leader == "" || len(now.Replicas) < now.Size || now.Reason == v1beta1.ReasonRaftStateCorrupt ||
+		now.Reason == v1beta1.ReasonReplicasDiverged {
+		return gateChecked.Closedf("a replica of %s does not follow a leader", now.Title)
+	}
+	return gateRebuilt.Closed("copying " + now.Title)
+}
+
+func (in Input) checkRoom() wait.Wait {
+	var needed uint64
+	for _, g := range in.Journal.Groups {
+		if g.Messages != nil && in.Step.Action != storecheck.Clean && slices.Contains(g.Rebuild, in.Step.Server) {
+			needed += in.Groups[g.GroupReference].On(g.Keep[0]).Bytes
+		}
+	}
+	return gateRoom.If(needed > in.Free, "the volume of "+in.Step.Server+" has no room for a second copy of the streams").
+		With(wait.EditSpec("If it can expand, raise the storage request in spec.jetstream.volumeClaimTemplate"),
+			wait.Do("Otherwise cancel the repair, and replace the server"))
+}
+
+// checkConsumers blocks a step that discards one history of a stream while a consumer may have advanced in it. That
+// consumer would skip the kept messages with the same sequences, and a work queue would delete them.
+func (in Input) checkConsumers() wait.Wait {
+	emptied := func(s Step) bool { return s.Server == in.Step.Server }
+	if in.MaySkip || slices.ContainsFunc(Steps(&in.Journal)[:in.Journal.Restarts], emptied) {
+		return wait.Wait{}
+	}
+	for _, g := range in.Journal.Groups {
+		i := slices.IndexFunc(in.Damage, func(d v1beta1.DamagedStream) bool {
+			return d.GroupReference == g.GroupReference && d.Reason == v1beta1.ReasonReplicasDiverged
+		})
+		if i < 0 || g.Messages == nil || !slices.Contains(g.Rebuild, in.Step.Server) {
+			continue
+		}
+		now := in.Groups[g.GroupReference]
+		kept := now.On(g.Keep[0])
+		shared := sharedUpTo(kept, now.On(in.Step.Server), in.Damage[i].Intact)
+		if ahead := in.consumersPast(g.GroupReference, max(shared+1, kept.First.Min)); len(ahead) > 0 {
+			return GateRewound.Closedf("the positions of %s may refer to the discarded messages of %s, so they would skip "+
+				"kept ones", msgfmt.Names(ahead), now.Title).With(
+				wait.Do("Stop their clients until the repair ends. Except in a work queue, rewind each in account "+g.Account+
+					". They then receive every message from that sequence again",
+					"nats", "consumer", "reset", "--sequence", strconv.FormatUint(shared+1, 10), "--", g.Stream, ahead[0]),
+				wait.Do("In a work queue, or if NATS refuses the reset, delete it, and create it again after the repair").
+					Discarding(loss.Whole("consumer", ahead[0])))
+		}
+	}
+	return wait.Wait{}
+}
+
+// sharedUpTo returns the last sequence that is known to mean the same message on both replicas. Counters show that only
+// if the side with the leader has stored nothing since they diverged, or if the discarded replica has merely stopped.
+func sharedUpTo(kept, discarded replicas.Replica, intact []string) uint64 {
+	led, other := kept, discarded
+	if !slices.Contains(intact, kept.Server) {
+		led, other = discarded, kept
+	}
+	switch {
+	case discarded.State == replicas.Unloaded:
+		return kept.Last.Max
+	case led.LastTime.IsZero() || led.LastTime.After(other.LastTime):
+		return 0
+	}
+	return min(led.Last.Min, other.Last.Min)
+}
+
+// consumersPast returns the consumers of a stream that will not deliver the sequence.
+func (in Input) consumersPast(stream v1beta1.GroupReference, sequence uint64) (names []string) {
+	for id, g := range in.Groups {
+		if id.Account == stream.Account && id.Stream == stream.Stream && g.Passed >= sequence {
+			names = append(names, id.Consumer)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

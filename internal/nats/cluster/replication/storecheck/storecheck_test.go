@@ -1,0 +1,48 @@
+package storecheck_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+)
+
+func TestCheck(t *testing.T) {
+	const withA, withoutAuth, alone = `"cluster":{},"system_account":"A"`, `"cluster":{}`, `"system_account":"A"`
+	for name, tc := range map[string]struct {
+		config string
+		dirs   []string
+		want   *storecheck.RefusalError
+	}{
+		"empty volume":       {config: withA},
+		"same account":       {withA, []string{"A/_js_", "B/_js_", "C/streams/S"}, nil},
+		"Raft state removed": {withA, []string{"A", "C/streams/S"}, nil},
+		"same without auth":  {withoutAuth, []string{"$SYS/_js_", "$G/streams/S"}, nil},
+		"other account":      {withA, []string{"B/_js_"}, &storecheck.RefusalError{SystemAccount: "B"}},
+		"auth added":         {withA, []string{"$SYS/_js_"}, &storecheck.RefusalError{SystemAccount: "$SYS"}},
+		"auth removed":       {withoutAuth, []string{"A/_js_"}, &storecheck.RefusalError{SystemAccount: "A"}},
+		"was standalone":     {withA, []string{"C/streams/S"}, &storecheck.RefusalError{}},
+		"stays standalone":   {alone, []string{"C/streams/S"}, nil},
+		"edited by hand":     {"debug: true", []string{"B/_js_"}, nil},
+	} {
+		root := t.TempDir()
+		for _, dir := range tc.dirs {
+			if err := os.MkdirAll(filepath.Join(root, "jetstream", dir), 0o700); err != nil {
+				t.Fatal(err)
+			}
+		}
+		file := filepath.Join(root, "nats.conf")
+		config := fmt.Appendf(nil, `{%s,"jetstream":{"store_dir":"/"}}`, tc.config)
+		if err := os.WriteFile(file, config, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := storecheck.Check(t.Context(), root, "/nats.conf")
+		if got := storecheck.Parse(fmt.Sprintln("program:", err)); !cmp.Equal(got, tc.want) || (err == nil) != (got == nil) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}

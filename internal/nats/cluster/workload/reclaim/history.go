@@ -1,0 +1,167 @@
+package reclaim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+)
+
+// restoreStatus adds to the status what an earlier incarnation recorded, and writes it.
+func restoreStatus(ctx context.Context, env step.Env, snap observe.Snapshot, shared []client.Object) error {
+	cluster := snap.Cluster
+	inherited := func(object client.Object) bool {
+		return cluster.Status.ObservedGeneration == 0 || env.Applier.Inherited(cluster, object)
+	}
+	next := restored(cluster, snap.Known(), inherited)
+	if slices.ContainsFunc(shared, func(object client.Object) bool {
+		return observe.Owns(env.Applier.OwnerID, cluster, object) && inherited(object)
+	}) {
+		uncached, err := findUncached(ctx, env, cluster)
+		if err != nil {
+			return err
+		}
+		next.Inventory = inventory(cluster, slices.Concat(uncached, shared))
+	}
+	if equality.Semantic.DeepEqual(next, cluster.Status) {
+		return nil
+	}
+	written := cluster.DeepCopy()
+	if written.Status = next; !env.DryRun {
+		if err := env.Client.Status().Update(ctx, written); err != nil {
+			return fmt.Errorf("restoring the status of %s: %w", cluster.Name, err)
+		}
+	}
+	*cluster = *written
+	return nil
+}
+
+// inventory returns status.inventory with the objects of optional features among found.
+func inventory(cluster *v1beta1.NatsCluster, found []client.Object) []string {
+	entries := slices.Clone(cluster.Status.Inventory)
+	for _, object := range found {
+		kind, name := object.GetObjectKind().GroupVersionKind().Kind, object.GetName()
+		switch object.(type) {
+		case *corev1.Service:
+			if slices.ContainsFunc([]string{render.Gateway, render.Leafnodes, render.WebSocket, render.MQTT},
+				func(listener string) bool { return name == cluster.Name+"-"+listener }) {
+				entries = append(entries, "Service/"+name)
+			}
+		case interface{ UnstructuredContent() map[string]any }:
+			if kind != "Secret" || !slices.Contains(generatedSecrets(cluster.Name), name) {
+				entries = append(entries, kind+"/"+name)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(entries)))
+}
+
+// restored returns the status with the records that it has lost. inherited reports whether a StatefulSet is older than
+// the status.
+func restored(
+	cluster *v1beta1.NatsCluster, servers observe.Servers, inherited func(client.Object) bool,
+) v1beta1.NatsClusterStatus {
+	next := *cluster.Status.DeepCopy()
+	for _, server := range servers {
+		history := server.History()
+		if server.StatefulSet != nil && history.Version != "" && inherited(server.StatefulSet) {
+			restoreVersion(&next, server.Name, history.Version)
+		}
+		lost := cluster.Status.ObservedGeneration == 0 || history.Writer != cluster.UID
+		if lost && history.Spare && next.SpareServer == "" {
+			next.SpareServer = server.Name
+		}
+		if history.Removal != nil && (lost || awaitsDeletion(cluster, server)) {
+			restoreRemoval(&next, server.Name, *history.Removal)
+		}
+	}
+	return next
+}
+
+// awaitsDeletion reports whether the PVC of a removed server can now be deleted, or is in the way of a new server.
+func awaitsDeletion(cluster *v1beta1.NatsCluster, server observe.Server) bool {
+	return server.Removed() && !server.PVCTerminating() &&
+		(server.PVCLabelled(cluster.Name) || server.Ordinal < render.Size(cluster))
+}
+
+// restoreVersion records that the server has run, so that it is not treated as one that has no data to lose.
+func restoreVersion(status *v1beta1.NatsClusterStatus, server, version string) {
+	if status.NeverReady != nil || status.ObservedGeneration == 0 {
+		status.NeverReady = new(false)
+	}
+	switch i := slices.IndexFunc(status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server }); {
+	case i < 0:
+		status.Servers = append(status.Servers, v1beta1.ServerStatus{Name: server, Version: version, Ready: new(false)})
+	case status.Servers[i].Version == "":
+		status.Servers[i].Version = version
+	}
+}
+
+// restoreRemoval adds the entry unless the journal has one for the server, or another removal would run beside it.
+func restoreRemoval(status *v1beta1.NatsClusterStatus, server string, entry v1beta1.RemovalStatus) {
+	if entry.Name = server; removal.Find(status.Removals, server) == nil &&
+		(entry.Phase == v1beta1.RemovalRequested || removal.Active(status.Removals) == nil) {
+		status.Removals = append(status.Removals, entry)
+	}
+}
+
+// nextHistory returns the server's records after the observation.
+func nextHistory(snap observe.Snapshot, server observe.Server) observe.History {
+	cluster, next := snap.Cluster, server.History()
+	process, answers := snap.Settled.Servers[server.Name]
+	if answers && server.StatefulSet != nil && !snap.NeverReady() {
+		next.Version = process.Version
+	}
+	next.Minors, next.Accounts = nextMinors(cluster, server, next), nextAccounts(snap, server)
+	if entry := removal.Find(cluster.Status.Removals, server.Name); entry != nil || !server.Removed() {
+		next.Removal = entry
+	}
+	next.Spare, next.Writer = cluster.Status.SpareServer == server.Name, ""
+	if next.Spare || next.Removal != nil {
+		next.Writer = cluster.UID
+	}
+	return next
+}
+
+// maxAccounts limits the size of the annotation. spec.staticAuth has fewer accounts.
+const maxAccounts = 256
+
+// nextAccounts returns the accounts with streams on the server's PVC. Only a complete report removes one.
+func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
+	if _, isPVC := server.HistoryHolder().(*corev1.PersistentVolumeClaim); !isPVC || snap.Cluster.Spec.Auth != nil {
+		return nil
+	}
+	accounts := server.History().Accounts
+	process, answers := snap.Settled.Servers[server.Name]
+	if answers && process.Health.Unlisted == "" && server.WithoutSidecars().NotServing() == "" {
+		accounts = nil
+	}
+	for _, stream := range process.Streams {
+		if !stream.Memory {
+			accounts = append(accounts, stream.Account)
+		}
+	}
+	slices.Sort(accounts)
+	accounts = slices.Compact(accounts)
+	return accounts[:min(len(accounts), maxAccounts)]
+}
+
+// nextMinors returns the minor versions that the server may have run without reporting them.
+func nextMinors(cluster *v1beta1.NatsCluster, server observe.Server, history observe.History) []string {
+	switch rollout := cluster.Status.Rollout; {
+	case history.Version == "", server.NotReady() == "" && server.ImageTag() == history.Version:
+		return nil
+	case rollout != nil && len(rollout.Minors) > 1:
+		return rollout.Minors
+	}
+	return history.Minors
+}

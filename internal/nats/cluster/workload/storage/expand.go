@@ -1,0 +1,124 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/pvcs"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+)
+
+// Expansion describes the PVCs that are smaller than the spec requests, with one clause for each.
+type Expansion struct {
+	// InProgress has the PVCs that are growing, and Refused those that cannot.
+	InProgress, Refused []string
+	// Outdated names the servers that need a new volume: their PVC template has changed, or their StorageClass cannot
+	// expand volumes at all.
+	Outdated []string
+}
+
+// undersized returns the requested size and the planned servers whose bound PVC has less.
+func undersized(cluster *v1beta1.NatsCluster, servers observe.Servers) (size resource.Quantity, found observe.Servers) {
+	if cluster.Spec.JetStream == nil || cluster.Spec.JetStream.VolumeClaimTemplate == nil {
+		return size, nil
+	}
+	size = *cluster.Spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests.Storage()
+	for _, server := range servers {
+		if server.Ordinal < int(cluster.Spec.Replicas) && server.PVC != nil && !server.PVCTerminating() &&
+			server.PVC.Status.Phase == corev1.ClaimBound && !pvcs.HasCapacity(server.PVC, size) {
+			found = append(found, server)
+		}
+	}
+	return size, found
+}
+
+// SmallestUndersized returns the capacity in bytes of the smallest PVC that has yet to grow, or 0 if there is none.
+func SmallestUndersized(cluster *v1beta1.NatsCluster, servers observe.Servers) int64 {
+	var smallest int64
+	_, found := undersized(cluster, servers)
+	for _, server := range found {
+		smallest = tighter(smallest, server.PVC.Status.Capacity.Storage().Value())
+	}
+	return smallest
+}
+
+// Run updates the metadata of the PVCs and raises the storage request of every undersized one. It finds the servers
+// that need a new volume instead, whose rendered StatefulSets keep the current one. Expansion needs no gate, because it
+// does not interrupt a server.
+//
+// The API server checks the StorageClass and quotas, so the controller needs no cluster-wide permission. A refusal is
+// part of the result, not an error. A dry run relies on a dry-run client.
+func Run(
+	ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output,
+) (Expansion, outcome.Outcome) {
+	if err := syncMetadata(ctx, env, snap); err != nil {
+		return Expansion{}, step.Fail(snap.Cluster, err)
+	}
+	cluster, result := snap.Cluster, Expansion{Outdated: workload.KeepVolumes(rendered, snap.Known())}
+	canReplace := len(result.Outdated) == 0 && removal.CannotReplace(cluster, rendered) == ""
+	size, found := undersized(cluster, slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
+		return slices.Contains(result.Outdated, s.Name)
+	}))
+	for _, server := range found {
+		pvc := server.PVC
+		if pvc.Spec.Resources.Requests.Storage().Cmp(size) < 0 {
+			_, err := pvcs.Expand(ctx, env.Client, pvc, size)
+			switch {
+			case apierrors.IsForbidden(err) || apierrors.IsInvalid(err):
+				result.Refused = append(result.Refused, err.Error())
+				// Unlike a quota, this does not affect a new PVC.
+				if canReplace && strings.Contains(err.Error(), "must support resize") {
+					result.Outdated = append(result.Outdated, server.Name)
+				}
+				continue
+			case err != nil:
+				return result, step.Fail(cluster, err)
+			}
+			env.Events.Action(cluster, pvc, "VolumeExpanding", "Expand",
+				fmt.Sprintf("Expanding PVC %s to %s", pvc.Name, &size))
+		}
+		if stage, infeasible := pvcs.ResizeProgress(pvc); infeasible {
+			result.Refused = append(result.Refused, "PVC "+pvc.Name+": "+stage)
+		} else {
+			result.InProgress = append(result.InProgress, "PVC "+pvc.Name+": "+stage)
+		}
+	}
+	return result, outcome.Continue()
+}
+
+// WillFinish reports whether PVCs are growing and all of them can.
+func (e Expansion) WillFinish() bool {
+	return len(e.InProgress) > 0 && len(e.Refused)+len(e.Outdated) == 0
+}
+
+var (
+	// gateExpandable waits for a volume size that the StorageClass, its driver and the quota allow.
+	gateExpandable = wait.Gate{Name: "ExpansionAccepted", Reason: v1beta1.ReasonExpansionBlocked}
+	// gateExpanded waits for the storage driver and the kubelet to expand the PVCs.
+	gateExpanded = wait.Gate{Name: "VolumesExpanded", Patience: time.Hour, Reason: v1beta1.ReasonExpandingVolumes}
+)
+
+// Wait blocks while a PVC is too small. A refusal does not count while servers are getting new volumes.
+func (e Expansion) Wait(cluster *v1beta1.NatsCluster) wait.Wait {
+	if len(e.Refused) > 0 && len(e.Outdated) == 0 {
+		return gateExpandable.Closed("Cannot expand the volumes: " + e.Refused[0]).With(
+			wait.EditSpec("Fix the cause, or restore the size in spec.jetstream.volumeClaimTemplate"))
+	}
+	return gateExpanded.If(len(e.InProgress) > 0, msgfmt.Reasons(e.InProgress)).With(wait.Do("Check the PVCs' events",
+		"kubectl", "describe", "pvc", "-n", cluster.Namespace, "-l", v1beta1.LabelCluster+"="+cluster.Name))
+}
