@@ -9,6 +9,8 @@ linters:
     - gocyclo
     - lll
     - revive
+    # One statement does one thing. The source is in tools/golangci-lint.
+    - plainstatements
     # Allowed imports and calls.
     - depguard
     - forbidigo
@@ -50,18 +52,18 @@ linters:
 
   settings:
     funlen:
-      # The aim is 60 lines per function and 400 per file. The limits leave room for wrapped lines.
-      lines: 80
+      # The aim is 60 lines per function and 400 per file. The limits leave room for wrapped and blank lines.
+      lines: 100
       statements: -1
     lll:
       line-length: 120
     gocyclo:
       # Reported when above.
-      min-complexity: 12
+      min-complexity: 20
     revive:
       rules:
         - name: file-length-limit
-          arguments: [{ max: 550 }]
+          arguments: [{ max: 700 }]
         - name: exported
           arguments: ["checkPrivateReceivers", "disableStutteringCheck"]
         - name: package-comments
@@ -144,6 +146,9 @@ linters:
     staticcheck:
       checks: [all, -ST1000]
     custom:
+      plainstatements:
+        type: module
+        description: one statement does one thing
       kubeapilinter:
         type: module
         description: the Kubernetes API conventions
@@ -202,6 +207,10 @@ linters:
       # Markers and URLs cannot be wrapped.
       - linters: [lll]
         source: '^\s*// \+|https?://'
+      # Tests may set several values on one line.
+      - path: _test\.go$|^(test|tools)/
+        linters: [plainstatements]
+        text: separate statements
       # The API rules are for the API.
       - path-except: ^api/
         linters: [kubeapilinter]

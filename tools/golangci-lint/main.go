@@ -1,5 +1,5 @@
-// Command golangci-lint is golangci-lint with the Kubernetes API linter compiled in: its plugins are Go
-// packages, so the program that has one is a build of its own.
+// Command golangci-lint is golangci-lint with two plugins compiled in: the Kubernetes API linter, and a check that one
+// statement does one thing.
 package main
 
 import (
