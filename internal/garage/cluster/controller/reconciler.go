@@ -20,8 +20,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/snapshots"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
@@ -199,7 +199,7 @@ type clusterMemory struct {
 	pools     nodepool.Memory
 	replicas  monitor.Memory
 	audit     serving.Audit
-	snapshots durable.Snapshots
+	snapshots snapshots.Schedule
 	// unfinished is when the first reconcile after the last complete one began, or zero.
 	unfinished time.Time
 	// ineffective is the last event about settings without effect.
@@ -212,7 +212,7 @@ func (r *Reconciler) memoryOf(cluster *v1beta2.GarageCluster) *clusterMemory {
 	stored, _ := r.memories.Load(key)
 	memory, found := stored.(*clusterMemory)
 	if !found || memory.uid != cluster.UID {
-		memory = &clusterMemory{uid: cluster.UID, snapshots: durable.Snapshots{}}
+		memory = &clusterMemory{uid: cluster.UID, snapshots: snapshots.Schedule{}}
 		memory.factor = replicationfactor.Memory{Health: &memory.Health, Resync: &memory.Resync}
 		r.memories.Store(key, memory)
 	}

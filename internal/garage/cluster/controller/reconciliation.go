@@ -9,9 +9,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/durable"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/identity"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/nodekey"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/peers"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
@@ -292,7 +292,7 @@ func (r *reconciliation) observeMembers(ctx context.Context) bool {
 	r.snap.Processes = observe.Observe(ctx, r.env.Admin.Connect, r.snap.Nodes)
 	r.queryTime = r.env.Clock.Since(start)
 	if r.durable {
-		durable.FlushKeys(ctx, r.env, r.snap)
+		nodekey.Flush(ctx, r.env, r.snap)
 	}
 	r.out.report.Processes, r.out.report.ObservedAt, r.out.queryTime = r.snap.Processes, start, r.queryTime
 	r.out.report.PodProblems = observe.PodProblems(ctx, r.env.Live, r.snap.Nodes)

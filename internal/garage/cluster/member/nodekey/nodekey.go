@@ -1,11 +1,9 @@
-// Package durable does for a node's files what Garage leaves undone: it flushes a new node's key, and takes metadata
-// snapshots only when they fit and replace no better ones.
+// Package nodekey flushes the key of a new node to disk, which Garage does not do.
 //
 // # Crash safety
 //
-// Flushing twice is harmless. A key is discarded only if the file is empty and its ID was never recorded. A snapshot
-// whose end the operator did not see is taken again.
-package durable
+// Flushing twice is harmless. A key is discarded only if the file is empty and its ID was never recorded.
+package nodekey
 
 import (
 	"context"
@@ -29,9 +27,9 @@ import (
 // example because of a quota or a ReadWriteOncePod volume.
 const writeBack = 45 * time.Second
 
-// FlushKeys replaces the responses of the new nodes whose key may not be on disk yet with unknown ones. Their IDs are
+// Flush replaces the responses of the new nodes whose key may not be on disk yet with unknown ones. Their IDs are
 // therefore neither recorded nor given a role.
-func FlushKeys(ctx context.Context, env step.Env, snap observe.Snapshot) {
+func Flush(ctx context.Context, env step.Env, snap observe.Snapshot) {
 	for _, node := range snap.Nodes {
 		task := keyTask(snap, node, env.Clock.Now())
 		done, err := runTask(ctx, env, snap, node, task)

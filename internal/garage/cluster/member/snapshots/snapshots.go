@@ -1,4 +1,9 @@
-package durable
+// Package snapshots takes metadata snapshots, but only when they fit on the disk and replace no better ones.
+//
+// # Crash safety
+//
+// A snapshot whose end the operator did not see is taken again.
+package snapshots
 
 import (
 	"cmp"
@@ -23,8 +28,8 @@ const (
 	minUptime = time.Hour
 )
 
-// Snapshots has the latest attempt of each node, by name.
-type Snapshots map[string]*attempt
+// Schedule has the latest attempt of each node, by name.
+type Schedule map[string]*attempt
 
 // An attempt runs in the background, because it can outlast a reconcile. err may be read once done is closed.
 type attempt struct {
@@ -34,7 +39,7 @@ type attempt struct {
 }
 
 // Run starts the snapshots that are due, and records those that have ended.
-func (s Snapshots) Run(ctx context.Context, env step.Env, snap observe.Snapshot) (out outcome.Outcome) {
+func (s Schedule) Run(ctx context.Context, env step.Env, snap observe.Snapshot) (out outcome.Outcome) {
 	now := env.Clock.Now()
 	for _, node := range snap.Nodes {
 		if node.GarageNode.Status.Replication.UnknownBlock != "" && render.OperatorSnapshots(snap.Cluster, node.GarageNode) {
