@@ -130,7 +130,7 @@ spec:
                 default: Delete
                 description: |-
                   deletionPolicy selects whether deleting this resource also deletes the consumer. Defaults to Delete. A consumer
-                  with unprocessed messages of an Interest stream is retained, unless the discard-messages annotation names it.
+                  with unprocessed messages of an Interest stream is retained, unless the accept-message-loss annotation names it.
                 enum:
                 - Retain
                 - Delete
@@ -324,7 +324,7 @@ spec:
                 description: |-
                   recreateOnImmutableChange lets the controller delete and recreate the consumer to change an immutable field. This
                   discards its position and pending acknowledgements. On an Interest stream, the controller waits until the consumer
-                  has processed its messages, unless the discard-messages annotation names it. Defaults to false.
+                  has processed its messages, unless the accept-message-loss annotation names it. Defaults to false.
                 type: boolean
               replayPolicy:
                 description: replayPolicy selects the pace of delivery. Defaults to

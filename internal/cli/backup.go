@@ -341,7 +341,7 @@ func (a *app) acknowledge(
 	if backups.Ready(&restore.Status.OperationStatus).Reason != v1alpha1.ReasonWouldOverwrite || token == "" {
 		return false, nil
 	}
-	if (consent.Consent{On: restore, Key: v1alpha1.AnnotationOverwrite, Token: token}).Given() {
+	if (consent.Consent{On: restore, Key: v1alpha1.AnnotationAcceptOverwrite, Token: token}).Given() {
 		return true, nil // the controller has yet to see it
 	}
 	effects := lists.Filter(conflicts, func(item v1alpha1.Item) bool { return item.Effect != "" })
@@ -371,7 +371,7 @@ func (a *app) acknowledge(
 		return false, fmt.Errorf("%w: not confirmed, so the restore was cancelled; in a script, add %s", operate.ErrRefused,
 			msgfmt.Clauses(flags))
 	}
-	return true, annotate(ctx, s, restore, v1alpha1.AnnotationOverwrite, token)
+	return true, annotate(ctx, s, restore, v1alpha1.AnnotationAcceptOverwrite, token)
 }
 
 // annotate sets an annotation on this incarnation of an object.

@@ -77,7 +77,7 @@ func (a *app) readCopy(file, namespace string) (*v1alpha1.HoldfastCopy, error) {
 func (a *app) acknowledgeCopy(
 	ctx context.Context, s *kube.Session, object *v1alpha1.HoldfastCopy, overwrite string,
 ) (bool, error) {
-	asked := consent.Consent{On: object, Key: v1alpha1.AnnotationOverwrite, Token: object.Status.OverwriteToken}
+	asked := consent.Consent{On: object, Key: v1alpha1.AnnotationAcceptOverwrite, Token: object.Status.OverwriteToken}
 	if wait.Reason(object.Status.Waits) != v1alpha1.ReasonWouldOverwrite {
 		return false, nil
 	} else if asked.Given() {

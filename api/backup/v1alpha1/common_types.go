@@ -385,7 +385,7 @@ type HeldCopy struct {
 	// +required
 	// +kubebuilder:validation:Enum=BeforeLoss;LastComplete;Locked
 	Reason string `json:"reason,omitempty"`
-	// releaseToken gives up the copy if it is in the schedule's annotation backup.holdfast.dev/release.
+	// releaseToken gives up the copy if it is in the schedule's annotation backup.holdfast.dev/accept-copy-loss.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=32

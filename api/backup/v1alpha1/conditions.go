@@ -10,14 +10,14 @@ const (
 	AnnotationScheduleUID = "backup.holdfast.dev/schedule-uid"
 	// AnnotationRanAs is the UID of a backup or a restore whose first Job has ended. A copy with it does not run.
 	AnnotationRanAs = "backup.holdfast.dev/ran-as"
-	// AnnotationOverwrite is set by the user on a HoldfastRestore or a HoldfastCopy, to its status.overwriteToken.
-	AnnotationOverwrite = "backup.holdfast.dev/overwrite"
+	// AnnotationAcceptOverwrite is set by the user on a HoldfastRestore or a HoldfastCopy, to its status.overwriteToken.
+	AnnotationAcceptOverwrite = "backup.holdfast.dev/accept-overwrite"
 	// AnnotationAdoptRuns is set by the user on a schedule, to the value in its Pruned condition. Its retention rules
 	// then also remove the runs that other schedules have written to its folder until then.
 	AnnotationAdoptRuns = "backup.holdfast.dev/adopt-runs"
-	// AnnotationRelease is set by the user on a schedule, to comma-separated tokens from its status.held. The next backup
-	// prunes those copies.
-	AnnotationRelease = "backup.holdfast.dev/release"
+	// AnnotationAcceptCopyLoss is set by the user on a schedule, to comma-separated tokens from its status.held. The
+	// next backup prunes those copies.
+	AnnotationAcceptCopyLoss = "backup.holdfast.dev/accept-copy-loss"
 	// Finalizer blocks the deletion of a backup or a restore until its temporary credentials are revoked.
 	Finalizer = "backup.holdfast.dev/credentials"
 )

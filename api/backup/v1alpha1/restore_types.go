@@ -174,7 +174,7 @@ type ConflictStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=4096
 	Conflicts []Item `json:"conflicts,omitempty"`
-	// overwriteToken acknowledges these conflicts as the value of the annotation backup.holdfast.dev/overwrite. It is
+	// overwriteToken accepts these conflicts as the value of the annotation backup.holdfast.dev/accept-overwrite. It is
 	// valid for this object only, and not for a copy that is applied again.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

@@ -11,17 +11,17 @@ const (
 	// AnnotationRemoveLostRole on a GarageNode, set to its node ID, lets the operator remove the layout role of a node
 	// that is acknowledged as lost. On a GarageCluster, it declares a role without a GarageNode lost, and removes it.
 	AnnotationRemoveLostRole = "garage.rajsingh.info/remove-lost-role"
-	// AnnotationAcknowledgeLostData on a GarageNode, set to its node ID, lets the node continue on an empty data
+	// AnnotationAcceptDataLoss on a GarageNode, set to its node ID, lets the node continue on an empty data
 	// volume. The operator removes it when the blocks are restored.
-	AnnotationAcknowledgeLostData = "garage.rajsingh.info/acknowledge-lost-data"
+	AnnotationAcceptDataLoss = "garage.rajsingh.info/accept-data-loss"
 	// AnnotationRepairMetadata on a GarageNode replaces its metadata database. The value is its node ID, a slash, and the
 	// first eight characters of status.observedPodUid. The operator removes it when the repair ends.
 	AnnotationRepairMetadata = "garage.rajsingh.info/repair-metadata"
 	// AnnotationRestoreSnapshot on a GarageNode lets a repair without an intact replica restore a snapshot. The value is
 	// status.repair.id, a slash, and the snapshot's name or "none".
 	AnnotationRestoreSnapshot = "garage.rajsingh.info/restore-snapshot"
-	// AnnotationAcknowledgeHistoryLost on a GarageCluster, set to its UID, clears the HistoryLost condition.
-	AnnotationAcknowledgeHistoryLost = "garage.rajsingh.info/acknowledge-history-lost"
+	// AnnotationAcceptHistoryLoss on a GarageCluster, set to its UID, clears the HistoryLost condition.
+	AnnotationAcceptHistoryLoss = "garage.rajsingh.info/accept-history-loss"
 	// AnnotationLostNodeID marks the PVCs of a lost node. The operator starts no node on them.
 	AnnotationLostNodeID = "garage.rajsingh.info/lost-node-id"
 	// AnnotationDiskTask names the subcommand that a short-lived recovery Pod runs.

@@ -52,7 +52,7 @@ func (c *copyIn) isSuperseded(ctx context.Context) bool {
 // consent is valid for this object and its latest comparison.
 func (c *copyIn) consent() consent.Consent {
 	return consent.Consent{
-		On: c.object, Key: v1alpha1.AnnotationOverwrite,
+		On: c.object, Key: v1alpha1.AnnotationAcceptOverwrite,
 		Token: digest.Of([]any{c.object.UID, c.object.Status.Conflicts, c.object.Status.Comparison})[:12],
 		Loss:  loss.Loss{loss.Whole("the objects that differ from the source in GarageBucket", c.object.Spec.BucketName)},
 	}

@@ -236,7 +236,7 @@ func (r *restore) token() string {
 }
 
 func (r *restore) consent() consent.Consent {
-	return consent.Consent{On: r.object, Key: v1alpha1.AnnotationOverwrite, Token: r.token()}
+	return consent.Consent{On: r.object, Key: v1alpha1.AnnotationAcceptOverwrite, Token: r.token()}
 }
 
 // block adds the conflicts to those that are known, which makes an earlier acknowledgement invalid.

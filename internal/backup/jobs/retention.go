@@ -17,7 +17,7 @@ func Retention(schedule *v1alpha1.HoldfastBackupSchedule) task.Retention {
 	rules := schedule.Spec.Retention
 	policy := task.Retention{
 		KeepLast: int(rules.KeepLast), KeepFor: time.Duration(rules.KeepDays) * 24 * time.Hour, Writer: string(schedule.UID),
-		Released: strings.ReplaceAll(consent.Value(schedule, v1alpha1.AnnotationRelease), " ", ""),
+		Released: strings.ReplaceAll(consent.Value(schedule, v1alpha1.AnnotationAcceptCopyLoss), " ", ""),
 	}
 	run, isOwn := strings.CutPrefix(consent.Value(schedule, v1alpha1.AnnotationAdoptRuns), Adoption(schedule, ""))
 	if isOwn && task.IsRunName(run) {

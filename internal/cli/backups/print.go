@@ -60,7 +60,7 @@ func (l Listing) printInventory(p *view.Printer) {
 	}
 	p.Heading("Expired copies that are held")
 	if p.Table(held); l.Held[0].ReleaseToken != "" {
-		release := consent.Consent{On: l.schedule, Key: v1alpha1.AnnotationRelease, Token: l.Held[0].ReleaseToken}
+		release := consent.Consent{On: l.schedule, Key: v1alpha1.AnnotationAcceptCopyLoss, Token: l.Held[0].ReleaseToken}
 		p.Line("  To discard copies at the next backup, list their tokens with commas. For the first:")
 		p.Line("    " + wait.Quote(jobs.Lasting(release.Remedy("")).Command))
 	}

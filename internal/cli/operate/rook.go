@@ -38,8 +38,8 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 			return nil, nothingToCancel(name)
 		}
 		return r.annotating(d, fields{
-			rookapi.AnnotationReplace: nil, rookapi.AnnotationAllowDegraded: nil, rookapi.AnnotationAllowNoSpare: nil,
-			rookapi.AnnotationAllowSmaller: nil,
+			rookapi.AnnotationReplace: nil, rookapi.AnnotationAcceptDegraded: nil, rookapi.AnnotationAcceptNoSpare: nil,
+			rookapi.AnnotationForceSmallerDisk: nil,
 		}), err
 	}
 	r.Confirmation = name
@@ -48,7 +48,7 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 	r.Outcome = "Swap the disk now. " + name + " is then created on the new disk."
 	annotations := fields{rookapi.AnnotationReplace: rookapi.Consent(d, rookapi.AnnotationReplace).Token}
 	if o.Degraded || rookapi.Describe(d).AllowDegraded {
-		annotations[rookapi.AnnotationAllowDegraded] = rookapi.Consent(d, rookapi.AnnotationAllowDegraded).Token
+		annotations[rookapi.AnnotationAcceptDegraded] = rookapi.Consent(d, rookapi.AnnotationAcceptDegraded).Token
 		if err := r.describeDegraded(ctx, s, d); err != nil {
 			return nil, err
 		}
@@ -69,7 +69,7 @@ func (r *Request) describeDegraded(ctx context.Context, s *kube.Session, d *apps
 	r.Danger = "Until the new disk is filled, another failure can stop I/O or lose data. Keep the old disk: " +
 		"until the OSD is destroyed, you can put it back and cancel."
 	if rookapi.Describe(d).AllowNoSpare {
-		r.Danger += " The annotation " + rookapi.AnnotationAllowNoSpare + " is set, so no spare replica need remain."
+		r.Danger += " The annotation " + rookapi.AnnotationAcceptNoSpare + " is set, so no spare replica need remain."
 	}
 	r.Loss = loss.Loss{loss.AtMost("each pool on", ceph.Name(id), 1, "replica")}
 	toolbox, err := s.Toolbox(ctx, d.Namespace)

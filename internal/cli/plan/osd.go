@@ -30,7 +30,7 @@ func (p Planner) PlanOSD(ctx context.Context, name string, degraded bool) (Objec
 	}
 	metav1.SetMetaDataAnnotation(&d.ObjectMeta, rookapi.AnnotationReplace, rookapi.Confirmation(id))
 	if degraded {
-		d.Annotations[rookapi.AnnotationAllowDegraded] = rookapi.Consent(d, rookapi.AnnotationAllowDegraded).Token
+		d.Annotations[rookapi.AnnotationAcceptDegraded] = rookapi.Consent(d, rookapi.AnnotationAcceptDegraded).Token
 	}
 	steps, err := p.Preview(ctx, d)
 	return Object{Kind: "OSD", Namespace: key.Namespace, Name: name, Steps: steps}, err

@@ -94,7 +94,7 @@ func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
 	if !force {
 		return o.ceph().Destroy(ctx, o.id)
 	}
-	o.Events.Discard(current, nil, "the annotation "+rookapi.AnnotationAllowDegraded+" names the OSD", plan.Loss)
+	o.Events.Discard(current, nil, "the annotation "+rookapi.AnnotationAcceptDegraded+" names the OSD", plan.Loss)
 	return o.ceph().ForceDestroy(ctx, o.id)
 }
 

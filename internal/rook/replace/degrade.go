@@ -108,7 +108,7 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 		if len(rule.Suspects()) > 0 {
 			text += ". The old disk may also have the only good copy of the objects with scrub errors"
 		}
-		allow := in.allow(text, rookapi.AnnotationAllowNoSpare)
+		allow := in.allow(text, rookapi.AnnotationAcceptNoSpare)
 		return w.With(allow.Discarding(rule.Damaged()...).Discarding(lostReplicas(rule)))
 	}
 	return w
@@ -134,7 +134,7 @@ func (in Input) repeatAsDead(rule degraded.Request, verdict degraded.Verdict) wa
 func (in Input) degrade(rule degraded.Request) Plan {
 	if !in.OSD.AllowDegraded {
 		in.Record.Degraded, in.Record.KeepIn = false, false
-		return in.await(in.undoStop(), in.noRoom(rule, in.allow(runDegraded, rookapi.AnnotationAllowDegraded)))
+		return in.await(in.undoStop(), in.noRoom(rule, in.allow(runDegraded, rookapi.AnnotationAcceptDegraded)))
 	}
 	switch forecast := rule.Forecast(); {
 	case forecast.Refusal != "": // KeepIn lasts, or Ceph would mark a dead OSD out and fill another

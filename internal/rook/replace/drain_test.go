@@ -102,7 +102,7 @@ func TestNothingChangesWithoutRoom(t *testing.T) {
 
 func TestNoRoomNamesOnlyOptionsThatWork(t *testing.T) {
 	g, in := gomega.NewWithT(t), requested()
-	g.Expect(message(Decide(in))).To(gomega.HaveSuffix("osd.rook.io/replace-allow-degraded=osd.1"))
+	g.Expect(message(Decide(in))).To(gomega.HaveSuffix("osd.rook.io/accept-degraded=osd.1"))
 	in.Placement.Pools[0].MinSize = 3
 	g.Expect(message(Decide(in))).To(
 		gomega.ContainSubstring("not possible: pool test would keep 2 of 3 replicas, and needs 3."))
@@ -270,7 +270,7 @@ func TestOldDiskWithAZeroedLabelIsNotItsOwnReplacement(t *testing.T) {
 }
 
 func TestDegradedAdvice(t *testing.T) {
-	const noSpare = "replace-allow-no-spare=osd.1"
+	const noSpare = "accept-no-spare=osd.1"
 	erasure := func(in *Input) { in.Placement.Pools[0].K = 2 }
 	notOffered := func(in *Input) { in.Record.Offered = false }
 	unscanned := func(in *Input) { in.Record.Uninspected = true }

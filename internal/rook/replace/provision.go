@@ -106,7 +106,7 @@ func (in Input) refused() Plan {
 		plan = plan.with(in.purge("If " + owner + " is the replacement")...)
 	}
 	if in.Match.Smaller {
-		plan = plan.with(in.allow("Or accept a smaller disk", rookapi.AnnotationAllowSmaller))
+		plan = plan.with(in.allow("Or accept a smaller disk", rookapi.AnnotationForceSmallerDisk))
 	}
 	if leftover := in.Match.Leftover; leftover != nil {
 		return plan.with(in.wipe(leftover))

@@ -32,12 +32,12 @@ const (
 	AnnotationStatus = "osd.rook.io/replace-status"
 	// AnnotationWaits holds the same as JSON, in the format of status.waits.
 	AnnotationWaits = "osd.rook.io/replace-waits"
-	// AnnotationAllowSmaller accepts a smaller disk if the user sets it to the OSD's name.
-	AnnotationAllowSmaller = "osd.rook.io/replace-allow-smaller-disk"
-	// AnnotationAllowDegraded permits a replacement without a drain if the user sets it to the OSD's name.
-	AnnotationAllowDegraded = "osd.rook.io/replace-allow-degraded"
-	// AnnotationAllowNoSpare lets that replacement leave only min_size replicas. Its value is the same.
-	AnnotationAllowNoSpare = "osd.rook.io/replace-allow-no-spare"
+	// AnnotationForceSmallerDisk accepts a smaller disk if the user sets it to the OSD's name.
+	AnnotationForceSmallerDisk = "osd.rook.io/force-smaller-disk"
+	// AnnotationAcceptDegraded permits a replacement without a drain if the user sets it to the OSD's name.
+	AnnotationAcceptDegraded = "osd.rook.io/accept-degraded"
+	// AnnotationAcceptNoSpare lets that replacement leave only min_size replicas. Its value is the same.
+	AnnotationAcceptNoSpare = "osd.rook.io/accept-no-spare"
 )
 
 // Rook's labels.
@@ -117,7 +117,7 @@ func Reject(d *appsv1.Deployment, reason string) {
 
 // removePermissions keeps them from applying to a later request.
 func removePermissions(d *appsv1.Deployment) {
-	for _, key := range []string{AnnotationAllowSmaller, AnnotationAllowDegraded, AnnotationAllowNoSpare} {
+	for _, key := range []string{AnnotationForceSmallerDisk, AnnotationAcceptDegraded, AnnotationAcceptNoSpare} {
 		delete(d.Annotations, key)
 	}
 }
@@ -161,7 +161,7 @@ func Describe(d *appsv1.Deployment) OSD {
 		Requested:    Consent(d, AnnotationReplace).Given(),
 		InProgress:   metav1.HasAnnotation(d.ObjectMeta, AnnotationInProgress),
 		ReadyForSwap: metav1.HasAnnotation(d.ObjectMeta, AnnotationReadyForSwap),
-		AllowSmaller: Consent(d, AnnotationAllowSmaller).Given(),
+		AllowSmaller: Consent(d, AnnotationForceSmallerDisk).Given(),
 		Paused:       metav1.HasLabel(d.ObjectMeta, LabelDoNotReconcile),
 		Replicas:     ptr.Deref(d.Spec.Replicas, 1),
 		UUID:         uuid,
@@ -170,8 +170,8 @@ func Describe(d *appsv1.Deployment) OSD {
 		OnPVC:        metav1.HasLabel(d.ObjectMeta, LabelPVC),
 		Rewritable:   uuid != "" && hasDataDir && envOf(daemon, envBlockPath) != "",
 
-		AllowDegraded: Consent(d, AnnotationAllowDegraded).Given(),
-		AllowNoSpare:  Consent(d, AnnotationAllowNoSpare).Given(),
+		AllowDegraded: Consent(d, AnnotationAcceptDegraded).Given(),
+		AllowNoSpare:  Consent(d, AnnotationAcceptNoSpare).Given(),
 	}
 }
 

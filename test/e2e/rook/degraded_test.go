@@ -233,7 +233,7 @@ func (f fixture) degradeDead(id int) {
 }
 
 func (f fixture) allowDegraded(id int) {
-	f.kubectl(fmt.Sprintf("annotate deployment %s osd.rook.io/replace-allow-degraded=osd.%d",
+	f.kubectl(fmt.Sprintf("annotate deployment %s osd.rook.io/accept-degraded=osd.%d",
 		rookapi.DeploymentName(id), id))
 }
 

@@ -249,11 +249,12 @@ func (f *fixture) checkOverwrite() {
 	// A copy of the object carries the acknowledgement, but has another UID.
 	f.delete(f.home, restore, "again")
 	f.create(f.home, restore, "again", spec)
-	f.patch(f.home, restore, "again", annotate, v1alpha1.AnnotationOverwrite, blocked.OverwriteToken)
+	f.patch(f.home, restore, "again", annotate, v1alpha1.AnnotationAcceptOverwrite, blocked.OverwriteToken)
 	f.await(f.home, restore, "again", v1alpha1.ReasonWouldOverwrite)
 	f.Expect(photos.Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("new"))
 
-	f.patch(f.home, restore, "again", annotate, v1alpha1.AnnotationOverwrite, f.restore(f.home, "again").OverwriteToken)
+	f.patch(f.home, restore, "again", annotate, v1alpha1.AnnotationAcceptOverwrite,
+		f.restore(f.home, "again").OverwriteToken)
 	f.await(f.home, restore, "again", v1alpha1.ReasonCompleted)
 	f.Expect(photos.Get(ctx, f.garage, "a")).To(gomega.BeEquivalentTo("old"))
 }

@@ -180,9 +180,9 @@ func TestBadDay(t *testing.T) {
 
 	t.Log("Only the prune gets its credentials and the release.")
 	token := f.schedule().Held[0].ReleaseToken
-	expect("backups", 0, "BeforeLoss "+token, v1alpha1.AnnotationRelease+"="+token)
+	expect("backups", 0, "BeforeLoss "+token, v1alpha1.AnnotationAcceptCopyLoss+"="+token)
 	f.patch(f.home, schedule, "nightly", `{"metadata":{"annotations":{%q:%q}},`+
-		`"spec":{"retention":{"credentialsSecretName":"pruner"}}}`, v1alpha1.AnnotationRelease, token)
+		`"spec":{"retention":{"credentialsSecretName":"pruner"}}}`, v1alpha1.AnnotationAcceptCopyLoss, token)
 	expect("backup nightly", 0, "Warning Secret pruner does not exist")
 	f.CreateSecret("pruner", map[string]string{"access-key-id": "pruner", "secret-access-key": "secret"})
 	work := f.heldTask(task.Prune, func() { f.create(f.home, backup, "last", "scheduleName: nightly") })

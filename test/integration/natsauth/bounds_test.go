@@ -67,7 +67,7 @@ func TestRestoredSystemAccountReplacesUnknownKeysWithConsent(t *testing.T) {
 	l.Eventually(l.checkRejected).WithArguments(l.credentials("auth-controller")).Should(gomega.Succeed())
 	system := env.Get(l, "sys", &v1beta1.NatsSystemAccount{})
 	l.Expect(fmt.Sprint(system.Status.Waits)).To(gomega.ContainSubstring("then restart them"))
-	l.annotate(systemKind, "sys", v1beta1.AnnotationAcknowledgeHistoryLost, string(system.UID))
+	l.annotate(systemKind, "sys", v1beta1.AnnotationAcceptHistoryLoss, string(system.UID))
 	l.Eventually(func() bool { return claims.IsProvisional(l.operator().SystemAccount.JWT) }).Should(gomega.BeFalse())
 	l.restart(l.servers[0])
 	l.awaitReady(systemKind, "sys", v1beta1.ReasonDistributed)

@@ -92,7 +92,7 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 	l, _, members := startWithDamagedLeader(t, 3)
 	damaged, leaving, intact := members[0], members[1], members[2]
 	pvc := env.Get(l, "data-"+leaving+"-0", &corev1.PersistentVolumeClaim{})
-	l.annotate(v1beta1.AnnotationTrustLeaders, string(pvc.UID))
+	l.annotate(v1beta1.AnnotationForceKeepLeaders, string(pvc.UID))
 	l.annotate(v1beta1.AnnotationReplaceServer, leaving)
 	l.untilReported(v1beta1.ReasonReplicasDiffer)
 	l.Eventually(func() any { return l.cluster("demo").Status.DamagedStreams }).Should(gomega.HaveExactElements(gomega.And(
@@ -102,7 +102,7 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 	l.Eventually(func() string { return fmt.Sprint(l.cluster("demo").Status.Waits) }).
 		Should(gomega.MatchRegexp("waiting for %[1]s to join the meta group.*describe pod %[1]s-0", leaving))
 	l.Eventually(func() any { return l.cluster("demo").Annotations }).Should(gomega.And(
-		gomega.Not(gomega.HaveKey(v1beta1.AnnotationKeepReplica)), gomega.HaveKey(v1beta1.AnnotationTrustLeaders)))
+		gomega.Not(gomega.HaveKey(v1beta1.AnnotationKeepReplica)), gomega.HaveKey(v1beta1.AnnotationForceKeepLeaders)))
 	l.Eventually(func() bool {
 		c := l.cluster("demo")
 		return isRepaired(c) && steadystate.NATSReached(c) && c.Status.SpareServer == "" && len(c.Status.Removals) == 0

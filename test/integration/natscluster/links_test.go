@@ -316,7 +316,7 @@ func TestOwnMetaGroupBlocksJoining(t *testing.T) {
 	l := start(t)
 	l.Add(withJetStream("demo", 3))
 	l.untilSteady("demo")
-	l.checkBlocked("demo", v1beta1.ReasonOwnMetaGroup, []string{v1beta1.AnnotationAllowMetaGroupChange},
+	l.checkBlocked("demo", v1beta1.ReasonOwnMetaGroup, []string{v1beta1.AnnotationForceMetaGroupChange},
 		func(s *v1beta1.NatsClusterSpec) { s.Gateway = l.gateway("demo", v1beta1.DiscoveryExplicit) })
 
 	// The documented way to connect an existing cluster keeps its streams.
@@ -327,7 +327,7 @@ func TestOwnMetaGroupBlocksJoining(t *testing.T) {
 		l.Add(tlsSecret(name+"-gateway", pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)))
 	}
 	l.edit(l.cluster("demo"), func(o client.Object) {
-		o.SetAnnotations(map[string]string{v1beta1.AnnotationAllowMetaGroupChange: "join:west"})
+		o.SetAnnotations(map[string]string{v1beta1.AnnotationForceMetaGroupChange: "join:west"})
 	})
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) { s.Gateway = l.gateway("demo", v1beta1.DiscoveryExplicit) })
 	l.untilSteady("demo")

@@ -73,7 +73,7 @@ func TestLateGatewayFormsNoSecondMetaGroup(t *testing.T) {
 	l.untilMeshed(trio...)
 	fill(t, l.clientURL(trio...), 3)
 	l.edit(l.cluster("demo"), func(o client.Object) {
-		o.SetAnnotations(map[string]string{v1beta1.AnnotationAllowMetaGroupChange: "join:alpha,join:west"})
+		o.SetAnnotations(map[string]string{v1beta1.AnnotationForceMetaGroupChange: "join:alpha,join:west"})
 	})
 	l.change("demo", func(s *v1beta1.NatsClusterSpec) {
 		s.Gateway = clusters["demo"].Spec.Gateway

@@ -62,9 +62,9 @@ func TestLostStreamIsRecreatedOnlyOnRequest(t *testing.T) {
 	f.Must(f.js.DeleteStream(t.Context(), "s"))
 	lost := f.await(o, "Ready=False/DataLossSuspected", "Stalled=True").Server.Created
 
-	const annotate = "metadata: {annotations: {" + v1beta1.AnnotationRecreate + ": %q}}"
+	const annotate = "metadata: {annotations: {" + v1beta1.AnnotationAcceptStreamLoss + ": %q}}"
 	f.patch(o, fmt.Sprintf(annotate, "true"))
-	f.edit(o, "maxMsgs: 5", "Ready=False/DataLossSuspected", v1beta1.AnnotationRecreate+"="+string(lost))
+	f.edit(o, "maxMsgs: 5", "Ready=False/DataLossSuspected", v1beta1.AnnotationAcceptStreamLoss+"="+string(lost))
 	f.awaitResyncs(2)
 	f.Expect(f.stream("s")).To(gomega.BeNil())
 
@@ -89,7 +89,7 @@ func TestReplacedStreamReportsDataLoss(t *testing.T) {
 	lost := f.await(o, "Ready=False/DataLossSuspected", "was replaced").Server.Created
 	f.expectUntouched(replacement, "")
 
-	f.patch(o, fmt.Sprintf("metadata: {annotations: {%s: %q}}", v1beta1.AnnotationRecreate, lost))
+	f.patch(o, fmt.Sprintf("metadata: {annotations: {%s: %q}}", v1beta1.AnnotationAcceptStreamLoss, lost))
 	f.await(o, synced)
 	replacement.Config.MaxMsgs = 500
 	f.expectUntouched(replacement, o.GetUID())

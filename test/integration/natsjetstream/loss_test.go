@@ -143,7 +143,7 @@ func TestConsumerPoliciesDoNotCoverInterestMessages(t *testing.T) {
 	const consumerSpec = "stream: jobs, adoptionPolicy: AdoptOrCreate"
 	stream, consumer := f.createSynced("Stream", "jobs", streamSpec), f.createSynced("Consumer", "worker", consumerSpec)
 	acknowledge := func(created v1beta1.Timestamp) {
-		f.patch(consumer, fmt.Sprintf("metadata: {annotations: {%s: %q}}", v1beta1.AnnotationDiscardMessages, created))
+		f.patch(consumer, fmt.Sprintf("metadata: {annotations: {%s: %q}}", v1beta1.AnnotationAcceptMessageLoss, created))
 	}
 	f.publish("jobs", 100)
 	f.remove(consumer)
@@ -153,7 +153,7 @@ func TestConsumerPoliciesDoNotCoverInterestMessages(t *testing.T) {
 	consumer = f.createSynced("Consumer", "worker", consumerSpec)
 
 	first := f.edit(consumer, "recreateOnImmutableChange: true, deliverPolicy: New", "Ready=False/WouldDiscard").Server
-	f.await(consumer, v1beta1.AnnotationDiscardMessages+"="+string(first.Created))
+	f.await(consumer, v1beta1.AnnotationAcceptMessageLoss+"="+string(first.Created))
 	f.expectMessages("jobs", 100)
 	acknowledge(first.Created)
 	f.await(consumer, synced)

@@ -174,6 +174,6 @@ func TestRestoredResourceReportsAMissingStream(t *testing.T) {
 	f.Must(f.Client.Create(t.Context(), backup, client.FieldOwner("velero"))) // drops the status
 	lost := f.await(backup, "Ready=False/DataLossSuspected").Server.Created
 	f.Expect(f.stream("s")).To(gomega.BeNil())
-	f.annotate(backup, v1beta1.AnnotationRecreate, lost)
+	f.annotate(backup, v1beta1.AnnotationAcceptStreamLoss, lost)
 	f.await(backup, synced)
 }

@@ -38,8 +38,8 @@ func TestStreamThatNATSRecreatesEmptyIsALoss(t *testing.T) {
 	checkpoint := f.await(lost, "Ready=False/DataLossSuspected", "started over").Server.Checkpoint
 	f.edit(purged, "description: restarted", synced, "Ready=True")
 	f.publish("lost", 10)
-	f.edit(lost, "description: used again", "Ready=False/DataLossSuspected", "recreate="+string(checkpoint.Time))
-	f.annotate(lost, v1beta1.AnnotationRecreate, checkpoint.Time)
+	f.edit(lost, "description: used again", "Ready=False/DataLossSuspected", "accept-stream-loss="+string(checkpoint.Time))
+	f.annotate(lost, v1beta1.AnnotationAcceptStreamLoss, checkpoint.Time)
 	f.await(lost, synced)
 	f.Expect(f.edit(lost, "description: accepted", synced).Server.Checkpoint.Sequence).To(gomega.BeEquivalentTo(10))
 	f.expectMessages("lost", 10)

@@ -28,7 +28,7 @@ func newThreeHosts(t *testing.T) *fixture {
 }
 
 func (f *fixture) allowDegraded(id int) {
-	f.annotate(id, "osd.rook.io/replace-allow-degraded", fmt.Sprintf(`"osd.%d"`, id))
+	f.annotate(id, "osd.rook.io/accept-degraded", fmt.Sprintf(`"osd.%d"`, id))
 }
 
 //nolint:unparam // callers name the object, which keeps the tests readable
@@ -51,9 +51,9 @@ func TestThreeHostsNeedConsentAndReportReplicasUntilTheBackfillEnds(t *testing.T
 				f.inventory.Disks[1].OSDs = nil
 			}
 			f.request(1)
-			f.annotate(1, rookapi.AnnotationAllowDegraded, `"osd.0"`)
+			f.annotate(1, rookapi.AnnotationAcceptDegraded, `"osd.0"`)
 			osd, osds := f.osd(1), f.ceph.OSDs
-			f.Expect(f.untilEvent(1, "NoRoom")).To(gomega.ContainSubstring("osd.rook.io/replace-allow-degraded=osd.1"))
+			f.Expect(f.untilEvent(1, "NoRoom")).To(gomega.ContainSubstring("osd.rook.io/accept-degraded=osd.1"))
 			f.expectNoChange()
 			f.Expect(f.osd(1)).To(gomega.Equal(osd))
 			f.Expect(f.ceph.OSDs[1].Slot).To(gomega.Equal(osds[1].Slot))

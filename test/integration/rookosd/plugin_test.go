@@ -64,7 +64,7 @@ func TestPluginReplacesAnOSD(t *testing.T) {
 	f.ceph.ThreeReplicas, f.ceph.OSDs[1].Metadata = true, nil
 	f.mu.Unlock()
 	expect("replace osd.1", "osd.1", cli.ExitNo, "repeat it with --degraded")
-	expect("status", "", cli.ExitNo, "replace-allow-degraded=osd.1")
+	expect("status", "", cli.ExitNo, "accept-degraded=osd.1")
 	expect("replace osd.1 --degraded", "y", cli.ExitNo, `(?s)up to 1 replica of each pool on osd.1.*Type osd.1`)
 	expect("replace osd.1 --degraded --yes", "", cli.ExitNo, "--accept-loss osd.1")
 	f.Expect(f.osd(1).AllowDegraded).To(gomega.BeFalse())

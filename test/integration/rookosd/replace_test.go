@@ -238,7 +238,7 @@ func TestTwoOSDsOnOneNodeShareTheFence(t *testing.T) {
 	f.inventory.Disks[1].Bytes /= 2
 	f.Expect(f.untilEvent(0, "DiskRefused")).To(gomega.ContainSubstring("it is mounted"))
 	f.expectNoChange()
-	f.annotate(1, "osd.rook.io/replace-allow-smaller-disk", `"osd.1"`)
+	f.annotate(1, "osd.rook.io/force-smaller-disk", `"osd.1"`)
 	f.untilEvent(1, "Completed")
 	f.expectRunning(1, "uuid-sdsmall")
 	f.Expect(f.isFenced()).To(gomega.BeTrue())

@@ -27,11 +27,11 @@ const (
 	AnnotationGeneratedBy = "auth.nats.mikluko.io/generated-by"
 	// AnnotationSecretUID is a records Secret's own UID. A restored copy has another one.
 	AnnotationSecretUID = "auth.nats.mikluko.io/secret-uid"
-	// AnnotationReplaceKey is set by a user, to the identity of an earlier object of the same name. It allows a
+	// AnnotationAcceptKeyLoss is set by a user, to the identity of an earlier object of the same name. It allows a
 	// NatsOperator or an account to start with other keys, which invalidates everything that the earlier ones signed.
-	AnnotationReplaceKey = "auth.nats.mikluko.io/replace-lost-key"
-	// AnnotationAcknowledgeHistoryLost is set by a user, to the value in the message of HistoryLost, and clears it.
-	AnnotationAcknowledgeHistoryLost = "auth.nats.mikluko.io/acknowledge-history-lost"
+	AnnotationAcceptKeyLoss = "auth.nats.mikluko.io/accept-key-loss"
+	// AnnotationAcceptHistoryLoss is set by a user, to the value in the message of HistoryLost, and clears it.
+	AnnotationAcceptHistoryLoss = "auth.nats.mikluko.io/accept-history-loss"
 	// AnnotationForceDelete allows the deletion of a NatsAccount that may have streams. The streams stay on the servers.
 	// Its value is the NatsAccount's name.
 	AnnotationForceDelete = "auth.nats.mikluko.io/force-delete"

@@ -52,9 +52,9 @@ const (
 	// AnnotationKeepReplica accompanies AnnotationRepairServer if each side may have messages that the other lacks. It is
 	// a comma-separated list of ID:SERVER, with IDs from status.damagedStreams. The controller removes both together.
 	AnnotationKeepReplica = "cluster.nats.mikluko.io/keep-replica"
-	// AnnotationTrustLeaders on a NatsCluster is a comma-separated list of PVC UIDs. When one of their servers leaves,
+	// AnnotationForceKeepLeaders on a NatsCluster is a comma-separated list of PVC UIDs. When one of their servers leaves,
 	// it is not made the leader of its streams, so NATS copies the present leaders. The controller never removes it.
-	AnnotationTrustLeaders = "cluster.nats.mikluko.io/trust-leaders"
+	AnnotationForceKeepLeaders = "cluster.nats.mikluko.io/force-keep-leaders"
 	// AnnotationAcceptDataLoss on a NatsCluster gives up the data of a server that does not respond, so that its pending
 	// replacement or removal can proceed. The value is SERVER:UID, with the UID of the server's PVC. Without a PVC, it has
 	// the server's volumeUID from the status, or else the NatsCluster's UID. The controller removes the annotation.
@@ -72,10 +72,10 @@ const (
 	// AnnotationHistory is a copy of a server's safety records as JSON, which outlives the status. It is on the server's
 	// PVC, or on its StatefulSet if it has none.
 	AnnotationHistory = "cluster.nats.mikluko.io/history"
-	// AnnotationAllowMetaGroupChange on a NatsCluster overrides a check that protects the meta group of a supercluster.
+	// AnnotationForceMetaGroupChange on a NatsCluster overrides a check that protects the meta group of a supercluster.
 	// Its value is a comma-separated list of join:MEMBER, join:UID, leave:MEMBER and start:UID, which the Progressing
 	// message provides. If two meta groups meet, the streams of one are deleted.
-	AnnotationAllowMetaGroupChange = "cluster.nats.mikluko.io/allow-meta-group-change"
+	AnnotationForceMetaGroupChange = "cluster.nats.mikluko.io/force-meta-group-change"
 	// AnnotationEncryptionKey is the fingerprint of a Pod's JetStream encryption key. On a PVC, it lists those of the
 	// keys that its data may have. The controller refuses to start a server that lacks one of them.
 	AnnotationEncryptionKey = "cluster.nats.mikluko.io/encryption-key"

@@ -3,12 +3,12 @@ package v1beta1
 const (
 	// Finalizer delays the deletion of a resource until its deletion policy has run. Retain does not need it.
 	Finalizer = "jetstream.nats.mikluko.io/finalizer"
-	// AnnotationRecreate accepts the loss of a stream and requests an empty one. Its value is a time that the
+	// AnnotationAcceptStreamLoss accepts the loss of a stream and requests an empty one. Its value is a time that the
 	// condition's message names, so that it cannot apply to a later loss. The controller removes it.
-	AnnotationRecreate = "jetstream.nats.mikluko.io/recreate"
-	// AnnotationDiscardMessages lets the controller delete or recreate a consumer whose Interest stream then drops
+	AnnotationAcceptStreamLoss = "jetstream.nats.mikluko.io/accept-stream-loss"
+	// AnnotationAcceptMessageLoss lets the controller delete or recreate a consumer whose Interest stream then drops
 	// messages, or remove replicas of a stream without checking the leader's. The status gives the value for that case.
-	AnnotationDiscardMessages = "jetstream.nats.mikluko.io/discard-messages"
+	AnnotationAcceptMessageLoss = "jetstream.nats.mikluko.io/accept-message-loss"
 	// AnnotationHadMessages is set by the controller, to status.server.created, once a stream has stored a message. It
 	// keeps loss detection working after a restore that drops the status.
 	AnnotationHadMessages = "jetstream.nats.mikluko.io/had-messages"

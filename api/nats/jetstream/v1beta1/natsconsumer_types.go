@@ -83,13 +83,13 @@ type NatsConsumerSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="streamRef is immutable"
 	StreamRef natsv1beta1.ObjectReference `json:"streamRef,omitzero"`
 	// deletionPolicy selects whether deleting this resource also deletes the consumer. Defaults to Delete. A consumer
-	// with unprocessed messages of an Interest stream is retained, unless the discard-messages annotation names it.
+	// with unprocessed messages of an Interest stream is retained, unless the accept-message-loss annotation names it.
 	// +optional
 	// +kubebuilder:default=Delete
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
 	// recreateOnImmutableChange lets the controller delete and recreate the consumer to change an immutable field. This
 	// discards its position and pending acknowledgements. On an Interest stream, the controller waits until the consumer
-	// has processed its messages, unless the discard-messages annotation names it. Defaults to false.
+	// has processed its messages, unless the accept-message-loss annotation names it. Defaults to false.
 	// +optional
 	RecreateOnImmutableChange *bool `json:"recreateOnImmutableChange,omitempty"`
 }

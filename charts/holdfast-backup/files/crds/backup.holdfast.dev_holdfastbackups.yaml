@@ -474,7 +474,7 @@ spec:
                       type: string
                     releaseToken:
                       description: releaseToken gives up the copy if it is in the
-                        schedule's annotation backup.holdfast.dev/release.
+                        schedule's annotation backup.holdfast.dev/accept-copy-loss.
                       maxLength: 32
                       minLength: 1
                       type: string

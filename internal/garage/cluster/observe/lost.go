@@ -66,7 +66,7 @@ func (s Snapshot) ReplacingLost() string {
 // Recovering is like ReplacingLost, but also includes repairs, lost data volumes and losses that are not accepted yet.
 func (s Snapshot) Recovering() string {
 	for _, node := range s.WithoutLost().WithoutGateways().Nodes {
-		if node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || node.Confirms(v1beta2.AnnotationAcknowledgeLostData) ||
+		if node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || node.Confirms(v1beta2.AnnotationAcceptDataLoss) ||
 			node.Repairing() {
 			return node.Name()
 		}

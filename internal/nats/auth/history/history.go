@@ -85,7 +85,7 @@ func (b *Book) grace() record.Grace {
 
 func (b *Book) replaceKey(key string) consent.Consent {
 	return consent.Consent{
-		On: b.object, Key: v1beta1.AnnotationReplaceKey, Token: key,
+		On: b.object, Key: v1beta1.AnnotationAcceptKeyLoss, Token: key,
 		Loss: loss.Loss{loss.Whole("the credentials and records of identity", key)},
 	}
 }
@@ -94,7 +94,7 @@ func (b *Book) mayReplace(key string) bool { return b.replaceKey(key).Given() }
 
 func (b *Book) acknowledgement() consent.Consent {
 	token := msgfmt.Truncate(b.next.Gap.Holder, 64)
-	return consent.Consent{On: b.object, Key: v1beta1.AnnotationAcknowledgeHistoryLost, Token: token}
+	return consent.Consent{On: b.object, Key: v1beta1.AnnotationAcceptHistoryLoss, Token: token}
 }
 
 // A witness returns the identities under which other objects or the servers know an owner. identity is empty if the

@@ -270,7 +270,7 @@ func (s *State) CheckRestored(creds keys.Credentials) error {
 	}
 	previous := creds.Account()
 	if previous == "" || previous == s.Claims.Subject ||
-		previous == consent.Value(s.Account.Object, v1beta1.AnnotationReplaceKey) {
+		previous == consent.Value(s.Account.Object, v1beta1.AnnotationAcceptKeyLoss) {
 		return nil
 	}
 	return resource.Stalled(v1beta1.ReasonSeedLost, "Secret %s has credentials for account %s, but %s has another key.",

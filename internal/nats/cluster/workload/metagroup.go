@@ -23,7 +23,7 @@ import (
 type Supercluster struct {
 	// Namespace, Name and UID identify this NatsCluster.
 	Namespace, Name, UID string
-	// Consent is the value of the allow-meta-group-change annotation.
+	// Consent is the value of the force-meta-group-change annotation.
 	Consent string
 	// Neighbors holds the other NatsClusters in the namespace that have a gateway, by name. Other namespaces are
 	// ignored, because their owners could imitate a member.
@@ -112,7 +112,7 @@ func neighborState(cluster *v1beta1.NatsCluster) memberState {
 	case !ptr.Deref(cluster.Status.NeverReady, false):
 		return memberEstablished
 	case ptr.Deref(cluster.Status.RetainedData, false),
-		strings.Contains(cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange], "join:"):
+		strings.Contains(cluster.Annotations[v1beta1.AnnotationForceMetaGroupChange], "join:"):
 		return memberUnknown // it may be starting on retained PVCs
 	}
 	return memberNew
@@ -123,7 +123,7 @@ var gateOneMetaGroup = wait.Gate{Name: "SingleMetaGroup", Reason: v1beta1.Reason
 
 // allow returns the consent to the action for every target.
 func (s Supercluster) allow(action string, targets ...string) consent.Consent {
-	const key = v1beta1.AnnotationAllowMetaGroupChange
+	const key = v1beta1.AnnotationForceMetaGroupChange
 	return consent.Consent{
 		On:  consent.Object(v1beta1.KindNatsCluster, s.Namespace, s.Name, map[string]string{key: s.Consent}),
 		Key: key, Token: action + ":" + strings.Join(targets, ","+action+":"), List: true,

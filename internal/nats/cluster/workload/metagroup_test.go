@@ -179,7 +179,7 @@ func TestMemberStartsWithOneServer(t *testing.T) {
 	const rest = "demo-1 demo-2"
 	fresh, recreated := Input{NeverReady: true}, Input{NeverReady: true, Created: time.Unix(1, 0)}
 	allNew, restored := replying(fresh, "a south west", ""), neighbor("x", "")
-	restored.Annotations = map[string]string{v1beta1.AnnotationAllowMetaGroupChange: "join:demo"}
+	restored.Annotations = map[string]string{v1beta1.AnnotationForceMetaGroupChange: "join:demo"}
 	first := func() observe.Servers { return observe.Servers{server(0)} }
 	kept := func() observe.Servers {
 		return append(first(), server(1, bare, withPVC(nil, false)), server(2, bare, withPVC(nil, false)))

@@ -49,7 +49,7 @@ type read struct {
 // resource's connection. NATS keeps and copies that replica, but notices a damaged block only when it reads it.
 func (c Connector) CheckLeader(ctx context.Context, r managed.Resource, leader string) wait.Wait {
 	anyway := consent.Consent{
-		On: r.Object, Key: v1beta1.AnnotationDiscardMessages, Token: fmt.Sprint(r.UID(), ":", r.Object.GetGeneration()),
+		On: r.Object, Key: v1beta1.AnnotationAcceptMessageLoss, Token: fmt.Sprint(r.UID(), ":", r.Object.GetGeneration()),
 		Loss: loss.Loss{loss.Unknown("stream", r.Spec.ServerName(), "message")},
 	}
 	if anyway.Given() {

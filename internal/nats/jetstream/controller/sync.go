@@ -82,7 +82,8 @@ func (s *session) addFinalizerIfNeeded(ctx context.Context) error {
 func (s *session) syncAnnotations(ctx context.Context) error {
 	next := map[string]string{}
 	maps.Copy(next, s.Object.GetAnnotations())
-	for _, key := range []string{v1beta1.AnnotationRecreate, owner.AnnotationReclaim, v1beta1.AnnotationHadMessages} {
+	keys := []string{v1beta1.AnnotationAcceptStreamLoss, owner.AnnotationReclaim, v1beta1.AnnotationHadMessages}
+	for _, key := range keys {
 		delete(next, key)
 	}
 	if server := s.serverStatus(); server.HadMessages != nil && !ptr.Deref(s.RecreateOnLoss, false) {

@@ -69,7 +69,7 @@ func (s State) explainLoss(in Input) *resource.Problem {
 		state = "was replaced by a new one at " + string(in.Object.Created)
 	}
 	accept := consent.Consent{
-		On: s.Object, Key: v1beta1.AnnotationRecreate, Token: string(in.lossID()),
+		On: s.Object, Key: v1beta1.AnnotationAcceptStreamLoss, Token: string(in.lossID()),
 		Loss: loss.Loss{loss.Whole("the earlier messages of", s.Title())},
 	}
 	return resource.Stalled(v1beta1.ReasonDataLossSuspected, "The %s had data and %s.", s.Title(), state).

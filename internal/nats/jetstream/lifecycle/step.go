@@ -98,7 +98,7 @@ func (s State) input(declared config.Config) (Input, error) {
 	in := Input{
 		UID: s.UID(), Adoption: s.AdoptionPolicy, MayRecreate: s.MayRecreate, Status: *s.Status,
 		RecreateOnLoss: ptr.Deref(s.RecreateOnLoss, false),
-		AcceptedLoss:   consent.Value(s.Object, v1beta1.AnnotationRecreate),
+		AcceptedLoss:   consent.Value(s.Object, v1beta1.AnnotationAcceptStreamLoss),
 		Identity:       s.Identity, Reclaim: consent.Value(s.Object, owner.AnnotationReclaim),
 	}
 	if s.Current != nil {
@@ -143,7 +143,9 @@ func (s State) DeletionLoss() (loss.Loss, error) {
 		return discard.StreamDeletion(s.Current, s.Origins), nil
 	}
 	messages, created := discard.Unprocessed(s.Current, s.Parent), s.Current.CreatedAt()
-	accept := consent.Consent{On: s.Object, Key: v1beta1.AnnotationDiscardMessages, Token: string(created), Loss: messages}
+	accept := consent.Consent{
+		On: s.Object, Key: v1beta1.AnnotationAcceptMessageLoss, Token: string(created), Loss: messages,
+	}
 	if len(messages) == 0 || accept.Given() {
 		return append(messages, discard.Position(s.Current)...), nil
 	}

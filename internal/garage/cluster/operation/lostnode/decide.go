@@ -52,7 +52,7 @@ const (
 	ReleasePVCs Kind = "ReleasePVCs"
 	// ResetDataLayout starts the Pod that lets Garage accept an empty data directory.
 	ResetDataLayout Kind = "ResetDataLayout"
-	// Finish removes the acknowledge-lost-data annotation.
+	// Finish removes the accept-data-loss annotation.
 	Finish Kind = "Finish"
 )
 
@@ -117,7 +117,7 @@ func Decide(in Input) Plan {
 			d.planAcceptance(node)
 		case isRefused(node):
 			d.do(ClearRefusal, node)
-		case consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostData) != "":
+		case consent.Value(node.GarageNode, v1beta2.AnnotationAcceptDataLoss) != "":
 			d.planDataVolume(node)
 		default:
 			d.diagnose(node)
@@ -320,7 +320,7 @@ func (d *decision) verify(id adminapi.NodeID) bool {
 func (d *decision) planDataVolume(node observe.Node) {
 	_, responds := d.Processes.Verified(node).Get()
 	_, deleted := deletedPVCs(node)
-	switch why := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostData); {
+	switch why := invalidRequest(node, v1beta2.AnnotationAcceptDataLoss); {
 	case why != "":
 		d.report(node, gateDeclaration.Closed("The data volume of "+node.Name()+" is not replaced: "+why).With(
 			dataConsent(node).Withdraw(withdrawRequest)))
@@ -374,7 +374,7 @@ func (d *decision) mayHaveLastReplica(node observe.Node) wait.Wait {
 	}
 	for _, other := range d.WithoutLost().Nodes {
 		_, kept := deletedPVCs(other)
-		if len(kept) == 0 && (other.Confirms(v1beta2.AnnotationAcknowledgeLostData) || other.Repairing()) {
+		if len(kept) == 0 && (other.Confirms(v1beta2.AnnotationAcceptDataLoss) || other.Repairing()) {
 			return d.copying().Closed(other.Name() + " is still restoring its blocks")
 		}
 	}

@@ -130,7 +130,7 @@ var (
 	acknowledged = all(annotated(2, v1beta2.AnnotationDrain, "true"),
 		annotated(2, v1beta2.AnnotationAcknowledgeLostSource, string(id(2))))
 	refused  = annotated(2, v1beta2.AnnotationLostSourceRefused, "true")
-	lostData = annotated(2, v1beta2.AnnotationAcknowledgeLostData, string(id(2)))
+	lostData = annotated(2, v1beta2.AnnotationAcceptDataLoss, string(id(2)))
 	release  = all(lostData, deletedPVC("data"))
 	removal  = annotated(2, v1beta2.AnnotationRemoveLostRole, string(id(2)))
 	accepted = all(down, recorded(2, v1beta2.RecoveryFencing))
@@ -158,7 +158,7 @@ func TestDecide(t *testing.T) {
 		"another crash":  {crashed("out of memory"), `\[\] \[\]`},
 		"long down":      {all(down, unseenFor(600)), `\[\] \[\] NodeUnreachable: .*remove-lost-role=(a2){32}`},
 		"new identity":   {all(down, runsAs(7)), `\[\] \[\] MetadataVolumeLost: .*acknowledge-lost-source=.*`},
-		"empty disk":     {crashed(missingMarker), `\[\] \[\] DataVolumeLost: .*acknowledge-lost-data=(a2){32}`},
+		"empty disk":     {crashed(missingMarker), `\[\] \[\] DataVolumeLost: .*accept-data-loss=(a2){32}`},
 		"data PVC":       {deletedPVC("data"), `\[\] \[\] DataVolumeLost: Data PVC data-n2-0 .*`},
 		"metadata PVC":   {deletedPVC("metadata"), `\[\] \[\] MetadataVolumeLost: .*delete Pod n2-0 .*`},
 		"no other nodes": {all(silent("n0"), silent("n1"), runsAs(7)), `\[\] \[\] MetadataVolumeLost: .*a backup.*`},
@@ -222,7 +222,7 @@ func TestDecide(t *testing.T) {
 		"release while unhealthy": {all(release, silent("n0")), blocked + "n0 did not report.*"},
 		"release during a loss":   {all(release, recorded(7, "Resyncing")), `\[\] \[Resyncing\] RecoveryBlocked: .*`},
 		"release during a rebuild": {
-			all(release, annotated(1, v1beta2.AnnotationAcknowledgeLostData, string(id(1)))), blocked + "n1 is still.*",
+			all(release, annotated(1, v1beta2.AnnotationAcceptDataLoss, string(id(1)))), blocked + "n1 is still.*",
 		},
 		"release with data loss accepted": {
 			all(release, factor(1), annotated(2, v1beta2.AnnotationAllowMissingData, "uid-data-n2-0")), `\[ReleasePVCs\] \[\]`,
@@ -241,7 +241,7 @@ func TestDecide(t *testing.T) {
 		}), blocked + "EmptyDir.*as a lost node.*"},
 		"release without metadata": {all(release, deletedPVC("metadata")), `\[\] \[\] MetadataVolumeLost: .*`},
 		"release for another ID": {
-			all(release, annotated(2, v1beta2.AnnotationAcknowledgeLostData, "true")), blocked + "not its node ID.*",
+			all(release, annotated(2, v1beta2.AnnotationAcceptDataLoss, "true")), blocked + "not its node ID.*",
 		},
 		"starting":  {all(lostData, down, rebuilt), `\[\] \[\] ReplacingDataVolume: .*`},
 		"reset":     {all(lostData, crashed("")), `\[ResetDataLayout\] \[\] ReplacingDataVolume: .*`},
@@ -301,8 +301,8 @@ func TestDataVolumeOfAnExternalNodeIsNotReplaced(t *testing.T) {
 		in.Nodes[2].PVCs = nil
 	})
 	testDecide(t, map[string]decideCase{
-		"responds through a handle": {external, blocked + "acknowledge-lost-data-.*"},
-		"is never queried":          {all(external, silent("n2")), blocked + "acknowledge-lost-data-.*"},
+		"responds through a handle": {external, blocked + "accept-data-loss-.*"},
+		"is never queried":          {all(external, silent("n2")), blocked + "accept-data-loss-.*"},
 	})
 }
 
@@ -419,7 +419,7 @@ func TestDeclarationForANodeThatIsUpIsRefused(t *testing.T) {
 func TestKeptPVCIsOfferedUpOnlyIfTheOtherRecoveryIsStuck(t *testing.T) {
 	for _, stuck := range []bool{false, true} {
 		in := healthy()
-		all(release, copying, annotated(1, v1beta2.AnnotationAcknowledgeLostData, string(id(1))))(in)
+		all(release, copying, annotated(1, v1beta2.AnnotationAcceptDataLoss, string(id(1))))(in)
 		in.Cluster.Status.Waits = common.Waits{{Gate: "RepairsSucceed", NeedsUser: stuck}}
 		plan := Decide(*in)
 		if waits := plan.Waits(); wait.Has(waits, gateOtherReplicas) != stuck || wait.Has(waits, gateOthersCopied) == stuck {

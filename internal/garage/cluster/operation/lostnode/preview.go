@@ -32,7 +32,7 @@ func Preview(in Input) (steps preview.Steps) {
 		switch {
 		case node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) && !mustRefuse(in.Snapshot, node) && !isRefused(node):
 			kind = Accept
-		case node.Confirms(v1beta2.AnnotationAcknowledgeLostData):
+		case node.Confirms(v1beta2.AnnotationAcceptDataLoss):
 			kind = ReleasePVCs
 		}
 		lost, consent := discards(kind, node)

@@ -96,7 +96,7 @@ func prepare(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 		if snap.IsLost(node) {
 			errs = append(errs, markPVCs(ctx, env, node), copyDeclaration(ctx, env, node))
 		}
-		if node.LastCrash() == nil || !node.Confirms(v1beta2.AnnotationAcknowledgeLostData) {
+		if node.LastCrash() == nil || !node.Confirms(v1beta2.AnnotationAcceptDataLoss) {
 			errs = append(errs, env.DeletePodsExcept(ctx, node.TaskPods, nil))
 		}
 	}
@@ -173,7 +173,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, no
 	case Finish:
 		note = "Restored the blocks of the lost data volume"
 		err = consent.Spend(ctx, env.Client, node.GarageNode,
-			v1beta2.AnnotationAcknowledgeLostData, v1beta2.AnnotationAllowMissingData)
+			v1beta2.AnnotationAcceptDataLoss, v1beta2.AnnotationAllowMissingData)
 	}
 	if err != nil {
 		return fmt.Errorf("recovery action %s on %s: %w", kind, node.Name(), err)

@@ -97,7 +97,7 @@ func priority(finding Finding) int {
 // dataConsent returns the consent to replace the node's data volume.
 func dataConsent(node observe.Node) consent.Consent {
 	return consent.Consent{
-		On: node.GarageNode, Key: v1beta2.AnnotationAcknowledgeLostData, Token: string(observe.Recorded(node.GarageNode)),
+		On: node.GarageNode, Key: v1beta2.AnnotationAcceptDataLoss, Token: string(observe.Recorded(node.GarageNode)),
 		Loss: loss.Loss{loss.Whole("the blocks of node", node.Name())},
 	}
 }

@@ -319,7 +319,7 @@ func HistoryLost(snap observe.Snapshot, holders []Holder) bool {
 }
 
 func acknowledgement(cluster *v1beta2.GarageCluster) consent.Consent {
-	return consent.Consent{On: cluster, Key: v1beta2.AnnotationAcknowledgeHistoryLost, Token: string(cluster.UID)}
+	return consent.Consent{On: cluster, Key: v1beta2.AnnotationAcceptHistoryLoss, Token: string(cluster.UID)}
 }
 
 // AwaitAcknowledgement returns the wait of a cluster whose history is lost.

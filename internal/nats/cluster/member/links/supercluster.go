@@ -19,7 +19,7 @@ import (
 func Supercluster(cluster *v1beta1.NatsCluster, resolved Resolved, observed Observation) workload.Supercluster {
 	s := workload.Supercluster{
 		Name: cluster.Name, UID: string(cluster.UID), Neighbors: resolved.Neighbors, Replies: observed.Members,
-		Namespace: cluster.Namespace, Consent: cluster.Annotations[v1beta1.AnnotationAllowMetaGroupChange],
+		Namespace: cluster.Namespace, Consent: cluster.Annotations[v1beta1.AnnotationForceMetaGroupChange],
 	}
 	for _, reply := range observed.Gateways {
 		s.Connected = slices.AppendSeq(s.Connected, maps.Keys(reply.Outbound))

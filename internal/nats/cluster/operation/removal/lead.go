@@ -41,7 +41,7 @@ func (in Input) followed(server string) (streams []settled.Group) {
 // because NATS can pass it on before the copy begins.
 func (in Input) checkLeaders(server observe.Server, move func(settled.Group) bool) (w wait.Wait) {
 	anyway := consent.Consent{
-		On: in.Cluster, Key: v1beta1.AnnotationTrustLeaders, Token: volumeUID(in.Cluster, server), List: true,
+		On: in.Cluster, Key: v1beta1.AnnotationForceKeepLeaders, Token: volumeUID(in.Cluster, server), List: true,
 		Loss: loss.Loss{loss.Unknown("server", server.Name, "message")},
 	}
 	if anyway.Given() {

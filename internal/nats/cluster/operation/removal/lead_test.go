@@ -29,7 +29,7 @@ func TestLeavingServerLeadsFirst(t *testing.T) {
 		"reported": {change: func(in *Input, _ *group) {
 			in.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{GroupReference: id, Damaged: []string{"q-3"}}}
 		}},
-		"consent": {change: func(in *Input, _ *group) { annotated(v1beta1.AnnotationTrustLeaders, "vol")(in) }},
+		"consent": {change: func(in *Input, _ *group) { annotated(v1beta1.AnnotationForceKeepLeaders, "vol")(in) }},
 	} {
 		in, g := given(), group{Leader: "q-0", Replicas: []replicas.Replica{
 			{Server: "q-3", State: replicas.Current, Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"},
@@ -49,13 +49,13 @@ func TestLeavingServerLeadsFirst(t *testing.T) {
 
 func TestTrustingTheLeadersKeepsOtherServersInTheList(t *testing.T) {
 	in := given()
-	annotated(v1beta1.AnnotationTrustLeaders, "other")(&in)
+	annotated(v1beta1.AnnotationForceKeepLeaders, "other")(&in)
 	in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Account: "A", Name: "S"}}}
 	in.Settled.Replicas = map[settled.Group]replicas.Group{{Account: "A", Stream: "S"}: {
 		Leader: "q-0", Replicas: []replicas.Replica{{Server: "q-3", Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"}},
 	}}
 	remedies := in.checkLeaders(in.Servers[3], func(settled.Group) bool { return false }).Remedies
-	if got := remedies[len(remedies)-1].Command; !slices.Contains(got, v1beta1.AnnotationTrustLeaders+"=other,vol") {
+	if got := remedies[len(remedies)-1].Command; !slices.Contains(got, v1beta1.AnnotationForceKeepLeaders+"=other,vol") {
 		t.Errorf("the command is %q", got)
 	}
 }
