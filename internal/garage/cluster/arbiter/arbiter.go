@@ -24,7 +24,7 @@ type Operation int
 const (
 	Recovery Operation = iota
 	Retirement
-	Cycle
+	Replacement
 	Drain
 	Layout
 	Rollout
@@ -34,7 +34,7 @@ const (
 // InProgress returns the state that the persisted journals show. The caller adds what is only pending.
 func InProgress(snap observe.Snapshot) State {
 	return State{
-		Draining: snap.Draining(), Replacing: snap.Cluster.Status.StorageRollout.GarageNodeName,
+		Draining: snap.Draining(), Restarting: snap.Cluster.Status.StorageRollout.GarageNodeName,
 		Recovering: snap.Recovering(), Retiring: snap.Cluster.IsRetiring(),
 		Migrating: snap.Cluster.Status.FactorMigration.Running(), Unmanaged: snap.Cluster.IsHandle(),
 	}
@@ -46,19 +46,19 @@ func (s State) Order() []Operation {
 	case s.Migrating:
 		return []Operation{Migration, Layout}
 	case s.Unmanaged:
-		return []Operation{Recovery, Retirement, Cycle, Drain, Layout}
+		return []Operation{Recovery, Retirement, Replacement, Drain, Layout}
 	}
-	return []Operation{Recovery, Retirement, Cycle, Drain, Layout, Rollout, Migration}
+	return []Operation{Recovery, Retirement, Replacement, Drain, Layout, Rollout, Migration}
 }
 
 // BlocksStart explains why a retirement, cycle or migration must wait for another operation, or returns "".
 func (s State) BlocksStart(operation Operation) string {
-	switch busy := cmp.Or(s.Draining, s.Recovering, s.Replacing); {
+	switch busy := cmp.Or(s.Draining, s.Recovering, s.Restarting); {
 	case operation == Retirement && s.Draining != "":
 		return "the drain of " + s.Draining + " must end first"
-	case operation == Cycle && s.Cycling != "":
-		return s.Cycling + " is replaced first"
-	case operation == Cycle && s.Retiring:
+	case operation == Replacement && s.ReplacingNode != "":
+		return s.ReplacingNode + " is replaced first"
+	case operation == Replacement && s.Retiring:
 		return "the site is retiring, so a replacement would get no role"
 	case operation != Migration:
 	case busy != "":
@@ -72,18 +72,18 @@ func (s State) BlocksStart(operation Operation) string {
 // State describes the operations that are in progress or pending. The verdict for an operation does not depend on
 // its own demand or on lower-priority demand, so the caller can fill in State as it plans each operation.
 type State struct {
-	// Draining and Replacing name the nodes in the persisted drain and rollout journals, if any.
-	Draining, Replacing string
-	Layout              LayoutDemand
-	Rollout             RolloutDemand
+	// Draining and Restarting name the nodes in the persisted drain and rollout journals, if any.
+	Draining, Restarting string
+	Layout               LayoutDemand
+	Rollout              RolloutDemand
 	// Expanding is true while PVCs are being expanded, which leads to a layout change.
 	Expanding bool
 	// Recovering names a node whose lost replicas are not restored yet. No rollout or drain starts until they are.
 	Recovering string
 	// Joining names a Kubernetes Node whose pool Pod could start at any moment, which also leads to one.
 	Joining string
-	// Cycling names the node that is being replaced by a cycle.
-	Cycling string
+	// ReplacingNode names the node that is being replaced by a cycle.
+	ReplacingNode string
 	// Retiring and Migrating are true once those operations have started. Unmanaged is true for a management handle.
 	Retiring, Migrating, Unmanaged bool
 }
@@ -123,19 +123,19 @@ type Verdict struct {
 }
 
 // Blockers names the nodes whose drain or Pod replacement blocks a layout change.
-type Blockers struct{ Draining, Replacing string }
+type Blockers struct{ Draining, Restarting string }
 
 const layoutFirst = "a pending layout change must be applied first"
 
 // Decide returns the verdicts for a layout change, a rollout and a drain.
 func Decide(s State) Verdict {
 	verdict := Verdict{
-		Layout:  Blockers{Draining: s.Draining, Replacing: s.Replacing},
+		Layout:  Blockers{Draining: s.Draining, Restarting: s.Restarting},
 		Rollout: s.blocksRollout(),
 		Drain:   s.blocksDrain(),
 	}
 	recovery := "the recovery of " + s.Recovering + " must finish first"
-	if s.Recovering != "" && s.Replacing == "" {
+	if s.Recovering != "" && s.Restarting == "" {
 		verdict.Rollout = recovery
 	}
 	if s.Recovering != "" && s.Draining == "" {
@@ -148,7 +148,7 @@ func (s State) blocksRollout() string {
 	switch {
 	case s.Layout.Foreign && s.Draining == "": // a drain stages its own change
 		return "the layout has staged changes that the operator did not make"
-	case s.Replacing != "", s.Rollout.Disconnecting: // the other operations wait for this replacement
+	case s.Restarting != "", s.Rollout.Disconnecting: // the other operations wait for this replacement
 		return ""
 	case s.Draining != "":
 		return s.Draining + " is draining"
@@ -159,7 +159,7 @@ func (s State) blocksRollout() string {
 }
 
 func (s State) blocksDrain() string {
-	switch replacing := cmp.Or(s.Replacing, s.Rollout.Starting); {
+	switch replacing := cmp.Or(s.Restarting, s.Rollout.Starting); {
 	case s.Rollout.Disconnecting:
 		return s.Draining + " restarts first, so that S3 clients reconnect to other nodes"
 	case replacing != "":

@@ -26,16 +26,16 @@ func TestDecide(t *testing.T) {
 		"waiting layout yields":     {State{Layout: LayoutDemand{Pending: true, AwaitsBlocks: true}}, "", layoutFirst},
 		"upgrade precedes layout":   {State{Layout: LayoutDemand{Pending: true, MixedVersions: true}}, "", layoutFirst},
 		"foreign staging":           {State{Layout: staged}, foreign, ""},
-		"staging pauses a rollout":  {State{Replacing: "r", Layout: staged}, foreign, replacing},
-		"replacement finishes":      {State{Replacing: "r", Layout: pending}, "", replacing},
+		"staging pauses a rollout":  {State{Restarting: "r", Layout: staged}, foreign, replacing},
+		"replacement finishes":      {State{Restarting: "r", Layout: pending}, "", replacing},
 		"drain finishes": {
 			State{Draining: "d", Layout: pending, Rollout: outdated, Expanding: true}, draining, "",
 		},
 		"staging during a drain":   {State{Draining: "d", Layout: staged}, draining, ""},
-		"drain awaits replacement": {State{Draining: "d", Replacing: "r", Layout: staged}, "", replacing},
+		"drain awaits replacement": {State{Draining: "d", Restarting: "r", Layout: staged}, "", replacing},
 		"drain awaits a down node": {State{Draining: "d", Rollout: RolloutDemand{Starting: "r"}}, draining, replacing},
 	} {
-		want := Verdict{Blockers{c.state.Draining, c.state.Replacing}, c.rollout, c.drain}
+		want := Verdict{Blockers{c.state.Draining, c.state.Restarting}, c.rollout, c.drain}
 		if got := Decide(c.state); got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
@@ -44,7 +44,7 @@ func TestDecide(t *testing.T) {
 
 // With every operation pending, the arbiter neither allows two nor deadlocks.
 func TestExactlyOneOperationMayRun(t *testing.T) {
-	for _, s := range []State{{}, {Draining: "d"}, {Replacing: "r"}, {Draining: "d", Replacing: "r"}} {
+	for _, s := range []State{{}, {Draining: "d"}, {Restarting: "r"}, {Draining: "d", Restarting: "r"}} {
 		s.Layout.Pending, s.Rollout.Pending = true, true
 		verdict, allowed := Decide(s), 0
 		for _, free := range []bool{verdict.Layout == Blockers{}, verdict.Rollout == "", verdict.Drain == ""} {
@@ -63,9 +63,9 @@ func TestOrder(t *testing.T) {
 		state State
 		want  []Operation
 	}{
-		"idle":      {State{}, []Operation{Recovery, Retirement, Cycle, Drain, Layout, Rollout, Migration}},
+		"idle":      {State{}, []Operation{Recovery, Retirement, Replacement, Drain, Layout, Rollout, Migration}},
 		"migrating": {State{Migrating: true, Recovering: "r"}, []Operation{Migration, Layout}},
-		"handle":    {State{Unmanaged: true}, []Operation{Recovery, Retirement, Cycle, Drain, Layout}},
+		"handle":    {State{Unmanaged: true}, []Operation{Recovery, Retirement, Replacement, Drain, Layout}},
 	} {
 		if got := c.state.Order(); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
@@ -81,13 +81,13 @@ func TestBlocksStart(t *testing.T) {
 		"idle":            {},
 		"drain":           {State{Draining: "d"}, []Operation{Retirement, Migration}},
 		"recovery":        {State{Recovering: "r"}, []Operation{Migration}},
-		"rollout":         {State{Replacing: "r"}, []Operation{Migration}},
+		"rollout":         {State{Restarting: "r"}, []Operation{Migration}},
 		"layout change":   {State{Layout: LayoutDemand{Pending: true}}, []Operation{Migration}},
 		"foreign staging": {State{Layout: LayoutDemand{Foreign: true}}, []Operation{Migration}},
-		"cycle":           {State{Cycling: "c"}, []Operation{Cycle}},
-		"retirement":      {State{Retiring: true}, []Operation{Cycle}},
+		"cycle":           {State{ReplacingNode: "c"}, []Operation{Replacement}},
+		"retirement":      {State{Retiring: true}, []Operation{Replacement}},
 	} {
-		for _, operation := range []Operation{Recovery, Retirement, Cycle, Migration} {
+		for _, operation := range []Operation{Recovery, Retirement, Replacement, Migration} {
 			if why := c.state.BlocksStart(operation); (why != "") != slices.Contains(c.blocked, operation) {
 				t.Errorf("%s: operation %d got %q", name, operation, why)
 			}

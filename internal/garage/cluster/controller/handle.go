@@ -82,7 +82,7 @@ func (r *reconciliation) observeEndpoint(ctx context.Context, hasNodes bool) (re
 func (r *reconciliation) convergeExternalNodes(ctx context.Context) {
 	plan, err := render.HandlePlan(r.snap.Cluster)
 	if err := cmp.Or(err, checkHandleNodes(r.snap)); err != nil {
-		r.out.proceed(step.Invalid(err.Error()))
+		r.out.proceed(step.RejectSpec(err.Error()))
 		return
 	}
 	r.snap.Plan = plan

@@ -173,7 +173,7 @@ func (r *reconciliation) keepServing(ctx context.Context) bool {
 	if r.snap.Plan == nil {
 		plan, err := render.Listeners(r.snap.Cluster)
 		if err != nil {
-			return r.out.proceed(step.Invalid(err.Error()))
+			return r.out.proceed(step.RejectSpec(err.Error()))
 		}
 		r.snap.Plan = plan
 	}
@@ -214,7 +214,7 @@ func (r *reconciliation) checkPodExtras(ctx context.Context) bool {
 		return r.out.proceed(step.Fail(r.snap.Cluster, err))
 	}
 	r.out.report.PodExtras.Checked, r.out.report.PodExtras.Invalid = true, invalid
-	return !isInvalid || r.out.proceed(step.Invalid(invalid.Error()))
+	return !isInvalid || r.out.proceed(step.RejectSpec(invalid.Error()))
 }
 
 func (r *reconciliation) renderSpec(
@@ -319,7 +319,7 @@ func (r *reconciliation) expandPVCs(ctx context.Context) (expansion.Result, bool
 // finalizeNodes returns the deleted nodes that must keep running.
 func (r *reconciliation) finalizeNodes(ctx context.Context) (keepRunning map[string]bool, ok bool) {
 	removed, out := deletion.Run(ctx, r.env, r.snap)
-	r.out.report.Removal, r.out.removing = removed.Plan, removed.Removing
+	r.out.report.Deletion, r.out.removing = removed.Plan, removed.Removing
 	return removed.KeepRunning, r.out.proceed(out)
 }
 

@@ -95,7 +95,7 @@ func TestFailureRemainsDuringRetry(t *testing.T) {
 			t.Errorf("%s: Ready is %q, waits are %+v", when, ready.Message, s.cluster.Status.Waits)
 		}
 	}
-	fail := func(r *reporter) { r.proceed(step.Invalid("broken")) }
+	fail := func(r *reporter) { r.proceed(step.RejectSpec("broken")) }
 	skip := func(r *reporter) { r.proceed(step.Skip(outcome.Stale("changed"))) }
 	s.reconcile(t, fail)
 	s.reconcile(t, skip)

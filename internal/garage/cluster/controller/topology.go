@@ -42,7 +42,7 @@ func (r *reconciliation) changeTopology(
 			var retiring retiresite.Plan
 			retiring, out = retiresite.Run(ctx, r.env, r.snap, journal(r.out, r.out.setRetirement))
 			r.out.setRetirement(retiring)
-		case arbiter.Cycle:
+		case arbiter.Replacement:
 			r.out.report.Cycles, out = replace.Run(ctx, r.env, r.snap, plan.Idle())
 		case arbiter.Drain:
 			out = r.drainNode(ctx, inputs, plan)

@@ -48,7 +48,7 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 		Mixed:      snap.MixedVersions(),
 		Journal:    JournalFromStatus(snap.Cluster.Status.LayoutChange),
 		Drained:    c.Blockers.Draining,
-		Replaced:   c.Blockers.Replacing,
+		Replaced:   c.Blockers.Restarting,
 		Expanding:  c.Expanding,
 		Request:    c.Request,
 		Fenced:     fencedNodes(snap.Cluster),

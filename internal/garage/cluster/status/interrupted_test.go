@@ -12,7 +12,7 @@ import (
 // A reconcile that ends early neither raises an alarm nor ends one, and still reports what it has observed.
 func TestReconcileThatEndsEarly(t *testing.T) {
 	same := func(*Report) {}
-	fail := func(r *Report) { r.Failures = step.Invalid("the Service was refused").Waits }
+	fail := func(r *Report) { r.Failures = step.RejectSpec("the Service was refused").Waits }
 	surplus := func(r *Report) { r.Workload.Surplus = []string{"g-storage-2"} }
 	unreachable := func(r *Report) { makeUnreachable(*r, 0); delete(r.Identity.Current, "g-storage-0") }
 	afterLayout := func(r *Report) { r.Layout = healthyReport().Layout }

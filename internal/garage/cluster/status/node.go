@@ -52,7 +52,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	if r.Replication != nil {
 		next.Replication, next.Scrub = r.Replication.Nodes[node.Name()], r.Replication.Scrubs[node.Name()]
 	}
-	r.fillRemovalState(&next, node, id)
+	r.fillDeletionState(&next, node, id)
 	next.Joining = joining(node.GarageNode.Status, next)
 	ready := r.nodeReady(node, next)
 	next.Phase = v1beta2.PhasePending
@@ -79,8 +79,8 @@ func joining(before, next v1beta1.GarageNodeStatus) *bool {
 	return new(true)
 }
 
-// fillRemovalState sets the fields that later decide whether the node may be deleted.
-func (r Report) fillRemovalState(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
+// fillDeletionState sets the fields that later decide whether the node may be deleted.
+func (r Report) fillDeletionState(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
 	since := observe.RoleVersion(r.Cluster, node)
 	if r.assignsRole(id) || ptr.Deref(next.InLayout, false) || since > 0 {
 		next.EverInLayout = new(true)
@@ -169,15 +169,15 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 	if lost := r.lossOf(node); lost != nil {
 		return lost
 	}
-	blocked := node.GarageNode.DeletionTimestamp != nil && r.Removal.Blocked[node.Name()].Blocks()
+	blocked := node.GarageNode.DeletionTimestamp != nil && r.Deletion.Blocked[node.Name()].Blocks()
 	if drained := r.drainOf(node, next); drained != nil && (!blocked || drained[0].Status != metav1.ConditionTrue) {
 		return drained
 	}
 	if reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions,
-		v1beta1.ConditionDrainPrepared); r.Removal.Blocked == nil && reported != nil {
+		v1beta1.ConditionDrainPrepared); r.Deletion.Blocked == nil && reported != nil {
 		return []metav1.Condition{*reported}
 	}
-	why := wait.Describe(r.Removal.Blocked[node.Name()])
+	why := wait.Describe(r.Deletion.Blocked[node.Name()])
 	if why == "" {
 		return nil
 	}

@@ -59,7 +59,7 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 			func(r *Report) { r.Failures = wait.Closed(step.GateAdminAPI.Closed("slow")) }, running, ready, "slow",
 		},
 		"spec is invalid": {
-			func(r *Report) { r.Failures = step.Invalid("invalid").Waits }, v1beta2.PhaseFailed, ready, "invalid",
+			func(r *Report) { r.Failures = step.RejectSpec("invalid").Waits }, v1beta2.PhaseFailed, ready, "invalid",
 		},
 		"disk is nearly full": {
 			func(r *Report) { editProcess(*r, 1, func(p *observe.Process) { p.Info.Metadata = free(1 << 29) }) },

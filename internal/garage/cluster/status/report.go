@@ -39,7 +39,7 @@ type Report struct {
 	ObservedAt time.Time
 	Identity   identity.Plan
 	Workload   workload.Plan
-	Removal    deletion.Plan
+	Deletion   deletion.Plan
 	Expansion  expansion.Plan
 	PodExtras  PodExtras
 	// Sites are the parts of the Garage cluster that are managed elsewhere, or nil if they were not queried.

@@ -862,17 +862,17 @@ func TestRoleVersion(t *testing.T) {
 func TestBlockedDeletionConditionIsKept(t *testing.T) {
 	r := healthyReport()
 	node := (*r.Nodes)[0]
-	r.Removal = deletion.Plan{Blocked: map[string]wait.Wait{node.Name(): deletion.GatePods.Closed("it has its role")}}
+	r.Deletion = deletion.Plan{Blocked: map[string]wait.Wait{node.Name(): deletion.GatePods.Closed("it has its role")}}
 	node.GarageNode.Status = r.Node(node, now)
 	const want = "False PreparationBlocked: it has its role"
 	if got := formatCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	r.Removal.Blocked = nil
+	r.Deletion.Blocked = nil
 	if got := formatCondition(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	r.Removal.Blocked = map[string]wait.Wait{}
+	r.Deletion.Blocked = map[string]wait.Wait{}
 	if got := meta.FindStatusCondition(r.Node(node, now).Conditions, v1beta1.ConditionDrainPrepared); got != nil {
 		t.Errorf("deletion is no longer blocked, but the condition is %v", got)
 	}

@@ -88,8 +88,8 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 	if r.Pools != nil {
 		found[membership.Operation] = r.Pools.Changes()
 	}
-	if r.Removal.Blocked != nil {
-		found[deletion.Operation] = r.Removal.Waits(r.Cluster.Namespace)
+	if r.Deletion.Blocked != nil {
+		found[deletion.Operation] = r.Deletion.Waits(r.Cluster.Namespace)
 	}
 	return found
 }

@@ -121,7 +121,7 @@ func TestSkippedOperationKeepsItsWaitUntilItMayBeObsolete(t *testing.T) {
 	for want, change := range map[string]func(*Report){
 		"RollingRestart/PodsReady!":   func(*Report) {},
 		"Health/NextStep":             func(r *Report) { r.Cluster.Generation++ },
-		"Reconcile/SpecValid!":        func(r *Report) { r.Failures = step.Invalid("invalid").Waits },
+		"Reconcile/SpecValid!":        func(r *Report) { r.Failures = step.RejectSpec("invalid").Waits },
 		"Maintenance/ClusterResumed!": func(r *Report) { r.Cluster.Spec.Maintenance.Suspended = new(true) },
 	} {
 		r := healthyReport()

@@ -79,8 +79,8 @@ func Requeue(after time.Duration, reason string) outcome.Outcome { return outcom
 // the ordinary waits of an operation belong in its plan instead.
 func Block(waits ...wait.Wait) outcome.Outcome { return outcome.Blocked(WhenUnsettled, waits...) }
 
-// Invalid ends the reconcile with a problem in the spec.
-func Invalid(cause string) outcome.Outcome {
+// RejectSpec ends the reconcile with a problem in the spec.
+func RejectSpec(cause string) outcome.Outcome {
 	return Block(GateSpec.Closed(cause).With(wait.EditSpec("Correct or revert the spec")))
 }
 

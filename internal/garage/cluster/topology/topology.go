@@ -70,7 +70,7 @@ func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan l
 	healthy, incarnations := health.Why(in.Members, "") == "", snap.Processes.Incarnations()
 	in.HealthySince = b.Memory.Health.Observe(incarnations, healthy, b.Env.Clock.Now())
 	in.Missed = tablesync.Missing(b.Memory.CatchUp.Observe(incarnations, healthy))
-	if node, exists := snap.Nodes.Get(arbiter.InProgress(snap).Replacing); exists && node.Gateway() {
+	if node, exists := snap.Nodes.Get(arbiter.InProgress(snap).Restarting); exists && node.Gateway() {
 		in.Missed = "" // it stores no objects, and Garage syncs buckets and keys every ten seconds
 	}
 	state := b.demand(snap, layoutPlan)

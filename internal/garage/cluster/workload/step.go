@@ -117,10 +117,10 @@ func Render(
 	}
 	if invalid, ok := errors.AsType[*podextras.Error](err); ok {
 		objects.InvalidExtras = invalid
-		return plan, objects, step.Invalid(invalid.Error())
+		return plan, objects, step.RejectSpec(invalid.Error())
 	}
 	if unsupported, ok := errors.AsType[*render.UnsupportedError](err); ok {
-		return plan, objects, step.Invalid(unsupported.Error())
+		return plan, objects, step.RejectSpec(unsupported.Error())
 	}
 	if err != nil {
 		return plan, objects, step.Fail(snap.Cluster, err)

@@ -100,7 +100,7 @@ func Decide(snap observe.Snapshot, settled bool) Plan {
 	}
 	for _, source := range nodes {
 		if sibling, exists := siblings[string(source.GarageNode.UID)]; exists {
-			plan[source.Name()], others.Cycling = advance(snap, source, sibling, settled), source.Name()
+			plan[source.Name()], others.ReplacingNode = advance(snap, source, sibling, settled), source.Name()
 		}
 	}
 	for _, source := range nodes {
@@ -115,7 +115,7 @@ func Decide(snap observe.Snapshot, settled bool) Plan {
 		}
 		state := provisioning(render.SiblingName(source.GarageNode))
 		state.Action, state.Target = Create, source.Name()
-		plan[source.Name()], others.Cycling = state, source.Name()
+		plan[source.Name()], others.ReplacingNode = state, source.Name()
 	}
 	return plan
 }
@@ -142,8 +142,8 @@ func blocker(snap observe.Snapshot, source observe.Node, others arbiter.State) w
 		return gateSource.Closed("the node is being removed")
 	case object.Status.Phase != v1beta2.PhaseReady:
 		return gateSource.Closed("the node is not ready").With(source.Inspect())
-	case others.BlocksStart(arbiter.Cycle) != "":
-		return gateTurn.Closed(others.BlocksStart(arbiter.Cycle))
+	case others.BlocksStart(arbiter.Replacement) != "":
+		return gateTurn.Closed(others.BlocksStart(arbiter.Replacement))
 	}
 	return gateSource.If(source.Suspended() != "", source.Suspended())
 }

@@ -688,7 +688,7 @@ var (
 // arbitrate applies the arbiter's verdict for the given state and the current journal.
 func (in *Input) arbitrate(state arbiter.State) {
 	if in.Journal != nil {
-		state.Replacing = in.Journal.GarageNodeName
+		state.Restarting = in.Journal.GarageNodeName
 	}
 	in.Blocked = arbiter.Decide(state).Rollout
 }
