@@ -11,7 +11,13 @@ export HOLDFAST_KUBERNETES ?= $(KUBERNETES)
 export GOGC ?= 300
 # Tests, images and tools use the same build settings, so that they share the Go build cache.
 export CGO_ENABLED ?= 0
-export GOFLAGS := $(GOFLAGS) -buildvcs=false -trimpath
+release_goflags := $(GOFLAGS) -buildvcs=false -trimpath
+# They are compiled without optimization, which is much faster, except for the packages in which they spend their time.
+hot_packages := std golang.org/x/... github.com/klauspost/... github.com/nats-io/... go.yaml.in/... \
+	k8s.io/apimachinery/... sigs.k8s.io/json/... sigs.k8s.io/structured-merge-diff/...
+export GOFLAGS := $(release_goflags) '-gcflags=all=-N -l -dwarf=false' $(hot_packages:%=-gcflags=%=-dwarf=false)
+# Benchmarks, and everything that users install, are fully optimized.
+bench deploy dist plugin: GOFLAGS := $(release_goflags)
 # List the first module proxy twice, so that go retries an interrupted download once.
 proxies := $(shell go env GOPROXY)
 comma := ,

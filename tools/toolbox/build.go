@@ -37,13 +37,16 @@ func (b *Box) build(ctx context.Context, tool Tool, dir string) error {
 	return os.Rename(tmp, dir)
 }
 
+// buildGo compiles with the compiler flags in GOFLAGS, so that tools and tests share the build cache.
 func (b *Box) buildGo(ctx context.Context, tool Tool, tmp string) error {
 	for _, program := range slices.Sorted(maps.Keys(tool.Programs)) {
-		args := append([]string{"build"}, buildFlags(tool)...)
+		args := append([]string{"build", "-mod=readonly", "-buildvcs=false"}, buildFlags(tool)...)
 		cmd := exec.CommandContext(ctx, "go", append(args, "-o", filepath.Join(tmp, program), tool.Programs[program])...)
 		cmd.Dir = filepath.Join(b.Root, tool.SourceDir())
-		cmd.Env = append(os.Environ(), "GOFLAGS=-mod=readonly -buildvcs=false", "GOWORK=off",
-			"CGO_ENABLED="+map[bool]string{true: "1", false: "0"}[tool.CGO])
+		cmd.Env = append(os.Environ(), "GOWORK=off", "CGO_ENABLED=0")
+		if tool.CGO {
+			cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
+		}
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("building %s of tools/%s: %w\n%s", program, tool.Name, err, tail(out))
 		}
@@ -60,8 +63,8 @@ func buildFlags(tool Tool) []string {
 	if len(tool.Tags) > 0 {
 		flags = append(flags, "-tags", strings.Join(tool.Tags, ","))
 	}
-	for _, pattern := range tool.Unoptimized {
-		flags = append(flags, "-gcflags="+pattern+"=-N -l -dwarf=false")
+	for _, pattern := range tool.Optimized {
+		flags = append(flags, "-gcflags="+pattern+"=-dwarf=false")
 	}
 	return flags
 }
@@ -71,6 +74,9 @@ func (b *Box) buildKey(ctx context.Context, tool Tool) (string, error) {
 	toolchain, err := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOOS", "GOARCH").Output()
 	if err != nil {
 		return "", fmt.Errorf("querying the Go version: %w", err)
+	}
+	if strings.Contains(os.Getenv("GOFLAGS"), "-gcflags") { // so that a benchmark never reuses the build of a test
+		toolchain = append(toolchain, "unoptimized"...)
 	}
 	sum := sha256.New()
 	if c := tool.Crate; c != nil {

@@ -23,8 +23,8 @@ type Tool struct {
 	CGO bool
 	// Tags are Go build tags.
 	Tags []string
-	// Unoptimized are patterns of large Go packages that are compiled without optimization, which is faster.
-	Unoptimized []string
+	// Optimized are patterns of Go packages that are optimized even if GOFLAGS turns optimization off.
+	Optimized []string
 	// Vars are string variables set by the Go linker.
 	Vars map[string]string
 	// Crate is set instead of Programs for a Rust program.
@@ -166,7 +166,7 @@ func developerTools() []Tool {
 		released("0.18.1", goTool("ko", "github.com/google/ko", conda("ko=0.18.1"))),
 		goTool("controller-gen", "sigs.k8s.io/controller-tools/cmd/controller-gen", nil),
 		// The conda-forge build lacks the Kubernetes API linter plugin.
-		goTool("golangci-lint", ".", nil),
+		{Name: "golangci-lint", Programs: map[string]string{"golangci-lint": "."}, Optimized: []string{"honnef.co/..."}},
 		goTool("gremlins", "github.com/go-gremlins/gremlins/cmd/gremlins", nil),
 		goTool("helm", "helm.sh/helm/v4/cmd/helm", conda("kubernetes-helm=4.2.0")),
 		{Name: "mkdocs", Conda: conda("mkdocs-material=9.7.6", "mkdocs=1.6.1")},
@@ -190,8 +190,6 @@ func recoveryTools() []Tool {
 			"velero":                velero + "/cmd/velero",
 			"velero-plugin-for-aws": velero + "-plugin-for-aws/velero-plugin-for-aws",
 			"cp-plugin":             velero + "-plugin-for-aws/hack/cp-plugin",
-		}, Unoptimized: []string{
-			"github.com/vmware-tanzu/...", "github.com/kopia/...", "github.com/aws/aws-sdk-go-v2/service/ec2/...",
 		}},
 	}
 }
@@ -202,6 +200,8 @@ func sourceKubernetes() Tool {
 	return Tool{
 		Name: KubernetesAt(SourceKubernetes), Source: Kubernetes,
 		Programs: map[string]string{"kubernetes": "."},
+		// Every integration test waits for the API server.
+		Optimized: []string{"all"},
 		Links: map[string]string{
 			"kube-apiserver": "kubernetes", "kube-controller-manager": "kubernetes", "kube-scheduler": "kubernetes",
 			"kubelet": "kubernetes", "kube-proxy": "kubernetes", "kubectl": "kubernetes",
