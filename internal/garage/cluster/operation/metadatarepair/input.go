@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair/decision"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -59,7 +58,7 @@ func Unsupported(node observe.Node) string {
 
 // A subject is a node and the input of its decision.
 type subject struct {
-	decision.Input
+	Input
 	node observe.Node
 	// task is the Pod of the current step, or nil.
 	task *corev1.Pod
@@ -68,7 +67,7 @@ type subject struct {
 func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 	journal := node.GarageNode.Status.Repair
 	_, responds := snap.Processes.Verified(node).Get()
-	s := subject{node: node, Input: decision.Input{
+	s := subject{node: node, Input: Input{
 		Step: string(journal.Step), Requested: node.RepairRequest().Given() && Unsupported(node) == "",
 		Lost: snap.IsLost(node), Crashing: !responds && node.LastCrash() != nil, Damaged: isDamaged(snap, node),
 		Stopped: isStopped(node), CaughtUp: responds && node.CaughtUp() && !hasUncheckedKeys(snap, node),
@@ -109,7 +108,7 @@ func (s *subject) addPeers(snap observe.Snapshot) {
 	for _, node := range snap.WithoutLost().WithoutGateways().Nodes {
 		if node.Name() != s.node.Name() && !node.External() && !observe.NeverInLayout(node.GarageNode.Status) {
 			_, up := snap.Processes.Verified(node).Get()
-			s.Peers = append(s.Peers, decision.Peer{
+			s.Peers = append(s.Peers, Peer{
 				Name: node.Name(), Zone: node.GarageNode.Status.Zone, Up: up,
 				Damaged: node.Repairing() || isDamaged(snap, node), Behind: snap.StoresData(node) && !node.CaughtUp(),
 			})
@@ -117,7 +116,7 @@ func (s *subject) addPeers(snap observe.Snapshot) {
 	}
 	for _, lost := range snap.Cluster.Status.LostNodes {
 		if lost.Step != v1beta2.RecoveryCompleted {
-			s.Peers = append(s.Peers, decision.Peer{Name: lost.GarageNodeName, Damaged: true})
+			s.Peers = append(s.Peers, Peer{Name: lost.GarageNodeName, Damaged: true})
 		}
 	}
 	s.addLayout(snap)
@@ -138,7 +137,7 @@ func (s *subject) addLayout(snap observe.Snapshot) {
 		zones[role.Zone] = true
 		node, declared := snap.Nodes.WithID(role.ID)
 		if _, lost := observe.Lost(snap.Cluster, role.ID); !lost && (!declared || node.External()) {
-			s.Peers = append(s.Peers, decision.Peer{Name: string(role.ID), Up: view.SeesUp(role.ID)})
+			s.Peers = append(s.Peers, Peer{Name: string(role.ID), Up: view.SeesUp(role.ID)})
 		}
 	}
 	if layout.Settled(view.History) { // the rows may still be where an earlier version put them
@@ -152,12 +151,12 @@ func (s *subject) addTask() {
 	if i < 0 {
 		return
 	}
-	s.task, s.Task = &s.node.RepairPods[i], decision.TaskIdle
+	s.task, s.Task = &s.node.RepairPods[i], TaskIdle
 	switch container := pods.Container(s.task, task); {
 	case container == nil:
 	case container.State.Terminated != nil && container.State.Terminated.ExitCode == 0:
-		s.Task, s.Snapshots = decision.TaskSucceeded, strings.Fields(container.State.Terminated.Message)
+		s.Task, s.Snapshots = TaskSucceeded, strings.Fields(container.State.Terminated.Message)
 	case container.State.Running != nil && !pods.TaskEnded(s.task, task) && s.task.DeletionTimestamp == nil:
-		s.Task = decision.TaskRunning
+		s.Task = TaskRunning
 	}
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair/decision"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
@@ -30,16 +29,16 @@ import (
 )
 
 // notes has the event of each action.
-var notes = map[decision.Next]string{
-	decision.Begin:      "Started to repair the metadata database",
-	decision.Stop:       "Stopped the node",
-	decision.StartTask:  "Started a Pod on the node's volumes",
-	decision.DeleteTask: "Deleted the Pod of the cancelled repair",
-	decision.Refill:     "The database is set aside, and the peers refill an empty one",
-	decision.Restore:    "The database is set aside, and replaced as the user has chosen",
-	decision.Restart:    "The node starts again, outside the S3 Service",
-	decision.Finish:     "The node has caught up, which ends the repair",
-	decision.Abandon:    "The repair ended without success",
+var notes = map[Next]string{
+	Begin:      "Started to repair the metadata database",
+	Stop:       "Stopped the node",
+	StartTask:  "Started a Pod on the node's volumes",
+	DeleteTask: "Deleted the Pod of the cancelled repair",
+	Refill:     "The database is set aside, and the peers refill an empty one",
+	Restore:    "The database is set aside, and replaced as the user has chosen",
+	Restart:    "The node starts again, outside the S3 Service",
+	Finish:     "The node has caught up, which ends the repair",
+	Abandon:    "The repair ended without success",
 }
 
 // Run takes the next action of at most one repair.
@@ -49,14 +48,14 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 		if err := env.DeletePodsExcept(ctx, node.RepairPods, s.task); err != nil {
 			return step.Fail(snap.Cluster, err)
 		}
-		next := decision.Decide(s.Input)
+		next := Decide(s.Input)
 		if notes[next] == "" || s.isUnderWay(next) {
 			continue
 		}
 		confirmed, _, _ := step.Reread(ctx, env, snap, func(_ context.Context, live observe.Snapshot) (bool, error) {
 			now, exists := live.Nodes.Get(node.Name())
 			return exists && now.GarageNode.ResourceVersion == node.GarageNode.ResourceVersion &&
-				decision.Decide(examine(live, now, env.Clock.Now()).Input) == next, nil
+				Decide(examine(live, now, env.Clock.Now()).Input) == next, nil
 		})
 		if !confirmed {
 			return step.Skip(outcome.Stale("cluster state changed before repair action " + string(next)))
@@ -71,25 +70,25 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 }
 
 // isUnderWay reports whether the action was taken, and only waits for a Pod to terminate.
-func (s *subject) isUnderWay(next decision.Next) bool {
+func (s *subject) isUnderWay(next Next) bool {
 	switch {
-	case next != decision.Stop:
-		return next == decision.DeleteTask && s.task.DeletionTimestamp != nil
+	case next != Stop:
+		return next == DeleteTask && s.task.DeletionTimestamp != nil
 	case s.node.GarageNode.InPool():
 		return s.node.Pod.DeletionTimestamp != nil
 	}
 	return s.node.Workload == nil
 }
 
-func (s *subject) act(ctx context.Context, env step.Env, snap observe.Snapshot, next decision.Next) error {
+func (s *subject) act(ctx context.Context, env step.Env, snap observe.Snapshot, next Next) error {
 	switch node := s.node; {
-	case next == decision.Stop && node.GarageNode.InPool():
+	case next == Stop && node.GarageNode.InPool():
 		return env.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
-	case next == decision.Stop:
+	case next == Stop:
 		return node.Workload.Stop(ctx, env.Applier)
-	case next == decision.DeleteTask:
+	case next == DeleteTask:
 		return env.Applier.Delete(ctx, s.task, apply.At(s.task))
-	case next == decision.StartTask:
+	case next == StartTask:
 		rendered, known := snap.Rendered[node.Name()]
 		if !known || env.OperatorImage == "" {
 			return errors.New("the node needs a valid spec, and the operator needs --operator-image")
@@ -101,20 +100,20 @@ func (s *subject) act(ctx context.Context, env step.Env, snap observe.Snapshot, 
 }
 
 // record writes the journal. It fails with a conflict if the GarageNode has changed.
-func (s *subject) record(ctx context.Context, env step.Env, next decision.Next) error {
+func (s *subject) record(ctx context.Context, env step.Env, next Next) error {
 	object, journal := s.node.GarageNode, s.node.GarageNode.Status.Repair
 	switch next {
-	case decision.Begin:
+	case Begin:
 		journal = v1beta1.MetadataRepair{ID: s.Now.UTC().Format("20060102150405"), Step: v1beta1.RepairPreparing}
-	case decision.Refill:
+	case Refill:
 		journal.Step = v1beta1.RepairReplacing
-	case decision.Restore:
-		if journal.Step = v1beta1.RepairReplacing; s.Choice != decision.NoSnapshot {
+	case Restore:
+		if journal.Step = v1beta1.RepairReplacing; s.Choice != NoSnapshot {
 			journal.Snapshot = s.Choice
 		}
 		given := s.consentTo(s.Choice)
 		env.Events.Discard(object, nil, "the annotation "+given.Key+" permits it", given.Loss)
-	case decision.Restart:
+	case Restart:
 		journal.Step = v1beta1.RepairCatchingUp
 	default:
 		journal = v1beta1.MetadataRepair{}

@@ -6,7 +6,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair/decision"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
@@ -35,23 +34,23 @@ var (
 // Wait returns what the repair of the node's database waits for, or the zero Wait if it needs none.
 func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 	s, name, cancel := examine(snap, node, now), node.Name(), node.RepairRequest().Withdraw("Cancel the repair")
-	switch decision.Decide(s.Input) {
-	case decision.AwaitRequest:
+	switch Decide(s.Input) {
+	case AwaitRequest:
 		return s.awaitRequest()
-	case decision.AwaitPeers:
+	case AwaitPeers:
 		w := gatePeers.Closedf("The repair of %s needs %s to be up and current", name, msgfmt.Names(s.Awaited()))
 		if peer, exists := snap.Nodes.Get(s.Awaited()[0]); exists && Unsupported(peer) == "" {
 			w = w.With(peer.Inspect(),
 				peer.RepairRequest().Remedy("If the database of "+peer.Name()+" is damaged or gone, repair it too"))
 		}
 		return w.With(cancel)
-	case decision.AwaitClients:
+	case AwaitClients:
 		return gateClients.Closed("Reads could use only empty replicas during the repair of "+name).With(s.remedy(), cancel)
-	case decision.AwaitConsent:
+	case AwaitConsent:
 		return s.awaitConsent().With(cancel)
-	case decision.AwaitTask:
+	case AwaitTask:
 		return s.awaitTask().With(cancel)
-	case decision.AwaitCatchUp:
+	case AwaitCatchUp:
 		if why := health.Why(health.Members(snap.WithoutLost()), ""); why != "" {
 			return gatePods.Closed(name + " stays out of the S3 Service until it can catch up: " + why).With(node.Inspect())
 		}
@@ -80,7 +79,7 @@ func (s *subject) awaitRequest() wait.Wait {
 }
 
 func (s *subject) awaitTask() wait.Wait {
-	if s.Task == decision.TaskRunning {
+	if s.Task == TaskRunning {
 		return gateCopy.Closed("Pod " + s.task.Name + " is checking or copying a database")
 	}
 	problem := pods.TaskProblem(s.task, s.task.Annotations[v1beta2.AnnotationDiskTask])
@@ -92,7 +91,7 @@ func (s *subject) awaitConsent() wait.Wait {
 	cause, choices := "No intact replica may remain of some metadata of "+s.node.Name(), s.Choices()
 	if len(choices) == 1 {
 		return gateSource.Closed(cause + ", and it has no complete snapshot that is recent enough").With(
-			s.consentTo(decision.NoSnapshot).Remedy("Unless you can restore its volume, start with an empty database"))
+			s.consentTo(NoSnapshot).Remedy("Unless you can restore its volume, start with an empty database"))
 	}
 	w := gateSource.Closed(cause)
 	for _, name := range choices[:len(choices)-1] {
@@ -104,7 +103,7 @@ func (s *subject) awaitConsent() wait.Wait {
 // consentTo returns the consent to one of the choices. Its token names this repair.
 func (s *subject) consentTo(choice string) consent.Consent {
 	lost := loss.Whole("the writes and deletions since "+choice+" on node", s.node.Name())
-	if choice == decision.NoSnapshot {
+	if choice == NoSnapshot {
 		lost = loss.Whole("the objects, buckets and keys that exist only on node", s.node.Name())
 	}
 	return consent.Consent{

@@ -1,5 +1,4 @@
-// Package decision chooses the next step of a metadata repair. Package repair builds its input and acts on the result.
-package decision
+package metadatarepair
 
 import (
 	"slices"

@@ -1,4 +1,4 @@
-package decision
+package metadatarepair
 
 import (
 	"slices"
