@@ -43,18 +43,22 @@ func (e *RefusedError) Error() string { return "Garage rejected the layout: " + 
 // and must journal a returned *RefusedError.
 func (a *Actor) Act(ctx context.Context, action Action) (outcome.Outcome, error) {
 	again := Decide(a.Reread(ctx)).Action
-	if again == nil || again.Kind != action.Kind || again.Writer != action.Writer ||
-		again.Version != action.Version || again.Hash != action.Hash {
+	if again == nil || !again.isSameWrite(action) {
 		return outcome.Stale("cluster state changed before the layout was written"), nil
 	}
 	if action.Kind == Stop {
 		return outcome.Continue(), a.Stop(action.Gateway)
 	}
+
 	writer, err := a.Of(action.Writer)
 	if err != nil {
 		return outcome.Continue(), err
 	}
 	return Write(ctx, writer, action, a.Witnesses...)
+}
+
+func (a Action) isSameWrite(other Action) bool {
+	return a.Kind == other.Kind && a.Writer == other.Writer && a.Version == other.Version && a.Hash == other.Hash
 }
 
 // Write executes an action that the caller has journalled and then confirmed on fresh state. Package drain also uses it
@@ -72,6 +76,7 @@ func Write(ctx context.Context, writer API, action Action, witnesses ...API) (ou
 		err = skip(ctx, writer, action)
 	case Stop: // not a layout write
 	}
+
 	if errors.Is(err, errLayoutChanged) {
 		return outcome.Stale(err.Error()), nil
 	}
@@ -83,38 +88,42 @@ var errLayoutChanged = errors.New("the layout was modified concurrently")
 
 // apply stages the change if necessary, and applies it only if nothing else is staged.
 func apply(ctx context.Context, writer API, action Action, witnesses []API) error {
-	at, err := writer.GetClusterLayout(ctx)
+	current, err := writer.GetClusterLayout(ctx)
 	if err != nil {
 		return err
 	}
-	if empty(stagedIn(at)) && at.Version == action.Version-1 {
-		if at, err = stage(ctx, writer, action); err != nil {
+
+	if empty(stagedIn(current)) && current.Version == action.Version-1 {
+		current, err = stage(ctx, writer, action)
+		if err != nil {
 			return err
 		}
 	}
-	if at.Version != action.Version-1 || !same(stagedIn(at), action.Change) {
+
+	if current.Version != action.Version-1 || !same(stagedIn(current), action.Change) {
 		return errLayoutChanged
 	}
 	if err := confirmStaged(ctx, witnesses, action); err != nil {
 		return err
 	}
-	return applyStaged(ctx, writer, at, action)
+	return applyStaged(ctx, writer, current, action)
 }
 
 // applyStaged applies the staged change if Garage's preview shows exactly the intended layout.
-func applyStaged(ctx context.Context, writer API, at adminapi.Layout, action Action) error {
+func applyStaged(ctx context.Context, writer API, current adminapi.Layout, action Action) error {
 	preview, err := writer.PreviewClusterLayoutChanges(ctx)
 	var answer *adminapi.Error
 	if errors.As(err, &answer) && answer.Class == adminapi.Refused {
-		return errors.Join(&RefusedError{Message: answer.Message},
-			withdraw(ctx, writer, Action{Version: action.Version - 1, Hash: action.Hash}))
+		revertErr := withdraw(ctx, writer, Action{Version: action.Version - 1, Hash: action.Hash})
+		return errors.Join(&RefusedError{Message: answer.Message}, revertErr)
 	}
 	if err != nil {
 		return err
 	}
-	if why := unexpected(at, preview.Layout, action); why != "" {
+	if why := unexpected(current, preview.Layout, action); why != "" {
 		return fmt.Errorf("the layout preview does not match the requested change: %s", why)
 	}
+
 	_, err = writer.ApplyClusterLayout(ctx, action.Version)
 	return err
 }
@@ -126,31 +135,37 @@ func stage(ctx context.Context, writer API, action Action) (adminapi.Layout, err
 	if _, err := writer.UpdateClusterLayout(ctx, action.Change); err != nil {
 		return adminapi.Layout{}, err
 	}
-	at, err := writer.GetClusterLayout(ctx)
-	if staged := stagedIn(at); err == nil && at.Version != action.Version-1 && within(staged, action.Change) {
-		err = withdraw(ctx, writer, Action{Version: at.Version, Hash: Hash(staged)})
-		at.Staged, at.StagedRedundancy = nil, nil
+
+	current, err := writer.GetClusterLayout(ctx)
+	staged := stagedIn(current)
+	if err == nil && current.Version != action.Version-1 && within(staged, action.Change) {
+		err = withdraw(ctx, writer, Action{Version: current.Version, Hash: Hash(staged)})
+		current.Staged = nil
+		current.StagedRedundancy = nil
 	}
-	return at, err
+	return current, err
 }
 
 // within reports whether part is a non-empty subset of the other change. Garage omits staged entries that are already
 // in effect.
 func within(part, of adminapi.LayoutChange) bool {
 	for _, role := range part.Roles {
-		if !slices.ContainsFunc(of.Roles, func(r adminapi.RoleChange) bool {
+		isSameChange := func(r adminapi.RoleChange) bool {
 			return same(adminapi.LayoutChange{Roles: []adminapi.RoleChange{r}},
 				adminapi.LayoutChange{Roles: []adminapi.RoleChange{role}})
-		}) {
+		}
+		if !slices.ContainsFunc(of.Roles, isSameChange) {
 			return false
 		}
 	}
-	return !empty(part) && (part.Redundancy == nil || of.Redundancy != nil && *part.Redundancy == *of.Redundancy)
+
+	redundancyIncluded := part.Redundancy == nil || ptr.Equal(part.Redundancy, of.Redundancy)
+	return !empty(part) && redundancyIncluded
 }
 
 // unexpected describes how the previewed layout differs from the current layout plus the change, or returns "".
-func unexpected(at, next adminapi.Layout, action Action) string {
-	wanted := adminapi.Layout{Redundancy: ptr.Deref(action.Change.Redundancy, at.Redundancy)}
+func unexpected(current, next adminapi.Layout, action Action) string {
+	wanted := adminapi.Layout{Redundancy: ptr.Deref(action.Change.Redundancy, current.Redundancy)}
 	changed := map[adminapi.NodeID]bool{}
 	for _, change := range action.Change.Roles {
 		changed[change.Node()] = true
@@ -158,11 +173,13 @@ func unexpected(at, next adminapi.Layout, action Action) string {
 			wanted.Roles = append(wanted.Roles, adminapi.NodeRole{ID: change.Node(), Role: role})
 		}
 	}
-	for _, role := range at.Roles {
+
+	for _, role := range current.Roles {
 		if !changed[role.ID] {
 			wanted.Roles = append(wanted.Roles, role)
 		}
 	}
+
 	switch {
 	case next.Version != action.Version:
 		return fmt.Sprintf("version %d instead of %d", next.Version, action.Version)
@@ -174,13 +191,14 @@ func unexpected(at, next adminapi.Layout, action Action) string {
 
 // withdraw reverts all staged changes if their version and hash match the action.
 func withdraw(ctx context.Context, writer API, action Action) error {
-	at, err := writer.GetClusterLayout(ctx)
+	current, err := writer.GetClusterLayout(ctx)
 	if err != nil {
 		return err
 	}
-	if at.Version != action.Version || Hash(stagedIn(at)) != action.Hash {
+	if current.Version != action.Version || Hash(stagedIn(current)) != action.Hash {
 		return errLayoutChanged
 	}
+
 	_, err = writer.RevertClusterLayout(ctx)
 	return err
 }
@@ -189,7 +207,8 @@ func withdraw(ctx context.Context, writer API, action Action) error {
 // which are down.
 func skip(ctx context.Context, writer API, action Action) error {
 	_, err := writer.ClusterLayoutSkipDeadNodes(ctx, adminapi.SkipDeadNodes{
-		Version: action.Version, AllowMissingData: action.AllowMissing,
+		Version:          action.Version,
+		AllowMissingData: action.AllowMissing,
 	})
 	return err
 }

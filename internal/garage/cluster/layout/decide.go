@@ -1,7 +1,6 @@
 package layout
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -98,8 +97,8 @@ func (p *Plan) WaitsForSites() bool { return wait.Has(p.Gates, GateWritable, Gat
 // view is the input for evaluating the gates of one change.
 type view struct {
 	Input
-	// at is the writer's current layout.
-	at     adminapi.Layout
+	// layout is the writer's current layout.
+	layout adminapi.Layout
 	writer *Node
 	change adminapi.LayoutChange
 	reason string
@@ -129,27 +128,38 @@ func Decide(in Input) Plan {
 		}
 		return plan
 	}
-	at, _ := v.writer.View.Get() // the writer's view is always known
-	v.at = at.Layout
-	plan.Tombstones, plan.current = v.tombstones(), v.at.Version
-	plan.Syncing, plan.notes = syncing(v).Blocks(), v.syncWaits()
+
+	seen, _ := v.writer.View.Get() // the writer's view is always known
+	v.layout = seen.Layout
+	plan.Tombstones = v.tombstones()
+	plan.current = v.layout.Version
+	plan.Syncing = syncing(v).Blocks()
+	plan.notes = v.syncWaits()
+
 	if obsolete := v.obsoleteGateways(); len(obsolete) > 0 {
 		return v.planGatewayRemoval(plan, obsolete)
 	}
 	if v.hasFencedRole() {
 		return v.planRecovery(plan)
 	}
-	v.change, v.reason = in.next(v.at)
-	if in.federated() && v.at.Version == 0 {
+
+	v.change, v.reason = in.next(v.layout)
+	if in.federated() && v.layout.Version == 0 {
 		return v.planJointLayout(plan)
 	}
-	v.lost = in.lost(v.at)
-	plan.Lost, plan.Wanted, plan.Version = v.restorable(), v.wanted(), v.version()
+
+	v.lost = in.lost(v.layout)
+	plan.Lost = v.restorable()
+	plan.Wanted = v.wanted()
+	plan.Version = v.version()
 	plan.Settled = plan.Version > 0 && len(wait.Check(v, checks...)) == 0
-	plan.SingleVersion, plan.OnlyOwnerTags = v.singleVersion(), v.changesOnlyOwnerTags()
-	if plan.Action = cmp.Or(v.skip(), v.skipRemoved()); plan.Action != nil {
+	plan.SingleVersion = v.singleVersion()
+	plan.OnlyOwnerTags = v.changesOnlyOwnerTags()
+	plan.Action = v.nextSkip()
+	if plan.Action != nil {
 		return plan
 	}
+
 	if staged := v.stagedNow(); v.stale(staged) {
 		return v.withdraw(plan, staged)
 	}
@@ -162,17 +172,27 @@ func Decide(in Input) Plan {
 // planApply plans the change, unless a gate blocks it or Garage has already rejected it.
 func (v view) planApply(plan Plan, checks []func(view) wait.Wait) Plan {
 	plan.Gates = wait.Check(v, append(slices.Clip(checks), writable)...)
-	next, hash := v.at.Version+1, Hash(v.change)
-	if j := v.Journal; j != nil && j.Version == next && j.Hash == hash && j.Refused != "" {
-		plan.Refused = j.Refused
+	next := v.layout.Version + 1
+	hash := Hash(v.change)
+	if why := v.earlierRejection(hash); why != "" {
+		plan.Refused = why
 		return plan
 	}
 	if len(plan.Gates) > 0 {
 		return plan
 	}
+
 	plan.Action = &Action{Kind: Apply, Writer: v.writer.ID, Change: v.change, Version: next, Hash: hash, For: v.reason}
 	plan.Journal = &Journal{Version: next, Hash: hash}
 	return plan
+}
+
+// earlierRejection returns why Garage has rejected the change with this hash as the next version, or "".
+func (v view) earlierRejection(hash string) string {
+	if v.Journal == nil || v.Journal.Version != v.layout.Version+1 || v.Journal.Hash != hash {
+		return ""
+	}
+	return v.Journal.Refused
 }
 
 // Idle reports whether the layout matches the spec and has synced.
@@ -182,23 +202,31 @@ func (v view) wanted() bool { return !empty(v.change) || len(v.lost) > 0 }
 
 // stale reports whether the staged change is unwanted. During a drain, only a revert request makes it so.
 func (v view) stale(staged adminapi.LayoutChange) bool {
-	return !empty(staged) && !same(staged, v.change) && (v.Drained == "" || v.requested(RequestRevert, Hash(staged)))
+	if empty(staged) || same(staged, v.change) {
+		return false
+	}
+	return v.Drained == "" || v.requested(RequestRevert, Hash(staged))
 }
 
 // withdraw plans a revert if the operator staged the change or the user requested the revert. Otherwise it reports the
 // change as foreign.
 func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 	hash := Hash(staged)
-	if (v.Journal == nil || v.Journal.Hash != hash) && !v.requested(RequestRevert, hash) {
+	stagedByOperator := v.Journal != nil && v.Journal.Hash == hash
+	if !stagedByOperator && !v.requested(RequestRevert, hash) {
 		plan.Foreign = describe(staged)
 		plan.Gates = wait.Check(v, checks...)
 		return plan
 	}
+
 	plan.Gates = wait.Check(v, withdrawChecks...)
 	if len(plan.Gates) == 0 {
 		plan.Action = &Action{
-			Kind: Withdraw, Writer: v.writer.ID, Version: v.at.Version, Hash: hash,
-			For: "the staged changes are no longer wanted",
+			Kind:    Withdraw,
+			Writer:  v.writer.ID,
+			Version: v.layout.Version,
+			Hash:    hash,
+			For:     "the staged changes are no longer wanted",
 		}
 	}
 	return plan
@@ -212,14 +240,19 @@ func (in Input) chooseWriter() *Node {
 	for i := range in.Nodes {
 		node := &in.Nodes[i]
 		seen, known := node.View.Get()
-		switch {
-		case !known || !node.mayWrite():
-		case adminapi.HasRole(seen.Layout.Roles, node.ID):
+		if !known || !node.mayWrite() {
+			continue
+		}
+		if adminapi.HasRole(seen.Layout.Roles, node.ID) {
 			return node
-		case node.Blocked == "" && (outside == nil || outside.Leaving && !node.Leaving):
+		}
+
+		isBetter := outside == nil || (outside.Leaving && !node.Leaving)
+		if node.Blocked == "" && isBetter {
 			outside = node
 		}
 	}
+
 	return outside
 }
 
@@ -231,32 +264,40 @@ func (n Node) assignable() bool { return n.ID != "" && n.Blocked == "" && !n.Rem
 // version returns the layout version on which the reachable members agree, or 0.
 func (v view) version() uint64 {
 	for _, node := range v.members() {
-		if seen, known := node.View.Get(); known && seen.Layout.Version != v.at.Version {
+		if seen, known := node.View.Get(); known && seen.Layout.Version != v.layout.Version {
 			return 0
 		}
 	}
-	return v.at.Version
+	return v.layout.Version
 }
 
 // next returns the next layout change and its description. The first version assigns all roles. After that, updates to
 // existing roles come before new roles. Each group is batched into one version, so that data moves once. Garage also
 // looks for a block in only five earlier versions and moves blocks ten minutes after a change, so many versions in
 // quick succession could make blocks unreachable.
-func (in Input) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
-	var change adminapi.LayoutChange
-	updates, updated, additions, added := in.compare(at)
-	gateways := in.compareGateways(at)
-	updates, updated = append(updates, gateways.updates...), append(updated, gateways.updated...)
+func (in Input) next(current adminapi.Layout) (adminapi.LayoutChange, string) {
+	storage := in.compareStorage(current)
+	gateways := in.compareGateways(current)
+	updates := slices.Concat(storage.updates, gateways.updates)
+	updated := slices.Concat(storage.updated, gateways.updated)
+
+	// Gateways join after the storage nodes.
+	additions := storage.additions
+	added := storage.added
 	if len(additions) == 0 {
-		additions, added = gateways.additions, gateways.added
+		additions = gateways.additions
+		added = gateways.added
 	}
-	if at.Redundancy != in.Redundancy && (len(additions) == 0 || in.hasEnoughZones(at, updates)) {
+
+	var change adminapi.LayoutChange
+	if current.Redundancy != in.Redundancy && (len(additions) == 0 || in.hasEnoughZones(current, updates)) {
 		change.Redundancy = &in.Redundancy
 	}
+
 	switch {
-	case len(at.Roles) == 0 && len(additions) == 0:
+	case len(current.Roles) == 0 && len(additions) == 0:
 		return adminapi.LayoutChange{}, "" // a layout needs at least one role
-	case len(at.Roles) == 0:
+	case len(current.Roles) == 0:
 		change.Roles = additions
 		return change, "initial layout with " + msgfmt.Names(added)
 	case len(updates) > 0 || change.Redundancy != nil:
@@ -266,83 +307,105 @@ func (in Input) next(at adminapi.Layout) (adminapi.LayoutChange, string) {
 		change.Roles, added = in.ready(additions, added)
 		return change, "new roles for " + msgfmt.Names(added)
 	}
+
 	return change, ""
 }
 
 // hasEnoughZones reports whether the updated layout satisfies the desired zone redundancy, or has no roles yet.
 // Otherwise Garage would reject the redundancy, and new nodes may supply the missing zones.
-func (in Input) hasEnoughZones(at adminapi.Layout, updates []adminapi.RoleChange) bool {
+func (in Input) hasEnoughZones(current adminapi.Layout, updates []adminapi.RoleChange) bool {
 	zones := map[string]bool{}
-	for _, role := range at.Roles {
+	for _, role := range current.Roles {
 		now := role.Role
-		if i := slices.IndexFunc(updates, func(c adminapi.RoleChange) bool { return c.Node() == role.ID }); i >= 0 {
+		i := slices.IndexFunc(updates, func(c adminapi.RoleChange) bool { return c.Node() == role.ID })
+		if i >= 0 {
 			now, _ = updates[i].Role()
 		}
 		if _, stores := now.Capacity.Storage(); stores {
 			zones[now.Zone] = true
 		}
 	}
-	return len(at.Roles) == 0 || uint64(len(zones)) >= in.Redundancy.AtLeast
+
+	return len(current.Roles) == 0 || uint64(len(zones)) >= in.Redundancy.AtLeast
 }
 
 // ready filters additions to the reachable nodes. If none is reachable it returns the first, so that a gate reports it.
 func (in Input) ready(additions []adminapi.RoleChange, names []string) (roles []adminapi.RoleChange, ready []string) {
 	for i, role := range additions {
 		if slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.ID == role.Node() && in.reachable(n) }) {
-			roles, ready = append(roles, role), append(ready, names[i])
+			roles = append(roles, role)
+			ready = append(ready, names[i])
 		}
 	}
+
 	if len(roles) == 0 {
 		return additions[:1], names[:1]
 	}
 	return roles, ready
 }
 
-// compare returns the roles to update and the roles to add, each with the node names.
-func (in Input) compare(
-	at adminapi.Layout,
-) (updates []adminapi.RoleChange, updated []string, additions []adminapi.RoleChange, added []string) {
+// roleChanges are the roles to update and to add, each with the node names.
+type roleChanges struct {
+	updates, additions []adminapi.RoleChange
+	updated, added     []string
+}
+
+func (c *roleChanges) update(node Node) {
+	c.updates = append(c.updates, adminapi.Assign(node.ID, node.Role))
+	c.updated = append(c.updated, node.Name)
+}
+
+func (c *roleChanges) add(node Node) {
+	c.additions = append(c.additions, adminapi.Assign(node.ID, node.Role))
+	c.added = append(c.added, node.Name)
+}
+
+// compareStorage returns the storage roles that differ from the spec.
+func (in Input) compareStorage(current adminapi.Layout) roleChanges {
+	var found roleChanges
 	for _, node := range in.Nodes {
 		if !node.assignable() || node.Gateway {
 			continue
 		}
-		i := slices.IndexFunc(at.Roles, func(r adminapi.NodeRole) bool { return r.ID == node.ID })
+
+		i := slices.IndexFunc(current.Roles, func(r adminapi.NodeRole) bool { return r.ID == node.ID })
 		if i >= 0 && (in.Expanding || node.Undersized != "") {
-			node.Role.Capacity = smaller(node.Role.Capacity, at.Roles[i].Capacity, node.Provided)
+			node.Role.Capacity = cappedCapacity(node.Role.Capacity, current.Roles[i].Capacity, node.Provided)
 		}
+
 		switch {
-		case i < 0 && !in.mayJoin(at, node):
-		case i < 0:
-			additions, added = append(additions, adminapi.Assign(node.ID, node.Role)), append(added, node.Name)
-		case !at.Roles[i].Equal(node.Role):
-			updates, updated = append(updates, adminapi.Assign(node.ID, node.Role)), append(updated, node.Name)
+		case i < 0 && in.mayJoin(current, node):
+			found.add(node)
+		case i >= 0 && !current.Roles[i].Equal(node.Role):
+			found.update(node)
 		}
 	}
-	return updates, updated, additions, added
+
+	return found
 }
 
 // mayJoin reports whether this package may give a role to a node that has none.
-func (in Input) mayJoin(at adminapi.Layout, node Node) bool {
-	return node.Undersized == "" && !node.Leaving && !in.hasLost(at, node)
+func (in Input) mayJoin(current adminapi.Layout, node Node) bool {
+	return node.Undersized == "" && !node.Leaving && !in.hasLost(current, node)
 }
 
 // hasLost reports whether the node had a role and no longer has one. It is false if no managed member remains at any
 // site, because then no node could copy the data first.
-func (in Input) hasLost(at adminapi.Layout, node Node) bool {
-	had := node.Since > 0 && node.Since <= at.Version
-	if !had || node.Leaving || node.Gateway || !node.assignable() || adminapi.HasRole(at.Roles, node.ID) {
+func (in Input) hasLost(current adminapi.Layout, node Node) bool {
+	had := node.Since > 0 && node.Since <= current.Version
+	if !had || node.Leaving || node.Gateway || !node.assignable() || adminapi.HasRole(current.Roles, node.ID) {
 		return false
 	}
 	return in.federated() || slices.ContainsFunc(in.Nodes, func(n Node) bool {
-		return !n.External && !n.Remote && adminapi.HasRole(at.Roles, n.ID)
+		return !n.External && !n.Remote && adminapi.HasRole(current.Roles, n.ID)
 	})
 }
 
 // lost returns the nodes whose role can be restored now. An unreachable node may never return, so it blocks nothing.
-func (in Input) lost(at adminapi.Layout) []string {
+func (in Input) lost(current adminapi.Layout) []string {
 	var names []string
 	for _, node := range in.Nodes {
-		if in.reachable(node) && node.Undersized == "" && in.hasLost(at, node) {
+		if in.reachable(node) && node.Undersized == "" && in.hasLost(current, node) {
 			names = append(names, node.Name)
 		}
 	}
@@ -352,7 +415,8 @@ func (in Input) lost(at adminapi.Layout) []string {
 // restorable returns v.lost, unless a storage role is down and has no GarageNode. Another role beside it could leave
 // buckets and keys without a quorum.
 func (v view) restorable() []string {
-	if slices.ContainsFunc(v.at.Roles, func(r adminapi.NodeRole) bool { return !isGateway(r) && v.isTombstone(r.ID) }) {
+	isStray := func(r adminapi.NodeRole) bool { return !isGateway(r) && v.isTombstone(r.ID) }
+	if slices.ContainsFunc(v.layout.Roles, isStray) {
 		return nil
 	}
 	return v.lost
@@ -360,22 +424,30 @@ func (v view) restorable() []string {
 
 // reachable reports whether the node responds or, if it is external, whether a member sees it as up.
 func (in Input) reachable(node Node) bool {
-	_, known := node.View.Get()
-	return known || node.External &&
-		slices.ContainsFunc(in.Nodes, func(n Node) bool { seen, _ := n.View.Get(); return sees(seen, node.ID) })
+	if _, known := node.View.Get(); known {
+		return true
+	}
+	return node.External && slices.ContainsFunc(in.Nodes, func(n Node) bool {
+		seen, _ := n.View.Get()
+		return sees(seen, node.ID)
+	})
 }
 
-// smaller caps the wanted capacity at the current one, unless the node is currently a gateway. The cap is provided
-// instead if that is larger by more than a rounding error, as it is after a disk was added.
-func smaller(wanted, has adminapi.Capacity, provided uint64) adminapi.Capacity {
-	if now, stores := has.Storage(); stores {
-		if provided > now+now/1000 {
-			now = provided
-		}
-		bytes, _ := wanted.Storage() // a gateway has none
-		return adminapi.Bytes(min(bytes, now))
+// cappedCapacity caps the wanted capacity at the current one, unless the node is currently a gateway. If its disks
+// provide more than that, as they do after one was added, the cap is what they provide.
+func cappedCapacity(wanted, current adminapi.Capacity, provided uint64) adminapi.Capacity {
+	limit, stores := current.Storage()
+	if !stores {
+		return wanted
 	}
-	return wanted
+
+	roundingError := limit / 1000
+	if provided > limit+roundingError {
+		limit = provided
+	}
+
+	bytes, _ := wanted.Storage() // a gateway has none
+	return adminapi.Bytes(min(bytes, limit))
 }
 
 func reasonForUpdates(updated []string, redundancy *adminapi.ZoneRedundancy) string {
@@ -391,9 +463,10 @@ func reasonForUpdates(updated []string, redundancy *adminapi.ZoneRedundancy) str
 
 // stagedNow returns the writer's staged change or, if it has none, the first one that another node reports.
 func (v view) stagedNow() adminapi.LayoutChange {
-	if staged := stagedIn(v.at); !empty(staged) {
+	if staged := stagedIn(v.layout); !empty(staged) {
 		return staged
 	}
+
 	for _, node := range v.Nodes {
 		if seen, known := node.View.Get(); known {
 			if staged := stagedIn(seen.Layout); !empty(staged) {
@@ -438,6 +511,7 @@ func describe(change adminapi.LayoutChange) []string {
 			entries = append(entries, fmt.Sprintf("node %.16s with %d bytes in zone %s", role.Node(), bytes, to.Zone))
 		}
 	}
+
 	slices.Sort(entries)
 	if change.Redundancy != nil {
 		entries = append(entries, "a zone redundancy change")

@@ -12,7 +12,7 @@
 // A role that was removed outside a drain is not restored here, because the node has already begun to offload its data.
 // Package drain restores it, and other layout changes wait until then.
 //
-// A lost node that package recovery has fenced is the exception to these gates. If the user has requested it, its role
+// A lost node that package lostnode has fenced is the exception to these gates. If the user has requested it, its role
 // is removed, or swapped for that of a new node, without waiting for it. It is then skipped automatically.
 //
 // Gateways join once the storage nodes have their roles, and leave without a drain. A deleted gateway is stopped when

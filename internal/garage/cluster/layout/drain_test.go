@@ -91,7 +91,7 @@ func TestLostRoleBlocksChanges(t *testing.T) {
 
 func TestRoleThatIsHeldBackNamesTheWayOut(t *testing.T) {
 	stray := adminapi.NodeRole{ID: "stray", Role: adminapi.Role{Capacity: adminapi.Bytes(1024)}}
-	closed := lost(view{at: adminapi.Layout{Roles: []adminapi.NodeRole{stray}}, lost: []string{"new"}})
+	closed := lost(view{layout: adminapi.Layout{Roles: []adminapi.NodeRole{stray}}, lost: []string{"new"}})
 	if !closed.Blocks() || !strings.Contains(closed.Cause, "StorageRecoveryReady") {
 		t.Errorf("%+v", closed)
 	}

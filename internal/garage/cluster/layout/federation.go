@@ -51,21 +51,27 @@ func (in Input) coordinates() bool { return in.Zone < slices.Min(in.RemoteZones)
 
 // addRemoteSites is addSites for a federated cluster.
 func (in *Input) addRemoteSites(snap observe.Snapshot) {
-	in.Zone, in.SiteProblem, in.Retiring = snap.Cluster.Spec.Zone, SiteProblem(snap), snap.Cluster.IsRetiring()
+	in.Zone = snap.Cluster.Spec.Zone
+	in.SiteProblem = SiteProblem(snap)
+	in.Retiring = snap.Cluster.IsRetiring()
 	for _, remote := range snap.Cluster.Remotes() {
 		in.RemoteZones = append(in.RemoteZones, remote.Zone)
 	}
+
 	local := snap.Newest().Layout
 	// Sites with different settings would otherwise undo each other's changes indefinitely.
 	if !in.coordinates() || snap.Cluster.Spec.Replication.ZoneRedundancyMode == "" {
 		in.Redundancy = local.Redundancy
 	}
+
 	views := snap.SiteViews()
 	for _, site := range snap.Sites {
 		if seen, shared := views.Of(site.Name).Get(); shared {
 			in.Nodes = append(in.Nodes, Node{
-				Name: site.Name, ID: seen.ID, Remote: true,
-				View: fact.Known(View{Layout: seen.Layout, History: seen.History, Status: seen.Status}),
+				Name:   site.Name,
+				ID:     seen.ID,
+				Remote: true,
+				View:   fact.Known(View{Layout: seen.Layout, History: seen.History, Status: seen.Status}),
 			})
 		}
 	}
@@ -74,7 +80,8 @@ func (in *Input) addRemoteSites(snap observe.Snapshot) {
 // sharesLayout reports whether a site responds, belongs to this cluster, and is not still waiting to join it.
 func sharesLayout(snap observe.Snapshot, site observe.Site) bool {
 	seen, known := site.View.Get()
-	return known && snap.Incompatible(seen.Layout) == "" && (seen.Layout.Version > 0 || snap.Newest().Layout.Version == 0)
+	waitsToJoin := seen.Layout.Version == 0 && snap.Newest().Layout.Version > 0
+	return known && snap.Incompatible(seen.Layout) == "" && !waitsToJoin
 }
 
 // SiteProblem explains why a remote site does not confirm the layout of the local nodes, or returns "".
@@ -90,6 +97,7 @@ func SiteProblem(snap observe.Snapshot) string {
 				seen.Layout.Version, local.Version)
 		}
 	}
+
 	return Diverged(snap)
 }
 
@@ -120,11 +128,11 @@ func Witnesses(snap observe.Snapshot) []API {
 // staged changes, so a site that is about to apply the same version shows its own change too.
 func confirmStaged(ctx context.Context, witnesses []API, action Action) error {
 	for _, witness := range witnesses {
-		at, err := witness.GetClusterLayout(ctx)
+		current, err := witness.GetClusterLayout(ctx)
 		if err != nil {
 			return err
 		}
-		if at.Version != action.Version-1 || !same(stagedIn(at), action.Change) {
+		if current.Version != action.Version-1 || !same(stagedIn(current), action.Change) {
 			return errLayoutChanged
 		}
 	}
@@ -134,36 +142,49 @@ func confirmStaged(ctx context.Context, witnesses []API, action Action) error {
 // planJointLayout plans the first layout of a federation, in which no site may have enough nodes on its own. Every site
 // stages its own roles, and the coordinating site applies them together.
 func (v view) planJointLayout(plan Plan) Plan {
-	staged := stagedIn(v.at)
+	staged := stagedIn(v.layout)
 	plan.Wanted = true
 	if v.stagedObsolete(staged) || v.requested(RequestRevert, Hash(staged)) {
 		v.Journal = &Journal{Hash: Hash(staged)} // the other sites stage their roles again
 		return v.withdraw(plan, staged)
 	}
-	if plan.Gates = wait.Check(v, stageChecks...); len(plan.Gates) > 0 {
+
+	plan.Gates = wait.Check(v, stageChecks...)
+	if len(plan.Gates) > 0 {
 		return plan
 	}
+
 	if !within(v.change, staged) {
 		plan.Action = &Action{
-			Kind: Stage, Writer: v.writer.ID, Change: v.change, Version: 1, Hash: Hash(v.change),
-			For: "staged this site's part of the " + v.reason,
+			Kind:    Stage,
+			Writer:  v.writer.ID,
+			Change:  v.change,
+			Version: FirstVersion,
+			Hash:    Hash(v.change),
+			For:     "staged this site's part of the " + v.reason,
 		}
 		return plan
 	}
-	if plan.Gates = wait.Closed(v.jointLayoutBlocker(staged)); len(plan.Gates) > 0 {
+
+	plan.Gates = wait.Closed(v.jointLayoutBlocker(staged))
+	if len(plan.Gates) > 0 {
 		return plan
 	}
-	v.change, v.reason = staged, "initial layout of all sites"
+
+	v.change = staged
+	v.reason = "initial layout of all sites"
 	return v.planApply(plan, checks)
 }
 
 // stagedObsolete reports whether this site has staged something for the first layout that it no longer wants.
 func (v view) stagedObsolete(staged adminapi.LayoutChange) bool {
-	return v.coordinates() && staged.Redundancy != nil && v.change.Redundancy == nil ||
-		slices.ContainsFunc(staged.Roles, func(change adminapi.RoleChange) bool {
-			role, _ := change.Role()
-			return v.owns(adminapi.NodeRole{Role: role}) && !v.counts(change.Node())
-		})
+	if v.coordinates() && staged.Redundancy != nil && v.change.Redundancy == nil {
+		return true
+	}
+	return slices.ContainsFunc(staged.Roles, func(change adminapi.RoleChange) bool {
+		role, _ := change.Role()
+		return v.owns(adminapi.NodeRole{Role: role}) && !v.counts(change.Node())
+	})
 }
 
 // jointLayoutBlocker blocks while this site must not apply the staged first layout.
@@ -172,6 +193,7 @@ func (v view) jointLayoutBlocker(staged adminapi.LayoutChange) wait.Wait {
 	if !v.coordinates() {
 		return GateStaged.Closedf("the site with zone %s applies the first layout", slices.Min(v.RemoteZones)).With(seeSite)
 	}
+
 	zones := map[string]bool{}
 	for _, change := range staged.Roles {
 		role, _ := change.Role()
@@ -179,11 +201,13 @@ func (v view) jointLayoutBlocker(staged adminapi.LayoutChange) wait.Wait {
 		byOperator := slices.ContainsFunc(role.Tags, func(tag string) bool {
 			return strings.HasPrefix(tag, v1beta2.TagClusterUID)
 		})
-		if !byOperator || !v.counts(change.Node()) && !slices.Contains(v.RemoteZones, role.Zone) {
+		ofKnownSite := v.counts(change.Node()) || slices.Contains(v.RemoteZones, role.Zone)
+		if !byOperator || !ofKnownSite {
 			return GateStaged.Closedf("no site in spec.remoteClusters staged the change to node %.16s", change.Node()).
 				With(wait.EditSpec("Add the site to spec.remoteClusters"), v.Revert())
 		}
 	}
+
 	for _, zone := range v.RemoteZones {
 		if !zones[zone] {
 			return GateStaged.Closedf("the site with zone %s has not staged its roles or is not connected", zone).With(seeSite)

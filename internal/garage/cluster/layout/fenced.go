@@ -42,7 +42,7 @@ func (in Input) isFenced(id adminapi.NodeID) bool {
 }
 
 func (v view) hasFencedRole() bool {
-	return slices.ContainsFunc(v.at.Roles, func(role adminapi.NodeRole) bool { return v.isFenced(role.ID) })
+	return slices.ContainsFunc(v.layout.Roles, func(role adminapi.NodeRole) bool { return v.isFenced(role.ID) })
 }
 
 // planRecovery adds the new nodes and removes the requested fenced roles in one version. If the cluster has only as
@@ -50,43 +50,52 @@ func (v view) hasFencedRole() bool {
 func (v view) planRecovery(plan Plan) Plan {
 	v.Drained = "" // a drain's staged change would be applied too, so it counts as foreign
 	v.change, v.reason, plan.NeedsReplacement = v.recoveryChange()
-	plan.Wanted, plan.Version = true, v.version()
-	if plan.Action = v.skip(); plan.Action != nil {
+	plan.Wanted = true
+	plan.Version = v.version()
+	plan.Action = v.skip()
+	if plan.Action != nil {
 		return plan
 	}
 	if staged := v.stagedNow(); v.stale(staged) {
 		return v.withdraw(plan, staged)
 	}
+
 	if empty(v.change) {
 		plan.Gates = wait.Closed(GateConnected.Closed("a lost node still has a role").
 			With(wait.Do("Follow condition " + v1beta2.ConditionStorageRecoveryReady)))
 		return plan
 	}
+
 	plan = v.planApply(plan, recoveryChecks)
 	plan.NeedsReplacement = plan.Refused != "" // too few zones or too little capacity
 	return plan
 }
 
-// recoveryChange never enlarges the layout. Buckets and keys need a majority of the largest active version in every
-// active version, so a fourth role would make all three old nodes necessary, including the lost one.
+// recoveryChange returns the change for planRecovery, or reports that too few storage nodes would remain. It never
+// enlarges the layout. Buckets and keys need a majority of the largest active version in every active version, so a
+// fourth role would make all three old nodes necessary, including the lost one.
 func (v view) recoveryChange() (change adminapi.LayoutChange, reason string, tooFew bool) {
 	var parts []string
-	limit := StorageNodesExcept(v.at.Roles, "")
+	limit := StorageNodesExcept(v.layout.Roles, "")
 	storage := limit
-	for _, role := range v.at.Roles {
+	for _, role := range v.layout.Roles {
 		if fenced := v.Fenced[role.ID]; fenced.Remove {
 			change.Roles = append(change.Roles, adminapi.Remove(role.ID))
-			parts, storage = append(parts, "removed lost node "+fenced.Name), storage-1
+			parts = append(parts, "removed lost node "+fenced.Name)
+			storage--
 		}
 	}
-	_, _, additions, names := v.withNewSuccessors().compare(v.at)
-	for i, role := range additions {
+
+	wanted := v.withNewSuccessors().compareStorage(v.layout)
+	for i, role := range wanted.additions {
 		joins := func(n Node) bool { return n.ID == role.Node() && v.reachable(n) }
 		if storage < limit && slices.ContainsFunc(v.Nodes, joins) {
 			change.Roles = append(change.Roles, role)
-			parts, storage = append(parts, "new role for "+names[i]), storage+1
+			parts = append(parts, "new role for "+wanted.added[i])
+			storage++
 		}
 	}
+
 	if storage < v.Factor {
 		return adminapi.LayoutChange{}, "", true
 	}
@@ -98,7 +107,8 @@ func (v view) recoveryChange() (change adminapi.LayoutChange, reason string, too
 func (in Input) withNewSuccessors() Input {
 	in.Nodes = slices.Clone(in.Nodes)
 	for _, fenced := range in.Fenced {
-		if i := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.Name == fenced.Name }); i >= 0 {
+		i := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.Name == fenced.Name })
+		if i >= 0 {
 			in.Nodes[i].Since = 0
 		}
 	}
@@ -115,6 +125,14 @@ func fencedNodeUp(v view) wait.Wait {
 		}
 	}
 	return wait.Wait{}
+}
+
+// nextSkip returns the skip that the user has requested, or else the automatic one, or nil.
+func (v view) nextSkip() *Action {
+	if requested := v.skip(); requested != nil {
+		return requested
+	}
+	return v.skipRemoved()
 }
 
 // skipRemoved acknowledges the current version on behalf of fenced nodes and removed gateways. It never marks data as

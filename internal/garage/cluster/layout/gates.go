@@ -64,7 +64,7 @@ func (v view) counts(id adminapi.NodeID) bool {
 	if v.writer == nil {
 		return id != ""
 	}
-	return adminapi.HasRole(v.at.Roles, id) ||
+	return adminapi.HasRole(v.layout.Roles, id) ||
 		slices.ContainsFunc(v.change.Roles, func(c adminapi.RoleChange) bool { return c.Node() == id })
 }
 
@@ -82,17 +82,18 @@ func silent(v view) wait.Wait {
 // unidentified blocks the first layout until it can include every planned node, so that data does not move twice.
 // Leaving nodes are excluded, because their drain needs a layout to verify against.
 func unidentified(v view) wait.Wait {
-	if len(v.at.Roles) > 0 {
+	if len(v.layout.Roles) > 0 {
 		return v.Inspect(v.partlyTakenOver())
 	}
+
 	var found Findings
 	storage := 0
 	for _, node := range v.Nodes {
 		switch {
-		case node.Gateway, node.Remote:
+		case node.Gateway, node.Remote: // not a storage node of this site
 		case v.mayHaveNewerLayout(node):
 			found.Add(node.Name, node.Name+" is being removed and may hold a newer layout: "+node.View.Why())
-		case node.Leaving:
+		case node.Leaving: // gets no role
 		case node.Blocked != "":
 			found.Add(node.Name, node.Name+": "+node.Blocked)
 		case node.ID == "":
@@ -103,7 +104,9 @@ func unidentified(v view) wait.Wait {
 			storage++
 		}
 	}
-	tooFew, missing := v.tooFewNodes(storage), found.At(GateIdentified)
+
+	tooFew := v.tooFewNodes(storage)
+	missing := found.At(GateIdentified)
 	forced := v.requested(RequestForce, Hash(v.change)) // the missing nodes join later
 	if forced || !missing.Blocks() || tooFew.Gate == GateEnoughNodes {
 		return tooFew
@@ -116,7 +119,7 @@ func unidentified(v view) wait.Wait {
 func (v view) partlyTakenOver() wait.Wait {
 	var missing []string
 	resizes := false
-	for _, role := range v.at.Roles {
+	for _, role := range v.layout.Roles {
 		has, stores := role.Capacity.Storage()
 		resizes = resizes || slices.ContainsFunc(v.change.Roles, func(change adminapi.RoleChange) bool {
 			next, assigned := change.Role()
@@ -127,6 +130,7 @@ func (v view) partlyTakenOver() wait.Wait {
 			missing = append(missing, fmt.Sprintf("node %.16s", role.ID))
 		}
 	}
+
 	takesOver := slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Predecessor })
 	return GateIdentified.If(resizes && len(missing) > 0 && takesOver,
 		"the takeover changes all capacities at once, and no GarageNode is confirmed as "+msgfmt.Names(missing))
@@ -138,20 +142,25 @@ func (v view) tooFewNodes(ready int) wait.Wait {
 	planned := 0
 	for _, node := range v.Nodes {
 		switch {
-		case node.Gateway, node.Remote:
+		case node.Gateway, node.Remote: // not a storage node of this site
 		case node.Leaving:
 			leaving = append(leaving, node.Name)
 		default:
 			planned++
 		}
 	}
-	gate, count, remedy := GateIdentified, ready, "Add nodes or lower spec.replication.factor"
+
+	gate := GateIdentified
+	count := ready
+	remedy := "Add nodes or lower spec.replication.factor"
 	if planned < v.localMinimum() && !v.OpenEnded {
-		gate, count = GateEnoughNodes, planned
+		gate = GateEnoughNodes
+		count = planned
 	}
 	if len(leaving) > 0 {
 		remedy = "Add a node, or keep " + msgfmt.Names(leaving)
 	}
+
 	cause := fmt.Sprintf("%d nodes are fewer than the replication factor of %d", count, v.Factor)
 	return gate.If(ready < v.localMinimum(), cause).With(wait.EditSpec(remedy))
 }
@@ -176,15 +185,16 @@ func differing(v view) wait.Wait {
 	for _, node := range v.members() {
 		seen, known := node.View.Get()
 		switch {
-		case !known:
-		case seen.Layout.Version != v.at.Version:
+		case !known: // reported by GateAnswers
+		case seen.Layout.Version != v.layout.Version:
 			found.Add(node.Name, fmt.Sprintf("%s reports version %d, but %s reports version %d", node.Name,
-				seen.Layout.Version, v.writer.Name, v.at.Version))
-		case !SameRoles(seen.Layout, v.at):
+				seen.Layout.Version, v.writer.Name, v.layout.Version))
+		case !SameRoles(seen.Layout, v.layout):
 			found.Add(node.Name, fmt.Sprintf("%s and %s report version %d with different roles", node.Name,
-				v.writer.Name, v.at.Version))
+				v.writer.Name, v.layout.Version))
 		}
 	}
+
 	return v.Inspect(found.At(GateAgrees))
 }
 
@@ -193,6 +203,7 @@ func SameRoles(a, b adminapi.Layout) bool {
 	if len(a.Roles) != len(b.Roles) || a.Redundancy != b.Redundancy {
 		return false
 	}
+
 	for i, role := range a.Roles {
 		same := func(r adminapi.NodeRole) bool { return r.ID == role.ID && r.Equal(role.Role) }
 		if !same(b.Roles[i]) && !slices.ContainsFunc(b.Roles, same) { // the order is usually the same
@@ -221,33 +232,38 @@ func disconnected(v view) wait.Wait {
 		if !known {
 			continue
 		}
+
 		var missing []string
 		for id, name := range expected {
 			if !seen.Status.IsUp(id) {
 				missing = append(missing, name)
 			}
 		}
+
 		if len(missing) > 0 {
 			slices.Sort(missing)
 			found.Add(node.Name, fmt.Sprintf("%s is not connected to %s", node.Name, msgfmt.Names(missing)))
 		}
 	}
+
 	return v.Inspect(found.At(GateConnected))
 }
 
 // expected returns the display names of the nodes that must be up: those that have or are getting a role.
 func (v view) expected() map[adminapi.NodeID]string {
 	found := map[adminapi.NodeID]string{}
-	for _, role := range v.at.Roles {
+	for _, role := range v.layout.Roles {
 		if !v.isFenced(role.ID) {
 			found[role.ID] = fmt.Sprintf("node %.16s", role.ID)
 		}
 	}
+
 	for _, change := range v.change.Roles {
 		if _, assigned := change.Role(); assigned {
 			found[change.Node()] = fmt.Sprintf("node %.16s", change.Node())
 		}
 	}
+
 	for _, node := range v.Nodes {
 		if v.counts(node.ID) {
 			found[node.ID] = node.Name
@@ -264,11 +280,13 @@ func tooFewHealthy(v view) wait.Wait {
 	if !closed.Blocks() || empty(v.change) {
 		return wait.Wait{}
 	}
+
 	for _, node := range v.Nodes {
 		if !v.counts(node.ID) && !node.Leaving {
 			nodes++
 		}
 	}
+
 	if nodes >= v.MinHealthy || v.OpenEnded { // enough nodes may still join
 		closed.Gate = GateIdentified
 	}
@@ -287,6 +305,7 @@ func (v view) syncWaits() []wait.Wait {
 	if !unsettled.Blocks() {
 		return nil
 	}
+
 	dead := slices.Sorted(maps.Values(v.dead()))
 	down := v.Inspect(GateSyncing.If(len(dead) > 0, "the sync waits for "+msgfmt.Names(dead)+", which is down").
 		On(dead...))
@@ -313,7 +332,8 @@ func syncing(v view) wait.Wait {
 func (v view) singleVersion() bool {
 	return v.version() > 0 && !slices.ContainsFunc(v.members(), func(node Node) bool {
 		seen, known := node.View.Get()
-		return !known || len(seen.Layout.Roles) > 1 && !seen.History.Settled()
+		usesOlderVersion := len(seen.Layout.Roles) > 1 && !seen.History.Settled()
+		return !known || usesOlderVersion
 	})
 }
 
@@ -323,6 +343,7 @@ func Settled(history adminapi.LayoutHistory) bool {
 	if history.Settled() {
 		return true
 	}
+
 	for _, tracker := range history.Trackers {
 		if tracker.Sync < history.CurrentVersion {
 			return false
@@ -337,6 +358,7 @@ func foreign(v view) wait.Wait {
 	if v.Drained != "" {
 		return wait.Wait{}
 	}
+
 	var found Findings
 	for _, node := range v.Nodes {
 		seen, known := node.View.Get()
@@ -351,19 +373,22 @@ func foreign(v view) wait.Wait {
 // full blocks a change that would exceed MaxStorageRoles.
 func full(v view) wait.Wait {
 	storage := map[adminapi.NodeID]bool{}
-	for _, role := range v.at.Roles {
+	for _, role := range v.layout.Roles {
 		_, storage[role.ID] = role.Capacity.Storage()
 	}
+
 	for _, change := range v.change.Roles {
 		role, _ := change.Role()
 		_, storage[change.Node()] = role.Capacity.Storage()
 	}
+
 	n := 0
-	for _, positive := range storage {
-		if positive {
+	for _, stores := range storage {
+		if stores {
 			n++
 		}
 	}
+
 	cause := fmt.Sprintf("the layout would have %d storage nodes, but Garage supports at most %d", n, MaxStorageRoles)
 	return GateRoom.If(n > MaxStorageRoles, cause).With(wait.EditSpec("Use fewer storage nodes"))
 }

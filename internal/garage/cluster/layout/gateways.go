@@ -1,7 +1,6 @@
 package layout
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -19,17 +18,12 @@ func isGateway(role adminapi.NodeRole) bool {
 	return !stores
 }
 
-// gatewayChanges are the gateway roles to update and to add, each with the node names.
-type gatewayChanges struct {
-	updates, additions []adminapi.RoleChange
-	updated, added     []string
-}
-
-// compareGateways never turns a storage role into a gateway, which would drain it. It puts every gateway into a zone
-// with storage, because Garage would count another zone towards the maximum zone redundancy and reject the layout.
-func (in Input) compareGateways(at adminapi.Layout) gatewayChanges {
-	var found gatewayChanges
-	zones := in.storageZones(at)
+// compareGateways returns the gateway roles that differ from the spec. It never turns a storage role into a gateway,
+// which would drain it. It puts every gateway into a zone with storage, because Garage would count another zone towards
+// the maximum zone redundancy and reject the layout.
+func (in Input) compareGateways(current adminapi.Layout) roleChanges {
+	var found roleChanges
+	zones := in.storageZones(current)
 	for _, node := range in.Nodes {
 		if !node.Gateway || !node.assignable() || len(zones) == 0 {
 			continue
@@ -37,22 +31,25 @@ func (in Input) compareGateways(at adminapi.Layout) gatewayChanges {
 		if !slices.Contains(zones, node.Role.Zone) {
 			node.Role.Zone = slices.Min(zones)
 		}
-		change := adminapi.Assign(node.ID, node.Role)
-		switch i := slices.IndexFunc(at.Roles, func(r adminapi.NodeRole) bool { return r.ID == node.ID }); {
+
+		i := slices.IndexFunc(current.Roles, func(r adminapi.NodeRole) bool { return r.ID == node.ID })
+		switch {
 		case i < 0 && in.seenByStorage(node.ID):
-			found.additions, found.added = append(found.additions, change), append(found.added, node.Name)
-		case i >= 0 && isGateway(at.Roles[i]) && !at.Roles[i].Equal(node.Role):
-			found.updates, found.updated = append(found.updates, change), append(found.updated, node.Name)
+			found.add(node)
+		case i >= 0 && isGateway(current.Roles[i]) && !current.Roles[i].Equal(node.Role):
+			found.update(node)
 		}
 	}
+
 	return found
 }
 
 // storageZones returns the zones of the storage roles after any pending update.
-func (in Input) storageZones(at adminapi.Layout) []string {
+func (in Input) storageZones(current adminapi.Layout) []string {
 	var zones []string
-	for _, role := range at.Roles {
-		if i := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.ID == role.ID && n.assignable() }); i >= 0 {
+	for _, role := range current.Roles {
+		i := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.ID == role.ID && n.assignable() })
+		if i >= 0 {
 			role.Zone = in.Nodes[i].Role.Zone
 		}
 		if !isGateway(role) {
@@ -79,11 +76,12 @@ func (v view) owns(role adminapi.NodeRole) bool {
 }
 
 func (v view) ownGateways() []adminapi.NodeRole {
-	return slices.DeleteFunc(slices.Clone(v.at.Roles), func(role adminapi.NodeRole) bool {
+	return slices.DeleteFunc(slices.Clone(v.layout.Roles), func(role adminapi.NodeRole) bool {
 		return !isGateway(role) || !v.owns(role)
 	})
 }
 
+// isTombstone reports whether the node is down and has no GarageNode.
 func (v view) isTombstone(id adminapi.NodeID) bool {
 	return !v.seenByStorage(id) && !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.ID == id })
 }
@@ -112,13 +110,14 @@ func (v view) isObsolete(role adminapi.NodeRole) bool {
 	deleted := slices.ContainsFunc(v.Nodes, func(n Node) bool {
 		return n.Gateway && n.ID == role.ID && n.Leaving && !n.Serves
 	})
-	abandoned := v.Teardown || v.isTombstone(role.ID) && (v.RemoveTombstones || v.hasSuccessor(role))
-	return isGateway(role) && (deleted || abandoned && v.owns(role))
+	approvedTombstone := v.isTombstone(role.ID) && (v.RemoveTombstones || v.hasSuccessor(role))
+	abandoned := (v.Teardown || approvedTombstone) && v.owns(role)
+	return isGateway(role) && (deleted || abandoned)
 }
 
 // obsoleteGateways returns the roles to remove next: all dead gateways, or else one running gateway.
 func (v view) obsoleteGateways() []adminapi.NodeRole {
-	all := slices.DeleteFunc(slices.Clone(v.at.Roles), func(r adminapi.NodeRole) bool { return !v.isObsolete(r) })
+	all := slices.DeleteFunc(slices.Clone(v.layout.Roles), func(r adminapi.NodeRole) bool { return !v.isObsolete(r) })
 	dead := slices.DeleteFunc(slices.Clone(all), func(r adminapi.NodeRole) bool { return !v.isDeadGateway(r) })
 	switch {
 	case len(all) == 0, v.Teardown:
@@ -135,22 +134,31 @@ func (v view) planGatewayRemoval(plan Plan, roles []adminapi.NodeRole) Plan {
 	for _, role := range roles {
 		v.change.Roles = append(v.change.Roles, adminapi.Remove(role.ID))
 	}
+
 	v.reason = "gateway " + msgfmt.Names(describe(v.change))
-	plan.Wanted, plan.Version, plan.SingleVersion = true, v.version(), v.singleVersion()
-	if plan.Action = cmp.Or(v.skip(), v.skipRemoved()); plan.Action != nil {
+	plan.Wanted = true
+	plan.Version = v.version()
+	plan.SingleVersion = v.singleVersion()
+	plan.Action = v.nextSkip()
+	if plan.Action != nil {
 		return plan
 	}
+
 	required := checks
 	if slices.ContainsFunc(roles, v.isDeadGateway) {
 		v.Nodes = slices.DeleteFunc(slices.Clone(v.Nodes), func(n Node) bool { return n.Gateway })
-		required, v.Drained = deadGatewayChecks, ""
+		required = deadGatewayChecks
+		v.Drained = ""
 	}
+
 	if staged := v.stagedNow(); v.stale(staged) {
 		return v.withdraw(plan, staged)
 	}
+
 	running := slices.IndexFunc(v.Nodes, func(n Node) bool { return n.Gateway && n.ID == roles[0].ID })
 	// The old version syncs only if a majority of its nodes is up. A retiring site keeps its Pods running.
-	if running >= 0 && len(v.at.Roles) > 2 && !v.Retiring {
+	othersAreMajority := len(v.layout.Roles) > 2
+	if running >= 0 && othersAreMajority && !v.Retiring {
 		return v.planStop(plan, v.Nodes[running])
 	}
 	return v.planApply(plan, required)
@@ -165,18 +173,24 @@ func (v view) planStop(plan Plan, gateway Node) Plan {
 			plan.Gates = wait.Closed(v.Inspect(GateConnected.Closedf("the Pod of %s is stopping", node.Name).On(node.Name)))
 		}
 	}
+
 	if len(plan.Gates) == 0 {
 		plan.Action = &Action{
-			Kind: Stop, Writer: v.writer.ID, Gateway: gateway.Name, Version: v.at.Version, Hash: Hash(v.change),
-			For: "stopping " + gateway.Name,
+			Kind:    Stop,
+			Writer:  v.writer.ID,
+			Gateway: gateway.Name,
+			Version: v.layout.Version,
+			Hash:    Hash(v.change),
+			For:     "stopping " + gateway.Name,
 		}
 	}
+
 	return plan
 }
 
 func (v view) isDeadGateway(role adminapi.NodeRole) bool {
-	return isGateway(role) && (!v.seenByStorage(role.ID) ||
-		slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.ID == role.ID && !v.reachable(n) }))
+	unreachable := slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.ID == role.ID && !v.reachable(n) })
+	return isGateway(role) && (unreachable || !v.seenByStorage(role.ID))
 }
 
 // wasGateway reports whether a node of an older active layout version was a gateway. Garage reports every former
@@ -185,8 +199,14 @@ func (v view) wasGateway(id adminapi.NodeID) bool {
 	seen, _ := v.writer.View.Get() // the writer's view is always known
 	hadGateways := false
 	for _, version := range seen.History.Versions {
-		hadGateways = hadGateways || version.Status != adminapi.Historical && version.GatewayNodes > 0
+		if version.Status != adminapi.Historical && version.GatewayNodes > 0 {
+			hadGateways = true
+		}
 	}
-	return hadGateways && seen.Status.LayoutVersion == v.at.Version && !adminapi.HasRole(v.at.Roles, id) &&
-		!slices.ContainsFunc(seen.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.ID == id && n.Draining })
+
+	lostRole := seen.Status.LayoutVersion == v.layout.Version && !adminapi.HasRole(v.layout.Roles, id)
+	wasStorage := slices.ContainsFunc(seen.Status.Nodes, func(n adminapi.NodeStatus) bool {
+		return n.ID == id && n.Draining
+	})
+	return hadGateways && lostRole && !wasStorage
 }

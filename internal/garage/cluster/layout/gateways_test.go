@@ -27,7 +27,8 @@ func checkGatewayCases(t *testing.T, cases map[string]gatewayCase) {
 		seen.Layout.Version, seen.Status.LayoutVersion = 4, 4
 		for _, id := range []adminapi.NodeID{"a", "b", "s", "t"} {
 			node := Node{Name: string(id), ID: id, Gateway: id < "s", Role: role("z", gib)}
-			if node.Role.Tags = []string{"own", node.Name + "-0"}; node.Gateway {
+			node.Role.Tags = []string{"own", node.Name + "-0"}
+			if node.Gateway {
 				node.Role.Capacity = adminapi.Gateway()
 			}
 			in.Nodes = append(in.Nodes, node)

@@ -9,6 +9,9 @@ import (
 // MaxStorageRoles is Garage's limit on the number of storage nodes in a layout.
 const MaxStorageRoles = 256
 
+// FirstVersion is the version of a cluster's initial layout. Version 0 means that it has none.
+const FirstVersion = 1
+
 // Input is the observed state that Decide works from.
 type Input struct {
 	Advisor

@@ -5,13 +5,18 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
+// maxRefused is the length limit of status.layoutChange.refused.
+const maxRefused = 1024
+
 // JournalToStatus converts a journal to status.layoutChange. A nil journal clears the field.
 func JournalToStatus(journal *Journal) v1beta2.LayoutChange {
 	if journal == nil {
 		return v1beta2.LayoutChange{}
 	}
 	return v1beta2.LayoutChange{
-		Version: int64(journal.Version), Hash: journal.Hash, Refused: msgfmt.Truncate(journal.Refused, 1024),
+		Version: int64(journal.Version),
+		Hash:    journal.Hash,
+		Refused: msgfmt.Truncate(journal.Refused, maxRefused),
 	}
 }
 

@@ -36,6 +36,10 @@ type Request struct {
 	Hash string
 }
 
+func (r *Request) isAccepted() bool { return r.Hash != "" }
+
+func (r *Request) allowsMissingData() bool { return r.AllowMissing != 0 }
+
 // Verdict is the result of evaluating a Request.
 type Verdict struct {
 	// Refused explains why the request cannot be executed. It is empty if it can.
@@ -52,26 +56,32 @@ func Evaluate(in Input) Verdict {
 	if v.writer == nil {
 		return in.Request.refuseIfNew("no node is reachable")
 	}
-	at, _ := v.writer.View.Get() // the writer's view is always known
-	v.at = at.Layout
-	v.change, v.reason = in.next(v.at)
-	evaluator := map[RequestKind]func(view) Verdict{
-		RequestRevert: evaluateRevert, RequestForce: evaluateForce, RequestSkip: evaluateSkip,
-	}[in.Request.Kind]
-	return evaluator(v)
+
+	seen, _ := v.writer.View.Get() // the writer's view is always known
+	v.layout = seen.Layout
+	v.change, v.reason = in.next(v.layout)
+
+	evaluators := map[RequestKind]func(view) Verdict{
+		RequestRevert: evaluateRevert,
+		RequestForce:  evaluateForce,
+		RequestSkip:   evaluateSkip,
+	}
+
+	evaluate := evaluators[in.Request.Kind]
+	return evaluate(v)
 }
 
 // refuseIfNew refuses a new request. An accepted request keeps waiting, because the obstacle may be transient.
-func (o *Request) refuseIfNew(why string) Verdict {
-	if o.Hash != "" {
-		return Verdict{Hash: o.Hash}
+func (r *Request) refuseIfNew(why string) Verdict {
+	if r.isAccepted() {
+		return Verdict{Hash: r.Hash}
 	}
 	return Verdict{Refused: why}
 }
 
 // bindTo accepts the request for the state with the given hash, unless it was accepted for a different state.
-func (o *Request) bindTo(hash, moved string) Verdict {
-	if o.Hash != "" && o.Hash != hash {
+func (r *Request) bindTo(hash, moved string) Verdict {
+	if r.isAccepted() && r.Hash != hash {
 		return Verdict{Refused: moved}
 	}
 	return Verdict{Hash: hash}
@@ -79,7 +89,7 @@ func (o *Request) bindTo(hash, moved string) Verdict {
 
 // requested reports whether an accepted request has the given kind and hash.
 func (in Input) requested(kind RequestKind, hash string) bool {
-	return in.Request != nil && in.Request.Kind == kind && in.Request.Hash != "" && in.Request.Hash == hash
+	return in.Request != nil && in.Request.Kind == kind && in.Request.isAccepted() && in.Request.Hash == hash
 }
 
 func evaluateRevert(v view) Verdict {
@@ -98,37 +108,40 @@ func evaluateRevert(v view) Verdict {
 }
 
 func evaluateForce(v view) Verdict {
-	if len(v.at.Roles) > 0 {
-		if v.Request.Hash != "" {
+	if len(v.layout.Roles) > 0 {
+		if v.Request.isAccepted() {
 			return Verdict{Done: true}
 		}
 		return Verdict{Refused: "a layout already exists; force-layout-apply only affects the initial layout"}
 	}
+
 	hash := Hash(v.change)
 	forced := v
 	forced.Request = &Request{Kind: RequestForce, Hash: hash}
 	if closed := wait.Check(forced, checks...); len(closed) > 0 {
 		return v.Request.refuseIfNew(closed[0].Cause)
 	}
-	if j := v.Journal; j != nil && j.Version == v.at.Version+1 && j.Hash == hash && j.Refused != "" {
-		return Verdict{Refused: j.Refused}
+	if why := v.earlierRejection(hash); why != "" {
+		return Verdict{Refused: why}
 	}
 	return v.Request.bindTo(hash, "the set of nodes for the initial layout changed after the request was accepted")
 }
 
 // evaluateSkip refuses to skip a node that could return, unless the request allows missing data for this version.
 func evaluateSkip(v view) Verdict {
-	allow, current := v.Request.AllowMissing, v.at.Version
+	allow := v.Request.AllowMissing
+	current := v.layout.Version
 	switch {
 	case allow != 0 && allow != current:
 		return Verdict{
 			Refused: fmt.Sprintf("allow-missing-data names version %d, but the current layout version is %d", allow, current),
 		}
-	case len(v.behind()) == 0 && v.Request.Hash != "":
+	case len(v.behind()) == 0 && v.Request.isAccepted():
 		return Verdict{Done: true}
 	case len(v.behind()) == 0:
 		return Verdict{Refused: "the layout is not waiting for any dead node"}
 	}
+
 	if why := v.unskippable(); why != "" {
 		return v.Request.refuseIfNew(why)
 	}
@@ -138,14 +151,13 @@ func evaluateSkip(v view) Verdict {
 // unskippable returns why skipping is unsafe now, or "".
 func (v view) unskippable() string {
 	dead := v.dead()
-	for _, check := range []func(view, map[adminapi.NodeID]string) string{
-		liveMemberDisagrees, deadNodeAlive, deadNodeNeeded,
-	} {
-		if why := check(v, dead); why != "" {
-			return why
-		}
+	if why := liveMemberDisagrees(v, dead); why != "" {
+		return why
 	}
-	return ""
+	if why := deadNodeAlive(v, dead); why != "" {
+		return why
+	}
+	return deadNodeNeeded(v, dead)
 }
 
 // behind returns the nodes whose trackers the request would advance.
@@ -155,11 +167,13 @@ func (v view) behind() []adminapi.NodeID {
 	var found []adminapi.NodeID
 	for id, tracker := range seen.History.Trackers {
 		_, down := dead[id]
-		late := tracker.Ack < v.at.Version
-		if v.Request.AllowMissing != 0 && (late || tracker.Sync < v.at.Version) || down && late {
+		late := tracker.Ack < v.layout.Version
+		unsynced := late || tracker.Sync < v.layout.Version
+		if (down && late) || (v.Request.allowsMissingData() && unsynced) {
 			found = append(found, id)
 		}
 	}
+
 	slices.Sort(found)
 	return found
 }
@@ -173,6 +187,7 @@ func (v view) dead() map[adminapi.NodeID]string {
 			found[id] = fmt.Sprintf("node %.16s", id)
 		}
 	}
+
 	for _, node := range v.Nodes {
 		if _, is := found[node.ID]; is {
 			found[node.ID] = node.Name
@@ -189,17 +204,20 @@ func sees(seen View, id adminapi.NodeID) bool {
 // that only the writer considers dead may just be partitioned from it.
 func liveMemberDisagrees(v view, dead map[adminapi.NodeID]string) string {
 	for _, node := range v.Nodes {
-		if _, down := dead[node.ID]; down || node.External || !adminapi.HasRole(v.at.Roles, node.ID) {
+		_, down := dead[node.ID]
+		if down || node.External || !adminapi.HasRole(v.layout.Roles, node.ID) {
 			continue
 		}
+
 		seen, known := node.View.Get()
 		switch {
 		case !known:
 			return node.Name + ": " + node.View.Why()
-		case seen.Layout.Version != v.at.Version || !SameRoles(seen.Layout, v.at):
+		case seen.Layout.Version != v.layout.Version || !SameRoles(seen.Layout, v.layout):
 			return fmt.Sprintf("%s and %s report different layouts", node.Name, v.writer.Name)
 		}
 	}
+
 	return ""
 }
 
@@ -216,18 +234,20 @@ func deadNodeAlive(v view, dead map[adminapi.NodeID]string) string {
 			}
 		}
 	}
+
 	return ""
 }
 
 // deadNodeNeeded returns a reason if a dead node could return or still has a role in the current layout.
 func deadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
-	if v.Request.AllowMissing != 0 {
+	if v.Request.allowsMissingData() {
 		return ""
 	}
+
 	const anyway = "; if it is permanently lost, also set garage.rajsingh.info/allow-missing-data to the " +
 		"current layout version"
 	for _, id := range slices.Sorted(maps.Keys(dead)) {
-		if adminapi.HasRole(v.at.Roles, id) {
+		if adminapi.HasRole(v.layout.Roles, id) {
 			return dead[id] + " still has a role in the current layout, so skipping it would not unblock the layout" +
 				v.removeRoleHint(id)
 		}
@@ -237,21 +257,22 @@ func deadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
 			}
 		}
 	}
+
 	return ""
 }
 
 // removeRoleHint tells the user how to remove the role of a permanently lost node, or why that is impossible.
 func (v view) removeRoleHint(id adminapi.NodeID) string {
-	if StorageNodesExcept(v.at.Roles, id) < v.Factor {
+	if StorageNodesExcept(v.layout.Roles, id) < v.Factor {
 		return fmt.Sprintf(", and Garage requires at least %d storage nodes", v.Factor)
 	}
 	return fmt.Sprintf("; if it is permanently lost, first remove its role from any Garage Pod: /garage layout "+
-		"remove %.16s; /garage layout apply --version %d", id, v.at.Version+1)
+		"remove %.16s; /garage layout apply --version %d", id, v.layout.Version+1)
 }
 
 // skipHash identifies a skip by its version, its allow-missing-data value and the affected nodes.
 func (v view) skipHash() string {
-	return digest.Of([]any{v.at.Version, v.Request.AllowMissing, v.behind(), slices.Sorted(maps.Keys(v.dead()))})
+	return digest.Of([]any{v.layout.Version, v.Request.AllowMissing, v.behind(), slices.Sorted(maps.Keys(v.dead()))})
 }
 
 // skip returns the action for an accepted skip request that is safe to run now, or nil.
@@ -259,14 +280,21 @@ func (v view) skip() *Action {
 	if v.Request == nil || v.Request.Kind != RequestSkip {
 		return nil
 	}
-	hash, late := v.skipHash(), v.behind()
+
+	hash := v.skipHash()
+	late := v.behind()
 	if !v.requested(RequestSkip, hash) || len(late) == 0 || v.unskippable() != "" {
 		return nil
 	}
+
 	names := lists.Map(late, func(id adminapi.NodeID) string { return fmt.Sprintf("%.16s", id) })
 	return &Action{
-		Kind: Skip, Writer: v.writer.ID, Version: v.at.Version, Hash: hash, AllowMissing: v.Request.AllowMissing != 0,
-		For: "continuing without acknowledgement from " + msgfmt.Names(names),
+		Kind:         Skip,
+		Writer:       v.writer.ID,
+		Version:      v.layout.Version,
+		Hash:         hash,
+		AllowMissing: v.Request.allowsMissingData(),
+		For:          "continuing without acknowledgement from " + msgfmt.Names(names),
 	}
 }
 
@@ -276,15 +304,16 @@ func Discards(in Input) (lost loss.Loss, consent string) {
 	if v.writer == nil || in.Request == nil {
 		return nil, ""
 	}
-	at, _ := v.writer.View.Get() // the writer's view is always known
-	v.at = at.Layout
+
+	seen, _ := v.writer.View.Get() // the writer's view is always known
+	v.layout = seen.Layout
 	switch {
 	case in.Request.Kind == RequestRevert:
 		for _, change := range describe(v.stagedNow()) {
 			lost = append(lost, loss.Whole("staged layout change", change))
 		}
 		return lost, "the annotation " + v1beta2.AnnotationRevertLayout + " is set"
-	case in.Request.AllowMissing == v.at.Version:
+	case in.Request.AllowMissing == v.layout.Version:
 		for _, id := range v.behind() {
 			name := fmt.Sprintf("%.16s", id)
 			if i := slices.IndexFunc(v.Nodes, func(node Node) bool { return node.ID == id }); i >= 0 {
@@ -293,5 +322,6 @@ func Discards(in Input) (lost loss.Loss, consent string) {
 			lost = append(lost, loss.Unknown("node", name, "unsynced object"))
 		}
 	}
+
 	return lost, "the annotation " + v1beta2.AnnotationAllowMissingData + " names the layout version"
 }

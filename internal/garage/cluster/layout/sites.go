@@ -22,16 +22,21 @@ func (in *Input) addSites(snap observe.Snapshot) {
 	if edge := snap.Cluster; edge.IsEdge() && edge.Spec.ConnectTo.ClusterRef.Name != "" {
 		in.NameTag = v1beta2.TagCluster + edge.Name + "/" + edge.Namespace
 	}
+
 	for _, site := range snap.Sites {
 		seen, _ := site.View.Get()
 		if problem := cmp.Or(site.View.Why(), snap.Incompatible(seen.Layout)); problem != "" {
 			in.SiteProblem = site.Name + ": " + problem
 			continue
 		}
-		in.Drained, in.Redundancy = cmp.Or(in.Drained, site.Draining), seen.Layout.Redundancy
+
+		in.Drained = cmp.Or(in.Drained, site.Draining)
+		in.Redundancy = seen.Layout.Redundancy
 		in.Nodes = append(in.Nodes, Node{
-			Name: site.Name, ID: seen.ID, Remote: true,
-			View: fact.Known(View{Layout: seen.Layout, History: seen.History, Status: seen.Status}),
+			Name:   site.Name,
+			ID:     seen.ID,
+			Remote: true,
+			View:   fact.Known(View{Layout: seen.Layout, History: seen.History, Status: seen.Status}),
 		})
 	}
 }
@@ -45,6 +50,7 @@ func writerFor(ctx context.Context, admin observe.Admin, snap observe.Snapshot, 
 	if snap.Cluster.IsEdge() {
 		return snap.Sites[0].Client, nil
 	}
+
 	for _, site := range snap.Sites {
 		if seen, _ := site.View.Get(); seen.ID == id {
 			return site.Client, nil
@@ -76,14 +82,17 @@ func (v view) changesOnlyOwnerTags() bool {
 	}
 	for _, change := range v.change.Roles {
 		role, assigned := change.Role()
-		if !assigned || !slices.ContainsFunc(v.at.Roles, func(old adminapi.NodeRole) bool {
+		sameExceptOwner := func(old adminapi.NodeRole) bool {
 			return old.ID == change.Node() && withoutOwner(old.Role).Equal(withoutOwner(role))
-		}) {
+		}
+		if !assigned || !slices.ContainsFunc(v.layout.Roles, sameExceptOwner) {
 			return false
 		}
 	}
-	_, _, additions, _ := v.compare(v.at) // they follow in the next version
-	gateways := v.compareGateways(v.at)
-	return len(v.change.Roles) > 0 && len(additions)+len(gateways.additions)+len(v.lost) == 0 &&
-		v.at.Redundancy == v.Redundancy
+
+	// New and restored roles are not in v.change, but follow in the next version.
+	storage := v.compareStorage(v.layout)
+	gateways := v.compareGateways(v.layout)
+	rolesFollow := len(storage.additions) > 0 || len(gateways.additions) > 0 || len(v.lost) > 0
+	return len(v.change.Roles) > 0 && !rolesFollow && v.layout.Redundancy == v.Redundancy
 }

@@ -59,15 +59,20 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 		OwnerTags:        ownerTags(snap),
 		RemoveTombstones: ptr.Deref(snap.Cluster.Spec.LayoutManagement.AutoApply, false),
 	}
-	if view, isHandle := snap.Processes.Of(observe.EndpointName).Get(); isHandle && atLeast == 0 && !maximum {
+
+	view, isHandle := snap.Processes.Of(observe.EndpointName).Get()
+	if isHandle && atLeast == 0 && !maximum {
 		in.Redundancy = view.Layout.Redundancy // an existing cluster keeps its setting
 	}
+
 	for _, node := range snap.Nodes {
 		in.Nodes = append(in.Nodes, buildNode(snap, node, c))
 	}
+
 	if len(in.Fenced) > 0 {
 		in.Nodes = append(in.Nodes, undeclaredMembers(snap)...)
 	}
+
 	// The first layout must wait for nodes that are not created yet.
 	for _, name := range slices.Concat(snap.DesiredNodes(), snap.Pools.Expected) {
 		if _, exists := snap.Nodes.Get(name); !exists {
@@ -75,6 +80,7 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 			in.Nodes = append(in.Nodes, Node{Name: name, View: missing})
 		}
 	}
+
 	in.addSites(snap)
 	return in
 }
@@ -99,10 +105,14 @@ func undeclaredMembers(snap observe.Snapshot) []Node {
 }
 
 func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
-	name, response := node.Name(), snap.Processes.Verified(node)
+	name := node.Name()
+	response := snap.Processes.Verified(node)
 	role, err := DesiredRole(snap, node, c.Shares)
 	built := Node{
-		Name: name, ID: observe.Recorded(node.GarageNode), External: node.Unobserved(), Role: role,
+		Name:      name,
+		ID:        observe.Recorded(node.GarageNode),
+		External:  node.Unobserved(),
+		Role:      role,
 		Blocked:   cmp.Or(c.Unverified[name], roleBlocker(snap, node, err)),
 		Leaving:   isBeingRemoved(snap, node),
 		Since:     uint64(max(observe.RoleVersion(snap.Cluster, node), 0)),
@@ -112,11 +122,14 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 		Stopping:  node.Pod != nil && (node.Workload == nil || node.Pod.DeletionTimestamp != nil),
 		View:      fact.Unknown[View](response.Why()),
 	}
+
 	built.Predecessor = node.Pod != nil && node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
 	if !joinsUndersized(node, c.Shares) {
 		built.Undersized = c.Undersized[name]
 	}
-	if storage := node.GarageNode.Spec.Storage; !c.Expanding && storage != nil && len(storage.DataPaths) > 1 {
+
+	storage := node.GarageNode.Spec.Storage
+	if !c.Expanding && storage != nil && len(storage.DataPaths) > 1 {
 		wanted, _ := role.Capacity.Storage()
 		built.Provided = uint64(float64(wanted) * c.Shares[name])
 	}
@@ -126,6 +139,7 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 	return built
 }
 
+// isBeingRemoved returns Node.Leaving. A deleted node that never had a role and will be recreated is not leaving.
 func isBeingRemoved(snap observe.Snapshot, node observe.Node) bool {
 	if node.DrainRequested() || snap.Cluster.IsRetiring() || observe.IsSurplus(snap.Cluster, node.GarageNode) {
 		return true
@@ -155,6 +169,7 @@ func roleBlocker(snap observe.Snapshot, node observe.Node, roleErr error) string
 	case node.Pod != nil && !snap.HasDesiredConfig(node) && snap.Bootstrapping(): // the factor or engine may differ
 		return "its Pod must restart with the current configuration"
 	}
+
 	return ""
 }
 
@@ -164,12 +179,14 @@ func DesiredRole(snap observe.Snapshot, node observe.Node, shares map[string]flo
 	role, err := snap.Plan.Role(node.GarageNode)
 	role.Zone = cmp.Or(snap.Zones[node.Name()], role.Zone)
 	isAddress := func(tag string) bool { return strings.HasPrefix(tag, v1beta2.TagRPCAddress) }
-	if address := snap.Addresses[node.Name()]; address != "" && !slices.ContainsFunc(role.Tags, isAddress) {
+	address := snap.Addresses[node.Name()]
+	if address != "" && !slices.ContainsFunc(role.Tags, isAddress) {
 		role.Tags = append(role.Tags, v1beta2.TagRPCAddress+address)
 	}
 	if node.Gateway() {
 		return adminapi.Role{Zone: role.Zone, Tags: role.Tags, Capacity: adminapi.Gateway()}, err
 	}
+
 	if joinsUndersized(node, shares) {
 		role.Capacity = int64(float64(role.Capacity) * shares[node.Name()])
 	}
@@ -194,11 +211,13 @@ func Run(
 	if err := journal.Intend(ctx, plan); err != nil {
 		return plan, step.Abort(err)
 	}
+
 	out, err := act(ctx, env, snap, *plan.Action, build)
 	rejection, isRejected := errors.AsType[*RefusedError](err)
 	switch {
 	case isRejected:
-		plan.Journal.Refused, plan.Refused = rejection.Message, rejection.Message
+		plan.Journal.Refused = rejection.Message
+		plan.Refused = rejection.Message
 		return plan, outcome.Outcome{Acted: true}
 	case err != nil:
 		return plan, step.Fail(snap.Cluster, err)
@@ -209,21 +228,26 @@ func Run(
 			"Stopped "+plan.Action.Gateway+", so that its clients reconnect before it loses its role")
 		return plan, step.Requeue(step.WhenActed, "a gateway is stopping")
 	}
+
 	env.Events.Action(snap.Cluster, nil, "LayoutChanged", string(plan.Action.Kind),
 		fmt.Sprintf("Layout version %d: %s", plan.Action.Version, plan.Action.For))
 	return plan, step.Requeue(step.WhenActed, "the layout was changed")
 }
 
+// act takes the action if live state still leads to it. It excludes the other layout writers from its re-read on.
 func act(
 	ctx context.Context, env step.Env, snap observe.Snapshot, action Action, build Builder,
 ) (outcome.Outcome, error) {
-	defer env.LockLayout(snap)()
+	unlock := env.LockLayout(snap)
+	defer unlock()
+
 	in, nodes, err := step.Reread(ctx, env, snap, func(ctx context.Context, live observe.Snapshot) (Input, error) {
 		return build(ctx, live), nil
 	})
 	if err != nil {
 		return outcome.Stale(err.Error()), nil // the next reconcile decides again
 	}
+
 	snap.Nodes = nodes
 	actor := Actor{
 		Reread: func(context.Context) Input { return in },
@@ -234,8 +258,10 @@ func act(
 		},
 		Witnesses: Witnesses(snap),
 	}
+
 	out, err := actor.Act(ctx, action)
-	if err == nil && !out.Stops() && (action.Kind == Skip || in.requested(RequestRevert, action.Hash)) {
+	discards := action.Kind == Skip || in.requested(RequestRevert, action.Hash)
+	if err == nil && !out.Stops() && discards {
 		lost, consent := Discards(in)
 		env.Events.Discard(snap.Cluster, nil, consent, lost)
 	}

@@ -27,13 +27,16 @@ func (p Plan) Waits() []wait.Wait {
 		}
 		waits = append(waits, Rejection(gate, p.Refused))
 	}
+
 	if wait.Has(waits, GateRollout, GateDrain, GateMigration) { // those report the state of the members
 		waits = Only(waits, GateRollout, GateDrain, GateMigration, GateWritable, GateAccepted, GateRoom, GateSyncing)
 	}
+
 	waits = Explained(waits, GateEnoughNodes, GateAnswers, GateConnected)
 	waits = Explained(waits, GateAnswers, GateConnected, GateSyncing)
 	waits = Explained(waits, GateAgrees, GateStaging) // a member that lags still shows the last change as staged
 	operation := wait.Operation{Name: Operation}
+
 	if p.current > 0 {
 		operation.Step = fmt.Sprintf("version %d", p.current)
 	}
@@ -67,7 +70,8 @@ type Findings struct{ members, causes []string }
 // Add records the causes, if there are any.
 func (f *Findings) Add(member string, causes ...string) {
 	if len(causes) > 0 {
-		f.members, f.causes = append(f.members, member), append(f.causes, causes...)
+		f.members = append(f.members, member)
+		f.causes = append(f.causes, causes...)
 	}
 }
 
@@ -99,8 +103,9 @@ func NewAdvisor(snap observe.Snapshot) Advisor {
 
 // Inspect adds the remedy of examining the wait's first member, or all Pods if it names no GarageNode.
 func (a Advisor) Inspect(w wait.Wait) wait.Wait {
-	name := cmp.Or(w.Members...)
-	switch pod, exists := a.Pods[name]; {
+	name := cmp.Or(w.Members...) // the first
+	pod, exists := a.Pods[name]
+	switch {
 	case pod != "":
 		return w.With(wait.InspectPod(a.Namespace, pod))
 	case exists:
