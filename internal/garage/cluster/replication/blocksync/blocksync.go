@@ -70,7 +70,10 @@ func (r Progress) Done(name string) bool { return r[name] != nil && r[name].done
 // Due reports whether the member's delay has elapsed, so that polling it for idle workers is worthwhile.
 func (r Progress) Due(m Member, now time.Time) bool {
 	s := r[m.Name]
-	return s != nil && s.incarnation == m.Incarnation && !s.offloadedAt.IsZero() && !now.Before(s.offloadedAt.Add(m.due()))
+	if s == nil || s.incarnation != m.Incarnation || s.offloadedAt.IsZero() {
+		return false
+	}
+	return !now.Before(s.offloadedAt.Add(m.due()))
 }
 
 const (
@@ -103,11 +106,13 @@ func Decide(advisor layout.Advisor, members []Member, progress Progress, now tim
 			failing.Add(member.Name, member.Name+" did not report whether it has blocks to move: "+member.State.Why())
 			continue
 		}
+
 		s := progress[member.Name]
 		if s == nil || s.incarnation != member.Incarnation {
 			s = &memberProgress{incarnation: member.Incarnation, since: now, idle: map[uint64]bool{}}
 			progress[member.Name] = s
 		}
+
 		pending, failed := member.pendingWork(s, now)
 		s.done = pending == ""
 		if failed {
@@ -116,6 +121,7 @@ func Decide(advisor layout.Advisor, members []Member, progress Progress, now tim
 			moving.Add(member.Name, member.Name+" "+pending)
 		}
 	}
+
 	if closed := advisor.BlockErrors(failing); closed.Blocks() {
 		return closed
 	}
@@ -127,11 +133,13 @@ func (m Member) due() time.Duration {
 	return max(DeletionDelay, WriteCheckDelay(m.RPCTimeout)) + Margin
 }
 
+// pendingWork updates s. It returns why the member may have blocks to move, or "", and whether that is a failure.
 func (m Member) pendingWork(s *memberProgress, now time.Time) (why string, failed bool) {
 	state, _ := m.State.Get() // the caller has checked that it is known
 	if s.offloadedAt.IsZero() && !adminapi.TableSyncPending(state.Workers) && now.Sub(s.since) >= startupGrace {
 		s.offloadedAt = now
 	}
+
 	workers := adminapi.ResyncWorkers(state.Workers)
 	end := s.offloadedAt.Add(m.due())
 	switch {
@@ -147,16 +155,20 @@ func (m Member) pendingWork(s *memberProgress, now time.Time) (why string, faile
 		return "", false
 	case now.Before(end):
 		return "may have blocks to move until " + end.UTC().Format(time.TimeOnly), false
-	case !s.allSeenIdle(workers):
+	}
+
+	allIdle := s.recordIdle(workers)
+	if !allIdle {
 		return "is still resyncing blocks", false
 	}
 	return "", false
 }
 
-// allSeenIdle reports whether each worker has been seen idle at some point. Under write load they are never all idle at
-// once.
-func (s *memberProgress) allSeenIdle(workers []adminapi.Worker) bool {
-	all, before := true, s.idle
+// recordIdle records the idle workers, and reports whether each has been seen idle at some point. Under write load they
+// are never all idle at once.
+func (s *memberProgress) recordIdle(workers []adminapi.Worker) bool {
+	all := true
+	before := s.idle
 	s.idle = map[uint64]bool{} // forgets the workers that are no longer listed
 	for _, worker := range workers {
 		s.idle[worker.ID] = before[worker.ID] || worker.State == adminapi.WorkerIdle
@@ -178,7 +190,8 @@ type Memory struct {
 // starts empty. Only one reconcile at a time may use the result.
 func (m *Memory) Progress(version uint64) Progress {
 	if m.progress == nil || m.version != version {
-		m.version, m.progress = version, Progress{}
+		m.version = version
+		m.progress = Progress{}
 	}
 	return m.progress
 }
@@ -194,15 +207,18 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Mem
 // Moving is like Check, but passes only if no blocks are moving.
 func Moving(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan) wait.Wait {
 	switch {
-	case current.Version < 2: // the first layout moves no data
+	case current.Version <= layout.FirstVersion: // it moves no data
 		return wait.Wait{}
 	case !current.SingleVersion:
 		return layout.GateBlocks.Closedf("layout version %d is still syncing", current.Version)
 	}
-	progress, holders := memory.Progress(current.Version), dataHolders(snap)
+
+	progress := memory.Progress(current.Version)
+	holders := dataHolders(snap)
 	if len(holders) < 2 && federationChanges(snap) == 0 { // a retiring site has blocks, but no role
 		return wait.Wait{}
 	}
+
 	pending := slices.DeleteFunc(holders, func(node observe.Node) bool { return progress.Done(node.Name()) })
 	members := observe.Concurrently(pending, func(node observe.Node) Member {
 		return queryMember(ctx, env, snap, node, progress)
@@ -210,6 +226,7 @@ func Moving(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Me
 	return Decide(layout.NewAdvisor(snap), members, progress, env.Clock.Now())
 }
 
+// dataHolders returns the local members that have or had a role, and the nodes of the other sites.
 func dataHolders(snap observe.Snapshot) observe.Nodes {
 	var holders observe.Nodes
 	members := health.Members(snap)
@@ -230,9 +247,11 @@ const recentVersions = 5
 // oneReplicaStays reports whether fewer nodes joined recently than the replication factor. Every partition then
 // keeps one of its previous nodes, from which the new ones can fetch its blocks whatever the next version changes.
 func oneReplicaStays(snap observe.Snapshot, layoutVersion uint64) bool {
-	factor, joined := int(render.Factor(snap.Cluster)), 0
+	factor := int(render.Factor(snap.Cluster))
+	joined := 0
 	for _, node := range snap.Nodes {
-		if since := observe.RoleVersion(snap.Cluster, node); since > 1 && uint64(since)+recentVersions > layoutVersion {
+		since := observe.RoleVersion(snap.Cluster, node)
+		if since > layout.FirstVersion && uint64(since)+recentVersions > layoutVersion {
 			joined++
 		}
 	}
@@ -245,7 +264,9 @@ func federationChanges(snap observe.Snapshot) int {
 	if !snap.Cluster.IsFederated() {
 		return 0
 	}
-	changes, versions := 0, snap.Newest().History.Versions
+
+	changes := 0
+	versions := snap.Newest().History.Versions
 	for i := 1; i < len(versions) && i <= recentVersions && versions[i].Version > 0; i++ {
 		delta := int(versions[i-1].StorageNodes) - int(versions[i].StorageNodes)
 		changes += max(delta, -delta)
@@ -260,20 +281,26 @@ func queryMember(
 		api *adminapi.Client
 		err error
 	)
-	member, id, response := Member{Name: node.Name()}, observe.Recorded(node.GarageNode), snap.Processes.Verified(node)
-	switch process, known := response.Get(); {
+	member := Member{Name: node.Name()}
+	id := observe.Recorded(node.GarageNode)
+	response := snap.Processes.Verified(node)
+	process, known := response.Get()
+	switch {
 	case node.External():
 		api, _, err = env.Admin.Relay(ctx, snap.Nodes, snap.Processes, id)
 	case known:
-		member.Incarnation, member.RPCTimeout = process.Incarnation(), snap.Plan.RPCTimeout()
+		member.Incarnation = process.Incarnation()
+		member.RPCTimeout = snap.Plan.RPCTimeout()
 		api, err = env.Admin.Client(ctx, node)
 	default:
 		err = errors.New(response.Why())
 	}
+
 	if err != nil {
 		member.State = fact.Unknown[MemberState](err.Error())
 		return member
 	}
+
 	member.State = queryWorkers(ctx, api, id, progress.Due(member, env.Clock.Now()))
 	return member
 }
@@ -286,26 +313,32 @@ func queryWorkers(
 			return w.State != adminapi.WorkerIdle
 		})
 	})
+
 	response := observe.WorkersOf(id, list, err)
 	workers, known := response.Get()
 	if !known {
 		return fact.Unknown[MemberState](response.Why())
 	}
+
 	report := MemberState{Workers: workers}
 	if !adminapi.MayHaveBlockErrors(workers) {
 		return fact.Known(report)
 	}
+
 	counted, lease := memlimit.Open(ctx) // the list is not kept
 	defer lease.Release()
+
 	blocks, err := api.ListBlockErrors(counted)
 	if err != nil {
 		return fact.Unknown[MemberState](err.Error())
 	}
+
 	for _, block := range blocks.Value {
 		if block.References == 0 { // an error on a referenced block is a failed fetch, not a failed handover
 			report.Untransferred++
 		}
 	}
+
 	report.Unfetched = len(blocks.Value) - report.Untransferred
 	return fact.Known(report)
 }

@@ -131,7 +131,8 @@ func TestRPCTimeoutExtendsDelay(t *testing.T) {
 			t.Errorf("after %d s: %q, want %q", c.at, got, c.want)
 		}
 	}
-	if member.Incarnation = "2"; progress.Due(member, at(1260)) {
+	member.Incarnation = "2"
+	if progress.Due(member, at(1260)) {
 		t.Error("still due after a restart")
 	}
 }

@@ -51,12 +51,14 @@ func (d *Dangling) Count(
 			unknown[block.Hash] = true
 		}
 	}
+
 	stored, _ := d.known.Load(failed.Node)
 	known, _ := stored.([]string)
 	known = slices.DeleteFunc(known, func(hash string) bool { return !unknown[hash] })
 	for _, hash := range known {
 		delete(unknown, hash)
 	}
+
 	queue := append(slices.Sorted(maps.Keys(unknown)), known...)
 	for _, hash := range queue[:min(len(queue), maxLookups)] {
 		known = slices.DeleteFunc(known, func(other string) bool { return other == hash })
@@ -69,6 +71,7 @@ func (d *Dangling) Count(
 		}
 		known = append(known, hash)
 	}
+
 	d.known.Store(failed.Node, known)
 	return len(known)
 }
@@ -80,17 +83,21 @@ func isNeeded(ctx context.Context, api BlockReader, hash string, parts Parts) (b
 	if err != nil || len(refs.Value) == 0 || len(refs.Value) >= adminapi.MaxBlockReferences {
 		return true, err
 	}
+
 	for _, ref := range refs.Value {
-		if ref.Deleted || ref.Part && parts == IgnoreParts {
+		ignoredPart := ref.Part && parts == IgnoreParts
+		if ref.Deleted || ignoredPart {
 			continue
 		}
 		if ref.BucketID == "" {
 			return true, nil
 		}
+
 		versions, err := api.InspectObject(ctx, ref.BucketID, ref.Key)
 		if err != nil || !slices.Contains(versions, adminapi.ObjectVersion{UUID: ref.Version, Incomplete: true}) {
 			return true, err
 		}
 	}
+
 	return false, nil
 }

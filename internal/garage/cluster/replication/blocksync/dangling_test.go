@@ -20,7 +20,8 @@ type tables struct {
 
 func (f *tables) GetBlockInfo(context.Context, string) (answer adminapi.Answer[references], err error) {
 	f.lookups++
-	if answer.Value = f.refs; f.refs == nil {
+	answer.Value = f.refs
+	if f.refs == nil {
 		err = errors.New("no quorum")
 	}
 	return answer, err

@@ -31,10 +31,13 @@ var (
 // Setbacks returns the failures that can keep any work of unlimited duration from ending. They block nothing. It
 // queries the nodes only after such work has run for five minutes.
 func Setbacks(ctx context.Context, env step.Env, snap observe.Snapshot) []wait.Wait {
-	now, published := env.Clock.Now(), snap.Cluster.Status.Waits
-	if len(wait.Of(published, wait.Health, Operation)) == len(published) {
+	now := env.Clock.Now()
+	published := snap.Cluster.Status.Waits
+	noOperationWaits := len(wait.Of(published, wait.Health, Operation)) == len(published)
+	if noOperationWaits {
 		return nil
 	}
+
 	isLong := slices.ContainsFunc(published, func(w common.Wait) bool {
 		return w.Deadline == nil && now.Sub(w.Since.Time) >= wait.Brief
 	})
@@ -43,7 +46,7 @@ func Setbacks(ctx context.Context, env step.Env, snap observe.Snapshot) []wait.W
 		return w != nil && slices.Contains(w.Members, node.Name())
 	}
 	advisor := layout.NewAdvisor(snap)
-	return slices.Concat(observe.Concurrently(snap.WithoutLost().Nodes, func(node observe.Node) []wait.Wait {
+	perNode := observe.Concurrently(snap.WithoutLost().Nodes, func(node observe.Node) []wait.Wait {
 		var list observe.WorkerList
 		due := isLong || hasFailed(node)
 		if _, answers := snap.Processes.Verified(node).Get(); due && answers {
@@ -51,6 +54,7 @@ func Setbacks(ctx context.Context, env step.Env, snap observe.Snapshot) []wait.W
 				list, _ = api.ListWorkers(ctx)
 			}
 		}
+
 		failing := slices.ContainsFunc(adminapi.SyncWorkers(list.Value), func(w adminapi.Worker) bool {
 			return w.ConsecutiveErrors > 0
 		})
@@ -58,7 +62,8 @@ func Setbacks(ctx context.Context, env step.Env, snap observe.Snapshot) []wait.W
 			failing = hasFailed(node)
 		}
 		return wait.Operation{Name: Operation}.Waits(setbacksOf(advisor, node, failing, now)...)
-	})...)
+	})
+	return slices.Concat(perNode...)
 }
 
 func setbacksOf(advisor layout.Advisor, node observe.Node, failing bool, now time.Time) (all []wait.Wait) {
@@ -67,8 +72,11 @@ func setbacksOf(advisor layout.Advisor, node observe.Node, failing bool, now tim
 		all = append(all, gateTableErrors.Closed(name+" has a failing table sync worker").On(name).With(
 			advisor.Garage("Expand any metadata volume that is full, and check the errors", name, "worker", "list", "--errors")))
 	}
-	if container := pods.Container(node.Pod, render.ContainerGarage); container != nil && container.RestartCount > 1 {
-		if exit := container.LastTerminationState.Terminated; exit != nil && now.Sub(exit.FinishedAt.Time) < crashWindow {
+
+	container := pods.Container(node.Pod, render.ContainerGarage)
+	if container != nil && container.RestartCount > 1 {
+		exit := container.LastTerminationState.Terminated
+		if exit != nil && now.Sub(exit.FinishedAt.Time) < crashWindow {
 			all = append(all, gateStable.Closed(name+" has restarted repeatedly").On(name).With(node.Inspect()))
 		}
 	}

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -23,6 +22,9 @@ import (
 // samplePatience is how long the Pod that takes a sample may stay pending, and the pause after one has failed.
 const samplePatience = 5 * time.Minute
 
+// peerPatience is how long a new process may wait for its peers before its database is checked without them.
+const peerPatience = time.Minute
+
 // A sample has some of the newest block files from before the current process. A rollback loses their references.
 type sample struct {
 	// pending is true from when the sample is needed until all of it has been found.
@@ -39,7 +41,8 @@ type sample struct {
 
 func (n *member) isBeingChecked() bool {
 	unchecked := n.Database == v1beta1.DatabaseUnconfirmed || n.sample.pending
-	return unchecked && !n.sample.unreferenced && (!n.inDoubt() || n.sample.failure == nil)
+	checkFailed := n.inDoubt() && n.sample.failure != nil
+	return unchecked && !n.sample.unreferenced && !checkFailed
 }
 
 func (n *member) lacksRows() bool {
@@ -50,12 +53,14 @@ func (n *member) failedCheck() bool {
 	return n.inDoubt() && (n.UnknownBlock != "" || n.sample.failure != nil)
 }
 
-// needsSample reports whether the doubt must not wait for a refill. A check that has begun continues, because peers
-// that have passed theirs only agree with their own disks.
+// needsSample reports whether the database must be compared with its block files, instead of waiting for the peers to
+// refill it. A check that has begun continues, because peers that have passed theirs only agree with their own disks.
 func (n *member) needsSample(snap observe.Snapshot, canRefill bool, now time.Time) bool {
 	process, responds := snap.Processes.Verified(n.node).Get()
-	alone := responds && !process.CanListKeys() && !process.Started.IsZero() && now.Sub(process.Started) > time.Minute
-	return n.inDoubt() && cmp.Or(!canRefill, alone, n.sample.pending, n.UnknownBlock != "", len(n.node.SamplePods) > 0)
+	hasWaited := !process.Started.IsZero() && now.Sub(process.Started) > peerPatience
+	alone := responds && !process.CanListKeys() && hasWaited
+	begun := n.sample.pending || n.UnknownBlock != "" || len(n.node.SamplePods) > 0
+	return n.inDoubt() && (!canRefill || alone || begun)
 }
 
 // checkDisks compares the block files with each database that is in doubt, unless intact peers will refill it.
@@ -64,48 +69,64 @@ func (m *Memory) checkDisks(ctx context.Context, env step.Env, snap observe.Snap
 	observe.ForEach(len(m.members), func(i int) {
 		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
+
 		n := m.members[i]
 		var running *corev1.Pod
-		if n.sample.pending = n.needsSample(snap, canRefill, time.Now()); n.sample.pending && n.node.Pod != nil {
+		n.sample.pending = n.needsSample(snap, canRefill, time.Now())
+		if n.sample.pending && n.node.Pod != nil {
 			if m.Samples {
 				running = n.takeSample(ctx, env, snap)
 			}
 			m.compare(n, func(hash string) (bool, error) { return m.isReferenced(ctx, env, n, hash) })
 		}
+
 		_ = env.DeletePodsExcept(ctx, n.node.SamplePods, running) // the next reconcile tries again
 	})
 }
 
-// takeSample returns the Pod whose result it waits for, or nil.
+// takeSample starts the Pod that lists block files, or records its result. It returns the Pod while it runs, or nil.
 func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snapshot) *corev1.Pod {
-	node, s := n.node, &n.sample
+	node := n.node
+	s := &n.sample
 	want := render.BlockSamplePod(node.GarageNode, node.Pod, snap.Rendered[node.Name()].PodMetadata, env.OperatorImage)
 	if want == nil || s.taken || time.Since(s.failedAt) < samplePatience {
 		return nil
 	}
+
 	i := slices.IndexFunc(node.SamplePods, func(pod corev1.Pod) bool { return pod.Name == want.Name })
 	if i < 0 {
 		_, err := env.Applier.Apply(ctx, node.GarageNode, want)
-		s.failure = cmp.Or(err, s.failure)
+		if err != nil {
+			s.failure = err
+		}
 		return want
 	}
-	pod, task := &node.SamplePods[i], metadatadir.TaskSampleBlocks
-	switch container := ptr.Deref(pods.Container(pod, task), corev1.ContainerStatus{}).State; {
+
+	pod := &node.SamplePods[i]
+	task := metadatadir.TaskSampleBlocks
+	container := ptr.Deref(pods.Container(pod, task), corev1.ContainerStatus{}).State
+	switch {
 	case container.Terminated != nil && container.Terminated.ExitCode == 0:
-		s.taken, s.hashes, s.failure = true, strings.Fields(container.Terminated.Message), nil
+		s.taken = true
+		s.hashes = strings.Fields(container.Terminated.Message)
+		s.failure = nil
 	case pods.TaskEnded(pod, task), container.Running == nil && time.Since(pod.CreationTimestamp.Time) > samplePatience:
 		s.failedAt = time.Now()
 		s.failure = errors.New(msgfmt.Because("Pod "+pod.Name+" failed", pods.TaskProblem(pod, task)))
 	default:
 		return pod
 	}
+
 	return nil
 }
 
 // compare looks up the sample or, until that is taken, the block that the status has recorded.
 func (m *Memory) compare(n *member, isReferenced func(hash string) (bool, error)) {
+	if n.silent != "" {
+		return
+	}
+
 	switch {
-	case n.silent != "":
 	case n.sample.taken || !m.Samples:
 		n.lookUpSample(isReferenced)
 	case n.UnknownBlock != "":
@@ -117,17 +138,20 @@ func (m *Memory) compare(n *member, isReferenced func(hash string) (bool, error)
 
 func (n *member) recordLookup(hash string, found bool) {
 	if found {
-		n.UnknownBlock, n.sample.unreferenced = "", false
+		n.UnknownBlock = ""
+		n.sample.unreferenced = false
 		return
 	}
-	n.UnknownBlock, n.sample.unreferenced = hash, n.sample.unreferenced || !n.isCatchingUp()
+	n.UnknownBlock = hash
+	n.sample.unreferenced = n.sample.unreferenced || !n.isCatchingUp()
 }
 
 // lookUpSample ends the doubt once every sampled block has a reference. A block without one stays in the status,
 // because later writes would hide it from the sample of the next process.
 func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
 	n.sample.failure = nil
-	for i, hash := range slices.Concat(strings.Fields(n.UnknownBlock), n.sample.hashes) {
+	hashes := slices.Concat(strings.Fields(n.UnknownBlock), n.sample.hashes) // UnknownBlock first, if there is one
+	for i, hash := range hashes {
 		found, err := isReferenced(hash)
 		if err != nil {
 			if i == 0 { // otherwise the time may just have run out
@@ -135,29 +159,44 @@ func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
 			}
 			return
 		}
-		if n.recordLookup(hash, found); !found {
+
+		n.recordLookup(hash, found)
+		if !found {
 			return
 		}
+
 		n.sample.hashes = slices.DeleteFunc(n.sample.hashes, func(other string) bool { return other == hash })
 	}
-	if n.sample.pending = false; n.Database == v1beta1.DatabaseUnconfirmed {
-		n.Database = ""
+
+	n.sample.pending = false
+	if n.Database == v1beta1.DatabaseUnconfirmed {
+		n.Database = databaseTrusted
 	}
 }
 
-// isReferenced also queries the peers of a member that has caught up, because a layout change moves references first.
-func (m *Memory) isReferenced(ctx context.Context, env step.Env, n *member, hash string) (found bool, failed error) {
-	for i, holder := range slices.Concat([]*member{n}, m.members) {
-		if i > 0 && (holder == n || n.isCatchingUp()) {
-			continue
-		}
+// isReferenced reports whether the member's database refers to the block. Once the member has caught up, its peers
+// count too, because a layout change moves references before blocks. Without a reference, it returns the first error.
+func (m *Memory) isReferenced(ctx context.Context, env step.Env, n *member, hash string) (bool, error) {
+	holders := []*member{n}
+	if !n.isCatchingUp() {
+		peers := slices.DeleteFunc(slices.Clone(m.members), func(other *member) bool { return other == n })
+		holders = append(holders, peers...)
+	}
+
+	var failed error
+	for _, holder := range holders {
+		found := false
 		api, err := env.Admin.Client(ctx, holder.node)
 		if err == nil {
 			found, err = api.HasBlockReference(ctx, hash)
 		}
-		if failed = cmp.Or(failed, err); found {
+		if found {
 			return true, nil
 		}
+		if failed == nil {
+			failed = err
+		}
 	}
+
 	return false, failed
 }

@@ -4,7 +4,7 @@
 // # Guarantees
 //
 // A node that missed writes first receives the tables of its peers (package catchup). Once no other operation runs,
-// package rebuild verifies all nodes, with one block repair on each that restarted. No operation waits for that.
+// package verify verifies all nodes, with one block repair on each that restarted. No operation waits for that.
 //
 // A block repair deletes the files that the node's tables do not refer to. None starts unasked while any database may
 // be empty or rolled back. That doubt begins with every restart. It ends when intact peers have refilled the database,
@@ -69,10 +69,12 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	observe.ForEach(len(m.members), func(i int) { m.members[i].read(ctx, env, snap, &m.dangling) })
 	m.track(snap)
 	m.unhealthy = health.Why(health.Members(snap), "")
-	m.missed = tablesync.Missing(rounds.Observe(snap.Processes.Incarnations(), m.unhealthy == ""))
+	round := rounds.Observe(snap.Processes.Incarnations(), m.unhealthy == "")
+	m.missed = tablesync.Missing(round)
 	if m.missed == "" {
 		m.caughtUp()
 	}
+
 	m.checkDisks(ctx, env, snap)
 	m.trustRefilled(snap)
 	if m.acceptance(snap.Cluster).Given() {
@@ -91,15 +93,17 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 func (m *Memory) Restore(
 	ctx context.Context, env step.Env, snap observe.Snapshot, rounds *tablesync.Memory,
 ) (Result, outcome.Outcome) {
-	out, behind := outcome.Continue(), m.names(func(n *member) bool { return n.isCatchingUp() && n.silent == "" })
-	// A rollout runs the catch-up of its own node.
-	if len(behind) > 0 && m.unhealthy == "" &&
-		!slices.Contains(behind, snap.Cluster.Status.StorageRollout.GarageNodeName) {
+	out := outcome.Continue()
+	behind := m.names(func(n *member) bool { return n.isCatchingUp() && n.silent == "" })
+	rolloutRunsCatchUp := slices.Contains(behind, snap.Cluster.Status.StorageRollout.GarageNodeName)
+	if len(behind) > 0 && m.unhealthy == "" && !rolloutRunsCatchUp {
 		out = tablesync.Run(ctx, env, snap, rounds, behind[0])
 		out.Incomplete = true
 	}
+
 	var pending wait.Wait
-	if len(m.members) > 0 && ptr.Deref(m.cluster.Outdated, m.cluster.VerifiedAt == nil) {
+	neverVerified := m.cluster.VerifiedAt == nil
+	if len(m.members) > 0 && ptr.Deref(m.cluster.Outdated, neverVerified) {
 		pending = m.verify(ctx, env, snap)
 	}
 	return m.result(snap, pending), out
@@ -107,44 +111,53 @@ func (m *Memory) Restore(
 
 // verify returns what the verification waits for. If that is nothing, it records the success.
 func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
-	now, current := env.Clock.Now(), snap.Newest().Layout
-	switch obstacle := m.obstacle(snap); {
-	case obstacle.Blocks():
+	now := env.Clock.Now()
+	current := snap.Newest().Layout
+	if obstacle := m.obstacle(snap); obstacle.Blocks() {
 		m.busyAt = now
 		m.progress.Interrupt()
 		return obstacle
-	case m.isNew(current):
-	case now.Sub(m.busyAt) < calmPeriod:
-		return verify.GateRepairs.Closed("the verification is about to start")
-	default:
+	}
+
+	if !m.isNew(current) {
+		if now.Sub(m.busyAt) < calmPeriod {
+			return verify.GateRepairs.Closed("the verification is about to start")
+		}
 		if pending := m.repair(ctx, env, snap); pending.Blocks() {
 			return pending
 		}
 	}
+
 	for _, n := range m.members {
 		n.State = v1beta1.ReplicationVerified
 	}
-	m.progress, m.cluster = verify.Progress{}, &v1beta2.ReplicationStatus{
-		VerifiedAt: new(metav1.NewTime(now.Truncate(time.Second))), LayoutHash: placement(current),
+
+	m.progress = verify.Progress{}
+	m.cluster = &v1beta2.ReplicationStatus{
+		VerifiedAt: new(metav1.NewTime(now.Truncate(time.Second))),
+		LayoutHash: placement(current),
 	}
 	return wait.Wait{}
 }
 
 // obstacle returns what the verification must wait for.
 func (m *Memory) obstacle(snap observe.Snapshot) wait.Wait {
-	status, waiting := snap.Cluster.Status, verify.GateRepairs.Closed
+	status := snap.Cluster.Status
+	waiting := verify.GateRepairs.Closed
 	busy := cmp.Or(snap.Recovering(), status.StorageRollout.GarageNodeName)
 	if status.StorageDrain.CompletedAt == nil {
 		busy = cmp.Or(busy, snap.Draining())
 	}
+
 	suspended := m.names(func(n *member) bool { return n.isBehind() && n.node.Suspended() != "" })
 	checking := m.names((*member).isBeingChecked)
-	switch behind := m.names((*member).isCatchingUp); {
+	behind := m.names((*member).isCatchingUp)
+	switch {
 	case m.unhealthy != "":
 		return waiting(m.unhealthy)
 	case len(behind) > 0:
 		return waiting(msgfmt.Because(msgfmt.Names(behind)+" may lack metadata", m.missed))
-	case len(m.names((*member).inDoubt)) > 0 && len(checking) == 0:
+	case m.count((*member).inDoubt) > 0 && len(checking) == 0:
 		return m.awaitAcceptance(snap.Cluster)
 	case busy != "":
 		return waiting("the recovery, restart or drain of " + busy + " must finish first")
@@ -155,6 +168,7 @@ func (m *Memory) obstacle(snap observe.Snapshot) wait.Wait {
 	case len(checking) > 0:
 		return waiting("the block files of " + msgfmt.Names(checking) + " are being compared with the metadata")
 	}
+
 	return wait.Wait{}
 }
 
@@ -165,9 +179,10 @@ func isSuspended(snap observe.Snapshot) bool {
 // isNew reports whether every storage node has been up since before the first layout, and so before the first write.
 func (m *Memory) isNew(current adminapi.Layout) bool {
 	joined := m.names(func(n *member) bool { return n.State == v1beta1.ReplicationJoining })
-	return current.Version == 1 && len(joined) == layout.StorageNodesExcept(current.Roles, "")
+	return current.Version == layout.FirstVersion && len(joined) == layout.StorageNodesExcept(current.Roles, "")
 }
 
+// repair advances the verification, with a block repair on each member that needs one, and returns what it waits for.
 func (m *Memory) repair(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
 	var restarted []adminapi.NodeID
 	for _, n := range m.members {
@@ -175,10 +190,11 @@ func (m *Memory) repair(ctx context.Context, env step.Env, snap observe.Snapshot
 			restarted = append(restarted, n.id())
 		}
 	}
+
 	task := verify.Task{Restarted: restarted, Parts: blocksync.IgnoreParts, EventReason: "VerifyingReplicas"}
 	pending := verify.Advance(ctx, env, snap.WithoutGateways(), &m.progress, task)
-	for _, n := range m.members {
-		if m.progress.Scanned() {
+	if m.progress.Scanned() {
+		for _, n := range m.members {
 			n.NeedsBlockRepair = nil
 		}
 	}

@@ -50,29 +50,41 @@ type scrubWatch struct {
 func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, dangling *blocksync.Dangling) {
 	response := snap.Processes.Verified(n.node)
 	process, responds := response.Get()
-	if responds && process.Incarnation() != n.Process {
+	restarted := responds && process.Incarnation() != n.Process
+	if restarted {
 		n.scrubWatch = scrubWatch{}
 	}
-	if n.references = fact.Unknown[int64]("not counted"); cmp.Or(!responds, process.Incarnation() != n.Process) {
+
+	n.references = fact.Unknown[int64]("not counted")
+	if !responds || restarted {
 		n.reading = reading{silent: response.Why()}
 	}
 	if !responds || env.Clock.Now().Before(n.nextRead) {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
+
 	api, err := env.Admin.Client(ctx, n.node)
 	if err == nil {
-		err = n.readWorkers(ctx, api, dangling, cmp.Or(isSuspended(snap), n.node.Suspended() != ""))
+		paused := isSuspended(snap) || n.node.Suspended() != ""
+		err = n.readWorkers(ctx, api, dangling, paused)
 	}
+
 	if err != nil {
-		n.silent, n.workers = err.Error(), nil
+		n.silent = err.Error()
+		n.workers = nil
 		return
 	}
+
 	start := env.Clock.Now()
-	if n.silent, n.nextRead = "", start.Add(step.WhenUnsettled); start.Before(n.nextCount) {
+	n.silent = ""
+	n.nextRead = start.Add(step.WhenUnsettled)
+	if start.Before(n.nextCount) {
 		return
 	}
+
 	statistics, _ := api.GetNodeStatistics(ctx) // the block files show a rollback without it
 	n.nextCount = start.Add(countPause * env.Clock.Since(start))
 	if tables, known := statistics.Value.Tables.Get(); known && statistics.Node == n.id() {
@@ -80,21 +92,28 @@ func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	}
 }
 
-func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling *blocksync.Dangling, paused bool) error {
+// readWorkers updates the member's block errors, backlog and scrub. Unless paused, it starts a scrub that is needed.
+func (n *member) readWorkers(
+	ctx context.Context, api *adminapi.Client, dangling *blocksync.Dangling, paused bool,
+) error {
 	list, err := api.ListWorkers(ctx)
 	response := observe.WorkersOf(n.id(), list, err)
 	workers, known := response.Get()
 	if !known {
 		return errors.New(response.Why())
 	}
+
 	counted, lease := memlimit.Open(ctx) // the list is not kept
 	defer lease.Release()
+
 	var failed adminapi.Answer[[]adminapi.BlockError]
 	if adminapi.MayHaveBlockErrors(workers) {
-		if failed, err = api.ListBlockErrors(counted); err != nil {
+		failed, err = api.ListBlockErrors(counted)
+		if err != nil {
 			return err
 		}
 	}
+
 	failed.Node = n.id() // a reply must not choose the key under which it is remembered
 	retrying := adminapi.AwaitsRetry(workers, len(failed.Value))
 	// Every deletion fails while a peer is down, but the node lacks nothing. The verification waits for handovers.
@@ -103,42 +122,55 @@ func (n *member) readWorkers(ctx context.Context, api *adminapi.Client, dangling
 	if count > 0 || !retrying {
 		n.BlockErrors = observe.Magnitude(uint64(count))
 	}
-	n.Backlog, n.workers = observe.Magnitude(adminapi.ResyncQueue(workers)), workers
-	if n.trackScrub(adminapi.ScrubOf(workers)) && !paused {
+
+	n.Backlog = observe.Magnitude(adminapi.ResyncQueue(workers))
+	n.workers = workers
+
+	needsScrub := n.trackScrub(adminapi.ScrubOf(workers))
+	if needsScrub && !paused {
 		_, err = api.LaunchRepairOperation(ctx, adminapi.ScrubStart)
 		n.rescrubbing = err == nil
 	}
 	return err
 }
 
-// trackScrub reports whether a scrub must start. A restart forgets a read error, and a resumed scrub skips that block,
-// so only a whole new scrub clears the error.
+// trackScrub records the state of the scrub, and reports whether one must start. A restart forgets a read error, and a
+// resumed scrub skips that block, so only a whole new scrub clears the error.
 func (n *member) trackScrub(reported adminapi.Scrub) bool {
-	failed := reported.ReadError != nil && !strings.HasSuffix(reported.ReadError.Message, "acquire timeout") // only busy
+	// An acquire timeout only means that the node was busy.
+	failed := reported.ReadError != nil && !strings.HasSuffix(reported.ReadError.Message, "acquire timeout")
 	before := n.scrub.CompletedAt
-	n.scrub, n.unreadable = scrubStatus(n.scrub, reported), n.unreadable || failed
+	n.scrub = scrubStatus(n.scrub, reported)
+	n.unreadable = n.unreadable || failed
 	switch {
 	case failed:
 		n.scrub.ReadError = msgfmt.Truncate(cmp.Or(n.scrub.ReadError, reported.ReadError.Message), maxReadError)
 	case n.rescrubbing && !n.unreadable && !before.Equal(n.scrub.CompletedAt):
 		n.scrub.ReadError = ""
 	}
-	n.unreadable = n.unreadable || n.hasReadError() && !reported.Enabled
+
+	if n.hasReadError() && !reported.Enabled {
+		n.unreadable = true
+	}
 	return n.hasReadError() && !n.unreadable && !reported.Running
 }
 
 // scrubStatus derives the findings of the last scrub from Garage's running total.
 func scrubStatus(status v1beta1.NodeScrub, reported adminapi.Scrub) v1beta1.NodeScrub {
-	at, total := metav1.NewTime(reported.CompletedAt.Truncate(time.Second)), int64(reported.Corruptions)
+	at := metav1.NewTime(reported.CompletedAt.Truncate(time.Second))
+	total := int64(reported.Corruptions)
 	if status.Running == nil && total > 0 && !at.IsZero() { // it is unknown which scrub found them
-		status.CompletedAt, status.TotalCorruptBlocks = &at, total
+		status.CompletedAt = &at
+		status.TotalCorruptBlocks = total
 	}
+
 	status.Running = &reported.Running
 	if !at.IsZero() && !at.Equal(status.CompletedAt) {
 		if total < status.TotalCorruptBlocks { // the metadata volume was replaced
 			status.TotalCorruptBlocks = 0
 		}
-		status.CompletedAt, status.CorruptBlocks = &at, new(total-status.TotalCorruptBlocks)
+		status.CompletedAt = &at
+		status.CorruptBlocks = new(total - status.TotalCorruptBlocks)
 		status.TotalCorruptBlocks = total
 	}
 	return status

@@ -56,6 +56,7 @@ func condition(status metav1.ConditionStatus, reason, message string) metav1.Con
 	return metav1.Condition{Type: v1beta2.ConditionFullyReplicated, Status: status, Reason: reason, Message: message}
 }
 
+// result builds the statuses from the records. pending is what the verification waits for.
 func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 	r := Result{Cluster: *m.cluster, Nodes: map[string]v1beta1.NodeReplication{}, Scrubs: map[string]v1beta1.NodeScrub{}}
 	var failing layout.Findings
@@ -64,17 +65,22 @@ func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 		if !n.isBehind() {
 			n.Backlog = 0
 		}
-		if r.Nodes[name], r.Scrubs[name] = n.NodeReplication, n.scrub; n.BlockErrors > 0 {
+		r.Nodes[name] = n.NodeReplication
+		r.Scrubs[name] = n.scrub
+		if n.BlockErrors > 0 {
 			failing.Add(name, name+" has blocks that failed to resync")
 		}
 	}
+
 	// The remedy for block errors includes a block repair, which a database that is in doubt must not get.
-	if failed := layout.NewAdvisor(snap).BlockErrors(failing); failed.Blocks() && m.names((*member).inDoubt) == nil {
+	failed := layout.NewAdvisor(snap).BlockErrors(failing)
+	if failed.Blocks() && m.count((*member).inDoubt) == 0 {
 		pending = failed
 	}
 	if !pending.Blocks() {
 		pending = m.awaitDisks(snap.Cluster)
 	}
+
 	r.Condition = m.condition(pending)
 	r.Work = m.work(pending)
 	r.Condition.Message += m.wayIntoService(snap.Cluster)
@@ -96,7 +102,7 @@ func (m *Memory) work(pending wait.Wait) progress.Work {
 
 // wayIntoService returns a further sentence if a failed check can keep a Pod from serving, or "".
 func (m *Memory) wayIntoService(cluster *v1beta2.GarageCluster) string {
-	if m.unhealthy == "" || m.names((*member).failedCheck) == nil {
+	if m.unhealthy == "" || m.count((*member).failedCheck) == 0 {
 		return ""
 	}
 	return ". If most nodes are down, a new Pod serves only once you accept its metadata, with keys that may have " +
@@ -106,19 +112,22 @@ func (m *Memory) wayIntoService(cluster *v1beta2.GarageCluster) string {
 // awaitDisks waits while a node may have a block file that it cannot read. Garage does not replace such a file.
 func (m *Memory) awaitDisks(cluster *v1beta2.GarageCluster) wait.Wait {
 	for _, n := range m.members {
-		if name := n.node.Name(); n.unreadable {
+		if n.unreadable {
+			name := n.node.Name()
 			return gateDisks.Closedf("%s could not read a block: %s", name, n.scrub.ReadError).On(name).With(wait.Do(
 				"Repair or replace its disk, keep scrubs enabled, and restart the node, which repeats the scrub",
 				"kubectl", "holdfast", "restart", "garagecluster/"+cluster.Name, name, "-n", cluster.Namespace))
 		}
 	}
+
 	names := m.names((*member).hasReadError)
 	return verify.GateRepairs.If(names != nil, "the scrub of "+msgfmt.Names(names)+" is repeated after a read error")
 }
 
 func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 	reason := v1beta2.ReasonRestoringReplicas
-	switch silent := m.names(func(n *member) bool { return n.silent != "" }); {
+	silent := m.names(func(n *member) bool { return n.silent != "" })
+	switch {
 	case len(m.members) == 0:
 		return Unobserved("no node that the operator runs has a storage role")
 	case len(silent) > 0:
@@ -131,9 +140,11 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 	case pending.Gate == layout.GateErrors, pending.Gate == gateDisks:
 		reason = v1beta2.ReasonBlockErrors
 	}
+
 	return condition(metav1.ConditionFalse, reason, "Some data may lack a replica: "+wait.Describe(pending))
 }
 
+// awaitAcceptance returns the wait for the databases that stay in doubt, with the evidence and the user's options.
 func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 	names := m.names((*member).inDoubt)
 	restore := wait.Do("If objects are missing, put the newer databases back")
@@ -150,10 +161,12 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 		case n.inDoubt() && n.sample.failure != nil:
 			evidence = cmp.Or(evidence, "the block files cannot be checked: "+n.sample.failure.Error())
 		}
+
 		if n.Database == v1beta1.DatabaseIncomplete {
 			restore = n.node.RepairRequest().Remedy("If objects are missing, repair each database, which can restore a snapshot")
 		}
 	}
+
 	gate := gateSampled
 	if slices.ContainsFunc(m.members, (*member).lacksRows) {
 		gate = gateAccepted
@@ -161,6 +174,7 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 		restore = wait.Do("Let the Pod that lists the block files run. The check is repeated every five minutes",
 			"kubectl", "get", "events", "-n", cluster.Namespace, "--field-selector=type=Warning")
 	}
+
 	return gate.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+
 		"back, and too few intact peers remain to refill it", evidence)).On(names...).With(
 		restore, m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs and snapshots"))
@@ -173,13 +187,15 @@ func Discount(snap observe.Snapshot, data *redundancy.Group) {
 		if node, exists := snap.Nodes.Get(member.Name); exists && !node.External() {
 			record := node.GarageNode.Status.Replication
 			behind := !node.CaughtUp() || record.State != v1beta1.ReplicationVerified || record.BlockErrors > 0
-			data.Members[i].Unavailable = cmp.Or(member.Unavailable, behind, node.GarageNode.Status.Scrub.ReadError != "")
+			hasReadError := node.GarageNode.Status.Scrub.ReadError != ""
+			data.Members[i].Unavailable = member.Unavailable || behind || hasReadError
 		}
 	}
+
 	verified := snap.Cluster.Status.Replication
 	moved := verified.LayoutHash != placement(snap.Newest().Layout)
 	unexplained := ptr.Deref(verified.Outdated, false) && len(data.Down()) == 0
-	if verified.VerifiedAt != nil && cmp.Or(moved, unexplained) {
+	if verified.VerifiedAt != nil && (moved || unexplained) {
 		data.Unknown = cmp.Or(data.Unknown, "the replicas are not verified yet (see condition FullyReplicated)")
 	}
 }

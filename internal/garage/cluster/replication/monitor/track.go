@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -21,6 +20,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
 
+// databaseTrusted is the state of a metadata database that is not suspected of being empty or rolled back.
+const databaseTrusted = ""
+
 // A member is a storage node that the operator runs.
 type member struct {
 	v1beta1.NodeReplication
@@ -37,7 +39,7 @@ type member struct {
 }
 
 func (n *member) id() adminapi.NodeID { return observe.Recorded(n.node.GarageNode) }
-func (n *member) inDoubt() bool       { return n.Database != "" }
+func (n *member) inDoubt() bool       { return n.Database != databaseTrusted }
 func (n *member) hasReadError() bool  { return n.scrub.ReadError != "" }
 func (n *member) isBehind() bool      { return n.State != v1beta1.ReplicationVerified }
 func (n *member) isCatchingUp() bool  { return n.State == v1beta1.ReplicationCatchingUp }
@@ -52,27 +54,39 @@ func (m *Memory) names(matches func(*member) bool) (names []string) {
 	return names
 }
 
+// count returns the number of members that match.
+func (m *Memory) count(matches func(*member) bool) int { return len(m.names(matches)) }
+
 // load selects the members, and takes the records that are not in memory from the statuses.
 func (m *Memory) load(snap observe.Snapshot) {
 	if m.cluster == nil {
 		m.cluster = snap.Cluster.Status.Replication.DeepCopy()
 	}
-	previous, roles := slices.Concat(m.members, m.joining), snap.Newest().Layout.Roles
-	m.members, m.joining = nil, nil
+
+	previous := slices.Concat(m.members, m.joining)
+	roles := snap.Newest().Layout.Roles
+	m.members = nil
+	m.joining = nil
 	for _, node := range snap.WithoutGateways().Nodes {
-		status, id := node.GarageNode.Status, observe.Recorded(node.GarageNode)
+		status := node.GarageNode.Status
+		id := observe.Recorded(node.GarageNode)
 		n := &member{NodeReplication: status.Replication, scrub: status.Scrub}
 		if i := slices.IndexFunc(previous, func(n *member) bool { return n.id() == id }); i >= 0 {
 			n = previous[i]
 		}
+
 		n.node = node
+		if node.External() || id == "" {
+			continue
+		}
+
 		switch {
-		case node.External(), id == "":
 		case adminapi.HasRole(roles, id), snap.StoresData(node):
 			m.add(n)
 		case observe.NeverInLayout(status), ptr.Deref(status.Joining, false):
 			if process, responds := snap.Processes.Verified(node).Get(); responds {
-				n.State, n.Process = v1beta1.ReplicationJoining, process.Incarnation()
+				n.State = v1beta1.ReplicationJoining
+				n.Process = process.Incarnation()
 			}
 			m.joining = append(m.joining, n)
 		}
@@ -86,20 +100,26 @@ func (m *Memory) add(n *member) {
 			return
 		}
 		recorded := m.Recorded[n.node.Name()]
-		n.MinBlockReferences, n.UnknownBlock = recorded.MinBlockReferences, recorded.UnknownBlock
+		n.MinBlockReferences = recorded.MinBlockReferences
+		n.UnknownBlock = recorded.UnknownBlock
 	}
+
 	m.members = append(m.members, n)
 }
 
 // track records the restarts, disconnections and layout changes that the snapshot shows.
 func (m *Memory) track(snap observe.Snapshot) {
-	down, current := health.Replicas(snap).Down(), snap.Newest().Layout
-	moved, partitioned := current.Version > 0 && placement(current) != m.cluster.LayoutHash, len(down) > 0
+	down := health.Replicas(snap).Down()
+	current := snap.Newest().Layout
+	moved := current.Version > 0 && placement(current) != m.cluster.LayoutHash
+	partitioned := len(down) > 0
 	for _, n := range m.members {
-		if cmp.Or(moved, n.BlockErrors > 0) && !n.isBehind() {
+		if (moved || n.BlockErrors > 0) && !n.isBehind() {
 			n.State = v1beta1.ReplicationResyncing
 		}
-		if n.State == "" || slices.Contains(down, n.node.Name()) {
+
+		hasNoRecord := n.State == ""
+		if hasNoRecord || slices.Contains(down, n.node.Name()) {
 			n.State = v1beta1.ReplicationCatchingUp
 		}
 		if process, responds := snap.Processes.Verified(n.node).Get(); responds {
@@ -107,45 +127,66 @@ func (m *Memory) track(snap observe.Snapshot) {
 			n.trackProcess(snap.Cluster, process)
 		}
 	}
+
 	if partitioned {
 		m.progress = verify.Progress{}
 	}
-	if cmp.Or(moved, partitioned, snap.Recovering() != "", len(m.names((*member).isBehind)) > 0) {
+	if moved || partitioned || snap.Recovering() != "" || m.count((*member).isBehind) > 0 {
 		m.cluster.Outdated = new(true)
 	}
 }
 
+// trackProcess records a restart, which puts the database in doubt, and then the number of block references.
 func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Process) {
-	replicated, migrating := render.Factor(cluster) > 1, cluster.Status.FactorMigration.Running()
+	replicated := render.Factor(cluster) > 1
+	migrating := cluster.Status.FactorMigration.Running()
 	purging := migrating && cluster.Status.FactorMigration.Phase != v1beta2.FactorConverging
 	if n.Process != process.Incarnation() {
 		if n.inDoubt() || !purging {
 			n.Database = v1beta1.DatabaseUnconfirmed
 		}
-		n.State, n.Process, n.sample = v1beta1.ReplicationCatchingUp, process.Incarnation(), sample{}
+		n.State = v1beta1.ReplicationCatchingUp
+		n.Process = process.Incarnation()
+		n.sample = sample{}
 		n.counted = false
 		// An only replica has no peer to fetch from, and a migration repairs every node itself.
 		n.NeedsBlockRepair = new(replicated && !migrating)
 	}
-	if cmp.Or(purging, process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID)) {
-		n.MinBlockReferences, n.lastCount = 0, 0 // its rows are moving to other nodes
+
+	hasNoRole := process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID)
+	if purging || hasNoRole { // its rows are moving to other nodes
+		n.MinBlockReferences = 0
+		n.lastCount = 0
 	} else if count, known := n.references.Get(); known {
 		n.trackReferences(count)
 	}
 }
 
-// trackReferences judges a database by its first count. Later ones also fall through deletions.
+// trackReferences marks the database as incomplete if a new process starts with too few block references. Only its
+// first count shows that, because deletions also lower the later ones. Otherwise it keeps the minimum up to date.
 func (n *member) trackReferences(count int64) {
 	if n.inDoubt() && !n.counted && count < n.MinBlockReferences {
 		n.Database = v1beta1.DatabaseIncomplete
 	}
-	if n.counted = true; n.Database == v1beta1.DatabaseIncomplete {
+
+	n.counted = true
+	if n.Database == v1beta1.DatabaseIncomplete {
 		return
 	}
-	count, n.lastCount = max(count, n.lastCount), count
-	if 2*count < 3*n.MinBlockReferences || count > 4*n.MinBlockReferences {
-		n.MinBlockReferences = (count + 1) / 2
+
+	recent := max(count, n.lastCount)
+	n.lastCount = count
+	if !isAboutHalf(n.MinBlockReferences, recent) {
+		n.MinBlockReferences = (recent + 1) / 2 // half, rounded up
 	}
+}
+
+// isAboutHalf reports whether minimum is between a quarter and two thirds of count. The minimum is stored in the
+// status, which would change with every upload and deletion if it had to be exactly half.
+func isAboutHalf(minimum, count int64) bool {
+	atLeastAQuarter := 4*minimum >= count
+	atMostTwoThirds := 3*minimum <= 2*count
+	return atLeastAQuarter && atMostTwoThirds
 }
 
 // canRefill reports whether every row had a replica on a member that is not in doubt: any write quorum, or any set of
@@ -155,15 +196,20 @@ func (m *Memory) canRefill(snap observe.Snapshot) bool {
 	others := slices.DeleteFunc(health.Replicas(snap).Members, func(holder redundancy.Member) bool {
 		return slices.ContainsFunc(m.members, func(n *member) bool { return string(n.id()) == holder.ID })
 	})
-	factor, lost := int(render.Factor(snap.Cluster)), len(others)
+	factor := int(render.Factor(snap.Cluster))
+
+	lost := len(others)
 	for _, node := range snap.Cluster.Status.LostNodes {
 		if node.Step != v1beta2.RecoveryCompleted {
 			lost++
 		}
 	}
-	unproven := m.names(func(n *member) bool { return n.inDoubt() || n.isBehind() })
-	return !snap.Cluster.Status.FactorMigration.Running() &&
-		(lost+len(m.names((*member).inDoubt)) <= factor/2 || lost+len(unproven) < factor)
+
+	unproven := m.count(func(n *member) bool { return n.inDoubt() || n.isBehind() })
+	everyQuorumHasIntactMember := lost+m.count((*member).inDoubt) <= factor/2
+	everyRowHasVerifiedReplica := lost+unproven < factor
+	migrating := snap.Cluster.Status.FactorMigration.Running()
+	return !migrating && (everyQuorumHasIntactMember || everyRowHasVerifiedReplica)
 }
 
 // caughtUp records that the members have pushed their tables to each other.
@@ -180,18 +226,22 @@ func (m *Memory) trustRefilled(snap observe.Snapshot) {
 	refilled := m.missed == "" && m.canRefill(snap)
 	for _, n := range m.members {
 		if refilled && !n.sample.pending && n.UnknownBlock == "" {
-			n.Database = ""
+			n.Database = databaseTrusted
 		}
 	}
 }
 
-// accept ends the doubt with the user's consent. Even an only replica then loses its unknown files, or they would
-// raise the doubt again after each restart.
+// accept trusts the database, with the user's consent. If it has block files that it does not refer to, a block repair
+// deletes them, even on an only replica. They would otherwise put the database in doubt again after each restart.
 func (n *member) accept() {
 	if n.UnknownBlock != "" {
 		n.NeedsBlockRepair = new(true)
 	}
-	n.Database, n.UnknownBlock, n.MinBlockReferences, n.lastCount, n.sample = "", "", 0, 0, sample{}
+	n.Database = databaseTrusted
+	n.UnknownBlock = ""
+	n.MinBlockReferences = 0
+	n.lastCount = 0
+	n.sample = sample{}
 }
 
 // acceptance returns the consent to trust the databases that are in doubt. It names their current processes.

@@ -61,7 +61,8 @@ func newFixture(factor int32) *fixture {
 func (f *fixture) observe() {
 	f.load(f.snap)
 	for _, n := range f.members {
-		if n.references = fact.Unknown[int64]("failed"); f.rows[n.node.Name()] >= 0 {
+		n.references = fact.Unknown[int64]("failed")
+		if f.rows[n.node.Name()] >= 0 {
 			n.references = fact.Known(f.rows[n.node.Name()])
 		}
 	}
@@ -91,7 +92,8 @@ func (f *fixture) restart(names string, rows int64) {
 func (f *fixture) checkDisks(hash string) {
 	canRefill := f.canRefill(f.snap)
 	for _, n := range f.members {
-		if n.sample.hashes = []string{hash}; n.needsSample(f.snap, canRefill, time.Now()) {
+		n.sample.hashes = []string{hash}
+		if n.needsSample(f.snap, canRefill, time.Now()) {
 			n.lookUpSample(func(hash string) (bool, error) {
 				return f.rows[n.node.Name()] != 0 && (hash != "newest" || !strings.Contains(f.forgotten, n.node.Name())), nil
 			})

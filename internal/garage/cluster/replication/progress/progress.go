@@ -19,6 +19,10 @@ import (
 const (
 	// interval is the least time between two results.
 	interval = time.Minute
+	// staleAfter is the age at which a result becomes unknown if a node does not respond.
+	staleAfter = 2 * interval
+	// shortestEstimate keeps the estimated end from passing before the next result.
+	shortestEstimate = 2 * interval
 	// window is the number of intervals over which a rate is measured.
 	window = 5
 	// minorShare excludes from the estimate a node with this many times fewer blocks than another. Client writes alone
@@ -78,22 +82,32 @@ type sample struct {
 
 // Update records an observation and returns status.progress. While work remains, that changes at most once a minute.
 func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1beta2.Progress {
-	switch age := now.Sub(m.resultAt); {
-	case len(work.Nodes) == 0:
+	if len(work.Nodes) == 0 {
 		*m = Meter{}
 		return v1beta2.Progress{}
-	case !slices.ContainsFunc(work.Nodes, Node.isSilent):
-		if m.observe(work, previous); age >= interval {
-			m.resultAt = now
-			previous = m.result(work, previous, now)
-			for _, q := range m.queues {
-				q.idle = false
-			}
-		}
-	case age >= 2*interval && previous.State != "":
-		m.resultAt, previous.State, previous.EstimatedEnd = now, v1beta2.ProgressUnknown, nil
 	}
-	return previous
+
+	age := now.Sub(m.resultAt)
+	if slices.ContainsFunc(work.Nodes, Node.isSilent) {
+		if age >= staleAfter && previous.State != "" {
+			m.resultAt = now
+			previous.State = v1beta2.ProgressUnknown
+			previous.EstimatedEnd = nil
+		}
+		return previous
+	}
+
+	m.observe(work, previous)
+	if age < interval {
+		return previous
+	}
+
+	m.resultAt = now
+	next := m.result(work, previous, now)
+	for _, q := range m.queues {
+		q.idle = false
+	}
+	return next
 }
 
 // deciding returns the nodes that determine the end. A source does only once the others have fetched their blocks,
@@ -101,25 +115,36 @@ func (m *Meter) Update(work Work, previous v1beta2.Progress, now time.Time) v1be
 func (m *Meter) deciding(work Work) []Node {
 	fetching := work.Source == "" ||
 		slices.ContainsFunc(work.Nodes, func(n Node) bool { return n.ID != work.Source && !m.queues[n.ID].idle })
-	return slices.DeleteFunc(slices.Clone(work.Nodes), func(n Node) bool { return (n.ID == work.Source) == fetching })
+	if fetching {
+		return slices.DeleteFunc(slices.Clone(work.Nodes), func(n Node) bool { return n.ID == work.Source })
+	}
+	return slices.DeleteFunc(slices.Clone(work.Nodes), func(n Node) bool { return n.ID != work.Source })
 }
 
+// result adds up the remaining work of the deciding nodes. The slowest of them determines the state and the end.
 func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1beta2.Progress {
-	next, most := v1beta2.Progress{RemainingRows: int64(work.Rows)}, int64(0)
+	next := v1beta2.Progress{RemainingRows: int64(work.Rows)}
+	var most int64 // the most blocks that a busy node has left
 	nodes := m.deciding(work)
 	for _, node := range nodes {
 		q := m.queues[node.ID]
-		if next.RemainingBlocks += q.remaining(); !q.idle {
+		next.RemainingBlocks += q.remaining()
+		if !q.idle {
 			most = max(most, q.remaining())
 		}
 	}
-	longest, states := 2*interval, map[v1beta2.ProgressState]bool{} // the end must not pass before the next result
+
+	longest := shortestEstimate
+	states := map[v1beta2.ProgressState]bool{}
 	for _, node := range nodes {
 		q := m.queues[node.ID]
-		if state, left := q.estimate(node, now); q.remaining()*minorShare >= most {
-			states[state], longest = true, max(longest, left)
+		state, left := q.estimate(node, now)
+		if q.remaining()*minorShare >= most {
+			states[state] = true
+			longest = max(longest, left)
 		}
 	}
+
 	next.DoneBlocks = previous.DoneBlocks + max(previous.RemainingBlocks-next.RemainingBlocks, 0)
 	switch {
 	case next.RemainingBlocks+next.RemainingRows == 0:
@@ -129,24 +154,29 @@ func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1be
 	case states[v1beta2.ProgressNone]:
 		next.State = v1beta2.ProgressNone
 	case states[v1beta2.ProgressProgressing]:
-		next.State, next.EstimatedEnd = v1beta2.ProgressProgressing, new(metav1.Unix(now.Add(longest).Unix(), 0))
+		next.State = v1beta2.ProgressProgressing
+		next.EstimatedEnd = new(metav1.Unix(now.Add(longest).Unix(), 0))
 	case slices.ContainsFunc(work.Nodes, func(n Node) bool { return n.Failing }):
 		next.State = v1beta2.ProgressNone
 	default:
 		next.State = v1beta2.ProgressDelayed
 	}
+
 	return next
 }
 
 // observe updates the queues. After a restart of the operator, the status tells which share of them are checks.
 func (m *Meter) observe(work Work, previous v1beta2.Progress) {
-	known, total := m.queues, int64(0)
+	known := m.queues
+	total := int64(0)
 	m.queues = map[adminapi.NodeID]*queue{}
 	for _, node := range work.Nodes {
 		q := cmp.Or(known[node.ID], &queue{})
 		q.observe(node.Workers)
-		m.queues[node.ID], total = q, total+q.length
+		m.queues[node.ID] = q
+		total += q.length
 	}
+
 	copying := previous.DoneBlocks > 0 && previous.RemainingRows == 0 && work.Source == ""
 	if known == nil && copying && total > previous.RemainingBlocks {
 		for _, q := range m.queues {
@@ -164,41 +194,61 @@ func (q *queue) count(workers []adminapi.Worker) {
 	repairing := len(repairs) > q.repairs ||
 		slices.ContainsFunc(repairs, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerDone })
 	length := int64(adminapi.ResyncQueue(workers))
+
 	if len(repairs) > q.repairs {
 		q.hadWork = q.busy && !q.idle
 	}
+
 	// The length says nothing about the copies while a repair's entries arrive: the buffer has duplicates, and a busy
 	// worker reports the new length late.
 	if repairing || q.repairing {
 		repairing = repairing || adminapi.BufferedBlocks(workers) > bufferBatch
-		if q.samples = nil; q.hadWork {
+		q.samples = nil
+		if q.hadWork {
 			q.checks = max(length-q.remaining(), 0)
 		}
 	}
-	q.idle = q.idle && length <= 2*q.length
-	q.length, q.repairs, q.repairing = length, len(repairs), repairing
+
+	moreThanDoubled := length > 2*q.length
+	if moreThanDoubled {
+		q.idle = false
+	}
+
+	q.length = length
+	q.repairs = len(repairs)
+	q.repairing = repairing
 }
 
 func (q *queue) observe(workers []adminapi.Worker) {
 	q.count(workers)
 	resync := adminapi.ResyncWorkers(workers)
 	q.busy = slices.ContainsFunc(resync, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle })
-	if q.idle = q.idle || !q.busy; !q.busy || q.checks >= q.length {
-		q.checks, q.samples = 0, nil
+	q.idle = q.idle || !q.busy
+
+	if !q.busy || q.checks >= q.length {
+		q.checks = 0
+		q.samples = nil
 	}
 	if tranquility, _ := resync[0].Tranquility.Get(); tranquility != q.tranquility {
-		q.tranquility, q.samples = tranquility, nil
+		q.tranquility = tranquility
+		q.samples = nil
 	}
 }
 
 // estimate takes a sample, and returns the node's state and the time that it still needs.
 func (q *queue) estimate(node Node, now time.Time) (v1beta2.ProgressState, time.Duration) {
-	resync, remaining := adminapi.ResyncWorkers(node.Workers), q.remaining()
-	q.samples = append(q.samples[max(len(q.samples)-window, 0):], sample{now, remaining})
+	resync := adminapi.ResyncWorkers(node.Workers)
+	remaining := q.remaining()
+	recent := q.samples[max(len(q.samples)-window, 0):]
+	q.samples = slices.Concat(recent, []sample{{at: now, remaining: remaining}})
 	first := q.samples[0]
 	left := float64(now.Sub(first.at)) * float64(remaining) / float64(first.remaining-remaining)
-	switch failed, _ := resync[0].PersistentErrors.Get(); {
-	case node.Failing && 2*int64(failed) > q.length:
+
+	failed, _ := resync[0].PersistentErrors.Get()
+	mostlyFailed := 2*int64(failed) > q.length
+	switch {
+	case node.Failing && mostlyFailed:
+		return v1beta2.ProgressNone, 0
 	case q.idle, remaining == 0:
 		return v1beta2.ProgressDelayed, 0
 	case remaining < first.remaining && left < float64(horizon):
@@ -207,5 +257,6 @@ func (q *queue) estimate(node Node, now time.Time) (v1beta2.ProgressState, time.
 		q.samples = q.samples[len(q.samples)-1:]
 		return v1beta2.ProgressUnknown, 0
 	}
+
 	return v1beta2.ProgressNone, 0
 }

@@ -97,7 +97,8 @@ func TestEstimateOfOneNode(t *testing.T) {
 func TestEstimateOfCluster(t *testing.T) {
 	var r run
 	expect := func(got, want string) {
-		if t.Helper(); got != want {
+		t.Helper()
+		if got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

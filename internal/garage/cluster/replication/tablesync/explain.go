@@ -35,10 +35,12 @@ func (in Input) busy(m Member, round *Round, now time.Time) string {
 	if !known {
 		return "did not report its table sync progress: " + m.Workers.Why()
 	}
+
 	tables := adminapi.SyncWorkers(workers)
 	if len(tables) == 0 {
 		return "reports no table sync workers"
 	}
+
 	var why, stalled string
 	for _, table := range tables {
 		name := strings.TrimSuffix(table.Name, adminapi.SyncWorker)
@@ -51,11 +53,13 @@ func (in Input) busy(m Member, round *Round, now time.Time) string {
 		default:
 			continue
 		}
-		since := round.track(in.Round, workerKey{m.Name, table.Name}, table, now)
+
+		since := round.track(in.Round, workerKey{member: m.Name, worker: table.Name}, table, now)
 		if table.State == adminapi.WorkerBusy && now.Sub(since) >= stallPeriod {
 			stalled = cmp.Or(stalled, in.stalled(name, now))
 		}
 	}
+
 	return cmp.Or(stalled, why)
 }
 
@@ -69,13 +73,20 @@ func (r *Round) track(previous *Round, key workerKey, worker adminapi.Worker, no
 	if r.queues == nil {
 		r.queues = map[workerKey]progress{}
 	}
+
 	r.queues[key] = seen
 	return seen.since
 }
 
 // backoff returns Garage's pause after a worker's consecutive errors, rounded up to seconds.
 func backoff(errors uint64) time.Duration {
-	return time.Duration(math.Ceil(math.Pow(1.5, float64(min(errors-1, 10))))) * time.Second
+	// Garage starts with one second, and lengthens the pause after each further error up to a limit.
+	const (
+		growth       = 1.5
+		maxIncreases = 10
+	)
+	seconds := math.Pow(growth, float64(min(errors-1, maxIncreases)))
+	return time.Duration(math.Ceil(seconds)) * time.Second
 }
 
 func syncing(name string, worker adminapi.Worker) string {
@@ -83,8 +94,8 @@ func syncing(name string, worker adminapi.Worker) string {
 	if queue <= 1 { // the tables of buckets and keys have one partition
 		return "is syncing table " + name
 	}
-	return fmt.Sprintf("is syncing table %s, with at most %d partitions left", name,
-		(queue+partitionStep-1)/partitionStep*partitionStep)
+	roundedUp := (queue + partitionStep - 1) / partitionStep * partitionStep
+	return fmt.Sprintf("is syncing table %s, with at most %d partitions left", name, roundedUp)
 }
 
 // stalled explains a sync that makes no progress, or returns "" once no request to the previous Pod can be pending.
@@ -102,7 +113,8 @@ func (in Input) stalled(table string, now time.Time) string {
 // unanswered explains a probe of the restarted member that timed out.
 func (in Input) unanswered(now time.Time) string {
 	why := "gets no reply from " + in.Restarted.Name
-	if end := in.RestartedAt.Add(max(fullSyncInterval+in.RPCTimeout, pingFailurePeriod)); !now.After(end) {
+	end := in.RestartedAt.Add(max(fullSyncInterval+in.RPCTimeout, pingFailurePeriod))
+	if !now.After(end) {
 		why += ", probably over a connection to its previous Pod, which Garage abandons by " + clockTime(end)
 	}
 	return why

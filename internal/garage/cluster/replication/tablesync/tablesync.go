@@ -1,4 +1,5 @@
-// Package tablesync makes the other members send a restarted member the metadata that it missed (see ADR 16 in docs/adr).
+// Package tablesync makes the other members send a restarted member the metadata that it missed (see ADR 16 in
+// docs/adr).
 //
 // Garage table sync only pushes rows. A restarted member pushes its own rows after 20 seconds, but receives missed rows
 // only from each peer's periodic sync, every ten minutes. Until then, new rows are one replica short and deleted
@@ -99,13 +100,16 @@ func Decide(in Input, now time.Time) Plan {
 	if !in.Started() {
 		return Plan{Start: true}
 	}
+
 	round := Round{StartedAt: in.Round.StartedAt, Done: slices.Clone(in.Round.Done)}
 	var why []string
 	for _, member := range in.Members {
 		if slices.Contains(round.Done, member.Name) {
 			continue
 		}
-		switch busy := in.busy(member, &round, now); {
+
+		busy := in.busy(member, &round, now)
+		switch {
 		case busy != "":
 			why = append(why, member.Name+" "+busy)
 		case now.Sub(round.StartedAt) < startDelay:
@@ -114,6 +118,7 @@ func Decide(in Input, now time.Time) Plan {
 			round.Done = append(round.Done, member.Name)
 		}
 	}
+
 	round.Why = msgfmt.Reasons(why)
 	return Plan{Round: round}
 }
@@ -137,7 +142,8 @@ func (m *Memory) Observe(processes string, healthy bool) *Round {
 
 // Store saves the round for the given process fingerprint.
 func (m *Memory) Store(processes string, round Round) {
-	m.round, m.processes = &round, processes
+	m.round = &round
+	m.processes = processes
 }
 
 // Missing returns why the restarted member may still lack writes, or "" once the round is complete.
@@ -157,11 +163,13 @@ func Act(ctx context.Context, clientFor ClientFunc, in Input, now time.Time) err
 	if err := reach(ctx, clientFor, in, now); err != nil {
 		return err
 	}
-	return cmp.Or(observe.Concurrently(in.Members, func(member Member) error {
+
+	errs := observe.Concurrently(in.Members, func(member Member) error {
 		api, err := clientFor(member.Name, "")
 		if err != nil {
 			return err
 		}
+
 		responder, err := api.LaunchRepairOperation(ctx, adminapi.RepairTables)
 		switch {
 		case err != nil:
@@ -170,7 +178,8 @@ func Act(ctx context.Context, clientFor ClientFunc, in Input, now time.Time) err
 			return fmt.Errorf("table sync request for %s was handled by node %.16s", member.Name, responder)
 		}
 		return nil
-	})...)
+	})
+	return cmp.Or(errs...) // the first error
 }
 
 // reach makes all members, concurrently, send an RPC to the restarted node. Garage keeps reporting a restarted peer as
@@ -182,6 +191,7 @@ func reach(ctx context.Context, clientFor ClientFunc, in Input, now time.Time) e
 		ctx, cancel = context.WithTimeout(ctx, firstProbeTimeout)
 		defer cancel()
 	}
+
 	unreached := observe.Concurrently(in.Members, func(member Member) string {
 		err := probe(ctx, clientFor, member, in.Restarted)
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -192,6 +202,7 @@ func reach(ctx context.Context, clientFor ClientFunc, in Input, now time.Time) e
 		}
 		return ""
 	})
+
 	unreached = slices.DeleteFunc(unreached, func(why string) bool { return why == "" })
 	if len(unreached) > 0 {
 		return errors.New(msgfmt.Reasons(unreached))
@@ -204,6 +215,7 @@ func probe(ctx context.Context, clientFor ClientFunc, member, restarted Member) 
 	if err != nil {
 		return err
 	}
+
 	reply, err := api.GetNodeInfo(ctx)
 	if err == nil && reply.Node != restarted.ID {
 		return fmt.Errorf("unexpected reply from node %.16s", reply.Node)
@@ -224,8 +236,10 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	}
 	if in.Started() {
 		// Waiting here is cheaper than another reconcile, which queries every node five times.
-		_ = observe.Pause(ctx, min(startDelay, startDelay-env.Clock.Since(in.Round.StartedAt)))
+		remaining := startDelay - env.Clock.Since(in.Round.StartedAt)
+		_ = observe.Pause(ctx, min(startDelay, remaining))
 	}
+
 	now := env.Clock.Now() // no reply is older than this
 	in.Members = querySenders(ctx, env.Admin, snap, in)
 	if plan := Decide(in, now); !plan.Start {
@@ -235,6 +249,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 		}
 		return outcome.Continue()
 	}
+
 	connect := func(name string, target adminapi.NodeID) (API, error) {
 		api, err := env.Admin.ByName(ctx, snap.Nodes, name)
 		if err != nil {
@@ -247,8 +262,10 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 		memory.Store(incarnations, Round{Why: err.Error()})
 		return step.Requeue(step.WhenBusy, "the table sync did not start on every member")
 	}
+
 	memory.Store(incarnations, Round{
-		StartedAt: env.Clock.Now(), Why: "the other members have just started a table sync",
+		StartedAt: env.Clock.Now(),
+		Why:       "the other members have just started a table sync",
 	})
 	env.Events.Action(snap.Cluster, node.GarageNode, "CatchUpStarted", "SyncTables",
 		"Started a table sync to send "+restarted+" the writes it missed")
@@ -266,6 +283,7 @@ func querySenders(ctx context.Context, admin observe.Admin, snap observe.Snapsho
 		if !in.Started() || slices.Contains(in.Round.Done, m.Name) {
 			return Member{Name: m.Name, ID: m.ID}
 		}
+
 		var workers observe.WorkerList
 		api, err := admin.ByName(ctx, snap.Nodes, m.Name)
 		if err == nil {

@@ -125,7 +125,8 @@ func TestStalledSyncReportsCauseAndDeadline(t *testing.T) {
 	} {
 		in.Members = []Member{member("a", []adminapi.Worker{worker("object sync", adminapi.WorkerBusy, c.queue)})}
 		round := Decide(in, now.Add(time.Duration(c.second)*time.Second)).Round
-		if in.Round = &round; round.Why != c.want || len(round.Done) > 0 {
+		in.Round = &round
+		if round.Why != c.want || len(round.Done) > 0 {
 			t.Errorf("after %d s: got %q and done %v, want %q", c.second, round.Why, round.Done, c.want)
 		}
 	}

@@ -103,7 +103,8 @@ func TestDisconnectionRepeatsOnlyTableRounds(t *testing.T) {
 	for round, kept := range []int{0, 1, 0, 1, 1} {
 		p := Progress{round: round}
 		p.launched(Member{}, start)
-		if p.Interrupt(); len(p.repairs) != kept {
+		p.Interrupt()
+		if len(p.repairs) != kept {
 			t.Errorf("round %d keeps %d repairs, want %d", round, len(p.repairs), kept)
 		}
 	}

@@ -51,7 +51,9 @@ var rounds = []adminapi.Repair{
 }
 
 const (
-	secondPass, lastRound = 2, 3
+	// secondPass and lastRound are the indexes in rounds of the second tables repair and the second blocks repair.
+	secondPass = 2
+	lastRound  = 3
 	// maxQueuedRows is the longest queue of a Merkle tree that still keeps up. Under load, it is rarely empty.
 	maxQueuedRows = 100
 	// startDelay is how long an idle or absent worker may simply not have started yet.
@@ -102,7 +104,10 @@ func (p *Progress) Scanned() bool { return p.round >= secondPass }
 
 // Copied reports whether every member has received the tables, and whether it has fetched their blocks.
 func (p *Progress) Copied() (tables, blocks bool) {
-	return p.round > 0, p.round == len(rounds) || p.round >= secondPass && !p.postponed
+	tables = p.round > 0
+	finished := p.round == len(rounds)
+	firstRepairSufficed := p.Scanned() && !p.postponed
+	return tables, finished || firstRepairSufficed
 }
 
 // A repair is one member's part of the current round.
@@ -123,9 +128,11 @@ func (p *Progress) launched(m Member, now time.Time) {
 	for _, worker := range workers {
 		r.baseline = max(r.baseline, worker.ID)
 	}
+
 	if p.repairs == nil {
 		p.repairs = map[adminapi.NodeID]*repair{}
 	}
+
 	r.failed = p.repairs[m.ID] != nil // only a failed repair is launched again
 	p.repairs[m.ID] = r
 }
@@ -147,19 +154,24 @@ func (p *Progress) observe(members []Member, now time.Time) (
 		if why != "" {
 			waiting = append(waiting, m.Name+" "+why)
 		}
+
 		if _, known := m.Workers.Get(); !known {
 			failing.Add(m.Name, m.Name+" "+why)
 		} else if why != "" && p.isFailing(m) {
 			failing.Add(m.Name, m.Name+" has had errors and "+why)
 		}
+
 		if start {
 			launch = append(launch, m)
 		}
 	}
+
 	if len(waiting) == 0 {
-		p.round, p.repairs = p.round+1, nil
+		p.round++
+		p.repairs = nil
 		if p.round == lastRound {
-			p.notBefore = now.Add(max(blocksync.DeletionDelay, blocksync.WriteCheckDelay(p.rpcTimeout)) + blocksync.Margin)
+			quietPeriod := max(blocksync.DeletionDelay, blocksync.WriteCheckDelay(p.rpcTimeout)) + blocksync.Margin
+			p.notBefore = now.Add(quietPeriod)
 		}
 	}
 	return launch, waiting, failing
@@ -170,17 +182,25 @@ func (p *Progress) observe(members []Member, now time.Time) (
 func (p *Progress) isFailing(m Member) bool {
 	workers, _ := m.Workers.Get()
 	erring := func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
-	if p.repairs[m.ID] != nil && p.repairs[m.ID].failed || slices.ContainsFunc(adminapi.SyncWorkers(workers), erring) {
+	repairFailed := p.repairs[m.ID] != nil && p.repairs[m.ID].failed
+	if repairFailed || slices.ContainsFunc(adminapi.SyncWorkers(workers), erring) {
 		return true
 	}
-	return rounds[p.round] == adminapi.RepairBlocks && (m.FailedBlocks > m.DanglingBlocks ||
-		adminapi.AwaitsRetry(workers, m.FailedBlocks) || slices.ContainsFunc(adminapi.ResyncWorkers(workers), erring))
+	if rounds[p.round] != adminapi.RepairBlocks {
+		return false
+	}
+
+	return m.FailedBlocks > m.DanglingBlocks ||
+		adminapi.AwaitsRetry(workers, m.FailedBlocks) ||
+		slices.ContainsFunc(adminapi.ResyncWorkers(workers), erring)
 }
 
+// check returns why the member has not finished the current round, or "", and whether to launch its repair.
 func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
 	workers, known := m.Workers.Get()
 	p.postponed = p.postponed || adminapi.PostponesRepairs(workers)
-	switch r := p.repairs[m.ID]; {
+	r := p.repairs[m.ID]
+	switch {
 	case !known:
 		return "did not report its workers: " + m.Workers.Why(), false
 	case p.lossless && p.round == lastRound:
@@ -193,7 +213,10 @@ func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
 		return "is starting a " + string(rounds[p.round]) + " repair", r == nil
 	case rounds[p.round] == adminapi.RepairBlocks:
 		return r.checkBlocks(m, workers, now)
-	case !r.allSeenIdle(adminapi.SyncWorkers(workers), adminapi.Worker.Syncing):
+	}
+
+	allIdle := r.recordIdle(adminapi.SyncWorkers(workers), adminapi.Worker.Syncing)
+	if !allIdle {
 		return "is syncing tables", false
 	}
 	return "", false
@@ -217,6 +240,7 @@ func (p *Progress) checkQueue(m Member, workers []adminapi.Worker, now time.Time
 	return p.repairs[m.ID].checkResync(m, workers, now)
 }
 
+// checkBlocks is Progress.check for a blocks repair that has had time to start.
 func (r *repair) checkBlocks(m Member, workers []adminapi.Worker, now time.Time) (why string, launch bool) {
 	name, _ := adminapi.RepairBlocks.Worker()
 	at := slices.IndexFunc(workers, func(w adminapi.Worker) bool { return w.Name == name && w.ID > r.baseline })
@@ -226,30 +250,42 @@ func (r *repair) checkBlocks(m Member, workers []adminapi.Worker, now time.Time)
 	case at < 0 || workers[at].Errors > 0:
 		return "failed its blocks repair", true
 	case r.doneAt.IsZero():
-		r.doneAt, r.failed = now, false
+		r.doneAt = now
+		r.failed = false
 	}
 	return r.checkResync(m, workers, now), false
 }
 
+// checkResync returns why the member may not have fetched the blocks that its repair has queued, or "".
 func (r *repair) checkResync(m Member, workers []adminapi.Worker, now time.Time) string {
-	busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
+	const fetching = "is fetching blocks"
 	switch {
 	case m.FailedBlocks > m.DanglingBlocks:
 		clear(r.idle) // a retry clears the errors before it fetches the blocks
 		return "is retrying blocks that it cannot fetch"
 	case adminapi.AwaitsRetry(workers, m.FailedBlocks):
 		return blocksync.NotRetried
-	case now.Sub(r.doneAt) < startDelay || !r.allSeenIdle(adminapi.ResyncWorkers(workers), busy):
-		return "is fetching blocks"
+	case now.Sub(r.doneAt) < startDelay:
+		return fetching
+	}
+
+	allIdle := r.recordIdle(adminapi.ResyncWorkers(workers), isBusy)
+	if !allIdle {
+		return fetching
 	}
 	return ""
 }
 
-func (r *repair) allSeenIdle(workers []adminapi.Worker, busy func(adminapi.Worker) bool) bool {
-	all, before := len(workers) > 0, r.idle
+func isBusy(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
+
+// recordIdle records the workers that are idle without errors, and reports whether each has been seen so by now.
+func (r *repair) recordIdle(workers []adminapi.Worker, busy func(adminapi.Worker) bool) bool {
+	all := len(workers) > 0
+	before := r.idle
 	r.idle = map[uint64]bool{} // forgets the workers that are no longer listed
 	for _, worker := range workers {
-		r.idle[worker.ID] = before[worker.ID] || !busy(worker) && worker.ConsecutiveErrors == 0
+		idleNow := !busy(worker) && worker.ConsecutiveErrors == 0
+		r.idle[worker.ID] = before[worker.ID] || idleNow
 		all = all && r.idle[worker.ID]
 	}
 	return all
@@ -265,6 +301,7 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 		}
 		return gateMembers.Closed(why).With(wait.Do("Bring the unavailable nodes back"))
 	}
+
 	p.resume(snap, task)
 	for p.round < len(rounds) {
 		now := env.Clock.Now()
@@ -272,11 +309,14 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 			return GateRepairs.Closed(
 				"the first repair is complete, and the second starts at " + p.notBefore.UTC().Format("15:04 MST"))
 		}
+
 		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], parts: task.Parts, progress: p}
-		members := observe.Concurrently(task.participants(snap.Newest().Layout, p.round),
-			func(id adminapi.NodeID) Member { return c.query(ctx, id) })
+		participants := task.participants(snap.Newest().Layout, p.round)
+		members := observe.Concurrently(participants, func(id adminapi.NodeID) Member { return c.query(ctx, id) })
 		launch, waiting, failing := p.observe(members, now)
-		for i, err := range observe.Concurrently(launch, func(m Member) error { return c.launch(ctx, m) }) {
+
+		launchErrors := observe.Concurrently(launch, func(m Member) error { return c.launch(ctx, m) })
+		for i, err := range launchErrors {
 			if err != nil {
 				failing.Add(launch[i].Name, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
 				continue
@@ -285,6 +325,7 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 			env.Events.Action(snap.Cluster, nil, task.EventReason, "Repair",
 				fmt.Sprintf("Started a %s repair on %s", c.repair, launch[i].Name))
 		}
+
 		if closed := failing.At(gateErrors); closed.Blocks() {
 			return p.advise(layout.NewAdvisor(snap), closed, members)
 		}
@@ -292,6 +333,7 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 			return GateRepairs.Closed(msgfmt.Reasons(waiting))
 		}
 	}
+
 	return wait.Wait{}
 }
 
@@ -304,6 +346,7 @@ func (p *Progress) advise(advisor layout.Advisor, closed wait.Wait, members []Me
 	if at < 0 {
 		return advisor.Inspect(closed.With(wait.Do("Check that the controller can reach the node's Admin API")))
 	}
+
 	first := members[at].Name
 	closed = closed.With(
 		advisor.Garage("Expand any volume that is full, and look for the error", first, "worker", "list", "--errors"))
@@ -321,7 +364,9 @@ func (p *Progress) resume(snap observe.Snapshot, task Task) {
 	for _, node := range snap.Nodes {
 		processes[node.Name()] = snap.Processes.Of(node.Name())
 	}
-	if subject := fmt.Sprint(task.Losses, snap.Newest().Layout.Version, processes.Incarnations()); p.subject != subject {
+
+	subject := fmt.Sprint(task.Losses, snap.Newest().Layout.Version, processes.Incarnations())
+	if p.subject != subject {
 		*p = Progress{subject: subject, lossless: len(task.Losses) == 0}
 	}
 	if snap.Plan != nil {
@@ -332,13 +377,16 @@ func (p *Progress) resume(snap observe.Snapshot, task Task) {
 // participants returns the nodes of a round. If the nodes with losses kept their roles, only they lack blocks.
 func (t Task) participants(current adminapi.Layout, round int) []adminapi.NodeID {
 	removed := func(id adminapi.NodeID) bool { return !adminapi.HasRole(current.Roles, id) }
-	switch {
-	case rounds[round] == adminapi.RepairTables, slices.ContainsFunc(t.Losses, removed):
-	case len(t.Losses) > 0:
-		return t.Losses
-	case round < lastRound:
-		return slices.DeleteFunc(slices.Clone(t.Restarted), removed)
+	needsAllNodes := rounds[round] == adminapi.RepairTables || slices.ContainsFunc(t.Losses, removed)
+	if !needsAllNodes {
+		if len(t.Losses) > 0 {
+			return t.Losses
+		}
+		if round < lastRound {
+			return slices.DeleteFunc(slices.Clone(t.Restarted), removed)
+		}
 	}
+
 	var ids []adminapi.NodeID
 	for _, role := range current.Roles {
 		if _, stores := role.Capacity.Storage(); stores {
@@ -357,33 +405,40 @@ type caller struct {
 	progress *Progress
 }
 
+// query reads what the round needs to know about one node. After any error, the member's Workers are unknown.
 func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 	member := Member{Name: fmt.Sprintf("node %.16s", id), ID: id}
 	if node, exists := c.snap.Nodes.WithID(id); exists {
-		if member.Name = node.Name(); c.repair == adminapi.RepairBlocks {
+		member.Name = node.Name()
+		if c.repair == adminapi.RepairBlocks {
 			member.Unfit = node.UnfitForBlockRepair()
 		}
 	}
+
 	var (
 		workers observe.WorkerList
 		failed  adminapi.Answer[[]adminapi.BlockError]
 	)
+
 	api, err := c.admin.Reach(ctx, c.snap, id)
 	if err == nil {
 		workers, err = observe.PollWorkers(ctx, api.ListWorkers, func(all []adminapi.Worker) bool {
-			busy := func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
-			return c.repair == adminapi.RepairBlocks && slices.ContainsFunc(adminapi.ResyncWorkers(all), busy)
+			return c.repair == adminapi.RepairBlocks && slices.ContainsFunc(adminapi.ResyncWorkers(all), isBusy)
 		})
 	}
+
 	counted, lease := memlimit.Open(ctx) // the list is not kept
 	defer lease.Release()
+
 	if err == nil && c.repair == adminapi.RepairBlocks {
 		failed, err = api.ListBlockErrors(counted)
 	}
 	if err == nil && c.progress.round == secondPass && c.progress.repairs[id] == nil {
 		member.Unfit, err = merkleBacklog(ctx, api)
 	}
-	member.Workers, member.FailedBlocks = observe.WorkersOf(id, workers, err), len(failed.Value)
+
+	member.Workers = observe.WorkersOf(id, workers, err)
+	member.FailedBlocks = len(failed.Value)
 	if member.FailedBlocks > 0 {
 		member.DanglingBlocks = c.progress.dangling.Count(ctx, api, failed, c.parts)
 	}
@@ -410,6 +465,7 @@ func (c caller) launch(ctx context.Context, m Member) error {
 	if err != nil {
 		return err
 	}
+
 	responder, err := api.LaunchRepairOperation(ctx, c.repair)
 	if err == nil && responder != m.ID {
 		return fmt.Errorf("node %.16s responded instead", responder)
