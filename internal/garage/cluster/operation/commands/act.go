@@ -26,6 +26,7 @@ func Act(ctx context.Context, clientFor func(node string) (API, error), request 
 			}
 		})
 	}
+
 	wait.Wait()
 	return errors.Join(errs...)
 }
@@ -37,6 +38,7 @@ func runOnNode(ctx context.Context, api API, request Request) error {
 	case request.Repair != "":
 		return launch(ctx, api, request.Repair)
 	}
+
 	connections, err := api.ConnectClusterNodes(ctx, request.Peers...)
 	errs := []error{err}
 	for i, connection := range connections {
@@ -53,6 +55,7 @@ const snapshotTimeout = 30 * time.Second
 func writeSnapshot(ctx context.Context, api API) error {
 	within, stop := context.WithTimeout(ctx, snapshotTimeout)
 	defer stop()
+
 	_, err := api.CreateMetadataSnapshot(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("the snapshot is still running after %s and continues in the background; "+
@@ -76,6 +79,7 @@ func launch(ctx context.Context, api API, repair adminapi.Repair) error {
 			}
 		}
 	}
+
 	_, err := api.LaunchRepairOperation(ctx, repair)
 	return err
 }

@@ -39,20 +39,25 @@ func Decide(in Input, now time.Time) Plan {
 	request, given := find(in.Annotations, in.Last)
 	last := in.Last
 	switch {
-	case open(last) && (!given || !request.matches(last)):
+	case isOpen(last) && (!given || !request.matches(last)):
 		return Plan{Step: Record, Last: withdrawn(last)}
 	case !given:
 		return Plan{}
-	case open(last):
+	case isOpen(last):
 		return in.resume(request)
 	}
+
 	begun := &v1beta2.LastOperation{
-		Type: request.Type, Value: &request.Value, TriggeredAt: metav1.NewTime(now.Truncate(time.Second)),
+		Type:        request.Type,
+		Value:       &request.Value,
+		TriggeredAt: metav1.NewTime(now.Truncate(time.Second)),
 	}
+
 	why := request.Invalid
 	if why == "" {
 		why = in.rejection(request)
 	}
+
 	switch {
 	case why != "":
 		return Plan{Step: Consume, Request: request, Last: Ended(begun, why)}
@@ -62,11 +67,12 @@ func Decide(in Input, now time.Time) Plan {
 	return planLayoutRequest(request, begun, in.Layout(*request.Layout))
 }
 
-// open reports whether an operation has started and its annotation has not been consumed yet.
-func open(last *v1beta2.LastOperation) bool {
+// isOpen reports whether an operation has started and its annotation has not been consumed yet.
+func isOpen(last *v1beta2.LastOperation) bool {
 	return last != nil && (last.Consumed == nil || !*last.Consumed)
 }
 
+// resume returns the next step for a request that an earlier reconcile has started.
 func (in Input) resume(request Request) Plan {
 	switch {
 	case in.Last.Succeeded != nil:
@@ -77,15 +83,18 @@ func (in Input) resume(request Request) Plan {
 		return planLayoutRequest(request, in.Last, in.Layout(layoutRequest))
 	case request.unsafeToRepeat():
 		return Plan{
-			Step: Consume, Request: request,
+			Step:    Consume,
+			Request: request,
 			Last: Ended(in.Last, "the operator was interrupted, so the operation may have run on only some nodes; "+
 				"check them and set the annotation again if needed"),
 		}
 	}
+
 	if why := in.rejection(request); why != "" {
 		return Plan{
-			Step: Consume, Request: request,
-			Last: Ended(in.Last, "the operator was interrupted and cannot resume the operation: "+why),
+			Step:    Consume,
+			Request: request,
+			Last:    Ended(in.Last, "the operator was interrupted and cannot resume the operation: "+why),
 		}
 	}
 	return Plan{Step: Execute, Request: request, Last: in.Last}
@@ -101,6 +110,7 @@ func planLayoutRequest(request Request, last *v1beta2.LastOperation, verdict lay
 	case last.Hash == verdict.Hash:
 		return Plan{Request: request, Last: last} // package layout is executing it
 	}
+
 	last = last.DeepCopy()
 	last.Hash = verdict.Hash
 	return Plan{Step: Record, Request: request, Last: last}
@@ -114,6 +124,7 @@ func (in Input) rejection(request Request) string {
 			silent = append(silent, member.Name+": "+member.Unavailable)
 		}
 	}
+
 	switch {
 	case request.Layout != nil:
 		return ""
@@ -127,13 +138,15 @@ func (in Input) rejection(request Request) string {
 	case request.Peers == nil && len(silent) > 0:
 		return "all nodes must be reachable: " + msgfmt.Reasons(silent)
 	}
+
 	return ""
 }
 
 // Ended returns a copy of last marked as finished. why is the failure reason, or empty for success.
 func Ended(last *v1beta2.LastOperation, why string) *v1beta2.LastOperation {
 	ended := last.DeepCopy()
-	ended.Succeeded, ended.Error = new(why == ""), msgfmt.Truncate(why, 1024)
+	ended.Succeeded = new(why == "")
+	ended.Error = msgfmt.Truncate(why, maxError)
 	return ended
 }
 

@@ -278,11 +278,11 @@ func TestPeers(t *testing.T) {
 		strings.Repeat("a", 64) + "@host:65536": true, strings.Repeat("a", 64) + "@host:x": true,
 		strings.Repeat(peer+",", maxPeers-1) + peer: false, strings.Repeat(peer+",", maxPeers) + peer: true,
 	} {
-		if request := connect(value, nil); (request.Invalid != "") != bad {
+		if request := parseConnect(value, nil); (request.Invalid != "") != bad {
 			t.Errorf("%.100q: %s", value, request.Invalid)
 		}
 	}
-	if request := connect(peer+" , x", nil); request.Peers[0] != peer ||
+	if request := parseConnect(peer+" , x", nil); request.Peers[0] != peer ||
 		request.Invalid != `"x" is not id@host:port, with 64 lower-case hexadecimal digits before the @` {
 		t.Errorf("%+v", request)
 	}

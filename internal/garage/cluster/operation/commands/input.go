@@ -59,5 +59,6 @@ func MayReturn(node observe.Node, report fact.Fact[observe.Process]) string {
 	case node.GarageNode.Spec.Storage != nil && node.GarageNode.Spec.Storage.Metadata.ExistingClaim != "":
 		return "its PVC is managed by the user"
 	}
+
 	return ""
 }

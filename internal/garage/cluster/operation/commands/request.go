@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"k8s.io/utils/ptr"
-
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
@@ -38,7 +36,8 @@ type Request struct {
 const (
 	prefix     = "garage.rajsingh.info/"
 	maxPeers   = 64
-	maxValue   = 1024
+	maxValue   = 1024 // the length limit of status.lastOperation.value
+	maxError   = 1024 // the length limit of status.lastOperation.error
 	wantsTrue  = "the value must be true"
 	typeRepair = "trigger-repair"
 )
@@ -50,11 +49,11 @@ var kinds = []struct {
 }{
 	{v1beta2.AnnotationRevertLayout, layoutParser(layout.RequestRevert)},
 	{v1beta2.AnnotationForceLayoutApply, layoutParser(layout.RequestForce)},
-	{v1beta2.AnnotationSkipDeadNodes, skip},
-	{v1beta2.AnnotationConnectNodes, connect},
-	{v1beta2.AnnotationTriggerRepair, repair},
-	{v1beta2.AnnotationTriggerSnapshot, snapshot},
-	{v1beta2.AnnotationScrubCommand, scrub},
+	{v1beta2.AnnotationSkipDeadNodes, parseSkip},
+	{v1beta2.AnnotationConnectNodes, parseConnect},
+	{v1beta2.AnnotationTriggerRepair, parseRepair},
+	{v1beta2.AnnotationTriggerSnapshot, parseSnapshot},
+	{v1beta2.AnnotationScrubCommand, parseScrub},
 }
 
 // find returns the request in progress if its annotation still exists, and otherwise the first request.
@@ -65,30 +64,38 @@ func find(annotations map[string]string, last *v1beta2.LastOperation) (Request, 
 		if !given {
 			continue
 		}
+
 		request := kind.read(value, annotations)
-		request.Type, request.Annotations = strings.TrimPrefix(kind.annotation, prefix),
-			append(request.Annotations, kind.annotation)
+		request.Type = strings.TrimPrefix(kind.annotation, prefix)
+		request.Annotations = append(request.Annotations, kind.annotation)
 		request.Value = cmp.Or(request.Value, msgfmt.Truncate(value, maxValue))
-		if open(last) && request.matches(last) {
+
+		if isOpen(last) && request.matches(last) {
 			return request, true
 		}
-		first = cmp.Or(first, &request)
+		if first == nil {
+			first = &request
+		}
 	}
-	return ptr.Deref(first, Request{}), first != nil
+
+	if first == nil {
+		return Request{}, false
+	}
+	return *first, true
 }
 
 // matches reports whether last records this request.
-func (o Request) matches(last *v1beta2.LastOperation) bool {
-	return o.Type == last.Type && last.Value != nil && o.Value == *last.Value
+func (r Request) matches(last *v1beta2.LastOperation) bool {
+	return r.Type == last.Type && last.Value != nil && r.Value == *last.Value
 }
 
-func (o Request) unsafeToRepeat() bool { return o.Snapshot }
+func (r Request) unsafeToRepeat() bool { return r.Snapshot }
 
 // deletesOrphans reports whether the request is a repair that deletes entries whose parent row is missing.
-func (o Request) deletesOrphans() bool {
+func (r Request) deletesOrphans() bool {
 	return slices.Contains([]adminapi.Repair{
 		adminapi.RepairVersions, adminapi.RepairMultipartUploads, adminapi.RepairBlockRefs,
-	}, o.Repair)
+	}, r.Repair)
 }
 
 func layoutParser(kind layout.RequestKind) func(string, map[string]string) Request {
@@ -100,13 +107,13 @@ func layoutParser(kind layout.RequestKind) func(string, map[string]string) Reque
 	}
 }
 
-// skip parses skip-dead-nodes together with allow-missing-data.
-func skip(value string, all map[string]string) Request {
+// parseSkip parses skip-dead-nodes together with allow-missing-data.
+func parseSkip(value string, all map[string]string) Request {
 	version, allows := all[v1beta2.AnnotationAllowMissingData]
 	request := Request{Layout: &layout.Request{Kind: layout.RequestSkip}}
 	if allows {
-		request.Value = msgfmt.Truncate(value+", "+strings.TrimPrefix(v1beta2.AnnotationAllowMissingData, prefix)+" "+
-			version, maxValue)
+		consentName := strings.TrimPrefix(v1beta2.AnnotationAllowMissingData, prefix)
+		request.Value = msgfmt.Truncate(value+", "+consentName+" "+version, maxValue)
 		request.Annotations = []string{v1beta2.AnnotationAllowMissingData}
 		number, err := strconv.ParseUint(version, 10, 63)
 		if err != nil || number == 0 {
@@ -114,24 +121,22 @@ func skip(value string, all map[string]string) Request {
 		}
 		request.Layout.AllowMissing = number
 	}
+
 	if value != consent.True {
 		request.Invalid = wantsTrue
 	}
 	return request
 }
 
-func connect(value string, _ map[string]string) Request {
+func parseConnect(value string, _ map[string]string) Request {
 	request := Request{Peers: strings.Split(value, ",")}
 	if len(request.Peers) > maxPeers {
 		request.Invalid = fmt.Sprintf("%d nodes exceed the limit of %d", len(request.Peers), maxPeers)
 	}
+
 	for i, peer := range request.Peers {
 		request.Peers[i] = strings.TrimSpace(peer)
-		id, address, _ := strings.Cut(request.Peers[i], "@")
-		_, wrong := adminapi.ParseNodeID(id)
-		host, port, err := net.SplitHostPort(address)
-		number, noPort := strconv.ParseUint(port, 10, 16)
-		if wrong != nil || err != nil || noPort != nil || host == "" || number == 0 {
+		if !isPeerAddress(request.Peers[i]) {
 			request.Invalid = fmt.Sprintf("%.100q is not id@host:port, with 64 lower-case hexadecimal digits before the @",
 				request.Peers[i])
 		}
@@ -139,15 +144,35 @@ func connect(value string, _ map[string]string) Request {
 	return request
 }
 
-// repairs maps the values of trigger-repair to repair types.
-var repairs = map[string]adminapi.Repair{
-	"Tables": adminapi.RepairTables, "Blocks": adminapi.RepairBlocks, "Versions": adminapi.RepairVersions,
-	"MultipartUploads": adminapi.RepairMultipartUploads, "BlockRefs": adminapi.RepairBlockRefs,
-	"BlockRc":   adminapi.RepairBlockRC,
-	"Rebalance": adminapi.RepairRebalance, "Aliases": adminapi.RepairAliases,
+// isPeerAddress reports whether peer has the form id@host:port.
+func isPeerAddress(peer string) bool {
+	id, address, _ := strings.Cut(peer, "@")
+	if _, err := adminapi.ParseNodeID(id); err != nil {
+		return false
+	}
+
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || host == "" {
+		return false
+	}
+
+	number, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && number != 0
 }
 
-func repair(value string, _ map[string]string) Request {
+// repairs maps the values of trigger-repair to repair types.
+var repairs = map[string]adminapi.Repair{
+	"Tables":           adminapi.RepairTables,
+	"Blocks":           adminapi.RepairBlocks,
+	"Versions":         adminapi.RepairVersions,
+	"MultipartUploads": adminapi.RepairMultipartUploads,
+	"BlockRefs":        adminapi.RepairBlockRefs,
+	"BlockRc":          adminapi.RepairBlockRC,
+	"Rebalance":        adminapi.RepairRebalance,
+	"Aliases":          adminapi.RepairAliases,
+}
+
+func parseRepair(value string, _ map[string]string) Request {
 	found, known := repairs[value]
 	if !known {
 		return Request{
@@ -158,7 +183,7 @@ func repair(value string, _ map[string]string) Request {
 	return Request{Repair: found}
 }
 
-func snapshot(value string, _ map[string]string) Request {
+func parseSnapshot(value string, _ map[string]string) Request {
 	if value != consent.True {
 		return Request{Invalid: wantsTrue}
 	}
@@ -167,11 +192,13 @@ func snapshot(value string, _ map[string]string) Request {
 
 // scrubs maps the values of scrub-command to repair types.
 var scrubs = map[string]adminapi.Repair{
-	"start": adminapi.ScrubStart, "pause": adminapi.ScrubPause, "resume": adminapi.ScrubResume,
+	"start":  adminapi.ScrubStart,
+	"pause":  adminapi.ScrubPause,
+	"resume": adminapi.ScrubResume,
 	"cancel": adminapi.ScrubCancel,
 }
 
-func scrub(value string, _ map[string]string) Request {
+func parseScrub(value string, _ map[string]string) Request {
 	found, known := scrubs[value]
 	if !known {
 		return Request{Invalid: "the value must be one of start, pause, resume, cancel"}
@@ -182,10 +209,16 @@ func scrub(value string, _ map[string]string) Request {
 // LayoutRequest returns the accepted layout request that is in progress, or nil.
 func LayoutRequest(annotations map[string]string, last *v1beta2.LastOperation) *layout.Request {
 	request, given := find(annotations, last)
-	if !given || !open(last) || last.Succeeded != nil || !request.matches(last) || request.Layout == nil ||
-		last.Hash == "" {
+	if !given || request.Layout == nil {
 		return nil
 	}
+
+	inProgress := isOpen(last) && last.Succeeded == nil && request.matches(last)
+	accepted := inProgress && last.Hash != ""
+	if !accepted {
+		return nil
+	}
+
 	layoutRequest := *request.Layout
 	layoutRequest.Hash = last.Hash
 	return &layoutRequest

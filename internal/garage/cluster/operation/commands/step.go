@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -26,6 +25,7 @@ func Run(
 	if plan.Step == None {
 		return nil, outcome.Continue()
 	}
+
 	last := plan.Last
 	if err := journal.Record(ctx, last); err != nil {
 		return nil, step.Abort(err) // the operation has not started, so the final status must not record it
@@ -33,10 +33,12 @@ func Run(
 	if plan.Step == Record {
 		return last, step.Requeue(step.WhenActed, "an operation was recorded")
 	}
+
 	if plan.Step == Execute {
 		if !env.Unchanged(ctx, snap.Cluster) { // the operation may have finished since the cached read
 			return last, step.Requeue(step.WhenActed, "the GarageCluster changed during the reconcile")
 		}
+
 		clientFor := func(name string) (API, error) { return env.Admin.ByName(ctx, snap.Nodes, name) }
 		failure := ""
 		if err := Act(ctx, clientFor, plan.Request, in.Reachable()); err != nil {
@@ -45,14 +47,17 @@ func Run(
 			}
 			failure = err.Error()
 		}
+
 		last = Ended(last, failure)
 		if err := journal.Record(ctx, last); err != nil {
 			return last, step.Abort(err)
 		}
 	}
+
 	if err := consent.Spend(ctx, env.Client, snap.Cluster, plan.Request.Annotations...); err != nil {
 		return last, step.Abort(err)
 	}
+
 	emitResult(env.Events, snap.Cluster, last)
 	last = last.DeepCopy()
 	last.Consumed = new(true)
@@ -64,16 +69,24 @@ func Preview(annotations map[string]string, in layout.Input) (steps preview.Step
 	for _, kind := range kinds {
 		value, given := annotations[kind.annotation]
 		request := kind.read(value, annotations)
-		if in.Request = request.Layout; !given || in.Request == nil {
+		in.Request = request.Layout
+		if !given || in.Request == nil {
 			continue
 		}
-		if why := cmp.Or(request.Invalid, layout.Evaluate(in).Refused); why != "" {
+
+		why := request.Invalid
+		if why == "" {
+			why = layout.Evaluate(in).Refused
+		}
+		if why != "" {
 			steps.Note(preview.Blocked, kind.annotation+": "+why)
 			continue
 		}
+
 		lost, cause := layout.Discards(in)
 		steps.Discard(cause, lost)
 	}
+
 	return steps
 }
 
@@ -117,6 +130,7 @@ func consistencyProblem(snap observe.Snapshot) string {
 	if name := snap.ReplacingLost(); name != "" {
 		return "the replicas of lost node " + name + " are not restored yet"
 	}
+
 	for _, node := range snap.Nodes {
 		if node.Pod != nil && !snap.HasDesiredConfig(node) {
 			return node.Name() + " still runs with an earlier configuration"

@@ -50,16 +50,18 @@ func (a *Actor) guard(ctx context.Context, objects Objects, guard Guard) error {
 			controllerutil.AddFinalizer(cluster, v1beta2.FinalizerGarageCluster)
 		})
 	}
+
 	node, _ := objects.Nodes.Get(guard.Node)
 	if guard.PVC == "" {
 		return a.patch(ctx, node.GarageNode, func(node client.Object) {
 			controllerutil.AddFinalizer(node, v1beta2.FinalizerGarageNode)
 		})
 	}
-	return a.patch(ctx, node.PVC(guard.PVC), func(claim client.Object) {
-		controllerutil.AddFinalizer(claim, v1beta2.FinalizerClaim)
-		a.Applier.Identity(objects.Cluster).Mark(claim)
-		meta := &claim.(*corev1.PersistentVolumeClaim).ObjectMeta
+
+	return a.patch(ctx, node.PVC(guard.PVC), func(pvc client.Object) {
+		controllerutil.AddFinalizer(pvc, v1beta2.FinalizerClaim)
+		a.Applier.Identity(objects.Cluster).Mark(pvc)
+		meta := &pvc.(*corev1.PersistentVolumeClaim).ObjectMeta
 		metav1.SetMetaDataAnnotation(meta, v1beta2.AnnotationClusterUID, guard.ClusterUID)
 		metav1.SetMetaDataAnnotation(meta, v1beta2.AnnotationDatabaseEngine, guard.Engine)
 	})
@@ -83,13 +85,17 @@ func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Acti
 			controllerutil.RemoveFinalizer(cluster, v1beta2.FinalizerGarageCluster)
 		})
 	}
+
 	node, _ := objects.Nodes.Get(action.Node)
 	switch action.Kind {
 	case Mark:
 		marked := node.GarageNode.DeepCopy()
-		marked.Status.TeardownSince, marked.Status.Connected = &a.Now, new(false)
+		marked.Status.TeardownSince = &a.Now
+		marked.Status.Connected = new(false)
 		meta.SetStatusCondition(&marked.Status.Conditions, metav1.Condition{
-			Type: v1beta1.ConditionReady, Status: metav1.ConditionFalse, Reason: v1beta1.ReasonReconcileFailed,
+			Type:               v1beta1.ConditionReady,
+			Status:             metav1.ConditionFalse,
+			Reason:             v1beta1.ReasonReconcileFailed,
 			ObservedGeneration: marked.Generation,
 			Message: "GarageCluster " + marked.Spec.ClusterRef.Name +
 				" does not exist or is being deleted, so the operator no longer manages this node.",
@@ -103,25 +109,25 @@ func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Acti
 	case Stop:
 		return node.Workload.Stop(ctx, a.Applier)
 	case DeletePVC:
-		claim := node.PVC(action.PVC)
-		return a.Applier.Delete(ctx, claim, apply.At(claim))
+		pvc := node.PVC(action.PVC)
+		return a.Applier.Delete(ctx, pvc, apply.At(pvc))
 	case FinalizePVC:
 		empty := in.empty(action)
 		outdated := slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.Name == action.Node && in.leavesAsLost(n) })
-		return a.patch(ctx, node.PVC(action.PVC), func(claim client.Object) {
-			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerClaim)
-			controllerutil.RemoveFinalizer(claim, v1beta2.FinalizerStorageRollout) // its journal may be gone
+		return a.patch(ctx, node.PVC(action.PVC), func(pvc client.Object) {
+			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerClaim)
+			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerStorageRollout) // its journal may be gone
 			if outdated {
-				observe.MarkOutdated(claim.(*corev1.PersistentVolumeClaim), observe.Recorded(node.GarageNode))
+				observe.MarkOutdated(pvc.(*corev1.PersistentVolumeClaim), observe.Recorded(node.GarageNode))
 			}
 			if empty {
-				annotations := claim.GetAnnotations()
+				annotations := pvc.GetAnnotations()
 				delete(annotations, v1beta2.AnnotationClusterUID) // a node that adopts it has no role to restore
 				delete(annotations, v1beta2.AnnotationDatabaseEngine)
-				claim.SetAnnotations(annotations)
+				pvc.SetAnnotations(annotations)
 			}
 		})
-	default:
+	default: // FinalizeNode
 		return a.patch(ctx, node.GarageNode, func(node client.Object) {
 			controllerutil.RemoveFinalizer(node, v1beta2.FinalizerGarageNode)
 		})

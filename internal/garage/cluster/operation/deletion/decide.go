@@ -1,7 +1,6 @@
 package deletion
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -81,17 +80,22 @@ type Plan struct {
 func Decide(in Input) Plan {
 	plan := Plan{Blocked: map[string]wait.Wait{}}
 	if in.Cluster != nil && !in.Cluster.Deleting && !in.Cluster.Guarded {
-		plan.Guards = append(plan.Guards, Guard{})
+		plan.Guards = append(plan.Guards, Guard{}) // the GarageCluster's own finalizer
 	}
+
 	for _, node := range in.Nodes {
 		if node.Deleting || in.clusterDeleted(node) {
 			in.planRemoval(node, &plan)
-		} else {
-			plan.Guards = append(plan.Guards, in.guards(node)...)
-			plan.Action = cmp.Or(plan.Action, releaseGatewayPVC(node))
+			continue
+		}
+		plan.Guards = append(plan.Guards, in.guards(node)...)
+		if plan.Action == nil {
+			plan.Action = releaseGatewayPVC(node)
 		}
 	}
-	if plan.Action == nil && len(plan.Stopping)+len(plan.Blocked) == 0 && in.teardownComplete() {
+
+	nodesDone := plan.Action == nil && len(plan.Stopping) == 0 && len(plan.Blocked) == 0
+	if nodesDone && in.teardownComplete() {
 		plan.Action = &Action{Kind: FinalizeCluster}
 	}
 	return plan
@@ -99,14 +103,15 @@ func Decide(in Input) Plan {
 
 // releaseGatewayPVC returns the action that completes the deletion of a gateway's PVC, or nil.
 func releaseGatewayPVC(node Node) *Action {
-	for _, claim := range node.PVCs {
-		if node.Gateway && claim.Deleting && claim.Guarded {
-			return &Action{Kind: FinalizePVC, Node: node.Name, PVC: claim.Name}
+	for _, pvc := range node.PVCs {
+		if node.Gateway && pvc.Deleting && pvc.Guarded {
+			return &Action{Kind: FinalizePVC, Node: node.Name, PVC: pvc.Name}
 		}
 	}
 	return nil
 }
 
+// planRemoval adds to the plan what blocks the node's removal, or its next action if the plan has none yet.
 func (in Input) planRemoval(node Node, plan *Plan) {
 	if why := in.blocker(node); why.Blocks() {
 		plan.Blocked[node.Name] = why
@@ -115,11 +120,13 @@ func (in Input) planRemoval(node Node, plan *Plan) {
 		}
 		return
 	}
-	switch kind, claim := in.nextAction(node); {
+
+	kind, pvc := in.nextAction(node)
+	switch {
 	case kind == terminating:
 		plan.Stopping = append(plan.Stopping, node.Name)
-	case kind != "" && plan.Action == nil:
-		plan.Action = &Action{Kind: kind, Node: node.Name, PVC: claim}
+	case kind != noAction && plan.Action == nil:
+		plan.Action = &Action{Kind: kind, Node: node.Name, PVC: pvc}
 	}
 }
 
@@ -143,21 +150,29 @@ func (in Input) clusterDeleted(node Node) bool {
 	return in.Cluster == nil || in.Cluster.Deleting || node.Orphaned
 }
 
+// guards returns the finalizers and PVC annotations that a running node lacks.
 func (in Input) guards(node Node) []Guard {
 	var guards []Guard
 	if !node.Guarded {
 		guards = append(guards, Guard{Node: node.Name})
 	}
-	for _, claim := range node.PVCs {
-		clusterUID := claim.ClusterUID // a pre-existing PVC joins this cluster only when its node gets a role
-		if clusterUID == "" && (!claim.Older || node.EverInLayout) || in.gaveRole(node) {
+
+	for _, pvc := range node.PVCs {
+		if pvc.Deleting || pvc.Outdated {
+			continue
+		}
+
+		// A pre-existing PVC joins this cluster only when its node gets a role.
+		clusterUID := pvc.ClusterUID
+		joins := clusterUID == "" && (!pvc.Older || node.EverInLayout)
+		if joins || in.gaveRole(node) {
 			clusterUID = in.Cluster.UID
 		}
-		if !claim.Deleting && !claim.Outdated &&
-			(!claim.Guarded || claim.ClusterUID != clusterUID || claim.Engine != in.Cluster.Engine) {
-			guards = append(guards, Guard{Node: node.Name, PVC: claim.Name, ClusterUID: clusterUID, Engine: in.Cluster.Engine})
+		if !pvc.Guarded || pvc.ClusterUID != clusterUID || pvc.Engine != in.Cluster.Engine {
+			guards = append(guards, Guard{Node: node.Name, PVC: pvc.Name, ClusterUID: clusterUID, Engine: in.Cluster.Engine})
 		}
 	}
+
 	return guards
 }
 
@@ -172,78 +187,90 @@ func (in Input) gaveRole(node Node) bool {
 // terminating is the pseudo-action for a node whose Pod is terminating.
 const terminating Kind = "terminating"
 
-// nextAction returns the next action for a node that may be removed, or "".
-func (in Input) nextAction(node Node) (kind Kind, claim string) {
+// noAction means that nothing is left to do for a node.
+const noAction = ""
+
+// nextAction returns the next action for a node that may be removed, and the PVC that it applies to, if any.
+func (in Input) nextAction(node Node) (kind Kind, pvc string) {
 	switch {
 	case in.clusterDeleted(node) && !node.Marked:
 		return Mark, ""
 	case node.Deleting:
 		if !node.Guarded {
-			return "", ""
+			return noAction, ""
 		}
 	case in.Cluster == nil || node.Orphaned || in.Cluster.Orphaning:
-		return "", "" // the user or the garbage collector deletes it
+		return noAction, "" // the user or the garbage collector deletes it
 	case node.Owned:
 		return DeleteNode, ""
 	}
-	if kind, claim := in.stop(node); kind != "" || !node.Deleting {
-		return kind, claim
+
+	if kind, pvc := in.stop(node); kind != noAction || !node.Deleting {
+		return kind, pvc
 	}
 	return FinalizeNode, ""
 }
 
-func (in Input) stop(node Node) (kind Kind, claim string) {
+// stop is the part of nextAction that stops the workload, and then deletes or finalizes each PVC.
+func (in Input) stop(node Node) (kind Kind, pvc string) {
 	switch {
-	case node.Orphaning:
+	case node.Orphaning: // its workload keeps running
 	case node.HasWorkload:
 		return Stop, ""
 	case node.HasPod:
 		return terminating, ""
 	}
-	for _, claim := range node.PVCs {
+
+	for _, pvc := range node.PVCs {
 		switch {
-		case !claim.Guarded, in.staysGuarded(node, claim):
-		case node.DeletePVCs && claim.Recorded && !claim.Deleting && !in.mustRetain(node, claim):
-			return DeletePVC, claim.Name
+		case !pvc.Guarded, in.staysGuarded(node, pvc):
+			continue
+		case node.DeletePVCs && pvc.Recorded && !pvc.Deleting && !in.mustRetain(node, pvc):
+			return DeletePVC, pvc.Name
 		default:
-			return FinalizePVC, claim.Name
+			return FinalizePVC, pvc.Name
 		}
 	}
-	return "", ""
+
+	return noAction, ""
 }
 
 // staysGuarded reports whether a deleted PVC keeps its finalizer for a recreated node, which could not add it again.
 // The next restart of the orphaned Pod would otherwise release the volume.
-func (in Input) staysGuarded(node Node, claim PVC) bool {
-	return node.Orphaning && slices.Contains(node.Unconfirmed, claim.Name) &&
-		!in.empty(Action{Node: node.Name, PVC: claim.Name})
+func (in Input) staysGuarded(node Node, pvc PVC) bool {
+	return node.Orphaning && slices.Contains(node.Unconfirmed, pvc.Name) &&
+		!in.empty(Action{Node: node.Name, PVC: pvc.Name})
 }
 
 // mustRetain reports whether a PVC is retained regardless of the retention policy. The policy does not cover an orphan
 // deletion, or nodes of a previous GarageCluster. A PVC that predates the node, or names another cluster, may contain
 // that cluster's data until this one gives the node a role.
-func (in Input) mustRetain(node Node, claim PVC) bool {
-	if node.Orphaning || in.Cluster != nil && in.Cluster.Orphaning {
+func (in Input) mustRetain(node Node, pvc PVC) bool {
+	if node.Orphaning || (in.Cluster != nil && in.Cluster.Orphaning) {
 		return true
 	}
-	gaveRole := node.EverInLayout && !slices.ContainsFunc(node.PVCs, func(claim PVC) bool { return !in.ours(claim) })
-	return node.Orphaned || in.mayBeForeign(claim) && node.Proof == "" && !gaveRole
+	gaveRole := node.EverInLayout && !slices.ContainsFunc(node.PVCs, func(pvc PVC) bool { return !in.ours(pvc) })
+	mayHaveForeignData := in.mayBeForeign(pvc) && node.Proof == "" && !gaveRole
+	return node.Orphaned || mayHaveForeignData
 }
 
-func (in Input) ours(claim PVC) bool { return in.Cluster != nil && claim.ClusterUID == in.Cluster.UID }
+func (in Input) ours(pvc PVC) bool { return in.Cluster != nil && pvc.ClusterUID == in.Cluster.UID }
 
-func (in Input) mayBeForeign(claim PVC) bool {
-	return claim.Older || claim.ClusterUID != "" && !in.ours(claim)
+func (in Input) mayBeForeign(pvc PVC) bool {
+	return pvc.Older || (pvc.ClusterUID != "" && !in.ours(pvc))
 }
 
 // empty reports whether the action's PVC contains no needed data: its node was drained, or started empty and never had
 // a role.
 func (in Input) empty(action Action) bool {
 	return slices.ContainsFunc(in.Nodes, func(node Node) bool {
-		return node.Name == action.Node &&
-			(node.Gateway || node.Proved() || !node.EverInLayout && slices.ContainsFunc(node.PVCs, func(claim PVC) bool {
-				return claim.Name == action.PVC && !in.mayBeForeign(claim)
-			}))
+		if node.Name != action.Node {
+			return false
+		}
+		startedEmpty := slices.ContainsFunc(node.PVCs, func(pvc PVC) bool {
+			return pvc.Name == action.PVC && !in.mayBeForeign(pvc)
+		})
+		return node.Gateway || node.Proved() || (startedEmpty && !node.EverInLayout)
 	})
 }
 
@@ -253,7 +280,9 @@ func (in Input) Discards(action Action) (lost loss.Loss, because string) {
 	if i < 0 || in.empty(action) {
 		return nil, ""
 	}
-	switch node := in.Nodes[i]; {
+
+	node := in.Nodes[i]
+	switch {
 	case action.Kind == DeletePVC:
 		return loss.Loss{loss.Unknown("PVC", action.PVC, "object replica")},
 			"spec.storage.pvcRetentionPolicy is Delete"
@@ -264,6 +293,7 @@ func (in Input) Discards(action Action) (lost loss.Loss, because string) {
 	case action.Kind == FinalizeNode && node.Recovery == "" && in.leavesAsLost(node):
 		return observe.ReplicasOf(node.Name), "the annotation " + v1beta2.AnnotationAllowMissingData + " names the node"
 	}
+
 	return nil, ""
 }
 
@@ -272,12 +302,19 @@ func (in Input) leavesAsLost(node Node) bool {
 	return node.abandoned() && node.ID != "" && !in.clusterDeleted(node)
 }
 
+// teardownComplete reports whether only the finalizer of the deleted GarageCluster is left to remove.
 func (in Input) teardownComplete() bool {
-	return in.Cluster != nil && in.Cluster.Deleting && in.Cluster.Guarded &&
-		!slices.ContainsFunc(in.Nodes, func(node Node) bool {
-			running := !node.Orphaned && !node.Orphaning && (node.HasWorkload || node.HasPod)
-			return !in.Cluster.Orphaning && (node.Owned || running)
-		})
+	if in.Cluster == nil || !in.Cluster.Deleting || !in.Cluster.Guarded {
+		return false
+	}
+	if in.Cluster.Orphaning {
+		return true
+	}
+
+	return !slices.ContainsFunc(in.Nodes, func(node Node) bool {
+		running := !node.Orphaned && !node.Orphaning && (node.HasWorkload || node.HasPod)
+		return node.Owned || running
+	})
 }
 
 // blocker explains why a deleted node cannot be finalized. It is open if that loses no data.
@@ -285,12 +322,14 @@ func (in Input) blocker(node Node) wait.Wait {
 	if !node.Guarded || node.Recovery.AllowsDeletion() {
 		return wait.Wait{}
 	}
+
 	if in.clusterDeleted(node) {
 		if w := in.orphanBlocker(node); w.Blocks() {
 			return w
 		}
 		return in.pvcBlocker(node)
 	}
+
 	if node.Gateway {
 		return gateLeft.If(node.RolePending != "", node.RolePending)
 	}
@@ -318,8 +357,13 @@ func (in Input) orphanBlocker(node Node) wait.Wait {
 // pvcBlocker explains why the deletion of the GarageCluster must not complete an earlier deletion of the node's PVCs.
 // Only the finalizer still keeps their data, and a retention policy of Retain promises to keep it.
 func (in Input) pvcBlocker(node Node) wait.Wait {
-	if len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != "" || node.Orphaning ||
-		in.Cluster.Orphaning && !node.Deleting || in.empty(Action{Node: node.Name, PVC: node.Unconfirmed[0]}) {
+	lossAccepted := len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != ""
+	if lossAccepted {
+		return wait.Wait{}
+	}
+
+	keepsRunning := node.Orphaning || (in.Cluster.Orphaning && !node.Deleting)
+	if keepsRunning || in.empty(Action{Node: node.Name, PVC: node.Unconfirmed[0]}) {
 		return wait.Wait{}
 	}
 	return gateRelease.Closedf("PVC %s was deleted earlier, and its volume would be released now",
@@ -328,7 +372,8 @@ func (in Input) pvcBlocker(node Node) wait.Wait {
 
 // dataBlocker explains why the node may still store needed data.
 func (in Input) dataBlocker(node Node) wait.Wait {
-	switch role, unknown := in.role(node); {
+	role, unknown := in.role(node)
+	switch {
 	case role:
 		return node.undrained("the node has a layout role and may store the only replica of some data")
 	case len(unknown) > 0:
@@ -338,11 +383,13 @@ func (in Input) dataBlocker(node Node) wait.Wait {
 		return gateRoleKnown.Closed("the node uses an existing disk and has not reported its ID, so it may own a layout " +
 			"role that matches no GarageNode").With(wait.Do("Get its Pod to run, or remove that role"))
 	case node.Proved(), node.lost() && node.LossAccepted:
+		return wait.Wait{}
 	case node.EverInLayout && node.lost():
 		return gateDrain.Closed("the node had a layout role, is unreachable, and was not drained").With(node.Abandon)
 	case node.EverInLayout:
 		return node.undrained("the node had a layout role, and its data is not verified on the other nodes")
 	}
+
 	return wait.Wait{}
 }
 
@@ -355,31 +402,38 @@ func (in Input) role(node Node) (shown bool, unknown []string) {
 			layouts = append(layouts, reported)
 		}
 	}
+
 	for _, other := range in.Nodes {
 		if other.External || other.Gateway {
 			continue
 		}
+
 		reported, known := other.Layout.Get()
 		switch {
 		case known:
-			shown = shown || node.ID != "" && adminapi.HasRole(reported.Roles, node.ID)
+			if node.ID != "" && adminapi.HasRole(reported.Roles, node.ID) {
+				shown = true
+			}
 		case other.EverInLayout && other.Name != node.Name && layout.MayHave(layouts, other.ID):
 			unknown = append(unknown, other.Name+": "+other.Layout.Why())
 		}
 	}
+
 	return shown, unknown
 }
 
 // mayOwnRole reports whether a node without an ID started from an existing disk while the layout has a role that
 // matches no known node.
 func (in Input) mayOwnRole(node Node) bool {
-	if !node.UserMetadata && !slices.ContainsFunc(node.PVCs, func(claim PVC) bool { return claim.Older }) {
+	if !node.UserMetadata && !slices.ContainsFunc(node.PVCs, func(pvc PVC) bool { return pvc.Older }) {
 		return false
 	}
+
 	known := map[adminapi.NodeID]bool{}
 	for _, other := range in.Nodes {
 		known[other.ID] = true
 	}
+
 	return slices.ContainsFunc(in.Nodes, func(other Node) bool {
 		reported, _ := other.Layout.Get()
 		return slices.ContainsFunc(reported.Roles, func(role adminapi.NodeRole) bool { return !known[role.ID] })
@@ -393,6 +447,7 @@ func (p Plan) Waits(namespace string) (waits []wait.Wait) {
 		w.Cause = name + ": " + w.Cause
 		waits = append(waits, w)
 	}
+
 	for _, name := range p.Stopping {
 		waits = append(waits, GatePods.Closed("the Pod of "+name+" is terminating").On(name).With(
 			wait.Do("Check the Pod and its Kubernetes node",

@@ -7,7 +7,7 @@
 //   - It has a drain proof, and no member's layout has a role for it.
 //   - It was never given a role.
 //   - It is a gateway whose role has been removed. Its PVC is deleted regardless of the retention policy.
-//   - It is recorded as lost, and package recovery has finished or needs a replacement for it.
+//   - It is recorded as lost, and package lostnode has finished or needs a replacement for it.
 //   - It has no role, is unreachable, and the allow-missing-data annotation names it.
 //   - It is deleted with orphan propagation, so that its workload keeps running for a recreated GarageNode.
 //   - Its GarageCluster is being deleted or is gone, which includes namespace deletion.
@@ -20,7 +20,7 @@
 // Each node is marked in its status, so that the admission policy allows its deletion. It is then stopped, its PVCs are
 // retained or deleted according to the spec, and the GarageNode is deleted if the cluster owns it. A user-created
 // GarageNode remains, stopped, until the user deletes it or recreates the cluster. Buckets are not checked.
-// A federated site counts as deleted only with deletionPolicy Destroy, or once package retirement has completed.
+// A federated site counts as deleted only with deletionPolicy Destroy, or once package retiresite has completed.
 //
 // Orphan deletion of a GarageCluster or GarageNode stops no workload and deletes no PVC, whatever the retention policy.
 //

@@ -103,11 +103,13 @@ func (n Node) undrained(cause string) wait.Wait {
 	if n.Draining {
 		return gateLeft.Closed(cause)
 	}
+
 	w := gateDrain.Closed(cause)
 	if n.OwnsWorkload {
 		w = w.With(wait.Do("To undo the deletion, delete it again with --cascade=orphan and recreate it",
 			wait.Kubectl("delete", n.object(), "--cascade=orphan")...))
 	}
+
 	drain := consent.Consent{On: n.object(), Key: v1beta2.AnnotationDrain, Token: consent.True}
 	return w.With(drain.Remedy("It keeps running until you drain it"))
 }

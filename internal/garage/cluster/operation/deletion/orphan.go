@@ -28,18 +28,21 @@ func Orphaning(ctx context.Context, live client.Reader, cluster *v1beta2.GarageC
 	if slices.Contains(cluster.Finalizers, metav1.FinalizerOrphanDependents) {
 		return true, nil
 	}
+
 	var service corev1.Service
 	key := client.ObjectKey{Namespace: cluster.Namespace, Name: render.HeadlessName(cluster.Name)}
 	if err := client.IgnoreNotFound(live.Get(ctx, key, &service)); err != nil {
 		return false, fmt.Errorf("reading Service %s: %w", key.Name, err)
 	}
+
 	name, labelled := service.Labels[v1beta2.LabelCluster]
 	return labelled && name == cluster.Name && metav1.GetControllerOf(&service) == nil, nil
 }
 
 // isOrphaningNode is like Orphaning, for a GarageNode and its workload. A pool member owns no workload to orphan.
 func isOrphaningNode(ctx context.Context, env step.Env, node observe.Node) (bool, error) {
-	switch object := node.GarageNode; {
+	object := node.GarageNode
+	switch {
 	case object.DeletionTimestamp == nil || object.InPool() || node.External():
 		return false, nil
 	case slices.Contains(object.Finalizers, metav1.FinalizerOrphanDependents):

@@ -29,7 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Result is the plan of the removal step and its consequences for later steps.
+// Result is the plan of the deletion step and its consequences for later steps.
 type Result struct {
 	Plan Plan
 	// KeepRunning is the set of deleted nodes that must run until they are drained.
@@ -45,6 +45,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	if err != nil {
 		return Result{}, step.Fail(snap.Cluster, err)
 	}
+
 	actor := newActor(env.Applier, env.Clock.Now(), func(ctx context.Context) (observed, error) {
 		live, _, err := step.Reread(ctx, env, snap, build)
 		if errors.Is(err, step.ErrClusterChanged) {
@@ -52,10 +53,12 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 		}
 		return live, err
 	})
+
 	plan := Decide(current.input)
 	if err := actor.Guard(ctx, current.objects, plan.Guards); err != nil {
 		return Result{}, step.Fail(snap.Cluster, err)
 	}
+
 	result := Result{Plan: plan, KeepRunning: current.input.KeepRunning()}
 	if plan.Action == nil {
 		return result, outcome.Continue()
@@ -63,6 +66,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	if err := actAndEmit(ctx, env, actor, current, *plan.Action); err != nil {
 		return result, step.Fail(snap.Cluster, err)
 	}
+
 	result.Removing = plan.Action.Node
 	return result, step.Requeue(step.WhenActed, "a node is being finalized")
 }
@@ -82,6 +86,7 @@ func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) outcome.O
 		if in.Cluster != nil && !in.Cluster.Deleting {
 			return outcome.Retry(step.WhenBusy, "the GarageCluster exists and is not being deleted")
 		}
+
 		plan := Decide(in)
 		switch {
 		case plan.Action == nil && in.Cluster == nil && len(plan.Stopping) == 0:
@@ -89,13 +94,15 @@ func TearDown(ctx context.Context, env step.Env, key client.ObjectKey) outcome.O
 		case plan.Action == nil:
 			return step.Block(wait.Operation{Name: Operation}.Running(plan.Waits(key.Namespace)...)...)
 		}
-		if err := actAndEmit(ctx, env, actor, observed{in, objects}, *plan.Action); err != nil {
+
+		if err := actAndEmit(ctx, env, actor, observed{input: in, objects: objects}, *plan.Action); err != nil {
 			return step.Fail(cmp.Or(objects.Cluster, &v1beta2.GarageCluster{}), err)
 		}
 		if plan.Action.Kind == FinalizeCluster {
 			return outcome.Continue()
 		}
 	}
+
 	return outcome.Retry(step.WhenActed, "the cluster is being deleted")
 }
 
@@ -105,6 +112,7 @@ func teardownActor(env step.Env, key client.ObjectKey, now time.Time) *Actor {
 			snap    observe.Snapshot
 			cluster v1beta2.GarageCluster
 		)
+
 		err := env.Live.Get(ctx, key, &cluster)
 		switch {
 		case err == nil:
@@ -112,8 +120,11 @@ func teardownActor(env step.Env, key client.ObjectKey, now time.Time) *Actor {
 		case !apierrors.IsNotFound(err):
 			return observed{}, fmt.Errorf("reading GarageCluster %s: %w", key, err)
 		}
-		cluster.Namespace, cluster.Name = key.Namespace, key.Name
-		if snap.Nodes, err = observe.Read(ctx, env.Live, env.Backing, &cluster); err != nil {
+
+		cluster.Namespace = key.Namespace
+		cluster.Name = key.Name
+		snap.Nodes, err = observe.Read(ctx, env.Live, env.Backing, &cluster)
+		if err != nil {
 			return observed{}, err
 		}
 		return collect(ctx, env, snap)
@@ -136,19 +147,23 @@ func actAndEmit(ctx context.Context, env step.Env, actor *Actor, seen observed, 
 	if done, err := actor.Act(ctx, action); err != nil || !done {
 		return err
 	}
+
 	if action.Kind == FinalizeCluster {
 		env.Events.Action(objects.Cluster, nil, "ClusterRemoval", string(action.Kind),
 			"Removed the finalizer from the GarageCluster")
 		return nil
 	}
-	note := map[Kind]string{
+
+	notes := map[Kind]string{
 		Mark:         "Marked the node for teardown because its GarageCluster was deleted",
 		DeleteNode:   "Deleted the GarageNode together with its GarageCluster",
 		Stop:         "Stopped the node's workload",
 		DeletePVC:    "Deleted PVC " + action.PVC + " according to its retention policy",
 		FinalizePVC:  "Removed the finalizers from PVC " + action.PVC,
 		FinalizeNode: "Removed the finalizer from the GarageNode",
-	}[action.Kind]
+	}
+
+	note := notes[action.Kind]
 	node, _ := objects.Nodes.Get(action.Node)
 	env.Events.Action(node.GarageNode, node.PVC(action.PVC), "NodeRemoval", string(action.Kind), note)
 	lost, consent := seen.input.Discards(action)
@@ -167,41 +182,55 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 	var in Input
 	if cluster := snap.Cluster; cluster != nil {
 		in.Cluster = &Cluster{
-			UID: string(cluster.UID), Engine: string(render.Engine(cluster)),
+			UID:      string(cluster.UID),
+			Engine:   string(render.Engine(cluster)),
 			Guarded:  controllerutil.ContainsFinalizer(cluster, v1beta2.FinalizerGarageCluster),
 			Deleting: cluster.MayTearDown(),
 		}
+
 		var err error
-		if in.Cluster.Orphaning, err = Orphaning(ctx, env.Live, cluster); err != nil {
+		in.Cluster.Orphaning, err = Orphaning(ctx, env.Live, cluster)
+		if err != nil {
 			return observed{}, err
 		}
+
 		in.Cluster.Deleting = in.Cluster.Deleting || in.Cluster.Orphaning
 	}
+
 	nodes := slices.Clone(snap.Nodes)
 	errs := make([]error, len(nodes))
 	observe.ForEach(len(nodes), func(i int) { errs[i] = addUnlabelled(ctx, env, &nodes[i]) })
 	if err := cmp.Or(errs...); err != nil {
 		return observed{}, err
 	}
+
 	for i := range nodes {
 		built := buildNode(snap.Cluster, nodes[i], snap.Processes.Verified(nodes[i]))
 		var err error
-		if built.Orphaning, err = isOrphaningNode(ctx, env, nodes[i]); err != nil {
+		built.Orphaning, err = isOrphaningNode(ctx, env, nodes[i])
+		if err != nil {
 			return observed{}, err
 		}
+
 		deleted := deletedPVCs(snap.Cluster, nodes[i], built.Orphaning)
-		if built.Unconfirmed, err = unconfirmedPVCs(ctx, env.Live, nodes[i], deleted); err != nil {
+		built.Unconfirmed, err = unconfirmedPVCs(ctx, env.Live, nodes[i], deleted)
+		if err != nil {
 			return observed{}, err
 		}
+
 		built.Release = nodes[i].Release(deleted...).Remedy(
 			"To keep the data, first set persistentVolumeReclaimPolicy of its PersistentVolume to Retain. Then continue")
 		built.Unreachable = snap.Processes.Unreachable(built.ID, env.Clock.Now())
 		if nodes[i].Gateway() {
-			built.Gateway, built.DeletePVCs, built.RolePending = true, true, pendingGatewayRole(snap, nodes[i])
+			built.Gateway = true
+			built.DeletePVCs = true
+			built.RolePending = pendingGatewayRole(snap, nodes[i])
 		}
+
 		in.Nodes = append(in.Nodes, built)
 	}
-	return observed{in, Objects{Cluster: snap.Cluster, Nodes: nodes}}, nil
+
+	return observed{input: in, objects: Objects{Cluster: snap.Cluster, Nodes: nodes}}, nil
 }
 
 // deletedPVCs returns the node's PVCs that the finalizer still keeps, and that were deleted before the GarageCluster or
@@ -209,7 +238,8 @@ func collect(ctx context.Context, env step.Env, snap observe.Snapshot) (observed
 func deletedPVCs(cluster *v1beta2.GarageCluster, node observe.Node, orphaning bool) (names []string) {
 	for _, pvc := range node.ManagedPVCs() {
 		earlier := cluster != nil && pvc.DeletionTimestamp.Before(cluster.DeletionTimestamp)
-		if (earlier || orphaning && pvc.DeletionTimestamp != nil) && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim) {
+		orphaned := orphaning && pvc.DeletionTimestamp != nil
+		if (earlier || orphaned) && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim) {
 			names = append(names, pvc.Name)
 		}
 	}
@@ -224,6 +254,7 @@ func unconfirmedPVCs(ctx context.Context, live client.Reader, node observe.Node,
 	if len(names) == 0 {
 		return nil, nil
 	}
+
 	var namespace corev1.Namespace
 	err := live.Get(ctx, client.ObjectKey{Name: node.GarageNode.Namespace}, &namespace)
 	if err != nil || namespace.DeletionTimestamp != nil {
@@ -241,8 +272,11 @@ func pendingGatewayRole(snap observe.Snapshot, node observe.Node) string {
 			newest = view
 		}
 	}
-	switch id := observe.Recorded(node.GarageNode); {
+
+	id := observe.Recorded(node.GarageNode)
+	switch {
 	case observe.NeverInLayout(node.GarageNode.Status):
+		return ""
 	case newest.Layout.Version == 0:
 		return "cannot determine whether the gateway has a layout role, because no node reports a layout"
 	case adminapi.HasRole(newest.Layout.Roles, id):
@@ -250,6 +284,7 @@ func pendingGatewayRole(snap observe.Snapshot, node observe.Node) string {
 	case newest.SeesUp(id) && !layout.Settled(newest.History):
 		return "the layout without the gateway is still syncing"
 	}
+
 	return ""
 }
 
@@ -257,29 +292,37 @@ func pendingGatewayRole(snap observe.Snapshot, node observe.Node) string {
 func addUnlabelled(ctx context.Context, env step.Env, node *observe.Node) error {
 	if node.Workload == nil && !node.External() {
 		var err error
-		if node.Workload, err = env.Backing.Find(ctx, env.Live, node.GarageNode); err != nil {
+		node.Workload, err = env.Backing.Find(ctx, env.Live, node.GarageNode)
+		if err != nil {
 			return err
 		}
 	}
+
 	for _, name := range render.ManagedPVCNames(node.GarageNode) {
 		if node.PVC(name) != nil {
 			continue
 		}
+
 		var pvc corev1.PersistentVolumeClaim
-		switch err := env.Live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: name}, &pvc); {
+		err := env.Live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: name}, &pvc)
+		switch {
 		case client.IgnoreNotFound(err) != nil:
 			return fmt.Errorf("reading PVC %s: %w", name, err)
 		case slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
 			node.PVCs = append(slices.Clip(node.PVCs), pvc)
 		}
 	}
+
 	return nil
 }
 
 func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.Fact[observe.Process]) Node {
 	object := node.GarageNode
 	built := Node{
-		Name: object.Name, Namespace: object.Namespace, External: node.Unobserved(), ID: observe.Recorded(object),
+		Name:         object.Name,
+		Namespace:    object.Namespace,
+		External:     node.Unobserved(),
+		ID:           observe.Recorded(object),
 		Guarded:      controllerutil.ContainsFinalizer(object, v1beta2.FinalizerGarageNode),
 		Deleting:     object.DeletionTimestamp != nil,
 		Marked:       object.Status.TeardownSince != nil,
@@ -294,20 +337,25 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		LossAccepted: observe.AllowsMissingData(object),
 		Layout:       fact.Unknown[adminapi.Layout](response.Why()),
 	}
-	if owner := metav1.GetControllerOf(object); owner != nil && owner.Kind == v1beta2.KindGarageCluster {
+
+	owner := metav1.GetControllerOf(object)
+	if owner != nil && owner.Kind == v1beta2.KindGarageCluster {
 		built.Owned = cluster != nil && owner.UID == cluster.UID
 		built.Orphaned = !built.Owned
 	}
+
 	if cluster != nil {
 		lost, _ := observe.Lost(cluster, built.ID)
 		built.Recovery = lost.Step
 		built.Draining = node.DrainRequested() || observe.IsSurplus(cluster, object) || cluster.IsRetiring()
-		built.DeletePVCs = !alwaysRetains(cluster, node, built) &&
-			render.DeletesPVCs(cluster, isScaledDown(cluster, object, built.Proved()))
+		scaledDown := isScaledDown(cluster, object, built.Proved())
+		built.DeletePVCs = !alwaysRetains(cluster, node, built) && render.DeletesPVCs(cluster, scaledDown)
 	}
+
 	if process, known := response.Get(); known {
 		built.Layout = fact.Known(process.Layout)
 	}
+
 	for _, pvc := range node.ManagedPVCs() {
 		built.PVCs = append(built.PVCs, PVC{
 			Name:       pvc.Name,
@@ -320,12 +368,15 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 			Older:      pvc.CreationTimestamp.Before(&object.CreationTimestamp),
 		})
 	}
+
 	return built
 }
 
 // alwaysRetains reports whether the node was lost or cycled, in which case the retention policy does not apply.
 func alwaysRetains(cluster *v1beta2.GarageCluster, node observe.Node, built Node) bool {
-	return built.Recovery != "" || built.abandoned() || node.CycleRequested() && cluster.DeletionTimestamp == nil
+	lost := built.Recovery != "" || built.abandoned()
+	cycled := node.CycleRequested() && cluster.DeletionTimestamp == nil
+	return lost || cycled
 }
 
 // isScaledDown reports whether whenScaled, rather than whenDeleted, applies to the node's PVCs. Deleting the

@@ -52,7 +52,9 @@ func (a *Actor) Act(ctx context.Context, action Action) (Plan, outcome.Outcome, 
 	if fresh.Action == nil || !reflect.DeepEqual(*fresh.Action, action) {
 		return fresh, outcome.Stale(fmt.Sprintf("cluster state changed before drain action %s", action.Kind)), nil
 	}
-	out, err := outcome.Continue(), error(nil)
+
+	var err error
+	out := outcome.Continue()
 	switch action.Kind {
 	case Remove, RestoreRole, Withdraw:
 		out, err = a.writeLayout(ctx, nodes, action)
@@ -65,8 +67,10 @@ func (a *Actor) Act(ctx context.Context, action Action) (Plan, outcome.Outcome, 
 	case Abandon:
 		fresh = Plan{}
 	}
+
 	if refused, is := errors.AsType[*layout.RefusedError](err); is {
-		fresh.Journal.Refused, err = refused.Message, nil
+		fresh.Journal.Refused = refused.Message
+		err = nil
 		fresh.Gates = wait.Closed(layout.Rejection(GateRefused, refused.Message))
 	}
 	return fresh, out, err
@@ -77,12 +81,18 @@ func (a *Actor) writeLayout(ctx context.Context, nodes observe.Nodes, action Act
 	if err != nil {
 		return outcome.Continue(), err
 	}
+
 	kind := layout.Apply
 	if action.Kind == Withdraw {
 		kind = layout.Withdraw
 	}
+
 	return layout.Write(ctx, api, layout.Action{
-		Kind: kind, Writer: action.Node, Change: action.Change, Version: action.Version, Hash: action.Hash,
+		Kind:    kind,
+		Writer:  action.Node,
+		Change:  action.Change,
+		Version: action.Version,
+		Hash:    action.Hash,
 	}, a.Witnesses...)
 }
 
@@ -92,12 +102,14 @@ func (a *Actor) callNode(ctx context.Context, nodes observe.Nodes, action Action
 	if err != nil {
 		return err
 	}
+
 	var answered adminapi.NodeID
 	if action.Kind == SetTranquility {
 		answered, err = api.SetWorkerVariable(ctx, adminapi.ResyncTranquility, strconv.FormatUint(action.Tranquility, 10))
 	} else {
 		answered, err = api.LaunchRepairOperation(ctx, action.Repair)
 	}
+
 	if err == nil && answered != action.Node {
 		return fmt.Errorf("drain action %s was meant for node %.16s, but node %.16s responded", action.Kind,
 			action.Node, answered)
@@ -111,10 +123,12 @@ func (a *Actor) startScan(ctx context.Context, nodes observe.Nodes, name, token 
 	if !exists || node.Pod == nil {
 		return fmt.Errorf("cannot scan the disks of %s: it has no Pod", name)
 	}
+
 	pod, err := a.ScanPod(node, token)
 	if err != nil {
 		return err
 	}
+
 	_, err = a.Applier.Apply(ctx, node.GarageNode, pod)
 	return err
 }
@@ -126,7 +140,10 @@ func (a *Actor) DeleteNode(
 ) (done bool, err error) {
 	input, nodes := a.Reread(ctx)
 	node, exists := nodes.Get(name)
-	if !exists || node.GarageNode.DeletionTimestamp != nil || !allowed(Decide(input, a.Now()), node) {
+	if !exists || node.GarageNode.DeletionTimestamp != nil {
+		return false, nil
+	}
+	if plan := Decide(input, a.Now()); !allowed(plan, node) {
 		return false, nil
 	}
 	return true, a.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
@@ -137,8 +154,9 @@ func (a *Actor) DeleteStaleScanPods(ctx context.Context, nodes observe.Nodes, jo
 	for _, node := range nodes {
 		for i := range node.ScanPods {
 			pod := &node.ScanPods[i]
-			if journal != nil && hasToken(pod.Annotations[v1beta2.AnnotationListing], journal.FirstScan, journal.FinalScan) ||
-				pod.DeletionTimestamp != nil {
+			token := pod.Annotations[v1beta2.AnnotationListing]
+			referenced := journal != nil && hasToken(token, journal.FirstScan, journal.FinalScan)
+			if referenced || pod.DeletionTimestamp != nil {
 				continue
 			}
 			if err := a.Applier.Delete(ctx, pod, apply.At(pod)); err != nil {
@@ -146,5 +164,6 @@ func (a *Actor) DeleteStaleScanPods(ctx context.Context, nodes observe.Nodes, jo
 			}
 		}
 	}
+
 	return nil
 }

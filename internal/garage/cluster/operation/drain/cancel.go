@@ -33,15 +33,17 @@ func (p *proof) forRestoring() *proof {
 	if !p.restoresAllOwners() {
 		return p
 	}
-	w := p.Input
-	w.Journal, w.Members = p.j, slices.Clone(w.Members)
-	for i := range w.Members {
-		if state, known := w.Members[i].State.Get(); known {
+
+	in := p.Input
+	in.Journal = p.journal
+	in.Members = slices.Clone(in.Members)
+	for i := range in.Members {
+		if state, known := in.Members[i].State.Get(); known {
 			state.Dangling = 0
-			w.Members[i].State = fact.Known(state)
+			in.Members[i].State = fact.Known(state)
 		}
 	}
-	return newProof(w, p.now)
+	return newProof(in, p.now)
 }
 
 // cancel undoes a drain that is no longer requested. If the removal is only staged, it reverts that staged change and
@@ -58,30 +60,39 @@ func (p *proof) cancel() Plan {
 	if p.nothingToUndo() {
 		return p.closeJournal()
 	}
+
 	plan := Plan{Step: p.exitPhase(), Gates: wait.Check(p, cancelChecks...)}
-	gone := p.needsRoleRestored()
-	if gone || p.j.Cancelled {
-		p.markCancelled(gone)
+	roleRemoved := p.needsRoleRestored()
+	if roleRemoved || p.journal.Cancelled {
+		p.markCancelled(roleRemoved)
 	}
-	hash := p.ownChange(gone)
-	// a revert or apply would include foreign changes
-	if gone || p.removalIsStaged() {
+
+	hash := p.ownChange(roleRemoved)
+	if roleRemoved || p.removalIsStaged() { // a revert or apply would include foreign changes
 		plan.Gates = append(plan.Gates, wait.Closed(checkForeignStaging(p, hash))...)
 	}
-	if gone {
+	if roleRemoved {
 		p.copyBeforeRestore(&plan)
 	}
+	if len(plan.Gates) > 0 {
+		return p.finish(plan)
+	}
+
 	switch {
-	case len(plan.Gates) > 0:
-	case gone:
+	case roleRemoved:
 		plan.Action = &Action{
-			Kind: RestoreRole, Node: p.writer, Change: p.restoration(), Version: p.latest.Version + 1, Hash: hash,
+			Kind:    RestoreRole,
+			Node:    p.writer,
+			Change:  p.restoration(),
+			Version: p.latest.Version + 1,
+			Hash:    hash,
 		}
 	case p.removalIsStaged():
-		plan.Action = &Action{Kind: Withdraw, Node: p.writer, Version: p.latest.Version, Hash: p.j.Hash}
+		plan.Action = &Action{Kind: Withdraw, Node: p.writer, Version: p.latest.Version, Hash: p.journal.Hash}
 	default:
 		return p.closeJournal()
 	}
+
 	return p.finish(plan)
 }
 
@@ -91,7 +102,7 @@ func (p *proof) nothingToUndo() bool {
 }
 
 func (p *proof) needsRoleRestored() bool {
-	return p.latest.Version > 0 && !adminapi.HasRole(p.latest.Roles, p.j.ID) && !p.Gone
+	return p.latest.Version > 0 && !adminapi.HasRole(p.latest.Roles, p.journal.ID) && !p.Gone
 }
 
 func (p *proof) exitPhase() Phase {
@@ -104,41 +115,47 @@ func (p *proof) exitPhase() Phase {
 // closeJournal ends the drain once every node's resync tranquility is restored. If the source disappeared without a
 // proof, it plans Abandon so that the operator emits an event.
 func (p *proof) closeJournal() Plan {
-	seen := p.restoreTranquility()
+	result := p.restoreTranquility()
 	switch {
-	case seen.passed() && !p.Gone:
+	case result.passed() && !p.Gone:
 		return Plan{}
-	case seen.passed():
-		seen.action = &Action{Kind: Abandon}
+	case result.passed():
+		result.action = &Action{Kind: Abandon}
 	}
-	return p.finish(Plan{Step: p.exitPhase(), Action: seen.action, Gates: seen.gates})
+	return p.finish(Plan{Step: p.exitPhase(), Action: result.action, Gates: result.gates})
 }
 
+// copyBeforeRestore adds the gates and the action that get the data to the other nodes before the role returns.
 func (p *proof) copyBeforeRestore(plan *Plan) {
 	plan.Gates = append(plan.Gates, wait.Check(p, layoutWritable, checkAccepted)...)
 	unverified := p.restoresAllOwners() && p.hasUnverifiedDestination()
 	if unverified {
 		plan.Gates = append(plan.Gates, p.awaitFormerOwners()...)
 	}
+
 	if len(plan.Gates) == 0 {
-		seen := p.moveBlocks(unverified)
-		plan.Gates, plan.Action = seen.gates, seen.action
+		result := p.moveBlocks(unverified)
+		plan.Gates = result.gates
+		plan.Action = result.action
 	}
 }
 
 // moveBlocks passes once the nodes with a role have the data. If unverified is set, the former owners must also hand
 // it over, because a repair proves nothing about some destination.
-func (p *proof) moveBlocks(unverified bool) (seen stepResult) {
-	if unverified || p.restoresAllOwners() && slices.ContainsFunc(p.destinations(), postponesRepairs) {
-		seen = p.awaitPostponedFetches()
+func (p *proof) moveBlocks(unverified bool) stepResult {
+	repairMaySkipBlocks := p.restoresAllOwners() && slices.ContainsFunc(p.destinations(), postponesRepairs)
+	if unverified || repairMaySkipBlocks {
+		if result := p.awaitPostponedFetches(); !result.passed() {
+			return result
+		}
 	}
-	if unverified && seen.passed() {
-		seen = p.awaitHandover()
+
+	if unverified {
+		if result := p.awaitHandover(); !result.passed() {
+			return result
+		}
 	}
-	if seen.passed() {
-		seen = copyBlocks(p)
-	}
-	return seen
+	return copyBlocks(p)
 }
 
 // restoresAllOwners reports whether the nodes that regain their roles can become all owners of a block. This is always
@@ -165,7 +182,7 @@ func (p *proof) hasUnverifiedDestination() bool {
 func (p *proof) awaitFormerOwners() []wait.Wait {
 	for _, m := range p.formerOwners() {
 		if _, known := m.State.Get(); !known {
-			p.j.SettledAt = time.Time{}
+			p.journal.SettledAt = time.Time{}
 			closed := GateOwnersUp.Closedf("%s must be up to hand over its blocks (%s)", m.Name, m.State.Why())
 			return wait.Closed(p.Inspect(closed.On(m.Name)).With(p.declareLost(m)))
 		}
@@ -183,13 +200,15 @@ func (p *proof) awaitHandover() stepResult {
 	var why []string
 	for _, m := range p.formerOwners() {
 		state, _ := m.State.Get() // known, or awaitFormerOwners would have blocked
-		switch failures := blockErrors(m.Name, state); {
+		failures := blockErrors(m.Name, state)
+		switch {
 		case len(failures) > 0:
 			why = append(why, failures...)
 		case !p.hasHandedOver(state):
 			why = append(why, m.Name+" still has blocks to send")
 		}
 	}
+
 	return blocked(GateQueue.If(len(why) > 0, "the nodes without a role must first hand their blocks over to the other "+
 		"storage nodes, which must be up and have free space: "+msgfmt.Reasons(why)))
 }
@@ -202,8 +221,9 @@ func (p *proof) hasHandedOver(state MemberState) bool {
 		return known && blocks.ResyncQueue+adminapi.BufferedBlocks(state.Workers) == 0
 	}
 	workers := adminapi.ResyncWorkers(state.Workers)
-	return !p.now.Before(p.rowsMovedAt().Add(blocksync.DeletionDelay+blocksync.Margin)) && len(workers) > 0 &&
-		!slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle })
+	lastDeletionDue := p.rowsMovedAt().Add(blocksync.DeletionDelay + blocksync.Margin)
+	allIdle := len(workers) > 0 && !slices.ContainsFunc(workers, isBusy)
+	return allIdle && !p.now.Before(lastDeletionDue)
 }
 
 func isCounted(state MemberState) bool { return !predatesCounts(state) && hasExactCounts(state) }
@@ -215,8 +235,9 @@ func (p *proof) formerOwners() []*Member {
 	roles := p.restoration().Roles
 	for i := range p.Members {
 		m := &p.Members[i]
-		if slices.ContainsFunc(roles, func(c adminapi.RoleChange) bool { return c.Node() == m.ID }) ||
-			slices.Contains(p.Roleless, m.ID) && !adminapi.HasRole(p.latest.Roles, m.ID) {
+		regainsRole := slices.ContainsFunc(roles, func(c adminapi.RoleChange) bool { return c.Node() == m.ID })
+		lostRole := slices.Contains(p.Roleless, m.ID) && !adminapi.HasRole(p.latest.Roles, m.ID)
+		if regainsRole || lostRole {
 			found = append(found, m)
 		}
 	}
@@ -234,11 +255,11 @@ func (p *proof) countedOwners() []*Member {
 // rowsMovedAt returns when the rows of the former owners had moved. A node that cannot report exact row counts must
 // still get its role back, so it is given one offloadInterval instead.
 func (p *proof) rowsMovedAt() time.Time {
-	assumed := p.j.SettledAt.Add(offloadInterval)
-	if len(p.countedOwners()) < len(p.formerOwners()) && assumed.After(p.j.EmptyAt) {
+	assumed := p.journal.SettledAt.Add(offloadInterval)
+	if len(p.countedOwners()) < len(p.formerOwners()) && assumed.After(p.journal.EmptyAt) {
 		return assumed
 	}
-	return p.j.EmptyAt
+	return p.journal.EmptyAt
 }
 
 // offloadInterval is how often Garage offloads the rows that a node no longer owns.
@@ -247,70 +268,82 @@ const offloadInterval = 10 * time.Minute
 // awaitPostponedFetches blocks until a repair on the destinations no longer skips the blocks whose rows have moved to
 // them, and discards the repairs that started earlier.
 func (p *proof) awaitPostponedFetches() stepResult {
-	if seen := verifyLayoutSettled(p); !seen.passed() {
-		return seen
+	if result := verifyLayoutSettled(p); !result.passed() {
+		return result
 	}
-	if seen := p.awaitEmptyTables(p.countedOwners()); !seen.passed() {
-		return seen
+	if result := p.awaitEmptyTables(p.countedOwners()); !result.passed() {
+		return result
 	}
+
 	due := p.rowsMovedAt().Add(p.writeCheckDelay() + blocksync.Margin)
-	p.j.Copies = slices.DeleteFunc(p.j.Copies, func(r Repair) bool { return r.At.Before(due) })
-	return blocked(GateDelays.If(p.now.Before(due), "the other nodes must copy the blocks of "+p.j.Name+
+	p.journal.Copies = slices.DeleteFunc(p.journal.Copies, func(r Repair) bool { return r.At.Before(due) })
+	return blocked(GateDelays.If(p.now.Before(due), "the other nodes must copy the blocks of "+p.journal.Name+
 		" first, which Garage delays until "+due.UTC().Format(time.TimeOnly)+" UTC"))
 }
 
 // restoreLostRole restores a role that was removed without a drain, either manually or by a delayed request from a
 // cancelled drain. It starts only when every member responds, so that a permanently lost node cannot leave a journal
 // open.
-func restoreLostRole(w Input, now time.Time) Plan {
-	p := startProof(w, *w.Lost, now).forRestoring()
-	p.j.Cancelled = true
+func restoreLostRole(in Input, now time.Time) Plan {
+	p := startProof(in, *in.Lost, now).forRestoring()
+	p.journal.Cancelled = true
 	plan := Plan{
-		Step: PhaseCancelling, Gates: wait.Check(p, append(slices.Clone(cancelChecks), restoreChecks...)...),
+		Step:         PhaseCancelling,
+		Gates:        wait.Check(p, slices.Concat(cancelChecks, restoreChecks)...),
 		RequeueAfter: pollInterval,
 	}
-	switch {
-	case len(plan.Gates) > 0:
-	case adminapi.HasRole(p.latest.Roles, p.j.ID):
-		return Plan{} // the role is already back
-	default:
-		plan.Journal, plan.RequeueAfter = p.j, requeueAfterAction
+	if len(plan.Gates) > 0 {
+		return p.explain(plan)
 	}
+
+	if adminapi.HasRole(p.latest.Roles, p.journal.ID) {
+		return Plan{} // the role is already back
+	}
+
+	plan.Journal = p.journal
+	plan.RequeueAfter = requeueAfterAction
 	return p.explain(plan)
 }
 
 // ownChange returns the hash of the only change that may be staged during a cancellation: the removal before it is
 // applied, and the role assignment afterwards.
-func (p *proof) ownChange(gone bool) string {
-	if gone {
+func (p *proof) ownChange(roleRemoved bool) string {
+	if roleRemoved {
 		return layout.Hash(p.restoration())
 	}
-	return p.j.Hash
+	return p.journal.Hash
 }
 
 // markCancelled discards the evidence. It keeps the destinations' repairs and the times at which the rows moved only if
 // the layout is unchanged, because another layout assigns them other blocks. A new layout also clears a rejection,
 // since Garage may now accept the role.
-func (p *proof) markCancelled(gone bool) {
-	old := *p.j
-	if !p.j.Cancelled {
-		p.j.Refused = ""
+func (p *proof) markCancelled(roleRemoved bool) {
+	old := *p.journal
+	if !p.journal.Cancelled {
+		p.journal.Refused = ""
 	}
+
 	p.resetEvidence()
-	p.j.Cancelled, p.j.CompletedAt = true, time.Time{}
-	if !gone {
+	p.journal.Cancelled = true
+	p.journal.CompletedAt = time.Time{}
+	if !roleRemoved {
 		return
 	}
-	p.j.Seen, p.j.Roles = p.latest.Version, hashOf(p.latest)
-	if p.j.Seen == old.Seen && p.j.Roles == old.Roles {
-		p.j.Copies, p.j.SettledAt, p.j.EmptyAt = old.Copies, old.SettledAt, old.EmptyAt
+
+	p.journal.Seen = p.latest.Version
+	p.journal.Roles = hashOf(p.latest)
+	if p.journal.Seen == old.Seen && p.journal.Roles == old.Roles {
+		p.journal.Copies = old.Copies
+		p.journal.SettledAt = old.SettledAt
+		p.journal.EmptyAt = old.EmptyAt
 		return
 	}
-	p.j.Refused = ""
+
+	p.journal.Refused = ""
 }
 
 func (p *proof) removalIsStaged() bool {
-	ours := adminapi.Remove(p.j.ID)
+	ours := adminapi.Remove(p.journal.ID)
 	return slices.ContainsFunc(p.Members, func(m Member) bool {
 		state, known := m.State.Get()
 		return known && slices.ContainsFunc(state.Layout.Staged, ours.Equal)

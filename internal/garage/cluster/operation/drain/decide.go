@@ -118,11 +118,15 @@ func (s stepResult) passed() bool { return len(s.gates) == 0 && s.action == nil 
 // the first that does not pass. Each step discards the evidence that the current observation contradicts.
 func Steps() []Step {
 	return []Step{
-		{PhaseRemovingRole, verifyRoleRemoved}, {PhaseSettlingLayout, verifyLayoutSettled},
-		{PhaseMovingMetadata, verifyTablesEmpty}, {PhaseCopyingBlocks, copyBlocks},
-		{PhaseWaitingForBlockGC, waitForBlockGC}, {PhaseFlushingSource, flushSource},
-		{PhaseVerifyingSourceEmpty, verifySourceEmpty}, {PhaseVerifyingDestinations, verifyDestinations},
-		{PhaseFinalCheck, finalCheck},
+		{Name: PhaseRemovingRole, evaluate: verifyRoleRemoved},
+		{Name: PhaseSettlingLayout, evaluate: verifyLayoutSettled},
+		{Name: PhaseMovingMetadata, evaluate: verifyTablesEmpty},
+		{Name: PhaseCopyingBlocks, evaluate: copyBlocks},
+		{Name: PhaseWaitingForBlockGC, evaluate: waitForBlockGC},
+		{Name: PhaseFlushingSource, evaluate: flushSource},
+		{Name: PhaseVerifyingSourceEmpty, evaluate: verifySourceEmpty},
+		{Name: PhaseVerifyingDestinations, evaluate: verifyDestinations},
+		{Name: PhaseFinalCheck, evaluate: finalCheck},
 	}
 }
 
@@ -130,25 +134,28 @@ func Steps() []Step {
 const (
 	requeueAfterAction = 2 * time.Second
 	pollInterval       = 10 * time.Second
+	slowPollInterval   = 3 * pollInterval
 	requeueWhenProved  = time.Minute
 )
 
 // Decide returns the next action of a drain and the gates that block it.
-func Decide(w Input, now time.Time) Plan { return DecideWithSteps(Steps(), w, now) }
+func Decide(in Input, now time.Time) Plan { return DecideWithSteps(Steps(), in, now) }
 
 // DecideWithSteps is Decide with a custom list of steps. Simulations omit a step to show which data loss it prevents.
-func DecideWithSteps(steps []Step, w Input, now time.Time) Plan {
-	if w.Journal == nil {
-		return begin(w, now)
+func DecideWithSteps(steps []Step, in Input, now time.Time) Plan {
+	if in.Journal == nil {
+		return begin(in, now)
 	}
-	p := newProof(w, now)
-	if p.source == nil && !p.j.CompletedAt.IsZero() {
+
+	p := newProof(in, now)
+	if p.source == nil && p.journal.isComplete() {
 		return Plan{} // the drain completed and the source was deleted
 	}
-	if p.Gone || p.j.Cancelled || !p.stillRequested() {
+	if p.Gone || p.journal.Cancelled || !p.stillRequested() {
 		return p.forRestoring().cancel()
 	}
-	if p.j.Seen == 0 || p.hasRole() {
+
+	if !p.journal.sawRemoval() || p.hasRole() {
 		if plan, applied := p.remove(); !applied {
 			return plan
 		}
@@ -160,20 +167,26 @@ func DecideWithSteps(steps []Step, w Input, now time.Time) Plan {
 func (p *proof) prove(steps []Step) Plan {
 	plan := Plan{Step: steps[len(steps)-1].Name}
 	for _, step := range steps {
-		seen := step.evaluate(p)
-		if seen.passed() {
+		result := step.evaluate(p)
+		if result.passed() {
 			continue
 		}
-		plan.Step, plan.Gates, plan.Action = step.Name, seen.gates, seen.action
-		if step.Name != PhaseFinalCheck && p.j.CompletedAt.IsZero() {
-			p.j.FinalScan = nil // the final scan counts only while all earlier steps keep passing
+
+		plan.Step = step.Name
+		plan.Gates = result.gates
+		plan.Action = result.action
+		if step.Name != PhaseFinalCheck && !p.journal.isComplete() {
+			p.journal.FinalScan = nil // the final scan counts only while all earlier steps keep passing
 		}
 		return p.finish(plan)
 	}
-	switch restored := p.restoreTranquility(); {
+
+	restored := p.restoreTranquility()
+	switch {
 	case !restored.passed():
-		plan.Action, plan.Gates = restored.action, restored.gates
-	case p.j.CompletedAt.IsZero():
+		plan.Action = restored.action
+		plan.Gates = restored.gates
+	case !p.journal.isComplete():
 		plan.Action = &Action{Kind: Complete}
 	default:
 		plan.Proved = true
@@ -185,8 +198,8 @@ func (p *proof) prove(steps []Step) Plan {
 type proof struct {
 	Input
 	now time.Time
-	// j is a copy of the journal that the steps update.
-	j *Journal
+	// journal is a copy of Input.Journal that the steps update.
+	journal *Journal
 	// source is nil if no member has the journal's node ID.
 	source *Member
 	// latest is the newest layout that any member reports. writer is the member that receives layout changes.
@@ -194,16 +207,20 @@ type proof struct {
 	writer adminapi.NodeID
 }
 
-func newProof(w Input, now time.Time) *proof {
-	j := *w.Journal
-	j.Copies, j.Checks, j.Unthrottled = cloneRepairs(j.Copies), cloneRepairs(j.Checks), slices.Clone(j.Unthrottled)
-	p := &proof{Input: w, now: now, j: &j}
-	for i := range w.Members {
-		if w.Members[i].ID == j.ID {
-			p.source = &w.Members[i]
+func newProof(in Input, now time.Time) *proof {
+	j := *in.Journal
+	j.Copies = cloneRepairs(j.Copies)
+	j.Checks = cloneRepairs(j.Checks)
+	j.Unthrottled = slices.Clone(j.Unthrottled)
+
+	p := &proof{Input: in, now: now, journal: &j}
+	for i := range in.Members {
+		if in.Members[i].ID == j.ID {
+			p.source = &in.Members[i]
 		}
 	}
-	p.latest, p.writer = newestLayout(w.Members, j.ID)
+
+	p.latest, p.writer = newestLayout(in.Members, j.ID)
 	return p
 }
 
@@ -223,6 +240,7 @@ func newestLayout(members []Member, without adminapi.NodeID) (at adminapi.Layout
 			at = state.Layout
 		}
 	}
+
 	for _, m := range members {
 		state, known := m.State.Get()
 		if known && m.ID != without && state.Layout.Version == at.Version && adminapi.HasRole(at.Roles, m.ID) {
@@ -234,7 +252,7 @@ func newestLayout(members []Member, without adminapi.NodeID) (at adminapi.Layout
 
 // members returns the nodes that must respond: the managed nodes with a role, and the source.
 func (p *proof) members() []*Member {
-	return p.filterMembers(func(m *Member) bool { return adminapi.HasRole(p.latest.Roles, m.ID) || m.ID == p.j.ID })
+	return p.filterMembers(func(m *Member) bool { return adminapi.HasRole(p.latest.Roles, m.ID) || m.ID == p.journal.ID })
 }
 
 // managedMembers returns the members whose own view of the layout is available, which excludes an external source.
@@ -247,24 +265,29 @@ func (p *proof) sourceIsExternal() bool { return p.source != nil && p.source.Ext
 // destinations returns the managed storage nodes other than the source.
 func (p *proof) destinations() []*Member {
 	return p.filterMembers(func(m *Member) bool {
-		return m.ID != p.j.ID && slices.ContainsFunc(p.latest.Roles, func(r adminapi.NodeRole) bool {
+		return m.ID != p.journal.ID && slices.ContainsFunc(p.latest.Roles, func(r adminapi.NodeRole) bool {
 			_, storage := r.Capacity.Storage()
 			return r.ID == m.ID && storage
 		})
 	})
 }
 
+// filterMembers returns the matching members that have an ID. An external one counts only if it is the source.
 func (p *proof) filterMembers(which func(*Member) bool) []*Member {
 	var found []*Member
 	for i := range p.Members {
-		if m := &p.Members[i]; (!m.External || m.ID == p.j.ID) && m.ID != "" && which(m) {
+		m := &p.Members[i]
+		queried := !m.External || m.ID == p.journal.ID
+		if queried && m.ID != "" && which(m) {
 			found = append(found, m)
 		}
 	}
 	return found
 }
 
-func (p *proof) stillRequested() bool { return p.Deleted || p.Request != nil && p.Request.ID == p.j.ID }
+func (p *proof) stillRequested() bool {
+	return p.Deleted || (p.Request != nil && p.Request.ID == p.journal.ID)
+}
 
 func removal(id adminapi.NodeID) adminapi.LayoutChange {
 	return adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Remove(id)}}
@@ -285,57 +308,76 @@ func hashOf(at adminapi.Layout) string {
 
 // resetEvidence discards all evidence, which is valid for one layout only.
 func (p *proof) resetEvidence() {
-	p.j.Seen, p.j.Roles, p.j.SettledAt = 0, "", time.Time{}
+	p.journal.Seen = 0
+	p.journal.Roles = ""
+	p.journal.SettledAt = time.Time{}
 	p.resetSinceEmpty()
 }
 
 // resetSinceEmpty discards the evidence gathered since the source's tables became empty.
 func (p *proof) resetSinceEmpty() {
-	p.j.EmptyAt, p.j.Copies, p.j.Checks, p.j.Recount = time.Time{}, nil, nil, nil
+	p.journal.EmptyAt = time.Time{}
+	p.journal.Copies = nil
+	p.journal.Checks = nil
+	p.journal.Recount = nil
 	p.resetSource()
 }
 
 // resetSource discards the evidence about the source's blocks.
 func (p *proof) resetSource() {
-	p.j.Source = nil
+	p.journal.Source = nil
 	p.resetScans()
 }
 
-func (p *proof) resetScans() { p.j.FirstScan, p.j.FinalScan, p.j.CompletedAt = nil, nil, time.Time{} }
+// resetScans discards both disk scans, and the completion that rests on them.
+func (p *proof) resetScans() {
+	p.journal.FirstScan = nil
+	p.journal.FinalScan = nil
+	p.journal.CompletedAt = time.Time{}
+}
 
-// finish adds the journal, the progress and the requeue interval to a plan.
+// finish adds the journal, the progress and the requeue interval to a plan. It withholds a block repair while any
+// member is unfit for one.
 func (p *proof) finish(plan Plan) Plan {
-	if unfit := checkFit(p); unfit.Blocks() && plan.Action != nil && plan.Action.Repair == adminapi.RepairBlocks {
-		plan.Action, plan.Gates = nil, append(plan.Gates, unfit)
+	repairsBlocks := plan.Action != nil && plan.Action.Repair == adminapi.RepairBlocks
+	if unfit := checkFit(p); unfit.Blocks() && repairsBlocks {
+		plan.Action = nil
+		plan.Gates = append(plan.Gates, unfit)
 	}
-	plan.Journal = p.j
+
+	plan.Journal = p.journal
 	plan.Progress = p.progress(plan.Step)
 	if end := p.earliest(); end.After(p.now) {
 		plan.Earliest = end
 	}
+
 	switch {
 	case plan.Action != nil:
 		plan.RequeueAfter = requeueAfterAction
 	case plan.Proved:
 		plan.RequeueAfter = requeueWhenProved
 	case plan.Step == PhaseWaitingForBlockGC: // only a timer is pending, so poll less often
-		plan.RequeueAfter = min(3*pollInterval, max(pollInterval, p.delayEnd().Sub(p.now)))
+		left := p.delayEnd().Sub(p.now)
+		plan.RequeueAfter = min(slowPollInterval, max(pollInterval, left))
 	default:
 		plan.RequeueAfter = pollInterval
 	}
+
 	return p.explain(plan)
 }
 
 // earliest returns a lower bound for the completion time, based on the running and pending delays.
 func (p *proof) earliest() time.Time {
-	end := p.j.StartedAt.Add(max(blocksync.DeletionDelay, p.writeCheckDelay()) + blocksync.Margin)
-	if p.j.Cancelled {
+	if p.journal.Cancelled {
 		return time.Time{}
 	}
-	if !p.j.SettledAt.IsZero() && !p.j.EmptyAt.IsZero() {
+
+	end := p.journal.StartedAt.Add(max(blocksync.DeletionDelay, p.writeCheckDelay()) + blocksync.Margin)
+	if !p.journal.SettledAt.IsZero() && !p.journal.EmptyAt.IsZero() {
 		end = p.delayEnd()
 	}
-	for _, copied := range p.j.Copies {
+
+	for _, copied := range p.journal.Copies {
 		if next := p.secondRepairAt(copied); !copied.DoneAt.IsZero() && next.After(end) {
 			end = next
 		}

@@ -1,7 +1,6 @@
 package drain
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -32,21 +31,26 @@ func ScanDirectories(ctx context.Context, directories []string) (DiskContents, e
 	var found DiskContents
 	for _, directory := range directories {
 		err := filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
-			if err == nil && entry.IsDir() && path == filepath.Join(directory, "lost+found") {
-				return fs.SkipDir // belongs to the file system and is readable only by root
-			}
-			if err == nil && !entry.IsDir() && path == directory {
-				err = fmt.Errorf("%s is not a directory", directory)
-			}
-			if err == nil && !entry.IsDir() {
+			switch {
+			case err != nil:
+				return err
+			case entry.IsDir():
+				if path == filepath.Join(directory, "lost+found") {
+					return fs.SkipDir // belongs to the file system and is readable only by root
+				}
+			case path == directory:
+				return fmt.Errorf("%s is not a directory", directory)
+			default:
 				found.count(entry.Name())
 			}
-			return cmp.Or(err, ctx.Err())
+
+			return ctx.Err()
 		})
 		if err != nil {
 			return DiskContents{}, fmt.Errorf("scanning for block files: %w", err)
 		}
 	}
+
 	return found, nil
 }
 

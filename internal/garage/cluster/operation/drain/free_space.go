@@ -31,6 +31,7 @@ func checkFreeSpace(p *proof) wait.Wait {
 		if _, stores := role.Capacity.Storage(); !stores {
 			continue
 		}
+
 		space, reported := spaceOf(state.Status, role.ID)
 		switch {
 		case !reported:
@@ -41,10 +42,12 @@ func checkFreeSpace(p *proof) wait.Wait {
 			free += space.Available
 		}
 	}
-	subject := p.j.Name
+
+	subject := p.journal.Name
 	if len(p.Retiring) > 0 {
 		subject = "the site"
 	}
+
 	cause := fmt.Sprintf("%s may hold about %s, but the other nodes have only about %s free",
 		subject, approximateSize(most), approximateSize(free))
 	return p.unlessJoining(GateFreeSpace.If(responded && most > free, cause)).
@@ -66,8 +69,10 @@ func (p *proof) storedBytes(id adminapi.NodeID, space adminapi.Space) uint64 {
 
 // approximateSize rounds down by at most an eighth, so that the message does not change with every write.
 func approximateSize(bytes uint64) string {
-	spare := max(bits.Len64(bytes)-4, 0)
-	return resource.NewQuantity(int64(bytes>>spare<<spare), resource.BinarySI).String()
+	const significantBits = 4
+	spare := max(bits.Len64(bytes)-significantBits, 0)
+	rounded := (bytes >> spare) << spare
+	return resource.NewQuantity(int64(rounded), resource.BinarySI).String()
 }
 
 func spaceOf(status adminapi.ClusterStatus, id adminapi.NodeID) (adminapi.Space, bool) {
@@ -87,16 +92,21 @@ func Stored(ctx context.Context, env step.Env, snap observe.Snapshot, ids []admi
 		if api, err := env.Admin.Reach(ctx, snap, id); err == nil {
 			statistics, _ = api.GetNodeStatistics(ctx)
 		}
+
 		counts, known := statistics.Value.Blocks.Get()
 		if !known {
 			return "an unknown amount of data"
 		}
+
 		size := counts.RCEntries * cmp.Or(snap.Plan.BlockSize(), defaultBlockSize)
 		if space, reported := spaceOf(snap.Newest().Status, id); reported {
 			size = min(size, space.Total-min(space.Available, space.Total))
 		}
-		bytes, blocks = bytes+size, blocks+counts.RCEntries
+
+		bytes += size
+		blocks += counts.RCEntries
 	}
+
 	if blocks == 0 {
 		return ""
 	}

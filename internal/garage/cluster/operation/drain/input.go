@@ -74,12 +74,14 @@ type Input struct {
 }
 
 // MayBeSource reports whether the node is the source of the running drain, or a candidate for the next one.
-func (w Input) MayBeSource(id adminapi.NodeID) bool {
-	if w.Journal != nil {
-		return w.Journal.ID == id
+func (in Input) MayBeSource(id adminapi.NodeID) bool {
+	if in.Journal != nil {
+		return in.Journal.ID == id
 	}
-	return w.Lost != nil && w.Lost.ID == id || w.Request != nil && w.Request.ID == id ||
-		slices.ContainsFunc(w.Others, func(o QueuedRequest) bool { return o.ID == id })
+	isLost := in.Lost != nil && in.Lost.ID == id
+	isRequested := in.Request != nil && in.Request.ID == id
+	isQueued := slices.ContainsFunc(in.Others, func(o QueuedRequest) bool { return o.ID == id })
+	return isLost || isRequested || isQueued
 }
 
 // Request identifies a node whose role should be removed or restored.
@@ -183,6 +185,11 @@ type Journal struct {
 	// CompletedAt is when every phase had passed.
 	CompletedAt time.Time
 }
+
+// sawRemoval reports whether every member has reported a layout without the source.
+func (j *Journal) sawRemoval() bool { return j.Seen > 0 }
+
+func (j *Journal) isComplete() bool { return !j.CompletedAt.IsZero() }
 
 // A Repair records a Garage repair that was launched on a node, or is about to be.
 type Repair struct {

@@ -18,6 +18,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
+// maxRefused is the length limit of status.storageDrain.refused.
+const maxRefused = 1024
+
 // ToStatus converts a plan's journal and progress to status.storageDrain. Measurements that are currently unknown keep
 // their previous values.
 func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
@@ -25,29 +28,46 @@ func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
 	if j == nil {
 		return v1beta2.StorageDrain{}
 	}
+
 	bytes, _ := j.Role.Capacity.Storage()
 	next := v1beta2.StorageDrain{
-		GarageNodeName: j.Name, GarageNodeID: string(j.ID), LayoutVersion: toInt64(j.Version), TargetHash: j.Hash,
+		GarageNodeName: j.Name,
+		GarageNodeID:   string(j.ID),
+		LayoutVersion:  toInt64(j.Version),
+		TargetHash:     j.Hash,
 		Role: v1beta2.DrainedRole{
-			Zone: j.Role.Zone, Tags: j.Role.Tags, Capacity: resource.NewQuantity(toInt64(bytes), resource.BinarySI),
+			Zone:     j.Role.Zone,
+			Tags:     j.Role.Tags,
+			Capacity: resource.NewQuantity(toInt64(bytes), resource.BinarySI),
 		},
-		Refused: msgfmt.Truncate(j.Refused, 1024), StartedAt: timeToStatus(j.StartedAt),
-		SeenLayoutVersion: toInt64(j.Seen), RoleHash: j.Roles, ScrubAfter: j.ScrubAfter,
-		SettledAt: timeToStatus(j.SettledAt), QuietSince: timeToStatus(j.EmptyAt), CompletedAt: timeToStatus(j.CompletedAt),
-		Copies: repairsToStatus(j.Copies), Checks: repairsToStatus(j.Checks), SourceRepair: repairToStatus(j.Source),
-		Recount: repairToStatus(j.Recount),
-		Listing: scanToStatus(j.FirstScan), LastListing: scanToStatus(j.FinalScan),
-		Step:             string(plan.Step),
-		Blocks:           roundUpToPowerOfTen(plan.Progress.Files, previous.Blocks),
-		DestinationsLeft: new(int32(min(plan.Progress.Destinations, math.MaxInt32))),
-		EarliestEnd:      timeToStatus(plan.Earliest),
+		Refused:           msgfmt.Truncate(j.Refused, maxRefused),
+		StartedAt:         timeToStatus(j.StartedAt),
+		SeenLayoutVersion: toInt64(j.Seen),
+		RoleHash:          j.Roles,
+		ScrubAfter:        j.ScrubAfter,
+		SettledAt:         timeToStatus(j.SettledAt),
+		QuietSince:        timeToStatus(j.EmptyAt),
+		CompletedAt:       timeToStatus(j.CompletedAt),
+		Copies:            repairsToStatus(j.Copies),
+		Checks:            repairsToStatus(j.Checks),
+		SourceRepair:      repairToStatus(j.Source),
+		Recount:           repairToStatus(j.Recount),
+		Listing:           scanToStatus(j.FirstScan),
+		LastListing:       scanToStatus(j.FinalScan),
+		Step:              string(plan.Step),
+		Blocks:            roundUpToPowerOfTen(plan.Progress.Files, previous.Blocks),
+		DestinationsLeft:  new(int32(min(plan.Progress.Destinations, math.MaxInt32))),
+		EarliestEnd:       timeToStatus(plan.Earliest),
 	}
+
 	if j.Cancelled {
 		next.Cancelled = new(true)
 	}
+
 	for _, paced := range j.Unthrottled {
 		next.Paced = append(next.Paced, v1beta2.PacedNode{
-			NodeID: string(paced.Node), ResyncTranquility: toInt64(paced.Previous),
+			NodeID:            string(paced.Node),
+			ResyncTranquility: toInt64(paced.Previous),
 		})
 	}
 	return next
@@ -80,10 +100,15 @@ func repairToStatus(r *Repair) v1beta2.DrainRepair {
 	if r == nil || r.At.IsZero() {
 		return v1beta2.DrainRepair{}
 	}
+
 	return v1beta2.DrainRepair{
-		NodeID: string(r.Node), Life: r.Incarnation, StartedAt: timeToStatus(r.At),
-		Baseline: new(toInt64(r.Baseline)), Worker: toInt64(r.Worker), DoneAt: timeToStatus(r.DoneAt),
-		Idle: lists.Map(r.Idle, toInt64),
+		NodeID:    string(r.Node),
+		Life:      r.Incarnation,
+		StartedAt: timeToStatus(r.At),
+		Baseline:  new(toInt64(r.Baseline)),
+		Worker:    toInt64(r.Worker),
+		DoneAt:    timeToStatus(r.DoneAt),
+		Idle:      lists.Map(r.Idle, toInt64),
 	}
 }
 
@@ -104,25 +129,40 @@ func JournalFromStatus(stored v1beta2.StorageDrain) *Journal {
 	if stored.GarageNodeName == "" {
 		return nil
 	}
+
 	capacity := ptr.Deref(stored.Role.Capacity, resource.Quantity{})
 	j := &Journal{
-		Name: stored.GarageNodeName, ID: adminapi.NodeID(stored.GarageNodeID),
+		Name: stored.GarageNodeName,
+		ID:   adminapi.NodeID(stored.GarageNodeID),
 		Role: adminapi.Role{
-			Zone: stored.Role.Zone, Tags: stored.Role.Tags, Capacity: adminapi.Bytes(uint64(capacity.Value())),
+			Zone:     stored.Role.Zone,
+			Tags:     stored.Role.Tags,
+			Capacity: adminapi.Bytes(uint64(capacity.Value())),
 		},
-		Version: uint64(stored.LayoutVersion), Hash: stored.TargetHash, Refused: stored.Refused,
-		StartedAt: timeFromStatus(stored.StartedAt), ScrubAfter: stored.ScrubAfter,
-		Cancelled: ptr.Deref(stored.Cancelled, false), Seen: uint64(stored.SeenLayoutVersion), Roles: stored.RoleHash,
-		SettledAt: timeFromStatus(stored.SettledAt), EmptyAt: timeFromStatus(stored.QuietSince),
+		Version:     uint64(stored.LayoutVersion),
+		Hash:        stored.TargetHash,
+		Refused:     stored.Refused,
+		StartedAt:   timeFromStatus(stored.StartedAt),
+		ScrubAfter:  stored.ScrubAfter,
+		Cancelled:   ptr.Deref(stored.Cancelled, false),
+		Seen:        uint64(stored.SeenLayoutVersion),
+		Roles:       stored.RoleHash,
+		SettledAt:   timeFromStatus(stored.SettledAt),
+		EmptyAt:     timeFromStatus(stored.QuietSince),
 		CompletedAt: timeFromStatus(stored.CompletedAt),
-		Source:      repairFromStatus(stored.SourceRepair), Recount: repairFromStatus(stored.Recount),
-		FirstScan: scanFromStatus(stored.Listing), FinalScan: scanFromStatus(stored.LastListing),
+		Source:      repairFromStatus(stored.SourceRepair),
+		Recount:     repairFromStatus(stored.Recount),
+		FirstScan:   scanFromStatus(stored.Listing),
+		FinalScan:   scanFromStatus(stored.LastListing),
 	}
+
 	repair := func(stored v1beta2.DrainRepair) Repair { return *repairFromStatus(stored) }
-	j.Copies, j.Checks = lists.Map(stored.Copies, repair), lists.Map(stored.Checks, repair)
+	j.Copies = lists.Map(stored.Copies, repair)
+	j.Checks = lists.Map(stored.Checks, repair)
 	for _, paced := range stored.Paced {
 		j.Unthrottled = append(j.Unthrottled, UnthrottledNode{
-			Node: adminapi.NodeID(paced.NodeID), Previous: uint64(paced.ResyncTranquility),
+			Node:     adminapi.NodeID(paced.NodeID),
+			Previous: uint64(paced.ResyncTranquility),
 		})
 	}
 	return j
@@ -136,11 +176,15 @@ func repairFromStatus(stored v1beta2.DrainRepair) *Repair {
 	if stored.NodeID == "" {
 		return nil
 	}
+
 	return &Repair{
-		Node: adminapi.NodeID(stored.NodeID), Incarnation: stored.Life, At: timeFromStatus(stored.StartedAt),
-		Baseline: uint64(ptr.Deref(stored.Baseline, 0)),
-		Worker:   uint64(stored.Worker), DoneAt: timeFromStatus(stored.DoneAt),
-		Idle: lists.Map(stored.Idle, func(id int64) uint64 { return uint64(id) }),
+		Node:        adminapi.NodeID(stored.NodeID),
+		Incarnation: stored.Life,
+		At:          timeFromStatus(stored.StartedAt),
+		Baseline:    uint64(ptr.Deref(stored.Baseline, 0)),
+		Worker:      uint64(stored.Worker),
+		DoneAt:      timeFromStatus(stored.DoneAt),
+		Idle:        lists.Map(stored.Idle, func(id int64) uint64 { return uint64(id) }),
 	}
 }
 
@@ -148,9 +192,12 @@ func scanFromStatus(stored v1beta2.DrainListing) *ScanRecord {
 	if stored.Token == "" {
 		return nil
 	}
+
 	return &ScanRecord{
-		Token: stored.Token, Incarnation: stored.Life, At: timeFromStatus(stored.OrderedAt),
-		Empty: ptr.Deref(stored.Empty, false),
+		Token:       stored.Token,
+		Incarnation: stored.Life,
+		At:          timeFromStatus(stored.OrderedAt),
+		Empty:       ptr.Deref(stored.Empty, false),
 	}
 }
 
@@ -161,18 +208,24 @@ func NodeProof(plan *Plan, node *v1beta1.GarageNode, id adminapi.NodeID) v1beta1
 	if plan == nil {
 		return previous // this reconcile did not evaluate the drain
 	}
+
 	j := plan.Journal
 	switch {
-	case j == nil || j.Name != node.Name || j.ID != id || j.CompletedAt.IsZero():
+	case j == nil || j.Name != node.Name || j.ID != id || !j.isComplete():
 		return v1beta1.DrainProof{}
 	case previous.CompletedAt.Equal(timeToStatus(j.CompletedAt)):
 		return previous
 	case !plan.Proved:
 		return v1beta1.DrainProof{}
 	}
+
 	return v1beta1.DrainProof{
-		TransactionID: fmt.Sprintf("%.16s-%d", j.ID, j.Version), NodeID: string(j.ID), PodUID: node.Status.ObservedPodUID,
-		LayoutVersion: toInt64(j.Seen), RoleHash: j.Roles, CompletedAt: timeToStatus(j.CompletedAt),
+		TransactionID: fmt.Sprintf("%.16s-%d", j.ID, j.Version),
+		NodeID:        string(j.ID),
+		PodUID:        node.Status.ObservedPodUID,
+		LayoutVersion: toInt64(j.Seen),
+		RoleHash:      j.Roles,
+		CompletedAt:   timeToStatus(j.CompletedAt),
 	}
 }
 
@@ -182,7 +235,9 @@ func ProvedNodeID(cluster *v1beta2.GarageCluster, node v1beta1.GarageNodeStatus)
 	if cluster == nil {
 		return ""
 	}
-	stored, proof := cluster.Status.StorageDrain, node.DrainProof
+
+	stored := cluster.Status.StorageDrain
+	proof := node.DrainProof
 	if stored.CompletedAt.IsZero() || stored.GarageNodeID != proof.NodeID || !stored.CompletedAt.Equal(proof.CompletedAt) {
 		return ""
 	}

@@ -23,15 +23,15 @@ const (
 
 // copyBlocks makes every destination fetch its missing blocks while the source still has them.
 func copyBlocks(p *proof) stepResult {
-	return p.repairAll(GateCopied, &p.j.Copies, func(*Member) string { return "" })
+	return p.repairAll(GateCopied, &p.journal.Copies, func(*Member) string { return "" })
 }
 
 // repairAll runs a block repair on every destination. deferReason returns why a member's repair must not start yet, or
 // "" if it may.
 func (p *proof) repairAll(gate wait.Gate, records *[]Repair, deferReason func(*Member) string) stepResult {
 	var (
-		seen  stepResult
-		found layout.Findings
+		result stepResult
+		found  layout.Findings
 	)
 	destinations := p.destinations()
 	*records = slices.DeleteFunc(*records, func(r Repair) bool {
@@ -48,24 +48,28 @@ func (p *proof) repairAll(gate wait.Gate, records *[]Repair, deferReason func(*M
 			i = len(*records)
 			*records = append(*records, Repair{Node: m.ID})
 		}
+
 		reason, launch := p.trackRepair(&(*records)[i], m, adminapi.RepairBlocks, true)
 		if !launch && reason == "" {
 			continue
 		}
+
 		found.Add(m.Name, reason)
 		if launch {
-			p.j.FinalScan, p.j.CompletedAt = nil, time.Time{}
+			p.journal.FinalScan = nil
+			p.journal.CompletedAt = time.Time{}
 		}
-		if launch && seen.action == nil {
-			seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.RepairBlocks}
+		if launch && result.action == nil {
+			result.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.RepairBlocks}
 		}
 	}
+
 	*records = slices.DeleteFunc(*records, func(r Repair) bool { return r.At.IsZero() })
-	seen.gates = wait.Closed(found.At(gate))
-	if seen.action == nil {
-		seen.action = p.unthrottle(destinations, *records)
+	result.gates = wait.Closed(found.At(gate))
+	if result.action == nil {
+		result.action = p.unthrottle(destinations, *records)
 	}
-	return seen
+	return result
 }
 
 // trackRepair updates a repair record from the member's workers. It returns what the repair is waiting for and whether
@@ -80,6 +84,7 @@ func (p *proof) trackRepair(r *Repair, m *Member, repair adminapi.Repair, needId
 		p.restartRepair(r, m, state)
 		return m.Name + " needs a repair", true
 	}
+
 	worker := adopt(r, state.Workers, repair)
 	switch {
 	case worker == nil && r.Worker == 0:
@@ -96,6 +101,7 @@ func (p *proof) trackRepair(r *Repair, m *Member, repair adminapi.Repair, needId
 		p.restartRepair(r, m, state)
 		return m.Name + " reported errors during its repair, which will be retried", true
 	}
+
 	return p.afterRepair(r, m.Name, state, needIdle), false
 }
 
@@ -124,13 +130,14 @@ func adopt(r *Repair, workers []adminapi.Worker, repair adminapi.Repair) *admina
 	for i := range workers {
 		w := &workers[i]
 		switch {
-		case w.Name != name || w.ID <= r.Baseline:
+		case w.Name != name || w.ID <= r.Baseline: // another kind of worker, or an earlier repair
 		case r.Worker == w.ID:
 			return w
 		case r.Worker == 0 && (found == nil || w.ID < found.ID):
 			found = w
 		}
 	}
+
 	if found != nil {
 		r.Worker = found.ID
 	}
@@ -147,16 +154,17 @@ func highestWorkerID(workers []adminapi.Worker) (id uint64) {
 // awaitIdle blocks until each resync worker has been seen idle since the repair, which shows that it has processed the
 // blocks that the repair queued.
 func (p *proof) awaitIdle(r *Repair, name string, state MemberState) string {
-	var busy []string
+	allSeenIdle := true
 	for _, w := range adminapi.ResyncWorkers(state.Workers) {
 		if w.State == adminapi.WorkerIdle && p.now.Sub(r.DoneAt) >= idleGrace && !slices.Contains(r.Idle, w.ID) {
 			r.Idle = append(r.Idle, w.ID)
 		}
 		if !slices.Contains(r.Idle, w.ID) {
-			busy = append(busy, w.Name)
+			allSeenIdle = false
 		}
 	}
-	if len(busy) > 0 {
+
+	if !allSeenIdle {
 		return fmt.Sprintf("%s is still resyncing blocks", name)
 	}
 	return ""
@@ -169,12 +177,14 @@ func (j *Journal) AwaitsIdleWorker(node adminapi.NodeID, workers []adminapi.Work
 		return false
 	}
 	return slices.ContainsFunc(slices.Concat(j.Copies, j.Checks), func(r Repair) bool {
-		return r.Node == node && !r.DoneAt.IsZero() &&
-			slices.ContainsFunc(adminapi.ResyncWorkers(workers), func(w adminapi.Worker) bool {
-				return w.State != adminapi.WorkerIdle && !slices.Contains(r.Idle, w.ID)
-			})
+		awaited := func(w adminapi.Worker) bool { return isBusy(w) && !slices.Contains(r.Idle, w.ID) }
+		return r.Node == node && !r.DoneAt.IsZero() && slices.ContainsFunc(adminapi.ResyncWorkers(workers), awaited)
 	})
 }
+
+func isBusy(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }
+
+func hasBlockErrors(state MemberState) bool { return len(blockErrors("", state)) > 0 }
 
 // blockErrors returns the reasons why a member's block resync cannot be considered error-free.
 func blockErrors(name string, state MemberState) []string {
@@ -187,6 +197,7 @@ func blockErrors(name string, state MemberState) []string {
 		adminapi.AwaitsRetry(state.Workers, state.Dangling):
 		why = append(why, name+" has blocks that failed to resync")
 	}
+
 	workers := adminapi.ResyncWorkers(state.Workers)
 	if len(workers) == 0 {
 		why = append(why, name+" reported no resync workers")

@@ -20,18 +20,20 @@ var (
 // earlier steps have just passed on the same observation.
 func finalCheck(p *proof) stepResult {
 	var (
-		found ScanResult
-		seen  stepResult
+		found  ScanResult
+		result stepResult
 	)
+
 	if !p.sourceIsExternal() {
-		found, seen = p.scan(GateListedAgain, &p.j.FinalScan)
+		found, result = p.scan(GateListedAgain, &p.journal.FinalScan)
 	}
-	if seen.passed() && found.Blocks > 0 {
+	if result.passed() && found.Blocks > 0 {
 		p.resetSource()
-		seen.gates = append(seen.gates, GateListedAgain.Closed("new block files appeared on "+p.j.Name))
+		result.gates = append(result.gates, GateListedAgain.Closed("new block files appeared on "+p.journal.Name))
 	}
-	seen.gates = append(seen.gates, wait.Closed(p.missingDisks(), checkHealthy(p))...)
-	return seen
+
+	result.gates = append(result.gates, wait.Closed(p.missingDisks(), checkHealthy(p))...)
+	return result
 }
 
 func (p *proof) missingDisks() wait.Wait {
@@ -47,5 +49,6 @@ func (p *proof) missingDisks() wait.Wait {
 			found.Add(m.Name, m.Name+" does not report both its data and metadata volumes")
 		}
 	}
+
 	return p.Inspect(found.At(GatePartitions))
 }

@@ -11,36 +11,39 @@ var GateQueue = wait.Gate{Name: "SourceQueueEmpty", Patience: wait.Unlimited}
 // flushSource repairs the source's blocks and passes when its resync queue is empty, including entries that are not yet
 // due. A restart of the source repeats the phase.
 func flushSource(p *proof) stepResult {
-	blockOn := func(why string) stepResult { return blocked(GateQueue.Closed(why).On(p.j.Name)) }
+	blockOn := func(why string) stepResult { return blocked(GateQueue.Closed(why).On(p.journal.Name)) }
 	state, responded := p.sourceState()
 	if !responded {
 		return blockOn(p.sourceUnknown())
 	}
-	if p.j.Source == nil || p.j.Source.Incarnation != p.source.Incarnation {
+	if p.journal.Source == nil || p.journal.Source.Incarnation != p.source.Incarnation {
 		p.resetSource()
-		p.j.Source = &Repair{}
+		p.journal.Source = &Repair{}
 	}
-	record := *p.j.Source
+
+	record := *p.journal.Source
 	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlocks, false)
-	p.j.Source = &record
+	p.journal.Source = &record
 	if launch {
 		p.resetScans()
-		seen := blockOn(why)
-		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairBlocks}
-		return seen
+		result := blockOn(why)
+		result.action = &Action{Kind: Launch, Node: p.journal.ID, Repair: adminapi.RepairBlocks}
+		return result
 	}
+
 	blocks, known := state.Statistics.Blocks.Get()
 	if !known {
-		return blockOn(p.j.Name + ": " + state.Statistics.Blocks.Why())
+		return blockOn(p.journal.Name + ": " + state.Statistics.Blocks.Why())
 	}
 	if why == "" && blocks.ResyncQueue+adminapi.BufferedBlocks(state.Workers) > 0 {
 		p.resetScans()
-		why = p.j.Name + " still has blocks in its resync queue"
+		why = p.journal.Name + " still has blocks in its resync queue"
 	}
 	if why == "" {
 		return stepResult{}
 	}
-	seen := blockOn(why)
-	seen.action = p.unthrottle([]*Member{p.source}, []Repair{record})
-	return seen
+
+	result := blockOn(why)
+	result.action = p.unthrottle([]*Member{p.source}, []Repair{record})
+	return result
 }

@@ -28,7 +28,8 @@ func verifyTablesEmpty(p *proof) stepResult {
 // awaitEmptyTables is verifyTablesEmpty for any nodes that have lost their roles.
 func (p *proof) awaitEmptyTables(nodes []*Member) stepResult {
 	for _, m := range nodes {
-		switch left, unknown := nonEmptyTables(m); {
+		left, unknown := nonEmptyTables(m)
+		switch {
 		case unknown != "":
 			return blocked(p.Inspect(layout.GateAnswers.Closed(unknown).On(m.Name)))
 		case len(left) > 0:
@@ -36,8 +37,9 @@ func (p *proof) awaitEmptyTables(nodes []*Member) stepResult {
 			return p.awaitOffload(m, left)
 		}
 	}
-	if p.j.EmptyAt.IsZero() {
-		p.j.EmptyAt = p.now
+
+	if p.journal.EmptyAt.IsZero() {
+		p.journal.EmptyAt = p.now
 	}
 	return stepResult{}
 }
@@ -50,17 +52,19 @@ const offloadGrace = 30 * time.Second
 // arrives late. A tables repair wakes them, but does not cover every table.
 func (p *proof) awaitOffload(m *Member, left []string) stepResult {
 	why := lists.Map(left, func(name string) string { return fmt.Sprintf("%s still has rows in table %s", m.Name, name) })
-	seen := blocked(GateEmpty.Closed(msgfmt.Reasons(why)).On(m.Name))
+	result := blocked(GateEmpty.Closed(msgfmt.Reasons(why)).On(m.Name))
 	state, _ := m.State.Get() // known, since it reported rows
-	if p.j.SettledAt.IsZero() || p.now.Sub(p.j.SettledAt) < offloadGrace || adminapi.TableSyncPending(state.Workers) {
-		return seen
+	hadTimeToStart := !p.journal.SettledAt.IsZero() && p.now.Sub(p.journal.SettledAt) >= offloadGrace
+	if !hadTimeToStart || adminapi.TableSyncPending(state.Workers) {
+		return result
 	}
+
 	if slices.ContainsFunc(left, adminapi.SyncedByRepair) {
-		seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.RepairTables}
+		result.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.RepairTables}
 	} else {
-		seen.gates[0].Cause += "; Garage offloads these rows every ten minutes"
+		result.gates[0].Cause += "; Garage offloads these rows every ten minutes"
 	}
-	return seen
+	return result
 }
 
 // nonEmptyTables returns a member's non-empty tables, or the reason why they are unknown.
@@ -69,15 +73,18 @@ func nonEmptyTables(m *Member) (left []string, unknown string) {
 	if !responded {
 		return nil, m.Name + ": " + m.State.Why()
 	}
+
 	tables, known := state.Statistics.Tables.Get()
 	if !known {
 		return nil, m.Name + ": " + state.Statistics.Tables.Why()
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(tables)) {
 		if t := tables[name]; t.Items+t.Queued() > 0 {
 			left = append(left, name)
 		}
 	}
+
 	if len(tables) == 0 {
 		return nil, m.Name + " reported no tables"
 	}
@@ -93,7 +100,7 @@ func (p *proof) sourceState() (MemberState, bool) {
 
 func (p *proof) sourceUnknown() string {
 	if p.source == nil {
-		return "cannot find node " + p.j.Name
+		return "cannot find node " + p.journal.Name
 	}
-	return p.j.Name + ": " + p.source.State.Why()
+	return p.journal.Name + ": " + p.source.State.Why()
 }

@@ -73,7 +73,8 @@ func checkDirectories(p *proof) wait.Wait {
 	missing := !known || len(directories) == 0
 	return GateDirectories.If(missing && !p.sourceIsExternal(),
 		cmp.Or(p.Directories.Why(), "no data directory is recorded")).
-		On(p.j.Name).With(wait.Do("Allow the disk-scan Pod to run and to mount every data volume that the node has used"))
+		On(p.journal.Name).
+		With(wait.Do("Allow the disk-scan Pod to run and to mount every data volume that the node has used"))
 }
 
 // unlessJoining makes a lack of nodes or space wait for a new node that is still starting.
@@ -91,9 +92,9 @@ func (p *proof) preflight() []wait.Wait {
 	closed := wait.Check(p, preflightChecks...)
 	if len(closed) == 1 && closed[0].Gate == GateFreeSpace && len(p.Retiring) == 0 {
 		closed[0] = closed[0].With(
-			p.Garage("If the estimate is too high, stage the removal yourself", p.j.Name,
-				"layout", "remove", fmt.Sprintf("%.16s", p.j.ID)),
-			p.Garage("Then apply it, and the drain continues", p.j.Name,
+			p.Garage("If the estimate is too high, stage the removal yourself", p.journal.Name,
+				"layout", "remove", fmt.Sprintf("%.16s", p.journal.ID)),
+			p.Garage("Then apply it, and the drain continues", p.journal.Name,
 				"layout", "apply", "--version", fmt.Sprint(p.latest.Version+1)))
 	}
 	return closed
@@ -101,40 +102,52 @@ func (p *proof) preflight() []wait.Wait {
 
 // begin decides when there is no journal. It restores a lost role first, and otherwise starts the first requested drain
 // that passes preflight.
-func begin(w Input, now time.Time) Plan {
-	if w.Lost != nil {
-		return restoreLostRole(w, now)
+func begin(in Input, now time.Time) Plan {
+	if in.Lost != nil {
+		return restoreLostRole(in, now)
 	}
-	if w.Request == nil {
+	if in.Request == nil {
 		return Plan{}
 	}
-	plan := beginWith(w, *w.Request, now)
-	for _, other := range w.Others {
+
+	plan := beginWith(in, *in.Request, now)
+	for _, other := range in.Others {
 		if plan.Journal != nil {
 			break
 		}
-		w.Directories, w.Busy = other.Directories, other.Busy
-		if begun := beginWith(w, other.Request, now); begun.Journal != nil {
+		in.Directories = other.Directories
+		in.Busy = other.Busy
+		if begun := beginWith(in, other.Request, now); begun.Journal != nil {
 			plan = begun
 		}
 	}
+
 	return plan
 }
 
-func beginWith(w Input, target Request, now time.Time) Plan {
-	p := startProof(w, target, now)
+// beginWith runs the preflight checks for one node. The plan has a journal only if they pass.
+func beginWith(in Input, target Request, now time.Time) Plan {
+	p := startProof(in, target, now)
 	plan := Plan{Step: PhasePreflight, Gates: p.preflight(), RequeueAfter: pollInterval}
 	if len(plan.Gates) == 0 {
-		plan.Step, plan.Journal, plan.RequeueAfter = PhaseRemovingRole, p.j, requeueAfterAction
+		plan.Step = PhaseRemovingRole
+		plan.Journal = p.journal
+		plan.RequeueAfter = requeueAfterAction
 	}
 	return p.explain(plan)
 }
 
-func startProof(w Input, target Request, now time.Time) *proof {
-	w.Journal = &Journal{
-		Name: target.Name, ID: target.ID, Role: target.Role, Hash: layout.Hash(removal(target.ID)), StartedAt: now,
+// startProof returns the working state for a new journal.
+func startProof(in Input, target Request, now time.Time) *proof {
+	in.Journal = &Journal{
+		Name:      target.Name,
+		ID:        target.ID,
+		Role:      target.Role,
+		Hash:      layout.Hash(removal(target.ID)),
+		StartedAt: now,
 	}
-	p := newProof(w, now)
+
+	p := newProof(in, now)
 	p.rebase()
 	return p
 }
@@ -142,10 +155,11 @@ func startProof(w Input, target Request, now time.Time) *proof {
 // rebase points the journal at the current layout. If the source's role is already gone, through a manual change or a
 // drain whose journal was lost, the proof starts from that layout.
 func (p *proof) rebase() {
-	p.j.Version = p.latest.Version
+	p.journal.Version = p.latest.Version
 	for _, role := range p.latest.Roles {
-		if role.ID == p.j.ID {
-			p.j.Role, p.j.Version = role.Role, p.latest.Version+1
+		if role.ID == p.journal.ID {
+			p.journal.Role = role.Role
+			p.journal.Version = p.latest.Version + 1
 		}
 	}
 }
@@ -153,13 +167,15 @@ func (p *proof) rebase() {
 func checkReachable(p *proof) wait.Wait {
 	var found layout.Findings
 	if p.source == nil && !p.Gone {
-		found.Add(p.j.Name, "cannot query the Garage process of "+p.j.Name)
+		found.Add(p.journal.Name, "cannot query the Garage process of "+p.journal.Name)
 	}
+
 	for _, m := range p.members() {
 		if _, known := m.State.Get(); !known {
 			found.Add(m.Name, m.Name+": "+m.State.Why())
 		}
 	}
+
 	if closed := found.At(layout.GateAnswers); closed.Blocks() {
 		return p.unreachable(closed)
 	}
@@ -173,8 +189,8 @@ func (p *proof) unreachable(closed wait.Wait) wait.Wait {
 	lost := "If " + msgfmt.Names(closed.Members) + " is permanently lost, "
 	writer := slices.IndexFunc(p.Members, func(m Member) bool { return m.ID == p.writer })
 	switch {
-	case p.latest.Version == 0:
-	case !adminapi.HasRole(p.latest.Roles, p.j.ID):
+	case p.latest.Version == 0: // no member reports a layout, so there is no further advice
+	case !adminapi.HasRole(p.latest.Roles, p.journal.ID):
 		return closed.With(wait.Do(lost + "follow condition StorageRecoveryReady, which appears within ten minutes"))
 	case !p.stillRequested() && p.removalIsStaged() && writer >= 0:
 		revert := p.Garage(lost+"discard the staged changes", p.Members[writer].Name, "layout", "revert", "--yes")
@@ -197,9 +213,11 @@ func checkPeers(p *proof) wait.Wait {
 			names = append(names, fmt.Sprintf("node %.16s", role.ID))
 		}
 	}
-	if p.sourceIsExternal() && !adminapi.HasRole(p.latest.Roles, p.j.ID) {
-		names = append(names, p.j.Name)
+
+	if p.sourceIsExternal() && !adminapi.HasRole(p.latest.Roles, p.journal.ID) {
+		names = append(names, p.journal.Name)
 	}
+
 	return GatePeers.If(len(names) > 0 && !p.AssumeConsistent, msgfmt.Names(names)+" cannot be queried directly").
 		On(names...).With(wait.EditSpec("Confirm that it runs in consistent mode, then set " +
 		"spec.layoutManagement.drain.unverifiedPeersPolicy to AssumeConsistent"))
@@ -224,20 +242,24 @@ func checkVersions(p *proof) wait.Wait {
 		found              layout.Findings
 		first, firstSeries string
 	)
+
 	for _, m := range p.members() {
 		state, responded := m.State.Get()
-		switch series, known := state.Info.Series(); {
+		series, known := state.Info.Series()
+		switch {
 		case !responded: // reported by GateAnswers
 		case !known:
 			found.Add(m.Name, m.Name+": "+state.Info.Version.Why())
 		case predatesCounts(state):
 			found.Add(m.Name, fmt.Sprintf("%s runs Garage %s, which reports no row counts", m.Name, series))
 		case first == "":
-			first, firstSeries = m.Name, series
+			first = m.Name
+			firstSeries = series
 		case series != firstSeries:
 			found.Add(m.Name, fmt.Sprintf("%s runs Garage %s, but %s runs %s", m.Name, series, first, firstSeries))
 		}
 	}
+
 	return found.At(GateVersions).With(wait.EditSpec("Set spec.image to Garage 2.3 or later; " +
 		"the drain starts after the rollout. If it has already started, cancel it first"))
 }
@@ -248,8 +270,8 @@ func checkEngine(p *proof) wait.Wait {
 	}
 	state, responded := p.source.State.Get()
 	cause := fmt.Sprintf("%s uses database engine %q, but a drain needs the exact row counts of LMDB or SQLite",
-		p.j.Name, state.Info.DBEngine)
-	return GateEngine.If(responded && !hasExactCounts(state), cause).On(p.j.Name).
+		p.journal.Name, state.Info.DBEngine)
+	return GateEngine.If(responded && !hasExactCounts(state), cause).On(p.journal.Name).
 		With(wait.Do("Cancel the drain, or copy the buckets to a new GarageCluster"))
 }
 
@@ -262,26 +284,29 @@ func hasExactCounts(state MemberState) bool {
 // checkSurvivors blocks if fewer storage nodes than the replication factor would remain. Garage's layout preview checks
 // the number of zones.
 func checkSurvivors(p *proof) wait.Wait {
-	storage, source := 0, false
+	storage := 0
+	source := false
 	for _, role := range p.latest.Roles {
-		_, positive := role.Capacity.Storage()
+		_, stores := role.Capacity.Storage()
 		switch {
-		case !positive:
-		case role.ID == p.j.ID:
+		case !stores: // a gateway
+		case role.ID == p.journal.ID:
 			source = true
 		case !p.leaves(role.ID):
 			storage++
 		}
 	}
+
 	switch {
-	case !source && adminapi.HasRole(p.latest.Roles, p.j.ID):
-		return GateSurvivors.Closed(p.j.Name + " has no storage capacity in the layout").
+	case !source && adminapi.HasRole(p.latest.Roles, p.journal.ID):
+		return GateSurvivors.Closed(p.journal.Name + " has no storage capacity in the layout").
 			With(wait.Do("Give the GarageNode a valid zone and capacity"))
-	case p.latest.Version > 0 && p.j.Role.Zone == "":
-		return GateSurvivors.Closed(p.j.Name +
+	case p.latest.Version > 0 && p.journal.Role.Zone == "":
+		return GateSurvivors.Closed(p.journal.Name +
 			" has no role in the layout, and the role to restore on cancellation is unknown").
 			With(wait.Do("Give the GarageNode a valid zone and capacity"))
 	}
+
 	cause := fmt.Sprintf("%d storage nodes would be left, fewer than the replication factor of %d", storage, p.Factor)
 	return p.unlessJoining(GateSurvivors.If(storage < max(p.Factor, 1), cause)).
 		With(wait.EditSpec("Add a node first. If the drain has already started, cancel it until the node has joined"))
@@ -289,10 +314,11 @@ func checkSurvivors(p *proof) wait.Wait {
 
 // checkMinHealthy blocks a role removal that would leave too few nodes. GateHealthy ensures that all of them are up.
 func checkMinHealthy(p *proof) wait.Wait {
-	if !adminapi.HasRole(p.latest.Roles, p.j.ID) {
+	if !adminapi.HasRole(p.latest.Roles, p.journal.ID) {
 		return wait.Wait{}
 	}
-	return p.unlessJoining(layout.BelowMinHealthy(len(p.latest.Roles)-len(p.removal().Roles), p.MinHealthy))
+	remaining := len(p.latest.Roles) - len(p.removal().Roles)
+	return p.unlessJoining(layout.BelowMinHealthy(remaining, p.MinHealthy))
 }
 
 // checkForeignStaging blocks while any member has staged something other than the change with this hash.
@@ -314,13 +340,14 @@ func isEmptyChange(change adminapi.LayoutChange) bool {
 	return len(change.Roles) == 0 && change.Redundancy == nil
 }
 
+// checkSettled blocks until every managed member reports the newest layout and has synced it.
 func checkSettled(p *proof) wait.Wait {
 	var found layout.Findings
 	gate := layout.GateSettled
 	for _, m := range p.managedMembers() {
 		state, known := m.State.Get()
 		switch {
-		case !known:
+		case !known: // reported by GateAnswers
 		case state.Layout.Version != p.latest.Version || !layout.SameRoles(state.Layout, p.latest):
 			gate = layout.GateAgrees
 			found.Add(m.Name, fmt.Sprintf("%s reports a layout that differs from version %d", m.Name, p.latest.Version))
@@ -328,6 +355,7 @@ func checkSettled(p *proof) wait.Wait {
 			found.Add(m.Name, fmt.Sprintf("%s reports that layout version %d is still syncing", m.Name, p.latest.Version))
 		}
 	}
+
 	return p.Inspect(found.At(gate))
 }
 

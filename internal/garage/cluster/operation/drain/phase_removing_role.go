@@ -20,30 +20,41 @@ var (
 // hasRole reports whether the source has a role in the newest layout. It ignores layouts no newer than the journalled
 // one, which come from members that lag behind.
 func (p *proof) hasRole() bool {
-	return p.latest.Version > p.j.Seen && adminapi.HasRole(p.latest.Roles, p.j.ID)
+	return p.latest.Version > p.journal.Seen && adminapi.HasRole(p.latest.Roles, p.journal.ID)
 }
 
 // remove plans the removal of the source's role, or reports that it is already applied. The preflight checks apply
 // until then. If the source regained a role in a later version, the drain starts over.
 func (p *proof) remove() (plan Plan, applied bool) {
-	if p.latest.Version > 0 && !p.hasRole() && p.latest.Version >= p.j.Version {
+	if p.latest.Version > 0 && !p.hasRole() && p.latest.Version >= p.journal.Version {
 		return Plan{}, true
 	}
+
 	plan.Step = PhaseRemovingRole
-	if p.latest.Version >= p.j.Version || p.j.Seen > 0 {
+	if p.latest.Version >= p.journal.Version || p.journal.sawRemoval() {
 		p.resetEvidence()
 		p.rebase()
-		p.j.Refused = ""
+		p.journal.Refused = ""
 	}
+
 	plan.Gates = append(p.preflight(), wait.Check(p, checkOutOfService, checkAccepted)...)
 	if len(plan.Gates) == 0 {
 		scrubs := p.scrub()
-		plan.Gates, plan.Action = scrubs.gates, scrubs.action
+		plan.Gates = scrubs.gates
+		plan.Action = scrubs.action
 	}
+
 	if len(plan.Gates) == 0 {
-		p.j.Hash = layout.Hash(p.removal())
-		plan.Action = &Action{Kind: Remove, Node: p.writer, Change: p.removal(), Version: p.j.Version, Hash: p.j.Hash}
+		p.journal.Hash = layout.Hash(p.removal())
+		plan.Action = &Action{
+			Kind:    Remove,
+			Node:    p.writer,
+			Change:  p.removal(),
+			Version: p.journal.Version,
+			Hash:    p.journal.Hash,
+		}
 	}
+
 	return p.finish(plan), false
 }
 
@@ -55,7 +66,7 @@ func checkOutOfService(p *proof) wait.Wait {
 	return p.Inspect(found.At(GateServes))
 }
 
-func checkAccepted(p *proof) wait.Wait { return layout.Rejection(GateRefused, p.j.Refused) }
+func checkAccepted(p *proof) wait.Wait { return layout.Rejection(GateRefused, p.journal.Refused) }
 
 // ongoingChecks are the preflight checks that a user can invalidate during a drain.
 var ongoingChecks = []func(*proof) wait.Wait{sitesAgree, checkMode, checkPeers}
@@ -68,10 +79,13 @@ func verifyRoleRemoved(p *proof) stepResult {
 	if closed := wait.Check(p, ongoingChecks...); len(closed) > 0 {
 		return stepResult{gates: closed}
 	}
-	if roles := hashOf(p.latest); p.latest.Version != p.j.Seen || roles != p.j.Roles {
+
+	roles := hashOf(p.latest)
+	if p.latest.Version != p.journal.Seen || roles != p.journal.Roles {
 		p.resetEvidence()
-		p.j.Refused = ""
-		p.j.Seen, p.j.Roles = p.latest.Version, roles
+		p.journal.Refused = ""
+		p.journal.Seen = p.latest.Version
+		p.journal.Roles = roles
 	}
 	return stepResult{}
 }
@@ -81,10 +95,12 @@ func (p *proof) checkRemovalVisible() wait.Wait {
 		closed.Gate = GateShown
 		return closed
 	}
+
 	var found, foreign layout.Findings
-	if adminapi.HasRole(p.latest.Roles, p.j.ID) {
-		found.Add(p.j.Name, fmt.Sprintf("%s still has a role in layout version %d", p.j.Name, p.latest.Version))
+	if adminapi.HasRole(p.latest.Roles, p.journal.ID) {
+		found.Add(p.journal.Name, fmt.Sprintf("%s still has a role in layout version %d", p.journal.Name, p.latest.Version))
 	}
+
 	for _, m := range p.managedMembers() {
 		state, _ := m.State.Get() // known, or checkReachable would have blocked
 		switch {
@@ -97,6 +113,7 @@ func (p *proof) checkRemovalVisible() wait.Wait {
 			foreign.Add(m.Name, m.Name+foreignChanges)
 		}
 	}
+
 	if closed := found.At(GateShown); closed.Blocks() {
 		return p.Inspect(closed)
 	}

@@ -22,16 +22,17 @@ func verifyLayoutSettled(p *proof) stepResult {
 		case !state.History.Settled():
 			why = append(why, fmt.Sprintf("%s reports that a layout older than version %d is still in use", m.Name,
 				p.latest.Version))
-			if !p.j.SettledAt.IsZero() { // retired versions never return, so the layout history was replaced
+			if !p.journal.SettledAt.IsZero() { // retired versions never return, so the layout history was replaced
 				p.resetEvidence()
 			}
 		}
 	}
+
 	if len(why) > 0 {
 		return blocked(GateOneVersion.Closed(msgfmt.Reasons(why)))
 	}
-	if p.j.SettledAt.IsZero() {
-		p.j.SettledAt = p.now
+	if p.journal.SettledAt.IsZero() {
+		p.journal.SettledAt = p.now
 	}
 	return stepResult{}
 }

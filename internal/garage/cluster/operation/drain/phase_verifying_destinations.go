@@ -23,13 +23,19 @@ func (p *proof) secondRepairAt(first Repair) time.Time {
 // verifyDestinations repairs every destination a second time, with no restart since its first repair.
 func verifyDestinations(p *proof) stepResult {
 	// The restart of a relayed node shows only in that its first repair had to be repeated.
-	p.j.Checks = slices.DeleteFunc(p.j.Checks, func(second Repair) bool {
-		return slices.ContainsFunc(p.j.Copies, func(r Repair) bool { return r.Node == second.Node && r.At.After(second.At) })
+	p.journal.Checks = slices.DeleteFunc(p.journal.Checks, func(second Repair) bool {
+		return slices.ContainsFunc(p.journal.Copies, func(r Repair) bool {
+			return r.Node == second.Node && r.At.After(second.At)
+		})
 	})
-	return p.repairAll(GateChecked, &p.j.Checks, func(m *Member) string {
-		i := slices.IndexFunc(p.j.Copies, func(r Repair) bool { return r.Node == m.ID })
-		if i >= 0 && p.now.Before(p.secondRepairAt(p.j.Copies[i])) {
-			return m.Name + " gets its second repair at " + p.secondRepairAt(p.j.Copies[i]).UTC().Format(time.TimeOnly) + " UTC"
+
+	return p.repairAll(GateChecked, &p.journal.Checks, func(m *Member) string {
+		i := slices.IndexFunc(p.journal.Copies, func(r Repair) bool { return r.Node == m.ID })
+		if i < 0 {
+			return ""
+		}
+		if due := p.secondRepairAt(p.journal.Copies[i]); p.now.Before(due) {
+			return m.Name + " gets its second repair at " + due.UTC().Format(time.TimeOnly) + " UTC"
 		}
 		return ""
 	})

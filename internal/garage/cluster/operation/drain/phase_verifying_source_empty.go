@@ -31,13 +31,14 @@ func verifySourceEmpty(p *proof) stepResult {
 	if p.sourceIsExternal() {
 		return stepResult{}
 	}
-	found, seen := p.scan(GateListed, &p.j.FirstScan)
+
+	found, result := p.scan(GateListed, &p.journal.FirstScan)
 	switch {
-	case !seen.passed() || found.Blocks == 0:
-		return seen
-	case p.j.Recount != nil && !p.j.Recount.DoneAt.IsZero():
-		if p.now.Sub(p.j.FirstScan.At) >= rescanInterval {
-			p.j.FirstScan = nil // rescan on the next reconcile, in case the user has moved the files
+	case !result.passed() || found.Blocks == 0:
+		return result
+	case p.journal.Recount != nil && !p.journal.Recount.DoneAt.IsZero():
+		if p.now.Sub(p.journal.FirstScan.At) >= rescanInterval {
+			p.journal.FirstScan = nil // rescan on the next reconcile, in case the user has moved the files
 		}
 		return blocked(p.unreferencedFiles())
 	}
@@ -47,7 +48,7 @@ func verifySourceEmpty(p *proof) stepResult {
 func (p *proof) unreferencedFiles() wait.Wait {
 	directories, _ := p.Directories.Get()
 	where := cmp.Or(msgfmt.Names(directories), "its data directories")
-	return GateFiles.Closedf("%s has unreferenced block files in %s", p.j.Name, where).On(p.j.Name).With(
+	return GateFiles.Closedf("%s has unreferenced block files in %s", p.journal.Name, where).On(p.journal.Name).With(
 		wait.Do("Inspect the files and move them out of " + where + ". The operator scans again every ten minutes"))
 }
 
@@ -55,9 +56,10 @@ func (p *proof) unreferencedFiles() wait.Wait {
 // not restarted since the request.
 func (p *proof) scan(gate wait.Gate, record **ScanRecord) (ScanResult, stepResult) {
 	blockOn := func(why string) stepResult {
-		return blocked(gate.Closed(why).On(p.j.Name).With(wait.Do("Check the state and events of the disk-scan Pod",
-			"kubectl", "describe", "pod", p.j.Name+"-listing-", "-n", p.Namespace))) // describe accepts a prefix
+		return blocked(gate.Closed(why).On(p.journal.Name).With(wait.Do("Check the state and events of the disk-scan Pod",
+			"kubectl", "describe", "pod", p.journal.Name+"-listing-", "-n", p.Namespace))) // describe accepts a prefix
 	}
+
 	if _, responded := p.sourceState(); !responded {
 		return ScanResult{}, blockOn(p.sourceUnknown())
 	}
@@ -67,6 +69,7 @@ func (p *proof) scan(gate wait.Gate, record **ScanRecord) (ScanResult, stepResul
 	if (*record).Empty {
 		return ScanResult{Token: (*record).Token}, stepResult{}
 	}
+
 	listing, known := p.Scan.Get()
 	if known && listing.Token == (*record).Token {
 		if listing.Failed == "" {
@@ -80,33 +83,36 @@ func (p *proof) scan(gate wait.Gate, record **ScanRecord) (ScanResult, stepResul
 		}
 		*record = p.newScanRecord()
 	}
-	seen := blockOn("the disk scan of " + p.j.Name + " has not finished")
+
+	result := blockOn("the disk scan of " + p.journal.Name + " has not finished")
 	if p.RunningScan != (*record).Token {
-		seen.action = &Action{Kind: Scan, Node: p.j.ID, Token: (*record).Token}
+		result.action = &Action{Kind: Scan, Node: p.journal.ID, Token: (*record).Token}
 	}
-	return ScanResult{}, seen
+	return ScanResult{}, result
 }
 
 // newScanRecord uses a unique token, so that the result of an earlier scan cannot be mistaken for this one.
 func (p *proof) newScanRecord() *ScanRecord {
 	return &ScanRecord{
-		Token: fmt.Sprintf("%.16s-%d", p.j.ID, p.now.UnixNano()), At: p.now, Incarnation: p.source.Incarnation,
+		Token:       fmt.Sprintf("%.16s-%d", p.journal.ID, p.now.UnixNano()),
+		At:          p.now,
+		Incarnation: p.source.Incarnation,
 	}
 }
 
 // recount runs a blockRc repair on the source, which recalculates its block reference counts.
 func (p *proof) recount() stepResult {
-	record := ptr.Deref(p.j.Recount, Repair{})
+	record := ptr.Deref(p.journal.Recount, Repair{})
 	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlockRC, false)
-	p.j.Recount = &record
-	seen := blocked(GateRecounted.Closed(why).On(p.j.Name))
+	p.journal.Recount = &record
+	result := blocked(GateRecounted.Closed(why).On(p.journal.Name))
 	switch {
 	case launch:
-		seen.action = &Action{Kind: Launch, Node: p.j.ID, Repair: adminapi.RepairBlockRC}
+		result.action = &Action{Kind: Launch, Node: p.journal.ID, Repair: adminapi.RepairBlockRC}
 	case why == "":
-		seen.gates[0].Cause = p.j.Name + " still has block files; their reference counts were recalculated"
-		p.j.EmptyAt = p.now
+		result.gates[0].Cause = p.journal.Name + " still has block files; their reference counts were recalculated"
+		p.journal.EmptyAt = p.now
 		p.resetSource()
 	}
-	return seen
+	return result
 }

@@ -3,6 +3,7 @@ package drain
 import (
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -10,6 +11,7 @@ import (
 // GateDelays waits for Garage's delayed block checks to become due, at the time that the cause states.
 var GateDelays = wait.Gate{Name: "DelaysPassed", Patience: wait.Unlimited}
 
+// waitForBlockGC passes once all of Garage's delayed work on the source is due.
 func waitForBlockGC(p *proof) stepResult {
 	end := p.delayEnd()
 	return blocked(GateDelays.If(p.now.Before(end),
@@ -19,8 +21,8 @@ func waitForBlockGC(p *proof) stepResult {
 // delayEnd returns when all delayed work on the source is due: the deletion of blocks whose rows were offloaded, and
 // the check of the last block written to it.
 func (p *proof) delayEnd() time.Time {
-	end := p.j.EmptyAt.Add(blocksync.DeletionDelay)
-	if written := p.j.SettledAt.Add(p.writeCheckDelay()); written.After(end) {
+	end := p.journal.EmptyAt.Add(blocksync.DeletionDelay)
+	if written := p.journal.SettledAt.Add(p.writeCheckDelay()); written.After(end) {
 		end = written
 	}
 	return end.Add(blocksync.Margin)
@@ -32,8 +34,8 @@ func (p *proof) writeCheckDelay() time.Duration {
 	for _, m := range p.Members {
 		longest = max(longest, blocksync.WriteCheckDelay(m.RPCTimeout))
 	}
-	if len(p.latest.Roles) > len(p.Members) {
-		longest = max(longest, blocksync.WriteCheckDelay(0))
+	if len(p.latest.Roles) > len(p.Members) { // a node without a GarageNode is assumed to use the default
+		longest = max(longest, blocksync.WriteCheckDelay(adminapi.DefaultRPCTimeout))
 	}
 	return longest
 }

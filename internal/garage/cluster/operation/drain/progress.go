@@ -20,45 +20,54 @@ type Progress struct {
 }
 
 // work returns the source's rows, and the workers of the nodes that the phase waits for.
-func (p *proof) work(phase Phase) (w progress.Work) {
-	nodes, source := p.destinations(), p.filterMembers(func(m *Member) bool { return m.ID == p.j.ID })
+func (p *proof) work(phase Phase) progress.Work {
+	var w progress.Work
+	nodes := p.destinations()
+	source := p.filterMembers(func(m *Member) bool { return m.ID == p.journal.ID })
 	state, _ := p.sourceState()
 	tables, _ := state.Statistics.Tables.Get()
 	switch {
-	case p.j.Cancelled:
-		nodes, tables = append(nodes, source...), nil
-	case p.j.Seen == 0, !p.j.CompletedAt.IsZero():
+	case p.journal.Cancelled:
+		nodes = append(nodes, source...)
+		tables = nil
+	case !p.journal.sawRemoval(), p.journal.isComplete():
 		return w
 	case phase == PhaseFlushingSource:
-		nodes, w.Source = append(nodes, source...), p.j.ID
+		nodes = append(nodes, source...)
+		w.Source = p.journal.ID
 	}
+
 	for _, t := range tables {
 		w.Rows += t.Items
 	}
+
 	for _, m := range nodes {
 		state, _ := m.State.Get()
-		w.Nodes = append(w.Nodes, progress.Node{ID: m.ID, Workers: state.Workers, Failing: blockErrors("", state) != nil})
+		w.Nodes = append(w.Nodes, progress.Node{ID: m.ID, Workers: state.Workers, Failing: hasBlockErrors(state)})
 	}
 	return w
 }
 
 func (p *proof) progress(phase Phase) Progress {
-	f := Progress{Work: p.work(phase)}
-	if listing, known := p.Scan.Get(); known && listing.Failed == "" &&
-		hasToken(listing.Token, p.j.FirstScan, p.j.FinalScan) {
-		f.Files, f.Corrupted = fact.Known(uint64(listing.Blocks)), listing.Corrupted
+	remaining := Progress{Work: p.work(phase)}
+	listing, known := p.Scan.Get()
+	if known && listing.Failed == "" && hasToken(listing.Token, p.journal.FirstScan, p.journal.FinalScan) {
+		remaining.Files = fact.Known(uint64(listing.Blocks))
+		remaining.Corrupted = listing.Corrupted
 	}
-	records := p.j.Copies
-	if len(p.j.Checks) > 0 {
-		records = p.j.Checks
+
+	records := p.journal.Copies
+	if len(p.journal.Checks) > 0 {
+		records = p.journal.Checks
 	}
-	f.Destinations = len(p.destinations())
+
+	remaining.Destinations = len(p.destinations())
 	for _, r := range records {
 		if !r.DoneAt.IsZero() {
-			f.Destinations--
+			remaining.Destinations--
 		}
 	}
-	return f
+	return remaining
 }
 
 func hasToken(token string, records ...*ScanRecord) bool {

@@ -33,28 +33,37 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	}
 	for i := range in.Others {
 		node, _ := snap.Nodes.Get(in.Others[i].Name)
-		in.Others[i].Directories, in.Others[i].Busy = dataDirectories(ctx, env, snap, node), blocker(node)
+		in.Others[i].Directories = dataDirectories(ctx, env, snap, node)
+		in.Others[i].Busy = blocker(node)
 	}
+
 	var name string
-	if in.Journal != nil {
+	switch {
+	case in.Journal != nil:
 		name = in.Journal.Name
-	} else {
-		name = cmp.Or(in.Lost, in.Request).Name
+	case in.Lost != nil:
+		name = in.Lost.Name
+	default:
+		name = in.Request.Name
 	}
+
 	node, exists := snap.Nodes.Get(name)
 	if !exists {
 		in.Directories = fact.Unknown[[]string]("GarageNode " + name + " does not exist")
 		in.Scan = fact.Unknown[ScanResult](noScanYet)
 		return in
 	}
+
 	in.Deleted = node.GarageNode.DeletionTimestamp != nil && in.Journal != nil
-	in.Directories, in.Busy = dataDirectories(ctx, env, snap, node), blocker(node)
+	in.Directories = dataDirectories(ctx, env, snap, node)
+	in.Busy = blocker(node)
 	if in.Journal == nil && node.Suspended() != "" {
 		in.Obstacle = in.Suspended(name, node.Suspended())
 	}
+
 	leaves := observe.IsSurplus(snap.Cluster, node.GarageNode) || snap.Cluster.IsRetiring()
 	members := snap.WithoutLost().Nodes
-	in.Manual = !cmp.Or(leaves, isInCycle(members, name), in.Deleted)
+	in.Manual = !leaves && !isInCycle(members, name) && !in.Deleted
 	in.Cancel = CancelRemedy(snap.Cluster, members, node)
 	in.Scan, in.RunningScan = latestScan(node, in.Journal)
 	return in
@@ -64,7 +73,10 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 func isInCycle(nodes observe.Nodes, name string) bool {
 	return slices.ContainsFunc(nodes, func(sibling observe.Node) bool {
 		source, paired := sibling.CycleSource(nodes)
-		return paired && (sibling.Name() == name || source.Name() == name && !sibling.DrainRequested())
+		if !paired {
+			return false
+		}
+		return sibling.Name() == name || (source.Name() == name && !sibling.DrainRequested())
 	})
 }
 
@@ -73,10 +85,12 @@ func dataDirectories(ctx context.Context, env step.Env, snap observe.Snapshot, n
 	if env.OperatorImage == "" {
 		return fact.Unknown[[]string]("set --operator-image on the operator; drains need it for the disk-scan Pod")
 	}
+
 	userPVCs, err := readUserPVCs(ctx, env.Live, node.GarageNode)
 	if err != nil {
 		return fact.Unknown[[]string](err.Error())
 	}
+
 	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.PVCs, userPVCs))
 	if err == nil && snap.Draining() == "" {
 		err = dryRunScanPod(ctx, env, snap, node)
@@ -109,6 +123,7 @@ func readUserPVCs(
 	if err != nil {
 		return nil, err
 	}
+
 	var pvcs []corev1.PersistentVolumeClaim
 	for _, volume := range volumes {
 		if !volume.Existing {
@@ -121,6 +136,7 @@ func readUserPVCs(
 		}
 		pvcs = append(pvcs, pvc)
 	}
+
 	return pvcs, nil
 }
 
@@ -131,12 +147,14 @@ func latestScan(node observe.Node, journal *Journal) (result fact.Fact[ScanResul
 	if journal == nil || journal.FirstScan == nil {
 		return fact.Unknown[ScanResult](noScanYet), ""
 	}
+
 	token := cmp.Or(journal.FinalScan, journal.FirstScan).Token
 	for i := range node.ScanPods {
 		pod := &node.ScanPods[i]
 		if pod.Annotations[v1beta2.AnnotationListing] != token {
 			continue
 		}
+
 		output, failure := render.DiskScanResult(pod)
 		switch {
 		case failure != "":
@@ -146,39 +164,55 @@ func latestScan(node observe.Node, journal *Journal) (result fact.Fact[ScanResul
 		}
 		return fact.Unknown[ScanResult]("the disk scan is still running"), token
 	}
+
 	return fact.Unknown[ScanResult](noScanYet), ""
 }
+
+// externalIncarnation stands for every run of an external node. Its restart shows when it forgets its repair worker.
+const externalIncarnation = "elsewhere"
 
 // QueryMembers returns every node with its workers, statistics and block errors. An external node is queried only
 // if it is or may become the source of the drain, if it lost its role, or if a management handle relays to it.
 func QueryMembers(
 	ctx context.Context, admin observe.Admin, snap observe.Snapshot, in Input, dangling *blocksync.Dangling,
 ) []Member {
-	snap = admin.WithRemoteNodes(ctx, admin.WithUndeclaredNodes(ctx, snap))
+	snap = admin.WithUndeclaredNodes(ctx, snap)
+	snap = admin.WithRemoteNodes(ctx, snap)
 	q := memberQuery{admin: admin, snap: snap, journal: in.Journal}
-	// Only the disk scan shows that such a block is not left on the source, and an external source is not scanned.
-	if !slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
+
+	// Only the disk scan shows that a dangling block is not left on the source, and an external source is not scanned.
+	mayDrainExternal := slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
 		return node.External() && in.MayBeSource(observe.Recorded(node.GarageNode))
-	}) {
+	})
+	if !mayDrainExternal {
 		q.dangling = dangling
 	}
+
 	return observe.Concurrently(snap.Nodes, func(node observe.Node) Member {
 		member := Member{
-			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.Unobserved(),
-			Serves: node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "",
-			Remote: node.Relayed && snap.Cluster.IsFederated(), Relayed: node.Relayed, Unfit: node.UnfitForBlockRepair(),
+			Name:     node.Name(),
+			ID:       observe.Recorded(node.GarageNode),
+			External: node.Unobserved(),
+			Serves:   node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "",
+			Remote:   node.Relayed && snap.Cluster.IsFederated(),
+			Relayed:  node.Relayed,
+			Unfit:    node.UnfitForBlockRepair(),
 		}
 		if !node.Unobserved() && !member.Remote {
 			member.RPCTimeout = snap.Plan.RPCTimeout()
 		}
+
 		if process, known := snap.Processes.Of(node.Name()).Get(); known {
 			member.Incarnation = process.Incarnation()
 		}
+
 		query := q.direct
 		if needsRelay(node, in) {
-			// The incarnation is a constant: a restart is detected when the node forgets its repair worker.
-			member.External, member.Incarnation, query = true, "elsewhere", q.relayed
+			member.External = true
+			member.Incarnation = externalIncarnation
+			query = q.relayed
 		}
+
 		member.State = fact.Of(query(ctx, node))
 		return member
 	})
@@ -187,7 +221,9 @@ func QueryMembers(
 // needsRelay reports whether the node is external and may have blocks to hand over.
 func needsRelay(node observe.Node, in Input) bool {
 	id := observe.Recorded(node.GarageNode)
-	return node.External() && in.MayBeSource(id) || node.Unobserved() && slices.Contains(in.Roleless, id)
+	externalSource := node.External() && in.MayBeSource(id)
+	formerOwner := node.Unobserved() && slices.Contains(in.Roleless, id)
+	return externalSource || formerOwner
 }
 
 type memberQuery struct {
@@ -204,6 +240,7 @@ func (q memberQuery) direct(ctx context.Context, node observe.Node) (MemberState
 	if !known {
 		return MemberState{}, errors.New(response.Why())
 	}
+
 	api, err := q.admin.Reach(ctx, q.snap, process.ID)
 	if err != nil {
 		return MemberState{}, err
@@ -218,6 +255,7 @@ func (q memberQuery) relayed(ctx context.Context, node observe.Node) (MemberStat
 	if err != nil {
 		return MemberState{}, err
 	}
+
 	info, err := api.GetNodeInfo(ctx)
 	if err := checkResponder(id, info.Node, err); err != nil {
 		return MemberState{}, err
@@ -225,7 +263,8 @@ func (q memberQuery) relayed(ctx context.Context, node observe.Node) (MemberStat
 	return q.details(ctx, api, observe.Process{ID: id, Info: info.Value, Status: relayView})
 }
 
-// details must list the workers first: only counters read after a worker was idle include all of its work.
+// details reads the rest of a member's state. It must list the workers first: only counters read after a worker was
+// idle include all of its work.
 func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observe.Process) (MemberState, error) {
 	workers, err := observe.PollWorkers(ctx, api.ListWorkers, func(workers []adminapi.Worker) bool {
 		return q.journal.AwaitsIdleWorker(p.ID, workers)
@@ -233,22 +272,32 @@ func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observ
 	if err := checkResponder(p.ID, workers.Node, err); err != nil {
 		return MemberState{}, err
 	}
+
 	statistics, err := api.GetNodeStatistics(ctx)
 	if err := checkResponder(p.ID, statistics.Node, err); err != nil {
 		return MemberState{}, err
 	}
+
 	blocks, err := api.ListBlockErrors(ctx)
 	if err := checkResponder(p.ID, blocks.Node, err); err != nil {
 		return MemberState{}, err
 	}
+
 	state := MemberState{
-		Info: p.Info, Status: p.Status, Layout: p.Layout, History: p.History,
-		Workers: workers.Value, Statistics: statistics.Value, BlockErrors: blocks.Value,
+		Info:        p.Info,
+		Status:      p.Status,
+		Layout:      p.Layout,
+		History:     p.History,
+		Workers:     workers.Value,
+		Statistics:  statistics.Value,
+		BlockErrors: blocks.Value,
 		Tranquility: q.tranquility(ctx, api, p.ID),
 	}
+
 	if q.dangling != nil {
 		state.Dangling = q.dangling.Count(ctx, api, blocks, blocksync.IgnoreParts)
 	}
+
 	state.Scrub, err = api.GetScrub(ctx, workers.Value)
 	return state, err
 }

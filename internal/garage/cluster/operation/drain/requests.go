@@ -30,11 +30,14 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 		ReadOnly:         snap.Cluster.Spec.LayoutManagement.IsReadOnly(),
 		Journal:          JournalFromStatus(snap.Cluster.Status.StorageDrain),
 	}
+
 	in.Growing = slices.ContainsFunc(slices.Concat(snap.DesiredNodes(), snap.Pools.Expected), func(name string) bool {
 		_, exists := snap.Nodes.Get(name)
 		return !exists
 	})
-	in.Gone, in.Roleless = isSourceGone(snap.Nodes, in.Journal), rolelessNodes(snap)
+	in.Gone = isSourceGone(snap.Nodes, in.Journal)
+	in.Roleless = rolelessNodes(snap)
+
 	for i, node := range nodesToDrain(snap, in.Journal) {
 		role, _ := layout.DesiredRole(snap, node, shares) // a drain does not start without a valid role
 		request := Request{Name: node.Name(), ID: observe.Recorded(node.GarageNode), Role: role}
@@ -44,6 +47,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 			in.Others = append(in.Others, QueuedRequest{Request: request})
 		}
 	}
+
 	var lost []Request
 	for _, name := range lostRoles {
 		node, _ := snap.Nodes.Get(name)
@@ -52,17 +56,20 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 			lost = append(lost, Request{Name: name, ID: id, Role: role})
 		}
 	}
+
 	if len(lost) > 0 {
 		in.Lost = &lost[0]
 	}
 	if snap.Cluster.IsFederated() {
 		in.Returning = lost
 	}
+
 	if snap.Cluster.IsRetiring() {
 		for _, node := range retiringNodes(snap) {
 			in.Retiring = append(in.Retiring, observe.Recorded(node.GarageNode))
 		}
 	}
+
 	in.NeedsScrub = leavesOneReplica(health.Replicas(snap), in.Retiring)
 	return in
 }
@@ -78,9 +85,11 @@ func nodesToDrain(snap observe.Snapshot, journal *Journal) observe.Nodes {
 	if snap.Cluster.IsRetiring() {
 		nodes = retiringNodes(snap)
 	}
+
 	return slices.DeleteFunc(nodes, func(node observe.Node) bool {
 		id := observe.Recorded(node.GarageNode)
-		return id == "" || observe.NeverInLayout(node.GarageNode.Status) || journal != nil && journal.ID != id
+		anotherIsDraining := journal != nil && journal.ID != id
+		return id == "" || observe.NeverInLayout(node.GarageNode.Status) || anotherIsDraining
 	})
 }
 
@@ -90,7 +99,8 @@ func rolelessNodes(snap observe.Snapshot) []adminapi.NodeID {
 	var ids []adminapi.NodeID
 	roles := snap.Newest().Layout.Roles
 	for _, node := range snap.Nodes {
-		id, status := observe.Recorded(node.GarageNode), node.GarageNode.Status
+		id := observe.Recorded(node.GarageNode)
+		status := node.GarageNode.Status
 		if id != "" && !node.Gateway() && !observe.NeverInLayout(status) && !adminapi.HasRole(roles, id) {
 			ids = append(ids, id)
 		}
@@ -117,16 +127,19 @@ func ScaleDownBlocker(snap observe.Snapshot) string {
 	if snap.Cluster.IsFederated() {
 		return "" // GateSurvivors also counts the nodes of the other sites
 	}
-	leaving, remaining := 0, 0
+
+	leaving := 0
+	remaining := 0
 	for _, node := range snap.WithoutGateways().Nodes {
 		switch {
-		case observe.NeverInLayout(node.GarageNode.Status):
+		case observe.NeverInLayout(node.GarageNode.Status): // not a member
 		case observe.IsSurplus(snap.Cluster, node.GarageNode):
 			leaving++
 		default:
 			remaining++
 		}
 	}
+
 	if factor := int(render.Factor(snap.Cluster)); leaving > 0 && remaining < factor {
 		return fmt.Sprintf("%d nodes would be left, fewer than the replication factor of %d", remaining, factor)
 	}
@@ -138,10 +151,12 @@ func isSourceGone(nodes observe.Nodes, journal *Journal) bool {
 	if journal == nil {
 		return false
 	}
+
 	node, exists := nodes.Get(journal.Name)
 	if !exists {
 		return true
 	}
+
 	id := observe.Recorded(node.GarageNode)
 	return id != "" && id != journal.ID
 }
@@ -152,11 +167,16 @@ func mayDelete(cluster *v1beta2.GarageCluster, plan Plan, node observe.Node) boo
 	if !observe.IsSurplus(cluster, node.GarageNode) || node.Suspended() != "" {
 		return false
 	}
-	recorded, id := node.GarageNode.Status, observe.Recorded(node.GarageNode)
+
+	recorded := node.GarageNode.Status
+	id := observe.Recorded(node.GarageNode)
 	if observe.NeverInLayout(recorded) {
 		return recorded.InLayout != nil || id == "" // a node without an ID cannot have been given a role
 	}
-	return plan.Proved && plan.Journal.Name == node.Name() && id != "" && ProvedNodeID(cluster, recorded) == id
+
+	confirmed := plan.Proved && plan.Journal.Name == node.Name()
+	persisted := id != "" && ProvedNodeID(cluster, recorded) == id
+	return confirmed && persisted
 }
 
 // awaitsPersistedProof reports whether a node's deletion waits only for this reconcile to persist its proof.
@@ -164,7 +184,12 @@ func awaitsPersistedProof(snap observe.Snapshot, plan Plan) bool {
 	if !plan.Proved {
 		return false
 	}
+
 	node, exists := snap.Nodes.Get(plan.Journal.Name)
-	return exists && (node.GarageNode.DeletionTimestamp != nil || observe.IsSurplus(snap.Cluster, node.GarageNode)) &&
-		ProvedNodeID(snap.Cluster, node.GarageNode.Status) == ""
+	if !exists {
+		return false
+	}
+
+	leaving := node.GarageNode.DeletionTimestamp != nil || observe.IsSurplus(snap.Cluster, node.GarageNode)
+	return leaving && ProvedNodeID(snap.Cluster, node.GarageNode.Status) == ""
 }

@@ -21,15 +21,18 @@ var (
 
 // leavesOneReplica reports whether a block may have at most one replica outside the source and the retiring nodes.
 func leavesOneReplica(data redundancy.Group, retiring []adminapi.NodeID) bool {
+	// Remaining leaves out the unavailable members and those on the given Kubernetes node. The placeholder keeps a member
+	// without a Kubernetes node from matching "".
 	for i, member := range data.Members {
-		data.Members[i].Node, data.Members[i].Unavailable = "stays", slices.Contains(retiring, adminapi.NodeID(member.ID))
+		data.Members[i].Node = "stays"
+		data.Members[i].Unavailable = slices.Contains(retiring, adminapi.NodeID(member.ID))
 	}
 	return min(data.Replicas-1, data.Remaining("")) <= 1
 }
 
 // toScrub returns the members that must complete a scrub before the source loses its role.
 func (p *proof) toScrub() []*Member {
-	if !p.NeedsScrub || p.source == nil || !adminapi.HasRole(p.latest.Roles, p.j.ID) {
+	if !p.NeedsScrub || p.source == nil || !adminapi.HasRole(p.latest.Roles, p.journal.ID) {
 		return nil
 	}
 	return append(p.destinations(), p.source)
@@ -48,30 +51,36 @@ func checkScrubEnabled(p *proof) wait.Wait {
 
 // scrub passes once every storage node has completed a scrub during this drain. Garage replaces a corrupt block from
 // another replica, or else reports a block error. The preflight checks must have passed.
-func (p *proof) scrub() (seen stepResult) {
-	if p.j.ScrubAfter == 0 { // by Garage's clocks, which may differ from the operator's
+func (p *proof) scrub() stepResult {
+	if p.journal.ScrubAfter == 0 { // by Garage's clocks, which may differ from the operator's
 		for _, m := range p.toScrub() {
 			state, _ := m.State.Get()
-			p.j.ScrubAfter = max(p.j.ScrubAfter, state.Scrub.CompletedAt.UnixMilli(), 1)
+			// At least 1, because 0 means that the time is not recorded.
+			p.journal.ScrubAfter = max(p.journal.ScrubAfter, state.Scrub.CompletedAt.UnixMilli(), 1)
 		}
 	}
+
+	var result stepResult
 	var found, unreadable layout.Findings
 	for _, m := range p.toScrub() {
 		state, _ := m.State.Get()
-		switch scrub := state.Scrub; {
+		scrub := state.Scrub
+		switch {
 		case scrub.ReadError != nil && !p.leaves(m.ID): // a restart forgets the error, so this scrub must never count
 			unreadable.Add(m.Name, m.Name+" could not read a block: "+scrub.ReadError.Message)
-			if p.j.ScrubAfter = max(p.j.ScrubAfter, scrub.CompletedAt.UnixMilli()); scrub.Running {
-				seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.ScrubCancel}
+			p.journal.ScrubAfter = max(p.journal.ScrubAfter, scrub.CompletedAt.UnixMilli())
+			if scrub.Running {
+				result.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.ScrubCancel}
 			}
-		case scrub.CompletedAt.UnixMilli() <= p.j.ScrubAfter:
+		case scrub.CompletedAt.UnixMilli() <= p.journal.ScrubAfter:
 			found.Add(m.Name, m.Name+" is checking the contents of its blocks")
 			if !scrub.Running {
-				seen.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.ScrubStart}
+				result.action = &Action{Kind: Launch, Node: m.ID, Repair: adminapi.ScrubStart}
 			}
 		}
 	}
-	seen.gates = wait.Closed(found.At(GateScrubbed), unreadable.At(GateReadable).With(
+
+	result.gates = wait.Closed(found.At(GateScrubbed), unreadable.At(GateReadable).With(
 		wait.Do("Repair that disk and restart its Pod, which repeats the scrub")))
-	return seen
+	return result
 }

@@ -31,7 +31,8 @@ func TestRoleStaysUntilEveryNodeHasScrubbed(t *testing.T) {
 	editState(&d.w, 2, func(s *MemberState) { s.Scrub.ReadError = failure })
 	d.expect(0, PhaseRemovingRole, Launch, GateScrubbed, GateReadable)
 	editAll(&d.w, func(s *MemberState) { s.Scrub.Running = true })
-	if d.decide(); d.plan.Action == nil || d.plan.Action.Repair != adminapi.ScrubCancel {
+	d.decide()
+	if d.plan.Action == nil || d.plan.Action.Repair != adminapi.ScrubCancel {
 		t.Errorf("got %+v, want the failed scrub cancelled", d.plan.Action)
 	}
 	editState(&d.w, 2, func(s *MemberState) { s.Scrub.ReadError, s.Scrub.Running = nil, false }) // restarted

@@ -25,15 +25,15 @@ func retiringNodes(snap observe.Snapshot) observe.Nodes {
 
 // leaves reports whether the drain removes the role of a node.
 func (p *proof) leaves(id adminapi.NodeID) bool {
-	return id == p.j.ID || slices.Contains(p.Retiring, id)
+	return id == p.journal.ID || slices.Contains(p.Retiring, id)
 }
 
 // removal returns the change that removes the source, together with the rest of a retiring site. If the nodes left one
 // at a time, zone redundancy would move a replica of every object to the last one.
 func (p *proof) removal() adminapi.LayoutChange {
-	change := removal(p.j.ID)
+	change := removal(p.journal.ID)
 	for _, id := range p.Retiring {
-		if id != p.j.ID && adminapi.HasRole(p.latest.Roles, id) {
+		if id != p.journal.ID && adminapi.HasRole(p.latest.Roles, id) {
 			change.Roles = append(change.Roles, adminapi.Remove(id))
 		}
 	}
@@ -42,9 +42,9 @@ func (p *proof) removal() adminapi.LayoutChange {
 
 // restoration returns the change that gives the source its role back, together with the rest of its site.
 func (p *proof) restoration() adminapi.LayoutChange {
-	change := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(p.j.ID, p.j.Role)}}
+	change := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(p.journal.ID, p.journal.Role)}}
 	for _, node := range p.Returning {
-		if node.ID != p.j.ID && !adminapi.HasRole(p.latest.Roles, node.ID) {
+		if node.ID != p.journal.ID && !adminapi.HasRole(p.latest.Roles, node.ID) {
 			change.Roles = append(change.Roles, adminapi.Assign(node.ID, node.Role))
 		}
 	}

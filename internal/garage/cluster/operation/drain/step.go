@@ -37,7 +37,8 @@ func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, in Input, rebuild step.Builder[Input],
 	journal step.Journal[Result],
 ) (Result, outcome.Outcome) {
-	plan, actor := Decide(in, env.Clock.Now()), newActor(env, snap, rebuild)
+	plan := Decide(in, env.Clock.Now())
+	actor := newActor(env, snap, rebuild)
 	result := Result{Plan: plan, Source: planSource(in, plan)}
 	if err := actor.DeleteStaleScanPods(ctx, snap.Nodes, plan.Journal); err != nil {
 		return result, step.Fail(snap.Cluster, err)
@@ -48,6 +49,7 @@ func Run(
 	if err := journal.Intend(ctx, result); err != nil {
 		return result, step.Abort(err)
 	}
+
 	if plan.Action == nil {
 		return result, step.Requeue(step.WhenBusy, "a drain started or its proof was withdrawn")
 	}
@@ -56,7 +58,11 @@ func Run(
 
 // mustPersistFirst reports whether a drain starts or loses its proof. No later step may run on the old journal.
 func mustPersistFirst(old, next *Journal) bool {
-	return next != nil && (old == nil || !old.CompletedAt.IsZero() && next.CompletedAt.IsZero())
+	if next == nil {
+		return false
+	}
+	starts := old == nil
+	return starts || (old.isComplete() && !next.isComplete())
 }
 
 // EventReason is the reason of the event for each action of a drain. The kubectl plugin reads these events to learn
@@ -75,10 +81,15 @@ func planSource(in Input, plan Plan) string {
 	return ""
 }
 
+// requeueAfterLaunch is short, because the next reconcile only has to see the repair's worker appear.
+const requeueAfterLaunch = step.WhenBusy / 4
+
+// act takes the planned action, persists a completion or a rejection by Garage, and emits the event.
 func act(
 	ctx context.Context, env step.Env, snap observe.Snapshot, result Result, actor *Actor, journal step.Journal[Result],
 ) (Result, outcome.Outcome) {
-	action, persisted := *result.Plan.Action, snap.Cluster.Status.StorageDrain
+	action := *result.Plan.Action
+	persisted := snap.Cluster.Status.StorageDrain
 	confirmed, out, err := actLocked(ctx, env, snap, actor, action)
 	switch {
 	case err != nil:
@@ -91,6 +102,7 @@ func act(
 		}
 		return Result{}, reportAbandoned(env, snap.Cluster, persisted)
 	}
+
 	rejected := confirmed.Journal.Refused != "" && confirmed.Journal.Refused != persisted.Refused
 	if action.Kind == Complete || rejected {
 		result.Plan = confirmed
@@ -98,14 +110,16 @@ func act(
 			return result, step.Abort(err)
 		}
 	}
+
 	if rejected {
 		return result, step.Requeue(step.WhenUnsettled, confirmed.Journal.Refused)
 	}
+
 	node, _ := snap.Nodes.Get(persisted.GarageNodeName) // may no longer exist
 	env.Events.Action(snap.Cluster, node.GarageNode, EventReason, string(action.Kind),
 		eventNote(snap.Nodes, persisted.GarageNodeName, action, confirmed))
 	if action.Kind == Launch {
-		return result, step.Requeue(step.WhenBusy/4, "waiting for the repair worker to appear")
+		return result, step.Requeue(requeueAfterLaunch, "waiting for the repair worker to appear")
 	}
 	return result, step.Requeue(step.WhenActed, "the drain advanced")
 }
@@ -115,7 +129,8 @@ func actLocked(
 	ctx context.Context, env step.Env, snap observe.Snapshot, actor *Actor, action Action,
 ) (Plan, outcome.Outcome, error) {
 	if action.Kind == Remove || action.Kind == RestoreRole || action.Kind == Withdraw {
-		defer env.LockLayout(snap)()
+		unlock := env.LockLayout(snap)
+		defer unlock()
 	}
 	return actor.Act(ctx, action)
 }
@@ -127,6 +142,7 @@ func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.S
 			"Ended the drain of "+old.GarageNodeName+", which is now replaced as a lost node")
 		return step.Requeue(step.WhenActed, "the drain's source is lost")
 	}
+
 	note := fmt.Sprintf("Drain abandoned: %s was deleted before its data was verified on the other nodes. "+
 		"If it still has a layout role, follow condition StorageRecoveryReady, which appears within ten minutes.",
 		old.GarageNodeName)
@@ -134,6 +150,7 @@ func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.S
 	return step.Requeue(step.WhenActed, "the drain was abandoned")
 }
 
+// deleteSurplus deletes at most one GarageNode that a scale-down removes and that stores no needed data.
 func deleteSurplus(ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, actor *Actor) outcome.Outcome {
 	blocked := ScaleDownBlocker(snap) != ""
 	allowed := func(plan Plan, node observe.Node) bool { return mayDelete(snap.Cluster, plan, node) }
@@ -141,16 +158,19 @@ func deleteSurplus(ctx context.Context, env step.Env, snap observe.Snapshot, pla
 		if blocked || node.GarageNode.DeletionTimestamp != nil || !allowed(plan, node) {
 			continue
 		}
+
 		deleted, err := actor.DeleteNode(ctx, node.Name(), allowed)
 		if err != nil {
 			return step.Abort(err)
 		}
+
 		if deleted {
 			env.Events.Action(node.GarageNode, nil, "NodeDismissed", "Delete",
 				"Deleted the GarageNode: spec.storage no longer includes it and it stores no needed data")
 			return step.Requeue(step.WhenActed, "a node is being deleted")
 		}
 	}
+
 	return outcome.Outcome{Acted: awaitsPersistedProof(snap, plan)}
 }
 
@@ -177,6 +197,7 @@ func eventNote(nodes observe.Nodes, source string, action Action, plan Plan) str
 	if node, exists := nodes.WithID(action.Node); exists {
 		target = node.Name()
 	}
+
 	prefix := fmt.Sprintf("Draining %s (%s): ", source, plan.Step)
 	switch action.Kind {
 	case Remove:

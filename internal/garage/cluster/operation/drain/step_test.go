@@ -29,10 +29,11 @@ func annotatedNodeSnapshot(t *testing.T) (observe.Snapshot, observe.Node) {
 	cluster.Spec.Replication.Factor = 3
 	snap := observe.Snapshot{Cluster: cluster}
 	var err error
-	if snap.Plan, err = render.NewPlan(render.Input{
+	snap.Plan, err = render.NewPlan(render.Input{
 		Cluster: cluster, DefaultImage: "dxflrs/garage:v2.3.0", RPC: render.SecretKey{Name: "s", Key: "k"},
 		Admin: render.SecretKey{Name: "s", Key: "k"},
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	size := resource.MustParse("1Gi")

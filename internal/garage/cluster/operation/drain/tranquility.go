@@ -22,13 +22,15 @@ const unthrottleAfter = time.Minute
 // unthrottle returns an action that sets resync-tranquility to 0 on the first lagging node, or nil. It journals the
 // previous value. It does nothing after completion, because the source and the journal may be deleted at any moment.
 func (p *proof) unthrottle(nodes []*Member, records []Repair) *Action {
-	if !p.j.CompletedAt.IsZero() {
+	if p.journal.isComplete() {
 		return nil
 	}
+
 	for i := range records {
 		at := slices.IndexFunc(nodes, func(m *Member) bool { return m.ID == records[i].Node })
 		state, _ := nodes[at].State.Get()
-		if setting, known := state.Tranquility.Get(); known && setting > 0 && p.isLagging(&records[i], state) {
+		setting, known := state.Tranquility.Get()
+		if known && setting > 0 && p.isLagging(&records[i], state) {
 			p.recordTranquility(records[i].Node, setting)
 			return &Action{Kind: SetTranquility, Node: records[i].Node, Previous: setting}
 		}
@@ -43,20 +45,20 @@ func (p *proof) isLagging(r *Repair, state MemberState) bool {
 		return false
 	}
 	workers := adminapi.ResyncWorkers(state.Workers)
-	return slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return w.State != adminapi.WorkerIdle }) &&
-		(len(blockErrors("", state)) > 0 ||
-			slices.ContainsFunc(workers, func(w adminapi.Worker) bool { return !slices.Contains(r.Idle, w.ID) }))
+	neverSeenIdle := func(w adminapi.Worker) bool { return !slices.Contains(r.Idle, w.ID) }
+	blocksDrain := hasBlockErrors(state) || slices.ContainsFunc(workers, neverSeenIdle)
+	return blocksDrain && slices.ContainsFunc(workers, isBusy)
 }
 
 // recordTranquility journals the value to restore. A value that the user set during the drain replaces the old one.
 func (p *proof) recordTranquility(node adminapi.NodeID, setting uint64) {
-	for i := range p.j.Unthrottled {
-		if p.j.Unthrottled[i].Node == node {
-			p.j.Unthrottled[i].Previous = setting
+	for i := range p.journal.Unthrottled {
+		if p.journal.Unthrottled[i].Node == node {
+			p.journal.Unthrottled[i].Previous = setting
 			return
 		}
 	}
-	p.j.Unthrottled = append(p.j.Unthrottled, UnthrottledNode{Node: node, Previous: setting})
+	p.journal.Unthrottled = append(p.journal.Unthrottled, UnthrottledNode{Node: node, Previous: setting})
 }
 
 // restoreTranquility restores the next node's resync-tranquility, and blocks while a node's value is unknown. It keeps
@@ -66,19 +68,21 @@ func (p *proof) restoreTranquility() stepResult {
 		open  []UnthrottledNode
 		found layout.Findings
 	)
-	for i, paced := range p.j.Unthrottled {
+
+	for i, paced := range p.journal.Unthrottled {
 		name, setting, reason := p.tranquilityOf(paced.Node)
 		tranquility, known := setting.Get()
 		switch {
 		case known && tranquility == 0:
-			p.j.Unthrottled = append(open, p.j.Unthrottled[i:]...)
+			p.journal.Unthrottled = append(open, p.journal.Unthrottled[i:]...)
 			return stepResult{action: &Action{Kind: SetTranquility, Node: paced.Node, Tranquility: paced.Previous}}
 		case reason != "":
 			open = append(open, paced)
 			found.Add(name, reason)
 		}
 	}
-	p.j.Unthrottled = open
+
+	p.journal.Unthrottled = open
 	return blocked(p.unreachable(found.At(GateTranquility)))
 }
 
@@ -88,6 +92,7 @@ func (p *proof) tranquilityOf(node adminapi.NodeID) (name string, setting fact.F
 	if i < 0 {
 		return "", setting, ""
 	}
+
 	m := &p.Members[i]
 	state, responded := m.State.Get()
 	_, known := state.Tranquility.Get()

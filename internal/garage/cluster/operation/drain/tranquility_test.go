@@ -59,7 +59,8 @@ func TestBusyDestination(t *testing.T) {
 		t.Fatalf("%+v", d.plan.Action)
 	}
 	editState(&d.w, 0, tranquility(2))
-	if d.decide(); d.plan.Journal != nil {
+	d.decide()
+	if d.plan.Journal != nil {
 		t.Errorf("drain did not end: %+v", d.plan)
 	}
 }
@@ -155,7 +156,8 @@ func TestUnknownTranquilityBlocks(t *testing.T) {
 		d := advanceTo(t, PhaseRemovingRole)
 		d.w.Request, d.w.Journal.Unthrottled = nil, []UnthrottledNode{{id(0), 2}}
 		c.change(&d.w)
-		if d.decide(); (d.plan.Journal != nil) != c.waits ||
+		d.decide()
+		if (d.plan.Journal != nil) != c.waits ||
 			c.waits && (d.plan.Gates[0].Gate != GateTranquility || len(d.plan.Journal.Unthrottled) != 1) {
 			t.Errorf("%s: %+v", name, d.plan)
 		}

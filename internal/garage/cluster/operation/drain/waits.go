@@ -34,6 +34,7 @@ func (p Plan) Waits() []wait.Wait {
 	if p.Step == "" {
 		return nil
 	}
+
 	waits := slices.Concat(p.notes, p.Gates)
 	// The other checks say little while another operation changes the members, or while one does not answer.
 	for _, cause := range []wait.Gate{GateBusy, layout.GateAnswers} {
@@ -42,31 +43,37 @@ func (p Plan) Waits() []wait.Wait {
 				GateMode, GatePeers, GateRefused, GateOwnersUp, layout.GateWritable, layout.GateSuspended)
 		}
 	}
+
 	waits = layout.Explained(waits, layout.GateSettled, health.GateHealthy)
 	waits = layout.Explained(waits, layout.GateAgrees, health.GateHealthy, layout.GateStaging)
 	operation := wait.Operation{Name: Operation, Step: strings.TrimSpace(p.source + " " + string(p.Step))}
 	if i := slices.IndexFunc(Steps(), func(s Step) bool { return s.Name == p.Step }); i >= 0 {
-		operation.Done, operation.Total = i, len(Steps())
+		operation.Done = i
+		operation.Total = len(Steps())
 	}
 	if p.Proved {
 		operation.Done = operation.Total
 	}
+
 	for i := range waits {
 		waits[i] = waits[i].With(p.cancel)
 	}
 	return operation.Running(waits...)
 }
 
-// explain adds what Waits needs beside the gates, including the failures of work that can otherwise take any time.
+// explain adds what Plan.Waits reports besides the gates: the source, how to cancel, and any failure of the work that
+// the drain waits for without a deadline.
 func (p *proof) explain(plan Plan) Plan {
-	plan.source = p.j.Name
+	plan.source = p.journal.Name
 	if plan.Step != p.exitPhase() {
 		plan.cancel = p.Cancel
 	}
-	senders := p.filterMembers(func(m *Member) bool { return m.ID == p.j.ID })
-	if p.j.Cancelled {
+
+	senders := p.filterMembers(func(m *Member) bool { return m.ID == p.journal.ID })
+	if p.journal.Cancelled {
 		senders = p.formerOwners()
 	}
+
 	hadFiles := slices.ContainsFunc(p.Reported, func(w common.Wait) bool { return w.Gate == GateFiles.Name })
 	switch {
 	case hadFiles && wait.Has(plan.Gates, GateListed): // they are there until the next scan shows otherwise
@@ -76,8 +83,8 @@ func (p *proof) explain(plan Plan) Plan {
 		if p.Manual {
 			gate = gateUserDeletes
 		}
-		plan.notes = wait.Closed(gate.Closed(p.j.Name + " is drained and can be deleted").On(p.j.Name).With(
-			wait.Do("Delete the drained GarageNode", "kubectl", "delete", "garagenode", p.j.Name, "-n", p.Namespace)))
+		plan.notes = wait.Closed(gate.Closed(p.journal.Name + " is drained and can be deleted").On(p.journal.Name).With(
+			wait.Do("Delete the drained GarageNode", "kubectl", "delete", "garagenode", p.journal.Name, "-n", p.Namespace)))
 	case wait.Has(plan.Gates, GateCopied, GateChecked):
 		plan.notes = wait.Closed(p.failedBlockWork(p.destinations(), adminapi.RepairBlocks))
 	case wait.Has(plan.Gates, GateQueue):
@@ -87,6 +94,7 @@ func (p *proof) explain(plan Plan) Plan {
 	case wait.Has(plan.Gates, GateEmpty):
 		plan.notes = wait.Closed(p.failedOffload(senders))
 	}
+
 	return plan
 }
 
@@ -105,21 +113,24 @@ func (p *proof) failedBlockWork(members []*Member, repair adminapi.Repair) wait.
 				last = worker
 			}
 		}
+
 		failed := last.Errors > 0
 		if last.LastError != nil { // an error from before the drain says nothing about it
-			failed = float64(last.LastError.SecondsAgo) <= p.now.Sub(p.j.StartedAt).Seconds()
+			failed = float64(last.LastError.SecondsAgo) <= p.now.Sub(p.journal.StartedAt).Seconds()
 		}
 		if failed {
 			found.Add(m.Name, m.Name+" reported errors during its repair")
 		}
 	}
+
 	return p.BlockErrors(found)
 }
 
 func (p *proof) failedOffload(members []*Member) wait.Wait {
 	fails := func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
 	for _, m := range members {
-		if state, _ := m.State.Get(); slices.ContainsFunc(adminapi.SyncWorkers(state.Workers), fails) {
+		state, _ := m.State.Get()
+		if slices.ContainsFunc(adminapi.SyncWorkers(state.Workers), fails) {
 			return GateTableErrors.Closed(m.Name + " has a failing table sync worker").On(m.Name).With(
 				p.Garage("Expand any metadata volume that is full, and check the errors", m.Name, "worker", "list", "--errors"))
 		}
@@ -133,8 +144,9 @@ func CancelRemedy(cluster *v1beta2.GarageCluster, nodes observe.Nodes, node obse
 	spec := node.GarageNode.Spec
 	request := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain}
 	source, isSibling := node.CycleSource(nodes)
-	switch ordinal, auto := render.Ordinal(node.GarageNode); {
-	case node.GarageNode.DeletionTimestamp != nil:
+	ordinal, auto := render.Ordinal(node.GarageNode)
+	switch {
+	case node.GarageNode.DeletionTimestamp != nil: // too late
 	case cluster.IsRetiring():
 		request.On = cluster
 		return request.Withdraw(cancel + "remove the drain annotation from the GarageCluster")
@@ -152,5 +164,6 @@ func CancelRemedy(cluster *v1beta2.GarageCluster, nodes observe.Nodes, node obse
 	case auto:
 		return wait.EditSpec(cancel + fmt.Sprintf("set spec.storage.replicas back to %d", ordinal+1))
 	}
+
 	return wait.Remedy{}
 }

@@ -125,7 +125,7 @@ func TestGateGivesTheSameAnswerInEveryPhase(t *testing.T) {
 
 func TestDrainedNodeNeedsTheUserUnlessTheOperatorDeletesIt(t *testing.T) {
 	for _, manual := range []bool{false, true} {
-		p := &proof{Input: Input{Manual: manual}, j: &Journal{Name: "g-3"}}
+		p := &proof{Input: Input{Manual: manual}, journal: &Journal{Name: "g-3"}}
 		waits := wait.Publish(nil, nil, start, p.explain(Plan{Step: PhaseFinalCheck, Proved: true}).Waits(), nil)
 		if wait.NeedsUser(waits) != manual {
 			t.Errorf("manual=%t: %+v", manual, waits)

@@ -96,19 +96,29 @@ type decision struct {
 
 // Decide returns the next recovery actions and the findings to report.
 func Decide(in Input) Plan {
-	d, live := &decision{Input: in}, in.WithoutLost().WithoutGateways().Nodes
+	d := &decision{Input: in}
+	live := in.WithoutLost().WithoutGateways().Nodes
 	for _, node := range live {
-		if p, known := in.Processes.Verified(node).Get(); known && adminapi.HasRole(p.Layout.Roles, p.ID) {
+		p, known := in.Processes.Verified(node).Get()
+		if known && adminapi.HasRole(p.Layout.Roles, p.ID) {
 			d.witnesses = append(d.witnesses, p)
 		}
 	}
-	if view, isHandle := in.Processes.Of(observe.EndpointName).Get(); isHandle && view.Layout.Version > 0 {
+
+	view, isHandle := in.Processes.Of(observe.EndpointName).Get()
+	if isHandle && view.Layout.Version > 0 {
 		d.witnesses = append(d.witnesses, view)
 	}
-	d.witnesses = append(d.witnesses, remoteWitnesses(in.Snapshot)...)
+
+	for _, response := range in.SiteViews() {
+		view, _ := response.Get()
+		d.witnesses = append(d.witnesses, view)
+	}
+
 	for _, lost := range in.Cluster.Status.LostNodes {
 		d.plan.Lost = append(d.plan.Lost, d.advance(lost))
 	}
+
 	for _, node := range live {
 		switch {
 		case len(node.OutdatedPVCs()) > 0:
@@ -123,6 +133,7 @@ func Decide(in Input) Plan {
 			d.diagnose(node)
 		}
 	}
+
 	d.reportRepairs()
 	d.planRoles()
 	slices.SortStableFunc(d.plan.Findings, func(a, b Finding) int { return priority(a) - priority(b) })
@@ -137,18 +148,12 @@ func (d *decision) reportRepairs() {
 	}
 }
 
-func remoteWitnesses(snap observe.Snapshot) []observe.Process {
-	var found []observe.Process
-	for _, response := range snap.SiteViews() {
-		view, _ := response.Get()
-		found = append(found, view)
-	}
-	return found
-}
-
 func (d *decision) do(kind Kind, node observe.Node) {
 	d.plan.Actions = append(d.plan.Actions, Action{
-		kind, node.Name(), observe.Recorded(node.GarageNode), node.GarageNode.Spec.KubernetesNodeName,
+		Kind: kind,
+		Node: node.Name(),
+		ID:   observe.Recorded(node.GarageNode),
+		Host: node.GarageNode.Spec.KubernetesNodeName,
 	})
 }
 
@@ -158,7 +163,7 @@ func (d *decision) report(node observe.Node, w wait.Wait) {
 
 func (d *decision) reportID(id adminapi.NodeID, name string, w wait.Wait) {
 	w.Operation = wait.Operation{Name: Operation, Step: name}
-	d.plan.Findings = append(d.plan.Findings, Finding{w.On(name), id})
+	d.plan.Findings = append(d.plan.Findings, Finding{Wait: w.On(name), ID: id})
 }
 
 func (d *decision) anyWitness(is func(observe.Process) bool) bool {
@@ -181,14 +186,20 @@ func (d *decision) hasStagedRole(id adminapi.NodeID) bool {
 
 // isTracked reports whether a layout transition involves the node.
 func (d *decision) isTracked(id adminapi.NodeID) bool {
-	return d.anyWitness(func(p observe.Process) bool { _, tracked := p.History.Trackers[id]; return tracked })
+	return d.anyWitness(func(p observe.Process) bool {
+		_, tracked := p.History.Trackers[id]
+		return tracked
+	})
 }
 
+// planAcceptance accepts the user's declaration that the node is lost, or reports why it cannot.
 func (d *decision) planAcceptance(node observe.Node) {
 	var w wait.Wait
 	drain := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain, Token: consent.True}
 	lost := observe.ReplicasOf(node.Name())
-	switch invalid, up := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource), d.notProvedDown(node); {
+	invalid := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource)
+	up := d.notProvedDown(node)
+	switch {
 	case invalid != "":
 		w = gateDeclaration.Closed(invalid)
 	case up != "" && isRefused(node):
@@ -208,6 +219,7 @@ func (d *decision) planAcceptance(node observe.Node) {
 		d.do(Accept, node)
 		return
 	}
+
 	withdraw := drain.Withdraw(withdrawRequest)
 	withdraw.Command = append(withdraw.Command,
 		v1beta2.AnnotationAcknowledgeLostSource+"-", v1beta2.AnnotationRemoveLostRole+"-")
@@ -232,6 +244,7 @@ func isRefused(node observe.Node) bool {
 	return metav1.HasAnnotation(node.GarageNode.ObjectMeta, v1beta2.AnnotationLostSourceRefused)
 }
 
+// invalidRequest explains why the annotation has no effect on the node, or returns "".
 func invalidRequest(node observe.Node, annotation string) string {
 	if !node.Confirms(annotation) {
 		return fmt.Sprintf("%s is not its node ID %q", annotation, observe.Recorded(node.GarageNode))
@@ -242,7 +255,8 @@ func invalidRequest(node observe.Node, annotation string) string {
 // notProvedDown returns why stopping the node could stop a working member, or "".
 func (d *decision) notProvedDown(node observe.Node) string {
 	id := observe.Recorded(node.GarageNode)
-	switch process, responds := d.Processes.Of(node.Name()).Get(); {
+	process, responds := d.Processes.Of(node.Name()).Get()
+	switch {
 	case responds && process.ID == id:
 		return "it is running"
 	case len(d.witnesses) == 0:
@@ -252,6 +266,7 @@ func (d *decision) notProvedDown(node observe.Node) string {
 	case responds && (d.hasRole(process.ID) || d.hasStagedRole(process.ID)):
 		return fmt.Sprintf("its Pod runs node %.16s, which has a role; remove that role with the Garage CLI", process.ID)
 	}
+
 	return ""
 }
 
@@ -271,13 +286,15 @@ func withRoom(records []v1beta2.LostNode, nodes observe.Nodes) []v1beta2.LostNod
 func (d *decision) advance(lost v1beta2.LostNode) v1beta2.LostNode {
 	id := adminapi.NodeID(lost.NodeID)
 	node, exists := d.Nodes.WithID(id)
-	declared := id == declaredRole(d.Cluster) && !isRoleRefused(d.Cluster, id)
-	if declared || exists && node.Confirms(v1beta2.AnnotationRemoveLostRole) {
+	requestedOnCluster := id == declaredRole(d.Cluster) && !isRoleRefused(d.Cluster, id)
+	requestedOnNode := exists && node.Confirms(v1beta2.AnnotationRemoveLostRole)
+	if requestedOnCluster || requestedOnNode {
 		lost.RemoveRole = new(true)
 	}
 	if node.Workload != nil {
 		d.do(Fence, node)
 	}
+
 	phase := v1beta2.RecoveryFencing
 	if node.Workload == nil && node.Pod == nil && !d.isUp(id) {
 		phase = d.phaseAfterFencing(lost)
@@ -292,7 +309,8 @@ func (d *decision) advance(lost v1beta2.LostNode) v1beta2.LostNode {
 }
 
 func (d *decision) phaseAfterFencing(lost v1beta2.LostNode) v1beta2.RecoveryPhase {
-	switch id := adminapi.NodeID(lost.NodeID); {
+	id := adminapi.NodeID(lost.NodeID)
+	switch {
 	case lost.Step == v1beta2.RecoveryCompleted || len(d.witnesses) == 0:
 		return lost.Step
 	case d.hasRole(id) && !ptr.Deref(lost.RemoveRole, false):
@@ -303,15 +321,21 @@ func (d *decision) phaseAfterFencing(lost v1beta2.LostNode) v1beta2.RecoveryPhas
 		return v1beta2.RecoveryRemovingRole
 	case d.isTracked(id):
 		return v1beta2.RecoverySettlingLayout
-	case !d.verify(id):
+	}
+
+	d.requestVerification(id)
+	if !d.isVerified() {
 		return v1beta2.RecoveryResyncing
 	}
 	return v1beta2.RecoveryCompleted
 }
 
-// verify requests the verification for id, and reports whether it has passed.
-func (d *decision) verify(id adminapi.NodeID) bool {
+func (d *decision) requestVerification(id adminapi.NodeID) {
 	d.plan.Resyncing = append(d.plan.Resyncing, id)
+}
+
+// isVerified reports whether the requested verification has passed.
+func (d *decision) isVerified() bool {
 	waitingFor, known := d.Rebuild.Get()
 	return known && !waitingFor.Blocks()
 }
@@ -320,7 +344,8 @@ func (d *decision) verify(id adminapi.NodeID) bool {
 func (d *decision) planDataVolume(node observe.Node) {
 	_, responds := d.Processes.Verified(node).Get()
 	_, deleted := deletedPVCs(node)
-	switch why := invalidRequest(node, v1beta2.AnnotationAcceptDataLoss); {
+	why := invalidRequest(node, v1beta2.AnnotationAcceptDataLoss)
+	switch {
 	case why != "":
 		d.report(node, gateDeclaration.Closed("The data volume of "+node.Name()+" is not replaced: "+why).With(
 			dataConsent(node).Withdraw(withdrawRequest)))
@@ -336,15 +361,18 @@ func (d *decision) planDataVolume(node observe.Node) {
 			d.do(ResetDataLayout, node)
 		}
 		d.report(node, restarting(node))
-	case d.verify(observe.Recorded(node.GarageNode)):
-		d.do(Finish, node)
 	default:
-		d.report(node, d.resyncing(node.Name()))
+		d.requestVerification(observe.Recorded(node.GarageNode))
+		if d.isVerified() {
+			d.do(Finish, node)
+		} else {
+			d.report(node, d.resyncing(node.Name()))
+		}
 	}
 }
 
-// planRelease lets the user accept the loss of a last replica only by PVC UID. The node ID outlives the volume, so it
-// would also cover the next one.
+// planRelease releases the deleted data PVCs if the other nodes have their blocks, or the user accepts the loss. That
+// consent names the PVC's UID, because the node ID outlives the volume and would also cover the next one.
 func (d *decision) planRelease(node observe.Node, pvcs []string) {
 	if node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "" {
 		d.report(node, gateDeclaration.Closedf("Releasing PVC %s would also lose the EmptyDir of Pod %s",
@@ -353,11 +381,14 @@ func (d *decision) planRelease(node observe.Node, pvcs []string) {
 				Discarding(observe.ReplicasOf(node.Name())...)))
 		return
 	}
-	w, release := d.mayHaveLastReplica(node), node.Release(pvcs...)
+
+	w := d.mayHaveLastReplica(node)
+	release := node.Release(pvcs...)
 	if !w.Blocks() || release.Given() {
 		d.do(ReleasePVCs, node)
 		return
 	}
+
 	d.report(node, w.Gate.Closedf("PVC %s is kept, because it may have the last replica of some data: %s",
 		msgfmt.Names(pvcs), w.Cause).With(release.Remedy("If that cannot be resolved, accept the loss")))
 }
@@ -372,12 +403,14 @@ func (d *decision) mayHaveLastReplica(node observe.Node) wait.Wait {
 	case d.ReplacingLost() != "":
 		return d.copying().Closed(d.ReplacingLost() + " is lost")
 	}
+
 	for _, other := range d.WithoutLost().Nodes {
 		_, kept := deletedPVCs(other)
 		if len(kept) == 0 && (other.Confirms(v1beta2.AnnotationAcceptDataLoss) || other.Repairing()) {
 			return d.copying().Closed(other.Name() + " is still restoring its blocks")
 		}
 	}
+
 	members := append(health.Members(d.WithoutLost()), health.RemoteMembers(d.Snapshot)...)
 	why := cmp.Or(health.Why(members, node.Name()), d.Layout.PendingResync.Cause)
 	if d.Layout.PendingResync.Gate.Patience == wait.Unlimited {
@@ -400,13 +433,15 @@ func (d *decision) copying() wait.Gate {
 // deletedPVCs returns the names of the node's deleted PVCs that the operator's finalizer preserves.
 func deletedPVCs(node observe.Node) (metadata string, data []string) {
 	for _, pvc := range node.ManagedPVCs() {
-		switch {
-		case pvc.DeletionTimestamp == nil || !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim):
-		case pvc.Name == render.MetadataPVCOf(node.GarageNode):
+		if pvc.DeletionTimestamp == nil || !slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim) {
+			continue
+		}
+		if pvc.Name == render.MetadataPVCOf(node.GarageNode) {
 			metadata = pvc.Name
-		default:
+		} else {
 			data = append(data, pvc.Name)
 		}
 	}
+
 	return metadata, data
 }

@@ -23,7 +23,8 @@ var Tasks = map[string]func(ctx context.Context, metadata string, args []string)
 // directories. It returns an error if every marker exists.
 func removeDataLayout(_ context.Context, metadata string, data []string) error {
 	for _, directory := range data {
-		switch _, err := os.Stat(filepath.Join(directory, "garage-marker")); {
+		_, err := os.Stat(filepath.Join(directory, "garage-marker"))
+		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return ignoreNotExist(os.Remove(filepath.Join(metadata, "data_layout")))
 		case err != nil:
@@ -40,9 +41,11 @@ func checkIdentity(_ context.Context, metadata string, lostIDs []string) error {
 	if ignoreNotExist(err) != nil {
 		return err
 	}
+
 	id := hex.EncodeToString(key[len(key)/2:]) // the second half is the public key
 	databases, _ := filepath.Glob(filepath.Join(metadata, "db.*"))
-	if slices.Contains(lostIDs, id) || id == "" && len(databases) > 0 {
+	databaseWithoutKey := id == "" && len(databases) > 0
+	if slices.Contains(lostIDs, id) || databaseWithoutKey {
 		return errors.New("the directory contains the metadata of a lost node")
 	}
 	return nil

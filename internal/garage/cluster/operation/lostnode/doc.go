@@ -9,7 +9,7 @@
 // after a day, so a removed node that returned would restore deleted objects.
 //
 // Rollouts and drains treat a recorded node as deleted, which ends their work on it. Package layout replaces its role,
-// and package rebuild verifies the remaining nodes. Data that existed only on the lost node cannot be verified.
+// and package verify verifies the remaining nodes. Data that existed only on the lost node cannot be verified.
 //
 // # Roles without a GarageNode
 //
@@ -21,7 +21,7 @@
 //
 // The node keeps its ID and role. The operator finalizes a data PVC that the user has deleted, but only while every
 // other node is healthy and has its blocks. A short-lived Pod then lets Garage accept the empty directory, and package
-// rebuild fetches the blocks. This package never deletes a PVC itself.
+// verify fetches the blocks. This package never deletes a PVC itself.
 //
 // # Crash safety
 //

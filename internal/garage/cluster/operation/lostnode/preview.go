@@ -35,24 +35,28 @@ func Preview(in Input) (steps preview.Steps) {
 		case node.Confirms(v1beta2.AnnotationAcceptDataLoss):
 			kind = ReleasePVCs
 		}
+
 		lost, consent := discards(kind, node)
 		steps.Discard(consent, lost)
 		for _, finding := range plan.Findings {
-			switch {
-			case finding.ID != observe.Recorded(node.GarageNode) || finding.Gate.Reason != v1beta2.ReasonRecoveryBlocked:
-			case len(lost) > 0:
+			if finding.ID != observe.Recorded(node.GarageNode) || finding.Gate.Reason != v1beta2.ReasonRecoveryBlocked {
+				continue
+			}
+			if len(lost) > 0 {
 				steps.Add(preview.Wait, wait.Describe(finding.Wait), node.Name())
-			default:
+			} else {
 				steps.Add(preview.Blocked, wait.Describe(finding.Wait), node.Name())
 			}
 		}
 	}
+
 	return append(steps, previewRole(in.Snapshot, plan)...)
 }
 
 // previewRole is Preview for the declaration on the GarageCluster.
 func previewRole(snap observe.Snapshot, plan Plan) (steps preview.Steps) {
-	id, kind := PendingRole(snap.Cluster), preview.Blocked
+	id := PendingRole(snap.Cluster)
+	kind := preview.Blocked
 	if _, claimed := snap.Nodes.WithID(id); id == "" || claimed {
 		return nil
 	}
@@ -60,6 +64,7 @@ func previewRole(snap observe.Snapshot, plan Plan) (steps preview.Steps) {
 		steps.Discard(declaredLost, observe.ReplicasOf(shortID(id)))
 		kind = preview.Wait
 	}
+
 	for _, finding := range plan.Findings {
 		if finding.ID == id {
 			steps.Add(kind, wait.Describe(finding.Wait), shortID(id))

@@ -50,6 +50,7 @@ func isInUse(snap observe.Snapshot, id adminapi.NodeID) bool {
 			}
 		}
 	}
+
 	_, claimed := snap.Nodes.WithID(id)
 	return claimed
 }
@@ -59,6 +60,7 @@ func (d *decision) strayRoles() []adminapi.NodeRole {
 	if len(d.witnesses) == 0 {
 		return nil
 	}
+
 	newest := slices.MaxFunc(d.witnesses, func(a, b observe.Process) int {
 		return cmp.Compare(a.Layout.Version, b.Layout.Version)
 	})
@@ -72,7 +74,8 @@ func (d *decision) strayRoles() []adminapi.NodeRole {
 
 // planRoles reports the roles without a GarageNode that seem lost, and accepts the one that the user has declared.
 func (d *decision) planRoles() {
-	declared, stray := PendingRole(d.Cluster), d.strayRoles()
+	declared := PendingRole(d.Cluster)
+	stray := d.strayRoles()
 	for _, role := range stray {
 		if role.ID == declared {
 			d.planRoleAcceptance(role)
@@ -80,15 +83,18 @@ func (d *decision) planRoles() {
 			d.diagnoseRole(role)
 		}
 	}
+
 	if declared == "" || adminapi.HasRole(stray, declared) {
 		return
 	}
+
 	why := "no member reports a storage role of this site with that ID"
 	if node, claimed := d.Nodes.WithID(declared); claimed {
 		why = "it has a GarageNode, so declare " + node.Name() + " lost instead"
 	} else if isInUse(d.Snapshot, declared) {
 		why = "Garage still reports it as up"
 	}
+
 	d.refuseRole(declared, gateConfirmed.Closed(why))
 }
 
@@ -102,7 +108,8 @@ func (d *decision) refuseRole(id adminapi.NodeID, w wait.Wait) {
 }
 
 func (d *decision) planRoleAcceptance(role adminapi.NodeRole) {
-	switch name := d.nameOf(role); {
+	name := d.nameOf(role)
+	switch {
 	case isRoleRefused(d.Cluster, role.ID):
 		d.refuseRole(role.ID, gateDeclaration.Closed("it was in use after that was requested").With(
 			d.removeRole("If it is lost now, confirm again", role.ID)))
@@ -113,12 +120,15 @@ func (d *decision) planRoleAcceptance(role adminapi.NodeRole) {
 		d.refuseRole(role.ID, gateConfirmed.Closed("too many other recoveries are in progress"))
 	default:
 		d.plan.Actions = append(d.plan.Actions, Action{
-			AcceptRole, cmp.Or(name, shortID(role.ID)), role.ID, render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
+			Kind: AcceptRole,
+			Node: cmp.Or(name, shortID(role.ID)),
+			ID:   role.ID,
+			Host: render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
 		})
 	}
 }
 
-// diagnoseRole skips the members of a management handle that it did not add, because something else manages them.
+// diagnoseRole reports a role without a GarageNode that seems lost.
 func (d *decision) diagnoseRole(role adminapi.NodeRole) {
 	name := d.nameOf(role)
 	_, exists := d.Nodes.Get(name)
@@ -129,8 +139,9 @@ func (d *decision) diagnoseRole(role adminapi.NodeRole) {
 		advice = fmt.Sprintf("Otherwise declare it lost in GarageCluster %s of namespace %s, which added it and can stop "+
 			"it. Only if that cluster is gone, remove the role here, which cannot be undone", cluster, namespace)
 	}
+
 	switch {
-	case d.Cluster.IsHandle() && !isOwn:
+	case d.Cluster.IsHandle() && !isOwn: // something else manages the members that a handle did not add
 	case exists && !d.isStarting(name):
 		d.reportID(role.ID, name, gateMetadata.Closedf(
 			"The layout has a role for node %.16s, but %s now runs on other volumes with another ID", role.ID, name).With(
@@ -147,7 +158,8 @@ func (d *decision) diagnoseRole(role adminapi.NodeRole) {
 // role is then likely to be from a former site with the same names.
 func (d *decision) nameOf(role adminapi.NodeRole) string {
 	name := render.TaggedNode(d.Cluster, role.Tags)
-	if node, exists := d.Nodes.Get(name); exists && d.hasRole(observe.Recorded(node.GarageNode)) {
+	node, exists := d.Nodes.Get(name)
+	if exists && d.hasRole(observe.Recorded(node.GarageNode)) {
 		return ""
 	}
 	return name
@@ -163,15 +175,23 @@ func (d *decision) isStarting(name string) bool {
 	return !responds && observe.Recorded(node.GarageNode) == ""
 }
 
-// isUnreachable asks the other sites only if no local node has a layout.
+// isUnreachable reports whether the node has been down for ten minutes. The other sites count only if no local node has
+// a layout.
 func (d *decision) isUnreachable(id adminapi.NodeID) bool {
-	return d.Processes.Unreachable(id, d.Now) || d.Newest().Layout.Version == 0 && d.SiteViews().Unreachable(id, d.Now)
+	if d.Processes.Unreachable(id, d.Now) {
+		return true
+	}
+	return d.Newest().Layout.Version == 0 && d.SiteViews().Unreachable(id, d.Now)
 }
 
 func (d *decision) removeRole(text string, id adminapi.NodeID) wait.Remedy {
 	remedy := consent.Consent{
-		On: d.Cluster, Key: v1beta2.AnnotationRemoveLostRole, Token: string(id), Loss: observe.ReplicasOf(shortID(id)),
+		On:    d.Cluster,
+		Key:   v1beta2.AnnotationRemoveLostRole,
+		Token: string(id),
+		Loss:  observe.ReplicasOf(shortID(id)),
 	}.Remedy(text)
+
 	if isRoleRefused(d.Cluster, id) {
 		remedy.Command = append(remedy.Command, v1beta2.AnnotationLostSourceRefused+"-")
 	}
@@ -184,11 +204,13 @@ func refuseRunningRole(ctx context.Context, env step.Env, snap observe.Snapshot)
 	if id == "" || isRoleRefused(snap.Cluster, id) || !isInUse(snap, id) {
 		return outcome.Continue()
 	}
+
 	if err := apply.Edit(ctx, env.Client, snap.Cluster, func(cluster *v1beta2.GarageCluster) {
 		cluster.Annotations[v1beta2.AnnotationLostSourceRefused] = string(id)
 	}, client.FieldOwner(env.Applier.Owner+"-recovery")); err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
+
 	env.Events.Warning(snap.Cluster, nil, eventReason, "Refuse",
 		"Node "+shortID(id)+" is declared lost, but is in use. The declaration does not apply to a later outage")
 	return outcome.Continue()
@@ -201,11 +223,13 @@ func recordLostPin(ctx context.Context, env step.Env, cluster *v1beta2.GarageClu
 	if !lost || node.GarageNode.Status.NodeID != "" {
 		return nil
 	}
+
 	next := node.GarageNode.DeepCopy()
 	next.Status.NodeID = node.RecoveryID()
 	if err := env.Client.Status().Update(ctx, next); err != nil {
 		return fmt.Errorf("recording the lost node ID of %s: %w", node.Name(), err)
 	}
+
 	next.DeepCopyInto(node.GarageNode)
 	return nil
 }

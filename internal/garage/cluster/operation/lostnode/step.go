@@ -36,6 +36,7 @@ func Run(
 	if err := prepare(ctx, env, snap); err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
+
 	in := Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}
 	plan := Decide(in)
 	if len(plan.Resyncing) == 0 {
@@ -46,8 +47,10 @@ func Run(
 		in.Rebuild = fact.Known(verify.Advance(ctx, env, members, progress, task))
 		plan = Decide(in)
 	}
+
 	for _, action := range plan.Actions {
-		if slices.Contains([]Kind{Accept, AcceptRole, ReleasePVCs}, action.Kind) {
+		irreversible := action.Kind == Accept || action.Kind == AcceptRole || action.Kind == ReleasePVCs
+		if irreversible {
 			return confirmAndAct(ctx, env, snap, plan, action, build, journal)
 		}
 		node, _ := snap.Nodes.Get(action.Node)
@@ -55,9 +58,11 @@ func Run(
 			return &plan, step.Fail(snap.Cluster, err)
 		}
 	}
+
 	if len(plan.Actions) > 0 || !equality.Semantic.DeepEqual(plan.Lost, snap.Cluster.Status.LostNodes) {
 		return &plan, step.Requeue(step.WhenActed, "the recovery advanced") // later steps read the persisted records
 	}
+
 	out := metadatarepair.Run(ctx, env, snap)
 	out.Incomplete = snap.Recovering() != ""
 	return &plan, out
@@ -85,6 +90,7 @@ func RefuseRunning(ctx context.Context, env step.Env, snap observe.Snapshot) out
 		env.Events.Warning(node.GarageNode, nil, eventReason, "Refuse",
 			"The node is declared lost, but Garage reports it as up. The declaration does not apply to a later outage")
 	}
+
 	return refuseRunningRole(ctx, env, snap)
 }
 
@@ -94,12 +100,15 @@ func prepare(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 	for _, node := range snap.Nodes {
 		errs = append(errs, recordLostPin(ctx, env, snap.Cluster, node))
 		if snap.IsLost(node) {
-			errs = append(errs, markPVCs(ctx, env, node), copyDeclaration(ctx, env, node))
+			markErr := markPVCs(ctx, env, node)
+			copyErr := copyDeclaration(ctx, env, node)
+			errs = append(errs, markErr, copyErr)
 		}
 		if node.LastCrash() == nil || !node.Confirms(v1beta2.AnnotationAcceptDataLoss) {
 			errs = append(errs, env.DeletePodsExcept(ctx, node.TaskPods, nil))
 		}
 	}
+
 	return errors.Join(errs...)
 }
 
@@ -117,33 +126,42 @@ func markPVCs(ctx context.Context, env step.Env, node observe.Node) error {
 			return fmt.Errorf("marking PVC %s as outdated: %w", volume.Name, err)
 		}
 	}
+
 	return nil
 }
 
+// confirmAndAct takes an irreversible action if live state still leads to it. It records an accepted loss first.
 func confirmAndAct(
 	ctx context.Context, env step.Env, snap observe.Snapshot, plan Plan, action Action, build layout.Builder,
 	journal step.Journal[Plan],
 ) (*Plan, outcome.Outcome) {
 	fresh, nodes, err := step.Reread(ctx, env, snap, func(ctx context.Context, live observe.Snapshot) (Plan, error) {
-		return Decide(Input{Snapshot: live, Layout: layout.Decide(build(ctx, live)), Now: env.Clock.Now()}), nil
+		layoutPlan := layout.Decide(build(ctx, live))
+		return Decide(Input{Snapshot: live, Layout: layoutPlan, Now: env.Clock.Now()}), nil
 	})
 	if err != nil || !slices.Contains(fresh.Actions, action) {
 		return &plan, step.Skip(outcome.Stale("cluster state changed before recovery action " + string(action.Kind)))
 	}
+
 	node, _ := nodes.Get(action.Node)
 	if action.Kind != ReleasePVCs {
 		record := v1beta2.LostNode{
-			NodeID: string(action.ID), GarageNodeName: action.Node, KubernetesNodeName: action.Host,
-			Step: v1beta2.RecoveryFencing,
+			NodeID:             string(action.ID),
+			GarageNodeName:     action.Node,
+			KubernetesNodeName: action.Host,
+			Step:               v1beta2.RecoveryFencing,
 		}
+
 		if action.Kind == AcceptRole {
 			record.RemoveRole = new(true)
 		}
+
 		plan.Lost = append(withRoom(plan.Lost, nodes), record)
 		if err := journal.Record(ctx, plan); err != nil {
 			return nil, step.Abort(err)
 		}
 	}
+
 	if action.Kind == AcceptRole {
 		env.Events.Action(snap.Cluster, nil, eventReason, string(AcceptRole),
 			fmt.Sprintf("Recorded node %s as permanently lost", action.ID))
@@ -154,8 +172,12 @@ func confirmAndAct(
 	return &plan, step.Requeue(step.WhenActed, "the recovery advanced")
 }
 
-func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, node observe.Node) (err error) {
-	var note string
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, node observe.Node) error {
+	var (
+		note string
+		err  error
+	)
+
 	lost, cause := discards(kind, node)
 	switch kind {
 	case ClearRefusal:
@@ -165,19 +187,24 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, no
 	case Accept:
 		note = fmt.Sprintf("Recorded node %s as permanently lost", observe.Recorded(node.GarageNode))
 	case Fence:
-		note, err = "Stopped the workload of the lost node", node.Workload.Stop(ctx, env.Applier)
+		note = "Stopped the workload of the lost node"
+		err = node.Workload.Stop(ctx, env.Applier)
 	case ReleasePVCs:
-		note, err = "Finalized the deleted data PVCs", releasePVCs(ctx, env, node)
+		note = "Finalized the deleted data PVCs"
+		err = releasePVCs(ctx, env, node)
 	case ResetDataLayout:
-		note, err = "Started a Pod that prepares the empty data volume", startReset(ctx, env, snap, node)
+		note = "Started a Pod that prepares the empty data volume"
+		err = startReset(ctx, env, snap, node)
 	case Finish:
 		note = "Restored the blocks of the lost data volume"
 		err = consent.Spend(ctx, env.Client, node.GarageNode,
 			v1beta2.AnnotationAcceptDataLoss, v1beta2.AnnotationAllowMissingData)
 	}
+
 	if err != nil {
 		return fmt.Errorf("recovery action %s on %s: %w", kind, node.Name(), err)
 	}
+
 	env.Events.Action(node.GarageNode, nil, eventReason, string(kind), note)
 	env.Events.Discard(node.GarageNode, nil, cause, lost)
 	return nil
@@ -191,6 +218,7 @@ func releasePVCs(ctx context.Context, env step.Env, node observe.Node) error {
 			return err
 		}
 	}
+
 	_, deleted := deletedPVCs(node)
 	for _, name := range deleted {
 		if err := apply.Edit(ctx, env.Client, node.PVC(name), func(pvc *corev1.PersistentVolumeClaim) {

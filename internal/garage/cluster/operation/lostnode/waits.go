@@ -7,7 +7,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -97,19 +96,25 @@ func priority(finding Finding) int {
 // dataConsent returns the consent to replace the node's data volume.
 func dataConsent(node observe.Node) consent.Consent {
 	return consent.Consent{
-		On: node.GarageNode, Key: v1beta2.AnnotationAcceptDataLoss, Token: string(observe.Recorded(node.GarageNode)),
-		Loss: loss.Loss{loss.Whole("the blocks of node", node.Name())},
+		On:    node.GarageNode,
+		Key:   v1beta2.AnnotationAcceptDataLoss,
+		Token: string(observe.Recorded(node.GarageNode)),
+		Loss:  loss.Loss{loss.Whole("the blocks of node", node.Name())},
 	}
 }
 
 // diagnose reports a suspected loss, with the command that acknowledges it.
 func (d *decision) diagnose(node observe.Node) {
-	id, name := observe.Recorded(node.GarageNode), node.Name()
+	id := observe.Recorded(node.GarageNode)
+	name := node.Name()
 	if id == "" || observe.NeverInLayout(node.GarageNode.Status) || node.GarageNode.Status.DrainProof.NodeID != "" {
 		return
 	}
+
 	_, responds := d.Processes.Verified(node).Get()
-	switch metadata, data := d.metadataProblem(node), dataProblem(node); {
+	metadata := d.metadataProblem(node)
+	data := dataProblem(node)
+	switch {
 	case metadata != "" && responds:
 		d.report(node, gateMetadata.Closed(metadata+", so the node cannot survive a restart").With(
 			wait.Do("Back up the data unless the other nodes have a replica. Then delete Pod "+node.Pod.Name+
@@ -143,12 +148,14 @@ func dataProblem(node observe.Node) string {
 	if _, pvcs := deletedPVCs(node); len(pvcs) > 0 {
 		return "Data PVC " + msgfmt.Names(pvcs) + " was deleted, so no new Pod can start"
 	}
-	if crash := node.LastCrash(); crash != nil && strings.Contains(crash.Message, missingMarker) {
+	crash := node.LastCrash()
+	if crash != nil && strings.Contains(crash.Message, missingMarker) {
 		return "A data volume of " + node.Name() + " is empty or not mounted"
 	}
 	return ""
 }
 
+// replace returns the remedy of declaring the node lost, or explains why that is not possible now.
 func (d *decision) replace(node observe.Node) wait.Remedy {
 	if len(d.witnesses) == 0 {
 		return wait.Do("No other member is running. Restore the volumes, or restore a backup into a new GarageCluster")
@@ -183,8 +190,10 @@ func (d *decision) progress(lost v1beta2.LostNode, phase v1beta2.RecoveryPhase, 
 			return w.With(d.removeRole(text, adminapi.NodeID(lost.NodeID)))
 		}
 		return w.With(consent.Consent{
-			On: node.GarageNode, Key: v1beta2.AnnotationRemoveLostRole, Token: lost.NodeID,
-			Loss: observe.ReplicasOf(node.Name()),
+			On:    node.GarageNode,
+			Key:   v1beta2.AnnotationRemoveLostRole,
+			Token: lost.NodeID,
+			Loss:  observe.ReplicasOf(node.Name()),
 		}.Remedy(text))
 	case v1beta2.RecoveryWaitingForReplacement:
 		return d.replacement(name, node)
@@ -200,15 +209,18 @@ func (d *decision) progress(lost v1beta2.LostNode, phase v1beta2.RecoveryPhase, 
 	}
 }
 
+// replacement returns the wait for the new node without which Garage cannot remove the lost one.
 func (d *decision) replacement(name string, node observe.Node) wait.Wait {
 	cause := "Garage needs a replacement before it can remove " + name
 	joining := slices.ContainsFunc(d.WithoutLost().WithoutGateways().Nodes, func(other observe.Node) bool {
 		return observe.NeverInLayout(other.GarageNode.Status)
 	})
+
 	if node.GarageNode == nil || node.GarageNode.DeletionTimestamp != nil {
 		return gateJoining.Closed(cause + ". The recovery continues when a new node is running").With(
 			wait.Do("Add a node, or check the Pod, zone and capacity of the new one"))
 	}
+
 	gate := gateReplacement
 	if joining {
 		gate = gateJoining
@@ -217,11 +229,21 @@ func (d *decision) replacement(name string, node observe.Node) wait.Wait {
 		wait.Kubectl("delete", node.GarageNode)...))
 }
 
+// isOverdue reports whether a deleted Pod has outlived its grace period. The kubelet reports that a Pod has terminated
+// by deleting it again without a grace period, which moves its deadline, so such a Pod does not count.
+func isOverdue(pod *corev1.Pod, now time.Time) bool {
+	if pod == nil || pod.DeletionTimestamp == nil {
+		return false
+	}
+	hasGracePeriod := pod.DeletionGracePeriodSeconds == nil || *pod.DeletionGracePeriodSeconds > 0
+	return hasGracePeriod && now.After(pod.DeletionTimestamp.Time)
+}
+
+// fencing returns the wait for the process of a lost node to stop.
 func (d *decision) fencing(name string, node observe.Node) wait.Wait {
-	switch pod := node.Pod; {
-	// The kubelet reports that a Pod has terminated by deleting it without a grace period, which moves its deadline.
-	case pod != nil && pod.DeletionTimestamp != nil && d.Now.After(pod.DeletionTimestamp.Time) &&
-		ptr.Deref(pod.DeletionGracePeriodSeconds, 1) > 0:
+	pod := node.Pod
+	switch {
+	case isOverdue(pod, d.Now):
 		remove := wait.Kubectl("delete", pod, "--force")
 		if pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded {
 			return gateFenced.Closedf("The Pod of %s has stopped, but the kubelet has not removed it", name).With(
@@ -234,6 +256,7 @@ func (d *decision) fencing(name string, node observe.Node) wait.Wait {
 	case node.Workload != nil || len(d.witnesses) == 0:
 		return gateFenced.Closed("Stopping " + name).With(wait.Do("Make sure that another member runs to confirm it"))
 	}
+
 	return gateFenced.Closed("Garage is connected to " + name).With(
 		wait.Do("Stop its process and erase its disks, or deleted objects can reappear").
 			Discarding(loss.Whole("the disks of", name)))
@@ -248,7 +271,9 @@ func (d *decision) settling(name string) wait.Wait {
 			missing++
 		}
 	}
-	blocked := missing > (render.Factor(d.Cluster)-1)/2 ||
+
+	largestMinority := (render.Factor(d.Cluster) - 1) / 2
+	blocked := missing > largestMinority ||
 		d.anyWitness(func(p observe.Process) bool { return lacksBucketQuorum(p.History, uint64(missing)) })
 	if !blocked || d.Layout.Version == 0 {
 		return gateSync.Closed(cause)
@@ -266,12 +291,21 @@ func lacksBucketQuorum(history adminapi.LayoutHistory, missing uint64) bool {
 			sizes = append(sizes, version.StorageNodes+version.GatewayNodes)
 		}
 	}
-	return len(sizes) > 1 && slices.Min(sizes[1:]) < missing+min(slices.Max(sizes)/2+1, slices.Min(sizes))
+
+	if len(sizes) <= 1 {
+		return false
+	}
+
+	majorityOfLargest := slices.Max(sizes)/2 + 1
+	quorum := min(majorityOfLargest, slices.Min(sizes))
+	smallestOld := slices.Min(sizes[1:])
+	return smallestOld < missing+quorum
 }
 
 func (d *decision) resyncing(name string) wait.Wait {
 	w, _ := d.Rebuild.Get()
-	w.Gate, w.Cause = cmp.Or(w.Gate, verify.GateRepairs), msgfmt.Because("Restoring the replicas of "+name, w.Cause)
+	w.Gate = cmp.Or(w.Gate, verify.GateRepairs)
+	w.Cause = msgfmt.Because("Restoring the replicas of "+name, w.Cause)
 	return w
 }
 

@@ -7,6 +7,7 @@ import (
 
 // The values of status.repair.step.
 const (
+	notStarted = ""
 	Preparing  = "Preparing"
 	Replacing  = "Replacing"
 	CatchingUp = "CatchingUp"
@@ -99,7 +100,7 @@ const (
 // Decide returns the next step.
 func Decide(in Input) Next {
 	switch {
-	case in.Step == "":
+	case in.Step == notStarted:
 		return in.begin()
 	case in.Lost:
 		return Abandon
@@ -112,6 +113,7 @@ func Decide(in Input) Next {
 	case in.Crashing && (in.Damaged || !in.Requested):
 		return Abandon // another request can choose another source
 	}
+
 	return AwaitCatchUp
 }
 
@@ -146,6 +148,7 @@ func (in Input) prepare() Next {
 	case slices.Contains(in.Choices(), in.Choice):
 		return Restore
 	}
+
 	return AwaitConsent
 }
 
@@ -161,15 +164,22 @@ func (in Input) replace() Next {
 	case in.Task == TaskAbsent:
 		return StartTask
 	}
+
 	return AwaitTask
 }
 
 // Awaited returns the peers that block the repair. One that is unreachable may be intact. A database that still works
 // may have rows that a damaged or outdated peer lacks, so its repair waits for those too.
 func (in Input) Awaited() (names []string) {
-	works := in.Step == "" && !in.Crashing && !in.Damaged
+	if in.Factor <= 1 {
+		return nil
+	}
+
+	works := in.Step == notStarted && !in.Crashing && !in.Damaged
 	for _, peer := range in.Peers {
-		if in.Factor > 1 && (!peer.Up && !peer.Damaged || works && (peer.Damaged || peer.Behind)) {
+		downButMayBeIntact := !peer.Up && !peer.Damaged
+		mayLackRows := peer.Damaged || peer.Behind
+		if downButMayBeIntact || (works && mayLackRows) {
 			names = append(names, peer.Name)
 		}
 	}
@@ -185,14 +195,17 @@ func (in Input) CausesStaleReads() bool {
 
 // hasIntactReplica reports whether the damaged nodes are too few, or in too few zones, to have every replica of a row.
 func (in Input) hasIntactReplica() bool {
-	nodes, zones := 1, map[string]bool{in.Zone: true}
+	nodes := 1
+	zones := map[string]bool{in.Zone: true}
 	for _, peer := range in.Peers {
 		if peer.Damaged {
 			nodes++
 			zones[peer.Zone] = true
 		}
 	}
-	return nodes < in.Factor || len(zones) < in.Spread && !zones[""]
+
+	allZonesKnown := !zones[""]
+	return nodes < in.Factor || (allZonesKnown && len(zones) < in.Spread)
 }
 
 // Choices returns the snapshots that may be restored, followed by NoSnapshot. An old snapshot would bring deleted

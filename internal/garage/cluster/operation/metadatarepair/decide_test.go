@@ -29,7 +29,8 @@ func TestStart(t *testing.T) {
 		"peer unreachable":          {Input{Requested: true, Damaged: true, Factor: 2}, away, AwaitPeers},
 		"the peer is not a replica": {Input{Requested: true, Factor: 1}, away, Begin},
 	} {
-		if c.in.Peers = []Peer{intact, c.peer}; Decide(c.in) != c.want {
+		c.in.Peers = []Peer{intact, c.peer}
+		if Decide(c.in) != c.want {
 			t.Errorf("%s: got %s, want %s", name, Decide(c.in), c.want)
 		}
 	}

@@ -27,7 +27,8 @@ const exitBusError = 135
 
 // symptom returns the evidence that Garage exits because of its database, or "".
 func symptom(node observe.Node) string {
-	switch crash := node.LastCrash(); {
+	crash := node.LastCrash()
+	switch {
 	case crash == nil:
 		return ""
 	case crash.ExitCode == exitBusError:
@@ -37,12 +38,14 @@ func symptom(node observe.Node) string {
 	}
 }
 
-// isDamaged also accepts the user's word for a node that does not respond.
+// isDamaged reports whether there is evidence against the node's database. For a node that is down, the user's request
+// for a repair counts as evidence.
 func isDamaged(snap observe.Snapshot, node observe.Node) bool {
 	if _, responds := snap.Processes.Verified(node).Get(); responds {
 		return node.GarageNode.Status.Replication.Database == v1beta1.DatabaseIncomplete
 	}
-	return symptom(node) != "" || !node.Repairing() && node.RepairRequest().Given() && !snap.Processes.SeenByPeer(node)
+	reportedByUser := !node.Repairing() && node.RepairRequest().Given() && !snap.Processes.SeenByPeer(node)
+	return symptom(node) != "" || reportedByUser
 }
 
 // Unsupported explains why the node's database cannot be repaired, or returns "".
@@ -64,23 +67,32 @@ type subject struct {
 	task *corev1.Pod
 }
 
+// examine builds the input of Decide for one node.
 func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 	journal := node.GarageNode.Status.Repair
 	_, responds := snap.Processes.Verified(node).Get()
 	s := subject{node: node, Input: Input{
-		Step: string(journal.Step), Requested: node.RepairRequest().Given() && Unsupported(node) == "",
-		Lost: snap.IsLost(node), Crashing: !responds && node.LastCrash() != nil, Damaged: isDamaged(snap, node),
-		Stopped: isStopped(node), CaughtUp: responds && node.CaughtUp() && !hasUncheckedKeys(snap, node),
-		Zone: node.GarageNode.Status.Zone, Factor: int(render.Factor(snap.Cluster)), Now: now,
+		Step:             string(journal.Step),
+		Requested:        node.RepairRequest().Given() && Unsupported(node) == "",
+		Lost:             snap.IsLost(node),
+		Crashing:         !responds && node.LastCrash() != nil,
+		Damaged:          isDamaged(snap, node),
+		Stopped:          isStopped(node),
+		CaughtUp:         responds && node.CaughtUp() && !hasUncheckedKeys(snap, node),
+		Zone:             node.GarageNode.Status.Zone,
+		Factor:           int(render.Factor(snap.Cluster)),
+		Now:              now,
 		ReadQuorum:       ReadQuorum(snap.Cluster),
 		AllowsStaleReads: strings.HasSuffix(consent.Value(node.GarageNode, v1beta2.AnnotationRepairMetadata), staleReads),
 	}}
+
 	if node.Repairing() { // the token names the Pod from before the repair
 		s.Requested = consent.Value(node.GarageNode, v1beta2.AnnotationRepairMetadata) != ""
 	}
 	if s.Requested || s.Damaged {
 		s.addPeers(snap)
 	}
+
 	s.addTask()
 	for _, choice := range s.Choices() {
 		if s.consentTo(choice).Given() {
@@ -96,7 +108,7 @@ func hasUncheckedKeys(snap observe.Snapshot, node observe.Node) bool {
 	return node.GarageNode.Status.Repair.Snapshot != "" && !process.CanListKeys()
 }
 
-// isStopped accepts a pool's next Pod, which keeps its scheduling gate.
+// isStopped reports whether no Garage process runs or can start. A pool's next Pod keeps its scheduling gate.
 func isStopped(node observe.Node) bool {
 	if node.GarageNode.InPool() {
 		return node.Pod == nil || len(node.Pod.Spec.SchedulingGates) > 0
@@ -109,27 +121,35 @@ func (s *subject) addPeers(snap observe.Snapshot) {
 		if node.Name() != s.node.Name() && !node.External() && !observe.NeverInLayout(node.GarageNode.Status) {
 			_, up := snap.Processes.Verified(node).Get()
 			s.Peers = append(s.Peers, Peer{
-				Name: node.Name(), Zone: node.GarageNode.Status.Zone, Up: up,
-				Damaged: node.Repairing() || isDamaged(snap, node), Behind: snap.StoresData(node) && !node.CaughtUp(),
+				Name:    node.Name(),
+				Zone:    node.GarageNode.Status.Zone,
+				Up:      up,
+				Damaged: node.Repairing() || isDamaged(snap, node),
+				Behind:  snap.StoresData(node) && !node.CaughtUp(),
 			})
 		}
 	}
+
 	for _, lost := range snap.Cluster.Status.LostNodes {
 		if lost.Step != v1beta2.RecoveryCompleted {
 			s.Peers = append(s.Peers, Peer{Name: lost.GarageNodeName, Damaged: true})
 		}
 	}
+
 	s.addLayout(snap)
 	// Until a change of the factor has synced the tables, a row may have only the replicas of either factor, in any zones.
-	migration, verified := snap.Cluster.Status.FactorMigration, snap.Cluster.Status.Replication.VerifiedAt
+	migration := snap.Cluster.Status.FactorMigration
+	verified := snap.Cluster.Status.Replication.VerifiedAt
 	if migration.StartedAt != nil && migration.ResumedAt == nil && !migration.CompletedAt.Before(verified) {
-		s.Factor, s.Spread = min(s.Factor, int(migration.FromFactor)), 0
+		s.Factor = min(s.Factor, int(migration.FromFactor))
+		s.Spread = 0
 	}
 }
 
 // addLayout adds the zone redundancy, and the storage nodes that the operator does not run.
 func (s *subject) addLayout(snap observe.Snapshot) {
-	view, zones := snap.Newest(), map[string]bool{}
+	view := snap.Newest()
+	zones := map[string]bool{}
 	for _, role := range view.Layout.Roles {
 		if _, stores := role.Capacity.Storage(); !stores {
 			continue
@@ -140,6 +160,7 @@ func (s *subject) addLayout(snap observe.Snapshot) {
 			s.Peers = append(s.Peers, Peer{Name: string(role.ID), Up: view.SeesUp(role.ID)})
 		}
 	}
+
 	if layout.Settled(view.History) { // the rows may still be where an earlier version put them
 		s.Spread = cmp.Or(int(view.Layout.Redundancy.AtLeast), min(len(zones), s.Factor))
 	}
@@ -151,11 +172,15 @@ func (s *subject) addTask() {
 	if i < 0 {
 		return
 	}
-	s.task, s.Task = &s.node.RepairPods[i], TaskIdle
-	switch container := pods.Container(s.task, task); {
-	case container == nil:
+
+	s.task = &s.node.RepairPods[i]
+	s.Task = TaskIdle
+	container := pods.Container(s.task, task)
+	switch {
+	case container == nil: // still pending
 	case container.State.Terminated != nil && container.State.Terminated.ExitCode == 0:
-		s.Task, s.Snapshots = TaskSucceeded, strings.Fields(container.State.Terminated.Message)
+		s.Task = TaskSucceeded
+		s.Snapshots = strings.Fields(container.State.Terminated.Message)
 	case container.State.Running != nil && !pods.TaskEnded(s.task, task) && s.task.DeletionTimestamp == nil:
 		s.Task = TaskRunning
 	}

@@ -4,7 +4,7 @@
 //
 // A repair starts only on request. The node keeps its ID, its layout and its blocks. Its database is set aside while
 // it is stopped. It starts empty if intact peers have every row. Otherwise the user chooses a snapshot that has passed
-// a check. It joins the S3 Service after its tables have caught up. Package replication then verifies its blocks.
+// a check. It joins the S3 Service after its tables have caught up. Package monitor then verifies its blocks.
 //
 // # Crash safety
 //
@@ -48,24 +48,33 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 		if err := env.DeletePodsExcept(ctx, node.RepairPods, s.task); err != nil {
 			return step.Fail(snap.Cluster, err)
 		}
+
 		next := Decide(s.Input)
-		if notes[next] == "" || s.isUnderWay(next) {
+		note, isAction := notes[next]
+		if !isAction || s.isUnderWay(next) {
 			continue
 		}
+
 		confirmed, _, _ := step.Reread(ctx, env, snap, func(_ context.Context, live observe.Snapshot) (bool, error) {
-			now, exists := live.Nodes.Get(node.Name())
-			return exists && now.GarageNode.ResourceVersion == node.GarageNode.ResourceVersion &&
-				Decide(examine(live, now, env.Clock.Now()).Input) == next, nil
+			current, exists := live.Nodes.Get(node.Name())
+			if !exists || current.GarageNode.ResourceVersion != node.GarageNode.ResourceVersion {
+				return false, nil
+			}
+			fresh := examine(live, current, env.Clock.Now())
+			return Decide(fresh.Input) == next, nil
 		})
 		if !confirmed {
 			return step.Skip(outcome.Stale("cluster state changed before repair action " + string(next)))
 		}
+
 		if err := s.act(ctx, env, snap, next); err != nil {
 			return step.Fail(snap.Cluster, fmt.Errorf("repair action %s on %s: %w", next, node.Name(), err))
 		}
-		env.Events.Action(node.GarageNode, nil, "MetadataRepair", string(next), notes[next])
+
+		env.Events.Action(node.GarageNode, nil, "MetadataRepair", string(next), note)
 		return step.Requeue(step.WhenActed, "the repair advanced")
 	}
+
 	return outcome.Continue()
 }
 
@@ -81,7 +90,8 @@ func (s *subject) isUnderWay(next Next) bool {
 }
 
 func (s *subject) act(ctx context.Context, env step.Env, snap observe.Snapshot, next Next) error {
-	switch node := s.node; {
+	node := s.node
+	switch {
 	case next == Stop && node.GarageNode.InPool():
 		return env.Applier.Delete(ctx, node.Pod, apply.At(node.Pod))
 	case next == Stop:
@@ -96,31 +106,35 @@ func (s *subject) act(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		_, err := env.Applier.Apply(ctx, node.GarageNode, render.RepairPod(node.GarageNode, rendered, env.OperatorImage))
 		return err
 	}
+
 	return s.record(ctx, env, next)
 }
 
 // record writes the journal. It fails with a conflict if the GarageNode has changed.
 func (s *subject) record(ctx context.Context, env step.Env, next Next) error {
-	object, journal := s.node.GarageNode, s.node.GarageNode.Status.Repair
+	object := s.node.GarageNode
+	journal := s.node.GarageNode.Status.Repair
 	switch next {
 	case Begin:
 		journal = v1beta1.MetadataRepair{ID: s.Now.UTC().Format("20060102150405"), Step: v1beta1.RepairPreparing}
 	case Refill:
 		journal.Step = v1beta1.RepairReplacing
 	case Restore:
-		if journal.Step = v1beta1.RepairReplacing; s.Choice != NoSnapshot {
+		journal.Step = v1beta1.RepairReplacing
+		if s.Choice != NoSnapshot {
 			journal.Snapshot = s.Choice
 		}
 		given := s.consentTo(s.Choice)
 		env.Events.Discard(object, nil, "the annotation "+given.Key+" permits it", given.Loss)
 	case Restart:
 		journal.Step = v1beta1.RepairCatchingUp
-	default:
+	default: // Finish or Abandon
 		journal = v1beta1.MetadataRepair{}
 		err := consent.Spend(ctx, env.Client, object, v1beta2.AnnotationRepairMetadata, v1beta2.AnnotationRestoreSnapshot)
 		if err != nil {
 			return err
 		}
 	}
+
 	return env.EditStatus(ctx, object, func(status *v1beta1.GarageNodeStatus) { status.Repair = journal })
 }

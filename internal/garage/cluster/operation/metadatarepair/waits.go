@@ -33,7 +33,9 @@ var (
 
 // Wait returns what the repair of the node's database waits for, or the zero Wait if it needs none.
 func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
-	s, name, cancel := examine(snap, node, now), node.Name(), node.RepairRequest().Withdraw("Cancel the repair")
+	s := examine(snap, node, now)
+	name := node.Name()
+	cancel := node.RepairRequest().Withdraw("Cancel the repair")
 	switch Decide(s.Input) {
 	case AwaitRequest:
 		return s.awaitRequest()
@@ -65,8 +67,11 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 }
 
 func (s *subject) awaitRequest() wait.Wait {
-	request, name := s.node.RepairRequest(), s.node.Name()
-	switch value, unsupported := consent.Value(request.On, request.Key), Unsupported(s.node); {
+	request := s.node.RepairRequest()
+	name := s.node.Name()
+	value := consent.Value(request.On, request.Key)
+	unsupported := Unsupported(s.node)
+	switch {
 	case unsupported != "":
 		return gateRequest.If(value != "", name+" cannot be repaired, because "+unsupported).
 			With(request.Withdraw("Remove the annotation"))
@@ -88,13 +93,16 @@ func (s *subject) awaitTask() wait.Wait {
 }
 
 func (s *subject) awaitConsent() wait.Wait {
-	cause, choices := "No intact replica may remain of some metadata of "+s.node.Name(), s.Choices()
-	if len(choices) == 1 {
+	cause := "No intact replica may remain of some metadata of " + s.node.Name()
+	choices := s.Choices()
+	snapshots := choices[:len(choices)-1] // the last choice is NoSnapshot
+	if len(snapshots) == 0 {
 		return gateSource.Closed(cause + ", and it has no complete snapshot that is recent enough").With(
 			s.consentTo(NoSnapshot).Remedy("Unless you can restore its volume, start with an empty database"))
 	}
+
 	w := gateSource.Closed(cause)
-	for _, name := range choices[:len(choices)-1] {
+	for _, name := range snapshots {
 		w = w.With(s.consentTo(name).Remedy("Restore the snapshot of " + name))
 	}
 	return w
@@ -106,9 +114,12 @@ func (s *subject) consentTo(choice string) consent.Consent {
 	if choice == NoSnapshot {
 		lost = loss.Whole("the objects, buckets and keys that exist only on node", s.node.Name())
 	}
+
 	return consent.Consent{
-		On: s.node.GarageNode, Key: v1beta2.AnnotationRestoreSnapshot,
-		Token: s.node.GarageNode.Status.Repair.ID + "/" + choice, Loss: loss.Loss{lost},
+		On:    s.node.GarageNode,
+		Key:   v1beta2.AnnotationRestoreSnapshot,
+		Token: s.node.GarageNode.Status.Repair.ID + "/" + choice,
+		Loss:  loss.Loss{lost},
 	}
 }
 
@@ -137,7 +148,7 @@ func AllowStaleReads(request consent.Consent) consent.Consent {
 func ReadQuorum(cluster *v1beta2.GarageCluster) int {
 	factor := int(render.Factor(cluster))
 	if factor > 1 && render.Consistency(cluster) == v1beta2.ConsistencyConsistent {
-		return (factor + 1) / 2
+		return (factor + 1) / 2 // half, rounded up
 	}
 	return min(factor-1, 1)
 }

@@ -1,9 +1,9 @@
 // Package replace replaces a healthy node with a new one on new volumes. It creates a sibling GarageNode, waits until
 // the sibling has joined the layout, requests a drain of the source, and deletes the drained source.
 //
-// The cycle has no journal. Its phase follows from the two GarageNodes, and the sibling's name is deterministic, so a
-// crash repeats at most one idempotent write. The drain and the GarageNode finalizer protect the data, exactly as if a
-// user had taken these steps.
+// The API calls this a cycle. It has no journal. Its phase follows from the two GarageNodes, and the sibling's name is
+// deterministic, so a crash repeats at most one idempotent write. The drain and the GarageNode finalizer protect the
+// data, exactly as if a user had taken these steps.
 package replace
 
 import (
@@ -53,6 +53,8 @@ var (
 type Kind string
 
 const (
+	// noAction means that the cycle is waiting.
+	noAction = ""
 	// Create creates the sibling of the target.
 	Create Kind = "Create"
 	// Drain adds the drain annotation to the target.
@@ -91,39 +93,51 @@ func (p Plan) Waits() (waits []wait.Wait) {
 // Decide returns the state of every requested or unfinished cycle. Only one runs at a time. settled is true if the
 // layout matches the spec and has synced.
 func Decide(snap observe.Snapshot, settled bool) Plan {
-	plan, others, nodes := Plan{}, arbiter.InProgress(snap), snap.WithoutLost().Nodes
+	plan := Plan{}
+	others := arbiter.InProgress(snap)
+	nodes := snap.WithoutLost().Nodes
 	siblings := map[string]observe.Node{}
 	for _, node := range nodes {
 		if source := node.GarageNode.Labels[v1beta2.LabelCycleSibling]; source != "" {
 			siblings[source] = node
 		}
 	}
+
 	for _, source := range nodes {
 		if sibling, exists := siblings[string(source.GarageNode.UID)]; exists {
-			plan[source.Name()], others.ReplacingNode = advance(snap, source, sibling, settled), source.Name()
+			plan[source.Name()] = advance(snap, source, sibling, settled)
+			others.ReplacingNode = source.Name()
 		}
 	}
+
 	for _, source := range nodes {
 		if _, started := plan[source.Name()]; started || !source.CycleRequested() {
 			continue
 		}
+
 		if w := blocker(snap, source, others); w.Blocks() {
 			request := consent.Consent{On: source.GarageNode, Key: v1beta2.AnnotationCycle}
 			w.Cause = "The cycle cannot start: " + w.Cause
 			plan[source.Name()] = State{Wait: w.With(request.Withdraw("To cancel it, remove the annotation"))}
 			continue
 		}
+
 		state := provisioning(render.SiblingName(source.GarageNode))
-		state.Action, state.Target = Create, source.Name()
-		plan[source.Name()], others.ReplacingNode = state, source.Name()
+		state.Action = Create
+		state.Target = source.Name()
+		plan[source.Name()] = state
+		others.ReplacingNode = source.Name()
 	}
+
 	return plan
 }
 
+// unsupported explains why the node cannot be cycled at all, or returns "".
 func unsupported(snap observe.Snapshot, source observe.Node) string {
 	if source.Gateway() {
 		return "a gateway stores no objects, so delete its GarageNode instead"
 	}
+
 	name := render.SiblingName(source.GarageNode)
 	if _, taken := snap.Nodes.Get(name); taken {
 		return "GarageNode " + name + " already exists"
@@ -134,8 +148,11 @@ func unsupported(snap observe.Snapshot, source observe.Node) string {
 	return ""
 }
 
+// blocker returns what keeps a requested cycle from starting.
 func blocker(snap observe.Snapshot, source observe.Node, others arbiter.State) wait.Wait {
-	switch object, why := source.GarageNode, unsupported(snap, source); {
+	object := source.GarageNode
+	why := unsupported(snap, source)
+	switch {
 	case why != "":
 		return gateSupported.Closed(why)
 	case source.DrainRequested() || object.DeletionTimestamp != nil || observe.IsSurplus(snap.Cluster, object):
@@ -145,68 +162,84 @@ func blocker(snap observe.Snapshot, source observe.Node, others arbiter.State) w
 	case others.BlocksStart(arbiter.Replacement) != "":
 		return gateTurn.Closed(others.BlocksStart(arbiter.Replacement))
 	}
+
 	return gateSource.If(source.Suspended() != "", source.Suspended())
 }
 
 func provisioning(sibling string) State {
 	return State{
-		Phase: v1beta1.CycleProvisioning, Sibling: sibling,
-		Wait: gateJoined.Closed("Waiting for the replacement, GarageNode " + sibling + ", to join the layout"),
+		Phase:   v1beta1.CycleProvisioning,
+		Sibling: sibling,
+		Wait:    gateJoined.Closed("Waiting for the replacement, GarageNode " + sibling + ", to join the layout"),
 	}
 }
 
+// advance returns the state of a cycle whose sibling exists.
 func advance(snap observe.Snapshot, source, sibling observe.Node, settled bool) State {
 	state := provisioning(sibling.Name())
 	state.SiblingID = observe.Recorded(sibling.GarageNode)
 	joined := sibling.GarageNode.Status.Phase == v1beta2.PhaseReady
+	withdrawn := !source.CycleRequested() && !source.DrainRequested()
 	switch {
-	case sibling.DrainRequested() || !source.CycleRequested() && !source.DrainRequested():
+	case sibling.DrainRequested() || withdrawn:
 		state.Phase = ""
 		state.Wait = gateCancelled.Closed(
 			"The cycle was cancelled. Its replacement, " + sibling.Name() + ", is drained and then deleted")
-		state.Action, state.Target = nextRemovalAction(snap, sibling), sibling.Name()
-	case source.DrainRequested() || joined && settled:
+		state.Action = nextRemovalAction(snap, sibling)
+		state.Target = sibling.Name()
+	case source.DrainRequested(), joined && settled:
 		state.Phase = v1beta1.CycleDraining
 		state.Wait = gateDrained.Closed(
 			"The node is drained and then deleted. To cancel, remove its cycle and drain annotations")
-		state.Action, state.Target = nextRemovalAction(snap, source), source.Name()
+		state.Action = nextRemovalAction(snap, source)
+		state.Target = source.Name()
 	case joined:
 		state.Phase = v1beta1.CycleSyncing
 		state.Wait = gateSynced.Closed("Waiting for the layout to settle with " + sibling.Name())
 	}
+
 	return state
 }
 
+// nextRemovalAction returns Drain until the node's drain is requested, and Delete once it stores no needed data.
 func nextRemovalAction(snap observe.Snapshot, node observe.Node) Kind {
-	switch recorded := node.GarageNode.Status; {
+	recorded := node.GarageNode.Status
+	switch {
 	case node.Suspended() != "":
+		return noAction
 	case !node.DrainRequested():
 		return Drain
 	case node.GarageNode.DeletionTimestamp != nil:
+		return noAction
 	case observe.NeverInLayout(recorded) || drain.ProvedNodeID(snap.Cluster, recorded) != "":
 		return Delete
 	}
-	return ""
+
+	return noAction
 }
 
 // Run takes at most one action that advances or cancels a cycle.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, settled bool) (Plan, outcome.Outcome) {
-	plan, result := Decide(snap, settled), outcome.Continue()
+	plan := Decide(snap, settled)
+	result := outcome.Continue()
 	for _, name := range slices.Sorted(maps.Keys(plan)) {
 		state := plan[name]
-		if state.Action == "" {
+		if state.Action == noAction {
 			// The decision reads statuses, whose updates trigger no reconcile.
 			result.Incomplete = result.Incomplete || state.Sibling != ""
 			continue
 		}
+
 		target, _ := snap.Nodes.Get(state.Target)
 		note, err := act(ctx, env, snap, state, target.GarageNode)
 		if err != nil {
 			return plan, step.Fail(snap.Cluster, fmt.Errorf("cycling GarageNode %s: %w", name, err))
 		}
+
 		env.Events.Action(snap.Cluster, target.GarageNode, "NodeCycle", string(state.Action), note)
 		return plan, step.Requeue(step.WhenActed, "a cycle advanced")
 	}
+
 	return plan, result
 }
 
@@ -220,13 +253,15 @@ func act(
 			return "", err
 		}
 		// With the operator's own field manager, its next apply would remove the user's overrides.
-		return "Created GarageNode " + sibling.Name + " to replace " + target.Name,
-			env.Client.Create(ctx, sibling, client.FieldOwner(env.Applier.Owner+"-cycle"))
+		err = env.Client.Create(ctx, sibling, client.FieldOwner(env.Applier.Owner+"-cycle"))
+		return "Created GarageNode " + sibling.Name + " to replace " + target.Name, err
 	case Drain:
-		return "Requested a drain of " + target.Name, apply.Edit(ctx, env.Client, target, func(node *v1beta1.GarageNode) {
+		err = apply.Edit(ctx, env.Client, target, func(node *v1beta1.GarageNode) {
 			metav1.SetMetaDataAnnotation(&node.ObjectMeta, v1beta2.AnnotationDrain, "true")
 		}, client.FieldOwner(env.Applier.Owner+"-cycle"))
+		return "Requested a drain of " + target.Name, err
 	default:
-		return "Deleted drained GarageNode " + target.Name, env.Applier.Delete(ctx, target, apply.At(target))
+		err = env.Applier.Delete(ctx, target, apply.At(target))
+		return "Deleted drained GarageNode " + target.Name, err
 	}
 }

@@ -22,17 +22,25 @@ import (
 // names an earlier UID, or only its undrained PVCs are left.
 func Interrupted(snap observe.Snapshot, undrained []corev1.PersistentVolumeClaim) observe.Nodes {
 	return slices.DeleteFunc(snap.WithoutLost().WithoutGateways().Nodes, func(source observe.Node) bool {
-		object, name := source.GarageNode, render.SiblingName(source.GarageNode)
-		_, generated := render.Ordinal(object)
-		generated = generated && metav1.IsControlledBy(object, snap.Cluster)
-		if sibling, exists := snap.Nodes.Get(name); exists {
-			// A user may have created the source again after its cycle had finished.
-			link := sibling.GarageNode.Labels[v1beta2.LabelCycleSibling]
-			return link == "" || link == string(object.UID) || !generated && !source.CycleRequested()
-		}
-		return !generated || !slices.ContainsFunc(undrained, func(pvc corev1.PersistentVolumeClaim) bool {
-			return pvc.Labels[v1beta2.LabelNode] == name && pvc.DeletionTimestamp == nil
-		})
+		return !isInterrupted(snap, source, undrained)
+	})
+}
+
+func isInterrupted(snap observe.Snapshot, source observe.Node, undrained []corev1.PersistentVolumeClaim) bool {
+	object := source.GarageNode
+	name := render.SiblingName(source.GarageNode)
+	_, hasOrdinal := render.Ordinal(object)
+	generated := hasOrdinal && metav1.IsControlledBy(object, snap.Cluster)
+
+	if sibling, exists := snap.Nodes.Get(name); exists {
+		link := sibling.GarageNode.Labels[v1beta2.LabelCycleSibling]
+		namesEarlierUID := link != "" && link != string(object.UID)
+		// A user may have created the source again after its cycle had finished.
+		return namesEarlierUID && (generated || source.CycleRequested())
+	}
+
+	return generated && slices.ContainsFunc(undrained, func(pvc corev1.PersistentVolumeClaim) bool {
+		return pvc.Labels[v1beta2.LabelNode] == name && pvc.DeletionTimestamp == nil
 	})
 }
 
@@ -40,7 +48,8 @@ func Interrupted(snap observe.Snapshot, undrained []corev1.PersistentVolumeClaim
 // annotations, and is cancelled with a drain otherwise.
 func Resume(
 	ctx context.Context, env step.Env, snap observe.Snapshot, undrained []corev1.PersistentVolumeClaim,
-) (result outcome.Outcome) {
+) outcome.Outcome {
+	var result outcome.Outcome
 	for _, source := range Interrupted(snap, undrained) {
 		var err error
 		if sibling, exists := snap.Nodes.Get(render.SiblingName(source.GarageNode)); exists {
@@ -52,12 +61,15 @@ func Resume(
 		} else {
 			_, err = act(ctx, env, snap, State{Action: Create}, source.GarageNode)
 		}
+
 		if err != nil {
 			return step.Fail(snap.Cluster, fmt.Errorf("resuming the cycle of GarageNode %s: %w", source.Name(), err))
 		}
+
 		env.Events.Action(snap.Cluster, source.GarageNode, "NodeCycle", "Resume",
 			"Found the unfinished cycle of "+source.Name())
 		result = step.Requeue(step.WhenActed, "a cycle was resumed")
 	}
+
 	return result
 }

@@ -33,7 +33,8 @@ func TestInterrupted(t *testing.T) {
 			return node
 		}
 		source := add("g-storage-0", v1beta2.LabelAutoNodeSlot, "0")
-		if source.UID = "new"; !c.users {
+		source.UID = "new"
+		if !c.users {
 			source.OwnerReferences = []metav1.OwnerReference{{UID: "g", Controller: new(true)}}
 		}
 		if c.requested {

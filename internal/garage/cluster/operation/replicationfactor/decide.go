@@ -58,6 +58,8 @@ type Input struct {
 type Kind string
 
 const (
+	// noAction leaves the node as it is.
+	noAction = ""
 	// Stop deletes a node's workload.
 	Stop Kind = "Stop"
 	// Correct reverts an edit to a node's workload, and restarts nothing.
@@ -102,10 +104,12 @@ func (p Plan) Waits() []wait.Wait {
 	if done < 0 {
 		return nil
 	}
+
 	waits := p.Gates
 	if wait.Has(waits, GateBusy) { // the other operation changes the state of the members, and reports it
 		waits = layout.Only(waits, GateBusy, GateConfirmed, GateSupported, layout.GateEnoughNodes, layout.GateSuspended)
 	}
+
 	waits = layout.Explained(waits, GateRoles, health.GateHealthy, GateForeign, GateSpace, rollout.GatePVCsFound)
 	waits = layout.Explained(waits, health.GateHealthy, layout.GateAnswers)
 	return wait.Operation{Name: Operation, Step: string(p.Record.Phase), Done: done, Total: len(phases)}.Running(waits...)
@@ -132,7 +136,8 @@ func KeepsNodesStopped(phase v1beta2.FactorMigrationPhase) bool {
 // Decide returns the next phase, or the actions of the current one.
 func Decide(in Input) Plan {
 	d := decision{Input: in, Plan: Plan{Record: in.Cluster.Status.FactorMigration, Factor: render.Factor(in.Cluster)}}
-	switch phase := d.Record.Phase; {
+	phase := d.Record.Phase
+	switch {
 	case !d.Record.Running():
 		d.validate()
 	case phase == v1beta2.FactorScalingDown:
@@ -141,12 +146,14 @@ func Decide(in Input) Plan {
 		d.finish(v1beta2.FactorFailed)
 		d.Record.Message = "the migration was abandoned, and the replicas are not verified"
 	case phase == v1beta2.FactorPurging:
-		if !d.waitFor(d.stopNodes()) && !d.waitFor(d.runTask(render.TaskPurgeLayout)) {
+		purged := d.stopAndRun(render.TaskPurgeLayout)
+		if purged {
 			d.enter(v1beta2.FactorVerifying)
 		}
 	default:
 		d.restore()
 	}
+
 	return d.Plan
 }
 
@@ -156,7 +163,10 @@ type decision struct {
 }
 
 func (d *decision) enter(phase v1beta2.FactorMigrationPhase) {
-	d.Record.Phase, d.Record.PhaseStartedAt, d.Record.Message, d.Actions = phase, new(metav1.NewTime(d.Now)), "", nil
+	d.Record.Phase = phase
+	d.Record.PhaseStartedAt = new(metav1.NewTime(d.Now))
+	d.Record.Message = ""
+	d.Actions = nil
 }
 
 func (d *decision) finish(phase v1beta2.FactorMigrationPhase) {
@@ -173,6 +183,7 @@ func (d *decision) waitFor(waits ...wait.Wait) bool {
 			shown[i].Remedies = nil
 		}
 	}
+
 	d.Record.Message = msgfmt.Truncate(wait.Describe(shown...), maxMessage)
 	return len(d.Gates) > 0
 }
@@ -185,6 +196,7 @@ func problem(f fact.Fact[string]) string {
 	return cmp.Or(f.Why(), "the state is unknown")
 }
 
+// validate runs the checks of a requested migration, and starts it once they pass and the snapshots are written.
 func (d *decision) validate() {
 	if !Pending(d.Cluster) {
 		if d.Record.Phase == v1beta2.FactorValidating {
@@ -192,14 +204,19 @@ func (d *decision) validate() {
 		}
 		return
 	}
+
 	if d.Record.Phase != v1beta2.FactorValidating || d.Record.ToFactor != render.DesiredFactor(d.Cluster) {
 		d.Record = v1beta2.FactorMigration{FromFactor: d.Factor, ToFactor: render.DesiredFactor(d.Cluster)}
 		d.enter(v1beta2.FactorValidating)
 	}
-	if d.waitFor(wait.Check(d.Input, slices.Concat(specChecks, liveChecks)...)...) {
+
+	closed := wait.Check(d.Input, slices.Concat(specChecks, liveChecks)...)
+	if d.waitFor(closed...) {
 		return
 	}
-	if d.TakeSnapshots = d.waitFor(d.orUnknown(d.Snapshots)); !d.TakeSnapshots {
+
+	d.TakeSnapshots = d.waitFor(d.orUnknown(d.Snapshots))
+	if !d.TakeSnapshots {
 		d.enter(v1beta2.FactorScalingDown)
 		d.Record.StartedAt = d.Record.PhaseStartedAt
 		d.Record.PurgeID = digest.Of([]any{d.Cluster.UID, d.Cluster.ResourceVersion})[:purgeIDLength]
@@ -212,12 +229,25 @@ func (d *decision) scaleDown() {
 		d.Record = v1beta2.FactorMigration{}
 		return
 	}
-	if !d.waitFor(d.stopNodes()) && !d.waitFor(d.runTask(render.TaskProbeMetadata)) {
+
+	probed := d.stopAndRun(render.TaskProbeMetadata)
+	if probed {
 		d.enter(v1beta2.FactorPurging)
 		d.Factor = d.Record.ToFactor
 	}
 }
 
+// stopAndRun plans to stop all nodes, and then to run the task on their volumes. It reports whether both are done.
+func (d *decision) stopAndRun(task string) bool {
+	stopping := d.stopNodes()
+	if d.waitFor(stopping) {
+		return false
+	}
+	running := d.runTask(task)
+	return !d.waitFor(running)
+}
+
+// stopNodes plans to stop every workload, and blocks until the Pods are gone.
 func (d *decision) stopNodes() wait.Wait {
 	return d.inspect(forEach(GateStopped, d.Nodes, func(node observe.Node) string {
 		switch {
@@ -233,7 +263,8 @@ func (d *decision) stopNodes() wait.Wait {
 // runTask runs the task on every metadata volume that may have a layout, and returns what it is waiting for.
 func (d *decision) runTask(task string) wait.Wait {
 	closed := forEach(GateTasks, members(d.Nodes), func(node observe.Node) string {
-		switch set := d.Rendered[node.Name()].StatefulSet; {
+		set := d.Rendered[node.Name()].StatefulSet
+		switch {
 		case set == nil:
 			return "has no valid StatefulSet spec"
 		case render.EphemeralMetadata(set.Spec.Template.Spec):
@@ -241,10 +272,13 @@ func (d *decision) runTask(task string) wait.Wait {
 		}
 		return d.runTaskOn(node, task)
 	})
-	pod := render.MetadataTaskName(cmp.Or(closed.Members...), task, d.Record.PurgeID)
+
+	firstMember := cmp.Or(closed.Members...)
+	pod := render.MetadataTaskName(firstMember, task, d.Record.PurgeID)
 	return closed.With(wait.InspectPod(d.Cluster.Namespace, pod))
 }
 
+// runTaskOn plans the next action for the node's task Pod. It returns what the node waits for, or "" after success.
 func (d *decision) runTaskOn(node observe.Node, task string) string {
 	name := render.MetadataTaskName(node.Name(), task, d.Record.PurgeID)
 	// The sidecar of an earlier task's Pod would keep the volume attached, and use the namespace's quota.
@@ -253,16 +287,19 @@ func (d *decision) runTaskOn(node observe.Node, task string) string {
 			d.deleteTask(node, pod)
 		}
 	}
+
 	at := slices.IndexFunc(node.TaskPods, func(pod corev1.Pod) bool { return pod.Name == name })
 	if at < 0 && len(node.TaskPods) > 0 {
 		return "is waiting for the deletion of Pod " + node.TaskPods[0].Name
 	}
 	if at < 0 {
-		d.Actions = append(d.Actions, Action{StartTask, node.Name(), task})
+		d.Actions = append(d.Actions, Action{Kind: StartTask, Node: node.Name(), Target: task})
 		return "is waiting for Pod " + name
 	}
+
 	pod := node.TaskPods[at]
-	switch phase := pods.TaskPhase(&pod, task); {
+	phase := pods.TaskPhase(&pod, task)
+	switch {
 	case phase == corev1.PodSucceeded:
 		return ""
 	case phase == corev1.PodFailed && d.Now.Sub(pod.CreationTimestamp.Time) >= taskRetry:
@@ -273,7 +310,7 @@ func (d *decision) runTaskOn(node observe.Node, task string) string {
 
 func (d *decision) deleteTask(node observe.Node, pod corev1.Pod) {
 	if pod.DeletionTimestamp == nil {
-		d.Actions = append(d.Actions, Action{DeleteTask, node.Name(), pod.Name})
+		d.Actions = append(d.Actions, Action{Kind: DeleteTask, Node: node.Name(), Target: pod.Name})
 	}
 }
 
@@ -284,17 +321,31 @@ func (d *decision) restore() {
 			d.deleteTask(node, pod)
 		}
 	}
+
 	d.repairNodes()
-	switch {
-	case d.waitFor(d.unverified()):
-	case d.Record.Phase == v1beta2.FactorVerifying:
-		d.enter(v1beta2.FactorRebuildingLayout)
-	case d.waitFor(d.unassigned()), d.waitFor(d.unhealthy()):
-	case d.Record.Phase == v1beta2.FactorRebuildingLayout:
-		d.enter(v1beta2.FactorConverging)
-	default:
-		d.converge()
+
+	if d.waitFor(d.unverified()) {
+		return
 	}
+
+	if d.Record.Phase == v1beta2.FactorVerifying {
+		d.enter(v1beta2.FactorRebuildingLayout)
+		return
+	}
+
+	if d.waitFor(d.unassigned()) {
+		return
+	}
+	if d.waitFor(d.unhealthy()) {
+		return
+	}
+
+	if d.Record.Phase == v1beta2.FactorRebuildingLayout {
+		d.enter(v1beta2.FactorConverging)
+		return
+	}
+
+	d.converge()
 }
 
 // repairNodes stands in for the rollout, which does not run during a migration. Nodes that may still serve their peers
@@ -309,19 +360,21 @@ func (d *decision) repairNodes() {
 			}
 			stopping = true
 		}
-		if kind != "" {
+		if kind != noAction {
 			d.Actions = append(d.Actions, Action{Kind: kind, Node: node.Name()})
 		}
 	}
 }
 
-// repair returns the action that may bring back a node that is not ready or does not respond, or "".
+// repair returns the action that may bring back a node that is not ready or does not respond, or noAction.
 func (in Input) repair(node observe.Node) Kind {
-	if isWorking(in.Snapshot, node) || node.Workload == nil || node.Suspended() != "" ||
-		in.PVCProblems[node.Name()].Blocks() {
-		return ""
+	mayChange := node.Workload != nil && node.Suspended() == "" && !in.PVCProblems[node.Name()].Blocks()
+	if isWorking(in.Snapshot, node) || !mayChange {
+		return noAction
 	}
-	switch newSpec := in.isOutdated(node, node.Workload.Template().Annotations); {
+
+	newSpec := in.isOutdated(node, node.Workload.Template().Annotations)
+	switch {
 	case newSpec && !node.Ready():
 		return Stop
 	case !newSpec && in.Drifted[node.Name()]:
@@ -329,7 +382,7 @@ func (in Input) repair(node observe.Node) Kind {
 	case in.needsNewPod(node) && !in.mayServe(node):
 		return Stop
 	}
-	return ""
+	return noAction
 }
 
 // isWorking reports whether the node is ready and responds with its recorded ID.
@@ -352,7 +405,8 @@ func (in Input) mayServe(node observe.Node) bool {
 // mayServePeers reports whether S3 is up and the node's Garage process runs, even if its Pod is not ready.
 func (in Input) mayServePeers(node observe.Node) bool {
 	_, responds := in.Processes.Of(node.Name()).Get()
-	return node.Pod != nil && (responds || in.Processes.SeenByPeer(node)) && !in.Cluster.Status.FactorMigration.Offline()
+	runs := node.Pod != nil && (responds || in.Processes.SeenByPeer(node))
+	return runs && !in.Cluster.Status.FactorMigration.Offline()
 }
 
 // othersAvailable reports whether every other storage node is ready, or responds while it waits for its own restart.
@@ -361,7 +415,8 @@ func (in Input) othersAvailable(node observe.Node) bool {
 	return !slices.ContainsFunc(storageNodes(in.Snapshot), func(other observe.Node) bool {
 		_, responds := in.Processes.Verified(other).Get()
 		waits := responds && in.needsNewPod(other) && other.Pod.DeletionTimestamp == nil
-		return other.Name() != node.Name() && (other.Workload == nil || !other.Ready() && !waits)
+		available := other.Workload != nil && (other.Ready() || waits)
+		return other.Name() != node.Name() && !available
 	})
 }
 
@@ -381,12 +436,13 @@ func (d *decision) unverified() wait.Wait {
 		if _, known := response.Get(); known {
 			return ""
 		}
+
 		why := "has not reported its node ID: " + cmp.Or(node.Suspended(), response.Why())
+		needsManualRestart := d.mayServe(node) && d.needsNewPod(node) && node.Suspended() == ""
 		switch {
 		case d.PVCProblems[node.Name()].Blocks():
 			why += " (" + d.PVCProblems[node.Name()].Cause + ")"
-		case restart.Text == "" && d.mayServe(node) && d.needsNewPod(node) &&
-			node.Suspended() == "" && d.othersAvailable(node):
+		case restart.Text == "" && needsManualRestart && d.othersAvailable(node):
 			restart = wait.Do("Restart "+node.Name()+" with the current spec, which interrupts its clients",
 				"kubectl", "delete", "statefulset", node.Name(), "-n", d.Cluster.Namespace)
 		}
@@ -395,13 +451,15 @@ func (d *decision) unverified() wait.Wait {
 	return d.inspect(closed).With(restart)
 }
 
-// unassigned leaves it to the layout change to report why it assigns no roles.
+// unassigned blocks while a storage node has no role. The layout change reports why it assigns none.
 func (d *decision) unassigned() wait.Wait { return d.withoutRole(storageNodes(d.Snapshot)) }
 
+// converge resumes S3 once the objects are readable, and completes the migration once every replica is verified.
 func (d *decision) converge() {
 	// With this many replicas, one of a block's new owners is also an old one, and the others can read it there.
 	overlaps := int(d.Record.FromFactor+d.Record.ToFactor) > len(storageNodes(d.Snapshot))
-	if d.Record.ResumedAt == nil && (d.BlocksFetched || overlaps && d.TablesSynced) {
+	readable := d.BlocksFetched || (overlaps && d.TablesSynced)
+	if d.Record.ResumedAt == nil && readable {
 		d.Record.ResumedAt = new(metav1.NewTime(d.Now))
 	}
 	if !d.waitFor(d.orUnknown(d.Rebuild)) {
@@ -414,7 +472,8 @@ func RestrictLayout(snap observe.Snapshot, plan layout.Plan) layout.Plan {
 	record := snap.Cluster.Status.FactorMigration
 	forbidden := record.Running() && plan.Action != nil && !AllowsLayout(snap, *plan.Action)
 	if forbidden {
-		plan.Action, plan.Journal = nil, layout.JournalFromStatus(snap.Cluster.Status.LayoutChange)
+		plan.Action = nil
+		plan.Journal = layout.JournalFromStatus(snap.Cluster.Status.LayoutChange)
 	}
 	if forbidden || KeepsNodesStopped(record.Phase) || record.Phase == v1beta2.FactorVerifying {
 		plan.Gates = wait.Closed(layout.GateMigration.Closed("the replication factor is changing"))
@@ -425,19 +484,23 @@ func RestrictLayout(snap observe.Snapshot, plan layout.Plan) layout.Plan {
 // AllowsLayout reports whether a running migration permits the layout action. The first version must include every
 // storage node, and later versions must move no data.
 func AllowsLayout(snap observe.Snapshot, action layout.Action) bool {
-	switch phase := snap.Cluster.Status.FactorMigration.Phase; {
+	phase := snap.Cluster.Status.FactorMigration.Phase
+	switch {
 	case phase != v1beta2.FactorRebuildingLayout && phase != v1beta2.FactorConverging:
 		return false
 	case action.Kind != layout.Apply:
 		return !action.AllowMissing
 	}
+
 	changes := func(node observe.Node) bool {
 		return slices.ContainsFunc(action.Change.Roles, func(change adminapi.RoleChange) bool {
 			return change.Node() == observe.Recorded(node.GarageNode)
 		})
 	}
-	if action.Version == 1 {
-		return len(slices.DeleteFunc(storageNodes(snap), changes)) == 0
+
+	if action.Version == layout.FirstVersion {
+		omitted := slices.DeleteFunc(storageNodes(snap), changes)
+		return len(omitted) == 0
 	}
 	return action.Change.Redundancy == nil && !slices.ContainsFunc(snap.WithoutGateways().Nodes, changes)
 }

@@ -11,7 +11,7 @@
 // metadata volume. The migration can be cancelled until then. No node starts until every layout is purged.
 //
 // The Pods stay out of the S3 Service until the objects are readable. The storage roles do not change again until
-// package rebuild has verified every replica, because a block is deleted if it is offered while its rows are in
+// package verify has verified every replica, because a block is deleted if it is offered while its rows are in
 // transit. No phase ends on a timeout.
 //
 // # Crash safety

@@ -54,6 +54,7 @@ const forceSuffix = ",force"
 // specChecks need no running node, and are repeated until the purge begins.
 var specChecks = []func(Input) wait.Wait{Input.unconfirmed, Input.unsupported, Input.tooFewNodes}
 
+// liveChecks need the running nodes, and must pass before those stop.
 var liveChecks = []func(Input) wait.Wait{
 	Input.unhealthy, Input.busy, Input.foreignNodes, Input.tooLittleSpace, Input.volumesAtRisk, Input.rejected,
 	func(in Input) wait.Wait { return in.orUnknown(in.Unsynced) },
@@ -87,14 +88,19 @@ func (in Input) confirmation(suffix string) consent.Consent {
 	to := render.DesiredFactor(in.Cluster)
 	lost, _ := Discards(in.Cluster, render.Factor(in.Cluster), to)
 	return consent.Consent{
-		On: in.Cluster, Key: v1beta2.AnnotationPurgeClusterLayout, Token: fmt.Sprintf("factor=%d%s", to, suffix), Loss: lost,
+		On:    in.Cluster,
+		Key:   v1beta2.AnnotationPurgeClusterLayout,
+		Token: fmt.Sprintf("factor=%d%s", to, suffix),
+		Loss:  lost,
 	}
 }
 
 // abort is the consent to abandon the running migration.
 func (in Input) abort() consent.Consent {
 	return consent.Consent{
-		On: in.Cluster, Key: v1beta2.AnnotationPurgeClusterLayoutAbort, Token: in.Cluster.Status.FactorMigration.PurgeID,
+		On:    in.Cluster,
+		Key:   v1beta2.AnnotationPurgeClusterLayoutAbort,
+		Token: in.Cluster.Status.FactorMigration.PurgeID,
 	}
 }
 
@@ -127,11 +133,13 @@ func (in Input) unsupported() wait.Wait {
 			wait.EditSpec("Change spec.replication.consistencyMode"),
 			in.force().Discarding(loss.Unknown("cluster", in.Cluster.Name, "unreplicated write")))
 	}
+
 	return firstOf(in.Nodes, in.cannotRestart)
 }
 
 func (in Input) cannotRestart(node observe.Node) wait.Wait {
-	switch set := in.Rendered[node.Name()].StatefulSet; {
+	set := in.Rendered[node.Name()].StatefulSet
+	switch {
 	case set == nil:
 		return GateSupported.Closed(node.Name()+" is not run by a StatefulSet").
 			With(restoreFactor, wait.Do("Or drain the node first"))
@@ -143,15 +151,18 @@ func (in Input) cannotRestart(node observe.Node) wait.Wait {
 		observe.IsSurplus(in.Cluster, node.GarageNode):
 		return GateBusy.Closed(node.Name() + " is being removed")
 	}
+
 	return wait.Wait{}
 }
 
 // tooFewNodes anticipates Garage's own checks, which would reject the new layout only after the old one is gone.
 func (in Input) tooFewNodes() wait.Wait {
-	nodes, zones := storageNodes(in.Snapshot), map[string]bool{}
+	nodes := storageNodes(in.Snapshot)
+	zones := map[string]bool{}
 	for _, node := range nodes {
 		zones[node.GarageNode.Status.Zone] = true
 	}
+
 	gate := layout.GateEnoughNodes
 	if in.Layout.Wanted || in.joining().Blocks() {
 		gate = GateRoles
@@ -160,27 +171,34 @@ func (in Input) tooFewNodes() wait.Wait {
 		return gate.Closedf("the layout has %d of the %d storage nodes that the factor needs", len(nodes), factor).
 			With(wait.EditSpec("Add nodes, or restore spec.replication.factor"))
 	}
+
 	return gate.If(len(zones) < int(in.Cluster.Spec.Replication.ZoneRedundancyMinZones),
 		fmt.Sprintf("the storage nodes are in %d zones", len(zones))).
 		With(wait.EditSpec("Lower zoneRedundancyMinZones or add nodes"))
 }
 
+// busy blocks while another operation runs, or a node has yet to join, catch up or restart with the current spec.
 func (in Input) busy() wait.Wait {
 	state := arbiter.InProgress(in.Snapshot)
-	state.Layout.Pending, state.Layout.Foreign = in.Layout.Wanted, len(in.Layout.Foreign) > 0
+	state.Layout.Pending = in.Layout.Wanted
+	state.Layout.Foreign = len(in.Layout.Foreign) > 0
 	if why := state.BlocksStart(arbiter.Migration); why != "" {
 		return GateBusy.Closed(why)
 	}
 	if closed := in.joining(); closed.Blocks() {
 		return closed
 	}
-	if closed := forEach(health.GateFit, in.Nodes, observe.Node.UnfitForBlockRepair); closed.Blocks() {
+
+	closed := forEach(health.GateFit, in.Nodes, observe.Node.UnfitForBlockRepair)
+	if closed.Blocks() {
 		return closed
 	}
+
 	gate := rollout.GatePods
 	if len(wait.Of(in.Cluster.Status.Waits, rollout.Operation)) > 0 { // it reports the Pods that do not become ready
 		gate = GateBusy
 	}
+
 	return forEach(gate, in.Nodes, func(node observe.Node) string {
 		if !node.Ready() || in.isOutdated(node, node.Pod.Annotations) {
 			return "must be ready with the current spec"
@@ -236,6 +254,7 @@ func (in Input) foreignNodes() wait.Wait {
 			note(peer.ID, peer.Up)
 		}
 	}
+
 	switch {
 	case len(found) > 0:
 		return GateForeign.Closed("this GarageCluster cannot stop "+msgfmt.Names(slices.Sorted(maps.Keys(found)))).
@@ -247,6 +266,9 @@ func (in Input) foreignNodes() wait.Wait {
 	return wait.Wait{}
 }
 
+// sharedDiskRatio is how many times a node's capacity a file system may hold before it counts as shared.
+const sharedDiskRatio = 2
+
 // tooLittleSpace scales each data volume's usage by the ratio of the factors. It skips a file system that is much
 // larger than the node's capacity, because other workloads probably share it.
 func (in Input) tooLittleSpace() wait.Wait {
@@ -255,12 +277,15 @@ func (in Input) tooLittleSpace() wait.Wait {
 	for _, role := range in.Newest().Layout.Roles {
 		capacities[role.ID], _ = role.Capacity.Storage()
 	}
+
 	return forEach(GateSpace, storageNodes(in.Snapshot), func(node observe.Node) string {
 		process, _ := in.Processes.Verified(node).Get()
 		data, _ := process.Disks()
 		space, _ := data.Get()
 		fits := growth*float64(space.Total-space.Available) <= float64(space.Available)
-		if in.forced() || process.FullDisk() == "" && (fits || space.Total > 2*capacities[process.ID]) {
+		shared := space.Total > sharedDiskRatio*capacities[process.ID]
+		hasRoom := process.FullDisk() == "" && (fits || shared)
+		if hasRoom || in.forced() {
 			return ""
 		}
 		return "has too little free space"

@@ -30,11 +30,13 @@ func (s *snapshot) state(now time.Time) (why string, due bool) {
 	if s == nil || now.Sub(s.startedAt) > snapshotLifetime {
 		return writing, true
 	}
+
 	select {
-	case <-s.done:
+	case <-s.done: // s.err may now be read
 	default:
 		return writing, false
 	}
+
 	if s.err != nil {
 		return "failed to write a metadata snapshot: " + s.err.Error(), now.Sub(s.startedAt) > snapshotRetry
 	}
@@ -52,14 +54,17 @@ func (m *Memory) takeSnapshots(ctx context.Context, env step.Env, snap observe.S
 	if m.snapshots == nil {
 		m.snapshots = map[string]*snapshot{}
 	}
+
 	for _, node := range storageNodes(snap) {
 		if _, due := m.snapshots[node.Name()].state(env.Clock.Now()); !due {
 			continue
 		}
+
 		api, err := env.Admin.Client(ctx, node)
 		if err != nil {
 			return err
 		}
+
 		started := &snapshot{startedAt: env.Clock.Now(), done: make(chan struct{})}
 		m.snapshots[node.Name()] = started
 		go func() {
@@ -68,5 +73,6 @@ func (m *Memory) takeSnapshots(ctx context.Context, env step.Env, snap observe.S
 		}()
 		env.Events.Action(node.GarageNode, nil, eventReason, "Snapshot", "Started a metadata snapshot")
 	}
+
 	return nil
 }

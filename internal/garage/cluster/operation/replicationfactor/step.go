@@ -52,6 +52,7 @@ func Run(
 	if memory.phase != before.Phase {
 		*memory = Memory{Health: memory.Health, Resync: memory.Resync, phase: before.Phase}
 	}
+
 	decide := func(ctx context.Context, snap observe.Snapshot) (Plan, error) {
 		return Decide(memory.observe(ctx, env, snap, build)), nil
 	}
@@ -59,19 +60,23 @@ func Run(
 	if advances(before, plan.Record) || len(plan.Actions) > 0 {
 		return confirmAndAct(ctx, env, snap, decide, journal)
 	}
+
 	if plan.TakeSnapshots {
 		if err := memory.takeSnapshots(ctx, env, snap); err != nil {
 			return &plan, step.Fail(snap.Cluster, err)
 		}
 	}
+
 	confirmed := Pending(snap.Cluster) && !Input{Snapshot: snap}.unconfirmed().Blocks()
 	return &plan, outcome.Outcome{Incomplete: confirmed || before.Running()}
 }
 
+// advances reports whether the migration enters another phase, or S3 goes offline or comes back.
 func advances(before, after v1beta2.FactorMigration) bool {
 	return before.Phase != after.Phase || before.Offline() != after.Offline()
 }
 
+// confirmAndAct decides again on live state, and then records the new phase or takes the actions of that decision.
 func confirmAndAct(
 	ctx context.Context, env step.Env, snap observe.Snapshot, decide step.Builder[Plan], journal step.Journal[Plan],
 ) (*Plan, outcome.Outcome) {
@@ -79,6 +84,7 @@ func confirmAndAct(
 	if err != nil {
 		return nil, step.Skip(outcome.Stale(err.Error()))
 	}
+
 	if advances(snap.Cluster.Status.FactorMigration, plan.Record) {
 		if err := journal.Record(ctx, plan); err != nil {
 			return nil, step.Abort(err)
@@ -90,6 +96,7 @@ func confirmAndAct(
 			env.Events.Discard(snap.Cluster, nil, consent, lost)
 		}
 	}
+
 	for _, action := range plan.Actions {
 		node, _ := nodes.Get(action.Node)
 		if err := act(ctx, env, snap, node, action); err != nil {
@@ -101,7 +108,9 @@ func confirmAndAct(
 
 // Preview returns the migration that the spec requests, if any.
 func Preview(cluster *v1beta2.GarageCluster) (steps preview.Steps) {
-	if from, to := render.Factor(cluster), render.DesiredFactor(cluster); from != to {
+	from := render.Factor(cluster)
+	to := render.DesiredFactor(cluster)
+	if from != to {
 		steps.Note(preview.Migrate, fmt.Sprintf("Changing the replication factor from %d to %d stops all nodes, "+
 			"so S3 is unavailable. It starts once the annotation %s confirms it and its checks pass.",
 			from, to, v1beta2.AnnotationPurgeClusterLayout))
@@ -116,6 +125,7 @@ func Summary(m v1beta2.FactorMigration) string {
 	if m.Phase == "" {
 		return "The replication factor migration was cancelled"
 	}
+
 	summary := fmt.Sprintf("The migration from replication factor %d to %d is in phase %s",
 		m.FromFactor, m.ToFactor, m.Phase)
 	if m.Offline() {
@@ -124,23 +134,34 @@ func Summary(m v1beta2.FactorMigration) string {
 	return msgfmt.Because(summary, m.Message)
 }
 
-func act(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, action Action) (err error) {
-	var note string
+func act(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, action Action) error {
+	var (
+		note string
+		err  error
+	)
+
 	switch action.Kind {
 	case Stop:
-		note, err = "Stopped the workload", node.Workload.Stop(ctx, env.Applier)
+		note = "Stopped the workload"
+		err = node.Workload.Stop(ctx, env.Applier)
 	case Correct:
-		note, err = "Restored the workload", node.Workload.Update(ctx, env.Applier, snap.Rendered[node.Name()])
+		note = "Restored the workload"
+		err = node.Workload.Update(ctx, env.Applier, snap.Rendered[node.Name()])
 	case StartTask:
 		pod := render.MetadataTaskPod(snap.Cluster, snap.Rendered[node.Name()], env.OperatorImage, action.Target)
-		note, err = "Created Pod "+pod.Name, env.Applier.ApplyAt(ctx, node.GarageNode, pod, apply.Precondition{})
+		note = "Created Pod " + pod.Name
+		err = env.Applier.ApplyAt(ctx, node.GarageNode, pod, apply.Precondition{})
 	case DeleteTask:
-		pod := &node.TaskPods[slices.IndexFunc(node.TaskPods, func(p corev1.Pod) bool { return p.Name == action.Target })]
-		note, err = "Deleted Pod "+pod.Name, env.Applier.Delete(ctx, pod, apply.At(pod))
+		i := slices.IndexFunc(node.TaskPods, func(p corev1.Pod) bool { return p.Name == action.Target })
+		pod := &node.TaskPods[i]
+		note = "Deleted Pod " + pod.Name
+		err = env.Applier.Delete(ctx, pod, apply.At(pod))
 	}
+
 	if err != nil {
 		return fmt.Errorf("migrating the replication factor of %s: %w", node.Name(), err)
 	}
+
 	env.Events.Action(node.GarageNode, nil, eventReason, string(action.Kind), note)
 	return nil
 }
@@ -148,11 +169,13 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.
 // observe collects the facts that the current phase needs. In the Converging phase it also launches repairs.
 func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapshot, build layout.Builder) Input {
 	in := Input{Snapshot: snap, Now: env.Clock.Now(), Image: env.OperatorImage}
-	switch record := snap.Cluster.Status.FactorMigration; {
+	record := snap.Cluster.Status.FactorMigration
+	switch {
 	case KeepsNodesStopped(record.Phase):
 		*m.Resync = blocksync.Memory{} // layout versions start again from 1
 	case record.Running():
-		in.Layout, in.Drifted = layout.Decide(build(ctx, snap)), driftedNodes(env.Applier, snap)
+		in.Layout = layout.Decide(build(ctx, snap))
+		in.Drifted = driftedNodes(env.Applier, snap)
 		in.PVCProblems = pvcProblems(ctx, env.Live, snap)
 		snap.Nodes = storageNodes(snap)
 		in.Unhealthy = fact.Known(health.Why(health.Members(snap), ""))
@@ -163,8 +186,9 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	case Pending(snap.Cluster):
 		in.Layout = layout.Decide(build(ctx, snap))
 		in.Unhealthy = fact.Known(health.Unstable(snap, m.Health, in.Now))
-		in.Unsynced = fact.Known(mostUrgent(
-			blocksync.Moving(ctx, env, snap, m.Resync, in.Layout), query(ctx, env, snap, m.failedBlocks)))
+		moving := blocksync.Moving(ctx, env, snap, m.Resync, in.Layout)
+		failed := query(ctx, env, snap, m.failedBlocks)
+		in.Unsynced = fact.Known(mostUrgent(moving, failed))
 		in.Snapshots = fact.Known(m.missingSnapshots(snap, in.Now))
 		if len(wait.Check(in, specChecks...)) == 0 {
 			in.PVCProblems = pvcProblems(ctx, env.Live, snap)
@@ -173,6 +197,7 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 			})
 		}
 	}
+
 	return in
 }
 
@@ -180,7 +205,8 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 func driftedNodes(applier *apply.Applier, snap observe.Snapshot) map[string]bool {
 	drifted := map[string]bool{}
 	for _, node := range snap.Nodes {
-		if desired := snap.Rendered[node.Name()]; node.Workload != nil && desired.StatefulSet != nil {
+		desired := snap.Rendered[node.Name()]
+		if node.Workload != nil && desired.StatefulSet != nil {
 			matches, err := node.Workload.Matches(applier, desired)
 			drifted[node.Name()] = err == nil && !matches
 		}
@@ -190,7 +216,8 @@ func driftedNodes(applier *apply.Applier, snap observe.Snapshot) map[string]bool
 
 // pvcProblems returns Input.PVCProblems. A node that has never run has nothing to lose, and may have no PVCs yet.
 func pvcProblems(ctx context.Context, live client.Reader, snap observe.Snapshot) map[string]wait.Wait {
-	problems, running := map[string]wait.Wait{}, snap.Cluster.Status.FactorMigration.Running()
+	problems := map[string]wait.Wait{}
+	running := snap.Cluster.Status.FactorMigration.Running()
 	for _, node := range snap.Nodes {
 		if mayStop := !running || !isWorking(snap, node); mayStop && !node.Unscheduled() {
 			problems[node.Name()] = rollout.PVCProblem(ctx, live, snap, node)
@@ -204,7 +231,7 @@ func pvcProblems(ctx context.Context, live client.Reader, snap observe.Snapshot)
 func rejectedTask(in Input, dryRun func(observe.Node, *corev1.Pod) error) string {
 	cluster := in.Cluster.DeepCopy()
 	cluster.Status.FactorMigration.PurgeID = "try"
-	return cmp.Or(observe.Concurrently(members(in.Nodes), func(node observe.Node) string {
+	rejections := observe.Concurrently(members(in.Nodes), func(node observe.Node) string {
 		rendered := in.Rendered[node.Name()]
 		if render.EphemeralMetadata(rendered.StatefulSet.Spec.Template.Spec) {
 			return ""
@@ -214,17 +241,20 @@ func rejectedTask(in Input, dryRun func(observe.Node, *corev1.Pod) error) string
 			return ""
 		}
 		return "the API server would reject the task Pod of " + node.Name() + ": " + err.Error()
-	})...)
+	})
+	return cmp.Or(rejections...) // the first that is not empty
 }
 
 // verify advances the repairs on the snapshot's nodes, and returns what they are waiting for.
 func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
-	if synced, _ := m.rebuild.Copied(); !synced && snap.Cluster.Status.FactorMigration.Offline() {
+	synced, _ := m.rebuild.Copied()
+	if !synced && snap.Cluster.Status.FactorMigration.Offline() {
 		if closed := query(ctx, env, snap, queuedRows); closed.Blocks() {
 			m.rebuild = verify.Progress{}
 			return closed
 		}
 	}
+
 	ids := lists.Map(snap.Nodes, func(node observe.Node) adminapi.NodeID { return observe.Recorded(node.GarageNode) })
 	task := verify.Task{Losses: ids, Parts: blocksync.IgnoreParts, EventReason: eventReason}
 	return verify.Advance(ctx, env, snap, &m.rebuild, task)
@@ -232,7 +262,8 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 
 // mostUrgent returns the closed gate with the least patience, so that bulk work does not hide a failure.
 func mostUrgent(waits ...wait.Wait) wait.Wait {
-	if waits = wait.Closed(waits...); len(waits) == 0 {
+	waits = wait.Closed(waits...)
+	if len(waits) == 0 {
 		return wait.Wait{}
 	}
 	return slices.MinFunc(waits, func(a, b wait.Wait) int { return cmp.Compare(a.Gate.Patience, b.Gate.Patience) })
@@ -243,7 +274,7 @@ func query(
 	ctx context.Context, env step.Env, snap observe.Snapshot,
 	check func(context.Context, *adminapi.Client, adminapi.NodeStatistics) wait.Wait,
 ) wait.Wait {
-	closed := mostUrgent(observe.Concurrently(storageNodes(snap), func(node observe.Node) wait.Wait {
+	perNode := observe.Concurrently(storageNodes(snap), func(node observe.Node) wait.Wait {
 		api, err := env.Admin.Client(ctx, node)
 		if _, responds := snap.Processes.Verified(node).Get(); err != nil || !responds {
 			return layout.GateAnswers.Closed("does not respond").On(node.Name())
@@ -253,11 +284,15 @@ func query(
 			return layout.GateAnswers.Closedf("did not report its statistics: %v", err).On(node.Name())
 		}
 		return check(ctx, api, statistics.Value).On(node.Name())
-	})...)
+	})
+
+	closed := mostUrgent(perNode...)
 	if !closed.Blocks() {
 		return closed
 	}
-	advisor, name := layout.NewAdvisor(snap), closed.Members[0]
+
+	advisor := layout.NewAdvisor(snap)
+	name := closed.Members[0]
 	closed.Cause = name + " " + closed.Cause
 	if closed.Gate == layout.GateErrors {
 		return closed.With(advisor.Garage("List the errors", name, "block", "list-errors"))
@@ -270,19 +305,24 @@ var noStatistics = GateStatistics.Closed("reports no statistics, which need Gara
 
 // failedBlocks reports resync errors, which would keep the migration from completing.
 func (m *Memory) failedBlocks(ctx context.Context, api *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
-	switch blocks, known := statistics.Blocks.Get(); {
+	blocks, known := statistics.Blocks.Get()
+	switch {
 	case !known:
 		return noStatistics
 	case blocks.ResyncErrors == 0:
 		return wait.Wait{}
 	}
+
 	counted, lease := memlimit.Open(ctx) // the list is not kept
 	defer lease.Release()
+
 	failed, err := api.ListBlockErrors(counted)
 	if err != nil {
 		return layout.GateAnswers.Closedf("did not report its block errors: %v", err)
 	}
-	if m.Resync.Dangling.Count(ctx, api, failed, blocksync.IgnoreParts) < len(failed.Value) {
+
+	dangling := m.Resync.Dangling.Count(ctx, api, failed, blocksync.IgnoreParts)
+	if dangling < len(failed.Value) {
 		return layout.GateErrors.Closed("has blocks that fail to resync")
 	}
 	return wait.Wait{}
@@ -294,6 +334,7 @@ func queuedRows(_ context.Context, _ *adminapi.Client, statistics adminapi.NodeS
 	if !known {
 		return noStatistics
 	}
+
 	for _, table := range tables {
 		if table.Queued() > 0 {
 			return GateIndexed.Closed("is indexing metadata")

@@ -110,8 +110,10 @@ func Decide(in Input, now time.Time) Plan {
 		}
 		in.Record = &v1beta2.SiteRetirement{StartedAt: stamp}
 	}
+
 	plan := in.recordDrains()
-	if plan.Waiting = in.remaining(plan); plan.Waiting.Blocks() {
+	plan.Waiting = in.remaining(plan)
+	if plan.Waiting.Blocks() {
 		plan.Record.CompletedAt = nil
 	} else if plan.Record.CompletedAt == nil {
 		plan.Record.CompletedAt = stamp
@@ -127,7 +129,8 @@ func Destroy(text string) wait.Remedy {
 func (in Input) version() int64 { return int64(in.Layout.Version) }
 
 func (in Input) layoutUnknown() bool {
-	return in.version() == 0 || in.Record != nil && in.version() < in.Record.LayoutVersion
+	olderThanRecord := in.Record != nil && in.version() < in.Record.LayoutVersion
+	return in.version() == 0 || olderThanRecord
 }
 
 func (in Input) isLocal(role adminapi.NodeRole) bool {
@@ -142,7 +145,9 @@ func (in Input) startBlocker() wait.Wait {
 			survivors++
 		}
 	}
-	switch busy := in.Others.BlocksStart(arbiter.Retirement); {
+
+	busy := in.Others.BlocksStart(arbiter.Retirement)
+	switch {
 	case in.Refusal != "":
 		return gateAllowed.Closed(in.Refusal).With(wait.EditSpec("Resolve this, or remove the drain annotation"))
 	case busy != "":
@@ -157,11 +162,14 @@ func (in Input) startBlocker() wait.Wait {
 // recordDrains sorts the storage nodes into drained and pending ones.
 func (in Input) recordDrains() Plan {
 	plan := Plan{Record: &v1beta2.SiteRetirement{
-		StartedAt: in.Record.StartedAt, CompletedAt: in.Record.CompletedAt, LayoutVersion: in.version(),
+		StartedAt:     in.Record.StartedAt,
+		CompletedAt:   in.Record.CompletedAt,
+		LayoutVersion: in.version(),
 	}}
 	for _, node := range in.Nodes {
-		switch hasRole := adminapi.HasRole(in.Layout.Roles, node.ID); {
-		case node.Gateway, !node.HadRole && !hasRole:
+		hasRole := adminapi.HasRole(in.Layout.Roles, node.ID)
+		switch {
+		case node.Gateway, !node.HadRole && !hasRole: // has no data to drain
 		case !hasRole && (in.justDrained(node) || in.drainedEarlier(node)):
 			plan.Record.DrainedNodeIDs = append(plan.Record.DrainedNodeIDs, string(node.ID))
 			plan.CloseDrain = plan.CloseDrain || in.justDrained(node)
@@ -169,14 +177,17 @@ func (in Input) recordDrains() Plan {
 			plan.Record.PendingNodes = append(plan.Record.PendingNodes, node.Name)
 		}
 	}
+
 	return plan
 }
 
+// justDrained reports whether the drain journal shows the node as drained in the current layout version.
 func (in Input) justDrained(node Node) bool {
 	return in.Drain.CompletedAt != nil && in.Drain.GarageNodeID == string(node.ID) &&
 		in.Drain.SeenLayoutVersion == in.version()
 }
 
+// drainedEarlier reports whether the node is recorded as drained, and no layout version went unobserved since.
 func (in Input) drainedEarlier(node Node) bool {
 	return slices.Contains(in.Record.DrainedNodeIDs, string(node.ID)) && in.version() <= in.Record.LayoutVersion+1
 }
@@ -186,11 +197,13 @@ func (in Input) remaining(plan Plan) wait.Wait {
 	if pending := plan.Record.PendingNodes; len(pending) > 0 {
 		return gateDrains.Closed("not drained yet: " + msgfmt.Names(pending)).On(pending...)
 	}
+
 	if i := slices.IndexFunc(in.Layout.Roles, in.isLocal); i >= 0 {
 		return gateRoles.Closedf("node %.16s of this site still has a role", in.Layout.Roles[i].ID).With(
 			wait.Do("If it has no GarageNode, recreate that"), wait.Do("Otherwise remove the role with Garage's CLI").
 				Discarding(observe.ReplicasOf(string(in.Layout.Roles[i].ID))...))
 	}
+
 	source := in.Drain.GarageNodeName
 	return gateDrains.If(source != "" && !plan.CloseDrain, "the drain of "+source+" has not ended")
 }
@@ -205,11 +218,13 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, journal step.
 	if err := journal.Record(ctx, plan); err != nil {
 		return plan, step.Abort(err)
 	}
+
 	note := "Cancelled the retirement of the site"
 	if record := plan.Record; record != nil {
 		note = fmt.Sprintf("Retiring the site: %d nodes are drained and %d are pending in layout version %d",
 			len(record.DrainedNodeIDs), len(record.PendingNodes), record.LayoutVersion)
 	}
+
 	env.Events.Action(snap.Cluster, nil, "SiteRetirement", "Record", note)
 	return plan, step.Requeue(step.WhenActed, "the retirement advanced")
 }
@@ -220,15 +235,23 @@ func buildInput(snap observe.Snapshot) Input {
 	if !in.Requested {
 		return in
 	}
-	in.Refusal, in.Drain = refusal(snap), cluster.Status.StorageDrain
-	in.Layout, in.Others = snap.Newest().Layout, arbiter.InProgress(snap)
-	in.Factor, in.OwnerTag = int(render.Factor(cluster)), v1beta2.TagClusterUID+string(cluster.UID)
+
+	in.Refusal = refusal(snap)
+	in.Drain = cluster.Status.StorageDrain
+	in.Layout = snap.Newest().Layout
+	in.Others = arbiter.InProgress(snap)
+	in.Factor = int(render.Factor(cluster))
+	in.OwnerTag = v1beta2.TagClusterUID + string(cluster.UID)
+
 	for _, node := range snap.Nodes {
 		in.Nodes = append(in.Nodes, Node{
-			Name: node.Name(), ID: observe.Recorded(node.GarageNode), Gateway: node.Gateway(),
+			Name:    node.Name(),
+			ID:      observe.Recorded(node.GarageNode),
+			Gateway: node.Gateway(),
 			HadRole: !observe.NeverInLayout(node.GarageNode.Status) || observe.RoleVersion(cluster, node) > 0,
 		})
 	}
+
 	for _, name := range snap.DesiredNodes() {
 		if _, exists := snap.Nodes.Get(name); !exists && usesRetainedPVCs(snap, name) {
 			in.Nodes = append(in.Nodes, Node{Name: name, HadRole: true})
@@ -243,13 +266,16 @@ func usesRetainedPVCs(snap observe.Snapshot, name string) bool {
 	return snap.Slots[ordinal] != ""
 }
 
+// refusal returns Input.Refusal.
 func refusal(snap observe.Snapshot) string {
 	for _, node := range snap.Nodes {
 		if why := node.Suspended(); why != "" {
 			return why
 		}
 	}
-	switch spec := snap.Cluster.Spec; {
+
+	spec := snap.Cluster.Spec
+	switch {
 	case spec.DeletionPolicy != v1beta2.DeletionPolicyDrain || !snap.Cluster.IsFederated():
 		return "it requires spec.deletionPolicy Drain and another site in spec.remoteClusters"
 	case spec.LayoutManagement.IsReadOnly():

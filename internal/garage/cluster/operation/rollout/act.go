@@ -40,11 +40,12 @@ type Actor struct {
 func (a *Actor) Act(
 	ctx context.Context, cluster *v1beta2.GarageCluster, rendered render.Node, plan Plan,
 ) (outcome.Outcome, error) {
-	node, same := a.again(ctx, *plan.Action)
+	node, same := a.decideAgain(ctx, *plan.Action)
 	if !same {
 		return outcome.Stale(fmt.Sprintf("cluster state changed before action %s on %s", plan.Action.Kind,
 			plan.Action.Node)), nil
 	}
+
 	var err error
 	out := outcome.Continue()
 	switch plan.Action.Kind {
@@ -59,6 +60,7 @@ func (a *Actor) Act(
 	case Release:
 		err = a.setPVCFinalizer(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, false)
 	}
+
 	switch {
 	case apierrors.IsConflict(err):
 		return outcome.Stale(plan.Action.Node + " was modified concurrently"), nil
@@ -68,12 +70,13 @@ func (a *Actor) Act(
 	return out, nil
 }
 
-// again repeats the decision on a fresh observation and reports whether it yields the same action.
-func (a *Actor) again(ctx context.Context, action Action) (observe.Node, bool) {
+// decideAgain repeats the decision on a fresh observation and reports whether it yields the same action.
+func (a *Actor) decideAgain(ctx context.Context, action Action) (observe.Node, bool) {
 	input, nodes := a.Reread(ctx)
 	plan := Decide(input, a.Now())
 	node, exists := nodes.Get(action.Node)
-	return node, plan.Action != nil && *plan.Action == action && (exists || action.Kind == Release)
+	same := plan.Action != nil && *plan.Action == action
+	return node, same && (exists || action.Kind == Release)
 }
 
 // replace writes the new configuration and template, then deletes the old Pod.
@@ -83,6 +86,7 @@ func (a *Actor) replace(
 	if err := a.prepare(ctx, cluster, node, rendered, plan.Journal); err != nil || node.Pod == nil {
 		return outcome.Continue(), err
 	}
+
 	if serving.MayHaveClients(node.Pod) {
 		if err := serving.Act(ctx, a.Applier.Client, node.Pod, false); err != nil {
 			return outcome.Continue(), err
@@ -91,8 +95,9 @@ func (a *Actor) replace(
 			return outcome.Continue(), err
 		}
 	}
+
 	// Another node may have failed in the meantime, so decide again before deleting the Pod.
-	node, same := a.again(ctx, *plan.Action)
+	node, same := a.decideAgain(ctx, *plan.Action)
 	if !same || node.Pod == nil || node.Pod.DeletionTimestamp != nil {
 		return outcome.Stale("cluster state changed before the Pod of " + plan.Action.Node + " was deleted"), nil
 	}
@@ -108,6 +113,7 @@ func (a *Actor) prepare(
 	if err := node.Workload.DryRun(ctx, a.Applier, rendered); err != nil {
 		return err
 	}
+
 	owner := client.Object(node.GarageNode)
 	if rendered.Shared {
 		owner = cluster
@@ -115,6 +121,7 @@ func (a *Actor) prepare(
 	if _, err := a.Applier.Apply(ctx, owner, rendered.ConfigMap); err != nil {
 		return err
 	}
+
 	if journal != nil {
 		if err := a.setPVCFinalizer(ctx, cluster.Namespace, journal.PersistentVolumeClaims, true); err != nil {
 			return err
@@ -140,8 +147,9 @@ func (a *Actor) setPVCFinalizer(ctx context.Context, namespace string, pvcs []v1
 	for _, kept := range pvcs {
 		var pvc corev1.PersistentVolumeClaim
 		err := a.Applier.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: kept.Name}, &pvc)
+		gone := apierrors.IsNotFound(err) || (err == nil && pvc.UID != kept.UID)
 		switch {
-		case apierrors.IsNotFound(err) && !on, err == nil && pvc.UID != kept.UID && !on:
+		case gone && !on:
 			continue
 		case err != nil:
 			return err
@@ -150,6 +158,7 @@ func (a *Actor) setPVCFinalizer(ctx context.Context, namespace string, pvcs []v1
 		case slices.Contains(pvc.Finalizers, v1beta2.FinalizerStorageRollout) == on:
 			continue
 		}
+
 		if _, err := apply.Patch(ctx, a.Applier.Client, &pvc, func(pvc *corev1.PersistentVolumeClaim) {
 			if on {
 				controllerutil.AddFinalizer(pvc, v1beta2.FinalizerStorageRollout)
@@ -160,5 +169,6 @@ func (a *Actor) setPVCFinalizer(ctx context.Context, namespace string, pvcs []v1
 			return fmt.Errorf("updating the rollout finalizer on PVC %s: %w", kept.Name, err)
 		}
 	}
+
 	return nil
 }

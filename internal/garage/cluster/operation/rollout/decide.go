@@ -67,6 +67,7 @@ func Decide(in Input, now time.Time) Plan {
 			plan.Behind = append(plan.Behind, node.Name)
 		}
 	}
+
 	if in.Journal != nil {
 		plan = in.continueStep(plan, now)
 		// The step may be waiting for a node whose workload was edited, or whose creation was interrupted.
@@ -75,14 +76,17 @@ func Decide(in Input, now time.Time) Plan {
 		}
 		return plan
 	}
+
 	if at := slices.IndexFunc(in.Nodes, Node.drifted); at >= 0 {
 		plan.Action = &Action{Kind: Correct, Node: in.Nodes[at].Name}
 		return plan
 	}
+
 	node, found := in.candidate()
 	if !found {
 		return plan
 	}
+
 	plan.Next = node.Name
 	return in.replace(plan, node, in.newJournal(node), now)
 }
@@ -91,15 +95,25 @@ func Decide(in Input, now time.Time) Plan {
 // the Pod and any missing PVCs, and only a node without an ID may start on empty PVCs. An ephemeral node gets its
 // template early, so that it applies when the user deletes the Pod.
 func (n Node) drifted() bool {
-	return n.Suspended == "" && n.Workload != nil && !n.Workload.Rendered &&
-		(n.Ephemeral || n.Pod == nil && n.fresh() || !n.behind() && (n.Pod != nil || !n.PVCProblem.Blocks()))
+	if n.Suspended != "" || n.Workload == nil || n.Workload.Rendered {
+		return false
+	}
+	neverStarted := n.Pod == nil && n.fresh()
+	keepsItsPVCs := n.Pod != nil || !n.PVCProblem.Blocks()
+	return n.Ephemeral || neverStarted || (!n.behind() && keepsItsPVCs)
 }
 
 // driftedDuringStep is drifted without the updates that could start a Pod on missing PVCs or bypass the gates. Only the
 // journalled node's template may change its revision, because the members of a pool share one template.
 func (in Input) driftedDuringStep(n Node) bool {
-	return n.drifted() && !n.behind() && (!n.PVCProblem.Blocks() || n.Pod != nil && !n.Pod.Terminating) &&
-		(n.Workload.Revision == n.Rendered || n.UID == in.Journal.GarageNodeUID)
+	if !n.drifted() || n.behind() {
+		return false
+	}
+	podStays := n.Pod != nil && !n.Pod.Terminating
+	if n.PVCProblem.Blocks() && !podStays {
+		return false
+	}
+	return n.Workload.Revision == n.Rendered || n.UID == in.Journal.GarageNodeUID
 }
 
 // candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
@@ -107,22 +121,24 @@ func (in Input) driftedDuringStep(n Node) bool {
 // nodes and nodes that fail with a proven revision come last.
 func (in Input) candidate() (Node, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(in.Nodes), func(n Node) bool { return !n.behind() })
-	if free := slices.DeleteFunc(slices.Clone(waiting), func(n Node) bool {
-		return n.Suspended != "" || n.RevisionProven
-	}); len(free) > 0 {
+	if len(waiting) == 0 {
+		return Node{}, false
+	}
+
+	comesLast := func(n Node) bool { return n.Suspended != "" || n.RevisionProven }
+	if free := slices.DeleteFunc(slices.Clone(waiting), comesLast); len(free) > 0 {
 		waiting = free
 	}
+
 	older := func(node Node) bool { return in.downgrade(node).Blocks() }
 	draining := func(node Node) bool { return node.Disconnect }
 	full := func(node Node) bool { return node.Full }
-	for _, first := range []func(Node) bool{
-		Node.fresh, Node.down, Node.unready, full, draining, older, func(Node) bool { return true },
-	} {
-		if at := slices.IndexFunc(waiting, first); at >= 0 {
+	for _, preferred := range []func(Node) bool{Node.fresh, Node.down, Node.unready, full, draining, older} {
+		if at := slices.IndexFunc(waiting, preferred); at >= 0 {
 			return waiting[at], true
 		}
 	}
-	return Node{}, false
+	return waiting[0], true
 }
 
 // newJournal returns the journal for a new step, or nil if the step needs none.
@@ -130,11 +146,18 @@ func (in Input) newJournal(node Node) *v1beta2.StorageRollout {
 	if node.fresh() {
 		return nil // the node has no identity or data to protect
 	}
+
 	journal := &v1beta2.StorageRollout{
-		GarageNodeName: node.Name, GarageNodeUID: node.UID, GarageNodeID: string(node.ID), PreviousPodUID: NoPod,
-		DesiredConfigHash: node.Rendered.Config, DesiredPodSpecHash: node.Rendered.PodSpec,
-		PersistentVolumeClaims: node.PVCs, RecoveryRequest: in.Recover,
+		GarageNodeName:         node.Name,
+		GarageNodeUID:          node.UID,
+		GarageNodeID:           string(node.ID),
+		PreviousPodUID:         NoPod,
+		DesiredConfigHash:      node.Rendered.Config,
+		DesiredPodSpecHash:     node.Rendered.PodSpec,
+		PersistentVolumeClaims: node.PVCs,
+		RecoveryRequest:        in.Recover,
 	}
+
 	if node.Workload != nil {
 		journal.WorkloadUID = node.Workload.UID
 	}
@@ -153,11 +176,14 @@ func (in Input) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, n
 		plan.WaitingFor = in.restarting(node, "its workload does not exist yet, or has lost its labels")
 		return plan
 	}
+
 	v := in.viewFor(node, now)
-	if plan.Gates = wait.Check(v, v.checks()...); len(plan.Gates) > 0 {
+	plan.Gates = wait.Check(v, v.checks()...)
+	if len(plan.Gates) > 0 {
 		plan.Wake = v.timeUntilStable()
 		return plan
 	}
+
 	plan.Journal = journal
 	plan.Action = &Action{Kind: Replace, Node: node.Name}
 	return plan
@@ -166,18 +192,24 @@ func (in Input) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, n
 // continueStep plans the next action of the journalled step.
 func (in Input) continueStep(plan Plan, now time.Time) Plan {
 	journal := in.Journal.DeepCopy()
-	plan.Journal, plan.Next = journal, journal.GarageNodeName
+	plan.Journal = journal
+	plan.Next = journal.GarageNodeName
 	at := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.UID == journal.GarageNodeUID })
-	if at < 0 {
-		plan.Action, plan.EndsStep = &Action{Kind: Release, Node: journal.GarageNodeName}, true // the GarageNode was deleted
+	if at < 0 { // the GarageNode was deleted
+		plan.Action = &Action{Kind: Release, Node: journal.GarageNodeName}
+		plan.EndsStep = true
 		return plan
 	}
+
 	node := in.Nodes[at]
-	journal.DesiredConfigHash, journal.DesiredPodSpecHash = node.Rendered.Config, node.Rendered.PodSpec
+	journal.DesiredConfigHash = node.Rendered.Config
+	journal.DesiredPodSpecHash = node.Rendered.PodSpec
 	if why := retire(journal, node); why != "" {
-		plan.Journal, plan.WaitingFor = in.Journal, in.restarting(node, why)
+		plan.Journal = in.Journal
+		plan.WaitingFor = in.restarting(node, why)
 		return plan
 	}
+
 	switch {
 	case node.Workload == nil:
 		plan.WaitingFor = in.restarting(node, "its workload does not exist, or has lost its labels")
@@ -194,6 +226,7 @@ func (in Input) continueStep(plan Plan, now time.Time) Plan {
 	default:
 		return in.planForNewPod(plan, node, now)
 	}
+
 	return plan
 }
 
@@ -206,6 +239,7 @@ func retire(journal *v1beta2.StorageRollout, node Node) string {
 		return fmt.Sprintf("its workload was recreated more than %d times in one step, which exceeds the tracking limit",
 			MaxRetired)
 	}
+
 	journal.RetiredWorkloadUIDs = append(journal.RetiredWorkloadUIDs, string(journal.WorkloadUID))
 	journal.WorkloadUID = node.Workload.UID
 	return ""
@@ -215,14 +249,17 @@ func retire(journal *v1beta2.StorageRollout, node Node) string {
 func (in Input) planForOldPod(plan Plan, node Node, now time.Time) Plan {
 	switch {
 	case node.Suspended != "": // keep the Pod and let the other nodes proceed
-		plan.Action, plan.EndsStep = &Action{Kind: Cancel, Node: node.Name}, true
+		plan.Action = &Action{Kind: Cancel, Node: node.Name}
+		plan.EndsStep = true
 	case node.behind(), node.down(): // replacing a down Pod is harmless, and the user may have requested it
 		return in.yieldIfBlocked(in.replace(plan, node, plan.Journal, now), node, Cancel)
 	case !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Correct, Node: node.Name}
 	default:
-		plan.Action, plan.EndsStep = &Action{Kind: Cancel, Node: node.Name}, true
+		plan.Action = &Action{Kind: Cancel, Node: node.Name}
+		plan.EndsStep = true
 	}
+
 	return plan
 }
 
@@ -230,15 +267,20 @@ func (in Input) planForOldPod(plan Plan, node Node, now time.Time) Plan {
 func (in Input) planForNewPod(plan Plan, node Node, now time.Time) Plan {
 	if node.behind() || in.recoveryRequested(node) {
 		journal := plan.Journal.DeepCopy()
-		journal.PreviousPodUID, journal.RecoveryRequest = node.Pod.UID, in.Recover
+		journal.PreviousPodUID = node.Pod.UID
+		journal.RecoveryRequest = in.Recover
 		return in.yieldIfBlocked(in.replace(plan, node, journal, now), node, Release)
 	}
+
 	plan.WaitingFor = in.waitReason(node, plan.Journal)
-	if early := in.yieldTarget(node) != "" || in.noLayoutReported(); !plan.WaitingFor.Blocks() && !early {
-		plan.WaitingFor, plan.CatchingUp = in.CatchUp(node.Name, in.Missed), in.Missed != ""
+	endsEarly := in.yieldTarget(node) != "" || in.noLayoutReported()
+	if !plan.WaitingFor.Blocks() && !endsEarly {
+		plan.WaitingFor = in.CatchUp(node.Name, in.Missed)
+		plan.CatchingUp = in.Missed != ""
 	}
 	if !plan.WaitingFor.Blocks() {
-		plan.Action, plan.EndsStep = &Action{Kind: Release, Node: node.Name}, true
+		plan.Action = &Action{Kind: Release, Node: node.Name}
+		plan.EndsStep = true
 	}
 	return plan
 }
@@ -249,9 +291,12 @@ func (in Input) yieldIfBlocked(plan Plan, node Node, end Kind) Plan {
 	if plan.Action != nil {
 		return plan
 	}
+
 	plan.Journal = in.Journal
 	if ahead := in.yieldTarget(node); ahead != "" && !node.down() {
-		plan.Action, plan.EndsStep, plan.YieldsTo = &Action{Kind: end, Node: node.Name}, true, ahead
+		plan.Action = &Action{Kind: end, Node: node.Name}
+		plan.EndsStep = true
+		plan.YieldsTo = ahead
 	}
 	return plan
 }
@@ -286,6 +331,7 @@ func (in Input) waitReason(node Node, journal *v1beta2.StorageRollout) wait.Wait
 	case in.Syncing:
 		return health.Wait(in.Advisor, health.Why(in.Members, ""), true)
 	}
+
 	return in.restarting(node, health.Why(in.Members, ""))
 }
 
@@ -307,7 +353,8 @@ func (in Input) noLayoutReported() bool {
 // yieldTarget returns the name of another node that is unready and waiting for its rollout step, or "".
 func (in Input) yieldTarget(node Node) string {
 	for _, other := range in.Nodes {
-		if other.Name != node.Name && other.ID != "" && other.unready() && other.behind() && other.Suspended == "" {
+		awaitsStep := other.ID != "" && other.behind() && other.Suspended == ""
+		if other.Name != node.Name && other.unready() && awaitsStep {
 			return other.Name
 		}
 	}

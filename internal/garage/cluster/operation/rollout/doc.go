@@ -12,7 +12,7 @@
 //
 // Unknown state blocks, and no gate times out. The next step begins when the new Pod is ready, has confirmed its node
 // ID and has its role, the cluster is healthy again, and the node has received the writes that it missed (package
-// catchup). A broken revision therefore stops at one node. A corrected revision resumes with that node and requires
+// tablesync). A broken revision therefore stops at one node. A corrected revision resumes with that node and requires
 // only the other nodes to be healthy.
 //
 // A new Pod that reports an earlier Garage minor version than the node ran before does not complete its step, because

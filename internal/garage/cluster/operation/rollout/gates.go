@@ -38,10 +38,12 @@ func (p Plan) Waits() []wait.Wait {
 	if p.Journal == nil && len(p.Behind) == 0 {
 		return nil
 	}
+
 	left := len(p.Behind)
 	if p.Journal != nil && !slices.Contains(p.Behind, p.Next) {
 		left++
 	}
+
 	waits := append(slices.Clip(p.Gates), p.WaitingFor)
 	waits = layout.Explained(waits, layout.GateSettled, GatePods, layout.GateIdentified, health.GateHealthy)
 	waits = layout.Explained(waits, GatePods, layout.GateIdentified, health.GateHealthy)
@@ -60,6 +62,7 @@ func (in Input) restarting(node Node, why string) wait.Wait {
 	if node.AddsDisk {
 		return closed.With(workload.CorrectDisk)
 	}
+
 	closed = closed.With(wait.EditSpec("Fix or revert the spec"))
 	if node.Recreatable {
 		return closed.With(wait.Do("Or recreate the node, which holds no data yet",
@@ -83,7 +86,8 @@ type view struct {
 
 func (in Input) viewFor(node Node, now time.Time) view {
 	v := view{Input: in, node: node, now: now, unhealthy: health.Why(in.Members, "")}
-	if node.unready() || in.Journal != nil && v.unhealthy != "" {
+	unhealthyDuringStep := in.Journal != nil && v.unhealthy != ""
+	if node.unready() || unhealthyDuringStep {
 		v.without = node.Name
 	}
 	return v
@@ -99,6 +103,7 @@ func (v view) checks() []func(view) wait.Wait {
 	case v.node.down(), v.noLayoutConfirmed() && !v.node.Predecessor:
 		return []func(view) wait.Wait{suspended, pvcsRetained}
 	}
+
 	return []func(view) wait.Wait{
 		suspended, otherOperation, pvcsRetained, limitsFit, identified, podsReady, peersWritable, healthyTwice,
 	}
@@ -108,7 +113,9 @@ func (v view) checks() []func(view) wait.Wait {
 // the first layout may be waiting for this rollout.
 func (v view) noLayoutConfirmed() bool {
 	for _, member := range v.Members {
-		if report, known := member.Report.Get(); !known && member.ID != "" || report.Layout.Version > 0 {
+		report, known := member.Report.Get()
+		silent := !known && member.ID != ""
+		if silent || report.Layout.Version > 0 {
 			return false
 		}
 	}
@@ -133,7 +140,7 @@ func identified(v view) wait.Wait {
 		switch {
 		case node.IdentityConflict != "":
 			found.Add(node.Name, node.Name+": "+node.IdentityConflict)
-		case node.Name == v.without, node.Ignored:
+		case node.Name == v.without, node.Ignored: // need not confirm its ID
 		case !node.Current:
 			found.Add(node.Name, node.Name+": its current Pod has not confirmed the recorded node ID")
 		}
@@ -146,7 +153,7 @@ func podsReady(v view) wait.Wait {
 	var found layout.Findings
 	for _, node := range v.Nodes {
 		switch {
-		case node.Name == v.without, node.Ignored:
+		case node.Name == v.without, node.Ignored: // need not be ready
 		case node.Pod == nil:
 			found.Add(node.Name, node.Name+" has no Pod")
 		case node.Pod.Terminating:
@@ -155,6 +162,7 @@ func podsReady(v view) wait.Wait {
 			found.Add(node.Name, msgfmt.Because("the Pod of "+node.Name+" is not ready", node.Pod.Why))
 		}
 	}
+
 	return v.Inspect(found.At(GatePods))
 }
 
@@ -162,9 +170,12 @@ func podsReady(v view) wait.Wait {
 // reports as healthy. A full node may restart, because the change may be what gives it room. A step or a drain that has
 // begun continues, because it would otherwise block the changes that make room.
 func peersWritable(v view) wait.Wait {
-	if v.node.Full || v.node.Gateway || v.node.Disconnect || v.without != "" || v.Journal != nil {
+	hasBegun := v.node.Disconnect || v.Journal != nil
+	acceptsWrites := !v.node.Full && !v.node.Gateway && v.without == ""
+	if hasBegun || !acceptsWrites {
 		return wait.Wait{}
 	}
+
 	var found layout.Findings
 	for _, node := range v.Nodes {
 		if node.Full {
@@ -185,7 +196,9 @@ func healthyTwice(v view) wait.Wait {
 	if why != "" {
 		return health.Wait(v.Advisor, why, v.Syncing)
 	}
-	if v.without == "" && (v.HealthySince.IsZero() || v.now.Sub(v.HealthySince) < health.StablePeriod) {
+
+	stable := !v.HealthySince.IsZero() && v.now.Sub(v.HealthySince) >= health.StablePeriod
+	if v.without == "" && !stable {
 		return v.Inspect(health.GateHealthy.Closedf("the cluster is healthy and must stay healthy for %s",
 			health.StablePeriod))
 	}

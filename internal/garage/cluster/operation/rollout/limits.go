@@ -21,12 +21,17 @@ func limitProblem(snap observe.Snapshot, node observe.Node) wait.Wait {
 	var buffers resource.Quantity
 	buffers.Add(ptr.Deref(spec.Blocks.RAMBufferMax, resource.Quantity{}))
 	buffers.Add(ptr.Deref(database.FjallBlockCacheSize, resource.Quantity{}))
-	if limit := nextMemoryLimit(snap.Cluster, node); !limit.IsZero() && buffers.Cmp(*limit) >= 0 {
+
+	limit := nextMemoryLimit(snap.Cluster, node)
+	if !limit.IsZero() && buffers.Cmp(*limit) >= 0 {
 		return GateLimits.Closedf("blocks.ramBufferMax and database.fjallBlockCacheSize total %s, "+
 			"but the memory limit of %s is %s", &buffers, node.Name(), limit).
 			With(wait.EditSpec("Lower them or raise resources.limits.memory"))
 	}
-	if size, used := database.LMDBMapSize, observe.MetadataUsage(node); size != nil && size.Value() <= used {
+
+	size := database.LMDBMapSize
+	used := observe.MetadataUsage(node)
+	if size != nil && size.Value() <= used {
 		return GateLimits.Closedf("database.lmdbMapSize is %s, but the metadata volume of %s already uses that much",
 			size, node.Name()).With(wait.EditSpec("Raise or unset database.lmdbMapSize"))
 	}

@@ -29,7 +29,10 @@ func (in Input) Disconnecting() bool {
 func withRestartState(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, built Node) Node {
 	// An edit to a field that the operator renders is reverted instead.
 	built.RestartRequested = built.Workload != nil && built.Workload.Rendered && node.Workload.Outdated(node.Pod)
-	built.Disconnect = hasClientsToMove(snap, node) && canReschedule(ctx, env.Live, node.Pod)
+	if hasClientsToMove(snap, node) {
+		built.Disconnect = canReschedule(ctx, env.Live, node.Pod)
+	}
+
 	built.Predecessor = node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
 	built.Ephemeral = ephemeralProblem(node).Blocks()
 	if built.Pod.Revision != built.Rendered {
@@ -47,12 +50,13 @@ func withRestartState(ctx context.Context, env step.Env, snap observe.Snapshot, 
 // hasClientsToMove reports whether the node is about to lose its role while S3 clients may be connected to it. Without
 // a role it drops the access keys and returns 403, which SDKs do not retry. Garage never closes a connection by itself.
 func hasClientsToMove(snap observe.Snapshot, node observe.Node) bool {
-	process, responds := snap.Processes.Verified(node).Get()
 	if snap.Cluster.IsRetiring() {
 		return false // no node of the site could take the clients
 	}
-	return snap.Draining() == node.Name() && !ptr.Deref(snap.Cluster.Status.StorageDrain.Cancelled, false) &&
-		responds && adminapi.HasRole(process.Layout.Roles, process.ID) && serving.MayHaveClients(node.Pod)
+	process, responds := snap.Processes.Verified(node).Get()
+	hasRole := responds && adminapi.HasRole(process.Layout.Roles, process.ID)
+	leaving := snap.Draining() == node.Name() && !ptr.Deref(snap.Cluster.Status.StorageDrain.Cancelled, false)
+	return leaving && hasRole && serving.MayHaveClients(node.Pod)
 }
 
 // canReschedule reports whether the Pod's Kubernetes node is known to accept a replacement. Users often cordon a
@@ -62,6 +66,7 @@ func canReschedule(ctx context.Context, live client.Reader, pod *corev1.Pod) boo
 	if err := live.Get(ctx, client.ObjectKey{Name: pod.Spec.NodeName}, &host); err != nil {
 		return false
 	}
+
 	for _, taint := range host.Spec.Taints {
 		tolerates := func(t corev1.Toleration) bool { return t.ToleratesTaint(log.FromContext(ctx), &taint, false) }
 		if taint.Effect != corev1.TaintEffectPreferNoSchedule && !slices.ContainsFunc(pod.Spec.Tolerations, tolerates) {
@@ -76,9 +81,11 @@ func ephemeralProblem(node observe.Node) wait.Wait {
 	if node.Pod == nil || node.Gateway() || render.Ephemeral(node.Pod.Spec) == "" {
 		return wait.Wait{}
 	}
+
 	problem := GatePVCs.Closedf("volume %s of Pod %s is an EmptyDir, so replacing the Pod would lose its data",
 		render.Ephemeral(node.Pod.Spec), node.Pod.Name).With(wait.EditSpec("Revert the change"))
-	switch recorded := node.GarageNode.Status; {
+	recorded := node.GarageNode.Status
+	switch {
 	case !render.EphemeralMetadata(node.Pod.Spec):
 		return problem // Garage does not start without the data volume that its metadata refers to
 	case observe.NeverInLayout(recorded) || recorded.ObservedPodUID != node.Pod.UID:

@@ -41,22 +41,29 @@ func Run(
 	if err := journal.Intend(ctx, plan); err != nil {
 		return plan, step.Abort(err)
 	}
+
 	actor := Actor{
-		Applier: env.Applier, Now: env.Clock.Now, Pause: observe.Pause,
+		Applier: env.Applier,
+		Now:     env.Clock.Now,
+		Pause:   observe.Pause,
 		Reread: func(ctx context.Context) (Input, observe.Nodes) {
 			in, nodes, _ := step.Reread(ctx, env, snap, rebuild) // on error, the empty input allows no action
 			return in, nodes
 		},
 	}
-	switch out, err := actor.Act(ctx, snap.Cluster, snap.Rendered[plan.Action.Node], plan); {
+
+	out, err := actor.Act(ctx, snap.Cluster, snap.Rendered[plan.Action.Node], plan)
+	switch {
 	case err != nil:
 		return plan, step.Fail(snap.Cluster, err)
 	case out.Stops():
 		return plan, step.Skip(out)
 	}
+
 	if plan.EndsStep {
 		plan.Journal = nil
 	}
+
 	emitAction(env.Events, snap, plan)
 	return plan, step.Requeue(step.WhenActed, "the rollout advanced")
 }
@@ -81,15 +88,19 @@ func emitAction(recorder events.Recorder, snap observe.Snapshot, plan Plan) {
 	if node.Pod != nil {
 		related = node.Pod
 	}
-	note := map[Kind]string{
+
+	notes := map[Kind]string{
 		Replace: "Replacing the Pod of " + name,
 		Cancel:  "Cancelled the Pod replacement of " + name,
 		Release: "Finished replacing the Pod of " + name,
 		Correct: "Updated the Pod template of " + name + " without a restart",
-	}[plan.Action.Kind]
+	}
+
+	note := notes[plan.Action.Kind]
 	if plan.YieldsTo != "" {
 		note = "Postponed " + name + ": " + plan.YieldsTo + " is not ready, so its Pod is replaced first"
 	}
+
 	recorder.Action(snap.Cluster, related, "RolloutStep", string(plan.Action.Kind), note)
 }
 
@@ -109,9 +120,11 @@ func BuildInput(ctx context.Context, env step.Env, snap observe.Snapshot, identi
 		if err != nil {
 			return Input{}, err
 		}
-		built.IdentityConflict, built.Current = identities.Conflicts[node.Name()], identities.Current[node.Name()]
+		built.IdentityConflict = identities.Conflicts[node.Name()]
+		built.Current = identities.Current[node.Name()]
 		in.Nodes = append(in.Nodes, built)
 	}
+
 	return in, nil
 }
 
@@ -128,7 +141,9 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 	desired := snap.Rendered[node.Name()]
 	process, responds := snap.Processes.Of(node.Name()).Get()
 	built := Node{
-		Name: node.Name(), UID: node.GarageNode.UID, ID: observe.Recorded(node.GarageNode),
+		Name:           node.Name(),
+		UID:            node.GarageNode.UID,
+		ID:             observe.Recorded(node.GarageNode),
 		Rendered:       desiredRevision(desired),
 		Reachable:      responds,
 		Suspended:      node.Suspended(),
@@ -138,31 +153,41 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 		Ignored:        health.Ignored(snap, node),
 		RevisionProven: health.FailsLocally(snap, node),
 	}
+
 	_, auto := render.Ordinal(node.GarageNode)
 	built.Recreatable = auto && snap.Cluster.Status.LayoutVersion != nil && observe.NeverInLayout(node.GarageNode.Status)
 	built.AddsDisk = node.AddsDisk()
 	built.Gateway = node.Gateway()
 	built.Full = !built.Gateway && adminapi.HasRole(process.Layout.Roles, built.ID) && process.FullDisk() != ""
 	built.PVCs, built.PVCProblem = checkVolumes(node, desired)
-	if unavailable := workload.CheckAddedDisks(ctx, env.Live, node, desired); unavailable.Blocks() {
+
+	unavailable := workload.CheckAddedDisks(ctx, env.Live, node, desired)
+	if unavailable.Blocks() {
 		built.PVCProblem = unavailable
 	}
-	if in := node.Workload; in != nil {
-		matches, err := in.Matches(env.Applier, desired)
+
+	if existing := node.Workload; existing != nil {
+		matches, err := existing.Matches(env.Applier, desired)
 		if err != nil {
 			return built, err
 		}
-		revision := annotatedRevision(in.Template().Annotations)
-		built.Workload = &Workload{UID: in.UID(), Revision: revision, Rendered: matches}
+		revision := annotatedRevision(existing.Template().Annotations)
+		built.Workload = &Workload{UID: existing.UID(), Revision: revision, Rendered: matches}
 	}
+
 	pod := node.Pod
 	if pod == nil {
 		return built, nil
 	}
+
 	built.Pod = &Pod{
-		UID: pod.UID, Revision: annotatedRevision(pod.Annotations), Ready: node.Ready(),
-		Terminating: pod.DeletionTimestamp != nil, Why: pods.NotReadyReason(pod),
+		UID:         pod.UID,
+		Revision:    annotatedRevision(pod.Annotations),
+		Ready:       node.Ready(),
+		Terminating: pod.DeletionTimestamp != nil,
+		Why:         pods.NotReadyReason(pod),
 	}
+
 	if owner := metav1.GetControllerOf(pod); owner != nil {
 		built.Pod.Owner = owner.UID
 	}
@@ -199,17 +224,24 @@ func PVCProblem(ctx context.Context, live client.Reader, snap observe.Snapshot, 
 // checkVolumes returns the node's operator-created PVCs, and explains why a volume would not survive the Pod.
 func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptClaim, problem wait.Wait) {
 	for _, volume := range desired.PVCs {
-		switch pvc := node.PVC(volume.Name); {
-		case volume.Existing:
+		if volume.Existing {
+			continue // see checkUserPVCs
+		}
+
+		pvc := node.PVC(volume.Name)
+		switch {
 		case pvc == nil:
 			problem = GatePVCsFound.Closedf("PVC %s is missing or has lost its labels, so a new Pod could get an empty one",
 				volume.Name).With(wait.Do("Restore the PVC or its labels, or replace the node as a lost one"))
 		case pvc.DeletionTimestamp != nil:
 			problem = pvcTerminating(volume.Name)
-		case !volume.IsAdditional() || pvc.Status.Phase != corev1.ClaimPending: // or else it may have to be recreated
+		case volume.IsAdditional() && pvc.Status.Phase == corev1.ClaimPending:
+		// It gets no finalizer, because it may have to be recreated.
+		default:
 			pvcs = append(pvcs, v1beta2.KeptClaim{Name: volume.Name, UID: pvc.UID})
 		}
 	}
+
 	if ephemeral := ephemeralProblem(node); ephemeral.Blocks() {
 		return pvcs, ephemeral
 	}
@@ -222,8 +254,10 @@ func checkUserPVCs(ctx context.Context, live client.Reader, namespace string, de
 		if !volume.Existing {
 			continue
 		}
+
 		var pvc corev1.PersistentVolumeClaim
-		switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: volume.Name}, &pvc); {
+		err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: volume.Name}, &pvc)
+		switch {
 		case apierrors.IsNotFound(err): // it is never recreated empty
 		case err != nil:
 			return GatePVCsFound.Closedf("cannot check whether PVC %s is being deleted: %v", volume.Name, err).
@@ -232,5 +266,6 @@ func checkUserPVCs(ctx context.Context, live client.Reader, namespace string, de
 			return pvcTerminating(volume.Name)
 		}
 	}
+
 	return wait.Wait{}
 }

@@ -15,6 +15,7 @@ func (in Input) downgrade(node Node) wait.Wait {
 	if !node.Reachable {
 		return wait.Wait{} // other checks report an unreachable node
 	}
+
 	least, recorded := node.Ran.Get()
 	var peerVersions []string
 	for _, other := range in.Nodes {
@@ -27,16 +28,20 @@ func (in Input) downgrade(node Node) wait.Wait {
 			least = version
 		}
 	}
+
 	if least == (adminapi.Version{}) {
 		return wait.Wait{} // no version to compare with
 	}
+
 	has := "an unknown Garage version, because " + node.Runs.Why()
 	if runs, known := node.Runs.Get(); known {
-		if runs.Major > least.Major || runs.Major == least.Major && runs.Minor >= least.Minor {
+		sameOrNewerMinor := runs.Major == least.Major && runs.Minor >= least.Minor
+		if runs.Major > least.Major || sameOrNewerMinor {
 			return wait.Wait{}
 		}
 		has = "Garage " + runs.String()
 	}
+
 	return GateDowngrade.Closedf("it runs %s, after %s (%s): Garage cannot be downgraded to an earlier minor version",
 		has, least, msgfmt.Names(peerVersions)).
 		On(node.Name).With(wait.EditSpec(fmt.Sprintf("Set spec.image to %d.%d or newer", least.Major, least.Minor)))
