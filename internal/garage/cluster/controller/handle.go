@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -90,7 +89,7 @@ func (r *reconciliation) convergeExternalNodes(ctx context.Context) {
 	r.routing.identities = identity.Check(ctx, r.env, r.snap)
 	r.out.report.Identity = r.routing.identities
 
-	inputs := topology.Inputs{Env: r.env, Memory: &r.memory.Memory}
+	inputs := inputBuilder{Env: r.env, Memory: &r.memory.observations}
 	r.changeTopology(ctx, inputs, func(layout.Plan) bool {
 		_, ok := r.finalizeNodes(ctx)
 		r.out.report.Compared = ok // a handle's spec asks for no nodes, so only deletions can be pending

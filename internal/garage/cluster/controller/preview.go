@@ -29,7 +29,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
@@ -75,7 +74,7 @@ func (r *Reconciler) Preview(
 
 // previewDecisions runs the decisions of the steps that follow the rendering.
 func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, pools *nodepool.State) preview.Steps {
-	cluster, inputs := snap.Cluster, topology.Inputs{Env: env, Memory: &topology.Memory{}}
+	cluster, inputs := snap.Cluster, inputBuilder{Env: env, Memory: &observations{}}
 	layoutInput := inputs.Layout(ctx, snap)
 	layoutPlan := layout.Decide(layoutInput)
 	steps := slices.Concat(pools.Preview(), expansion.Preview(ctx, env, snap), tuning.Preview(ctx, env, snap),
@@ -87,7 +86,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	if layoutInput.ReadOnly && steps.Has(preview.Create, preview.Rebalance) {
 		steps.Note(preview.Wait, wait.Describe(layout.Writable(true)))
 	}
-	for _, add := range []func(context.Context, *preview.Steps, topology.Inputs, observe.Snapshot, layout.Plan) error{
+	for _, add := range []func(context.Context, *preview.Steps, inputBuilder, observe.Snapshot, layout.Plan) error{
 		previewRollout, previewDrain, previewCycleDrain,
 	} {
 		if err := add(ctx, &steps, inputs, snap, layoutPlan); err != nil {
@@ -254,7 +253,7 @@ func previewRoles(steps *preview.Steps, snap observe.Snapshot, in layout.Input) 
 }
 
 func previewRollout(
-	ctx context.Context, steps *preview.Steps, inputs topology.Inputs, snap observe.Snapshot, layoutPlan layout.Plan,
+	ctx context.Context, steps *preview.Steps, inputs inputBuilder, snap observe.Snapshot, layoutPlan layout.Plan,
 ) error {
 	in, err := inputs.Rollout(ctx, snap, layoutPlan)
 	if err != nil {
@@ -278,7 +277,7 @@ func previewRollout(
 }
 
 func previewDrain(
-	ctx context.Context, steps *preview.Steps, inputs topology.Inputs, snap observe.Snapshot, layoutPlan layout.Plan,
+	ctx context.Context, steps *preview.Steps, inputs inputBuilder, snap observe.Snapshot, layoutPlan layout.Plan,
 ) error {
 	steps.Note(preview.Blocked, status.ScaleDownMessage(drain.ScaleDownBlocker(snap)))
 	in, err := inputs.Drain(ctx, snap, layoutPlan)
@@ -315,7 +314,7 @@ var cycleGates = []wait.Gate{
 // previewCycleDrain reports what would block the drain that ends a new cycle. By then the replacement has joined, and
 // cancelling needs a drain too.
 func previewCycleDrain(
-	ctx context.Context, steps *preview.Steps, inputs topology.Inputs, snap observe.Snapshot, layoutPlan layout.Plan,
+	ctx context.Context, steps *preview.Steps, inputs inputBuilder, snap observe.Snapshot, layoutPlan layout.Plan,
 ) error {
 	cycles := replace.Decide(snap, true)
 	i := slices.IndexFunc(snap.Nodes, func(node observe.Node) bool { return cycles[node.Name()].Action == replace.Create })

@@ -30,7 +30,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/servicemonitor"
@@ -190,7 +189,7 @@ func (r *Reconciler) forget(ctx context.Context, request reconcile.Request) (rec
 
 // clusterMemory is all in-memory state of one GarageCluster. Only that cluster's reconcile accesses it.
 type clusterMemory struct {
-	topology.Memory
+	observations
 
 	uid       types.UID
 	factor    replicationfactor.Memory

@@ -16,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/tablesync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/configgc"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -24,7 +23,7 @@ import (
 // changeTopology advances the operations in the arbiter's order, until one ends the reconcile. prepareLayout runs the
 // steps that precede a layout change.
 func (r *reconciliation) changeTopology(
-	ctx context.Context, inputs topology.Inputs, prepareLayout func(layout.Plan) bool,
+	ctx context.Context, inputs inputBuilder, prepareLayout func(layout.Plan) bool,
 ) {
 	plan := replicationfactor.RestrictLayout(r.snap, layout.Decide(inputs.Layout(ctx, r.snap)))
 	r.out.setLayout(plan)
@@ -64,14 +63,14 @@ func (r *reconciliation) changeTopology(
 }
 
 func (r *reconciliation) drainNode(
-	ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan,
+	ctx context.Context, inputs inputBuilder, layoutPlan layout.Plan,
 ) outcome.Outcome {
 	in, err := inputs.Drain(ctx, r.snap, layoutPlan)
 	if err != nil {
 		return step.Fail(r.snap.Cluster, err)
 	}
 	result, out := drain.Run(
-		ctx, r.env, r.snap, in, topology.Replanned(inputs, inputs.Drain), journal(r.out, r.out.setDrain))
+		ctx, r.env, r.snap, in, replanned(inputs, inputs.Drain), journal(r.out, r.out.setDrain))
 	r.routing.leaving = result.Leaving()
 	r.out.setDrain(result)
 	return out
@@ -79,7 +78,7 @@ func (r *reconciliation) drainNode(
 
 // changeLayout writes the layout. If that needs no change, it updates the S3 Service and the workers.
 func (r *reconciliation) changeLayout(
-	ctx context.Context, inputs topology.Inputs, plan layout.Plan,
+	ctx context.Context, inputs inputBuilder, plan layout.Plan,
 ) (layout.Plan, outcome.Outcome) {
 	plan, out := layout.Run(ctx, r.env, r.snap, plan, inputs.Layout, journal(r.out, r.out.setLayout))
 	r.out.setLayout(plan)
@@ -104,13 +103,13 @@ func (r *reconciliation) spareTime(ctx context.Context) (context.Context, contex
 }
 
 // rollOut replaces at most one Pod, lets a restarted node catch up, and prunes unused configuration.
-func (r *reconciliation) rollOut(ctx context.Context, inputs topology.Inputs, layoutPlan layout.Plan) outcome.Outcome {
+func (r *reconciliation) rollOut(ctx context.Context, inputs inputBuilder, layoutPlan layout.Plan) outcome.Outcome {
 	in, err := inputs.Rollout(ctx, r.snap, layoutPlan)
 	if err != nil {
 		return step.Fail(r.snap.Cluster, err)
 	}
 	plan, out := rollout.Run(
-		ctx, r.env, r.snap, in, topology.Replanned(inputs, inputs.Rollout), journal(r.out, r.out.setRollout))
+		ctx, r.env, r.snap, in, replanned(inputs, inputs.Rollout), journal(r.out, r.out.setRollout))
 	r.out.setRollout(plan)
 	if !out.Stops() && plan.CatchingUp {
 		out = tablesync.Run(ctx, r.env, r.snap, &r.memory.CatchUp, plan.Next)

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// Steps pass data as arguments. In pipeline.go, the report may therefore appear only on the left of an assignment.
+// Steps pass data as arguments. In steps.go, the report may therefore appear only on the left of an assignment.
 func TestStepsDoNotReadTheReport(t *testing.T) {
 	fset := token.NewFileSet()
-	file, err := parser.ParseFile(fset, "pipeline.go", nil, 0)
+	file, err := parser.ParseFile(fset, "steps.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

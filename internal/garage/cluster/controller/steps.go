@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/topology"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
@@ -118,7 +117,7 @@ func (r *reconciliation) converge(ctx context.Context, retained workload.Retaine
 	if !ok || !r.isMigrationCurrent(ctx) {
 		return
 	}
-	inputs := topology.Inputs{Env: r.env, Memory: &r.memory.Memory, Volumes: volumes}
+	inputs := inputBuilder{Env: r.env, Memory: &r.memory.observations, Volumes: volumes}
 	r.changeTopology(ctx, inputs, func(plan layout.Plan) bool { return r.prepareLayout(ctx, inputs, objects, plan) })
 }
 
@@ -146,7 +145,7 @@ func recordHistory(ctx context.Context, r *reconciliation, holders []disksetting
 // prepareLayout creates, finalizes and connects nodes, and runs the requested operations. During a migration it only
 // starts and connects the nodes.
 func (r *reconciliation) prepareLayout(
-	ctx context.Context, inputs topology.Inputs, objects workload.Objects, plan layout.Plan,
+	ctx context.Context, inputs inputBuilder, objects workload.Objects, plan layout.Plan,
 ) bool {
 	if migration := r.snap.Cluster.Status.FactorMigration; migration.Running() {
 		return !replicationfactor.KeepsNodesStopped(migration.Phase) && r.restartNodes(ctx, objects) && r.connectPeers(ctx)
@@ -351,7 +350,7 @@ func (r *reconciliation) connectPeers(ctx context.Context) bool {
 		r.out.proceed(sites.Connect(ctx, r.env, r.snap.WithoutLost(), r.routing.identities))
 }
 
-func (r *reconciliation) runOperations(ctx context.Context, inputs topology.Inputs) bool {
+func (r *reconciliation) runOperations(ctx context.Context, inputs inputBuilder) bool {
 	last, result := commands.Run(ctx, r.env, r.snap, inputs.Layout, journal(r.out, r.out.setOperation))
 	r.out.setOperation(last)
 	return r.out.proceed(result)

@@ -1,6 +1,4 @@
-// Package topology builds the inputs of the layout, rollout and drain decisions from a snapshot. It plans the
-// operations in priority order and passes each one the arbiter's verdict, so they need not know about each other.
-package topology
+package controller
 
 import (
 	"cmp"
@@ -22,24 +20,24 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// Memory contains observations that span reconciles. Losing it is safe: the operator repeats the observations.
-type Memory struct {
+// observations contains observations that span reconciles. Losing it is safe: the operator repeats the observations.
+type observations struct {
 	Rebuild verify.Progress
 	Health  health.Memory
 	CatchUp tablesync.Memory
 	Resync  blocksync.Memory
 }
 
-// Inputs builds decision inputs, in which lost nodes do not appear. It changes nothing in Kubernetes or Garage.
-type Inputs struct {
+// inputBuilder builds decision inputs, in which lost nodes do not appear. It changes nothing in Kubernetes or Garage.
+type inputBuilder struct {
 	Env    step.Env
-	Memory *Memory
+	Memory *observations
 	// Volumes is the result of the PVC expansion step.
 	Volumes expansion.Result
 }
 
 // Layout returns the input of the layout decision.
-func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.Input {
+func (b inputBuilder) Layout(ctx context.Context, snap observe.Snapshot) layout.Input {
 	snap = snap.WithoutLost()
 	volumes := b.Volumes.Replan(snap)
 	constraints := layout.Constraints{
@@ -61,7 +59,7 @@ func (b Inputs) Layout(ctx context.Context, snap observe.Snapshot) layout.Input 
 }
 
 // Rollout returns the input of the rollout decision. layoutPlan must be derived from the same snapshot.
-func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (rollout.Input, error) {
+func (b inputBuilder) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (rollout.Input, error) {
 	snap = snap.WithoutLost()
 	in, err := rollout.BuildInput(ctx, b.Env, snap, identity.Check(ctx, b.Env, snap))
 	if err != nil {
@@ -80,7 +78,7 @@ func (b Inputs) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan l
 }
 
 // Drain returns the input of the drain decision. layoutPlan must be derived from the same snapshot.
-func (b Inputs) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (drain.Input, error) {
+func (b inputBuilder) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (drain.Input, error) {
 	snap = snap.WithoutLost()
 	in := drain.Requests(snap, layoutPlan.Lost, b.Volumes.Plan.Share)
 	if in.Request == nil && in.Lost == nil && in.Journal == nil {
@@ -95,16 +93,16 @@ func (b Inputs) Drain(ctx context.Context, snap observe.Snapshot, layoutPlan lay
 	return drain.WithSources(ctx, b.Env, snap, in), nil
 }
 
-// Replanned turns Inputs.Rollout or Inputs.Drain into a step.Builder that first plans the layout again.
-func Replanned[Input any](
-	b Inputs, build func(context.Context, observe.Snapshot, layout.Plan) (Input, error),
+// replanned turns inputBuilder.Rollout or inputBuilder.Drain into a step.Builder that first plans the layout again.
+func replanned[Input any](
+	b inputBuilder, build func(context.Context, observe.Snapshot, layout.Plan) (Input, error),
 ) step.Builder[Input] {
 	return func(ctx context.Context, snap observe.Snapshot) (Input, error) {
 		return build(ctx, snap, layout.Decide(b.Layout(ctx, snap)))
 	}
 }
 
-func (b Inputs) drainVerdict(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) fact.Fact[string] {
+func (b inputBuilder) drainVerdict(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) fact.Fact[string] {
 	in, err := b.Rollout(ctx, snap, layoutPlan)
 	if err != nil {
 		return fact.Unknown[string](err.Error())
@@ -117,7 +115,7 @@ func (b Inputs) drainVerdict(ctx context.Context, snap observe.Snapshot, layoutP
 	return fact.Known(arbiter.Decide(state).Drain)
 }
 
-func (b Inputs) demand(snap observe.Snapshot, plan layout.Plan) arbiter.State {
+func (b inputBuilder) demand(snap observe.Snapshot, plan layout.Plan) arbiter.State {
 	state := arbiter.InProgress(snap)
 	state.Expanding = len(b.Volumes.Plan.Growing) > 0
 	state.Joining = cmp.Or(snap.Pools.Activated...)
