@@ -31,13 +31,15 @@ func (r Report) rootCause(next v1beta2.GarageClusterStatus) string {
 			return wait.Describe(problem)
 		}
 	}
+
 	if r.Cluster.IsEdge() {
 		return "See also conditions GatewayConnected and StorageTopologyReady."
 	}
 	if r.Cluster.IsFederated() {
 		return "See also conditions StorageTopologyReady and RemoteClustersHealthy."
 	}
-	if factor := render.Factor(r.Cluster); next.LayoutVersion == nil && ptr.Deref(next.Replicas, 0) < factor {
+	factor := render.Factor(r.Cluster)
+	if next.LayoutVersion == nil && ptr.Deref(next.Replicas, 0) < factor {
 		return fmt.Sprintf("Replication factor %d needs at least %d nodes. Add nodes or lower spec.replication.factor.",
 			factor, factor)
 	}
@@ -69,6 +71,7 @@ func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.C
 		check("metadata", nodes[node.Name()].MetadataPartition)
 		check("data", nodes[node.Name()].DataPartition)
 	}
+
 	var problems []string
 	if len(volumes) > 0 {
 		problems = append(problems,
@@ -78,6 +81,7 @@ func (r Report) diskPressure(nodes map[string]v1beta1.GarageNodeStatus) metav1.C
 		problems = append(problems, "Metadata snapshots may not fit on the volume of "+msgfmt.Names(cramped)+
 			". Expand it, or set storage.metadataAutoSnapshotInterval to never.")
 	}
+
 	if len(problems) > 0 {
 		return condition(v1beta2.ConditionDiskPressure, metav1.ConditionTrue, v1beta2.ReasonLowDiskSpace,
 			strings.Join(problems, " "))

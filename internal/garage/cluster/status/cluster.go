@@ -30,32 +30,88 @@ const maxSnapshots = 64
 // maxStaged limits, in bytes, the list of foreign staged changes in the diagnosis, leaving room for the instructions.
 const maxStaged = 3584
 
-const maxLayoutVersions = 64
+// The size limits of status fields, in bytes or items.
+const (
+	maxLayoutVersions  = 64
+	maxDiagnosisLength = 4096
+	maxVersionLength   = 128
+	maxNameLength      = 253
+	maxAddressLength   = 262
+	maxTags            = 128
+)
 
 // Build returns the GarageCluster's status. nodes holds the statuses of its GarageNodes, by name.
 func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) v1beta2.GarageClusterStatus {
 	next := *r.Cluster.Status.DeepCopy()
 	next.ObservedGeneration = r.Cluster.Generation
 	r.waits = r.publish(now)
+	r.fillObserved(&next, nodes)
+	r.fillOperations(&next)
+
+	// Publish again, with the health problems that the waits of the operations do not explain.
+	r.waits = r.publish(now, r.healthWaits(next, nodes)...)
+	if r.Cluster.IsHandle() {
+		return r.finishHandle(next, now)
+	}
+
+	next.Phase = r.phase(next, nodes)
+	topology := r.withSiteConflict(r.topology())
+	rolloutReady := r.rolloutReady(next, nodes)
+
+	ready := r.readiness(next, topology, rolloutReady)
+	if ready.Reason == v1beta2.ReasonNotAllReplicasReady {
+		ready.Message = joinSentences(ready.Message, r.unready(nodes), r.rootCause(next))
+	}
+	ready.Message = joinSentences(ready.Message, r.stranded())
+	ready = r.withRecovery(ready)
+	ready = r.withMigration(ready, next)
+	ready = r.withRetirement(ready)
+	next.ReadyMembership = r.readyMembership(ready)
+
+	remotes := r.fillRemotes(&next, now)
+	drainReady := r.fillRetirement(&next)
+	replicated := r.fillReplication(&next)
+	always := []metav1.Condition{
+		ready, topology, rolloutReady, drainReady, r.scaleDownBlocked(), r.quorum(next.Health),
+		r.unreachable(), r.diskPressure(nodes),
+	}
+	optional := slices.Concat(
+		r.colocation(), r.poolsReady(), r.podExtrasValid(), r.recoveryReady(), r.Monitoring, r.suspension(),
+		r.gatewayRoles(next, nodes), r.edgeConditions(), remotes, r.publicEndpointReady(), r.historyLost(),
+		r.S3Exposure, replicated,
+	)
+	r.finish(&next, now, slices.Concat(always, optional))
+	return next
+}
+
+// fillObserved sets the fields that describe the nodes and what they report.
+func (r Report) fillObserved(next *v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) {
 	if r.Nodes != nil {
-		r.count(&next, nodes)
-		r.countGateways(&next, nodes)
+		r.countStorage(next, nodes)
+		r.countGateways(next, nodes)
 	}
 	next.Endpoints = ptr.Deref(r.Endpoints, next.Endpoints)
-	next.ScaleSelector, next.DefaultImage = r.ScaleSelector, cmp.Or(r.DefaultImage, next.DefaultImage)
+	next.ScaleSelector = r.ScaleSelector
+	next.DefaultImage = cmp.Or(r.DefaultImage, next.DefaultImage)
+
 	if view, seen := r.view(); seen {
-		next.BuildInfo.Version = msgfmt.Truncate(view.Info.GarageVersion, 128)
+		next.BuildInfo.Version = msgfmt.Truncate(view.Info.GarageVersion, maxVersionLength)
 		next.LayoutHistory = history(view.History)
 		next.Health = r.health()
 		next.ClusterID = r.clusterID(next.ClusterID)
 		next.DrainingNodes = new(r.draining(view.Status))
 	}
+}
+
+// fillOperations sets the journals and results of the steps that ran. The others keep their previous values.
+func (r Report) fillOperations(next *v1beta2.GarageClusterStatus) {
 	if r.Layout != nil {
+		staged := msgfmt.Within(r.Layout.Foreign, maxStaged)
 		next.LayoutChange = layout.JournalToStatus(r.Layout.Journal)
-		next.LayoutDiagnosis = msgfmt.Truncate(r.diagnosis(msgfmt.Within(r.Layout.Foreign, maxStaged)), 4096)
+		next.LayoutDiagnosis = msgfmt.Truncate(r.diagnosis(staged), maxDiagnosisLength)
 		next.PendingGatewayTombstones = r.Layout.Tombstones[:min(len(r.Layout.Tombstones), maxTombstones)]
 		if r.Layout.Version > 0 {
-			next.LayoutVersion = new(int64(min(r.Layout.Version, math.MaxInt64)))
+			next.LayoutVersion = new(toInt64(r.Layout.Version))
 		}
 	}
 	if r.Rollout != nil {
@@ -67,33 +123,11 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	if r.Recovery != nil {
 		next.LostNodes = r.Recovery.Lost
 	}
-	r.fillFactor(&next)
+
+	r.fillFactor(next)
 	next.Progress = ptr.Deref(r.Progress, next.Progress)
 	next.CredentialSnapshots = r.snapshots(next.CredentialSnapshots)
 	next.LastOperation = cmp.Or(r.Operation, next.LastOperation)
-	r.waits = r.publish(now, r.healthWaits(next, nodes)...)
-	if r.Cluster.IsHandle() {
-		return r.finishHandle(next, now)
-	}
-	next.Phase = r.phase(next, nodes)
-	topology, rolloutReady := r.withSiteConflict(r.topology()), r.rolloutReady(next, nodes)
-	ready := r.readiness(next, topology, rolloutReady)
-	if ready.Reason == v1beta2.ReasonNotAllReplicasReady {
-		ready.Message = joinSentences(ready.Message, r.unready(nodes), r.rootCause(next))
-	}
-	ready.Message = joinSentences(ready.Message, r.stranded())
-	ready = r.withRetirement(r.withMigration(r.withRecovery(ready), next))
-	next.ReadyMembership = r.readyMembership(ready)
-	remotes, drainReady := r.fillRemotes(&next, now), r.fillRetirement(&next)
-	replicated := r.fillReplication(&next)
-	r.finish(&next, now,
-		slices.Concat([]metav1.Condition{
-			ready, topology, rolloutReady, drainReady, r.scaleDownBlocked(), r.quorum(next.Health),
-			r.unreachable(), r.diskPressure(nodes),
-		}, r.colocation(), r.poolsReady(), r.podExtrasValid(), r.recoveryReady(), r.Monitoring, r.suspension(),
-			r.gatewayRoles(next, nodes), r.edgeConditions(), remotes, r.publicEndpointReady(), r.historyLost(),
-			r.S3Exposure, replicated))
-	return next
 }
 
 // snapshots returns the current credential Secret and the earlier ones that still exist.
@@ -110,17 +144,23 @@ func (r Report) snapshots(previous []string) []string {
 // Deleting returns the status of a GarageCluster whose deletion is waiting.
 func Deleting(cluster *v1beta2.GarageCluster, waits []wait.Wait, now time.Time) v1beta2.GarageClusterStatus {
 	next := *cluster.Status.DeepCopy()
-	next.ObservedGeneration, next.Phase, next.Warnings = cluster.Generation, v1beta2.PhaseDeleting, nil
-	next.Waits = wait.Publish(cluster, next.Waits, now, wait.Operation{Name: deletion.Operation}.Running(waits...), nil)
+	next.ObservedGeneration = cluster.Generation
+	next.Phase = v1beta2.PhaseDeleting
+	next.Warnings = nil
+	waits = wait.Operation{Name: deletion.Operation}.Running(waits...)
+	next.Waits = wait.Publish(cluster, next.Waits, now, waits, nil)
+
 	ready := condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonDeleting,
 		"The cluster is being deleted: "+wait.Message(next.Waits))
-	next.Conditions = kitstatus.Set(cluster.Status.Conditions, cluster.Generation, now,
-		append([]metav1.Condition{ready}, wait.Stalled(next.Waits)...)...)
+	conditions := append([]metav1.Condition{ready}, wait.Stalled(next.Waits)...)
+	next.Conditions = kitstatus.Set(cluster.Status.Conditions, cluster.Generation, now, conditions...)
 	return next
 }
 
-func (r Report) count(next *v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) {
-	wanted, ready, created := int32(len(r.Wanted)), int32(0), int32(0)
+// countStorage sets the counts of storage nodes. A node that the spec does not generate counts while it exists.
+func (r Report) countStorage(next *v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) {
+	wanted := int32(len(r.Wanted))
+	var ready, created int32
 	for _, node := range r.snapshot().WithoutGateways().Nodes {
 		if !slices.Contains(r.Wanted, node.Name()) {
 			wanted++
@@ -131,8 +171,11 @@ func (r Report) count(next *v1beta2.GarageClusterStatus, nodes map[string]v1beta
 			ready++
 		}
 	}
-	next.Replicas, next.StorageReplicas = &wanted, &wanted
-	next.ReadyReplicas, next.StorageReadyReplicas = &ready, &ready
+
+	next.Replicas = &wanted
+	next.StorageReplicas = &wanted
+	next.ReadyReplicas = &ready
+	next.StorageReadyReplicas = &ready
 	next.ScaleReplicas = &created
 }
 
@@ -144,6 +187,7 @@ func (r Report) clusterID(previous string) string {
 			all = append(all, id)
 		}
 	}
+
 	if len(all) == 0 || slices.Contains(all, previous) {
 		return previous
 	}
@@ -152,10 +196,11 @@ func (r Report) clusterID(previous string) string {
 
 // draining counts the nodes that Garage reports as draining, and the source of the operator's drain.
 func (r Report) draining(status adminapi.ClusterStatus) int32 {
+	isRunning := r.Drain != nil && r.Drain.Journal != nil && !r.Drain.Journal.Cancelled
 	n := int32(0)
 	for _, node := range status.Nodes {
-		if node.Draining || r.Drain != nil && r.Drain.Journal != nil && !r.Drain.Journal.Cancelled &&
-			r.Drain.Journal.ID == node.ID {
+		isSource := isRunning && r.Drain.Journal.ID == node.ID
+		if node.Draining || isSource {
 			n++
 		}
 	}
@@ -164,7 +209,7 @@ func (r Report) draining(status adminapi.ClusterStatus) int32 {
 
 // history returns the most recent layout versions, oldest first.
 func history(reported adminapi.LayoutHistory) *v1beta2.LayoutHistory {
-	number := func(n uint64) *int64 { return new(int64(min(n, math.MaxInt64))) }
+	number := func(n uint64) *int64 { return new(toInt64(n)) }
 	out := &v1beta2.LayoutHistory{CurrentVersion: number(reported.CurrentVersion), MinAck: number(reported.MinAck)}
 	for _, version := range reported.Versions[:min(len(reported.Versions), maxLayoutVersions)] {
 		out.Versions = append(out.Versions, v1beta2.LayoutVersion{
@@ -184,7 +229,6 @@ func (r Report) health() *v1beta2.ClusterHealth {
 // worst returns the worst health among the reports that pass the filter, or nil if none does.
 func (r Report) worst(counts func(member string, reported adminapi.ClusterHealth) bool) *v1beta2.ClusterHealth {
 	var worst *adminapi.ClusterHealth
-	rank := []adminapi.HealthStatus{adminapi.OutOfService, adminapi.Degraded, adminapi.Healthy}
 	members := r.members()
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		process := members[name]
@@ -192,29 +236,40 @@ func (r Report) worst(counts func(member string, reported adminapi.ClusterHealth
 			continue
 		}
 		reported := process.Health
-		if worst == nil || slices.Index(rank, reported.Status) < slices.Index(rank, worst.Status) ||
-			reported.Status == worst.Status && reported.StorageNodesUp < worst.StorageNodesUp {
+		if worst == nil || isWorse(reported, *worst) {
 			worst = &reported
 		}
 	}
 	if worst == nil {
 		return nil
 	}
+
 	return &v1beta2.ClusterHealth{
-		Status:    string(worst.Status),
-		Healthy:   new(worst.StorageNodesUp == worst.StorageNodes && worst.Status == adminapi.Healthy),
-		Available: new(worst.Status != adminapi.OutOfService), KnownNodes: countOf(worst.KnownNodes),
-		ConnectedNodes: countOf(worst.ConnectedNodes),
-		StorageNodes:   countOf(worst.StorageNodes), StorageNodesOK: countOf(worst.StorageNodesUp),
+		Status:           string(worst.Status),
+		Healthy:          new(worst.StorageNodesUp == worst.StorageNodes && worst.Status == adminapi.Healthy),
+		Available:        new(worst.Status != adminapi.OutOfService),
+		KnownNodes:       countOf(worst.KnownNodes),
+		ConnectedNodes:   countOf(worst.ConnectedNodes),
+		StorageNodes:     countOf(worst.StorageNodes),
+		StorageNodesOK:   countOf(worst.StorageNodesUp),
 		Partitions:       countOf(worst.Partitions),
-		PartitionsQuorum: countOf(worst.PartitionsQuorum), PartitionsAllOK: countOf(worst.PartitionsAllOK),
+		PartitionsQuorum: countOf(worst.PartitionsQuorum),
+		PartitionsAllOK:  countOf(worst.PartitionsAllOK),
 	}
+}
+
+func isWorse(a, b adminapi.ClusterHealth) bool {
+	if a.Status == b.Status {
+		return a.StorageNodesUp < b.StorageNodesUp
+	}
+	worstFirst := []adminapi.HealthStatus{adminapi.OutOfService, adminapi.Degraded, adminapi.Healthy}
+	return slices.Index(worstFirst, a.Status) < slices.Index(worstFirst, b.Status)
 }
 
 // staged returns a short list of the foreign staged changes, for a condition message.
 func (r Report) staged() string {
 	some := msgfmt.Names(r.Layout.Foreign)
-	if some != strings.Join(r.Layout.Foreign, ", ") {
+	if isShortened := some != strings.Join(r.Layout.Foreign, ", "); isShortened {
 		some += "; see status.layoutDiagnosis"
 	}
 	return some

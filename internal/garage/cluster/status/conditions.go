@@ -31,6 +31,7 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionReady, metav1.ConditionFalse, reason, message)
 	}
+
 	behind := r.behindSpec(rolloutReady)
 	switch {
 	case r.failure() != "":
@@ -96,6 +97,7 @@ func (r Report) topology() metav1.Condition {
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionFalse, reason, message)
 	}
+
 	switch {
 	case r.ScaleDown != "":
 		return notReady(v1beta2.ReasonWouldDropBelowReplicationFactor, ScaleDownMessage(r.ScaleDown))
@@ -106,8 +108,8 @@ func (r Report) topology() metav1.Condition {
 	case len(r.Workload.Surplus) > 0:
 		return notReady(v1beta2.ReasonDrainingMember, msgfmt.Names(r.Workload.Surplus)+" will be removed by the scale-down.")
 	case len(r.Workload.Add)+len(r.Workload.Later) > 0:
-		return notReady(v1beta2.ReasonAddingMembers,
-			joinSentences("Adding nodes: "+msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later)), r.lostNodeHint()))
+		adding := msgfmt.Names(slices.Concat(r.Workload.Add, r.Workload.Later))
+		return notReady(v1beta2.ReasonAddingMembers, joinSentences("Adding nodes: "+adding, r.lostNodeHint()))
 	case len(r.Expansion.Growing) > 0:
 		return notReady(v1beta2.ReasonWaitingForLayoutSync,
 			"Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Expansion.Growing))
@@ -127,7 +129,8 @@ func (r Report) topology() metav1.Condition {
 // a healthy cluster, for example to record on the disks that its data has grown, so a recent result still applies.
 func (r Report) topologyNotCompared() metav1.Condition {
 	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageTopologyReady)
-	if before != nil && before.ObservedGeneration == r.Cluster.Generation && len(r.Failures) == 0 && !r.Overdue {
+	isCurrent := before != nil && before.ObservedGeneration == r.Cluster.Generation
+	if isCurrent && len(r.Failures) == 0 && !r.Overdue {
 		return *before
 	}
 	return condition(v1beta2.ConditionStorageTopologyReady, metav1.ConditionFalse, v1beta2.ReasonWaitingForLayoutSync,
@@ -153,10 +156,14 @@ func (r Report) layoutWaits() []wait.Wait {
 		operation = waits[0].Operation
 	}
 	waits = append(waits, operation.Waits(r.diverged(), r.removedNodes())...)
-	return layout.Explained(layout.Explained(waits, gateDiverged, layout.GateSites), gateSkipped, layout.GateSyncing)
+	waits = layout.Explained(waits, gateDiverged, layout.GateSites)
+	return layout.Explained(waits, gateSkipped, layout.GateSyncing)
 }
 
 func (r Report) lostNodeHint() string { return wait.Describe(r.removedNodes()) }
+
+// minFaultTolerantFactor is the lowest replication factor at which a partition keeps its quorum without one replica.
+const minFaultTolerantFactor = 3
 
 // removedNodes is closed while unreachable nodes without a role block the layout sync.
 func (r Report) removedNodes() wait.Wait {
@@ -167,25 +174,28 @@ func (r Report) removedNodes() wait.Wait {
 	if gateways := r.deadGateways(view); gateways.Blocks() {
 		return gateways
 	}
+
 	var lost []string
 	for id, tracker := range view.History.Trackers {
-		if tracker.Sync >= view.History.CurrentVersion || adminapi.HasRole(view.Layout.Roles, id) ||
-			!r.Processes.Unreachable(id, r.ObservedAt) {
+		isSynced := tracker.Sync >= view.History.CurrentVersion
+		if isSynced || adminapi.HasRole(view.Layout.Roles, id) || !r.Processes.Unreachable(id, r.ObservedAt) {
 			continue
 		}
 		_, hasGarageNode := r.nodes().WithID(id)
-		if _, recorded := observe.Lost(r.Cluster, id); !recorded && !hasGarageNode { // package recovery covers the others
+		_, recorded := observe.Lost(r.Cluster, id)
+		if !recorded && !hasGarageNode { // package lostnode covers the others
 			lost = append(lost, fmt.Sprintf("node %.16s", id))
 		}
 	}
 	slices.Sort(lost)
-	var version uint64
-	if render.Factor(r.Cluster) < 3 {
-		version = view.Layout.Version
+
+	var versionWithoutQuorum uint64
+	if render.Factor(r.Cluster) < minFaultTolerantFactor {
+		versionWithoutQuorum = view.Layout.Version
 	}
-	return gateSkipped.If(len(lost) > 0,
-		"The sync is waiting for "+msgfmt.Names(lost)+", which is unreachable and no longer has a role").With(
-		observe.SkipDeadNodes("If it is permanently lost, skip it", r.Cluster, version))
+	cause := "The sync is waiting for " + msgfmt.Names(lost) + ", which is unreachable and no longer has a role"
+	skip := observe.SkipDeadNodes("If it is permanently lost, skip it", r.Cluster, versionWithoutQuorum)
+	return gateSkipped.If(len(lost) > 0, cause).With(skip)
 }
 
 func (r Report) layoutSyncing() bool {
@@ -195,11 +205,13 @@ func (r Report) layoutSyncing() bool {
 // quorum builds the QuorumAtRisk condition. A member without peers has just started or is partitioned, and one that a
 // rollout restarts finds its peers one by one, so their reports are ignored unless there is no other.
 func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
-	if met := r.worst(func(member string, reported adminapi.ClusterHealth) bool {
+	hasFoundPeers := func(member string, reported adminapi.ClusterHealth) bool {
 		return reported.ConnectedNodes > 1 && member != r.Cluster.Status.StorageRollout.GarageNodeName
-	}); met != nil {
-		health = met
 	}
+	if reliable := r.worst(hasFoundPeers); reliable != nil {
+		health = reliable
+	}
+
 	switch {
 	case health == nil:
 		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum,
@@ -208,6 +220,7 @@ func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
 		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum,
 			"Quorum is unknown: no node is responding.")
 	}
+
 	if *health.PartitionsQuorum < *health.Partitions {
 		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionTrue, v1beta2.ReasonPartitionsBelowQuorum,
 			fmt.Sprintf("%d of %d partitions have no write quorum. Bring the unavailable nodes back.",
@@ -226,16 +239,17 @@ func (r Report) unreachable() metav1.Condition {
 	processes := r.sortedKnown()
 	for _, node := range r.nodes() {
 		id := r.recorded(node.Name())
-		// may still be connecting
-		young := node.Pod != nil &&
+		mayBeConnecting := node.Pod != nil &&
 			r.ObservedAt.Sub(node.Pod.CreationTimestamp.Time) < observe.UnreachableSeconds*time.Second
-		if slices.ContainsFunc(processes, func(process observe.Process) bool {
+		isMissed := slices.ContainsFunc(processes, func(process observe.Process) bool {
 			misses, known := process.LostContact(id, r.ObservedAt).Get()
 			return known && misses
-		}) && !young {
+		})
+		if isMissed && !mayBeConnecting {
 			away = append(away, node.Name())
 		}
 	}
+
 	if len(away) > 0 {
 		return condition(v1beta2.ConditionPeerUnreachable, metav1.ConditionTrue, v1beta2.ReasonSustainedUnreachable,
 			"Unreachable for ten minutes or more: "+msgfmt.Names(away)+". Check the Pods and their network.")

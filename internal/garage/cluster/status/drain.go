@@ -35,6 +35,7 @@ func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionFalse, reason, message)
 	}
+
 	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageDrainReady)
 	switch {
 	case r.Drain == nil && before != nil:
@@ -49,6 +50,7 @@ func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonCompleted,
 			r.drainCaveats()+r.Drain.Source+" is drained and can be deleted.")
 	}
+
 	message := joinSentences(r.Drain.progress(reported), msgfmt.Because("Waiting", r.message(drain.Operation)))
 	if r.sourceMayBeLost() {
 		message = joinSentences(message, "If "+r.Drain.Source+" is permanently lost, follow condition StorageRecoveryReady.")
@@ -68,8 +70,9 @@ func (r Report) drainCaveats() string {
 	if source, exists := r.nodes().Get(r.Drain.Source); exists && source.External() {
 		message = source.Name() + " is external, so its disks are not scanned and the drain relies on Garage's own counts. "
 	}
+
 	factor := render.Factor(r.Cluster)
-	if factor >= 3 {
+	if factor >= minFaultTolerantFactor {
 		return message
 	}
 	message += fmt.Sprintf("With replication factor %d, run a blockRc repair first: a drain does not "+
@@ -110,18 +113,22 @@ func (r Report) preflightReason() string {
 	return v1beta2.ReasonWaitingForClusterHealth
 }
 
-// causes is for the status of the source, which is written before the cluster's waits are published.
+// causes describes the drain's waits for the status of the source, which is written before the cluster's waits are
+// published.
 func (d Drain) causes() string {
 	return wait.Message(wait.Publish(nil, nil, time.Time{}, d.Waits(), nil))
 }
 
-// drainWaits adds the drain annotations that have no effect.
+// drainWaits returns the waits of the drain, and those of the drain annotations that have no effect.
 func (r Report) drainWaits() []wait.Wait {
 	waits := r.Drain.Waits()
 	for _, node := range r.nodes() {
-		if w := ignoredDrainAnnotation(node, node.GarageNode.Status); node.Name() != r.Drain.Source {
-			waits = append(waits, wait.Operation{Name: drain.Operation, Step: node.Name()}.Waits(w.On(node.Name()))...)
+		if node.Name() == r.Drain.Source {
+			continue
 		}
+		ignored := ignoredDrainAnnotation(node, node.GarageNode.Status).On(node.Name())
+		operation := wait.Operation{Name: drain.Operation, Step: node.Name()}
+		waits = append(waits, operation.Waits(ignored)...)
 	}
 	return waits
 }
@@ -139,6 +146,7 @@ func (d Drain) summary() string {
 	}
 }
 
+// isProving reports whether the drain is still working towards the proof that its source is empty.
 func (d Drain) isProving() bool {
 	return d.Step != drain.PhaseCancelling && d.Step != drain.PhaseSourceGone
 }
@@ -173,13 +181,16 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 	prepared := func(value metav1.ConditionStatus, reason, message string) []metav1.Condition {
 		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, message)}
 	}
-	if why := ignoredDrainAnnotation(node, next); why.Blocks() && (r.Drain == nil || r.Drain.Source != node.Name()) {
+
+	isSource := r.Drain != nil && r.Drain.Source == node.Name()
+	if why := ignoredDrainAnnotation(node, next); why.Blocks() && !isSource {
 		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, wait.Describe(why))
 	}
+
 	switch {
 	case r.Drain == nil:
 		return nil
-	case r.Drain.Source != node.Name():
+	case !isSource:
 		if node.DrainRequested() && observe.NeverInLayout(next) {
 			return prepared(metav1.ConditionTrue, v1beta1.ReasonPreparedNotInLayout,
 				"The node has never had a layout role and can be deleted.")

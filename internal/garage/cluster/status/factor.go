@@ -15,17 +15,21 @@ func (r Report) fillFactor(next *v1beta2.GarageClusterStatus) {
 	}
 	next.ReplicationFactor = render.Factor(r.Cluster)
 	if r.Factor != nil {
-		next.ReplicationFactor, next.FactorMigration = r.Factor.Factor, r.Factor.Record
+		next.ReplicationFactor = r.Factor.Factor
+		next.FactorMigration = r.Factor.Record
 	}
 }
 
 // withMigration returns the Ready condition of a cluster whose replication factor may be changing.
 func (r Report) withMigration(ready metav1.Condition, next v1beta2.GarageClusterStatus) metav1.Condition {
-	record, message := next.FactorMigration, "The nodes do not use spec.replication.factor yet."
+	record := next.FactorMigration
 	pending := replicationfactor.Pending(r.Cluster) && ready.Status == metav1.ConditionTrue
-	if r.failure() != "" || !pending && !record.Running() {
+	isChanging := pending || record.Running()
+	if r.failure() != "" || !isChanging {
 		return ready
 	}
+
+	message := "The nodes do not use spec.replication.factor yet."
 	if record.Running() || record.Phase == v1beta2.FactorValidating {
 		message = replicationfactor.Summary(record)
 	}

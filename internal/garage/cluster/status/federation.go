@@ -26,6 +26,7 @@ func (r Report) fillRemotes(next *v1beta2.GarageClusterStatus, now time.Time) []
 	if len(r.Sites) == 0 {
 		return r.previousConditions(v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionFederationConfigured)
 	}
+
 	var problems []string
 	next.RemoteClusters = nil
 	for i, remote := range r.Cluster.Remotes() {
@@ -42,6 +43,7 @@ func (r Report) fillRemotes(next *v1beta2.GarageClusterStatus, now time.Time) []
 		}
 		next.RemoteClusters = append(next.RemoteClusters, site)
 	}
+
 	healthy := condition(v1beta2.ConditionRemoteClustersHealthy, metav1.ConditionTrue, v1beta2.ReasonAllConnected,
 		"Every node of every remote site is connected.")
 	if len(problems) > 0 {
@@ -58,13 +60,18 @@ func (r Report) remoteStatus(remote v1beta2.RemoteCluster, connected bool, now t
 	site := v1beta2.RemoteClusterStatus{
 		Name: remote.Name, Zone: remote.Zone, Connected: &connected, Nodes: new(int32(len(roles))), HealthyNodes: &healthy,
 	}
+	if connected {
+		return site
+	}
+
+	// lastSeen is set only when the connection is lost, so that a connected site causes no status writes.
 	for _, before := range r.Cluster.Status.RemoteClusters {
-		switch {
-		case connected || before.Name != remote.Name:
-		case ptr.Deref(before.Connected, false):
+		if before.Name != remote.Name {
+			continue
+		}
+		site.LastSeen = before.LastSeen
+		if ptr.Deref(before.Connected, false) {
 			site.LastSeen = new(metav1.NewTime(now.Truncate(time.Second)))
-		default:
-			site.LastSeen = before.LastSeen
 		}
 	}
 	return site
@@ -127,7 +134,8 @@ var gateDiverged = wait.Gate{Name: "LayoutsReunited", Reason: v1beta2.ReasonLayo
 
 func (r Report) diverged() wait.Wait {
 	why := layout.Diverged(r.snapshot())
-	return gateDiverged.If(r.Cluster.IsFederated() && why != "", "The layouts have diverged: "+why).With(wait.Do(
-		fmt.Sprintf("To recover, %s, then run /garage layout apply --version %d in one of its Pods", oneWriter,
-			r.snapshot().Newest().Layout.Version+1)))
+	nextVersion := r.snapshot().Newest().Layout.Version + 1
+	remedy := wait.Do(fmt.Sprintf(
+		"To recover, %s, then run /garage layout apply --version %d in one of its Pods", oneWriter, nextVersion))
+	return gateDiverged.If(r.Cluster.IsFederated() && why != "", "The layouts have diverged: "+why).With(remedy)
 }

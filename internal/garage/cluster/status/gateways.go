@@ -46,10 +46,14 @@ func (r Report) countGateways(next *v1beta2.GarageClusterStatus, nodes map[strin
 			ready++
 		}
 	}
-	next.GatewayReplicas, next.GatewayReadyReplicas = nil, nil
+
+	next.GatewayReplicas = nil
+	next.GatewayReadyReplicas = nil
 	if wanted > 0 {
-		next.GatewayReplicas, next.GatewayReadyReplicas = &wanted, &ready
-		next.Replicas, next.ReadyReplicas = new(*next.Replicas+wanted), new(*next.ReadyReplicas+ready)
+		next.GatewayReplicas = &wanted
+		next.GatewayReadyReplicas = &ready
+		next.Replicas = new(*next.Replicas + wanted)
+		next.ReadyReplicas = new(*next.ReadyReplicas + ready)
 	}
 }
 
@@ -66,6 +70,7 @@ func (r Report) gatewayRoles(
 		found = append(found, condition(v1beta2.ConditionGatewayLayoutDegraded, metav1.ConditionFalse,
 			v1beta2.ReasonGatewayRolesPresent, "Every gateway has its layout role."))
 	}
+
 	if len(next.PendingGatewayTombstones) > 0 {
 		found = append(found, condition(v1beta2.ConditionGatewayTombstones, metav1.ConditionTrue,
 			v1beta2.ReasonPendingRemoval, "The roles in status.pendingGatewayTombstones have no GarageNode and block "+
@@ -79,6 +84,7 @@ func (r Report) edgeConditions() []metav1.Condition {
 	if !r.Cluster.IsEdge() || len(r.Sites) == 0 {
 		return nil
 	}
+
 	reason, message := sites.Diagnose(r.snapshot(), r.Sites[0])
 	connected := condition(v1beta2.ConditionGatewayConnected, metav1.ConditionFalse, reason, message)
 	handle := condition(v1beta2.ConditionManagementHandleReady, metav1.ConditionTrue, v1beta2.ReasonReconcileSuccess,
@@ -87,7 +93,9 @@ func (r Report) edgeConditions() []metav1.Condition {
 	case v1beta2.ReasonConnected:
 		connected.Status = metav1.ConditionTrue
 	case v1beta2.ReasonAdminUnreachable:
-		handle.Status, handle.Reason, handle.Message = metav1.ConditionFalse, reason, message
+		handle.Status = metav1.ConditionFalse
+		handle.Reason = reason
+		handle.Message = message
 	}
 	return []metav1.Condition{connected, handle}
 }
@@ -106,11 +114,13 @@ func (r Report) deadGateways(view observe.Process) wait.Wait {
 			removed++
 		}
 	}
+
 	storageLeft := slices.ContainsFunc(view.Status.Nodes, func(n adminapi.NodeStatus) bool { return n.Draining })
 	hadGateways := slices.ContainsFunc(view.History.Versions, func(v adminapi.LayoutVersion) bool {
 		return v.GatewayNodes > 0
 	})
-	if removed == 0 || 2*removed < len(view.History.Trackers) || storageLeft || !hadGateways {
+	lostMajority := removed > 0 && 2*removed >= len(view.History.Trackers)
+	if !lostMajority || storageLeft || !hadGateways {
 		return wait.Wait{}
 	}
 	return gateGateways.Closed("Too many of the previous nodes were gateways that are now down").With(

@@ -14,20 +14,30 @@ func (r Report) finishHandle(next v1beta2.GarageClusterStatus, now time.Time) v1
 		"The Admin API responds.")
 	next.Phase = v1beta2.PhaseRunning
 	if r.HandleReason != v1beta2.ReasonReconcileSuccess {
-		next.Phase, handle.Status, handle.Message = v1beta2.PhasePending, metav1.ConditionFalse, r.failure()
+		next.Phase = v1beta2.PhasePending
+		handle.Status = metav1.ConditionFalse
+		handle.Message = r.failure()
 	}
+
 	ready := condition(v1beta2.ConditionReady, metav1.ConditionTrue, v1beta2.ReasonClusterReady, handle.Message)
 	if r.failure() != "" {
 		ready = condition(v1beta2.ConditionReady, metav1.ConditionFalse, v1beta2.ReasonReconcileFailed, r.failure())
 	}
+
 	others := append([]metav1.Condition{handle, r.quorum(next.Health)}, r.suspension()...)
 	if len(r.nodes()) == 0 && r.recovering() == "" {
-		next.LayoutHistory, next.LayoutVersion, next.DrainingNodes, next.LayoutDiagnosis = nil, nil, nil, ""
+		next.LayoutHistory = nil
+		next.LayoutVersion = nil
+		next.DrainingNodes = nil
+		next.LayoutDiagnosis = ""
 	} else {
-		ready = r.withRecovery(r.readiness(next, r.topology(), metav1.Condition{Status: metav1.ConditionTrue}))
+		noRollout := metav1.Condition{Status: metav1.ConditionTrue} // a handle has no Pods
+		ready = r.readiness(next, r.topology(), noRollout)
+		ready = r.withRecovery(ready)
 		others = append(others, r.topology(), r.drainReady(next.StorageDrain), r.unreachable())
 		others = append(others, r.recoveryReady()...)
 	}
+
 	r.finish(&next, now, append([]metav1.Condition{ready}, others...))
 	return next
 }

@@ -29,31 +29,36 @@ import (
 func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus {
 	next := *node.GarageNode.Status.DeepCopy()
 	next.ObservedGeneration = node.GarageNode.Generation
+
 	id := r.recorded(node.Name())
 	view, seen := r.view()
 	if seen && id != "" {
 		next.Connected = new(r.connected(node.Name(), id))
-		next.LayoutVersion = new(int64(min(view.Layout.Version, math.MaxInt64)))
+		next.LayoutVersion = new(toInt64(view.Layout.Version))
 		r.fillRole(&next, view.Layout, id, r.Identity.Conflicts[node.Name()] != "")
 		r.fillPeerView(&next, view.Status, id)
 	}
 	if process, known := r.known()[node.Name()]; known {
-		next.Version = msgfmt.Truncate(process.Info.GarageVersion, 128)
+		next.Version = msgfmt.Truncate(process.Info.GarageVersion, maxVersionLength)
 		data, metadata := process.Disks()
 		next.DataPartition = space(next.DataPartition, data)
 		next.MetadataPartition = space(next.MetadataPartition, metadata)
 	}
-	// a replacement Pod's version may still be rolled back
+
+	// The version of a Pod that the rollout has just replaced does not count, because it may still be rolled back.
 	if r.Cluster.Status.StorageRollout.GarageNodeName != node.Name() {
 		if ran, known := render.NewestVersion(node.GarageNode.Status, next).Get(); known {
 			next.NewestVersion = ran.String()
 		}
 	}
+
 	if r.Replication != nil {
-		next.Replication, next.Scrub = r.Replication.Nodes[node.Name()], r.Replication.Scrubs[node.Name()]
+		next.Replication = r.Replication.Nodes[node.Name()]
+		next.Scrub = r.Replication.Scrubs[node.Name()]
 	}
 	r.fillDeletionState(&next, node, id)
 	next.Joining = joining(node.GarageNode.Status, next)
+
 	ready := r.nodeReady(node, next)
 	next.Phase = v1beta2.PhasePending
 	switch {
@@ -64,9 +69,10 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	case ready.Reason == v1beta1.ReasonReconcileFailed:
 		next.Phase = v1beta2.PhaseFailed
 	}
+
 	cycling := r.fillCycle(&next, node)
-	next.Conditions = kitstatus.Set(node.GarageNode.Status.Conditions, node.GarageNode.Generation, now,
-		slices.Concat([]metav1.Condition{ready}, r.prepared(node, next), cycling, r.suspensionOf(node))...)
+	conditions := slices.Concat([]metav1.Condition{ready}, r.prepared(node, next), cycling, r.suspensionOf(node))
+	next.Conditions = kitstatus.Set(node.GarageNode.Status.Conditions, node.GarageNode.Generation, now, conditions...)
 	return next
 }
 
@@ -82,18 +88,22 @@ func joining(before, next v1beta1.GarageNodeStatus) *bool {
 // fillDeletionState sets the fields that later decide whether the node may be deleted.
 func (r Report) fillDeletionState(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
 	since := observe.RoleVersion(r.Cluster, node)
-	if r.assignsRole(id) || ptr.Deref(next.InLayout, false) || since > 0 {
+	hasRole := ptr.Deref(next.InLayout, false)
+	if r.assignsRole(id) || hasRole || since > 0 {
 		next.EverInLayout = new(true)
 	}
-	if before := node.GarageNode.Status.InLayout; ptr.Deref(next.InLayout, false) && !ptr.Deref(before, true) {
+	lackedRole := !ptr.Deref(node.GarageNode.Status.InLayout, true)
+	if hasRole && lackedRole {
 		since = 0 // the role was restored, so the node receives data as of this version
 	}
-	next.RoleVersion = r.roleVersion(since, ptr.Deref(next.InLayout, false), id)
+	next.RoleVersion = r.roleVersion(since, hasRole, id)
+
 	owner := metav1.GetControllerOf(node.GarageNode)
-	left := owner != nil && owner.Kind == v1beta2.KindGarageCluster && owner.UID != r.Cluster.UID
-	if !left && (node.Workload != nil || node.External()) {
+	hasFormerOwner := owner != nil && owner.Kind == v1beta2.KindGarageCluster && owner.UID != r.Cluster.UID
+	if !hasFormerOwner && (node.Workload != nil || node.External()) {
 		next.TeardownSince = nil // a new GarageCluster with the same name has adopted the node
 	}
+
 	next.ManagedPVCs = managedPVCs(node)
 	next.PendingDataPaths = pendingPaths(node)
 	next.DrainProof = r.proof(node, id)
@@ -114,13 +124,14 @@ func (r Report) noRoleMessage(node observe.Node, next v1beta1.GarageNodeStatus) 
 // it is applied, and cleared if that version is used for a different change.
 func (r Report) roleVersion(previous int64, inLayout bool, id adminapi.NodeID) int64 {
 	view, seen := r.view()
-	since := cmp.Or(previous, math.MaxInt64)
+	since := cmp.Or(previous, math.MaxInt64) // without a recorded version, any version is earlier
 	switch {
 	case seen && inLayout:
 		return min(toInt64(view.Layout.Version), since)
 	case r.Layout == nil || r.Layout.Action == nil || r.Layout.Action.Kind != layout.Apply:
 		return previous
 	}
+
 	next := toInt64(r.Layout.Action.Version)
 	switch {
 	case r.assignsRole(id):
@@ -142,7 +153,8 @@ func (r Report) assignsRole(id adminapi.NodeID) bool {
 	})
 }
 
-// pendingPaths omits a disk whose PVC the operator has created and that is bound, because its size is then fixed.
+// pendingPaths returns status.pendingDataPaths. It omits a disk whose PVC the operator has created and that is bound,
+// because its size is then fixed.
 func pendingPaths(node observe.Node) (paths []string) {
 	for _, disk := range node.PendingDisks() {
 		if pvc := node.PVC(disk.Name); disk.Existing || pvc == nil || pvc.Status.Phase != corev1.ClaimBound {
@@ -169,14 +181,19 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 	if lost := r.lossOf(node); lost != nil {
 		return lost
 	}
+
+	// A blocked deletion takes precedence over a completed drain.
 	blocked := node.GarageNode.DeletionTimestamp != nil && r.Deletion.Blocked[node.Name()].Blocks()
 	if drained := r.drainOf(node, next); drained != nil && (!blocked || drained[0].Status != metav1.ConditionTrue) {
 		return drained
 	}
-	if reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions,
-		v1beta1.ConditionDrainPrepared); r.Deletion.Blocked == nil && reported != nil {
+
+	reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared)
+	deletionEvaluated := r.Deletion.Blocked != nil
+	if !deletionEvaluated && reported != nil {
 		return []metav1.Condition{*reported}
 	}
+
 	why := wait.Describe(r.Deletion.Blocked[node.Name()])
 	if why == "" {
 		return nil
@@ -196,9 +213,12 @@ var (
 // ignoredDrainAnnotation is closed if the node's drain annotation cannot start a drain.
 func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) wait.Wait {
 	request := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain, Token: consent.True}
-	switch annotation := consent.Value(request.On, request.Key); {
+	annotation := consent.Value(request.On, request.Key)
+	switch {
 	case annotation == "":
-	case node.GarageNode.DeletionTimestamp != nil: // the reason that blocks the deletion is more useful
+		return wait.Wait{}
+	case node.GarageNode.DeletionTimestamp != nil:
+		return wait.Wait{} // the reason that blocks the deletion is more useful
 	case node.Gateway():
 		return gateDrainRequest.Closed("A gateway stores no objects and can be deleted without a drain").With(
 			request.Withdraw("Remove the annotation"))
@@ -221,14 +241,18 @@ func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id 
 	if blocked {
 		return
 	}
-	next.Zone, next.Tags, next.Partitions = "", nil, nil
+
+	next.Zone = ""
+	next.Tags = nil
+	next.Partitions = nil
 	if i < 0 {
 		return
 	}
-	next.Zone, next.Tags = msgfmt.Truncate(at.Roles[i].Zone, 253),
-		slices.Clone(at.Roles[i].Tags[:min(len(at.Roles[i].Tags), 128)])
-	if partitions, known := at.Roles[i].StoredPartitions.Get(); known {
-		next.Partitions = new(int32(min(partitions, math.MaxInt32)))
+	role := at.Roles[i]
+	next.Zone = msgfmt.Truncate(role.Zone, maxNameLength)
+	next.Tags = slices.Clone(role.Tags[:min(len(role.Tags), maxTags)])
+	if partitions, known := role.StoredPartitions.Get(); known {
+		next.Partitions = countOf(partitions)
 	}
 }
 
@@ -236,13 +260,13 @@ func (r Report) fillRole(next *v1beta1.GarageNodeStatus, at adminapi.Layout, id 
 func (r Report) fillPeerView(next *v1beta1.GarageNodeStatus, seen adminapi.ClusterStatus, id adminapi.NodeID) {
 	node := ptr.Deref(seen.Find(id), adminapi.NodeStatus{})
 	if address, known := node.Addr.Get(); known {
-		next.Address = msgfmt.Truncate(address, 262)
+		next.Address = msgfmt.Truncate(address, maxAddressLength)
 	}
 	if name, known := node.Hostname.Get(); known {
-		next.Hostname = msgfmt.Truncate(name, 253)
+		next.Hostname = msgfmt.Truncate(name, maxNameLength)
 	}
 	if version, known := node.GarageVersion.Get(); known {
-		next.Version = msgfmt.Truncate(version, 128)
+		next.Version = msgfmt.Truncate(version, maxVersionLength)
 	}
 }
 
@@ -267,6 +291,7 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta1.ConditionReady, metav1.ConditionFalse, reason, message)
 	}
+
 	blocked := cmp.Or(r.Identity.Conflicts[node.Name()], r.PodExtras.problemOf(node.Name()))
 	why := cmp.Or(r.PodProblems[node.Name()], r.Processes.Of(node.Name()).Why())
 	switch {
@@ -301,15 +326,19 @@ func space(previous *v1beta1.Partition, reported fact.Fact[adminapi.Space]) *v1b
 	if !known || now.Total == 0 || now.Available > now.Total {
 		return previous
 	}
-	total := resource.NewQuantity(int64(min(now.Total, math.MaxInt64)), resource.BinarySI)
+
+	total := resource.NewQuantity(toInt64(now.Total), resource.BinarySI)
 	used := float64(now.Total-now.Available) / float64(now.Total) * 100
 	if previous != nil && previous.UsedPercent != nil && previous.Total != nil && previous.Total.Cmp(*total) == 0 {
-		if percent := float64(*previous.UsedPercent); percent-0.5 <= used && used < percent+1.5 {
+		const margin = 0.5
+		percent := float64(*previous.UsedPercent) // rounded down, so it stands for any usage below percent+1
+		if percent-margin <= used && used < percent+1+margin {
 			return previous
 		}
 	}
 	return &v1beta1.Partition{
-		Total: total, Available: resource.NewQuantity(int64(min(now.Available, math.MaxInt64)), resource.BinarySI),
+		Total:       total,
+		Available:   resource.NewQuantity(toInt64(now.Available), resource.BinarySI),
 		UsedPercent: new(int32(used)),
 	}
 }

@@ -22,6 +22,7 @@ func (r Report) phase(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1
 		reported, written := nodes[node.Name()] // absent while the node is being finalized
 		return written && reported.Phase != v1beta2.PhaseReady && !r.isPlanned(node, reported)
 	}
+
 	switch {
 	case r.hasFailed():
 		return v1beta2.PhaseFailed
@@ -44,7 +45,8 @@ func (r Report) hasFailed() bool {
 
 // isPlanned reports whether a node is not ready only because it is joining, leaving or being restarted.
 func (r Report) isPlanned(node observe.Node, reported v1beta1.GarageNodeStatus) bool {
-	name, hasRole := node.Name(), ptr.Deref(reported.InLayout, false)
+	name := node.Name()
+	hasRole := ptr.Deref(reported.InLayout, false)
 	switch {
 	case r.Identity.Conflicts[name] != "" || r.fullDisk(node).Blocks():
 		return false
@@ -67,6 +69,6 @@ const rejoinPeriod = 2 * time.Minute
 // isRejoining reports whether a node answers from any new Pod, and the phase has shown no incident so far.
 func (r Report) isRejoining(node observe.Node) bool {
 	process, responds := r.Processes.Verified(node).Get()
-	return responds && process.Restarts == 0 && process.Uptime > 0 && process.Uptime < rejoinPeriod &&
-		r.Cluster.Status.Phase == v1beta2.PhaseRunning
+	isNewPod := process.Restarts == 0 && process.Uptime > 0 && process.Uptime < rejoinPeriod
+	return responds && isNewPod && r.Cluster.Status.Phase == v1beta2.PhaseRunning
 }

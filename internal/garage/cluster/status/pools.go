@@ -37,6 +37,7 @@ func (r Report) readyMembership(ready metav1.Condition) v1beta2.Membership {
 	if ready.Status != metav1.ConditionTrue || r.suspended() {
 		return r.Cluster.Status.ReadyMembership
 	}
+
 	storage := r.Cluster.Spec.Storage
 	reached := v1beta2.Membership{Replicas: storage.Replicas}
 	for _, pool := range storage.NodeLocalPools {

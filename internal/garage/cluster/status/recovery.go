@@ -49,6 +49,7 @@ func (r Report) withRecovery(ready metav1.Condition) metav1.Condition {
 		ready = condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonRecovering,
 			"Recovering from a loss on "+name+".")
 	}
+
 	for _, loss := range r.recoveryReady() {
 		if len(joinSentences(ready.Message, loss.Message)) > wait.MaxMessage {
 			loss.Message = "See condition " + loss.Type + "."
@@ -65,18 +66,21 @@ func (r Report) lossOf(node observe.Node) []metav1.Condition {
 	if !accepted && consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostSource) == "" {
 		return nil
 	}
+
 	for _, finding := range ptr.Deref(r.Recovery, lostnode.Plan{}).Findings {
 		if finding.ID != id {
 			continue
 		}
-		value, reason := metav1.ConditionFalse, v1beta1.ReasonReplacingLostNode
+		value := metav1.ConditionFalse
+		reason := v1beta1.ReasonReplacingLostNode
 		switch finding.Gate.Reason {
 		case v1beta2.ReasonRecoveryBlocked:
 			reason = v1beta1.ReasonPreparationBlocked
 		case string(v1beta2.RecoveryWaitingForReplacement):
 			reason = v1beta1.ReasonWaitingForReplacement
 		case string(v1beta2.RecoveryCompleted):
-			value, reason = metav1.ConditionTrue, v1beta1.ReasonPreparedForDeletion
+			value = metav1.ConditionTrue
+			reason = v1beta1.ReasonPreparedForDeletion
 		}
 		return []metav1.Condition{condition(v1beta1.ConditionDrainPrepared, value, reason, wait.Describe(finding.Wait))}
 	}
@@ -88,12 +92,17 @@ func (r Report) fillCycle(next *v1beta1.GarageNodeStatus, node observe.Node) []m
 	if r.Cycles == nil {
 		return previousCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionCycling)
 	}
-	state, value := r.Cycles[node.Name()], metav1.ConditionTrue
-	next.CyclePhase, next.CycleSiblingName, next.CycleSiblingNodeID = state.Phase, state.Sibling, string(state.SiblingID)
-	switch {
-	case !state.Wait.Blocks():
+
+	state := r.Cycles[node.Name()]
+	next.CyclePhase = state.Phase
+	next.CycleSiblingName = state.Sibling
+	next.CycleSiblingNodeID = string(state.SiblingID)
+	if !state.Wait.Blocks() {
 		return nil
-	case state.Phase == "":
+	}
+
+	value := metav1.ConditionTrue
+	if state.Phase == "" { // the replacement is requested, but has not started
 		value = metav1.ConditionFalse
 	}
 	return []metav1.Condition{

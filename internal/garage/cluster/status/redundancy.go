@@ -29,7 +29,8 @@ func (r Report) colocation() []metav1.Condition {
 // missingMajority explains why no member can change buckets and keys, or returns "". Garage's own health ignores that
 // quorum, and the gateways that count towards it.
 func (r Report) missingMajority() (problem string) {
-	snap, members := observe.Snapshot{Cluster: r.Cluster, Nodes: r.nodes()}, r.members()
+	snap := observe.Snapshot{Cluster: r.Cluster, Nodes: r.nodes()}
+	members := r.members()
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		roles := health.RolesSeenBy(snap, members[name])
 		down := roles.Down()

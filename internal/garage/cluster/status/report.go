@@ -126,13 +126,16 @@ func (r Report) known() map[string]observe.Process {
 	if r.knownByName != nil {
 		return r.knownByName
 	}
+
 	found := make(map[string]observe.Process, len(r.Processes))
 	recorded := make(map[string]adminapi.NodeID, len(r.Processes))
 	for _, node := range r.nodes() {
 		recorded[node.Name()] = observe.Recorded(node.GarageNode)
 	}
+
 	for name, reported := range r.Processes {
-		if process, known := reported.Get(); known && r.Identity.Conflicts[name] == "" && recorded[name] == process.ID {
+		process, responded := reported.Get()
+		if responded && r.Identity.Conflicts[name] == "" && recorded[name] == process.ID {
 			found[name] = process
 		}
 	}
@@ -145,6 +148,7 @@ func (r Report) members() map[string]observe.Process {
 	if r.membersByName != nil {
 		return r.membersByName
 	}
+
 	known := r.known()
 	found := map[string]observe.Process{}
 	for _, node := range r.nodes() {
@@ -192,6 +196,7 @@ func (r Report) view() (observe.Process, bool) {
 			first = new(process) // a copy, so that process does not escape in every iteration
 		}
 	}
+
 	if first == nil {
 		return r.Processes.Of(observe.EndpointName).Get()
 	}

@@ -17,6 +17,7 @@ func (r Report) fillRetirement(next *v1beta2.GarageClusterStatus) metav1.Conditi
 	if r.Retirement == nil {
 		return ofNode
 	}
+
 	next.SiteRetirement = r.Retirement.Record
 	switch {
 	case !r.Cluster.RetirementRequested():
@@ -63,8 +64,10 @@ func (r Report) mustRetire() wait.Wait {
 }
 
 func (r Report) retirementWaits() []wait.Wait {
-	operation, deleted := wait.Operation{Name: retiresite.Operation}, r.Cluster.DeletionTimestamp != nil
-	switch plan := r.Retirement; {
+	operation := wait.Operation{Name: retiresite.Operation}
+	deleted := r.Cluster.DeletionTimestamp != nil
+	plan := r.Retirement
+	switch {
 	case deleted && !r.Cluster.RetirementRequested():
 		return operation.Waits(r.mustRetire())
 	case plan == nil:

@@ -24,6 +24,7 @@ func (r Report) rolloutReady(
 	notReady := func(reason, message string) metav1.Condition {
 		return condition(v1beta2.ConditionStorageRolloutReady, metav1.ConditionFalse, reason, message)
 	}
+
 	before := meta.FindStatusCondition(r.Cluster.Status.Conditions, v1beta2.ConditionStorageRolloutReady)
 	switch {
 	case plan == nil && before != nil:
@@ -31,7 +32,7 @@ func (r Report) rolloutReady(
 	case plan == nil:
 		return notReady(v1beta2.ReasonInitializing, "The operator could not compare the Pods with the spec.")
 	case plan.Journal != nil:
-		return notReady(v1beta2.ReasonRollingOut, r.replacing())
+		return notReady(v1beta2.ReasonRollingOut, r.restartMessage())
 	case len(plan.Behind) > 0:
 		return notReady(v1beta2.ReasonWaiting, msgfmt.Because(r.behind(), r.message(rollout.Operation)))
 	case r.Drain != nil && r.Drain.Journal != nil:
@@ -46,27 +47,38 @@ func (r Report) rolloutReady(
 // hasUnreadyMember reports whether a node is not ready. Once a layout exists, it ignores nodes that never had a role or
 // a node ID. Such a node may be unschedulable, and scaling it away requires this condition to be True.
 func (r Report) hasUnreadyMember(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1.GarageNodeStatus) bool {
-	if next.Replicas == nil || next.ReadyReplicas == nil || next.LayoutVersion == nil {
-		return next.Replicas == nil || next.ReadyReplicas == nil || *next.ReadyReplicas < *next.Replicas
+	if next.Replicas == nil || next.ReadyReplicas == nil {
+		return true
 	}
-	missing := slices.ContainsFunc(r.Wanted, func(name string) bool { _, exists := nodes[name]; return !exists })
-	return missing || slices.ContainsFunc(r.nodes(), func(node observe.Node) bool {
+	if next.LayoutVersion == nil {
+		return *next.ReadyReplicas < *next.Replicas
+	}
+
+	for _, name := range r.Wanted {
+		if _, exists := nodes[name]; !exists {
+			return true
+		}
+	}
+	return slices.ContainsFunc(r.nodes(), func(node observe.Node) bool {
 		reported := nodes[node.Name()]
-		return reported.Phase != v1beta2.PhaseReady && !observe.NeverInLayout(reported) &&
-			(reported.NodeID != "" || node.External())
+		hasID := reported.NodeID != "" || node.External()
+		return hasID && !observe.NeverInLayout(reported) && reported.Phase != v1beta2.PhaseReady
 	})
 }
 
-// replacing describes the node whose Pod is being replaced, what it is waiting for, and what the user can do.
-func (r Report) replacing() string {
+// restartMessage describes the node whose Pod is being replaced, what it is waiting for, and what the user can do.
+func (r Report) restartMessage() string {
 	plan := r.Rollout
 	name := plan.Journal.GarageNodeName
 	after := slices.DeleteFunc(slices.Clone(plan.Behind), func(behind string) bool { return behind == name })
 	// Each node needs two healthy observations, however quickly it restarts.
 	message := fmt.Sprintf("%s is restarting (%d of %d, each must catch up and stay healthy for %s)%s", name,
 		len(r.nodes())-len(after), len(r.nodes()), health.StablePeriod, r.images(name))
-	switch why := r.message(rollout.Operation); {
+
+	why := r.message(rollout.Operation)
+	switch {
 	case plan.Action != nil:
+		return message
 	case len(plan.Gates) > 0:
 		return message + ". The rollout waits: " + why
 	case plan.CatchingUp:
@@ -83,6 +95,7 @@ func (r Report) images(name string) string {
 	if node.Workload == nil {
 		return ""
 	}
+
 	to := render.Image(node.Workload.Template().Spec)
 	for _, other := range r.nodes() {
 		if other.Pod != nil && slices.Contains(r.Rollout.Behind, other.Name()) && render.Image(other.Pod.Spec) != to {

@@ -23,8 +23,9 @@ func (r Report) readiness(next v1beta2.GarageClusterStatus, topology, rolloutRea
 	if !r.suspended() {
 		return r.ready(next, topology, rolloutReady)
 	}
-	left := metav1.Condition{Status: metav1.ConditionTrue}
-	ready := r.ready(next, left, left)
+
+	ignored := metav1.Condition{Status: metav1.ConditionTrue}
+	ready := r.ready(next, ignored, ignored)
 	ready.Message = joinSentences(ready.Message, suspendedMessage)
 	return ready
 }
@@ -69,13 +70,14 @@ func (r Report) keepUnevaluated(found []metav1.Condition) []metav1.Condition {
 	if !r.suspended() {
 		return found
 	}
-	wanted := []string{
+
+	unevaluated := []string{
 		v1beta2.ConditionStorageTopologyReady, v1beta2.ConditionStorageRolloutReady,
 		v1beta2.ConditionStorageDrainReady, v1beta2.ConditionStorageScaleDownBlocked,
 	}
 	for i := range found {
-		if before := meta.FindStatusCondition(r.Cluster.Status.Conditions, found[i].Type); before != nil &&
-			slices.Contains(wanted, before.Type) {
+		before := meta.FindStatusCondition(r.Cluster.Status.Conditions, found[i].Type)
+		if before != nil && slices.Contains(unevaluated, before.Type) {
 			found[i] = *before
 		}
 	}

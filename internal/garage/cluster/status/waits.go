@@ -65,13 +65,15 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 		found[wait.Reconcile] = r.Failures
 	}
 	if r.Layout != nil {
-		found[layout.Operation], found[blocksync.Operation] = r.layoutWaits(), r.Setbacks
+		found[layout.Operation] = r.layoutWaits()
+		found[blocksync.Operation] = r.Setbacks
 	}
 	if r.Rollout != nil {
 		found[rollout.Operation] = r.Rollout.Waits()
 	}
 	if r.Drain != nil {
-		found[drain.Operation], found[operationScaling] = r.drainWaits(), r.scalingWaits()
+		found[drain.Operation] = r.drainWaits()
+		found[operationScaling] = r.scalingWaits()
 	}
 	if r.Factor != nil {
 		found[replicationfactor.Operation] = r.Factor.Waits()
@@ -96,7 +98,8 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 
 // publish returns status.waits. An operation that was not evaluated keeps its waits, unless they may be obsolete.
 func (r Report) publish(now time.Time, problems ...wait.Wait) common.Waits {
-	found, previous := r.operationWaits(), r.Cluster.Status.Waits
+	found := r.operationWaits()
+	previous := r.Cluster.Status.Waits
 	found[operationMaintenance] = r.maintenanceWaits()
 	if r.Expansion.Undersized != nil {
 		found[expansion.Operation] = r.Expansion.Waits
@@ -107,16 +110,23 @@ func (r Report) publish(now time.Time, problems ...wait.Wait) common.Waits {
 	if r.Processes != nil || len(problems) > 0 {
 		found[operationHealth] = problems
 	}
-	waits := lists.FlatMap(slices.Sorted(maps.Keys(found)), func(operation string) []wait.Wait { return found[operation] })
+
+	var waits []wait.Wait
+	for _, operation := range slices.Sorted(maps.Keys(found)) {
+		waits = append(waits, found[operation]...)
+	}
+
 	// In these states the other steps do not run for a long time, so nothing would end their waits.
-	halted := r.suspended() || r.Idle || wait.NeedsUser(wait.Publish(r.Cluster, previous, now, r.Failures, nil))
+	failures := wait.Publish(r.Cluster, previous, now, r.Failures, nil)
+	halted := r.suspended() || r.Idle || wait.NeedsUser(failures)
 	return wait.Publish(r.Cluster, previous, now, waits, func(operation string) bool {
 		_, evaluated := found[operation]
 		return !evaluated && !halted && r.mayStillWait(operation)
 	})
 }
 
-// mayStillWait is false after an edit, which may have been the remedy, and for what a migration keeps from running.
+// mayStillWait reports whether the previous waits of an operation can still apply. They cannot after an edit of the
+// spec, which may have been the remedy, or while a migration keeps the operation from running.
 func (r Report) mayStillWait(operation string) bool {
 	runs := !r.Cluster.Status.FactorMigration.Running() ||
 		slices.Contains([]string{replicationfactor.Operation, layout.Operation, wait.Reconcile}, operation)
@@ -132,23 +142,31 @@ func (r Report) failure() string { return r.message(wait.Reconcile) }
 // finish sets the waits, the warnings and the conditions, of which Ready comes first.
 func (r Report) finish(next *v1beta2.GarageClusterStatus, now time.Time, conditions []metav1.Condition) {
 	next.Waits = r.waits
-	if ready := conditions[0]; len(r.waits) == 0 && ready.Status != metav1.ConditionTrue {
-		next.Waits = r.publish(now, wait.Operation{Name: operationHealth}.Waits(wait.GateProgress.Closed(ready.Message))...)
+	ready := conditions[0]
+	if len(r.waits) == 0 && ready.Status != metav1.ConditionTrue { // a cluster that is not ready always has a wait
+		unexplained := wait.Operation{Name: operationHealth}.Waits(wait.GateProgress.Closed(ready.Message))
+		next.Waits = r.publish(now, unexplained...)
 	}
 	if r.Complete {
-		next.Warnings = r.warnings(conditions[0])
+		next.Warnings = r.warnings(ready)
 	}
-	next.Conditions = r.keepUnevaluated(kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now,
-		append(conditions, wait.Stalled(next.Waits)...)...))
+
+	conditions = append(conditions, wait.Stalled(next.Waits)...)
+	conditions = kitstatus.Set(r.Cluster.Status.Conditions, r.Cluster.Generation, now, conditions...)
+	next.Conditions = r.keepUnevaluated(conditions)
 }
 
 func (r Report) warnings(ready metav1.Condition) (warnings []string) {
-	const maxWarnings, maxLength = 16, 2048
+	const (
+		maxWarnings = 16
+		maxLength   = 2048
+	)
 	nodes := lists.Map(r.nodes(), func(node observe.Node) *v1beta1.GarageNode { return node.GarageNode })
 	all := slices.Concat([]string{r.stranded()}, render.Risks(r.Cluster, nodes...), r.Warnings)
 	if ready.Status == metav1.ConditionTrue && len(r.Expansion.Waits) == 0 { // such as a PVC that is too large
 		all = append(all, msgfmt.Clauses(r.Expansion.Stuck))
 	}
+
 	for _, warning := range all {
 		if warning != "" && len(warnings) < maxWarnings {
 			warnings = append(warnings, msgfmt.Truncate(redact.Text(warning), maxLength))
@@ -158,19 +176,22 @@ func (r Report) warnings(ready metav1.Condition) (warnings []string) {
 }
 
 func (r Report) maintenanceWaits() []wait.Wait {
-	waits := []wait.Wait{gateResumed.If(r.suspended(), "spec.maintenance.suspended is true").With(
-		wait.Do("Resume the reconciliation",
-			wait.Kubectl("patch", r.Cluster, "--type", "merge", "-p", `{"spec":{"maintenance":{"suspended":false}}}`)...))}
-	return wait.Operation{Name: operationMaintenance}.Waits(waits...)
+	resume := wait.Do("Resume the reconciliation",
+		wait.Kubectl("patch", r.Cluster, "--type", "merge", "-p", `{"spec":{"maintenance":{"suspended":false}}}`)...)
+	suspended := gateResumed.If(r.suspended(), "spec.maintenance.suspended is true").With(resume)
+	return wait.Operation{Name: operationMaintenance}.Waits(suspended)
 }
 
+// scalingWaits returns the waits of the nodes that have yet to be added or drained. r.Drain must not be nil.
 func (r Report) scalingWaits() []wait.Wait {
 	missing := slices.DeleteFunc(slices.Clone(r.Wanted), func(name string) bool {
 		_, exists := r.nodes().Get(name)
 		return exists
 	})
+
 	// The same edit may have added the nodes that make the scale-down safe.
-	gate, staying := gateScaleDown, r.Expected
+	gate := gateScaleDown
+	staying := r.Expected
 	for _, node := range r.snapshot().WithoutGateways().Nodes {
 		if !observe.IsSurplus(r.Cluster, node.GarageNode) {
 			staying++
@@ -179,8 +200,10 @@ func (r Report) scalingWaits() []wait.Wait {
 	if staying >= int(render.Factor(r.Cluster)) {
 		gate = gateAdded
 	}
+
 	queued := lists.Filter(r.Workload.Surplus, func(name string) bool { return name != r.Drain.Source })
-	busy := r.Drain.Source != "" || r.Cycles != nil && len(r.Cycles.Waits()) > 0
+	isReplacing := r.Cycles != nil && len(r.Cycles.Waits()) > 0
+	busy := r.Drain.Source != "" || isReplacing
 	return wait.Operation{Name: operationScaling}.Waits(
 		gateTurn.If(busy && len(queued) > 0 && r.ScaleDown == "",
 			msgfmt.Names(queued)+" will be removed after the operations in progress").On(queued...),
@@ -200,6 +223,7 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 	if r.Processes == nil {
 		return nil
 	}
+
 	var waits, down []wait.Wait
 	if len(r.historyLost()) > 0 {
 		waits = append(waits, disksettings.AwaitAcknowledgement(r.Cluster))
@@ -213,10 +237,12 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 			down = append(down, gateNodes.Closed(name+": "+strings.TrimSuffix(ready.Message, ".")).On(name))
 		}
 	}
+
 	if len(down) == 0 {
 		return wait.Operation{Name: operationHealth}.Waits(append(waits, r.unhealthy(next))...)
 	}
-	// The step gives each node its own time while Kubernetes restarts one after another.
+
+	// Naming the node as the wait's step gives each node its own deadline while Kubernetes restarts one after another.
 	first, _ := r.nodes().Get(down[0].Members[0])
 	down[0] = down[0].With(first.Inspect())
 	return append(wait.Operation{Name: operationHealth}.Waits(waits...),
@@ -243,6 +269,7 @@ func (r Report) unhealthy(next v1beta2.GarageClusterStatus) wait.Wait {
 	if explained || next.Health == nil || ptr.Deref(next.Health.StorageNodes, 0) == 0 {
 		return wait.Wait{}
 	}
+
 	w := health.GateHealthy.If(!ptr.Deref(next.Health.Healthy, false), notConnected)
 	if quorum := r.quorum(next.Health); quorum.Status == metav1.ConditionTrue {
 		w = health.GateHealthy.Closed(quorum.Message)

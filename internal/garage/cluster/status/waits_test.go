@@ -143,7 +143,8 @@ func TestWarningsSurviveAnEarlyStop(t *testing.T) {
 	r.Warnings, r.Stranded = nil, nil
 	for i, want := range []int{2, 0} {
 		r.Complete = i == 1
-		if r.store(now); len(r.Cluster.Status.Warnings) != want {
+		r.store(now)
+		if len(r.Cluster.Status.Warnings) != want {
 			t.Errorf("complete %t: got %q", r.Complete, r.Cluster.Status.Warnings)
 		}
 	}

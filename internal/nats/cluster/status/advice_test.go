@@ -37,7 +37,7 @@ func TestRestartIsSuggestedOnlyIfItKeepsTheData(t *testing.T) {
 		report.Settled.Servers["demo-0"] = settled.ServerFacts{Health: settled.Health{Problem: test.problem}}
 		unready.PVC = test.pvc
 		servers(unready)(&report)
-		if got := fmt.Sprint(repairs(report, []string{"demo-0"})); strings.Contains(got, "delete the Pod") != test.want {
+		if got := fmt.Sprint(serverRemedies(report, []string{"demo-0"})); strings.Contains(got, "delete the Pod") != test.want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -160,7 +160,8 @@ func TestStalledCatchUpHasCommands(t *testing.T) {
 		running(&unready)
 		unready.PVC = &corev1.PersistentVolumeClaim{}
 		servers(unready)(&report)
-		if stall(&report, "demo-0", test.uptime); !test.disputed {
+		stall(&report, "demo-0", test.uptime)
+		if !test.disputed {
 			report.Settled.Groups[0].Disputed = nil
 		}
 		got := fmt.Sprint(diagnose(report, observe.GateReady.Closed("Pod demo-0-0 is not Ready"), now))
@@ -202,12 +203,12 @@ func TestStalledServerIsReplacedOnlyIfThatCanStart(t *testing.T) {
 		stall(&report, s.Name, time.Hour)
 	}
 	servers(first, second)(&report)
-	got := fmt.Sprint(repairs(report, []string{"demo-0", "demo-1"}))
+	got := fmt.Sprint(serverRemedies(report, []string{"demo-0", "demo-1"}))
 	if !strings.Contains(got, "demo-0-0") || !strings.Contains(got, "demo-1-0") || strings.Contains(got, "replace-") {
 		t.Error(got)
 	}
 	report.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "demo-2"}}
-	if got := fmt.Sprint(repairs(report, []string{"demo-0"})); strings.Contains(got, "replace-") {
+	if got := fmt.Sprint(serverRemedies(report, []string{"demo-0"})); strings.Contains(got, "replace-") {
 		t.Error(got)
 	}
 }

@@ -19,7 +19,9 @@ import (
 // ready returns the Ready condition. Surplus servers count until they are removed.
 func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 	servers, known := r.Servers.Get()
-	count, wanted, members := countReady(next.Servers), len(next.Servers), countMembers(next)
+	count := countReady(next.Servers)
+	wanted := len(next.Servers)
+	members := countMembers(next)
 	var causes []string
 	for _, entry := range next.Servers {
 		if servers.Get(entry.Name).Cause != "" || slices.Contains(r.Settled.WriteFailed, entry.Name) {
@@ -27,7 +29,9 @@ func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 		}
 	}
 	message := msgfmt.Because(fmt.Sprintf("%d of %d servers ready", count, wanted), joinCauses(causes))
-	switch failed := failures(next.Waits); {
+
+	failed := failures(next.Waits)
+	switch {
 	case len(failed) > 0:
 		return fromWaits(v1beta1.ConditionReady, metav1.ConditionFalse, failed)
 	case r.Blocker.Gate.Reason == v1beta1.ReasonGatewayWithoutTLS:
@@ -36,7 +40,7 @@ func ready(r Report, next v1beta1.NatsClusterStatus) metav1.Condition {
 		return condition(v1beta1.ConditionReady, metav1.ConditionUnknown, v1beta1.ReasonObservationFailed, r.Servers.Why())
 	case count >= wanted:
 		return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonAllServersReady, message)
-	case 2*count > members:
+	case isMajority(count, members):
 		return condition(v1beta1.ConditionReady, metav1.ConditionTrue, v1beta1.ReasonQuorumAvailable, message)
 	case r.Blocker.Gate == step.GateSupported: // the servers may not start because of the spec
 		message += ". " + wait.Message(wait.Of(next.Waits, opValidation))
@@ -57,8 +61,8 @@ func settledCondition(r Report) metav1.Condition {
 	switch {
 	case !r.Settled.Known:
 		value = metav1.ConditionUnknown
-	// no Raft group reveals the partition
 	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.MissingRoutes("")) > 0:
+		// Without JetStream, no Raft group reveals a partition.
 		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline,
 			msgfmt.Reasons(r.Settled.MissingRoutes(""))+": messages do not reach clients on the disconnected servers")
 	case r.Settled.Settled:
@@ -70,7 +74,8 @@ func settledCondition(r Report) metav1.Condition {
 // progressing returns the Progressing condition with the first reason that applies.
 func progressing(r Report, waits common.Waits, now time.Time) metav1.Condition {
 	const kind = v1beta1.ConditionProgressing
-	switch failed := failures(wait.Of(waits, wait.Reconcile, opReplacement)); {
+	failed := failures(wait.Of(waits, wait.Reconcile, opReplacement))
+	switch {
 	case len(failed) > 0:
 		return fromWaits(kind, metav1.ConditionFalse, failed)
 	case r.Blocker.Blocks():
@@ -93,7 +98,8 @@ func progressing(r Report, waits common.Waits, now time.Time) metav1.Condition {
 }
 
 func creating(waits common.Waits) metav1.Condition {
-	w, message := waits[0], wait.Message(waits)
+	w := waits[0]
+	message := wait.Message(waits)
 	if w.Gate == gateStarted.Name {
 		message = fmt.Sprintf("creating servers (%d of %d are up); %s", w.Done, w.Total, message)
 	}
@@ -119,6 +125,7 @@ func kstatusConditions(progress metav1.Condition, waits common.Waits) []metav1.C
 	if wait.NeedsUser(waits) || progress.Reason == v1beta1.ReasonUpToDate {
 		return wait.Stalled(waits)
 	}
-	progress.Type, progress.Status = v1beta1.ConditionReconciling, metav1.ConditionTrue
+	progress.Type = v1beta1.ConditionReconciling
+	progress.Status = metav1.ConditionTrue
 	return []metav1.Condition{progress}
 }

@@ -37,12 +37,15 @@ func agreement(r Report) []metav1.Condition {
 }
 
 func previewRepair(r Report) (steps preview.Steps) {
-	name, journal := r.Cluster.Annotations[v1beta1.AnnotationRepairServer], r.Cluster.Status.Repair
+	name := r.Cluster.Annotations[v1beta1.AnnotationRepairServer]
+	journal := r.Cluster.Status.Repair
 	if name == "" {
 		return nil
-	} else if journal == nil || journal.Server != name {
+	}
+	if journal == nil || journal.Server != name {
 		return preview.Only(preview.Blocked, repair.Refusal)
 	}
+
 	var servers []string
 	for _, step := range repairplan.Steps(journal) {
 		servers = append(servers, step.Server)
@@ -51,6 +54,7 @@ func previewRepair(r Report) (steps preview.Steps) {
 	if ptr.Deref(journal.Offline, false) {
 		steps.Note(preview.Wait, "The repaired streams are unavailable until the last Rebuild step")
 	}
+
 	steps.Discard("the servers restart", rollout.TotalLoss(r.snapshot(), false, servers...))
 	steps.Discard("a replica to keep was chosen", damage.ChosenLoss(r.Cluster))
 	return steps

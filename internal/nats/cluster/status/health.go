@@ -35,7 +35,8 @@ func isSymptom(gate string) bool {
 	}, gate)
 }
 
-// shareClock returns the previous waits with each symptom renamed to the present one, which thus keeps its start.
+// shareClock renames the gate of each previous symptom to that of the present one, so that the present wait keeps the
+// earlier start time.
 func shareClock(previous common.Waits, waits []wait.Wait) common.Waits {
 	previous = slices.Clone(previous)
 	for i, before := range previous {
@@ -60,6 +61,7 @@ func unhealthy(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
 	if state := settledCondition(r); state.Status != metav1.ConditionTrue {
 		return observe.GateSettled.Closed(state.Message)
 	}
+
 	var causes []string
 	for _, entry := range next.Servers {
 		if entry.Message != "" && entry.Version != "" {
@@ -74,12 +76,13 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 	if !slices.Contains([]wait.Gate{observe.GateSettled, observe.GateReady, rollout.GateTargetRevision}, w.Gate) {
 		return w
 	}
+
 	names, causes := affected(r)
 	all := func(is func(observe.Server) bool) bool {
-		return len(names) > 0 &&
-			!slices.ContainsFunc(names, func(name string) bool { return !is(r.snapshot().Known().Get(name)) })
+		return len(names) > 0 && lists.All(names, func(name string) bool { return is(r.snapshot().Known().Get(name)) })
 	}
-	switch failed := r.Settled.WriteFailed; {
+	failed := r.Settled.WriteFailed
+	switch {
 	case len(failed) > 0:
 		return gateWritable.Closed(r.Settled.Message).On(failed...).With(deletePod(r, failed[0], freeSpace))
 	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
@@ -89,18 +92,22 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 	case len(causes) > 0 && (w.Gate == observe.GateSettled || all(r.hasStalled)):
 		w.Cause = joinCauses(causes)
 	}
-	return w.On(names...).With(repairs(r, names)...)
+	return w.On(names...).With(serverRemedies(r, names)...)
 }
 
 // joinCauses keeps a condition short when each server's cause quotes its log. status.servers has all the causes.
-func joinCauses(causes []string) string { return msgfmt.ReasonsWithin(causes, 768) }
+func joinCauses(causes []string) string {
+	const maxBytes = 768
+	return msgfmt.ReasonsWithin(causes, maxBytes)
+}
 
 // affected returns the servers that are not ready and their causes, followed by the others that Settled concerns.
 func affected(r Report) (names, causes []string) {
 	var others []string
 	for _, server := range r.snapshot().Known().Running() {
 		if server.NotServing() != "" {
-			names, causes = append(names, server.Name), append(causes, whyUnready(r, server))
+			names = append(names, server.Name)
+			causes = append(causes, whyUnready(r, server))
 		} else if r.Settled.Concerns(server.Name) || r.hasStalled(server) {
 			others = append(others, server.Name)
 		}
@@ -112,15 +119,19 @@ func isLameDuck(server observe.Server, now time.Time) bool {
 	return !server.Stopped() && server.Pod.DeletionTimestamp != nil && now.Before(server.Pod.DeletionTimestamp.Time)
 }
 
+// maxCountedRestarts limits the uptime that isCatchingUp requires after crashes to twelve hours.
+const maxCountedRestarts = 72
+
 // isCatchingUp reports whether the server lags, and shows no sign that copying fails.
 func isCatchingUp(r Report, server observe.Server) bool {
 	process := r.Settled.Servers[server.Name]
 	if server.Stopped() || process.Health.NeedsRestart() || process.Health.AccountMissing {
 		return false
 	}
+
 	// A server that has crashed repeatedly must run for much longer before it counts as copying again.
 	restarts := pods.Container(server.Pod, observe.Container).RestartCount
-	crashed := process.Uptime < time.Duration(min(restarts, 72))*wait.Startup
+	crashed := process.Uptime < time.Duration(min(restarts, maxCountedRestarts))*wait.Startup
 	return r.Settled.Concerns(server.Name) && !crashed
 }
 
@@ -128,24 +139,33 @@ func isCatchingUp(r Report, server observe.Server) bool {
 // lost messages can stay in that state. Because the remedy is a restart, everything else must be healthy, except for
 // what a repair or removal is to fix, since those wait for this server.
 func (r Report) hasStalled(server observe.Server) bool {
+	isDisputing := r.Settled.Disputes(server.Name) && r.Settled.Servers[server.Name].Uptime > wait.Brief
+	if !isDisputing || server.Stopped() || server.Pod.DeletionTimestamp != nil {
+		return false
+	}
+
 	isLeaving := func(name string) bool {
 		return name != server.Name &&
 			slices.ContainsFunc(r.Cluster.Status.Removals, func(e v1beta1.RemovalStatus) bool { return e.Name == name })
 	}
-	return r.Settled.Disputes(server.Name) && r.Settled.Servers[server.Name].Uptime > wait.Brief &&
-		!server.Stopped() && server.Pod.DeletionTimestamp == nil &&
-		r.Settled.Excusing(r.Cluster.Status.DamagedStreams).IgnoringDisputes().SettledExcept(isLeaving)
+	return r.Settled.Excusing(r.Cluster.Status.DamagedStreams).IgnoringDisputes().SettledExcept(isLeaving)
 }
 
-// repairs returns the remedies for the first of the servers that cannot start, or else for the first one.
-func repairs(r Report, names []string) []wait.Remedy {
+// serverRemedies returns the remedies for the first of the servers that cannot start, or else for the first one.
+func serverRemedies(r Report, names []string) []wait.Remedy {
 	network := wait.Do("Check that the controller can reach the servers, and that they can reach each other on port 6222")
 	if len(names) == 0 {
 		return []wait.Remedy{network}
 	}
-	servers, namespace := r.snapshot().Known(), r.Cluster.Namespace
+
+	servers := r.snapshot().Known()
+	namespace := r.Cluster.Namespace
 	stuck := slices.IndexFunc(names, func(name string) bool { return podStuck(servers.Get(name)) })
-	server := servers.Get(names[max(stuck, 0)])
+	server := servers.Get(names[0])
+	if stuck >= 0 {
+		server = servers.Get(names[stuck])
+	}
+
 	inspect := wait.InspectPod(namespace, server.Name+"-0")
 	switch {
 	case slices.ContainsFunc(names, func(name string) bool { return r.hasStalled(servers.Get(name)) }):
@@ -172,8 +192,9 @@ func stallRemedies(r Report, unready []string) (remedies []wait.Remedy) {
 			remedies = append(remedies, restartRemedies(r, server)...)
 		}
 	}
-	if len(unready) == 1 && r.Cluster.Status.Repair == nil && len(r.Cluster.Status.Removals) == 0 && r.Rendered != nil &&
-		removal.CannotReplace(r.Cluster, *r.Rendered) == "" {
+
+	isIdle := r.Cluster.Status.Repair == nil && len(r.Cluster.Status.Removals) == 0
+	if len(unready) == 1 && isIdle && r.Rendered != nil && removal.CannotReplace(r.Cluster, *r.Rendered) == "" {
 		return append(remedies, wait.Do("If it stalls again, copy its streams to a new volume",
 			wait.Kubectl("annotate", r.Cluster, "--overwrite", v1beta1.AnnotationReplaceServer+"="+unready[0])...))
 	}
@@ -185,8 +206,12 @@ func stallRemedies(r Report, unready []string) (remedies []wait.Remedy) {
 
 // restartRemedies returns the way out of a failure that lasts until the server restarts, or nil if it has none.
 func restartRemedies(r Report, server observe.Server) []wait.Remedy {
-	switch health := r.Settled.Servers[server.Name].Health; {
-	case server.PVC == nil || server.PVCTerminating():
+	if server.PVC == nil || server.PVCTerminating() {
+		return nil // its data would not outlive the Pod
+	}
+
+	health := r.Settled.Servers[server.Name].Health
+	switch {
 	case health.WriteFailed:
 		return []wait.Remedy{deletePod(r, server.Name, freeSpace)}
 	case health.JetStreamDisabled():
@@ -212,12 +237,14 @@ func repairWaits(r Report) []wait.Wait {
 		if _, answers := r.Settled.Servers[server.Name]; !answers {
 			return r.Repair.Waits
 		}
-		if !slices.ContainsFunc(r.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
+		isDamaged := slices.ContainsFunc(r.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
 			return slices.Contains(d.Damaged, server.Name)
-		}) {
+		})
+		if !isDamaged {
 			remedies = append(remedies, restartRemedies(r, server)...)
 		}
 	}
+
 	return lists.Map(r.Repair.Waits, func(w wait.Wait) wait.Wait {
 		if isSymptom(w.Gate.Name) {
 			w.Remedies = slices.Concat(remedies, w.Remedies)
@@ -240,11 +267,10 @@ func podStuck(server observe.Server) bool {
 
 // blocksFirstElection reports whether the server has never started and the meta group has no known leader so far.
 func blocksFirstElection(r Report, server observe.Server) bool {
-	known := r.Cluster.Status.JetStream != nil && r.Cluster.Status.JetStream.MetaLeader != ""
-	servers, _ := r.Servers.Get()
-	retained := slices.ContainsFunc(servers, func(s observe.Server) bool {
-		return s.Retained(r.Cluster.CreationTimestamp.Time) || s.OtherPVC != nil
-	})
-	return r.Cluster.Spec.JetStream != nil && !known && !retained && r.Settled.MetaLeader == "" && !server.HasRun() &&
-		observe.LastSeen(r.Cluster, server.Name).Version == ""
+	hadLeader := r.Cluster.Status.JetStream != nil && r.Cluster.Status.JetStream.MetaLeader != ""
+	hasLeader := r.Settled.MetaLeader != ""
+	if r.Cluster.Spec.JetStream == nil || hadLeader || hasLeader || hasRetainedData(r) {
+		return false
+	}
+	return !server.HasRun() && observe.LastSeen(r.Cluster, server.Name).Version == ""
 }

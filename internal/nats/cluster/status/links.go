@@ -15,11 +15,13 @@ import (
 func optionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Condition {
 	var conditions []metav1.Condition
 	var connected metav1.Condition
-	next.Gateways, next.LeafRemotes = nil, nil
+	next.Gateways = nil
+	next.LeafRemotes = nil
 	if r.Cluster.Spec.Gateway != nil {
 		next.Gateways, connected = r.Links.GatewayStatus(r.Cluster)
 		conditions = append(conditions, connected)
 	}
+
 	if len(r.Cluster.Spec.LeafRemotes) > 0 || r.Withdrawal.Open.Blocks() {
 		remotes := r.Resolved.Remotes
 		if remotes == nil { // the reconcile stopped before it resolved them
@@ -32,6 +34,7 @@ func optionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Conditio
 		}
 		conditions = append(conditions, connected)
 	}
+
 	if r.PodMonitor != nil {
 		conditions = append(conditions, *r.PodMonitor)
 	}
@@ -42,7 +45,7 @@ func optionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Conditio
 // linksDown reports whether a configured gateway or leaf remote is not known to be connected.
 func linksDown(cluster *v1beta1.NatsCluster) bool {
 	return slices.ContainsFunc(cluster.Status.Conditions, func(c metav1.Condition) bool {
-		return (c.Type == v1beta1.ConditionGatewaysConnected || c.Type == v1beta1.ConditionLeafnodesConnected) &&
-			c.Status != metav1.ConditionTrue
+		isLink := c.Type == v1beta1.ConditionGatewaysConnected || c.Type == v1beta1.ConditionLeafnodesConnected
+		return isLink && c.Status != metav1.ConditionTrue
 	})
 }

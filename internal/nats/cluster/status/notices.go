@@ -18,8 +18,10 @@ func notices(r Report, waits common.Waits) (conditions []metav1.Condition) {
 		conditions = append(conditions, fromWaits(v1beta1.ConditionCARotation, metav1.ConditionTrue, rotations))
 	}
 	if ignored := render.Ignored(r.Cluster); len(ignored) > 0 {
-		conditions = append(conditions, condition(v1beta1.ConditionSettingsIgnored, metav1.ConditionTrue,
-			v1beta1.ReasonNoEffect, msgfmt.Truncate("No effect: "+strings.Join(ignored, "; ")+".", 4096)))
+		const maxLength = 4096
+		message := msgfmt.Truncate("No effect: "+strings.Join(ignored, "; ")+".", maxLength)
+		conditions = append(conditions,
+			condition(v1beta1.ConditionSettingsIgnored, metav1.ConditionTrue, v1beta1.ReasonNoEffect, message))
 	}
 	return conditions
 }

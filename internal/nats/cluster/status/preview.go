@@ -80,21 +80,26 @@ func previewRollout(r Report) (steps preview.Steps) {
 	if len(r.Restarts) == 0 {
 		return steps
 	}
+
+	snap := r.snapshot()
 	var lost loss.Loss
 	for _, name := range planned(r) {
-		if reason, restarts := r.Restarts[name]; restarts {
-			if reason == reload.TemplateChanged {
-				reason = "the Pod template changes"
-			}
-			steps.Add(preview.Restart, reason+newRefusals(r), name)
-			if r.Rollout.Next == nil || r.Rollout.Next.Server != name { // the gates below cover the next server
-				steps.Note(preview.Wait, damage.CheckStop(r.snapshot(), r.snapshot().Known().Get(name)).Cause)
-			}
-			forced := rollout.Force(r.snapshot(), name).Given()
-			lost = append(lost, rollout.TotalLoss(r.snapshot(), forced, name)...)
+		reason, restarts := r.Restarts[name]
+		if !restarts {
+			continue
 		}
+		if reason == reload.TemplateChanged {
+			reason = "the Pod template changes"
+		}
+		steps.Add(preview.Restart, reason+newRefusals(r), name)
+		if r.Rollout.Next == nil || r.Rollout.Next.Server != name { // the gates below cover the next server
+			steps.Note(preview.Wait, damage.CheckStop(snap, snap.Known().Get(name)).Cause)
+		}
+		forced := rollout.Force(snap, name).Given()
+		lost = append(lost, rollout.TotalLoss(snap, forced, name)...)
 	}
 	steps.Discard("the servers restart", lost)
+
 	if r.Rollout.Paused {
 		steps.Note(preview.Wait, "spec.rollout.paused is true")
 	}
@@ -123,11 +128,14 @@ func previewRemoval(r Report) (steps preview.Steps) {
 			steps.Add(preview.Remove, "no streams need to move", server.Name)
 		}
 	}
+
 	if r.Removal == nil {
 		return steps
-	} else if r.Removal.Blocked() {
+	}
+	if r.Removal.Blocked() {
 		return preview.Only(preview.Blocked, wait.Describe(r.Removal.Wait))
 	}
+
 	if name := consent.Value(r.Cluster, v1beta1.AnnotationReplaceServer); name != "" {
 		steps.Add(preview.Replace, "requested by annotation", name)
 	}

@@ -20,14 +20,16 @@ func noQuorum(r Report, next v1beta1.NatsClusterStatus) string {
 	if !r.Settled.Known || members < 2 || next.NeverReady != nil {
 		return ""
 	}
+
 	if r.Cluster.Spec.JetStream != nil {
 		if r.Settled.MetaLeader != "" || mostFollowALeader(r) {
 			return ""
 		}
 		return "the meta group has no leader"
 	}
+
 	for _, process := range r.Settled.Servers {
-		if 2*(process.Remotes+1) > members {
+		if isMajority(process.Remotes+1, members) { // its peers and itself
 			return ""
 		}
 	}
@@ -42,8 +44,10 @@ func mostFollowALeader(r Report) bool {
 			followers++
 		}
 	}
-	return 2*followers > len(r.Settled.Servers)
+	return isMajority(followers, len(r.Settled.Servers))
 }
+
+func isMajority(count, total int) bool { return 2*count > total }
 
 // noQuorumSince returns status.noQuorumSince.
 func noQuorumSince(r Report, next v1beta1.NatsClusterStatus, now time.Time) *metav1.Time {
@@ -59,6 +63,7 @@ func withQuorum(ready metav1.Condition, r Report, next v1beta1.NatsClusterStatus
 		now.Sub(next.NoQuorumSince.Time) < electionTime {
 		return ready
 	}
+
 	advice := "Check that the servers can reach each other on port 6222."
 	if r.Cluster.Spec.Gateway != nil {
 		advice += " In a supercluster, also see GatewaysConnected."

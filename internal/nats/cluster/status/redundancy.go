@@ -20,6 +20,7 @@ func colocation(r Report, servers observe.Servers) []metav1.Condition {
 	for _, server := range servers.Running() {
 		members = append(members, redundancy.Member{Name: server.Name, Node: pods.NodeName(server.Pod)})
 	}
+
 	warning := redundancy.Majority("", members).Warning()
 	if r.Cluster.Spec.JetStream == nil || warning == "" {
 		return nil
@@ -34,8 +35,9 @@ func withZones(ready metav1.Condition, r Report) metav1.Condition {
 	untagged := lists.Filter(planned(r), func(name string) bool {
 		return r.snapshot().Reports(name) && r.Settled.Servers[name].Zone == ""
 	})
-	if ready.Status != metav1.ConditionTrue || len(untagged) == 0 || !zones.Enforced(r.Settled) ||
-		meta.IsStatusConditionTrue(r.Cluster.Status.Conditions, ready.Type) {
+	becomesReady := ready.Status == metav1.ConditionTrue &&
+		!meta.IsStatusConditionTrue(r.Cluster.Status.Conditions, ready.Type)
+	if !becomesReady || len(untagged) == 0 || !zones.Enforced(r.Settled) {
 		return ready
 	}
 	return condition(ready.Type, metav1.ConditionFalse, v1beta1.ReasonZoneUnknown,
@@ -43,7 +45,10 @@ func withZones(ready metav1.Condition, r Report) metav1.Condition {
 }
 
 // The limits of status.notZoneRedundant.
-const maxAtRisk, maxAtRiskLength = 64, 512
+const (
+	maxAtRisk       = 64
+	maxAtRiskLength = 512
+)
 
 // zoneStatus sets status.notZoneRedundant, and returns the ZoneRedundant condition if it applies.
 func zoneStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Condition {
@@ -51,18 +56,22 @@ func zoneStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Condition {
 		next.NotZoneRedundant = nil
 		return nil
 	}
-	is := func(value metav1.ConditionStatus, reason, message string) []metav1.Condition {
+
+	result := func(value metav1.ConditionStatus, reason, message string) []metav1.Condition {
 		return []metav1.Condition{condition(v1beta1.ConditionZoneRedundant, value, reason, message)}
 	}
 	snap := r.snapshot()
 	if r.Zones.Wait.Blocks() || !r.Settled.Known || !lists.All(snap.Known().Running().Names(), snap.Reports) {
-		return is(metav1.ConditionUnknown, v1beta1.ReasonZoneUnknown, "The zone or the streams of a server are unknown.")
+		return result(metav1.ConditionUnknown, v1beta1.ReasonZoneUnknown, "The zone or the streams of a server are unknown.")
 	}
+
 	names := lists.Map(r.Zones.AtRisk(snap), func(name string) string { return msgfmt.Truncate(name, maxAtRiskLength) })
-	if next.NotZoneRedundant = names[:min(len(names), maxAtRisk)]; len(names) == 0 {
-		return is(metav1.ConditionTrue, v1beta1.ReasonSpreadOverZones, "Every stream keeps its quorum without any one zone.")
+	next.NotZoneRedundant = names[:min(len(names), maxAtRisk)]
+	if len(names) == 0 {
+		return result(metav1.ConditionTrue, v1beta1.ReasonSpreadOverZones,
+			"Every stream keeps its quorum without any one zone.")
 	}
-	return is(metav1.ConditionFalse, v1beta1.ReasonQuorumNeedsZone, "The loss of one zone would stop "+
+	return result(metav1.ConditionFalse, v1beta1.ReasonQuorumNeedsZone, "The loss of one zone would stop "+
 		msgfmt.Names(names)+". Each needs members in three zones, with fewer than half of them in any one.")
 }
 

@@ -40,6 +40,7 @@ func removalWaits(r Report, leader string, now time.Time) []wait.Wait {
 	if r.Removal == nil || r.Removal.Server == "" {
 		return nil
 	}
+
 	operation := wait.Operation{Name: opScaling, Step: r.Removal.Server}
 	if isReplacement(r) {
 		operation.Name = opReplacement
@@ -47,16 +48,24 @@ func removalWaits(r Report, leader string, now time.Time) []wait.Wait {
 	if entry := removal.Active(r.Removal.Journal); entry != nil {
 		operation.Step += " " + string(entry.Phase)
 	}
-	return operation.Running(queue(diagnose(r, r.Removal.Wait, now).With(deferredRestarts(r)...), leader))
+
+	w := diagnose(r, r.Removal.Wait, now).With(deferredRestarts(r)...)
+	return operation.Running(queue(w, leader))
 }
 
 // removing returns the Progressing condition during a scale-down or replacement.
 func removing(r Report, waits common.Waits) metav1.Condition {
-	plan, value := r.Removal, metav1.ConditionTrue
-	verb, reason, blocked := "removing", v1beta1.ReasonScalingDown, v1beta1.ReasonScaleDownBlocked
+	plan := r.Removal
+	value := metav1.ConditionTrue
+	verb := "removing"
+	reason := v1beta1.ReasonScalingDown
+	blocked := v1beta1.ReasonScaleDownBlocked
 	if isReplacement(r) {
-		verb, reason, blocked = "replacing", v1beta1.ReasonReplacingServer, v1beta1.ReasonReplacementBlocked
+		verb = "replacing"
+		reason = v1beta1.ReasonReplacingServer
+		blocked = v1beta1.ReasonReplacementBlocked
 	}
+
 	message := fmt.Sprintf("before %s %s", verb, plan.Server)
 	if entry := removal.Active(plan.Journal); entry != nil {
 		message = fmt.Sprintf("%s %s (%s)", verb, entry.Name, entry.Phase)
@@ -66,9 +75,11 @@ func removing(r Report, waits common.Waits) metav1.Condition {
 	} else if plan.Finished {
 		message = fmt.Sprintf("finished %s %s", verb, plan.Server)
 	}
+
 	switch {
 	case plan.Blocked():
-		value, reason = metav1.ConditionFalse, blocked
+		value = metav1.ConditionFalse
+		reason = blocked
 	case plan.Wait.Gate == step.GatePaused:
 		reason = v1beta1.ReasonRolloutPaused
 	case wait.NeedsUser(waits):
@@ -83,10 +94,12 @@ func removing(r Report, waits common.Waits) metav1.Condition {
 // deferredRestarts names the restarts that wait for a removal, which may in turn need their tags or limits. It suggests
 // force-step only if the restart endangers no stream, because the annotation overrides every gate.
 func deferredRestarts(r Report) []wait.Remedy {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Restarts)), func(s string) bool { return s == r.Removal.Server })
+	names := slices.Sorted(maps.Keys(r.Restarts))
+	names = slices.DeleteFunc(names, func(name string) bool { return name == r.Removal.Server })
 	if r.Removal.Wait.Gate != removal.GatePlaced || removal.Active(r.Removal.Journal) == nil || len(names) == 0 {
 		return nil
 	}
+
 	text := "Spec changes reach " + msgfmt.Names(names) + " only with a restart, which waits for this removal. "
 	if r.Rollout == nil || !r.Rollout.AwaitsRemoval || slices.Contains(r.Removal.NeededForQuorum, r.Rollout.Next.Server) {
 		return []wait.Remedy{wait.Do(text + "Forcing a restart now may interrupt streams or lose data")}

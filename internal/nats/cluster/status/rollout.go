@@ -20,10 +20,12 @@ import (
 func isRolling(r Report) bool { return r.Rollout != nil && r.Rollout.Journal != nil }
 
 func rolloutOperation(r Report) wait.Operation {
-	journal, next := r.Rollout.Journal, r.Rollout.Next
+	journal := r.Rollout.Journal
+	next := r.Rollout.Next
 	if next != nil && next.Kind == rollout.Remove {
 		return wait.Operation{Name: opScaling, Step: next.Server}
 	}
+
 	total := len(journal.Updated) + len(journal.Pending)
 	if journal.Current != "" {
 		total++
@@ -50,22 +52,30 @@ func isPaused(r Report) bool { return r.Rollout.Paused && !stepInProgress(r) }
 
 // forceRemedies returns the restart to force, if any. While a Pod cannot start, no other server should stop.
 func forceRemedies(r Report) []wait.Remedy {
-	snap, next := r.snapshot(), r.Rollout.Next
+	snap := r.snapshot()
+	next := r.Rollout.Next
 	if next == nil || next.Kind != rollout.Restart || len(r.Settled.WriteFailed) > 0 {
 		return nil
 	}
-	server, text := next.Server, "Or restart %s anyway, which takes it offline"
-	onlyLossBlocks := slices.Contains([]wait.Gate{rollout.GateEvacuated, damage.GateRepaired},
-		step.First(r.Rollout.Gates...).Gate)
-	if i := slices.IndexFunc(snap.Known(), podStuck); i >= 0 && !onlyLossBlocks {
-		server, text = snap.Known()[i].Name, "Or replace the Pod of %s"
-		if _, pending := r.Restarts[server]; !pending {
-			return nil
-		}
-	} else if sole := soleUnhealthyServer(r); sole != "" && !onlyLossBlocks {
-		server, text = sole, "If the pending change fixes %s, restart it now without affecting other servers"
+
+	force := func(server, format string) []wait.Remedy {
+		return []wait.Remedy{rollout.Force(snap, server).Remedy(fmt.Sprintf(format, server))}
 	}
-	return []wait.Remedy{rollout.Force(snap, server).Remedy(fmt.Sprintf(text, server))}
+	gate := step.First(r.Rollout.Gates...).Gate
+	onlyLossBlocks := gate == rollout.GateEvacuated || gate == damage.GateRepaired
+	if !onlyLossBlocks {
+		if i := slices.IndexFunc(snap.Known(), podStuck); i >= 0 {
+			stuck := snap.Known()[i].Name
+			if _, pending := r.Restarts[stuck]; !pending {
+				return nil
+			}
+			return force(stuck, "Or replace the Pod of %s")
+		}
+		if sole := soleUnhealthyServer(r); sole != "" {
+			return force(sole, "If the pending change fixes %s, restart it now without affecting other servers")
+		}
+	}
+	return force(next.Server, "Or restart %s anyway, which takes it offline")
 }
 
 // soleUnhealthyServer returns the only unhealthy server if it awaits a restart, or "".
@@ -87,13 +97,17 @@ const blockedAfter = 10 * time.Minute
 
 // rolling returns the Progressing condition during a rollout.
 func rolling(r Report, waits common.Waits, now time.Time) metav1.Condition {
-	reason, message := v1beta1.ReasonRollingRestart, describeStep(r)
+	reason := v1beta1.ReasonRollingRestart
+	message := describeStep(r)
 	if waits[0].Operation == opScaling {
 		reason = v1beta1.ReasonScalingDown
 	}
-	switch gate := r.Rollout.Journal.Gate; {
+
+	gate := r.Rollout.Journal.Gate
+	switch {
 	case isPaused(r):
-		reason, message = v1beta1.ReasonRolloutPaused, message+": "+wait.Message(waits)
+		reason = v1beta1.ReasonRolloutPaused
+		message += ": " + wait.Message(waits)
 	case gate != nil && r.Rollout.Step == nil:
 		if now.Sub(gate.Since.Time) >= blockedAfter {
 			reason = v1beta1.ReasonGateBlocked
@@ -112,6 +126,7 @@ func describeGroups(r Report) string {
 	if !wait.Has(r.Rollout.Gates, observe.GateSettled) || len(r.Settled.Groups) == 0 {
 		return ""
 	}
+
 	var troubles []string
 	named := map[string][]string{}
 	for _, group := range r.Settled.Groups {
@@ -126,6 +141,7 @@ func describeGroups(r Report) string {
 		}
 		named[trouble] = append(named[trouble], group.Group)
 	}
+
 	for i, trouble := range troubles {
 		troubles[i] = msgfmt.Within(named[trouble], maxGroupListBytes) + trouble
 	}
@@ -134,13 +150,21 @@ func describeGroups(r Report) string {
 
 // stepInProgress reports whether a step has begun and its server has not recovered yet.
 func stepInProgress(r Report) bool {
-	current, next := r.Rollout.Journal.Current, r.Rollout.Next
-	return current != "" && (next == nil || next.Server != current) && (next == nil || !hasRecovered(r, current))
+	current := r.Rollout.Journal.Current
+	next := r.Rollout.Next
+	if current == "" {
+		return false
+	}
+	if next == nil {
+		return true
+	}
+	return next.Server != current && !hasRecovered(r, current)
 }
 
 // describeStep names the server being restarted or, once it has recovered, the next one.
 func describeStep(r Report) string {
-	operation, next := rolloutOperation(r), r.Rollout.Next
+	operation := rolloutOperation(r)
+	next := r.Rollout.Next
 	number := operation.Done + 1
 	switch {
 	case operation.Name == opScaling && r.Rollout.Step != nil:

@@ -89,28 +89,41 @@ type Report struct {
 	Inventory *[]string
 }
 
+// The size limits of status fields, in bytes.
+const (
+	maxMessageLength  = 1024
+	maxVersionLength  = 64
+	maxRevisionLength = 63
+)
+
 // Build returns the new status. now is used for transition times and for how long a gate has been closed.
 func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	next := *r.Cluster.Status.DeepCopy()
 	next.ObservedGeneration = r.Cluster.Generation
+
 	servers, known := r.Servers.Get()
 	if known {
 		next.Servers = serverEntries(r, servers)
 		next.Replicas = new(int32(len(servers.Existing())))
 		next.ReadyReplicas = new(int32(countReady(next.Servers)))
-		next.Version, next.LeftoverPVCs = commonVersion(r, next), leftoverPVCs(r.Cluster, servers)
+		next.Version = commonVersion(r, next)
+		next.LeftoverPVCs = leftoverPVCs(r.Cluster, servers)
 	}
 	next.NeverReady, next.RetainedData = neverReady(r)
+
 	if r.Removal != nil {
 		next.SpareZone = spareZone(r)
-		next.Removals, next.SpareServer = r.Removal.Journal, r.Removal.Spare
+		next.Removals = r.Removal.Journal
+		next.SpareServer = r.Removal.Spare
 	}
-	if next.DamagedStreams = r.Damage.Streams; r.Repair != nil {
+	next.DamagedStreams = r.Damage.Streams
+	if r.Repair != nil {
 		next.Repair = r.Repair.Journal
 	}
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal
 	}
+
 	if r.Rendered != nil && !r.Blocker.Blocks() {
 		next.Endpoints = r.Rendered.Endpoints
 		if len(r.Waiting) == 0 { // the revision depends on the certificates
@@ -118,15 +131,20 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		}
 	}
 	next.JetStream = jetstreamStatus(r)
+
 	next.Waits = publish(r, next, now)
 	progress := progressing(r, next.Waits, now)
 	next.NoQuorumSince = noQuorumSince(r, next, now)
-	available := withZones(withQuorum(ready(r, next), r, next, now), r)
+
+	available := ready(r, next)
+	available = withQuorum(available, r, next, now)
+	available = withZones(available, r)
 	wanted := append([]metav1.Condition{available, settledCondition(r), progress},
 		kstatusConditions(progress, next.Waits)...)
 	wanted = append(wanted, optionalStatus(r, &next)...)
 	wanted = append(wanted, zoneStatus(r, &next)...)
 	wanted = slices.Concat(wanted, agreement(r), colocation(r, servers), notices(r, next.Waits))
+
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
 	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {
 		wanted = append(wanted, *pressure)
@@ -140,16 +158,17 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 
 // neverReady returns status.neverReady and status.retainedData.
 func neverReady(r Report) (never, retained *bool) {
-	snap := r.snapshot()
-	switch {
-	case !snap.NeverReady():
+	if !r.snapshot().NeverReady() {
 		return nil, nil
-	case slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
-		return s.Retained(r.Cluster.CreationTimestamp.Time) || s.OtherPVC != nil
-	}):
-		return new(true), new(true)
 	}
-	return new(true), nil
+	return new(true), trueOrNil(hasRetainedData(r))
+}
+
+// hasRetainedData reports whether a server has a PVC that this NatsCluster did not create.
+func hasRetainedData(r Report) bool {
+	return slices.ContainsFunc(r.snapshot().Known(), func(s observe.Server) bool {
+		return s.Retained(r.Cluster.CreationTimestamp.Time) || s.OtherPVC != nil
+	})
 }
 
 func leftoverPVCs(cluster *v1beta1.NatsCluster, servers observe.Servers) (names []string) {
@@ -167,7 +186,8 @@ func (r Report) snapshot() observe.Snapshot {
 
 // whyUnready returns what Kubernetes and the server report about a server that is not ready, or "".
 func whyUnready(r Report, server observe.Server) string {
-	why, health := server.Unavailable(), r.Settled.Servers[server.Name].Health
+	why := server.Unavailable()
+	health := r.Settled.Servers[server.Name].Health
 	switch {
 	case health.WriteFailed:
 		return server.Name + " cannot write: " + health.Problem
@@ -194,11 +214,13 @@ func volumeUID(r Report, server observe.Server) string {
 // one. It omits planned changes: a removal, and the restart of a server that has no PVC or has never run.
 func EmptiedServers(cluster *v1beta1.NatsCluster, after v1beta1.NatsClusterStatus) []string {
 	var names []string
-	before, js := cluster.Status, cluster.Spec.JetStream
+	before := cluster.Status
+	js := cluster.Spec.JetStream
 	ephemeral := js == nil || js.VolumeClaimTemplate == nil
 	for _, old := range before.Servers {
 		restarting := before.Rollout != nil && before.Rollout.Current == old.Name
-		planned := restarting && (ephemeral || old.Version == "") || removal.Find(before.Removals, old.Name) != nil
+		emptiedByRestart := restarting && (ephemeral || old.Version == "")
+		planned := emptiedByRestart || removal.Find(before.Removals, old.Name) != nil
 		changed := func(s v1beta1.ServerStatus) bool { return s.Name == old.Name && s.VolumeUID != old.VolumeUID }
 		if old.VolumeUID != "" && !planned && slices.ContainsFunc(after.Servers, changed) {
 			names = append(names, old.Name)
@@ -216,31 +238,43 @@ func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 			names = append(names, server)
 		}
 	}
+
 	entries := make([]v1beta1.ServerStatus, 0, len(names))
 	for _, name := range names {
-		entry := observe.LastSeen(r.Cluster, name)
-		entry.Name = name
-		if entry.Zone = cmp.Or(r.Zones.Of[name], entry.Zone); r.Zones.Of == nil {
-			entry.Zone = ""
-		}
-		entry.Message = msgfmt.Truncate(whyUnready(r, servers.Get(name)), 1024)
-		entry.Ready = new(entry.Message == "")
-		entry.Joining, entry.Unsettled = trueOrNil(isJoining(r, entry)), trueOrNil(r.Settled.Concerns(name))
-		if reported, ok := r.Settled.Servers[name]; ok {
-			entry.Version, entry.ConfigRevision = msgfmt.Truncate(reported.Version, 64),
-				msgfmt.Truncate(reported.ConfigRevision, 63)
-			entry.VolumeUID = cmp.Or(volumeUID(r, servers.Get(name)), entry.VolumeUID)
-			if r.Cluster.Spec.Replicas > 1 && !slices.Contains(r.Settled.Down, name) {
-				streams := reported.Unreplicated.Names()
-				if reported.Health.Unlisted != "" || servers.Get(name).NotServing() != "" { // its report may be partial
-					streams = append(streams, entry.UnreplicatedStreams...)
-				}
-				entry.UnreplicatedStreams = unreplicatedStreams(streams)
-			}
-		}
-		entries = append(entries, entry)
+		entries = append(entries, serverEntry(r, name, servers.Get(name)))
 	}
 	return entries
+}
+
+func serverEntry(r Report, name string, server observe.Server) v1beta1.ServerStatus {
+	entry := observe.LastSeen(r.Cluster, name)
+	entry.Name = name
+	entry.Zone = cmp.Or(r.Zones.Of[name], entry.Zone)
+	if r.Zones.Of == nil {
+		entry.Zone = ""
+	}
+	entry.Message = msgfmt.Truncate(whyUnready(r, server), maxMessageLength)
+	entry.Ready = new(entry.Message == "")
+	entry.Joining = trueOrNil(isJoining(r, entry))
+	entry.Unsettled = trueOrNil(r.Settled.Concerns(name))
+
+	reported, answers := r.Settled.Servers[name]
+	if !answers {
+		return entry
+	}
+	entry.Version = msgfmt.Truncate(reported.Version, maxVersionLength)
+	entry.ConfigRevision = msgfmt.Truncate(reported.ConfigRevision, maxRevisionLength)
+	entry.VolumeUID = cmp.Or(volumeUID(r, server), entry.VolumeUID)
+
+	if r.Cluster.Spec.Replicas > 1 && !slices.Contains(r.Settled.Down, name) {
+		streams := reported.Unreplicated.Names()
+		mayBePartial := reported.Health.Unlisted != "" || server.NotServing() != ""
+		if mayBePartial {
+			streams = append(streams, entry.UnreplicatedStreams...)
+		}
+		entry.UnreplicatedStreams = unreplicatedStreams(streams)
+	}
+	return entry
 }
 
 // isJoining reports whether the server has yet to become ready and current. entry has the previous version.
@@ -278,7 +312,8 @@ func commonVersion(r Report, next v1beta1.NatsClusterStatus) string {
 		if !slices.Contains(planned(r), entry.Name) {
 			continue
 		}
-		if entry.Version == "" || common != "" && entry.Version != common {
+		differs := common != "" && entry.Version != common
+		if entry.Version == "" || differs {
 			return r.Cluster.Status.Version
 		}
 		common = entry.Version
@@ -291,7 +326,7 @@ func configStatus(r Report) v1beta1.ConfigStatus {
 	return v1beta1.ConfigStatus{
 		Revision:      r.Rendered.Revision,
 		AppliedBy:     appliedBy(r),
-		RestartReason: cmp.Or(msgfmt.Truncate(r.RestartReason, 1024), r.Cluster.Status.Config.RestartReason),
+		RestartReason: cmp.Or(msgfmt.Truncate(r.RestartReason, maxMessageLength), r.Cluster.Status.Config.RestartReason),
 	}
 }
 
@@ -310,6 +345,7 @@ func jetstreamStatus(r Report) *v1beta1.JetStreamStatus {
 	if r.Cluster.Spec.JetStream == nil {
 		return nil
 	}
+
 	next := &v1beta1.JetStreamStatus{MetaLeader: r.Settled.MetaLeader}
 	if r.Rendered != nil && !r.Blocker.Blocks() {
 		next.Limits = r.Rendered.Limits
@@ -354,7 +390,11 @@ func (r Report) busy(now time.Time) bool {
 		active := removal.Active(r.Removal.Journal)
 		advancing := active != nil && active.Phase != v1beta1.RemovalRejoining && recent(active.Since)
 		return !r.Removal.Wait.Blocks() || advancing
+	case len(r.Workload.Create) > 0, len(r.Reload.Pending()) > 0, r.BudgetStale:
+		return true
+	case isRolling(r) && !r.Rollout.Paused:
+		gate := r.Rollout.Journal.Gate
+		return gate == nil || recent(gate.Since)
 	}
-	return len(r.Workload.Create)+len(r.Reload.Pending()) > 0 || r.BudgetStale ||
-		isRolling(r) && !r.Rollout.Paused && (r.Rollout.Journal.Gate == nil || recent(r.Rollout.Journal.Gate.Since))
+	return false
 }

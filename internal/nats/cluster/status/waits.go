@@ -40,15 +40,19 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	of := func(name string, waits ...wait.Wait) []wait.Wait { return wait.Operation{Name: name}.Waits(waits...) }
 	_, known := r.Servers.Get()
 	unknown := observe.GateObserved.If(!known, r.Servers.Why()).With(wait.Do("Check the controller's RBAC permissions"))
-	changes, open := serverChanges(r, next, now), r.Withdrawal.Open
+	changes := serverChanges(r, next, now)
+	open := r.Withdrawal.Open
 	if r.Repair != nil {
 		changes = append(changes, repairWaits(r)...)
 	}
+	unissued := slices.DeleteFunc(slices.Clone(r.Waiting), step.IsFailure)
+	reloads := append(r.Accounts.Waits(r.snapshot()), r.Reload.Wait(r.Cluster.Namespace))
+
 	waits := slices.Concat(changes, r.Damage.Waits(r.Cluster, next.Repair),
 		of(wait.Reconcile, r.Failure),
 		of(opValidation, step.First(r.Blocker, unknown)),
-		of(opCertificates, slices.DeleteFunc(slices.Clone(r.Waiting), step.IsFailure)...),
-		of(opReload, append(r.Accounts.Waits(r.snapshot()), r.Reload.Wait(r.Cluster.Namespace))...),
+		of(opCertificates, unissued...),
+		of(opReload, reloads...),
 		of(opExpansion, r.Expansion.Wait(r.Cluster)),
 		of(opCARotation, r.Rotations...),
 		of(opDeletion, r.Deletion.Wait),
@@ -59,11 +63,15 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	if !wait.Has(changes, removal.GateLeftover) {
 		waits = append(waits, of(opCleanup, removal.Leftover(r.Cluster.Namespace, next.LeftoverPVCs...))...)
 	}
+
 	neverCreated := len(r.snapshot().Known().Running()) == 0 && len(waits) > 0
 	if !r.skipped(opHealth) && !neverCreated && !slices.ContainsFunc(changes, coversHealth) {
-		waits = append(waits, of(opHealth, diagnose(r, unhealthy(r, next), now))...)
+		problem := diagnose(r, unhealthy(r, next), now)
+		waits = append(waits, of(opHealth, problem)...)
 	}
-	return wait.Publish(r.Cluster, shareClock(r.Cluster.Status.Waits, waits), now, waits, r.skipped)
+
+	previous := shareClock(r.Cluster.Status.Waits, waits)
+	return wait.Publish(r.Cluster, previous, now, waits, r.skipped)
 }
 
 // skipped reports whether the operation keeps its previous waits, because the reconcile was interrupted before its
@@ -78,6 +86,7 @@ func (r Report) skipped(operation string) bool {
 	case damage.Operation, opValidation, opWithdrawal, opCleanup, opDeletion:
 		return false
 	}
+
 	failed := r.Failure.Gate == apply.GateRequest || r.Servers.Why() != ""
 	briefly := failed && !wait.NeedsUser(wait.Of(previous.Waits, wait.Reconcile, opValidation))
 	interrupted := r.Unfinished || briefly
@@ -90,9 +99,11 @@ func serverChanges(r Report, next v1beta1.NatsClusterStatus, now time.Time) []wa
 	creation := creationWaits(r, next)
 	switch {
 	case r.snapshot().Repairing():
-		beforeRemoval, beforeRollout = "the repair", "the repair"
+		beforeRemoval = "the repair"
+		beforeRollout = "the repair"
 	case len(creation) > 0:
-		beforeRemoval, beforeRollout = "the new servers", "the new servers"
+		beforeRemoval = "the new servers"
+		beforeRollout = "the new servers"
 	case removalLeads(r):
 		beforeRollout = "the removal of " + r.Removal.Server
 	case isRolling(r):
@@ -101,7 +112,7 @@ func serverChanges(r Report, next v1beta1.NatsClusterStatus, now time.Time) []wa
 	return slices.Concat(creation, removalWaits(r, beforeRemoval, now), rolloutWaits(r, beforeRollout, now))
 }
 
-// queue replaces a wait that the leading operation, if any, can end.
+// queue reports w as waiting for the leading operation, if there is one and finishing it can open w's gate.
 func queue(w wait.Wait, leader string) wait.Wait {
 	canEnd := w.Gate.Patience > 0 || w.Gate == rollout.GateEvacuated // a replacement moves the streams
 	if leader == "" || !canEnd {
@@ -119,7 +130,9 @@ func creationWaits(r Report, next v1beta1.NatsClusterStatus) []wait.Wait {
 	if stopped || r.Servers.Why() != "" {
 		return nil
 	}
-	w, total := notStarted(r, next), len(planned(r))
+
+	w := notStarted(r, next)
+	total := len(planned(r))
 	operation := wait.Operation{Name: opCreation, Done: total - len(w.Members), Total: total}
 	if w.Blocks() {
 		operation.Step = w.Members[0]
@@ -135,11 +148,12 @@ func notStarted(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
 			why = append(why, cmp.Or(r.snapshot().Known().Get(entry.Name).NotReady(), entry.Name+" does not answer yet"))
 		}
 	}
+
 	if !r.Settled.Known && countReady(next.Servers) > 0 {
 		why = []string{"the controller cannot reach the ready servers: " + r.Settled.Message}
 	}
 	if slices.Contains(missing, next.SpareServer) {
 		why = append(why, next.SpareServer+" is a temporary spare for a replacement")
 	}
-	return gateStarted.If(len(missing) > 0, msgfmt.Reasons(why)).On(missing...).With(repairs(r, missing)...)
+	return gateStarted.If(len(missing) > 0, msgfmt.Reasons(why)).On(missing...).With(serverRemedies(r, missing)...)
 }
