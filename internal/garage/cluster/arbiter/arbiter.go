@@ -1,8 +1,10 @@
-// Package arbiter decides the precedence of the topology operations.
+// Package arbiter decides the precedence of the topology operations. controller/order.go has the order in which a
+// reconcile advances them.
 //
 // A running migration of the replication factor excludes everything except the layout changes that it needs, because
 // the layout and the tables do not show where the data is. Otherwise a recovery comes first, and nothing blocks it. A
-// retirement and a cycle only request drains and layout changes. A migration starts last, when all others are idle.
+// retirement and a node replacement only request drains and layout changes. A migration starts last, when all others
+// are idle.
 //
 // Of a layout change, a rollout and a drain, the one that has written its journal finishes first. Otherwise they run in
 // that order. A layout change that cannot proceed for a long time yields to a rollout.
@@ -20,50 +22,37 @@ import (
 // An Operation is a kind of topology change.
 type Operation int
 
-// The operations, in the order in which a reconcile advances them.
+// The operations that BlocksStart knows. Decide covers the others.
 const (
 	Recovery Operation = iota
 	Retirement
 	Replacement
-	Drain
-	Layout
-	Rollout
 	Migration
 )
 
 // InProgress returns the state that the persisted journals show. The caller adds what is only pending.
 func InProgress(snap observe.Snapshot) State {
 	return State{
-		Draining: snap.Draining(), Restarting: snap.Cluster.Status.StorageRollout.GarageNodeName,
-		Recovering: snap.Recovering(), Retiring: snap.Cluster.IsRetiring(),
-		Migrating: snap.Cluster.Status.FactorMigration.Running(), Unmanaged: snap.Cluster.IsHandle(),
+		Draining:   snap.Draining(),
+		Restarting: snap.Cluster.Status.StorageRollout.GarageNodeName,
+		Recovering: snap.Recovering(),
+		Retiring:   snap.Cluster.IsRetiring(),
 	}
 }
 
-// Order returns the operations that a reconcile may advance. Each one ends the reconcile if it acts.
-func (s State) Order() []Operation {
-	switch {
-	case s.Migrating:
-		return []Operation{Migration, Layout}
-	case s.Unmanaged:
-		return []Operation{Recovery, Retirement, Replacement, Drain, Layout}
-	}
-	return []Operation{Recovery, Retirement, Replacement, Drain, Layout, Rollout, Migration}
-}
-
-// BlocksStart explains why a retirement, cycle or migration must wait for another operation, or returns "".
+// BlocksStart explains why a retirement, replacement or migration must wait for another operation, or returns "".
 func (s State) BlocksStart(operation Operation) string {
-	switch busy := cmp.Or(s.Draining, s.Recovering, s.Restarting); {
+	busy := cmp.Or(s.Draining, s.Recovering, s.Restarting)
+	switch {
 	case operation == Retirement && s.Draining != "":
 		return "the drain of " + s.Draining + " must end first"
 	case operation == Replacement && s.ReplacingNode != "":
 		return s.ReplacingNode + " is replaced first"
 	case operation == Replacement && s.Retiring:
 		return "the site is retiring, so a replacement would get no role"
-	case operation != Migration:
-	case busy != "":
+	case operation == Migration && busy != "":
 		return "the drain, recovery or restart of " + busy + " must finish first"
-	case s.Layout.Pending || s.Layout.Foreign:
+	case operation == Migration && (s.Layout.Pending || s.Layout.Foreign):
 		return "a layout change must finish first (see status.layoutDiagnosis)"
 	}
 	return ""
@@ -80,12 +69,12 @@ type State struct {
 	Expanding bool
 	// Recovering names a node whose lost replicas are not restored yet. No rollout or drain starts until they are.
 	Recovering string
-	// Joining names a Kubernetes Node whose pool Pod could start at any moment, which also leads to one.
+	// Joining names a Kubernetes Node whose pool Pod could start at any moment, which also leads to a layout change.
 	Joining string
-	// ReplacingNode names the node that is being replaced by a cycle.
+	// ReplacingNode names the node that is being replaced with a new GarageNode.
 	ReplacingNode string
-	// Retiring and Migrating are true once those operations have started. Unmanaged is true for a management handle.
-	Retiring, Migrating, Unmanaged bool
+	// Retiring is true once the retirement of the site has started.
+	Retiring bool
 }
 
 // LayoutDemand summarizes the layout plan.
@@ -103,6 +92,9 @@ type LayoutDemand struct {
 	// BlocksMoving explains why blocks may still be moving after the last change. It is empty if none are.
 	BlocksMoving string
 }
+
+// yieldsToRollout reports whether the pending change cannot proceed for a long time.
+func (d LayoutDemand) yieldsToRollout() bool { return d.Rejected || d.AwaitsBlocks || d.MixedVersions }
 
 // RolloutDemand summarizes the rollout plan.
 type RolloutDemand struct {
@@ -122,7 +114,7 @@ type Verdict struct {
 	Rollout, Drain string
 }
 
-// Blockers names the nodes whose drain or Pod replacement blocks a layout change.
+// Blockers names the nodes whose drain or restart blocks a layout change.
 type Blockers struct{ Draining, Restarting string }
 
 const layoutFirst = "a pending layout change must be applied first"
@@ -134,6 +126,8 @@ func Decide(s State) Verdict {
 		Rollout: s.blocksRollout(),
 		Drain:   s.blocksDrain(),
 	}
+
+	// A recovery keeps a restart or a drain from starting, but not from finishing.
 	recovery := "the recovery of " + s.Recovering + " must finish first"
 	if s.Recovering != "" && s.Restarting == "" {
 		verdict.Rollout = recovery
@@ -148,22 +142,23 @@ func (s State) blocksRollout() string {
 	switch {
 	case s.Layout.Foreign && s.Draining == "": // a drain stages its own change
 		return "the layout has staged changes that the operator did not make"
-	case s.Restarting != "", s.Rollout.Disconnecting: // the other operations wait for this replacement
+	case s.Restarting != "", s.Rollout.Disconnecting: // the other operations wait for this restart
 		return ""
 	case s.Draining != "":
 		return s.Draining + " is draining"
-	case s.Layout.Pending && !s.Layout.Rejected && !s.Layout.AwaitsBlocks && !s.Layout.MixedVersions:
+	case s.Layout.Pending && !s.Layout.yieldsToRollout():
 		return layoutFirst
 	}
 	return ""
 }
 
 func (s State) blocksDrain() string {
-	switch replacing := cmp.Or(s.Restarting, s.Rollout.Starting); {
+	restarting := cmp.Or(s.Restarting, s.Rollout.Starting)
+	switch {
 	case s.Rollout.Disconnecting:
 		return s.Draining + " restarts first, so that S3 clients reconnect to other nodes"
-	case replacing != "":
-		return "the Pod of " + replacing + " is being replaced"
+	case restarting != "":
+		return "the Pod of " + restarting + " is being replaced"
 	case s.Draining != "":
 		return ""
 	case s.Rollout.Pending:

@@ -58,21 +58,6 @@ func TestExactlyOneOperationMayRun(t *testing.T) {
 	}
 }
 
-func TestOrder(t *testing.T) {
-	for name, c := range map[string]struct {
-		state State
-		want  []Operation
-	}{
-		"idle":      {State{}, []Operation{Recovery, Retirement, Replacement, Drain, Layout, Rollout, Migration}},
-		"migrating": {State{Migrating: true, Recovering: "r"}, []Operation{Migration, Layout}},
-		"handle":    {State{Unmanaged: true}, []Operation{Recovery, Retirement, Replacement, Drain, Layout}},
-	} {
-		if got := c.state.Order(); !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %v, want %v", name, got, c.want)
-		}
-	}
-}
-
 func TestBlocksStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		state   State

@@ -10,6 +10,12 @@ import (
 )
 
 const (
+	// defaultStepTime is the lowest time limit of the steps, unless Reconciler.StepTime is set.
+	defaultStepTime = time.Minute
+	// headroom is the ratio of the next limit to the time that the steps have just taken.
+	headroom = 3
+	// keptPercent makes the limit fall slowly, because short reconciles alternate with the long ones that act.
+	keptPercent = 90
 	// maxStepTime is the highest time limit of the steps of one reconcile.
 	maxStepTime = 15 * time.Minute
 	// reconcileTimeout also leaves time to write the status of every node, one at a time.
@@ -27,12 +33,16 @@ func (l *timeLimit) start(ctx context.Context, least time.Duration) (context.Con
 	began := time.Now()
 	ctx, lease := memlimit.Open(ctx) // its eviction must not cancel the status write
 	ctx, release := step.Reserve(ctx, statusReserve)
-	ctx, cancel := context.WithTimeout(ctx, max(l.raised, cmp.Or(least, time.Minute)))
+	least = cmp.Or(least, defaultStepTime)
+	ctx, cancel := context.WithTimeout(ctx, max(l.raised, least))
+
 	return ctx, func() {
 		cancel()
 		release()
 		lease.Release()
-		// The limit falls slowly, because short reconciles alternate with the long ones that act.
-		l.raised = min(max(3*time.Since(began), l.raised*9/10), maxStepTime)
+
+		needed := headroom * time.Since(began)
+		kept := l.raised * keptPercent / 100
+		l.raised = min(max(needed, kept), maxStepTime)
 	}
 }

@@ -27,6 +27,7 @@ func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.Garag
 	if cluster.Spec.DeletionPolicy == v1beta2.DeletionPolicyDestroy || cluster.Status.LayoutChange.Version == 0 {
 		return nil, nil
 	}
+
 	env := r.env()
 	site, err := sites.Storage(ctx, env, cluster)
 	switch {
@@ -36,6 +37,7 @@ func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.Garag
 		r.Events.Warning(cluster, nil, "GatewayRolesRemain", "Delete", "Cannot remove the gateway roles: "+err.Error())
 		return nil, nil
 	}
+
 	build := func(_ context.Context, snap observe.Snapshot) layout.Input {
 		snap.Nodes = nil
 		in := layout.BuildInput(snap, layout.Constraints{})
@@ -47,11 +49,14 @@ func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.Garag
 	unjournalled := step.Journal[layout.Plan]{Intend: func(context.Context, layout.Plan) error { return nil }}
 	plan := layout.Decide(build(ctx, snap))
 	plan, result := layout.Run(ctx, env, snap, plan, build, unjournalled)
-	if view, _ := snap.Sites[0].View.Get(); !plan.Wanted && layout.Settled(view.History) {
+
+	view, _ := snap.Sites[0].View.Get()
+	if !plan.Wanted && layout.Settled(view.History) {
 		return nil, nil
 	}
+
 	causes := lists.Map(append(result.Waits, plan.Waits()...), func(w wait.Wait) string { return w.Cause })
-	return wait.Closed(gateEdgeRoles.Closed(
-		"the removal of the gateway roles is waiting: " + cmp.Or(msgfmt.Clauses(causes), "the layout is syncing")).With(
-		wait.EditSpec("To leave the gateway roles in the layout instead, set spec.deletionPolicy to Destroy"))), nil
+	cause := "the removal of the gateway roles is waiting: " + cmp.Or(msgfmt.Clauses(causes), "the layout is syncing")
+	remedy := wait.EditSpec("To leave the gateway roles in the layout instead, set spec.deletionPolicy to Destroy")
+	return wait.Closed(gateEdgeRoles.Closed(cause).With(remedy)), nil
 }

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
@@ -20,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
-// observations contains observations that span reconciles. Losing it is safe: the operator repeats the observations.
+// observations span several reconciles. Losing them is safe, because the operator repeats them.
 type observations struct {
 	Rebuild verify.Progress
 	Health  health.Memory
@@ -29,6 +28,7 @@ type observations struct {
 }
 
 // inputBuilder builds decision inputs, in which lost nodes do not appear. It changes nothing in Kubernetes or Garage.
+// It passes each operation the arbiter's verdict, so that the operations need not know about each other.
 type inputBuilder struct {
 	Env    step.Env
 	Memory *observations
@@ -52,6 +52,7 @@ func (b inputBuilder) Layout(ctx context.Context, snap observe.Snapshot) layout.
 	for _, node := range snap.WithoutGateways().Nodes {
 		constraints.MayReturn[node.Name()] = commands.MayReturn(node, snap.Processes.Of(node.Name()))
 	}
+
 	in := layout.BuildInput(snap, constraints)
 	// Track block movement even when no change is pending, so that a later change does not wait needlessly.
 	in.PendingResync = blocksync.Check(ctx, b.Env, snap.WithoutGateways(), &b.Memory.Resync, layout.Decide(in))
@@ -59,21 +60,29 @@ func (b inputBuilder) Layout(ctx context.Context, snap observe.Snapshot) layout.
 }
 
 // Rollout returns the input of the rollout decision. layoutPlan must be derived from the same snapshot.
-func (b inputBuilder) Rollout(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) (rollout.Input, error) {
+func (b inputBuilder) Rollout(
+	ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan,
+) (rollout.Input, error) {
 	snap = snap.WithoutLost()
-	in, err := rollout.BuildInput(ctx, b.Env, snap, identity.Check(ctx, b.Env, snap))
+	identities := identity.Check(ctx, b.Env, snap)
+	in, err := rollout.BuildInput(ctx, b.Env, snap, identities)
 	if err != nil {
 		return rollout.Input{}, err
 	}
-	healthy, incarnations := health.Why(in.Members, "") == "", snap.Processes.Incarnations()
+
+	healthy := health.Why(in.Members, "") == ""
+	incarnations := snap.Processes.Incarnations()
 	in.HealthySince = b.Memory.Health.Observe(incarnations, healthy, b.Env.Clock.Now())
-	in.Missed = tablesync.Missing(b.Memory.CatchUp.Observe(incarnations, healthy))
+	round := b.Memory.CatchUp.Observe(incarnations, healthy)
+	in.Missed = tablesync.Missing(round)
 	if node, exists := snap.Nodes.Get(arbiter.InProgress(snap).Restarting); exists && node.Gateway() {
 		in.Missed = "" // it stores no objects, and Garage syncs buckets and keys every ten seconds
 	}
+
 	state := b.demand(snap, layoutPlan)
 	state.Rollout.Disconnecting = in.Disconnecting()
-	in.Blocked, in.Syncing = arbiter.Decide(state).Rollout, layoutPlan.Syncing
+	in.Blocked = arbiter.Decide(state).Rollout
+	in.Syncing = layoutPlan.Syncing
 	return in, nil
 }
 
@@ -84,6 +93,7 @@ func (b inputBuilder) Drain(ctx context.Context, snap observe.Snapshot, layoutPl
 	if in.Request == nil && in.Lost == nil && in.Journal == nil {
 		return in, nil // avoid the additional Admin API calls
 	}
+
 	in.Members = drain.QueryMembers(ctx, b.Env.Admin, snap, in, &b.Memory.Resync.Dangling)
 	in.Unhealthy = fact.Known(health.Unstable(snap, &b.Memory.Health, b.Env.Clock.Now()))
 	in.Busy = b.drainVerdict(ctx, snap, layoutPlan)
@@ -102,23 +112,32 @@ func replanned[Input any](
 	}
 }
 
-func (b inputBuilder) drainVerdict(ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan) fact.Fact[string] {
+// drainVerdict returns which other operation a drain must wait for, or "". It plans the rollout to find out.
+func (b inputBuilder) drainVerdict(
+	ctx context.Context, snap observe.Snapshot, layoutPlan layout.Plan,
+) fact.Fact[string] {
 	in, err := b.Rollout(ctx, snap, layoutPlan)
 	if err != nil {
 		return fact.Unknown[string](err.Error())
 	}
-	plan, state := rollout.Decide(in, b.Env.Clock.Now()), b.demand(snap, layoutPlan)
-	state.Rollout.Pending, state.Rollout.Disconnecting = len(plan.Behind) > 0, in.Disconnecting()
+
+	plan := rollout.Decide(in, b.Env.Clock.Now())
+	state := b.demand(snap, layoutPlan)
+	state.Rollout.Pending = len(plan.Behind) > 0
+	state.Rollout.Disconnecting = in.Disconnecting()
 	if plan.Journal != nil {
 		state.Rollout.Starting = plan.Journal.GarageNodeName
 	}
 	return fact.Known(arbiter.Decide(state).Drain)
 }
 
+// demand returns the operations in progress, together with the layout changes that are pending.
 func (b inputBuilder) demand(snap observe.Snapshot, plan layout.Plan) arbiter.State {
 	state := arbiter.InProgress(snap)
 	state.Expanding = len(b.Volumes.Plan.Growing) > 0
-	state.Joining = cmp.Or(snap.Pools.Activated...)
+	if len(snap.Pools.Activated) > 0 {
+		state.Joining = snap.Pools.Activated[0]
+	}
 	state.Layout = arbiter.LayoutDemand{
 		Pending:       plan.Wanted,
 		Foreign:       len(plan.Foreign) > 0,

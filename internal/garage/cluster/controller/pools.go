@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -21,29 +21,36 @@ var needsNodeAccess = gateNodeAccess.Closed("node-local pools and zoneFrom need 
 	wait.Do("Install the operator with nodeLocalPools.enabled=true and without watchNamespaces"))
 
 // readPools adds the pools and the zones to the snapshot, and lets waiting pool Pods start.
-func (r *reconciliation) readPools(ctx context.Context) bool {
-	if r.env.Version == nil {
-		hasZoneFrom := func(node observe.Node) bool { return node.GarageNode.Spec.ZoneFrom.NodeLabel != "" }
-		if nodepool.Used(r.snap.Cluster, r.snap.Nodes) || r.snap.Cluster.Spec.ZoneFrom.NodeLabel != "" ||
-			slices.ContainsFunc(r.snap.Nodes, hasZoneFrom) {
-			return r.out.proceed(step.Block(needsNodeAccess))
+func (r *reconciliation) readPools(ctx context.Context) outcome.Outcome {
+	hasNodeAccess := r.env.Version != nil
+	if !hasNodeAccess {
+		if nodepool.Used(r.snap.Cluster, r.snap.Nodes) || usesZoneFrom(r.snap) {
+			return step.Block(needsNodeAccess)
 		}
-		return true
+		return outcome.Continue()
 	}
-	var err error
-	if r.pools, err = nodepool.Read(ctx, r.env, r.snap); err != nil {
-		return r.out.proceed(step.Fail(r.snap.Cluster, err))
+
+	pools, err := nodepool.Read(ctx, r.env, r.snap)
+	if err != nil {
+		return step.Fail(r.snap.Cluster, err)
 	}
-	r.snap.Pools, r.snap.Zones = r.pools.Summary(), zones.Resolve(ctx, r.env.Client, r.snap.Nodes)
+	r.pools = pools
+	r.snap.Pools = pools.Summary()
+	r.snap.Zones = zones.Resolve(ctx, r.env.Client, r.snap.Nodes)
 	r.out.report.Expected = len(r.snap.Pools.Expected)
-	return r.out.proceed(r.pools.AdmitPods(ctx, r.env))
+	return pools.AdmitPods(ctx, r.env)
 }
 
-func (r *reconciliation) syncPools(ctx context.Context, layoutPlan layout.Plan) bool {
-	others := nodepool.Others{Layout: layoutPlan, Conflicts: r.routing.identities.Conflicts}
-	plan, result := nodepool.Run(ctx, r.env, r.snap, r.pools, others, &r.memory.pools)
+func usesZoneFrom(snap observe.Snapshot) bool {
+	hasZoneFrom := func(node observe.Node) bool { return node.GarageNode.Spec.ZoneFrom.NodeLabel != "" }
+	return snap.Cluster.Spec.ZoneFrom.NodeLabel != "" || slices.ContainsFunc(snap.Nodes, hasZoneFrom)
+}
+
+func (r *reconciliation) syncPools(ctx context.Context) outcome.Outcome {
+	others := nodepool.Others{Layout: r.layoutPlan, Conflicts: r.identities.Conflicts}
+	plan, out := nodepool.Run(ctx, r.env, r.snap, r.pools, others, &r.memory.pools)
 	r.out.report.Pools = plan
-	return r.out.proceed(result)
+	return out
 }
 
 // tearDownPools returns what the pools of a deleted GarageCluster are waiting for, or nil once no Node is marked.
@@ -54,6 +61,7 @@ func (r *Reconciler) tearDownPools(ctx context.Context, cluster *v1beta2.GarageC
 		return wait.Closed(deletion.GatePods.If(cause != "", cause).With(
 			wait.Do("Force-delete a Pod only if its Kubernetes Node is powered off"))), err
 	}
+
 	nodes, err := observe.Read(ctx, env.Client, env.Backing, cluster)
 	if err == nil && nodepool.HasMembers(cluster, nodes) {
 		return wait.Closed(needsNodeAccess), nil

@@ -35,7 +35,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/reclaim"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -56,46 +55,63 @@ func (r *Reconciler) Preview(
 	if steps := reclaim.Preview(ctx, r.env(), cluster); len(steps) > 0 {
 		return steps
 	}
+
 	state := reconciliation{
 		env: r.env(), out: &reporter{}, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
 	}
 	steps, ok := state.prepareSnapshot(ctx, edited)
 	if !ok {
-		if steps.Note(preview.Blocked, wait.Describe(state.out.report.Failures...)); len(steps) == 0 {
+		steps.Note(preview.Blocked, wait.Describe(state.out.report.Failures...))
+		if len(steps) == 0 {
 			steps.Note(preview.Unknown, "A request to the API server failed. Try again.")
 		}
 		return steps
 	}
-	env, snap := state.env, state.snap
+
+	env := state.env
+	snap := state.snap
 	env.Admin.Port, _ = snap.Plan.Ports()
-	snap.Sites, snap.Processes = sites.Observe(ctx, env, cluster), env.Admin.Observe(ctx, snap.Nodes)
+	snap.Sites = sites.Observe(ctx, env, cluster)
+	snap.Processes = env.Admin.Observe(ctx, snap.Nodes)
 	return append(previewDecisions(ctx, env, snap, state.pools), steps...)
 }
 
 // previewDecisions runs the decisions of the steps that follow the rendering.
 func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, pools *nodepool.State) preview.Steps {
-	cluster, inputs := snap.Cluster, inputBuilder{Env: env, Memory: &observations{}}
+	cluster := snap.Cluster
+	inputs := inputBuilder{Env: env, Memory: &observations{}}
 	layoutInput := inputs.Layout(ctx, snap)
 	layoutPlan := layout.Decide(layoutInput)
-	steps := slices.Concat(pools.Preview(), expansion.Preview(ctx, env, snap), tuning.Preview(ctx, env, snap),
-		workload.PreviewPVCMetadata(snap), replicationfactor.Preview(cluster), commands.Preview(cluster.Annotations, layoutInput),
-		lostnode.Preview(lostnode.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}))
+
+	steps := slices.Concat(
+		pools.Preview(),
+		expansion.Preview(ctx, env, snap),
+		tuning.Preview(ctx, env, snap),
+		workload.PreviewPVCMetadata(snap),
+		replicationfactor.Preview(cluster),
+		commands.Preview(cluster.Annotations, layoutInput),
+		lostnode.Preview(lostnode.Input{Snapshot: snap, Layout: layoutPlan, Now: env.Clock.Now()}),
+	)
 	previewMembers(&steps, snap)
 	workload.PreviewDisks(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)
 	if layoutInput.ReadOnly && steps.Has(preview.Create, preview.Rebalance) {
 		steps.Note(preview.Wait, wait.Describe(layout.Writable(true)))
 	}
-	for _, add := range []func(context.Context, *preview.Steps, inputBuilder, observe.Snapshot, layout.Plan) error{
-		previewRollout, previewDrain, previewCycleDrain,
-	} {
-		if err := add(ctx, &steps, inputs, snap, layoutPlan); err != nil {
-			steps.Note(preview.Unknown, err.Error())
-		}
+
+	if err := previewRollout(ctx, &steps, inputs, snap, layoutPlan); err != nil {
+		steps.Note(preview.Unknown, err.Error())
+	}
+	if err := previewDrain(ctx, &steps, inputs, snap, layoutPlan); err != nil {
+		steps.Note(preview.Unknown, err.Error())
+	}
+	if err := previewCycleDrain(ctx, &steps, inputs, snap, layoutPlan); err != nil {
+		steps.Note(preview.Unknown, err.Error())
 	}
 	if steps.Has(preview.Restart, preview.Drain, preview.Rebalance) {
 		steps.Note(preview.Wait, health.Why(health.Members(snap), ""))
 	}
+
 	changing := changingStorage(snap, layoutInput, pools)
 	for i, s := range steps {
 		steps[i].Reason = strings.TrimSpace(s.Reason + dataToMove(ctx, env, snap, s, changing))
@@ -105,14 +121,16 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 
 // changingStorage returns the names of the storage nodes that are new, or get another zone or capacity.
 func changingStorage(snap observe.Snapshot, in layout.Input, pools *nodepool.State) sets.Set[string] {
-	names := sets.New(snap.DesiredNodes()...).Insert(lists.Map(snap.WithoutGateways().Nodes, observe.Node.Name)...)
+	names := sets.New(snap.DesiredNodes()...)
+	names.Insert(lists.Map(snap.WithoutGateways().Nodes, observe.Node.Name)...)
 	for _, s := range pools.Preview() {
 		names.Insert(s.Targets...)
 	}
 	for _, node := range in.Nodes {
-		if slices.ContainsFunc(snap.Newest().Layout.Roles, func(role adminapi.NodeRole) bool {
+		unchanged := slices.ContainsFunc(snap.Newest().Layout.Roles, func(role adminapi.NodeRole) bool {
 			return role.ID == node.ID && role.Zone == node.Role.Zone && role.Capacity == node.Role.Capacity
-		}) {
+		})
+		if unchanged {
 			names.Delete(node.Name)
 		}
 	}
@@ -123,21 +141,30 @@ func changingStorage(snap observe.Snapshot, in layout.Input, pools *nodepool.Sta
 func dataToMove(
 	ctx context.Context, env step.Env, snap observe.Snapshot, s preview.Step, changing sets.Set[string],
 ) string {
-	leaves, subject, replicas := slices.Contains([]preview.Action{preview.Drain, preview.Replace}, s.Action), "", int32(1)
+	leaves := s.Action == preview.Drain || s.Action == preview.Replace
+	subject := ""
+	replicas := int32(1)
 	if !leaves {
 		moves := slices.Contains([]preview.Action{preview.Create, preview.Rebalance, preview.Migrate}, s.Action)
-		if !moves || len(s.Targets) > 0 && !changing.HasAny(s.Targets...) {
+		affectsStorage := len(s.Targets) == 0 || changing.HasAny(s.Targets...)
+		if !moves || !affectsStorage {
 			return ""
 		}
-		subject, replicas = "a storage node may receive ", render.Factor(snap.Cluster)
+		subject = "a storage node may receive "
+		replicas = render.Factor(snap.Cluster)
 	}
+
+	// A node that leaves moves its own data. Any other change can move data from every storage node.
 	var ids []adminapi.NodeID
 	for _, role := range snap.Newest().Layout.Roles {
 		node, exists := snap.Nodes.WithID(role.ID)
-		if _, stores := role.Capacity.Storage(); stores && (!leaves || exists && slices.Contains(s.Targets, node.Name())) {
+		isTarget := exists && slices.Contains(s.Targets, node.Name())
+		_, stores := role.Capacity.Storage()
+		if stores && (isTarget || !leaves) {
 			ids = append(ids, role.ID)
 		}
 	}
+
 	if amount := drain.Stored(ctx, env, snap, ids, uint64(replicas)); amount != "" {
 		return " (" + subject + amount + ")"
 	}
@@ -147,8 +174,7 @@ func dataToMove(
 // prepareSnapshot reads and renders the cluster as it would be once the operator has updated its GarageNodes. If that
 // fails, the steps or the reporter have the cause. Otherwise the steps concern nodes that the snapshot lacks.
 func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.GarageNode) (preview.Steps, bool) {
-	retained, err := r.readObjects(ctx)
-	if err != nil {
+	if err := r.readNodesAndPVCs(ctx); err != nil {
 		return preview.Only(preview.Unknown, err.Error()), false
 	}
 	if edited != nil {
@@ -158,39 +184,41 @@ func (r *reconciliation) prepareSnapshot(ctx context.Context, edited *v1beta1.Ga
 			r.snap.Nodes = append(r.snap.Nodes, observe.Node{GarageNode: edited})
 		}
 	}
+
 	var steps preview.Steps
-	secrets := credentials.Preview(ctx, r.env, r.snap.Cluster)
-	steps.Note(preview.Unknown, wait.Describe(secrets.Wait))
-	steps.Add(preview.Blocked, "the Secret exists and belongs to another owner", secrets.Foreign...)
-	if len(steps) > 0 || !r.readPools(ctx) || !r.checkPodExtras(ctx) {
+	r.secrets = credentials.Preview(ctx, r.env, r.snap.Cluster)
+	steps.Note(preview.Unknown, wait.Describe(r.secrets.Wait))
+	steps.Add(preview.Blocked, "the Secret exists and belongs to another owner", r.secrets.Foreign...)
+	if len(steps) > 0 {
 		return steps, false
 	}
-	objects, ok := r.renderSpec(ctx, secrets, retained)
-	if !ok {
+	if out := r.runUntilStop(ctx, r.readPools, r.checkPodExtras, r.renderSpec, r.syncPublicEndpoints); out.Stops() {
 		return nil, false
 	}
-	holders, _ := workload.SettingsHolders(ctx, r.env, r.snap, objects.Nodes) // checkDiskSettings reports an error
-	inherited := disksettings.Inherit(r.snap.Cluster, append(holders, r.pools.SettingsHolders(r.snap.Plan)...))
+
+	// Apply in memory what the first reconciles would write, and then render again.
+	holders, _ := workload.SettingsHolders(ctx, r.env, r.snap, r.desired.Nodes) // readDiskRecords reports an error
+	holders = append(holders, r.pools.SettingsHolders(r.snap.Plan)...)
+	inherited := disksettings.Inherit(r.snap.Cluster, holders)
 	r.snap.Cluster.Status.DefaultImage = inherited.DefaultImage
-	updateNodes(r.snap, slices.Concat(objects.Nodes, r.snap.Plan.Gateways(), r.pools.DesiredMembers(r.snap.Plan)))
+	updateNodes(r.snap, slices.Concat(r.desired.Nodes, r.snap.Plan.Gateways(), r.pools.DesiredMembers(r.snap.Plan)))
 	r.snap.Zones = zones.Resolve(ctx, r.env.Client, r.snap.Nodes)
-	if objects, ok = r.renderSpec(ctx, secrets, retained); !ok {
+	if out := r.runUntilStop(ctx, r.renderSpec, r.syncPublicEndpoints, r.readDiskRecords); out.Stops() {
 		return nil, false
 	}
-	holders, ok = r.checkDiskSettings(ctx, objects, func([]disksettings.Holder) outcome.Outcome {
-		if inherited.FactorMigration.Running() {
-			steps.Note(preview.Wait, replicationfactor.Summary(inherited.FactorMigration))
-			return step.Requeue(0, "")
-		}
-		return outcome.Continue()
-	})
-	if !ok {
+
+	if inherited.FactorMigration.Running() {
+		steps.Note(preview.Wait, replicationfactor.Summary(inherited.FactorMigration))
 		return steps, false
 	}
+	if out := r.runUntilStop(ctx, r.checkDiskSettings); out.Stops() {
+		return nil, false
+	}
+
 	recreated := r.snap
 	recreated.Cluster = r.snap.Cluster.DeepCopy()
 	recreated.Cluster.Status = inherited
-	return workload.PreviewSurplus(recreated, retained, holders), true
+	return workload.PreviewSurplus(recreated, r.retained, r.holders), true
 }
 
 // updateNodes copies the fields that the operator manages into the snapshot's GarageNodes.
@@ -200,8 +228,11 @@ func updateNodes(snap observe.Snapshot, desired []*v1beta1.GarageNode) {
 		if !exists {
 			continue
 		}
-		from, to := render.KeepLargerSizes(object, node.GarageNode).Spec, &node.GarageNode.Spec
-		to.Zone, to.ZoneFrom, to.Capacity = from.Zone, from.ZoneFrom, from.Capacity
+		from := render.KeepLargerSizes(object, node.GarageNode).Spec
+		to := &node.GarageNode.Spec
+		to.Zone = from.Zone
+		to.ZoneFrom = from.ZoneFrom
+		to.Capacity = from.Capacity
 		to.Network.RPCPublicAddr = cmp.Or(from.Network.RPCPublicAddr, to.Network.RPCPublicAddr)
 		if !node.Gateway() {
 			to.Storage = from.Storage
@@ -210,7 +241,8 @@ func updateNodes(snap observe.Snapshot, desired []*v1beta1.GarageNode) {
 }
 
 func previewMembers(steps *preview.Steps, snap observe.Snapshot) {
-	cluster, gateways := snap.Cluster, render.GatewayNames(snap.Cluster)
+	cluster := snap.Cluster
+	gateways := render.GatewayNames(snap.Cluster)
 	for _, name := range slices.Concat(snap.DesiredNodes(), gateways) {
 		if _, exists := snap.Nodes.Get(name); !exists {
 			steps.Add(preview.Create, "", name)
@@ -218,15 +250,17 @@ func previewMembers(steps *preview.Steps, snap observe.Snapshot) {
 	}
 	cycles := replace.Decide(snap, true)
 	for _, node := range snap.Nodes {
-		switch state := cycles[node.Name()]; {
-		case node.GarageNode.ResourceVersion == "":
+		state := cycles[node.Name()]
+		isManagedGateway := node.Gateway() && metav1.IsControlledBy(node.GarageNode, cluster) &&
+			cluster.Spec.LayoutPolicy != v1beta2.LayoutPolicyManual
+		switch {
+		case node.GarageNode.ResourceVersion == "": // only in the previewed manifest
 			steps.Add(preview.Create, "", node.Name())
 		case state.Wait.Gate.Reason == v1beta1.ReasonCycleBlocked:
 			steps.Add(preview.Blocked, state.Wait.Cause, node.Name())
 		case state.Phase != "":
 			steps.Add(preview.Replace, state.Sibling+" joins first", node.Name())
-		case node.Gateway() && metav1.IsControlledBy(node.GarageNode, cluster) &&
-			cluster.Spec.LayoutPolicy != v1beta2.LayoutPolicyManual && !slices.Contains(gateways, node.Name()):
+		case isManagedGateway && !slices.Contains(gateways, node.Name()):
 			steps.Add(preview.Remove, "a gateway stores no objects", node.Name())
 		}
 	}
@@ -240,10 +274,12 @@ func previewRoles(steps *preview.Steps, snap observe.Snapshot, in layout.Input) 
 	case current.Version > 0 && current.Redundancy != in.Redundancy:
 		steps.Note(preview.Rebalance, "the zone redundancy changes")
 	}
+
 	for _, node := range in.Nodes {
 		i := slices.IndexFunc(current.Roles, func(role adminapi.NodeRole) bool { return role.ID == node.ID })
 		switch {
 		case i < 0 || node.Leaving || node.Remote || current.Roles[i].Equal(node.Role):
+			continue // the node has no role that this site would change
 		case node.Blocked != "":
 			steps.Add(preview.Blocked, node.Blocked, node.Name)
 		default:
@@ -259,10 +295,14 @@ func previewRollout(
 	if err != nil {
 		return err
 	}
+
 	behind := rollout.Decide(in, inputs.Env.Clock.Now()).Behind
 	for _, node := range in.Nodes {
-		switch problem := cmp.Or(wait.Describe(node.PVCProblem, node.LimitProblem), node.IdentityConflict); {
-		case !slices.Contains(behind, node.Name):
+		if !slices.Contains(behind, node.Name) {
+			continue
+		}
+		problem := cmp.Or(wait.Describe(node.PVCProblem, node.LimitProblem), node.IdentityConflict)
+		switch {
 		case problem != "":
 			steps.Add(preview.Blocked, problem, node.Name)
 		case node.Suspended != "":
@@ -284,20 +324,24 @@ func previewDrain(
 	if err != nil || in.Request == nil {
 		return err
 	}
-	if node, _ := snap.Nodes.Get(in.Request.Name); node.GarageNode != nil &&
-		node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
+	node, _ := snap.Nodes.Get(in.Request.Name)
+	if node.GarageNode != nil && node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
 		return nil // the drain annotation is part of the acknowledgement
 	}
+
 	const reason = "the data moves to the other nodes and is verified there"
 	steps.Add(preview.Drain, reason, in.Request.Name)
 	for _, other := range in.Others {
 		steps.Add(preview.Drain, reason, other.Name)
 	}
+
 	for _, gate := range drain.Decide(in, inputs.Env.Clock.Now()).Gates {
 		switch {
-		case gate.Gate == health.GateHealthy: // needs two observations
-		case gate.Gate == drain.GateDirectories: // tries the disk-scan Pod, which needs the operator's permissions
-		case gate.Gate.Patience == 0:
+		case gate.Gate == health.GateHealthy:
+			continue // it needs two observations, and a preview makes one
+		case gate.Gate == drain.GateDirectories:
+			continue // it tries the disk-scan Pod, which needs the operator's permissions
+		case gate.Gate.Patience == 0: // only the user can open it
 			steps.Note(preview.Blocked, wait.Describe(gate))
 		default:
 			steps.Note(preview.Wait, gate.Cause)
@@ -321,6 +365,8 @@ func previewCycleDrain(
 	if i < 0 {
 		return nil
 	}
+
+	// Request the drain on a copy of the node.
 	snap.Nodes = slices.Clone(snap.Nodes)
 	snap.Nodes[i].GarageNode = snap.Nodes[i].GarageNode.DeepCopy()
 	metav1.SetMetaDataAnnotation(&snap.Nodes[i].GarageNode.ObjectMeta, v1beta2.AnnotationDrain, "true")
@@ -328,6 +374,7 @@ func previewCycleDrain(
 	if err != nil {
 		return err
 	}
+
 	for _, gate := range drain.Decide(in, inputs.Env.Clock.Now()).Gates {
 		if slices.Contains(cycleGates, gate.Gate) {
 			steps.Note(preview.Blocked, "The replacement ends with a drain: "+wait.Describe(gate))

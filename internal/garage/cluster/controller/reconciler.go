@@ -1,5 +1,5 @@
 // Package controller reconciles a GarageCluster together with its GarageNodes. It takes a snapshot, runs the steps
-// in order and writes the status. Each step's decisions and crash-safety argument are in the step's own package.
+// that order.go lists and writes the status. Each step's package has its decisions and crash-safety argument.
 //
 // One reconciler handles both kinds, so each layout has one writer: a GarageCluster is never reconciled
 // concurrently, and only the elected leader reconciles.
@@ -24,7 +24,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/snapshots"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/progress"
@@ -32,9 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/servicemonitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
-	"github.com/holdfast-dev/holdfast/internal/garage/exposure"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
@@ -83,6 +80,9 @@ type Reconciler struct {
 	outages  apply.Outages
 }
 
+// overdueAfter is how long reconciles may keep ending early before the status stops repeating earlier results.
+const overdueAfter = time.Minute
+
 // Reconcile moves one GarageCluster towards its spec.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
 	orphaning, err := deletion.Orphaning(ctx, r.Live, cluster)
@@ -92,32 +92,34 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	if orphaning || cluster.MayTearDown() {
 		return r.tearDown(ctx, cluster)
 	}
-	env, memory := r.env(), r.memoryOf(cluster)
-	out := r.newReporter(env, cluster)
-	out.resyncPeriod = r.ResyncPeriod
+
+	memory := r.memoryOf(cluster)
+	memory.audit.Revoke = r.RevokeAgain
 	if memory.unfinished.IsZero() {
 		memory.unfinished = r.Clock.Now()
 	}
-	out.report.Overdue = r.Clock.Since(memory.unfinished) > time.Minute
-	steps := reconciliation{
-		env: env, out: out, memory: memory, defaultImage: r.DefaultImage, snap: observe.Snapshot{Cluster: cluster},
-		durable: r.Durable,
+
+	env := r.env()
+	out := r.newReporter(env, cluster)
+	out.resyncPeriod = r.ResyncPeriod
+	out.report.Overdue = r.Clock.Since(memory.unfinished) > overdueAfter
+	state := reconciliation{
+		env:          env,
+		out:          out,
+		memory:       memory,
+		defaultImage: r.DefaultImage,
+		durable:      r.Durable,
+		snap:         observe.Snapshot{Cluster: cluster},
 	}
-	memory.audit.Revoke = r.RevokeAgain
+
 	stepCtx, done := memory.limit.start(ctx, r.StepTime)
-	if cluster.IsHandle() {
-		steps.runHandle(stepCtx)
-	} else {
-		out.report.Monitoring = servicemonitor.Sync(stepCtx, env, cluster)
-		out.report.S3Exposure = exposure.SyncS3(stepCtx, env, cluster)
-		steps.run(stepCtx)
-	}
-	out.proceed(lostnode.RefuseRunning(stepCtx, env, steps.snap))
+	state.run(stepCtx)
 	if errors.Is(stepCtx.Err(), context.DeadlineExceeded) {
-		out.timedOut()
+		out.reportTimeout()
 	}
 	done()
-	out.ineffective(workload.IneffectiveSettings(steps.snap), &memory.ineffective)
+
+	out.reportIneffective(workload.IneffectiveSettings(state.snap), &memory.ineffective)
 	out.measure(&memory.meter)
 	result, err := out.finish(ctx)
 	if out.report.Complete {
@@ -146,7 +148,8 @@ func (r *Reconciler) env() step.Env {
 func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluster) (reconcile.Result, error) {
 	key := client.ObjectKeyFromObject(cluster)
 	var out outcome.Outcome
-	switch waits, err := r.prepareTearDown(ctx, cluster); {
+	waits, err := r.prepareTearDown(ctx, cluster)
+	switch {
 	case err != nil:
 		out = step.Fail(cluster, err)
 	case len(waits) > 0:
@@ -157,6 +160,7 @@ func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluste
 	if len(out.Waits) == 0 {
 		return outcome.Result(out)
 	}
+
 	next := status.Deleting(cluster, out.Waits, r.Clock.Now())
 	if err := clusterKind.Write(ctx, r.Client, r.Events, cluster, &cluster.Status, next); err != nil {
 		return outcome.Result(outcome.Failed(err))
@@ -170,10 +174,11 @@ func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluste
 // prepareTearDown stops the pools or removes the edge gateways' roles, unless the Pods are to be orphaned. It returns
 // what it is waiting for.
 func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.GarageCluster) ([]wait.Wait, error) {
-	switch orphaning, err := deletion.Orphaning(ctx, r.Live, cluster); {
-	case err != nil || orphaning:
+	orphaning, err := deletion.Orphaning(ctx, r.Live, cluster)
+	if err != nil || orphaning {
 		return nil, err
-	case cluster.IsEdge():
+	}
+	if cluster.IsEdge() {
 		return r.removeEdgeRoles(ctx, cluster)
 	}
 	return r.tearDownPools(ctx, cluster)

@@ -25,10 +25,13 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 	if snap.Newest().Layout.Version == 0 {
 		return nil, errors.New(health.Why(health.Members(snap), ""))
 	}
-	data, roles := health.Replicas(snap), health.Roles(snap)
+
+	data := health.Replicas(snap)
+	roles := health.Roles(snap)
 	markUnhealthy(snap, data.Members)
 	markUnhealthy(snap, roles.Members)
 	monitor.Discount(snap, &data)
+
 	// A node without a role is not a member of data, but can have the only replica of a block that has not moved yet.
 	moving := redundancy.Group{Unknown: data.Unknown}
 	if name := snap.Recovering(); name != "" {
@@ -38,6 +41,7 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 	} else if cluster.Status.FactorMigration.Running() {
 		moving.Unknown = "the replication factor is changing"
 	}
+
 	gateways := redundancy.Group{Name: "the gateway Service", Quorum: 1}
 	moving.Members, gateways.Members = membersByTier(nodes)
 	gateways.Replicas = len(gateways.Members)

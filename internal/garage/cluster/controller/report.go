@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -90,8 +91,8 @@ type reporter struct {
 	total outcome.Outcome
 	// end is the outcome that ends the reconcile.
 	end outcome.Outcome
-	// removing names a node whose status must not be written, because it may no longer exist.
-	removing string
+	// finalizing names a node whose status must not be written, because it may no longer exist.
+	finalizing string
 	// queryTime is how long the members took to respond.
 	queryTime time.Duration
 }
@@ -101,13 +102,14 @@ func (r *Reconciler) newReporter(env step.Env, cluster *v1beta2.GarageCluster) *
 	return &reporter{env: env, recorder: r.Metrics, outages: &r.outages, report: report}
 }
 
-// proceed records a step's result and reports whether the next step may run. The first step that stops the
-// reconcile determines its outcome, unless a later one returns the first error.
-func (r *reporter) proceed(result outcome.Outcome) bool {
+// record adds a step's outcome to the report. The first step that stops the reconcile determines its outcome, unless a
+// later one returns the first error.
+func (r *reporter) record(result outcome.Outcome) {
 	firstError := result.Kind() == outcome.KindFailed && r.end.Kind() != outcome.KindFailed
 	if !r.end.Stops() || firstError {
 		r.end = result
 	}
+
 	r.total.Acted = r.total.Acted || result.Acted
 	r.total.Incomplete = r.total.Incomplete || result.Incomplete
 	for _, warning := range result.Warnings {
@@ -117,14 +119,13 @@ func (r *reporter) proceed(result outcome.Outcome) bool {
 	}
 	r.report.Failures = append(r.report.Failures, result.Waits...)
 	r.report.Retrying = r.report.Retrying || result.Skipped
-	return !result.Stops()
 }
 
 // failed reports whether a step failed in a way that may need the user's attention.
 func (r *reporter) failed() bool { return len(r.report.Failures) > 0 }
 
-// timedOut reports that the steps ran out of time. The status would otherwise not be written, or show no cause.
-func (r *reporter) timedOut() {
+// reportTimeout reports that the steps ran out of time. The status would otherwise not be written, or show no cause.
+func (r *reporter) reportTimeout() {
 	if r.report.Processes != nil && r.end.Stops() && !r.failed() {
 		r.report.Failures = wait.Closed(step.GateAdminAPI.Closed(
 			"The reconcile timed out because Garage or the Kubernetes API server responds slowly").With(
@@ -132,12 +133,13 @@ func (r *reporter) timedOut() {
 	}
 }
 
-// ineffective reports the settings that have no effect. The event also reaches the user while the cluster is not ready.
-func (r *reporter) ineffective(warnings []string, emitted *string) {
+// reportIneffective warns about the settings that have no effect. The event also reaches the user while the cluster is
+// not ready. emitted holds the text of the last event, which is not repeated.
+func (r *reporter) reportIneffective(warnings []string, emitted *string) {
 	if r.report.Nodes == nil {
 		return
 	}
-	r.proceed(outcome.Outcome{Warnings: warnings})
+	r.record(outcome.Outcome{Warnings: warnings})
 	note := msgfmt.Clauses(warnings)
 	if note != "" && note != *emitted {
 		r.env.Events.Warning(r.report.Cluster, nil, "SettingsWithoutEffect", "Validate", note)
@@ -151,8 +153,15 @@ func (r *reporter) setFactor(plan replicationfactor.Plan)    { r.report.Factor =
 func (r *reporter) setRollout(plan rollout.Plan)             { r.report.Rollout = &plan }
 func (r *reporter) setOperation(last *v1beta2.LastOperation) { r.report.Operation = last }
 
+func (r *reporter) setProcesses(processes observe.Processes, at time.Time, queryTime time.Duration) {
+	r.report.Processes = processes
+	r.report.ObservedAt = at
+	r.queryTime = queryTime
+}
+
 func (r *reporter) setWorkload(plan workload.Plan) {
-	r.report.Workload, r.report.Compared = plan, true
+	r.report.Workload = plan
+	r.report.Compared = true
 }
 
 func (r *reporter) setDrain(report drain.Result) {
@@ -171,7 +180,10 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 	return step.Journal[Plan]{
 		Intend: func(ctx context.Context, plan Plan) error {
 			set(plan)
-			defer func(was bool) { r.report.Retrying = was }(r.report.Retrying)
+
+			// The action has not been tried yet, so this write keeps a previously reported failure.
+			wasRetrying := r.report.Retrying
+			defer func() { r.report.Retrying = wasRetrying }()
 			r.report.Retrying = true
 			return r.writeStatus(ctx)
 		},
@@ -184,18 +196,28 @@ func journal[Plan any](r *reporter, set func(Plan)) step.Journal[Plan] {
 
 // measure updates the progress of the drain, or else that of the rebuild or migration.
 func (r *reporter) measure(meter *progress.Meter) {
-	was, work := r.report.Cluster.Status, progress.Work{Nodes: []progress.Node{{}}} // not observed
-	switch drained := ptr.Deref(r.report.Drain, status.Drain{}); {
-	case drained.Progress.Nodes != nil:
-		work = drained.Progress.Work
-	case r.report.Drain == nil && was.StorageDrain.GarageNodeName != "":
-	case r.report.Replication != nil:
-		work = r.report.Replication.Work
-	case r.report.Cluster.IsHandle():
-		work = progress.Work{}
-	}
-	r.report.Progress = new(meter.Update(work, was.Progress, r.env.Clock.Now()))
+	next := meter.Update(r.remainingWork(), r.report.Cluster.Status.Progress, r.env.Clock.Now())
+	r.report.Progress = &next
 }
+
+func (r *reporter) remainingWork() progress.Work {
+	unobserved := progress.Work{Nodes: []progress.Node{{}}} // one node whose count is unknown
+	drained := r.report.Drain
+	switch {
+	case drained != nil && drained.Progress.Nodes != nil:
+		return drained.Progress.Work
+	case drained == nil && r.report.Cluster.Status.StorageDrain.GarageNodeName != "":
+		return unobserved // a drain is running, but the reconcile did not reach it
+	case r.report.Replication != nil:
+		return r.report.Replication.Work
+	case r.report.Cluster.IsHandle():
+		return progress.Work{}
+	}
+	return unobserved
+}
+
+// whenNewClusterActed replaces step.WhenActed for a new cluster, which has no clients that queries could slow down.
+const whenNewClusterActed = step.WhenActed / 6
 
 // finish writes the final status and returns the result of the reconcile.
 func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
@@ -204,12 +226,13 @@ func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
 	r.report.Complete = !r.end.Stops() || r.failed() || r.report.Idle
 	r.end.Waits = r.report.Failures
 	result, err := outcome.End(r.end, func() error { return r.writeFinalStatus(ctx) }, r.requeueAfter)
+
 	if result.RequeueAfter == step.WhenUnsettled && r.onlyExtrasAreInvalid() {
 		result.RequeueAfter = step.WhenInvalid
 	}
 	isNew := r.report.Cluster.Status.LayoutVersion == nil && r.report.Cluster.Status.Phase == v1beta2.PhasePending
 	if isNew && result.RequeueAfter == step.WhenActed {
-		result.RequeueAfter /= 6 // a new cluster has no clients that frequent queries could slow down
+		result.RequeueAfter = whenNewClusterActed
 	}
 	result.RequeueAfter = wait.Poll(r.report.Cluster.Status.Waits, r.env.Clock.Now(), result.RequeueAfter)
 	return result, err
@@ -218,7 +241,8 @@ func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
 // writeFinalStatus writes the status when the steps have run. A reconcile that ended early keeps the previous failure,
 // because it may not have reached that step. If it did not query the nodes either, the status stays as it is.
 func (r *reporter) writeFinalStatus(ctx context.Context) error {
-	if cluster := r.report.Cluster; !r.report.Complete && !r.report.Overdue {
+	cluster := r.report.Cluster
+	if !r.report.Complete && !r.report.Overdue {
 		if r.report.Processes == nil && cluster.Status.ObservedGeneration == cluster.Generation {
 			return nil
 		}
@@ -230,27 +254,36 @@ func (r *reporter) writeFinalStatus(ctx context.Context) error {
 // onlyExtrasAreInvalid reports whether nothing but invalid extras needs a retry. Unhealthy members still need polling,
 // for the S3 Service and the PodDisruptionBudget.
 func (r *reporter) onlyExtrasAreInvalid() bool {
-	s := r.report.Cluster.Status
-	healthy := s.Health != nil && ptr.Deref(s.Health.Healthy, false) &&
-		!slices.ContainsFunc(ptr.Deref(r.report.Nodes, nil), func(node observe.Node) bool { return !node.Ready() })
-	return r.report.PodExtras.Invalid != nil && !r.total.Acted && !r.total.Incomplete &&
-		(healthy || len(r.report.Processes) == 0)
+	if r.report.PodExtras.Invalid == nil || r.total.Acted || r.total.Incomplete {
+		return false
+	}
+	if len(r.report.Processes) == 0 {
+		return true
+	}
+
+	reported := r.report.Cluster.Status.Health
+	isHealthy := reported != nil && ptr.Deref(reported.Healthy, false)
+	return isHealthy && lists.All(ptr.Deref(r.report.Nodes, nil), observe.Node.Ready)
 }
 
 // writeStatus writes the statuses that changed. Nodes come first, because the cluster's status summarizes them.
 func (r *reporter) writeStatus(ctx context.Context) error {
-	now, cluster := r.env.Clock.Now(), r.report.Cluster
-	nodes, indexed := map[string]v1beta1.GarageNodeStatus{}, r.report.Indexed()
+	now := r.env.Clock.Now()
+	cluster := r.report.Cluster
+	nodes := map[string]v1beta1.GarageNodeStatus{}
+	indexed := r.report.Indexed()
 	for _, node := range ptr.Deref(r.report.Nodes, nil) {
-		if node.Name() == r.removing {
+		if node.Name() == r.finalizing {
 			continue
 		}
-		object, next := node.GarageNode, indexed.Node(node, now)
+		object := node.GarageNode
+		next := indexed.Node(node, now)
 		nodes[node.Name()] = next
 		if err := nodeKind.Write(ctx, r.env.Client, r.env.Events, object, &object.Status, next); err != nil {
 			return err
 		}
 	}
+
 	defer r.recordMetrics()
 	return clusterKind.Write(ctx, r.env.Client, r.env.Events, cluster, &cluster.Status, r.report.Build(nodes, now))
 }
@@ -271,20 +304,26 @@ func (r *reporter) recordMetrics() {
 // requeueAfter returns the delay before the next reconcile when every step has run.
 func (r *reporter) requeueAfter() time.Duration {
 	plan := r.report.Drain
-	switch {
-	case plan == nil || plan.RequeueAfter == 0:
+	if plan == nil || plan.RequeueAfter == 0 {
 		return r.requeueWithoutDrain()
-	case plan.Journal != nil && !r.total.Acted && (r.report.Rollout == nil || r.report.Rollout.Next != plan.Source):
-		// All other operations wait for the drain, except for the restart of its source.
+	}
+
+	// All other operations wait for a running drain, except for the restart of its source.
+	restartsSource := r.report.Rollout != nil && r.report.Rollout.Next == plan.Source
+	if plan.Journal != nil && !r.total.Acted && !restartsSource {
 		return plan.RequeueAfter
 	}
 	return min(plan.RequeueAfter, r.requeueWithoutDrain())
 }
 
+// queryTimesPerPoll makes the polling interval a multiple of the time that the members take to respond. Every Admin API
+// call costs a password hash, so slow members are polled less often.
+const queryTimesPerPoll = 4
+
 func (r *reporter) requeueWithoutDrain() time.Duration {
-	// Every Admin API call costs a password hash, so members that respond slowly are polled less often.
-	poll := max(step.WhenBusy, min(step.WhenUnsettled, 4*r.queryTime))
-	layoutPlan, rolloutPlan := ptr.Deref(r.report.Layout, layout.Plan{}), ptr.Deref(r.report.Rollout, rollout.Plan{})
+	poll := max(step.WhenBusy, min(step.WhenUnsettled, queryTimesPerPoll*r.queryTime))
+	layoutPlan := ptr.Deref(r.report.Layout, layout.Plan{})
+	rolloutPlan := ptr.Deref(r.report.Rollout, rollout.Plan{})
 	switch {
 	case r.total.Acted:
 		return step.WhenActed
@@ -295,6 +334,7 @@ func (r *reporter) requeueWithoutDrain() time.Duration {
 	case rolloutPlan.Journal != nil:
 		return poll
 	case r.report.Replication != nil && r.report.Replication.Condition.Reason == v1beta2.ReasonRestoringReplicas:
+		return step.WhenUnsettled
 	case r.report.Cluster.Status.Phase == v1beta2.PhaseRunning &&
 		ptr.Equal(r.report.Cluster.Status.ReadyReplicas, r.report.Cluster.Status.Replicas):
 		return cmp.Or(r.resyncPeriod, step.WhenSettled)

@@ -47,7 +47,9 @@ func TestOnlyGarageTimeoutsAreReported(t *testing.T) {
 		"an API server": {fmt.Errorf("a step: %w", context.DeadlineExceeded), false},
 	} {
 		p := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
-		if out := step.Fail(p.report.Cluster, c.err); p.proceed(out) || p.failed() != c.reported {
+		out := step.Fail(p.report.Cluster, c.err)
+		p.record(out)
+		if !p.end.Stops() || p.failed() != c.reported {
 			t.Errorf("%s: %v, reported %v", name, out, p.report.Failures)
 		}
 	}
@@ -95,8 +97,8 @@ func TestFailureRemainsDuringRetry(t *testing.T) {
 			t.Errorf("%s: Ready is %q, waits are %+v", when, ready.Message, s.cluster.Status.Waits)
 		}
 	}
-	fail := func(r *reporter) { r.proceed(step.RejectSpec("broken")) }
-	skip := func(r *reporter) { r.proceed(step.Skip(outcome.Stale("changed"))) }
+	fail := func(r *reporter) { r.record(step.RejectSpec("broken")) }
+	skip := func(r *reporter) { r.record(step.Skip(outcome.Stale("changed"))) }
 	s.reconcile(t, fail)
 	s.reconcile(t, skip)
 	expect("after a skipped action", true)
@@ -111,7 +113,7 @@ func TestFailureRemainsDuringRetry(t *testing.T) {
 	for _, overdue := range []bool{false, true} {
 		s.reconcile(t, func(r *reporter) {
 			r.report.Processes, r.report.Overdue = observe.Processes{}, overdue
-			r.proceed(step.Requeue(step.WhenActed, "an earlier step acted"))
+			r.record(step.Requeue(step.WhenActed, "an earlier step acted"))
 		})
 		expect(fmt.Sprint("after an early end, overdue: ", overdue), !overdue)
 	}
@@ -141,7 +143,7 @@ func testReporter(r *Reconciler, cluster *v1beta2.GarageCluster) *reporter {
 func TestWarningsAccumulate(t *testing.T) {
 	r := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
 	for _, warnings := range [][]string{{"secret changed"}, nil, {"peer down", "secret changed"}} {
-		r.proceed(outcome.Outcome{Warnings: warnings})
+		r.record(outcome.Outcome{Warnings: warnings})
 	}
 	if want := "secret changed; peer down"; strings.Join(r.report.Warnings, "; ") != want {
 		t.Errorf("got %q, want %q", r.report.Warnings, want)
@@ -152,7 +154,7 @@ func TestActionOverridesDrainInterval(t *testing.T) {
 	for acted, want := range map[bool]time.Duration{true: step.WhenActed, false: step.WhenSettled} {
 		r := testReporter(&Reconciler{}, &v1beta2.GarageCluster{})
 		r.setDrain(drain.Result{Plan: drain.Plan{RequeueAfter: step.WhenSettled, Journal: &drain.Journal{}}})
-		r.proceed(outcome.Outcome{Acted: acted})
+		r.record(outcome.Outcome{Acted: acted})
 		if got := r.requeueAfter(); got != want {
 			t.Errorf("acted %t: requeued after %s, want %s", acted, got, want)
 		}

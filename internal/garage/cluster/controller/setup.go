@@ -50,7 +50,9 @@ func labelled() []client.Object {
 // Setup registers the reconciler and its watches with the manager.
 func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) error {
 	options.ReconciliationTimeout = cmp.Or(options.ReconciliationTimeout, reconcileTimeout)
-	_, options = fairqueue.New(options, func(request reconcile.Request) fairqueue.Lane { return laneOf(mgr.GetCache(), request) })
+	lane := func(request reconcile.Request) fairqueue.Lane { return laneOf(mgr.GetCache(), request) }
+	_, options = fairqueue.New(options, lane)
+
 	build := builder.ControllerManagedBy(mgr).
 		Named("garagecluster").
 		WithOptions(options).
@@ -68,6 +70,7 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		}
 		build = build.Watches(object, manager.ByLabel(v1beta2.LabelCluster), options...)
 	}
+
 	if r.Pools != nil {
 		build = build.
 			Watches(&corev1.Node{}, nodepool.EnqueueClusters(r.Client), builder.WithPredicates(nodepool.NodeChanged)).
@@ -89,13 +92,14 @@ func laneOf(cached client.Reader, request reconcile.Request) fairqueue.Lane {
 
 // SetupShutdowns makes stopping Pods wait until their peers have disconnected.
 func (r *Reconciler) SetupShutdowns(mgr ctrlmanager.Manager) error {
-	peers := &shutdown.Peers{Env: r.env(), Log: mgr.GetLogger().WithName("shutdown")}
-	return mgr.Add(&shutdown.Delayer{Informers: mgr.GetCache(), Disconnect: peers.Disconnect})
+	disconnecter := &shutdown.Peers{Env: r.env(), Log: mgr.GetLogger().WithName("shutdown")}
+	return mgr.Add(&shutdown.Delayer{Informers: mgr.GetCache(), Disconnect: disconnecter.Disconnect})
 }
 
 // revisionChanged passes the StatefulSet status update that reveals a restart request.
 var revisionChanged = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-	before, after := e.ObjectOld.(*appsv1.StatefulSet), e.ObjectNew.(*appsv1.StatefulSet)
+	before := e.ObjectOld.(*appsv1.StatefulSet)
+	after := e.ObjectNew.(*appsv1.StatefulSet)
 	return before.Status.UpdateRevision != after.Status.UpdateRevision
 }}
 

@@ -16,25 +16,26 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/serving"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/commands"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replace"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/reclaim"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/servicemonitor"
+	"github.com/holdfast-dev/holdfast/internal/garage/exposure"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
-// A reconciliation is the state of one reconcile. Its methods only wire the steps: they pass results on as arguments
-// and copy them to the reporter, from which they never read them back. A method that returns false has ended the
-// reconcile.
+// A reconciliation is the state of one reconcile or preview. Its steps only call other packages. They keep the results
+// that later steps need in its fields, and copy results to the report, which they never read.
 type reconciliation struct {
 	env          step.Env
 	out          *reporter
@@ -42,321 +43,315 @@ type reconciliation struct {
 	defaultImage string
 	durable      bool
 
-	snap      observe.Snapshot
-	queryTime time.Duration
-	pools     *nodepool.State
-	// routing outlives a failed step, because keepServing still needs it.
-	routing struct {
-		identities identity.Plan
-		leaving    string
-		synced     bool
-	}
+	// snap is completed by readObjects, readPools, renderSpec, syncPublicEndpoints, observeMembers and expandPVCs.
+	snap observe.Snapshot
+
+	// The results of the steps, each with the step that sets it.
+	retained      workload.Retained     // readObjects
+	pools         *nodepool.State       // readPools
+	secrets       credentials.Plan      // ensureCredentials
+	desired       workload.Objects      // renderSpec
+	holders       []disksettings.Holder // readDiskRecords: the objects that carry a record
+	queryTime     time.Duration         // observeMembers
+	identities    identity.Plan         // observeMembers
+	volumes       expansion.Result      // expandPVCs
+	layoutPlan    layout.Plan           // planLayout, changeLayout
+	leaving       string                // drainNode: the node that must leave the S3 Service
+	keepRunning   map[string]bool       // finalizeNodes: the deleted nodes that must keep running
+	serviceSynced bool                  // syncServiceMembership
+	managesNodes  bool                  // observeEndpoint: a handle has nodes, or an operation on one
 }
 
-func (r *reconciliation) run(ctx context.Context) {
-	reclaimed := r.out.proceed(reclaim.Run(ctx, r.env, r.snap.Cluster))
-	if r.out.failed() && r.snap.Cluster.Status.LayoutVersion == nil {
-		return // the Pods may belong to another installation
-	}
-	retained, err := r.readObjects(ctx)
-	switch {
-	case err != nil:
-		r.out.proceed(step.Abort(err))
-	case !r.readPools(ctx), !reclaimed:
-	case !ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false):
-		r.converge(ctx, retained)
-	case r.keepServing(ctx):
-		r.out.report.Idle = true
-		r.out.proceed(step.Requeue(step.WhenSettled, "spec.maintenance.suspended is true"))
-	}
-	if r.out.failed() && !r.routing.synced {
-		r.keepServing(ctx)
-	}
-	r.guardReplicas(ctx)
+func (r *reconciliation) isSuspended() bool {
+	return ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false)
 }
 
-// guardReplicas tracks and restores the replicas, and applies the budgets. It runs however the other steps ended,
-// because a stale budget risks quorum or blocks kubectl drain.
-func (r *reconciliation) guardReplicas(ctx context.Context) {
-	if r.snap.Processes == nil || len(r.snap.Nodes) == 0 || ctx.Err() != nil {
-		return
-	}
-	r.out.proceed(evictions.GuardGateways(ctx, r.env, r.snap, workload.GatewayBudget(r.snap)))
-	snap, rounds := r.snap.WithoutLost(), &r.memory.CatchUp
-	r.memory.replicas.Samples = r.durable
-	catchingUp := r.memory.replicas.Observe(ctx, r.env, snap, rounds)
-	if err := evictions.Run(ctx, r.env, r.snap, workload.Budget(r.snap), catchingUp); err != nil {
-		r.out.proceed(step.Fail(r.snap.Cluster, err))
-	}
-	result, out := r.memory.replicas.Restore(ctx, r.env, snap, rounds)
-	r.out.report.Replication = &result
-	r.out.proceed(out)
-	if r.durable && !ptr.Deref(snap.Cluster.Spec.Maintenance.Suspended, false) {
-		r.out.proceed(r.memory.snapshots.Run(ctx, r.env, snap))
-	}
+func (r *reconciliation) hasQueriedMembers() bool { return r.snap.Processes != nil }
+
+// isApplyingFirstLayout reports whether the first layout version is journalled, but not yet reported as current.
+func (r *reconciliation) isApplyingFirstLayout() bool {
+	return r.snap.Cluster.Status.LayoutVersion == nil && r.snap.Cluster.Status.LayoutChange.Version == 1
 }
 
-// converge prepares the snapshot, and then changes the topology.
-func (r *reconciliation) converge(ctx context.Context, retained workload.Retained) {
-	if !r.out.proceed(workload.RestoreLabels(ctx, r.env, r.snap)) {
-		return
-	}
-	secrets, ok := r.ensureCredentials(ctx)
-	if !ok || !r.checkPodExtras(ctx) {
-		return
-	}
-	objects, ok := r.renderSpec(ctx, secrets, retained)
-	if !ok {
-		return
-	}
-	holders, ok := r.restoreHistory(ctx, objects, retained)
-	if !ok || !r.observeMembers(ctx) || !recordHistory(ctx, r, holders) {
-		return
-	}
-	volumes, ok := r.expandPVCs(ctx)
-	if !ok || !r.isMigrationCurrent(ctx) {
-		return
-	}
-	inputs := inputBuilder{Env: r.env, Memory: &r.memory.observations, Volumes: volumes}
-	r.changeTopology(ctx, inputs, func(plan layout.Plan) bool { return r.prepareLayout(ctx, inputs, objects, plan) })
+func (r *reconciliation) syncServiceMonitor(ctx context.Context) outcome.Outcome {
+	r.out.report.Monitoring = servicemonitor.Sync(ctx, r.env, r.snap.Cluster)
+	return outcome.Continue()
 }
 
-// recordHistory writes the records on the disks, which ends the reconcile. The first records follow the first layout,
-// and the nodes then join the S3 Service at once, which saves querying them again.
-func recordHistory(ctx context.Context, r *reconciliation, holders []disksettings.Holder) bool {
-	image, outdated := workload.PinImage(r.snap, r.defaultImage)
-	r.out.report.DefaultImage = image
-	r.out.proceed(outdated)
-	for i := range holders {
-		holders[i].Next.DefaultImage = image
-	}
-	r.memory.replicas.Recorded = disksettings.Replication(holders)
-	incomplete := disksettings.HistoryLost(r.snap, holders)
-	r.out.report.HistoryLost = &incomplete
-	out := disksettings.Record(ctx, r.env, r.snap.Cluster, holders, incomplete)
-	proceeds := r.out.proceed(out)
-	isNew := r.snap.Cluster.Status.LayoutVersion == nil && r.snap.Cluster.Status.LayoutChange.Version == 1
-	if isNew && out.Kind() == outcome.KindRetry {
-		r.out.proceed(r.syncServiceMembership(ctx))
-	}
-	return proceeds
+func (r *reconciliation) syncS3Exposure(ctx context.Context) outcome.Outcome {
+	r.out.report.S3Exposure = exposure.SyncS3(ctx, r.env, r.snap.Cluster)
+	return outcome.Continue()
 }
 
-// prepareLayout creates, finalizes and connects nodes, and runs the requested operations. During a migration it only
-// starts and connects the nodes.
-func (r *reconciliation) prepareLayout(
-	ctx context.Context, inputs inputBuilder, objects workload.Objects, plan layout.Plan,
-) bool {
-	if migration := r.snap.Cluster.Status.FactorMigration; migration.Running() {
-		return !replicationfactor.KeepsNodesStopped(migration.Phase) && r.restartNodes(ctx, objects) && r.connectPeers(ctx)
-	}
-	if !r.syncNodes(ctx, objects, plan) {
-		return false
-	}
-	spare, cancel := r.spareTime(ctx)
-	defer cancel()
-	return r.connectPeers(spare) && r.runOperations(ctx, inputs)
+func (r *reconciliation) reclaimObjects(ctx context.Context) outcome.Outcome {
+	return reclaim.Run(ctx, r.env, r.snap.Cluster)
 }
 
-// isMigrationCurrent ends the reconcile if the cache may lag behind a running replication factor migration. The other
-// operations would restart nodes that must stay stopped.
-func (r *reconciliation) isMigrationCurrent(ctx context.Context) bool {
-	cluster := r.snap.Cluster
-	return cluster.Status.FactorMigration.Running() || !replicationfactor.Pending(cluster) || r.env.Unchanged(ctx, cluster) ||
-		r.out.proceed(step.Skip(outcome.Stale(step.ErrClusterChanged.Error())))
+func (r *reconciliation) readObjects(ctx context.Context) outcome.Outcome {
+	if err := r.readNodesAndPVCs(ctx); err != nil {
+		return step.Abort(err)
+	}
+	return outcome.Continue()
 }
 
-// keepServing runs the steps that must continue while the cluster is suspended or blocked, which can last for days.
-// Without them an evicted Pod would not rejoin its peers or the S3 Service, and eventually no Pod would serve.
-func (r *reconciliation) keepServing(ctx context.Context) bool {
-	if r.snap.Plan == nil {
-		plan, err := render.Listeners(r.snap.Cluster)
-		if err != nil {
-			return r.out.proceed(step.RejectSpec(err.Error()))
-		}
-		r.snap.Plan = plan
-	}
-	if r.snap.Processes == nil &&
-		(!r.out.proceed(workload.RestoreRunningNodes(ctx, r.env, r.snap)) || !r.observeMembers(ctx)) {
-		return false
-	}
-	return r.connectPeers(ctx) && r.out.proceed(r.syncServiceMembership(ctx))
-}
-
-func (r *reconciliation) readObjects(ctx context.Context) (workload.Retained, error) {
+// readNodesAndPVCs adds the GarageNodes and their objects to the snapshot, and finds the PVCs of former nodes.
+func (r *reconciliation) readNodesAndPVCs(ctx context.Context) error {
 	nodes, err := observe.Read(ctx, r.env.Client, r.env.Backing, r.snap.Cluster)
 	if err != nil {
-		return workload.Retained{}, err
+		return err
 	}
 	r.snap.Nodes = nodes
-	retained, err := workload.FindRetained(ctx, r.env.Client, r.snap)
-	r.snap.Slots = retained.Slots
-	r.out.report.Wanted, r.out.report.Nodes, r.out.report.Stranded = r.snap.DesiredNodes(), &nodes, retained.Orphaned
-	if cluster := r.snap.Cluster; !ptr.Deref(cluster.Spec.Maintenance.Suspended, false) &&
-		!cluster.Status.FactorMigration.Running() {
+
+	// The nodes are reported even if this fails.
+	r.retained, err = workload.FindRetained(ctx, r.env.Client, r.snap)
+	r.snap.Slots = r.retained.Slots
+
+	r.out.report.Wanted = r.snap.DesiredNodes()
+	r.out.report.Nodes = &nodes
+	r.out.report.Stranded = r.retained.Orphaned
+	if !r.isSuspended() && !r.snap.Cluster.Status.FactorMigration.Running() {
 		r.out.report.ScaleDown = drain.ScaleDownBlocker(r.snap)
 	}
-	return retained, err
+	return err
 }
 
-func (r *reconciliation) ensureCredentials(ctx context.Context) (credentials.Plan, bool) {
-	secrets, result := credentials.Run(ctx, r.env, r.snap.Cluster)
-	r.env.Admin.Secret, r.env.Admin.Token = secrets.Static, secrets.Token
+func (r *reconciliation) restoreLabels(ctx context.Context) outcome.Outcome {
+	return workload.RestoreLabels(ctx, r.env, r.snap)
+}
+
+func (r *reconciliation) ensureCredentials(ctx context.Context) outcome.Outcome {
+	secrets, out := credentials.Run(ctx, r.env, r.snap.Cluster)
+	r.secrets = secrets
+	r.env.Admin.Secret = secrets.Static
+	r.env.Admin.Token = secrets.Token
 	r.out.report.CurrentSnapshot = secrets.Static
-	return secrets, r.out.proceed(result)
+	return out
 }
 
-func (r *reconciliation) checkPodExtras(ctx context.Context) bool {
+func (r *reconciliation) checkPodExtras(ctx context.Context) outcome.Outcome {
 	err := workload.CheckExtras(ctx, r.env.Client, r.snap)
 	invalid, isInvalid := errors.AsType[*podextras.Error](err)
 	if err != nil && !isInvalid {
-		return r.out.proceed(step.Fail(r.snap.Cluster, err))
+		return step.Fail(r.snap.Cluster, err)
 	}
-	r.out.report.PodExtras.Checked, r.out.report.PodExtras.Invalid = true, invalid
-	return !isInvalid || r.out.proceed(step.RejectSpec(invalid.Error()))
+
+	r.out.report.PodExtras = status.PodExtras{Checked: true, Invalid: invalid}
+	if isInvalid {
+		return step.RejectSpec(invalid.Error())
+	}
+	return outcome.Continue()
 }
 
-func (r *reconciliation) renderSpec(
-	ctx context.Context, secrets credentials.Plan, retained workload.Retained,
-) (workload.Objects, bool) {
-	plan, objects, result := workload.Render(r.snap, secrets, retained, r.defaultImage)
-	r.snap.Plan, r.snap.Rendered = plan, objects.Rendered
-	r.out.report.PodExtras.Invalid = objects.InvalidExtras
-	if !result.Stops() {
-		r.out.report.Endpoints = new(plan.Endpoints())
-		r.warnAboutTags()
+func (r *reconciliation) renderSpec(context.Context) outcome.Outcome {
+	plan, desired, out := workload.Render(r.snap, r.secrets, r.retained, r.defaultImage)
+	r.desired = desired
+	r.snap.Plan = plan
+	r.snap.Rendered = desired.Rendered
+	r.out.report.PodExtras.Invalid = desired.InvalidExtras
+	if out.Stops() {
+		return out
 	}
-	return objects, r.out.proceed(result) && r.syncPublicEndpoints(ctx)
-}
 
-// restoreHistory completes the statuses of recreated objects from their disks, before any node starts on those.
-func (r *reconciliation) restoreHistory(
-	ctx context.Context, want workload.Objects, retained workload.Retained,
-) ([]disksettings.Holder, bool) {
-	holders, ok := r.checkDiskSettings(ctx, want, func(holders []disksettings.Holder) outcome.Outcome {
-		return disksettings.RestoreCluster(ctx, r.env, r.snap.Cluster, holders)
-	})
-	ok = ok && r.out.proceed(disksettings.RestoreNodes(ctx, r.env, r.snap, holders)) &&
-		r.out.proceed(workload.AddMembers(ctx, r.env, r.snap, want, disksettings.MissingMembers(r.snap, holders))) &&
-		r.out.proceed(workload.AddSurplus(ctx, r.env, r.snap, want, retained, holders)) &&
-		r.out.proceed(replace.Resume(ctx, r.env, r.snap, retained.PVCs))
-	if isStarting := len(r.snap.Nodes) == 0 && len(want.Nodes) > 0; (isStarting || !ok) && !r.out.failed() {
-		r.out.report.Stranded = nil // the next reconciles may still find a use for them
-	}
-	return holders, ok
-}
-
-// checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data. inherit runs
-// first, because a migration in the disks' history determines the replication factor.
-func (r *reconciliation) checkDiskSettings(
-	ctx context.Context, want workload.Objects, inherit func([]disksettings.Holder) outcome.Outcome,
-) ([]disksettings.Holder, bool) {
-	holders, err := workload.SettingsHolders(ctx, r.env, r.snap, want.Nodes)
-	if err != nil {
-		return nil, r.out.proceed(step.Fail(r.snap.Cluster, err))
-	}
-	holders = append(holders, r.pools.SettingsHolders(r.snap.Plan)...)
-	if err := disksettings.Foreign(holders, r.env.Applier.Identity(r.snap.Cluster)); err != nil {
-		return nil, r.out.proceed(step.Fail(r.snap.Cluster, err))
-	}
-	if !r.out.proceed(inherit(holders)) {
-		return nil, false
-	}
-	workload.OmitUnusedDisks(r.snap, holders)
-	problem := disksettings.Check(holders)
-	return holders, !problem.Blocks() || r.out.proceed(step.Block(problem))
-}
-
-// syncPublicEndpoints completes the desired roles, whose tags contain the addresses of these Services.
-func (r *reconciliation) syncPublicEndpoints(ctx context.Context) bool {
-	endpoints, out := sites.SyncEndpoints(ctx, r.env, r.snap)
-	r.snap.Addresses, r.out.report.Public = endpoints.Addresses, &endpoints
-	return r.out.proceed(out)
+	r.out.report.Endpoints = new(plan.Endpoints())
+	r.warnAboutTags()
+	return out
 }
 
 func (r *reconciliation) warnAboutTags() {
 	for _, node := range r.snap.Nodes {
 		for _, tag := range r.snap.Plan.IgnoredTags(node.GarageNode) {
-			r.out.proceed(outcome.Outcome{Warnings: []string{"Ignoring the tag " + tag + ", whose prefix is reserved"}})
+			r.out.record(outcome.Outcome{Warnings: []string{"Ignoring the tag " + tag + ", whose prefix is reserved"}})
 		}
 	}
 }
 
+// syncPublicEndpoints completes the desired roles, whose tags contain the addresses of these Services.
+func (r *reconciliation) syncPublicEndpoints(ctx context.Context) outcome.Outcome {
+	endpoints, out := sites.SyncEndpoints(ctx, r.env, r.snap)
+	r.snap.Addresses = endpoints.Addresses
+	r.out.report.Public = &endpoints
+	return out
+}
+
+// readDiskRecords reads the records that are kept with the data, and stops if they belong to another owner.
+func (r *reconciliation) readDiskRecords(ctx context.Context) outcome.Outcome {
+	holders, err := workload.SettingsHolders(ctx, r.env, r.snap, r.desired.Nodes)
+	if err != nil {
+		return step.Fail(r.snap.Cluster, err)
+	}
+	r.holders = append(holders, r.pools.SettingsHolders(r.snap.Plan)...)
+
+	err = disksettings.Foreign(r.holders, r.env.Applier.Identity(r.snap.Cluster))
+	return step.Fail(r.snap.Cluster, err)
+}
+
+func (r *reconciliation) restoreClusterStatus(ctx context.Context) outcome.Outcome {
+	return disksettings.RestoreCluster(ctx, r.env, r.snap.Cluster, r.holders)
+}
+
+// checkDiskSettings blocks a spec with which a node would start empty or incomplete on existing data.
+func (r *reconciliation) checkDiskSettings(context.Context) outcome.Outcome {
+	workload.OmitUnusedDisks(r.snap, r.holders)
+	return step.Block(disksettings.Check(r.holders))
+}
+
+func (r *reconciliation) restoreNodeStatuses(ctx context.Context) outcome.Outcome {
+	return disksettings.RestoreNodes(ctx, r.env, r.snap, r.holders)
+}
+
+func (r *reconciliation) addMigrationMembers(ctx context.Context) outcome.Outcome {
+	missing := disksettings.MissingMembers(r.snap, r.holders)
+	return workload.AddMembers(ctx, r.env, r.snap, r.desired, missing)
+}
+
+func (r *reconciliation) addSurplusNodes(ctx context.Context) outcome.Outcome {
+	return workload.AddSurplus(ctx, r.env, r.snap, r.desired, r.retained, r.holders)
+}
+
+func (r *reconciliation) resumeReplacement(ctx context.Context) outcome.Outcome {
+	return replace.Resume(ctx, r.env, r.snap, r.retained.PVCs)
+}
+
+// postponeStrandedWarning omits the warning about unused PVCs while the next reconciles may still find a use for them.
+func (r *reconciliation) postponeStrandedWarning(restored outcome.Outcome) {
+	isStarting := len(r.snap.Nodes) == 0 && len(r.desired.Nodes) > 0
+	if (isStarting || restored.Stops()) && !r.out.failed() {
+		r.out.report.Stranded = nil
+	}
+}
+
 // observeMembers completes the snapshot with the Admin API responses, and verifies the node IDs.
-func (r *reconciliation) observeMembers(ctx context.Context) bool {
+func (r *reconciliation) observeMembers(ctx context.Context) outcome.Outcome {
 	r.env.Admin.Port, _ = r.snap.Plan.Ports()
 	r.snap.Sites = sites.Observe(ctx, r.env, r.snap.Cluster)
-	r.out.report.Sites, r.out.report.Unpublished = r.snap.Sites, sites.Unpublished(r.snap)
+	r.out.report.Sites = r.snap.Sites
+	r.out.report.Unpublished = sites.Unpublished(r.snap)
+
 	start := r.env.Clock.Now()
 	r.snap.Processes = observe.Observe(ctx, r.env.Admin.Connect, r.snap.Nodes)
 	r.queryTime = r.env.Clock.Since(start)
 	if r.durable {
 		nodekey.Flush(ctx, r.env, r.snap)
 	}
-	r.out.report.Processes, r.out.report.ObservedAt, r.out.queryTime = r.snap.Processes, start, r.queryTime
+	r.out.setProcesses(r.snap.Processes, start, r.queryTime)
 	r.out.report.PodProblems = observe.PodProblems(ctx, r.env.Live, r.snap.Nodes)
 
-	identities, result := identity.Run(ctx, r.env, r.snap)
-	r.routing.identities, r.out.report.Identity = identities, identities
-	return r.out.proceed(result)
+	identities, out := identity.Run(ctx, r.env, r.snap)
+	r.identities = identities
+	r.out.report.Identity = identities
+	return out
 }
 
-func (r *reconciliation) expandPVCs(ctx context.Context) (expansion.Result, bool) {
-	volumes, result := expansion.Run(ctx, r.env, r.snap)
-	r.out.report.Expansion = volumes.Plan
-	if !r.out.proceed(result) {
-		return volumes, false
+// writeDiskRecords updates the records that are kept with the data. It ends the reconcile if it writes one.
+func (r *reconciliation) writeDiskRecords(ctx context.Context) outcome.Outcome {
+	image, outdatedWarning := workload.PinImage(r.snap, r.defaultImage)
+	r.out.report.DefaultImage = image
+	r.out.record(outdatedWarning)
+	for i := range r.holders {
+		r.holders[i].Next.DefaultImage = image
 	}
+
+	r.memory.replicas.Recorded = disksettings.Replication(r.holders)
+	historyLost := disksettings.HistoryLost(r.snap, r.holders)
+	r.out.report.HistoryLost = &historyLost
+	return disksettings.Record(ctx, r.env, r.snap.Cluster, r.holders, historyLost)
+}
+
+func (r *reconciliation) expandPVCs(ctx context.Context) outcome.Outcome {
+	volumes, out := expansion.Run(ctx, r.env, r.snap)
+	r.volumes = volumes
+	r.out.report.Expansion = volumes.Plan
+	if out.Stops() {
+		return out
+	}
+	r.out.record(out) // it applies even if the rendering fails
+
 	rendered, err := volumes.Rerender(r.snap)
 	if err != nil {
-		return volumes, r.out.proceed(step.Fail(r.snap.Cluster, err))
+		return step.Fail(r.snap.Cluster, err)
 	}
 	r.snap.Rendered = rendered
-	return volumes, true
+	return outcome.Continue()
 }
 
-// finalizeNodes returns the deleted nodes that must keep running.
-func (r *reconciliation) finalizeNodes(ctx context.Context) (keepRunning map[string]bool, ok bool) {
-	removed, out := deletion.Run(ctx, r.env, r.snap)
-	r.out.report.Deletion, r.out.removing = removed.Plan, removed.Removing
-	return removed.KeepRunning, r.out.proceed(out)
-}
-
-// syncNodes finalizes deleted nodes and then creates missing ones.
-func (r *reconciliation) syncNodes(ctx context.Context, objects workload.Objects, layoutPlan layout.Plan) bool {
-	keepRunning, ok := r.finalizeNodes(ctx)
-	if !ok {
-		return false
+// checkMigrationCurrent ends the reconcile if the cache may lag behind a running replication factor migration. The
+// other operations would restart nodes that must stay stopped.
+func (r *reconciliation) checkMigrationCurrent(ctx context.Context) outcome.Outcome {
+	cluster := r.snap.Cluster
+	if cluster.Status.FactorMigration.Running() || !replicationfactor.Pending(cluster) {
+		return outcome.Continue()
 	}
-	plan, out := workload.Run(ctx, r.env, r.snap, objects, layoutPlan.Idle(), keepRunning)
-	r.out.setWorkload(plan)
-	return r.out.proceed(out) && r.syncPools(ctx, layoutPlan)
-}
-
-// restartNodes starts the nodes that a migration has stopped, including deleted storage nodes.
-func (r *reconciliation) restartNodes(ctx context.Context, objects workload.Objects) bool {
-	keepRunning := map[string]bool{}
-	for _, node := range r.snap.Nodes {
-		keepRunning[node.Name()] = !node.Gateway()
+	if r.env.Unchanged(ctx, cluster) {
+		return outcome.Continue()
 	}
-	objects.Adoptable = nil
-	plan, out := workload.Run(ctx, r.env, r.snap, objects, false, keepRunning)
-	r.out.setWorkload(plan)
-	return r.out.proceed(out)
+	return step.Skip(outcome.Stale(step.ErrClusterChanged.Error()))
 }
 
-func (r *reconciliation) connectPeers(ctx context.Context) bool {
-	return r.out.proceed(peers.Run(ctx, r.env, r.snap.WithoutLost(), r.routing.identities)) &&
-		r.out.proceed(sites.Connect(ctx, r.env, r.snap.WithoutLost(), r.routing.identities))
+// renderListeners supplies the ports of the members if the whole spec was not rendered.
+func (r *reconciliation) renderListeners(context.Context) outcome.Outcome {
+	if r.snap.Plan != nil {
+		return outcome.Continue()
+	}
+
+	plan, err := render.Listeners(r.snap.Cluster)
+	if err != nil {
+		return step.RejectSpec(err.Error())
+	}
+	r.snap.Plan = plan
+	return outcome.Continue()
 }
 
-func (r *reconciliation) runOperations(ctx context.Context, inputs inputBuilder) bool {
-	last, result := commands.Run(ctx, r.env, r.snap, inputs.Layout, journal(r.out, r.out.setOperation))
-	r.out.setOperation(last)
-	return r.out.proceed(result)
+func (r *reconciliation) restoreRunningNodes(ctx context.Context) outcome.Outcome {
+	return workload.RestoreRunningNodes(ctx, r.env, r.snap)
+}
+
+// connectPeers connects the members to each other, and then to the other sites.
+func (r *reconciliation) connectPeers(ctx context.Context) outcome.Outcome {
+	out := peers.Run(ctx, r.env, r.snap.WithoutLost(), r.identities)
+	if out.Stops() {
+		return out
+	}
+	r.out.record(out)
+	return sites.Connect(ctx, r.env, r.snap.WithoutLost(), r.identities)
 }
 
 func (r *reconciliation) syncServiceMembership(ctx context.Context) outcome.Outcome {
-	r.routing.synced = true
-	return serving.Run(ctx, r.env, r.snap, r.routing.identities, r.routing.leaving, &r.memory.audit)
+	r.serviceSynced = true
+	return serving.Run(ctx, r.env, r.snap, r.identities, r.leaving, &r.memory.audit)
+}
+
+// awaitResume ends the reconcile of a suspended cluster.
+func (r *reconciliation) awaitResume(context.Context) outcome.Outcome {
+	r.out.report.Idle = true
+	return step.Requeue(step.WhenSettled, "spec.maintenance.suspended is true")
+}
+
+func (r *reconciliation) syncGatewayBudget(ctx context.Context) outcome.Outcome {
+	return evictions.GuardGateways(ctx, r.env, r.snap, workload.GatewayBudget(r.snap))
+}
+
+// syncStorageBudget observes the replicas, which restoreReplicas also needs, and updates the PodDisruptionBudget.
+func (r *reconciliation) syncStorageBudget(ctx context.Context) outcome.Outcome {
+	r.memory.replicas.Samples = r.durable
+	catchingUp := r.memory.replicas.Observe(ctx, r.env, r.snap.WithoutLost(), &r.memory.CatchUp)
+
+	err := evictions.Run(ctx, r.env, r.snap, workload.Budget(r.snap), catchingUp)
+	return step.Fail(r.snap.Cluster, err)
+}
+
+func (r *reconciliation) restoreReplicas(ctx context.Context) outcome.Outcome {
+	result, out := r.memory.replicas.Restore(ctx, r.env, r.snap.WithoutLost(), &r.memory.CatchUp)
+	r.out.report.Replication = &result
+	return out
+}
+
+func (r *reconciliation) snapshotMetadata(ctx context.Context) outcome.Outcome {
+	if !r.durable || r.isSuspended() {
+		return outcome.Continue()
+	}
+	return r.memory.snapshots.Run(ctx, r.env, r.snap.WithoutLost())
+}
+
+func (r *reconciliation) refuseRunningLostNodes(ctx context.Context) outcome.Outcome {
+	return lostnode.RefuseRunning(ctx, r.env, r.snap)
 }

@@ -75,9 +75,15 @@ var (
 // Requeue ends the reconcile and schedules the next one.
 func Requeue(after time.Duration, reason string) outcome.Outcome { return outcome.Retry(after, reason) }
 
-// Block ends the reconcile at closed gates. The Ready condition reports the waits of an outcome as ReconcileFailed, so
-// the ordinary waits of an operation belong in its plan instead.
-func Block(waits ...wait.Wait) outcome.Outcome { return outcome.Blocked(WhenUnsettled, waits...) }
+// Block ends the reconcile if any gate is closed. The Ready condition reports the waits of an outcome as
+// ReconcileFailed, so the ordinary waits of an operation belong in its plan instead.
+func Block(waits ...wait.Wait) outcome.Outcome {
+	closed := wait.Closed(waits...)
+	if len(closed) == 0 {
+		return outcome.Continue()
+	}
+	return outcome.Blocked(WhenUnsettled, closed...)
+}
 
 // RejectSpec ends the reconcile with a problem in the spec.
 func RejectSpec(cause string) outcome.Outcome {
@@ -105,11 +111,15 @@ func isStale(err error) bool {
 	return errors.Is(err, ErrStale)
 }
 
-// Fail ends the reconcile with an error, which is reported in the status unless it is a transient API server error.
+// Fail ends the reconcile unless err is nil. The status reports the error unless it is a transient API server error.
 func Fail(cluster *v1beta2.GarageCluster, err error) outcome.Outcome {
+	if err == nil {
+		return outcome.Continue()
+	}
 	if isStale(err) {
 		return Abort(err)
 	}
+
 	if garageErr, ok := errors.AsType[*adminapi.Error](err); ok {
 		gate := apply.GateRequest
 		if garageErr.Class == adminapi.Unavailable || garageErr.Class == adminapi.Ambiguous {
@@ -117,6 +127,7 @@ func Fail(cluster *v1beta2.GarageCluster, err error) outcome.Outcome {
 		}
 		return outcome.Failed(err).With(gate.Closed(garageErr.Error()).With(wait.Do("Check Garage's load and logs")))
 	}
+
 	owner := metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
 	return apply.Classify(err, *owner, WhenUnsettled)
 }
@@ -149,12 +160,15 @@ func Reread[Input any](
 	if err != nil {
 		return zero, nil, err
 	}
+
 	snap.Sites = observe.ObserveSites(ctx, snap.Sites)
 	processes := env.Admin.Observe(ctx, queried)
-	if snap.Nodes, err = observe.Read(ctx, env.Live, env.Backing, snap.Cluster); err != nil {
+	snap.Nodes, err = observe.Read(ctx, env.Live, env.Backing, snap.Cluster)
+	if err != nil {
 		return zero, nil, err
 	}
 	snap.Processes = processes.StillRunning(snap.Nodes)
+
 	input, err := build(ctx, snap)
 	if err != nil {
 		return zero, nil, err
@@ -184,10 +198,14 @@ func (e Env) EditStatus(ctx context.Context, node *v1beta1.GarageNode, edit func
 }
 
 // DeletePodsExcept deletes the Pods other than keep, which may be nil.
-func (e Env) DeletePodsExcept(ctx context.Context, all []corev1.Pod, keep *corev1.Pod) (failed error) {
+func (e Env) DeletePodsExcept(ctx context.Context, all []corev1.Pod, keep *corev1.Pod) error {
+	var failed error
 	for i := range all {
-		if pod := &all[i]; pod.DeletionTimestamp == nil && (keep == nil || pod.Name != keep.Name) {
-			failed = errors.Join(failed, e.Applier.Delete(ctx, pod, apply.At(pod)))
+		pod := &all[i]
+		isKept := keep != nil && pod.Name == keep.Name
+		if pod.DeletionTimestamp == nil && !isKept {
+			err := e.Applier.Delete(ctx, pod, apply.At(pod))
+			failed = errors.Join(failed, err)
 		}
 	}
 	return failed
@@ -207,26 +225,9 @@ func Reserve(ctx context.Context, d time.Duration) (context.Context, context.Can
 type Locks struct{ sync.Map }
 
 // LockLayout excludes the other writers of the snapshot's layout, and returns the function that admits them again.
-// Several GarageClusters can share a layout, such as a cluster and its edge gateways. Garage has no cluster ID, so the
-// lowest ID of a storage role stands for the layout.
+// Several GarageClusters can share a layout, such as a cluster and its edge gateways.
 func (e Env) LockLayout(snap observe.Snapshot) (unlock func()) {
-	views := slices.Collect(maps.Values(snap.Processes))
-	for _, site := range snap.Sites {
-		views = append(views, site.View)
-	}
-	var ids []string
-	for _, view := range views {
-		process, _ := view.Get()
-		for _, role := range process.Layout.Roles {
-			if _, stores := role.Capacity.Storage(); stores {
-				ids = append(ids, string(role.ID))
-			}
-		}
-	}
-	key := string(snap.Cluster.UID)
-	if len(ids) > 0 {
-		key = slices.Min(ids)
-	}
+	key := layoutKey(snap)
 	unlocked := make(chan struct{})
 	for {
 		other, taken := e.Writers.LoadOrStore(key, unlocked)
@@ -239,4 +240,26 @@ func (e Env) LockLayout(snap observe.Snapshot) (unlock func()) {
 		e.Writers.Delete(key)
 		close(unlocked)
 	}
+}
+
+// layoutKey identifies the layout. Garage has no cluster ID, so the lowest ID of a storage role stands for it.
+func layoutKey(snap observe.Snapshot) string {
+	views := slices.Collect(maps.Values(snap.Processes))
+	for _, site := range snap.Sites {
+		views = append(views, site.View)
+	}
+
+	var ids []string
+	for _, view := range views {
+		process, _ := view.Get()
+		for _, role := range process.Layout.Roles {
+			if _, stores := role.Capacity.Storage(); stores {
+				ids = append(ids, string(role.ID))
+			}
+		}
+	}
+	if len(ids) == 0 {
+		return string(snap.Cluster.UID)
+	}
+	return slices.Min(ids)
 }

@@ -1,9 +1,8 @@
-// Package controller reconciles NatsClusters. It observes the cluster, runs the steps in order and writes the status.
-// Each step's package documents its guarantees and crash safety.
+// Package controller reconciles NatsClusters. It observes the cluster, runs the steps that order.go lists and writes
+// the status. Each step's package documents its guarantees and crash safety.
 package controller
 
 import (
-	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -16,14 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
-	"github.com/holdfast-dev/holdfast/internal/kit/preview"
-	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/evictions"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -60,38 +54,35 @@ type Reconciler struct {
 	// AllowGatewayWithoutTLS permits unauthenticated gateways.
 	AllowGatewayWithoutTLS bool
 
-	// debouncers maps each cluster's key to its *disruption.Debouncer, and trackers to its *damage.Tracker.
+	// debouncers maps each cluster's key to its *pdb.Debouncer, and trackers to its *damage.Tracker.
 	debouncers, trackers sync.Map
 	outages              apply.Outages
 }
 
+// The time of a reconcile is divided into equal shares, so that slow servers cannot prevent the status write. With a
+// one-minute deadline, a share is 10 seconds.
+const (
+	queryShares  = 2
+	reloadShares = 1
+	statusShares = 1
+	// stepShares allows for the two observations that a rollout step needs.
+	stepShares = 2*queryShares + reloadShares
+)
+
 // Reconcile moves a NatsCluster towards its spec, performing at most one rollout step.
 func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta1.NatsCluster) (reconcile.Result, error) {
-	// Slow servers must not prevent the status write. A one-minute deadline reserves 10 seconds for that, and gives
-	// reloads 10 and each observation 20. A rollout step needs two observations.
-	var sixth time.Duration
+	var share time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
-		sixth = time.Until(deadline) / 6
+		share = time.Until(deadline) / (stepShares + statusShares)
 	}
-	rc := newReconciliation(r, cluster)
-	rc.env.NATS.QueryTime, rc.env.NATS.ReloadTime = 2*sixth, sixth
-	stepsCtx, cancel := observe.WithTimeout(ctx, 5*sixth)
+	state := newReconciliation(r, cluster)
+	state.env.NATS.QueryTime = queryShares * share
+	state.env.NATS.ReloadTime = reloadShares * share
+
+	stepsCtx, cancel := observe.WithTimeout(ctx, stepShares*share)
 	defer cancel()
-	return rc.finish(ctx, rc.run(stepsCtx))
-}
-
-// Preview returns what reconciling the cluster would do. r.Client must be a dry-run client.
-func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) preview.Steps {
-	rc := newReconciliation(r, cluster.DeepCopy())
-	rc.env.DryRun = true
-	rc.cluster.UID = cmp.Or(rc.cluster.UID, "preview") // owner references need one
-	out := rc.explain(rc.run(ctx))
-	return status.Preview(rc.report, out.Kind() == outcome.KindFailed)
-}
-
-// Replicas queries the servers and returns the placement and health of every Raft group. It writes nothing.
-func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta1.NatsCluster) ([]redundancy.Group, error) {
-	return evictions.Groups(ctx, r.Observer(cluster))
+	out := state.run(stepsCtx)
+	return state.finish(ctx, out)
 }
 
 // Observer returns a new observer of the cluster's servers.

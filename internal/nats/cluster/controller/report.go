@@ -25,7 +25,8 @@ import (
 // kind configures status writes and condition events. Settled emits no events because every restart flips it.
 var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 	Waits:      func(s v1beta1.NatsClusterStatus) common.Waits { return s.Waits },
-	Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions }, EventRules: events.Rules{
+	Conditions: func(s v1beta1.NatsClusterStatus) []metav1.Condition { return s.Conditions },
+	EventRules: events.Rules{
 		Types: []string{
 			v1beta1.ConditionReady, v1beta1.ConditionProgressing, v1beta1.ConditionStoragePressure, v1beta1.ConditionDeleting,
 			v1beta1.ConditionGatewaysConnected, v1beta1.ConditionLeafnodesConnected, v1beta1.ConditionPodMonitorReady,
@@ -47,93 +48,106 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 	},
 }
 
-func (rc *reconciliation) setRollout(result rollout.Result) {
-	rc.report.Rollout, rc.report.Restarts = result.Plan, result.Restarts
+func (r *reconciliation) setRollout(result rollout.Result) {
+	r.report.Rollout = result.Plan
+	r.report.Restarts = result.Restarts
 	if result.Plan != nil && result.Plan.Next != nil {
-		rc.report.RestartReason = result.Restarts[result.Plan.Next.Server]
+		r.report.RestartReason = result.Restarts[result.Plan.Next.Server]
 	}
-	rc.report.Unfinished = result.Skipped
+	r.report.Unfinished = result.Skipped
 }
 
-func (rc *reconciliation) journalRemoval(ctx context.Context, plan *removal.Plan) error {
-	if rc.report.Removal = plan; rc.env.DryRun {
-		rc.cluster.Status.Removals = plan.Journal
+func (r *reconciliation) journalRemoval(ctx context.Context, plan *removal.Plan) error {
+	r.report.Removal = plan
+	if r.env.DryRun {
+		r.cluster.Status.Removals = plan.Journal
 		return nil
 	}
-	return rc.journal(ctx)
+	return r.journal(ctx)
 }
 
 // journalRepair writes only status.repair, because the steps that the rest of the status depends on have not run.
-func (rc *reconciliation) journalRepair(ctx context.Context, journal *v1beta1.RepairStatus) error {
-	next := *rc.cluster.Status.DeepCopy()
-	if next.Repair = journal; rc.env.DryRun {
-		rc.cluster.Status = next
+func (r *reconciliation) journalRepair(ctx context.Context, journal *v1beta1.RepairStatus) error {
+	next := *r.cluster.Status.DeepCopy()
+	next.Repair = journal
+	if r.env.DryRun {
+		r.cluster.Status = next
 		return nil
 	}
-	return kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next)
+	return kind.Write(ctx, r.Client, r.Events, r.cluster, &r.cluster.Status, next)
 }
 
-func (rc *reconciliation) journalRollout(ctx context.Context, result rollout.Result) error {
-	rc.setRollout(result)
-	return rc.journal(ctx)
+func (r *reconciliation) journalRollout(ctx context.Context, result rollout.Result) error {
+	r.setRollout(result)
+	return r.journal(ctx)
 }
 
 // journal writes the status before an action.
-func (rc *reconciliation) journal(ctx context.Context) error {
-	report := rc.report
+func (r *reconciliation) journal(ctx context.Context) error {
+	report := r.report
 	report.Unfinished = true
-	return rc.writeStatus(ctx, report)
+	return r.writeStatus(ctx, report)
 }
 
 // explain reports the problem that ended the steps. For a blocked cluster it returns outcome.Continue, which leaves the
 // polling interval to the report.
-func (rc *reconciliation) explain(out outcome.Outcome) outcome.Outcome {
+func (r *reconciliation) explain(out outcome.Outcome) outcome.Outcome {
 	w := step.First(out.Waits...)
 	if !w.Blocks() || step.IsFailure(w) {
-		rc.report.Failure = step.First(w, rc.report.Failure)
+		r.report.Failure = step.First(w, r.report.Failure)
 		return out
 	}
-	rc.report.Blocker = w
+	r.report.Blocker = w
 	return outcome.Continue()
 }
 
 // finish writes the status and schedules the next reconcile.
-func (rc *reconciliation) finish(ctx context.Context, out outcome.Outcome) (reconcile.Result, error) {
-	if out.Kind() == outcome.KindWait {
-		return reconcile.Result{}, nil // the cluster is released: owned objects are garbage collected, and PVCs remain
+func (r *reconciliation) finish(ctx context.Context, out outcome.Outcome) (reconcile.Result, error) {
+	if isReleased(out) {
+		return reconcile.Result{}, nil // owned objects are garbage collected, and PVCs remain
 	}
-	if rc.report.Rollout == nil && out.Kind() != outcome.KindFailed {
-		if discarded := rollout.ConsumeForceStep(ctx, rc.env, rc.cluster, false); discarded.Stops() {
+
+	// A force-step annotation must not stay until a later rollout if this reconcile did not reach that step.
+	if r.report.Rollout == nil && out.Kind() != outcome.KindFailed {
+		if discarded := rollout.ConsumeForceStep(ctx, r.env, r.cluster, false); discarded.Stops() {
 			return outcome.Result(discarded)
 		}
 	}
-	out = out.With(rc.outages.Report(client.ObjectKeyFromObject(rc.cluster), out, rc.Clock.Now()))
-	return outcome.End(rc.explain(out), func() error { return rc.writeStatus(ctx, rc.report) },
-		func() time.Duration { return status.NextPoll(rc.report, rc.ResyncPeriod, rc.Clock.Now()) })
+
+	outage := r.outages.Report(client.ObjectKeyFromObject(r.cluster), out, r.Clock.Now())
+	out = r.explain(out.With(outage))
+
+	write := func() error { return r.writeStatus(ctx, r.report) }
+	nextPoll := func() time.Duration { return status.NextPoll(r.report, r.ResyncPeriod, r.Clock.Now()) }
+	return outcome.End(out, write, nextPoll)
 }
 
 // writeStatus writes the status if it changed, and updates the metrics.
-func (rc *reconciliation) writeStatus(ctx context.Context, report status.Report) error {
-	next := status.Build(report, rc.Clock.Now())
-	key := client.ObjectKeyFromObject(rc.cluster)
+func (r *reconciliation) writeStatus(ctx context.Context, report status.Report) error {
+	next := status.Build(report, r.Clock.Now())
+	key := client.ObjectKeyFromObject(r.cluster)
 	defer func() {
-		rc.Metrics.Conditions(v1beta1.KindNatsCluster, key, rc.cluster.Status.Conditions)
-		rc.Metrics.Waits(v1beta1.KindNatsCluster, key, rc.cluster.Status.Waits)
-		rc.Metrics.Rollout(v1beta1.KindNatsCluster, key, len(ptr.Deref(next.Rollout, v1beta1.RolloutStatus{}).Pending))
+		r.Metrics.Conditions(v1beta1.KindNatsCluster, key, r.cluster.Status.Conditions)
+		r.Metrics.Waits(v1beta1.KindNatsCluster, key, r.cluster.Status.Waits)
+		r.Metrics.Rollout(v1beta1.KindNatsCluster, key, len(ptr.Deref(next.Rollout, v1beta1.RolloutStatus{}).Pending))
 	}()
-	emptied, removals := status.EmptiedServers(rc.cluster, next), slices.Clone(rc.cluster.Status.Removals)
-	damaged := rc.cluster.Status.DamagedStreams
-	if err := kind.Write(ctx, rc.Client, rc.Events, rc.cluster, &rc.cluster.Status, next); err != nil {
+
+	// The events below compare with the previous status, which the write replaces.
+	emptied := status.EmptiedServers(r.cluster, next)
+	removals := slices.Clone(r.cluster.Status.Removals)
+	damaged := r.cluster.Status.DamagedStreams
+	if err := kind.Write(ctx, r.Client, r.Events, r.cluster, &r.cluster.Status, next); err != nil {
 		return err
 	}
-	removal.Record(rc.Events, rc.cluster, removals)
+
+	removal.Record(r.Events, r.cluster, removals)
 	for _, d := range next.DamagedStreams {
 		if !slices.ContainsFunc(damaged, func(old v1beta1.DamagedStream) bool { return old.ID == d.ID }) {
-			rc.Events.Warning(rc.cluster, nil, d.Reason, "Compare", d.Message)
+			r.Events.Warning(r.cluster, nil, d.Reason, "Compare", d.Message)
 		}
 	}
 	if len(emptied) > 0 {
-		rc.Events.Warning(rc.cluster, nil, "VolumeReplaced", "Observe", msgfmt.Names(emptied)+" started on a new volume. "+
+		r.Events.Warning(r.cluster, nil, "VolumeReplaced", "Observe", msgfmt.Names(emptied)+" started on a new volume. "+
 			"Replicated streams are copied from other servers. Messages stored only on the old volume are lost.")
 	}
 	return nil

@@ -91,6 +91,7 @@ func (r *Reconciler) byReference(ctx context.Context, object client.Object) []re
 			client.ObjectKeyFromObject(object))
 		return nil
 	}
+
 	var found []reconcile.Request
 	for _, cluster := range clusters.Items {
 		if refersTo(&cluster, object.GetNamespace()) {

@@ -9,10 +9,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/encryption"
@@ -25,10 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/stuckrestart"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
@@ -38,13 +33,31 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
-// reconciliation is the state of one reconcile or preview. The steps in this file pass results as arguments. They copy
-// them to the report, which they never read.
+// A reconciliation is the state of one reconcile or preview. Its steps only call other packages. They keep the results
+// that later steps need in its fields, and copy results to the report, which they never read.
 type reconciliation struct {
 	*Reconciler
 	cluster *v1beta1.NatsCluster
 	env     step.Env
 	report  status.Report
+
+	// input is the spec with the contents of its references. prepareRenderInput and the steps after it complete it.
+	input render.Input
+
+	// The results of the steps, each with the step that sets it.
+	snap           observe.Snapshot      // observeServers
+	zones          zones.Result          // observeServers
+	budget         evictions.Budget      // syncBudget
+	accounts       accounts.Result       // syncAccounts
+	connections    links.Observation     // observeLinks
+	supercluster   workload.Supercluster // resolveLinks
+	generatesUsers bool                  // checkSpec
+	certs          certificates.Result   // ensureCertificates
+	rendered       *render.Output        // renderSpec
+	volumes        storage.Expansion     // expandPVCs
+	monitored      observe.Snapshot      // reloadServers: like snap, but also if the system user is refused
+	changes        reload.Plan           // reloadServers
+	restarter      rollout.Actor         // prepareRollout
 }
 
 func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliation {
@@ -59,232 +72,223 @@ func newReconciliation(r *Reconciler, cluster *v1beta1.NatsCluster) *reconciliat
 	}
 }
 
-// run defines the order of the steps, together with converge and update.
-func (rc *reconciliation) run(ctx context.Context) (out outcome.Outcome) {
-	if !rc.env.DryRun { // first, so that no other step can delay it
-		rc.report.Withdrawal = leafrevocation.Run(ctx, rc.env, rc.cluster)
+func (r *reconciliation) revokeLeafRemotes(ctx context.Context) outcome.Outcome {
+	if !r.env.DryRun {
+		r.report.Withdrawal = leafrevocation.Run(ctx, r.env, r.cluster)
 	}
-	cancellation := deletion.Cancel(ctx, rc.env, rc.cluster) // before the slow observation, to notice an early apply
-	if cancellation.Kind() == outcome.KindWait {
-		return cancellation
+	return outcome.Continue()
+}
+
+// cancelDeletion cancels a waiting deletion on request. It also reports a failure that does not end the reconcile.
+func (r *reconciliation) cancelDeletion(ctx context.Context) outcome.Outcome {
+	out := deletion.Cancel(ctx, r.env, r.cluster)
+	if !out.Stops() {
+		r.report.Failure = step.First(out.Waits...)
 	}
-	snap := rc.env.NATS.Snapshot(ctx, rc.Client)
-	tracker, _ := rc.trackers.LoadOrStore(client.ObjectKeyFromObject(rc.cluster), &damage.Tracker{})
-	rc.report.Damage = tracker.(*damage.Tracker).Observe(snap, rc.Clock.Now())
-	located := zones.Read(ctx, rc.Live, snap)
-	rc.report.Zones = located
-	if rc.report.Servers, rc.report.Settled = snap.Servers, snap.Settled; cancellation.Stops() {
-		return cancellation
-	}
-	rc.report.Failure = step.First(cancellation.Waits...)
-	if rc.report.Deletion, out = deletion.Run(ctx, rc.env, snap); out.Stops() { // before any server is created
-		return out
-	}
-	certs, out := rc.converge(ctx, snap, located)
-	rc.report.Rotations = certificates.RenewIfStopped(ctx, rc.env, snap, certs, out)
 	return out
 }
 
-// converge validates the spec, creates what is missing and updates the servers. It returns the certificates that it got
-// as far as reading.
-func (rc *reconciliation) converge(
-	ctx context.Context, snap observe.Snapshot, located zones.Result,
-) (certs certificates.Result, _ outcome.Outcome) {
-	if out := reclaim.Run(ctx, rc.env, snap); out.Stops() {
-		return certs, out
-	}
-	budget, out := rc.protect(ctx, snap)
-	if out.Stops() {
-		return certs, out
-	}
-	static, out := accounts.Run(ctx, rc.env, snap) // before the steps that can block, since it revokes access
-	if rc.report.Accounts = static; out.Stops() {
-		return certs, out
-	}
-	if !rc.env.DryRun {
-		rc.report.Damage.Misled = repair.MoveLeaders(ctx, rc.env, snap)
-	}
-	// A repair does not depend on a valid spec.
-	if rc.report.Repair, out = (repair.Actor{Env: rc.env, Journal: rc.journalRepair}).Run(ctx, snap); out.Stops() {
-		return certs, out
-	}
-	spec, out := rc.resolve(ctx, snap, static, located)
-	if out.Stops() {
-		return certs, out
-	}
-	if certs, out = certificates.Run(ctx, rc.env, snap); out.Stops() {
-		return certs, out
-	}
-	if spec.SystemUsers, out = rc.ensureSystemUsers(ctx, spec, &certs); out.Stops() {
-		return certs, out
-	}
-	rc.report.Waiting, rc.report.Rotations, spec.certs = certs.Waiting, certs.Rotations, certs
-	rendered, out := workload.Render(snap, spec.Input, certs)
-	if out.Stops() {
-		return certs, out
-	}
-	if budget.Managed {
-		rendered.Shared = slices.DeleteFunc(rendered.Shared, isBudget)
-	}
-	plan := rc.plan(snap, spec, *rendered)
-	applied, out := workload.Run(ctx, rc.env, snap, *rendered, plan, certs)
-	rc.report.Rendered, rc.report.Workload, rc.report.Waiting = rendered, plan, applied.Certificates.Waiting
-	rc.report.Inventory, rc.report.PodMonitor = applied.Inventory, applied.PodMonitor
-	if out.Stops() {
-		return applied.Certificates, out
-	}
-	return certs, rc.update(ctx, snap, spec, rendered)
+// observeServers takes the snapshot. It cannot fail: a value that could not be read is unknown.
+func (r *reconciliation) observeServers(ctx context.Context) {
+	r.snap = r.env.NATS.Snapshot(ctx, r.Client)
+	r.report.Servers = r.snap.Servers
+	r.report.Settled = r.snap.Settled
+
+	tracker, _ := r.trackers.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &damage.Tracker{})
+	r.report.Damage = tracker.(*damage.Tracker).Observe(r.snap, r.Clock.Now())
+
+	r.zones = zones.Read(ctx, r.Live, r.snap)
+	r.report.Zones = r.zones
 }
 
-// ensureSystemUsers adds a name conflict to certs, so that package workload reports all foreign objects together.
-func (rc *reconciliation) ensureSystemUsers(
-	ctx context.Context, spec resolved, certs *certificates.Result,
-) (users render.SystemUsers, _ outcome.Outcome) {
-	err := spec.conflict
-	if err == nil && spec.generatesUsers {
-		users, err = systemuser.Ensure(ctx, rc.env, rc.cluster)
-	}
-	switch {
-	case len(apply.Foreign(err)) == 0:
-		return users, step.Fail(rc.cluster, err)
-	case rc.env.DryRun:
-		return users, step.Block(step.GateSupported.Closed(err.Error()))
-	}
-	certs.Conflict = errors.Join(certs.Conflict, err)
-	certs.Waiting = append(certs.Waiting, apply.GateNames.Closed(err.Error()))
-	return users, outcome.Continue()
+// guardDeletion maintains the finalizer that blocks a deletion while streams remain.
+func (r *reconciliation) guardDeletion(ctx context.Context) outcome.Outcome {
+	plan, out := deletion.Run(ctx, r.env, r.snap)
+	r.report.Deletion = plan
+	return out
 }
 
-// protect runs before the steps that can block. Evictions do not wait for a valid spec, and the record of encryption
-// keys decides whether one may be dropped.
-func (rc *reconciliation) protect(ctx context.Context, snap observe.Snapshot) (evictions.Budget, outcome.Outcome) {
-	if rc.env.DryRun {
-		return evictions.Budget{}, outcome.Continue()
-	}
-	debouncer, _ := rc.debouncers.LoadOrStore(client.ObjectKeyFromObject(rc.cluster), &pdb.Debouncer{})
-	budget, out := evictions.SyncBudget(ctx, rc.env, snap, debouncer.(*pdb.Debouncer))
-	if rc.report.BudgetStale = budget.Stale; out.Stops() {
-		return budget, out
-	}
-	return budget, step.Fail(rc.cluster, encryption.Record(ctx, rc.Client, Owner, snap.Known(), snap.Settled))
+func (r *reconciliation) reclaimObjects(ctx context.Context) outcome.Outcome {
+	return reclaim.Run(ctx, r.env, r.snap)
 }
 
-// resolved is the spec together with the contents of its references.
-type resolved struct {
-	render.Input
-	supercluster   workload.Supercluster
-	certs          certificates.Result
-	generatesUsers bool
-	// conflict is accounts.Result.Conflict.
-	conflict error
+// syncBudget updates the PodDisruptionBudget. Evictions do not wait for a valid spec.
+func (r *reconciliation) syncBudget(ctx context.Context) outcome.Outcome {
+	if r.env.DryRun {
+		return outcome.Continue()
+	}
+
+	debouncer, _ := r.debouncers.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &pdb.Debouncer{})
+	budget, out := evictions.SyncBudget(ctx, r.env, r.snap, debouncer.(*pdb.Debouncer))
+	r.budget = budget
+	r.report.BudgetStale = budget.Stale
+	return out
 }
 
-// resolve reads the references. It rejects an unsupported change before any object, even a certificate, is written.
-func (rc *reconciliation) resolve(
-	ctx context.Context, snap observe.Snapshot, static accounts.Result, located zones.Result,
-) (spec resolved, out outcome.Outcome) {
-	spec.conflict = static.Conflict
-	connections := links.Observe(ctx, rc.env, snap)
-	rc.report.Links = connections
-	spec.Input = render.Input{
-		Cluster:             rc.cluster,
-		ControllerNamespace: rc.Namespace,
-		Exporter:            rc.Exporter,
-		StoreCheckImage:     rc.StoreCheckImage,
-		Expanding:           storage.SmallestUndersized(rc.cluster, snap.Known()),
-		AccountsRevision:    static.Revision,
-		Zones:               located.Of,
-		AwaitsTags:          !rc.env.DryRun && zones.AwaitsTags(snap), // a preview shows the restart
-		Callout:             static.Callout,
+// recordEncryptionKeys updates the record that decides whether the spec may drop a key.
+func (r *reconciliation) recordEncryptionKeys(ctx context.Context) outcome.Outcome {
+	if r.env.DryRun {
+		return outcome.Continue()
 	}
-	if spec.Trust, out = trust.Run(ctx, rc.env, snap); out.Stops() {
-		return spec, out
+	err := encryption.Record(ctx, r.Client, Owner, r.snap.Known(), r.snap.Settled)
+	return step.Fail(r.cluster, err)
+}
+
+func (r *reconciliation) syncAccounts(ctx context.Context) outcome.Outcome {
+	result, out := accounts.Run(ctx, r.env, r.snap)
+	r.accounts = result
+	r.report.Accounts = result
+	return out
+}
+
+func (r *reconciliation) observeLinks(ctx context.Context) outcome.Outcome {
+	r.connections = links.Observe(ctx, r.env, r.snap)
+	r.report.Links = r.connections
+	return outcome.Continue()
+}
+
+func (r *reconciliation) prepareRenderInput(context.Context) outcome.Outcome {
+	r.input = render.Input{
+		Cluster:             r.cluster,
+		ControllerNamespace: r.Namespace,
+		Exporter:            r.Exporter,
+		StoreCheckImage:     r.StoreCheckImage,
+		Expanding:           storage.SmallestUndersized(r.cluster, r.snap.Known()),
+		AccountsRevision:    r.accounts.Revision,
+		Zones:               r.zones.Of,
+		AwaitsTags:          !r.env.DryRun && zones.AwaitsTags(r.snap), // a preview shows the restart
+		Callout:             r.accounts.Callout,
 	}
-	resolver := links.Resolver{Client: rc.Client, Secrets: rc.Live, Cluster: rc.cluster, Trust: spec.Trust}
-	remotes, out := resolver.Run(ctx, rc.AllowGatewayWithoutTLS)
+	return outcome.Continue()
+}
+
+func (r *reconciliation) resolveTrust(ctx context.Context) outcome.Outcome {
+	resolved, out := trust.Run(ctx, r.env, r.snap)
+	r.input.Trust = resolved
+	return out
+}
+
+func (r *reconciliation) resolveLinks(ctx context.Context) outcome.Outcome {
+	resolver := links.Resolver{Client: r.Client, Secrets: r.Live, Cluster: r.cluster, Trust: r.input.Trust}
+	resolved, out := resolver.Run(ctx, r.AllowGatewayWithoutTLS)
 	if out.Stops() {
-		return spec, out
+		return out
 	}
-	rc.report.Resolved, spec.LeafRemotes, spec.Preloads = remotes, remotes.Remotes, remotes.Preloads
-	spec.supercluster = links.Supercluster(rc.cluster, remotes, connections)
-	if spec.SecretConfig, out = workload.ReadExtraConfig(ctx, rc.Live, rc.cluster); out.Stops() {
-		return spec, out
-	}
-	if spec.ExtraFiles, out = workload.ReadExtraFiles(ctx, rc.Live, snap); out.Stops() {
-		return spec, out
-	}
-	var blocker wait.Wait
-	if spec.Keys, blocker = encryption.ReadKeys(ctx, rc.Live, rc.cluster); blocker.Blocks() {
-		return spec, step.Block(blocker)
-	}
-	rendered, out := workload.Render(snap, spec.Input, certificates.Result{})
-	if out.Stops() {
-		return spec, out
-	}
-	spec.generatesUsers = rendered.GeneratesUsers
-	return spec, step.Block(step.First(rc.plan(snap, spec, *rendered).Blocker, located.Check(snap)))
+
+	r.input.LeafRemotes = resolved.Remotes
+	r.input.Preloads = resolved.Preloads
+	r.supercluster = links.Supercluster(r.cluster, resolved, r.connections)
+	r.report.Resolved = resolved
+	return out
 }
 
-// plan returns the servers to create, or the first check that blocks the spec.
-func (rc *reconciliation) plan(snap observe.Snapshot, spec resolved, rendered render.Output) workload.Plan {
-	in := workload.NewInput(rc.env.Applier, snap, rendered)
-	in.CertificateMissing, in.Supercluster = len(spec.certs.Waiting) > 0, spec.supercluster
-	if blocker := step.First(
-		storage.CheckLimits(rc.cluster.Spec, rendered.Limits, snap.Known(), snap.Settled),
+func (r *reconciliation) readExtraConfig(ctx context.Context) outcome.Outcome {
+	config, out := workload.ReadExtraConfig(ctx, r.Live, r.cluster)
+	r.input.SecretConfig = config
+	return out
+}
+
+func (r *reconciliation) readExtraFiles(ctx context.Context) outcome.Outcome {
+	files, out := workload.ReadExtraFiles(ctx, r.Live, r.snap)
+	r.input.ExtraFiles = files
+	return out
+}
+
+func (r *reconciliation) readEncryptionKeys(ctx context.Context) outcome.Outcome {
+	keys, blocker := encryption.ReadKeys(ctx, r.Live, r.cluster)
+	r.input.Keys = keys
+	return step.Block(blocker)
+}
+
+// checkSpec renders the spec without certificates, and stops if it is invalid or unsafe for the existing servers.
+func (r *reconciliation) checkSpec(context.Context) outcome.Outcome {
+	rendered, out := workload.Render(r.snap, r.input, certificates.Result{})
+	if out.Stops() {
+		return out
+	}
+	r.generatesUsers = rendered.GeneratesUsers
+
+	plan := r.planWorkloads(r.snap, *rendered)
+	blocker := step.First(plan.Blocker, r.zones.Check(r.snap))
+	return step.Block(blocker)
+}
+
+// planWorkloads returns the servers to create, or the first check that blocks the spec.
+func (r *reconciliation) planWorkloads(snap observe.Snapshot, rendered render.Output) workload.Plan {
+	in := workload.NewInput(r.env.Applier, snap, rendered)
+	in.CertificateMissing = len(r.certs.Waiting) > 0
+	in.Supercluster = r.supercluster
+
+	blocker := step.First(
+		storage.CheckLimits(r.cluster.Spec, rendered.Limits, snap.Known(), snap.Settled),
 		accounts.CheckStranded(snap, rendered.JetStreamAccounts),
 		systemuser.CheckKept(snap, rendered),
 		encryption.Check(rendered, snap.Known(), snap.Settled, in.NeverReady),
-	); blocker.Blocks() {
+	)
+	if blocker.Blocks() {
 		return workload.Plan{Blocker: blocker}
 	}
 	return workload.Decide(in)
 }
 
-// update changes the existing servers: it updates volumes, reloads, advances a removal and then a rollout, and
-// restarts a server that has not loaded its streams.
-func (rc *reconciliation) update(
-	ctx context.Context, snap observe.Snapshot, spec resolved, rendered *render.Output,
-) outcome.Outcome {
-	volumes, out := storage.Run(ctx, rc.env, snap, *rendered)
-	if rc.report.Expansion = volumes; rc.env.DryRun && volumes.WillFinish() && !out.Stops() {
-		spec.Expanding = 0 // predict the file store limit that follows the new capacity
-		rendered, out = workload.Render(snap, spec.Input, spec.certs)
+func (r *reconciliation) ensureCertificates(ctx context.Context) outcome.Outcome {
+	certs, out := certificates.Run(ctx, r.env, r.snap)
+	r.certs = certs
+	return out
+}
+
+// ensureSystemUsers generates the system users if the spec needs them. It adds a name conflict to r.certs instead of
+// stopping, so that syncWorkloads reports all foreign objects together.
+func (r *reconciliation) ensureSystemUsers(ctx context.Context) outcome.Outcome {
+	err := r.accounts.Conflict
+	if err == nil && r.generatesUsers {
+		r.input.SystemUsers, err = systemuser.Ensure(ctx, r.env, r.cluster)
 	}
+
+	isNameConflict := len(apply.Foreign(err)) > 0
+	if !isNameConflict {
+		return step.Fail(r.cluster, err)
+	}
+	if r.env.DryRun {
+		return step.Block(step.GateSupported.Closed(err.Error()))
+	}
+	r.certs.Conflict = errors.Join(r.certs.Conflict, err)
+	r.certs.Waiting = append(r.certs.Waiting, apply.GateNames.Closed(err.Error()))
+	return outcome.Continue()
+}
+
+func (r *reconciliation) renderSpec(context.Context) outcome.Outcome {
+	r.report.Waiting = r.certs.Waiting
+	r.report.Rotations = r.certs.Rotations
+
+	rendered, out := workload.Render(r.snap, r.input, r.certs)
 	if out.Stops() {
 		return out
 	}
-	monitored := rc.env.NATS.DespiteRefusal(ctx, snap) // a removal cannot do without the system account
-	changes, out := reload.Run(ctx, rc.env, monitored, *rendered)
-	if rc.report.Reload = changes; out.Stops() {
-		return out
+	if r.budget.Managed { // syncBudget writes it
+		rendered.Shared = slices.DeleteFunc(rendered.Shared, isBudget)
 	}
-	reread := func(ctx context.Context) observe.Snapshot {
-		fresh := rc.env.NATS.Reread(ctx)
-		if !snap.Settled.Known {
-			fresh = rc.env.NATS.DespiteRefusal(ctx, fresh)
-		}
-		if blocker := rc.plan(fresh, spec, *rendered).Blocker; blocker.Blocks() {
-			fresh.Servers = fact.Unknown[observe.Servers](blocker.Cause)
-		}
-		return fresh
+	r.rendered = rendered
+	return out
+}
+
+// syncWorkloads applies the shared objects and creates the missing servers.
+func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
+	plan := r.planWorkloads(r.snap, *r.rendered)
+	applied, out := workload.Run(ctx, r.env, r.snap, *r.rendered, plan, r.certs)
+	if out.Stops() {
+		r.certs = applied.Certificates // for renewCertificates
 	}
-	restarter := rollout.Actor{
-		Env: rc.env, Rendered: *rendered, Outdated: volumes.Outdated, Reread: reread, Journal: rc.journalRollout,
-		Lockout: rc.env.NATS.Lockout(ctx, snap, *rendered),
-	}
-	if !rc.env.DryRun {
-		restarter.Admitted = rc.env.NATS.Admitted(ctx, monitored, *rendered)
-	}
-	restarter.Removal, out = removal.Actor{
-		Env: rc.env, Outdated: volumes.Outdated, RestartDue: restarter.Due(monitored, changes), Changes: changes,
-		NoSystemUser: rendered.NoSystemUser, Reread: reread, Journal: rc.journalRemoval,
-	}.Run(ctx, snap)
-	if rc.report.Removal = restarter.Removal; out.Stops() {
-		return out
-	}
-	restart, out := restarter.Run(ctx, monitored, changes)
-	if rc.setRollout(restart); out.Stops() {
-		return out
-	}
-	return stuckrestart.Run(ctx, rc.env, snap)
+
+	r.report.Rendered = r.rendered
+	r.report.Workload = plan
+	r.report.Waiting = applied.Certificates.Waiting
+	r.report.Inventory = applied.Inventory
+	r.report.PodMonitor = applied.PodMonitor
+	return out
+}
+
+// renewCertificates renews the certificates if the steps have stopped. end is the outcome of the last one.
+func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outcome) {
+	r.report.Rotations = certificates.RenewIfStopped(ctx, r.env, r.snap, r.certs, end)
 }

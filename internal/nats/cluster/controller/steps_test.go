@@ -7,10 +7,17 @@ import (
 	"testing"
 )
 
-// Steps pass data as arguments. In steps.go, the report may therefore appear only on the left of an assignment.
+// Steps do not pass data through the report. In their files, it may therefore appear only on the left of an assignment.
 func TestStepsDoNotReadTheReport(t *testing.T) {
+	for _, name := range []string{"order.go", "steps.go", "operations.go"} {
+		expectReportIsNotRead(t, name)
+	}
+}
+
+func expectReportIsNotRead(t *testing.T, name string) {
+	t.Helper()
 	fset := token.NewFileSet()
-	file, err := parser.ParseFile(fset, "steps.go", nil, 0)
+	file, err := parser.ParseFile(fset, name, nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,8 @@ func (e Env) Apply(ctx context.Context, cluster *v1beta1.NatsCluster, object cli
 
 // Claim takes back a live Secret of the cluster, and returns an *apply.ForeignError if it belongs to something else. A
 // dry run only checks that.
-func (e Env) Claim(ctx context.Context, cluster *v1beta1.NatsCluster, live *corev1.Secret) (err error) {
+func (e Env) Claim(ctx context.Context, cluster *v1beta1.NatsCluster, live *corev1.Secret) error {
+	var err error
 	owned := observe.Owns(e.Applier.OwnerID, cluster, live)
 	if !e.DryRun {
 		owned, err = e.Applier.Reclaim(ctx, cluster, live)
@@ -81,8 +82,8 @@ func (e Env) Delete(ctx context.Context, cluster *v1beta1.NatsCluster, kind stri
 	return err
 }
 
-// Budget returns a function that reports whether less than half of the time that ctx has left now is used. A step that
-// writes one object per server stops then, so that the later steps run, and continues in the next reconcile.
+// Budget returns a function that reports true until half of the time that ctx now has left is used. A step that writes
+// one object per server stops then, so that the later steps run, and continues in the next reconcile.
 func Budget(ctx context.Context) (left func() bool) {
 	deadline, limited := ctx.Deadline()
 	half := time.Until(deadline) / 2

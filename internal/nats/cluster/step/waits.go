@@ -20,16 +20,24 @@ var (
 	GateQueued = wait.Gate{Name: "OtherOperation", Patience: wait.Unlimited}
 )
 
-// Block ends the reconcile if the gate is closed.
-func Block(w wait.Wait) outcome.Outcome {
-	if !w.Blocks() {
+// Block ends the reconcile if any gate is closed.
+func Block(waits ...wait.Wait) outcome.Outcome {
+	closed := wait.Closed(waits...)
+	if len(closed) == 0 {
 		return outcome.Continue()
 	}
-	return outcome.Blocked(WhenUnsettled, w)
+	return outcome.Blocked(WhenUnsettled, closed...)
 }
 
 // First returns the first wait that blocks, or the zero Wait.
-func First(waits ...wait.Wait) wait.Wait { return append(wait.Closed(waits...), wait.Wait{})[0] }
+func First(waits ...wait.Wait) wait.Wait {
+	for _, w := range waits {
+		if w.Blocks() {
+			return w
+		}
+	}
+	return wait.Wait{}
+}
 
 // IsFailure reports whether the wait is for a failed write, rather than for the spec or one of its references.
 func IsFailure(w wait.Wait) bool { return w.Gate.Reason == v1beta1.ReasonReconcileFailed }

@@ -1,0 +1,111 @@
+package controller
+
+import (
+	"context"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/stuckrestart"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
+)
+
+// moveLeaders moves the leadership of streams off their damaged replicas.
+func (r *reconciliation) moveLeaders(ctx context.Context) outcome.Outcome {
+	if !r.env.DryRun {
+		r.report.Damage.Misled = repair.MoveLeaders(ctx, r.env, r.snap)
+	}
+	return outcome.Continue()
+}
+
+func (r *reconciliation) repairReplicas(ctx context.Context) outcome.Outcome {
+	repairer := repair.Actor{Env: r.env, Journal: r.journalRepair}
+	result, out := repairer.Run(ctx, r.snap)
+	r.report.Repair = result
+	return out
+}
+
+func (r *reconciliation) expandPVCs(ctx context.Context) outcome.Outcome {
+	volumes, out := storage.Run(ctx, r.env, r.snap, *r.rendered)
+	r.volumes = volumes
+	r.report.Expansion = volumes
+	if out.Stops() {
+		return out
+	}
+
+	if r.env.DryRun && volumes.WillFinish() {
+		r.input.Expanding = 0 // predict the file store limit that follows the new capacity
+		r.rendered, out = workload.Render(r.snap, r.input, r.certs)
+	}
+	return out
+}
+
+// reloadServers applies the changes that need no restart, and finds the servers that need one.
+func (r *reconciliation) reloadServers(ctx context.Context) outcome.Outcome {
+	r.monitored = r.env.NATS.DespiteRefusal(ctx, r.snap)
+	changes, out := reload.Run(ctx, r.env, r.monitored, *r.rendered)
+	r.changes = changes
+	r.report.Reload = changes
+	return out
+}
+
+// prepareRollout collects the inputs of the rollout early, because a removal must know whether a restart is due.
+func (r *reconciliation) prepareRollout(ctx context.Context) outcome.Outcome {
+	r.restarter = rollout.Actor{
+		Env:      r.env,
+		Rendered: *r.rendered,
+		Outdated: r.volumes.Outdated,
+		Reread:   r.reread,
+		Journal:  r.journalRollout,
+	}
+	r.restarter.Lockout = r.env.NATS.Lockout(ctx, r.snap, *r.rendered)
+	if !r.env.DryRun {
+		r.restarter.Admitted = r.env.NATS.Admitted(ctx, r.monitored, *r.rendered)
+	}
+	return outcome.Continue()
+}
+
+// removeServer advances a scale-down or a replacement.
+func (r *reconciliation) removeServer(ctx context.Context) outcome.Outcome {
+	remover := removal.Actor{
+		Env:          r.env,
+		Outdated:     r.volumes.Outdated,
+		RestartDue:   r.restarter.Due(r.monitored, r.changes),
+		Changes:      r.changes,
+		NoSystemUser: r.rendered.NoSystemUser,
+		Reread:       r.reread,
+		Journal:      r.journalRemoval,
+	}
+	plan, out := remover.Run(ctx, r.snap) // not r.monitored, because a removal needs the system account
+	r.restarter.Removal = plan
+	r.report.Removal = plan
+	return out
+}
+
+func (r *reconciliation) rollOut(ctx context.Context) outcome.Outcome {
+	result, out := r.restarter.Run(ctx, r.monitored, r.changes)
+	r.setRollout(result)
+	return out
+}
+
+func (r *reconciliation) restartStuckServer(ctx context.Context) outcome.Outcome {
+	return stuckrestart.Run(ctx, r.env, r.snap)
+}
+
+// reread takes a live snapshot before an action. If the spec is no longer safe for the servers, the snapshot has them
+// as unknown, which blocks the action.
+func (r *reconciliation) reread(ctx context.Context) observe.Snapshot {
+	fresh := r.env.NATS.Reread(ctx)
+	if !r.snap.Settled.Known {
+		fresh = r.env.NATS.DespiteRefusal(ctx, fresh)
+	}
+	if blocker := r.planWorkloads(fresh, *r.rendered).Blocker; blocker.Blocks() {
+		fresh.Servers = fact.Unknown[observe.Servers](blocker.Cause)
+	}
+	return fresh
+}

@@ -1,0 +1,86 @@
+package controller
+
+import (
+	"context"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+// This file defines the order of a reconcile. The steps are in steps.go and operations.go.
+
+// A stepFunc is one step of a reconcile.
+type stepFunc func(context.Context) outcome.Outcome
+
+// run runs the steps of one reconcile or preview, and returns the outcome that ended them.
+func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
+	cancellation := r.runUntilStop(ctx,
+		r.revokeLeafRemotes, // first, so that no other step can delay it
+		r.cancelDeletion,    // before the slow observation, to notice an early apply
+	)
+	if isReleased(cancellation) {
+		return cancellation
+	}
+
+	// The servers are observed even after a stop, because the status describes them.
+	r.observeServers(ctx)
+	if cancellation.Stops() {
+		return cancellation
+	}
+
+	if out := r.runUntilStop(ctx, r.guardDeletion); out.Stops() { // before any server is created
+		return out
+	}
+
+	out := r.runUntilStop(ctx,
+		// These steps come before the checks of the spec, which can block for a long time.
+		r.reclaimObjects,
+		r.syncBudget,
+		r.recordEncryptionKeys,
+		r.syncAccounts, // it revokes access
+		r.moveLeaders,
+		r.repairReplicas,
+
+		// Read the references, and reject an unsupported change before any object, even a certificate, is written.
+		r.observeLinks,
+		r.prepareRenderInput,
+		r.resolveTrust,
+		r.resolveLinks,
+		r.readExtraConfig,
+		r.readExtraFiles,
+		r.readEncryptionKeys,
+		r.checkSpec,
+
+		// Create what is missing.
+		r.ensureCertificates,
+		r.ensureSystemUsers,
+		r.renderSpec,
+		r.syncWorkloads,
+
+		// Change the existing servers.
+		r.expandPVCs,
+		r.reloadServers,
+		r.prepareRollout,
+		r.removeServer,
+		r.rollOut,
+		r.restartStuckServer,
+	)
+
+	// This runs however those steps ended, because certificates also expire while a cluster is blocked.
+	r.renewCertificates(ctx, out)
+	return out
+}
+
+// runUntilStop runs the steps in order until one stops, and returns the outcome of the last one that ran.
+func (r *reconciliation) runUntilStop(ctx context.Context, steps ...stepFunc) outcome.Outcome {
+	var out outcome.Outcome
+	for _, run := range steps {
+		out = run(ctx)
+		if out.Stops() {
+			break
+		}
+	}
+	return out
+}
+
+// isReleased reports whether a step has let a deleted NatsCluster disappear, so that it has no status to write.
+func isReleased(out outcome.Outcome) bool { return out.Kind() == outcome.KindWait }

@@ -1,0 +1,22 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
+)
+
+// Preview returns what reconciling the cluster would do. r.Client must be a dry-run client.
+func (r *Reconciler) Preview(ctx context.Context, cluster *v1beta1.NatsCluster) preview.Steps {
+	state := newReconciliation(r, cluster.DeepCopy())
+	state.env.DryRun = true
+	state.cluster.UID = cmp.Or(state.cluster.UID, "preview") // owner references need one
+
+	out := state.run(ctx)
+	out = state.explain(out)
+	return status.Preview(state.report, out.Kind() == outcome.KindFailed)
+}
