@@ -57,6 +57,7 @@ func (a *Applier) Apply(ctx context.Context, owner, desired client.Object) (chan
 	if err != nil {
 		return false, err
 	}
+
 	live, err := a.read(ctx, want)
 	if err != nil {
 		return false, err
@@ -76,22 +77,28 @@ func (a *Applier) ApplyAt(ctx context.Context, owner, desired client.Object, at 
 	if err != nil {
 		return err
 	}
+
 	live, err := a.get(ctx, a.Reader, want.object)
 	if err != nil {
 		return err
 	}
-	if live == nil && at == (Precondition{}) {
+
+	mustNotExist := at == Precondition{}
+	if live == nil && mustNotExist {
 		return a.create(ctx, want)
 	}
 	if live == nil {
 		return a.conflict(want, "the object no longer exists")
 	}
-	if at == (Precondition{}) {
-		return errors.Join(a.conflict(want, "the object already exists"), a.relabel(ctx, owner, want, live))
+	if mustNotExist {
+		relabelErr := a.relabel(ctx, owner, want, live)
+		return errors.Join(a.conflict(want, "the object already exists"), relabelErr)
 	}
+
 	if live.GetUID() != at.UID || live.GetResourceVersion() != at.ResourceVersion {
 		return a.conflict(want, "the object changed after it was read")
 	}
+
 	_, err = a.update(ctx, owner, want, live)
 	return err
 }
@@ -101,10 +108,12 @@ func (a *Applier) relabel(ctx context.Context, owner client.Object, want *render
 	if err := a.admit(ctx, owner, want, live); err != nil {
 		return err
 	}
+
 	labels := podspec.Overlay(live.GetLabels(), want.object.GetLabels())
 	if maps.Equal(labels, live.GetLabels()) {
 		return nil
 	}
+
 	put := func(next client.Object) { next.SetLabels(labels) }
 	if _, err := Patch(ctx, a.Client, live, put, client.FieldOwner(a.Owner+"-labels")); err != nil {
 		return fmt.Errorf("restoring the labels of %s %s: %w", want.kind, live.GetName(), err)
@@ -131,9 +140,8 @@ func (a *Applier) Unfinished(live client.Object) bool {
 
 // Delete deletes obj if it matches at, and returns a Conflict error otherwise. A missing object is not an error.
 func (a *Applier) Delete(ctx context.Context, obj client.Object, at Precondition) error {
-	if err := a.Client.Delete(ctx, obj, client.Preconditions{
-		UID: &at.UID, ResourceVersion: &at.ResourceVersion,
-	}); client.IgnoreNotFound(err) != nil {
+	err := a.Client.Delete(ctx, obj, client.Preconditions{UID: &at.UID, ResourceVersion: &at.ResourceVersion})
+	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("deleting %s: %w", obj.GetName(), err)
 	}
 	return nil
@@ -149,6 +157,7 @@ func (a *Applier) ApplyAll(
 		_, err := a.Apply(ctx, owner, object)
 		errs = append(errs, err)
 	}
+
 	for _, object := range optional {
 		same := func(one client.Object) bool {
 			return reflect.TypeOf(one) == reflect.TypeOf(object) && one.GetName() == object.GetName()
@@ -182,11 +191,13 @@ func (a *Applier) read(ctx context.Context, want *rendered) (client.Object, erro
 	return a.get(ctx, a.Reader, want.object)
 }
 
+// get reads the object with like's kind and name. It returns nil if that does not exist.
 func (a *Applier) get(ctx context.Context, from client.Reader, like client.Object) (client.Object, error) {
 	live, err := a.empty(like)
 	if err != nil {
 		return nil, err
 	}
+
 	err = from.Get(ctx, client.ObjectKeyFromObject(like), live)
 	if apierrors.IsNotFound(err) {
 		return nil, nil
@@ -204,13 +215,18 @@ func (a *Applier) empty(like client.Object) (client.Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	var made runtime.Object
+
+	var blank runtime.Object
 	if untyped, is := like.(runtime.Unstructured); is {
-		made = untyped.NewEmptyInstance()
-	} else if made, err = a.Client.Scheme().New(gvk); err != nil {
-		return nil, err
+		blank = untyped.NewEmptyInstance()
+	} else {
+		blank, err = a.Client.Scheme().New(gvk)
+		if err != nil {
+			return nil, err
+		}
 	}
-	object := made.(client.Object)
+
+	object := blank.(client.Object)
 	object.SetNamespace(like.GetNamespace())
 	object.SetName(like.GetName())
 	return object, nil
@@ -226,18 +242,22 @@ func (a *Applier) create(ctx context.Context, want *rendered) error {
 	return err
 }
 
+// update applies want to an existing object unless that is up to date, and reports whether it sent the apply.
 func (a *Applier) update(ctx context.Context, owner client.Object, want *rendered, live client.Object) (bool, error) {
 	if err := a.admit(ctx, owner, want, live); err != nil {
 		return false, err
 	}
+
 	same, err := a.same(want, live)
 	if same || err != nil {
 		return false, err
 	}
+
 	resourceVersion, err := a.convertToApply(ctx, want, live)
 	if err != nil {
 		return false, err
 	}
+
 	_, err = a.serverSideApply(ctx, want, want.at(live.GetUID(), resourceVersion))
 	return true, err
 }

@@ -14,13 +14,17 @@ func (a *Applier) Check(ctx context.Context, owner, desired client.Object) error
 	if err != nil {
 		return err
 	}
+
 	if !uncached(want.object) {
-		if live, err := a.get(ctx, a.Client, want.object); err != nil {
+		live, err := a.get(ctx, a.Client, want.object)
+		if err != nil {
 			return err
-		} else if live != nil {
+		}
+		if live != nil {
 			return a.admit(ctx, owner, want, live)
 		}
 	}
+
 	live, err := a.get(ctx, a.Reader, want.object)
 	if err != nil || live == nil {
 		return err

@@ -64,7 +64,8 @@ var (
 // transient. Foreign objects are not watched, so they are polled at the given interval. All other errors are retried
 // with backoff.
 func Classify(err error, owner metav1.OwnerReference, interval time.Duration) outcome.Outcome {
-	switch objects := Foreign(err); {
+	objects := Foreign(err)
+	switch {
 	case len(objects) > 0:
 		return outcome.Blocked(interval, nameConflict(objects, owner))
 	case isTransient(err):
@@ -72,7 +73,8 @@ func Classify(err error, owner metav1.OwnerReference, interval time.Duration) ou
 		out.Outage = GateRequest.If(!apierrors.IsConflict(err), err.Error())
 		return out
 	case apierrors.IsInvalid(err):
-		return outcome.Failed(err).With(GateAccepted.Closed(err.Error()).With(wait.EditSpec("Correct or revert the spec")))
+		rejected := GateAccepted.Closed(err.Error()).With(wait.EditSpec("Correct or revert the spec"))
+		return outcome.Failed(err).With(rejected)
 	}
 	return outcome.Failed(err).With(GateRequest.Closed(err.Error()))
 }
@@ -87,7 +89,11 @@ type Outages struct{ since sync.Map }
 func (o *Outages) Report(key client.ObjectKey, out outcome.Outcome, now time.Time) wait.Wait {
 	if !out.Outage.Blocks() {
 		o.Forget(key)
-	} else if since, _ := o.since.LoadOrStore(key, now); now.Sub(since.(time.Time)) >= briefOutage {
+		return wait.Wait{}
+	}
+
+	since, _ := o.since.LoadOrStore(key, now)
+	if now.Sub(since.(time.Time)) >= briefOutage {
 		return out.Outage
 	}
 	return wait.Wait{}
@@ -103,6 +109,7 @@ func nameConflict(foreign []*ForeignError, owner metav1.OwnerReference) wait.Wai
 		names = append(names, object.Kind+" "+object.Name)
 		objects = append(objects, consent.Object(object.Kind, object.Namespace, object.Name, nil))
 	}
+
 	adopt := consent.Consent{Key: kitowner.AnnotationAdopt, Token: owner.Kind + "/" + owner.Name}
 	return GateNames.Closedf("Name conflict with existing objects that do not belong to this %s: %s",
 		owner.Kind, msgfmt.Names(names)).With(
@@ -117,13 +124,8 @@ func isInternalError(err error) bool {
 }
 
 func isTransient(err error) bool {
-	for _, is := range []func(error) bool{
-		apierrors.IsConflict, apierrors.IsAlreadyExists, apierrors.IsTimeout, apierrors.IsServerTimeout,
-		apierrors.IsTooManyRequests, apierrors.IsServiceUnavailable, isInternalError,
-	} {
-		if is(err) {
-			return true
-		}
-	}
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	stale := apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err)
+	timedOut := apierrors.IsTimeout(err) || apierrors.IsServerTimeout(err) || errors.Is(err, context.DeadlineExceeded)
+	unavailable := apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err) || isInternalError(err)
+	return stale || timedOut || unavailable || errors.Is(err, context.Canceled)
 }

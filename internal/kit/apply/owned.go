@@ -69,6 +69,7 @@ func coversAt(set *fieldpath.Set, at fieldpath.PathElement, rendered any) bool {
 	if !merges {
 		return set.Members.Has(at)
 	}
+
 	switch rendered := rendered.(type) {
 	case map[string]any:
 		return covers(below, rendered)
@@ -83,7 +84,9 @@ func coversAt(set *fieldpath.Set, at fieldpath.PathElement, rendered any) bool {
 func coversItem(set *fieldpath.Set, item any) bool {
 	found := false
 	visit := func(at fieldpath.PathElement) {
-		found = found || identifies(at, item) && coversAt(set, at, item)
+		if !found {
+			found = identifies(at, item) && coversAt(set, at, item)
+		}
 	}
 	set.Members.Iterate(visit)
 	set.Children.Iterate(visit)
@@ -116,6 +119,7 @@ func conversionPatch(live client.Object, owner string) ([]byte, error) {
 	if applied == nil {
 		applied = &fieldpath.Set{}
 	}
+
 	entry := metav1.ManagedFieldsEntry{Manager: owner, Operation: metav1.ManagedFieldsOperationApply}
 	found := false
 	var entries []metav1.ManagedFieldsEntry
@@ -124,23 +128,32 @@ func conversionPatch(live client.Object, owner string) ([]byte, error) {
 			entries = append(entries, other)
 			continue
 		}
-		entry.APIVersion, entry.FieldsType, entry.Time = other.APIVersion, other.FieldsType, other.Time
+
+		entry.APIVersion = other.APIVersion
+		entry.FieldsType = other.FieldsType
+		entry.Time = other.Time
 		if other.Operation != metav1.ManagedFieldsOperationUpdate {
 			continue
 		}
+
 		created, err := fields(other)
 		if err != nil {
 			return nil, err
 		}
-		applied, found = applied.Union(asApplied(created)), true
+
+		applied = applied.Union(asApplied(created))
+		found = true
 	}
+
 	if !found {
 		return nil, nil
 	}
+
 	raw, err := applied.ToJSON()
 	if err != nil {
 		return nil, fmt.Errorf("managed fields of %s: %w", owner, err)
 	}
+
 	entry.FieldsV1 = metav1.NewFieldsV1(string(raw))
 	return json.Marshal([]map[string]any{
 		{"op": "replace", "path": "/metadata/managedFields", "value": append(entries, entry)},

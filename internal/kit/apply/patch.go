@@ -15,7 +15,9 @@ func Patch[T client.Object](
 ) (T, error) {
 	next := object.DeepCopyObject().(T)
 	change(next)
-	return next, c.Patch(ctx, next, client.MergeFromWithOptions(object, client.MergeFromWithOptimisticLock{}), options...)
+	patch := client.MergeFromWithOptions(object, client.MergeFromWithOptimisticLock{})
+	err := c.Patch(ctx, next, patch, options...)
+	return next, err
 }
 
 // Edit calls Patch and copies the resulting metadata into object, so that the caller can keep using it.

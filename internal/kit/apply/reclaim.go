@@ -40,6 +40,7 @@ func (a *Applier) Reclaim(ctx context.Context, resource, live client.Object) (co
 	case relation == owner.Controlled:
 		return true, a.editMetadata(ctx, live, func(next client.Object) { identity.Mark(next) })
 	}
+
 	current, err := a.get(ctx, a.Reader, resource)
 	switch {
 	case err != nil:
@@ -50,13 +51,16 @@ func (a *Applier) Reclaim(ctx context.Context, resource, live client.Object) (co
 	case current.GetDeletionTimestamp() != nil:
 		return false, nil
 	}
+
 	gvk, _ := apiutil.GVKForObject(resource, a.Client.Scheme()) // get has resolved it
-	if err := a.editMetadata(ctx, live, func(next client.Object) {
+	take := func(next client.Object) {
 		identity.Take(next, *metav1.NewControllerRef(resource, gvk))
 		a.inheritSpec(next)
-	}); err != nil {
+	}
+	if err := a.editMetadata(ctx, live, take); err != nil {
 		return false, err
 	}
+
 	log.FromContext(ctx).Info("Reclaimed an object", "object", live.GetName(), "type", fmt.Sprintf("%T", live))
 	return true, nil
 }
@@ -92,24 +96,29 @@ func (a *Applier) inheritSpec(object client.Object) {
 	if slices.ContainsFunc(entries, func(entry metav1.ManagedFieldsEntry) bool { return entry.Manager == a.Owner }) {
 		return
 	}
+
 	digest := fieldpath.MakePathOrDie("metadata", "annotations", a.DigestAnnotation)
 	others := fieldpath.NewSet(
 		fieldpath.MakePathOrDie("metadata"), fieldpath.MakePathOrDie("data"), fieldpath.MakePathOrDie("type"),
 		fieldpath.MakePathOrDie("spec", "template", "metadata", "annotations"),
 	)
+
 	for i, entry := range entries {
 		all, err := fields(entry)
 		if err != nil || !all.Has(digest) {
 			continue
 		}
+
 		spec := all.RecursiveDifference(others)
 		inherited, inheritedErr := asApplied(spec).ToJSON()
 		rest, restErr := all.Difference(spec).ToJSON()
 		if spec.Empty() || inheritedErr != nil || restErr != nil {
 			return
 		}
+
 		entries[i].FieldsV1 = metav1.NewFieldsV1(string(rest))
-		entry.Manager, entry.Operation = a.Owner, metav1.ManagedFieldsOperationApply
+		entry.Manager = a.Owner
+		entry.Operation = metav1.ManagedFieldsOperationApply
 		entry.FieldsV1 = metav1.NewFieldsV1(string(inherited))
 		object.SetManagedFields(append(entries, entry))
 		return

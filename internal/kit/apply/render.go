@@ -33,15 +33,18 @@ func (a *Applier) render(owner, desired client.Object) (*rendered, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r.fields, err = toFields(r.object)
 	if err != nil {
 		return nil, fmt.Errorf("rendered %s %s: %w", r.kind, r.object.GetName(), err)
 	}
+
 	// json.Marshal sorts map keys, so equal objects have equal digests.
 	raw, err := json.Marshal(r.fields)
 	if err != nil {
 		return nil, fmt.Errorf("rendered %s %s: %w", r.kind, r.object.GetName(), err)
 	}
+
 	sum := sha256.Sum256(raw)
 	r.digest = hex.EncodeToString(sum[:8])
 
@@ -61,6 +64,7 @@ func (a *Applier) own(owner, desired client.Object) (*rendered, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rendered object: %w", err)
 	}
+
 	object := desired.DeepCopyObject().(client.Object)
 	object.GetObjectKind().SetGroupVersionKind(gvk)
 	if err := controllerutil.SetControllerReference(owner, object, scheme); err != nil {
@@ -95,7 +99,8 @@ func (r *rendered) tracked() map[string]any {
 // at returns the body of an apply with its preconditions.
 func (r *rendered) at(uid types.UID, resourceVersion string) map[string]any {
 	metadata := maps.Clone(r.metadata())
-	metadata["uid"], metadata["resourceVersion"] = string(uid), resourceVersion
+	metadata["uid"] = string(uid)
+	metadata["resourceVersion"] = resourceVersion
 	body := maps.Clone(r.fields)
 	body["metadata"] = metadata
 	return body

@@ -28,15 +28,20 @@ func (a *Applier) Resume(ctx context.Context, resource, desired, live client.Obj
 	if err != nil {
 		return err
 	}
+
 	body := want.at(live.GetUID(), live.GetResourceVersion())
 	next, err := a.serverSideApply(ctx, want, body, client.DryRunAll, client.DisableReadYourWritesConsistency)
 	if err != nil || !sameSpec(live, next) {
 		return err
 	}
-	if next, err = a.serverSideApply(ctx, want, body); err == nil {
-		reflect.ValueOf(live).Elem().Set(reflect.ValueOf(next).Elem())
+
+	next, err = a.serverSideApply(ctx, want, body)
+	if err != nil {
+		return err
 	}
-	return err
+
+	reflect.ValueOf(live).Elem().Set(reflect.ValueOf(next).Elem()) // *live = *next
+	return nil
 }
 
 func sameSpec(a, b client.Object) bool {
@@ -47,10 +52,12 @@ func sameSpec(a, b client.Object) bool {
 
 // Intact is like Owns, but also accepts a field that a restore tool wrote together with the digest annotation.
 func (a *Applier) Intact(live client.Object, section, key string) bool {
+	if a.Owns(live, section, key) {
+		return true
+	}
 	digest := fieldpath.MakePathOrDie("metadata", "annotations", a.DigestAnnotation)
-	return a.Owns(live, section, key) ||
-		slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
-			set, err := fields(entry)
-			return err == nil && set.Has(digest) && set.Has(fieldpath.MakePathOrDie(section, key))
-		})
+	return slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
+		set, err := fields(entry)
+		return err == nil && set.Has(digest) && set.Has(fieldpath.MakePathOrDie(section, key))
+	})
 }

@@ -1,5 +1,5 @@
-// Package canceldeletion cancels a deletion that is waiting, once the user applies the manifest again. Kubernetes cannot
-// cancel a deletion, so the object is released and created again, and its successor takes back what it had.
+// Package canceldeletion cancels a deletion that is waiting, once the user applies the manifest again. Kubernetes
+// cannot cancel a deletion, so the object is released and created again, and its successor takes back what it had.
 //
 // See docs/adr/0039-cancel-a-natscluster-deletion-by-applying.md.
 package canceldeletion
@@ -51,8 +51,8 @@ func (c Canceller) IsRequested(ctx context.Context, object client.Object) (bool,
 	return false, apply.Edit(ctx, c.Client, object, func(next client.Object) {
 		meta := metav1.ObjectMeta{Annotations: next.GetAnnotations()}
 		metav1.SetMetaDataAnnotation(&meta, c.Annotation, string(object.GetUID()))
-		meta.Annotations[corev1.LastAppliedConfigAnnotation] =
-			cmp.Or(meta.Annotations[corev1.LastAppliedConfigAnnotation], "{}") + unapplied
+		lastApplied := cmp.Or(meta.Annotations[corev1.LastAppliedConfigAnnotation], "{}")
+		meta.Annotations[corev1.LastAppliedConfigAnnotation] = lastApplied + unapplied
 		next.SetAnnotations(meta.Annotations)
 	})
 }
@@ -71,27 +71,28 @@ func (c Canceller) Check(ctx context.Context, object client.Object) error {
 // error only if it changed nothing, and reports later failures as events.
 func (c Canceller) Replace(ctx context.Context, object client.Object) error {
 	next := c.successor(object)
-	if _, err := apply.Patch(ctx, c.Client, object, func(released client.Object) {
-		controllerutil.RemoveFinalizer(released, c.Finalizer)
-	}, client.DisableReadYourWritesConsistency); err != nil {
+	release := func(released client.Object) { controllerutil.RemoveFinalizer(released, c.Finalizer) }
+	if _, err := apply.Patch(ctx, c.Client, object, release, client.DisableReadYourWritesConsistency); err != nil {
 		return fmt.Errorf("releasing %s: %w", object.GetName(), err)
 	}
+
 	always := func(error) bool { return true }
-	if err := retry.OnError(retry.DefaultBackoff, always, func() error { return c.Client.Create(ctx, next) }); err != nil {
+	create := func() error { return c.Client.Create(ctx, next) }
+	if err := retry.OnError(retry.DefaultBackoff, always, create); err != nil {
 		c.Events.Warning(object, nil, "DeletionCancelFailed", "Create", fmt.Sprintf(
 			"Nothing changed on the servers, but the resource could not be created again. Apply its manifest if it is "+
 				"missing or still being deleted: %v", err))
 		return nil
 	}
+
 	c.Events.Action(next, nil, "DeletionCancelled", "Create",
 		"Created the resource again, because its manifest was applied while its deletion was waiting")
 	// The creator owns every field, which would make the next server-side apply conflict.
 	managers := slices.DeleteFunc(slices.Clone(object.GetManagedFields()),
 		func(entry metav1.ManagedFieldsEntry) bool { return entry.Subresource != "" })
 	patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"managedFields": managers}})
-	if err := retry.OnError(retry.DefaultBackoff, always, func() error {
-		return c.Client.Patch(ctx, next, client.RawPatch(types.MergePatchType, patch))
-	}); err != nil {
+	restoreManagers := func() error { return c.Client.Patch(ctx, next, client.RawPatch(types.MergePatchType, patch)) }
+	if err := retry.OnError(retry.DefaultBackoff, always, restoreManagers); err != nil {
 		c.Events.Warning(next, nil, "FieldManagersLost", "Create", fmt.Sprintf(
 			"The next server-side apply needs --force-conflicts, because the field managers were not restored: %v", err))
 	}

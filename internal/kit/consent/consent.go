@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -51,7 +52,7 @@ func Value(object metav1.Object, key string) string {
 
 func isFalse(value string) bool { return strings.EqualFold(value, "false") }
 
-// token leaves a way to name a target that is called "false".
+// token returns the value that gives consent. A target called "false" gets a prefix, because Value ignores that word.
 func (c Consent) token() string {
 	if isFalse(c.Token) {
 		return "name/" + c.Token
@@ -65,12 +66,16 @@ func (c Consent) Given() bool {
 	if value == "" || c.Token == "" {
 		return false
 	}
-	if !c.List || value == c.token() {
-		return value == c.token()
+	if value == c.token() {
+		return true
 	}
+	if !c.List {
+		return false
+	}
+
 	named := strings.Split(strings.ReplaceAll(value, " ", ""), ",")
-	isMissing := func(target string) bool { return !slices.Contains(named, target) }
-	return !slices.ContainsFunc(strings.Split(c.Token, ","), isMissing)
+	isNamed := func(target string) bool { return slices.Contains(named, target) }
+	return lists.All(strings.Split(c.Token, ","), isNamed)
 }
 
 // Remedy returns the remedy of giving the consent, together with any others on the same object.
@@ -89,7 +94,8 @@ func (c Consent) RemedyFor(text string, objects ...client.Object) wait.Remedy {
 	for _, object := range objects {
 		command = append(command, wait.KindOf(object)+"/"+object.GetName())
 	}
-	return wait.Do(text, append(command, c.Key+"="+c.token())...).Discarding(c.Loss...)
+	command = append(command, c.Key+"="+c.token())
+	return wait.Do(text, command...).Discarding(c.Loss...)
 }
 
 // Withdraw returns the remedy of removing the annotation.
@@ -116,10 +122,12 @@ func Spend(ctx context.Context, api client.Writer, object client.Object, keys ..
 	if len(annotations) == len(object.GetAnnotations()) {
 		return nil
 	}
+
 	next.SetAnnotations(annotations)
 	if err := api.Patch(ctx, next, client.MergeFromWithOptions(object, client.MergeFromWithOptimisticLock{})); err != nil {
 		return fmt.Errorf("removing annotation %s: %w", strings.Join(keys, " and "), err)
 	}
+
 	object.SetAnnotations(next.GetAnnotations())
 	object.SetResourceVersion(next.GetResourceVersion())
 	return nil

@@ -139,7 +139,8 @@ func (r Recorder) Waits(obj runtime.Object, previous, next common.Waits) {
 			continue
 		}
 		reported[w.Operation] = true
-		waits, event := wait.Of(next, w.Operation), Event{Type: corev1.EventTypeNormal, Reason: ReasonWaiting}
+		waits := wait.Of(next, w.Operation)
+		event := Event{Type: corev1.EventTypeNormal, Reason: ReasonWaiting}
 		if wait.NeedsUser(waits) {
 			event = Event{Type: corev1.EventTypeWarning, Reason: ReasonActionNeeded}
 		}
@@ -166,6 +167,7 @@ func (r Recorder) log(obj runtime.Object, action string, event Event, keys ...an
 	if !ok || r.Log.IsZero() {
 		return
 	}
+
 	logger := slog.New(logr.ToSlogHandler(r.Log)).With(
 		"kind", kindOf(obj), "namespace", object.GetNamespace(), "name", object.GetName(),
 		"reason", event.Reason, "action", action,

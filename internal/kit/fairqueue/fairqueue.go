@@ -1,4 +1,5 @@
-// Package fairqueue shares a controller's workers, so that the objects and servers of one namespace cannot occupy them all.
+// Package fairqueue shares a controller's workers, so that the objects and servers of one namespace cannot occupy them
+// all.
 //
 // Every reconcile runs in a lane, and every lane belongs to a group. The busier the controller, the fewer requests
 // qualify for a worker: at first any whose lane has room, then only those of an idle lane, and finally only those of an
@@ -6,7 +7,6 @@
 package fairqueue
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 
@@ -50,13 +50,21 @@ type Queue[T comparable] struct {
 	turn    int
 }
 
+// The levels at which workers are shared, from the widest to the narrowest.
+const (
+	groupLevel = iota
+	laneLevel
+	tenantLevel
+	levels
+)
+
 // A ticket is a request's place in a lane.
 type ticket[T comparable] struct {
 	request  T
 	lane     Lane
 	priority int
 	// shares belong to the group, the lane and the tenant.
-	shares   [3]*share
+	shares   [levels]*share
 	admitted bool
 	// entered and refused record the answer that the current reconcile got.
 	entered, refused bool
@@ -79,9 +87,12 @@ func New[T comparable](
 	options controller.TypedOptions[T], laneOf func(T) Lane,
 ) (*Queue[T], controller.TypedOptions[T]) {
 	q := &Queue[T]{
-		width: max(options.MaxConcurrentReconciles, 1), laneOf: laneOf,
-		tickets: map[T][]*ticket[T]{}, shares: map[shareKey]*share{},
+		width:   max(options.MaxConcurrentReconciles, 1),
+		laneOf:  laneOf,
+		tickets: map[T][]*ticket[T]{},
+		shares:  map[shareKey]*share{},
 	}
+
 	options.MaxConcurrentReconciles = max(q.width, sharedWorkers) + laneReserve + groupReserve + dispatchers
 	options.NewQueue = func(name string, limiter workqueue.TypedRateLimiter[T]) workqueue.TypedRateLimitingInterface[T] {
 		q.PriorityQueue = priorityqueue.New(name, func(o *priorityqueue.Opts[T]) { o.RateLimiter = limiter })
@@ -100,8 +111,11 @@ func ByNamespace(options controller.Options) controller.Options {
 func (q *Queue[T]) GetWithPriority() (request T, priority int, shutdown bool) {
 	for {
 		request, priority, shutdown = q.PriorityQueue.GetWithPriority()
-		if shutdown || q.laneOf == nil || q.enter(request, q.laneOf(request), priority) {
+		if shutdown || q.laneOf == nil {
 			return request, priority, shutdown
+		}
+		if admitted := q.enter(request, q.laneOf(request), priority); admitted {
+			return request, priority, false
 		}
 		q.Done(request)
 	}
@@ -109,11 +123,17 @@ func (q *Queue[T]) GetWithPriority() (request T, priority int, shutdown bool) {
 
 // Enter moves a running reconcile to a lane, and reports whether it may continue there. Otherwise the request keeps
 // its place in line for as long as each of its reconciles asks again. A nil queue admits every request.
-func (q *Queue[T]) Enter(request T, lane Lane) bool { return q == nil || q.enter(request, lane, 0) }
+func (q *Queue[T]) Enter(request T, lane Lane) bool {
+	if q == nil {
+		return true
+	}
+	return q.enter(request, lane, 0)
+}
 
 func (q *Queue[T]) enter(request T, lane Lane, priority int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
 	own := q.tickets[request]
 	var t *ticket[T]
 	if i := slices.IndexFunc(own, func(t *ticket[T]) bool { return t.lane == lane }); i >= 0 {
@@ -121,12 +141,17 @@ func (q *Queue[T]) enter(request T, lane Lane, priority int) bool {
 	} else {
 		t = q.issue(request, lane, priority)
 	}
+
 	hasWorker := slices.ContainsFunc(own, func(t *ticket[T]) bool { return t.admitted })
-	if !t.admitted && (q.qualifies(t) || hasWorker && t.shares[1].running < q.width) {
+	mayBringWorker := hasWorker && t.shares[laneLevel].running < q.width
+	if !t.admitted && (q.qualifies(t) || mayBringWorker) {
 		q.admit(t)
 	}
+
 	q.drop(request, func(other *ticket[T]) bool { return other != t && other.entered })
-	t.priority, t.entered, t.refused = max(t.priority, priority), t.admitted, !t.admitted
+	t.priority = max(t.priority, priority)
+	t.entered = t.admitted
+	t.refused = !t.admitted
 	return t.admitted
 }
 
@@ -150,22 +175,34 @@ func (q *Queue[T]) Done(request T) {
 	q.PriorityQueue.Done(request)
 }
 
+// issue creates a waiting ticket.
 func (q *Queue[T]) issue(request T, lane Lane, priority int) *ticket[T] {
 	t := &ticket[T]{request: request, lane: lane, priority: priority}
-	for level, part := range []Lane{{Group: lane.Group}, {Group: lane.Group, Name: lane.Name}, lane} {
-		key := shareKey{level, part}
+	parts := [levels]Lane{
+		groupLevel:  {Group: lane.Group},
+		laneLevel:   {Group: lane.Group, Name: lane.Name},
+		tenantLevel: lane,
+	}
+
+	for level, part := range parts {
+		key := shareKey{level: level, lane: part}
 		if q.shares[key] == nil {
 			q.shares[key] = &share{key: key}
 		}
 		t.shares[level] = q.shares[key]
 		t.shares[level].tickets++
 	}
-	q.tickets[request], q.waiting = append(q.tickets[request], t), append(q.waiting, t)
+
+	q.tickets[request] = append(q.tickets[request], t)
+	q.waiting = append(q.waiting, t)
 	return t
 }
 
+// qualifies reports whether a worker is available to the ticket.
 func (q *Queue[T]) qualifies(t *ticket[T]) bool {
-	group, lane, limit := t.shares[0], t.shares[1], max(q.width, sharedWorkers)
+	group := t.shares[groupLevel]
+	lane := t.shares[laneLevel]
+	limit := max(q.width, sharedWorkers)
 	if lane.running == 0 {
 		limit += laneReserve
 	}
@@ -175,6 +212,7 @@ func (q *Queue[T]) qualifies(t *ticket[T]) bool {
 	return lane.running < q.width && q.running < limit
 }
 
+// admit gives a waiting ticket a worker.
 func (q *Queue[T]) admit(t *ticket[T]) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(other *ticket[T]) bool { return other == t })
 	t.admitted = true
@@ -194,12 +232,15 @@ func (q *Queue[T]) drop(request T, selects func(*ticket[T]) bool) {
 			q.remove(t)
 		}
 	}
-	if q.tickets[request] = slices.DeleteFunc(q.tickets[request], selects); len(q.tickets[request]) == 0 {
+
+	q.tickets[request] = slices.DeleteFunc(q.tickets[request], selects)
+	if len(q.tickets[request]) == 0 {
 		delete(q.tickets, request)
 	}
 	if q.running == before {
 		return
 	}
+
 	for t := q.next(); t != nil; t = q.next() {
 		q.admit(t)
 		q.AddWithOpts(priorityqueue.AddOpts{Priority: new(t.priority)}, t.request)
@@ -212,11 +253,13 @@ func (q *Queue[T]) remove(t *ticket[T]) {
 	} else {
 		q.waiting = slices.DeleteFunc(q.waiting, func(other *ticket[T]) bool { return other == t })
 	}
+
 	for _, s := range t.shares {
 		if t.admitted {
 			s.running--
 		}
-		if s.tickets--; s.tickets == 0 {
+		s.tickets--
+		if s.tickets == 0 {
 			delete(q.shares, s.key)
 		}
 	}
@@ -235,9 +278,14 @@ func (q *Queue[T]) next() (best *ticket[T]) {
 // precedes prefers the group, lane and tenant with fewer workers, and then the one whose last turn is longer ago.
 func (t *ticket[T]) precedes(other *ticket[T]) bool {
 	for level, a := range t.shares {
-		if b := other.shares[level]; a != b {
-			return cmp.Or(a.running-b.running, a.lastTurn-b.lastTurn) < 0
+		b := other.shares[level]
+		if a == b {
+			continue
 		}
+		if a.running != b.running {
+			return a.running < b.running
+		}
+		return a.lastTurn < b.lastTurn
 	}
 	return t.priority > other.priority
 }

@@ -101,7 +101,8 @@ func TestWaitingKeepsTheBackoffAndAnUnusedTurnPassesOn(t *testing.T) {
 		backoff.When(request)
 		admitted := q.Enter(request, Lane{})
 		q.Forget(request)
-		if q.Done(request); admitted || backoff.NumRequeues(request) != 1 {
+		q.Done(request)
+		if admitted || backoff.NumRequeues(request) != 1 {
 			t.Fatalf("%s was admitted, or lost its backoff", request)
 		}
 	}
@@ -110,7 +111,8 @@ func TestWaitingKeepsTheBackoffAndAnUnusedTurnPassesOn(t *testing.T) {
 	if q.Enter("newcomer", Lane{}) || !q.Enter("last", Lane{}) {
 		t.Error("the turn did not pass to the next in line")
 	}
-	if q.Forget("last"); backoff.NumRequeues("last") != 0 {
+	q.Forget("last")
+	if backoff.NumRequeues("last") != 0 {
 		t.Error("a successful reconcile kept its backoff")
 	}
 }

@@ -51,6 +51,7 @@ func (i Item) String() string {
 	case i.Count == nil:
 		return fmt.Sprintf("an unknown number of %ss of %s", i.Unit, object)
 	}
+
 	amount := fmt.Sprintf("%d %s", *i.Count, i.Unit)
 	if *i.Count != 1 {
 		amount += "s"

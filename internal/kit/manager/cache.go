@@ -45,6 +45,7 @@ func onlyKinds(scheme *runtime.Scheme, cached map[client.Object]cache.ByObject) 
 		}
 		kinds[gvk] = true
 	}
+
 	return func(cluster *rest.Config, options cache.Options) (cache.Cache, error) {
 		c, err := cache.New(cluster, options)
 		if err != nil {

@@ -25,6 +25,7 @@ func newCacheAwareClient(cached map[client.Object]cache.ByObject) client.NewClie
 			selects[reflect.TypeOf(object)] = labels.Everything()
 		}
 	}
+
 	return func(cluster *rest.Config, options client.Options) (client.Client, error) {
 		c, err := client.New(cluster, options)
 		if err != nil {

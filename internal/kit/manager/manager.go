@@ -48,16 +48,19 @@ func New(cluster *rest.Config, o Options) (manager.Manager, error) {
 	if err := o.checkCertificate(); err != nil {
 		return nil, err
 	}
+
 	cluster = rest.CopyConfig(cluster)
 	cluster.UserAgent = o.FieldOwner
 	namespaces, err := o.dropDeniedNamespaces(cluster)
 	if err != nil {
 		return nil, err
 	}
+
 	settings, err := o.settings(cluster)
 	if err != nil {
 		return nil, err
 	}
+
 	// Helm creates the CRDs together with the Deployment, so the API server may not serve them yet.
 	var m manager.Manager
 	_ = retry.OnError(wait.Backoff{Duration: time.Second, Steps: crdAttempts}, meta.IsNoMatchError, func() error {
@@ -68,13 +71,13 @@ func New(cluster *rest.Config, o Options) (manager.Manager, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating the manager: %w", err)
 	}
+
 	synced := &syncedCaches{cache: m.GetCache(), kinds: o.Cached, done: make(chan struct{})}
-	return m, errors.Join(
-		m.Add(synced),
-		m.Add(namespaces),
-		m.AddHealthzCheck("alive", healthz.Ping),
-		m.AddReadyzCheck("caches", synced.check),
-	)
+	syncedErr := m.Add(synced)
+	namespacesErr := m.Add(namespaces)
+	livenessErr := m.AddHealthzCheck("alive", healthz.Ping)
+	readinessErr := m.AddReadyzCheck("caches", synced.check)
+	return m, errors.Join(syncedErr, namespacesErr, livenessErr, readinessErr)
 }
 
 func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
@@ -82,10 +85,12 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 	if err != nil {
 		return manager.Options{}, err
 	}
+
 	namespaces := map[string]cache.Config{}
 	for _, namespace := range o.WatchNamespaces {
 		namespaces[namespace] = cache.Config{}
 	}
+
 	// Renewing the Lease must not queue behind the controller's own requests.
 	lease := rest.CopyConfig(cluster)
 	lease.RateLimiter = nil
@@ -101,8 +106,10 @@ func (o *Options) settings(cluster *rest.Config) (manager.Options, error) {
 			Cache: &client.CacheOptions{EnableReadYourWritesConsistency: new(len(o.WatchNamespaces) <= 1)},
 		},
 		Metrics: server.Options{
-			BindAddress: o.MetricsAddress, CertDir: o.MetricsCertDir,
-			SecureServing: true, FilterProvider: newMetricsFilter,
+			BindAddress:    o.MetricsAddress,
+			CertDir:        o.MetricsCertDir,
+			SecureServing:  true,
+			FilterProvider: newMetricsFilter,
 		},
 		HealthProbeBindAddress:        o.ProbeAddress,
 		LeaderElection:                o.LeaderElection,

@@ -69,7 +69,8 @@ func start(t *testing.T, cluster *rest.Config, o manager.Options) (m ctrlmanager
 	go func() { ended <- m.Start(ctx) }()
 	stopped := false
 	stop = func() {
-		if cancel(); !stopped {
+		cancel()
+		if !stopped {
 			if err := <-ended; err != nil {
 				t.Error("the manager ended with:", err)
 			}

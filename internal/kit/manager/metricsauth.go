@@ -54,9 +54,12 @@ func newMetricsFilter(cluster *rest.Config, httpClient *http.Client) (server.Fil
 	if err := errors.Join(tokensErr, accessErr); err != nil {
 		return nil, fmt.Errorf("creating the review clients: %w", err)
 	}
+
 	a := &metricsAuth{
-		tokens: tokens.TokenReviews(), access: access.SubjectAccessReviews(),
-		users: cache.NewLRUExpireCache(maxCachedReviews), decisions: cache.NewLRUExpireCache(maxCachedReviews),
+		tokens:    tokens.TokenReviews(),
+		access:    access.SubjectAccessReviews(),
+		users:     cache.NewLRUExpireCache(maxCachedReviews),
+		decisions: cache.NewLRUExpireCache(maxCachedReviews),
 	}
 	return func(log logr.Logger, next http.Handler) (http.Handler, error) { return a.protect(log, next), nil }, nil
 }
@@ -81,8 +84,10 @@ func (a *metricsAuth) review(request *http.Request) (int, error) {
 	if len(header) != 2 || !strings.EqualFold(header[0], "Bearer") {
 		return http.StatusUnauthorized, nil
 	}
+
 	ctx, stop := context.WithTimeout(request.Context(), reviewTimeout)
 	defer stop()
+
 	token, err := a.authenticate(ctx, header[1])
 	if err != nil {
 		return http.StatusInternalServerError, fmt.Errorf("reviewing the token: %w", err)
@@ -90,6 +95,7 @@ func (a *metricsAuth) review(request *http.Request) (int, error) {
 	if !token.Authenticated {
 		return http.StatusUnauthorized, nil
 	}
+
 	allowed, err := a.authorize(ctx, accessOf(token.User, request))
 	if err != nil {
 		return http.StatusInternalServerError, fmt.Errorf("reviewing the access of %s: %w", token.User.Username, err)
@@ -105,6 +111,7 @@ func (a *metricsAuth) authenticate(ctx context.Context, token string) (authentic
 	if cached, found := a.users.Get(key); found {
 		return cached.(authenticationv1.TokenReviewStatus), nil
 	}
+
 	review, err := createReview(ctx, a.tokens.Create,
 		&authenticationv1.TokenReview{Spec: authenticationv1.TokenReviewSpec{Token: token}})
 	if err != nil {
@@ -121,33 +128,45 @@ func (a *metricsAuth) authorize(ctx context.Context, spec authorizationv1.Subjec
 	if err != nil {
 		return false, err
 	}
+
 	key := sha256.Sum256(encoded)
 	if cached, found := a.decisions.Get(key); found {
 		return cached.(bool), nil
 	}
+
 	review, err := createReview(ctx, a.access.Create, &authorizationv1.SubjectAccessReview{Spec: spec})
 	if err != nil {
 		return false, err
 	}
-	allowed, lifetime := review.Status.Allowed && !review.Status.Denied, deniedLifetime
+
+	allowed := review.Status.Allowed && !review.Status.Denied
+	lifetime := deniedLifetime
 	if allowed {
 		lifetime = allowedLifetime
 	}
+
 	a.decisions.Add(key, allowed, lifetime)
 	return allowed, nil
 }
 
+// accessOf returns the review that asks whether the user may send the request.
 func accessOf(user authenticationv1.UserInfo, request *http.Request) authorizationv1.SubjectAccessReviewSpec {
 	spec := authorizationv1.SubjectAccessReviewSpec{
-		User: user.Username, UID: user.UID, Groups: user.Groups, Extra: map[string]authorizationv1.ExtraValue{},
+		User:   user.Username,
+		UID:    user.UID,
+		Groups: user.Groups,
+		Extra:  map[string]authorizationv1.ExtraValue{},
 		NonResourceAttributes: &authorizationv1.NonResourceAttributes{
-			Verb: strings.ToLower(request.Method), Path: request.URL.Path,
+			Verb: strings.ToLower(request.Method),
+			Path: request.URL.Path,
 		},
 	}
+
 	isAnonymous := user.Username == "system:anonymous" || slices.Contains(user.Groups, "system:unauthenticated")
 	if !isAnonymous && !slices.Contains(user.Groups, authenticatedGroup) {
 		spec.Groups = append(slices.Clone(user.Groups), authenticatedGroup)
 	}
+
 	for key, values := range user.Extra {
 		spec.Extra[key] = authorizationv1.ExtraValue(values)
 	}
@@ -159,7 +178,8 @@ func createReview[T any](
 	ctx context.Context, create func(context.Context, T, metav1.CreateOptions) (T, error), review T,
 ) (result T, err error) {
 	backoff := wait.Backoff{Duration: 500 * time.Millisecond, Factor: 1.5, Jitter: 0.2, Steps: 5}
-	err = retry.OnError(backoff, func(err error) bool { return ctx.Err() == nil && isTemporary(err) }, func() error {
+	retriable := func(err error) bool { return ctx.Err() == nil && isTemporary(err) }
+	err = retry.OnError(backoff, retriable, func() error {
 		result, err = create(ctx, review, metav1.CreateOptions{})
 		return err
 	})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +29,8 @@ const (
 	accessPollInterval = time.Minute
 	// rbacPropagationTimeout allows a newly created Role to reach the API server's authorizer.
 	rbacPropagationTimeout = 10 * time.Second
+	// rbacPollInterval is how often access is checked during that time.
+	rbacPollInterval = 500 * time.Millisecond
 )
 
 // dropDeniedNamespaces removes inaccessible namespaces from o.WatchNamespaces. It fails if none remain.
@@ -38,23 +39,28 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 	if err != nil {
 		return nil, fmt.Errorf("creating the access review client: %w", err)
 	}
+
 	ctx, stop := context.WithTimeout(context.Background(), reconcileTimeout)
 	defer stop()
 	a := &namespaceAccess{api: api.SelfSubjectAccessReviews(), probe: o.AccessProbe, denied: o.WatchNamespaces}
+
 	var allowed []string
-	// the last review may outlast the poll
-	err = wait.PollUntilContextTimeout(ctx, rbacPropagationTimeout/20, rbacPropagationTimeout, true,
-		func(context.Context) (bool, error) {
-			a.denied = slices.DeleteFunc(slices.Clone(a.denied), func(namespace string) bool {
-				canList, err := a.canList(ctx, namespace)
-				if err == nil && !canList {
-					return false
-				}
-				allowed = append(allowed, namespace) // after an error, let the cache sync decide
-				return true
-			})
-			return len(a.denied) == 0, nil
-		})
+	// It uses ctx instead of the poll's context, so that the last review may outlast the poll.
+	reviewDenied := func(context.Context) (done bool, err error) {
+		var stillDenied []string
+		for _, namespace := range a.denied {
+			canList, err := a.canList(ctx, namespace)
+			if canList || err != nil { // after an error, let the cache sync decide
+				allowed = append(allowed, namespace)
+			} else {
+				stillDenied = append(stillDenied, namespace)
+			}
+		}
+		a.denied = stillDenied
+		return len(a.denied) == 0, nil
+	}
+
+	err = wait.PollUntilContextTimeout(ctx, rbacPollInterval, rbacPropagationTimeout, true, reviewDenied)
 	switch {
 	case err != nil && !wait.Interrupted(err):
 		return nil, fmt.Errorf("checking RBAC permissions: %w", err)
@@ -64,6 +70,7 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 		return nil, fmt.Errorf("the operator has RBAC permissions in none of its namespaces: %s",
 			strings.Join(a.denied, ", "))
 	}
+
 	slog.Error("Skipping namespaces that do not exist or where RBAC permissions are missing", "namespaces", a.denied)
 	o.WatchNamespaces = allowed
 	return a, nil
@@ -73,7 +80,10 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 func (a *namespaceAccess) canList(ctx context.Context, namespace string) (bool, error) {
 	answer, err := a.api.Create(ctx, &authorizationv1.SelfSubjectAccessReview{
 		Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: &authorizationv1.ResourceAttributes{
-			Namespace: namespace, Verb: "list", Group: a.probe.Group, Resource: cmp.Or(a.probe.Resource, "configmaps"),
+			Namespace: namespace,
+			Verb:      "list",
+			Group:     a.probe.Group,
+			Resource:  cmp.Or(a.probe.Resource, "configmaps"),
 		}},
 	}, metav1.CreateOptions{})
 	if err != nil {

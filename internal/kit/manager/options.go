@@ -155,6 +155,7 @@ func parseNamespaces(list string) ([]string, error) {
 	if list == "" {
 		return nil, nil
 	}
+
 	namespaces := strings.Split(list, ",")
 	for i, namespace := range namespaces {
 		namespaces[i] = strings.TrimSpace(namespace)
@@ -162,6 +163,7 @@ func parseNamespaces(list string) ([]string, error) {
 			return nil, fmt.Errorf("%q is not a namespace: %s", namespace, strings.Join(problems, ", "))
 		}
 	}
+
 	slices.Sort(namespaces)
 	return slices.Compact(namespaces), nil
 }
@@ -187,8 +189,11 @@ func redactAttr(_ []string, attr slog.Attr) slog.Attr {
 
 // Parse reads the command line, which must contain only flags.
 func Parse(flags *flag.FlagSet, args []string) error {
-	if err := flags.Parse(args); err != nil || flags.NArg() == 0 {
+	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	return fmt.Errorf("unknown argument %q", flags.Arg(0))
+	if flags.NArg() > 0 {
+		return fmt.Errorf("unknown argument %q", flags.Arg(0))
+	}
+	return nil
 }

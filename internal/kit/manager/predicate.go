@@ -28,6 +28,7 @@ var IgnoreFirstFinalizer = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent)
 // stableMetadata returns the metadata without the fields that change on every write.
 func stableMetadata(object client.Object) metav1.ObjectMeta {
 	found := meta.AsPartialObjectMetadata(object).ObjectMeta
-	found.ResourceVersion, found.ManagedFields = "", nil
+	found.ResourceVersion = ""
+	found.ManagedFields = nil
 	return found
 }

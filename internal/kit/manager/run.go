@@ -13,7 +13,8 @@ import (
 // Main calls run with the command-line arguments and a context that SIGTERM or SIGINT cancels. It exits with status 1
 // on error. For the arguments "check URL" it calls Check instead.
 func Main(program string, run func(ctx context.Context, args []string) error) {
-	ctx, args := signals.SetupSignalHandler(), os.Args[1:]
+	ctx := signals.SetupSignalHandler()
+	args := os.Args[1:]
 	if len(args) == 1 && (args[0] == "--version" || args[0] == "-version") {
 		fmt.Fprintln(os.Stdout, versionLine(program))
 		return
@@ -21,6 +22,7 @@ func Main(program string, run func(ctx context.Context, args []string) error) {
 	if len(args) == 2 && args[0] == "check" {
 		run = func(ctx context.Context, args []string) error { return Check(ctx, args[1]) }
 	}
+
 	if err := run(ctx, args); err != nil {
 		fmt.Fprintln(os.Stderr, program+":", err)
 		os.Exit(1)
@@ -33,11 +35,13 @@ func Run(ctx context.Context, o Options, setup func(manager.Manager) error) erro
 	if err := o.Validate(); err != nil {
 		return err
 	}
+
 	o.StartLogging()
 	cluster, err := config.GetConfig()
 	if err != nil {
 		return fmt.Errorf("finding the API server: %w", err)
 	}
+
 	mgr, err := New(cluster, o)
 	if err != nil {
 		return err

@@ -33,27 +33,34 @@ func (l *Lease) ReadAll(r io.Reader, limit int) ([]byte, error) {
 func (l *Lease) InTurn(ctx context.Context, r io.Reader) io.Reader {
 	read := 0
 	return io.TeeReader(r, meter(func(p []byte) error {
-		if read += len(p); read <= largeReply {
+		read += len(p)
+		if read <= largeReply {
 			return nil
 		}
-		for other := l.pool.takeTurn(l); other != nil; other = l.pool.takeTurn(l) {
+		for {
+			other := l.pool.takeTurn(l)
+			if other == nil {
+				return nil
+			}
 			select {
 			case <-other.released:
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			}
 		}
-		return nil
 	}))
 }
 
 // Reader charges the context's lease for buffering and decoding the JSON that is read from r.
 func Reader(ctx context.Context, r io.Reader) io.Reader {
 	return io.TeeReader(r, meter(func(p []byte) error {
-		return Keep(ctx, 3*len(p)+memberBytes*bytes.Count(p, []byte(",")))
+		const textCopies = 3 // an estimate for the buffer and the decoded strings
+		members := bytes.Count(p, []byte(","))
+		return Keep(ctx, textCopies*len(p)+memberBytes*members)
 	}))
 }
 
+// A meter is an io.Writer that charges for the data instead of storing it.
 type meter func([]byte) error
 
 // Write charges for p.
@@ -67,14 +74,16 @@ func (charge meter) Write(p []byte) (int, error) {
 // DecodingCost estimates the memory for decoding JSON text, if each item of a list takes itemBytes. The length alone
 // does not bound it: every two bytes of [0,0,0] can allocate a struct. An object counts as a third of an item.
 func DecodingCost(text []byte, itemBytes int) int {
-	items, objects, members, quoted := 0, 0, 0, false
+	var items, objects, members int
+	quoted := false
 	for i := 0; i < len(text); i++ {
-		switch c := text[i]; {
+		c := text[i]
+		switch {
 		case c == '\\':
-			i++
+			i++ // skip the escaped character
 		case c == '"':
 			quoted = !quoted
-		case quoted:
+		case quoted: // punctuation in a string allocates nothing
 		case c == ':':
 			members++
 		case c == '{':
@@ -83,7 +92,10 @@ func DecodingCost(text []byte, itemBytes int) int {
 			items++
 		}
 	}
-	return len(text) + members*memberBytes + max(items+objects-members, 0)*itemBytes + objects*itemBytes/3
+
+	// items includes the commas between the members of each object, which has one comma fewer than members.
+	listItems := max(items+objects-members, 0)
+	return len(text) + members*memberBytes + listItems*itemBytes + objects*itemBytes/3
 }
 
 // Unmarshal is json.Unmarshal within the budget. The result stays charged to the context's lease.
@@ -102,14 +114,18 @@ func Unmarshal(ctx context.Context, text []byte, target any) error {
 // SizeOf estimates the memory that a value, or the target of a pointer, refers to. The value must have no cycles.
 func SizeOf(value any) int { return referenced(reflect.Indirect(reflect.ValueOf(value))) }
 
+// referenced estimates the memory that v refers to, without the size of v itself.
 func referenced(v reflect.Value) (size int) {
-	switch kind := v.Kind(); {
+	kind := v.Kind()
+	switch {
 	case kind == reflect.String:
 		return v.Len()
 	case kind == reflect.Slice:
 		return sizeOfSlice(v)
 	case kind == reflect.Map:
-		size = min(v.Len(), 1) * mapBytes
+		if v.Len() > 0 {
+			size = mapBytes
+		}
 		for key, value := range v.Seq2() {
 			size += memberBytes + int(value.Type().Size()) + referenced(key) + referenced(value)
 		}

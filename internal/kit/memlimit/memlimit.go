@@ -30,9 +30,10 @@ const (
 // ErrExhausted means that a reply was dropped because the budget is full and its namespace uses the most.
 var ErrExhausted = errors.New("the memory budget for server replies is exhausted")
 
+// process is the budget of this process. A negative argument makes SetMemoryLimit only read the limit.
 var process = &pool{free: sizeFor(debug.SetMemoryLimit(-1)), accounts: map[string]*account{}}
 
-// sizeFor leaves a third of the memory above the baseline for garbage.
+// sizeFor returns the budget for a GOMEMLIMIT. It leaves a third of the memory above the baseline for garbage.
 func sizeFor(memoryLimit int64) int {
 	if memoryLimit == math.MaxInt64 {
 		return defaultSize
@@ -46,6 +47,7 @@ type pool struct {
 	accounts map[string]*account // by namespace
 }
 
+// An account has the charges of one namespace, in bytes.
 type account struct {
 	used   int
 	leases map[*Lease]int
@@ -97,17 +99,19 @@ func Keep(ctx context.Context, bytes int) error {
 // A Cached is the charge for a value that outlives its reconcile. The zero value has no charge.
 type Cached struct{ release func() }
 
-// Set replaces the charge by one for value, and reports whether that fits. If it does not, when the memory is needed,
-// or when a lifetime other than zero ends, it calls drop in another goroutine.
+// Set replaces the charge by one for value, and reports whether that fits. It calls drop in another goroutine if the
+// value does not fit, if its memory is needed later, or when its lifetime ends. A lifetime of zero never ends.
 func (c *Cached) Set(namespace string, value any, lifetime time.Duration, drop func()) bool {
 	c.Release()
 	size := SizeOf(value) - smallValue
 	if size <= 0 && lifetime == 0 {
 		return true
 	}
+
 	ctx, l := OpenFor(context.Background(), namespace)
 	l.isCache = true
-	expiry := time.AfterFunc(cmp.Or(lifetime, math.MaxInt64), l.Release)
+	const forever time.Duration = math.MaxInt64
+	expiry := time.AfterFunc(cmp.Or(lifetime, forever), l.Release)
 	stop := context.AfterFunc(ctx, func() {
 		drop()
 		expiry.Stop()
@@ -118,8 +122,10 @@ func (c *Cached) Set(namespace string, value any, lifetime time.Duration, drop f
 		expiry.Stop()
 		l.Release()
 	}
-	if size > 0 && l.Add(size) != nil {
-		l.Release()
+	if size > 0 {
+		if err := l.Add(size); err != nil {
+			l.Release()
+		}
 	}
 	return ctx.Err() == nil
 }
@@ -137,8 +143,10 @@ func (l *Lease) Add(bytes int) error {
 	if len(evicted) == 0 {
 		return err
 	}
+
 	grace, cancel := context.WithTimeout(context.Background(), evictionGrace)
 	defer cancel()
+
 	for _, other := range evicted {
 		select {
 		case <-other.released:
@@ -156,16 +164,20 @@ func (l *Lease) Release() {
 	l.once.Do(func() { close(l.released) })
 }
 
+// charge adds bytes to the lease, and evicts other leases until the budget is met.
 func (p *pool) charge(l *Lease, bytes int) (evicted []*Lease, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if l.ended {
 		return nil, ErrExhausted
 	}
 	if p.accounts[l.namespace] == nil {
 		p.accounts[l.namespace] = &account{leases: map[*Lease]int{}}
 	}
-	for p.book(l, bytes); p.free < 0; {
+
+	p.book(l, bytes)
+	for p.free < 0 {
 		victim := p.largest()
 		for own := l; own != nil; own = own.parent { // a request must not cancel its own reconcile
 			if victim == own {
@@ -207,20 +219,28 @@ func (p *pool) largest() (found *Lease) {
 			top = a
 		}
 	}
+
 	for l, used := range top.leases {
-		if found == nil || l.isCache && !found.isCache || l.isCache == found.isCache && used > top.leases[found] {
+		switch {
+		case found == nil:
+			found = l
+		case l.isCache && !found.isCache:
+			found = l
+		case l.isCache == found.isCache && used > top.leases[found]:
 			found = l
 		}
 	}
 	return found
 }
 
+// end cancels the lease and returns its memory to the pool. The caller must hold p.mu.
 func (p *pool) end(l *Lease, cause error) {
 	l.ended = true
 	l.cancel(cause)
 	if a := p.accounts[l.namespace]; a != nil {
 		p.book(l, -a.leases[l])
-		if delete(a.leases, l); len(a.leases) == 0 {
+		delete(a.leases, l)
+		if len(a.leases) == 0 {
 			delete(p.accounts, l.namespace)
 		}
 	}

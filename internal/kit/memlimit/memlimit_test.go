@@ -109,7 +109,8 @@ func TestLargeRepliesTakeTurns(t *testing.T) {
 				ctx, lease := OpenFor(t.Context(), "tenant")
 				defer lease.Release()
 				_, err := lease.ReadAll(lease.InTurn(ctx, bytes.NewReader(make([]byte, size))), size)
-				if <-time.After(time.Second); err != nil || ctx.Err() != nil {
+				<-time.After(time.Second)
+				if err != nil || ctx.Err() != nil {
 					t.Errorf("got %v and %v", err, ctx.Err())
 				}
 			})

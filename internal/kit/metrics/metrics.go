@@ -57,6 +57,7 @@ func New(registry prometheus.Registerer, prefix string) *Recorder {
 		end:       describe("progress_estimated_end_timestamp_seconds", "When those blocks are done at the measured rate."),
 		objects:   map[object]*state{},
 	}
+
 	registry.MustRegister(r)
 	return r
 }
@@ -66,7 +67,7 @@ func (r *Recorder) Conditions(kind string, key types.NamespacedName, conditions 
 	labels := make([]conditionLabels, 0, len(conditions))
 	for _, c := range conditions {
 		labels = slices.DeleteFunc(labels, func(earlier conditionLabels) bool { return earlier.conditionType == c.Type })
-		labels = append(labels, conditionLabels{c.Type, string(c.Status), c.Reason})
+		labels = append(labels, conditionLabels{conditionType: c.Type, status: string(c.Status), reason: c.Reason})
 	}
 	r.change(kind, key, func(s *state) { s.conditions = labels })
 }
@@ -75,19 +76,25 @@ func (r *Recorder) Conditions(kind string, key types.NamespacedName, conditions 
 func (r *Recorder) Waits(kind string, key types.NamespacedName, waits common.Waits) {
 	labels := make(map[waitLabels]bool, len(waits))
 	for _, w := range waits {
-		labels[waitLabels{w.Operation, w.Gate, strconv.FormatBool(w.NeedsUser)}] = true
+		labels[waitLabels{operation: w.Operation, gate: w.Gate, needsUser: strconv.FormatBool(w.NeedsUser)}] = true
 	}
 	r.change(kind, key, func(s *state) { s.waits = labels })
 }
 
 // Rollout sets the number of servers pending in a rollout.
 func (r *Recorder) Rollout(kind string, key types.NamespacedName, pending int) {
-	r.change(kind, key, func(s *state) { s.rollout, s.pending = true, pending })
+	r.change(kind, key, func(s *state) {
+		s.rollout = true
+		s.pending = pending
+	})
 }
 
 // Progress sets the remaining blocks and their estimated end. Zero and nil remove the series.
 func (r *Recorder) Progress(kind string, key types.NamespacedName, remaining int64, end *metav1.Time) {
-	r.change(kind, key, func(s *state) { s.remaining, s.end = remaining, end.DeepCopy() })
+	r.change(kind, key, func(s *state) {
+		s.remaining = remaining
+		s.end = end.DeepCopy()
+	})
 }
 
 // Forget removes all state and series of a deleted object.
@@ -120,6 +127,7 @@ func (r *Recorder) Describe(descriptions chan<- *prometheus.Desc) {
 func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	for o, s := range r.objects {
 		gauge := func(description *prometheus.Desc, value float64, labels ...string) {
 			labels = append([]string{o.kind, o.Namespace, o.Name}, labels...)
@@ -128,6 +136,7 @@ func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 		for _, condition := range s.conditions {
 			gauge(r.condition, 1, condition.conditionType, condition.status, condition.reason)
 		}
+
 		for w := range s.waits {
 			gauge(r.wait, 1, w.operation, w.gate, w.needsUser)
 		}
@@ -137,6 +146,7 @@ func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 		if s.end != nil {
 			gauge(r.end, float64(s.end.Unix()))
 		}
+
 		if s.rollout {
 			gauge(r.pending, float64(s.pending))
 		}

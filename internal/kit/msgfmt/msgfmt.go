@@ -58,9 +58,11 @@ func Because(what, reason string) string {
 
 // Size formats a number of bytes with a binary unit, such as "1.5 GiB".
 func Size(bytes int64) string {
-	text, size := fmt.Sprintf("%d B", bytes), float64(bytes)
+	text := fmt.Sprintf("%d B", bytes)
+	size := float64(bytes)
 	for _, unit := range []string{"KiB", "MiB", "GiB", "TiB", "PiB"} {
-		if size /= 1024; size >= 1 {
+		size /= 1024
+		if size >= 1 {
 			text = fmt.Sprintf("%.1f %s", size, unit)
 		}
 	}

@@ -49,12 +49,13 @@ const (
 // Verdict decides the claim. Each incarnation takes an object at most once on its own, so two copies cannot take it in
 // turns.
 func (c Claim) Verdict() Verdict {
+	takenByCopy := c.MarkedIdentity == c.Identity && c.HasHeld && c.MarkedHolder != ""
 	switch {
 	case c.MarkedIdentity == "" && c.MarkedHolder == "":
 		return Unmarked
 	case c.MarkedHolder == c.Holder:
 		return Held
-	case c.MarkedIdentity == c.Identity && c.HasHeld && c.MarkedHolder != "" && c.Reclaim != c.MarkedHolder:
+	case takenByCopy && c.Reclaim != c.MarkedHolder:
 		return Displaced
 	case c.IsElsewhere:
 		return Elsewhere

@@ -30,12 +30,14 @@ type Cluster string
 
 // ParseCluster returns the cluster that a UID or a marker names. The result is safe to show in a command.
 func ParseCluster(text string) Cluster {
-	return Cluster(strings.Map(func(r rune) rune {
-		if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' {
+	sanitize := func(r rune) rune {
+		if ('a' <= r && r <= 'z') || ('0' <= r && r <= '9') {
 			return r
 		}
 		return '_'
-	}, fmt.Sprintf("%.8s", strings.TrimSpace(text))))
+	}
+	prefix := fmt.Sprintf("%.8s", strings.TrimSpace(text))
+	return Cluster(strings.Map(sanitize, prefix))
 }
 
 // ReadCluster returns the cluster of an API server.
@@ -63,6 +65,7 @@ func (s Site) Admits(marked Cluster) bool {
 		slices.ContainsFunc(s.previous(), func(named string) bool { return ParseCluster(named) == marked })
 }
 
+// previous returns the clusters in AnnotationPreviousCluster.
 func (s Site) previous() []string {
 	if s.Via == nil {
 		return nil
@@ -73,7 +76,9 @@ func (s Site) previous() []string {
 // Refusal returns the wait of a resource whose data, such as "stream ORDERS", is in a cluster that is not admitted.
 func (s Site) Refusal(what string, marked Cluster) wait.Wait {
 	takeOver := consent.Consent{
-		On: s.Via, Key: AnnotationPreviousCluster, Token: strings.Join(append(s.previous(), string(marked)), ","),
+		On:    s.Via,
+		Key:   AnnotationPreviousCluster,
+		Token: strings.Join(append(s.previous(), string(marked)), ","),
 	}
 	return GatePreviousCluster.Closedf("Kubernetes cluster %s holds %s, so this cluster (%s) does not use, change or "+
 		"delete it.", marked, what, s.Cluster).With(

@@ -39,7 +39,9 @@ func (i Identity) Relation(resource, object metav1.Object) Relation {
 		return Orphaned
 	case object.GetNamespace() != i.Namespace:
 		return Unrelated
-	case consent.Value(object, AnnotationAdopt) == i.Adoption().Token, controller != nil && !marked:
+	case consent.Value(object, AnnotationAdopt) == i.Adoption().Token:
+		return Orphaned
+	case controller != nil && !marked: // the controller is an earlier incarnation
 		return Orphaned
 	}
 	return Unrelated

@@ -63,10 +63,14 @@ func (i Identity) String() string {
 // Parse is the inverse of Identity.String. It reports whether text has that form.
 func Parse(text string) (Identity, bool) {
 	parts := strings.Split(text, "/")
-	if len(parts) != 4 || parts[0] == "" || parts[1] == "" || parts[3] == "" {
+	if len(parts) != 4 {
 		return Identity{}, false
 	}
-	return Identity{ID: ID(parts[0]), Kind: parts[1], Namespace: parts[2], Name: parts[3]}, true
+	identity := Identity{ID: ID(parts[0]), Kind: parts[1], Namespace: parts[2], Name: parts[3]}
+	if identity.ID == "" || identity.Kind == "" || identity.Name == "" {
+		return Identity{}, false
+	}
+	return identity, true
 }
 
 // Digest returns 32 hexadecimal digits that stand for the identity where its text does not fit. A tenant cannot choose

@@ -43,14 +43,18 @@ func Restrict(budget *policyv1.PodDisruptionBudget, label string, members []Memb
 	for _, member := range members {
 		byState[member.State] = append(byState[member.State], member.Name)
 	}
-	exempt, impaired := byState[Down], byState[Impaired]
+
+	exempt := byState[Down]
+	impaired := byState[Impaired]
 	if len(exempt)+len(impaired) == 0 {
 		return false
 	}
 	if len(exempt) == 0 && len(impaired) == 1 {
 		exempt = impaired
 	}
-	budget.Spec.MinAvailable, budget.Spec.MaxUnavailable = nil, new(intstr.FromInt32(0))
+
+	budget.Spec.MinAvailable = nil
+	budget.Spec.MaxUnavailable = new(intstr.FromInt32(0))
 	if len(exempt) > 0 {
 		slices.Sort(exempt)
 		budget.Spec.Selector.MatchExpressions = append(budget.Spec.Selector.MatchExpressions,
@@ -89,6 +93,7 @@ func (d *Debouncer) Observe(members []Member, now time.Time) []Member {
 			members[i].State = Impaired
 		}
 	}
+
 	d.tolerated = tolerated
 	return members
 }

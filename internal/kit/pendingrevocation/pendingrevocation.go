@@ -67,11 +67,13 @@ type Recorder struct {
 // keep the finalizer if it returns an error.
 func (r Recorder) Record(ctx context.Context, c Credential) error {
 	// List derives the name from the stored values.
-	c.ID, c.Server = clean(c.ID), clean(c.Server)
+	c.ID = clean(c.ID)
+	c.Server = clean(c.Server)
 	record := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: r.namespace(), Labels: map[string]string{Label: c.Namespace},
-			Name: c.recordName(),
+			Namespace: r.namespace(),
+			Labels:    map[string]string{Label: c.Namespace},
+			Name:      c.recordName(),
 		},
 		Data: map[string]string{
 			"kind": c.Kind, "namespace": c.Namespace, "name": c.Name, "id": c.ID, "server": c.Server, "cause": c.Cause,
@@ -80,17 +82,22 @@ func (r Recorder) Record(ctx context.Context, c Credential) error {
 	if c.Holder != "" {
 		record.Data["holder"] = c.Holder
 	}
+
 	if !c.IssuedUntil.IsZero() {
 		record.Data["issuedUntil"] = c.IssuedUntil.UTC().Format(time.RFC3339)
 	}
 	for key, value := range record.Data {
 		record.Data[key] = clean(value)
 	}
-	if err := r.Client.Create(ctx, record); apierrors.IsAlreadyExists(err) {
+
+	err := r.Client.Create(ctx, record)
+	if apierrors.IsAlreadyExists(err) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return fmt.Errorf("recording in namespace %s that key %s stays valid: %w", record.Namespace, c.ID, err)
 	}
+
 	r.Events.Warning(record, nil, Reason, "Revoke", fmt.Sprintf(
 		"Key %s of %s %s/%s may still be valid on %s. Revoke it by hand, then delete this ConfigMap. Cause: %s",
 		c.ID, c.Kind, c.Namespace, c.Name, c.Server, c.Cause))
@@ -110,13 +117,21 @@ func (r Recorder) List(ctx context.Context, live client.Reader, kinds ...string)
 	if err := live.List(ctx, &records, client.InNamespace(r.namespace()), client.HasLabels{Label}); err != nil {
 		return nil, fmt.Errorf("listing the records of unrevoked credentials: %w", err)
 	}
+
 	var found []Credential
 	for _, record := range records.Items {
 		data := record.Data
 		c := Credential{
-			Kind: data["kind"], Namespace: data["namespace"], Name: data["name"], ID: data["id"], Holder: data["holder"],
-			Server: data["server"], Cause: data["cause"], Recorded: record.CreationTimestamp,
+			Kind:      data["kind"],
+			Namespace: data["namespace"],
+			Name:      data["name"],
+			ID:        data["id"],
+			Holder:    data["holder"],
+			Server:    data["server"],
+			Cause:     data["cause"],
+			Recorded:  record.CreationTimestamp,
 		}
+
 		c.IssuedUntil, _ = time.Parse(time.RFC3339, data["issuedUntil"]) // it is optional
 		if slices.Contains(kinds, c.Kind) && c.recordName() == record.Name {
 			found = append(found, c)

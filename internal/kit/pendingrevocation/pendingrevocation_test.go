@@ -28,7 +28,8 @@ func TestRecordIsWrittenOnceInTheOperatorNamespace(t *testing.T) {
 		}
 	}
 	var list corev1.ConfigMapList
-	err := api.List(t.Context(), &list, client.InNamespace("holdfast"), client.MatchingLabels{pendingrevocation.Label: "eve"})
+	err := api.List(t.Context(), &list, client.InNamespace("holdfast"),
+		client.MatchingLabels{pendingrevocation.Label: "eve"})
 	if err != nil || len(list.Items) != 1 || len(sent.Events) != 1 {
 		t.Fatalf("got %d records, %d events and error %v", len(list.Items), len(sent.Events), err)
 	}
@@ -46,7 +47,9 @@ func TestRecordIsWrittenOnceInTheOperatorNamespace(t *testing.T) {
 func TestGaugeFollowsTheRecords(t *testing.T) {
 	api := fake.NewFakeClient()
 	recorder := pendingrevocation.Recorder{Client: api, Events: events.Recorder{Events: clientevents.NewFakeRecorder(10)}}
-	own := pendingrevocation.Credential{Kind: "NatsCluster", Namespace: "eve", Name: "leaf", ID: strings.Repeat("remote ", 200)}
+	own := pendingrevocation.Credential{
+		Kind: "NatsCluster", Namespace: "eve", Name: "leaf", ID: strings.Repeat("remote ", 200),
+	}
 	other := pendingrevocation.Credential{Kind: "GarageKey", Namespace: "eve", Name: "app", ID: "GK1"}
 	err := errors.Join(recorder.Record(t.Context(), own), recorder.Record(t.Context(), other))
 	gauge := recorder.Gauge(api, own.Kind)

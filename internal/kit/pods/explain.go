@@ -25,6 +25,7 @@ func NotReadyReason(pod *corev1.Pod) string {
 	if pod.Status.Reason != "" { // evicted, rejected by the kubelet, or on a lost Kubernetes node
 		return msgfmt.Because(pod.Status.Reason, quote(pod.Status.Message))
 	}
+
 	for _, condition := range pod.Status.Conditions {
 		if condition.Type != corev1.PodScheduled || condition.Status != corev1.ConditionFalse {
 			continue
@@ -35,6 +36,7 @@ func NotReadyReason(pod *corev1.Pod) string {
 		cause, _, _ := strings.Cut(condition.Message, ". ") // the rest describes preemption
 		return msgfmt.Because(fmt.Sprintf("not scheduled (%s)", condition.Reason), quote(cause))
 	}
+
 	for _, status := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if problem := containerProblem(status); problem != "" {
 			return fmt.Sprintf("container %s, %s", status.Name, problem)
@@ -47,6 +49,7 @@ func containerProblem(status corev1.ContainerStatus) string {
 	if status.Ready {
 		return ""
 	}
+
 	exit := describeExit(cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated))
 	if status.State.Running != nil && exit != "" { // it may be unready for another reason
 		return "restarted after " + exit
@@ -54,6 +57,7 @@ func containerProblem(status corev1.ContainerStatus) string {
 	if status.State.Waiting == nil {
 		return exit
 	}
+
 	switch reason := status.State.Waiting.Reason; reason {
 	case "", "ContainerCreating", "PodInitializing":
 		return ""
@@ -83,7 +87,8 @@ func describeExit(exit *corev1.ContainerStateTerminated) string {
 
 // quote turns external text into a bounded clause.
 func quote(text string) string {
-	return strings.TrimSuffix(msgfmt.Truncate(strings.Join(strings.Fields(text), " "), maxQuoteBytes), ".")
+	oneLine := strings.Join(strings.Fields(text), " ")
+	return strings.TrimSuffix(msgfmt.Truncate(oneLine, maxQuoteBytes), ".")
 }
 
 // CreateFailure returns why a StatefulSet, DaemonSet or Job cannot create its Pod, or "". Typical causes are a
@@ -110,6 +115,7 @@ func Explain(ctx context.Context, live client.Reader, pod *corev1.Pod) string {
 	case reason != "":
 		return reason
 	}
+
 	return quote(currentWarning(ctx, live, pod,
 		"FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "SuccessfulAttachVolume", "Pulling", "Pulled"))
 }
@@ -144,19 +150,22 @@ func currentWarning(ctx context.Context, live client.Reader, object client.Objec
 // so a failed read is logged and otherwise ignored.
 func latestEvent(ctx context.Context, live client.Reader, object client.Object, reasons ...string) *corev1.Event {
 	var list corev1.EventList
-	if err := live.List(ctx, &list, client.InNamespace(object.GetNamespace()),
-		client.MatchingFields{"involvedObject.uid": string(object.GetUID())}); err != nil {
+	aboutObject := client.MatchingFields{"involvedObject.uid": string(object.GetUID())}
+	if err := live.List(ctx, &list, client.InNamespace(object.GetNamespace()), aboutObject); err != nil {
 		log.FromContext(ctx).V(1).Info("Cannot list events", "object", object.GetName(), "error", err.Error())
 		return nil
 	}
+
 	events := slices.DeleteFunc(list.Items, func(e corev1.Event) bool { return !slices.Contains(reasons, e.Reason) })
 	if len(events) == 0 {
 		return nil
 	}
-	return new(slices.MaxFunc(events, func(a, b corev1.Event) int {
+
+	latest := slices.MaxFunc(events, func(a, b corev1.Event) int {
 		// Timestamps are rounded to seconds. Names end with the creation time in nanoseconds.
 		return cmp.Or(lastSeen(a).Compare(lastSeen(b)), strings.Compare(a.Name, b.Name))
-	}))
+	})
+	return &latest
 }
 
 func lastSeen(event corev1.Event) time.Time {

@@ -34,6 +34,7 @@ func TaskProblem(pod *corev1.Pod, container string) string {
 	case task == nil:
 		return NotReadyReason(pod)
 	}
+
 	alone := *pod
 	alone.Status.ContainerStatuses = []corev1.ContainerStatus{*task}
 	if task.State.Waiting == nil {

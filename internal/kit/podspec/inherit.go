@@ -29,5 +29,6 @@ func (m Metadata) AddTo(helper *metav1.ObjectMeta) {
 	maps.DeleteFunc(annotations, func(name, _ string) bool {
 		return slices.ContainsFunc(serverOnly, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 	})
-	helper.Labels, helper.Annotations = Overlay(m.Labels, helper.Labels), Overlay(annotations, helper.Annotations)
+	helper.Labels = Overlay(m.Labels, helper.Labels)
+	helper.Annotations = Overlay(annotations, helper.Annotations)
 }

@@ -34,9 +34,12 @@ func Overlay(base, over map[string]string) map[string]string {
 // a root mismatch, because changing millions of files on every start would take hours.
 func Unprivileged(user int64) *corev1.PodSecurityContext {
 	return &corev1.PodSecurityContext{
-		RunAsUser: &user, RunAsGroup: &user, RunAsNonRoot: new(true),
-		FSGroup: &user, FSGroupChangePolicy: ptr.To(corev1.FSGroupChangeOnRootMismatch),
-		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+		RunAsUser:           &user,
+		RunAsGroup:          &user,
+		RunAsNonRoot:        new(true),
+		FSGroup:             &user,
+		FSGroupChangePolicy: ptr.To(corev1.FSGroupChangeOnRootMismatch),
+		SeccompProfile:      &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 	}
 }
 
@@ -65,10 +68,15 @@ func PreferSeparateNodes(labels map[string]string) *corev1.Affinity {
 // CheckResources returns the field path and reason of the first invalid request or limit, or empty strings if all are
 // valid. path is the field path of resources.
 func CheckResources(path string, resources corev1.ResourceRequirements) (at, why string) {
-	for _, part := range []struct {
+	parts := []struct {
 		name string
 		list corev1.ResourceList
-	}{{"requests", resources.Requests}, {"limits", resources.Limits}} {
+	}{
+		{name: "requests", list: resources.Requests},
+		{name: "limits", list: resources.Limits},
+	}
+
+	for _, part := range parts {
 		for _, name := range slices.Sorted(maps.Keys(part.list)) {
 			at := fmt.Sprintf("%s.%s.%s", path, part.name, name)
 			if quantity := part.list[name]; quantity.Sign() < 0 {
@@ -109,6 +117,7 @@ func Volume(pod corev1.PodSpec, name string) corev1.Volume {
 // Resources returns a list of CPU and memory. It panics if a quantity is invalid.
 func Resources(cpu, memory string) corev1.ResourceList {
 	return corev1.ResourceList{
-		corev1.ResourceCPU: resource.MustParse(cpu), corev1.ResourceMemory: resource.MustParse(memory),
+		corev1.ResourceCPU:    resource.MustParse(cpu),
+		corev1.ResourceMemory: resource.MustParse(memory),
 	}
 }

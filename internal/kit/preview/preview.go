@@ -89,19 +89,20 @@ func (s Steps) Has(actions ...Action) bool {
 	return slices.ContainsFunc(s, func(step Step) bool { return slices.Contains(actions, step.Action) })
 }
 
-// Despite returns the steps of a request, given those without it. If the operator acts on the request, whatever was
-// blocked before only waits: it is another operation, and the request may be its remedy.
+// Despite adjusts the steps of a request, given the steps that were predicted before it. If the request adds an action,
+// the steps that were already Blocked become Wait: they belong to another operation, and the request may be its remedy.
 func (s Steps) Despite(before Steps) Steps {
 	isOld := func(step Step) bool {
 		return slices.ContainsFunc(before, func(old Step) bool {
 			return old.Action == step.Action && old.Reason == step.Reason && slices.Equal(old.Targets, step.Targets)
 		})
 	}
-	if !slices.ContainsFunc(s, func(step Step) bool {
-		return !isOld(step) && !slices.Contains([]Action{None, Keep, Wait, Blocked, Rejected, Unknown, Skipped}, step.Action)
-	}) {
+	passive := []Action{None, Keep, Wait, Blocked, Rejected, Unknown, Skipped}
+	isNewAction := func(step Step) bool { return !isOld(step) && !slices.Contains(passive, step.Action) }
+	if !slices.ContainsFunc(s, isNewAction) {
 		return s
 	}
+
 	return lists.Map(s, func(step Step) Step {
 		if step.Action == Blocked && isOld(step) {
 			step.Action = Wait

@@ -76,6 +76,9 @@ func HasCapacity(live *corev1.PersistentVolumeClaim, size resource.Quantity) boo
 		condition(live, corev1.PersistentVolumeClaimFileSystemResizePending) == nil
 }
 
+// maxDetailBytes limits the text that is copied from the storage driver's error.
+const maxDetailBytes = 256
+
 // ResizeProgress describes an incomplete expansion, and reports whether the storage driver has rejected it.
 func ResizeProgress(live *corev1.PersistentVolumeClaim) (stage string, infeasible bool) {
 	status := live.Status.AllocatedResourceStatuses[corev1.ResourceStorage]
@@ -84,9 +87,10 @@ func ResizeProgress(live *corev1.PersistentVolumeClaim) (stage string, infeasibl
 		corev1.PersistentVolumeClaimControllerResizeError, corev1.PersistentVolumeClaimNodeResizeError,
 	} {
 		if found := condition(live, kind); found != nil && found.Message != "" {
-			detail = ": " + msgfmt.Truncate(found.Message, 256)
+			detail = ": " + msgfmt.Truncate(found.Message, maxDetailBytes)
 		}
 	}
+
 	switch {
 	case status == corev1.PersistentVolumeClaimControllerResizeInfeasible ||
 		status == corev1.PersistentVolumeClaimNodeResizeInfeasible:

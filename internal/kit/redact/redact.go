@@ -29,6 +29,7 @@ func Text(text string) string {
 	if !strings.Contains(text, "@") {
 		return text
 	}
+
 	return userInfo.ReplaceAllStringFunc(text, func(match string) string {
 		if strings.HasSuffix(match, "@sha256:") && strings.Count(match, "@") == 1 { // an image ID
 			return match

@@ -72,7 +72,8 @@ func (g Group) Remaining(node string) int {
 
 // mostReplicas returns the most replicas of one item that the matching members can have.
 func (g Group) mostReplicas(matches func(Member) bool) int {
-	count, zones := 0, map[string]bool{}
+	count := 0
+	zones := map[string]bool{}
 	for _, member := range g.Members {
 		if matches(member) {
 			count++
@@ -89,6 +90,7 @@ func (g Group) Warning() string {
 	for _, member := range g.Members {
 		nodes[member.Node] = true
 	}
+
 	delete(nodes, "")
 	var shared []string
 	worst := 0
@@ -98,9 +100,11 @@ func (g Group) Warning() string {
 			worst = max(worst, most)
 		}
 	}
+
 	if len(shared) == 0 {
 		return ""
 	}
+
 	return fmt.Sprintf("%s. One Node failure can take down %d replicas of the same data. Move them to separate Nodes.",
 		msgfmt.Reasons(shared), worst)
 }

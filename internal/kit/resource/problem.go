@@ -126,5 +126,8 @@ func IsSkip(err error) bool {
 	return found
 }
 
+// staleDelay gives the cache time to receive the current object.
+const staleDelay = 500 * time.Millisecond
+
 // ErrStale skips a reconcile that read an outdated object.
-var ErrStale = Skip(500*time.Millisecond, "the cached object is out of date")
+var ErrStale = Skip(staleDelay, "the cached object is out of date")

@@ -137,36 +137,48 @@ type reconciler[T client.Object] struct {
 func (r *reconciler[T]) Reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	ctx, lease := memlimit.OpenFor(ctx, request.Namespace)
 	defer lease.Release()
+
 	object := r.kind.Object.DeepCopyObject().(T)
-	if err := r.env.Client.Get(ctx, request.NamespacedName, object); apierrors.IsNotFound(err) {
+	err := r.env.Client.Get(ctx, request.NamespacedName, object)
+	if apierrors.IsNotFound(err) {
 		r.env.Metrics.Forget(r.kind.Name, request.NamespacedName)
 		r.outages.Forget(request.NamespacedName)
 		if r.kind.Forget != nil {
 			r.kind.Forget(request.NamespacedName)
 		}
 		return reconcile.Result{}, nil
-	} else if err != nil {
+	}
+
+	if err != nil {
 		return reconcile.Result{}, err
 	}
+
 	s := &Session{
-		Env: r.env, finalizer: r.kind.Finalizer, eventRules: r.kind.EventRules,
-		object: object, saved: object.DeepCopyObject().(T),
+		Env:          r.env,
+		finalizer:    r.kind.Finalizer,
+		eventRules:   r.kind.EventRules,
+		object:       object,
+		saved:        object.DeepCopyObject().(T),
 		requeueAfter: utilwait.Jitter(r.env.ResyncPeriod, resyncJitter),
 	}
+
 	defer func() {
 		r.env.Metrics.Conditions(r.kind.Name, request.NamespacedName, *conditionsOf(s.saved))
 		r.env.Metrics.Waits(r.kind.Name, request.NamespacedName, *waitsOf(s.saved))
 	}()
+
 	h := r.kind.Start(s, object)
 	if h.Done != nil {
 		defer h.Done()
 	}
 	if object.GetDeletionTimestamp() == nil || r.kind.Finalizer == "" {
-		return r.finish(ctx, s, h, h.Sync(ctx))
+		err := h.Sync(ctx)
+		return r.finish(ctx, s, h, err)
 	}
 	if !controllerutil.ContainsFinalizer(object, r.kind.Finalizer) {
 		return reconcile.Result{}, nil
 	}
+
 	if h.Finalize != nil {
 		if err := h.Finalize(ctx); err != nil {
 			return r.finish(ctx, s, h, err)
@@ -186,18 +198,23 @@ func (r *reconciler[T]) finish(ctx context.Context, s *Session, h Handler, err e
 	if skip, found := errors.AsType[*skipError](err); found {
 		return reconcile.Result{RequeueAfter: skip.after}, nil
 	}
+
 	problem := r.classify(s.object, err)
 	if problem == nil && err != nil {
 		return outcome.Result(outcome.Failed(err))
 	}
+
 	// After an unexplained failure, nothing is known about this generation.
-	if problem == nil || problem.Cause == nil || ReasonOf(err) != "" {
+	unexplained := problem != nil && problem.Cause != nil && ReasonOf(err) == ""
+	if !unexplained {
 		setObservedGeneration(s.object)
 	}
+
 	r.setConditions(s, problem)
 	if h.Report != nil {
 		h.Report(problem)
 	}
+
 	s.publishWaits(problem)
 	if err := s.SaveStatus(ctx); client.IgnoreNotFound(err) != nil {
 		return outcome.Result(outcome.Failed(err))
@@ -223,11 +240,15 @@ func (r *reconciler[T]) classify(object client.Object, err error) *Problem {
 		r.outages.Forget(key)
 		return problem
 	}
+
 	kind, _ := r.env.Client.GroupVersionKindFor(object) // the object was read, so the scheme has its kind
 	out := apply.Classify(err, *metav1.NewControllerRef(object, kind), r.env.ResyncPeriod)
-	if out = out.With(r.outages.Report(key, out, r.env.Clock.Now())); len(out.Waits) == 0 {
+	outage := r.outages.Report(key, out, r.env.Clock.Now())
+	out = out.With(outage)
+	if len(out.Waits) == 0 {
 		return nil
 	}
+
 	failure := out.Waits[0]
 	failure.Gate.Reason = r.env.FailureReason
 	problem := Blocked(failure)

@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -49,42 +48,61 @@ func (s *Session) RemoveFinalizer(ctx context.Context) error {
 	if !controllerutil.ContainsFinalizer(s.object, s.finalizer) {
 		return nil
 	}
-	return client.IgnoreNotFound(apply.Edit(ctx, s.Client, s.object, func(next client.Object) {
+	err := apply.Edit(ctx, s.Client, s.object, func(next client.Object) {
 		controllerutil.RemoveFinalizer(next, s.finalizer)
-	}))
+	})
+	return client.IgnoreNotFound(err)
 }
 
 // CancelDeletion creates the object again if its manifest was applied after the first call, and then returns a Skip.
 // Call it from a Finalize that must wait for the user. annotation records the first call. The garbage collector does
 // not delete the dependents, which the successor takes back.
 func (s *Session) CancelDeletion(ctx context.Context, annotation string, dependents ...client.Object) error {
-	canceller := canceldeletion.Canceller{Client: s.Client, Events: s.Events, Finalizer: s.finalizer, Annotation: annotation}
+	canceller := canceldeletion.Canceller{
+		Client:     s.Client,
+		Events:     s.Events,
+		Finalizer:  s.finalizer,
+		Annotation: annotation,
+	}
 	if requested, err := canceller.IsRequested(ctx, s.object); !requested {
 		return err
 	}
+
 	live := reflect.New(reflect.TypeOf(s.object).Elem()).Interface().(client.Object) // the cache has no managed fields
 	err := s.Live.Get(ctx, client.ObjectKeyFromObject(s.object), live)
-	if apierrors.IsForbidden(err) { // a watched namespace is being deleted, so there can be no successor
+	switch {
+	case apierrors.IsForbidden(err): // a watched namespace is being deleted, so there can be no successor
 		return nil
-	} else if err != nil || live.GetUID() != s.object.GetUID() {
-		return cmp.Or(client.IgnoreNotFound(err), ErrStale)
+	case apierrors.IsNotFound(err):
+		return ErrStale
+	case err != nil:
+		return err
+	case live.GetUID() != s.object.GetUID():
+		return ErrStale
 	}
+
 	if err := canceller.Check(ctx, live); err != nil {
 		s.Events.Warning(live, nil, "DeletionCancelFailed", "Create", fmt.Sprint("Cannot create it again: ", err))
 		return nil
+	}
+
+	refersToObject := func(reference metav1.OwnerReference) bool { return reference.UID == live.GetUID() }
+	release := func(next client.Object) {
+		next.SetOwnerReferences(slices.DeleteFunc(next.GetOwnerReferences(), refersToObject))
 	}
 	for _, dependent := range dependents {
 		if !metav1.IsControlledBy(dependent, live) {
 			continue
 		}
-		if err := apply.Edit(ctx, s.Client, dependent, func(next client.Object) {
-			next.SetOwnerReferences(slices.DeleteFunc(next.GetOwnerReferences(),
-				func(reference metav1.OwnerReference) bool { return reference.UID == live.GetUID() }))
-		}); err != nil {
+		if err := apply.Edit(ctx, s.Client, dependent, release); err != nil {
 			return fmt.Errorf("releasing %s: %w", dependent.GetName(), err)
 		}
 	}
-	return cmp.Or(canceller.Replace(ctx, live), Skip(s.RetryPeriod, "the deletion was cancelled"))
+
+	if err := canceller.Replace(ctx, live); err != nil {
+		return err
+	}
+	return Skip(s.RetryPeriod, "the deletion was cancelled")
 }
 
 // CheckCurrent returns ErrStale if the object has changed on the API server. Call it before destroying anything,
@@ -94,6 +112,7 @@ func (s *Session) CheckCurrent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	live := &metav1.PartialObjectMetadata{}
 	live.SetGroupVersionKind(kind)
 	if err := s.Live.Get(ctx, client.ObjectKeyFromObject(s.object), live); client.IgnoreNotFound(err) != nil {
@@ -111,14 +130,18 @@ func (s *Session) SaveStatus(ctx context.Context) error {
 	if equality.Semantic.DeepEqual(statusOf(s.saved).Addr().Interface(), statusOf(s.object).Addr().Interface()) {
 		return nil
 	}
+
 	// The response is decoded into a copy, so that it does not overwrite what the handler still refers to.
 	next := s.object.DeepCopyObject().(client.Object)
 	if err := s.Client.Status().Update(ctx, next); err != nil {
 		return fmt.Errorf("writing the status: %w", err)
 	}
+
 	s.object.SetResourceVersion(next.GetResourceVersion())
-	before, after := *conditionsOf(s.saved), *conditionsOf(s.object)
+	before := *conditionsOf(s.saved)
+	after := *conditionsOf(s.object)
 	s.Events.Report(s.object, events.Transitions(before, after, s.eventRules(before, after)))
+
 	// A new wait has the event of its condition.
 	overdue := slices.DeleteFunc(wait.ForUser(*waitsOf(s.object)), func(w common.Wait) bool {
 		return wait.Find(*waitsOf(s.saved), w) == nil
@@ -131,14 +154,17 @@ func (s *Session) SaveStatus(ctx context.Context) error {
 // AddWaits publishes waits that do not affect Ready. Call it in every reconcile while they last.
 func (s *Session) AddWaits(waits ...wait.Wait) { s.waits = append(s.waits, waits...) }
 
+// publishWaits sets status.waits and the Stalled condition, and schedules a reconcile for the next deadline.
 func (s *Session) publishWaits(problem *Problem) {
 	if problem != nil {
 		s.waits = slices.Insert(s.waits, 0, problem.Wait)
 	}
-	previous, ready := *waitsOf(s.saved), meta.FindStatusCondition(*conditionsOf(s.saved), ConditionReady)
+	previous := *waitsOf(s.saved)
+	ready := meta.FindStatusCondition(*conditionsOf(s.saved), ConditionReady)
 	if ready != nil && ready.ObservedGeneration != s.object.GetGeneration() { // an edit has ended the other waits
 		previous = lists.Filter(previous, func(w common.Wait) bool { return slices.Contains(wait.Names(s.waits), w.Gate) })
 	}
+
 	waits := wait.Publish(s.object, previous, s.Clock.Now(), s.waits, nil)
 	*waitsOf(s.object) = waits
 	s.SetConditions(wait.Stalled(waits)...)
@@ -187,8 +213,8 @@ func (s *Session) Emit(reason, format string, args ...any) {
 	s.Events.Action(s.object, nil, reason, "Sync", fmt.Sprintf(format, args...))
 }
 
-// The kinds share no status type, and their API packages must not import this one. Reflection saves each of them the
-// same accessors.
+// statusOf returns the object's Status field. The kinds share no status type, and their API packages must not import
+// this one. Reflection saves each of them the same accessors.
 func statusOf(object client.Object) reflect.Value {
 	return reflect.ValueOf(object).Elem().FieldByName("Status")
 }
@@ -202,7 +228,8 @@ func waitsOf(object client.Object) *common.Waits {
 }
 
 func setObservedGeneration(object client.Object) {
-	field, generation := statusOf(object).FieldByName("ObservedGeneration"), object.GetGeneration()
+	field := statusOf(object).FieldByName("ObservedGeneration")
+	generation := object.GetGeneration()
 	if field.Kind() == reflect.Pointer {
 		field.Set(reflect.ValueOf(&generation))
 	} else {

@@ -21,7 +21,10 @@ func Set(previous []metav1.Condition, generation int64, now time.Time, wanted ..
 	var next []metav1.Condition
 	for _, want := range wanted {
 		condition := metav1.Condition{
-			Type: want.Type, Status: want.Status, Reason: want.Reason, Message: truncate(redact.Text(want.Message)),
+			Type:               want.Type,
+			Status:             want.Status,
+			Reason:             want.Reason,
+			Message:            truncate(redact.Text(want.Message)),
 			ObservedGeneration: cmp.Or(want.ObservedGeneration, generation),
 			LastTransitionTime: metav1.NewTime(now.Truncate(time.Second)),
 		}

@@ -33,12 +33,14 @@ func (k Kind[S]) Write(
 	if equality.Semantic.DeepEqual(*current, next) {
 		return nil
 	}
+
 	previous := *current
 	*current = next
 	if err := api.Status().Update(ctx, object); err != nil {
 		*current = previous
 		return fmt.Errorf("writing the status of %s: %w", client.ObjectKeyFromObject(object), err)
 	}
+
 	recorder.Report(object, events.Transitions(k.Conditions(previous), k.Conditions(next), k.EventRules))
 	if k.Waits != nil {
 		recorder.Waits(object, k.Waits(previous), k.Waits(next))

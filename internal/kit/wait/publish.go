@@ -48,16 +48,19 @@ func Publish(
 		}
 		next = append(next, entry)
 	}
+
 	evaluated := next
 	for _, before := range previous {
 		if skipped != nil && skipped(before.Operation) && len(Of(evaluated, before.Operation)) == 0 {
 			next = append(next, before)
 		}
 	}
+
 	for i, entry := range next {
 		next[i].NeedsUser = patienceOf(entry) == 0 || now.Sub(entry.Since.Time) >= patienceOf(entry)
 	}
 	next = limit(next)
+
 	// The order must not depend on which operations were skipped.
 	slices.SortStableFunc(next, func(a, b common.Wait) int { return cmp.Compare(a.Operation, b.Operation) })
 	return next
@@ -73,6 +76,7 @@ func limit(waits common.Waits) common.Waits {
 	if fits() {
 		return waits
 	}
+
 	slices.SortStableFunc(waits, func(a, b common.Wait) int {
 		return a.Since.Add(patienceOf(a)).Compare(b.Since.Add(patienceOf(b)))
 	})
@@ -80,6 +84,7 @@ func limit(waits common.Waits) common.Waits {
 	for len(waits) > 1 && !fits() {
 		waits = waits[:len(waits)-1]
 	}
+
 	first := &waits[0]
 	for len(first.Remedies) > 0 && !fits() {
 		first.Remedies = first.Remedies[:len(first.Remedies)-1]
@@ -93,6 +98,7 @@ func startOf(entry common.Wait, previous common.Waits, current []Wait, now time.
 	if before := Find(previous, entry); before != nil && !before.Since.IsZero() {
 		return before.Since
 	}
+
 	for _, before := range Of(previous, Reconcile, Health) {
 		sameStep := before.Operation == entry.Operation && before.Step == entry.Step
 		timed := patienceOf(before) > 0 && patienceOf(before) <= maxSymptom
@@ -106,6 +112,7 @@ func startOf(entry common.Wait, previous common.Waits, current []Wait, now time.
 // maxSymptom separates the patience of a failure from that of long work, whose age must not pass to the next wait.
 const maxSymptom = 15 * time.Minute
 
+// patienceOf recovers the gate's patience from a published wait.
 func patienceOf(w common.Wait) time.Duration {
 	if w.Deadline == nil {
 		return Unlimited
@@ -119,7 +126,8 @@ func merge(waits []Wait) (merged []Wait) {
 	for _, w := range Closed(waits...) {
 		i := slices.IndexFunc(merged, func(m Wait) bool { return m.Operation == w.Operation && m.Gate == w.Gate })
 		if i < 0 {
-			merged, causes = append(merged, w), append(causes, []string{w.Cause})
+			merged = append(merged, w)
+			causes = append(causes, []string{w.Cause})
 			continue
 		}
 		if !slices.Contains(causes[i], w.Cause) {
@@ -134,15 +142,20 @@ func merge(waits []Wait) (merged []Wait) {
 // entry converts the wait, without its times. The object may be nil.
 func (w Wait) entry(object Object) common.Wait {
 	entry := common.Wait{
-		Operation: cmp.Or(w.Operation.Name, Reconcile), Step: msgfmt.Truncate(w.Operation.Step, maxName),
-		Done: int32(max(w.Operation.Done, 0)), Total: int32(max(w.Operation.Total, 0)),
-		Gate: w.Gate.Name, Reason: w.Gate.Reason, Cause: clean(w.Cause),
+		Operation: cmp.Or(w.Operation.Name, Reconcile),
+		Step:      msgfmt.Truncate(w.Operation.Step, maxName),
+		Done:      int32(max(w.Operation.Done, 0)),
+		Total:     int32(max(w.Operation.Total, 0)),
+		Gate:      w.Gate.Name,
+		Reason:    w.Gate.Reason,
+		Cause:     clean(w.Cause),
 	}
 	for _, member := range w.Members {
 		if member != "" && len(entry.Members) < maxMembers && !slices.Contains(entry.Members, member) {
 			entry.Members = append(entry.Members, msgfmt.Truncate(member, maxName))
 		}
 	}
+
 	for _, remedy := range w.Remedies {
 		if remedy.Text != "" && len(entry.Remedies) < maxRemedies {
 			entry.Remedies = addRemedy(entry.Remedies, remedy.entry(object))
@@ -156,6 +169,7 @@ func (r Remedy) entry(object Object) common.Remedy {
 		r.Command = Kubectl("edit", object)
 	}
 	entry := common.Remedy{Description: clean(r.Text), Discards: len(r.Loss) > 0, Loss: clean(r.Loss.Objects())}
+
 	// A shortened command would do something else.
 	if len(r.Command) <= maxArguments && len(Quote(r.Command)) <= maxCommand {
 		for _, argument := range r.Command {
@@ -199,7 +213,10 @@ func Reason(waits common.Waits) string {
 	if len(waits) == 0 {
 		return ""
 	}
-	first := append(ForUser(waits), waits...)[0]
+	first := waits[0]
+	if forUser := ForUser(waits); len(forUser) > 0 {
+		first = forUser[0]
+	}
 	return cmp.Or(first.Reason, first.Gate)
 }
 
@@ -209,7 +226,10 @@ func Stalled(waits common.Waits) []metav1.Condition {
 		return nil
 	}
 	return []metav1.Condition{{
-		Type: common.ConditionStalled, Status: metav1.ConditionTrue, Reason: Reason(waits), Message: Message(ForUser(waits)),
+		Type:    common.ConditionStalled,
+		Status:  metav1.ConditionTrue,
+		Reason:  Reason(waits),
+		Message: Message(ForUser(waits)),
 	}}
 }
 
@@ -238,6 +258,10 @@ func Remedies(waits common.Waits) []common.Remedy {
 	return append(safe, destructive...)
 }
 
+// messageReserve is the part of MaxMessage that remedies cannot use: 512 bytes for an introduction, and room for the
+// sentence that refers to status.waits.
+const messageReserve = 600
+
 // Message returns the text of a condition: the causes, and then the remedies of the waits that need the user. It never
 // cuts a command, and leaves 512 bytes of MaxMessage for an introduction.
 func Message(waits common.Waits) string {
@@ -247,10 +271,11 @@ func Message(waits common.Waits) string {
 			causes = append(causes, cause)
 		}
 	}
+
 	message := msgfmt.Truncate(msgfmt.Clauses(causes), maxText)
 	for _, remedy := range Remedies(waits) {
 		message = strings.TrimSuffix(message, ".") + ". "
-		if len(message)+len(sentence(remedy)) > MaxMessage-600 {
+		if len(message)+len(sentence(remedy)) > MaxMessage-messageReserve {
 			return message + "See status.waits for more remedies."
 		}
 		message += sentence(remedy)

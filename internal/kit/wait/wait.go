@@ -109,7 +109,8 @@ func (o Operation) Waits(waits ...Wait) []Wait {
 // Running is Waits for an operation that has not finished. If nothing blocks, the operation waits at GateProgress, so
 // that it stays visible and cannot stop unnoticed.
 func (o Operation) Running(waits ...Wait) []Wait {
-	if waits = o.Waits(waits...); len(waits) > 0 {
+	waits = o.Waits(waits...)
+	if len(waits) > 0 {
 		return waits
 	}
 	return o.Waits(GateProgress.Closed("the operator is taking the next step"))
