@@ -18,6 +18,7 @@ func (p *Plan) AutoNodes() ([]*v1beta1.GarageNode, error) {
 	if err := p.checkGatewaySource(); err != nil {
 		return nil, err
 	}
+
 	var out []*v1beta1.GarageNode
 	for ordinal := range int(Replicas(p.cluster)) {
 		node, err := p.AutoNode(ordinal)
@@ -40,12 +41,14 @@ func (p *Plan) AutoNode(ordinal int) (*v1beta1.GarageNode, error) {
 	if err := p.checkSources(storage); err != nil {
 		return nil, err
 	}
+
 	storage.ClaimNames = AutoClaimNames(p.cluster, NodeName(p.cluster.Name, ordinal))
 	p.resolveSources(storage, ordinal, p.restoring[ordinal])
 	return &v1beta1.GarageNode{
 		TypeMeta: metav1.TypeMeta{APIVersion: v1beta1.GroupVersion.String(), Kind: v1beta1.KindGarageNode},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: NodeName(p.cluster.Name, ordinal), Namespace: p.cluster.Namespace,
+			Name:      NodeName(p.cluster.Name, ordinal),
+			Namespace: p.cluster.Namespace,
 			Labels: podspec.Overlay(Labels(p.cluster.Name), map[string]string{
 				"app.kubernetes.io/managed-by": managerOfNodes,
 				v1beta2.LabelTier:              v1beta2.TierStorage,
@@ -70,10 +73,14 @@ func KeepLargerSizes(wanted, existing *v1beta1.GarageNode) *v1beta1.GarageNode {
 	if out.Spec.Storage == nil || existing.Spec.Storage == nil {
 		return out
 	}
-	to, from := shapesOf(out.Spec.Storage), shapesOf(existing.Spec.Storage)
+
+	to := shapesOf(out.Spec.Storage)
+	from := shapesOf(existing.Spec.Storage)
 	for i := range min(len(to), len(from)) {
+		// Index 0 is the metadata volume and index 1 the first data volume. Only later ones can be pending.
 		pending := i > 1 && slices.Contains(existing.Status.PendingDataPaths, out.Spec.Storage.DataPaths[i-1].Path)
-		if !pending && to[i].Size != nil && from[i].Size != nil && from[i].Size.Cmp(*to[i].Size) > 0 {
+		shrinks := to[i].Size != nil && from[i].Size != nil && from[i].Size.Cmp(*to[i].Size) > 0
+		if shrinks && !pending {
 			to[i].Size = wholeBytes(from[i].Size)
 		}
 	}
@@ -94,6 +101,7 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 	if group.Metadata == nil || group.Data == nil {
 		return nil, 0, refuse("spec.storage", "metadata and data are required with layoutPolicy Auto")
 	}
+
 	out := &v1beta1.NodeStorage{Metadata: v1beta1.NodeVolume{NodeVolumeShape: nodeShape(group.Metadata.VolumeShape)}}
 	total := int64(0)
 	if len(group.Data.Paths) == 0 {
@@ -101,16 +109,21 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 		if !ok {
 			return nil, 0, refuse("spec.storage.data.size", "must be between 1 byte and 64Pi")
 		}
-		out.Data, total = &v1beta1.NodeVolume{NodeVolumeShape: nodeShape(group.Data.VolumeShape)}, bytes
+		out.Data = &v1beta1.NodeVolume{NodeVolumeShape: nodeShape(group.Data.VolumeShape)}
+		total = bytes
 	}
+
 	for i, path := range group.Data.Paths {
 		size := cmp.Or(path.Capacity, path.Volume.Size)
 		bytes, ok := bytesOf(size)
 		if !ok {
 			return nil, 0, refuse("spec.storage.data.paths["+strconv.Itoa(i)+"].volume.size", "must be between 1 byte and 64Pi")
 		}
+
 		disk := v1beta1.NodeDataPath{
-			Path: path.Path, Capacity: wholeBytes(size), NodeVolumeShape: nodeShape(path.Volume.VolumeShape),
+			Path:            path.Path,
+			Capacity:        wholeBytes(size),
+			NodeVolumeShape: nodeShape(path.Volume.VolumeShape),
 		}
 		if isTrue(path.ReadOnly) {
 			disk.ReadOnly = new(true)
@@ -119,8 +132,10 @@ func nodeStorage(group v1beta2.StorageSpec) (*v1beta1.NodeStorage, int64, error)
 		}
 		out.DataPaths = append(out.DataPaths, disk)
 	}
-	reserve := int64(deref(group.CapacityReservePercent))
-	capacity := total/100*(100-reserve) + total%100*(100-reserve)/100
+
+	usablePercent := 100 - int64(deref(group.CapacityReservePercent))
+	// This is total*usablePercent/100, without the risk of an overflow.
+	capacity := total/100*usablePercent + total%100*usablePercent/100
 	if capacity < minCapacity {
 		return nil, 0, refuse("spec.storage.data",
 			"each node would have a capacity of %d bytes, but Garage requires at least %d", capacity, minCapacity)
@@ -152,9 +167,15 @@ func wholeBytes(size *resource.Quantity) *resource.Quantity {
 func nodeShape(shape v1beta2.VolumeShape) v1beta1.NodeVolumeShape {
 	shape = *shape.DeepCopy()
 	out := v1beta1.NodeVolumeShape{
-		Type: shape.Type, Size: wholeBytes(shape.Size), AccessModes: shape.AccessModes,
-		StorageClassName: shape.StorageClassName, Selector: shape.Selector, DataSourceRef: shape.DataSourceRef,
-		VolumeAttributesClassName: shape.VolumeAttributesClassName, Labels: shape.Labels, Annotations: shape.Annotations,
+		Type:                      shape.Type,
+		Size:                      wholeBytes(shape.Size),
+		AccessModes:               shape.AccessModes,
+		StorageClassName:          shape.StorageClassName,
+		Selector:                  shape.Selector,
+		DataSourceRef:             shape.DataSourceRef,
+		VolumeAttributesClassName: shape.VolumeAttributesClassName,
+		Labels:                    shape.Labels,
+		Annotations:               shape.Annotations,
 	}
 	if shape.Type == v1beta2.VolumeTypeEmptyDir {
 		out.Size = nil

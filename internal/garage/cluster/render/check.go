@@ -24,6 +24,7 @@ const (
 	maxClusterName = 41 // maxNodeName minus len("-storage-49")
 	maxNodeName    = 52 // the revision label adds 11 characters and is limited to 63
 	maxReplicas    = 50
+	maxPort        = 65535
 )
 
 var (
@@ -35,7 +36,13 @@ var (
 
 // check validates the cluster-wide settings and returns the first error.
 func (p *Plan) check() error {
-	return cmp.Or(p.checkName(), p.checkSecrets(), p.checkNetwork(), p.checkService(), p.checkTraceSink())
+	checks := []func() error{p.checkName, p.checkSecrets, p.checkNetwork, p.checkService, p.checkTraceSink}
+	for _, check := range checks {
+		if err := check(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (p *Plan) checkName() error {
@@ -48,6 +55,7 @@ func (p *Plan) checkName() error {
 	if replicas := Replicas(p.cluster); replicas < 0 || replicas > maxReplicas {
 		return refuse("spec.storage.replicas", "must be 0 to %d", maxReplicas)
 	}
+
 	if !imageName.MatchString(p.defaultImage) {
 		return fmt.Errorf("the operator's default Garage image %q is not a valid image reference", p.defaultImage)
 	}
@@ -71,18 +79,21 @@ func (p *Plan) checkNetwork() error {
 			return err
 		}
 	}
+
 	network := deref(p.cluster.Spec.Network)
 	if network.RPCPublicAddr != "" {
 		if err := checkAddress("spec.network.rpcPublicAddr", network.RPCPublicAddr); err != nil {
 			return err
 		}
 	}
+
 	if subnet := network.RPCPublicAddrSubnet; subnet != "" {
 		// Garage fails to start with an invalid subnet.
 		if _, err := netip.ParsePrefix(subnet); err != nil {
 			return refuse("spec.network.rpcPublicAddrSubnet", "%q is not a CIDR range, such as 10.0.0.0/8", subnet)
 		}
 	}
+
 	for i, peer := range network.BootstrapPeers {
 		_, address, _ := strings.Cut(peer, "@")
 		if err := checkAddress(fmt.Sprintf("spec.network.bootstrapPeers[%d]", i), address); err != nil {
@@ -102,10 +113,18 @@ func (p *Plan) checkTraceSink() error {
 	return nil
 }
 
+// splitAddress parses host:port, and reports whether the address has that form and a valid port number.
+func splitAddress(address string) (host string, port int, valid bool) {
+	host, portText, err := net.SplitHostPort(address)
+	if err != nil {
+		return "", 0, false
+	}
+	port, err = strconv.Atoi(portText)
+	return host, port, err == nil && port >= 1 && port <= maxPort
+}
+
 func checkAddress(path, address string) error {
-	host, port, err := net.SplitHostPort(address)
-	number, portErr := strconv.Atoi(port)
-	if err != nil || portErr != nil || host == "" || number < 1 || number > 65535 {
+	if host, _, valid := splitAddress(address); !valid || host == "" {
 		return refuse(path, "%q must be host:port with a port from 1 to 65535", address)
 	}
 	return nil
@@ -122,6 +141,7 @@ func (p *Plan) checkService() error {
 			return refuse(path+".loadBalancerIP", "%q is not an IP address", address)
 		}
 	}
+
 	for i, subnet := range service.LoadBalancerSourceRanges {
 		if _, err := netip.ParsePrefix(subnet); err != nil {
 			return refuse(fmt.Sprintf("%s.loadBalancerSourceRanges[%d]", path, i), "%q is not a CIDR range", subnet)
@@ -139,8 +159,9 @@ func checkMetadata(node, labelsAt, annotationsAt string, labels, annotations map
 }
 
 func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
-	switch spec := node.Spec; {
-	case IsPoolMember(p.cluster, node):
+	spec := node.Spec
+	switch {
+	case IsPoolMember(p.cluster, node): // the operator has written its name and spec
 	case node.InPool():
 		return refuseNode(node.Name, "spec.backing", "only the GarageCluster creates pool members; delete this GarageNode")
 	case len(node.Name) > maxNodeName || len(validation.IsDNS1123Label(node.Name)) > 0:
@@ -154,6 +175,7 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 	case (spec.Storage == nil) == (spec.External == nil):
 		return refuseNode(node.Name, "spec.storage", "exactly one of spec.storage and spec.external is required")
 	}
+
 	if address := node.Spec.Network.RPCPublicAddr; address != "" {
 		if err := checkAddress("spec.network.rpcPublicAddr", address); err != nil {
 			return refuseNode(node.Name, "spec.network.rpcPublicAddr",
@@ -165,8 +187,8 @@ func (p *Plan) checkNode(node *v1beta1.GarageNode) error {
 
 func refersTo(node *v1beta1.GarageNode, cluster *v1beta2.GarageCluster) bool {
 	ref := node.Spec.ClusterRef
-	return node.Namespace == cluster.Namespace && cmp.Or(ref.Namespace, node.Namespace) == node.Namespace &&
-		ref.Name == cluster.Name
+	inOwnNamespace := ref.Namespace == "" || ref.Namespace == node.Namespace
+	return inOwnNamespace && node.Namespace == cluster.Namespace && ref.Name == cluster.Name
 }
 
 // checkVolumes rejects overlapping paths and invalid volume settings.
@@ -174,6 +196,7 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 	if !slices.ContainsFunc(disks.data, func(d disk) bool { return !d.readOnly }) {
 		return refuseNode(node.Name, "spec.storage", "at least one writable data volume is required")
 	}
+
 	for i, disk := range disks.data {
 		if !diskPath.MatchString(disk.mount) || path.Clean(disk.mount) != disk.mount {
 			return refuseNode(node.Name, disk.field+".path", "%q must be an absolute path without . or .. segments", disk.mount)
@@ -188,6 +211,7 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 			}
 		}
 	}
+
 	for _, disk := range disks.all() {
 		if err := checkDisk(node.Name, disk); err != nil {
 			return err
@@ -197,7 +221,8 @@ func checkVolumes(node *v1beta1.GarageNode, disks volumes) error {
 }
 
 func checkDisk(node string, disk disk) error {
-	at, shape := disk.field, disk.shape
+	at := disk.field
+	shape := disk.shape
 	if shape.ExistingClaim == "" && shape.Size == nil && shape.Type != v1beta2.VolumeTypeEmptyDir {
 		return refuseNode(node, at, "must set existingClaim, size or type EmptyDir")
 	}
@@ -220,11 +245,13 @@ func (p *Plan) checkSnapshots(node *v1beta1.GarageNode, disks volumes) error {
 	if dir == "" || node.IsGateway() {
 		return nil
 	}
+
 	for _, disk := range disks.all() {
 		if path.Clean(dir) == dir && dir != disk.mount && within(dir, disk.mount) {
 			return nil
 		}
 	}
+
 	refusal := &UnsupportedError{
 		Path:    "spec.storage.metadataSnapshotsDir",
 		Message: fmt.Sprintf("%q is not inside a volume of %s; remove it to use the data volume", dir, node.Name),
@@ -240,17 +267,20 @@ func checkTemplate(node string, t template) error {
 	if !imageName.MatchString(t.image) {
 		return refuseNode(node, "spec.image", "%q is not a valid image reference", t.image)
 	}
+
 	for _, variable := range t.Env {
 		if reserved[variable.Name] {
 			return refuseNode(node, "spec.env["+variable.Name+"]", "is reserved for the operator")
 		}
 	}
+
 	for i, from := range t.EnvFrom {
 		if from.Prefix == "" || strings.HasPrefix("GARAGE_", from.Prefix) || strings.HasPrefix(from.Prefix, "GARAGE_") {
 			return refuseNode(node, fmt.Sprintf("spec.envFrom[%d].prefix", i),
 				"is required and must not allow variable names that start with GARAGE_")
 		}
 	}
+
 	if err := checkPodMetadata(node, t); err != nil {
 		return err
 	}

@@ -20,7 +20,8 @@ func AutoClaimNames(cluster *v1beta2.GarageCluster, node string) v1beta2.ClaimNa
 	if !ok || cycles > 0 {
 		return v1beta2.ClaimNames{}
 	}
-	names, expand := cluster.Spec.Storage.ClaimNames, strings.NewReplacer(ordinalMark, strconv.Itoa(ordinal))
+	names := cluster.Spec.Storage.ClaimNames
+	expand := strings.NewReplacer(ordinalMark, strconv.Itoa(ordinal))
 	return v1beta2.ClaimNames{Metadata: expand.Replace(names.Metadata), Data: expand.Replace(names.Data)}
 }
 
@@ -36,11 +37,15 @@ func (n Node) ManagedClaims() []corev1.PersistentVolumeClaim {
 		return claims
 	}
 	for _, template := range n.StatefulSet.Spec.VolumeClaimTemplates {
-		template.Namespace, template.Name = n.StatefulSet.Namespace, PVCName(template.Name, n.Name)
+		template.Namespace = n.StatefulSet.Namespace
+		template.Name = PVCName(template.Name, n.Name)
 		claims = append(claims, template)
 	}
 	return claims
 }
+
+// namedClaimCount is the number of volumes in storage.claimNames: the metadata and the first data volume.
+const namedClaimCount = 2
 
 // nameClaims turns the volume claim templates of a node with storage.claimNames into NamedClaims, because a StatefulSet
 // cannot choose the names of its PVCs.
@@ -49,15 +54,17 @@ func (n *Node) nameClaims(names v1beta2.ClaimNames) {
 		return
 	}
 	all := n.StatefulSet.Spec.VolumeClaimTemplates
-	n.NamedClaims, n.StatefulSet.Spec.VolumeClaimTemplates = all[:2:2], all[2:]
+	n.NamedClaims = slices.Clip(all[:namedClaimCount])
+	n.StatefulSet.Spec.VolumeClaimTemplates = all[namedClaimCount:]
 	for i, name := range []string{names.Metadata, names.Data} { // checkClaimNames has ensured that both exist
-		n.NamedClaims[i].Namespace, n.NamedClaims[i].Name = n.StatefulSet.Namespace, name
+		n.NamedClaims[i].Namespace = n.StatefulSet.Namespace
+		n.NamedClaims[i].Name = name
 	}
 }
 
 func checkClaimNames(node *v1beta1.GarageNode, disks volumes) error {
 	named := func(d disk) bool { return d.claim != "" && d.shape.Size != nil && d.shape.ExistingClaim == "" }
-	if node.Spec.Storage.ClaimNames == (v1beta2.ClaimNames{}) || lists.Count(disks.all(), named) == 2 {
+	if node.Spec.Storage.ClaimNames == (v1beta2.ClaimNames{}) || lists.Count(disks.all(), named) == namedClaimCount {
 		return nil
 	}
 	return refuseNode(

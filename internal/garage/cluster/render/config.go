@@ -115,6 +115,7 @@ func (p *Plan) sharedConfig() config {
 		S3API:                         s3Config{APIBindAddr: p.listeners.s3.address, S3Region: "garage"},
 		Admin:                         adminConfig{APIBindAddr: p.listeners.admin.address},
 	}
+
 	p.addListeners(&c)
 	if network := spec.Network; network != nil {
 		c.RPCBindOutgoing = isTrue(network.RPCBindOutgoing)
@@ -129,17 +130,23 @@ func inSeconds(interval int64) string { return strconv.FormatInt(interval, 10) +
 
 func (p *Plan) addListeners(c *config) {
 	spec := p.cluster.Spec
-	s3, admin := deref(spec.S3API), deref(spec.Admin)
-	c.S3API.S3Region, c.S3API.RootDomain = cmp.Or(s3.Region, c.S3API.S3Region), s3.RootDomain
-	c.Admin.MetricsRequireToken, c.Admin.TraceSink = isTrue(admin.MetricsRequireToken), withoutCredentials(admin.TraceSink)
+	s3 := deref(spec.S3API)
+	admin := deref(spec.Admin)
+	c.S3API.S3Region = cmp.Or(s3.Region, c.S3API.S3Region)
+	c.S3API.RootDomain = s3.RootDomain
+	c.Admin.MetricsRequireToken = isTrue(admin.MetricsRequireToken)
+	c.Admin.TraceSink = withoutCredentials(admin.TraceSink)
 	if web := p.listeners.web; web != nil {
 		c.S3Web = &webConfig{
-			BindAddr: web.address, RootDomain: fmt.Sprintf(".%s.%s.svc", p.cluster.Name, p.cluster.Namespace),
+			BindAddr:   web.address,
+			RootDomain: fmt.Sprintf(".%s.%s.svc", p.cluster.Name, p.cluster.Namespace),
 		}
-		if of := spec.WebAPI; of != nil {
-			c.S3Web.RootDomain, c.S3Web.AddHostToMetrics = cmp.Or(of.RootDomain, c.S3Web.RootDomain), isTrue(of.AddHostToMetrics)
+		if webAPI := spec.WebAPI; webAPI != nil {
+			c.S3Web.RootDomain = cmp.Or(webAPI.RootDomain, c.S3Web.RootDomain)
+			c.S3Web.AddHostToMetrics = isTrue(webAPI.AddHostToMetrics)
 		}
 	}
+
 	if k2v := p.listeners.k2v; k2v != nil {
 		c.K2VAPI = &k2vConfig{APIBindAddr: k2v.address}
 	}
@@ -154,8 +161,10 @@ func withoutCredentials(url string) string { return urlCredentials.ReplaceAllStr
 // storageConfig adds the settings of a storage node to sharedConfig. d must have passed its check.
 func (p *Plan) storageConfig(d durability, disks volumes) config {
 	c := p.sharedConfig()
-	c.DataDir, c.MetadataSnapshotsDir = dataDirOf(disks), d.snapshotsIn(disks)
-	c.MetadataFsync, c.DataFsync = d.metadataFsync, d.dataFsync
+	c.DataDir = dataDirOf(disks)
+	c.MetadataSnapshotsDir = d.snapshotsIn(disks)
+	c.MetadataFsync = d.metadataFsync
+	c.DataFsync = d.dataFsync
 	if interval, _ := snapshotInterval(d.snapshotInterval); interval > 0 {
 		c.MetadataAutoSnapshotInterval = inSeconds(interval)
 	}
@@ -173,6 +182,7 @@ func (p *Plan) nodeConfig(node *v1beta1.GarageNode, disks volumes) (config, erro
 		}
 		c = p.storageConfig(d, disks)
 	}
+
 	c.RPCPublicAddr, _ = p.publicAddr(node)
 	return c, nil
 }
@@ -192,6 +202,7 @@ func dataDirOf(disks volumes) any {
 	if len(disks.data) == 1 && disks.data[0].mount == dirData && disks.data[0].capacity == 0 {
 		return dirData
 	}
+
 	out := make([]dataDir, 0, len(disks.data))
 	for _, disk := range disks.data {
 		entry := dataDir{Path: disk.mount, ReadOnly: disk.readOnly}

@@ -36,10 +36,12 @@ func DataDirectories(
 	if node.Spec.Storage == nil || pod == nil {
 		return nil, fmt.Errorf("cannot scan the volumes of %s: it has no Pod", node.Name)
 	}
+
 	disks, err := volumesOf(node)
 	if err != nil {
 		return nil, err
 	}
+
 	var directories []string
 	for _, disk := range disks.dataOf(pod) {
 		claim := claimOf(pod, disk.name)
@@ -78,8 +80,10 @@ func DiskScanPod(
 	if err != nil {
 		return nil, err
 	}
+
 	out := helperPod(cluster, pod, user, image, append([]string{"blocks"}, directories...))
-	out.Namespace, out.Name = node.Namespace, node.Name+"-listing-"+token
+	out.Namespace = node.Namespace
+	out.Name = node.Name + "-listing-" + token
 	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta2.AnnotationListing, token)
 	if node.InPool() {
 		for i, host := range hostDataDisks(pod) {
@@ -90,6 +94,7 @@ func DiskScanPod(
 		}
 		return out, nil
 	}
+
 	disks, _ := volumesOf(node) // validated by DataDirectories
 	for _, disk := range disks.dataOf(pod) {
 		out.Spec.Volumes = append(out.Spec.Volumes, corev1.Volume{Name: disk.name, VolumeSource: corev1.VolumeSource{
@@ -110,16 +115,22 @@ func helperPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image str
 	return &corev1.Pod{
 		ObjectMeta: meta,
 		Spec: corev1.PodSpec{
-			ReadinessGates: []corev1.PodReadinessGate{{ConditionType: neverReady}},
-			NodeName:       pod.Spec.NodeName, Tolerations: pod.Spec.Tolerations,
-			PriorityClassName: pod.Spec.PriorityClassName,
-			RestartPolicy:     corev1.RestartPolicyNever, ActiveDeadlineSeconds: ptr.To[int64](diskScanDeadline),
+			ReadinessGates:                []corev1.PodReadinessGate{{ConditionType: neverReady}},
+			NodeName:                      pod.Spec.NodeName,
+			Tolerations:                   pod.Spec.Tolerations,
+			PriorityClassName:             pod.Spec.PriorityClassName,
+			RestartPolicy:                 corev1.RestartPolicyNever,
+			ActiveDeadlineSeconds:         ptr.To[int64](diskScanDeadline),
 			TerminationGracePeriodSeconds: ptr.To[int64](1),
-			ServiceAccountName:            pod.Spec.ServiceAccountName, AutomountServiceAccountToken: new(false),
-			EnableServiceLinks: new(false),
-			ImagePullSecrets:   pod.Spec.ImagePullSecrets, SecurityContext: pod.Spec.SecurityContext,
+			ServiceAccountName:            pod.Spec.ServiceAccountName,
+			AutomountServiceAccountToken:  new(false),
+			EnableServiceLinks:            new(false),
+			ImagePullSecrets:              pod.Spec.ImagePullSecrets,
+			SecurityContext:               pod.Spec.SecurityContext,
 			Containers: []corev1.Container{{
-				Name: containerDiskScan, Image: image, Args: args,
+				Name:                     containerDiskScan,
+				Image:                    image,
+				Args:                     args,
 				TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 				SecurityContext:          scanSecurityContext(pod),
 				// A ResourceQuota would reject a Pod without requests and limits.
@@ -137,8 +148,10 @@ func helperPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image str
 func scanSecurityContext(pod *corev1.Pod) *corev1.SecurityContext {
 	out := podspec.Restricted()
 	if own := podspec.Container(pod.Spec.Containers, ContainerGarage).SecurityContext; own != nil {
-		out.RunAsUser, out.RunAsGroup = own.RunAsUser, own.RunAsGroup
-		out.RunAsNonRoot, out.SELinuxOptions = own.RunAsNonRoot, own.SELinuxOptions
+		out.RunAsUser = own.RunAsUser
+		out.RunAsGroup = own.RunAsGroup
+		out.RunAsNonRoot = own.RunAsNonRoot
+		out.SELinuxOptions = own.SELinuxOptions
 	}
 	return out
 }

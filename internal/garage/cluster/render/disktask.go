@@ -28,9 +28,11 @@ func MetadataTaskName(node, task, purgeID string) string { return node + "-" + t
 // MetadataTaskPod returns the Pod that runs a task of the cluster's replication factor migration on the metadata PVC of
 // a stopped node. It can be scheduled wherever the node can.
 func MetadataTaskPod(cluster *v1beta2.GarageCluster, node Node, image, task string) *corev1.Pod {
-	garage, purgeID := &corev1.Pod{Spec: node.StatefulSet.Spec.Template.Spec}, cluster.Status.FactorMigration.PurgeID
+	garage := &corev1.Pod{Spec: node.StatefulSet.Spec.Template.Spec}
+	purgeID := cluster.Status.FactorMigration.PurgeID
 	out := helperPod(cluster.Name, garage, node.PodMetadata, image, []string{task, dirMetadata, purgeID})
-	out.Namespace, out.Name = cluster.Namespace, MetadataTaskName(node.Name, task, purgeID)
+	out.Namespace = cluster.Namespace
+	out.Name = MetadataTaskName(node.Name, task, purgeID)
 	setTask(out, task)
 	out.Spec.NodeSelector = garage.Spec.NodeSelector
 	out.Spec.Affinity = &corev1.Affinity{NodeAffinity: deref(garage.Spec.Affinity).NodeAffinity}
@@ -44,7 +46,8 @@ func MetadataTaskPod(cluster *v1beta2.GarageCluster, node Node, image, task stri
 // ResetDataLayoutPod returns the Pod that lets the Garage process in pod start on an empty data volume.
 func ResetDataLayoutPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image string) *corev1.Pod {
 	out := taskPod(node.Spec.ClusterRef.Name, pod, user, image, TaskResetDataLayout)
-	out.Namespace, out.Name = node.Namespace, node.Name+"-"+TaskResetDataLayout
+	out.Namespace = node.Namespace
+	out.Name = node.Name + "-" + TaskResetDataLayout
 	passDisks(&out.Spec.Containers[0], false)
 	return out
 }
@@ -69,15 +72,18 @@ func (p *Plan) CheckIdentityPod(pool, host, image string) *corev1.Pod {
 			ids = append(ids, lost.NodeID)
 		}
 	}
+
 	rendered, known := p.pools[pool]
 	if !known || len(ids) == 0 {
 		return nil
 	}
+
 	garage := &corev1.Pod{Spec: rendered.DaemonSet.Spec.Template.Spec}
 	out := taskPod(p.cluster.Name, garage, rendered.PodMetadata, image, TaskCheckIdentity)
-	out.Spec.NodeName, out.Spec.Containers[0].Args = host, append(out.Spec.Containers[0].Args, ids...)
-	out.Namespace, out.Name = p.cluster.Namespace, p.cluster.Name+"-"+TaskCheckIdentity+"-"+
-		digest.Of(out.Spec)[:hashLength]
+	out.Spec.NodeName = host
+	out.Spec.Containers[0].Args = append(out.Spec.Containers[0].Args, ids...)
+	out.Namespace = p.cluster.Namespace
+	out.Name = p.cluster.Name + "-" + TaskCheckIdentity + "-" + digest.Of(out.Spec)[:hashLength]
 	return out
 }
 
@@ -88,6 +94,7 @@ func taskPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image, task
 	setTask(out, task)
 	isDisk := func(volume string) bool { return storageVolume.MatchString(strings.TrimPrefix(volume, markerPrefix)) }
 	out.Spec.Volumes = slices.DeleteFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return !isDisk(v.Name) })
+
 	for _, mount := range podspec.Container(pod.Spec.Containers, ContainerGarage).VolumeMounts {
 		if isDisk(mount.Name) {
 			mount.ReadOnly = true

@@ -27,7 +27,8 @@ type durability struct {
 
 // durabilityOf returns the cluster's settings, overridden by those of a node.
 func durabilityOf(cluster *v1beta2.GarageCluster, own v1beta1.NodeStorage) durability {
-	group, engine := cluster.Spec.Storage, Engine(cluster)
+	group := cluster.Spec.Storage
+	engine := Engine(cluster)
 	return durability{
 		engine: engine,
 		// With Fjall, Garage does not start if metadata_fsync is set.
@@ -55,15 +56,20 @@ func (d durability) snapshotsIn(disks volumes) string {
 	if d.snapshotsDir != "" || len(disks.data) == 0 {
 		return d.snapshotsDir
 	}
-	writable := slices.IndexFunc(disks.data, func(disk disk) bool { return !disk.readOnly })
-	return disks.data[max(writable, 0)].mount + snapshotsSubdir
+	for _, disk := range disks.data {
+		if !disk.readOnly {
+			return disk.mount + snapshotsSubdir
+		}
+	}
+	return disks.data[0].mount + snapshotsSubdir
 }
 
 // SnapshotVolume returns the usage of the volume with a node's automatic snapshots, or nil if it takes none.
 func SnapshotVolume(
 	cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode, status v1beta1.GarageNodeStatus,
 ) *v1beta1.Partition {
-	switch d := durabilityOf(cluster, deref(node.Spec.Storage)); {
+	d := durabilityOf(cluster, deref(node.Spec.Storage))
+	switch {
 	case node.IsGateway(), d.snapshotInterval == v1beta2.SnapshotsNever:
 		return nil
 	case within(d.snapshotsDir, dirMetadata):
@@ -77,6 +83,7 @@ func OperatorSnapshots(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode)
 	return !node.IsGateway() && durabilityOf(cluster, deref(node.Spec.Storage)).snapshotInterval == ""
 }
 
+// risks returns a sentence for each way in which the settings can lose data.
 func (d durability) risks() (found []string) {
 	switch {
 	case d.engine == v1beta2.DatabaseFjall:
@@ -88,6 +95,7 @@ func (d durability) risks() (found []string) {
 		found = append(found,
 			"The engine sqlite flushes only at checkpoints, so a power cut can lose the objects of the last 30 seconds")
 	}
+
 	if !d.dataFsync {
 		found = append(found, "With storage.dataFsync off, a power cut can lose the contents of acknowledged objects")
 	}
@@ -116,6 +124,7 @@ func Risks(cluster *v1beta2.GarageCluster, nodes ...*v1beta1.GarageNode) (found 
 			}
 		}
 	}
+
 	for _, risk := range slices.Sorted(maps.Keys(affected)) {
 		found = append(found, risk+" (on "+msgfmt.Names(affected[risk])+")")
 	}

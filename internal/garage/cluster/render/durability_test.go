@@ -68,7 +68,8 @@ func TestTakeoverKeepsExplicitSettingsAndTheSnapshotDirectory(t *testing.T) {
 func TestTakeoverKeepsTheSnapshotDirectoryOfOneNode(t *testing.T) {
 	got, node := v1beta2.StorageSpec{}, &v1beta1.GarageNode{}
 	node.Spec.Storage = &v1beta1.NodeStorage{MetadataAutoSnapshotInterval: "1h"}
-	if KeepGarageDefaults(&got, node); got.MetadataSnapshotsDir != "/data/metadata/snapshots" {
+	KeepGarageDefaults(&got, node)
+	if got.MetadataSnapshotsDir != "/data/metadata/snapshots" {
 		t.Errorf("got %+v", got)
 	}
 }

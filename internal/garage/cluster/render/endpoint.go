@@ -27,26 +27,34 @@ func (p *Plan) PublicEndpoint(node *v1beta1.GarageNode) PublicEndpoint {
 	if spec.Type == "" || node.Spec.Storage == nil {
 		return PublicEndpoint{}
 	}
-	name, selector := node.Name, map[string]string{v1beta2.LabelNode: node.Name}
+
+	name := node.Name
+	selector := map[string]string{v1beta2.LabelNode: node.Name}
 	if shared {
-		name, selector = p.cluster.Name, map[string]string{v1beta2.LabelStorageGroup: v1beta2.StorageGroupDefault}
+		name = p.cluster.Name
+		selector = map[string]string{v1beta2.LabelStorageGroup: v1beta2.StorageGroupDefault}
 	}
+
 	out := PublicEndpoint{Service: &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: p.meta(name + "-rpc"),
 		Spec: corev1.ServiceSpec{
-			Type: corev1.ServiceType(spec.Type), PublishNotReadyAddresses: true,
-			Selector: podspec.Overlay(inTier(SelectNodes(p.cluster.Name), tierOf(node)), selector),
-			Ports:    []corev1.ServicePort{servicePort(p.listeners.rpc)},
+			Type:                     corev1.ServiceType(spec.Type),
+			PublishNotReadyAddresses: true,
+			Selector:                 podspec.Overlay(inTier(SelectNodes(p.cluster.Name), tierOf(node)), selector),
+			Ports:                    []corev1.ServicePort{servicePort(p.listeners.rpc)},
 		},
 	}}
+
 	custom := deref(spec.LoadBalancer).EndpointMetadata
 	if hosts := spec.NodePort.ExternalAddresses; len(hosts) > 0 {
-		custom, out.host = spec.NodePort.EndpointMetadata, hosts[ordinal%len(hosts)]
+		custom = spec.NodePort.EndpointMetadata
+		out.host = hosts[ordinal%len(hosts)]
 	}
 	if spec.NodePort.BasePort > 0 {
 		out.Service.Spec.Ports[0].NodePort = spec.NodePort.BasePort + int32(ordinal)
 	}
+
 	setIPFamilies(out.Service, custom.IPFamilySpec)
 	out.Service.Labels = podspec.Overlay(custom.Labels, out.Service.Labels)
 	out.Service.Labels[v1beta2.LabelPublicEndpoint] = "true"
@@ -54,24 +62,31 @@ func (p *Plan) PublicEndpoint(node *v1beta1.GarageNode) PublicEndpoint {
 	return out
 }
 
-// endpointOf returns the node's own setting, or else the cluster's.
+// endpointOf returns the node's own setting, or else the cluster's. ordinal selects the node's port and external
+// address. shared is true if all nodes use one Service.
 func (p *Plan) endpointOf(node *v1beta1.GarageNode) (spec v1beta2.PublicEndpoint, ordinal int, shared bool) {
 	if node.Spec.PublicEndpoint.Type != "" || node.IsGateway() {
 		return node.Spec.PublicEndpoint, 0, false
 	}
+
 	spec = p.cluster.Spec.PublicEndpoint
 	ordinal, auto := Ordinal(node)
 	if !auto {
-		ordinal, spec.NodePort.BasePort = 0, 0
+		ordinal = 0
+		spec.NodePort.BasePort = 0
 	}
-	return spec, ordinal, spec.Type == string(corev1.ServiceTypeLoadBalancer) && !isTrue(deref(spec.LoadBalancer).PerNode)
+
+	shared = spec.Type == string(corev1.ServiceTypeLoadBalancer) && !isTrue(deref(spec.LoadBalancer).PerNode)
+	return spec, ordinal, shared
 }
 
 // Address returns the external host:port of the live Service, or "" if it has none yet.
 func (e PublicEndpoint) Address(live corev1.Service) string {
-	ingress, ports := live.Status.LoadBalancer.Ingress, live.Spec.Ports
+	ingress := live.Status.LoadBalancer.Ingress
+	ports := live.Spec.Ports
 	switch {
 	case len(ports) == 0:
+		return ""
 	case e.host != "" && ports[0].NodePort > 0:
 		return net.JoinHostPort(e.host, strconv.Itoa(int(ports[0].NodePort)))
 	case len(ingress) > 0:

@@ -44,6 +44,7 @@ func (p *Plan) Gateways() []*v1beta1.GarageNode {
 	if spec.Metadata != nil {
 		volume = spec.Metadata.VolumeShape
 	}
+
 	var nodes []*v1beta1.GarageNode
 	for ordinal, name := range GatewayNames(p.cluster) {
 		node := &v1beta1.GarageNode{
@@ -70,6 +71,7 @@ func (p *Plan) GatewayObjects(gateways int32) []client.Object {
 	if p.cluster.Spec.Gateway == nil && gateways == 0 {
 		return nil
 	}
+
 	var objects []client.Object
 	name := GatewayName(p.cluster.Name)
 	if !p.cluster.IsEdge() {
@@ -77,13 +79,16 @@ func (p *Plan) GatewayObjects(gateways int32) []client.Object {
 		service.Spec.Selector = inTier(selectServing(p.cluster.Name), v1beta2.TierGateway)
 		setIPFamilies(service, deref(deref(p.cluster.Spec.Network).Service).IPFamilySpec)
 		for _, l := range p.listeners.all() {
-			if port := p.clientPort(l); l.name != PortRPC {
-				port.NodePort = 0 // this Service is always of type ClusterIP
-				service.Spec.Ports = append(service.Spec.Ports, port)
+			if l.name == PortRPC {
+				continue
 			}
+			port := p.clientPort(l)
+			port.NodePort = 0 // this Service is always of type ClusterIP
+			service.Spec.Ports = append(service.Spec.Ports, port)
 		}
 		objects = append(objects, service)
 	}
+
 	if spec := deref(p.cluster.Spec.Gateway).PodDisruptionBudget; trueOrUnset(deref(spec).Enabled) {
 		budget := p.budgetFor(spec, gateways, true)
 		budget.Name = name

@@ -12,11 +12,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
+// minGarageMajor is the first major version of Garage with the Admin API that the operator uses.
+const minGarageMajor = 2
+
 // ImageOf returns the first that is set of the node's image or repository, the cluster's image or repository, and the
 // default image. A repository is combined with the default image's tag and digest.
 func (p *Plan) ImageOf(node *v1beta1.GarageNode) string {
 	image, repository := DeclaredImage(p.cluster, node)
-	return cmp.Or(image, WithTagOf(cmp.Or(repository, p.defaultImage), p.defaultImage))
+	if image != "" {
+		return image
+	}
+	return WithTagOf(cmp.Or(repository, p.defaultImage), p.defaultImage)
 }
 
 // DeclaredImage returns the image and repository of the node or, if it sets neither, those of the cluster.
@@ -34,8 +40,12 @@ func WithTagOf(image, other string) string {
 
 // NewerImage returns b if a is empty or the tags show that b is a later version, and a otherwise.
 func NewerImage(a, b string) string {
+	if a == "" {
+		return b
+	}
 	first, known := versionOf(a)
-	if second, _ := versionOf(b); a == "" || known && second.Compare(first) > 0 {
+	second, _ := versionOf(b)
+	if known && second.Compare(first) > 0 {
 		return b
 	}
 	return a
@@ -62,7 +72,13 @@ func versionOf(image string) (version adminapi.Version, known bool) {
 // IsOlder reports whether the image's tag names an earlier minor version than ran.
 func IsOlder(image string, ran adminapi.Version) bool {
 	tag, known := versionOf(image)
-	return known && (tag.Major < ran.Major || tag.Major == ran.Major && tag.Minor < ran.Minor)
+	if !known {
+		return false
+	}
+	if tag.Major != ran.Major {
+		return tag.Major < ran.Major
+	}
+	return tag.Minor < ran.Minor
 }
 
 // NewestVersion returns the newest Garage version recorded in the given statuses.
@@ -86,7 +102,7 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 	if !known {
 		return nil
 	}
-	if tag.Major < 2 {
+	if tag.Major < minGarageMajor {
 		return refuseNode(node.Name, "spec.image",
 			"%s is older than Garage 2.0 and has an unsupported Admin API; use a newer image", image)
 	}
@@ -95,16 +111,19 @@ func (p *Plan) checkVersion(node *v1beta1.GarageNode, image string) error {
 			"the node has run Garage %d.%d, and %s is older: Garage cannot be downgraded to an earlier minor "+
 				"version; use %d.%d or newer", ran.Major, ran.Minor, image, ran.Major, ran.Minor)
 	}
+
 	blocks := p.cluster.Spec.Blocks
-	for _, need := range []struct {
+	requirements := []struct {
 		path  string
 		set   bool
-		minor int
+		minor int // the first Garage 2.x that has the setting
 	}{
-		{"spec.database.engine", p.settings.engine == v1beta2.DatabaseFjall, 1},
-		{"spec.blocks.maxConcurrentReads", blocks.MaxConcurrentReads != 0, 1},
-		{"spec.blocks.maxConcurrentWritesPerRequest", blocks.MaxConcurrentWritesPerRequest != 0, 2},
-	} {
+		{path: "spec.database.engine", set: p.settings.engine == v1beta2.DatabaseFjall, minor: 1},
+		{path: "spec.blocks.maxConcurrentReads", set: blocks.MaxConcurrentReads != 0, minor: 1},
+		{path: "spec.blocks.maxConcurrentWritesPerRequest", set: blocks.MaxConcurrentWritesPerRequest != 0, minor: 2},
+	}
+
+	for _, need := range requirements {
 		if need.set && tag.Major == 2 && tag.Minor < need.minor {
 			return refuse(need.path, "requires Garage 2.%d, but the image of %s is %s; remove the field or use a newer image",
 				need.minor, node.Name, image)

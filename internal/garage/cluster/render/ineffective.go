@@ -11,24 +11,28 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // IneffectiveSettings returns a warning for each group of accepted settings that has no effect. hasStatefulNodes is
 // true if a storage GarageNode outside the pools exists.
 func IneffectiveSettings(cluster *v1beta2.GarageCluster, hasStatefulNodes bool) []string {
-	spec, s := cluster.Spec, newSettingsAudit(cluster.Spec)
+	spec := cluster.Spec
+	s := newSettingsAudit(cluster.Spec)
 	s.flag("the operator connects its own nodes; list others in spec.network.bootstrapPeers", "discovery")
 	s.flag("the operator finds the peers through the Admin API", "connectTo.bootstrapPeers")
 	s.flag("a gateway stores no objects, so its PVC is always deleted with it", "gateway.pvcRetentionPolicy")
 	if slices.ContainsFunc(spec.RemoteClusters, func(r v1beta2.RemoteCluster) bool { return r.DefaultCapacity != nil }) {
 		s.warn("each site sets the capacity of its own nodes", "remoteClusters[].defaultCapacity")
 	}
+
 	if cluster.IsHandle() {
 		s.flag("a management handle runs no Pods", "image", "imageRepository", "imagePullPolicy", "imagePullSecrets",
 			"serviceAccountName", "zoneFrom", "blocks", "security", "logging", "workers", "network.service",
 			"network.bootstrapPeers", "admin.traceSink", "connectTo.rpcSecretRef")
 		return s.warnings
 	}
+
 	s.auditNodeGroups(cluster, hasStatefulNodes)
 	s.auditOverridden(spec)
 	s.auditDisabled()
@@ -45,12 +49,13 @@ func IneffectiveNodeSettings(node *v1beta1.GarageNode) []string {
 	s := newSettingsAudit(node.Spec)
 	switch {
 	case node.Spec.External != nil:
-		s.flag("the operator does not run an external node", slices.Concat(fieldsOf("", node.Spec.PodTemplate), []string{
-			"image", "imageRepository", "imagePullPolicy", "imagePullSecrets", "serviceAccountName", "logging",
-		})...)
+		podFields := append(fieldsOf("", node.Spec.PodTemplate),
+			"image", "imageRepository", "imagePullPolicy", "imagePullSecrets", "serviceAccountName", "logging")
+		s.flag("the operator does not run an external node", podFields...)
 	case node.Spec.Image != "":
 		s.flag("spec.image takes precedence", "imageRepository")
 	}
+
 	if node.IsGateway() {
 		s.flag("a gateway stores no objects", "storage.metadataFsync", "storage.dataFsync",
 			"storage.metadataAutoSnapshotInterval", "storage.metadataSnapshotsDir")
@@ -61,6 +66,7 @@ func IneffectiveNodeSettings(node *v1beta1.GarageNode) []string {
 	return s.warnings
 }
 
+// auditNodeGroups warns about the settings for a kind of node that the cluster does not have.
 func (s *settingsAudit) auditNodeGroups(cluster *v1beta2.GarageCluster, hasStatefulNodes bool) {
 	storage := cluster.Spec.Storage
 	onlyPools := len(storage.NodeLocalPools) > 0 && Replicas(cluster) == 0 && !hasStatefulNodes
@@ -70,6 +76,7 @@ func (s *settingsAudit) auditNodeGroups(cluster *v1beta2.GarageCluster, hasState
 		s.flag("node-local pools use no PVCs", "storage.pvcRetentionPolicy")
 		s.flag("node-local pools use network.rpcPublicAddrTemplate", "publicEndpoint")
 	}
+
 	templates := []string{"storage.metadata", "storage.data", "storage.capacityReservePercent"}
 	switch {
 	case Policy(cluster) == v1beta2.LayoutPolicyManual:
@@ -80,12 +87,14 @@ func (s *settingsAudit) auditNodeGroups(cluster *v1beta2.GarageCluster, hasState
 	case deref(storage.Metadata).Type == v1beta2.VolumeTypeEmptyDir:
 		s.flag("an EmptyDir has no size limit", "storage.metadata.size")
 	}
+
 	if cluster.Spec.LayoutPolicy == v1beta2.LayoutPolicyManual {
 		s.flag("with the Manual layout policy, the user creates the gateways",
 			"gateway.replicas", "gateway.metadata", "gateway.rpcPublicAddr")
 	}
 }
 
+// auditOverridden warns about the settings over which another one takes precedence.
 func (s *settingsAudit) auditOverridden(spec v1beta2.GarageClusterSpec) {
 	if spec.Image != "" {
 		s.flag("spec.image takes precedence", "imageRepository")
@@ -97,6 +106,7 @@ func (s *settingsAudit) auditOverridden(spec v1beta2.GarageClusterSpec) {
 	if setsLogFilter(spec.Storage.Env) && spec.Gateway == nil && len(spec.Storage.NodeLocalPools) == 0 {
 		s.flag("the variable RUST_LOG in spec.storage.env takes precedence", "logging.level")
 	}
+
 	for _, listener := range []string{"s3Api.bind", "k2vApi.bind", "webApi.bind", "admin.bind", "network.rpcBind"} {
 		address, _ := s.get(listener + "Address").(string)
 		port, _ := s.get(listener + "Port").(float64)
@@ -106,6 +116,7 @@ func (s *settingsAudit) auditOverridden(spec v1beta2.GarageClusterSpec) {
 	}
 }
 
+// auditDisabled warns about the settings in a section that is not enabled.
 func (s *settingsAudit) auditDisabled() {
 	for _, section := range []struct{ path, fields string }{
 		{"webApi", "bindAddress bindPort rootDomain addHostToMetrics"},
@@ -114,7 +125,10 @@ func (s *settingsAudit) auditDisabled() {
 		{"gateway.podDisruptionBudget", "minAvailable maxUnavailable"},
 	} {
 		enabled, isSet := s.get(section.path + ".enabled").(bool)
-		if enabled || !isSet && section.path != "monitoring" { // only monitoring is disabled by default
+		if !isSet {
+			enabled = section.path != "monitoring" // only monitoring is disabled by default
+		}
+		if enabled {
 			continue
 		}
 		var paths []string
@@ -165,9 +179,11 @@ func (s *settingsAudit) get(path string) any {
 
 // flag warns about those of the fields that are set.
 func (s *settingsAudit) flag(why string, paths ...string) {
-	s.warn(why, slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
-		return s.get(path) == nil || slices.Contains(neutral[path], s.get(path))
-	})...)
+	isSet := func(path string) bool {
+		value := s.get(path)
+		return value != nil && !slices.Contains(neutral[path], value)
+	}
+	s.warn(why, lists.Filter(paths, isSet)...)
 }
 
 func (s *settingsAudit) warn(why string, paths ...string) {

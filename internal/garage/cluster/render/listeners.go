@@ -3,11 +3,18 @@ package render
 import (
 	"cmp"
 	"fmt"
-	"net"
-	"strconv"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+)
+
+// The default ports of Garage's APIs.
+const (
+	defaultS3Port    = 3900
+	defaultRPCPort   = 3901
+	defaultWebPort   = 3902
+	defaultAdminPort = 3903
+	defaultK2VPort   = 3904
 )
 
 // listener is the bind address of one Garage API.
@@ -25,9 +32,11 @@ type listeners struct {
 
 // listenerSpec is a listener's settings with their field paths. The address takes precedence over the port.
 type listenerSpec struct {
-	name, addressPath, address, portPath string
-	port, unset                          int32
-	off                                  bool
+	name                 string
+	address, addressPath string
+	port, defaultPort    int32
+	portPath             string
+	disabled             bool
 }
 
 // Listeners returns a partial Plan that provides only ports and endpoints. It must not be used to render objects.
@@ -36,52 +45,103 @@ func Listeners(cluster *v1beta2.GarageCluster) (*Plan, error) {
 	return &Plan{cluster: cluster, listeners: listeners}, err
 }
 
+// listenerSpecs returns the settings of all listeners, including the disabled ones.
+func listenerSpecs(spec v1beta2.GarageClusterSpec) []listenerSpec {
+	network := deref(spec.Network)
+	s3 := deref(spec.S3API)
+	admin := deref(spec.Admin)
+	web := deref(spec.WebAPI)
+	k2v := deref(spec.K2VAPI)
+
+	return []listenerSpec{
+		{
+			name:        PortRPC,
+			address:     network.RPCBindAddress,
+			addressPath: "spec.network.rpcBindAddress",
+			port:        network.RPCBindPort,
+			portPath:    "spec.network.rpcBindPort",
+			defaultPort: defaultRPCPort,
+		},
+		{
+			name:        PortS3,
+			address:     s3.BindAddress,
+			addressPath: "spec.s3Api.bindAddress",
+			port:        s3.BindPort,
+			portPath:    "spec.s3Api.bindPort",
+			defaultPort: defaultS3Port,
+		},
+		{
+			name:        PortAdmin,
+			address:     admin.BindAddress,
+			addressPath: "spec.admin.bindAddress",
+			port:        admin.BindPort,
+			portPath:    "spec.admin.bindPort",
+			defaultPort: defaultAdminPort,
+		},
+		{
+			name:        PortWeb,
+			address:     web.BindAddress,
+			addressPath: "spec.webApi.bindAddress",
+			port:        web.BindPort,
+			portPath:    "spec.webApi.bindPort",
+			defaultPort: defaultWebPort,
+			disabled:    !trueOrUnset(web.Enabled),
+		},
+		{
+			name:        PortK2V,
+			address:     k2v.BindAddress,
+			addressPath: "spec.k2vApi.bindAddress",
+			port:        k2v.BindPort,
+			portPath:    "spec.k2vApi.bindPort",
+			defaultPort: defaultK2VPort,
+			disabled:    spec.K2VAPI == nil,
+		},
+	}
+}
+
+// listenersOf resolves the enabled listeners. It returns an error if an address is invalid, or two share a port.
 func listenersOf(cluster *v1beta2.GarageCluster) (listeners, error) {
-	spec := cluster.Spec
-	network, s3, admin, web, k2v := deref(spec.Network), deref(spec.S3API), deref(spec.Admin), deref(spec.WebAPI),
-		deref(spec.K2VAPI)
-	found, seen := map[string]*listener{}, map[int32]string{}
-	for _, w := range []listenerSpec{
-		{
-			PortRPC, "spec.network.rpcBindAddress", network.RPCBindAddress, "spec.network.rpcBindPort",
-			network.RPCBindPort, 3901, false,
-		},
-		{PortS3, "spec.s3Api.bindAddress", s3.BindAddress, "spec.s3Api.bindPort", s3.BindPort, 3900, false},
-		{PortAdmin, "spec.admin.bindAddress", admin.BindAddress, "spec.admin.bindPort", admin.BindPort, 3903, false},
-		{
-			PortWeb, "spec.webApi.bindAddress", web.BindAddress, "spec.webApi.bindPort", web.BindPort, 3902,
-			!trueOrUnset(web.Enabled),
-		},
-		{PortK2V, "spec.k2vApi.bindAddress", k2v.BindAddress, "spec.k2vApi.bindPort", k2v.BindPort, 3904, spec.K2VAPI == nil},
-	} {
-		if w.off {
+	found := map[string]*listener{}
+	seen := map[int32]string{}
+	for _, spec := range listenerSpecs(cluster.Spec) {
+		if spec.disabled {
 			continue
 		}
-		l, path, err := w.listener()
+		l, path, err := spec.listener()
 		if err != nil {
 			return listeners{}, err
 		}
 		if other, taken := seen[l.port]; taken {
 			return listeners{}, refuse(path, "port %d is already used by the %s listener", l.port, other)
 		}
-		seen[l.port], found[w.name] = w.name, &l
+		seen[l.port] = spec.name
+		found[spec.name] = &l
 	}
+
 	return listeners{
-		rpc: *found[PortRPC], s3: *found[PortS3], admin: *found[PortAdmin], web: found[PortWeb], k2v: found[PortK2V],
+		rpc:   *found[PortRPC],
+		s3:    *found[PortS3],
+		admin: *found[PortAdmin],
+		web:   found[PortWeb],
+		k2v:   found[PortK2V],
 	}, nil
 }
 
 // listener resolves the bind address and returns the path of the field that set it.
-func (w listenerSpec) listener() (listener, string, error) {
-	l, path := listener{name: w.name, address: w.address}, w.addressPath
-	if w.address == "" {
-		l.address, path = fmt.Sprintf("[::]:%d", cmp.Or(w.port, w.unset)), w.portPath
+func (spec listenerSpec) listener() (listener, string, error) {
+	l := listener{name: spec.name, address: spec.address}
+	path := spec.addressPath
+	if spec.address == "" {
+		l.address = fmt.Sprintf("[::]:%d", cmp.Or(spec.port, spec.defaultPort))
+		path = spec.portPath
 	}
-	host, port, err := net.SplitHostPort(l.address)
-	number, numberErr := strconv.Atoi(port)
-	if err != nil || numberErr != nil || number < 1 || number > 65535 || (host != "::" && host != "0.0.0.0") {
+
+	host, number, valid := splitAddress(l.address)
+	isWildcard := host == "::" || host == "0.0.0.0"
+	if !valid || !isWildcard {
 		return listener{}, path, refuse(path, "%q is not 0.0.0.0 or [::] with a port of 1 to 65535", l.address)
 	}
+
 	l.port = int32(number)
 	return l, path, nil
 }

@@ -85,8 +85,9 @@ func Labels(cluster string) map[string]string {
 
 func nodeLabels(cluster, node string) map[string]string {
 	return podspec.Overlay(Labels(cluster), map[string]string{
-		v1beta2.LabelTier: v1beta2.TierStorage, v1beta2.LabelStorageGroup: v1beta2.StorageGroupDefault,
-		v1beta2.LabelNode: node,
+		v1beta2.LabelTier:         v1beta2.TierStorage,
+		v1beta2.LabelStorageGroup: v1beta2.StorageGroupDefault,
+		v1beta2.LabelNode:         node,
 	})
 }
 
@@ -114,7 +115,7 @@ func Policy(cluster *v1beta2.GarageCluster) v1beta2.LayoutPolicy {
 	if cluster.Spec.ConnectTo != nil {
 		return v1beta2.LayoutPolicyManual
 	}
-	return cmp.Or(cluster.Spec.Storage.LayoutPolicy, cmp.Or(cluster.Spec.LayoutPolicy, v1beta2.LayoutPolicyAuto))
+	return cmp.Or(cluster.Spec.Storage.LayoutPolicy, cluster.Spec.LayoutPolicy, v1beta2.LayoutPolicyAuto)
 }
 
 // Replicas returns how many GarageNodes the operator creates: 3 by default, and 0 with the Manual policy.

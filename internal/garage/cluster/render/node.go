@@ -1,7 +1,6 @@
 package render
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -57,33 +56,50 @@ func (p *Plan) Node(node *v1beta1.GarageNode, omitted ...string) (Node, error) {
 	if node.InPool() {
 		return p.poolMember(node)
 	}
+
 	disks, err := volumesOf(node)
 	if err != nil {
 		return Node{}, err
 	}
+
 	t := p.templateOf(node)
-	if err := cmp.Or(
-		p.checkVersion(node, t.image), checkTemplate(node.Name, t), p.checkSnapshots(node, disks),
-		checkClaimNames(node, disks),
-	); err != nil {
+	if err := p.checkWorkload(node, t, disks); err != nil {
 		return Node{}, err
 	}
+
 	disks = disks.without(omitted)
 	config, err := p.nodeConfig(node, disks)
 	if err != nil {
 		return Node{}, err
 	}
+
 	out := Node{Name: node.Name, Config: config.encode(), PVCs: claimsOf(node.Name, disks), PodMetadata: t.metadata()}
-	out.ConfigHash, out.Omitted = hashOf(out.Config), omitted
+	out.ConfigHash = hashOf(out.Config)
+	out.Omitted = omitted
 	out.ConfigMap, out.Shared = p.configMap(node.Name, out.Config, out.ConfigHash)
 	out.StatefulSet = p.statefulSet(node, t, disks)
 	out.nameClaims(node.Spec.Storage.ClaimNames)
 	if err := NodeExtras(p.cluster, node).AddTo(&out.StatefulSet.Spec.Template.Spec); err != nil {
 		return Node{}, err
 	}
+
 	out.PodSpecHash = p.stamp(
 		&out.StatefulSet.ObjectMeta, &out.StatefulSet.Spec.Template, out.ConfigMap.Name, out.ConfigHash)
 	return out, nil
+}
+
+// checkWorkload validates the settings of a node's StatefulSet, and returns the first error.
+func (p *Plan) checkWorkload(node *v1beta1.GarageNode, t template, disks volumes) error {
+	if err := p.checkVersion(node, t.image); err != nil {
+		return err
+	}
+	if err := checkTemplate(node.Name, t); err != nil {
+		return err
+	}
+	if err := p.checkSnapshots(node, disks); err != nil {
+		return err
+	}
+	return checkClaimNames(node, disks)
 }
 
 func hashOf(data []byte) string {
@@ -94,16 +110,21 @@ func hashOf(data []byte) string {
 // configMap returns the ConfigMap for a configuration and whether it is shared. A changed configuration gets a new
 // name, so running Pods keep theirs.
 func (p *Plan) configMap(node string, config []byte, hash string) (*corev1.ConfigMap, bool) {
-	name, shared := fmt.Sprintf("%s-config-%s", p.cluster.Name, hash), true
+	name := fmt.Sprintf("%s-config-%s", p.cluster.Name, hash)
+	shared := true
 	labels := podspec.Overlay(Labels(p.cluster.Name), map[string]string{v1beta2.LabelTier: v1beta2.TierStorage})
 	if group, known := p.groupConfig(); !known || string(group.encode()) != string(config) {
-		name, shared = fmt.Sprintf("%s-nodecfg-%s-%s-%s", p.cluster.Name, node, hashOf([]byte(node))[:8], hash), false
+		name = fmt.Sprintf("%s-nodecfg-%s-%s-%s", p.cluster.Name, node, hashOf([]byte(node))[:8], hash)
+		shared = false
 		labels = nodeLabels(p.cluster.Name, node)
 	}
+
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: name, Namespace: p.cluster.Namespace, Labels: labels,
+			Name:        name,
+			Namespace:   p.cluster.Namespace,
+			Labels:      labels,
 			Annotations: map[string]string{v1beta2.AnnotationConfigHash: hash},
 		},
 		Immutable: new(true),
@@ -118,10 +139,12 @@ func (p *Plan) statefulSet(node *v1beta1.GarageNode, t template, disks volumes) 
 	if node.IsGateway() {
 		labels = gatewayLabels(p.cluster.Name, node.Name)
 	}
+
 	podLabels := podspec.Overlay(t.PodLabels, labels)
 	if _, auto := Ordinal(node); auto {
 		podLabels[v1beta2.LabelScaleTarget] = v1beta2.ScaleTargetStorage
 	}
+
 	return &appsv1.StatefulSet{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "StatefulSet"},
 		ObjectMeta: metav1.ObjectMeta{Name: node.Name, Namespace: p.cluster.Namespace, Labels: labels},
@@ -174,10 +197,12 @@ func WithPVCTemplatesOf(rendered, live *appsv1.StatefulSet) *appsv1.StatefulSet 
 	out.Spec.VolumeClaimTemplates = nil
 	for _, claim := range rendered.Spec.VolumeClaimTemplates {
 		same := func(other corev1.PersistentVolumeClaim) bool { return other.Name == claim.Name }
-		if pod := &out.Spec.Template.Spec; !slices.ContainsFunc(live.Spec.VolumeClaimTemplates, same) {
+		if !slices.ContainsFunc(live.Spec.VolumeClaimTemplates, same) {
+			pod := &out.Spec.Template.Spec
 			pod.Volumes = append(pod.Volumes, pvcVolume(claim.Name, PVCName(claim.Name, out.Name)))
 		}
 	}
+
 	for _, claim := range live.Spec.VolumeClaimTemplates {
 		claim = *claim.DeepCopy()
 		out.Spec.VolumeClaimTemplates = append(out.Spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{

@@ -78,13 +78,22 @@ func NewPlan(in Input) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	settings, err := settingsOf(in.Cluster)
 	if err != nil {
 		return nil, err
 	}
+
 	p := &Plan{
-		cluster: in.Cluster, defaultImage: in.DefaultImage, rpc: in.RPC, admin: in.Admin, metrics: in.Metrics,
-		listeners: listeners, settings: settings, hasMetadata: in.HasMetadata, restoring: restoringVolumes(in.Unstarted),
+		cluster:      in.Cluster,
+		defaultImage: in.DefaultImage,
+		rpc:          in.RPC,
+		admin:        in.Admin,
+		metrics:      in.Metrics,
+		listeners:    listeners,
+		settings:     settings,
+		hasMetadata:  in.HasMetadata,
+		restoring:    restoringVolumes(in.Unstarted),
 	}
 	if err := p.check(); err != nil {
 		return p, err
@@ -101,4 +110,8 @@ func HandlePlan(cluster *v1beta2.GarageCluster) (*Plan, error) {
 func trueOrUnset(b *bool) bool { return b == nil || *b }
 func isTrue(b *bool) bool      { return b != nil && *b }
 
-func deref[T any](of *T) (zero T) { return ptr.Deref(of, zero) }
+// deref returns the value behind a pointer, or the zero value for nil.
+func deref[T any](pointer *T) T {
+	var zero T
+	return ptr.Deref(pointer, zero)
+}

@@ -44,6 +44,7 @@ func (p *Plan) podSpec(t template, configMap string, disks volumes) corev1.PodSp
 	if retries := deref(p.cluster.Spec.Network).TCPRetries; retries > 0 {
 		addSysctl(spec.SecurityContext, "net.ipv4.tcp_retries2", retries)
 	}
+
 	spec.Volumes, spec.Containers[0].VolumeMounts = mounts(configMap, disks)
 	return spec
 }
@@ -72,8 +73,10 @@ func (p *Plan) container(t template) corev1.Container {
 		// Layout membership is handled by a label instead. Garage's health endpoint is unsuitable: it reports on the
 		// entire cluster and would fail all Pods at once. The short period lets a started node become ready quickly.
 		ReadinessProbe: cmp.Or(t.readinessProbe, &corev1.Probe{
-			ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromString(PortS3)}},
-			PeriodSeconds: 1, TimeoutSeconds: 1, FailureThreshold: 15,
+			ProbeHandler:     corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromString(PortS3)}},
+			PeriodSeconds:    1,
+			TimeoutSeconds:   1,
+			FailureThreshold: 15,
 		}),
 	}
 	for _, l := range p.listeners.all() {
@@ -95,6 +98,7 @@ func (p *Plan) env(t template) []corev1.EnvVar {
 	if isTrue(t.logging.Journald) {
 		own = append(own, corev1.EnvVar{Name: "GARAGE_LOG_TO_JOURNALD", Value: "true"})
 	}
+
 	own = append(own, secretEnv("GARAGE_RPC_SECRET", p.rpc), secretEnv("GARAGE_ADMIN_TOKEN", p.admin))
 	if p.metrics.Name != "" {
 		own = append(own, secretEnv("GARAGE_METRICS_TOKEN", p.metrics))
@@ -104,7 +108,8 @@ func (p *Plan) env(t template) []corev1.EnvVar {
 
 func secretEnv(name string, secret SecretKey) corev1.EnvVar {
 	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: &corev1.SecretKeySelector{
-		LocalObjectReference: corev1.LocalObjectReference{Name: secret.Name}, Key: secret.Key,
+		LocalObjectReference: corev1.LocalObjectReference{Name: secret.Name},
+		Key:                  secret.Key,
 	}}}
 }
 

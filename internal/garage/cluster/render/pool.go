@@ -39,7 +39,8 @@ func MemberName(cluster, pool, node string) string {
 	if len(name) <= maxMemberName && !strings.Contains(name, ".") {
 		return name
 	}
-	prefix := strings.ReplaceAll(name[:min(len(name), maxMemberName-hashLength-1)], ".", "-")
+	prefixLength := min(len(name), maxMemberName-len("-")-hashLength)
+	prefix := strings.ReplaceAll(name[:prefixLength], ".", "-")
 	return prefix + "-" + hashOf([]byte(cluster+"/"+pool+"/"+node))
 }
 
@@ -60,7 +61,8 @@ func MemberLabels(cluster, pool, node string) map[string]string {
 
 func poolLabels(cluster, pool string) map[string]string {
 	return podspec.Overlay(Labels(cluster), map[string]string{
-		v1beta2.LabelTier: v1beta2.TierStorage, v1beta2.LabelStorageGroup: v1beta2.StorageGroupNodeLocal,
+		v1beta2.LabelTier:          v1beta2.TierStorage,
+		v1beta2.LabelStorageGroup:  v1beta2.StorageGroupNodeLocal,
 		v1beta2.LabelNodeLocalPool: pool,
 	})
 }
@@ -72,7 +74,8 @@ func poolPath(pool v1beta2.NodeLocalPoolSpec) string {
 // PoolSelector returns the selector of a declared pool, or an *UnsupportedError if it is invalid.
 func PoolSelector(pool v1beta2.NodeLocalPoolSpec) (labels.Selector, error) {
 	selector, err := metav1.LabelSelectorAsSelector(pool.Selector)
-	switch at := poolPath(pool) + ".selector"; {
+	at := poolPath(pool) + ".selector"
+	switch {
 	case err != nil:
 		return nil, refuse(at, "%v", err)
 	case pool.Selector == nil || selector.Empty():
@@ -105,7 +108,7 @@ func (p *Plan) Pool(name string) (Node, bool) {
 // Manages reports whether the operator renders a workload for the GarageNode.
 func (p *Plan) Manages(node *v1beta1.GarageNode) bool {
 	_, known := p.pools[node.Spec.NodeLocalPoolName]
-	return node.Spec.Storage != nil || known && IsPoolMember(p.cluster, node)
+	return node.Spec.Storage != nil || (known && IsPoolMember(p.cluster, node))
 }
 
 // Member returns the GarageNode for a pool and a Kubernetes Node.
@@ -118,11 +121,14 @@ func (p *Plan) Member(pool v1beta2.NodeLocalPoolSpec, node string) *v1beta1.Gara
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1beta1.GroupVersion.String(), Kind: v1beta1.KindGarageNode},
 		ObjectMeta: meta,
 		Spec: v1beta1.GarageNodeSpec{
-			ClusterRef: v1beta1.ClusterReference{Name: p.cluster.Name},
-			Backing:    v1beta1.BackingNodeLocalPool, NodeLocalPoolName: pool.Name, KubernetesNodeName: node,
-			Zone: cmp.Or(p.cluster.Spec.Zone, DefaultZone), ZoneFrom: p.cluster.Spec.ZoneFrom,
-			Capacity: wholeBytes(pool.Capacity),
-			Network:  v1beta1.NodeNetwork{RPCPublicAddr: memberAddress(pool, node)},
+			ClusterRef:         v1beta1.ClusterReference{Name: p.cluster.Name},
+			Backing:            v1beta1.BackingNodeLocalPool,
+			NodeLocalPoolName:  pool.Name,
+			KubernetesNodeName: node,
+			Zone:               cmp.Or(p.cluster.Spec.Zone, DefaultZone),
+			ZoneFrom:           p.cluster.Spec.ZoneFrom,
+			Capacity:           wholeBytes(pool.Capacity),
+			Network:            v1beta1.NodeNetwork{RPCPublicAddr: memberAddress(pool, node)},
 		},
 	}
 }
@@ -146,6 +152,7 @@ func (p *Plan) renderPools(pools []v1beta2.NodeLocalPoolSpec) error {
 			return err
 		}
 	}
+
 	p.pools = map[string]Node{}
 	for _, pool := range pools {
 		rendered, err := p.renderPool(pool)
@@ -162,11 +169,13 @@ func (p *Plan) renderPool(pool v1beta2.NodeLocalPoolSpec) (Node, error) {
 	if err != nil {
 		return Node{}, err
 	}
+
 	t := p.templateOf(&v1beta1.GarageNode{})
 	t.PodTemplate = deref(pool.PodTemplate.DeepCopy())
 	if err := p.checkPool(pool, t, disks); err != nil {
 		return Node{}, err
 	}
+
 	// rpc_public_addr stays unset: the members share this file, and an RPC address must lead to exactly one of them.
 	config := p.storageConfig(p.settings.durability, disks)
 	out := Node{Config: config.encode(), Shared: true, DaemonSet: p.daemonSet(pool, t, disks), PodMetadata: t.metadata()}
@@ -174,13 +183,16 @@ func (p *Plan) renderPool(pool v1beta2.NodeLocalPoolSpec) (Node, error) {
 	if err := poolExtras(p.cluster, pool).AddTo(&set.Spec.Template.Spec); err != nil {
 		return Node{}, err
 	}
+
 	out.ConfigHash = hashOf(out.Config)
 	out.ConfigMap, _ = p.configMap(set.Name, out.Config, out.ConfigHash)
-	out.ConfigMap.Name, out.ConfigMap.Labels = set.Name+"-config-"+out.ConfigHash, maps.Clone(set.Labels)
+	out.ConfigMap.Name = set.Name + "-config-" + out.ConfigHash
+	out.ConfigMap.Labels = maps.Clone(set.Labels)
 	out.PodSpecHash = p.stamp(&set.ObjectMeta, &set.Spec.Template, out.ConfigMap.Name, out.ConfigHash)
 
 	record := hostpath.OfPool(pool).Encode()
-	out.ConfigMap.Annotations[v1beta2.AnnotationDiskLayout], set.Annotations[v1beta2.AnnotationDiskLayout] = record, record
+	out.ConfigMap.Annotations[v1beta2.AnnotationDiskLayout] = record
+	set.Annotations[v1beta2.AnnotationDiskLayout] = record
 	pool.Selector = nil // a membership change does not concern the DaemonSet
 	spec, err := json.Marshal(pool)
 	set.Annotations[v1beta2.AnnotationPoolSpec] = string(spec)
@@ -189,8 +201,8 @@ func (p *Plan) renderPool(pool v1beta2.NodeLocalPoolSpec) (Node, error) {
 
 func (p *Plan) checkPool(pool v1beta2.NodeLocalPoolSpec, t template, disks volumes) error {
 	at := poolPath(pool)
-	if t.NodeSelector != nil ||
-		deref(deref(t.Affinity).NodeAffinity).RequiredDuringSchedulingIgnoredDuringExecution != nil {
+	nodeAffinity := deref(deref(t.Affinity).NodeAffinity)
+	if t.NodeSelector != nil || nodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution != nil {
 		return refuse(at+".podTemplate", "nodeSelector and required node affinity are not allowed")
 	}
 	if invalid, is := errors.AsType[*UnsupportedError](checkTemplate("", t)); is {
@@ -201,6 +213,7 @@ func (p *Plan) checkPool(pool v1beta2.NodeLocalPoolSpec, t template, disks volum
 			return err
 		}
 	}
+
 	member := &v1beta1.GarageNode{
 		ObjectMeta: metav1.ObjectMeta{Name: "pool " + pool.Name},
 		Spec:       v1beta1.GarageNodeSpec{Storage: &v1beta1.NodeStorage{}},
@@ -208,28 +221,37 @@ func (p *Plan) checkPool(pool v1beta2.NodeLocalPoolSpec, t template, disks volum
 	return p.checkSnapshots(member, disks)
 }
 
+// volumesOfPool parses and validates the disks of a pool.
 func volumesOfPool(pool v1beta2.NodeLocalPoolSpec) (volumes, error) {
-	at, hosts := poolPath(pool), hostpath.OfPool(pool)
+	at := poolPath(pool)
+	hosts := hostpath.OfPool(pool)
 	if err := hosts.Validate(); err != nil {
 		return volumes{}, refuse(at, "%v", err)
 	}
+
 	capacity, ok := bytesOf(pool.Capacity)
 	if !ok || capacity < minCapacity {
 		return volumes{}, refuse(at+".capacity", "must be between 1Ki and 64Pi")
 	}
+
 	out := volumes{metadata: disk{name: volumeMetadata, mount: dirMetadata}}
 	if len(pool.DataPaths) == 0 {
 		out.data = []disk{{name: volumeData, mount: dirData}}
 		return out, nil
 	}
+
 	writable := int64(0)
 	for i, entry := range pool.DataPaths {
 		next := disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: entry.Path, readOnly: isTrue(entry.ReadOnly)}
-		if next.capacity, ok = bytesOf(entry.Capacity); ok == next.readOnly {
+		bytes, hasCapacity := bytesOf(entry.Capacity)
+		next.capacity = bytes
+		if hasCapacity == next.readOnly { // both or neither
 			return volumes{}, refuse(fmt.Sprintf("%s.dataPaths[%d]", at, i), "needs either a capacity up to 64Pi or readOnly")
 		}
-		out.data, writable = append(out.data, next), writable+next.capacity
+		out.data = append(out.data, next)
+		writable = writable + next.capacity
 	}
+
 	if capacity > writable {
 		return volumes{}, refuse(at+".capacity", "exceeds the %d bytes of the writable dataPaths", writable)
 	}
@@ -246,6 +268,7 @@ func (p *Plan) daemonSet(pool v1beta2.NodeLocalPoolSpec, t template, disks volum
 	for i, host := range hostpath.OfPool(pool) {
 		addHostVolume(&spec, disks.all()[i].name, host)
 	}
+
 	meta := p.meta(PoolName(p.cluster.Name, pool.Name))
 	meta.Labels = poolLabels(p.cluster.Name, pool.Name)
 	return &appsv1.DaemonSet{
@@ -254,7 +277,8 @@ func (p *Plan) daemonSet(pool v1beta2.NodeLocalPoolSpec, t template, disks volum
 		Spec: appsv1.DaemonSetSpec{
 			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{Type: appsv1.OnDeleteDaemonSetStrategyType},
 			Selector: &metav1.LabelSelector{MatchLabels: map[string]string{
-				v1beta2.LabelCluster: p.cluster.Name, v1beta2.LabelNodeLocalPool: pool.Name,
+				v1beta2.LabelCluster:       p.cluster.Name,
+				v1beta2.LabelNodeLocalPool: pool.Name,
 			}},
 			Template: corev1.PodTemplateSpec{
 				ObjectMeta: metav1.ObjectMeta{Labels: podspec.Overlay(t.PodLabels, meta.Labels), Annotations: t.PodAnnotations},
@@ -276,6 +300,7 @@ func addHostVolume(spec *corev1.PodSpec, name string, host hostpath.Disk) {
 		add(name, host.HostPath, corev1.HostPathDirectoryOrCreate)
 		return
 	}
+
 	add(name, host.HostPath, corev1.HostPathDirectory)
 	add(markerPrefix+name, path.Join(host.HostPath, v1beta2.VolumeMarker), corev1.HostPathFile)
 	spec.Containers[0].VolumeMounts = append(spec.Containers[0].VolumeMounts,
@@ -295,5 +320,6 @@ func useAbsoluteBudget(budget *policyv1.PodDisruptionBudgetSpec, nodes int32) {
 	if budget.MinAvailable == nil {
 		count = max(int(nodes)-count, 0)
 	}
-	budget.MinAvailable, budget.MaxUnavailable = new(intstr.FromInt(count)), nil
+	budget.MinAvailable = new(intstr.FromInt(count))
+	budget.MaxUnavailable = nil
 }

@@ -19,9 +19,12 @@ import (
 
 // RepairTask returns the Pod name and the subcommand for the current step of a metadata repair, if it has a task.
 func RepairTask(node *v1beta1.GarageNode) (name, task string) {
-	task = map[v1beta1.RepairStep]string{
-		v1beta1.RepairPreparing: metadatadir.TaskCheckSnapshots, v1beta1.RepairReplacing: metadatadir.TaskReplaceDatabase,
-	}[node.Status.Repair.Step]
+	if node.Status.Repair.Step == v1beta1.RepairPreparing {
+		task = metadatadir.TaskCheckSnapshots
+	}
+	if node.Status.Repair.Step == v1beta1.RepairReplacing {
+		task = metadatadir.TaskReplaceDatabase
+	}
 	return MetadataTaskName(node.Name, task, node.Status.Repair.ID), task
 }
 
@@ -30,22 +33,28 @@ func RepairPod(node *v1beta1.GarageNode, rendered Node, image string) *corev1.Po
 	garage := &corev1.Pod{}
 	if node.InPool() {
 		garage.Spec = rendered.DaemonSet.Spec.Template.Spec
-		garage.Spec.NodeName, garage.Spec.NodeSelector, garage.Spec.Affinity = node.Spec.KubernetesNodeName, nil, nil
+		garage.Spec.NodeName = node.Spec.KubernetesNodeName
+		garage.Spec.NodeSelector = nil
+		garage.Spec.Affinity = nil
 	} else {
 		garage.Spec = *rendered.StatefulSet.Spec.Template.Spec.DeepCopy()
 		for _, template := range rendered.StatefulSet.Spec.VolumeClaimTemplates {
 			garage.Spec.Volumes = append(garage.Spec.Volumes, pvcVolume(template.Name, PVCName(template.Name, node.Name)))
 		}
 	}
+
 	name, task := RepairTask(node)
 	out := taskPod(node.Spec.ClusterRef.Name, garage, rendered.PodMetadata, image, task)
-	out.Namespace, out.Name = node.Namespace, name
-	out.Spec.NodeSelector, out.Spec.ActiveDeadlineSeconds = garage.Spec.NodeSelector, nil
+	out.Namespace = node.Namespace
+	out.Name = name
+	out.Spec.NodeSelector = garage.Spec.NodeSelector
+	out.Spec.ActiveDeadlineSeconds = nil
 	out.Spec.Affinity = &corev1.Affinity{NodeAffinity: deref(garage.Spec.Affinity).NodeAffinity}
 
 	var settings config
 	_ = toml.Unmarshal(rendered.Config, &settings) // it was encoded from this type
-	container, journal := &out.Spec.Containers[0], node.Status.Repair
+	container := &out.Spec.Containers[0]
+	journal := node.Status.Repair
 	container.Args = append(container.Args, settings.MetadataSnapshotsDir, journal.ID, journal.Snapshot)
 	container.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("500m")
 	for i, mount := range container.VolumeMounts {
@@ -57,8 +66,10 @@ func RepairPod(node *v1beta1.GarageNode, rendered Node, image string) *corev1.Po
 
 // NodeKeyPod returns the Pod that flushes or discards the key of the new node that runs in pod.
 func NodeKeyPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image, task string) *corev1.Pod {
-	out, readOnly := taskPod(node.Spec.ClusterRef.Name, pod, user, image, task), task != metadatadir.TaskDiscardKey
-	out.Namespace, out.Name = node.Namespace, MetadataTaskName(node.Name, task, fmt.Sprintf("%.8s", pod.UID))
+	out := taskPod(node.Spec.ClusterRef.Name, pod, user, image, task)
+	readOnly := task != metadatadir.TaskDiscardKey
+	out.Namespace = node.Namespace
+	out.Name = MetadataTaskName(node.Name, task, fmt.Sprintf("%.8s", pod.UID))
 	passDisks(&out.Spec.Containers[0], readOnly)
 	for _, volume := range out.Spec.Volumes {
 		if pvc := volume.PersistentVolumeClaim; pvc != nil {
@@ -75,16 +86,23 @@ func BlockSamplePod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Meta
 	if garage == nil || garage.State.Running == nil {
 		return nil
 	}
-	from, to := int64(math.MaxInt64), garage.State.Running.StartedAt.Add(time.Second).UnixMilli() // it is rounded down
+
+	// from and to bound the outage, in Unix milliseconds. The task skips the files written just before from, which
+	// may belong to interrupted uploads. The largest value skips none. StartedAt is rounded down to a second.
+	from := int64(math.MaxInt64)
+	to := garage.State.Running.StartedAt.Add(time.Second).UnixMilli()
 	if last := garage.LastTerminationState.Terminated; last != nil && !strings.HasSuffix(last.Reason, "Unknown") {
 		from = last.FinishedAt.UnixMilli()
 	} else if garage.RestartCount > 0 { // only the newest file shows when the power failed
 		from = 0
 	}
+
 	out := NodeKeyPod(node, pod, user, image, metadatadir.TaskSampleBlocks)
-	out.Name, out.Spec.ActiveDeadlineSeconds = fmt.Sprint(out.Name, "-", garage.RestartCount), nil
+	out.Name = fmt.Sprint(out.Name, "-", garage.RestartCount)
+	out.Spec.ActiveDeadlineSeconds = nil
 	container := &out.Spec.Containers[0]
-	container.Args = slices.Insert(container.Args, 2, fmt.Sprintf("%d-%d", from, to))
+	const afterMetadataDir = 2 // the arguments start with the task and the metadata directory
+	container.Args = slices.Insert(container.Args, afterMetadataDir, fmt.Sprintf("%d-%d", from, to))
 	container.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("500m")
 	return out
 }

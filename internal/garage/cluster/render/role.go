@@ -31,10 +31,12 @@ func (p *Plan) Role(node *v1beta1.GarageNode) (Role, error) {
 	if err := p.checkNode(node); err != nil {
 		return Role{}, err
 	}
+
 	bytes, ok := bytesOf(node.Spec.Capacity)
 	if !node.IsGateway() && (!ok || bytes < minCapacity) {
 		return Role{}, refuseNode(node.Name, "spec.capacity", "must be between 1Ki and 64Pi")
 	}
+
 	tags := []string{
 		ClusterTag(p.cluster),
 		v1beta2.TagClusterUID + string(p.cluster.UID),
@@ -46,6 +48,7 @@ func (p *Plan) Role(node *v1beta1.GarageNode) (Role, error) {
 	} else if node.Spec.External == nil {
 		tags = append(tags, PodName(node.Name))
 	}
+
 	if address, own := p.publicAddr(node); own {
 		tags = append(tags, v1beta2.TagRPCAddress+address)
 	}
@@ -68,8 +71,10 @@ func (p *Plan) publicAddr(node *v1beta1.GarageNode) (address string, own bool) {
 		return "", false
 	}
 	if external := node.Spec.External; external != nil {
-		return net.JoinHostPort(external.Address, strconv.Itoa(int(cmp.Or(external.Port, 3901)))), true
+		port := cmp.Or(external.Port, defaultRPCPort)
+		return net.JoinHostPort(external.Address, strconv.Itoa(int(port))), true
 	}
+
 	if group := p.cluster.Spec.Storage.RPCPublicAddr; group != "" {
 		ordinal, auto := Ordinal(node)
 		switch {

@@ -25,6 +25,9 @@ const (
 	// minSnapshotInterval is the shortest interval that Garage accepts, in seconds.
 	minSnapshotInterval = 600
 	maxSnapshotInterval = 10 * 365 * 24 * 3600
+	// The bounds of the RPC timeouts. garage.toml has them in whole milliseconds.
+	minTimeout = time.Millisecond
+	maxTimeout = 24 * time.Hour
 )
 
 // settings holds the parsed sizes and durations from the spec.
@@ -54,35 +57,44 @@ func Engine(cluster *v1beta2.GarageCluster) v1beta2.DatabaseEngine {
 func settingsOf(cluster *v1beta2.GarageCluster) (settings, error) {
 	spec := cluster.Spec
 	out := settings{engine: Engine(cluster), durability: durabilityOf(cluster, v1beta1.NodeStorage{})}
-	database, network := deref(spec.Database), deref(spec.Network)
-	for _, size := range []struct {
-		path string
-		of   *resource.Quantity
-		into *int64
+	database := deref(spec.Database)
+	network := deref(spec.Network)
+
+	sizes := []struct {
+		path     string
+		quantity *resource.Quantity
+		into     *int64
 	}{
-		{"spec.database.lmdbMapSize", database.LMDBMapSize, &out.lmdbMapSize},
-		{"spec.database.fjallBlockCacheSize", database.FjallBlockCacheSize, &out.fjallBlockCacheSize},
-		{"spec.blocks.size", spec.Blocks.Size, &out.blockSize},
-		{"spec.blocks.ramBufferMax", spec.Blocks.RAMBufferMax, &out.ramBufferMax},
-	} {
-		if size.of == nil {
+		{path: "spec.database.lmdbMapSize", quantity: database.LMDBMapSize, into: &out.lmdbMapSize},
+		{path: "spec.database.fjallBlockCacheSize", quantity: database.FjallBlockCacheSize, into: &out.fjallBlockCacheSize},
+		{path: "spec.blocks.size", quantity: spec.Blocks.Size, into: &out.blockSize},
+		{path: "spec.blocks.ramBufferMax", quantity: spec.Blocks.RAMBufferMax, into: &out.ramBufferMax},
+	}
+
+	for _, size := range sizes {
+		if size.quantity == nil {
 			continue
 		}
-		bytes, ok := bytesOf(size.of)
+		bytes, ok := bytesOf(size.quantity)
 		if !ok {
-			return settings{}, refuse(size.path, "%s is not a number of bytes from 1 to 64Pi", size.of)
+			return settings{}, refuse(size.path, "%s is not a number of bytes from 1 to 64Pi", size.quantity)
 		}
 		*size.into = bytes
 	}
+
 	if cmp.Or(out.ramBufferMax, defaultRAMBuffer) < cmp.Or(out.blockSize, defaultBlockSize) {
 		return settings{}, refuse("spec.blocks.ramBufferMax",
 			"must be at least spec.blocks.size, or uploads wait forever; the defaults are 256Mi and 1Mi")
 	}
+
 	var err error
-	if out.pingTimeout, err = timeout("spec.network.rpcPingTimeout", network.RPCPingTimeout); err != nil {
+	out.pingTimeout, err = timeout("spec.network.rpcPingTimeout", network.RPCPingTimeout)
+	if err != nil {
 		return settings{}, err
 	}
-	if out.rpcTimeout, err = timeout("spec.network.rpcTimeout", network.RPCTimeout); err != nil {
+
+	out.rpcTimeout, err = timeout("spec.network.rpcTimeout", network.RPCTimeout)
+	if err != nil {
 		return settings{}, err
 	}
 	return out, out.durability.check("")
@@ -96,12 +108,13 @@ func bytesOf(quantity *resource.Quantity) (int64, bool) {
 	return quantity.Value(), true
 }
 
+// timeout parses the duration in a field. It returns 0 if the field is unset.
 func timeout(path, text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
 	}
 	duration, err := time.ParseDuration(text)
-	if err != nil || duration < time.Millisecond || duration > 24*time.Hour {
+	if err != nil || duration < minTimeout || duration > maxTimeout {
 		return 0, refuse(path, "%q is not a duration from 1ms to 24h", text)
 	}
 	return duration, nil
@@ -120,7 +133,9 @@ func snapshotInterval(text string) (interval int64, why string) {
 	if text == "" || text == v1beta2.SnapshotsNever {
 		return 0, ""
 	}
-	seconds, rest := 0.0, text
+
+	seconds := 0.0
+	rest := text
 	for rest != "" {
 		part := intervalPart.FindStringSubmatch(rest)
 		if part == nil {
@@ -133,6 +148,7 @@ func snapshotInterval(text string) (interval int64, why string) {
 		seconds += number * secondsIn[part[2]]
 		rest = rest[len(part[0]):]
 	}
+
 	if seconds < minSnapshotInterval || seconds > maxSnapshotInterval {
 		return 0, fmt.Sprintf("%q must be between 10m (Garage's minimum) and 10y", text)
 	}

@@ -38,12 +38,13 @@ func (p *Plan) service() *corev1.Service {
 			LoadBalancerSourceRanges: spec.LoadBalancerSourceRanges,
 		},
 	}
+
 	setIPFamilies(out, spec.IPFamilySpec)
 	out.Labels = podspec.Overlay(spec.Labels, out.Labels)
 	out.Annotations = podspec.Overlay(spec.Annotations, nil)
 	for _, l := range p.listeners.all() {
 		// Never expose RPC or the Admin API outside the Kubernetes cluster.
-		if l.name == PortRPC || l.name == PortAdmin && out.Spec.Type != corev1.ServiceTypeClusterIP {
+		if l.name == PortRPC || (l.name == PortAdmin && out.Spec.Type != corev1.ServiceTypeClusterIP) {
 			continue
 		}
 		out.Spec.Ports = append(out.Spec.Ports, p.clientPort(l))
@@ -53,7 +54,8 @@ func (p *Plan) service() *corev1.Service {
 
 func setIPFamilies(service *corev1.Service, spec v1beta2.IPFamilySpec) {
 	spec = *spec.DeepCopy()
-	service.Spec.IPFamilyPolicy, service.Spec.IPFamilies = spec.IPFamilyPolicy, spec.IPFamilies
+	service.Spec.IPFamilyPolicy = spec.IPFamilyPolicy
+	service.Spec.IPFamilies = spec.IPFamilies
 }
 
 // headless returns the Service that gives each Pod a DNS name. It includes unready Pods, so that peers and the operator
@@ -75,7 +77,10 @@ func (p *Plan) headless() *corev1.Service {
 // servicePort targets the container port by name, because Pods have different numbers while a port change rolls out.
 func servicePort(l listener) corev1.ServicePort {
 	return corev1.ServicePort{
-		Name: l.name, Protocol: corev1.ProtocolTCP, Port: l.port, TargetPort: intstr.FromString(l.name),
+		Name:       l.name,
+		Protocol:   corev1.ProtocolTCP,
+		Port:       l.port,
+		TargetPort: intstr.FromString(l.name),
 	}
 }
 
@@ -89,7 +94,9 @@ func (p *Plan) clientPort(l listener) corev1.ServicePort {
 	out := servicePort(l)
 	for _, port := range p.ServicePorts() {
 		if string(port.Listener) == l.name {
-			out.Name, out.Port, out.NodePort = cmp.Or(port.Name, out.Name), cmp.Or(port.Port, out.Port), port.NodePort
+			out.Name = cmp.Or(port.Name, out.Name)
+			out.Port = cmp.Or(port.Port, out.Port)
+			out.NodePort = port.NodePort
 		}
 	}
 	return out
@@ -101,6 +108,7 @@ func (p *Plan) TargetByNumber(objects []client.Object) {
 	for _, l := range p.listeners.all() {
 		numbers[l.name] = l.port
 	}
+
 	for _, object := range objects {
 		if service, is := object.(*corev1.Service); is {
 			for i, port := range service.Spec.Ports {
@@ -126,7 +134,7 @@ func (p *Plan) budget(nodes int32, serve bool) *policyv1.PodDisruptionBudget {
 	return out
 }
 
-func (p *Plan) budgetFor(of *v1beta2.PodDisruptionBudget, nodes int32, serve bool) *policyv1.PodDisruptionBudget {
+func (p *Plan) budgetFor(spec *v1beta2.PodDisruptionBudget, nodes int32, serve bool) *policyv1.PodDisruptionBudget {
 	out := &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
 		ObjectMeta: p.meta(BudgetName(p.cluster.Name)),
@@ -134,11 +142,12 @@ func (p *Plan) budgetFor(of *v1beta2.PodDisruptionBudget, nodes int32, serve boo
 			Selector: &metav1.LabelSelector{MatchLabels: SelectNodes(p.cluster.Name)},
 		},
 	}
+
 	switch {
-	case of != nil && of.MinAvailable != nil:
-		out.Spec.MinAvailable = new(*of.MinAvailable)
-	case of != nil && of.MaxUnavailable != nil:
-		out.Spec.MaxUnavailable = new(*of.MaxUnavailable)
+	case spec != nil && spec.MinAvailable != nil:
+		out.Spec.MinAvailable = new(*spec.MinAvailable)
+	case spec != nil && spec.MaxUnavailable != nil:
+		out.Spec.MaxUnavailable = new(*spec.MaxUnavailable)
 	case nodes > 1:
 		out.Spec.MinAvailable = new(intstr.FromInt32(nodes - 1))
 		if serve {

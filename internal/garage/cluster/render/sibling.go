@@ -57,21 +57,26 @@ func (p *Plan) Sibling(node *v1beta1.GarageNode) (*v1beta1.GarageNode, error) {
 	if err := p.checkRepeatable(node); err != nil {
 		return nil, err
 	}
+
 	sibling.Spec.Storage.ClaimNames = v1beta2.ClaimNames{}
 	for _, shape := range shapesOf(sibling.Spec.Storage) {
 		shape.DataSourceRef = nil // a copy of the metadata would have the same node ID
 	}
+
 	if ordinal, auto := Ordinal(node); auto && metav1.IsControlledBy(node, p.cluster) {
 		desired, err := p.AutoNode(ordinal)
 		if err != nil {
 			return nil, err
 		}
-		sibling.Labels, sibling.OwnerReferences = desired.Labels, []metav1.OwnerReference{*metav1.GetControllerOf(node)}
+		sibling.Labels = desired.Labels
+		sibling.OwnerReferences = []metav1.OwnerReference{*metav1.GetControllerOf(node)}
 	}
+
 	sibling.Labels[v1beta2.LabelCycleSibling] = string(node.UID)
 	return sibling, p.checkNode(sibling)
 }
 
+// checkRepeatable returns an error if a second node cannot run with the same spec.
 func (p *Plan) checkRepeatable(node *v1beta1.GarageNode) error {
 	if node.Spec.Storage == nil {
 		return errors.New("the operator does not create the node's volumes")
@@ -82,6 +87,7 @@ func (p *Plan) checkRepeatable(node *v1beta1.GarageNode) error {
 	if endpoint, _, shared := p.endpointOf(node); shared || endpoint.NodePort.BasePort > 0 {
 		return errors.New("the replacement would have the same publicEndpoint address")
 	}
+
 	disks, err := volumesOf(node)
 	if slices.ContainsFunc(disks.all(), func(d disk) bool { return d.shape.Size == nil || d.shape.ExistingClaim != "" }) {
 		return errors.New("the node uses an existingClaim or an EmptyDir")

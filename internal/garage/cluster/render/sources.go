@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
+// shapesOf returns pointers to the metadata volume, followed by the data volumes.
 func shapesOf(storage *v1beta1.NodeStorage) []*v1beta1.NodeVolumeShape {
 	shapes := []*v1beta1.NodeVolumeShape{&storage.Metadata.NodeVolumeShape}
 	if storage.Data != nil {
@@ -48,8 +49,10 @@ func restoringVolumes(nodes []*v1beta1.GarageNode) map[int][]bool {
 // still restoring keeps its source.
 func (p *Plan) resolveSources(storage *v1beta1.NodeStorage, ordinal int, restoring []bool) {
 	for i, shape := range shapesOf(storage) {
-		outdated := p.cluster.Status.LayoutVersion != nil || p.hasMetadata && shape == &storage.Metadata.NodeVolumeShape
-		if outdated && (i >= len(restoring) || !restoring[i]) {
+		isMetadata := shape == &storage.Metadata.NodeVolumeShape
+		outdated := p.cluster.Status.LayoutVersion != nil || (p.hasMetadata && isMetadata)
+		stillRestoring := i < len(restoring) && restoring[i]
+		if outdated && !stillRestoring {
 			shape.DataSourceRef = nil
 		} else if source := shape.DataSourceRef; source != nil {
 			source.Name = strings.ReplaceAll(source.Name, ordinalMark, strconv.Itoa(ordinal))
@@ -59,9 +62,11 @@ func (p *Plan) resolveSources(storage *v1beta1.NodeStorage, ordinal int, restori
 
 // checkSources rejects one volume as the source of several nodes. A populator may choose the content by PVC name.
 func (p *Plan) checkSources(storage *v1beta1.NodeStorage) error {
-	if Replicas(p.cluster) < 2 || p.cluster.Status.LayoutVersion != nil && len(p.restoring) == 0 {
+	sourcesUnused := p.cluster.Status.LayoutVersion != nil && len(p.restoring) == 0
+	if Replicas(p.cluster) <= 1 || sourcesUnused {
 		return nil
 	}
+
 	for _, shape := range shapesOf(storage) {
 		if source := shape.DataSourceRef; isOneVolume(source) && !strings.Contains(source.Name, ordinalMark) {
 			return refuse("spec.storage", "dataSourceRef %s would give every node the same volume; put %s in its name",
@@ -74,10 +79,12 @@ func (p *Plan) checkSources(storage *v1beta1.NodeStorage) error {
 // checkGatewaySource rejects a source that would give a gateway the node ID of another gateway or of a storage node.
 func (p *Plan) checkGatewaySource() error {
 	const field = "spec.gateway.metadata"
-	source, gateways := deref(deref(p.cluster.Spec.Gateway).Metadata).DataSourceRef, len(GatewayNames(p.cluster))
+	source := deref(deref(p.cluster.Spec.Gateway).Metadata).DataSourceRef
+	gateways := len(GatewayNames(p.cluster))
 	if !isOneVolume(source) || gateways == 0 || p.cluster.Status.LayoutVersion != nil {
 		return nil
 	}
+
 	storage := deref(deref(p.cluster.Spec.Storage.Metadata).DataSourceRef)
 	switch {
 	case storage.Kind == source.Kind && storage.Name == source.Name:
@@ -89,6 +96,7 @@ func (p *Plan) checkGatewaySource() error {
 	return nil
 }
 
+// isOneVolume reports whether every PVC with this source gets the same content.
 func isOneVolume(source *v1beta2.DataSourceRef) bool {
 	return source != nil && (source.Kind == "VolumeSnapshot" || source.Kind == "PersistentVolumeClaim")
 }

@@ -25,7 +25,8 @@ func TestDataSourceFillsOnlyTheFirstNodes(t *testing.T) {
 		t.Errorf("the replacement in a cycle must start empty: %v", err)
 	}
 	recreated := in
-	if recreated.HasMetadata = true; auto(t, plan(t, recreated), 2).Spec.Storage.Metadata.DataSourceRef != nil {
+	recreated.HasMetadata = true
+	if auto(t, plan(t, recreated), 2).Spec.Storage.Metadata.DataSourceRef != nil {
 		t.Error("a node that joins retained members must start empty")
 	}
 	in.Cluster.Status.LayoutVersion = new(int64(1))

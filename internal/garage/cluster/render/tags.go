@@ -58,6 +58,7 @@ func TaggedNode(cluster *v1beta2.GarageCluster, tags []string) string {
 	if pool := TagValue(tags, v1beta2.TagNodeLocalPool); pool != "" {
 		return MemberName(cluster.Name, pool, TagValue(tags, v1beta2.TagKubernetesNode))
 	}
+
 	for _, tag := range tags {
 		if name, isPod := strings.CutSuffix(tag, PodName("")); isPod && !isReservedTag(tag) {
 			return name

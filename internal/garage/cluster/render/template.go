@@ -29,16 +29,18 @@ func (t template) metadata() podspec.Metadata {
 // templateOf overrides the cluster's settings with the node's. Labels, annotations and environment variables are merged
 // by name.
 func (p *Plan) templateOf(node *v1beta1.GarageNode) template {
-	spec, own := p.cluster.Spec, node.Spec
+	spec := p.cluster.Spec
+	own := node.Spec
 	var probe *corev1.Probe
 	if node.IsGateway() {
 		probe = deref(spec.Gateway).ReadinessProbe.DeepCopy()
 	}
+
 	return template{
 		readinessProbe:     probe,
 		PodTemplate:        mergeTemplate(InheritedTemplate(p.cluster, node), own.PodTemplate),
 		image:              p.ImageOf(node),
-		pullPolicy:         cmp.Or(own.ImagePullPolicy, cmp.Or(spec.ImagePullPolicy, corev1.PullIfNotPresent)),
+		pullPolicy:         cmp.Or(own.ImagePullPolicy, spec.ImagePullPolicy, corev1.PullIfNotPresent),
 		pullSecrets:        orList(own.ImagePullSecrets, spec.ImagePullSecrets),
 		serviceAccountName: cmp.Or(own.ServiceAccountName, spec.ServiceAccountName),
 		logging: v1beta2.Logging{
@@ -67,6 +69,7 @@ func mergeTemplate(group, node v1beta2.PodTemplate) v1beta2.PodTemplate {
 	if node.NodeSelector != nil {
 		out.NodeSelector = node.NodeSelector
 	}
+
 	// Copy, so that the result does not alias either spec.
 	return *out.DeepCopy()
 }

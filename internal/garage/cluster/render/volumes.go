@@ -51,7 +51,8 @@ func (v volumes) all() []disk { return append([]disk{v.metadata}, v.data...) }
 func (v volumes) without(names []string) volumes {
 	v.data = lists.Filter(v.data, func(d disk) bool { return !slices.Contains(names, d.name) })
 	if len(v.data) > 0 && lists.All(v.data, func(d disk) bool { return d.readOnly }) {
-		v.data[0].readOnly, v.data[0].capacity = false, minCapacity
+		v.data[0].readOnly = false
+		v.data[0].capacity = minCapacity
 	}
 	return v
 }
@@ -61,29 +62,42 @@ func (v volumes) without(names []string) volumes {
 func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 	storage := node.Spec.Storage
 	out := volumes{metadata: disk{
-		name: volumeMetadata, mount: dirMetadata, shape: storage.Metadata.NodeVolumeShape, claim: storage.ClaimNames.Metadata,
+		name:  volumeMetadata,
+		mount: dirMetadata,
+		shape: storage.Metadata.NodeVolumeShape,
+		claim: storage.ClaimNames.Metadata,
 		field: "spec.storage.metadata",
 	}}
 	if node.IsGateway() {
 		return out, checkDisk(node.Name, out.metadata)
 	}
+
 	if storage.Data != nil && len(storage.DataPaths) > 0 {
 		return out, refuseNode(node.Name, "spec.storage.data", "cannot be set together with dataPaths")
 	}
 	if storage.Data != nil {
 		out.data = []disk{{
-			name: volumeData, mount: dirData, shape: storage.Data.NodeVolumeShape, claim: storage.ClaimNames.Data,
+			name:  volumeData,
+			mount: dirData,
+			shape: storage.Data.NodeVolumeShape,
+			claim: storage.ClaimNames.Data,
 			field: "spec.storage.data",
 		}}
 	}
+
 	for i, path := range storage.DataPaths {
 		next := disk{
-			name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, shape: path.NodeVolumeShape,
-			readOnly: isTrue(path.ReadOnly), field: fmt.Sprintf("spec.storage.dataPaths[%d]", i),
+			name:     fmt.Sprintf("%s-%d", volumeData, i),
+			mount:    path.Path,
+			shape:    path.NodeVolumeShape,
+			readOnly: isTrue(path.ReadOnly),
+			field:    fmt.Sprintf("spec.storage.dataPaths[%d]", i),
 		}
 		if i == 0 && extendsSingleVolume(node) {
-			next.name, next.claim = volumeData, storage.ClaimNames.Data
+			next.name = volumeData
+			next.claim = storage.ClaimNames.Data
 		}
+
 		if !next.readOnly {
 			bytes, ok := bytesOf(cmp.Or(path.Capacity, path.Size))
 			if !ok {
@@ -97,6 +111,7 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 	return out, checkVolumes(node, out)
 }
 
+// extendsSingleVolume reports whether the node's first data path uses the volume name of a single data volume.
 func extendsSingleVolume(node *v1beta1.GarageNode) bool {
 	paths := deref(node.Spec.Storage).DataPaths
 	return len(paths) > 0 && paths[0].Path == dirData && node.Annotations[v1beta2.AnnotationNumberedVolumes] == ""
@@ -115,6 +130,7 @@ func KeepNumberedVolumes(node *v1beta1.GarageNode, pod *corev1.Pod, pvcs []corev
 	if !extendsSingleVolume(node) || !has(first) || has(volumeData) {
 		return false
 	}
+
 	metav1.SetMetaDataAnnotation(&node.ObjectMeta, v1beta2.AnnotationNumberedVolumes, "true")
 	return true
 }
@@ -124,11 +140,15 @@ func disksOfGroup(data *v1beta2.DataVolumeConfig) []disk {
 	if len(data.Paths) == 0 {
 		return []disk{{name: volumeData, mount: dirData}}
 	}
+
 	var out []disk
 	for i, path := range data.Paths {
 		bytes, _ := bytesOf(cmp.Or(path.Capacity, path.Volume.Size))
 		out = append(out, disk{
-			name: fmt.Sprintf("%s-%d", volumeData, i), mount: path.Path, readOnly: isTrue(path.ReadOnly), capacity: bytes,
+			name:     fmt.Sprintf("%s-%d", volumeData, i),
+			mount:    path.Path,
+			readOnly: isTrue(path.ReadOnly),
+			capacity: bytes,
 		})
 	}
 	return out
@@ -171,12 +191,13 @@ func claimsOf(node string, disks volumes) []PVC {
 	for _, disk := range disks.all() {
 		pvc := PVC{Volume: disk.name, Mount: disk.mount, ReadOnly: disk.readOnly, Existing: disk.shape.ExistingClaim != ""}
 		pvc.Name = cmp.Or(disk.shape.ExistingClaim, disk.claim, PVCName(disk.name, node))
-		switch {
-		case pvc.Existing:
-		case disk.shape.Size != nil:
-			pvc.Size, pvc.Path, pvc.Data = disk.shape.Size.DeepCopy(), disk.field+".size", !pvc.IsMetadata() && !disk.readOnly
-		default:
-			continue
+		if !pvc.Existing {
+			if disk.shape.Size == nil {
+				continue // an EmptyDir has no PVC
+			}
+			pvc.Size = disk.shape.Size.DeepCopy()
+			pvc.Path = disk.field + ".size"
+			pvc.Data = !pvc.IsMetadata() && !disk.readOnly
 		}
 		out = append(out, pvc)
 	}
@@ -208,10 +229,12 @@ func templates(cluster, node string, disks volumes) []corev1.PersistentVolumeCla
 		if disk.shape.Size == nil || disk.shape.ExistingClaim != "" {
 			continue
 		}
+
 		modes := disk.shape.AccessModes
 		if len(modes) == 0 {
 			modes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 		}
+
 		out = append(out, corev1.PersistentVolumeClaim{
 			ObjectMeta: metav1.ObjectMeta{
 				Name: disk.name,
@@ -243,19 +266,21 @@ func mounts(configMap string, disks volumes) ([]corev1.Volume, []corev1.VolumeMo
 	out := []corev1.Volume{{Name: volumeConfig, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 		LocalObjectReference: corev1.LocalObjectReference{Name: configMap},
 	}}}}
-	at := []corev1.VolumeMount{{Name: volumeConfig, MountPath: dirConfig, ReadOnly: true}}
+	volumeMounts := []corev1.VolumeMount{{Name: volumeConfig, MountPath: dirConfig, ReadOnly: true}}
 	for _, disk := range disks.all() {
-		at = append(at, corev1.VolumeMount{Name: disk.name, MountPath: disk.mount})
-		switch claim := cmp.Or(disk.shape.ExistingClaim, disk.claim); {
+		volumeMounts = append(volumeMounts, corev1.VolumeMount{Name: disk.name, MountPath: disk.mount})
+		claim := cmp.Or(disk.shape.ExistingClaim, disk.claim)
+		switch {
 		case claim != "":
 			out = append(out, pvcVolume(disk.name, claim))
 		case disk.shape.Type == v1beta2.VolumeTypeEmptyDir:
 			out = append(out, corev1.Volume{
-				Name: disk.name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}},
+				Name:         disk.name,
+				VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}},
 			})
 		}
 	}
-	return out, at
+	return out, volumeMounts
 }
 
 // EphemeralMetadata reports whether the node ID and the metadata are lost with the Pod.

@@ -78,22 +78,26 @@ func (t Template) AddTo(pod *corev1.PodSpec) error {
 		return t.invalid("", v1beta2.ReasonInvalidContainer, "initContainers, extraContainers and extraVolumes "+
 			"have %d bytes, but the limit is %d; move scripts to a ConfigMap", len(encoded), maxBytes)
 	}
+
 	b := builder{Template: t, operator: pod, result: pod.DeepCopy()}
 	for i, extra := range t.ExtraVolumes {
 		if err := b.addVolume(fmt.Sprintf(".extraVolumes[%d]", i), extra); err != nil {
 			return err
 		}
 	}
+
 	for i, extra := range t.InitContainers {
 		if err := b.addContainer(fmt.Sprintf(".initContainers[%d]", i), extra, true); err != nil {
 			return err
 		}
 	}
+
 	for i, extra := range t.ExtraContainers {
 		if err := b.addContainer(fmt.Sprintf(".extraContainers[%d]", i), extra, false); err != nil {
 			return err
 		}
 	}
+
 	*pod = *b.result
 	return nil
 }
@@ -132,6 +136,7 @@ func (b builder) addVolume(at string, extra v1beta2.PodExtraVolume) error {
 	case countSources(volume.VolumeSource) != 1:
 		return b.invalid(at, v1beta2.ReasonInvalidContainer, "must have exactly one source, such as emptyDir")
 	}
+
 	b.result.Volumes = append(b.result.Volumes, volume)
 	return nil
 }
@@ -141,16 +146,24 @@ func (b builder) addContainer(at string, extra v1beta2.PodExtraContainer, isInit
 	if err != nil {
 		return b.invalid(at, v1beta2.ReasonDecodeError, "%v", err)
 	}
+
 	for i := range container.Ports { // the protocol is part of the key for server-side apply
 		container.Ports[i].Protocol = cmp.Or(container.Ports[i].Protocol, corev1.ProtocolTCP)
 	}
-	err = cmp.Or(b.checkFields(at, container, isInit), b.checkPorts(at, container), b.checkMounts(at, container))
-	switch {
-	case err != nil:
+	if err := b.checkFields(at, container, isInit); err != nil {
 		return err
-	case isInit:
+	}
+	if err := b.checkPorts(at, container); err != nil {
+		return err
+	}
+
+	if err := b.checkMounts(at, container); err != nil {
+		return err
+	}
+
+	if isInit {
 		b.result.InitContainers = append(b.result.InitContainers, container)
-	default:
+	} else {
 		b.result.Containers = append(b.result.Containers, container)
 	}
 	return nil
@@ -158,7 +171,9 @@ func (b builder) addContainer(at string, extra v1beta2.PodExtraContainer, isInit
 
 func (b builder) checkFields(at string, container corev1.Container, isInit bool) error {
 	const reason = v1beta2.ReasonInvalidContainer
-	switch name, policy := container.Name, container.RestartPolicy; {
+	name := container.Name
+	policy := container.RestartPolicy
+	switch {
 	case reservedContainer.MatchString(name) || hasContainer(b.operator, name):
 		return b.invalid(at+".name", v1beta2.ReasonReservedName, "%s is reserved for the operator", name)
 	case len(validation.IsDNS1123Label(name)) > 0 || hasContainer(b.result, name):
