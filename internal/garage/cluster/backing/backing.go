@@ -1,5 +1,5 @@
 // Package backing defines how the operator uses the Kubernetes resource that runs a Garage node's Pod. Rollout,
-// drain, identity and removal code use only these interfaces. Packages statefulset and nodepool implement them.
+// drain, identity and deletion code use only these interfaces. Packages statefulset and nodepool implement them.
 package backing
 
 import (

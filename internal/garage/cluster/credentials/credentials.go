@@ -50,6 +50,7 @@ var (
 	gateRPC = wait.Gate{Name: "RPCSecretRestored", Patience: wait.Brief, Reason: v1beta2.ReasonReconcileFailed}
 )
 
+// unusable returns the wait for a Secret that is missing, unreadable or invalid.
 func unusable(problem string) wait.Wait {
 	return gateSecret.Closed(problem).With(wait.Do("Create or correct the Secret"))
 }
@@ -61,9 +62,12 @@ type Input struct {
 	UID     types.UID
 	// Namespace is that of the GarageCluster.
 	Namespace string
-	// NodesMayRun is true if the cluster has a layout or a Garage process, or if that is unknown. PeersMayRun is true if
-	// other sites or external nodes may have the RPC secret of an earlier GarageCluster, and Retained if that left PVCs.
-	NodesMayRun, PeersMayRun, Retained bool
+	// NodesMayRun is true if the cluster has a layout or a Garage process, or if that is unknown.
+	NodesMayRun bool
+	// PeersMayRun is true if other sites or external nodes may have the RPC secret of an earlier GarageCluster.
+	PeersMayRun bool
+	// Retained is true if an earlier GarageCluster left PVCs.
+	Retained bool
 	// EdgeCopy is the copy of the RPC secret that edge gateways use, or nil.
 	EdgeCopy *Reference
 	// RPC, Admin and Metrics are the Secrets that the spec references. Each is nil if unset.
@@ -142,7 +146,8 @@ func StaticName(cluster string, data map[string][]byte) string {
 // Decide returns the next Secret to create, a reason to wait, or the credentials to use.
 func Decide(in Input) Plan {
 	plan := Plan{RPC: RPCName(in.Cluster, in.RPC != nil)}
-	if planRPC(in, &plan) {
+	rpcReady := planRPC(in, &plan)
+	if rpcReady {
 		planTokens(in, &plan)
 	}
 	return plan
@@ -156,6 +161,7 @@ func planRPC(in Input, plan *Plan) bool {
 	if !ok {
 		return false
 	}
+
 	source := cmp.Or(in.RPC, in.EdgeCopy)
 	named, problem := source.value(rpcForm, "64 hexadecimal digits")
 	switch {
@@ -204,7 +210,8 @@ func planTokens(in Input, plan *Plan) {
 	if !ok {
 		return
 	}
-	plan.Static, plan.Token = StaticName(in.Cluster, data), string(data[render.KeyAdminToken])
+	plan.Static = StaticName(in.Cluster, data)
+	plan.Token = string(data[render.KeyAdminToken])
 	_, plan.Metrics = data[render.KeyMetricsToken]
 	if stored, ok := owned(in, plan, in.Static(plan.Static), plan.Static); ok && stored == nil {
 		plan.Action = &Action{Kind: Publish, Name: plan.Static, Data: data}
@@ -226,34 +233,41 @@ func tokens(in Input, plan *Plan) (map[string][]byte, bool) {
 		}
 		admin = &Reference{Name: stored.Name, Key: render.KeyAdminToken, Secret: fact.Known(stored)}
 	}
-	for _, of := range []struct {
+
+	sources := []struct {
 		key string
 		ref *Reference
-	}{{render.KeyAdminToken, admin}, {render.KeyMetricsToken, in.Metrics}} {
-		value, problem := of.ref.value(bearer, bearerForm)
+	}{
+		{key: render.KeyAdminToken, ref: admin},
+		{key: render.KeyMetricsToken, ref: in.Metrics},
+	}
+
+	for _, source := range sources {
+		value, problem := source.ref.value(bearer, bearerForm)
 		if problem != "" {
 			plan.Wait = unusable(problem)
 			return nil, false
 		}
-		if of.ref != nil {
-			data[of.key] = []byte(value)
+		if source.ref != nil {
+			data[source.key] = []byte(value)
 		}
 	}
 	return data, true
 }
 
-// owned returns the Secret, or nil if it does not exist. It returns false if the Secret is unreadable or not controlled
-// by the GarageCluster.
-func owned(in Input, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
-	secret, known := of.Get()
+// owned returns the Secret, or nil if it does not exist. If the Secret is unreadable or not controlled by the
+// GarageCluster, it records that in plan and returns false.
+func owned(in Input, plan *Plan, read fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
+	secret, known := read.Get()
 	switch {
 	case !known:
-		plan.Wait = unusable(fmt.Sprintf("Secret %s cannot be read: %s", name, of.Why()))
+		plan.Wait = unusable(fmt.Sprintf("Secret %s cannot be read: %s", name, read.Why()))
 		return nil, false
 	case secret == nil:
 		return nil, true
 	}
-	if by := metav1.GetControllerOf(secret); by == nil || by.UID != in.UID {
+
+	if controller := metav1.GetControllerOf(secret); controller == nil || controller.UID != in.UID {
 		plan.Foreign = append(plan.Foreign, name)
 		return nil, false
 	}
@@ -261,10 +275,11 @@ func owned(in Input, plan *Plan, of fact.Fact[*corev1.Secret], name string) (*co
 }
 
 // value returns the referenced value without surrounding whitespace, or a problem. A nil reference yields neither.
-func (r *Reference) value(form *regexp.Regexp, as string) (value, problem string) {
+func (r *Reference) value(form *regexp.Regexp, formDescription string) (value, problem string) {
 	if r == nil {
 		return "", ""
 	}
+
 	secret, known := r.Secret.Get()
 	switch {
 	case !known:
@@ -272,12 +287,15 @@ func (r *Reference) value(form *regexp.Regexp, as string) (value, problem string
 	case secret == nil:
 		return "", fmt.Sprintf("Secret %s does not exist", r.Name)
 	}
+
 	content, has := secret.Data[r.Key]
 	if !has {
 		return "", fmt.Sprintf("Secret %s has no key %s", r.Name, r.Key)
 	}
-	if value = strings.TrimSpace(string(content)); !form.MatchString(value) {
-		return "", fmt.Sprintf("key %s of Secret %s is invalid: want %s", r.Key, r.Name, as)
+
+	value = strings.TrimSpace(string(content))
+	if !form.MatchString(value) {
+		return "", fmt.Sprintf("key %s of Secret %s is invalid: want %s", r.Key, r.Name, formDescription)
 	}
 	return value, ""
 }
@@ -299,9 +317,11 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (Pla
 		if plan.Action == nil {
 			return plan, plan.outcome()
 		}
+
 		if err := create(ctx, env.Applier, cluster, *plan.Action); err != nil {
 			return Plan{}, step.Fail(cluster, err)
 		}
+
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: plan.Action.Name}}
 		env.Events.Action(cluster, secret, "SecretCreated", "Create", "Created Secret "+secret.Name)
 		if plan.Action.Kind == GenerateRPC && in.Retained {
@@ -309,6 +329,7 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (Pla
 				"The RPC secret of the retained nodes was not restored, so they get a new one. Their data is not affected")
 		}
 	}
+
 	return Plan{}, step.Fail(cluster, fmt.Errorf("the Secrets of %s are still incomplete after %d writes; "+
 		"check whether another controller deletes them", cluster.Name, maxSteps))
 }
@@ -323,7 +344,7 @@ func (p Plan) outcome() (out outcome.Outcome) {
 	return out
 }
 
-// buildInput looks for the users of the RPC secret only if its Secret is missing.
+// buildInput reads the Secrets. If the RPC Secret is missing, it also finds out who may still use its value.
 func buildInput(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, reclaim func(*corev1.Secret) error,
 ) Input {
@@ -350,18 +371,21 @@ func observe(
 		}
 		return found
 	}
+
 	named := func(ref *v1beta2.SecretKeyRef, key string) *Reference {
 		if ref == nil {
 			return nil
 		}
 		return &Reference{Name: ref.Name, Key: cmp.Or(ref.Key, key), Secret: read(ref.Name)}
 	}
+
 	in := Input{Cluster: cluster.Name, UID: cluster.UID, Namespace: cluster.Namespace, Static: readOwn}
 	in.RPC = named(rpcSource(ctx, live, cluster), render.KeyRPCSecret)
 	if admin := cluster.Spec.Admin; admin != nil {
-		in.Admin, in.Metrics = named(admin.AdminTokenSecretRef, render.KeyAdminToken),
-			named(admin.MetricsTokenSecretRef, render.KeyMetricsToken)
+		in.Admin = named(admin.AdminTokenSecretRef, render.KeyAdminToken)
+		in.Metrics = named(admin.MetricsTokenSecretRef, render.KeyMetricsToken)
 	}
+
 	in.OwnRPC = readOwn(RPCName(cluster.Name, in.RPC != nil))
 	if in.Admin == nil {
 		in.OwnAdmin = readOwn(AdminName(cluster.Name))
@@ -377,13 +401,16 @@ func rpcSource(ctx context.Context, live client.Reader, cluster *v1beta2.GarageC
 	var storage v1beta2.GarageCluster
 	key := client.ObjectKey{Namespace: cluster.Namespace, Name: cluster.Spec.ConnectTo.ClusterRef.Name}
 	// Only one of the two names exists, so after a failed read the plan at worst waits for the next reconcile.
-	named := live.Get(ctx, key, &storage) == nil && explicitRPC(&storage) != nil
+	err := live.Get(ctx, key, &storage)
+	named := err == nil && explicitRPC(&storage) != nil
 	return &v1beta2.SecretKeyRef{Name: RPCName(key.Name, named)}
 }
 
+// explicitRPC returns the RPC Secret that the spec references, or nil.
 func explicitRPC(cluster *v1beta2.GarageCluster) *v1beta2.SecretKeyRef {
-	return cmp.Or(ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{}).RPCSecretRef,
-		ptr.Deref(cluster.Spec.Network, v1beta2.NetworkSpec{}).RPCSecretRef)
+	connectTo := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{})
+	network := ptr.Deref(cluster.Spec.Network, v1beta2.NetworkSpec{})
+	return cmp.Or(connectTo.RPCSecretRef, network.RPCSecretRef)
 }
 
 // create creates the Secret. It is immutable, so that a restarted container reads the same values.
@@ -394,14 +421,16 @@ func create(ctx context.Context, applier *apply.Applier, cluster *v1beta2.Garage
 		_, _ = rand.Read(bytes[:]) // never fails
 		return hex.AppendEncode(nil, bytes[:])
 	}
+
 	data := action.Data
 	switch action.Kind {
 	case GenerateRPC:
 		data = map[string][]byte{render.KeyRPCSecret: random()}
 	case GenerateAdmin:
 		data = map[string][]byte{render.KeyAdminToken: random()}
-	case CopyRPC, Publish:
+	case CopyRPC, Publish: // the action already has the data
 	}
+
 	return applier.ApplyAt(ctx, cluster, &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
 		ObjectMeta: metav1.ObjectMeta{Name: action.Name, Namespace: cluster.Namespace, Labels: render.Labels(cluster.Name)},
@@ -420,7 +449,9 @@ func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) 
 		}
 		return nil
 	})
+
 	plan := Decide(in)
-	plan.Static, plan.Metrics = cmp.Or(plan.Static, StaticName(cluster.Name, nil)), in.Metrics != nil
+	plan.Static = cmp.Or(plan.Static, StaticName(cluster.Name, nil))
+	plan.Metrics = in.Metrics != nil
 	return plan
 }

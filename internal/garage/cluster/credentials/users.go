@@ -24,35 +24,48 @@ func (in *Input) addUsers(ctx context.Context, env step.Env, cluster *v1beta2.Ga
 		nodes    v1beta1.GarageNodeList
 		clusters v1beta2.GarageClusterList
 	)
+
 	labelled := client.MatchingLabels{v1beta2.LabelCluster: cluster.Name}
-	for list, labels := range map[client.ObjectList]client.MatchingLabels{
-		&podList: labelled, &pvcs: labelled, &nodes: {}, &clusters: {},
-	} {
-		if env.Client.List(ctx, list, client.InNamespace(cluster.Namespace), labels) != nil {
+	selectors := map[client.ObjectList]client.MatchingLabels{
+		&podList:  labelled,
+		&pvcs:     labelled,
+		&nodes:    {},
+		&clusters: {},
+	}
+	for list, labels := range selectors {
+		if err := env.Client.List(ctx, list, client.InNamespace(cluster.Namespace), labels); err != nil {
 			in.NodesMayRun = true
 			return
 		}
 	}
-	in.NodesMayRun = cluster.Status.LayoutVersion != nil || slices.ContainsFunc(podList.Items, func(pod corev1.Pod) bool {
+
+	mayUseSecret := func(pod corev1.Pod) bool {
 		// A takeover refers to the Secret that the Pods of the other installation use.
 		return mayRun(pod) && (explicitRPC(cluster) == nil || pod.Annotations[v1beta2.AnnotationPredecessor] == "")
-	})
+	}
+	in.NodesMayRun = cluster.Status.LayoutVersion != nil || slices.ContainsFunc(podList.Items, mayUseSecret)
 	in.Retained = len(pvcs.Items) > 0
+
 	hasExternal := slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool {
 		return node.Spec.ClusterRef.Name == cluster.Name && node.Spec.External != nil
 	})
+
 	// Host directories and the user's own PVCs do not show here whether they have been used.
 	mayHaveJoined := in.Retained || len(cluster.Spec.Storage.NodeLocalPools) > 0 ||
 		render.Policy(cluster) == v1beta2.LayoutPolicyManual
-	in.PeersMayRun = cluster.IsFederated() && mayHaveJoined || hasExternal && in.Retained
+	sitesMayUseSecret := cluster.IsFederated() && mayHaveJoined
+	externalMayUseSecret := hasExternal && in.Retained
+	in.PeersMayRun = sitesMayUseSecret || externalMayUseSecret
 	in.EdgeCopy = edgeCopy(ctx, env.Live, cluster, clusters.Items)
 }
 
 // mayRun reports whether the Pod may have a Garage process. A waiting container needs the Secret in order to start.
 func mayRun(pod corev1.Pod) bool {
 	garage := pods.Container(&pod, render.ContainerGarage)
-	return pod.Spec.NodeName != "" && pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded &&
-		pods.Has(&pod, render.ContainerGarage) && (garage == nil || garage.State.Waiting == nil)
+	scheduled := pod.Spec.NodeName != ""
+	ended := pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
+	waiting := garage != nil && garage.State.Waiting != nil
+	return scheduled && !ended && pods.Has(&pod, render.ContainerGarage) && !waiting
 }
 
 // edgeCopy returns the Secret into which edge gateways have copied the cluster's RPC secret, or nil.
@@ -75,11 +88,14 @@ func edgeCopy(
 
 // Existing returns the Secrets with the names that the cluster uses, regardless of their owner.
 func Existing(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster) (found []client.Object) {
-	Decide(observe(ctx, live, cluster, func(secret *corev1.Secret) error {
+	collect := func(secret *corev1.Secret) error {
 		found = append(found, secret.DeepCopy())
 		secret.OwnerReferences = []metav1.OwnerReference{controllerRef(cluster)}
 		return nil
-	}))
+	}
+
+	// Decide reads the token Secret, whose name depends on the others. It gets that far only if they appear to be owned.
+	Decide(observe(ctx, live, cluster, collect))
 	return found
 }
 

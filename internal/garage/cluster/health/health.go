@@ -68,6 +68,7 @@ func Why(members []Member, without string) string {
 		if member.External || member.Name == without {
 			continue
 		}
+
 		report, known := member.Report.Get()
 		if !Counts(members, *member) {
 			continue
@@ -81,6 +82,7 @@ func Why(members []Member, without string) string {
 		}
 		why = append(why, problems(members, *member, report, *first, without)...)
 	}
+
 	if first == nil && len(why) == 0 {
 		why = append(why, "cluster health is unknown: no node reported its status")
 	}
@@ -90,7 +92,7 @@ func Why(members []Member, without string) string {
 // Counts reports whether a member affects cluster health, which it does if it responds or may have a role. An
 // unreachable member without a role may be permanently lost and is ignored.
 func Counts(members []Member, one Member) bool {
-	if _, answers := one.Report.Get(); answers || one.ID == "" {
+	if _, responds := one.Report.Get(); responds || one.ID == "" {
 		return true
 	}
 	var shown []adminapi.Layout
@@ -119,6 +121,7 @@ func problems(members []Member, member Member, report Report, first Member, with
 		why = append(why, fmt.Sprintf("%s reports that layout version %d is still syncing", member.Name,
 			report.Layout.Version))
 	}
+
 	if missing := unseen(members, report, without); len(missing) > 0 {
 		why = append(why, fmt.Sprintf("%s does not see %s", member.Name, msgfmt.Names(missing)))
 	}
@@ -131,27 +134,29 @@ func problems(members []Member, member Member, report Report, first Member, with
 }
 
 func healthy(h adminapi.ClusterHealth) bool {
-	return h.Status == adminapi.Healthy && h.StorageNodes > 0 && h.StorageNodesUp == h.StorageNodes &&
-		h.Partitions > 0 && h.PartitionsAllOK == h.Partitions && h.PartitionsQuorum == h.Partitions
+	allNodesUp := h.StorageNodes > 0 && h.StorageNodesUp == h.StorageNodes
+	allPartitionsAvailable := h.Partitions > 0 && h.PartitionsAllOK == h.Partitions && h.PartitionsQuorum == h.Partitions
+	return h.Status == adminapi.Healthy && allNodesUp && allPartitionsAvailable
 }
 
 // unseen returns the display names of the layout's storage nodes that the report does not list as up.
 func unseen(members []Member, report Report, without string) []string {
-	wanted := map[adminapi.NodeID]string{}
+	down := map[adminapi.NodeID]string{}
 	for _, role := range report.Layout.Roles {
 		if _, stores := role.Capacity.Storage(); stores && !report.Status.IsUp(role.ID) {
-			wanted[role.ID] = fmt.Sprintf("node %.16s", role.ID)
+			down[role.ID] = fmt.Sprintf("node %.16s", role.ID)
 		}
 	}
+
 	for _, member := range members {
-		if _, in := wanted[member.ID]; in {
-			wanted[member.ID] = member.Name
+		if _, isDown := down[member.ID]; isDown {
+			down[member.ID] = member.Name
 		}
 		if member.Name == without {
-			delete(wanted, member.ID)
+			delete(down, member.ID)
 		}
 	}
-	return slices.Sorted(maps.Values(wanted))
+	return slices.Sorted(maps.Values(down))
 }
 
 // Memory tracks how long one cluster has been continuously healthy with the same processes. It is lost when the

@@ -19,13 +19,17 @@ func Members(snap observe.Snapshot) []Member {
 		if Ignored(snap, node) {
 			continue
 		}
+
 		response := snap.Processes.Verified(node)
 		if _, responds := response.Get(); node.Gateway() && !responds {
 			continue // it stores no replica
 		}
+
 		member := Member{
-			Name: node.Name(), ID: observe.Recorded(node.GarageNode), External: node.Unobserved(),
-			Report: fact.Unknown[Report](response.Why()),
+			Name:     node.Name(),
+			ID:       observe.Recorded(node.GarageNode),
+			External: node.Unobserved(),
+			Report:   fact.Unknown[Report](response.Why()),
 		}
 		if p, known := response.Get(); known {
 			member.Report = fact.Known(Report{Health: p.Health, Status: p.Status, Layout: p.Layout, History: p.History})
@@ -62,22 +66,31 @@ func Unstable(snap observe.Snapshot, memory *Memory, now time.Time) string {
 // Ignored reports whether operations may proceed without a node that has never reported an ID. That is the case if
 // its Pod is unscheduled, fails for a local reason, or fails with a configuration that is about to be replaced.
 func Ignored(snap observe.Snapshot, node observe.Node) bool {
-	return node.Unscheduled() || FailsLocally(snap, node) ||
-		failsFirstStart(node) && snap.Rendered != nil && !snap.HasDesiredConfig(node)
+	if node.Unscheduled() || FailsLocally(snap, node) {
+		return true
+	}
+	return failsFirstStart(node) && snap.Rendered != nil && !snap.HasDesiredConfig(node)
 }
 
 // FailsLocally reports whether a new node fails to start although another node is ready with the same image and an
 // equivalent configuration. The spec is then not the cause.
 func FailsLocally(snap observe.Snapshot, node observe.Node) bool {
+	if !failsFirstStart(node) {
+		return false
+	}
+
 	const hash = v1beta2.AnnotationConfigHash
-	return failsFirstStart(node) && slices.ContainsFunc(snap.Nodes, func(other observe.Node) bool {
-		return other.Ready() && render.Image(other.Pod.Spec) == render.Image(node.Pod.Spec) &&
-			(other.Pod.Annotations[hash] == node.Pod.Annotations[hash] ||
-				snap.HasDesiredConfig(other) == snap.HasDesiredConfig(node))
+	return slices.ContainsFunc(snap.Nodes, func(other observe.Node) bool {
+		if !other.Ready() || render.Image(other.Pod.Spec) != render.Image(node.Pod.Spec) {
+			return false
+		}
+		sameConfig := other.Pod.Annotations[hash] == node.Pod.Annotations[hash]
+		return sameConfig || snap.HasDesiredConfig(other) == snap.HasDesiredConfig(node)
 	})
 }
 
+// failsFirstStart reports whether the node has never reported an ID, and its scheduled Pod cannot start.
 func failsFirstStart(node observe.Node) bool {
-	return observe.Recorded(node.GarageNode) == "" && node.Pod != nil && node.Pod.Spec.NodeName != "" &&
-		pods.Stuck(node.Pod)
+	scheduled := pods.NodeName(node.Pod) != ""
+	return observe.Recorded(node.GarageNode) == "" && scheduled && pods.Stuck(node.Pod)
 }

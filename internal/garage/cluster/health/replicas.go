@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
@@ -16,7 +17,8 @@ import (
 // Replicas returns the storage nodes of the newest layout with their Kubernetes Nodes. The Admin API does not report
 // which partitions a node stores, so the group stands for every placement that the layout's zones allow.
 func Replicas(snap observe.Snapshot) redundancy.Group {
-	view, factor := bestView(snap), int(render.Factor(snap.Cluster))
+	view := bestView(snap)
+	factor := int(render.Factor(snap.Cluster))
 	group := redundancy.Group{Name: "object data", Replicas: factor, Quorum: factor/2 + 1}
 	if render.Consistency(snap.Cluster) == "dangerous" {
 		group.Quorum = 1
@@ -24,14 +26,18 @@ func Replicas(snap observe.Snapshot) redundancy.Group {
 	if !layout.Settled(view.History) {
 		group.Unknown = fmt.Sprintf("layout version %d is still syncing", view.Layout.Version)
 	}
+
+	storageRoles := lists.Filter(view.Layout.Roles, func(role adminapi.NodeRole) bool {
+		_, stores := role.Capacity.Storage()
+		return stores
+	})
+	group.Members = membersWithRoles(snap, view, storageRoles)
+
 	zones := map[string]bool{}
-	group.Members = holders(snap, view, slices.DeleteFunc(slices.Clone(view.Layout.Roles), func(r adminapi.NodeRole) bool {
-		_, stores := r.Capacity.Storage()
-		return !stores
-	}))
 	for _, member := range group.Members {
 		zones[member.Zone] = true
 	}
+
 	group.MinZones = min(factor, cmp.Or(int(view.Layout.Redundancy.AtLeast), len(zones)))
 	return group
 }
@@ -53,11 +59,13 @@ func Roles(snap observe.Snapshot) redundancy.Group {
 // bestView returns the member with the newest layout that sees the most roles. One that is isolated or has just
 // started sees all others as down.
 func bestView(snap observe.Snapshot) observe.Process {
-	best, most := snap.Newest(), 0
+	best := snap.Newest()
+	most := 0
 	for _, node := range snap.Nodes {
 		view, _ := snap.Processes.Verified(node).Get()
 		if up := view.RolesUp(); view.Layout.Version == best.Layout.Version && up > most {
-			best, most = view, up
+			best = view
+			most = up
 		}
 		if most == len(best.Layout.Roles) {
 			break
@@ -68,24 +76,30 @@ func bestView(snap observe.Snapshot) observe.Process {
 
 // RolesSeenBy is like Roles, with the layout and the connections of one member.
 func RolesSeenBy(snap observe.Snapshot, view observe.Process) redundancy.Group {
-	group := redundancy.Majority("buckets and access keys", holders(snap, view, view.Layout.Roles))
+	group := redundancy.Majority("buckets and access keys", membersWithRoles(snap, view, view.Layout.Roles))
 	if render.Consistency(snap.Cluster) == "dangerous" {
 		group.Quorum = 1
 	}
 	return group
 }
 
-func holders(snap observe.Snapshot, view observe.Process, roles []adminapi.NodeRole) (members []redundancy.Member) {
+// membersWithRoles returns the nodes with the given roles as view sees them, sorted by name.
+func membersWithRoles(snap observe.Snapshot, view observe.Process, roles []adminapi.NodeRole) []redundancy.Member {
+	var members []redundancy.Member
 	for _, role := range roles {
 		member := redundancy.Member{
-			Name: fmt.Sprintf("node %.16s", role.ID), ID: string(role.ID), Zone: role.Zone,
+			Name:        fmt.Sprintf("node %.16s", role.ID),
+			ID:          string(role.ID),
+			Zone:        role.Zone,
 			Unavailable: !view.SeesUp(role.ID),
 		}
 		if node, exists := snap.Nodes.WithID(role.ID); exists {
-			member.Name, member.Node = node.Name(), pods.NodeName(node.Pod)
+			member.Name = node.Name()
+			member.Node = pods.NodeName(node.Pod)
 		}
 		members = append(members, member)
 	}
+
 	slices.SortFunc(members, func(a, b redundancy.Member) int { return cmp.Compare(a.Name, b.Name) })
 	return members
 }

@@ -16,6 +16,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Directories in the Garage container.
@@ -42,12 +43,19 @@ type Disks []Disk
 // OfPool returns the disks in a pool's spec.
 func OfPool(pool v1beta2.NodeLocalPoolSpec) Disks {
 	disk := func(mount string, volume v1beta2.HostPathVolume, readOnly bool) Disk {
-		return Disk{mount, volume.HostPath, volume.HostPathType == v1beta2.HostPathDirectoryOrCreate, readOnly}
+		return Disk{
+			Path:     mount,
+			HostPath: volume.HostPath,
+			Create:   volume.HostPathType == v1beta2.HostPathDirectoryOrCreate,
+			ReadOnly: readOnly,
+		}
 	}
+
 	disks := Disks{disk(MetadataDir, pool.Metadata, false)}
 	if len(pool.DataPaths) == 0 {
 		return append(disks, disk(DataDir, pool.Data, false))
 	}
+
 	for _, entry := range pool.DataPaths {
 		disks = append(disks, disk(entry.Path, entry.HostPathVolume, ptr.Deref(entry.ReadOnly, false)))
 	}
@@ -64,6 +72,7 @@ func OfPod(pod *corev1.PodSpec) Disks {
 			mounts[mount.Name] = mount.MountPath
 		}
 	}
+
 	var disks Disks
 	for _, volume := range pod.Volumes {
 		if host := volume.HostPath; host != nil && garageVolume.MatchString(volume.Name) {
@@ -94,7 +103,9 @@ func (d Disks) HostPaths() []string {
 
 // SameMounts reports whether both mount the same directories in the same way. ReadOnly does not affect the mount.
 func (d Disks) SameMounts(other Disks) bool {
-	return slices.EqualFunc(d, other, func(a, b Disk) bool { a.ReadOnly = b.ReadOnly; return a == b })
+	return slices.EqualFunc(d, other, func(a, b Disk) bool {
+		return a.Path == b.Path && a.HostPath == b.HostPath && a.Create == b.Create
+	})
 }
 
 // Overlap reports whether two directories are equal, or one contains the other.
@@ -125,7 +136,8 @@ func (d Disks) Validate() error {
 // CheckChange returns an error if next removes or remaps one of the disks, or drops its marker check.
 func (d Disks) CheckChange(next Disks) error {
 	for _, old := range d {
-		switch i := slices.IndexFunc(next, func(disk Disk) bool { return disk.Path == old.Path }); {
+		i := slices.IndexFunc(next, func(disk Disk) bool { return disk.Path == old.Path })
+		switch {
 		case i < 0:
 			return fmt.Errorf("%s (hostPath %s) cannot be removed", old.Path, old.HostPath)
 		case next[i].HostPath != old.HostPath:
@@ -144,7 +156,7 @@ type record struct {
 
 // Encode returns the value of the disk-layout annotation.
 func (d Disks) Encode() string {
-	text, _ := json.Marshal(record{recordVersion, d}) // cannot fail for strings and booleans
+	text, _ := json.Marshal(record{Version: recordVersion, Disks: d}) // cannot fail for strings and booleans
 	return string(text)
 }
 
@@ -173,7 +185,7 @@ type Claim struct {
 
 // Covers reports whether the claim includes all the disks. A nil claim covers nothing.
 func (c *Claim) Covers(disks Disks) bool {
-	return c != nil && !slices.ContainsFunc(disks, func(d Disk) bool { return !slices.Contains(c.HostPaths, d.HostPath) })
+	return c != nil && lists.All(disks, func(d Disk) bool { return slices.Contains(c.HostPaths, d.HostPath) })
 }
 
 // Encode returns the value of the claim annotation.

@@ -38,6 +38,7 @@ func (a Admin) Client(ctx context.Context, node Node) (*adminapi.Client, error) 
 	if node.Pod == nil {
 		return nil, fmt.Errorf("%s has no Pod", node.Name())
 	}
+
 	token, err := a.token(ctx, node.Pod)
 	if err != nil {
 		return nil, err
@@ -78,6 +79,7 @@ func (a Admin) Relay(
 	if view, _ := processes.Of(EndpointName).Get(); view.SeesUp(id) {
 		return adminapi.Through(a.Endpoint, id), view.Status, nil
 	}
+
 	for _, node := range nodes {
 		process, known := processes.Verified(node).Get()
 		if !known || node.Pod == nil || !process.SeesUp(id) {
@@ -95,10 +97,14 @@ func (a Admin) Relay(
 // RememberToken sets Secret and Token to those of the Pod, so that clients for similar Pods read no Secret.
 func (a *Admin) RememberToken(ctx context.Context, pod *corev1.Pod) error {
 	token, err := a.token(ctx, pod)
-	if ref := tokenRef(pod); err == nil && ref != nil {
-		a.Secret, a.Token = ref.Name, token
+	if err != nil {
+		return err
 	}
-	return err
+	if ref := tokenRef(pod); ref != nil {
+		a.Secret = ref.Name
+		a.Token = token
+	}
+	return nil
 }
 
 // token reads the Secret that the Pod references, because Pods keep their old token until they are replaced.
@@ -114,6 +120,7 @@ func (a Admin) token(ctx context.Context, pod *corev1.Pod) (string, error) {
 	if ref.Name == a.Secret {
 		return a.Token, nil
 	}
+
 	var secret corev1.Secret
 	if err := a.Live.Get(ctx, client.ObjectKey{Namespace: pod.Namespace, Name: ref.Name}, &secret); err != nil {
 		return "", fmt.Errorf("reading the admin token of Pod %s: %w", pod.Name, err)
@@ -121,12 +128,15 @@ func (a Admin) token(ctx context.Context, pod *corev1.Pod) (string, error) {
 	return string(secret.Data[ref.Key]), nil
 }
 
+// tokenRef returns the Secret key with the Pod's admin token, or nil if the Pod does not show it.
 func tokenRef(pod *corev1.Pod) *corev1.SecretKeySelector {
 	if name := pod.Annotations[v1beta2.AnnotationAdminTokenSecret]; name != "" {
 		return &corev1.SecretKeySelector{
-			LocalObjectReference: corev1.LocalObjectReference{Name: name}, Key: render.KeyAdminToken,
+			LocalObjectReference: corev1.LocalObjectReference{Name: name},
+			Key:                  render.KeyAdminToken,
 		}
 	}
+
 	for _, env := range podspec.Container(pod.Spec.Containers, render.ContainerGarage).Env {
 		if env.Name == adminTokenVariable && env.ValueFrom != nil && env.ValueFrom.SecretKeyRef != nil {
 			return env.ValueFrom.SecretKeyRef

@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"cmp"
 	"context"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -43,14 +42,22 @@ func (p Process) Disks() (data, metadata fact.Fact[adminapi.Space]) {
 	return p.Info.Data, p.Info.Metadata
 }
 
+// A file system counts as full if its free space is below both limits.
+const (
+	fullBelowBytes   = 16 << 20
+	fullBelowPercent = 1
+)
+
 // FullDisk returns "metadata" or "data" if that file system has less than 16 MiB and less than 1% free, and ""
 // otherwise. Garage keeps reporting a healthy cluster while writes to such a node fail.
 func (p Process) FullDisk() string {
 	isFull := func(disk fact.Fact[adminapi.Space]) bool {
 		space, known := disk.Get()
-		return known && space.Available < min(16<<20, space.Total/100)
+		return known && space.Available < min(fullBelowBytes, space.Total*fullBelowPercent/100)
 	}
-	switch data, metadata := p.Disks(); {
+	data, metadata := p.Disks()
+
+	switch {
 	case isFull(metadata):
 		return "metadata"
 	case isFull(data):
@@ -62,17 +69,32 @@ func (p Process) FullDisk() string {
 // MetadataUsage returns the used bytes of the metadata volume, or 0 if unknown. A file system that is larger than its
 // PVC is shared with other data, so its usage does not describe the database.
 func MetadataUsage(node Node) int64 {
-	disk, pvc := node.GarageNode.Status.MetadataPartition, node.PVC(render.MetadataPVCOf(node.GarageNode))
+	disk := node.GarageNode.Status.MetadataPartition
+	pvc := node.PVC(render.MetadataPVCOf(node.GarageNode))
 	if disk == nil || pvc == nil || disk.Total.Cmp(*pvc.Status.Capacity.Storage()) > 0 {
 		return 0
 	}
 	return disk.Total.Value() - disk.Available.Value()
 }
 
+const (
+	// keptSnapshots is the number of metadata snapshots that Garage keeps.
+	keptSnapshots = 2
+	// snapshotReserveDivisor reserves a tenth of the volume for the snapshots of a database of unknown size.
+	snapshotReserveDivisor = 10
+)
+
 // LacksSnapshotRoom reports whether two more snapshots might not fit on their volume, according to the node's status.
 // If the size of the database is unknown, it asks for a tenth of the volume.
 func (s Snapshot) LacksSnapshotRoom(node Node, status v1beta1.GarageNodeStatus) bool {
 	volume := render.SnapshotVolume(s.Cluster, node.GarageNode, status)
-	return volume != nil && volume.Available != nil && volume.Total != nil &&
-		volume.Available.Value() < cmp.Or(2*MetadataUsage(node), volume.Total.Value()/10)
+	if volume == nil || volume.Available == nil || volume.Total == nil {
+		return false
+	}
+
+	needed := keptSnapshots * MetadataUsage(node)
+	if needed == 0 {
+		needed = volume.Total.Value() / snapshotReserveDivisor
+	}
+	return volume.Available.Value() < needed
 }

@@ -26,13 +26,17 @@ func (a Admin) Observe(ctx context.Context, nodes Nodes) Processes {
 	if a.Endpoint == nil {
 		return Observe(ctx, a.Connect, nodes)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+
 	var view Process
 	if err := query(ctx, a.Endpoint, &view); err != nil {
 		return Processes{EndpointName: fact.Unknown[Process](err.Error())}
 	}
-	view.ID, view.Info = "", adminapi.NodeInfo{}
+
+	view.ID = ""
+	view.Info = adminapi.NodeInfo{}
 	processes := Processes{EndpointName: fact.Known(view)}
 	a.observeRelayed(ctx, nodes, processes)
 	return processes
@@ -46,6 +50,7 @@ func (a Admin) ProbeEndpoint(ctx context.Context) Processes {
 	return Processes{EndpointName: fact.Of(Process{Health: health}, err)}
 }
 
+// observeRelayed queries the nodes through a management handle's endpoint, and adds their responses to into.
 func (a Admin) observeRelayed(ctx context.Context, nodes Nodes, into Processes) {
 	view, _ := into.Of(EndpointName).Get()
 	results := Concurrently(nodes, func(node Node) fact.Fact[Process] {
@@ -55,7 +60,8 @@ func (a Admin) observeRelayed(ctx context.Context, nodes Nodes, into Processes) 
 		}
 		info, err := adminapi.Through(a.Endpoint, id).GetNodeInfo(ctx)
 		process := view
-		process.ID, process.Info = info.Node, info.Value
+		process.ID = info.Node
+		process.Info = info.Value
 		return fact.Of(process, err)
 	})
 	for i, node := range nodes {
@@ -70,13 +76,16 @@ func (a Admin) WithUndeclaredNodes(ctx context.Context, snap Snapshot) Snapshot 
 	if !known {
 		return snap
 	}
+
 	var added Nodes
 	for _, role := range view.Layout.Roles {
 		if _, declared := snap.Nodes.WithID(role.ID); !declared {
 			added = append(added, placeholder(role.ID))
 		}
 	}
-	snap.Nodes, snap.Processes = slices.Concat(snap.Nodes, added), maps.Clone(snap.Processes)
+
+	snap.Nodes = slices.Concat(snap.Nodes, added)
+	snap.Processes = maps.Clone(snap.Processes)
 	a.observeRelayed(ctx, added, snap.Processes)
 	return snap
 }

@@ -39,7 +39,7 @@ func LossOf(node client.Object, id adminapi.NodeID) []consent.Consent {
 	}
 }
 
-// DeclareLost returns the remedy of giving those consents.
+// DeclareLost returns the remedy of giving the consents of LossOf.
 func DeclareLost(text, namespace, name string, id adminapi.NodeID) wait.Remedy {
 	all := LossOf(consent.Object(v1beta1.KindGarageNode, namespace, name, nil), id)
 	return all[0].Remedy(text, all[1:]...)
@@ -66,8 +66,9 @@ func (s Snapshot) ReplacingLost() string {
 // Recovering is like ReplacingLost, but also includes repairs, lost data volumes and losses that are not accepted yet.
 func (s Snapshot) Recovering() string {
 	for _, node := range s.WithoutLost().WithoutGateways().Nodes {
-		if node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) || node.Confirms(v1beta2.AnnotationAcceptDataLoss) ||
-			node.Repairing() {
+		lossAcknowledged := node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) ||
+			node.Confirms(v1beta2.AnnotationAcceptDataLoss)
+		if lossAcknowledged || node.Repairing() {
 			return node.Name()
 		}
 	}
@@ -95,8 +96,10 @@ func AllowsMissingData(node *v1beta1.GarageNode) bool {
 // Abandon returns the consent to delete the node without a drain.
 func (n Node) Abandon() consent.Consent {
 	return consent.Consent{
-		On: n.GarageNode, Key: v1beta2.AnnotationAllowMissingData, Token: LossTarget(n.GarageNode),
-		Loss: ReplicasOf(n.Name()),
+		On:    n.GarageNode,
+		Key:   v1beta2.AnnotationAllowMissingData,
+		Token: LossTarget(n.GarageNode),
+		Loss:  ReplicasOf(n.Name()),
 	}
 }
 
@@ -116,8 +119,10 @@ func (n Node) Release(pvcs ...string) consent.Consent {
 // also does without a quorum in that layout version.
 func SkipDeadNodes(text string, cluster *v1beta2.GarageCluster, version uint64) wait.Remedy {
 	skip := consent.Consent{
-		On: cluster, Key: v1beta2.AnnotationSkipDeadNodes, Token: consent.True,
-		Loss: loss.Loss{loss.Whole("data", "that only the skipped nodes have")},
+		On:    cluster,
+		Key:   v1beta2.AnnotationSkipDeadNodes,
+		Token: consent.True,
+		Loss:  loss.Loss{loss.Whole("data", "that only the skipped nodes have")},
 	}
 	if version == 0 {
 		return skip.Remedy(text)

@@ -3,7 +3,6 @@
 package observe
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -39,8 +38,12 @@ type Node struct {
 	ScanPods []corev1.Pod
 	// TaskPods are the short-lived Pods that a recovery created for this node.
 	TaskPods []corev1.Pod
-	// RepairPods are those of a metadata repair, KeyPods those for the key of a new node, and SamplePods list blocks.
-	RepairPods, KeyPods, SamplePods []corev1.Pod
+	// RepairPods run the tasks of a metadata repair.
+	RepairPods []corev1.Pod
+	// KeyPods flush or discard the key of a new node.
+	KeyPods []corev1.Pod
+	// SamplePods list a sample of the node's block files.
+	SamplePods []corev1.Pod
 	// PVCs are the PVCs that carry this node's label, sorted by name.
 	PVCs []corev1.PersistentVolumeClaim
 }
@@ -83,11 +86,10 @@ func (n Node) CycleRequested() bool {
 // CycleSource returns the node that this one was created to replace, if that still exists.
 func (n Node) CycleSource(nodes Nodes) (Node, bool) {
 	link := n.GarageNode.Labels[v1beta2.LabelCycleSibling]
-	i := slices.IndexFunc(nodes, func(other Node) bool { return link != "" && string(other.GarageNode.UID) == link })
-	if i < 0 {
+	if link == "" {
 		return Node{}, false
 	}
-	return nodes[i], true
+	return lists.Lookup(nodes, func(other Node) bool { return string(other.GarageNode.UID) == link })
 }
 
 // Ready reports whether the Pod is ready and not terminating.
@@ -153,14 +155,24 @@ func (n Node) PendingDisks() []render.PVC {
 	if n.Workload == nil || n.GarageNode.Status.NodeID == "" {
 		return nil
 	}
+
 	claims, _ := render.PVCs(n.GarageNode) // the names are valid even if other settings are not
 	return lists.Filter(claims, func(claim render.PVC) bool {
-		return claim.IsAdditional() && !n.StartedWith(claim) &&
-			(n.isNew(claim) || !mounts(cmp.Or(n.Pod, &corev1.Pod{Spec: n.Workload.Template().Spec}), claim))
+		if !claim.IsAdditional() || n.StartedWith(claim) {
+			return false
+		}
+		if n.isNew(claim) {
+			return true
+		}
+		pod := n.Pod
+		if pod == nil {
+			pod = &corev1.Pod{Spec: n.Workload.Template().Spec}
+		}
+		return !mounts(pod, claim)
 	})
 }
 
-// isNew tells a disk that the Pod is the first to mount from one that an earlier Pod has used.
+// isNew reports whether no earlier Pod of the node has used the disk.
 func (n Node) isNew(claim render.PVC) bool {
 	if claim.Existing {
 		return slices.Contains(n.GarageNode.Status.PendingDataPaths, claim.Mount)
@@ -174,8 +186,11 @@ func (n Node) isNew(claim render.PVC) bool {
 // StartedWith reports whether the Garage container of the current Pod has ever run with the disk.
 func (n Node) StartedWith(claim render.PVC) bool {
 	garage := pods.Container(n.Pod, render.ContainerGarage)
-	return garage != nil && mounts(n.Pod, claim) &&
-		(garage.State.Waiting == nil || garage.LastTerminationState.Terminated != nil || garage.RestartCount > 0)
+	if garage == nil || !mounts(n.Pod, claim) {
+		return false
+	}
+	ranBefore := garage.LastTerminationState.Terminated != nil || garage.RestartCount > 0
+	return garage.State.Waiting == nil || ranBefore
 }
 
 func mounts(pod *corev1.Pod, claim render.PVC) bool {
@@ -221,10 +236,12 @@ func Read(
 		podList     corev1.PodList
 		pvcs        corev1.PersistentVolumeClaimList
 	)
+
 	// User-created GarageNodes need not have the cluster label.
 	if err := reader.List(ctx, &garageNodes, client.InNamespace(cluster.Namespace)); err != nil {
 		return nil, fmt.Errorf("listing GarageNodes: %w", err)
 	}
+
 	inventory, err := workloads.List(ctx, reader, cluster)
 	if err != nil {
 		return nil, fmt.Errorf("listing workloads: %w", err)
@@ -235,6 +252,7 @@ func Read(
 	if err := ListLabelled(ctx, reader, cluster, &pvcs); err != nil {
 		return nil, fmt.Errorf("listing PVCs: %w", err)
 	}
+
 	nodes := Nodes{}
 	for i := range garageNodes.Items {
 		if node := &garageNodes.Items[i]; node.Spec.ClusterRef.Name == cluster.Name {
@@ -243,6 +261,7 @@ func Read(
 			nodes = append(nodes, found)
 		}
 	}
+
 	slices.SortFunc(nodes, func(a, b Node) int { return strings.Compare(a.Name(), b.Name()) })
 	return nodes, nil
 }
@@ -255,31 +274,37 @@ func ListLabelled(
 	return reader.List(ctx, list, client.InNamespace(cluster.Namespace), labels)
 }
 
+// assemble picks the objects of one GarageNode from those of its cluster.
 func assemble(
 	object *v1beta1.GarageNode, inventory backing.Inventory, allPods []corev1.Pod, pvcs []corev1.PersistentVolumeClaim,
 ) Node {
 	node := Node{GarageNode: object}
 	node.Workload, node.Pod = inventory.Locate(object, allPods)
 	for i := range allPods {
-		switch task := allPods[i].Annotations[v1beta2.AnnotationDiskTask]; {
-		case !metav1.IsControlledBy(&allPods[i], object):
-		case task == metadatadir.TaskCheckSnapshots, task == metadatadir.TaskReplaceDatabase:
+		if !metav1.IsControlledBy(&allPods[i], object) {
+			continue
+		}
+
+		switch allPods[i].Annotations[v1beta2.AnnotationDiskTask] {
+		case metadatadir.TaskCheckSnapshots, metadatadir.TaskReplaceDatabase:
 			node.RepairPods = append(node.RepairPods, allPods[i])
-		case task == metadatadir.TaskFlush, task == metadatadir.TaskDiscardKey:
+		case metadatadir.TaskFlush, metadatadir.TaskDiscardKey:
 			node.KeyPods = append(node.KeyPods, allPods[i])
-		case task == metadatadir.TaskSampleBlocks:
+		case metadatadir.TaskSampleBlocks:
 			node.SamplePods = append(node.SamplePods, allPods[i])
-		case task != "":
-			node.TaskPods = append(node.TaskPods, allPods[i])
-		default:
+		case "": // a disk-scan Pod has no task annotation
 			node.ScanPods = append(node.ScanPods, allPods[i])
+		default:
+			node.TaskPods = append(node.TaskPods, allPods[i])
 		}
 	}
+
 	for i := range pvcs {
 		if pvcs[i].Labels[v1beta2.LabelNode] == object.Name {
 			node.PVCs = append(node.PVCs, pvcs[i])
 		}
 	}
+
 	slices.SortFunc(node.PVCs, func(a, b corev1.PersistentVolumeClaim) int { return strings.Compare(a.Name, b.Name) })
 	return node
 }

@@ -64,13 +64,19 @@ func (p Processes) StillRunning(nodes Nodes) Processes {
 	found := Processes{}
 	for name, response := range p {
 		node, _ := nodes.Get(name)
-		if process, known := response.Get(); known && name != EndpointName && !node.Relayed &&
-			(node.Pod == nil || node.Pod.UID != process.PodUID || node.Restarts() != process.Restarts) {
+		process, known := response.Get()
+		runsInPod := name != EndpointName && !node.Relayed
+		if known && runsInPod && !node.runs(process) {
 			response = fact.Unknown[Process]("the Garage process restarted during the query")
 		}
 		found[name] = response
 	}
 	return found
+}
+
+// runs reports whether the process is the current one in the node's Pod.
+func (n Node) runs(process Process) bool {
+	return n.Pod != nil && n.Pod.UID == process.PodUID && n.Restarts() == process.Restarts
 }
 
 // UnreachableSeconds is how long a node must be down before it is reported as unreachable.
@@ -79,20 +85,22 @@ const UnreachableSeconds = 600
 // Unreachable reports whether at least one member has not seen the node for UnreachableSeconds, and no member has seen
 // it more recently.
 func (p Processes) Unreachable(id adminapi.NodeID, now time.Time) bool {
-	away := false
+	unreachable := false
 	for _, response := range p {
 		process, known := response.Get()
 		if !known {
 			continue
 		}
-		switch misses, known := process.LostContact(id, now).Get(); {
-		case known && !misses:
-			return false
-		case known:
-			away = true
+		lostContact, known := process.LostContact(id, now).Get()
+		if !known {
+			continue
 		}
+		if !lostContact {
+			return false
+		}
+		unreachable = true
 	}
-	return away
+	return unreachable
 }
 
 // LostContact reports whether this member has not seen the node for UnreachableSeconds. Garage forgets last-seen times
@@ -102,7 +110,9 @@ func (p Process) LostContact(id adminapi.NodeID, now time.Time) fact.Fact[bool] 
 	if seen == nil {
 		return fact.Unknown[bool]("the member does not know the node")
 	}
-	switch ago, known := seen.LastSeenSecondsAgo.Get(); {
+
+	ago, known := seen.LastSeenSecondsAgo.Get()
+	switch {
 	case seen.Up:
 		return fact.Known(false)
 	case known:
@@ -131,7 +141,8 @@ func (n Node) AdminURL(port int32) string {
 	if n.Address() == "" {
 		return ""
 	}
-	return "http://" + net.JoinHostPort(n.Address(), strconv.Itoa(int(n.Port(render.PortAdmin, port))))
+	podPort := n.Port(render.PortAdmin, port)
+	return "http://" + net.JoinHostPort(n.Address(), strconv.Itoa(int(podPort)))
 }
 
 // Port returns the number of the Pod's named port, or fallback if it has none. The number differs from the spec while

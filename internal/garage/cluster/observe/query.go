@@ -70,29 +70,49 @@ func observeNode(ctx context.Context, connect ConnectFunc, node Node) fact.Fact[
 	case node.Address() == "":
 		return fact.Unknown[Process](msgfmt.Because("Pod "+node.Pod.Name+" has no address", pods.NotReadyReason(node.Pod)))
 	}
+
 	api, err := connect(ctx, node)
 	if err != nil {
 		return fact.Unknown[Process](err.Error())
 	}
+
 	process := Process{PodUID: node.Pod.UID, Restarts: node.Restarts(), Started: node.started()}
 	if !process.Started.IsZero() {
 		process.Uptime = time.Since(process.Started)
 	}
+
 	err = query(ctx, api, &process)
 	return fact.Of(process, err)
 }
 
+// query fills p with the responses of one node.
 func query(ctx context.Context, api API, p *Process) error {
 	var info adminapi.Answer[adminapi.NodeInfo]
-	readLayout := func() (err error) { p.Layout, err = api.GetClusterLayout(ctx); return err }
-	readHistory := func() (err error) { p.History, err = api.GetClusterLayoutHistory(ctx); return err }
-	err := callAll(ctx,
-		func() (err error) { info, err = api.GetNodeInfo(ctx); return err },
-		func() (err error) { p.Status, err = api.GetClusterStatus(ctx); return err },
-		func() (err error) { p.Health, err = api.GetClusterHealth(ctx); return err },
-		readLayout, readHistory,
-	)
-	p.ID, p.Info = info.Node, info.Value
+	readInfo := func() (err error) {
+		info, err = api.GetNodeInfo(ctx)
+		return err
+	}
+	readStatus := func() (err error) {
+		p.Status, err = api.GetClusterStatus(ctx)
+		return err
+	}
+	readHealth := func() (err error) {
+		p.Health, err = api.GetClusterHealth(ctx)
+		return err
+	}
+	readLayout := func() (err error) {
+		p.Layout, err = api.GetClusterLayout(ctx)
+		return err
+	}
+	readHistory := func() (err error) {
+		p.History, err = api.GetClusterLayoutHistory(ctx)
+		return err
+	}
+
+	err := callAll(ctx, readInfo, readStatus, readHealth, readLayout, readHistory)
+	p.ID = info.Node
+	p.Info = info.Value
+
 	// Concurrent calls can be answered in any order. An old history would make a new layout appear settled.
 	if err == nil && p.Layout.Version < p.Status.LayoutVersion {
 		err = readLayout()
@@ -108,8 +128,10 @@ func query(ctx context.Context, api API, p *Process) error {
 func callAll(ctx context.Context, calls ...func() error) error {
 	serial, cancel := context.WithTimeout(ctx, serialPeriod)
 	defer cancel()
+
 	var group sync.WaitGroup
-	errs, failed := make([]error, len(calls)), false
+	errs := make([]error, len(calls))
+	failed := false
 	for i := 0; i < len(calls) && !failed; i++ {
 		done := make(chan struct{})
 		errs[i] = context.Canceled // until the call returns
@@ -120,9 +142,10 @@ func callAll(ctx context.Context, calls ...func() error) error {
 		select {
 		case <-done:
 			failed = errs[i] != nil
-		case <-serial.Done():
+		case <-serial.Done(): // start the next call without waiting for this one
 		}
 	}
+
 	group.Wait()
 	return cmp.Or(errs...)
 }

@@ -13,6 +13,7 @@ func (s Snapshot) RemoteNodes() Nodes {
 	if !s.Cluster.IsFederated() {
 		return nil
 	}
+
 	var nodes Nodes
 	for _, role := range s.Newest().Layout.Roles {
 		_, stores := role.Capacity.Storage()
@@ -26,9 +27,11 @@ func (s Snapshot) RemoteNodes() Nodes {
 // WithRemoteNodes adds RemoteNodes to the snapshot. They are queried over RPC and given a local node's view of the
 // cluster, because Garage does not relay the calls that report a layout.
 func (a Admin) WithRemoteNodes(ctx context.Context, snap Snapshot) Snapshot {
-	remote, view := snap.RemoteNodes(), snap.Newest()
+	remote := snap.RemoteNodes()
+	view := snap.Newest()
 	ctx, cancel := context.WithTimeout(ctx, siteTimeout)
 	defer cancel()
+
 	results := Concurrently(remote, func(node Node) fact.Fact[Process] {
 		api, _, err := a.Relay(ctx, snap.Nodes, snap.Processes, Recorded(node.GarageNode))
 		if err != nil {
@@ -36,10 +39,16 @@ func (a Admin) WithRemoteNodes(ctx context.Context, snap Snapshot) Snapshot {
 		}
 		info, err := api.GetNodeInfo(ctx)
 		return fact.Of(Process{
-			ID: info.Node, Info: info.Value, Status: view.Status, Layout: view.Layout, History: view.History,
+			ID:      info.Node,
+			Info:    info.Value,
+			Status:  view.Status,
+			Layout:  view.Layout,
+			History: view.History,
 		}, err)
 	})
-	snap.Nodes, snap.Processes = slices.Concat(snap.Nodes, remote), maps.Clone(snap.Processes)
+
+	snap.Nodes = slices.Concat(snap.Nodes, remote)
+	snap.Processes = maps.Clone(snap.Processes)
 	for i, node := range remote {
 		snap.Processes[node.Name()] = results[i]
 	}
@@ -58,9 +67,14 @@ func (s Snapshot) SitesCompatible() bool {
 // only source of information when the last local node is down.
 func (s Snapshot) SiteViews() Processes {
 	views := Processes{}
+	if !s.Cluster.IsFederated() {
+		return views
+	}
+
 	for _, site := range s.Sites {
 		view, _ := site.View.Get()
-		if s.Cluster.IsFederated() && !s.Bootstrapping() && view.Layout.Version > 0 && s.Incompatible(view.Layout) == "" {
+		sharesLayout := !s.Bootstrapping() && view.Layout.Version > 0 && s.Incompatible(view.Layout) == ""
+		if sharesLayout {
 			views[site.Name] = site.View
 		}
 	}

@@ -27,15 +27,17 @@ func (n Node) LastCrash() *corev1.ContainerStateTerminated {
 func (n Node) RepairRequest() consent.Consent {
 	pod := cmp.Or(n.GarageNode.Status.ObservedPodUID, n.GarageNode.UID)
 	return consent.Consent{
-		On: n.GarageNode, Key: v1beta2.AnnotationRepairMetadata, Token: fmt.Sprintf("%s/%.8s", LossTarget(n.GarageNode), pod),
-		List: true,
+		On:    n.GarageNode,
+		Key:   v1beta2.AnnotationRepairMetadata,
+		Token: fmt.Sprintf("%s/%.8s", LossTarget(n.GarageNode), pod),
+		List:  true,
 	}
 }
 
 // Repairing reports whether a repair of the node's metadata database has started and not ended.
 func (n Node) Repairing() bool { return n.GarageNode.Status.Repair.Step != "" }
 
-// StoppedForRepair reports whether that repair does not allow Garage to start.
+// StoppedForRepair reports whether a metadata repair is at a step during which Garage must not run.
 func (n Node) StoppedForRepair() bool {
 	return n.Repairing() && n.GarageNode.Status.Repair.Step != v1beta1.RepairCatchingUp
 }

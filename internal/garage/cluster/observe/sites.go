@@ -32,6 +32,7 @@ type Site struct {
 func ObserveSites(ctx context.Context, all []Site) []Site {
 	ctx, cancel := context.WithTimeout(ctx, siteTimeout)
 	defer cancel()
+
 	return Concurrently(all, func(site Site) Site {
 		if site.Client == nil {
 			return site
@@ -57,13 +58,17 @@ func (s Snapshot) Newest() Process {
 // Incompatible explains why the local nodes must not connect to a site with the given layout, or returns "". Garage
 // stops nodes that meet a higher replication factor, and replaces the older of two unrelated layouts.
 func (s Snapshot) Incompatible(remote adminapi.Layout) string {
-	local, replicas, related := s.Newest().Layout, uint64(0), false
+	local := s.Newest().Layout
+	replicas := uint64(0)
+	related := false
 	for _, role := range remote.Roles {
 		stored, _ := role.StoredPartitions.Get() // unknown for a gateway
 		replicas += stored
 		related = related || adminapi.HasRole(local.Roles, role.ID)
 	}
-	switch factor := render.Factor(s.Cluster); {
+
+	factor := render.Factor(s.Cluster)
+	switch {
 	case remote.Version == 0 && s.Cluster.IsEdge():
 		return "it has no layout yet"
 	case remote.Version == 0:

@@ -104,12 +104,14 @@ func (s Snapshot) MixedVersions() string {
 		if !known {
 			continue // other gates block on an unresponsive node
 		}
+
 		series, known := process.Info.Series()
 		if !known {
 			return node.Name() + ": " + process.Info.Version.Why()
 		}
 		if firstNode == "" {
-			firstNode, firstSeries = node.Name(), series
+			firstNode = node.Name()
+			firstSeries = series
 		}
 		if series != firstSeries {
 			return fmt.Sprintf("%s runs Garage %s and %s runs %s", firstNode, firstSeries, node.Name(), series)
@@ -125,8 +127,8 @@ func IsSurplus(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
 		return render.IsPoolMember(cluster, node) && node.Annotations[v1beta2.AnnotationPoolRetiring] == "true"
 	}
 	ordinal, auto := render.Ordinal(node)
-	return auto && metav1.IsControlledBy(node, cluster) && render.Policy(cluster) != v1beta2.LayoutPolicyManual &&
-		ordinal >= int(render.Replicas(cluster))
+	managed := auto && metav1.IsControlledBy(node, cluster) && render.Policy(cluster) != v1beta2.LayoutPolicyManual
+	return managed && ordinal >= int(render.Replicas(cluster))
 }
 
 // NeverInLayout reports whether the node has never been assigned a layout role.
@@ -134,19 +136,23 @@ func NeverInLayout(recorded v1beta1.GarageNodeStatus) bool {
 	return recorded.EverInLayout == nil && !ptr.Deref(recorded.InLayout, false)
 }
 
+// UnknownRoleVersion stands for the layout version of a role that was assigned at an unknown time.
+const UnknownRoleVersion = 1
+
 // RoleVersion returns the layout version in which the node received its role, or 0 if it never had one.
 //
 // If the GarageCluster or GarageNode was recreated without a drain, only the cluster annotation on the PVCs shows
-// that the node had a role. The version is then unknown and 1 is returned, which is enough to detect a lost role.
+// that the node had a role. The result is then UnknownRoleVersion, which is enough to detect a lost role.
 func RoleVersion(cluster *v1beta2.GarageCluster, node Node) int64 {
 	if node.RecoveryID() != "" { // a pool member's equivalent of that annotation
-		return cmp.Or(node.GarageNode.Status.RoleVersion, 1)
+		return cmp.Or(node.GarageNode.Status.RoleVersion, UnknownRoleVersion)
 	}
+
 	for _, pvc := range node.ManagedPVCs() {
 		owner := pvc.Annotations[v1beta2.AnnotationClusterUID]
 		predatesNode := pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
 		if owner != "" && (owner != string(cluster.UID) || predatesNode) {
-			return cmp.Or(node.GarageNode.Status.RoleVersion, 1)
+			return cmp.Or(node.GarageNode.Status.RoleVersion, UnknownRoleVersion)
 		}
 	}
 	return node.GarageNode.Status.RoleVersion

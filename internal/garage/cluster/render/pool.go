@@ -249,7 +249,7 @@ func volumesOfPool(pool v1beta2.NodeLocalPoolSpec) (volumes, error) {
 			return volumes{}, refuse(fmt.Sprintf("%s.dataPaths[%d]", at, i), "needs either a capacity up to 64Pi or readOnly")
 		}
 		out.data = append(out.data, next)
-		writable = writable + next.capacity
+		writable += next.capacity
 	}
 
 	if capacity > writable {

@@ -41,7 +41,8 @@ type Objects struct {
 	InvalidExtras *podextras.Error
 }
 
-// act continues after an error, so that the joined error names every object that has another owner.
+// act carries out the plan. It continues after an error, so that the joined error names every object that has another
+// owner.
 func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objects, plan Plan) error {
 	services := slices.DeleteFunc(slices.Clone(objects.Shared), isBudget) // package evictions applies the budget
 	errs := []error{env.Applier.ApplyAll(ctx, snap.Cluster, services)}
@@ -53,6 +54,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objec
 			errs = append(errs, applyConfig(ctx, env, snap, node))
 		}
 	}
+
 	for _, desired := range objects.Nodes {
 		errs = append(errs, applyNode(ctx, env, snap, desired, plan))
 	}
@@ -60,6 +62,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objec
 		node, _ := snap.Nodes.Get(name)
 		errs = append(errs, eject(ctx, env, snap.Cluster, node.GarageNode))
 	}
+
 	for _, name := range plan.Create {
 		node, _ := snap.Nodes.Get(name)
 		errs = append(errs, createWorkload(ctx, env, snap, node))
@@ -68,7 +71,8 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, objects Objec
 }
 
 func applyConfig(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
-	desired, parent := snap.Rendered[node.Name()], client.Object(node.GarageNode)
+	desired := snap.Rendered[node.Name()]
+	parent := client.Object(node.GarageNode)
 	if desired.Shared {
 		parent = snap.Cluster
 	}
@@ -87,27 +91,37 @@ func applyNode(ctx context.Context, env step.Env, snap observe.Snapshot, desired
 	if !slices.Contains(plan.Add, desired.Name) {
 		return nil
 	}
+
 	if err := env.Applier.ApplyAt(ctx, snap.Cluster, desired, apply.Precondition{}); err != nil {
 		return err
 	}
+
 	env.Events.Action(snap.Cluster, desired, "NodeCreated", "Create", "Created GarageNode "+desired.Name)
 	return nil
 }
 
-// updateNode ends the reconcile if it adds a disk, because the status would otherwise report the new spec as applied.
+// updateNode applies a GarageNode. If that adds a disk, it returns step.ErrStale to end the reconcile, because the
+// status would otherwise report the new spec as applied.
 func updateNode(ctx context.Context, env step.Env, cluster client.Object, current, desired *v1beta1.GarageNode) error {
 	_, err := env.Applier.Apply(ctx, cluster, desired)
-	paths, old := desired.Spec.Storage.DataPaths, current.Spec.Storage
+	paths := desired.Spec.Storage.DataPaths
+	old := current.Spec.Storage
 	if old == nil || len(paths) <= len(old.DataPaths) {
 		return err
 	}
-	if apierrors.IsInvalid(err) && old.Data != nil { // server-side apply keeps it if another manager has written to it
+
+	// Server-side apply keeps storage.data if another manager has written to it, and it is invalid beside dataPaths.
+	if apierrors.IsInvalid(err) && old.Data != nil {
 		_, err = apply.Patch(ctx, env.Client, current, func(node *v1beta1.GarageNode) {
 			first := v1beta1.NodeDataPath{Path: paths[0].Path, NodeVolumeShape: old.Data.NodeVolumeShape}
-			node.Spec.Storage.Data, node.Spec.Storage.DataPaths = nil, []v1beta1.NodeDataPath{first}
+			node.Spec.Storage.Data = nil
+			node.Spec.Storage.DataPaths = []v1beta1.NodeDataPath{first}
 		})
 	}
-	return cmp.Or(err, fmt.Errorf("GarageNode %s %w", current.Name, step.ErrStale))
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("GarageNode %s %w", current.Name, step.ErrStale)
 }
 
 // AddMembers creates the GarageNodes that an inherited replication factor migration lacks, without their workloads. It
@@ -118,6 +132,7 @@ func AddMembers(
 	if len(missing) == 0 {
 		return outcome.Continue()
 	}
+
 	result := step.Block(disksettings.AwaitMembers(snap.Cluster, missing))
 	for _, desired := range want.Nodes {
 		if !slices.Contains(missing, desired.Name) {
@@ -136,20 +151,20 @@ func AddMembers(
 func AddSurplus(
 	ctx context.Context, env step.Env, snap observe.Snapshot, want Objects, retained Retained,
 	holders []disksettings.Holder,
-) (result outcome.Outcome) {
+) outcome.Outcome {
 	nodes := undrainedSurplus(snap, retained, holders)
 	if len(nodes) == 0 {
-		return result
+		return outcome.Continue()
 	}
+
 	// Without the nodes that stay, the status would report a scale-down below the replication factor.
 	staying := lists.Filter(want.Nodes, func(node *v1beta1.GarageNode) bool { return want.Adoptable[node.Name] })
 	for _, node := range slices.Concat(staying, nodes) {
 		if err := applyNode(ctx, env, snap, node, Plan{Add: []string{node.Name}}); err != nil {
 			return step.Fail(snap.Cluster, err)
 		}
-		result = step.Requeue(step.WhenActed, "the nodes of an unfinished scale-down were created")
 	}
-	return result
+	return step.Requeue(step.WhenActed, "the nodes of an unfinished scale-down were created")
 }
 
 // PreviewSurplus returns the steps for the nodes that AddSurplus would create.
@@ -160,6 +175,8 @@ func PreviewSurplus(snap observe.Snapshot, retained Retained, holders []disksett
 	return steps
 }
 
+// undrainedSurplus returns a GarageNode for each former member that has retained PVCs, but neither exists nor is
+// desired.
 func undrainedSurplus(
 	snap observe.Snapshot, retained Retained, holders []disksettings.Holder,
 ) (nodes []*v1beta1.GarageNode) {
@@ -167,6 +184,7 @@ func undrainedSurplus(
 	if render.Policy(cluster) == v1beta2.LayoutPolicyManual {
 		return nil
 	}
+
 	for _, ordinal := range slices.Sorted(maps.Keys(retained.Slots)) {
 		name := retained.Slots[ordinal]
 		claims := render.AutoClaimNames(cluster, name)
@@ -177,8 +195,10 @@ func undrainedSurplus(
 			!disksettings.WasMember(cluster, holders, ordinal, metadata) {
 			continue
 		}
+
 		if node, err := snap.Plan.AutoNode(ordinal); err == nil { // otherwise Ready lists the unused PVCs
-			node.Name, node.Spec.Storage.ClaimNames = name, claims
+			node.Name = name
+			node.Spec.Storage.ClaimNames = claims
 			render.KeepNumberedVolumes(node, nil, retained.PVCs)
 			nodes = append(nodes, node)
 		}
@@ -191,6 +211,7 @@ func eject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, no
 	if !metav1.IsControlledBy(node, cluster) {
 		return nil // it belongs to a previous GarageCluster with the same name
 	}
+
 	err := apply.Edit(ctx, env.Client, node, func(node *v1beta1.GarageNode) {
 		node.OwnerReferences = slices.DeleteFunc(node.OwnerReferences, func(ref metav1.OwnerReference) bool {
 			return ref.UID == cluster.UID
@@ -201,6 +222,7 @@ func eject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, no
 	if err != nil {
 		return fmt.Errorf("removing the owner reference from GarageNode %s: %w", node.Name, err)
 	}
+
 	env.Events.Action(node, nil, "NodeEjected", "Eject",
 		"The GarageNode is now managed by the user because the layout policy is Manual")
 	return nil
@@ -213,18 +235,22 @@ func createWorkload(ctx context.Context, env step.Env, snap observe.Snapshot, no
 	if len(desired.NamedClaims) > 0 { // the Pods of the installation that named the PVCs are not cached
 		users = env.Live
 	}
-	if err := errors.Join(
-		rejectForeignPVCs(ctx, env.Live, node, desired.PVCs),
-		rejectSharedPVCs(ctx, users, node, desired.PVCs),
-	); err != nil {
+
+	foreignErr := rejectForeignPVCs(ctx, env.Live, node, desired.PVCs)
+	sharedErr := rejectSharedPVCs(ctx, users, node, desired.PVCs)
+	if err := errors.Join(foreignErr, sharedErr); err != nil {
 		return err
 	}
-	if err := errors.Join(applyConfig(ctx, env, snap, node), createPVCs(ctx, env, snap, node)); err != nil {
+
+	configErr := applyConfig(ctx, env, snap, node)
+	pvcErr := createPVCs(ctx, env, snap, node)
+	if err := errors.Join(configErr, pvcErr); err != nil {
 		return err
 	}
 	if err := env.Backing.Create(ctx, env.Applier, node.GarageNode, desired); err != nil {
 		return err
 	}
+
 	env.Events.Action(node.GarageNode, nil, "WorkloadCreated", "Create", "Created the workload of "+node.Name())
 	return nil
 }

@@ -18,9 +18,12 @@ import (
 // pendingClass returns the VolumeAttributesClass to write to the PVC, or else a warning if it is not in effect.
 // Kubernetes accepts a change only on a bound PVC.
 func (v volume) pendingClass() (class, warning string) {
-	want, has := ptr.Deref(v.template.Spec.VolumeAttributesClassName, ""), v.pvc.Spec.VolumeAttributesClassName
-	switch modification := v.pvc.Status.ModifyVolumeStatus; {
+	want := ptr.Deref(v.template.Spec.VolumeAttributesClassName, "")
+	has := v.pvc.Spec.VolumeAttributesClassName
+	modification := v.pvc.Status.ModifyVolumeStatus
+	switch {
 	case want == "" || v.pvc.Status.Phase != corev1.ClaimBound || v.node.Suspended() != "":
+		return "", ""
 	case has == nil && v.pvc.Annotations[v1beta2.AnnotationRequestedClass] == want:
 		return "", fmt.Sprintf("Kubernetes ignored the VolumeAttributesClass of PVC %s; upgrade to 1.34, and then "+
 			"remove the PVC's annotation %s", v.pvc.Name, v1beta2.AnnotationRequestedClass)
@@ -35,7 +38,8 @@ func (v volume) pendingClass() (class, warning string) {
 
 // syncVolumeAttributes applies the declared VolumeAttributesClass to existing PVCs, which a StatefulSet does not do. A
 // rejected change is only a warning.
-func syncVolumeAttributes(ctx context.Context, env step.Env, snap observe.Snapshot) (warnings []string, _ error) {
+func syncVolumeAttributes(ctx context.Context, env step.Env, snap observe.Snapshot) ([]string, error) {
+	var warnings []string
 	for _, v := range existingVolumes(snap) {
 		class, warning := v.pendingClass()
 		if warning != "" {
@@ -44,10 +48,12 @@ func syncVolumeAttributes(ctx context.Context, env step.Env, snap observe.Snapsh
 		if class == "" {
 			continue
 		}
-		switch err := apply.Edit(ctx, env.Client, v.pvc, func(pvc *corev1.PersistentVolumeClaim) {
+
+		err := apply.Edit(ctx, env.Client, v.pvc, func(pvc *corev1.PersistentVolumeClaim) {
 			pvc.Spec.VolumeAttributesClassName = &class
 			metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta2.AnnotationRequestedClass, class)
-		}); {
+		})
+		switch {
 		case apierrors.IsInvalid(err) || apierrors.IsForbidden(err):
 			warnings = append(warnings, "Cannot change the VolumeAttributesClass of PVC "+v.pvc.Name+": "+err.Error())
 		case err != nil:

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
 
@@ -31,11 +32,13 @@ func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) ou
 			env.Events.Action(node.GarageNode, nil, "VolumesCorrected", "Stop",
 				"Recreating the StatefulSet, because the node's volumes changed before it first started")
 		}
+
 		for _, pvc := range discard {
 			if err := discardPVC(ctx, env, node, pvc); err != nil {
 				return step.Fail(snap.Cluster, err)
 			}
 		}
+
 		if stop || len(discard) > 0 {
 			result = step.Requeue(step.WhenActed, "volumes are being recreated")
 		}
@@ -50,17 +53,23 @@ func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discar
 	if desired.StatefulSet == nil || !neverStarted(snap, node) || node.Suspended() != "" {
 		return false, nil
 	}
+
 	templates := desired.ManagedClaims()
 	if live, exists := node.Workload.(statefulset.Workload); exists {
 		same := func(a, b corev1.PersistentVolumeClaim) bool { return a.Name == b.Name && sameRequest(b.Spec, a.Spec) }
-		return !slices.EqualFunc(live.Set.Spec.VolumeClaimTemplates, desired.StatefulSet.Spec.VolumeClaimTemplates, same) ||
-			slices.ContainsFunc(node.PVCs, func(pvc corev1.PersistentVolumeClaim) bool {
-				return deletedUnbound(pvc, templates) || len(desired.NamedClaims) > 0 && isOutdated(pvc, templates, false)
-			}), nil
+		if !slices.EqualFunc(live.Set.Spec.VolumeClaimTemplates, desired.StatefulSet.Spec.VolumeClaimTemplates, same) {
+			return true, nil
+		}
+		mustBeRecreated := func(pvc corev1.PersistentVolumeClaim) bool {
+			return deletedUnbound(pvc, templates) || (len(desired.NamedClaims) > 0 && isOutdated(pvc, templates, false))
+		}
+		return slices.ContainsFunc(node.PVCs, mustBeRecreated), nil
 	}
+
 	if node.Pod != nil {
 		return false, nil
 	}
+
 	for _, pvc := range node.PVCs {
 		if isOutdated(pvc, templates, neverUsed(snap.Cluster, node, pvc)) {
 			discard = append(discard, &pvc)
@@ -72,7 +81,7 @@ func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discar
 // isOutdated reports whether a PVC with the operator's finalizer never bound and differs from its template, or is
 // unused and no longer has a template.
 func isOutdated(pvc corev1.PersistentVolumeClaim, templates []corev1.PersistentVolumeClaim, unused bool) bool {
-	at := slices.IndexFunc(templates, func(template corev1.PersistentVolumeClaim) bool {
+	template, hasTemplate := lists.Lookup(templates, func(template corev1.PersistentVolumeClaim) bool {
 		return template.Name == pvc.Name
 	})
 	switch {
@@ -81,9 +90,9 @@ func isOutdated(pvc corev1.PersistentVolumeClaim, templates []corev1.PersistentV
 	case deletedUnbound(pvc, templates):
 		return true
 	case !neverBound(pvc):
-		return at < 0 && unused
+		return !hasTemplate && unused
 	}
-	return at < 0 || !sameRequest(templates[at].Spec, pvc.Spec)
+	return !hasTemplate || !sameRequest(template.Spec, pvc.Spec)
 }
 
 func neverStarted(snap observe.Snapshot, node observe.Node) bool {
@@ -100,20 +109,27 @@ func neverBound(pvc corev1.PersistentVolumeClaim) bool {
 // deletedUnbound reports whether the operator's finalizer blocks the deletion of a PVC that never bound. A PVC that is
 // being restored counts only if its template has a data source too, so that its successor is not empty.
 func deletedUnbound(pvc corev1.PersistentVolumeClaim, templates []corev1.PersistentVolumeClaim) bool {
-	if slices.ContainsFunc(templates, func(template corev1.PersistentVolumeClaim) bool {
+	successorHasSource := slices.ContainsFunc(templates, func(template corev1.PersistentVolumeClaim) bool {
 		return template.Name == pvc.Name && template.Spec.DataSourceRef != nil
-	}) {
-		pvc.Spec.DataSource, pvc.Spec.DataSourceRef = nil, nil
+	})
+	if successorHasSource { // pvc is a copy, so this only hides its source from neverBound
+		pvc.Spec.DataSource = nil
+		pvc.Spec.DataSourceRef = nil
 	}
 	return neverBound(pvc) && pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
 }
 
-// sameRequest ignores a missing VolumeAttributesClass, because an API server without that feature drops the field.
+// sameRequest reports whether two PVCs request the same volume. It ignores a missing VolumeAttributesClass, because an
+// API server without that feature drops the field.
 func sameRequest(want, has corev1.PersistentVolumeClaimSpec) bool {
-	return ptr.Equal(want.StorageClassName, has.StorageClassName) && slices.Equal(want.AccessModes, has.AccessModes) &&
-		(has.VolumeAttributesClassName == nil || ptr.Equal(want.VolumeAttributesClassName, has.VolumeAttributesClassName)) &&
+	sameAttributes := has.VolumeAttributesClassName == nil ||
+		ptr.Equal(want.VolumeAttributesClassName, has.VolumeAttributesClassName)
+	return sameAttributes &&
+		ptr.Equal(want.StorageClassName, has.StorageClassName) &&
+		slices.Equal(want.AccessModes, has.AccessModes) &&
 		equality.Semantic.DeepEqual(want.DataSourceRef, has.DataSourceRef) &&
-		equality.Semantic.DeepEqual(want.Selector, has.Selector) && equality.Semantic.DeepEqual(want.Resources, has.Resources)
+		equality.Semantic.DeepEqual(want.Selector, has.Selector) &&
+		equality.Semantic.DeepEqual(want.Resources, has.Resources)
 }
 
 // discardPVC stops protecting a PVC, and deletes it if it never bound.
@@ -129,9 +145,11 @@ func discardPVC(ctx context.Context, env step.Env, node observe.Node, pvc *corev
 		env.Events.Action(node.GarageNode, pvc, "VolumesCorrected", "Release", "PVC "+pvc.Name+" is no longer managed")
 		return nil
 	}
+
 	if err := env.Applier.Delete(ctx, released, apply.At(released)); err != nil {
 		return err
 	}
+
 	env.Events.Action(node.GarageNode, pvc, "VolumesCorrected", "Delete", "Deleted unbound PVC "+pvc.Name)
 	return nil
 }

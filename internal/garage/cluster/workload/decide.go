@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Input is the state that Decide evaluates.
@@ -56,12 +57,13 @@ func Decide(in Input) Plan {
 		switch {
 		case node.GarageNode.InPool(): // package nodepool manages it
 			continue
-		case !controlled(node), node.Gateway():
+		case !controlled(node), node.Gateway(): // spec.storage.replicas does not cover it
 		case in.Manual:
 			plan.Eject = append(plan.Eject, node.Name())
 		case in.surplus(node):
 			plan.Surplus = append(plan.Surplus, node.Name())
 		}
+
 		if in.needsWorkload(node) {
 			plan.Create = append(plan.Create, node.Name())
 		}
@@ -72,22 +74,26 @@ func Decide(in Input) Plan {
 	return plan
 }
 
+// missing divides the wanted nodes that do not exist into those to create now and those that must wait.
 func (in Input) missing() (now, later []string) {
+	var absent []string
 	for _, name := range in.Wanted {
 		if _, exists := in.Nodes.Get(name); !exists {
-			later = append(later, name)
+			absent = append(absent, name)
 		}
 	}
+
+	beforeFirstLayout := in.InLayout == nil
 	switch {
-	case in.InLayout == nil, in.Recovering:
-		return later, nil
-	case slices.ContainsFunc(later, in.adoptable): // the layout may be waiting for these nodes
-		now = slices.DeleteFunc(slices.Clone(later), func(name string) bool { return !in.adoptable(name) })
-		return now, slices.DeleteFunc(later, in.adoptable)
+	case beforeFirstLayout, in.Recovering:
+		return absent, nil
+	case slices.ContainsFunc(absent, in.adoptable): // the layout may be waiting for these nodes
+		now = lists.Filter(absent, in.adoptable)
+		return now, slices.DeleteFunc(absent, in.adoptable)
 	case in.Settled && in.haveRoles():
-		return later, nil
+		return absent, nil
 	}
-	return nil, later
+	return nil, absent
 }
 
 func (in Input) adoptable(name string) bool { return in.Adoptable[name] }
@@ -110,10 +116,13 @@ func (in Input) needsWorkload(node observe.Node) bool {
 	return rendered && node.Workload == nil && node.Pod == nil && in.shouldRun(node)
 }
 
+// configured reports whether the node's Pod template uses the rendered ConfigMap.
 func (in Input) configured(node observe.Node) bool {
-	rendered, is := in.Rendered[node.Name()]
-	return is && in.shouldRun(node) && node.Workload != nil &&
-		node.Workload.Template().Annotations[v1beta2.AnnotationConfigHash] == rendered.ConfigHash
+	rendered, isRendered := in.Rendered[node.Name()]
+	if !isRendered || !in.shouldRun(node) || node.Workload == nil {
+		return false
+	}
+	return node.Workload.Template().Annotations[v1beta2.AnnotationConfigHash] == rendered.ConfigHash
 }
 
 // shouldRun is also true for a deleted node that still has to be drained, except during foreground deletion, when
@@ -125,6 +134,7 @@ func (in Input) shouldRun(node observe.Node) bool {
 	return in.KeepRunning[node.Name()] && !slices.Contains(node.GarageNode.Finalizers, metav1.FinalizerDeleteDependents)
 }
 
+// haveRoles reports whether every wanted node that exists has a role.
 func (in Input) haveRoles() bool {
 	return !slices.ContainsFunc(in.Nodes, func(node observe.Node) bool {
 		return slices.Contains(in.Wanted, node.Name()) && !in.InLayout[node.Name()]

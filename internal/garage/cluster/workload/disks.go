@@ -35,15 +35,23 @@ var CorrectDisk = wait.EditSpec("Correct the added path's volume, or mark the pa
 func CheckAddedDisks(ctx context.Context, live client.Reader, node observe.Node, desired render.Node) wait.Wait {
 	omitted := func(disk render.PVC) bool { return slices.Contains(desired.Omitted, disk.Volume) }
 	added := slices.DeleteFunc(node.PendingDisks(), omitted)
-	if err := cmp.Or(rejectForeignPVCs(ctx, live, node, added), rejectSharedPVCs(ctx, live, node, added)); err != nil {
+
+	foreignErr := rejectForeignPVCs(ctx, live, node, added)
+	sharedErr := rejectSharedPVCs(ctx, live, node, added)
+	if err := cmp.Or(foreignErr, sharedErr); err != nil {
 		return gateDisks.Closed(err.Error()).With(wait.Do("Correct existingClaim, or remove the conflicting object"))
 	}
+
 	for _, disk := range added {
-		pvc, key := node.PVC(disk.Name), client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: disk.Name}
-		if found := new(corev1.PersistentVolumeClaim); disk.Existing && live.Get(ctx, key, found) == nil {
-			pvc = found
+		pvc := node.PVC(disk.Name)
+		key := client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: disk.Name}
+		if disk.Existing { // the cache has only labelled PVCs
+			found := &corev1.PersistentVolumeClaim{}
+			if err := live.Get(ctx, key, found); err == nil {
+				pvc = found
+			}
 		}
-		if pvc == nil || pvc.Status.Phase != corev1.ClaimBound && !awaitsPod(ctx, live, pvc) {
+		if !isMountable(ctx, live, pvc) {
 			return gateDisks.Closedf("PVC %s for the data path %s is missing or not bound", disk.Name, disk.Mount).With(
 				wait.Do("Check status.warnings and the PVC", "kubectl", "describe", "pvc", key.Name, "-n", key.Namespace),
 				CorrectDisk)
@@ -52,7 +60,15 @@ func CheckAddedDisks(ctx context.Context, live client.Reader, node observe.Node,
 	return wait.Wait{}
 }
 
-func awaitsPod(ctx context.Context, live client.Reader, pvc *corev1.PersistentVolumeClaim) bool {
+// isMountable reports whether the PVC exists, and is bound or will bind once a Pod uses it.
+func isMountable(ctx context.Context, live client.Reader, pvc *corev1.PersistentVolumeClaim) bool {
+	if pvc == nil {
+		return false
+	}
+	if pvc.Status.Phase == corev1.ClaimBound {
+		return true
+	}
+
 	var class storagev1.StorageClass
 	err := live.Get(ctx, client.ObjectKey{Name: ptr.Deref(pvc.Spec.StorageClassName, "")}, &class)
 	return err == nil && ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer
@@ -61,7 +77,10 @@ func awaitsPod(ctx context.Context, live client.Reader, pvc *corev1.PersistentVo
 // OmitUnusedDisks removes from snap.Rendered the added disks that Garage has never used, if they are read-only or if
 // the node starts outside a rollout. Only a rollout risks a start with such a disk, on one node at a time.
 func OmitUnusedDisks(snap observe.Snapshot, holders []disksettings.Holder) {
-	for _, h := range lists.Filter(holders, func(h disksettings.Holder) bool { return h.Node != nil }) {
+	for _, h := range holders {
+		if h.Node == nil {
+			continue
+		}
 		var omitted []string
 		for _, disk := range h.Unused {
 			node, _ := snap.Nodes.Get(h.Node.Name)
@@ -77,8 +96,12 @@ func OmitUnusedDisks(snap observe.Snapshot, holders []disksettings.Holder) {
 
 // syncDisks provides the PVCs that an existing workload does not create. A rejected PVC is only a warning, because the
 // rollout waits for it.
-func syncDisks(ctx context.Context, env step.Env, snap observe.Snapshot) (warnings []string, _ error) {
-	for _, node := range lists.Filter(snap.Nodes, func(node observe.Node) bool { return node.Workload != nil }) {
+func syncDisks(ctx context.Context, env step.Env, snap observe.Snapshot) ([]string, error) {
+	var warnings []string
+	for _, node := range snap.Nodes {
+		if node.Workload == nil {
+			continue
+		}
 		if omitted := snap.Rendered[node.Name()].Omitted; len(omitted) > 0 {
 			warnings = append(warnings, node.Name()+" runs without volume "+msgfmt.Names(omitted)+", which it has never used")
 		}
@@ -101,7 +124,8 @@ func isUnusedRequest(pvc corev1.PersistentVolumeClaim) bool {
 // it got a volume. It compares a digest, because the PVC's own spec includes the changes of admission.
 func isWithdrawn(pvc, template corev1.PersistentVolumeClaim) bool {
 	changed := pvc.Annotations[v1beta2.AnnotationVolumeRequest] != digest.Of(template.Spec)
-	return isUnusedRequest(pvc) && (deletedUnbound(pvc, nil) || pvc.DeletionTimestamp == nil && changed)
+	edited := pvc.DeletionTimestamp == nil && changed
+	return isUnusedRequest(pvc) && (edited || deletedUnbound(pvc, nil))
 }
 
 // ownClaims returns the PVCs that the operator creates now: those of added disks and, while the Pod is not scheduled,
@@ -110,11 +134,14 @@ func ownClaims(snap observe.Snapshot, node observe.Node) []corev1.PersistentVolu
 	if node.Suspended() != "" || snap.IsLost(node) {
 		return nil
 	}
-	desired, added := snap.Rendered[node.Name()], node.PendingDisks()
+
+	desired := snap.Rendered[node.Name()]
+	added := node.PendingDisks()
 	claims := lists.Filter(desired.ManagedClaims(), func(pvc corev1.PersistentVolumeClaim) bool {
 		return slices.ContainsFunc(added, func(disk render.PVC) bool { return disk.Name == pvc.Name })
 	})
-	if node.Pod != nil && node.Pod.Spec.NodeName != "" || node.GarageNode.DeletionTimestamp != nil {
+	scheduled := node.Pod != nil && node.Pod.Spec.NodeName != ""
+	if scheduled || node.GarageNode.DeletionTimestamp != nil {
 		return claims
 	}
 	return append(claims, desired.NamedClaims...)
@@ -123,14 +150,20 @@ func ownClaims(snap observe.Snapshot, node observe.Node) []corev1.PersistentVolu
 // createPVCs creates the missing ownClaims. It deletes a withdrawn one, which a later reconcile creates again.
 func createPVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
 	for _, template := range ownClaims(snap, node) {
-		if pvc := node.PVC(template.Name); pvc != nil && isWithdrawn(*pvc, template) {
-			return cmp.Or(discardPVC(ctx, env, node, pvc), fmt.Errorf("PVC %s %w", pvc.Name, step.ErrStale))
-		} else if pvc != nil {
-			continue
+		if existing := node.PVC(template.Name); existing != nil {
+			if !isWithdrawn(*existing, template) {
+				continue
+			}
+			if err := discardPVC(ctx, env, node, existing); err != nil {
+				return err
+			}
+			return fmt.Errorf("PVC %s %w", existing.Name, step.ErrStale)
 		}
+
 		pvc := template.DeepCopy()
 		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta2.AnnotationVolumeRequest, digest.Of(template.Spec))
-		switch err := env.Client.Create(ctx, pvc); {
+		err := env.Client.Create(ctx, pvc)
+		switch {
 		case err == nil:
 			env.Events.Action(node.GarageNode, nil, "PVCCreated", "Create", "Created PVC "+pvc.Name)
 		case !apierrors.IsAlreadyExists(err):

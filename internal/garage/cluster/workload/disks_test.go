@@ -53,7 +53,8 @@ func TestOnlyAnUnboundPVCIsWithdrawn(t *testing.T) {
 		pvc := claim{Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimPending}}
 		pvc.Annotations = map[string]string{v1beta2.AnnotationVolumeRequest: "other"}
 		pvc.Finalizers = []string{v1beta2.FinalizerClaim}
-		if c.change(&pvc); isWithdrawn(pvc, template) != c.want {
+		c.change(&pvc)
+		if isWithdrawn(pvc, template) != c.want {
 			t.Errorf("%s: want %t", name, c.want)
 		}
 	}

@@ -8,7 +8,7 @@
 // the layout may be waiting for it. An existing PVC is adopted only if it belonged to a node with the same name.
 //
 // This package never changes a Pod template, so an evicted Pod comes back unchanged. It never deletes a GarageNode. A
-// deleted node that package removal blocks gets its workload back, because only a running node can be drained. Under
+// deleted node that package deletion blocks gets its workload back, because only a running node can be drained. Under
 // the Manual layout policy, operator-created nodes are handed over to the user without a restart.
 //
 // If the volume settings of a node change before it has ever started, its StatefulSet is recreated, and so are the

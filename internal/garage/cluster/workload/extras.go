@@ -20,13 +20,16 @@ import (
 func CheckExtras(ctx context.Context, reader client.Reader, snap observe.Snapshot) error {
 	templates := render.ClusterExtras(snap.Cluster)
 	for _, node := range snap.Nodes {
-		// An invalid spec must not block the node's own deletion.
-		if object := node.GarageNode; object.Spec.Storage != nil {
-			if extras := render.NodeExtras(snap.Cluster, object); object.DeletionTimestamp == nil || extras.Validate() == nil {
-				templates = append(templates, extras)
-			}
+		if node.GarageNode.Spec.Storage == nil {
+			continue
 		}
+		extras := render.NodeExtras(snap.Cluster, node.GarageNode)
+		if node.GarageNode.DeletionTimestamp != nil && extras.Validate() != nil {
+			continue // an invalid spec must not block the node's own deletion
+		}
+		templates = append(templates, extras)
 	}
+
 	hasVolumes := false
 	for _, template := range templates {
 		if err := template.Validate(); err != nil {
@@ -34,14 +37,22 @@ func CheckExtras(ctx context.Context, reader client.Reader, snap observe.Snapsho
 		}
 		hasVolumes = hasVolumes || len(template.ExtraVolumes) > 0
 	}
+
 	if !hasVolumes {
 		return nil
 	}
+
 	belongsToGarage, err := garagePVCs(ctx, reader, snap.Cluster)
-	for i := 0; err == nil && i < len(templates); i++ {
-		err = templates[i].CheckPVCs(belongsToGarage)
+	if err != nil {
+		return err
 	}
-	return err
+
+	for _, template := range templates {
+		if err := template.CheckPVCs(belongsToGarage); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // garagePVCs returns a predicate for the PVCs of current and former Garage nodes in the namespace, and for those that
@@ -53,11 +64,13 @@ func garagePVCs(
 	if err := reader.List(ctx, &nodes, client.InNamespace(cluster.Namespace)); err != nil {
 		return nil, fmt.Errorf("listing GarageNodes: %w", err)
 	}
+
 	var pvcs corev1.PersistentVolumeClaimList
 	err := reader.List(ctx, &pvcs, client.InNamespace(cluster.Namespace), client.HasLabels{v1beta2.LabelNode})
 	if err != nil {
 		return nil, fmt.Errorf("listing PVCs: %w", err)
 	}
+
 	generated := regexp.MustCompile(`^(metadata|data|data-\d+)-` + regexp.QuoteMeta(cluster.Name) +
 		`(-r\d+)?-(storage|gateway)-\d+-0$`)
 	return func(name string) bool {

@@ -31,18 +31,22 @@ func syncGateways(ctx context.Context, env step.Env, snap observe.Snapshot) erro
 		}
 		errs = append(errs, applyNode(ctx, env, snap, desired, Plan{Add: names}))
 	}
+
 	for _, node := range surplusGateways(snap) {
 		if metav1.IsControlledBy(node.GarageNode, snap.Cluster) {
 			errs = append(errs, releaseGateway(ctx, env, snap.Cluster, node))
 		}
 	}
+
 	shared := metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.GatewayName(snap.Cluster.Name)}
 	optional := []client.Object{&corev1.Service{ObjectMeta: shared}}
 	if GatewayBudget(snap) == nil {
 		optional = append(optional, &policyv1.PodDisruptionBudget{ObjectMeta: shared})
 	}
+
 	services := slices.DeleteFunc(gatewayObjects(snap), isBudget) // package evictions applies the budget
-	return errors.Join(append(errs, env.Applier.ApplyAll(ctx, snap.Cluster, services, optional...))...)
+	errs = append(errs, env.Applier.ApplyAll(ctx, snap.Cluster, services, optional...))
+	return errors.Join(errs...)
 }
 
 // surplusGateways returns the gateways that spec.gateway does not ask for, including the user's own.
@@ -53,6 +57,7 @@ func surplusGateways(snap observe.Snapshot) observe.Nodes {
 	})
 }
 
+// gatewayObjects returns the Service and budget for the desired gateways and the user's own.
 func gatewayObjects(snap observe.Snapshot) []client.Object {
 	count := int32(len(render.GatewayNames(snap.Cluster)))
 	for _, node := range surplusGateways(snap) {
@@ -70,9 +75,11 @@ func GatewayBudget(snap observe.Snapshot) *policyv1.PodDisruptionBudget {
 
 // startedStorage returns the storage of a gateway that has started. Only its PVC's mutable settings change.
 func startedStorage(desired *v1beta1.GarageNode, current observe.Node) *v1beta1.NodeStorage {
-	storage, wanted := current.GarageNode.Spec.Storage.DeepCopy(), desired.Spec.Storage.Metadata
+	storage := current.GarageNode.Spec.Storage.DeepCopy()
+	wanted := desired.Spec.Storage.Metadata
 	if storage != nil && storage.Metadata.Size != nil {
-		storage.Metadata.Labels, storage.Metadata.Annotations = wanted.Labels, wanted.Annotations
+		storage.Metadata.Labels = wanted.Labels
+		storage.Metadata.Annotations = wanted.Annotations
 		storage.Metadata.VolumeAttributesClassName = wanted.VolumeAttributesClassName
 	}
 	return storage
@@ -82,11 +89,15 @@ func startedStorage(desired *v1beta1.GarageNode, current observe.Node) *v1beta1.
 func gatewayWarnings(snap observe.Snapshot) []string {
 	var names []string
 	for _, desired := range snap.Plan.Gateways() {
-		if current, exists := snap.Nodes.Get(desired.Name); exists && !neverStarted(snap, current) &&
-			!equality.Semantic.DeepEqual(startedStorage(desired, current), desired.Spec.Storage) {
+		current, exists := snap.Nodes.Get(desired.Name)
+		if !exists || neverStarted(snap, current) {
+			continue
+		}
+		if !equality.Semantic.DeepEqual(startedStorage(desired, current), desired.Spec.Storage) {
 			names = append(names, desired.Name)
 		}
 	}
+
 	if len(names) == 0 {
 		return nil
 	}
@@ -101,9 +112,11 @@ func releaseGateway(ctx context.Context, env step.Env, cluster *v1beta2.GarageCl
 	case node.Suspended() != "":
 		return nil
 	}
+
 	if err := env.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode)); err != nil {
 		return err
 	}
+
 	env.Events.Action(cluster, node.GarageNode, "NodeDismissed", "Delete", "Deleted gateway "+node.Name())
 	return nil
 }

@@ -19,7 +19,8 @@ func defaultImage(snap observe.Snapshot, operator string) string {
 		if image != "" || node.Workload == nil || !hasStarted(node) {
 			continue
 		}
-		if image = render.Image(node.Workload.Template().Spec); repository != "" {
+		image = render.Image(node.Workload.Template().Spec)
+		if repository != "" {
 			image = render.WithTagOf(operator, image)
 		}
 		running = render.NewerImage(running, image)
@@ -39,10 +40,13 @@ func PinImage(snap observe.Snapshot, operator string) (pinned string, out outcom
 	if len(started) == 0 {
 		return snap.Cluster.Status.DefaultImage, out
 	}
-	if render.NewerImage(operator, pinned) != pinned && slices.ContainsFunc(started, func(node observe.Node) bool {
+
+	usesDefault := func(node observe.Node) bool {
 		image, _ := render.DeclaredImage(snap.Cluster, node.GarageNode)
 		return image == ""
-	}) {
+	}
+	operatorMayBeNewer := render.NewerImage(operator, pinned) != pinned
+	if operatorMayBeNewer && slices.ContainsFunc(started, usesDefault) {
 		out.Warnings = []string{
 			"The operator's default image is now " + operator + ", and this cluster keeps " + pinned +
 				". To upgrade, set spec.image",

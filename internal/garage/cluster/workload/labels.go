@@ -28,25 +28,33 @@ import (
 // labels of Pods, and the annotation that names a node's volumes.
 func RestoreLabels(ctx context.Context, env step.Env, snap observe.Snapshot) (result outcome.Outcome) {
 	for _, node := range snap.Nodes {
-		if err := errors.Join(restorePodLabels(ctx, env, node), keepVolumeNames(ctx, env, node)); err != nil {
+		labelsErr := restorePodLabels(ctx, env, node)
+		namesErr := keepVolumeNames(ctx, env, node)
+		if err := errors.Join(labelsErr, namesErr); err != nil {
 			return step.Fail(snap.Cluster, err)
 		}
 		if node.Workload != nil || node.Pod == nil {
 			continue
 		}
+
 		found, err := env.Backing.Find(ctx, env.Live, node.GarageNode)
 		if err != nil {
 			return step.Fail(snap.Cluster, err)
 		}
+
 		live, exists := found.(statefulset.Workload)
 		if !exists || live.Set.Labels[v1beta2.LabelCluster] == snap.Cluster.Name {
 			continue
 		}
-		if _, err := apply.Patch(ctx, env.Client, live.Set, func(set *appsv1.StatefulSet) {
+
+		restore := func(set *appsv1.StatefulSet) {
 			metav1.SetMetaDataLabel(&set.ObjectMeta, v1beta2.LabelCluster, snap.Cluster.Name)
-		}, client.FieldOwner(env.Applier.Owner+"-labels")); err != nil {
+		}
+		fieldOwner := client.FieldOwner(env.Applier.Owner + "-labels")
+		if _, err := apply.Patch(ctx, env.Client, live.Set, restore, fieldOwner); err != nil {
 			return step.Fail(snap.Cluster, fmt.Errorf("restoring the cluster label of StatefulSet %s: %w", node.Name(), err))
 		}
+
 		env.Events.Action(snap.Cluster, live.Set, "LabelRestored", "Update",
 			"Restored the cluster label of StatefulSet "+node.Name())
 		result.Acted = true
@@ -54,6 +62,7 @@ func RestoreLabels(ctx context.Context, env step.Env, snap observe.Snapshot) (re
 	return result
 }
 
+// keepVolumeNames writes the annotation of render.KeepNumberedVolumes, if the node needs it.
 func keepVolumeNames(ctx context.Context, env step.Env, node observe.Node) error {
 	next := node.GarageNode.DeepCopy()
 	if !render.KeepNumberedVolumes(next, node.Pod, node.PVCs) {
@@ -68,18 +77,23 @@ func restorePodLabels(ctx context.Context, env step.Env, node observe.Node) erro
 	if pod == nil || pod.DeletionTimestamp != nil {
 		return err
 	}
-	missing, spec := maps.Clone(node.Workload.Template().Labels), node.GarageNode.Spec
+
+	missing := maps.Clone(node.Workload.Template().Labels)
+	spec := node.GarageNode.Spec
 	if node.GarageNode.InPool() {
 		maps.Copy(missing, render.MemberLabels(spec.ClusterRef.Name, spec.NodeLocalPoolName, spec.KubernetesNodeName))
 	}
+
 	maps.DeleteFunc(missing, func(key, value string) bool { return !isReservedKey(key) || pod.Labels[key] == value })
 	if len(missing) == 0 {
 		return nil
 	}
+
 	restore := func(pod *corev1.Pod) { pod.Labels = podspec.Overlay(pod.Labels, missing) }
 	if err := apply.Edit(ctx, env.Client, pod, restore); err != nil {
 		return fmt.Errorf("restoring the labels of Pod %s: %w", pod.Name, err)
 	}
+
 	env.Events.Action(node.GarageNode, pod, "LabelRestored", "Update", "Restored the labels of Pod "+pod.Name)
 	return nil
 }
@@ -97,6 +111,7 @@ func confirmedPod(ctx context.Context, live client.Reader, node observe.Node) (*
 	case node.GarageNode.InPool():
 		where = client.MatchingFields{"spec.nodeName": node.GarageNode.Spec.KubernetesNodeName}
 	}
+
 	var list corev1.PodList
 	err := live.List(ctx, &list, client.InNamespace(node.GarageNode.Namespace), where)
 	return lists.Find(list.Items, func(pod corev1.Pod) bool { return pod.UID == uid }), err

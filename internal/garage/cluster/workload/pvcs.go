@@ -27,18 +27,20 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 		var existing corev1.PersistentVolumeClaim
 		err := live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: claim.Name}, &existing)
 		switch {
-		case apierrors.IsNotFound(err):
+		case apierrors.IsNotFound(err): // there is nothing to adopt
 		case err != nil:
 			errs = append(errs, fmt.Errorf("reading PVC %s: %w", claim.Name, err))
 		case existing.Annotations[v1beta2.AnnotationLostNodeID] != "":
 			errs = append(errs, fmt.Errorf("PVC %s belonged to a lost node, whose metadata would restore deleted objects; "+
 				"use another PVC, or save any data that only this one has, erase it and remove its annotation %s",
 				claim.Name, v1beta2.AnnotationLostNodeID))
-		case claim.Existing:
+		case claim.Existing: // the user's own PVC needs no labels
 		case existing.Labels[v1beta2.LabelCluster] != node.GarageNode.Spec.ClusterRef.Name ||
 			existing.Labels[v1beta2.LabelNode] != node.Name():
 			errs = append(errs, &apply.ForeignError{
-				Kind: "PersistentVolumeClaim", Namespace: existing.Namespace, Name: existing.Name,
+				Kind:      "PersistentVolumeClaim",
+				Namespace: existing.Namespace,
+				Name:      existing.Name,
 			})
 		}
 	}
@@ -59,11 +61,13 @@ func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.No
 	if len(claims) == 0 {
 		return nil
 	}
+
 	for _, list := range []client.ObjectList{&others, &podList} {
 		if err := reader.List(ctx, list, client.InNamespace(node.GarageNode.Namespace)); err != nil {
 			return fmt.Errorf("listing other users of the PVCs of %s: %w", node.Name(), err)
 		}
 	}
+
 	for _, claim := range claims {
 		if user := userOf(claim.Name, node, others.Items, podList.Items); user != "" {
 			errs = append(errs, fmt.Errorf("PVC %s of GarageNode %s is also used by %s: two processes would "+
@@ -76,11 +80,13 @@ func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.No
 // userOf returns the kind and name of another user of the PVC, or "".
 func userOf(claim string, node observe.Node, others []v1beta1.GarageNode, all []corev1.Pod) string {
 	for i := range others {
-		if usesPVC(&others[i], claim) && others[i].Name != node.Name() &&
-			(node.GarageNode.Status.NodeID == "" || others[i].Status.NodeID != "") {
-			return "GarageNode " + others[i].Name // a node that has run takes precedence over one that has not
+		// A node that has run takes precedence over one that has not.
+		takesPrecedence := node.GarageNode.Status.NodeID != "" && others[i].Status.NodeID == ""
+		if usesPVC(&others[i], claim) && others[i].Name != node.Name() && !takesPrecedence {
+			return "GarageNode " + others[i].Name
 		}
 	}
+
 	for i := range all {
 		if all[i].Labels[v1beta2.LabelNode] != node.Name() && mayWrite(&all[i], claim) {
 			return "Pod " + all[i].Name

@@ -42,24 +42,30 @@ func CheckRetained(
 		return apply.GateNames.Closedf("GarageNodes %s already exist and are user-managed", msgfmt.Names(left)).With(
 			wait.EditSpec("Set spec.layoutPolicy to Manual"), adopt.RemedyFor("Or hand them over", objects...))
 	}
+
 	specs := map[string]*v1beta1.GarageNode{}
 	for _, node := range wanted {
 		specs[node.Name] = node
 	}
+
 	for _, node := range nodes {
 		specs[node.Name()] = node.GarageNode
 	}
+	// Keep only the PVCs that may have the data of a wanted or existing node.
 	marked = slices.DeleteFunc(slices.Clone(marked), func(claim corev1.PersistentVolumeClaim) bool {
 		name := claim.Labels[v1beta2.LabelNode]
 		node, exists := nodes.Get(name)
-		return specs[name] == nil || claim.DeletionTimestamp != nil || exists && neverUsed(cluster, node, claim)
+		unused := exists && neverUsed(cluster, node, claim)
+		return specs[name] == nil || claim.DeletionTimestamp != nil || unused
 	})
+
 	marked = slices.DeleteFunc(marked, isUnusedRequest)
 	remedy := wait.EditSpec("Restore the previous settings in the spec. To start an empty cluster, use another name")
 	if left := unmounted(specs, marked); len(left) > 0 {
 		return disksettings.GateMatch.Closedf("Retained PVCs %s may contain data, but spec.storage would not mount them",
 			msgfmt.Names(left)).With(remedy)
 	}
+
 	engine := render.Engine(cluster)
 	if unreadable := withOtherEngine(engine, marked); len(unreadable) > 0 {
 		return disksettings.GateMatch.Closedf("spec.database.engine is %s, which cannot read the metadata on %s", engine,
@@ -79,23 +85,30 @@ func SettingsHolders(
 	for _, node := range snap.WithoutGateways().Nodes {
 		specs = append(specs, node.GarageNode)
 	}
-	errs, found := make([]error, len(specs)), make([][]disksettings.Holder, len(specs))
+
+	errs := make([]error, len(specs))
+	found := make([][]disksettings.Holder, len(specs))
 	observe.ForEach(len(specs), func(i int) { found[i], errs[i] = holdersOf(ctx, env, snap, specs[i]) })
 	return slices.Concat(found...), cmp.Or(errs...)
 }
 
+// holdersOf returns the existing PVCs of one node, except for added disks with which Garage has never started.
 func holdersOf(
 	ctx context.Context, env step.Env, snap observe.Snapshot, spec *v1beta1.GarageNode,
-) (holders []disksettings.Holder, _ error) {
+) ([]disksettings.Holder, error) {
+	var holders []disksettings.Holder
 	claims, _ := render.PVCs(spec) // Render reports invalid volumes
 	node, _ := snap.Nodes.Get(spec.Name)
 	var used, unused []render.PVC
 	for _, claim := range claims {
-		reader, pvc := client.Reader(env.Client), &corev1.PersistentVolumeClaim{}
+		reader := client.Reader(env.Client)
+		pvc := &corev1.PersistentVolumeClaim{}
 		if claim.Existing { // the cache has only labelled PVCs
 			reader = env.Live
 		}
-		switch err := reader.Get(ctx, client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: claim.Name}, pvc); {
+
+		err := reader.Get(ctx, client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: claim.Name}, pvc)
+		switch {
 		case client.IgnoreNotFound(err) != nil:
 			return nil, fmt.Errorf("reading PVC %s: %w", claim.Name, err)
 		case claim.IsAdditional() && !node.StartedWith(claim) && disksettings.Lacks(holders, claim.Name):
@@ -103,14 +116,19 @@ func holdersOf(
 			continue
 		case err == nil && pvc.DeletionTimestamp == nil:
 			holders = append(holders, disksettings.Holder{
-				Object: pvc, Kind: "PVC", Key: v1beta2.AnnotationDiskSettings, Node: node.GarageNode,
-				Image: snap.Plan.ImageOf(spec),
+				Object: pvc,
+				Kind:   "PVC",
+				Key:    v1beta2.AnnotationDiskSettings,
+				Node:   node.GarageNode,
+				Image:  snap.Plan.ImageOf(spec),
 			})
 		}
 		used = append(used, claim)
 	}
+
 	for i := range holders {
-		holders[i].Next, holders[i].Unused = settingsOf(snap.Cluster, used), unused
+		holders[i].Next = settingsOf(snap.Cluster, used)
+		holders[i].Unused = unused
 	}
 	return holders, nil
 }
@@ -133,8 +151,9 @@ func RestoreRunningNodes(ctx context.Context, env step.Env, snap observe.Snapsho
 func (r Retained) hasMetadata(cluster *v1beta2.GarageCluster) bool {
 	return slices.ContainsFunc(r.PVCs, func(pvc corev1.PersistentVolumeClaim) bool {
 		node := pvc.Labels[v1beta2.LabelNode]
-		return pvc.Name == cmp.Or(render.AutoClaimNames(cluster, node).Metadata, render.MetadataPVCName(node)) &&
-			pvc.DeletionTimestamp == nil && metav1.HasAnnotation(pvc.ObjectMeta, v1beta2.AnnotationDiskSettings)
+		metadataName := cmp.Or(render.AutoClaimNames(cluster, node).Metadata, render.MetadataPVCName(node))
+		hasRecord := metav1.HasAnnotation(pvc.ObjectMeta, v1beta2.AnnotationDiskSettings)
+		return pvc.Name == metadataName && pvc.DeletionTimestamp == nil && hasRecord
 	})
 }
 
@@ -165,6 +184,7 @@ func ejected(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes
 		existing, exists := nodes.Get(node.Name)
 		switch {
 		case !exists:
+			continue
 		case metav1.IsControlledBy(existing.GarageNode, cluster):
 			return nil
 		case metav1.GetControllerOf(existing.GarageNode) == nil:
@@ -174,6 +194,7 @@ func ejected(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes
 	return found
 }
 
+// unmounted returns the names of the marked PVCs that none of the nodes would mount.
 func unmounted(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVolumeClaim) []string {
 	mounted := map[string]bool{}
 	for _, node := range specs {
@@ -182,6 +203,7 @@ func unmounted(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentV
 			mounted[claim.Name] = true
 		}
 	}
+
 	var left []string
 	for _, claim := range marked {
 		if !mounted[claim.Name] {
@@ -191,6 +213,7 @@ func unmounted(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentV
 	return left
 }
 
+// withOtherEngine describes the marked PVCs that another database engine has written.
 func withOtherEngine(engine v1beta2.DatabaseEngine, marked []corev1.PersistentVolumeClaim) []string {
 	var found []string
 	for _, claim := range marked {

@@ -26,9 +26,10 @@ import (
 
 // IneffectiveSettings returns warnings about the settings of the cluster and its GarageNodes that have no effect.
 func IneffectiveSettings(snap observe.Snapshot) []string {
-	warnings := render.IneffectiveSettings(snap.Cluster, slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
+	hasStatefulNodes := slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
 		return render.IsStatefulStorage(node.GarageNode)
-	}))
+	})
+	warnings := render.IneffectiveSettings(snap.Cluster, hasStatefulNodes)
 	for _, node := range snap.Nodes {
 		for _, warning := range render.IneffectiveNodeSettings(node.GarageNode) {
 			warnings = append(warnings, "GarageNode "+node.Name()+": "+warning)
@@ -48,7 +49,7 @@ func existingVolumes(snap observe.Snapshot) (volumes []volume) {
 	for _, node := range snap.Nodes {
 		for _, template := range snap.Rendered[node.Name()].ManagedClaims() {
 			if pvc := node.PVC(template.Name); pvc != nil && pvc.DeletionTimestamp == nil {
-				volumes = append(volumes, volume{node, pvc, template})
+				volumes = append(volumes, volume{node: node, pvc: pvc, template: template})
 			}
 		}
 	}
@@ -59,18 +60,21 @@ func existingVolumes(snap observe.Snapshot) (volumes []volume) {
 func immutableWarnings(snap observe.Snapshot) (warnings []string) {
 	stale := map[string][]string{}
 	for _, v := range existingVolumes(snap) {
-		want, has := v.template.Spec, v.pvc.Spec
-		for setting, differs := range map[string]bool{
+		want := v.template.Spec
+		has := v.pvc.Spec
+		differences := map[string]bool{
 			"StorageClass": want.StorageClassName != nil && *want.StorageClassName != ptr.Deref(has.StorageClassName, ""),
 			"access mode":  !slices.Equal(want.AccessModes, has.AccessModes),
 			"selector":     want.Selector != nil && !equality.Semantic.DeepEqual(want.Selector, has.Selector),
 			"data source":  want.DataSourceRef != nil && want.DataSourceRef.Name != dataSourceName(has),
-		} {
+		}
+		for setting, differs := range differences {
 			if differs {
 				stale[setting] = append(stale[setting], v.pvc.Name)
 			}
 		}
 	}
+
 	for _, setting := range slices.Sorted(maps.Keys(stale)) {
 		warnings = append(warnings,
 			"The new "+setting+" applies only to new nodes, not to PVC "+msgfmt.Names(stale[setting]))
@@ -88,11 +92,13 @@ type declaredKeys struct {
 	Annotations []string `json:"annotations,omitempty"`
 }
 
+func (k declaredKeys) isEmpty() bool { return len(k.Labels) == 0 && len(k.Annotations) == 0 }
+
 func keysOf(template metav1.ObjectMeta) declaredKeys {
 	keys := func(values map[string]string) []string {
 		return slices.DeleteFunc(slices.Sorted(maps.Keys(values)), isReservedKey)
 	}
-	return declaredKeys{keys(template.Labels), keys(template.Annotations)}
+	return declaredKeys{Labels: keys(template.Labels), Annotations: keys(template.Annotations)}
 }
 
 func isReservedKey(key string) bool { return strings.HasPrefix(key, v1beta2.GroupVersion.Group+"/") }
@@ -100,7 +106,7 @@ func isReservedKey(key string) bool { return strings.HasPrefix(key, v1beta2.Grou
 // previousKeys returns the keys that came from the spec. Without a record, those are the keys of the claim template
 // from which the StatefulSet created the PVC.
 func (v volume) previousKeys() (keys declaredKeys) {
-	if json.Unmarshal([]byte(v.pvc.Annotations[v1beta2.AnnotationDeclaredMetadata]), &keys) == nil {
+	if err := json.Unmarshal([]byte(v.pvc.Annotations[v1beta2.AnnotationDeclaredMetadata]), &keys); err == nil {
 		return keys
 	}
 	if live, exists := v.node.Workload.(statefulset.Workload); exists {
@@ -116,11 +122,12 @@ func (v volume) previousKeys() (keys declaredKeys) {
 // desiredMetadata returns the PVC's metadata with the declared labels and annotations, and without those that the spec
 // no longer has. It keeps all others, and reports whether anything changed.
 func (v volume) desiredMetadata() (next metav1.ObjectMeta, changed bool) {
-	previous, declared := v.previousKeys(), keysOf(v.template.ObjectMeta)
-	if v.node.Suspended() != "" ||
-		len(slices.Concat(previous.Labels, previous.Annotations, declared.Labels, declared.Annotations)) == 0 {
+	previous := v.previousKeys()
+	declared := keysOf(v.template.ObjectMeta)
+	if v.node.Suspended() != "" || (previous.isEmpty() && declared.isEmpty()) {
 		return next, false
 	}
+
 	merge := func(live, wanted map[string]string, previous, declared []string) map[string]string {
 		out := map[string]string{}
 		maps.Copy(out, live)
@@ -130,6 +137,7 @@ func (v volume) desiredMetadata() (next metav1.ObjectMeta, changed bool) {
 		}
 		return out
 	}
+
 	next.Labels = merge(v.pvc.Labels, v.template.Labels, previous.Labels, declared.Labels)
 	next.Annotations = merge(v.pvc.Annotations, v.template.Annotations, previous.Annotations, declared.Annotations)
 	record, _ := json.Marshal(declared) // cannot fail for strings
@@ -139,15 +147,19 @@ func (v volume) desiredMetadata() (next metav1.ObjectMeta, changed bool) {
 
 // syncPVCMetadata applies the declared labels and annotations to existing PVCs, which a StatefulSet does not do. A
 // rejected change is only a warning.
-func syncPVCMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) (warnings []string, _ error) {
+func syncPVCMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) ([]string, error) {
+	var warnings []string
 	for _, v := range existingVolumes(snap) {
 		next, changed := v.desiredMetadata()
 		if !changed {
 			continue
 		}
-		switch err := apply.Edit(ctx, env.Client, v.pvc, func(pvc *corev1.PersistentVolumeClaim) {
-			pvc.Labels, pvc.Annotations = next.Labels, next.Annotations
-		}); {
+
+		err := apply.Edit(ctx, env.Client, v.pvc, func(pvc *corev1.PersistentVolumeClaim) {
+			pvc.Labels = next.Labels
+			pvc.Annotations = next.Annotations
+		})
+		switch {
 		case apierrors.IsInvalid(err) || apierrors.IsForbidden(err):
 			warnings = append(warnings, "Cannot update the labels and annotations of PVC "+v.pvc.Name+": "+err.Error())
 		case err != nil:

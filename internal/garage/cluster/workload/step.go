@@ -40,22 +40,26 @@ func FindRetained(ctx context.Context, reader client.Reader, snap observe.Snapsh
 	if err := observe.ListLabelled(ctx, reader, snap.Cluster, &list); err != nil {
 		return Retained{}, fmt.Errorf("listing PVCs: %w", err)
 	}
+
 	snap.Slots = occupiedSlots(snap, list.Items)
-	retained, desired := Retained{Adoptable: map[string]bool{}, Slots: snap.Slots}, snap.DesiredNodes()
+	retained := Retained{Adoptable: map[string]bool{}, Slots: snap.Slots}
+	desired := snap.DesiredNodes()
 	for _, pvc := range list.Items {
 		if pvc.Annotations[v1beta2.AnnotationClusterUID] == "" {
 			continue
 		}
 		retained.PVCs = append(retained.PVCs, pvc)
 		node := pvc.Labels[v1beta2.LabelNode]
-		switch _, exists := snap.Nodes.Get(node); {
-		case exists:
+		_, exists := snap.Nodes.Get(node)
+		switch {
+		case exists: // the PVC is in use
 		case slices.Contains(desired, node):
 			retained.Adoptable[node] = true
 		default:
 			retained.Orphaned = append(retained.Orphaned, pvc.Name)
 		}
 	}
+
 	slices.Sort(retained.Orphaned)
 	return retained, nil
 }
@@ -69,19 +73,30 @@ func occupiedSlots(snap observe.Snapshot, pvcs []corev1.PersistentVolumeClaim) m
 			existing = append(existing, node.Name())
 		}
 	}
+
 	for _, pvc := range pvcs {
 		if pvc.Annotations[v1beta2.AnnotationClusterUID] != "" {
 			undrained = append(undrained, pvc.Labels[v1beta2.LabelNode])
 		}
 	}
+
+	slots := oldestByOrdinal(snap.Cluster.Name, undrained)
+	maps.Copy(slots, oldestByOrdinal(snap.Cluster.Name, existing))
+	return slots
+}
+
+// oldestByOrdinal returns, for each ordinal, the node name that has been through the fewest cycles.
+func oldestByOrdinal(cluster string, names []string) map[int]string {
 	slots := map[int]string{}
-	for _, names := range [][]string{undrained, existing} {
-		fewest := map[int]int{}
-		for _, name := range names {
-			ordinal, cycles, ok := render.Slot(snap.Cluster.Name, name)
-			if least, seen := fewest[ordinal]; ok && (!seen || cycles < least) {
-				slots[ordinal], fewest[ordinal] = name, cycles
-			}
+	fewest := map[int]int{}
+	for _, name := range names {
+		ordinal, cycles, ok := render.Slot(cluster, name)
+		if !ok {
+			continue
+		}
+		if least, seen := fewest[ordinal]; !seen || cycles < least {
+			slots[ordinal] = name
+			fewest[ordinal] = cycles
 		}
 	}
 	return slots
@@ -93,28 +108,34 @@ func Render(
 	snap observe.Snapshot, secrets credentials.Plan, retained Retained, operatorDefault string,
 ) (*render.Plan, Objects, outcome.Outcome) {
 	in := render.Input{
-		Cluster: snap.Cluster, DefaultImage: defaultImage(snap, operatorDefault), Pools: snap.Pools.Specs,
-		HasMetadata: retained.hasMetadata(snap.Cluster),
-		RPC:         render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
-		Admin:       render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
+		Cluster:      snap.Cluster,
+		DefaultImage: defaultImage(snap, operatorDefault),
+		Pools:        snap.Pools.Specs,
+		HasMetadata:  retained.hasMetadata(snap.Cluster),
+		RPC:          render.SecretKey{Name: secrets.RPC, Key: render.KeyRPCSecret},
+		Admin:        render.SecretKey{Name: secrets.Static, Key: render.KeyAdminToken},
 	}
 	if secrets.Metrics {
 		in.Metrics = render.SecretKey{Name: secrets.Static, Key: render.KeyMetricsToken}
 	}
+
 	for _, node := range snap.Nodes {
 		if neverStarted(snap, node) {
 			in.Unstarted = append(in.Unstarted, node.GarageNode)
 		}
 	}
+
 	var objects Objects
 	plan, err := render.NewPlan(in)
 	if err == nil {
 		objects, err = renderObjects(plan, snap)
 	}
+
 	objects.Adoptable = retained.Adoptable
 	for _, node := range objects.Nodes {
 		render.KeepNumberedVolumes(node, nil, retained.PVCs)
 	}
+
 	if invalid, ok := errors.AsType[*podextras.Error](err); ok {
 		objects.InvalidExtras = invalid
 		return plan, objects, step.RejectSpec(invalid.Error())
@@ -125,6 +146,7 @@ func Render(
 	if err != nil {
 		return plan, objects, step.Fail(snap.Cluster, err)
 	}
+
 	if problem := CheckRetained(snap.Cluster, objects.Nodes, snap.Nodes, retained.PVCs); problem.Blocks() {
 		return plan, objects, step.Block(problem)
 	}
@@ -136,36 +158,44 @@ func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
 	if err != nil {
 		return Objects{}, err
 	}
+
 	for ordinal, name := range snap.DesiredNodes() {
-		nodes[ordinal].Name, nodes[ordinal].Spec.Storage.ClaimNames = name, render.AutoClaimNames(snap.Cluster, name)
+		nodes[ordinal].Name = name
+		nodes[ordinal].Spec.Storage.ClaimNames = render.AutoClaimNames(snap.Cluster, name)
 	}
+
 	objects := Objects{Nodes: nodes, Rendered: map[string]render.Node{}}
 	for _, node := range snap.Nodes {
 		if !plan.Manages(node.GarageNode) {
 			continue
 		}
-		switch rendered, err := plan.Node(node.GarageNode); {
+		rendered, err := plan.Node(node.GarageNode)
+		switch {
 		case err == nil:
 			objects.Rendered[node.Name()] = rendered
 		case node.GarageNode.DeletionTimestamp == nil: // an invalid spec must not block the node's own deletion
 			return Objects{}, err
 		}
 	}
+
 	objects.Shared = renderShared(plan, snap)
 	return objects, nil
 }
 
 func renderShared(plan *render.Plan, snap observe.Snapshot) []client.Object {
-	managed, allServe := int32(0), snap.Draining() == ""
+	managed := int32(0)
+	allServe := snap.Draining() == ""
 	for _, node := range snap.Nodes {
 		if !node.External() && !node.Gateway() {
 			managed++
 			allServe = allServe && ptr.Deref(node.GarageNode.Status.InLayout, false)
 		}
 	}
+
 	shared := plan.Shared(managed, allServe)
 	// The first reconcile after a takeover writes the Services before it has GarageNodes through which to see the Pods.
-	if slices.ContainsFunc(snap.Nodes, hasOtherPortNames) || len(snap.Nodes) == 0 && len(plan.ServicePorts()) > 0 {
+	mayFollowTakeover := len(snap.Nodes) == 0 && len(plan.ServicePorts()) > 0
+	if mayFollowTakeover || slices.ContainsFunc(snap.Nodes, hasOtherPortNames) {
 		plan.TargetByNumber(shared)
 	}
 	return shared
@@ -212,24 +242,32 @@ func Run(
 	if result := correctVolumes(ctx, env, snap); result.Stops() {
 		return plan, result
 	}
-	if err := errors.Join(act(ctx, env, snap, objects, plan), syncGateways(ctx, env, snap)); err != nil {
+
+	storageErr := act(ctx, env, snap, objects, plan)
+	gatewayErr := syncGateways(ctx, env, snap)
+	if err := errors.Join(storageErr, gatewayErr); err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
+
 	uncreated, err := syncDisks(ctx, env, snap)
 	if err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
+
 	rejected, err := syncPVCMetadata(ctx, env, snap)
 	if err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
+
 	unapplied, err := syncVolumeAttributes(ctx, env, snap)
 	if err != nil {
 		return plan, step.Fail(snap.Cluster, err)
 	}
+
 	return plan, outcome.Outcome{
-		Acted: len(plan.Add)+len(plan.Create) > 0, Incomplete: len(plan.Later) > 0,
-		Warnings: slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), uncreated, rejected, unapplied),
+		Acted:      len(plan.Add)+len(plan.Create) > 0,
+		Incomplete: len(plan.Later) > 0,
+		Warnings:   slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), uncreated, rejected, unapplied),
 	}
 }
 
@@ -257,6 +295,7 @@ func nodesInLayout(snap observe.Snapshot) map[string]bool {
 			members[node.Name()] = true
 		}
 	}
+
 	if !exists {
 		return nil
 	}

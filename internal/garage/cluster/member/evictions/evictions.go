@@ -3,7 +3,7 @@
 // # Guarantees
 //
 // While a member is down, disconnected, out of disk space or catching up, the default budget refuses to evict the
-// healthy members. A member that restarts outside a rollout receives the writes that it missed (package replication)
+// healthy members. A member that restarts outside a rollout receives the writes that it missed (package monitor)
 // before the budget opens again. A budget with an explicit minAvailable or maxUnavailable is never restricted.
 //
 // Neither the storage nodes' nor the gateways' default budget allows an eviction that would cost buckets and keys their
@@ -44,7 +44,8 @@ func Run(
 			ObjectMeta: metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.BudgetName(snap.Cluster.Name)},
 		})
 	}
-	return applyRestricted(ctx, env, snap, budget, restrict(budget, snap, restarted))
+	reasons := restrict(budget, snap, restarted)
+	return applyRestricted(ctx, env, snap, budget, reasons)
 }
 
 // GuardGateways applies the gateways' budget, unless it is nil. Like Run, it modifies budget.
@@ -54,12 +55,14 @@ func GuardGateways(
 	if budget == nil {
 		return outcome.Continue()
 	}
-	if err := applyRestricted(ctx, env, snap, budget, restrictGateways(budget, snap)); err != nil {
+	reasons := restrictGateways(budget, snap)
+	if err := applyRestricted(ctx, env, snap, budget, reasons); err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
 	return outcome.Continue()
 }
 
+// applyRestricted applies the budget, and emits an event if it changed and there are reasons to block evictions.
 func applyRestricted(
 	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, reasons []string,
 ) error {
@@ -73,10 +76,12 @@ func applyRestricted(
 
 // restrict closes the default budget if a member is unhealthy, and returns the reasons.
 func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, restarted []string) (reasons []string) {
-	spec, nodes := ptr.Deref(snap.Cluster.Spec.Storage.PodDisruptionBudget, v1beta2.PodDisruptionBudget{}), members(snap)
+	spec := ptr.Deref(snap.Cluster.Spec.Storage.PodDisruptionBudget, v1beta2.PodDisruptionBudget{})
+	nodes := members(snap)
 	if spec.MinAvailable != nil || spec.MaxUnavailable != nil || len(nodes) < 2 {
 		return nil
 	}
+
 	var unhealthy []pdb.Member
 	for _, node := range nodes {
 		if state, why := classify(snap, node, restarted); state != pdb.Healthy {
@@ -84,6 +89,7 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 			reasons = append(reasons, node.Name()+" "+why)
 		}
 	}
+
 	if name := snap.Recovering(); name != "" && len(unhealthy) == 0 { // its GarageNode may be gone, or look healthy
 		unhealthy = append(unhealthy, pdb.Member{Name: name, State: pdb.Down})
 		reasons = append(reasons, name+" has lost data")
@@ -92,6 +98,7 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 		unhealthy = append(unhealthy, pdb.Member{Name: render.GatewayName(snap.Cluster.Name), State: pdb.Down})
 		reasons = append(reasons, majorityReason(down))
 	}
+
 	closeBudget(budget, snap, unhealthy)
 	return reasons
 }
@@ -99,17 +106,21 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 // restrictGateways closes the gateways' default budget for those that the majority needs, and returns the reasons.
 func restrictGateways(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot) (reasons []string) {
 	gateway := ptr.Deref(snap.Cluster.Spec.Gateway, v1beta2.GatewaySpec{})
-	spec, down := ptr.Deref(gateway.PodDisruptionBudget, v1beta2.PodDisruptionBudget{}), missingForMajority(snap)
+	spec := ptr.Deref(gateway.PodDisruptionBudget, v1beta2.PodDisruptionBudget{})
+	down := missingForMajority(snap)
 	if spec.MinAvailable != nil || spec.MaxUnavailable != nil || len(down) == 0 {
 		return nil
 	}
+
 	needed := health.Roles(snap).Names(func(member redundancy.Member) bool { return !member.Unavailable })
-	exempt := []pdb.Member{{Name: render.GatewayName(snap.Cluster.Name), State: pdb.Down}} // no Pod has it
+	// No Pod has this name. The entry closes the budget even if no gateway is exempt.
+	exempt := []pdb.Member{{Name: render.GatewayName(snap.Cluster.Name), State: pdb.Down}}
 	for _, node := range snap.Nodes {
 		if node.Gateway() && !slices.Contains(needed, node.Name()) {
 			exempt = append(exempt, pdb.Member{Name: node.Name(), State: pdb.Down})
 		}
 	}
+
 	closeBudget(budget, snap, exempt)
 	return []string{majorityReason(down)}
 }
@@ -118,10 +129,13 @@ func majorityReason(down []string) string {
 	return "buckets and keys would lose their majority while " + msgfmt.Names(down) + " is down"
 }
 
+// closeBudget makes the budget refuse to evict healthy members, if any member is unhealthy.
 func closeBudget(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, unhealthy []pdb.Member) {
-	if pdb.Restrict(budget, v1beta2.LabelNode, unhealthy) {
+	restricted := pdb.Restrict(budget, v1beta2.LabelNode, unhealthy)
+	if restricted {
 		// Only an integer minAvailable works for Pods whose controller has no scale subresource.
-		budget.Spec.MinAvailable, budget.Spec.MaxUnavailable = new(intstr.FromInt(len(snap.Nodes))), nil
+		budget.Spec.MinAvailable = new(intstr.FromInt(len(snap.Nodes)))
+		budget.Spec.MaxUnavailable = nil
 		delete(budget.Spec.Selector.MatchLabels, v1beta2.LabelS3Member) // a Pod outside the Service still counts for quorum
 	}
 }
@@ -140,15 +154,17 @@ func members(snap observe.Snapshot) observe.Nodes {
 	return slices.DeleteFunc(snap.WithoutGateways().Nodes, func(node observe.Node) bool { return !snap.StoresData(node) })
 }
 
+// classify returns the health of a node and, unless it is healthy, a phrase that follows its name in a message.
 func classify(snap observe.Snapshot, node observe.Node, restarted []string) (pdb.State, string) {
 	process, responds := snap.Processes.Verified(node).Get()
 	switch {
 	case node.External() && snap.Processes.SeenByPeer(node):
+		return pdb.Healthy, ""
 	case !node.Ready():
 		return pdb.Down, "is down"
 	case !responds:
 		return pdb.Impaired, "does not respond with its node ID"
-	case process.Health.ConnectedNodes < 2:
+	case process.Health.ConnectedNodes <= 1: // the count includes the node itself
 		return pdb.Impaired, "is not connected to any peer"
 	case process.FullDisk() != "":
 		return pdb.Impaired, "has a full disk"

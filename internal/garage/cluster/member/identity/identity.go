@@ -26,7 +26,6 @@
 package identity
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -115,8 +114,9 @@ type Plan struct {
 func Decide(in Input) Plan {
 	plan := Plan{Conflicts: map[string]string{}, Current: map[string]bool{}}
 	in.Nodes = in.withoutExpiredIDs()
-	// lazy: not needed while every node has a role
-	namesByID, ours := in.namesByID(), sync.OnceValue(in.findReferenceLayout)
+	namesByID := in.namesByID()
+	ours := sync.OnceValue(in.findReferenceLayout) // not needed while every node has a role
+
 	for _, node := range in.Nodes {
 		report, known := node.Report.Get()
 		if !known && node.Recorded == "" {
@@ -129,6 +129,7 @@ func Decide(in Input) Plan {
 		if !known {
 			continue
 		}
+
 		if node.Recorded == report.ID && node.RecordedPod == report.Pod {
 			plan.Current[node.Name] = true
 			continue
@@ -146,9 +147,11 @@ func (in Input) withoutExpiredIDs() []Node {
 	}
 	dataMayRemain := slices.ContainsFunc(in.Nodes, func(node Node) bool { return node.HadRole && !isEmpty(node) })
 	nodes := slices.Clone(in.Nodes)
+
 	for i, node := range nodes {
 		_, responds := node.Report.Get()
-		expendable := node.Gateway || isEmpty(node) && (!node.HadRole || !dataMayRemain)
+		dataMayDependOnID := node.HadRole && dataMayRemain
+		expendable := node.Gateway || (isEmpty(node) && !dataMayDependOnID)
 		if responds && expendable && !node.confirmed() {
 			nodes[i].Recorded = ""
 		}
@@ -172,6 +175,7 @@ func (in Input) namesByID() map[adminapi.NodeID][]string {
 			found[id] = append(found[id], name)
 		}
 	}
+
 	for _, node := range in.Nodes {
 		claim(node.Recorded, node.Name)
 		if report, known := node.Report.Get(); known {
@@ -189,6 +193,7 @@ func (in Input) conflict(
 	if known {
 		id = report.ID
 	}
+
 	switch {
 	case known && node.Recorded != "" && report.ID != node.Recorded:
 		return fmt.Sprintf("its metadata volume has changed: it reports node ID %.16s, but status.nodeId is %.16s; %s",
@@ -199,7 +204,11 @@ func (in Input) conflict(
 		return fmt.Sprintf("node ID %.16s is shared by %s: their metadata volumes are the same or cloned, so "+
 			"Garage treats them as one node", id, msgfmt.Names(namesByID[id]))
 	}
-	if why := cmp.Or(in.joinConflict(node, report, ours), node.unprovedRole(report, ours)); why != "" {
+
+	if why := in.joinConflict(node, report, ours); why != "" {
+		return why
+	}
+	if why := node.unprovedRole(report, ours); why != "" {
 		return why
 	}
 	if adminapi.HasRole(report.Roles, id) {
@@ -222,19 +231,25 @@ func (n Node) unprovedRole(report Report, ours func() referenceLayout) string {
 	if n.Recorded != "" || len(n.PinnedTags) == 0 {
 		return ""
 	}
-	roles, want := report.Roles, n.PinnedTags[:1]
+
+	roles := report.Roles
+	want := n.PinnedTags[:1] // without the node's own role, any role with the cluster's tag confirms it
 	if len(roles) == 0 {
 		roles = ours().roles
 	}
 	if at := slices.IndexFunc(roles, func(role adminapi.NodeRole) bool { return role.ID == report.ID }); at >= 0 {
-		roles, want = roles[at:at+1], n.PinnedTags
+		roles = roles[at : at+1]
+		want = n.PinnedTags
 	}
-	if slices.ContainsFunc(roles, func(role adminapi.NodeRole) bool {
+
+	confirms := func(role adminapi.NodeRole) bool {
 		_, stores := role.Capacity.Storage()
 		return stores && lists.All(want, func(tag string) bool { return slices.Contains(role.Tags, tag) })
-	}) {
+	}
+	if slices.ContainsFunc(roles, confirms) {
 		return ""
 	}
+
 	return fmt.Sprintf("no layout shows a storage role for node %.16s with the tags of its pool and Kubernetes Node; "+
 		"start the other members or restore its metadata directory, or accept these disks by removing the annotation "+
 		"%s from the GarageNode", report.ID, v1beta2.AnnotationRecoveryNodeID)
@@ -255,17 +270,24 @@ func (in Input) joinConflict(node Node, report Report, reference func() referenc
 	if node.Recorded != "" || len(report.Roles) == 0 {
 		return ""
 	}
-	switch ours := reference(); {
-	case ours.unreachable:
+
+	ours := reference()
+	if ours.unreachable {
 		return "its volume already contains a layout, and no known node is reachable to confirm that it " +
 			"belongs to this cluster"
-	case unrelated(report, ours.roles), !ours.known && len(node.Former) == 0 &&
-		2*in.countWithRole(report.Roles) < in.countManaged():
+	}
+
+	// If no record shows which layout is ours, the node's layout must contain at least half of the managed nodes.
+	noRecords := !ours.known && len(node.Former) == 0
+	inMinority := noRecords && lessThanHalf(in.countWithRole(report.Roles), in.countManaged())
+	if unrelated(report, ours.roles) || inMinority {
 		return fmt.Sprintf("its volume belongs to another Garage cluster: its layout contains unknown nodes such "+
 			"as %.16s; use an empty volume or one from this cluster", report.Roles[0].ID)
 	}
 	return ""
 }
+
+func lessThanHalf(part, total int) bool { return 2*part < total }
 
 // unrelated reports whether the cluster's layout contains neither the node nor any node from the node's own layout.
 func unrelated(report Report, reference []adminapi.NodeRole) bool {
@@ -279,15 +301,17 @@ func (in Input) findReferenceLayout() referenceLayout {
 	for _, node := range in.Nodes {
 		report, _ := node.Report.Get()
 		switch {
-		case len(report.Roles) == 0:
+		case len(report.Roles) == 0: // the node reports no layout
 		case node.confirmed():
 			own = append(own, report.Roles...)
 		default:
 			if ours := in.countWithRole(report.Roles); ours > most {
-				best, most = report.Roles, ours
+				best = report.Roles
+				most = ours
 			}
 		}
 	}
+
 	if len(own) > 0 {
 		return referenceLayout{roles: own, known: true}
 	}
@@ -326,7 +350,8 @@ func (in Input) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole
 		if role.ID != id {
 			continue
 		}
-		if why = in.ownerConflict(role, node, roles); why == "" {
+		why = in.ownerConflict(role, node, roles)
+		if why == "" {
 			return ""
 		}
 	}
@@ -343,7 +368,7 @@ func (in Input) ownerConflict(role adminapi.NodeRole, node Node, roles []adminap
 		if !in.ownerDeleted(role, tag) {
 			return from + ": use an empty volume or one from this cluster"
 		}
-		if here, had := in.inherited(tag, roles); 2*here < had {
+		if here, had := in.inherited(tag, roles); lessThanHalf(here, had) {
 			return fmt.Sprintf("%s, which was deleted; %d of its %d nodes run here, and at least half are required "+
 				"to adopt its layout", from, here, had)
 		}
@@ -369,6 +394,7 @@ func (in Input) inherited(tag string, roles []adminapi.NodeRole) (here, all int)
 			had[role.ID] = true
 		}
 	}
+
 	for _, node := range in.Nodes {
 		if report, _ := node.Report.Get(); had[report.ID] {
 			here++
@@ -394,14 +420,18 @@ func (a *Actor) Act(ctx context.Context, node observe.Node, record Record) error
 	if err := a.confirm(ctx, node, record); err != nil {
 		return fmt.Errorf("confirming the node ID of %s: %w", record.Node, err)
 	}
+
 	written := node.GarageNode.DeepCopy()
 	if node.Gateway() && written.Status.NodeID != string(record.ID) {
 		written.Status.RoleVersion = 0 // the new ID has no access keys until its own role has synced
 	}
-	written.Status.NodeID, written.Status.ObservedPodUID = string(record.ID), record.Pod
+
+	written.Status.NodeID = string(record.ID)
+	written.Status.ObservedPodUID = record.Pod
 	if err := a.Client.Status().Update(ctx, written); err != nil {
 		return fmt.Errorf("recording the node ID of %s: %w", record.Node, err)
 	}
+
 	written.DeepCopyInto(node.GarageNode)
 	return nil
 }
@@ -412,24 +442,30 @@ func (a *Actor) confirm(ctx context.Context, node observe.Node, record Record) e
 	if err != nil {
 		return err
 	}
+
 	api, err := a.Ask(ctx, observe.Node{GarageNode: node.GarageNode, Pod: before})
 	if err != nil {
 		return err
 	}
+
 	report, err := api.GetNodeInfo(ctx)
 	if err != nil {
 		return err
 	}
+
 	after, err := a.pod(ctx, node, record)
 	if err != nil {
 		return err
 	}
-	if report.Node != record.ID || before.Status.PodIP != after.Status.PodIP || restarts(before) != restarts(after) {
+
+	sameProcess := before.Status.PodIP == after.Status.PodIP && restarts(before) == restarts(after)
+	if report.Node != record.ID || !sameProcess {
 		return errPodChanged
 	}
 	return nil
 }
 
+// pod reads the node's Pod from the API server. It fails if the Pod was replaced, is terminating or has no address.
 func (a *Actor) pod(ctx context.Context, node observe.Node, record Record) (*corev1.Pod, error) {
 	var pod corev1.Pod
 	key := client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: node.Pod.Name}

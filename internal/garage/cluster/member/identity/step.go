@@ -24,6 +24,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcom
 	if len(plan.Records) == 0 {
 		return plan, outcome.Continue()
 	}
+
 	actor := Actor{Client: env.Client, Live: env.Live, Ask: env.Admin.Connect}
 	for _, record := range plan.Records {
 		node, _ := snap.Nodes.Get(record.Node)
@@ -49,13 +50,19 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
 		Namespace:        "/" + snap.Cluster.Namespace,
 		Exists:           func(tag string) fact.Fact[bool] { return taggedClusterExists(ctx, env.Client, tag) },
 	}
+
 	for _, node := range snap.Nodes {
 		response := snap.Processes.Of(node.Name())
 		built := Node{
-			Name: node.Name(), External: node.External(), InPool: node.GarageNode.InPool(), Former: formerClusterTags(node),
-			Recorded: observe.Recorded(node.GarageNode), RecordedPod: node.GarageNode.Status.ObservedPodUID,
-			Report: fact.Unknown[Report](response.Why()),
+			Name:        node.Name(),
+			External:    node.External(),
+			InPool:      node.GarageNode.InPool(),
+			Former:      formerClusterTags(node),
+			Recorded:    observe.Recorded(node.GarageNode),
+			RecordedPod: node.GarageNode.Status.ObservedPodUID,
+			Report:      fact.Unknown[Report](response.Why()),
 		}
+
 		built.Ephemeral = node.Pod != nil && render.EphemeralMetadata(node.Pod.Spec)
 		built.Gateway = node.Gateway()
 		built.HadRole = !observe.NeverInLayout(node.GarageNode.Status)
@@ -65,6 +72,7 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
 		if node.RecoveryID() != "" {
 			built.PinnedTags = render.MemberTags(snap.Cluster, node.GarageNode)
 		}
+
 		if process, known := response.Get(); known {
 			built.Report = fact.Known(Report{ID: process.ID, Pod: process.PodUID, Roles: process.Layout.Roles})
 		}

@@ -27,6 +27,9 @@ import (
 // example because of a quota or a ReadWriteOncePod volume.
 const writeBack = 45 * time.Second
 
+// noTask is the task of a node whose key needs no work.
+const noTask = ""
+
 // Flush replaces the responses of the new nodes whose key may not be on disk yet with unknown ones. Their IDs are
 // therefore neither recorded nor given a role.
 func Flush(ctx context.Context, env step.Env, snap observe.Snapshot) {
@@ -47,29 +50,34 @@ func Flush(ctx context.Context, env step.Env, snap observe.Snapshot) {
 	}
 }
 
-// keyTask returns the task that the node's key needs, or "".
+// keyTask returns the task that the node's key needs, or noTask.
 func keyTask(snap observe.Snapshot, node observe.Node, now time.Time) string {
 	if node.Pod == nil || observe.Recorded(node.GarageNode) != "" || render.EphemeralMetadata(node.Pod.Spec) {
-		return ""
+		return noTask
 	}
+
 	process, responds := snap.Processes.Of(node.Name()).Get()
-	switch crash := node.LastCrash(); {
-	case responds && (process.Started.IsZero() || now.Sub(process.Started) < writeBack):
+	mayBeUnflushed := process.Started.IsZero() || now.Sub(process.Started) < writeBack
+	crash := node.LastCrash()
+	keyIsCorrupt := crash != nil && strings.Contains(crash.Message, "Corrupt node_key")
+	switch {
+	case responds && mayBeUnflushed:
 		return metadatadir.TaskFlush
-	case !responds && crash != nil && strings.Contains(crash.Message, "Corrupt node_key"):
+	case !responds && keyIsCorrupt:
 		return metadatadir.TaskDiscardKey
 	}
-	return ""
+	return noTask
 }
 
 // runTask deletes the node's other task Pods, starts this one, and reports whether it has succeeded.
 func runTask(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, task string) (bool, error) {
-	if task == "" || env.OperatorImage == "" {
+	if task == noTask || env.OperatorImage == "" {
 		return false, env.DeletePodsExcept(ctx, node.KeyPods, nil)
 	}
 	pod := render.NodeKeyPod(node.GarageNode, node.Pod, snap.Rendered[node.Name()].PodMetadata, env.OperatorImage, task)
 	if i := slices.IndexFunc(node.KeyPods, func(other corev1.Pod) bool { return other.Name == pod.Name }); i >= 0 {
-		return pods.TaskPhase(&node.KeyPods[i], task) == corev1.PodSucceeded, env.DeletePodsExcept(ctx, node.KeyPods, pod)
+		succeeded := pods.TaskPhase(&node.KeyPods[i], task) == corev1.PodSucceeded
+		return succeeded, env.DeletePodsExcept(ctx, node.KeyPods, pod)
 	}
 	_, err := env.Applier.Apply(ctx, node.GarageNode, pod)
 	return false, err

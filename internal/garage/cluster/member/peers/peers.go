@@ -74,18 +74,21 @@ func Decide(in Input) []Request {
 		if !known || node.Address == "" {
 			continue
 		}
+
 		request := Request{Node: node.Name}
 		for _, other := range in.Nodes {
 			if other.ID != node.ID && other.Address != "" && !sees.IsUp(other.ID) {
 				request.To = append(request.To, string(other.ID)+"@"+other.Address)
 			}
 		}
+
 		for _, peer := range in.Static {
 			id, _, _ := strings.Cut(peer, "@")
 			if !sees.IsUp(adminapi.NodeID(strings.ToLower(id))) {
 				request.To = append(request.To, peer)
 			}
 		}
+
 		if len(request.To) > 0 {
 			requests = append(requests, request)
 		}
@@ -97,11 +100,11 @@ func Decide(in Input) []Request {
 // to give up on an unreachable peer.
 func Act(ctx context.Context, clientFor func(node string) (API, error), requests []Request) error {
 	errs := make([]error, len(requests))
-	var wait sync.WaitGroup
+	var group sync.WaitGroup
 	for i, request := range requests {
-		wait.Go(func() { errs[i] = connect(ctx, clientFor, request) })
+		group.Go(func() { errs[i] = connect(ctx, clientFor, request) })
 	}
-	wait.Wait()
+	group.Wait()
 	return errors.Join(errs...)
 }
 
@@ -110,6 +113,7 @@ func connect(ctx context.Context, clientFor func(node string) (API, error), requ
 	if err != nil {
 		return err
 	}
+
 	connections, err := api.ConnectClusterNodes(ctx, request.To...)
 	if err != nil { // name the peers too: one of them may have caused the timeout
 		var to []string
@@ -119,6 +123,7 @@ func connect(ctx context.Context, clientFor func(node string) (API, error), requ
 		}
 		return fmt.Errorf("%s cannot connect to %s: %w", request.Node, msgfmt.Names(to), err)
 	}
+
 	var errs []error
 	for i, connection := range connections {
 		if !connection.Connected {
@@ -136,24 +141,33 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 	if network := snap.Cluster.Spec.Network; network != nil {
 		in.Static = network.BootstrapPeers
 	}
+
 	for _, node := range snap.Nodes {
 		built := Node{
-			Name: node.Name(), ID: observe.Recorded(node.GarageNode), Address: RPCAddress(snap, node, identities),
+			Name:    node.Name(),
+			ID:      observe.Recorded(node.GarageNode),
+			Address: RPCAddress(snap, node, identities),
 		}
 		if process, known := snap.Processes.Of(node.Name()).Get(); known {
 			built.Sees = fact.Known(process.Status)
 		}
 		in.Nodes = append(in.Nodes, built)
 	}
+
 	requests := Decide(in)
-	if len(requests) == 0 || len(in.Static) == 0 && mustStayApart(snap) {
+	if len(requests) == 0 {
 		return outcome.Continue()
 	}
+	if len(in.Static) == 0 && mustStayApart(snap) {
+		return outcome.Continue()
+	}
+
 	clientFor := func(name string) (API, error) { return env.Admin.ByName(ctx, snap.Nodes, name) }
 	if err := Act(ctx, clientFor, requests); err != nil {
 		in.Static = nil // a bootstrap peer may be gone permanently, so it does not justify fast retries
 		return outcome.Outcome{Warnings: []string{err.Error()}, Incomplete: len(Decide(in)) > 0}
 	}
+
 	names := lists.Map(requests, func(request Request) string { return request.Node })
 	env.Events.Action(snap.Cluster, nil, "PeersConnected", "Connect",
 		"Connected "+msgfmt.Names(names)+" to missing peers")
@@ -173,9 +187,11 @@ func mustStayApart(snap observe.Snapshot) bool {
 	if !snap.Bootstrapping() {
 		return false
 	}
+
 	running := int32(0)
 	for _, node := range snap.Nodes {
-		switch _, responds := snap.Processes.Of(node.Name()).Get(); {
+		_, responds := snap.Processes.Of(node.Name()).Get()
+		switch {
 		case node.External():
 			return false // it may bring a layout
 		case responds && !snap.HasDesiredConfig(node):
@@ -184,6 +200,7 @@ func mustStayApart(snap observe.Snapshot) bool {
 			running++
 		}
 	}
+
 	if snap.Cluster.IsFederated() {
 		return !snap.SitesCompatible()
 	}
@@ -198,17 +215,22 @@ func RunThroughEndpoint(
 	view, _ := snap.Processes.Of(observe.EndpointName).Get()
 	request := Request{Node: "the Admin API endpoint"}
 	for _, node := range snap.Nodes {
-		id, address := observe.Recorded(node.GarageNode), RPCAddress(snap, node, identities)
+		id := observe.Recorded(node.GarageNode)
+		address := RPCAddress(snap, node, identities)
 		if address != "" && !view.SeesUp(id) {
 			request.To = append(request.To, string(id)+"@"+address)
 		}
 	}
+
 	if len(request.To) == 0 {
 		return outcome.Continue()
 	}
-	if err := Act(ctx, func(string) (API, error) { return env.Admin.Endpoint, nil }, []Request{request}); err != nil {
+
+	endpoint := func(string) (API, error) { return env.Admin.Endpoint, nil }
+	if err := Act(ctx, endpoint, []Request{request}); err != nil {
 		return outcome.Outcome{Warnings: []string{err.Error()}, Incomplete: true}
 	}
+
 	env.Events.Action(snap.Cluster, nil, "PeersConnected", "Connect", "Connected the Admin API endpoint to missing peers")
 	return step.Requeue(step.WhenActed, "members are connecting")
 }
@@ -216,11 +238,13 @@ func RunThroughEndpoint(
 // RPCAddress returns the node's RPC address, or "" if other members must not connect to it yet.
 func RPCAddress(snap observe.Snapshot, node observe.Node, identities identity.Plan) string {
 	if external := node.GarageNode.Spec.External; external != nil && identities.Conflicts[node.Name()] == "" {
-		return net.JoinHostPort(external.Address, strconv.Itoa(int(cmp.Or(external.Port, defaultRPCPort))))
+		port := cmp.Or(external.Port, defaultRPCPort)
+		return net.JoinHostPort(external.Address, strconv.Itoa(int(port)))
 	}
 	if !identities.Current[node.Name()] || node.Address() == "" {
 		return ""
 	}
-	_, port := snap.Plan.Ports()
-	return net.JoinHostPort(node.Address(), strconv.Itoa(int(node.Port(render.PortRPC, port))))
+	_, specPort := snap.Plan.Ports()
+	port := node.Port(render.PortRPC, specPort)
+	return net.JoinHostPort(node.Address(), strconv.Itoa(int(port)))
 }

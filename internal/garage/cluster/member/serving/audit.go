@@ -33,19 +33,22 @@ type Audit struct {
 	processes map[string]*progress
 }
 
+// progress is the state of the audit of one Garage process.
 type progress struct {
+	// done is the set of key IDs that Revoke has checked.
 	done   map[string]bool
 	passed bool
 	// since is when the process could first have joined.
 	since time.Time
 }
 
-// run returns those of the joining nodes that may serve.
+// run audits the nodes that are due, and returns those of the joining nodes that may serve.
 func (a *Audit) run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, joining []string,
 ) (admitted []string, out outcome.Outcome) {
 	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
 	defer cancel()
+
 	due := a.due(snap, joining)
 	errs := observe.Concurrently(due, func(node observe.Node) error {
 		process, _ := snap.Processes.Verified(node).Get()
@@ -64,14 +67,21 @@ func (a *Audit) run(
 		warning := "The keys on " + node.Name() + " cannot be checked for revoked access"
 		if process, _ := snap.Processes.Verified(node).Get(); !mayServeUnchecked(node, process, env.Clock.Now()) {
 			joining = slices.DeleteFunc(joining, func(name string) bool { return name == node.Name() })
-			warning, out.Incomplete = warning+", which keeps a new Pod out of the S3 Service", true
+			warning += ", which keeps a new Pod out of the S3 Service"
+			out.Incomplete = true
 		}
 		out.Warnings = append(out.Warnings, warning+": "+errs[i].Error())
 	}
+
 	for _, node := range due {
 		process, _ := snap.Processes.Verified(node).Get()
-		if i := slices.Index(joining, node.Name()); i >= 0 && a.awaitsPeers(node, process, env.Clock.Now()) {
-			joining, out.Incomplete = slices.Delete(joining, i, i+1), true
+		i := slices.Index(joining, node.Name())
+		if i < 0 {
+			continue
+		}
+		if a.awaitsPeers(node, process, env.Clock.Now()) {
+			joining = slices.Delete(joining, i, i+1)
+			out.Incomplete = true
 		}
 	}
 	return joining, out
@@ -82,10 +92,17 @@ func (a *Audit) run(
 // the wait also ends with the peers' periodic sync.
 func (a *Audit) awaitsPeers(node observe.Node, process observe.Process, now time.Time) bool {
 	state := a.processes[process.Incarnation()]
-	state.since = cmp.Or(state.since, now)
-	isNew := node.Pod.Annotations[v1beta2.AnnotationPredecessor] == ""
-	return isNew && !node.Gateway() && process.Health.StorageNodesUp > 1 && !node.CaughtUp() &&
-		now.Sub(state.since) < keySync
+	if state.since.IsZero() {
+		state.since = now
+	}
+
+	takenOver := node.Pod.Annotations[v1beta2.AnnotationPredecessor] != ""
+	if takenOver || node.Gateway() || node.CaughtUp() {
+		return false
+	}
+
+	hasPeers := process.Health.StorageNodesUp > 1
+	return hasPeers && now.Sub(state.since) < keySync
 }
 
 // due returns the nodes to check, and forgets the processes that have ended.
@@ -99,7 +116,10 @@ func (a *Audit) due(snap observe.Snapshot, joining []string) (due observe.Nodes)
 		}
 		state := cmp.Or(previous[process.Incarnation()], &progress{done: map[string]bool{}})
 		a.processes[process.Incarnation()] = state
-		if slices.Contains(joining, node.Name()) || !state.passed && node.Pod.Labels[v1beta2.LabelS3Member] != "" {
+		switch {
+		case slices.Contains(joining, node.Name()):
+			due = append(due, node)
+		case !state.passed && node.Pod.Labels[v1beta2.LabelS3Member] != "": // it serves without having passed
 			due = append(due, node)
 		}
 	}
@@ -109,6 +129,7 @@ func (a *Audit) due(snap observe.Snapshot, joining []string) (due observe.Nodes)
 // mayServeUnchecked reports whether Garage cannot list keys, and nothing suggests a rollback.
 func mayServeUnchecked(node observe.Node, process observe.Process, now time.Time) bool {
 	record := node.GarageNode.Status.Replication
-	trusted := node.Gateway() || record.Process == process.Incarnation() && record.Database == ""
+	databaseChecked := record.Process == process.Incarnation() && record.Database == ""
+	trusted := node.Gateway() || databaseChecked
 	return trusted && !process.CanListKeys() && now.Sub(process.Started) >= connectTime
 }

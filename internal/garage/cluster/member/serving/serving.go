@@ -85,7 +85,8 @@ func Decide(nodes []Node) Plan {
 
 func (n Node) mustLeave() bool {
 	report, known := n.Report.Get()
-	return n.Source || n.IdentityConflict || known && n.Current && !n.hasRole(report)
+	lostRole := known && n.Current && !n.hasRole(report)
+	return n.Source || n.IdentityConflict || lostRole
 }
 
 // canServe reports whether the node can answer S3 requests. A new node may lack the key and bucket tables until the
@@ -93,8 +94,11 @@ func (n Node) mustLeave() bool {
 // a dead node would keep every replaced Pod out of the Service.
 func (n Node) canServe() bool {
 	report, known := n.Report.Get()
-	return known && n.Current && !n.mustLeave() &&
-		(layout.Settled(report.History) || n.Since > 0 && n.Since <= oldest(report.History))
+	if !known || !n.Current || n.mustLeave() {
+		return false
+	}
+	roleHasSynced := n.Since > 0 && n.Since <= oldest(report.History)
+	return layout.Settled(report.History) || roleHasSynced
 }
 
 // oldest returns the oldest layout version still in use. Every node has synced the earlier ones.
@@ -119,14 +123,15 @@ func MayHaveClients(pod *corev1.Pod) bool {
 
 // Act adds or removes the Pod's membership label. It returns a conflict error if the Pod changed since it was read.
 func Act(ctx context.Context, c client.Client, pod *corev1.Pod, serves bool) error {
-	if _, err := apply.Patch(ctx, c, pod, func(pod *corev1.Pod) {
+	setMembership := func(pod *corev1.Pod) {
 		if serves {
 			pod.Labels[v1beta2.LabelS3Member] = "true"
 		} else {
 			delete(pod.Labels, v1beta2.LabelS3Member)
 			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, v1beta2.AnnotationFormerS3Member, "true")
 		}
-	}); err != nil {
+	}
+	if _, err := apply.Patch(ctx, c, pod, setMembership); err != nil {
 		return fmt.Errorf("labelling Pod %s for the S3 Service: %w", pod.Name, err)
 	}
 	return nil
@@ -139,6 +144,7 @@ func Run(
 	if snap.Cluster.Status.FactorMigration.Offline() {
 		return outcome.Continue() // the migration replaces every Pod, and the new ones must not join yet
 	}
+
 	var errs []error
 	update := func(names []string, member bool, action, format string) {
 		for _, name := range names {
@@ -151,6 +157,7 @@ func Run(
 			env.Events.Action(node.GarageNode, node.Pod, "ServiceMembershipChanged", action, note)
 		}
 	}
+
 	plan := Decide(buildInput(snap, identities, leaving))
 	update(plan.Out, false, "Remove", "Removed Pod %s from the S3 Service")
 	admitted, out := audit.run(ctx, env, snap, plan.In)
@@ -167,15 +174,20 @@ func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string)
 		if node.Pod == nil || node.Pod.DeletionTimestamp != nil {
 			continue
 		}
+
 		name := node.Name()
 		built := Node{
-			Name: name, ID: observe.Recorded(node.GarageNode), Serves: node.Pod.Labels[v1beta2.LabelS3Member] == "true",
+			Name:             name,
+			ID:               observe.Recorded(node.GarageNode),
+			Serves:           node.Pod.Labels[v1beta2.LabelS3Member] == "true",
 			Source:           isLeaving(snap, node, leaving),
-			IdentityConflict: identities.Conflicts[name] != "", Current: identities.Current[name],
+			IdentityConflict: identities.Conflicts[name] != "",
+			Current:          identities.Current[name],
 		}
 		if node.Gateway() && node.GarageNode.DeletionTimestamp != nil {
 			built.Source = true
 		}
+
 		if name != snap.Draining() { // a cancelled drain may have just restored the role in a newer version
 			built.Since = uint64(max(observe.RoleVersion(snap.Cluster, node), 0))
 		}
@@ -190,5 +202,6 @@ func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string)
 
 // isLeaving reports whether the node is under repair, or about to lose its role in a drain or a retirement.
 func isLeaving(snap observe.Snapshot, node observe.Node, draining string) bool {
-	return node.Name() == draining || node.Repairing() || snap.Cluster.IsRetiring() && (node.Gateway() || draining != "")
+	retiresWithSite := snap.Cluster.IsRetiring() && (node.Gateway() || draining != "")
+	return node.Name() == draining || node.Repairing() || retiresWithSite
 }

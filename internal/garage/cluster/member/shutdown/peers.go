@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 )
 
@@ -59,46 +60,61 @@ func (p *Peers) Disconnect(ctx context.Context, pod *corev1.Pod) {
 	ctx, lease := memlimit.OpenFor(ctx, pod.Namespace)
 	defer lease.Release()
 	log := p.Log.WithValues("pod", client.ObjectKeyFromObject(pod))
+
 	s, err := p.read(ctx, pod)
-	switch {
-	case err != nil:
+	if err != nil {
 		log.Error(err, "Cannot find the peers of a stopping Pod")
-	case s.disconnect(ctx):
-		if len(s.peers) > 0 {
-			log.Info("All peers have disconnected from a stopping Pod")
-			_ = observe.Pause(ctx, reconnectDelay)
-		}
+		<-ctx.Done()
 		return
-	default:
-		log.Info("Cannot confirm that all peers have disconnected from a stopping Pod")
 	}
-	<-ctx.Done()
+
+	confirmed := s.disconnect(ctx)
+	if !confirmed {
+		log.Info("Cannot confirm that all peers have disconnected from a stopping Pod")
+		<-ctx.Done()
+		return
+	}
+
+	if len(s.peers) > 0 {
+		log.Info("All peers have disconnected from a stopping Pod")
+		_ = observe.Pause(ctx, reconnectDelay)
+	}
 }
 
+// read finds the Pod's node and its peers. It returns the zero value if there are no peers to wait for.
 func (p *Peers) read(ctx context.Context, pod *corev1.Pod) (stop, error) {
 	p.reading.Lock()
 	defer p.reading.Unlock()
+
 	cluster := &v1beta2.GarageCluster{}
 	key := client.ObjectKey{Namespace: pod.Namespace, Name: pod.Labels[v1beta2.LabelCluster]}
-	if err := p.Env.Client.Get(ctx, key, cluster); err != nil || cluster.MayTearDown() {
+	if err := p.Env.Client.Get(ctx, key, cluster); err != nil {
 		return stop{}, client.IgnoreNotFound(err)
 	}
+	if cluster.MayTearDown() {
+		return stop{}, nil
+	}
+
 	nodes, err := observe.Read(ctx, p.Env.Client, p.Env.Backing, cluster)
 	if err != nil {
 		return stop{}, err
 	}
+
 	// The Pod itself may be gone already, after a forced deletion.
 	at := slices.IndexFunc(nodes, func(n observe.Node) bool {
-		return n.Name() == pod.Labels[v1beta2.LabelNode] || n.Pod != nil && n.Pod.UID == pod.UID
+		return n.Name() == pod.Labels[v1beta2.LabelNode] || (n.Pod != nil && n.Pod.UID == pod.UID)
 	})
 	if at < 0 || observe.Recorded(nodes[at].GarageNode) == "" {
 		return stop{}, nil // the node has left the cluster, or never joined it
 	}
+
 	s := stop{
 		id:        observe.Recorded(nodes[at].GarageNode),
 		unmanaged: cluster.IsFederated() || cluster.IsEdge() || slices.ContainsFunc(nodes, observe.Node.External),
 	}
-	return s, s.addPeers(ctx, p.Env.Admin, slices.Delete(nodes, at, at+1))
+	others := slices.Delete(nodes, at, at+1)
+	err = s.addPeers(ctx, p.Env.Admin, others)
+	return s, err
 }
 
 func (s *stop) addPeers(ctx context.Context, admin observe.Admin, others observe.Nodes) error {
@@ -109,6 +125,7 @@ func (s *stop) addPeers(ctx context.Context, admin observe.Admin, others observe
 		if !node.Ready() {
 			continue
 		}
+
 		var api *adminapi.Client
 		err := admin.RememberToken(ctx, node.Pod)
 		if err == nil {
@@ -122,13 +139,14 @@ func (s *stop) addPeers(ctx context.Context, admin observe.Admin, others observe
 	return nil
 }
 
-// disconnect reports whether every peer has closed its connection to the node.
+// disconnect probes each peer until it reports the node as down, or ctx ends. It reports whether every peer has closed
+// its connection to the node.
 func (s stop) disconnect(ctx context.Context) bool {
 	confirmed := observe.Concurrently(s.peers, func(peer API) bool {
 		for ctx.Err() == nil {
 			if up, known := s.probe(ctx, peer); known && !slices.Contains(up, s.id) {
 				// Other GarageClusters can connect to this one, such as edge gateways.
-				return !slices.ContainsFunc(up, func(id adminapi.NodeID) bool { return !slices.Contains(s.managed, id) })
+				return lists.All(up, func(id adminapi.NodeID) bool { return slices.Contains(s.managed, id) })
 			}
 			_ = observe.Pause(ctx, probeDelay)
 		}
@@ -141,9 +159,11 @@ func (s stop) disconnect(ctx context.Context) bool {
 func (s stop) probe(ctx context.Context, peer API) (up []adminapi.NodeID, known bool) {
 	limited, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+
 	if _, err := peer.GetNodeInfo(limited); err == nil {
 		return nil, false // the kubelet has not sent SIGTERM yet
 	}
+
 	status, err := peer.GetClusterStatus(ctx)
 	for _, node := range status.Nodes {
 		if node.Up {

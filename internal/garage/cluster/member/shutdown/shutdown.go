@@ -23,9 +23,9 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	toolscache "k8s.io/client-go/tools/cache"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -70,15 +70,18 @@ func (d *Delayer) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
 		AddFunc:    func(object any) { d.observe(ctx, object, false) },
 		UpdateFunc: func(_, object any) { d.observe(ctx, object, false) },
 		DeleteFunc: func(object any) { d.observe(ctx, object, true) },
 	})
-	if err == nil {
-		<-ctx.Done()
+	if err != nil {
+		return err
 	}
-	return err
+
+	<-ctx.Done()
+	return nil
 }
 
 // observe starts or ends the hold on a Pod. A Pod that becomes unready keeps its hold, because it may be stopping.
@@ -90,10 +93,13 @@ func (d *Delayer) observe(ctx context.Context, object any, deleted bool) {
 	if !is {
 		return
 	}
-	address, stopping := adminAddress(pod), deleted || pod.DeletionTimestamp != nil
+
+	address := adminAddress(pod)
+	stopping := deleted || pod.DeletionTimestamp != nil
 	if held, found := d.held[pod.UID]; found {
+		forced := pod.DeletionGracePeriodSeconds != nil && *pod.DeletionGracePeriodSeconds == 0
 		switch {
-		case deleted, ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0:
+		case deleted, forced:
 			held.stopping <- forcedDelay
 		case stopping:
 			held.stopping <- maxDelay
@@ -104,6 +110,7 @@ func (d *Delayer) observe(ctx context.Context, object any, deleted bool) {
 		}
 		delete(d.held, pod.UID)
 	}
+
 	if !stopping && address != "" && pods.Ready(pod) {
 		d.begin(ctx, pod, address)
 	}
@@ -118,6 +125,7 @@ func adminAddress(pod *corev1.Pod) string {
 	return strings.TrimPrefix(node.AdminURL(0), "http://")
 }
 
+// begin starts the goroutine that keeps a connection to the Pod, and reconnects until the Pod terminates.
 func (d *Delayer) begin(ctx context.Context, pod *corev1.Pod, address string) {
 	if d.held == nil {
 		d.held = map[types.UID]hold{}
@@ -125,11 +133,21 @@ func (d *Delayer) begin(ctx context.Context, pod *corev1.Pod, address string) {
 	ctx, cancel := context.WithCancel(ctx)
 	held := hold{address: address, stopping: make(chan time.Duration, 1), cancel: cancel}
 	d.held[pod.UID] = held
-	identity := &corev1.Pod{} // the cached object would stay in memory after its next update
-	identity.Namespace, identity.Name, identity.UID, identity.Labels = pod.Namespace, pod.Name, pod.UID, pod.Labels
+
+	// The goroutine gets a small copy, because the cached object would stay in memory after its next update.
+	identity := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
+		Namespace: pod.Namespace,
+		Name:      pod.Name,
+		UID:       pod.UID,
+		Labels:    pod.Labels,
+	}}
+
 	go func() {
 		defer cancel()
-		for !d.connect(ctx, identity, held) {
+		for {
+			if stopping := d.connect(ctx, identity, held); stopping {
+				return
+			}
 			select {
 			case <-ctx.Done():
 				return
@@ -143,13 +161,17 @@ func (d *Delayer) begin(ctx context.Context, pod *corev1.Pod, address string) {
 
 // connect keeps one connection open until it breaks or the Pod may exit. It reports whether the Pod is terminating.
 func (d *Delayer) connect(ctx context.Context, pod *corev1.Pod, held hold) (stopping bool) {
-	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", held.address)
+	dialer := net.Dialer{Timeout: dialTimeout}
+	conn, err := dialer.DialContext(ctx, "tcp", held.address)
 	if err != nil {
 		return false
 	}
+
 	defer func() { _ = conn.Close() }()
+
 	open, closed := context.WithCancel(ctx)
 	defer closed()
+
 	go func() {
 		defer closed()
 		_, _ = io.ReadFull(conn, make([]byte, 1)) // Garage sends nothing without a request

@@ -107,7 +107,8 @@ func (p *fakePeer) GetNodeInfo(ctx context.Context) (info adminapi.Answer[admina
 	if time.Now().Before(p.stopsAt) {
 		return info, nil
 	}
-	if p.writes++; p.writes == 1 {
+	p.writes++
+	if p.writes == 1 {
 		<-ctx.Done()
 	}
 	return info, errors.New("no reply")

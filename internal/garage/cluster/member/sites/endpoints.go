@@ -28,27 +28,32 @@ type Endpoints struct {
 func SyncEndpoints(ctx context.Context, env step.Env, snap observe.Snapshot) (Endpoints, outcome.Outcome) {
 	desired, backends := desiredServices(snap)
 	found := Endpoints{Services: len(desired), Addresses: map[string]string{}}
-	if len(desired) == 0 &&
-		meta.FindStatusCondition(snap.Cluster.Status.Conditions, v1beta2.ConditionPublicEndpointReady) == nil {
+	hadEndpoints := meta.FindStatusCondition(snap.Cluster.Status.Conditions, v1beta2.ConditionPublicEndpointReady) != nil
+	if len(desired) == 0 && !hadEndpoints {
 		return found, outcome.Continue()
 	}
+
 	var list corev1.ServiceList
-	if err := env.Client.List(ctx, &list, client.InNamespace(snap.Cluster.Namespace), client.MatchingLabels{
-		v1beta2.LabelCluster: snap.Cluster.Name, v1beta2.LabelPublicEndpoint: "true",
-	}); err != nil {
+	labels := client.MatchingLabels{v1beta2.LabelCluster: snap.Cluster.Name, v1beta2.LabelPublicEndpoint: "true"}
+	if err := env.Client.List(ctx, &list, client.InNamespace(snap.Cluster.Namespace), labels); err != nil {
 		return found, step.Abort(fmt.Errorf("listing Services: %w", err))
 	}
+
 	var existing []client.Object
 	live := map[string]corev1.Service{}
 	for _, service := range list.Items {
-		existing, live[service.Name] = append(existing, service.DeepCopy()), service
+		existing = append(existing, service.DeepCopy())
+		live[service.Name] = service
 	}
+
 	if err := env.Applier.ApplyAll(ctx, snap.Cluster, desired, existing...); err != nil {
 		found.Problems = append(found.Problems, err.Error())
 	}
 	for _, service := range desired {
 		nodes := backends[service.GetName()]
-		if address := snap.Plan.PublicEndpoint(nodes[0].GarageNode).Address(live[service.GetName()]); address == "" {
+		endpoint := snap.Plan.PublicEndpoint(nodes[0].GarageNode)
+		address := endpoint.Address(live[service.GetName()])
+		if address == "" {
 			found.Problems = append(found.Problems, "Service "+service.GetName()+" has no external address")
 		} else if len(nodes) == 1 {
 			found.Addresses[nodes[0].Name()] = address

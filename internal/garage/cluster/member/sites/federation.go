@@ -50,7 +50,8 @@ func remoteClient(
 // has a layout, and only if no local member could return with one. They could otherwise bridge two unrelated clusters.
 func mayJoin(snap observe.Snapshot, site observe.Site) bool {
 	hadRole := func(node observe.Node) bool { return node.GarageNode.Status.RoleVersion > 0 }
-	if !snap.Bootstrapping() && slices.ContainsFunc(snap.Nodes, hadRole) || !snap.SitesCompatible() {
+	mayReturnWithLayout := !snap.Bootstrapping() && slices.ContainsFunc(snap.Nodes, hadRole)
+	if mayReturnWithLayout || !snap.SitesCompatible() {
 		return false
 	}
 	first := slices.IndexFunc(snap.Sites, func(other observe.Site) bool {
@@ -75,6 +76,7 @@ func addressOf(cluster *v1beta2.GarageCluster, at adminapi.Layout, remote admina
 // podTag matches the tag with the Pod name of an operator-created node.
 var podTag = regexp.MustCompile(`^[^:]+-(storage|gateway)-(\d+)-0$`)
 
+// templatedAddress returns the address that the endpoint template of the role's site gives it, or "".
 func templatedAddress(cluster *v1beta2.GarageCluster, role adminapi.Role) string {
 	for _, remote := range cluster.Remotes() {
 		templates := map[string]string{
@@ -83,7 +85,9 @@ func templatedAddress(cluster *v1beta2.GarageCluster, role adminapi.Role) string
 		}
 		for _, tag := range role.Tags {
 			if match := podTag.FindStringSubmatch(tag); match != nil && remote.Zone == role.Zone {
-				return strings.ReplaceAll(templates[match[1]], "{ordinal}", match[2])
+				tier := match[1]
+				ordinal := match[2]
+				return strings.ReplaceAll(templates[tier], "{ordinal}", ordinal)
 			}
 		}
 	}
@@ -100,7 +104,8 @@ func PublishedAddress(snap observe.Snapshot, node observe.Node) string {
 func Unpublished(snap observe.Snapshot) []string {
 	network := ptr.Deref(snap.Cluster.Spec.Network, v1beta2.NetworkSpec{})
 	shared := cmp.Or(snap.Cluster.Spec.Storage.RPCPublicAddr, network.RPCPublicAddr)
-	if !snap.Cluster.IsFederated() || network.RPCPublicAddrSubnet != "" || shared != "" && len(snap.Nodes) == 1 {
+	sharedAddressSuffices := shared != "" && len(snap.Nodes) == 1
+	if !snap.Cluster.IsFederated() || network.RPCPublicAddrSubnet != "" || sharedAddressSuffices {
 		return nil
 	}
 	return snap.Nodes.NamesWhere(func(node observe.Node) bool { return PublishedAddress(snap, node) == "" })

@@ -37,7 +37,8 @@ func Observe(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) 
 // Storage returns the cluster behind edge gateways, without querying it.
 func Storage(ctx context.Context, env step.Env, edge *v1beta2.GarageCluster) (observe.Site, error) {
 	var err error
-	site, target := observe.Site{Name: "the storage cluster"}, connect.Target{Cluster: edge}
+	site := observe.Site{Name: "the storage cluster"}
+	target := connect.Target{Cluster: edge}
 	if name := edge.Spec.ConnectTo.ClusterRef.Name; name != "" {
 		target, err = connect.Resolve(ctx, env.Client, client.ObjectKey{Namespace: edge.Namespace, Name: name})
 	}
@@ -45,6 +46,7 @@ func Storage(ctx context.Context, env step.Env, edge *v1beta2.GarageCluster) (ob
 		site.Draining = target.Cluster.Status.StorageDrain.GarageNodeName
 		site.Client, err = clientOf(ctx, env, target.Cluster)
 	}
+
 	if err != nil {
 		site.View = fact.Unknown[observe.Process](err.Error())
 	}
@@ -64,12 +66,13 @@ func Connect(ctx context.Context, env step.Env, snap observe.Snapshot, identitie
 	var result outcome.Outcome
 	for _, site := range snap.Sites {
 		requests := missingConnections(snap, site, identities)
-		err := peers.Act(ctx, func(name string) (peers.API, error) {
+		clientFor := func(name string) (peers.API, error) {
 			if name == site.Name {
 				return site.Client, nil
 			}
 			return env.Admin.ByName(ctx, snap.Nodes, name)
-		}, requests)
+		}
+		err := peers.Act(ctx, clientFor, requests)
 		if err != nil {
 			result.Warnings = append(result.Warnings, err.Error())
 		} else if len(requests) > 0 {
@@ -80,6 +83,7 @@ func Connect(ctx context.Context, env step.Env, snap observe.Snapshot, identitie
 	return result
 }
 
+// mayConnect reports whether connecting to the site is known to be safe for both layouts.
 func mayConnect(snap observe.Snapshot, site observe.Site) bool {
 	view, known := site.View.Get()
 	if !known || snap.Incompatible(view.Layout) != "" {
@@ -91,14 +95,17 @@ func mayConnect(snap observe.Snapshot, site observe.Site) bool {
 	if snap.Cluster.IsFederated() && !mayJoin(snap, site) {
 		return false
 	}
+
 	// An outdated Pod may still run with another replication factor.
 	return !slices.ContainsFunc(snap.Nodes, func(n observe.Node) bool { return n.Pod != nil && !snap.HasDesiredConfig(n) })
 }
 
+// missingConnections returns the requests that connect the local nodes and the site in both directions.
 func missingConnections(snap observe.Snapshot, site observe.Site, identities identity.Plan) []peers.Request {
 	if !mayConnect(snap, site) {
 		return nil
 	}
+
 	var requests []peers.Request
 	view, _ := site.View.Get()
 	for _, node := range snap.Nodes {
@@ -107,12 +114,14 @@ func missingConnections(snap observe.Snapshot, site observe.Site, identities ide
 		if !responds || own == "" {
 			continue
 		}
+
 		outbound := peers.Request{Node: node.Name()}
 		for _, remote := range unseen(snap, view, process) {
 			if address := addressOf(snap.Cluster, view.Layout, remote); address != "" {
 				outbound.To = append(outbound.To, string(remote.ID)+"@"+address)
 			}
 		}
+
 		requests = append(requests, outbound)
 		if !view.SeesUp(process.ID) {
 			peer := string(process.ID) + "@" + cmp.Or(PublishedAddress(snap, node), own)
@@ -126,7 +135,8 @@ func missingConnections(snap observe.Snapshot, site observe.Site, identities ide
 func unseen(snap observe.Snapshot, view, local observe.Process) []adminapi.NodeStatus {
 	return slices.DeleteFunc(slices.Clone(view.Status.Nodes), func(remote adminapi.NodeStatus) bool {
 		_, isLocal := snap.Nodes.WithID(remote.ID)
-		return isLocal || !remote.Up || local.SeesUp(remote.ID) || remote.Role == nil && view.Layout.Version > 0
+		outsideLayout := remote.Role == nil && view.Layout.Version > 0
+		return isLocal || !remote.Up || local.SeesUp(remote.ID) || outsideLayout
 	})
 }
 
@@ -143,6 +153,7 @@ func Diagnose(snap observe.Snapshot, site observe.Site) (reason, message string)
 	if why := snap.Incompatible(view.Layout); why != "" {
 		return v1beta2.ReasonIncompatibleCluster, "The operator does not connect to " + site.Name + ": " + why + "."
 	}
+
 	var failures []string
 	running := 0
 	for _, node := range snap.Nodes {
@@ -158,6 +169,7 @@ func Diagnose(snap observe.Snapshot, site observe.Site) (reason, message string)
 			failures = append(failures, "from "+site.Name+" to "+node.Name())
 		}
 	}
+
 	switch {
 	case running == 0:
 		return v1beta2.ReasonNodesOffline, "No local node responds."

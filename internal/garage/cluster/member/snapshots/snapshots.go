@@ -6,7 +6,6 @@
 package snapshots
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -46,27 +45,35 @@ func (s Schedule) Run(ctx context.Context, env step.Env, snap observe.Snapshot) 
 			out.Warnings = append(out.Warnings, "The metadata snapshots of "+node.Name()+" are paused until you restore "+
 				"or accept its database, as the condition FullyReplicated describes")
 		}
+
 		if last := s[node.Name()]; last != nil && now.Sub(last.at.Time) < interval {
 			if err := last.record(ctx, env, node.GarageNode); err != nil {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" failed: "+err.Error())
 			}
-		} else if isDue(snap, node, now) {
-			api, err := env.Admin.Client(ctx, node)
-			if err != nil {
-				return step.Fail(snap.Cluster, err)
-			}
-			started := &attempt{at: metav1.NewTime(now.Truncate(time.Second)), done: make(chan struct{})}
-			s[node.Name()], out.Incomplete = started, true
-			go func() {
-				defer close(started.done)
-				_, started.err = api.CreateMetadataSnapshot(context.WithoutCancel(ctx)) // the client sets a timeout
-			}()
+			continue
 		}
+		if !isDue(snap, node, now) {
+			continue
+		}
+
+		api, err := env.Admin.Client(ctx, node)
+		if err != nil {
+			return step.Fail(snap.Cluster, err)
+		}
+
+		started := &attempt{at: metav1.NewTime(now.Truncate(time.Second)), done: make(chan struct{})}
+		s[node.Name()] = started
+		out.Incomplete = true
+		go func() {
+			defer close(started.done)
+			_, started.err = api.CreateMetadataSnapshot(context.WithoutCancel(ctx)) // the client sets a timeout
+		}()
 	}
 	return out
 }
 
-// record returns the attempt's error. The next reconcile repeats a status write that fails.
+// record writes the time of a successful attempt to the node's status, or returns the error of a failed one. It does
+// nothing while the attempt runs. The next reconcile repeats a status write that fails.
 func (a *attempt) record(ctx context.Context, env step.Env, node *v1beta1.GarageNode) error {
 	select {
 	case <-a.done:
@@ -79,13 +86,26 @@ func (a *attempt) record(ctx context.Context, env step.Env, node *v1beta1.Garage
 	return a.err
 }
 
-// isDue is false while the older snapshots may be needed, because Garage keeps only two.
+// isDue reports whether the operator should take a snapshot of the node now.
 func isDue(snap observe.Snapshot, node observe.Node, now time.Time) bool {
 	status := node.GarageNode.Status
 	process, responds := snap.Processes.Verified(node).Get()
-	keepsOlder := cmp.Or(snap.Cluster.Status.FactorMigration.Running(), node.Repairing(),
-		status.Replication.Database == v1beta1.DatabaseIncomplete, status.Replication.UnknownBlock != "")
-	return responds && !keepsOlder && node.Suspended() == "" && render.OperatorSnapshots(snap.Cluster, node.GarageNode) &&
-		!process.Started.IsZero() && now.Sub(process.Started) >= minUptime && !snap.LacksSnapshotRoom(node, status) &&
-		now.Sub(ptr.Deref(status.LastSnapshotAt, metav1.Time{}).Time) >= interval
+	if !responds || node.Suspended() != "" || !render.OperatorSnapshots(snap.Cluster, node.GarageNode) {
+		return false
+	}
+
+	ranLongEnough := !process.Started.IsZero() && now.Sub(process.Started) >= minUptime
+	if !ranLongEnough || mayNeedOlderSnapshots(snap, node) || snap.LacksSnapshotRoom(node, status) {
+		return false
+	}
+
+	last := ptr.Deref(status.LastSnapshotAt, metav1.Time{})
+	return now.Sub(last.Time) >= interval
+}
+
+// mayNeedOlderSnapshots reports whether the existing snapshots may be better than a new one. Garage keeps only two.
+func mayNeedOlderSnapshots(snap observe.Snapshot, node observe.Node) bool {
+	replication := node.GarageNode.Status.Replication
+	databaseSuspect := replication.Database == v1beta1.DatabaseIncomplete || replication.UnknownBlock != ""
+	return databaseSuspect || node.Repairing() || snap.Cluster.Status.FactorMigration.Running()
 }

@@ -140,6 +140,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 	return outcome.Outcome{Warnings: slices.Concat(warnings...)}
 }
 
+// tuneNode sets the desired variables on one node, and resets those that the spec no longer has.
 func tuneNode(
 	ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, desired map[string]string,
 ) (warnings []string) {
@@ -151,27 +152,35 @@ func tuneNode(
 	if err := recordTuned(ctx, env, node, wanted); err != nil {
 		return []string{err.Error()}
 	}
+
 	api, err := env.Admin.Client(ctx, node)
 	if err != nil {
 		return []string{err.Error()}
 	}
+
 	current := Member{Name: node.Name(), Has: Read(ctx, api, process.ID, wanted)}
 	plan := Decide(Input{Wanted: wanted, Drained: snap.Draining(), Members: []Member{current}})
 	if len(plan.Unknown) > 0 {
 		warnings = append(warnings, plan.Unknown[0])
 	}
+
 	applied, err := Act(ctx, func(string) (API, error) { return api, nil }, plan)
-	if err == nil && len(plan.Unknown) == 0 && snap.Draining() == "" {
+	resetsDone := err == nil && len(plan.Unknown) == 0 && snap.Draining() == ""
+	if resetsDone {
 		err = recordTuned(ctx, env, node, desired)
 	}
 	if err != nil {
 		warnings = append(warnings, err.Error())
 	}
+
 	emitSettings(env.Events, node, applied)
 	return warnings
 }
 
-const resyncWorkerCount, scrubTranquility = "resync-worker-count", "scrub-tranquility"
+const (
+	resyncWorkerCount = "resync-worker-count"
+	scrubTranquility  = "scrub-tranquility"
+)
 
 // defaults are Garage's values of the variables in spec.workers.
 var defaults = map[string]string{resyncWorkerCount: "1", adminapi.ResyncTranquility: "2", scrubTranquility: "4"}
@@ -188,15 +197,18 @@ func withResets(cluster *v1beta2.GarageCluster, node observe.Node) map[string]st
 	return wanted
 }
 
+// recordTuned stores the names of the variables on the GarageNode, so that they can be reset later.
 func recordTuned(ctx context.Context, env step.Env, node observe.Node, variables map[string]string) error {
 	names := strings.Join(slices.Sorted(maps.Keys(variables)), ",")
 	if node.GarageNode.Annotations[v1beta2.AnnotationTunedWorkers] == names {
 		return nil
 	}
+
 	return apply.Edit(ctx, env.Client, node.GarageNode, func(object *v1beta1.GarageNode) {
-		metav1.SetMetaDataAnnotation(&object.ObjectMeta, v1beta2.AnnotationTunedWorkers, names)
 		if names == "" {
 			delete(object.Annotations, v1beta2.AnnotationTunedWorkers)
+		} else {
+			metav1.SetMetaDataAnnotation(&object.ObjectMeta, v1beta2.AnnotationTunedWorkers, names)
 		}
 	})
 }
@@ -214,7 +226,8 @@ func emitSettings(recorder events.Recorder, node observe.Node, applied []Setting
 
 // desiredVariables returns the values set in spec.workers, keyed by Garage's variable names.
 func desiredVariables(cluster *v1beta2.GarageCluster) map[string]string {
-	spec, desired := cluster.Spec.Workers, map[string]string{}
+	spec := cluster.Spec.Workers
+	desired := map[string]string{}
 	if spec.ResyncWorkerCount != 0 {
 		desired[resyncWorkerCount] = strconv.Itoa(int(spec.ResyncWorkerCount))
 	}

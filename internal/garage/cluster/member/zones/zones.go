@@ -20,10 +20,12 @@ func Resolve(ctx context.Context, reader client.Reader, nodes observe.Nodes) map
 		if spec.ZoneFrom.NodeLabel == "" {
 			continue
 		}
-		var host corev1.Node
 		zone := node.GarageNode.Status.Zone
-		if node.Pod != nil && reader.Get(ctx, client.ObjectKey{Name: node.Pod.Spec.NodeName}, &host) == nil {
-			zone = host.Labels[spec.ZoneFrom.NodeLabel]
+		if node.Pod != nil {
+			var host corev1.Node
+			if err := reader.Get(ctx, client.ObjectKey{Name: node.Pod.Spec.NodeName}, &host); err == nil {
+				zone = host.Labels[spec.ZoneFrom.NodeLabel]
+			}
 		}
 		zones[node.Name()] = cmp.Or(zone, spec.Zone)
 	}

@@ -61,10 +61,13 @@ func Decide(in Input) Plan {
 	if in.Rolling {
 		return Plan{}
 	}
-	configs, secrets := map[string]bool{}, map[string]bool{}
+
+	configs := map[string]bool{}
+	secrets := map[string]bool{}
 	for _, template := range in.Templates {
 		addReferences(configs, secrets, template.Spec)
 	}
+
 	for _, pod := range in.Pods {
 		addReferences(configs, secrets, pod.Spec)
 	}
@@ -84,6 +87,7 @@ func addReferences(configs, secrets map[string]bool, spec corev1.PodSpec) {
 	for _, debug := range spec.EphemeralContainers {
 		containers = append(containers, corev1.Container(debug.EphemeralContainerCommon))
 	}
+
 	for _, container := range containers {
 		for _, env := range container.Env {
 			if env.ValueFrom != nil && env.ValueFrom.SecretKeyRef != nil {
@@ -122,6 +126,7 @@ func Act(
 	for i := range plan.Configs {
 		errs = append(errs, applier.Delete(ctx, &plan.Configs[i], apply.At(&plan.Configs[i])))
 	}
+
 	for _, name := range plan.Secrets {
 		if err := deleteSecret(ctx, applier, namespace, name, owner); err != nil {
 			errs = append(errs, err)
@@ -137,8 +142,9 @@ func deleteSecret(ctx context.Context, applier *apply.Applier, namespace, name s
 	if err := applier.Reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	if by := metav1.GetControllerOf(&secret); by == nil || by.UID != owner ||
-		credentials.StaticName(by.Name, secret.Data) != name {
+	controller := metav1.GetControllerOf(&secret)
+	controlled := controller != nil && controller.UID == owner
+	if !controlled || credentials.StaticName(controller.Name, secret.Data) != name {
 		return nil // not one of our token Secrets, although status lists it
 	}
 	return applier.Delete(ctx, &secret, apply.At(&secret))
@@ -153,16 +159,20 @@ func Run(
 	if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
-	in.Rendered[tokenSecret], in.Rolling = true, rollingOut
+
+	in.Rendered[tokenSecret] = true
+	in.Rolling = rollingOut
 	plan := Decide(in)
 	dropped, err := Act(ctx, env.Applier, snap.Cluster.Namespace, snap.Cluster.UID, plan)
 	if err != nil {
 		return dropped, step.Fail(snap.Cluster, err)
 	}
+
 	names := slices.Clone(dropped)
 	for i := range plan.Configs {
 		names = append(names, plan.Configs[i].Name)
 	}
+
 	if len(names) > 0 {
 		env.Events.Action(snap.Cluster, nil, "RevisionsPruned", "Prune",
 			"Pruned unused configuration and token revisions: "+msgfmt.Names(names))
@@ -178,6 +188,7 @@ func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot) (Input
 	if err := observe.ListLabelled(ctx, env.Client, snap.Cluster, &configs); err != nil {
 		return Input{}, err
 	}
+
 	workloads, err := env.Backing.List(ctx, env.Client, snap.Cluster)
 	if err != nil {
 		return Input{}, err
@@ -185,13 +196,17 @@ func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot) (Input
 	if err := observe.ListLabelled(ctx, env.Client, snap.Cluster, &podList); err != nil {
 		return Input{}, err
 	}
+
 	in := Input{
-		Templates: workloads.Templates(), Pods: podList.Items,
-		Secrets: snap.Cluster.Status.CredentialSnapshots, Rendered: map[string]bool{},
+		Templates: workloads.Templates(),
+		Pods:      podList.Items,
+		Secrets:   snap.Cluster.Status.CredentialSnapshots,
+		Rendered:  map[string]bool{},
 	}
 	for _, desired := range snap.Rendered {
 		in.Rendered[desired.ConfigMap.Name] = true
 	}
+
 	for _, config := range configs.Items {
 		ownedBy := func(node observe.Node) bool { return metav1.IsControlledBy(&config, node.GarageNode) }
 		owned := metav1.IsControlledBy(&config, snap.Cluster) || slices.ContainsFunc(snap.Nodes, ownedBy)

@@ -11,7 +11,6 @@
 package disksettings
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -63,12 +62,19 @@ type Settings struct {
 
 // Of returns the settings of a cluster's node with the given disks.
 func Of(cluster *v1beta2.GarageCluster, metadata string, data []string) Settings {
-	return Settings{cluster.UID, render.Engine(cluster), render.Factor(cluster), metadata, data, historyOf(cluster)}
+	return Settings{
+		ClusterUID: cluster.UID,
+		Engine:     render.Engine(cluster),
+		Factor:     render.Factor(cluster),
+		Metadata:   metadata,
+		Data:       data,
+		History:    historyOf(cluster),
+	}
 }
 
 func parse(text string) (settings Settings, valid bool) {
-	valid = json.Unmarshal([]byte(text), &settings) == nil
-	return settings, valid
+	err := json.Unmarshal([]byte(text), &settings)
+	return settings, err == nil
 }
 
 func (s Settings) sharesDiskWith(other Settings) bool {
@@ -81,10 +87,11 @@ func (s Settings) sharesDiskWith(other Settings) bool {
 // additional data disks, and finds the blocks of a disk that is mounted at another path.
 func (s Settings) mismatch(next Settings) string {
 	missing := slices.IndexFunc(s.Data, func(disk string) bool { return !slices.Contains(next.Data, disk) })
+	sameMigration := s.Migration.Running() && s.Migration.PurgeID == next.Migration.PurgeID
 	switch {
 	case s.Engine != next.Engine:
 		return fmt.Sprintf("was written with spec.database.engine %s, and %s cannot read it", s.Engine, next.Engine)
-	case s.Factor != next.Factor && (!s.Migration.Running() || s.Migration.PurgeID != next.Migration.PurgeID):
+	case s.Factor != next.Factor && !sameMigration:
 		return fmt.Sprintf("was written with spec.replication.factor %d, and Garage does not start with %d",
 			s.Factor, next.Factor)
 	case s.Metadata != "" && s.Metadata != next.Metadata:
@@ -134,33 +141,46 @@ func (h Holder) records() map[string]Settings {
 }
 
 // Lacks reports whether the holders of one node have a record, and none of the records names the data disk.
-func Lacks(holders []Holder, disk string) (lacks bool) {
+func Lacks(holders []Holder, disk string) bool {
+	hasRecord := false
 	for _, h := range holders {
 		for _, recorded := range h.records() {
 			if slices.Contains(recorded.Data, disk) {
 				return false
 			}
-			lacks = true
+			hasRecord = true
 		}
 	}
-	return lacks
+	return hasRecord
+}
+
+// hadRole reports whether the holder's GarageNode exists and has ever had a layout role.
+func (h Holder) hadRole() bool {
+	return h.Node != nil && !observe.NeverInLayout(h.Node.Status)
 }
 
 // wrote reports whether the record is from this incarnation of the cluster and of the node, which is a member.
 // Admission and the migration then control the changes. A pool member has no settings of its own.
 func (h Holder) wrote(recorded Settings) bool {
-	return h.Node != nil && !observe.NeverInLayout(h.Node.Status) && recorded.ClusterUID == h.Next.ClusterUID &&
-		(h.Node.InPool() || cmp.Or(recorded.NodeUID, h.Node.UID) == h.Node.UID)
+	if !h.hadRole() || recorded.ClusterUID != h.Next.ClusterUID {
+		return false
+	}
+	return h.Node.InPool() || recorded.NodeUID == "" || recorded.NodeUID == h.Node.UID
 }
 
 // mismatch returns the key of a record that rules out the spec, and the reason.
 func (h Holder) mismatch() (key, why string) {
 	records := h.records()
 	for _, key := range slices.Sorted(maps.Keys(records)) {
-		if recorded := records[key]; !h.wrote(recorded) {
-			if why := cmp.Or(recorded.mismatch(h.Next), recorded.downgrade(h.Image)); why != "" {
-				return key, why
-			}
+		recorded := records[key]
+		if h.wrote(recorded) {
+			continue
+		}
+		if why := recorded.mismatch(h.Next); why != "" {
+			return key, why
+		}
+		if why := recorded.downgrade(h.Image); why != "" {
+			return key, why
 		}
 	}
 	return "", ""
@@ -170,7 +190,8 @@ func (h Holder) mismatch() (key, why string) {
 func Check(holders []Holder) wait.Wait {
 	for _, h := range holders {
 		key, why := h.mismatch()
-		if why == "" || h.Node != nil && h.Node.DeletionTimestamp != nil {
+		deleting := h.Node != nil && h.Node.DeletionTimestamp != nil
+		if why == "" || deleting {
 			continue
 		}
 		forget := consent.Consent{On: h.Object, Key: key}.Withdraw(
@@ -184,29 +205,40 @@ func Check(holders []Holder) wait.Wait {
 
 // changes returns the annotations to write, with nil for those to remove.
 func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
-	if _, why := h.mismatch(); why != "" || h.Node == nil || observe.NeverInLayout(h.Node.Status) {
+	if _, why := h.mismatch(); why != "" || !h.hadRole() {
 		return nil
 	}
+
 	changes := map[string]any{}
 	for key := range h.records() {
 		changes[key] = nil
 	}
+
 	_, lost := observe.Lost(cluster, observe.Recorded(h.Node))
-	if lost || h.Node.Status.DrainProof.NodeID != "" {
+	drained := h.Node.Status.DrainProof.NodeID != ""
+	if lost || drained {
 		return changes
 	}
-	h.Next.Node, h.Next.NodeID = h.Node.Name, h.Node.Status.NodeID
-	h.Next.NodeUID, h.Next.Version = h.Node.UID, h.Node.Status.NewestVersion
-	h.Next.MinBlockReferences, h.Next.UnknownBlock = h.own().MinBlockReferences, h.own().UnknownBlock
+
+	h.Next.Node = h.Node.Name
+	h.Next.NodeID = h.Node.Status.NodeID
+	h.Next.NodeUID = h.Node.UID
+	h.Next.Version = h.Node.Status.NewestVersion
+	h.Next.MinBlockReferences = h.own().MinBlockReferences
+	h.Next.UnknownBlock = h.own().UnknownBlock
 	if current := h.Node.Status.Replication; current.Process != "" {
-		h.Next.MinBlockReferences, h.Next.UnknownBlock = current.MinBlockReferences, current.UnknownBlock
+		h.Next.MinBlockReferences = current.MinBlockReferences
+		h.Next.UnknownBlock = current.UnknownBlock
 	}
+
 	if _, requested := h.Object.GetAnnotations()[owner.AnnotationAdopt]; requested {
 		changes[owner.AnnotationAdopt] = nil
 	}
 	text, _ := json.Marshal(h.Next) // cannot fail for strings and numbers
-	if changes[h.Key] = string(text); h.Object.GetAnnotations()[h.Key] == string(text) {
+	if h.Object.GetAnnotations()[h.Key] == string(text) {
 		delete(changes, h.Key)
+	} else {
+		changes[h.Key] = string(text)
 	}
 	return changes
 }
@@ -217,18 +249,25 @@ func Record(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder, incomplete bool,
 ) outcome.Outcome {
 	var result outcome.Outcome
-	joined, inUse := members(holders), ordinals(holders)
+	joined := members(holders)
+	inUse := ordinals(holders)
 	for _, h := range holders {
-		if h.Next.OwnerID = env.Applier.Identity(cluster).ID; h.Next.Migration.Running() {
+		h.Next.OwnerID = env.Applier.Identity(cluster).ID
+		h.Next.Incomplete = incomplete
+		if h.Next.Migration.Running() {
 			h.Next.Members = joined
 		}
-		if h.Next.Incomplete = incomplete; ordinals([]Holder{h}) > 0 {
+
+		isGeneratedMember := ordinals([]Holder{h}) > 0
+		if isGeneratedMember {
 			h.Next.Ordinals = inUse
 		}
+
 		changes := h.changes(cluster)
 		if len(changes) == 0 {
 			continue
 		}
+
 		// The UID is the only precondition, because the kubelet updates a Node all the time.
 		target := h.Object.DeepCopyObject().(client.Object)
 		patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"uid": target.GetUID(), "annotations": changes}})

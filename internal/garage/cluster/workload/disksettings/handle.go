@@ -39,17 +39,20 @@ func SyncHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 
 func syncHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (restored bool, err error) {
 	record := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
-		Namespace: cluster.Namespace, Name: cluster.Name + "-lost-nodes",
+		Namespace: cluster.Namespace,
+		Name:      cluster.Name + "-lost-nodes",
 	}}
 	if err := env.Live.Get(ctx, client.ObjectKeyFromObject(record), record); client.IgnoreNotFound(err) != nil {
 		return false, err
 	}
+
 	isOwn := env.Applier.Identity(cluster).Relation(cluster, record) != owner.Unrelated
 	if isOwn && record.Data[keyClusterUID] != string(cluster.UID) {
 		if restored, err := restoreHandle(ctx, env, cluster, record); restored || err != nil {
 			return restored, err
 		}
 	}
+
 	switch {
 	case len(cluster.Status.LostNodes) == 0:
 		return false, nil
@@ -59,6 +62,7 @@ func syncHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 	return false, recordHandle(ctx, env, cluster, record)
 }
 
+// restoreHandle adds the lost nodes in the record to the cluster's status, and reports whether any were missing.
 func restoreHandle(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, record *corev1.ConfigMap,
 ) (restored bool, err error) {
@@ -66,23 +70,32 @@ func restoreHandle(
 	if err := json.Unmarshal([]byte(record.Data[keyLostNodes]), &lost); err != nil {
 		return false, fmt.Errorf("correct key %s of ConfigMap %s: %w", keyLostNodes, record.Name, err)
 	}
+
 	next := cluster.DeepCopy()
-	if addLost(next, lost); len(next.Status.LostNodes) == len(cluster.Status.LostNodes) {
+	addLost(next, lost)
+	if len(next.Status.LostNodes) == len(cluster.Status.LostNodes) {
 		return false, nil
 	}
 	if err := env.Client.Status().Update(ctx, next); err != nil {
 		return false, err
 	}
+
 	next.DeepCopyInto(cluster)
 	return true, nil
 }
 
+// recordHandle creates or updates the record, unless it is current.
 func recordHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, record *corev1.ConfigMap) error {
 	lost, err := json.Marshal(historyOf(cluster).Lost)
-	data := map[string]string{keyClusterUID: string(cluster.UID), keyLostNodes: string(lost)}
-	if err != nil || maps.Equal(data, record.Data) {
+	if err != nil {
 		return err
 	}
+
+	data := map[string]string{keyClusterUID: string(cluster.UID), keyLostNodes: string(lost)}
+	if maps.Equal(data, record.Data) {
+		return nil
+	}
+
 	fill := func(next *corev1.ConfigMap) {
 		next.Data = data
 		env.Applier.Identity(cluster).Mark(next)
@@ -90,6 +103,7 @@ func recordHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageClus
 	if record.UID != "" {
 		return apply.Edit(ctx, env.Client, record, fill)
 	}
+
 	fill(record)
 	return env.Client.Create(ctx, record)
 }

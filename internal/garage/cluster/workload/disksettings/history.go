@@ -60,7 +60,8 @@ type History struct {
 	Members   []string                `json:"members,omitempty"`
 }
 
-// historyOf omits the details that change often and that the steps derive again.
+// historyOf returns the cluster's part of the History. It omits the details that change often and that the steps derive
+// again.
 func historyOf(cluster *v1beta2.GarageCluster) History {
 	history := History{Cluster: cluster.Name, Lost: slices.Clone(cluster.Status.LostNodes)}
 	for i := range history.Lost {
@@ -68,6 +69,7 @@ func historyOf(cluster *v1beta2.GarageCluster) History {
 			history.Lost[i].Step = v1beta2.RecoveryFencing
 		}
 	}
+
 	if cluster.Status.FactorMigration.Running() {
 		history.Migration = cluster.Status.FactorMigration
 		history.Migration.Message = ""
@@ -81,7 +83,7 @@ func historyOf(cluster *v1beta2.GarageCluster) History {
 // members returns the names of the holders' nodes that have had a role.
 func members(holders []Holder) (names []string) {
 	for _, h := range holders {
-		if h.Node != nil && !observe.NeverInLayout(h.Node.Status) {
+		if h.hadRole() {
 			names = append(names, h.Node.Name)
 		}
 	}
@@ -89,7 +91,7 @@ func members(holders []Holder) (names []string) {
 	return slices.Compact(names)
 }
 
-// Replication returns that part of the records, by GarageNode name.
+// Replication returns the recorded MinBlockReferences and UnknownBlock, by GarageNode name.
 func Replication(holders []Holder) map[string]v1beta1.NodeReplication {
 	found := map[string]v1beta1.NodeReplication{}
 	for _, h := range holders {
@@ -115,10 +117,13 @@ func (h Holder) own() Settings {
 func Foreign(holders []Holder, identity owner.Identity) error {
 	var errs []error
 	for _, h := range holders {
-		recorded, annotations := h.records()[h.Key], h.Object.GetAnnotations()
-		if cmp.Or(recorded.OwnerID, identity.ID) == identity.ID || recorded.ClusterUID == h.Next.ClusterUID ||
-			annotations[owner.Annotation] == identity.String() ||
-			consent.Value(h.Object, owner.AnnotationAdopt) == identity.Kind+"/"+identity.Name {
+		recorded := h.records()[h.Key]
+		annotations := h.Object.GetAnnotations()
+		sameInstallation := recorded.OwnerID == "" || recorded.OwnerID == identity.ID
+		sameCluster := recorded.ClusterUID == h.Next.ClusterUID
+		marked := annotations[owner.Annotation] == identity.String()
+		handedOver := consent.Value(h.Object, owner.AnnotationAdopt) == identity.Kind+"/"+identity.Name
+		if sameInstallation || sameCluster || marked || handedOver {
 			continue
 		}
 		errs = append(errs, &apply.ForeignError{Kind: h.Kind, Namespace: identity.Namespace, Name: h.Object.GetName()})
@@ -133,7 +138,7 @@ func inherited(cluster *v1beta2.GarageCluster, holders []Holder) (found []Holder
 		switch h.own().ClusterUID {
 		case cluster.UID:
 			return nil
-		case "":
+		case "": // the holder has no record
 		default:
 			found = append(found, h)
 		}
@@ -144,7 +149,7 @@ func inherited(cluster *v1beta2.GarageCluster, holders []Holder) (found []Holder
 // ordinals returns the highest ordinal of the holders' generated nodes that have had a role, plus one.
 func ordinals(holders []Holder) (count int) {
 	for _, h := range holders {
-		if h.Node != nil && !observe.NeverInLayout(h.Node.Status) {
+		if h.hadRole() {
 			if ordinal, generated := render.Ordinal(h.Node); generated {
 				count = max(count, ordinal+1)
 			}
@@ -158,31 +163,39 @@ func ordinals(holders []Holder) (count int) {
 func WasMember(cluster *v1beta2.GarageCluster, holders []Holder, ordinal int, pvc *corev1.PersistentVolumeClaim) bool {
 	recorded, _ := parse(pvc.Annotations[v1beta2.AnnotationDiskSettings])
 	_, lost := observe.Lost(cluster, adminapi.NodeID(recorded.NodeID))
-	return recorded.NodeID != "" && !lost && !recorded.Migration.Running() &&
-		slices.ContainsFunc(inherited(cluster, holders), func(h Holder) bool { return ordinal < h.own().Ordinals })
+	if recorded.NodeID == "" || lost || recorded.Migration.Running() {
+		return false
+	}
+	return slices.ContainsFunc(inherited(cluster, holders), func(h Holder) bool { return ordinal < h.own().Ordinals })
 }
 
 // latestMigration returns the record with the most advanced phase of a migration, or the zero value unless all records
 // have that migration. The operator does not act while they differ, so it has then not begun, or has already ended.
 func latestMigration(holders []Holder) (latest Settings) {
 	for i, h := range holders {
-		switch recorded := h.own(); {
-		case !recorded.Migration.Running() || i > 0 && recorded.Migration.PurgeID != latest.Migration.PurgeID:
+		recorded := h.own()
+		switch {
+		case !recorded.Migration.Running():
 			return Settings{}
-		case i == 0 || latest.Migration.PhaseStartedAt.Before(recorded.Migration.PhaseStartedAt):
+		case i == 0:
+			latest = recorded
+		case recorded.Migration.PurgeID != latest.Migration.PurgeID:
+			return Settings{}
+		case latest.Migration.PhaseStartedAt.Before(recorded.Migration.PhaseStartedAt):
 			latest = recorded
 		}
 	}
 	return latest
 }
 
+// maxLostNodes is the CRD's limit for status.lostNodes.
 const maxLostNodes = 128
 
 // addLost adds the recorded nodes that the cluster's status lacks.
 func addLost(cluster *v1beta2.GarageCluster, recorded []v1beta2.LostNode) {
 	for _, lost := range recorded {
-		if _, known := observe.Lost(cluster, adminapi.NodeID(lost.NodeID)); !known &&
-			len(cluster.Status.LostNodes) < maxLostNodes {
+		_, known := observe.Lost(cluster, adminapi.NodeID(lost.NodeID))
+		if !known && len(cluster.Status.LostNodes) < maxLostNodes {
 			cluster.Status.LostNodes = append(cluster.Status.LostNodes, lost)
 		}
 	}
@@ -190,7 +203,8 @@ func addLost(cluster *v1beta2.GarageCluster, recorded []v1beta2.LostNode) {
 
 // Inherit returns the cluster's status, completed with the history that an earlier GarageCluster left on its disks.
 func Inherit(cluster *v1beta2.GarageCluster, holders []Holder) v1beta2.GarageClusterStatus {
-	next, image := cluster.DeepCopy(), ""
+	next := cluster.DeepCopy()
+	image := ""
 	holders = inherited(cluster, holders)
 	for _, h := range holders {
 		recorded := h.own()
@@ -201,9 +215,11 @@ func Inherit(cluster *v1beta2.GarageCluster, holders []Holder) v1beta2.GarageClu
 		}
 	}
 	next.Status.DefaultImage = cmp.Or(image, next.Status.DefaultImage)
-	if latest := latestMigration(holders); latest.Migration.Running() &&
-		latest.Migration.PurgeID != next.Status.FactorMigration.PurgeID {
-		next.Status.FactorMigration, next.Status.ReplicationFactor = latest.Migration, latest.Factor
+
+	latest := latestMigration(holders)
+	if latest.Migration.Running() && latest.Migration.PurgeID != next.Status.FactorMigration.PurgeID {
+		next.Status.FactorMigration = latest.Migration
+		next.Status.ReplicationFactor = latest.Factor
 		next.Status.LayoutVersion = cmp.Or(next.Status.LayoutVersion, new(int64(1)))
 	}
 	return next.Status
@@ -214,12 +230,14 @@ func RestoreCluster(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, holders []Holder,
 ) outcome.Outcome {
 	next := cluster.DeepCopy()
-	if next.Status = Inherit(cluster, holders); equality.Semantic.DeepEqual(next.Status, cluster.Status) {
+	next.Status = Inherit(cluster, holders)
+	if equality.Semantic.DeepEqual(next.Status, cluster.Status) {
 		return outcome.Continue()
 	}
 	if err := env.Client.Status().Update(ctx, next); err != nil {
 		return step.Fail(cluster, fmt.Errorf("restoring the status from the disks: %w", err))
 	}
+
 	next.DeepCopyInto(cluster)
 	env.Events.Action(cluster, nil, "HistoryRestored", "Restore",
 		"Restored the records that an earlier GarageCluster left with the disks")
@@ -242,8 +260,10 @@ func MissingMembers(snap observe.Snapshot, holders []Holder) []string {
 // AwaitMembers returns the wait for the result of MissingMembers.
 func AwaitMembers(cluster *v1beta2.GarageCluster, missing []string) wait.Wait {
 	abort := consent.Consent{
-		On: cluster, Key: v1beta2.AnnotationPurgeClusterLayoutAbort, Token: cluster.Status.FactorMigration.PurgeID,
-		Loss: observe.ReplicasOf(msgfmt.Names(missing)),
+		On:    cluster,
+		Key:   v1beta2.AnnotationPurgeClusterLayoutAbort,
+		Token: cluster.Status.FactorMigration.PurgeID,
+		Loss:  observe.ReplicasOf(msgfmt.Names(missing)),
 	}
 	return gateMembers.Closed("The replication factor migration needs GarageNode "+msgfmt.Names(missing)).On(missing...).
 		With(wait.Do("Restore the nodes that it began with"), abort.Remedy("Or abandon it and leave the replicas unverified"))
@@ -251,9 +271,14 @@ func AwaitMembers(cluster *v1beta2.GarageCluster, missing []string) wait.Wait {
 
 // formerID returns the ID that a node without one had on the same disks, or "". Pools keep their own record of IDs.
 func (h Holder) formerID(snap observe.Snapshot) string {
+	if h.Node == nil || h.Node.Status.NodeID != "" || h.Node.InPool() {
+		return ""
+	}
+
 	recorded := h.own()
-	if h.Node == nil || h.Node.Status.NodeID != "" || h.Node.InPool() || recorded.Node != h.Node.Name ||
-		recorded.Metadata == "" || h.Object.GetAnnotations()[v1beta2.AnnotationLostNodeID] != "" {
+	ephemeralMetadata := recorded.Metadata == ""
+	lost := h.Object.GetAnnotations()[v1beta2.AnnotationLostNodeID] != ""
+	if recorded.Node != h.Node.Name || ephemeralMetadata || lost {
 		return ""
 	}
 	if _, taken := snap.Nodes.WithID(adminapi.NodeID(recorded.NodeID)); taken {
@@ -279,17 +304,23 @@ func (h Holder) formerVersion() string {
 func RestoreNodes(ctx context.Context, env step.Env, snap observe.Snapshot, holders []Holder) outcome.Outcome {
 	var result outcome.Outcome
 	for _, h := range holders {
-		id, version := h.formerID(snap), h.formerVersion()
-		if id+version == "" {
+		id := h.formerID(snap)
+		version := h.formerVersion()
+		if id == "" && version == "" {
 			continue
 		}
+
 		next := h.Node.DeepCopy()
-		if next.Status.NewestVersion = cmp.Or(version, next.Status.NewestVersion); id != "" {
+		if version != "" {
+			next.Status.NewestVersion = version
+		}
+		if id != "" {
 			next.Status = withID(next.Status, id)
 		}
 		if err := env.Client.Status().Update(ctx, next); err != nil {
 			return step.Fail(snap.Cluster, fmt.Errorf("restoring the status of %s: %w", next.Name, err))
 		}
+
 		next.DeepCopyInto(h.Node)
 		env.Events.Action(h.Node, h.Object, "HistoryRestored", "Restore", "Restored the node's records from its disks")
 		result = step.Requeue(step.WhenActed, "node statuses were restored")
@@ -297,9 +328,12 @@ func RestoreNodes(ctx context.Context, env step.Env, snap observe.Snapshot, hold
 	return result
 }
 
-// withID uses role version 1 for an unknown one, which is enough to detect a role that a drain has removed.
+// withID returns the status of a node that had the ID and a role. An unknown role version is enough to detect a role
+// that a drain has removed.
 func withID(status v1beta1.GarageNodeStatus, id string) v1beta1.GarageNodeStatus {
-	status.NodeID, status.EverInLayout, status.RoleVersion = id, new(true), cmp.Or(status.RoleVersion, 1)
+	status.NodeID = id
+	status.EverInLayout = new(true)
+	status.RoleVersion = cmp.Or(status.RoleVersion, observe.UnknownRoleVersion)
 	return status
 }
 
@@ -331,18 +365,22 @@ func AwaitAcknowledgement(cluster *v1beta2.GarageCluster) wait.Wait {
 
 // ranEarlier reports whether the holder, or the role of its node, names another GarageCluster.
 func (h Holder) ranEarlier(snap observe.Snapshot) bool {
-	uid, annotations := string(snap.Cluster.UID), h.Object.GetAnnotations()
+	uid := string(snap.Cluster.UID)
+	annotations := h.Object.GetAnnotations()
 	takenOver := annotations[v1beta2.AnnotationPredecessor] != "" // from an installation that had no GarageCluster
-	if cmp.Or(annotations[v1beta2.AnnotationClusterUID], uid) != uid && !takenOver {
+	writer := annotations[v1beta2.AnnotationClusterUID]
+	if writer != "" && writer != uid && !takenOver {
 		return true
 	}
 	if h.Node == nil {
 		return false
 	}
+
 	process, _ := snap.Processes.Of(h.Node.Name).Get()
+	namesOtherCluster := func(tag string) bool {
+		return strings.HasPrefix(tag, v1beta2.TagClusterUID) && tag != v1beta2.TagClusterUID+uid
+	}
 	return slices.ContainsFunc(process.Layout.Roles, func(role adminapi.NodeRole) bool {
-		return role.ID == process.ID && slices.ContainsFunc(role.Tags, func(tag string) bool {
-			return strings.HasPrefix(tag, v1beta2.TagClusterUID) && tag != v1beta2.TagClusterUID+uid
-		})
+		return role.ID == process.ID && slices.ContainsFunc(role.Tags, namesOtherCluster)
 	})
 }

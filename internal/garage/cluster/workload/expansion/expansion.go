@@ -133,7 +133,7 @@ type Plan struct {
 	Share map[string]float64
 }
 
-// state compares a PVC with its size in the spec. The order of the values matters.
+// state compares a PVC with its size in the spec.
 type state int
 
 const (
@@ -149,11 +149,12 @@ const (
 	failing
 )
 
+// A volume is a desired PVC, the existing one if any, and the result of comparing them.
 type volume struct {
 	node  string
 	claim render.PVC
 	live  *corev1.PersistentVolumeClaim
-	at    state
+	state state
 	why   string
 }
 
@@ -161,32 +162,38 @@ type volume struct {
 func Decide(in Input) Plan {
 	plan := Plan{Undersized: map[string]string{}, Share: map[string]float64{}}
 	all := in.all()
-	turn := first(all, func(at state) bool { return at > blocked })
-	failed := first(all, func(at state) bool { return at == failing })
-	for _, one := range all {
-		if one.claim.Data && !pvcs.HasCapacity(one.live, one.claim.Size) && plan.Undersized[one.node] == "" {
-			plan.Undersized[one.node] = one.why
+	turn := firstNodeIn(all, due, growing, failing)
+	failed := firstNodeIn(all, failing)
+
+	for _, vol := range all {
+		if vol.claim.Data && !pvcs.HasCapacity(vol.live, vol.claim.Size) && plan.Undersized[vol.node] == "" {
+			plan.Undersized[vol.node] = vol.why
 		}
 		switch {
-		case one.at == blocked || one.at == failing:
-			plan.Stuck = append(plan.Stuck, one.why)
-		case one.at == due && one.node == turn:
+		case vol.state == blocked || vol.state == failing:
+			plan.Stuck = append(plan.Stuck, vol.why)
+		case vol.state == due && vol.node == turn:
 			plan.Grow = append(plan.Grow, Resize{
-				Node: one.node, PVC: one.claim, UID: one.live.UID, From: *one.live.Spec.Resources.Requests.Storage(),
+				Node: vol.node,
+				PVC:  vol.claim,
+				UID:  vol.live.UID,
+				From: *vol.live.Spec.Resources.Requests.Storage(),
 			})
-			plan.Growing = append(plan.Growing, one.why)
-		case one.at == due && failed != "":
-			plan.Stuck = append(plan.Stuck, one.why+", once "+failed+" has finished expanding")
-		case one.at != complete:
-			plan.Growing = append(plan.Growing, one.why)
+			plan.Growing = append(plan.Growing, vol.why)
+		case vol.state == due && failed != "":
+			plan.Stuck = append(plan.Stuck, vol.why+", once "+failed+" has finished expanding")
+		case vol.state != complete:
+			plan.Growing = append(plan.Growing, vol.why)
 		}
 	}
+
 	plan.share(all)
 	plan.Waits = in.waits(all, turn)
 	plan.awaitDisks(lists.Filter(in.Nodes, func(n Node) bool { return n.Adding }))
 	return plan
 }
 
+// awaitDisks reports the nodes that have not mounted their added disks yet.
 func (p *Plan) awaitDisks(nodes []Node) {
 	if names := lists.Map(nodes, func(n Node) string { return n.Name }); len(names) > 0 {
 		cause := "an added disk is not mounted yet on " + msgfmt.Names(names)
@@ -195,37 +202,43 @@ func (p *Plan) awaitDisks(nodes []Node) {
 	}
 }
 
+// waits returns the waits of the bound PVCs that are too small. turn names the node that may expand now.
 func (in Input) waits(all []volume, turn string) (waits []wait.Wait) {
-	for _, one := range all {
-		if one.live == nil || one.live.Status.Phase != corev1.ClaimBound || pvcs.HasCapacity(one.live, one.claim.Size) ||
-			in.node(one.node).Blocked != "" {
+	for _, vol := range all {
+		bound := vol.live != nil && vol.live.Status.Phase == corev1.ClaimBound
+		if !bound || pvcs.HasCapacity(vol.live, vol.claim.Size) || in.node(vol.node).Blocked != "" {
 			continue
 		}
-		inspect := wait.Do("Check the PVC and its StorageClass", wait.Kubectl("describe", one.live)...)
-		if one.at == blocked || one.at == failing {
-			waits = append(waits, gateExpandable.Closed(one.why).On(one.node).With(
+		inspect := wait.Do("Check the PVC and its StorageClass", wait.Kubectl("describe", vol.live)...)
+		if vol.state == blocked || vol.state == failing {
+			waits = append(waits, gateExpandable.Closed(vol.why).On(vol.node).With(
 				wait.Do("If the volume cannot expand, replace the node with one on new volumes"), inspect))
-		} else if one.node == turn {
-			waits = append(waits, gateResized.Closed(one.why).On(one.node).With(inspect))
+		} else if vol.node == turn {
+			waits = append(waits, gateResized.Closed(vol.why).On(vol.node).With(inspect))
 		}
 	}
 	return wait.Operation{Name: Operation, Step: turn}.Waits(waits...)
 }
 
+// share sets p.Share, unless an expansion is still under way.
 func (p *Plan) share(all []volume) {
 	if len(p.Growing) > 0 {
 		return
 	}
-	has, wanted := map[string]float64{}, map[string]float64{}
-	for _, one := range all {
-		if one.claim.Data && one.live != nil {
-			has[one.node] += min(one.live.Status.Capacity.Storage().AsApproximateFloat64(),
-				one.claim.Size.AsApproximateFloat64())
+
+	has := map[string]float64{}
+	wanted := map[string]float64{}
+	for _, vol := range all {
+		if !vol.claim.Data {
+			continue
 		}
-		if one.claim.Data {
-			wanted[one.node] += one.claim.Size.AsApproximateFloat64()
+		size := vol.claim.Size.AsApproximateFloat64()
+		wanted[vol.node] += size
+		if vol.live != nil {
+			has[vol.node] += min(vol.live.Status.Capacity.Storage().AsApproximateFloat64(), size)
 		}
 	}
+
 	for node := range p.Undersized {
 		if has[node] > 0 {
 			p.Share[node] = has[node] / wanted[node]
@@ -233,6 +246,7 @@ func (p *Plan) share(all []volume) {
 	}
 }
 
+// all classifies the PVCs that the operator manages, in the order of their nodes.
 func (in Input) all() []volume {
 	var all []volume
 	for _, node := range in.Nodes {
@@ -240,17 +254,18 @@ func (in Input) all() []volume {
 			if claim.Existing {
 				continue
 			}
-			one := volume{node: node.Name, claim: claim, live: node.claim(claim.Name)}
-			one.at, one.why = in.classify(node, claim, one.live)
-			one.why = node.Name + ": " + one.why
-			all = append(all, one)
+			vol := volume{node: node.Name, claim: claim, live: node.claim(claim.Name)}
+			vol.state, vol.why = in.classify(node, claim, vol.live)
+			vol.why = node.Name + ": " + vol.why
+			all = append(all, vol)
 		}
 	}
 	return all
 }
 
-func first(all []volume, is func(state) bool) string {
-	return lists.FirstOrZero(all, func(one volume) bool { return is(one.at) }).node
+// firstNodeIn returns the name of the first node that has a PVC in one of the states, or "".
+func firstNodeIn(all []volume, states ...state) string {
+	return lists.FirstOrZero(all, func(vol volume) bool { return slices.Contains(states, vol.state) }).node
 }
 
 // classify returns the PVC's state and, unless it is complete, an explanation.
@@ -258,9 +273,10 @@ func (in Input) classify(node Node, claim render.PVC, live *corev1.PersistentVol
 	if live == nil {
 		return blocked, fmt.Sprintf("PVC %s is missing or has lost its labels", claim.Name)
 	}
+
 	requested := live.Spec.Resources.Requests.Storage()
-	switch requested.Cmp(claim.Size) {
-	case -1:
+	switch {
+	case requested.Cmp(claim.Size) < 0:
 		if why := cmp.Or(node.Blocked, pvcs.ExpansionBlocker(live, in.Classes)); why != "" {
 			return blocked, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, requested, &claim.Size, why)
 		}
@@ -268,21 +284,24 @@ func (in Input) classify(node Node, claim render.PVC, live *corev1.PersistentVol
 			return failing, fmt.Sprintf("PVC %s cannot expand from %s to %s: %s", claim.Name, requested, &claim.Size, why)
 		}
 		return due, fmt.Sprintf("PVC %s will expand from %s to %s", claim.Name, requested, &claim.Size)
-	case 1:
+	case requested.Cmp(claim.Size) > 0:
 		return blocked, fmt.Sprintf("PVC %s already requests %s and cannot shrink to %s: set %s to at least the "+
 			"current request", claim.Name, requested, &claim.Size, claim.Path)
 	}
+
 	if pvcs.HasCapacity(live, claim.Size) {
 		return complete, ""
 	}
-	at := growing
+
+	current := growing
 	stage, infeasible := pvcs.ResizeProgress(live)
 	if live.Status.Phase != corev1.ClaimBound {
-		at, stage = blocked, "the PVC is not bound yet"
+		current = blocked
+		stage = "the PVC is not bound yet"
 	} else if infeasible {
-		at = failing
+		current = failing
 	}
-	return at, fmt.Sprintf("PVC %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), requested, stage)
+	return current, fmt.Sprintf("PVC %s has %s of %s: %s", claim.Name, live.Status.Capacity.Storage(), requested, stage)
 }
 
 // An Actor patches PVCs.
@@ -303,8 +322,9 @@ func (a *Actor) Act(
 	if err := a.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: resize.PVC.Name}, live); err != nil {
 		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, err)
 	}
-	at, _ := in.classify(in.node(resize.Node), resize.PVC, live)
-	if at != due || live.UID != resize.UID || live.Spec.Resources.Requests.Storage().Cmp(resize.From) != 0 {
+	current, _ := in.classify(in.node(resize.Node), resize.PVC, live)
+	unchanged := live.UID == resize.UID && live.Spec.Resources.Requests.Storage().Cmp(resize.From) == 0
+	if current != due || !unchanged {
 		return nil, fmt.Errorf("expanding PVC %s: %w", resize.PVC.Name, errChanged)
 	}
 	return pvcs.Expand(ctx, a.Client, live, resize.PVC.Size)
@@ -328,8 +348,11 @@ func (s Result) input(snap observe.Snapshot) Input {
 // Run raises the storage requests of at most one node's PVCs to the size in the spec.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
 	var result outcome.Outcome
-	state := Result{classes: pvcs.ReadClasses(ctx, env.Live, Classes(buildNodes(snap))), rejected: map[string]string{}}
-	in, actor := state.input(snap), Actor{Client: env.Client, Live: env.Live}
+	classes := pvcs.ReadClasses(ctx, env.Live, Classes(buildNodes(snap)))
+	state := Result{classes: classes, rejected: map[string]string{}}
+	in := state.input(snap)
+	actor := Actor{Client: env.Client, Live: env.Live}
+
 	for _, resize := range Decide(in).Grow {
 		pvc, err := actor.Act(ctx, in, resize, snap.Cluster.Namespace)
 		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
@@ -344,6 +367,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 		env.Events.Action(node.GarageNode, pvc, "PVCExpanding", "Expand",
 			fmt.Sprintf("Expanding PVC %s from %s to %s", resize.PVC.Name, &resize.From, &resize.PVC.Size))
 	}
+
 	state.Plan = state.Replan(snap)
 	return state, result
 }
@@ -358,19 +382,22 @@ func (s Result) Rerender(snap observe.Snapshot) (map[string]render.Node, error) 
 			continue
 		}
 		var err error
-		if rendered[name], err = snap.Plan.Node(withActualCapacity(node), rendered[name].Omitted...); err != nil {
+		rendered[name], err = snap.Plan.Node(withActualCapacity(node), rendered[name].Omitted...)
+		if err != nil {
 			return nil, err
 		}
 	}
 	return rendered, nil
 }
 
+// withActualCapacity returns a copy of the GarageNode in which no data path has more capacity than its PVC.
 func withActualCapacity(node observe.Node) *v1beta1.GarageNode {
 	capped := node.GarageNode.DeepCopy()
 	claims, _ := render.PVCs(capped) // the node was rendered before
 	for i := range capped.Spec.Storage.DataPaths {
 		disk := &capped.Spec.Storage.DataPaths[i]
-		pvc := node.PVC(lists.FirstOrZero(claims, func(claim render.PVC) bool { return claim.Mount == disk.Path }).Name)
+		claim := lists.FirstOrZero(claims, func(claim render.PVC) bool { return claim.Mount == disk.Path })
+		pvc := node.PVC(claim.Name)
 		if disk.Size == nil || pvc == nil || pvc.Status.Capacity.Storage().IsZero() {
 			continue
 		}
@@ -408,13 +435,14 @@ func buildNodes(snap observe.Snapshot) []Node {
 // Preview returns the PVCs that Run would expand, and those that it cannot.
 func Preview(ctx context.Context, env step.Env, snap observe.Snapshot) (steps preview.Steps) {
 	state := Result{classes: pvcs.ReadClasses(ctx, env.Live, Classes(buildNodes(snap)))}
-	for _, one := range state.input(snap).all() {
+	for _, vol := range state.input(snap).all() {
 		switch {
-		case one.live == nil || one.live.Spec.Resources.Requests.Storage().Equal(one.claim.Size):
-		case one.at == due:
-			steps.Add(preview.Expand, "to "+one.claim.Size.String(), one.claim.Name)
+		case vol.live == nil || vol.live.Spec.Resources.Requests.Storage().Equal(vol.claim.Size):
+			// There is nothing to resize.
+		case vol.state == due:
+			steps.Add(preview.Expand, "to "+vol.claim.Size.String(), vol.claim.Name)
 		default:
-			steps.Note(preview.Blocked, one.why)
+			steps.Note(preview.Blocked, vol.why)
 		}
 	}
 	return steps

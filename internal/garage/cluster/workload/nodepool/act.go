@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // An actor takes actions with the preconditions of the objects in a live State.
@@ -29,12 +30,14 @@ type actor struct {
 	plan *render.Plan
 }
 
-// takeAll continues after an error, so that one Node cannot block the others.
+// takeAll takes the actions and returns the first error. It continues after an error, so that one Node cannot block the
+// others.
 func (a actor) takeAll(ctx context.Context, actions []membership.Action) error {
 	var first error
 	for _, action := range actions {
 		related, note := a.describe(action)
-		switch err := a.take(ctx, action); {
+		err := a.take(ctx, action)
+		switch {
 		case err == nil:
 			a.env.Events.Action(a.cluster, related, "NodeLocalPool", string(action.Kind), "Pool "+action.Pool+": "+note)
 		case first == nil && client.IgnoreNotFound(err) != nil: // a watch reports the deletion
@@ -44,9 +47,10 @@ func (a actor) takeAll(ctx context.Context, actions []membership.Action) error {
 	return first
 }
 
+// describe returns the related object and the note for the event of an action.
 func (a actor) describe(action membership.Action) (related runtime.Object, note string) {
 	node := "Node " + action.Node
-	return a.hosts[action.Node], map[membership.Kind]string{
+	notes := map[membership.Kind]string{
 		membership.Activate:   "claimed and activated " + node,
 		membership.Publish:    "applied the DaemonSet and its configuration",
 		membership.Ungate:     "allowed Pod " + action.Pod + " to start on " + node,
@@ -58,7 +62,8 @@ func (a actor) describe(action membership.Action) (related runtime.Object, note 
 		membership.DeletePod:  "deleted obsolete Pod " + action.Pod,
 		membership.Release:    "released " + node + " and left its directories unchanged",
 		membership.DeletePool: "deleted the DaemonSet and its configuration",
-	}[action.Kind]
+	}
+	return a.hosts[action.Node], notes[action.Kind]
 }
 
 func (a actor) take(ctx context.Context, action membership.Action) error {
@@ -70,7 +75,8 @@ func (a actor) take(ctx context.Context, action membership.Action) error {
 	case membership.Enroll:
 		return a.enroll(ctx, action)
 	case membership.Retire, membership.Reinstate:
-		return a.setRetiring(ctx, a.members[slotKey{action.Pool, action.Node}].GarageNode, action.Kind == membership.Retire)
+		member := a.members[slotKey{pool: action.Pool, node: action.Node}]
+		return a.setRetiring(ctx, member.GarageNode, action.Kind == membership.Retire)
 	case membership.DeletePod:
 		return a.env.Applier.Delete(ctx, a.pods[action.Pod], apply.At(a.pods[action.Pod]))
 	case membership.DeletePool:
@@ -79,7 +85,7 @@ func (a actor) take(ctx context.Context, action membership.Action) error {
 			errs = append(errs, a.env.Applier.Delete(ctx, object, apply.At(object)))
 		}
 		return errors.Join(errs...)
-	default:
+	default: // the other actions change only the Kubernetes Node
 		_, err := apply.Patch(ctx, a.env.Client, a.hosts[action.Node], func(host *corev1.Node) { a.mark(host, action) })
 		return err
 	}
@@ -93,25 +99,30 @@ func (a actor) mark(host *corev1.Node, action membership.Action) {
 	switch action.Kind {
 	case membership.Activate:
 		claim := hostpath.Claim{
-			Namespace: a.cluster.Namespace, Cluster: a.cluster.Name, Pool: action.Pool,
+			Namespace: a.cluster.Namespace,
+			Cluster:   a.cluster.Name,
+			Pool:      action.Pool,
 			HostPaths: a.pools[action.Pool].Disks.HostPaths(),
 		}
 		metav1.SetMetaDataAnnotation(&host.ObjectMeta, a.keys.Claim(action.Pool), claim.Encode())
 		metav1.SetMetaDataLabel(&host.ObjectMeta, a.keys.Activation(action.Pool), "true")
 	case membership.Deactivate:
-		slot := a.slots[slotKey{action.Pool, action.Node}]
-		deactivate(host, a.keys, action.Pool, slot.Lost || slot.Member != nil && slot.Member.Lost)
+		slot := a.slots[slotKey{pool: action.Pool, node: action.Node}]
+		lost := slot.Lost || (slot.Member != nil && slot.Member.Lost)
+		deactivate(host, a.keys, action.Pool, lost)
 	case membership.Release:
 		delete(host.Annotations, a.keys.Claim(action.Pool))
 		delete(host.Annotations, a.keys.NodeID(action.Pool))
-	default:
+	default: // Pin needs only the node ID, which is set above
 	}
 }
 
+// deactivate removes the pool's activation label from the Node and marks its claim as retiring, in memory.
 func deactivate(host *corev1.Node, keys hostpath.Keys, pool string, lost bool) {
 	delete(host.Labels, keys.Activation(pool))
 	if claim := hostpath.ParseClaim(host.Annotations[keys.Claim(pool)]); claim != nil {
-		claim.Retiring, claim.Lost = true, claim.Lost || lost
+		claim.Retiring = true
+		claim.Lost = claim.Lost || lost
 		host.Annotations[keys.Claim(pool)] = claim.Encode()
 	}
 }
@@ -145,13 +156,15 @@ func (a actor) enroll(ctx context.Context, action membership.Action) error {
 				member.Name, key.node, key.pool)
 		}
 	}
+
 	if action.ID != "" {
 		member.Annotations[v1beta2.AnnotationRecoveryNodeID] = action.ID
 	}
 	return a.env.Applier.ApplyAt(ctx, a.cluster, member, apply.Precondition{})
 }
 
-// setRetiring uses a separate field manager, because server-side apply would otherwise remove the annotations.
+// setRetiring requests or cancels the drain and deletion of a member. It uses a separate field manager, because
+// server-side apply would otherwise remove the annotations.
 func (a actor) setRetiring(ctx context.Context, member *v1beta1.GarageNode, retiring bool) error {
 	_, err := apply.Patch(ctx, a.env.Client, member, func(member *v1beta1.GarageNode) {
 		for _, key := range []string{v1beta2.AnnotationDrain, v1beta2.AnnotationPoolRetiring} {
@@ -169,15 +182,19 @@ func (a actor) setRetiring(ctx context.Context, member *v1beta1.GarageNode, reti
 // whole pool mounts its new disks, so that no disk is overfilled and data moves once.
 func (s *State) updateMembers(ctx context.Context, applier *apply.Applier, plan *render.Plan) error {
 	for _, pool := range s.pools {
-		mounted := !slices.ContainsFunc(pool.Slots, func(slot *membership.Slot) bool {
-			return slot.Member != nil && (len(slot.Pods) != 1 || !slot.Pods[0].Disks.SameMounts(pool.Disks))
+		mounted := lists.All(pool.Slots, func(slot *membership.Slot) bool {
+			if slot.Member == nil {
+				return true
+			}
+			return len(slot.Pods) == 1 && slot.Pods[0].Disks.SameMounts(pool.Disks)
 		})
+
 		for _, slot := range pool.Slots {
 			if slot.Member == nil || slot.Member.Deleting || pool.spec == nil {
 				continue
 			}
 			desired := plan.Member(*pool.spec, slot.Node)
-			keepFields(desired, s.members[slotKey{pool.Name, slot.Node}].GarageNode, mounted)
+			keepFields(desired, s.members[slotKey{pool: pool.Name, node: slot.Node}].GarageNode, mounted)
 			if _, err := applier.Apply(ctx, s.cluster, desired); err != nil {
 				return err
 			}
@@ -186,6 +203,7 @@ func (s *State) updateMembers(ctx context.Context, applier *apply.Applier, plan 
 	return nil
 }
 
+// keepFields copies the recovery ID from current to desired and, unless mayGrow is true, a smaller capacity.
 func keepFields(desired, current *v1beta1.GarageNode, mayGrow bool) {
 	if id := current.Annotations[v1beta2.AnnotationRecoveryNodeID]; id != "" {
 		desired.Annotations[v1beta2.AnnotationRecoveryNodeID] = id

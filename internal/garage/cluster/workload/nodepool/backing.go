@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
 
@@ -41,10 +42,12 @@ func (b Backing) List(
 	if err != nil {
 		return nil, err
 	}
+
 	var sets appsv1.DaemonSetList
 	if err := observe.ListLabelled(ctx, reader, cluster, &sets); err != nil {
 		return nil, err
 	}
+
 	found := inventory{others: others, cluster: cluster, sets: sets.Items, active: map[slotKey]workload{}}
 	for i := range sets.Items {
 		set := &sets.Items[i]
@@ -59,29 +62,33 @@ func (b Backing) List(
 		compared := &sync.Map{}
 		for j := range hosts.Items {
 			host := slimNode(hosts.Items[j].ObjectMeta)
-			found.active[slotKey{pool, host.Name}] = workload{cluster: cluster, set: set, host: host, compared: compared}
+			key := slotKey{pool: pool, node: host.Name}
+			found.active[key] = workload{cluster: cluster, set: set, host: host, compared: compared}
 		}
 	}
 	return found, nil
 }
 
+// A slotKey names a pool and a Kubernetes Node.
 type slotKey struct{ pool, node string }
 
 func slotOfMember(node *v1beta1.GarageNode) slotKey {
-	return slotKey{node.Spec.NodeLocalPoolName, node.Spec.KubernetesNodeName}
+	return slotKey{pool: node.Spec.NodeLocalPoolName, node: node.Spec.KubernetesNodeName}
 }
 
 // slotOfPod uses the node affinity with which the DaemonSet controller ties an unscheduled Pod to one Node. The Node
 // name is empty if there is no such affinity.
 func slotOfPod(pod *corev1.Pod) slotKey {
-	key := slotKey{pod.Labels[v1beta2.LabelNodeLocalPool], pod.Spec.NodeName}
+	key := slotKey{pool: pod.Labels[v1beta2.LabelNodeLocalPool], node: pod.Spec.NodeName}
 	if key.node != "" || pod.Spec.Affinity == nil || pod.Spec.Affinity.NodeAffinity == nil {
 		return key
 	}
+
 	required := pod.Spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	if required == nil || len(required.NodeSelectorTerms) != 1 {
 		return key
 	}
+
 	for _, field := range required.NodeSelectorTerms[0].MatchFields {
 		if field.Key == metav1.ObjectNameField && field.Operator == corev1.NodeSelectorOpIn && len(field.Values) == 1 {
 			key.node = field.Values[0]
@@ -105,16 +112,19 @@ func (in inventory) Locate(node *v1beta1.GarageNode, candidates []corev1.Pod) (b
 	if !render.IsPoolMember(in.cluster, node) {
 		return nil, nil
 	}
+
 	var pod *corev1.Pod
 	for i := range candidates {
 		if slotOfPod(&candidates[i]) == slotOfMember(node) && (pod == nil || isGated(pod)) {
 			pod = &candidates[i]
 		}
 	}
+
 	found, active := in.active[slotOfMember(node)]
 	if !active {
 		return nil, pod
 	}
+
 	found.member = node
 	return found, pod
 }
@@ -150,16 +160,19 @@ func (w workload) Outdated(pod *corev1.Pod) bool {
 	if pod.Labels["pod-template-generation"] == w.set.Annotations[appsv1.DeprecatedTemplateGeneration] {
 		return false
 	}
+
 	for key, value := range w.Template().Annotations {
 		if pod.Annotations[key] != value {
 			return true
 		}
 	}
-	return slices.ContainsFunc(w.Template().Spec.Containers[0].Env, func(want corev1.EnvVar) bool {
-		return !slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
-			return want.ValueFrom != nil || slices.Contains(c.Env, want)
+
+	podHas := func(want corev1.EnvVar) bool {
+		return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+			return want.ValueFrom != nil || slices.Contains(c.Env, want) // only literal values are compared
 		})
-	})
+	}
+	return !lists.All(w.Template().Spec.Containers[0].Env, podHas)
 }
 
 // CreateFailure implements backing.Workload.

@@ -33,15 +33,17 @@ func (s *State) chooseDisks(pool *poolState, others neighbours) {
 			pool.spec = pool.declared
 		}
 	}
+
 	if pool.spec == nil && pool.set != nil {
 		var recorded v1beta2.NodeLocalPoolSpec
-		if json.Unmarshal([]byte(pool.set.Annotations[v1beta2.AnnotationPoolSpec]), &recorded) == nil {
+		if err := json.Unmarshal([]byte(pool.set.Annotations[v1beta2.AnnotationPoolSpec]), &recorded); err == nil {
 			pool.spec = &recorded
 		}
 	}
 	if pool.spec == nil {
 		return
 	}
+
 	pool.Disks = hostpath.OfPool(*pool.spec)
 	for _, slot := range pool.Slots {
 		slot.Conflict = s.conflict(pool.Name, slot, pool.Disks, others)
@@ -54,19 +56,25 @@ func (s *State) checkDisks(pool *poolState, disks hostpath.Disks, others neighbo
 	if err := disks.Validate(); err != nil {
 		return err
 	}
+
 	for _, object := range pool.objects() {
 		text, exists := object.GetAnnotations()[v1beta2.AnnotationDiskLayout]
 		if !exists {
 			continue
 		}
 		recorded, err := hostpath.ParseDisks(text)
-		if err := errors.Join(err, recorded.CheckChange(disks)); err != nil {
+		if err == nil {
+			err = recorded.CheckChange(disks)
+		}
+		if err != nil {
 			return fmt.Errorf("%w (see %s)", err, object.GetName())
 		}
 	}
+
 	if pool.set == nil {
 		return nil
 	}
+
 	// A rollout must not stop a member that could not start with an additional disk.
 	for _, slot := range pool.Slots {
 		if slot.Active && !slot.Claim.Covers(disks) {
@@ -83,17 +91,24 @@ func (s *State) SettingsHolders(plan *render.Plan) (holders []disksettings.Holde
 	if s == nil {
 		return nil
 	}
+
 	hasMember := map[string]bool{} // a Node that is moving between pools keeps the record of its current member
 	for key := range s.members {
 		hasMember[key.node] = true
 	}
+
 	for _, pool := range s.input().Pools {
 		for _, slot := range pool.Slots {
-			member, joining := s.members[slotKey{pool.Name, slot.Node}].GarageNode, slot.Selected && !hasMember[slot.Node]
+			member := s.members[slotKey{pool: pool.Name, node: slot.Node}].GarageNode
+			joining := slot.Selected && !hasMember[slot.Node]
 			if paths := pool.Disks.HostPaths(); slot.NodeExists && len(paths) > 0 && (member != nil || joining) {
 				holders = append(holders, disksettings.Holder{
-					Object: s.hosts[slot.Node], Kind: "Node", Key: s.keys.Settings(), Node: member,
-					Next: disksettings.Of(s.cluster, paths[0], paths[1:]), Image: plan.ImageOf(&v1beta1.GarageNode{}),
+					Object: s.hosts[slot.Node],
+					Kind:   "Node",
+					Key:    s.keys.Settings(),
+					Node:   member,
+					Next:   disksettings.Of(s.cluster, paths[0], paths[1:]),
+					Image:  plan.ImageOf(&v1beta1.GarageNode{}),
 				})
 			}
 		}
@@ -119,6 +134,7 @@ func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disk
 	if host == nil {
 		return wait.Wait{}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(host.Annotations)) {
 		if !hostpath.IsClaim(key) {
 			continue
@@ -128,6 +144,7 @@ func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disk
 			return membership.GateHostPaths.Closed(conflict).With(drop.Discarding(loss.Whole("the claimed data on", host.Name)))
 		}
 	}
+
 	// An existing claim on a directory takes precedence over another cluster's spec.
 	unclaimed := slices.DeleteFunc(slices.Clone(disks), func(d hostpath.Disk) bool {
 		return slot.Claim.Covers(hostpath.Disks{d})
@@ -138,22 +155,26 @@ func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disk
 			conflicts = append(conflicts, conflict)
 		}
 	}
+
 	if len(conflicts) == 0 {
 		return wait.Wait{}
 	}
+
 	first := slices.Min(conflicts) // the cache lists objects in random order
 	return membership.GateHostPaths.Closed(first).With(wait.EditSpec("Use other host paths, or unselect the Node"))
 }
 
+// claimConflict explains why the claim in the Node's annotation key keeps the pool from using the disks, or returns "".
 func (s *State) claimConflict(pool, key string, claim *hostpath.Claim, disks hostpath.Disks) string {
 	switch {
 	case claim == nil:
 		return "a HostPath claim is unreadable"
-	case key != s.keys.Claim(claim.Pool):
+	case key != s.keys.Claim(claim.Pool): // the claim of another cluster
 		return overlap(disks, claim.HostPaths, describePool(claim.Namespace, claim.Cluster, claim.Pool))
 	case claim.Pool != pool: // package membership separates the pools of one cluster
 		return ""
 	}
+
 	for _, claimed := range claim.HostPaths {
 		if !slices.Contains(disks.HostPaths(), claimed) {
 			return "its member used hostPath " + claimed + ", which the pool no longer mounts"
@@ -162,6 +183,7 @@ func (s *State) claimConflict(pool, key string, claim *hostpath.Claim, disks hos
 	return ""
 }
 
+// overlap describes the first disk that overlaps one of the owner's paths, or returns "".
 func overlap(disks hostpath.Disks, paths []string, owner string) string {
 	for _, disk := range disks {
 		for _, path := range paths {
@@ -202,38 +224,42 @@ func (s *State) claimants() map[client.ObjectKey]bool {
 	return found
 }
 
-// readNeighbours ignores the specs of clusters without a claim once this cluster has one. Any namespace can declare a
-// pool, but a claim requires permission to mount host directories.
+// readNeighbours lists the neighbours. It ignores the specs of clusters without a claim once this cluster has one. Any
+// namespace can declare a pool, but a claim requires permission to mount host directories.
 func (s *State) readNeighbours(ctx context.Context, reader client.Reader) (neighbours, error) {
-	own, claimants := client.ObjectKeyFromObject(s.cluster), s.claimants()
+	own := client.ObjectKeyFromObject(s.cluster)
+	claimants := s.claimants()
 	var (
 		clusters v1beta2.GarageClusterList
 		podList  corev1.PodList
 		found    neighbours
 	)
-	if err := errors.Join(
-		reader.List(ctx, &clusters, client.UnsafeDisableDeepCopy),
-		reader.List(ctx, &podList, client.UnsafeDisableDeepCopy, client.HasLabels{v1beta2.LabelNodeLocalPool}),
-	); err != nil {
+	clustersErr := reader.List(ctx, &clusters, client.UnsafeDisableDeepCopy)
+	podsErr := reader.List(ctx, &podList, client.UnsafeDisableDeepCopy, client.HasLabels{v1beta2.LabelNodeLocalPool})
+	if err := errors.Join(clustersErr, podsErr); err != nil {
 		return nil, fmt.Errorf("listing the pools of other GarageClusters: %w", err)
 	}
+
 	for i := range clusters.Items {
 		cluster := &clusters.Items[i]
-		if key := client.ObjectKeyFromObject(cluster); key == own || claimants[own] && !claimants[key] {
+		if key := client.ObjectKeyFromObject(cluster); key == own || (claimants[own] && !claimants[key]) {
 			continue
 		}
 		for _, pool := range cluster.Spec.Storage.NodeLocalPools {
 			selector := selectorOf(&pool)
 			found = append(found, neighbour{
-				name: describePool(cluster.Namespace, cluster.Name, pool.Name), paths: hostpath.OfPool(pool).HostPaths(),
+				name:   describePool(cluster.Namespace, cluster.Name, pool.Name),
+				paths:  hostpath.OfPool(pool).HostPaths(),
 				runsOn: func(host *corev1.Node) bool { return selector.Matches(labels.Set(host.Labels)) },
 			})
 		}
 	}
+
 	for i := range podList.Items {
 		if pod := &podList.Items[i]; pod.Namespace != own.Namespace || pod.Labels[v1beta2.LabelCluster] != own.Name {
 			found = append(found, neighbour{
-				name: "Pod " + pod.Namespace + "/" + pod.Name, paths: hostpath.OfPod(&pod.Spec).HostPaths(),
+				name:   "Pod " + pod.Namespace + "/" + pod.Name,
+				paths:  hostpath.OfPod(&pod.Spec).HostPaths(),
 				runsOn: func(host *corev1.Node) bool { return host.Name == slotOfPod(pod).node },
 			})
 		}

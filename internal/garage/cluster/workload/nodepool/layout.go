@@ -17,17 +17,16 @@ import (
 
 // newestView returns the response with the newest layout. It prefers nodes with a verified ID, of which a recreated
 // GarageCluster has none at first.
-func newestView(snap observe.Snapshot) (newest observe.Process) {
-	for _, verifiedOnly := range []bool{true, false} {
-		for _, node := range snap.Nodes {
-			process, _ := snap.Processes.Of(node.Name()).Get()
-			if process.Layout.Version > newest.Layout.Version &&
-				(!verifiedOnly || process.ID == observe.Recorded(node.GarageNode)) {
-				newest = process
-			}
-		}
-		if newest.Layout.Version > 0 {
-			break
+func newestView(snap observe.Snapshot) observe.Process {
+	if verified := snap.Newest(); verified.Layout.Version > 0 {
+		return verified
+	}
+
+	var newest observe.Process
+	for _, node := range snap.Nodes {
+		process, _ := snap.Processes.Of(node.Name()).Get()
+		if process.Layout.Version > newest.Layout.Version {
+			newest = process
 		}
 	}
 	return newest
@@ -37,11 +36,13 @@ func newestView(snap observe.Snapshot) (newest observe.Process) {
 func (s *State) addRoles(roles []adminapi.NodeRole) {
 	for _, role := range roles {
 		key := slotKey{
-			render.TagValue(role.Tags, v1beta2.TagNodeLocalPool), render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
+			pool: render.TagValue(role.Tags, v1beta2.TagNodeLocalPool),
+			node: render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
 		}
 		_, lost := observe.Lost(s.cluster, role.ID) // its replacement may run on the same Node
-		if _, stores := role.Capacity.Storage(); stores && !lost && key.pool != "" && key.node != "" &&
-			slices.Contains(role.Tags, render.ClusterTag(s.cluster)) {
+		_, stores := role.Capacity.Storage()
+		taggedAsMember := key.pool != "" && key.node != "" && slices.Contains(role.Tags, render.ClusterTag(s.cluster))
+		if stores && !lost && taggedAsMember {
 			slot := s.slot(key)
 			slot.RoleIDs = append(slot.RoleIDs, string(role.ID))
 		}
@@ -60,15 +61,19 @@ func (s *State) addProcesses(snap observe.Snapshot, conflicts map[string]string)
 			names[id] = append(names[id], node.Name())
 		}
 	}
+
 	for key, node := range s.members {
-		member, response := s.slots[key].Member, snap.Processes.Verified(node)
+		member := s.slots[key].Member
+		response := snap.Processes.Verified(node)
 		member.ID = node.GarageNode.Status.NodeID // it may have been recorded during this reconcile
 		for _, name := range names[idOf(node)] {
 			if name != member.Name {
 				member.SharesIDWith = name
 			}
 		}
-		switch process, known := response.Get(); {
+
+		process, known := response.Get()
+		switch {
 		case conflicts[member.Name] != "":
 			member.Problem = conflicts[member.Name]
 		case !known:
@@ -85,17 +90,24 @@ func (s *State) addProcesses(snap observe.Snapshot, conflicts map[string]string)
 
 func (s *State) summarizeLayout(snap observe.Snapshot, view observe.Process, plan layout.Plan) membership.Layout {
 	summary := membership.Layout{
-		Known: view.Layout.Version > 0, Factor: int(render.Factor(snap.Cluster)), Draining: snap.Draining(),
-		Roles: s.countRoles(snap, view.Layout), Survivors: layout.StorageNodesExcept(view.Layout.Roles, ""),
-		Busy: busy(snap, view),
+		Known:     view.Layout.Version > 0,
+		Factor:    int(render.Factor(snap.Cluster)),
+		Draining:  snap.Draining(),
+		Roles:     s.countRoles(snap, view.Layout),
+		Survivors: layout.StorageNodesExcept(view.Layout.Roles, ""),
+		Busy:      busy(snap, view),
 	}
 	if !plan.Idle() {
 		summary.Unsettled = cmp.Or(summary.Busy, "a change is pending or a node is down; see condition StorageTopologyReady")
 	}
+
 	for _, node := range snap.Nodes {
 		// A member whose drain the user requested is counted when its own retirement is considered.
-		if !node.GarageNode.InPool() && (node.DrainRequested() || observe.IsSurplus(snap.Cluster, node.GarageNode)) &&
-			adminapi.HasRole(view.Layout.Roles, observe.Recorded(node.GarageNode)) {
+		if node.GarageNode.InPool() {
+			continue
+		}
+		leaving := node.DrainRequested() || observe.IsSurplus(snap.Cluster, node.GarageNode)
+		if leaving && adminapi.HasRole(view.Layout.Roles, observe.Recorded(node.GarageNode)) {
 			summary.Survivors--
 		}
 	}
@@ -104,18 +116,20 @@ func (s *State) summarizeLayout(snap observe.Snapshot, view observe.Process, pla
 
 // countRoles counts staged additions and joining nodes, but not staged removals, which may never be applied.
 func (s *State) countRoles(snap observe.Snapshot, current adminapi.Layout) int {
-	roles := map[string]bool{}
+	roles := map[string]bool{} // by node ID, or by name while the ID is unknown
 	for _, role := range current.Roles {
 		if _, stores := role.Capacity.Storage(); stores {
 			roles[string(role.ID)] = true
 		}
 	}
+
 	for _, change := range current.Staged {
 		role, assigned := change.Role()
 		if _, stores := role.Capacity.Storage(); assigned && stores {
 			roles[string(change.Node())] = true
 		}
 	}
+
 	for _, name := range snap.DesiredNodes() {
 		roles[name] = true
 	}
@@ -123,11 +137,13 @@ func (s *State) countRoles(snap observe.Snapshot, current adminapi.Layout) int {
 		delete(roles, node.Name())
 		roles[cmp.Or(string(observe.Recorded(node.GarageNode)), node.Name())] = true
 	}
+
 	for key, slot := range s.slots {
 		if slot.Active && slot.Member == nil {
 			roles[cmp.Or(slot.PinnedID, key.pool+"/"+key.node)] = true
 		}
 	}
+
 	for _, lost := range s.cluster.Status.LostNodes { // a replacement takes its place
 		delete(roles, lost.NodeID)
 	}

@@ -28,25 +28,31 @@ func checkDirectories(
 	if err != nil {
 		return nil, err
 	}
+
 	problems := map[slotKey]wait.Wait{}
+	var errs []error
 	for key, slot := range state.slots {
 		desired := snap.Plan.CheckIdentityPod(key.pool, key.node, env.OperatorImage)
-		if desired == nil || !slot.Selected || slot.Claim != nil || slot.Member != nil || slot.Conflict.Blocks() {
+		aboutToJoin := slot.Selected && slot.Claim == nil && slot.Member == nil && !slot.Conflict.Blocks()
+		if desired == nil || !aboutToJoin {
 			continue
 		}
 		pod := unused[desired.Name]
 		delete(unused, desired.Name)
 		if pod == nil {
-			pod, err = desired, errors.Join(err, env.Applier.ApplyAt(ctx, snap.Cluster, desired, apply.Precondition{}))
+			pod = desired
+			errs = append(errs, env.Applier.ApplyAt(ctx, snap.Cluster, desired, apply.Precondition{}))
 		}
 		problems[key] = checkResult(pod, state.pools[key.pool].Disks[0].HostPath)
 	}
+
 	for _, pod := range unused {
-		err = errors.Join(err, env.Applier.Delete(ctx, pod, apply.At(pod)))
+		errs = append(errs, env.Applier.Delete(ctx, pod, apply.At(pod)))
 	}
-	return problems, err
+	return problems, errors.Join(errs...)
 }
 
+// listChecks returns the Pods that checkDirectories has created, by name.
 func listChecks(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (map[string]*corev1.Pod, error) {
 	var list corev1.PodList
 	err := observe.ListLabelled(ctx, env.Client, cluster, &list)
@@ -60,16 +66,20 @@ func listChecks(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 	return checks, err
 }
 
+// checkResult blocks unless the Pod has found that the directory does not belong to a lost node.
 func checkResult(pod *corev1.Pod, directory string) wait.Wait {
-	switch phase := pods.TaskPhase(pod, render.TaskCheckIdentity); {
+	phase := pods.TaskPhase(pod, render.TaskCheckIdentity)
+	switch {
 	case phase == corev1.PodSucceeded && pod.DeletionTimestamp == nil:
 		return wait.Wait{}
 	case phase == corev1.PodFailed:
-		return membership.GateHostPaths.Closedf("%s may contain the metadata of a lost node (%s)", directory,
-			pods.TaskProblem(pod, render.TaskCheckIdentity)).With(
-			wait.Do("Empty it except for "+v1beta2.VolumeMarker+", then delete Pod "+pod.Name+" to check again",
-				wait.Kubectl("delete", pod)...).Discarding(loss.Whole("directory", directory)))
+		empty := wait.Do("Empty it except for "+v1beta2.VolumeMarker+", then delete Pod "+pod.Name+" to check again",
+			wait.Kubectl("delete", pod)...)
+		problem := pods.TaskProblem(pod, render.TaskCheckIdentity)
+		return membership.GateHostPaths.Closedf("%s may contain the metadata of a lost node (%s)", directory, problem).
+			With(empty.Discarding(loss.Whole("directory", directory)))
 	}
+
 	return membership.GateChecked.Closedf("Pod %s is checking %s for the metadata of a lost node", pod.Name, directory).
 		With(wait.Do("If it does not start, check that each directory contains " + v1beta2.VolumeMarker))
 }

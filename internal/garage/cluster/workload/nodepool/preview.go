@@ -12,10 +12,12 @@ func (s *State) Preview() (steps preview.Steps) {
 	if s == nil {
 		return nil
 	}
+
 	for _, pool := range s.input().Pools {
 		steps.Note(preview.Blocked, pool.Rejected)
 		for _, slot := range pool.Slots {
-			switch name := render.MemberName(s.cluster.Name, pool.Name, slot.Node); {
+			name := render.MemberName(s.cluster.Name, pool.Name, slot.Node)
+			switch {
 			case slot.Conflict.Blocks():
 				steps.Add(preview.Blocked, wait.Describe(slot.Conflict), name)
 			case slot.Selected && slot.Member == nil:

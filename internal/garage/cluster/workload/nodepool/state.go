@@ -63,10 +63,12 @@ func readLive(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster)
 	if err := env.Live.List(ctx, &list); err != nil {
 		return nil, fmt.Errorf("listing Nodes: %w", err)
 	}
+
 	s := newState(cluster)
 	for i := range list.Items {
 		s.hosts[list.Items[i].Name] = slimNode(list.Items[i].ObjectMeta)
 	}
+
 	nodes, err := observe.Read(ctx, env.Live, env.Backing, cluster)
 	if err != nil {
 		return nil, err
@@ -76,30 +78,42 @@ func readLive(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster)
 
 func newState(cluster *v1beta2.GarageCluster) *State {
 	return &State{
-		cluster: cluster, keys: hostpath.KeysOf(cluster), hosts: map[string]*corev1.Node{}, pods: map[string]*corev1.Pod{},
-		members: map[slotKey]observe.Node{}, pools: map[string]*poolState{}, slots: map[slotKey]*membership.Slot{},
+		cluster: cluster,
+		keys:    hostpath.KeysOf(cluster),
+		hosts:   map[string]*corev1.Node{},
+		pods:    map[string]*corev1.Pod{},
+		members: map[slotKey]observe.Node{},
+		pools:   map[string]*poolState{},
+		slots:   map[slotKey]*membership.Slot{},
 	}
 }
 
+// read completes a State that has its Kubernetes Nodes.
 func (s *State) read(ctx context.Context, env step.Env, reader client.Reader, nodes observe.Nodes) error {
 	var (
 		sets    appsv1.DaemonSetList
 		configs corev1.ConfigMapList
 		podList corev1.PodList
 	)
+	options := []client.ListOption{
+		client.InNamespace(s.cluster.Namespace),
+		client.UnsafeDisableDeepCopy,
+		client.MatchingLabels{v1beta2.LabelCluster: s.cluster.Name},
+		client.HasLabels{v1beta2.LabelNodeLocalPool},
+	}
 	for _, list := range []client.ObjectList{&sets, &configs, &podList} {
-		if err := reader.List(ctx, list, client.InNamespace(s.cluster.Namespace), client.UnsafeDisableDeepCopy,
-			client.MatchingLabels{v1beta2.LabelCluster: s.cluster.Name},
-			client.HasLabels{v1beta2.LabelNodeLocalPool}); err != nil {
+		if err := reader.List(ctx, list, options...); err != nil {
 			return fmt.Errorf("listing the objects of node-local pools: %w", err)
 		}
 	}
+
 	s.addPools(sets.Items, configs.Items)
 	s.addMembers(nodes)
 	s.addHosts()
 	if err := s.findUnlabelled(ctx, env.Live); err != nil {
 		return err
 	}
+
 	for i := range podList.Items {
 		s.addPod(&podList.Items[i])
 	}
@@ -111,6 +125,7 @@ func (s *State) read(ctx context.Context, env step.Env, reader client.Reader, no
 	return err
 }
 
+// pool returns the pool with the given name, creating it if necessary.
 func (s *State) pool(name string) *poolState {
 	if s.pools[name] == nil {
 		s.pools[name] = &poolState{Pool: membership.Pool{Name: name}}
@@ -142,8 +157,10 @@ func (s *State) input() membership.Input {
 func (s *State) addPools(sets []appsv1.DaemonSet, configs []corev1.ConfigMap) {
 	for _, spec := range s.cluster.Spec.Storage.NodeLocalPools {
 		pool := s.pool(spec.Name)
-		pool.declared, pool.Declared = spec.DeepCopy(), true
+		pool.declared = spec.DeepCopy()
+		pool.Declared = true
 	}
+
 	for i := range sets {
 		s.addDaemonSet(sets[i].Labels[v1beta2.LabelNodeLocalPool], &sets[i])
 	}
@@ -151,7 +168,8 @@ func (s *State) addPools(sets []appsv1.DaemonSet, configs []corev1.ConfigMap) {
 	for _, config := range configs {
 		if metav1.IsControlledBy(&config, s.cluster) {
 			pool := s.pool(config.Labels[v1beta2.LabelNodeLocalPool])
-			pool.configs, pool.HasObjects = append(pool.configs, *config.DeepCopy()), true
+			pool.configs = append(pool.configs, *config.DeepCopy())
+			pool.HasObjects = true
 		}
 	}
 }
@@ -159,7 +177,9 @@ func (s *State) addPools(sets []appsv1.DaemonSet, configs []corev1.ConfigMap) {
 func (s *State) addDaemonSet(name string, set *appsv1.DaemonSet) {
 	if metav1.IsControlledBy(set, s.cluster) {
 		pool := s.pool(name)
-		pool.set, pool.HasDaemonSet, pool.HasObjects = set.DeepCopy(), true, true
+		pool.set = set.DeepCopy()
+		pool.HasDaemonSet = true
+		pool.HasObjects = true
 	}
 }
 
@@ -185,12 +205,16 @@ func (s *State) addMembers(nodes observe.Nodes) {
 		if !render.IsPoolMember(s.cluster, object) {
 			continue
 		}
+
 		s.members[slotOfMember(object)] = node
 		s.slot(slotOfMember(object)).Member = &membership.Member{
-			Name: object.Name, ID: object.Status.NodeID,
-			HadRole:  !observe.NeverInLayout(object.Status) || observe.RoleVersion(s.cluster, node) > 0,
-			Retiring: observe.IsSurplus(s.cluster, object), Lost: isLost(s.cluster, object),
-			Deleting: object.DeletionTimestamp != nil, Suspended: node.Suspended() != "",
+			Name:             object.Name,
+			ID:               object.Status.NodeID,
+			HadRole:          !observe.NeverInLayout(object.Status) || observe.RoleVersion(s.cluster, node) > 0,
+			Retiring:         observe.IsSurplus(s.cluster, object),
+			Lost:             isLost(s.cluster, object),
+			Deleting:         object.DeletionTimestamp != nil,
+			Suspended:        node.Suspended() != "",
 			StoppedForRepair: node.StoppedForRepair(),
 		}
 	}
@@ -199,7 +223,7 @@ func (s *State) addMembers(nodes observe.Nodes) {
 // isLost reports whether the user has accepted that the member leaves without a drain.
 func isLost(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
 	_, lost := observe.Lost(cluster, observe.Recorded(node))
-	return lost || node.DeletionTimestamp != nil && observe.AllowsMissingData(node)
+	return lost || (node.DeletionTimestamp != nil && observe.AllowsMissingData(node))
 }
 
 // addHosts adds a slot for every Node that a pool selects or has marked.
@@ -210,17 +234,23 @@ func (s *State) addHosts() {
 				continue
 			}
 			if claim := hostpath.ParseClaim(text); claim != nil && key == s.keys.Claim(claim.Pool) {
-				s.slot(slotKey{claim.Pool, host.Name}).Claim = claim
+				s.slot(slotKey{pool: claim.Pool, node: host.Name}).Claim = claim
 			}
 		}
 	}
+
 	for name, pool := range s.pools {
-		selector, activation, pin := selectorOf(pool.declared), s.keys.Activation(name), s.keys.NodeID(name)
+		selector := selectorOf(pool.declared)
+		activation := s.keys.Activation(name)
+		pin := s.keys.NodeID(name)
 		for _, host := range s.hosts {
-			selected, active := selector.Matches(labels.Set(host.Labels)), host.Labels[activation] == "true"
+			selected := selector.Matches(labels.Set(host.Labels))
+			active := host.Labels[activation] == "true"
 			if id := host.Annotations[pin]; selected || active || id != "" {
-				slot := s.slot(slotKey{name, host.Name})
-				slot.Selected, slot.Active, slot.PinnedID = selected, active, id
+				slot := s.slot(slotKey{pool: name, node: host.Name})
+				slot.Selected = selected
+				slot.Active = active
+				slot.PinnedID = id
 				_, slot.Lost = observe.Lost(s.cluster, adminapi.NodeID(id))
 			}
 		}
@@ -240,16 +270,23 @@ func selectorOf(pool *v1beta2.NodeLocalPoolSpec) labels.Selector {
 func (s *State) addPod(pod *corev1.Pod) {
 	key := slotOfPod(pod)
 	built := membership.Pod{
-		Name: pod.Name, Gated: isGated(pod), Scheduled: pod.Spec.NodeName != "", Terminating: pod.DeletionTimestamp != nil,
-		Disks: hostpath.OfPod(&pod.Spec), Problem: pods.NotReadyReason(pod),
+		Name:        pod.Name,
+		Gated:       isGated(pod),
+		Scheduled:   pod.Spec.NodeName != "",
+		Terminating: pod.DeletionTimestamp != nil,
+		Disks:       hostpath.OfPod(&pod.Spec),
+		Problem:     pods.NotReadyReason(pod),
 	}
 	if set := s.pool(key.pool).set; set != nil && metav1.IsControlledBy(pod, set) {
-		built.Current, built.Outdated = true, differsFromTemplate(pod, &set.Spec.Template)
+		built.Current = true
+		built.Outdated = differsFromTemplate(pod, &set.Spec.Template)
 	} else {
 		built.Retired = metav1.GetControllerOf(pod) != nil
 	}
+
 	slot := s.slot(key)
-	s.pods[pod.Name], slot.Pods = pod, append(slot.Pods, built)
+	s.pods[pod.Name] = pod
+	slot.Pods = append(slot.Pods, built)
 }
 
 func differsFromTemplate(pod *corev1.Pod, template *corev1.PodTemplateSpec) bool {
@@ -275,6 +312,7 @@ func (s *State) Summary() observe.Pools {
 	if s == nil {
 		return summary
 	}
+
 	in := s.input()
 	starting := membership.Starting(in)
 	for _, pool := range in.Pools {

@@ -54,13 +54,16 @@ func (s *State) AdmitPods(ctx context.Context, env step.Env) outcome.Outcome {
 	if s == nil {
 		return outcome.Continue()
 	}
+
 	planned := membership.AdmitPods(s.input())
 	if len(planned) == 0 {
 		return outcome.Continue()
 	}
+
 	live, err := readLive(ctx, env, s.cluster)
 	if err == nil {
-		err = actor{State: live, env: env}.takeAll(ctx, confirmed(planned, membership.AdmitPods(live.input())))
+		actions := confirmed(planned, membership.AdmitPods(live.input()))
+		err = actor{State: live, env: env}.takeAll(ctx, actions)
 	}
 	if err != nil { // the other steps can still run
 		return outcome.Outcome{Incomplete: true, Waits: step.Fail(s.cluster, err).Waits}
@@ -68,6 +71,7 @@ func (s *State) AdmitPods(ctx context.Context, env step.Env) outcome.Outcome {
 	return outcome.Outcome{Incomplete: true}
 }
 
+// confirmed returns the actions that both the cached and the live state call for.
 func confirmed(planned, live []membership.Action) []membership.Action {
 	return slices.DeleteFunc(live, func(action membership.Action) bool { return !slices.Contains(planned, action) })
 }
@@ -92,27 +96,25 @@ func Run(
 	if state == nil || len(state.pools) == 0 {
 		return &membership.Plan{}, outcome.Continue()
 	}
+
 	state.explain(ctx, env)
-	var err error
-	if others.checked, err = checkDirectories(ctx, env, snap, state); err != nil {
+	checked, err := checkDirectories(ctx, env, snap, state)
+	if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
-	return changeMembership(ctx, env, snap, state, others, memory)
-}
+	others.checked = checked
 
-func changeMembership(
-	ctx context.Context, env step.Env, snap observe.Snapshot, state *State, others Others, memory *Memory,
-) (*membership.Plan, outcome.Outcome) {
 	plan, err := decide(env, snap, state, others)
-	if err == nil {
-		err = state.updateMembers(ctx, env.Applier, snap.Plan)
-	}
 	if err != nil {
+		return nil, step.Fail(snap.Cluster, err)
+	}
+	if err := state.updateMembers(ctx, env.Applier, snap.Plan); err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
 	if len(plan.Actions) == 0 {
 		return &plan, outcome.Continue()
 	}
+
 	if !hasCondition(snap.Cluster) { // without it, a pool that is removed again at once would never be cleaned up
 		return &plan, step.Requeue(step.WhenActed, "the first node-local pool was added")
 	}
@@ -125,6 +127,7 @@ func changeMembership(
 			return &plan, outcome.Outcome{Incomplete: failure.Gate == gateprobe.GatePending}
 		}
 	}
+
 	if err := act(ctx, env, snap, others, plan.Actions); err != nil {
 		return &plan, step.Fail(snap.Cluster, err)
 	}
@@ -149,11 +152,13 @@ func decide(env step.Env, snap observe.Snapshot, state *State, others Others) (m
 		}
 		pool.Published = set && config
 	}
+
 	for key, problem := range others.checked {
 		if slot := state.slot(key); !slot.Conflict.Blocks() {
 			slot.Conflict = problem
 		}
 	}
+
 	view := newestView(snap)
 	state.addRoles(view.Layout.Roles)
 	state.addProcesses(snap, others.Conflicts)
@@ -162,14 +167,19 @@ func decide(env step.Env, snap observe.Snapshot, state *State, others Others) (m
 	return membership.Decide(in), nil
 }
 
+// act decides again on live objects, and takes the planned actions that still apply.
 func act(ctx context.Context, env step.Env, snap observe.Snapshot, others Others, planned []membership.Action) error {
 	live, err := readLive(ctx, env, snap.Cluster)
 	if err != nil {
 		return err
 	}
-	if !equality.Semantic.DeepEqual(live.Summary().Specs, snap.Pools.Specs) || !env.Unchanged(ctx, snap.Cluster) {
+	if !equality.Semantic.DeepEqual(live.Summary().Specs, snap.Pools.Specs) {
 		return nil // the rendering is stale
 	}
+	if !env.Unchanged(ctx, snap.Cluster) {
+		return nil
+	}
+
 	plan, err := decide(env, snap, live, others)
 	if err != nil {
 		return err
@@ -185,16 +195,24 @@ func needsGates(action membership.Action) bool {
 func (m *Memory) probe(
 	ctx context.Context, env step.Env, snap observe.Snapshot, actions []membership.Action,
 ) wait.Wait {
-	i, now := slices.IndexFunc(actions, needsGates), env.Clock.Now()
+	i := slices.IndexFunc(actions, needsGates)
+	now := env.Clock.Now()
 	if i < 0 || now.Sub(m.probedAt) < gateprobe.MaxAge {
 		return wait.Wait{}
 	}
+
 	desired, _ := snap.Plan.Pool(actions[i].Pool)
 	pod := &desired.DaemonSet.Spec.Template.Spec
-	failure := gateprobe.Probe{
-		Client: env.Client, Live: env.Live, Version: env.Version,
-		Image: render.Image(*pod), HostPath: hostpath.OfPod(pod).HostPaths()[0], Metadata: desired.PodMetadata,
-	}.Run(ctx, snap.Cluster, now)
+	probe := gateprobe.Probe{
+		Client:   env.Client,
+		Live:     env.Live,
+		Version:  env.Version,
+		Image:    render.Image(*pod),
+		HostPath: hostpath.OfPod(pod).HostPaths()[0],
+		Metadata: desired.PodMetadata,
+	}
+
+	failure := probe.Run(ctx, snap.Cluster, now)
 	if !failure.Blocks() {
 		m.probedAt = now
 	}
@@ -226,14 +244,16 @@ func TearDown(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster)
 	if err != nil {
 		return "", err
 	}
+
 	const stopping = "its node-local pools are stopping"
 	actions, remaining := membership.TearDown(live.input())
-	switch {
-	case len(actions) > 0 && !env.Unchanged(ctx, cluster): // a successor with the same name would share the claims
-		return stopping, nil
-	case len(actions) > 0:
+	if len(actions) > 0 {
+		if !env.Unchanged(ctx, cluster) { // a successor with the same name would share the claims
+			return stopping, nil
+		}
 		return stopping, actor{State: live, env: env}.takeAll(ctx, actions)
-	case len(remaining) > 0:
+	}
+	if len(remaining) > 0 {
 		return "pool Pods are terminating: " + msgfmt.Names(remaining), nil
 	}
 	return "", nil

@@ -67,6 +67,7 @@ func EnqueueClusters(reader client.Reader) handler.EventHandler {
 func affects(node client.Object, cluster *v1beta2.GarageCluster) bool {
 	nodeLabels := labels.Set(node.GetLabels())
 	selects := func(pool v1beta2.NodeLocalPoolSpec) bool { return selectorOf(&pool).Matches(nodeLabels) }
-	return nodeLabels.Has(cluster.Spec.ZoneFrom.NodeLabel) || Used(cluster, nil) && len(ownAnnotations(node)) > 0 ||
-		slices.ContainsFunc(cluster.Spec.Storage.NodeLocalPools, selects)
+	providesZone := nodeLabels.Has(cluster.Spec.ZoneFrom.NodeLabel)
+	mayBeClaimed := Used(cluster, nil) && len(ownAnnotations(node)) > 0
+	return providesZone || mayBeClaimed || slices.ContainsFunc(cluster.Spec.Storage.NodeLocalPools, selects)
 }

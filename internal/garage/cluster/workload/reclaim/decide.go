@@ -1,7 +1,6 @@
 package reclaim
 
 import (
-	"cmp"
 	"reflect"
 	"regexp"
 	"slices"
@@ -65,10 +64,11 @@ func (p *Plan) reject(object client.Object) {
 // take adds the action that the relation calls for, and reports whether the object is related at all.
 func (p *Plan) take(identity owner.Identity, resource, object client.Object) bool {
 	relation := identity.Relation(resource, object)
-	needed := relation == owner.Orphaned || relation == owner.Controlled && !identity.IsMarked(object)
-	// An orphan deletion of the resource is what removes the reference.
-	if needed && object.GetDeletionTimestamp() == nil && resource.GetDeletionTimestamp() == nil &&
-		resource.GetUID() != "" {
+	lacksMarker := relation == owner.Controlled && !identity.IsMarked(object)
+	needed := relation == owner.Orphaned || lacksMarker
+	// A resource that is being deleted takes nothing back, because an orphan deletion is what removes the reference.
+	resourceLives := resource.GetUID() != "" && resource.GetDeletionTimestamp() == nil
+	if needed && resourceLives && object.GetDeletionTimestamp() == nil {
 		p.Actions = append(p.Actions, Action{Owner: resource, Object: object, MarkOnly: relation == owner.Controlled})
 	}
 	return relation != owner.Unrelated
@@ -81,23 +81,28 @@ func Decide(in Input) Plan {
 	for i := range in.PVCs {
 		in.planPVC(&plan, &in.PVCs[i])
 	}
+
 	for _, child := range in.Children {
 		_, isPod := child.(*corev1.Pod)
-		if !in.planChild(&plan, child) && in.isNew() && isAbandoned(child) && !isPod {
+		related := in.planChild(&plan, child)
+		if !related && in.isNew() && isAbandoned(child) && !isPod {
 			plan.reject(child)
 		}
 	}
+
 	in.planNodes(&plan)
 	slices.SortFunc(plan.Foreign, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return plan
 }
 
+// planNodes plans the GarageNodes. It runs last, because other foreign objects show that the cluster was restored.
 func (in Input) planNodes(plan *Plan) {
 	restored := len(plan.Foreign) > 0
 	for _, node := range in.Nodes {
 		// Without a marker, it looks like a node that was handed over to the user.
-		unclaimed := metav1.HasAnnotation(node.ObjectMeta, owner.Annotation) || restored && in.isGenerated(node)
-		if !plan.take(in.identity(), in.Cluster, node) && in.isNew() && isAbandoned(node) && unclaimed {
+		unclaimed := metav1.HasAnnotation(node.ObjectMeta, owner.Annotation) || (restored && in.isGenerated(node))
+		related := plan.take(in.identity(), in.Cluster, node)
+		if !related && in.isNew() && isAbandoned(node) && unclaimed {
 			plan.reject(node)
 		}
 	}
@@ -125,24 +130,32 @@ func (in Input) isGenerated(node *v1beta1.GarageNode) bool {
 // wants reports whether the spec calls for a generated node with this name, or with its ordinal.
 func (in Input) wants(node string) bool {
 	ordinal, _, ok := render.Slot(in.Cluster.Name, node)
-	return ok && ordinal < int(render.Replicas(in.Cluster)) || slices.Contains(render.GatewayNames(in.Cluster), node)
+	return (ok && ordinal < int(render.Replicas(in.Cluster))) || slices.Contains(render.GatewayNames(in.Cluster), node)
 }
 
-// planChild reports whether the child belongs to the cluster or to one of its nodes, which need not exist yet.
+// planChild plans one child, and reports whether it belongs to the cluster or to one of its nodes, which need not exist
+// yet.
 func (in Input) planChild(plan *Plan, child client.Object) bool {
 	name := child.GetLabels()[v1beta2.LabelNode]
 	node := &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Namespace: in.Cluster.Namespace, Name: name}}
 	if i := slices.IndexFunc(in.Nodes, func(n *v1beta1.GarageNode) bool { return n.Name == name }); i >= 0 {
 		node = in.Nodes[i]
 	}
+
 	switch child.(type) {
 	case *appsv1.StatefulSet, *corev1.ConfigMap:
 		if name != "" && in.isHandedOver(child) {
 			child.GetAnnotations()[owner.AnnotationAdopt] = v1beta1.KindGarageNode + "/" + name
 		}
 	}
-	return name != "" && plan.take(in.OwnerID.Of(v1beta1.KindGarageNode, node), node, child) ||
-		plan.take(in.identity(), in.Cluster, child)
+
+	if name != "" {
+		nodeIdentity := in.OwnerID.Of(v1beta1.KindGarageNode, node)
+		if related := plan.take(nodeIdentity, node, child); related {
+			return true
+		}
+	}
+	return plan.take(in.identity(), in.Cluster, child)
 }
 
 var pvcName = regexp.MustCompile(`^(?:metadata|data-\d+|data)-(.+)-0$`)
@@ -154,15 +167,20 @@ func (in Input) userOf(pvc *corev1.PersistentVolumeClaim) string {
 			return node.Name
 		}
 	}
+
 	for ordinal := range int(render.Replicas(in.Cluster)) {
 		node := render.NodeName(in.Cluster.Name, ordinal)
 		if names := render.AutoClaimNames(in.Cluster, node); pvc.Name == names.Metadata || pvc.Name == names.Data {
 			return node
 		}
 	}
+
 	// The names of a cycled node can be those of another cluster.
-	other := cmp.Or(pvc.Labels[v1beta2.LabelCluster], in.Cluster.Name) != in.Cluster.Name && !in.isHandedOver(pvc)
-	if match := pvcName.FindStringSubmatch(pvc.Name); match != nil && in.wants(match[1]) && !other {
+	label := pvc.Labels[v1beta2.LabelCluster]
+	if label != "" && label != in.Cluster.Name && !in.isHandedOver(pvc) {
+		return ""
+	}
+	if match := pvcName.FindStringSubmatch(pvc.Name); match != nil && in.wants(match[1]) {
 		return match[1]
 	}
 	return ""
@@ -170,14 +188,15 @@ func (in Input) userOf(pvc *corev1.PersistentVolumeClaim) string {
 
 // mayMount is a cheap test that rules out most pairs of a node and a PVC.
 func mayMount(node *v1beta1.GarageNode, pvc string) bool {
-	return strings.Contains(pvc, node.Name) || node.Spec.Storage != nil && node.Spec.Storage.ClaimNames.Data != ""
+	return strings.Contains(pvc, node.Name) || (node.Spec.Storage != nil && node.Spec.Storage.ClaimNames.Data != "")
 }
 
 func (in Input) planPVC(plan *Plan, pvc *corev1.PersistentVolumeClaim) {
-	switch node := pvc.Labels[v1beta2.LabelNode]; {
+	node := pvc.Labels[v1beta2.LabelNode]
+	switch {
 	case pvc.Labels[v1beta2.LabelCluster] == in.Cluster.Name && node != "":
 		in.planLabelledPVC(plan, pvc, node)
-	case in.userOf(pvc) == "" || pvc.DeletionTimestamp != nil:
+	case in.userOf(pvc) == "" || pvc.DeletionTimestamp != nil: // no node will mount it
 	case pvc.Annotations[owner.Annotation] == in.identity().String() || in.isHandedOver(pvc):
 		plan.Actions = append(plan.Actions, Action{Owner: in.Cluster, Object: pvc, Node: in.userOf(pvc)})
 	case in.isNew():
@@ -186,12 +205,13 @@ func (in Input) planPVC(plan *Plan, pvc *corev1.PersistentVolumeClaim) {
 }
 
 func (in Input) planLabelledPVC(plan *Plan, pvc *corev1.PersistentVolumeClaim, node string) {
-	marker, writer := pvc.Annotations[owner.Annotation], pvc.Annotations[v1beta2.AnnotationClusterUID]
+	marker := pvc.Annotations[owner.Annotation]
+	writer := pvc.Annotations[v1beta2.AnnotationClusterUID]
 	switch {
-	case in.identity().IsMarked(pvc):
+	case in.identity().IsMarked(pvc): // it is already ours
 	case in.isHandedOver(pvc):
 		plan.Actions = append(plan.Actions, Action{Owner: in.Cluster, Object: pvc, Node: node})
-	case marker == "" && writer == "": // package removal marks a new PVC when it adds the finalizer
+	case marker == "" && writer == "": // package deletion marks a new PVC when it adds the finalizer
 	case marker == "" || writer == string(in.Cluster.UID):
 		plan.Actions = append(plan.Actions, Action{Owner: in.Cluster, Object: pvc, Node: node, MarkOnly: true})
 	case marker != in.identity().String():
@@ -204,7 +224,10 @@ func (in Input) claim(pvc *corev1.PersistentVolumeClaim, action Action) {
 	in.identity().Mark(pvc)
 	metav1.SetMetaDataLabel(&pvc.ObjectMeta, v1beta2.LabelCluster, in.Cluster.Name)
 	metav1.SetMetaDataLabel(&pvc.ObjectMeta, v1beta2.LabelNode, action.Node)
-	if in.isNew() && pvc.Annotations[v1beta2.AnnotationClusterUID]+pvc.Annotations[v1beta2.AnnotationLostNodeID] == "" {
+
+	hasWriter := pvc.Annotations[v1beta2.AnnotationClusterUID] != ""
+	lost := pvc.Annotations[v1beta2.AnnotationLostNodeID] != ""
+	if in.isNew() && !hasWriter && !lost {
 		pvc.Annotations[v1beta2.AnnotationClusterUID] = unknownCluster
 	}
 }

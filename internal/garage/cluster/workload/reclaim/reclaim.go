@@ -42,19 +42,23 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outc
 	if err != nil {
 		return step.Fail(cluster, err)
 	}
+
 	plan := Decide(in)
 	if len(plan.Foreign) > 0 {
 		return step.Fail(cluster, errors.Join(plan.Foreign...))
 	}
+
 	var taken []string
 	defer func() {
 		if len(taken) > 0 {
 			env.Events.Action(cluster, nil, "Reclaimed", "Reclaim", "Took back "+msgfmt.Names(taken))
 		}
 	}()
+
 	var result outcome.Outcome
 	for _, action := range plan.Actions {
-		switch err := act(ctx, env, in, action); {
+		err := act(ctx, env, in, action)
+		switch {
 		case err == nil && !action.MarkOnly:
 			taken = append(taken, action.Name())
 		case err != nil && action.MarkOnly: // the cluster works without the marker
@@ -63,6 +67,7 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outc
 			return step.Fail(cluster, err)
 		}
 	}
+
 	if len(taken) > 0 {
 		return step.Requeue(step.WhenActed, "objects were taken back")
 	}
@@ -75,10 +80,13 @@ func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) 
 	if err != nil {
 		return preview.Only(preview.Unknown, err.Error())
 	}
+
 	plan := Decide(in)
 	if len(plan.Foreign) > 0 {
-		return preview.Only(preview.Blocked, wait.Describe(step.Fail(cluster, errors.Join(plan.Foreign...)).Waits...))
+		failure := step.Fail(cluster, errors.Join(plan.Foreign...))
+		return preview.Only(preview.Blocked, wait.Describe(failure.Waits...))
 	}
+
 	for _, action := range plan.Actions {
 		if !action.MarkOnly {
 			steps.Add(preview.Unknown, "is taken back without a restart; other changes can be predicted after that",
@@ -103,21 +111,26 @@ func read(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (In
 	if err := env.Client.List(ctx, &nodes, client.InNamespace(cluster.Namespace)); err != nil {
 		return in, fmt.Errorf("listing GarageNodes: %w", err)
 	}
+
 	for i := range nodes.Items {
 		if nodes.Items[i].Spec.ClusterRef.Name == cluster.Name {
 			in.Nodes = append(in.Nodes, &nodes.Items[i])
 		}
 	}
+
 	var err error
-	if in.Children, err = listChildren(ctx, env, cluster); err != nil {
+	in.Children, err = listChildren(ctx, env, cluster)
+	if err != nil {
 		return in, err
 	}
 	if in.isNew() { // package credentials takes back the Secrets at any other time
 		in.Children = append(in.Children, credentials.Existing(ctx, env.Live, cluster)...)
 	}
+
 	var pvcs corev1.PersistentVolumeClaimList
 	err = observe.ListLabelled(ctx, env.Client, cluster, &pvcs)
-	if in.PVCs = pvcs.Items; err == nil && in.mayMissPVCs() { // the cache has only labelled PVCs
+	in.PVCs = pvcs.Items
+	if err == nil && in.mayMissPVCs() { // the cache has only labelled PVCs
 		pvcs = corev1.PersistentVolumeClaimList{}
 		err = env.Live.List(ctx, &pvcs, client.InNamespace(cluster.Namespace))
 		in.PVCs = pvcs.Items
@@ -136,6 +149,7 @@ func listChildren(ctx context.Context, env step.Env, cluster *v1beta2.GarageClus
 	if env.Version != nil {
 		lists = append(lists, &appsv1.DaemonSetList{})
 	}
+
 	var children []client.Object
 	for _, list := range lists {
 		if err := observe.ListLabelled(ctx, env.Client, cluster, list); err != nil {

@@ -1,5 +1,5 @@
-// Package servicemonitor manages the ServiceMonitor of a GarageCluster. ServiceMonitors are read directly instead of being
-// watched, because their CRD is optional and may be installed at any time.
+// Package servicemonitor manages the ServiceMonitor of a GarageCluster. ServiceMonitors are read directly instead of
+// being watched, because their CRD is optional and may be installed at any time.
 package servicemonitor
 
 import (
@@ -34,17 +34,22 @@ func Sync(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) []m
 	if !enabled && reported == nil {
 		return nil
 	}
+
 	result := metav1.Condition{Type: v1beta2.ConditionMonitoringReady, Status: metav1.ConditionFalse}
-	switch err := syncObject(ctx, env, cluster, enabled); {
-	case err != nil && !meta.IsNoMatchError(err) && !apierrors.IsNotFound(err):
-		result.Reason, result.Message = v1beta2.ReasonReconcileFailed, err.Error()
+	err := syncObject(ctx, env, cluster, enabled)
+	crdMissing := meta.IsNoMatchError(err) || apierrors.IsNotFound(err)
+	switch {
+	case err != nil && !crdMissing:
+		result.Reason = v1beta2.ReasonReconcileFailed
+		result.Message = err.Error()
 	case !enabled:
 		return nil
-	case err != nil:
+	case crdMissing:
 		result.Reason = v1beta2.ReasonServiceMonitorCRDMissing
 		result.Message = "The ServiceMonitor CRD is not installed. Install the Prometheus Operator, or unset spec.monitoring."
 	default:
-		result.Status, result.Reason = metav1.ConditionTrue, v1beta2.ReasonReconcileSuccess
+		result.Status = metav1.ConditionTrue
+		result.Reason = v1beta2.ReasonReconcileSuccess
 		result.Message = "ServiceMonitor " + cluster.Name + " selects every node."
 	}
 	return []metav1.Condition{result}
@@ -62,6 +67,7 @@ func syncObject(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 	if err := env.Live.Get(ctx, client.ObjectKeyFromObject(live), live); client.IgnoreNotFound(err) != nil {
 		return err
 	}
+
 	owned, err := env.Applier.Reclaim(ctx, cluster, live)
 	switch {
 	case err != nil:
@@ -84,21 +90,27 @@ func applyMonitor(
 	if err != nil {
 		return err
 	}
+
 	env.Applier.Identity(cluster).Mark(desired)
 	// The digest annotation reveals removed fields, which DeepDerivative ignores along with the CRD's defaults.
 	if equality.Semantic.DeepDerivative(desired.Object, live.Object) {
 		return nil
 	}
+
 	desired.SetResourceVersion(live.GetResourceVersion())
 	body, err := desired.MarshalJSON()
-	if err == nil {
-		err = env.Client.Patch(ctx, desired, client.RawPatch(types.ApplyPatchType, body), client.ForceOwnership,
-			client.FieldOwner(env.Applier.Owner))
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		env.Events.Action(cluster, nil, "ServiceMonitorApplied", "Apply", "Applied ServiceMonitor "+cluster.Name)
+
+	patch := client.RawPatch(types.ApplyPatchType, body)
+	err = env.Client.Patch(ctx, desired, patch, client.ForceOwnership, client.FieldOwner(env.Applier.Owner))
+	if err != nil {
+		return err
 	}
-	return err
+
+	env.Events.Action(cluster, nil, "ServiceMonitorApplied", "Apply", "Applied ServiceMonitor "+cluster.Name)
+	return nil
 }
 
 type endpoint struct {
@@ -110,13 +122,17 @@ type endpoint struct {
 }
 
 func renderServiceMonitor(cluster *v1beta2.GarageCluster) (*unstructured.Unstructured, error) {
-	spec, admin := cluster.Spec.Monitoring, ptr.Deref(cluster.Spec.Admin, v1beta2.AdminSpec{})
+	spec := cluster.Spec.Monitoring
+	admin := ptr.Deref(cluster.Spec.Admin, v1beta2.AdminSpec{})
 	scrape := endpoint{
-		Port: render.PortAdmin, Interval: spec.Interval, MetricRelabelings: spec.MetricRelabelings,
+		Port:              render.PortAdmin,
+		Interval:          spec.Interval,
+		MetricRelabelings: spec.MetricRelabelings,
 		// All Services have the same labels, and the main one repeats Pods of the headless one.
 		Relabelings: []v1beta2.RelabelConfig{{
-			Action: "keep", SourceLabels: []string{"__meta_kubernetes_service_name"},
-			Regex: render.HeadlessName(cluster.Name) + "|" + render.GatewayName(cluster.Name),
+			Action:       "keep",
+			SourceLabels: []string{"__meta_kubernetes_service_name"},
+			Regex:        render.HeadlessName(cluster.Name) + "|" + render.GatewayName(cluster.Name),
 		}},
 	}
 	if ref := admin.MetricsTokenSecretRef; ref != nil {
@@ -126,10 +142,12 @@ func renderServiceMonitor(cluster *v1beta2.GarageCluster) (*unstructured.Unstruc
 	} else if ptr.Deref(admin.MetricsRequireToken, false) {
 		return nil, errors.New("the metrics require a token: set spec.admin.metricsTokenSecretRef")
 	}
+
 	converted, err := runtime.DefaultUnstructuredConverter.ToUnstructured(&scrape)
 	if err != nil {
 		return nil, err
 	}
+
 	monitor := newServiceMonitor(cluster)
 	monitor.Object["spec"] = map[string]any{
 		"jobLabel":  "app.kubernetes.io/name",

@@ -26,8 +26,8 @@ func isPredecessor(node *v1beta1.GarageNode, pod *corev1.Pod) bool {
 	return pod.Annotations[v1beta2.AnnotationPredecessor] == "true" && pod.Labels[v1beta2.LabelNode] == node.Name
 }
 
-// rejectPredecessor reads from the API server, because a new Pod would run beside one that the cache has missed, on the
-// same volumes.
+// rejectPredecessor returns an error if the node still has a predecessor Pod. It reads from the API server, because a
+// new Pod would run beside one that the cache has missed, on the same volumes.
 func rejectPredecessor(ctx context.Context, live client.Reader, node *v1beta1.GarageNode) error {
 	var list corev1.PodList
 	err := live.List(ctx, &list, client.InNamespace(node.Namespace), client.MatchingLabels{v1beta2.LabelNode: node.Name})
@@ -45,7 +45,8 @@ func (p predecessor) UID() types.UID { return p.pod.UID }
 // Template implements backing.Workload.
 func (p predecessor) Template() *corev1.PodTemplateSpec {
 	return &corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: p.pod.Labels, Annotations: p.pod.Annotations}, Spec: p.pod.Spec,
+		ObjectMeta: metav1.ObjectMeta{Labels: p.pod.Labels, Annotations: p.pod.Annotations},
+		Spec:       p.pod.Spec,
 	}
 }
 

@@ -76,11 +76,12 @@ func (sets inventory) Locate(node *v1beta1.GarageNode, candidates []corev1.Pod) 
 			found = Workload{Node: node, Set: &sets[i]}
 		}
 	}
+
 	name := render.PodName(node.Name)
 	for i := range candidates {
 		pod := &candidates[i]
 		if found == nil && isPredecessor(node, pod) {
-			return predecessor{node, pod}, pod
+			return predecessor{node: node, pod: pod}, pod
 		}
 		if pod.Name == name && pod.Labels[v1beta2.LabelNode] == node.Name && controls(found, pod) {
 			return found, pod

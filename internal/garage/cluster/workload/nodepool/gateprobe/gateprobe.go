@@ -24,6 +24,9 @@ import (
 // MaxAge is how long a successful probe stays valid, and how long the probe Pod may remain without a verdict.
 const MaxAge = 30 * time.Second
 
+// minKubernetes is the first version that enables Pod scheduling gates by default.
+var minKubernetes = utilversion.MajorMinor(1, 27)
+
 var (
 	// GatePending waits for a probe Pod to show that scheduling gates work.
 	GatePending = wait.Gate{
@@ -60,33 +63,39 @@ func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time
 	if err != nil {
 		return inconclusive(err)
 	}
+
 	version, err := utilversion.ParseGeneric(info.GitVersion)
 	if err != nil {
 		return inconclusive(err)
 	}
-	if !version.AtLeast(utilversion.MajorMinor(1, 27)) {
+	if !version.AtLeast(minKubernetes) {
 		return gateVersion.Closed("Node-local pools need Kubernetes 1.27 or later, but the API server runs " +
 			info.GitVersion).With(wait.Do("Upgrade Kubernetes, or remove the pools"))
 	}
+
 	pod := p.pod(cluster)
 	p.Metadata.AddTo(&pod.ObjectMeta)
 	set := &appsv1.DaemonSet{ObjectMeta: *pod.ObjectMeta.DeepCopy(), Spec: appsv1.DaemonSetSpec{
 		Selector: &metav1.LabelSelector{MatchLabels: pod.Labels},
 		Template: corev1.PodTemplateSpec{
-			ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels, Annotations: pod.Annotations}, Spec: *pod.Spec.DeepCopy(),
+			ObjectMeta: metav1.ObjectMeta{Labels: pod.Labels, Annotations: pod.Annotations},
+			Spec:       *pod.Spec.DeepCopy(),
 		},
 	}}
 	if err := p.Client.Create(ctx, set, client.DryRunAll); err != nil {
 		return inconclusive(err)
 	}
+
 	if len(set.Spec.Template.Spec.SchedulingGates) == 0 {
 		return unavailable("The API server dropped the scheduling gate from a DaemonSet")
 	}
 	return p.runPod(ctx, cluster, pod, now)
 }
 
+// runPod creates the probe Pod or reads the existing one. It deletes the Pod once it has a verdict or has expired.
 func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *corev1.Pod, now time.Time) wait.Wait {
-	err, expired := p.Client.Create(ctx, pod), false
+	expired := false
+	err := p.Client.Create(ctx, pod)
 	if apierrors.IsAlreadyExists(err) {
 		err = p.Live.Get(ctx, client.ObjectKeyFromObject(pod), pod)
 		expired = now.Sub(pod.CreationTimestamp.Time) > MaxAge
@@ -94,9 +103,11 @@ func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *
 	if err != nil {
 		return inconclusive(err)
 	}
+
 	if !metav1.IsControlledBy(pod, cluster) {
 		return inconclusive(fmt.Errorf("an unrelated Pod is named %s; delete it", pod.Name))
 	}
+
 	failure := judge(pod)
 	switch {
 	case expired:
@@ -104,25 +115,29 @@ func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *
 	case failure.Gate == GatePending:
 		return failure
 	}
+
 	if err := p.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
 		return inconclusive(err)
 	}
 	return failure
 }
 
+// judge returns the zero Wait if the probe Pod is reported as held back by its gate.
 func judge(pod *corev1.Pod) wait.Wait {
 	if len(pod.Spec.SchedulingGates) == 0 {
 		return unavailable("The scheduling gate was removed from the probe Pod")
 	}
+
 	for _, c := range pod.Status.Conditions {
-		switch {
-		case c.Type != corev1.PodScheduled:
-		case c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonSchedulingGated:
-			return wait.Wait{}
-		default:
-			return unavailable("The scheduler ignored the scheduling gate of the probe Pod")
+		if c.Type != corev1.PodScheduled {
+			continue
 		}
+		if c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonSchedulingGated {
+			return wait.Wait{}
+		}
+		return unavailable("The scheduler ignored the scheduling gate of the probe Pod")
 	}
+
 	return GatePending.Closed("Waiting for Pod " + pod.Name + " to be reported as SchedulingGated").With(
 		wait.InspectPod(pod.Namespace, pod.Name))
 }
@@ -142,12 +157,15 @@ func (p Probe) pod(cluster *v1beta2.GarageCluster) *corev1.Pod {
 	const probeUser = 65534
 	labels := map[string]string{v1beta2.LabelCapabilityProbe: cluster.Name}
 	resources := corev1.ResourceList{ // a ResourceQuota would reject a Pod without them
-		corev1.ResourceCPU: resource.MustParse("50m"), corev1.ResourceMemory: resource.MustParse("64Mi"),
+		corev1.ResourceCPU:    resource.MustParse("50m"),
+		corev1.ResourceMemory: resource.MustParse("64Mi"),
 	}
 	owner := metav1.NewControllerRef(cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cluster.Namespace, Name: cluster.Name + "-gate-probe", Labels: labels,
+			Namespace:       cluster.Namespace,
+			Name:            cluster.Name + "-gate-probe",
+			Labels:          labels,
 			OwnerReferences: []metav1.OwnerReference{*owner},
 		},
 		Spec: corev1.PodSpec{
@@ -157,11 +175,14 @@ func (p Probe) pod(cluster *v1beta2.GarageCluster) *corev1.Pod {
 			AutomountServiceAccountToken: new(false),
 			SecurityContext:              podspec.Unprivileged(probeUser),
 			Volumes: []corev1.Volume{{
-				Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: p.HostPath}},
+				Name:         "host",
+				VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: p.HostPath}},
 			}},
 			Containers: []corev1.Container{{
-				Name: "probe", Image: p.Image, SecurityContext: podspec.Restricted(),
-				Resources: corev1.ResourceRequirements{Requests: resources, Limits: resources},
+				Name:            "probe",
+				Image:           p.Image,
+				SecurityContext: podspec.Restricted(),
+				Resources:       corev1.ResourceRequirements{Requests: resources, Limits: resources},
 			}},
 		},
 	}

@@ -51,6 +51,7 @@ func (p Plan) Changes() []wait.Wait {
 	})
 }
 
+// A decision collects the actions and waits of one call of Decide.
 type decision struct {
 	Layout
 	all    []placement
@@ -72,6 +73,7 @@ func Decide(in Input) Plan {
 	for _, p := range d.all {
 		d.planSlot(p)
 	}
+
 	for _, pool := range in.Pools {
 		d.planObjects(pool)
 	}
@@ -79,6 +81,7 @@ func Decide(in Input) Plan {
 	if len(d.waits) == 0 && d.Unsettled != "" {
 		d.report(gateLayout.Closedf("The layout has not settled: %s", d.Unsettled))
 	}
+
 	slices.SortStableFunc(d.waits, func(a, b wait.Wait) int {
 		return slices.Index(reasons, a.Gate.Reason) - slices.Index(reasons, b.Gate.Reason)
 	})
@@ -93,12 +96,16 @@ func newDecision(in Input) *decision {
 			d.selected++
 		}
 	}
+
 	if d.selected > MaxMembers {
 		d.report(gateMemberLimit.Closedf("The pools select %d Nodes, but the limit is %d", d.selected, MaxMembers),
 			wait.EditSpec("Narrow the selectors"))
 	}
-	if slices.ContainsFunc(d.all, func(p placement) bool { return !p.Selected && p.Member != nil && p.Member.HadRole }) {
-		d.room, d.full = d.room+1, gateRoleFreed
+
+	willFreeRole := func(p placement) bool { return !p.Selected && p.Member != nil && p.Member.HadRole }
+	if slices.ContainsFunc(d.all, willFreeRole) {
+		d.room++ // its replacement may use the reserved role
+		d.full = gateRoleFreed
 	}
 	return d
 }
@@ -124,6 +131,7 @@ func (d *decision) planSlot(p placement) {
 			return
 		}
 	}
+
 	switch {
 	case p.Member != nil:
 		d.planMember(p)
@@ -138,16 +146,21 @@ func (d *decision) planSlot(p placement) {
 
 // mayHaveRole reports whether a slot that lost its GarageNode must run, because it can only leave through a drain.
 func (d *decision) mayHaveRole(p placement) bool {
-	return p.Claim != nil && (len(p.RoleIDs) > 0 || p.PinnedID != "" && !d.Known)
+	roleUnknown := p.PinnedID != "" && !d.Known
+	return p.Claim != nil && (len(p.RoleIDs) > 0 || roleUnknown)
 }
 
+// planMember plans a slot that has a GarageNode.
 func (d *decision) planMember(p placement) {
 	m := p.Member
 	if m.SharesIDWith != "" {
-		d.report(gateIdentity.Closedf("%s and %s have the same node key", min(m.Name, m.SharesIDWith),
-			max(m.Name, m.SharesIDWith)).On(m.Name), wait.Do("Unselect the Node with the copied metadata directory, and "+
-			"empty that directory except for "+v1beta2.VolumeMarker).Discarding(loss.Whole("the copied", "metadata")))
+		collision := gateIdentity.Closedf("%s and %s have the same node key",
+			min(m.Name, m.SharesIDWith), max(m.Name, m.SharesIDWith))
+		remedy := wait.Do("Unselect the Node with the copied metadata directory, and " +
+			"empty that directory except for " + v1beta2.VolumeMarker)
+		d.report(collision.On(m.Name), remedy.Discarding(loss.Whole("the copied", "metadata")))
 	}
+
 	switch {
 	case !p.NodeExists:
 		d.report(gateNodes.Closedf("Node %s no longer exists", p.Node).On(m.Name),
@@ -160,6 +173,7 @@ func (d *decision) planMember(p placement) {
 			d.do(p, Pin, m.ID)
 		}
 	}
+
 	if !m.Ready && !m.Retiring {
 		d.report(gateReady.Closedf("The member on Node %s is not ready: %s", p.Node,
 			cmp.Or(p.podProblem(), m.Problem)))
@@ -175,7 +189,8 @@ func (p placement) hasUnrecordedLoss() bool {
 // justify that, because a user could have created it.
 func (p placement) keepsRunning() bool {
 	m := p.Member
-	if m.Lost || m.Suspended || p.stopped() && (m.Deleting || p.Claim.Lost) {
+	stoppedPermanently := p.stopped() && (m.Deleting || p.Claim.Lost)
+	if m.Lost || m.Suspended || stoppedPermanently {
 		return false
 	}
 	return p.Selected || m.ID != ""
@@ -197,27 +212,43 @@ func (d *decision) ensureActive(p placement) (id string, active bool) {
 	case p.pool.Disks == nil: // reported by planObjects
 		return "", false
 	}
-	id = cmp.Or(ids...)
+
+	if len(ids) == 1 {
+		id = ids[0]
+	}
 	if p.isActivated(id) {
 		return id, true
 	}
+	if !d.checkVacant(p) {
+		return id, false
+	}
+
 	// Members that already have an identity start together, because the layout cannot settle without them.
-	if d.isVacant(p) && (id != "" || p.Active && p.Claim != nil || d.admitsNew(p)) {
+	admitted := id != "" || (p.Active && p.Claim != nil)
+	if !admitted {
+		admitted = d.reserveRole(p)
+	}
+	if admitted {
 		d.do(p, Activate, id)
 		d.report(gateJoined.Closedf("Node %s is being activated", p.Node))
 	}
 	return id, false
 }
 
+// isActivated reports whether the Node already has everything that Activate would write.
 func (p placement) isActivated(id string) bool {
-	return p.Active && !p.stopped() && p.Claim.Covers(p.pool.Disks) && (p.Member != nil || p.PinnedID == id)
+	claimed := !p.stopped() && p.Claim.Covers(p.pool.Disks)
+	idRecorded := p.Member != nil || p.PinnedID == id
+	return p.Active && claimed && idRecorded
 }
 
-// isVacant reports whether no other pool uses the Node. Different host paths could be the same physical directory.
-func (d *decision) isVacant(p placement) bool {
+// checkVacant reports whether no other pool uses the Node, and adds a wait otherwise. Different host paths could be the
+// same physical directory.
+func (d *decision) checkVacant(p placement) bool {
 	o, found := d.other(p, placement.occupied)
 	switch {
 	case !found:
+		return true
 	case o.Member != nil:
 		d.report(gateMove.Closedf("Node %s cannot join pool %s while it is a member of pool %s", p.Node, p.pool.Name,
 			o.pool.Name), wait.Do("Unselect it from both, and wait until GarageNode "+o.Member.Name+" is deleted"))
@@ -225,11 +256,11 @@ func (d *decision) isVacant(p placement) bool {
 		d.report(gatePreviousPod.Closedf(
 			"Node %s joins pool %s once the Pod of pool %s is gone", p.Node, p.pool.Name, o.pool.Name))
 	}
-	return !found
+	return false
 }
 
-// admitsNew reports whether the cluster can accept one more member now, and reserves a role for it.
-func (d *decision) admitsNew(p placement) bool {
+// reserveRole reports whether the cluster can accept one more member now, and reserves a role for it.
+func (d *decision) reserveRole(p placement) bool {
 	switch {
 	case d.selected > MaxMembers, p.pool.Rejected != "": // reported once for all Nodes
 	case d.room <= 0:
@@ -254,6 +285,7 @@ func (d *decision) planEnrollment(p placement, id string) {
 		wait.Do("If this persists, check the pool's Pods and the Nodes' taints"))
 }
 
+// podProblem explains why the slot has no ready Pod, or returns "" if no reason is known.
 func (p placement) podProblem() string {
 	switch {
 	case len(p.Pods) > 1:
@@ -275,9 +307,11 @@ func (d *decision) planCleanup(p placement) {
 	case len(p.Pods) > 0:
 		d.reportPreviousPod(p.Node, p.Pods[0])
 	case p.Claim != nil && p.Claim.Lost && slices.ContainsFunc(d.byNode[p.Node], placement.selected):
-		d.report(gateRepaired.Closedf("The member on Node %s was lost, and its old data would bring deleted objects back",
-			p.Node), wait.Do(fmt.Sprintf("Unselect the Node, empty %s except for %s, and select it again",
-			msgfmt.Names(p.Claim.HostPaths), v1beta2.VolumeMarker)).Discarding(loss.Whole("the old data on", p.Node)))
+		remedy := wait.Do(fmt.Sprintf("Unselect the Node, empty %s except for %s, and select it again",
+			msgfmt.Names(p.Claim.HostPaths), v1beta2.VolumeMarker))
+		d.report(
+			gateRepaired.Closedf("The member on Node %s was lost, and its old data would bring deleted objects back", p.Node),
+			remedy.Discarding(loss.Whole("the old data on", p.Node)))
 	case p.Claim != nil || p.PinnedID != "":
 		d.do(p, Release, "")
 		d.report(gateJoined.Closedf("Node %s is being released", p.Node))
@@ -303,6 +337,7 @@ func (d *decision) planObjects(pool *Pool) {
 		d.report(gateNodes.Closedf("The selector of pool %s matches no Node", pool.Name),
 			wait.EditSpec("Label its Nodes, correct the selector, or remove the pool to drain it"))
 	}
+
 	switch {
 	case pool.isUnused():
 		if pool.HasObjects {
@@ -312,7 +347,12 @@ func (d *decision) planObjects(pool *Pool) {
 	case pool.Disks == nil:
 		d.report(gateRepaired.Closedf("Pool %s has members but no DaemonSet", pool.Name),
 			wait.EditSpec("Restore its previous entry in spec.storage.nodeLocalPools"))
-	case !pool.Published && (pool.HasDaemonSet || !d.awaitsRetiredPods(pool)):
+	case !pool.Published:
+		if !pool.HasDaemonSet {
+			if remaining := d.awaitRetiredPods(pool); remaining {
+				return
+			}
+		}
 		d.actions = append(d.actions, Action{Kind: Publish, Pool: pool.Name})
 	}
 }
@@ -320,12 +360,13 @@ func (d *decision) planObjects(pool *Pool) {
 // isEmpty reports whether a declared pool selects no Node, which is more likely a mistake than a request to drain it.
 func (p *Pool) isEmpty() bool { return p.Declared && !slices.ContainsFunc(p.Slots, (*Slot).selected) }
 
+// isUnused reports whether the pool was removed or rejected, and occupies no Node.
 func (p *Pool) isUnused() bool {
 	return (!p.Declared || p.Rejected != "") && !slices.ContainsFunc(p.Slots, (*Slot).occupied)
 }
 
-// awaitsRetiredPods reports whether Pods of the pool's deleted DaemonSet still exist.
-func (d *decision) awaitsRetiredPods(pool *Pool) (waits bool) {
+// awaitRetiredPods adds a wait for each Pod of the pool's deleted DaemonSet, and reports whether there are any.
+func (d *decision) awaitRetiredPods(pool *Pool) (waits bool) {
 	for _, slot := range pool.Slots {
 		for _, pod := range slot.Pods {
 			if pod.Retired {

@@ -144,8 +144,9 @@ func (in Input) placements() (all []placement, byNode map[string][]placement) {
 	byNode = map[string][]placement{}
 	for _, pool := range in.Pools {
 		for _, slot := range pool.Slots {
-			all = append(all, placement{slot, pool})
-			byNode[slot.Node] = append(byNode[slot.Node], placement{slot, pool})
+			p := placement{Slot: slot, pool: pool}
+			all = append(all, p)
+			byNode[slot.Node] = append(byNode[slot.Node], p)
 		}
 	}
 	return all, byNode

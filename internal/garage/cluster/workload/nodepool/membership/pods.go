@@ -25,17 +25,20 @@ func AdmitPods(in Input) []Action {
 	return actions
 }
 
+// isObsolete reports whether the Pod's member was stopped, or the Pod would start from an old template.
 func (p placement) isObsolete(pod Pod) bool {
-	return p.stopped() || !pod.Scheduled && (pod.Outdated || pod.Retired)
+	stale := pod.Outdated || pod.Retired
+	return p.stopped() || (!pod.Scheduled && stale)
 }
 
+// mayMount reports whether the Pod may use its host directories now.
 func (p placement) mayMount(pod Pod) bool {
 	if p.Member != nil && p.Member.StoppedForRepair {
 		return false
 	}
 	wanted := p.Selected || p.Member != nil || p.PinnedID != ""
-	return wanted && p.Active && !p.Conflict.Blocks() && p.Claim.Covers(pod.Disks) &&
-		pod.Disks.CheckChange(p.pool.Disks) == nil
+	disksAllowed := p.Claim.Covers(pod.Disks) && pod.Disks.CheckChange(p.pool.Disks) == nil
+	return wanted && p.Active && !p.Conflict.Blocks() && disksAllowed
 }
 
 // countPods includes gated Pods, because a previous leader's request to ungate one may still be in flight.
@@ -52,7 +55,9 @@ func Starting(in Input) map[string][]*Slot {
 	all, byNode := in.placements()
 	for _, p := range all {
 		contested := slices.ContainsFunc(byNode[p.Node], func(o placement) bool { return o != p && o.Selected })
-		if p.Selected && p.Member == nil && !p.stopped() && (p.Active || !p.Conflict.Blocks() && !contested) {
+		joining := p.Selected && p.Member == nil && !p.stopped()
+		mayActivate := !p.Conflict.Blocks() && !contested
+		if joining && (p.Active || mayActivate) {
 			starting[p.pool.Name] = append(starting[p.pool.Name], p.Slot)
 		}
 	}
@@ -71,20 +76,18 @@ func TearDown(in Input) (actions []Action, pods []string) {
 			actions = append(actions, p.action(Release))
 		}
 		for _, pod := range p.Pods {
-			if pods = append(pods, pod.Name); !p.Active && !pod.Terminating {
+			pods = append(pods, pod.Name)
+			if !p.Active && !pod.Terminating {
 				actions = append(actions, Action{Kind: DeletePod, Pool: p.pool.Name, Node: p.Node, Pod: pod.Name})
 			}
 		}
 	}
+
 	for _, pool := range in.Pools {
-		actions = append(actions, pool.deleteIfVacated()...)
+		inUse := slices.ContainsFunc(pool.Slots, func(s *Slot) bool { return s.Active || len(s.Pods) > 0 })
+		if pool.HasObjects && !inUse {
+			actions = append(actions, Action{Kind: DeletePool, Pool: pool.Name})
+		}
 	}
 	return actions, pods
-}
-
-func (p *Pool) deleteIfVacated() []Action {
-	if !p.HasObjects || slices.ContainsFunc(p.Slots, func(s *Slot) bool { return s.Active || len(s.Pods) > 0 }) {
-		return nil
-	}
-	return []Action{{Kind: DeletePool, Pool: p.Name}}
 }

@@ -11,30 +11,39 @@ func (d *decision) planRetirement() {
 	var unselected []placement
 	leaving := false
 	for _, p := range d.all {
-		switch m := p.Member; {
+		m := p.Member
+		switch {
 		case m == nil, m.Lost: // the user removes a lost member
 		case m.Retiring:
 			d.planLeaving(p)
 			leaving = leaving || m.HadRole
-		case p.Selected:
+		case p.Selected: // it stays
 		case !m.HadRole: // it stores no data, so it need not wait
 			d.do(p, Retire, "")
 		case p.NodeExists:
 			unselected = append(unselected, p)
 		}
 	}
+
 	if leaving {
 		return
 	}
-	if i := slices.IndexFunc(unselected, d.mayRetire); i >= 0 {
-		d.do(unselected[i], Retire, "")
-		d.planLeaving(unselected[i])
+
+	for _, p := range unselected {
+		if d.mayRetire(p) {
+			d.do(p, Retire, "")
+			d.planLeaving(p)
+			return
+		}
 	}
 }
 
+// planLeaving reports the progress of a retiring member, or cancels its drain if it is wanted again.
 func (d *decision) planLeaving(p placement) {
-	switch m := p.Member; {
-	case !m.Deleting && (p.Selected || m.HadRole && p.pool.isEmpty()):
+	m := p.Member
+	wanted := p.Selected || (m.HadRole && p.pool.isEmpty())
+	switch {
+	case wanted && !m.Deleting:
 		d.do(p, Reinstate, "")
 		d.report(gateReady.Closedf("The drain of Node %s is being cancelled", p.Node))
 	case m.Name == d.Draining || !m.HadRole:
@@ -44,13 +53,13 @@ func (d *decision) planLeaving(p placement) {
 	}
 }
 
-// mayRetire reports whether the drain of an unselected member may be requested now.
+// mayRetire reports whether the drain of an unselected member may be requested now, and adds a wait otherwise.
 func (d *decision) mayRetire(p placement) bool {
 	_, moved := d.other(p, placement.selected)
 	replacement := slices.IndexFunc(p.pool.Slots, func(s *Slot) bool { return s.Selected && !s.ready() && !d.noRoom[s] })
 	joining := slices.IndexFunc(d.all, d.isJoining)
 	switch {
-	case moved: // reported by isVacant
+	case moved: // reported by checkVacant
 	case p.pool.isEmpty():
 		d.report(gateReplaced.Closedf("Pool %s keeps its members because it selects no Node", p.pool.Name))
 	case replacement >= 0:
