@@ -52,24 +52,43 @@ type State struct {
 	observed bool
 }
 
+// The bounds of the status fields and messages that repeat text from the servers.
+const (
+	maxDroppedClaims   = 256
+	maxClaimBytes      = 512
+	maxQuotedBytes     = 512
+	maxServersBehind   = 64
+	maxServerNameBytes = 256
+	maxHolderBytes     = 64
+)
+
 // SetJWT makes token the account's JWT. An empty token removes everything that describes one, except the revocations.
 func (s *State) SetJWT(token string) {
 	if token != s.JWT || s.Current == nil {
-		s.JWT, s.Current = token, claims.DecodeOwn(token, s.Status.PublicKey)
+		s.JWT = token
+		s.Current = claims.DecodeOwn(token, s.Status.PublicKey)
 	}
+
 	signed := ptr.Deref(s.Current, jwt.AccountClaims{})
-	s.Status.JWTHash, s.Status.SigningKeys = digest.Of(token), claims.SigningKeys(&signed)
+	s.Status.JWTHash = digest.Of(token)
+	s.Status.SigningKeys = claims.SigningKeys(&signed)
 	if token == "" {
-		s.Status.JWTHash, s.Status.Distribution = "", nil
+		s.Status.JWTHash = ""
+		s.Status.Distribution = nil
 	}
+
 	if o, ok := s.Object.(*v1beta1.NatsAccount); ok {
-		o.Status.JWT, o.Status.Imports = token, claims.ImportStatuses(signed.Imports)
+		o.Status.JWT = token
+		o.Status.Imports = claims.ImportStatuses(signed.Imports)
 	}
 }
 
 // Observe stores the servers' JWTs that differ from the current one, and whether a server has the current one.
 func (s *State) Observe(others []*jwt.AccountClaims, hasCurrent bool) {
-	if s.Others, s.OnServers, s.observed = others, others, true; hasCurrent && s.Current != nil {
+	s.Others = others
+	s.OnServers = others
+	s.observed = true
+	if hasCurrent && s.Current != nil {
 		s.OnServers = append(slices.Clone(others), s.Current)
 	}
 }
@@ -82,8 +101,12 @@ func (s *State) IsRecovering() bool {
 // Revocations merges the revocations from every source, for a JWT with the given signing keys, if they are known.
 func (s *State) Revocations(signingKeys []string) []v1beta1.Revocation {
 	sources := revocation.Sources{
-		Recorded: slices.Concat(s.Status.Revocations, s.Archived), JWTs: slices.Clone(s.Others), Requests: s.Requests,
-		Identity: s.Status.PublicKey, Adopted: keys.OwnerOf(s.Object).IsAdopted(), SigningKeys: signingKeys,
+		Recorded:    slices.Concat(s.Status.Revocations, s.Archived),
+		JWTs:        slices.Clone(s.Others),
+		Requests:    s.Requests,
+		Identity:    s.Status.PublicKey,
+		Adopted:     keys.OwnerOf(s.Object).IsAdopted(),
+		SigningKeys: signingKeys,
 	}
 	if s.Current != nil {
 		sources.JWTs = append(sources.JWTs, s.Current)
@@ -106,10 +129,15 @@ func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, er
 	if err != nil {
 		return nil, err
 	}
-	if wanted.Authorization = s.callout; s.callout.IsEnabled() {
+
+	wanted.Authorization = s.callout
+	if s.callout.IsEnabled() {
 		err = claims.Validate(wanted)
 	}
-	if s.marker().Set(wanted); revocation.Capacity(wanted, s.MaxSize) < max(len(s.Revocations(set.Signers.Public())), 1) {
+
+	s.marker().Set(wanted)
+	needed := max(len(s.Revocations(set.Signers.Public())), 1)
+	if revocation.Capacity(wanted, s.MaxSize) < needed {
 		err = resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would exceed %d bytes.", s.MaxSize).
 			With(wait.EditSpec("Remove exports or imports, rotate the signing key to clear the revocations, or raise the " +
 				"servers' maxPayload"))
@@ -121,7 +149,8 @@ func (s *State) Build(set keys.Set, imports jwt.Imports) (*jwt.AccountClaims, er
 func (s *State) Retained(imports jwt.Imports, signers keys.Signers) *jwt.AccountClaims {
 	retained := claims.WithoutRemovedRoles(claims.Retain(s.Current, imports, signers), s.Spec.Roles)
 	var results jwt.ValidationResults
-	if s.callout.Validate(&results); s.callout.IsEnabled() && results.IsEmpty() && retained.HasExternalAuthorization() {
+	s.callout.Validate(&results)
+	if s.callout.IsEnabled() && results.IsEmpty() && retained.HasExternalAuthorization() {
 		retained.Authorization = s.callout
 	}
 	return retained
@@ -130,27 +159,35 @@ func (s *State) Retained(imports jwt.Imports, signers keys.Signers) *jwt.Account
 // Recover returns the claims that wanted discards from an account whose history is unknown. It returns a problem if
 // the user has not accepted that, or if revocations could be lost because a server is silent.
 func (s *State) Recover(wanted *jwt.AccountClaims, silent bool) (dropped []string, err error) {
-	if silent && s.Current == nil && len(s.Status.Revocations) == 0 && s.Status.Distribution != nil {
+	statusLostJWT := s.Current == nil && len(s.Status.Revocations) == 0 && s.Status.Distribution != nil
+	if silent && statusLostJWT {
 		return nil, resource.Waiting(v1beta1.ReasonRecoveringRevocations,
 			"The status lost its JWT and revocations, and not every server responds. The account is signed when they do.").
 			With(wait.Do("Check the servers and the system connection"))
 	}
-	if s.Status.DroppedClaims = nil; len(s.Others) > 0 {
+
+	s.Status.DroppedClaims = nil
+	if len(s.Others) > 0 {
 		dropped = claims.Dropped(s.Others[len(s.Others)-1], wanted)
 	}
 	if len(dropped) == 0 || s.Spec.Takeover.DroppedClaims == v1beta1.DroppedClaimsAccept {
 		return dropped, nil
 	}
-	s.Status.DroppedClaims = bounded(dropped, 256, 512)
+
+	s.Status.DroppedClaims = bounded(dropped, maxDroppedClaims, maxClaimBytes)
 	return nil, resource.Stalled(v1beta1.ReasonTakeoverDropsClaims,
 		"The servers have %d claims for this account that the spec lacks: %s.",
-		len(dropped), msgfmt.Within(s.Status.DroppedClaims, 512)).With(wait.EditSpec("Add status.droppedClaims to the spec"),
-		wait.EditSpec("To drop them, set spec.takeover.droppedClaims to Accept").
-			Discarding(loss.Whole("the claims in", "status.droppedClaims")))
+		len(dropped), msgfmt.Within(s.Status.DroppedClaims, maxQuotedBytes)).
+		With(wait.EditSpec("Add status.droppedClaims to the spec"),
+			wait.EditSpec("To drop them, set spec.takeover.droppedClaims to Accept").
+				Discarding(loss.Whole("the claims in", "status.droppedClaims")))
 }
 
 // RemovesAccess reports whether a revocation is pending, or wanted lacks a role or an import that a server may have.
 func (s *State) RemovesAccess(wanted *jwt.AccountClaims) bool {
+	if s.Current == nil {
+		return false
+	}
 	hasMore := func(other *jwt.AccountClaims) bool {
 		return len(claims.RetainImports(other.Imports, wanted.Imports)) < len(other.Imports) ||
 			len(LostRoles(other, wanted)) > 0
@@ -158,13 +195,15 @@ func (s *State) RemovesAccess(wanted *jwt.AccountClaims) bool {
 	isUnsigned := func(entry v1beta1.Revocation) bool {
 		return !s.Current.Revocations.IsRevoked(entry.PublicKey, entry.At.Time)
 	}
-	return s.Current != nil && (len(s.Requests) > 0 || slices.ContainsFunc(s.Archived, isUnsigned) ||
-		hasMore(s.Current) || slices.ContainsFunc(s.Others, hasMore))
+	revocationPending := len(s.Requests) > 0 || slices.ContainsFunc(s.Archived, isUnsigned)
+	return revocationPending || hasMore(s.Current) || slices.ContainsFunc(s.Others, hasMore)
 }
 
 // LostRoles returns the roles that before has and after lacks. before may be nil.
 func LostRoles(before, after *jwt.AccountClaims) []v1beta1.RoleName {
-	return sets.List(sets.KeySet(claims.RolesOf(before)).Difference(sets.KeySet(claims.RolesOf(after))))
+	had := sets.KeySet(claims.RolesOf(before))
+	has := sets.KeySet(claims.RolesOf(after))
+	return sets.List(had.Difference(has))
 }
 
 // Complete puts the owner's marker and the revocations into wanted, and returns the revocations. If the JWT removes
@@ -174,24 +213,29 @@ func (s *State) Complete(wanted *jwt.AccountClaims, now time.Time) (revocations 
 	revocations = s.Unexpired(claims.SigningKeys(wanted), now)
 	if disabled := len(wanted.SigningKeys) == 0; disabled || s.RemovesAccess(wanted) {
 		if revocation.Capacity(wanted, s.MaxSize) < 1 {
-			wanted.Imports, wanted.Exports, wanted.Mappings = nil, nil, nil
+			wanted.Imports = nil
+			wanted.Exports = nil
+			wanted.Mappings = nil
 			wanted.Authorization.AllowedAccounts = nil
 			lost = append(lost, loss.Whole("the mappings, imports and exports of account", s.Status.PublicKey))
 		}
+
 		if revocation.Capacity(wanted, s.MaxSize) < 1 {
 			*wanted = *claims.WithoutRemovedRoles(wanted, nil) // the caller reports lost roles
 		}
 		var all bool
-		if revocations, all = revocation.Compact(revocations, revocation.Capacity(wanted, s.MaxSize), now); all {
+		revocations, all = revocation.Compact(revocations, revocation.Capacity(wanted, s.MaxSize), now)
+		if all {
 			lost = append(lost, loss.Unknown("account", s.Status.PublicKey, "user JWT"))
 		}
 	}
+
 	wanted.Revocations = revocation.List(revocations)
 	return revocations, lost
 }
 
-// ChooseSigner never replaces a valid JWT with one whose signer a server may reject. accepted lists the keys that every
-// server trusts, and listed those in the NATS operator's JWT.
+// ChooseSigner returns the key that signs the account. It never replaces a valid JWT with one whose signer a server
+// may reject. accepted lists the keys that every server trusts, and listed those in the NATS operator's JWT.
 func (s *State) ChooseSigner(signers keys.Signers, accepted, listed []string) (keys.Key, error) {
 	issuer := ptr.Deref(s.Current, jwt.AccountClaims{}).Issuer
 	signer := signers.Choose(issuer, accepted)
@@ -208,7 +252,8 @@ func (s *State) ChooseSigner(signers keys.Signers, accepted, listed []string) (k
 // Unless mayExtend is true, a new JWT has at most the lifetime of the current one. See also IsBlind and
 // claims.Provisional.
 func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool, now time.Time) (string, error) {
-	reusable, wasProvisional := s.JWT, claims.IsProvisional(s.JWT)
+	reusable := s.JWT
+	wasProvisional := claims.IsProvisional(s.JWT)
 	// Once this object has issued an ordinary JWT, its later ones must replace that.
 	provisional := s.IsBlind && (wasProvisional || claims.MarkerOf(s.Current).Holder != s.uid())
 	if wasProvisional && !provisional {
@@ -221,6 +266,8 @@ func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool,
 	return claims.Provisional(*wanted, token, signer)
 }
 
+// signNewest returns reusable if it is still correct and no server has a JWT that is at least as new. Otherwise, it
+// signs wanted, and fails unless the result is newer than every known JWT.
 func (s *State) signNewest(
 	wanted *jwt.AccountClaims, signer keys.Key, reusable string, mayExtend bool, now time.Time,
 ) (string, error) {
@@ -229,18 +276,24 @@ func (s *State) signNewest(
 	if err != nil {
 		return "", err
 	}
+
 	newest := current.IssuedAt
 	for _, other := range s.Others {
 		if other.IssuedAt >= newest {
-			reusable, newest = "", other.IssuedAt
+			reusable = ""
+			newest = other.IssuedAt
 		}
 	}
+
 	if claims.NeedsRenewal(current.ClaimsData, ttl, now) || s.wasDeleted() {
 		reusable = ""
 	}
-	if wanted.Expires = 0; ttl > 0 {
+
+	wanted.Expires = 0
+	if ttl > 0 {
 		wanted.Expires = now.Add(ttl).Unix()
 	}
+
 	token, err := claims.Sign(wanted, signer, reusable)
 	switch {
 	case len(token) > revocation.MaxJWT:
@@ -250,6 +303,7 @@ func (s *State) signNewest(
 	case wanted.IssuedAt == newest:
 		return "", claims.ErrSameSecond
 	}
+
 	return "", resource.Waiting(v1beta1.ReasonPending,
 		"The newest JWT of this account was issued in the future, at %s. Signing resumes then.",
 		time.Unix(newest, 0).UTC().Format(time.RFC3339)).With(wait.Do("Check the clocks"))
@@ -269,7 +323,8 @@ func lifetime(spec string, current jwt.ClaimsData, mayExtend bool) (time.Duratio
 		return 0, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err).
 			With(wait.EditSpec("Correct the spec"))
 	}
-	ttl, previous := ttl.Truncate(time.Second), time.Duration(current.Expires-current.IssuedAt)*time.Second
+	ttl = ttl.Truncate(time.Second)
+	previous := time.Duration(current.Expires-current.IssuedAt) * time.Second
 	if !mayExtend && current.Expires != 0 && (ttl == 0 || ttl > previous+time.Second) {
 		return previous, nil
 	}

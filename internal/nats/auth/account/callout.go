@@ -1,7 +1,6 @@
 package account
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/nats-io/jwt/v2"
@@ -19,32 +18,41 @@ func (s *State) ResolveCallout(users []v1beta1.NatsUser, list func() ([]refs.Acc
 	if len(s.Spec.AuthCallout.Users) == 0 {
 		return nil
 	}
+
 	accounts, omitted := list()
 	known := map[refs.ID]string{}
 	for i := range users {
 		known[refs.Of(&users[i])] = users[i].Status.PublicKey
 	}
+
 	for _, other := range accounts {
 		known[other.ID()] = other.Status.PublicKey
 	}
+
 	resolve := func(kind string, entries []v1beta1.NameOrKey) (found jwt.StringList) {
 		for _, entry := range entries {
 			id := s.ID()
-			switch id.Kind, id.Name = kind, string(entry); {
-			case entry == jwt.AnyAccount || id.Name != strings.ToLower(id.Name):
+			id.Kind = kind
+			id.Name = string(entry)
+			isKey := id.Name != strings.ToLower(id.Name) // object names are in lower case
+			switch {
+			case entry == jwt.AnyAccount || isKey:
 				found.Add(id.Name)
 			case known[id] != "":
 				found.Add(known[id])
-			default:
-				omitted = cmp.Or[error](omitted, resource.Waiting(v1beta1.ReasonReferenceNotFound,
+			case omitted == nil:
+				omitted = resource.Waiting(v1beta1.ReasonReferenceNotFound,
 					"spec.authCallout names %s, which is missing, has no key yet, or belongs to another account or operator.", id).
-					With(wait.Do("Create it, or correct spec.authCallout")))
+					With(wait.Do("Create it, or correct spec.authCallout"))
 			}
 		}
 		return found
 	}
-	spec, claim := s.Spec.AuthCallout, &s.callout
-	claim.AuthUsers, claim.XKey = resolve(v1beta1.KindNatsUser, spec.Users), spec.XKey
+
+	spec := s.Spec.AuthCallout
+	claim := &s.callout
+	claim.AuthUsers = resolve(v1beta1.KindNatsUser, spec.Users)
+	claim.XKey = spec.XKey
 	claim.AllowedAccounts = resolve(v1beta1.KindNatsAccount, spec.AllowedAccounts)
 	if len(claim.AuthUsers) == 0 {
 		// An empty list would turn the callout off and admit its clients unchecked. Only the account has this key's seed.

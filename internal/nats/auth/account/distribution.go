@@ -14,13 +14,19 @@ import (
 // RecordPush updates status.distribution, and reports whether a server has just received the JWT. behind names the
 // servers that did not confirm it, and needed is true if a server had another one.
 func (s *State) RecordPush(total int, behind []string, needed bool, now time.Time) bool {
-	current, previous := int32(total-len(behind)), ptr.Deref(s.Status.Distribution, v1beta1.Distribution{})
+	current := int32(total - len(behind))
+	previous := ptr.Deref(s.Status.Distribution, v1beta1.Distribution{})
 	if current == 0 && s.Status.Distribution == nil {
 		return false
 	}
+
 	s.Status.Distribution = &v1beta1.Distribution{
-		Servers: new(int32(total)), Current: &current, Behind: bounded(behind, 64, 256), LastPushTime: previous.LastPushTime,
+		Servers:      new(int32(total)),
+		Current:      &current,
+		Behind:       bounded(behind, maxServersBehind, maxServerNameBytes),
+		LastPushTime: previous.LastPushTime,
 	}
+
 	// Retries against a server that keeps rejecting the JWT must not update the status each time.
 	received := needed && (len(behind) == 0 || current > ptr.Deref(previous.Current, 0))
 	if received {

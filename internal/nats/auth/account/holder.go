@@ -20,7 +20,10 @@ func (s *State) uid() string { return string(s.Object.GetUID()) }
 
 func (s *State) marker() claims.Marker {
 	return claims.Marker{
-		ID: s.OwnerID.String(), Namespace: s.Object.GetNamespace(), Holder: s.uid(), Cluster: s.Site.Cluster,
+		ID:        s.OwnerID.String(),
+		Namespace: s.Object.GetNamespace(),
+		Holder:    s.uid(),
+		Cluster:   s.Site.Cluster,
 	}
 }
 
@@ -43,7 +46,8 @@ func (s *State) OtherCluster() owner.Cluster {
 // CheckNamespace returns a problem if the servers have a tenant's account only for another namespace. The key in its
 // status is then no proof that the tenant may change or remove the account.
 func (s *State) CheckNamespace() error {
-	own, marked := s.Object.GetNamespace(), claims.MarkerOf(s.foreignJWT()).Namespace
+	own := s.Object.GetNamespace()
+	marked := claims.MarkerOf(s.foreignJWT()).Namespace
 	isOwn := func(stored *jwt.AccountClaims) bool { return claims.MarkerOf(stored).Namespace == own }
 	if own == s.Operator().Namespace || slices.ContainsFunc(s.OnServers, isOwn) || marked == "" {
 		return nil
@@ -93,7 +97,9 @@ func (s *State) CheckHolder() error {
 	if s.observed {
 		s.decideHolder(consent.Value(s.Object, owner.AnnotationReclaim))
 	}
-	switch reclaim := owner.Reclaim(s.Object, holder.DisplacedBy); {
+
+	reclaim := owner.Reclaim(s.Object, holder.DisplacedBy)
+	switch {
 	case !s.IsDisplaced():
 		return nil
 	case holder.Cluster != "" && s.Site.Via != nil:
@@ -108,18 +114,31 @@ func (s *State) CheckHolder() error {
 	}
 }
 
+// decideHolder updates status.holder from the markers on the servers. reclaim is the value of the reclaim annotation.
 func (s *State) decideHolder(reclaim string) {
-	holder, foreign := &s.Status.Holder, s.foreignJWT()
+	holder := &s.Status.Holder
+	foreign := s.foreignJWT()
 	marked := claims.MarkerOf(foreign)
-	// A server that was away can have a JWT from before this object took the account.
-	holder.DisplacedBy, holder.Cluster = "", ""
-	if marked.Holder == "" || holder.Since != nil && foreign.IssuedAt <= holder.Since.Unix() {
+	holder.DisplacedBy = ""
+	holder.Cluster = ""
+	if marked.Holder == "" {
 		return
 	}
-	marked.Holder = msgfmt.Truncate(marked.Holder, 64)
+
+	// A server that was away can have a JWT from before this object took the account.
+	if holder.Since != nil && foreign.IssuedAt <= holder.Since.Unix() {
+		return
+	}
+
+	marked.Holder = msgfmt.Truncate(marked.Holder, maxHolderBytes)
 	verdict := owner.Claim{
-		Identity: s.OwnerID.String(), Holder: s.uid(), MarkedIdentity: marked.ID, MarkedHolder: marked.Holder,
-		HasHeld: holder.Since != nil, Reclaim: reclaim, IsElsewhere: !s.Site.Admits(marked.Cluster),
+		Identity:       s.OwnerID.String(),
+		Holder:         s.uid(),
+		MarkedIdentity: marked.ID,
+		MarkedHolder:   marked.Holder,
+		HasHeld:        holder.Since != nil,
+		Reclaim:        reclaim,
+		IsElsewhere:    !s.Site.Admits(marked.Cluster),
 	}.Verdict()
 	if verdict == owner.Elsewhere {
 		holder.Cluster = string(marked.Cluster)
@@ -127,7 +146,9 @@ func (s *State) decideHolder(reclaim string) {
 		*holder = v1beta1.Holder{}
 		return
 	}
-	holder.UID, holder.DisplacedBy = s.uid(), marked.Holder
+
+	holder.UID = s.uid()
+	holder.DisplacedBy = marked.Holder
 }
 
 // Hold records that a server has accepted the current JWT, and reports whether that took the account from an earlier

@@ -52,6 +52,7 @@ func (s *State) ResolveImports(exporters Exporters) (result Imports) {
 			problems = append(problems, msgfmt.Because(name, strings.TrimSuffix(resource.WaitOf(err).Cause, ".")))
 		}
 	}
+
 	if len(problems) > 0 {
 		result.Omitted = resource.Waiting(v1beta1.ReasonImportsUnresolved,
 			"Some imports are omitted. %s.", msgfmt.Reasons(problems)).
@@ -61,13 +62,13 @@ func (s *State) ResolveImports(exporters Exporters) (result Imports) {
 }
 
 // resolveImport adds an import, and returns its name.
-func (s *State) resolveImport(to *Imports, spec v1beta1.Import, from Exporters) (name string, _ error) {
+func (s *State) resolveImport(to *Imports, spec v1beta1.Import, from Exporters) (string, error) {
 	if spec.PublicKey != "" {
-		name = spec.PublicKey + "/" + spec.Subject
+		name := spec.PublicKey + "/" + spec.Subject
 		return name, s.addForeignImport(to, name, spec, from)
 	}
 	id := refs.AccountTarget(s.Object, spec.AccountRef)
-	name = strings.TrimPrefix(id.ObjectKey.String(), s.Object.GetNamespace()+"/") + "/" + spec.Export
+	name := strings.TrimPrefix(id.ObjectKey.String(), s.Object.GetNamespace()+"/") + "/" + spec.Export
 	exporter, err := from.Get(id)
 	if err != nil {
 		return name, err
@@ -75,56 +76,74 @@ func (s *State) resolveImport(to *Imports, spec v1beta1.Import, from Exporters) 
 	return name, s.addImport(to, name, spec, exporter, from)
 }
 
-// addForeignImport refuses a managed account, whose key would bypass its grants and the importers of its exports.
+// addForeignImport adds an import by public key. It refuses a managed account, whose key would bypass its grants and
+// the importers of its exports.
 func (s *State) addForeignImport(to *Imports, name string, spec v1beta1.Import, from Exporters) error {
-	switch managed, err := from.IsManaged(spec.PublicKey); {
+	managed, err := from.IsManaged(spec.PublicKey)
+	switch {
 	case err != nil && s.previousImport(name).Account != spec.PublicKey: // a failed read must not end a working import
 		return err
-	case managed && err == nil || spec.PublicKey == s.Status.PublicKey:
+	case (managed && err == nil) || spec.PublicKey == s.Status.PublicKey:
 		return errors.New("the account is managed here, so use accountRef and export")
 	case !nkeys.IsValidPublicAccountKey(spec.PublicKey):
 		return errors.New("publicKey is not a valid account key")
 	}
+
 	export := v1beta1.Export{Type: spec.Type, Subject: spec.Subject}
 	imported := claims.Import(name, spec.PublicKey, export, spec.LocalSubject)
 	imported.Token = strings.TrimSpace(spec.ActivationToken)
 	if err := claims.ValidateImport(s.Status.PublicKey, imported); err != nil {
 		return err
 	}
-	if expires := claims.Header(imported.Token).Expires; expires != 0 && expires <= from.Now.Unix() {
+
+	expires := claims.Header(imported.Token).Expires
+	if expires != 0 && expires <= from.Now.Unix() {
 		return errors.New("the activation token has expired")
 	}
+
 	to.Allowed.Add(imported)
 	return nil
 }
 
+// addImport adds an import from a managed account, with an activation token if the export is private.
 func (s *State) addImport(to *Imports, name string, spec v1beta1.Import, exporter refs.Account, from Exporters) error {
 	previous := s.previousImport(name)
 	export, err := s.findExport(exporter, spec.Export)
 	if err != nil {
 		return err
 	}
+
 	// The previous key keeps the import working while the exporter rebuilds a lost status.
 	key := cmp.Or(exporter.Status.PublicKey, previous.Account)
-	if key == "" || exporter.Status.PublicKey == "" && len(exporter.Status.Conditions) > 0 {
+	exporterHasNoKey := exporter.Status.PublicKey == "" && len(exporter.Status.Conditions) > 0
+	if key == "" || exporterHasNoKey {
 		return refs.NotSigned(exporter.ID())
 	}
+
 	imported := claims.Import(name, key, export, spec.LocalSubject)
 	if export.Access == v1beta1.AccessPrivate && from.Signers != nil {
 		signers, unread := from.Signers(exporter)
 		signer := activationSigner(exporter, signers, previous.Token)
-		switch imported.Token, to.Retiring = previous.Token, to.Retiring || signer.Retiring; {
+		imported.Token = previous.Token
+		to.Retiring = to.Retiring || signer.Retiring
+		switch {
 		case signer.Pair != nil:
 			imported.Token, err = claims.Sign(claims.Activation(s.Status.PublicKey, imported), signer, previous.Token)
 		case previous.Token == "":
 			err = cmp.Or(unread, errors.New("the account has no usable signing key"))
 		}
 	}
-	// An exporter's edit can make an import invalid, which must not invalidate the whole account.
-	if err = cmp.Or(err, claims.ValidateImport(s.Status.PublicKey, imported)); err == nil {
-		to.Allowed.Add(imported)
+	if err != nil {
+		return err
 	}
-	return err
+
+	// An exporter's edit can make an import invalid, which must not invalidate the whole account.
+	if err := claims.ValidateImport(s.Status.PublicKey, imported); err != nil {
+		return err
+	}
+
+	to.Allowed.Add(imported)
+	return nil
 }
 
 func (s *State) previousImport(name string) jwt.Import {
@@ -136,10 +155,13 @@ func (s *State) previousImport(name string) jwt.Import {
 	return jwt.Import{}
 }
 
-func (s *State) findExport(exporter refs.Account, name string) (none v1beta1.Export, err error) {
+// findExport returns the named export of another account, if this account may import it.
+func (s *State) findExport(exporter refs.Account, name string) (v1beta1.Export, error) {
+	var none v1beta1.Export
 	exports := exporter.Spec.Exports
 	isSelf := func(ref v1beta1.AccountReference) bool { return refs.AccountTarget(exporter.Object, ref) == s.ID() }
 	i := slices.IndexFunc(exports, func(export v1beta1.Export) bool { return export.Name == name })
+
 	switch {
 	case exporter.ID() == s.ID():
 		return none, errors.New("an account cannot import from itself")

@@ -18,11 +18,13 @@ func UsingRetiringKeys(signers keys.Signers, users []v1beta1.NatsUser, importers
 	if retiring.Len() == 0 {
 		return nil
 	}
+
 	for i := range users {
 		if retiring.Has(users[i].Status.Issuer) {
 			names = append(names, refs.Of(&users[i]).String())
 		}
 	}
+
 	usesRetiring := func(imported *jwt.Import) bool { return retiring.Has(claims.Header(imported.Token).Issuer) }
 	for _, importer := range importers {
 		signed := claims.DecodeAccount(importer.JWT, importer.Status.PublicKey)

@@ -27,20 +27,28 @@ type Lister func(withConsumers bool) ([]claims.Stream, error)
 // loadTime allows a server that had lost the account to recover its streams after a push.
 const loadTime = 30 * time.Second
 
+// loadTimesPerLifetime shortens loadTime for a short-lived JWT, so that its renewals do not extend the wait forever.
+const loadTimesPerLifetime = 4
+
 // checkComplete returns a problem unless a list of streams that ended with err is complete. It may not be if the
 // streams could not be listed before, and the JWT was pushed only recently.
 func (s *State) checkComplete(err error, now time.Time) error {
-	pushed, delay := ptr.Deref(s.Status.Distribution, v1beta1.Distribution{}).LastPushTime, loadTime
-	if signed := s.Current; signed != nil && signed.Expires != 0 { // renewals must not extend the wait forever
-		delay = min(delay, time.Duration(signed.Expires-signed.IssuedAt)*time.Second/4)
+	pushed := ptr.Deref(s.Status.Distribution, v1beta1.Distribution{}).LastPushTime
+	delay := loadTime
+	if signed := s.Current; signed != nil && signed.Expires != 0 {
+		ttl := time.Duration(signed.Expires-signed.IssuedAt) * time.Second
+		delay = min(delay, ttl/loadTimesPerLifetime)
 	}
-	if err == nil && pushed != nil && now.Sub(pushed.Time) < delay &&
-		s.Condition(v1beta1.ConditionReady).Reason == v1beta1.ReasonObservationFailed {
+
+	pushedRecently := pushed != nil && now.Sub(pushed.Time) < delay
+	failedBefore := s.Condition(v1beta1.ConditionReady).Reason == v1beta1.ReasonObservationFailed
+	if err == nil && pushedRecently && failedBefore {
 		err = errors.New("a server may still be loading them")
 	}
 	if err == nil {
 		return nil
 	}
+
 	return resource.Waiting(v1beta1.ReasonObservationFailed, "The account's streams cannot be listed (%v).", err).
 		With(wait.Do("Check the servers' logs and the Distributed condition"))
 }
@@ -53,6 +61,7 @@ func (s *State) CheckEmpty(signed *jwt.AccountClaims, list Lister, now time.Time
 	if signed != nil && !signed.Limits.IsJSEnabled() {
 		return nil
 	}
+
 	streams, err := list(false)
 	names := sets.New[string]()
 	for _, stream := range streams {
@@ -61,6 +70,7 @@ func (s *State) CheckEmpty(signed *jwt.AccountClaims, list Lister, now time.Time
 	if names.Len() == 0 {
 		return s.checkComplete(err, now)
 	}
+
 	return resource.Waiting(v1beta1.ReasonJetStreamDataRemains,
 		"The account has streams (%s).", msgfmt.Names(sets.List(names))).
 		With(wait.Do("Delete the streams").Discarding(loss.Whole("the streams of account", s.Object.GetName())))
@@ -76,6 +86,7 @@ func (s *State) RetainJetStream(wanted *jwt.AccountClaims, list Lister, now time
 	if previous == nil || !claims.MayRejectStreams(previous, wanted) {
 		return nil
 	}
+
 	if !wanted.Limits.IsJSEnabled() {
 		err = s.CheckEmpty(previous, list, now)
 	} else {
@@ -87,9 +98,11 @@ func (s *State) RetainJetStream(wanted *jwt.AccountClaims, list Lister, now time
 				With(wait.Do("Change or delete those objects").Discarding(loss.Whole("messages of account", s.Object.GetName())))
 		}
 	}
+
 	if err == nil {
 		return nil
 	}
+
 	claims.CopyJetStreamLimits(wanted, previous)
 	blocked := resource.WaitOf(err)
 	blocked.Cause += " The previous JetStream limits apply."
@@ -101,7 +114,8 @@ func (s *State) RetainJetStream(wanted *jwt.AccountClaims, list Lister, now time
 // completed must leave the existing account alone.
 func (s *State) OwnsServerAccount() bool {
 	adopting := keys.OwnerOf(s.Object).IsAdopted() && s.Is(v1beta1.ConditionRevocationsUnrecovered)
-	return s.Status.PublicKey != "" && (s.Status.Distribution != nil || s.JWT != "" && !adopting)
+	mayBePushed := s.Status.Distribution != nil || (s.JWT != "" && !adopting)
+	return s.Status.PublicKey != "" && mayBePushed
 }
 
 // CheckDeletion is like CheckEmpty for the current JWT, which proves nothing until it was compared with the servers'.
@@ -118,20 +132,28 @@ const maxPerNamespace = 1024
 // CheckQuota returns a problem if a new account could help its tenant to fill the NatsOperator's list of deleted
 // accounts, which would block the deletions of other tenants.
 func (s *State) CheckQuota(key string, siblings []refs.Account, removals []v1beta1.DeletedAccount) error {
-	namespace, used := s.Object.GetNamespace(), sets.New[string]()
+	namespace := s.Object.GetNamespace()
+	used := sets.New[string]()
 	for _, sibling := range siblings {
 		if sibling.Object.GetNamespace() == namespace {
 			used.Insert(sibling.Status.PublicKey)
 		}
 	}
+
 	for _, removal := range removals {
 		if removal.Namespace == namespace {
 			used.Insert(removal.PublicKey)
 		}
 	}
-	if namespace == s.Operator().Namespace || used.Has(key) || used.Delete("").Len() < maxPerNamespace {
+	if namespace == s.Operator().Namespace || used.Has(key) {
 		return nil
 	}
+
+	used.Delete("") // accounts without a key
+	if used.Len() < maxPerNamespace {
+		return nil
+	}
+
 	return resource.Waiting(v1beta1.ReasonTooManyAccounts,
 		"This namespace has %d accounts, including those in status.deletedAccounts of %s.", maxPerNamespace, s.Operator()).
 		With(wait.Do("Wait until those entries expire, or use another namespace"))
@@ -162,7 +184,8 @@ func (s *State) lastExpiry(now int64) (last int64) {
 		last = earlier.Unix()
 	}
 	if s.Current != nil {
-		last = max(last, cmp.Or(s.Current.Expires, never)+max(0, now-s.Current.IssuedAt))
+		age := max(0, now-s.Current.IssuedAt)
+		last = max(last, cmp.Or(s.Current.Expires, never)+age)
 	}
 	for _, other := range s.Others {
 		last = max(last, cmp.Or(other.Expires, never))
@@ -180,7 +203,8 @@ func (s *State) KeepExpiry(next *jwt.AccountClaims, removals ...v1beta1.DeletedA
 		}
 	}
 	// A lifetime can be off by a second.
-	if s.Status.EarlierJWTExpiry = nil; next.Expires != 0 && last > next.Expires+1 {
+	s.Status.EarlierJWTExpiry = nil
+	if next.Expires != 0 && last > next.Expires+1 {
 		s.Status.EarlierJWTExpiry = new(metav1.Unix(last, 0))
 	}
 }

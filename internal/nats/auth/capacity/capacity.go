@@ -34,7 +34,14 @@ const (
 // storage is an amount of memory and of disk space, in bytes.
 type storage [2]int64
 
-var fields = [...]string{"memoryStorage", "diskStorage"}
+// The indexes of a storage.
+const (
+	inMemory = iota
+	onDisk
+)
+
+// storageFields names the spec field for each index of a storage.
+var storageFields = [...]string{inMemory: "memoryStorage", onDisk: "diskStorage"}
 
 // plus ignores negative amounts, which mean unlimited, and does not overflow.
 func (s storage) plus(other storage) storage {
@@ -44,7 +51,9 @@ func (s storage) plus(other storage) storage {
 	return s
 }
 
-func (s storage) exceeds(other storage) bool { return s[0] > other[0] || s[1] > other[1] }
+func (s storage) exceeds(other storage) bool {
+	return s[inMemory] > other[inMemory] || s[onDisk] > other[onDisk]
+}
 
 // limitsOf returns the sum of an account's limits over its tiers. The account may be nil.
 func limitsOf(account *jwt.AccountClaims) (sum storage) {
@@ -57,17 +66,19 @@ func limitsOf(account *jwt.AccountClaims) (sum storage) {
 	return sum.plus(storage{account.Limits.MemoryStorage, account.Limits.DiskStorage})
 }
 
-// decide compares an account's limits with the server's total, of which others is reserved. It returns a problem if
+// checkFit compares an account's limits with the server's total, of which others is reserved. It returns a problem if
 // they do not fit, and reports whether the previous limits must stay.
-func decide(previous, wanted, others, total storage) (refused bool, problem error) {
+func checkFit(previous, wanted, others, total storage) (refused bool, problem error) {
 	size := func(bytes int64) string { return resource.NewQuantity(bytes, resource.BinarySI).String() }
-	for i, field := range fields {
+	for i, field := range storageFields {
 		free := max(total[i]-others[i], 0)
 		if wanted[i] <= free || refused {
 			continue
 		}
+
 		state := "The limit is in effect, so the server may not start again."
-		if refused = wanted[i] > previous[i]; refused {
+		refused = wanted[i] > previous[i]
+		if refused {
 			state = "The previous JetStream limits apply."
 		}
 		problem = kitresource.Waiting(v1beta1.ReasonLimitsExceedServer,
@@ -78,7 +89,11 @@ func decide(previous, wanted, others, total storage) (refused bool, problem erro
 	return refused, problem
 }
 
-// A Checker is safe for concurrent use.
+// A Checker keeps the JetStream storage limits of accounts within what a standalone server can reserve. It is
+// safe for concurrent use.
+//
+// Such a server stores any account JWT. When it starts, it enables JetStream for an account only if the limits of all
+// accounts fit, and it never becomes ready if that fails for an account with streams. Clusters make no such check.
 type Checker struct {
 	cache  client.Reader
 	roster *resolver.Roster
@@ -88,7 +103,6 @@ type Checker struct {
 	limits *utilcache.LRUExpireCache
 }
 
-// NewChecker returns a Checker.
 func NewChecker(cache client.Reader, roster *resolver.Roster) *Checker {
 	return &Checker{cache: cache, roster: roster, limits: utilcache.NewLRUExpireCache(cacheSize)}
 }
@@ -98,24 +112,33 @@ func NewChecker(cache client.Reader, roster *resolver.Roster) *Checker {
 func (c *Checker) Reserve(
 	ctx context.Context, s *account.State, wanted *jwt.AccountClaims, connected bool,
 ) (release func(), problem error) {
-	previous, limits := inEffect(s), limitsOf(wanted)
+	previous := inEffect(s)
+	limits := limitsOf(wanted)
 	raises := limits.exceeds(limitsOf(previous))
-	if release = func() {}; limits == (storage{}) || !connected && (s.IsRecovering() || !raises) {
+	release = func() {}
+	if limits == (storage{}) {
+		return release, nil
+	}
+
+	if !connected && (s.IsRecovering() || !raises) {
 		return release, nil
 	}
 	if raises {
 		c.raising.Lock()
 		release = c.raising.Unlock
 	}
+
 	refused, problem := c.check(ctx, s, limitsOf(previous), limits, connected)
 	if problem != nil && kitresource.ReasonOf(problem) == "" {
-		if refused = raises; !refused {
+		if !raises {
 			return release, nil
 		}
+		refused = true
 		problem = kitresource.Waiting(v1beta1.ReasonObservationFailed,
 			"The higher JetStream limits apply when the servers confirm that they have the storage (%v).", problem).
 			With(wait.Do("Check the Distributed condition"))
 	}
+
 	if refused {
 		claims.CopyJetStreamLimits(wanted, previous)
 	}
@@ -133,17 +156,20 @@ func inEffect(s *account.State) *jwt.AccountClaims {
 	return &jwt.AccountClaims{}
 }
 
+// check queries the server's storage and its other accounts, and then returns the result of checkFit.
 func (c *Checker) check(
 	ctx context.Context, s *account.State, previous, wanted storage, connected bool,
-) (refused bool, _ error) {
+) (refused bool, err error) {
 	servers, err := c.roster.Servers(ctx)
 	if err != nil || !connected {
 		return false, errNotConnected
 	}
+
 	server, standalone := servers.Standalone()
 	if !standalone {
 		return false, nil
 	}
+
 	others, managed, err := c.managedLimits(ctx, s)
 	if err == nil && wanted.exceeds(previous) {
 		others, err = addUnmanaged(ctx, servers, others, managed)
@@ -151,32 +177,37 @@ func (c *Checker) check(
 	if err != nil {
 		return false, err
 	}
+
 	// The limits must also fit next to the streams of the accounts that the server loads earlier.
 	total := storage{server.Config.Memory, server.Config.Disk}
 	streams := storage{}.plus(storage{int64(server.Stats.Memory), int64(server.Stats.Disk)})
 	if streams.plus(wanted).exceeds(total) {
 		own, _ := servers.Streams(ctx, s.Status.PublicKey, false) // a server that lacks the account has none
-		streams = without(streams, own)
-		others = storage{max(others[0], streams[0]), max(others[1], streams[1])}
+		streams = withoutStreams(streams, own)
+		others[inMemory] = max(others[inMemory], streams[inMemory])
+		others[onDisk] = max(others[onDisk], streams[onDisk])
 	}
-	return decide(previous, wanted, others, total)
+	return checkFit(previous, wanted, others, total)
 }
 
 var errNotConnected = errors.New("they cannot be queried")
 
-func without(reserved storage, streams []claims.Stream) storage {
+// withoutStreams subtracts the storage that the streams reserve.
+func withoutStreams(reserved storage, streams []claims.Stream) storage {
 	for _, stream := range streams {
-		if size := max(stream.Config.MaxBytes, 0); stream.Config.Storage == "memory" {
-			reserved[0] -= size
+		size := max(stream.Config.MaxBytes, 0)
+		if stream.Config.Storage == "memory" {
+			reserved[inMemory] -= size
 		} else {
-			reserved[1] -= size
+			reserved[onDisk] -= size
 		}
 	}
 	return reserved
 }
 
 // managedLimits returns the limits of the other NatsAccounts that may be on the servers, and the keys that it covers.
-func (c *Checker) managedLimits(ctx context.Context, s *account.State) (sum storage, _ sets.Set[string], _ error) {
+func (c *Checker) managedLimits(ctx context.Context, s *account.State) (storage, sets.Set[string], error) {
+	var sum storage
 	siblings, err := refs.ListAccounts(ctx, c.cache, refs.To(s.Operator()))
 	managed := sets.New(s.Status.PublicKey)
 	for _, sibling := range siblings {
@@ -184,13 +215,15 @@ func (c *Checker) managedLimits(ctx context.Context, s *account.State) (sum stor
 		if sibling.JWT == "" || sibling.Is(v1beta1.ConditionRevocationsUnrecovered) || managed.Has(status.PublicKey) {
 			continue
 		}
+
 		cached, _ := c.limits.Get(status.JWTHash)
 		limits, found := cached.(storage)
 		if !found {
 			limits = limitsOf(claims.DecodeAccount(sibling.JWT, status.PublicKey))
 			c.limits.Add(status.JWTHash, limits, cacheTTL)
 		}
-		sum, managed = sum.plus(limits), managed.Insert(status.PublicKey)
+		sum = sum.plus(limits)
+		managed.Insert(status.PublicKey)
 	}
 	return sum, managed, err
 }

@@ -29,17 +29,22 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 	if err != nil {
 		return nil, err
 	}
+
 	claims := jwt.NewAccountClaims(set.Identity.Public)
-	claims.Name, claims.Imports = name, imports
+	claims.Name = name
+	claims.Imports = imports
 	claims.Tags.Add(managedTag)
 	claims.SigningKeys = roles.signingKeys(set.Signers)
 	if spec.Limits != nil {
 		setLimits(&claims.Limits, *spec.Limits)
 	}
-	if claims.Mappings, err = Mappings(spec.Mappings); err != nil {
+
+	claims.Mappings, err = Mappings(spec.Mappings)
+	if err != nil {
 		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The account %v.", err).
 			With(wait.EditSpec("Correct spec.mappings"))
 	}
+
 	names := sets.New[string]()
 	for _, export := range spec.Exports {
 		for _, expanded := range expand(export) {
@@ -51,6 +56,7 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 			claims.Exports.Add(expanded)
 		}
 	}
+
 	if Size(claims) > maxSize {
 		return nil, kitresource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large.").
 			With(wait.EditSpec("Remove exports, imports, mappings or roles"))
@@ -63,14 +69,18 @@ func Account(name string, spec v1beta1.NatsAccountSpec, set keys.Set, imports jw
 func Disabled(publicKey string, previous *jwt.AccountClaims) *jwt.AccountClaims {
 	claims := jwt.NewAccountClaims(publicKey)
 	claims.Tags.Add(managedTag)
-	claims.Limits.Conn, claims.Limits.LeafNodeConn = 0, 0
+	claims.Limits.Conn = 0
+	claims.Limits.LeafNodeConn = 0
 	if previous != nil {
-		claims.Name, claims.Revocations = previous.Name, previous.Revocations
+		claims.Name = previous.Name
+		claims.Revocations = previous.Revocations
 		MarkerOf(previous).Set(claims)
 		CopyJetStreamLimits(claims, previous)
 	}
+
 	if !claims.Limits.IsJSEnabled() {
-		claims.Limits.JetStreamLimits, claims.Limits.JetStreamTieredLimits = jetStreamLimits(v1beta1.JetStreamLimits{}), nil
+		claims.Limits.JetStreamLimits = jetStreamLimits(v1beta1.JetStreamLimits{})
+		claims.Limits.JetStreamTieredLimits = nil
 	}
 	return claims
 }
@@ -113,9 +123,11 @@ func setLimits(limits *jwt.OperatorLimits, spec v1beta1.AccountLimits) {
 	if spec.JetStream == nil {
 		return
 	}
+
 	if len(spec.JetStream.Tiers) == 0 {
 		limits.JetStreamLimits = jetStreamLimits(spec.JetStream.JetStreamLimits)
 	}
+
 	for _, tier := range spec.JetStream.Tiers {
 		limits.JetStreamTieredLimits[string(tier.Name)] = jetStreamLimits(tier.JetStreamLimits)
 	}
@@ -137,6 +149,7 @@ func jetStreamLimits(spec v1beta1.JetStreamLimits) jwt.JetStreamLimits {
 // int32Limit caps a limit that nats-server stores in 32 bits.
 func int32Limit(limit int64) int64 { return min(limit, math.MaxInt32) }
 
+// byteLimit returns a size in bytes, or jwt.NoLimit if it is unset, negative or too large.
 func byteLimit(quantity *resource.Quantity) int64 {
 	if quantity == nil || quantity.Sign() < 0 || quantity.CmpInt64(math.MaxInt64) >= 0 {
 		return jwt.NoLimit
@@ -144,14 +157,19 @@ func byteLimit(quantity *resource.Quantity) int64 {
 	return quantity.Value()
 }
 
+// expand returns the exports that an entry of spec.exports stands for. A preset has several.
 func expand(spec v1beta1.Export) jwt.Exports {
 	if spec.Preset == v1beta1.ExportPresetJetStreamStepdown {
 		return stepdownExports()
 	}
+
 	export := &jwt.Export{
-		Name: spec.Name, Subject: jwt.Subject(spec.Subject), Type: exportType(spec),
+		Name:     spec.Name,
+		Subject:  jwt.Subject(spec.Subject),
+		Type:     exportType(spec),
 		TokenReq: spec.Access == v1beta1.AccessPrivate,
 	}
+
 	if export.IsService() {
 		export.ResponseType = cmp.Or(jwt.ResponseType(spec.ResponseType), jwt.ResponseTypeSingleton)
 	}
@@ -177,7 +195,10 @@ func StepdownImports(account string) jwt.Imports {
 	var imports jwt.Imports
 	for _, export := range stepdownExports() {
 		imports.Add(&jwt.Import{
-			Name: export.Name, Account: account, Subject: export.Subject, Type: export.Type,
+			Name:         export.Name,
+			Account:      account,
+			Subject:      export.Subject,
+			Type:         export.Type,
 			LocalSubject: jwt.RenamingSubject("acc." + account + "." + string(export.Subject)),
 		})
 	}
@@ -187,7 +208,10 @@ func StepdownImports(account string) jwt.Imports {
 // Import returns an import of export from the account exporter, without an activation token.
 func Import(name, exporter string, export v1beta1.Export, localSubject string) *jwt.Import {
 	return &jwt.Import{
-		Name: name, Account: exporter, Subject: jwt.Subject(export.Subject), Type: exportType(export),
+		Name:         name,
+		Account:      exporter,
+		Subject:      jwt.Subject(export.Subject),
+		Type:         exportType(export),
 		LocalSubject: jwt.RenamingSubject(localSubject),
 	}
 }
@@ -195,7 +219,9 @@ func Import(name, exporter string, export v1beta1.Export, localSubject string) *
 // Activation returns the claims of the token that allows the account importer to use a private export.
 func Activation(importer string, imported *jwt.Import) *jwt.ActivationClaims {
 	claims := jwt.NewActivationClaims(importer)
-	claims.IssuerAccount, claims.ImportSubject, claims.ImportType = imported.Account, imported.Subject, imported.Type
+	claims.IssuerAccount = imported.Account
+	claims.ImportSubject = imported.Subject
+	claims.ImportType = imported.Type
 	return claims
 }
 
@@ -243,9 +269,12 @@ func ImportStatuses(imports jwt.Imports) []v1beta1.ImportStatus {
 	var statuses []v1beta1.ImportStatus
 	for _, imported := range imports {
 		entry := v1beta1.ImportStatus{
-			Export: imported.Name, Subject: string(imported.Subject), Type: v1beta1.ExportStream,
+			Export:       imported.Name,
+			Subject:      string(imported.Subject),
+			Type:         v1beta1.ExportStream,
 			LocalSubject: cmp.Or(string(imported.LocalSubject), string(imported.Subject)),
 		}
+
 		if imported.IsService() {
 			entry.Type = v1beta1.ExportService
 		}

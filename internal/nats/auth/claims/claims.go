@@ -63,6 +63,7 @@ func Sign(wanted jwt.Claims, signer keys.Key, current string) (string, error) {
 	return token, nil
 }
 
+// content returns a digest of the claims without their times.
 func content(claims jwt.Claims) string {
 	data := claims.Claims()
 	return digest.Of([]any{data.Issuer, data.Subject, data.Name, claims.Payload()})
@@ -80,7 +81,9 @@ func Header(token string) jwt.ClaimsData {
 // Operator returns the claims of a NATS operator.
 func Operator(name, publicKey, systemAccount string, signingKeys []string) *jwt.OperatorClaims {
 	claims := jwt.NewOperatorClaims(publicKey)
-	claims.Name, claims.SystemAccount, claims.SigningKeys = name, systemAccount, signingKeys
+	claims.Name = name
+	claims.SystemAccount = systemAccount
+	claims.SigningKeys = signingKeys
 	return claims
 }
 

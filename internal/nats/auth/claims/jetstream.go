@@ -36,7 +36,8 @@ const untiered = ""
 type tiers map[string]jwt.JetStreamLimits
 
 func tiersOf(account *jwt.AccountClaims) tiers {
-	switch limits := account.Limits; {
+	limits := account.Limits
+	switch {
 	case !limits.IsJSEnabled():
 		return nil
 	case len(limits.JetStreamTieredLimits) > 0:
@@ -60,10 +61,10 @@ func MayRejectStreams(previous, next *jwt.AccountClaims) bool {
 	lowers := func(from, to int64) bool { return to > 0 && (from <= 0 || to < from) }
 	for name, before := range tiersOf(previous) {
 		after, found := tiersOf(next)[name]
-		if !found || after.MaxBytesRequired && !before.MaxBytesRequired ||
-			lowers(before.DiskMaxStreamBytes, after.DiskMaxStreamBytes) ||
-			lowers(before.MemoryMaxStreamBytes, after.MemoryMaxStreamBytes) ||
-			lowers(before.MaxAckPending, after.MaxAckPending) {
+		requiresMaxBytes := after.MaxBytesRequired && !before.MaxBytesRequired
+		lowersStreamSize := lowers(before.DiskMaxStreamBytes, after.DiskMaxStreamBytes) ||
+			lowers(before.MemoryMaxStreamBytes, after.MemoryMaxStreamBytes)
+		if !found || requiresMaxBytes || lowersStreamSize || lowers(before.MaxAckPending, after.MaxAckPending) {
 			return true
 		}
 	}
@@ -72,12 +73,15 @@ func MayRejectStreams(previous, next *jwt.AccountClaims) bool {
 
 // RejectedStreams describes, in sorted order, the streams and consumers that would fail if next replaced previous.
 func RejectedStreams(previous, next *jwt.AccountClaims, streams []Stream) []string {
-	before, after, rejected := tiersOf(previous), tiersOf(next), sets.New[string]()
+	before := tiersOf(previous)
+	after := tiersOf(next)
+	rejected := sets.New[string]()
 	for _, stream := range streams {
 		if problem := stream.problem(before, after); problem != "" {
 			rejected.Insert(fmt.Sprintf("stream %s %s", stream.Name, problem))
 			continue
 		}
+
 		for _, consumer := range stream.Consumers {
 			if problem := consumer.problem(stream, after); problem != "" {
 				rejected.Insert(fmt.Sprintf("consumer %s/%s %s", stream.Name, consumer.Name, problem))
@@ -87,6 +91,7 @@ func RejectedStreams(previous, next *jwt.AccountClaims, streams []Stream) []stri
 	return sets.List(rejected)
 }
 
+// problem returns why the new limits reject the stream, or "".
 func (s Stream) problem(before, after tiers) string {
 	tier := before.nameFor(s.Config.Replicas) // a loaded stream keeps its tier, and drops messages without it
 	limits, found := after[tier]
@@ -94,6 +99,7 @@ func (s Stream) problem(before, after tiers) string {
 	if s.Config.Storage == "memory" {
 		maxBytes = limits.MemoryMaxStreamBytes
 	}
+
 	switch {
 	case !found && tier == untiered:
 		return "needs JetStream limits without tiers"
@@ -107,13 +113,17 @@ func (s Stream) problem(before, after tiers) string {
 	return ""
 }
 
+// problem returns why the new limits reject the consumer, or "".
 func (c Consumer) problem(stream Stream, after tiers) string {
 	inherited := stream.Config.Replicas
 	if c.Config.Durable == "" && stream.Config.Retention == "limits" {
 		inherited = 1
 	}
-	tier := after.nameFor(min(cmp.Or(c.Config.Replicas, inherited), stream.Config.Replicas))
-	switch limits, found := after[tier]; {
+
+	replicas := min(cmp.Or(c.Config.Replicas, inherited), stream.Config.Replicas)
+	tier := after.nameFor(replicas)
+	limits, found := after[tier]
+	switch {
 	case !found:
 		return "needs tier " + tier
 	case limits.MaxAckPending > 0 && c.Config.MaxAckPending > limits.MaxAckPending:

@@ -32,7 +32,8 @@ func MarkerOf(account *jwt.AccountClaims) Marker {
 	}
 	for _, tag := range account.Tags {
 		text, found := strings.CutPrefix(tag, markerTag)
-		if parts := strings.Split(text+"/", "/"); found && len(parts) > 3 {
+		parts := strings.Split(text+"/", "/") // the slash gives an earlier marker an empty cluster
+		if found && len(parts) > 3 {
 			return Marker{ID: parts[0], Namespace: parts[1], Holder: parts[2], Cluster: owner.ParseCluster(parts[3])}
 		}
 	}
@@ -41,7 +42,8 @@ func MarkerOf(account *jwt.AccountClaims) Marker {
 
 // IsTaken reports whether one of the servers' JWTs of an account is newer than own, and was signed for another object.
 func IsTaken(account, own string, stored []string) bool {
-	holder, issued := MarkerOf(DecodeAccount(own, account)).Holder, Header(own).IssuedAt
+	holder := MarkerOf(DecodeAccount(own, account)).Holder
+	issued := Header(own).IssuedAt
 	return slices.ContainsFunc(stored, func(token string) bool {
 		other := MarkerOf(DecodeAccount(token, account)).Holder
 		return other != "" && other != holder && Header(token).IssuedAt > issued
@@ -51,7 +53,8 @@ func IsTaken(account, own string, stored []string) bool {
 // Set replaces the marker of an account. It does not modify tags that the claims share with others.
 func (m Marker) Set(account *jwt.AccountClaims) {
 	isMarker := func(tag string) bool { return strings.HasPrefix(tag, markerTag) }
-	if account.Tags = slices.DeleteFunc(slices.Clone(account.Tags), isMarker); m != (Marker{}) {
+	account.Tags = slices.DeleteFunc(slices.Clone(account.Tags), isMarker)
+	if m != (Marker{}) {
 		account.Tags = append(account.Tags, markerTag+m.ID+"/"+m.Namespace+"/"+m.Holder+"/"+string(m.Cluster))
 	}
 }

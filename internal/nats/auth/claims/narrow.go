@@ -16,8 +16,9 @@ import (
 // revocation can be removed.
 func Narrows(previous string, wanted *jwt.UserClaims) bool {
 	old := DecodeUser(previous)
-	if old.Subject != wanted.Subject || old.BearerToken && !wanted.BearerToken ||
-		tagValue(old, roleTag) != tagValue(wanted, roleTag) || Lifetime(old) != Lifetime(wanted) {
+	endsBearer := old.BearerToken && !wanted.BearerToken
+	changesRole := tagValue(old, roleTag) != tagValue(wanted, roleTag)
+	if old.Subject != wanted.Subject || endsBearer || changesRole || Lifetime(old) != Lifetime(wanted) {
 		return true
 	}
 	return narrowsPermission(old.Pub, wanted.Pub) || narrowsPermission(old.Sub, wanted.Sub) ||

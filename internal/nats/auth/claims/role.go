@@ -32,6 +32,7 @@ func buildRoles(specs []v1beta1.Role) (Roles, error) {
 					subject).With(wait.EditSpec("Use name(), subject(), account-name(), account-subject() or tag(namespace)"))
 			}
 		}
+
 		if slices.ContainsFunc([]jwt.StringList{user.Sub.Allow, user.Sub.Deny}, mixesTemplateAndQueue) {
 			return nil, resource.Stalled(v1beta1.ReasonInvalidJWT,
 				"Role %s has a template and a queue group in one list, which servers cannot apply.", spec.Name).
@@ -73,7 +74,10 @@ func (r Roles) signingKeys(signers keys.Signers) jwt.SigningKeys {
 		all.Add(signer.Public)
 		for name, template := range r {
 			all.AddScopedSigner(&jwt.UserScope{
-				Kind: jwt.UserScopeType, Key: signer.ForRole(name).Public, Role: string(name), Template: template,
+				Kind:     jwt.UserScopeType,
+				Key:      signer.ForRole(name).Public,
+				Role:     string(name),
+				Template: template,
 			})
 		}
 	}
@@ -83,7 +87,8 @@ func (r Roles) signingKeys(signers keys.Signers) jwt.SigningKeys {
 // SigningKeys returns the sorted signing keys of an account, without the keys of its roles. Those are valid only as
 // long as the key that they are derived from, so they need no record of their own.
 func SigningKeys(account *jwt.AccountClaims) []string {
-	listed, managed := account.SigningKeys.Keys(), IsManaged(account)
+	listed := account.SigningKeys.Keys()
+	managed := IsManaged(account)
 	slices.Sort(listed)
 	return slices.DeleteFunc(listed, func(key string) bool { return managed && account.SigningKeys[key] != nil })
 }

@@ -17,7 +17,10 @@ func Dropped(existing, wanted *jwt.AccountClaims) []string {
 	if IsManaged(existing) {
 		return nil
 	}
-	before, after, defaults := flatten(existing), flatten(wanted), flatten(jwt.NewAccountClaims(existing.Subject))
+
+	before := flatten(existing)
+	after := flatten(wanted)
+	defaults := flatten(jwt.NewAccountClaims(existing.Subject))
 	var dropped []string
 	// A zero limit is omitted from the encoding, so its path appears only in the defaults.
 	for _, path := range sets.List(sets.KeySet(before).Union(sets.KeySet(defaults))) {
@@ -35,30 +38,41 @@ func Dropped(existing, wanted *jwt.AccountClaims) []string {
 // paths maps the path of each claim to its JSON value.
 type paths map[string]string
 
+// flatten returns the paths of an account's claims. A list entry's path contains the fields that identify it.
 func flatten(claims *jwt.AccountClaims) paths {
 	found := paths{}
 	for _, export := range claims.Exports {
 		if export == nil {
 			continue
 		}
+
 		other := *export
-		other.Name, other.Subject, other.Type = "", "", jwt.Unknown
+		other.Name = ""
+		other.Subject = ""
+		other.Type = jwt.Unknown
 		if other.ResponseType == jwt.ResponseTypeSingleton {
 			other.ResponseType = ""
 		}
 		found.addEntry(fmt.Sprintf("exports[%s %s]", export.Type, export.Subject), &other)
 	}
+
 	for _, imported := range claims.Imports {
 		if imported == nil {
 			continue
 		}
 		other := *imported
-		other.Name, other.Subject, other.Type, other.Account, other.Token = "", "", jwt.Unknown, "", ""
+		other.Name = ""
+		other.Subject = ""
+		other.Type = jwt.Unknown
+		other.Account = ""
+		other.Token = ""
 		found.addEntry(fmt.Sprintf("imports[%s %s from %s]", imported.Type, imported.Subject, imported.Account), &other)
 	}
+
 	for key, scope := range claims.SigningKeys {
 		found.addEntry("signing_keys["+key+"]", map[string]bool{"scope": scope != nil})
 	}
+
 	for path, entries := range map[string][]string{
 		"tags": claims.Tags, "authorization.auth_users": claims.Authorization.AuthUsers,
 		"authorization.allowed_accounts": claims.Authorization.AllowedAccounts,
@@ -67,15 +81,22 @@ func flatten(claims *jwt.AccountClaims) paths {
 			found.addEntry(path+"["+entry+"]", nil)
 		}
 	}
+
 	for source, destinations := range claims.Mappings {
 		for _, to := range destinations {
 			path := fmt.Sprintf("mappings[%s to %s]", source, to.Subject)
-			found.addEntry(path, map[string]bool{"weight": to.GetWeight() != 100, "cluster": to.Cluster != ""})
+			found.addEntry(path, map[string]bool{"weight": to.GetWeight() != fullWeight, "cluster": to.Cluster != ""})
 		}
 	}
+
 	other := claims.Account
-	other.Authorization.AuthUsers, other.Authorization.AllowedAccounts, other.Mappings = nil, nil, nil
-	other.Exports, other.Imports, other.SigningKeys, other.GenericFields = nil, nil, nil, jwt.GenericFields{}
+	other.Authorization.AuthUsers = nil
+	other.Authorization.AllowedAccounts = nil
+	other.Mappings = nil
+	other.Exports = nil
+	other.Imports = nil
+	other.SigningKeys = nil
+	other.GenericFields = jwt.GenericFields{}
 	other.Revocations = nil // always preserved
 	found.add("", &other)
 	return found
@@ -87,16 +108,20 @@ func (p paths) addEntry(path string, fields any) {
 	p.add(path, fields)
 }
 
+// add adds a value, or recursively the fields of an object. It omits false and null.
 func (p paths) add(path string, value any) {
 	encoded, err := json.Marshal(value)
 	if err != nil {
 		p[path] = err.Error()
 		return
 	}
+
 	var fields map[string]json.RawMessage
-	if json.Unmarshal(encoded, &fields) != nil && string(encoded) != "false" {
+	isObject := json.Unmarshal(encoded, &fields) == nil
+	if !isObject && string(encoded) != "false" {
 		p[path] = string(encoded)
 	}
+
 	for name, field := range fields {
 		p.add(strings.TrimPrefix(path+"."+name, "."), field)
 	}

@@ -44,15 +44,26 @@ func Redact(token string) string {
 
 // DecodeUser returns the claims in a user JWT or in the result of Redact. They are empty if token is neither.
 func DecodeUser(token string) *jwt.UserClaims {
-	if parts := strings.Split(token, "."); len(parts) == 3 && parts[2] == "" {
-		payload, err := base64.RawURLEncoding.DecodeString(parts[1])
-		if user := new(jwt.UserClaims); err == nil && json.Unmarshal(payload, user) == nil {
-			return user
+	parts := strings.Split(token, ".")
+	isRedacted := len(parts) == 3 && parts[2] == ""
+	if !isRedacted {
+		user, err := jwt.DecodeUserClaims(token)
+		if err != nil {
+			return &jwt.UserClaims{}
 		}
-	} else if user, err := jwt.DecodeUserClaims(token); err == nil {
 		return user
 	}
-	return &jwt.UserClaims{}
+
+	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+	if err != nil {
+		return &jwt.UserClaims{}
+	}
+
+	var user jwt.UserClaims
+	if err := json.Unmarshal(payload, &user); err != nil {
+		return &jwt.UserClaims{}
+	}
+	return &user
 }
 
 // UserRenewalTime returns the midpoint of the lifetime of a user JWT that expires.

@@ -54,9 +54,13 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 		return nil, resource.Stalled(v1beta1.ReasonInvalidKeys, "spec.publicKey is not a valid user key.").
 			With(wait.EditSpec("Correct the spec"))
 	}
+
 	claims := jwt.NewUserClaims(publicKey)
-	claims.Name, claims.IssuerAccount = name, account
-	switch subjects, known := presetSubjects[spec.Preset]; {
+	claims.Name = name
+	claims.IssuerAccount = account
+	subjects, known := presetSubjects[spec.Preset]
+
+	switch {
 	case known:
 		claims.Pub.Allow.Add(subjects...)
 		claims.Sub.Allow.Add(inbox(spec.Preset) + ".>")
@@ -68,18 +72,23 @@ func User(name, publicKey, account string, spec v1beta1.NatsUserSpec) (*jwt.User
 	default:
 		setAccess(claims, spec.Permissions, spec.ConnectionTypes)
 	}
-	if claims.BearerToken = spec.IsBearer(); spec.Role != "" {
+
+	claims.BearerToken = spec.IsBearer()
+	if spec.Role != "" {
 		claims.SetScoped(true)
 		claims.Name = strings.ReplaceAll(name, ".", "_") // in a role's subject, a dot would shift the tokens after it
 		claims.Tags.Add(roleTag + string(spec.Role))
 	}
+
 	ttl, err := time.ParseDuration(cmp.Or(spec.JWTTTL, "0s"))
 	if err != nil {
 		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "spec.jwtTTL is invalid: %v.", err).
 			With(wait.EditSpec("Correct the spec"))
-	} else if ttl > 0 {
+	}
+	if ttl > 0 {
 		claims.Tags.Add(fmt.Sprint(lifetimeTag, int64(ttl/time.Second)))
 	}
+
 	if Size(claims) > maxSize {
 		return claims, resource.Stalled(v1beta1.ReasonInvalidJWT, "The JWT would be too large.").
 			With(wait.EditSpec("Remove permissions"))
@@ -96,7 +105,8 @@ func SetNamespace(user *jwt.UserClaims, namespace string) {
 
 func setAccess(user *jwt.UserClaims, permissions *v1beta1.Permissions, connectionTypes []v1beta1.ConnectionType) {
 	if permissions != nil {
-		user.Pub, user.Sub = permission(permissions.Publish), permission(permissions.Subscribe)
+		user.Pub = permission(permissions.Publish)
+		user.Sub = permission(permissions.Subscribe)
 	}
 	for _, connectionType := range connectionTypes {
 		user.AllowedConnectionTypes.Add(string(connectionType))

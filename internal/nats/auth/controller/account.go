@@ -38,7 +38,7 @@ type accountRun struct {
 	operator v1beta1.NatsOperator
 	// users share memory with the cache.
 	users v1beta1.NatsUserList
-	// book is the account's record.
+	// book is the account's history.
 	book *history.Book
 	// link is set when the servers were queried. pushed is the JWT that this reconcile sent to them.
 	link   *distribute.Link
@@ -49,10 +49,13 @@ type accountRun struct {
 
 func (r *shared) startAccount(s *resource.Session, object client.Object) resource.Handler {
 	a := &accountRun{shared: r, Session: s, State: account.State{Account: refs.View(object), OwnerID: s.OwnerID}}
-	a.Current, a.Site.Cluster = claims.DecodeOwn(a.JWT, a.Status.PublicKey), s.ClusterID
+	a.Current = claims.DecodeOwn(a.JWT, a.Status.PublicKey)
+	a.Site.Cluster = s.ClusterID
 	return resource.Handler{
-		Sync: func(ctx context.Context) error { return a.sync(ctx, false) }, Finalize: a.finalize, Explain: report.Explain(s),
-		Report: func(*resource.Problem) { r.expiry.Set(a.ID(), ptr.Deref(a.Current, jwt.AccountClaims{}).Expires) },
+		Sync:     func(ctx context.Context) error { return a.sync(ctx, false) },
+		Finalize: a.finalize,
+		Explain:  report.Explain(s),
+		Report:   func(*resource.Problem) { r.expiry.Set(a.ID(), ptr.Deref(a.Current, jwt.AccountClaims{}).Expires) },
 	}
 }
 
@@ -61,6 +64,7 @@ func (a *accountRun) sync(ctx context.Context, disable bool) error {
 	if err := a.listUsers(ctx); err != nil {
 		return err
 	}
+
 	err := a.resolveOperator(ctx)
 	if err == nil {
 		err = a.restrict(ctx, disable)
@@ -68,17 +72,22 @@ func (a *accountRun) sync(ctx context.Context, disable bool) error {
 	if err == nil && !disable {
 		err = a.applySpec(ctx)
 	}
+
 	if revocation.IsRejection(resource.ReasonOf(err)) {
 		// Users can be deleted in the meantime. They must stay revoked if the account is signed again.
 		a.Status.Revocations, _ = revocation.Compact(a.Revocations(nil), revocation.Limit, a.Clock.Now())
 	}
-	a.AddWaits(wait.Operation{Name: "Distribution"}.Waits(a.checkDistributed(ctx))...)
+
+	distributed := a.checkDistributed(ctx)
+	a.AddWaits(wait.Operation{Name: "Distribution"}.Waits(distributed)...)
+
 	unsaved := a.book.SaveAccount(ctx, &a.State, a.operator.Status.PublicKey)
+	// A failure takes precedence over a problem.
 	return cmp.Or(resource.IgnoreProblem(err), resource.IgnoreProblem(unsaved), err, unsaved)
 }
 
-// checkDistributed accepts an account that no system connection has ever reached if servers can preload its JWT, as
-// they do for the system account and from a NatsAccountTrust.
+// checkDistributed returns a wait unless every server has the JWT. An account that no system connection has ever
+// reached does not wait if servers can preload its JWT, as they do for the system account and from a NatsAccountTrust.
 func (a *accountRun) checkDistributed(ctx context.Context) wait.Wait {
 	condition := a.Condition(v1beta1.ConditionDistributed)
 	missing := gateDistributed.If(condition.Status == metav1.ConditionFalse, condition.Message)
@@ -90,17 +99,21 @@ func (a *accountRun) checkDistributed(ctx context.Context) wait.Wait {
 		}
 		return missing
 	}
+
 	var trusts natsv1beta1.NatsAccountTrustList
 	_ = a.Client.List(ctx, &trusts, refs.To(a.ID())) // the wait stands if this fails
-	if mayPreload := a.IsSystem || len(trusts.Items) > 0; mayPreload && a.Status.Distribution == nil {
+	mayPreload := a.IsSystem || len(trusts.Items) > 0
+	if mayPreload && a.Status.Distribution == nil {
 		return wait.Wait{}
 	}
+
 	return missing.With(wait.Do("Create a NatsConnection for a user with the preset auth-controller, and name it in " +
 		"the chart value auth.systemConnection"))
 }
 
-// listUsers also finds the keys that the users have journalled, and those that they should have. A tenant can keep the
-// controller from writing a NatsUser, but cannot change its status. The record adds the keys that no user has.
+// listUsers reads the account's users and collects the keys to revoke: those that the users have journalled, those
+// that they should have, and the recorded keys that no user has. A tenant can keep the controller from writing a
+// NatsUser, but cannot change its status.
 func (a *accountRun) listUsers(ctx context.Context) error {
 	if err := a.Client.List(ctx, &a.users, refs.To(a.ID()), client.UnsafeDisableDeepCopy); err != nil {
 		return err
@@ -108,26 +121,45 @@ func (a *accountRun) listUsers(ctx context.Context) error {
 	if a.book == nil {
 		a.book = a.records.Open(ctx, a.Session, a.Object)
 	}
-	recorded, denied := revocation.List(a.Status.Revocations), map[string]bool{}
+
+	recorded := revocation.List(a.Status.Revocations)
+	denied := map[string]bool{}
 	a.Requests = nil
 	for i := range a.users.Items {
 		user := &a.users.Items[i]
-		if _, checked := denied[user.Namespace]; !checked && (user.Status.PublicKey != "" || a.book.HasUser(user)) {
-			denied[user.Namespace] = refs.IsDenied(refs.Authorize(ctx, a.Client, user, a.ID())) &&
-				refs.ConfirmDenial(ctx, a.Live, user, a.ID()) == nil
+		_, checked := denied[user.Namespace]
+		if !checked && (user.Status.PublicKey != "" || a.book.HasUser(user)) {
+			denied[user.Namespace] = a.hasLostGrant(ctx, user)
 		}
 		ended := denied[user.Namespace] || !a.AllowsRoleOf(user)
-		a.Requests = append(a.Requests, a.book.Attribute(user, revocation.Due(user, ended, recorded, a.Clock.Now()))...)
+		due := revocation.Due(user, ended, recorded, a.Clock.Now())
+		a.Requests = append(a.Requests, a.book.Attribute(user, due)...)
 	}
+
 	a.book.ReviewUsers(&a.State, a.users.Items, denied)
 	return nil
 }
 
+// hasLostGrant reports whether both the cache and the API server deny the user's reference to the account.
+func (a *accountRun) hasLostGrant(ctx context.Context, user *v1beta1.NatsUser) bool {
+	if err := refs.Authorize(ctx, a.Client, user, a.ID()); !refs.IsDenied(err) {
+		return false
+	}
+	return refs.ConfirmDenial(ctx, a.Live, user, a.ID()) == nil
+}
+
+// resolveOperator reads the NatsOperator, and returns a problem unless it accepts the account. It withdraws a signed
+// account that has lost its grant.
 func (a *accountRun) resolveOperator(ctx context.Context) error {
 	id := a.Operator()
-	switch err := report.SetReferences(a.Session, refs.Resolve(ctx, a.Client, a.Object, id, &a.operator)); {
+	err := refs.Resolve(ctx, a.Client, a.Object, id, &a.operator)
+	report.SetReferences(a.Session, err)
+	switch {
 	case refs.IsDenied(err) && a.JWT != "":
-		return cmp.Or(a.withdraw(ctx), err)
+		if withdrawErr := a.withdraw(ctx); withdrawErr != nil {
+			return withdrawErr
+		}
+		return err
 	case err != nil:
 		return err
 	case !a.IsSystem && a.operator.Status.JWT == "":
@@ -138,6 +170,7 @@ func (a *accountRun) resolveOperator(ctx context.Context) error {
 		a.clearJWT()
 		return resource.Blocked(gateReferenced.Closedf("%s uses %s.", id, refs.SystemAccountOf(&a.operator)))
 	}
+
 	a.Account = a.In(&a.operator)
 	a.Current = claims.DecodeOwn(a.JWT, cmp.Or(a.Status.PublicKey, a.operator.Status.SystemAccount.PublicKey))
 	return refs.Authorize(ctx, a.Client, &a.operator, a.ID())
@@ -153,6 +186,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	if err := a.claimKey(ctx, key, set.Identity.Pair != nil); err != nil {
 		return err
 	}
+
 	imports, err := a.resolveImports(ctx, true)
 	unresolved := a.ResolveCallout(a.users.Items, func() ([]refs.Account, error) {
 		return refs.ListAccounts(ctx, a.Client, refs.To(a.Operator()))
@@ -160,30 +194,38 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	if err := cmp.Or(err, resource.IgnoreProblem(unresolved)); err != nil {
 		return err
 	}
+
 	var wanted *jwt.AccountClaims
 	if invalid == nil {
-		a.Status.SeedSecrets, a.MaxSize = keys.OwnerOf(a.Object).Generated(), a.maxSize(ctx)
+		a.Status.SeedSecrets = keys.OwnerOf(a.Object).Generated()
+		a.MaxSize = a.maxSize(ctx)
 		wanted, invalid = a.Build(set, imports.Allowed)
 	}
+
 	if invalid != nil {
 		a.RemoveConditions(v1beta1.ConditionRetiringKeysInUse) // a stale False would report the rotation as complete
 		if a.Current == nil {
 			return invalid
 		}
 		wanted = a.Retained(imports.Allowed, set.Signers)
-	} else if importers, err := refs.ListAccounts(ctx, a.Client, refs.To(a.ID())); err != nil {
-		return err
 	} else {
+		importers, err := refs.ListAccounts(ctx, a.Client, refs.To(a.ID()))
+		if err != nil {
+			return err
+		}
 		report.SetRetiring(a.Session, account.UsingRetiringKeys(set.Signers, a.users.Items, importers))
 	}
+
 	retained, err := a.publish(ctx, wanted)
 	if err := cmp.Or(err, retained, invalid, imports.Omitted, unresolved); err != nil {
 		return err
 	}
+
 	reason, message := v1beta1.ReasonSigned, "The account is signed."
 	if a.Is(v1beta1.ConditionDistributed) {
 		reason, message = v1beta1.ReasonDistributed, "The account is signed and every server has its JWT."
 	}
+
 	a.SetCondition(v1beta1.ConditionReady, true, reason, message)
 	return nil
 }
@@ -191,26 +233,37 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 // claimKey records the account's public key, unless another account of the NATS operator has it.
 func (a *accountRun) claimKey(ctx context.Context, key string, hasSeed bool) error {
 	if a.IsSystem {
-		if a.Status.PublicKey = key; a.operator.Status.SystemAccount.PublicKey != key {
+		a.Status.PublicKey = key
+		if a.operator.Status.SystemAccount.PublicKey != key {
 			return refs.NotSigned(a.Operator())
 		}
 		return nil
 	}
+
 	unobserved := a.observe(ctx, key)
 	defer lock(a.claiming, key)()
-	err := cmp.Or(a.checkKey(ctx, key), a.book.Admit(ctx, &a.State, &a.operator, key))
+
+	inUse := a.checkKey(ctx, key)
+	notAdmitted := a.book.Admit(ctx, &a.State, &a.operator, key)
+	err := cmp.Or(inUse, notAdmitted)
 	if !hasSeed {
 		err = cmp.Or(err, a.CheckNamespace())
 	}
+
 	if resource.ReasonOf(err) != "" {
 		a.Status.PublicKey = ""
 		a.clearJWT()
 		return err
-	} else if err := cmp.Or(err, unobserved, a.AddFinalizer(ctx)); err != nil {
+	}
+
+	finalizerErr := a.AddFinalizer(ctx)
+	if err := cmp.Or(err, unobserved, finalizerErr); err != nil {
 		return err
 	}
+
 	contestable := a.Status.PublicKey == "" && keys.OwnerOf(a.Object).IsAdopted() && !isDeleting(a.Object)
-	if a.Status.PublicKey = key; contestable {
+	a.Status.PublicKey = key
+	if contestable {
 		return a.SaveStatus(ctx)
 	}
 	return nil
@@ -222,12 +275,16 @@ func (a *accountRun) checkKey(ctx context.Context, key string) error {
 	if key == a.operator.Status.SystemAccount.PublicKey {
 		return refs.KeyInUse(key, refs.SystemAccountOf(&a.operator))
 	}
+
 	var systems v1beta1.NatsSystemAccountList
 	holders, err := refs.ListAccounts(ctx, a.Client, refs.WithKey(key))
-	err = cmp.Or(err, a.Client.List(ctx, &systems, refs.WithKey(key)))
+	listErr := a.Client.List(ctx, &systems, refs.WithKey(key))
+	err = cmp.Or(err, listErr)
+
 	for i := range systems.Items {
 		holders = append(holders, refs.View(&systems.Items[i]))
 	}
+
 	for _, holder := range holders {
 		if holder.Operator() == a.Operator() {
 			err = cmp.Or(err, refs.CheckHolder(key, holder.Object, a.Object, a.Status.PublicKey == key))
@@ -242,12 +299,13 @@ func (a *accountRun) clearJWT() {
 		v1beta1.ConditionDistributed, v1beta1.ConditionRevocationsUnrecovered, v1beta1.ConditionRetiringKeysInUse)
 }
 
-// resolveImports reports the result in ReferencesResolved. Without activate, it reads no Secrets.
+// resolveImports returns the allowed imports, and sets ReferencesResolved. Without activate, it reads no Secrets.
 func (a *accountRun) resolveImports(ctx context.Context, activate bool) (account.Imports, error) {
 	if a.IsSystem {
 		accounts, err := refs.ListAccounts(ctx, a.Client, refs.To(a.Operator()))
 		return account.Imports{Allowed: account.StepdownImports(accounts)}, err
 	}
+
 	exporters := account.Exporters{Get: func(id refs.ID) (refs.Account, error) {
 		object := refs.EmptyAccount(id.Kind)
 		if err := refs.Resolve(ctx, a.Client, a.Object, id, object, client.UnsafeDisableDeepCopy); err != nil {
@@ -255,23 +313,29 @@ func (a *accountRun) resolveImports(ctx context.Context, activate bool) (account
 		}
 		return refs.View(object), refs.Authorize(ctx, a.Client, object, refs.View(object).Operator())
 	}}
-	exporters.Now, exporters.IsManaged = a.Clock.Now(), func(key string) (bool, error) {
+	exporters.Now = a.Clock.Now()
+	exporters.IsManaged = func(key string) (bool, error) {
 		if err := a.checkKey(ctx, key); err != nil {
 			return true, resource.IgnoreProblem(err)
 		}
 		return a.records.HasAccount(ctx, &a.operator, key)
 	}
+
 	if activate {
 		exporters.Signers = func(from refs.Account) (keys.Signers, error) {
 			return a.keys.Signers(ctx, keys.OwnerOf(from.Object))
 		}
 	}
-	imports, reason, message := a.ResolveImports(exporters), v1beta1.ReasonAllImportsResolved, ""
+
+	imports := a.ResolveImports(exporters)
+	reason := v1beta1.ReasonAllImportsResolved
+	message := ""
 	if imports.Denied {
 		reason, message = v1beta1.ReasonNoGrant, imports.Omitted.Error()
 	} else if imports.Omitted != nil {
 		reason, message = v1beta1.ReasonImportsUnresolved, imports.Omitted.Error()
 	}
+
 	a.SetCondition(v1beta1.ConditionReferencesResolved, imports.Omitted == nil, reason, message)
 	report.RetryIf(a.Session, imports.Retiring)
 	return imports, nil

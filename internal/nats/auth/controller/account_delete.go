@@ -30,62 +30,78 @@ import (
 func (a *accountRun) finalize(ctx context.Context) error {
 	a.RequeueAfter(a.RetryPeriod)
 	if watch.HasEmptyStatus(a.Object) {
-		return cmp.Or[error](a.sync(ctx, false), resource.Waiting(v1beta1.ReasonPending, "Finding the key to delete."))
-	}
-	empty, remains := a.checkDeletion(ctx)
-	if remains == nil {
-		if err := cmp.Or(a.remove(ctx, empty), a.listUsers(ctx)); err != nil {
+		if err := a.sync(ctx, false); err != nil {
 			return err
 		}
-		return resource.IgnoreProblem(a.book.SaveAccount(ctx, &a.State, a.operator.Status.PublicKey))
-	} else if resource.ReasonOf(remains) == "" {
+		return resource.Waiting(v1beta1.ReasonPending, "Finding the key to delete.")
+	}
+
+	empty, remains := a.checkDeletion(ctx)
+	if resource.ReasonOf(remains) != "" {
+		return a.awaitStreams(ctx, remains)
+	}
+	if remains != nil {
 		return remains
 	}
-	return a.awaitStreams(ctx, remains)
+
+	removeErr := a.remove(ctx, empty)
+	listErr := a.listUsers(ctx)
+	if err := cmp.Or(removeErr, listErr); err != nil {
+		return err
+	}
+
+	err := a.book.SaveAccount(ctx, &a.State, a.operator.Status.PublicKey)
+	return resource.IgnoreProblem(err)
 }
 
 // awaitStreams keeps an account in service while its deletion waits, and returns the reason.
 func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 	// In a terminating namespace, a tenant that issues its own users could otherwise keep them by keeping a stream.
-	id, namespace := a.ID(), &corev1.Namespace{}
+	id := a.ID()
+	namespace := &corev1.Namespace{}
 	err := a.Live.Get(ctx, client.ObjectKey{Name: id.Namespace}, namespace)
-	if apierrors.IsForbidden(err) && apierrors.IsForbidden(a.CheckCurrent(ctx)) {
-		// The controller's RoleBinding was deleted with the namespace, so it cannot keep the account in service.
-		return cmp.Or(a.remove(ctx, false), err)
-	} else if err != nil {
+	if apierrors.IsForbidden(err) {
+		if readErr := a.CheckCurrent(ctx); apierrors.IsForbidden(readErr) {
+			// The controller's RoleBinding was deleted with the namespace, so it cannot keep the account in service.
+			removeErr := a.remove(ctx, false)
+			return cmp.Or(removeErr, err)
+		}
+	}
+	if err != nil {
 		log.FromContext(ctx).Error(err, "Cannot check whether the namespace is being deleted")
 	}
+
 	wasDisabled := a.JWT != "" && len(a.Status.SigningKeys) == 0
-	disable, blocked := isDeleting(namespace) || wasDisabled, resource.WaitOf(remains)
+	disable := isDeleting(namespace) || wasDisabled
+	blocked := resource.WaitOf(remains)
 	if disable {
 		blocked = blocked.Gate.Closed(
 			"The account may have streams, and allows no connections because its namespace is being deleted.")
 	} else {
 		blocked.Remedies = slices.Insert(blocked.Remedies, 0, canceldeletion.Remedy)
 	}
+
 	if err := a.sync(ctx, disable); resource.IgnoreProblem(err) != nil {
 		return err
 	}
-	if err := a.cancelDeletion(ctx, namespace); err != nil {
-		return err
+
+	// This creates the account again if its manifest was applied, and then returns a Skip. It follows sync, so the
+	// account's record has every revocation.
+	if !isDeleting(namespace) {
+		if err := a.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+			return err
+		}
 	}
 	return resource.Blocked(blocked).With(a.forceDelete().Remedy("To continue, leave the streams in a disabled account"))
 }
 
 func (a *accountRun) forceDelete() consent.Consent {
 	return consent.Consent{
-		On: a.Object, Key: v1beta1.AnnotationForceDelete, Token: a.Object.GetName(),
-		Loss: loss.Loss{loss.Whole("access to the streams of account", a.Object.GetName())},
+		On:    a.Object,
+		Key:   v1beta1.AnnotationForceDelete,
+		Token: a.Object.GetName(),
+		Loss:  loss.Loss{loss.Whole("access to the streams of account", a.Object.GetName())},
 	}
-}
-
-// cancelDeletion creates a waiting account again once its manifest is applied, and then returns a Skip. It runs after
-// sync, so the account's record has every revocation.
-func (a *accountRun) cancelDeletion(ctx context.Context, namespace *corev1.Namespace) error {
-	if isDeleting(namespace) {
-		return nil
-	}
-	return a.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending)
 }
 
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
@@ -94,7 +110,7 @@ func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) 
 	if a.forceDelete().Given() || a.Status.Distribution == nil {
 		return false, nil
 	}
-	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil || a.removalIndex() >= 0 {
+	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil || a.isRemovalRecorded() {
 		return false, resource.IgnoreProblem(err)
 	}
 	if a.isDisplaced(ctx) {
@@ -104,9 +120,10 @@ func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) 
 	return err == nil, err
 }
 
-// isDisplaced requires the NatsOperator to be loaded.
+// isDisplaced queries the servers, and reports whether another object has the account. The NatsOperator must be loaded.
 func (a *accountRun) isDisplaced(ctx context.Context) bool {
-	return resource.ReasonOf(a.checkHolder(ctx)) == v1beta1.ReasonDisplaced || a.IsDisplaced() || a.CheckNamespace() != nil
+	err := a.checkHolder(ctx)
+	return resource.ReasonOf(err) == v1beta1.ReasonDisplaced || a.IsDisplaced() || a.CheckNamespace() != nil
 }
 
 // isConnected reports whether a system connection exists, working or not.
@@ -128,14 +145,14 @@ func (a *accountRun) listStreams(ctx context.Context) account.Lister {
 // withdraw deletes or disables an account that lost its grant. It keeps the key and the revocations. It never waits for
 // streams, because a tenant could then keep its access by keeping a stream.
 func (a *accountRun) withdraw(ctx context.Context) error {
-	err := refs.ConfirmDenial(ctx, a.Live, a.Object, a.Operator())
-	if err == nil {
-		err = a.remove(ctx, false)
+	if err := refs.ConfirmDenial(ctx, a.Live, a.Object, a.Operator()); err != nil {
+		return err
 	}
-	if err == nil {
-		a.clearJWT()
+	if err := a.remove(ctx, false); err != nil {
+		return err
 	}
-	return err
+	a.clearJWT()
+	return nil
 }
 
 // remove asks the NatsOperator to remove the account from every server, and also sends the first request itself,
@@ -144,18 +161,30 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	if !a.OwnsServerAccount() {
 		return a.reportUnadoptedUsers(ctx)
 	}
+
 	id := a.Operator()
 	if err := a.Client.Get(ctx, id.ObjectKey, &a.operator); client.IgnoreNotFound(err) != nil {
 		return err
-	} else if a.isDisplaced(ctx) {
+	}
+	if a.isDisplaced(ctx) {
 		return nil
 	}
-	empty = empty || a.removalIndex() < 0 && a.CheckDeletion(a.listStreams(ctx), a.Clock.Now()) == nil
+
+	if !empty && !a.isRemovalRecorded() {
+		remains := a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
+		empty = remains == nil
+	}
+
 	entry := a.Removal(empty, a.Clock.Now())
 	defer lock(a.deletions, id.String())()
-	if err := a.Live.Get(ctx, id.ObjectKey, &a.operator); apierrors.IsNotFound(err) {
+
+	err := a.Live.Get(ctx, id.ObjectKey, &a.operator)
+	if apierrors.IsNotFound(err) {
 		return a.reportValid(ctx, id.String()+" does not exist.")
-	} else if err := cmp.Or(err, a.checkKey(ctx, entry.PublicKey)); err != nil {
+	}
+
+	inUse := a.checkKey(ctx, entry.PublicKey)
+	if err := cmp.Or(err, inUse); err != nil {
 		return resource.IgnoreProblem(err)
 	}
 	return a.sendRemoval(ctx, entry)
@@ -169,7 +198,9 @@ func (a *accountRun) sendRemoval(ctx context.Context, entry v1beta1.DeletedAccou
 	} else {
 		unrecorded = a.recordRemoval(ctx, entry)
 	}
-	switch err := a.removeAccounts(ctx, &a.operator, entry); {
+
+	err := a.removeAccounts(ctx, &a.operator, entry)
+	switch {
 	case unrecorded != nil || errors.Is(err, claims.ErrSameSecond):
 		return cmp.Or(unrecorded, err)
 	case err == nil || resource.ReasonOf(err) == v1beta1.ReasonServersBehind:
@@ -184,13 +215,17 @@ func (a *accountRun) recordRemoval(ctx context.Context, entry v1beta1.DeletedAcc
 	if err := a.Client.Status().Update(ctx, &a.operator); err != nil {
 		return fmt.Errorf("recording the deletion in %s: %w", a.Operator(), err)
 	}
-	reason, format := "AccountDeleted", "Deleting %s (%s) from the servers."
+	reason := "AccountDeleted"
+	format := "Deleting %s (%s) from the servers."
 	if entry.State == v1beta1.DeletedAccountDisabled {
-		reason, format = "AccountDisabled", "Disabling %s (%s). Its streams stay on the servers."
+		reason = "AccountDisabled"
+		format = "Disabling %s (%s). Its streams stay on the servers."
 	}
 	a.Events.Action(&a.operator, a.Object, reason, "Delete", fmt.Sprintf(format, a.ID(), entry.PublicKey))
 	return nil
 }
+
+func (a *accountRun) isRemovalRecorded() bool { return a.removalIndex() >= 0 }
 
 // removalIndex returns the account's position in the NatsOperator's status.deletedAccounts, or -1.
 func (a *accountRun) removalIndex() int {
@@ -213,6 +248,7 @@ func (a *accountRun) cancelRemoval(ctx context.Context) error {
 	return a.Client.Status().Update(ctx, &a.operator)
 }
 
+// reportValid records that the servers may still accept the account, if it was ever pushed to them.
 func (a *accountRun) reportValid(ctx context.Context, cause string) error {
 	if a.Status.Distribution == nil {
 		return nil
@@ -225,12 +261,14 @@ func (a *accountRun) reportUnadoptedUsers(ctx context.Context) error {
 	if len(a.Status.DroppedClaims) == 0 || a.JWT == "" {
 		return nil
 	}
+
 	err := a.listUsers(ctx)
 	for i := range a.users.Items {
 		if user := &a.users.Items[i]; user.Status.PublicKey != "" {
 			key := revocation.Recorded(user.Status, a.Clock.Now())
-			err = errors.Join(err, a.unrevoked.Record(ctx, refs.Of(user), key, a.ID(),
-				"The account was never adopted, and stays on the servers."))
+			recordErr := a.unrevoked.Record(ctx, refs.Of(user), key, a.ID(),
+				"The account was never adopted, and stays on the servers.")
+			err = errors.Join(err, recordErr)
 		}
 	}
 	return err

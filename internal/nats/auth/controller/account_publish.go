@@ -27,12 +27,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 )
 
+// revocationWarningPercent is how full a growing revocation list may get before the account emits warnings.
+const revocationWarningPercent = 75
+
 // restrict renews and distributes the current JWT, with the pending revocations and without the roles and imports that
 // are no longer allowed. It reads none of the account's Secrets or streams.
 func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 	if a.IsRecovering() || a.Status.PublicKey == "" {
 		return nil // the JWT was never pushed, or the status was lost
 	}
+
 	wanted := new(*a.Current)
 	if !a.IsSystem {
 		if err := a.checkKey(ctx, a.Status.PublicKey); err != nil {
@@ -41,19 +45,33 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 		imports, _ := a.resolveImports(ctx, false) // fails only for a system account
 		wanted = claims.WithoutRemovedRoles(claims.Retain(a.Current, imports.Allowed, nil), a.Spec.Roles)
 	}
+
 	if disable {
 		wanted = claims.Disabled(a.Status.PublicKey, a.Current)
 	}
-	if err := a.checkHolder(ctx); cmp.Or(err, a.CheckNamespace()) != nil { // applySpec decides about the latter
+	if err := a.checkHolder(ctx); err != nil {
 		return err
 	}
-	hash, urgent := a.Status.JWTHash, disable || a.RemovesAccess(wanted)
+
+	if ofOtherNamespace := a.CheckNamespace() != nil; ofOtherNamespace {
+		return nil // applySpec decides about it
+	}
+
+	hash := a.Status.JWTHash
+	urgent := disable || a.RemovesAccess(wanted)
 	token, err := a.sign(ctx, wanted, false)
 	if err != nil {
 		return err
 	}
-	// The account's owner can make the write fail, for example by updating the object continuously.
-	if err = a.store(ctx, token, false); err == nil || urgent && a.isLatest(ctx, hash) {
+
+	err = a.store(ctx, token, false)
+	mayPush := err == nil
+	if err != nil && urgent {
+		// The account's owner can make the write fail, for example by updating the object continuously.
+		mayPush = a.isLatest(ctx, hash)
+	}
+
+	if mayPush {
 		a.push(ctx)
 	}
 	return err
@@ -62,53 +80,63 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 // isLatest reports whether no JWT was stored after the one with the given hash, and no removal was recorded, so
 // that a push cannot undo anything.
 func (a *accountRun) isLatest(ctx context.Context, hash string) bool {
-	if a.removalIndex() >= 0 {
+	if a.isRemovalRecorded() {
 		return false
 	}
 	live := refs.EmptyAccount(a.ID().Kind)
 	err := a.Live.Get(ctx, a.ID().ObjectKey, live)
-	return apierrors.IsForbidden(err) || err == nil && refs.View(live).Status.JWTHash == hash
+	return apierrors.IsForbidden(err) || (err == nil && refs.View(live).Status.JWTHash == hash)
 }
 
 // publish signs wanted if necessary, and pushes the JWT after storing it. retained is the reason why the previous
-// JetStream limits stay, if they do.
-//
-//nolint:gocyclo // the order of these steps is what keeps a recovery safe, so they stay in one place
+// JetStream limits stay, if they do. The order of these steps keeps a recovery safe.
 func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (retained, err error) {
 	limits, err := tenancy.Limits(ctx, a.Client, a.Object, a.Operator())
-	if err := cmp.Or(err, a.checkHolder(ctx)); err != nil {
+	notHeld := a.checkHolder(ctx)
+	if err := cmp.Or(err, notHeld); err != nil {
 		return nil, err
 	}
-	recovering, complete := a.IsRecovering(), a.link.Stored.Complete
+
+	recovering := a.IsRecovering()
+	complete := a.link.Stored.Complete
 	var dropped []string
 	if recovering {
-		if dropped, err = a.Recover(wanted, !complete && a.link.IsConfigured()); err != nil {
+		dropped, err = a.Recover(wanted, !complete && a.link.IsConfigured())
+		if err != nil {
 			return nil, a.hold(err)
 		}
 	}
+
 	if a.link.IsConfigured() || a.Status.Distribution != nil {
 		retained = a.RetainJetStream(wanted, a.listStreams(ctx), a.Clock.Now())
 	}
+
 	capped := tenancy.Cap(wanted, limits)
-	release, exceeded := a.capacity.Reserve(ctx, &a.State, wanted, a.link.Err == nil && (complete || !recovering))
+	canPush := a.link.Err == nil && (complete || !recovering)
+	release, exceeded := a.capacity.Reserve(ctx, &a.State, wanted, canPush)
 	defer release()
+
 	retained = cmp.Or(retained, exceeded, capped)
 	token, err := a.sign(ctx, wanted, true)
 	if err != nil {
 		return nil, err
 	}
-	if a.RemoveConditions(v1beta1.ConditionRevocationsUnrecovered); recovering && !complete {
+
+	a.RemoveConditions(v1beta1.ConditionRevocationsUnrecovered)
+	if recovering && !complete {
 		a.link.Err = cmp.Or[error](a.link.Err, resource.Waiting(v1beta1.ReasonUnreachable,
 			"The JWT is not pushed until every server responds, because a server may have unknown revocations."))
 		a.SetCondition(v1beta1.ConditionRevocationsUnrecovered, true, resource.ReasonOf(a.link.Err),
 			"The account was signed without checking every server for earlier revocations. The controller retries.")
 		dropped = nil
 	}
+
 	lost := discard.SigningKeys(a.Status.SigningKeys, claims.SigningKeys(wanted))
 	// restrict and withdraw rely on the stored condition to tell whether the servers may have the JWT.
 	if err := a.store(ctx, token, recovering && complete); err != nil {
 		return nil, err
 	}
+
 	a.Events.Discard(a.Object, nil, discard.CauseSigningKeys, lost)
 	a.Events.Discard(a.Object, nil, discard.CauseTakeover, discard.Claims(dropped))
 	a.push(ctx)
@@ -125,10 +153,14 @@ func (a *accountRun) checkHolder(ctx context.Context) error {
 	if unknown != nil && a.IsDisplaced() {
 		return unknown
 	}
+
 	if err == nil && a.WasDisabled() { // a copy that lacks this account would disable it again
 		err = a.link.CheckHolder(ctx, a.operator.Status.SystemAccount)
 	}
-	return cmp.Or(a.hold(err), unobserved)
+	if err != nil {
+		return a.hold(err)
+	}
+	return unobserved
 }
 
 // observe queries the servers for the account's key, once per reconcile.
@@ -136,15 +168,20 @@ func (a *accountRun) observe(ctx context.Context, key string) error {
 	if a.link != nil {
 		return nil
 	}
+
 	signers, err := a.keys.Listed(ctx, &a.operator, a.operator.Status.SigningKeys)
-	if err == nil {
-		a.link = distribute.Open(ctx, a.roster, signers, a.Status.Distribution != nil)
-		if others := a.link.Lookup(ctx, key, a.JWT); a.link.Err == nil {
-			a.Observe(others, a.link.Stored.Count(a.JWT) > 0)
-		}
-		a.MaxSize = a.maxSize(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+
+	a.link = distribute.Open(ctx, a.roster, signers, a.Status.Distribution != nil)
+	others := a.link.Lookup(ctx, key, a.JWT)
+	if a.link.Err == nil {
+		a.Observe(others, a.link.Stored.Count(a.JWT) > 0)
+	}
+
+	a.MaxSize = a.maxSize(ctx)
+	return nil
 }
 
 // maxSize returns the size of the largest JWT that can be stored and pushed, in bytes.
@@ -166,16 +203,20 @@ func (a *accountRun) hold(err error) error {
 	return err
 }
 
+// isBlind reports whether the servers could not be read, and may have revocations that the record lacks.
 func (a *accountRun) isBlind() bool {
-	return (a.link.Err != nil || a.IsRecovering() && !a.link.Stored.Complete) && a.book.MayLackRevocations()
+	unread := a.link.Err != nil || (a.IsRecovering() && !a.link.Stored.Complete)
+	return unread && a.book.MayLackRevocations()
 }
 
 // sign returns the JWT for wanted and the revocations from every source, which it also records.
 func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExtend bool) (string, error) {
 	signer, err := a.ChooseSigner(a.link.Signers, a.link.Accepted, a.operator.Status.SigningKeys)
-	if report.RetryIf(a.Session, signer.Retiring); err != nil {
+	report.RetryIf(a.Session, signer.Retiring)
+	if err != nil {
 		return "", a.hold(err)
 	}
+
 	a.IsBlind = a.isBlind()
 	revocations, lost := a.Complete(wanted, a.Clock.Now())
 	token, err := a.Sign(wanted, signer, mayExtend, a.Clock.Now())
@@ -190,19 +231,22 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 	if err != nil {
 		return "", a.hold(err)
 	}
+
 	a.Events.Discard(a.Object, nil, "its revocation list is full, and the remaining NatsUsers are issued again", lost)
 	capacity := revocation.Capacity(wanted, a.MaxSize)
-	if len(revocations) > max(len(a.Status.Revocations), capacity*3/4) {
+	if len(revocations) > max(len(a.Status.Revocations), capacity*revocationWarningPercent/100) {
 		a.Events.Warning(a.Object, nil, "RevocationListFilling", "Revoke", fmt.Sprintf(
 			"The account has %d of %d revocations. Rotate its signing key, or a full list will revoke every user.",
 			len(revocations), capacity))
 	}
+
 	if len(wanted.SigningKeys) > 0 { // a disabled account gets its roles back
 		a.Events.Discard(a.Object, nil, discard.CauseRoles, discard.Roles(account.LostRoles(a.Current, wanted)))
 	}
 	if token != a.JWT {
 		a.KeepExpiry(wanted, a.operator.Status.DeletedAccounts...)
 	}
+
 	a.Status.Revocations = revocations
 	return token, nil
 }
@@ -210,9 +254,11 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 // store makes token the account's JWT, and writes it to the API server if it is new or force is true.
 func (a *accountRun) store(ctx context.Context, token string, force bool) error {
 	changed := token != a.JWT
-	if a.SetJWT(token); a.Current.Expires != 0 {
+	a.SetJWT(token)
+	if a.Current.Expires != 0 {
 		a.RequeueAfter(claims.RenewalTime(a.Current.ClaimsData).Sub(a.Clock.Now()))
 	}
+
 	var err error
 	if changed {
 		err = a.storeNew(ctx)
@@ -225,21 +271,26 @@ func (a *accountRun) store(ctx context.Context, token string, force bool) error 
 	return a.cancelRemoval(ctx)
 }
 
+// storeNew writes a newly signed JWT to the status. That of a system account also goes into its NatsOperator.
 func (a *accountRun) storeNew(ctx context.Context) error {
-	if a.signed = true; a.Status.Distribution != nil {
+	a.signed = true
+	if a.Status.Distribution != nil {
 		a.Status.Distribution.Current = new(int32(0))
 	}
 	if a.Condition(v1beta1.ConditionDistributed).Status != metav1.ConditionFalse {
 		report.SetUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "A new JWT was signed.")
 	}
+
 	if err := a.SaveStatus(ctx); err != nil {
 		return err
 	}
+
 	log.FromContext(ctx).Info("Signed the account JWT",
 		"issuer", a.Current.Issuer, "revocations", len(a.Status.Revocations))
 	if !a.IsSystem {
 		return nil
 	}
+
 	// This write comes second, so that a crash cannot leave a JWT without its RevocationsUnrecovered condition.
 	a.operator.Status.SystemAccount.JWT = a.JWT
 	return a.Client.Status().Update(ctx, &a.operator)
@@ -250,16 +301,24 @@ func (a *accountRun) push(ctx context.Context) {
 	if a.pushed == a.JWT {
 		return
 	}
+
 	a.pushed = a.JWT
 	result, err := a.link.Push(ctx, a.JWT, a.Current.Issuer)
 	reason := v1beta1.ReasonAllServersCurrent
 	message := fmt.Sprintf("%d of %d servers have the current JWT.", result.Total-len(result.Failed), result.Total)
-	if err == nil && a.RecordPush(result.Total, slices.Sorted(maps.Keys(result.Failed)), result.Needed, a.Clock.Now()) {
-		a.Events.Action(a.Object, nil, "JWTPushed", "Push", message)
+	if err == nil {
+		behind := slices.Sorted(maps.Keys(result.Failed))
+		if received := a.RecordPush(result.Total, behind, result.Needed, a.Clock.Now()); received {
+			a.Events.Action(a.Object, nil, "JWTPushed", "Push", message)
+		}
+
+		if len(behind) < result.Total {
+			if reclaimed := a.Hold(); reclaimed {
+				a.Events.Action(a.Object, nil, "Reclaimed", "Push", "Took back the account "+a.Status.PublicKey+".")
+			}
+		}
 	}
-	if err == nil && len(result.Failed) < result.Total && a.Hold() {
-		a.Events.Action(a.Object, nil, "Reclaimed", "Push", "Took back the account "+a.Status.PublicKey+".")
-	}
+
 	switch {
 	case err != nil:
 		reason, message = resource.ReasonOf(err), err.Error()
@@ -268,6 +327,7 @@ func (a *accountRun) push(ctx context.Context) {
 	case len(result.Failed) > 0:
 		reason, message = v1beta1.ReasonServersBehind, fmt.Sprintf("%s Check %s.", message, result.Failed)
 	}
+
 	done := reason == v1beta1.ReasonAllServersCurrent
 	a.SetCondition(v1beta1.ConditionDistributed, done, reason, message)
 	report.RetryIf(a.Session, !done && a.link.IsConfigured())

@@ -1,6 +1,7 @@
 // Package controller reconciles NATS operators, accounts, users and the trust objects that reference them.
 //
-// It only wires: packages account, user, claims and revocation decide, and keys, history and distribute act.
+// Packages account, user, claims and revocation make the decisions. This package reads their inputs, stores the results
+// and sends them to the servers.
 //
 // The reconcilers communicate through status, which contains only public keys and JWTs. Signing never requires a
 // running server, because servers need the signed system account to start. See package revocation for the crash-safety
@@ -54,7 +55,10 @@ const (
 	defaultServerGrace = 30 * time.Second
 	// DefaultOrphanGrace is the default of Options.OrphanGrace.
 	DefaultOrphanGrace = 5 * time.Minute
-	keyLocks           = 64
+	// keyLocks is the number of mutexes that the keys of a KeyMutex share.
+	keyLocks = 64
+	// retriesPerSweep is the interval between sweeps of the unrevoked keys, in retry periods.
+	retriesPerSweep = 3
 )
 
 // Options configure the auth controller.
@@ -121,50 +125,66 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 	if err != nil {
 		return err
 	}
+
 	env := resource.Env{
-		OwnerID: options.OwnerID, ClusterID: cluster,
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{},
-		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: options.Log},
-		Metrics:      metrics.New(options.Registry, "nats_operator"),
-		ResyncPeriod: options.ResyncPeriod, RetryPeriod: cmp.Or(options.RetryPeriod, defaultRetryPeriod),
+		OwnerID:       options.OwnerID,
+		ClusterID:     cluster,
+		Client:        mgr.GetClient(),
+		Live:          mgr.GetAPIReader(),
+		Clock:         clock.RealClock{},
+		Events:        events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: options.Log},
+		Metrics:       metrics.New(options.Registry, "nats_operator"),
+		ResyncPeriod:  options.ResyncPeriod,
+		RetryPeriod:   cmp.Or(options.RetryPeriod, defaultRetryPeriod),
 		FailureReason: v1beta1.ReasonReconcileError,
 	}
+
 	r := &shared{
-		Mapper: watch.Mapper{Cache: env.Client}, systemConnection: options.SystemConnection,
-		expiry: report.NewExpiry(),
-		keys:   keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
+		Mapper:           watch.Mapper{Cache: env.Client},
+		systemConnection: options.SystemConnection,
+		expiry:           report.NewExpiry(),
+		keys:             keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
 		pool: &connect.Pool{
-			Preset: string(v1beta1.PresetAuthController), Secrets: mgr.GetAPIReader(),
+			Preset:      string(v1beta1.PresetAuthController),
+			Secrets:     mgr.GetAPIReader(),
 			TryHeadless: true, // a server with streams of an unknown account is not ready until it gets the JWT
 		},
 		applier:   &apply.Applier{Client: env.Client, Reader: env.Live, Owner: Owner, OwnerID: env.OwnerID},
 		claiming:  keymutex.NewHashed(keyLocks),
 		deletions: keymutex.NewHashed(keyLocks),
 	}
+
 	r.roster = resolver.NewRoster(resolver.Options{
-		Connect: r.connect, OnChange: r.notifyRosterWatchers,
-		Period: cmp.Or(options.PollPeriod, defaultPollPeriod), Grace: cmp.Or(options.ServerGrace, defaultServerGrace),
+		Connect:  r.connect,
+		OnChange: r.notifyRosterWatchers,
+		Period:   cmp.Or(options.PollPeriod, defaultPollPeriod),
+		Grace:    cmp.Or(options.ServerGrace, defaultServerGrace),
 	})
+
 	r.records = history.NewKeeper(r.keys, env.Client, r.roster, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
 	r.unrevoked = &pending.Tracker{
 		Records: pendingrevocation.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
-		Cache:   env.Client, Live: env.Live, Lookup: r.roster.Lookup, Period: 3 * env.RetryPeriod,
+		Cache:   env.Client,
+		Live:    env.Live,
+		Lookup:  r.roster.Lookup,
+		Period:  retriesPerSweep * env.RetryPeriod,
 	}
+
 	r.capacity = capacity.NewChecker(env.Client, r.roster)
 	for kind := range Cached() {
 		if err := mgr.GetFieldIndexer().IndexField(ctx, kind, refs.Index, refs.IndexValues); err != nil {
 			return fmt.Errorf("indexing %T: %w", kind, err)
 		}
 	}
-	return errors.Join(
-		options.Registry.Register(r.expiry),
-		r.addControllers(mgr, workers, env),
-		mgr.Add(r.unrevoked),
-		mgr.Add(ctrlmanager.RunnableFunc(func(ctx context.Context) error {
-			defer r.pool.Close()
-			return r.roster.Start(ctx)
-		})),
-	)
+
+	metricsErr := options.Registry.Register(r.expiry)
+	controllersErr := r.addControllers(mgr, workers, env)
+	trackerErr := mgr.Add(r.unrevoked)
+	rosterErr := mgr.Add(ctrlmanager.RunnableFunc(func(ctx context.Context) error {
+		defer r.pool.Close()
+		return r.roster.Start(ctx)
+	}))
+	return errors.Join(metricsErr, controllersErr, trackerErr, rosterErr)
 }
 
 // connect returns the system connection. It keeps an open connection when the Secret changes, because the servers may
@@ -174,13 +194,17 @@ func (r *shared) connect(ctx context.Context) (*nats.Conn, error) {
 	if name.Name == "" {
 		return nil, fmt.Errorf("%w: set the chart value auth.systemConnection", resolver.ErrNotConfigured)
 	}
+
 	var connection natsv1beta1.NatsConnection
-	if err := r.Cache.Get(ctx, name, &connection); apierrors.IsNotFound(err) {
+	err := r.Cache.Get(ctx, name, &connection)
+	if apierrors.IsNotFound(err) {
 		r.pool.Forget(name)
 		return nil, fmt.Errorf("%w: NatsConnection %s does not exist", resolver.ErrNotConfigured, name)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, fmt.Errorf("reading NatsConnection %s: %w", name, err)
 	}
+
 	if conn, err := r.pool.Current(&connection); err == nil {
 		return conn, nil
 	}

@@ -38,11 +38,13 @@ type operatorRun struct {
 
 func (r *shared) startOperator(s *resource.Session, operator *v1beta1.NatsOperator) resource.Handler {
 	return resource.Handler{Sync: func(ctx context.Context) error {
-		o := operatorRun{r, s, operator, r.records.Open(ctx, s, operator)}
+		book := r.records.Open(ctx, s, operator)
+		o := operatorRun{shared: r, Session: s, operator: operator, book: book}
 		active, unsent := o.book.RestoreRemovals(ctx, operator)
 		if active {
 			unsent = o.sendRemovals(ctx) // first, and even if the spec is invalid
 		}
+
 		err := o.sign(ctx)
 		if err != nil {
 			s.RemoveConditions(v1beta1.ConditionRetiringKeysInUse) // a stale False would report the rotation as complete
@@ -62,20 +64,27 @@ func (o operatorRun) sendRemovals(ctx context.Context) error {
 	if len(status.DeletedAccounts) == 0 {
 		return nil
 	}
-	id, live := refs.Of(o.operator), &v1beta1.NatsOperator{}
+
+	id := refs.Of(o.operator)
+	live := &v1beta1.NatsOperator{}
 	defer lock(o.deletions, id.String())()
+
 	if err := o.Live.Get(ctx, id.ObjectKey, live); err != nil {
 		return err
 	}
+
 	err := o.removeAccounts(ctx, live, live.Status.DeletedAccounts...)
-	if errors.Is(err, claims.ErrSameSecond) {
+	reason := resource.ReasonOf(err)
+	switch {
+	case errors.Is(err, claims.ErrSameSecond):
 		o.RequeueAfter(time.Second)
-	} else if reason := resource.ReasonOf(err); reason == v1beta1.ReasonDisplaced {
+	case reason == v1beta1.ReasonDisplaced:
 		o.Events.Warning(o.operator, nil, "DeletePending", "Delete", "Not removing accounts. "+err.Error())
-	} else if reason == v1beta1.ReasonServersBehind {
+	case reason == v1beta1.ReasonServersBehind:
 		o.Events.Warning(o.operator, nil, "DeletePending", "Delete", err.Error())
 		o.AddWaits(wait.Operation{Name: "AccountRemoval"}.Waits(resource.WaitOf(err))...)
 	}
+
 	report.RetryIf(o.Session, err != nil) // the system account reports any other cause
 	return nil
 }
@@ -88,26 +97,36 @@ func (r *shared) removeAccounts(
 	if err != nil {
 		return err
 	}
-	return distribute.Open(ctx, r.roster, signers, true).Remove(ctx, operator.Status.SystemAccount, entries)
+	link := distribute.Open(ctx, r.roster, signers, true)
+	return link.Remove(ctx, operator.Status.SystemAccount, entries)
 }
 
+// sign issues the NATS operator's JWT, or checks the one in spec.jwt, and records it in the status.
 func (o operatorRun) sign(ctx context.Context) (err error) {
-	owner, token, status := keys.OwnerOf(o.operator), strings.TrimSpace(o.operator.Spec.JWT), &o.operator.Status
+	owner := keys.OwnerOf(o.operator)
+	token := strings.TrimSpace(o.operator.Spec.JWT)
+	status := &o.operator.Status
 	var signed *jwt.OperatorClaims
 	if o.operator.Spec.JWT != "" {
-		if signed, err = claims.DecodeOfflineOperator(token, o.Clock.Now()); err != nil {
+		signed, err = claims.DecodeOfflineOperator(token, o.Clock.Now())
+		if err != nil {
 			return err
 		}
 		owner.Offline = signed.Subject
 	}
+
 	system, unresolved := o.resolveSystemAccount(ctx)
 	set, err := o.book.OperatorKeys(ctx, owner, system, unresolved)
 	if err != nil {
 		return err
 	}
-	if status.PublicKey, status.SeedSecrets = set.Identity.Public, owner.Generated(); unresolved != nil {
+
+	status.PublicKey = set.Identity.Public
+	status.SeedSecrets = owner.Generated()
+	if unresolved != nil {
 		return unresolved
 	}
+
 	systemKey := system.Status.PublicKey
 	if signed != nil {
 		err = claims.CheckOfflineOperator(signed, systemKey, set.Signers.Public())
@@ -118,32 +137,43 @@ func (o operatorRun) sign(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+
 	lost := discard.SigningKeys(status.SigningKeys, signed.SigningKeys)
 	o.Events.Discard(o.operator, nil, discard.CauseSigningKeys, lost)
-	status.JWT, status.SigningKeys = token, signed.SigningKeys
+	status.JWT = token
+	status.SigningKeys = signed.SigningKeys
 	if status.SystemAccount.PublicKey != systemKey {
 		status.SystemAccount = v1beta1.SystemAccount{PublicKey: systemKey}
 	}
-	if status.SystemAccount.Name = system.ID().Name; status.SystemAccount.JWT == "" {
+
+	status.SystemAccount.Name = system.ID().Name
+	if status.SystemAccount.JWT == "" {
 		return systemAccountPending(system)
 	}
+
 	accounts, err := refs.ListAccounts(ctx, o.Client, refs.To(refs.Of(o.operator)))
 	report.SetRetiring(o.Session, account.UsingRetiringOperatorKeys(set.Signers, system.In(o.operator), accounts))
 	return err
 }
 
 func (o operatorRun) resolveSystemAccount(ctx context.Context) (refs.Account, error) {
-	id, object := refs.SystemAccountOf(o.operator), &v1beta1.NatsSystemAccount{}
-	if err := report.SetReferences(o.Session, refs.Resolve(ctx, o.Client, o.operator, id, object)); err != nil {
+	id := refs.SystemAccountOf(o.operator)
+	object := &v1beta1.NatsSystemAccount{}
+	err := refs.Resolve(ctx, o.Client, o.operator, id, object)
+	report.SetReferences(o.Session, err)
+	if err != nil {
 		return refs.Account{}, err
 	}
+
 	system := refs.View(object)
 	if system.Operator() != refs.Of(o.operator) {
 		return system, resource.Stalled(v1beta1.ReasonOperatorMismatch, "%s belongs to %s.", id, system.Operator()).
 			With(wait.EditSpec("Correct spec.systemAccountRef"))
 	}
+
 	const unrecovered = v1beta1.ConditionRevocationsUnrecovered
-	if report.CopyCondition(o.Session, unrecovered, system.Condition(unrecovered)); system.Status.PublicKey == "" {
+	report.CopyCondition(o.Session, unrecovered, system.Condition(unrecovered))
+	if system.Status.PublicKey == "" {
 		return system, systemAccountPending(system)
 	}
 	return system, nil
@@ -157,6 +187,7 @@ func systemAccountPending(system refs.Account) error {
 	}
 	problem := resource.Blocked(gateSystemAccount.Closedf("%s is not signed (%s).", system.ID(), ready.Reason)).
 		With(system.ID().Inspect(v1beta1.ConditionReady))
-	problem.Reason, problem.Message = ready.Reason, system.ID().String()+": "+ready.Message
+	problem.Reason = ready.Reason
+	problem.Message = system.ID().String() + ": " + ready.Message
 	return problem
 }

@@ -15,10 +15,12 @@ import (
 func startOperatorTrust(s *resource.Session, trust *natsv1beta1.NatsOperatorTrust) resource.Handler {
 	var source v1beta1.NatsOperator
 	status := &trust.Status
-	status.OperatorJWT, status.SystemAccountJWT = "", ""
+	status.OperatorJWT = ""
+	status.SystemAccountJWT = ""
 	return mirror(s, trust, trust.Spec.OperatorRef, &source, func() bool {
 		if source.Status.JWT != "" && source.Status.SystemAccount.JWT != "" {
-			status.OperatorJWT, status.SystemAccountJWT = source.Status.JWT, source.Status.SystemAccount.JWT
+			status.OperatorJWT = source.Status.JWT
+			status.SystemAccountJWT = source.Status.SystemAccount.JWT
 		}
 		return status.OperatorJWT != ""
 	})
@@ -26,10 +28,12 @@ func startOperatorTrust(s *resource.Session, trust *natsv1beta1.NatsOperatorTrus
 
 func startAccountTrust(s *resource.Session, trust *natsv1beta1.NatsAccountTrust) resource.Handler {
 	var source v1beta1.NatsAccount
-	trust.Status.PublicKey, trust.Status.JWT = "", ""
+	trust.Status.PublicKey = ""
+	trust.Status.JWT = ""
 	return mirror(s, trust, trust.Spec.AccountRef, &source, func() bool {
 		if source.Status.JWT != "" {
-			trust.Status.PublicKey, trust.Status.JWT = source.Status.PublicKey, source.Status.JWT
+			trust.Status.PublicKey = source.Status.PublicKey
+			trust.Status.JWT = source.Status.JWT
 		}
 		return trust.Status.JWT != ""
 	})
@@ -45,10 +49,15 @@ func mirror(
 			s.RemoveConditions(v1beta1.ConditionReady, v1beta1.ConditionReferencesResolved)
 			return nil
 		}
+
 		id := refs.Target(trust, refs.Of(source).Kind, ref)
-		if err := report.SetReferences(s, refs.Resolve(ctx, s.Client, trust, id, source)); err != nil {
+		err := refs.Resolve(ctx, s.Client, trust, id, source)
+		report.SetReferences(s, err)
+		if err != nil {
 			return err
-		} else if !copyJWTs() {
+		}
+
+		if signed := copyJWTs(); !signed {
 			return refs.NotSigned(id)
 		}
 		s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonMirrored, "The status has the current JWTs.")

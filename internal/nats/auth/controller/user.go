@@ -34,7 +34,8 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 	run := func(step func(context.Context) error) func(context.Context) error {
 		return func(ctx context.Context) error {
 			u.State = user.State{
-				User: object, Now: s.Clock.Now(),
+				User:      object,
+				Now:       s.Clock.Now(),
 				IsTaken:   func(key string) bool { return resource.ReasonOf(u.checkKey(ctx, key)) != "" },
 				Discarded: func(key, cause string) { s.Events.Discard(object, nil, cause, discard.UserKey(key)) },
 			}
@@ -42,14 +43,20 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 			err := step(ctx)
 			// The loop writes nothing after a conflict, which a tenant can cause by updating the Secret.
 			if resource.IgnoreProblem(err) != nil && !slices.Equal(journal, object.Status.ReplacedKeys) {
-				return cmp.Or(s.SaveStatus(ctx), err)
+				saveErr := s.SaveStatus(ctx)
+				return cmp.Or(saveErr, err)
 			}
 			return err
 		}
 	}
-	h := resource.Handler{Finalize: run(u.finalize), Sync: run(func(ctx context.Context) error {
-		return cmp.Or(u.sync(ctx), u.pruneJournal(ctx))
-	})}
+
+	syncAndPrune := func(ctx context.Context) error {
+		syncErr := u.sync(ctx)
+		pruneErr := u.pruneJournal(ctx)
+		return cmp.Or(syncErr, pruneErr)
+	}
+
+	h := resource.Handler{Finalize: run(u.finalize), Sync: run(syncAndPrune)}
 	h.Report = func(*resource.Problem) {
 		expires, lifetime := user.Validity(object)
 		r.expiry.SetUser(refs.Of(object), expires, lifetime)
@@ -60,28 +67,41 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 	return h
 }
 
+// sync first revokes the access that has ended, and then signs the user if its account allows that.
 func (u *userRun) sync(ctx context.Context) error {
 	object := refs.EmptyAccount(u.accountID.Kind)
-	err := report.SetReferences(u.Session, refs.Resolve(ctx, u.Client, u.User, u.accountID, object))
+	err := refs.Resolve(ctx, u.Client, u.User, u.accountID, object)
+	report.SetReferences(u.Session, err)
 	if denial := user.Denial(u.User, refs.View(object), err); denial != nil {
-		return cmp.Or(u.withdraw(ctx, denial), denial)
+		withdrawErr := u.withdraw(ctx, denial)
+		return cmp.Or(withdrawErr, denial)
 	}
+
 	creds, unusable := u.revokeOutdated(ctx)
 	if err != nil {
 		return err
 	}
-	if err := refs.Authorize(ctx, u.Client, object, refs.View(object).Operator()); refs.IsDenied(err) {
+
+	err = refs.Authorize(ctx, u.Client, object, refs.View(object).Operator())
+	if refs.IsDenied(err) {
 		return resource.Waiting(v1beta1.ReasonAccountNotAdmitted, "%s is not admitted. %s", u.accountID,
 			resource.WaitOf(err).Cause).With(resource.WaitOf(err).Remedies...)
-	} else if err := cmp.Or(err, u.setAccount(ctx, object)); err != nil {
-		return err
-	} else if err := u.CheckAccount(); err != nil {
+	}
+
+	accountErr := u.setAccount(ctx, object)
+	if err := cmp.Or(err, accountErr); err != nil {
 		return err
 	}
+	if err := u.CheckAccount(); err != nil {
+		return err
+	}
+
 	if creds.Key.Public == "" && u.IsReturning() {
 		creds, unusable = u.readCredentials(ctx)
 	}
-	if u.RemoveConditions(v1beta1.ConditionDistributed); u.Account.LacksSystemConnection() {
+
+	u.RemoveConditions(v1beta1.ConditionDistributed)
+	if u.Account.LacksSystemConnection() {
 		report.CopyCondition(u.Session, v1beta1.ConditionDistributed, u.Account.Condition(v1beta1.ConditionDistributed))
 	}
 	if unusable != nil {
@@ -103,7 +123,8 @@ func (u *userRun) revokeOutdated(ctx context.Context) (keys.Credentials, error) 
 	return u.readCredentials(ctx)
 }
 
-// readCredentials also takes back a Secret that an earlier incarnation left.
+// readCredentials reads the user's Secret, and journals the recorded key if the Secret lacks it. It takes back a Secret
+// that an earlier incarnation left.
 func (u *userRun) readCredentials(ctx context.Context) (keys.Credentials, error) {
 	creds, err := u.keys.ReadCredentials(ctx, u.OwnerID, u.User)
 	if resource.IgnoreProblem(err) == nil {
@@ -119,8 +140,10 @@ func (u *userRun) readCredentials(ctx context.Context) (keys.Credentials, error)
 	return creds, err
 }
 
+// setAccount stores the account, its claims and its record in the state.
 func (u *userRun) setAccount(ctx context.Context, object client.Object) (err error) {
-	if u.Account = refs.View(object); u.Account.IsSystem {
+	u.Account = refs.View(object)
+	if u.Account.IsSystem {
 		var operator v1beta1.NatsOperator
 		err = client.IgnoreNotFound(u.Client.Get(ctx, u.Account.Operator().ObjectKey, &operator))
 		u.Account = u.Account.In(&operator)
@@ -135,20 +158,31 @@ func (u *userRun) setAccount(ctx context.Context, object client.Object) (err err
 // selectKey returns creds with the key to sign for, unless another user has it.
 func (u *userRun) selectKey(
 	ctx context.Context, creds keys.Credentials, signers keys.Signers,
-) (_ keys.Credentials, err error) {
-	if err := cmp.Or(u.CheckRestored(creds), u.admit(ctx, creds.Key.Public)); err != nil {
+) (keys.Credentials, error) {
+	wrongAccount := u.CheckRestored(creds)
+	notAdmitted := u.admit(ctx, creds.Key.Public)
+	if err := cmp.Or(wrongAccount, notAdmitted); err != nil {
 		return creds, err
 	}
-	if u.RevokeChanged(creds); u.User.Spec.PublicKey == "" && !u.KeepsKey(creds) {
-		if creds.Key, err = u.NextKey(signers); err != nil {
-			return creds, err
+
+	u.RevokeChanged(creds)
+	if u.User.Spec.PublicKey == "" {
+		if kept := u.KeepsKey(creds); !kept {
+			var err error
+			creds.Key, err = u.NextKey(signers)
+			if err != nil {
+				return creds, err
+			}
 		}
 	}
-	err = u.checkKey(ctx, creds.Key.Public)
+
+	err := u.checkKey(ctx, creds.Key.Public)
 	if resource.ReasonOf(err) != "" && u.User.Status.PublicKey == creds.Key.Public {
-		u.Record("", "", "") // deleting this user must not revoke the key
+		u.ClearKey() // deleting this user must not revoke the key
 	}
-	return creds, cmp.Or(err, u.admit(ctx, creds.Key.Public))
+
+	notAdmitted = u.admit(ctx, creds.Key.Public)
+	return creds, cmp.Or(err, notAdmitted)
 }
 
 // admit returns a problem if the key is new to the account, and the user's namespace has no room for another.
@@ -156,55 +190,66 @@ func (u *userRun) admit(ctx context.Context, key string) error {
 	if tenancy.Of(u.User) == "" || key == "" || key == u.User.Status.PublicKey || u.Issued.IsOf(key, u.User) {
 		return nil
 	}
+
 	var users v1beta1.NatsUserList
 	limits, err := tenancy.Limits(ctx, u.Client, u.User, u.accountID)
-	if err := cmp.Or(err, u.Client.List(ctx, &users, refs.To(u.accountID), client.UnsafeDisableDeepCopy)); err != nil {
+	listErr := u.Client.List(ctx, &users, refs.To(u.accountID), client.UnsafeDisableDeepCopy)
+	if err := cmp.Or(err, listErr); err != nil {
 		return err
 	}
+
 	return tenancy.Usage{
-		Users: users.Items, Revocations: u.Account.Status.Revocations, Recorded: len(u.Issued.Keys),
-		Capacity: revocation.SafeCapacity(u.Claims, u.maxSize(ctx)),
+		Users:       users.Items,
+		Revocations: u.Account.Status.Revocations,
+		Recorded:    len(u.Issued.Keys),
+		Capacity:    revocation.SafeCapacity(u.Claims, u.maxSize(ctx)),
 	}.AdmitUser(u.User, limits)
 }
 
 // issue signs the user. The finalizer is added before any credentials exist.
 func (u *userRun) issue(ctx context.Context, creds keys.Credentials) error {
 	signers, err := u.keys.Listed(ctx, u.Account.Object, claims.SigningKeys(u.Claims))
-	if err == nil {
-		creds, err = u.selectKey(ctx, creds, signers)
-	}
 	if err != nil {
 		return err
 	}
-	key, status := creds.Key.Public, &u.User.Status
+
+	creds, err = u.selectKey(ctx, creds, signers)
+	if err != nil {
+		return err
+	}
+
+	key := creds.Key.Public
+	status := &u.User.Status
 	wanted, err := claims.User(u.User.Name, key, u.Claims.Subject, u.User.Spec)
 	if err != nil {
 		return err
 	}
+
 	token, signer, err := u.Sign(wanted, creds, signers)
-	if report.RetryIf(u.Session, signer.Retiring); err != nil {
+	report.RetryIf(u.Session, signer.Retiring)
+	if err != nil {
 		return err
 	}
-	changed, isNew := token != creds.Token, status.PublicKey == "" && len(status.ReplacedKeys) == 0
+
+	changed := token != creds.Token
+	isNew := status.PublicKey == "" && len(status.ReplacedKeys) == 0
 	renewed := claims.IsRenewal(revocation.IssuedJWT(*status), token)
 	creds.Token = token
 	if err := u.store(ctx, creds, signer.Public, changed || creds.LacksBearerToken(u.User), renewed); err != nil {
 		return err
 	}
+
 	if changed && (isNew || renewed) {
 		log.FromContext(ctx).Info("Signed the user JWT", "publicKey", key, "issuer", signer.Public, "renewal", renewed)
 	} else if changed {
 		u.Events.Action(u.User, nil, "JWTReissued", "Sign", "Issued a new JWT for the key "+key+".")
 	}
-	u.requeueForRenewal(token)
-	u.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSigned, "The user is signed.")
-	return nil
-}
-
-func (u *userRun) requeueForRenewal(token string) {
 	if issued := claims.DecodeUser(token); issued.Expires != 0 {
 		u.RequeueAfter(claims.UserRenewalTime(issued).Sub(u.Clock.Now()))
 	}
+
+	u.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSigned, "The user is signed.")
+	return nil
 }
 
 // store records the credentials in the status, writes the Secret if they changed, and deletes a Secret that the spec no
@@ -213,7 +258,9 @@ func (u *userRun) store(ctx context.Context, creds keys.Credentials, issuer stri
 	if err := u.AddFinalizer(ctx); err != nil {
 		return err
 	}
-	name, status := keys.CredentialsOf(u.User).Name, &u.User.Status
+
+	name := keys.CredentialsOf(u.User).Name
+	status := &u.User.Status
 	changed = changed && name != ""
 	// A tenant could copy the credentials, delete the Secret and make the status write fail. The dry run keeps a Secret
 	// that cannot be written from costing a key and a revocation at each retry.
@@ -221,6 +268,7 @@ func (u *userRun) store(ctx context.Context, creds keys.Credentials, issuer stri
 		if err := keys.WriteCredentials(ctx, client.NewDryRunClient(u.Client), u.OwnerID, u.User, creds); err != nil {
 			return err
 		}
+
 		u.Record(creds.Key.Public, creds.Token, issuer)
 		if !renewed {
 			report.SetUnknown(u.Session, v1beta1.ConditionReady, v1beta1.ReasonPending, "The Secret is being written.")
@@ -229,16 +277,20 @@ func (u *userRun) store(ctx context.Context, creds keys.Credentials, issuer stri
 			return err
 		}
 	}
+
 	if changed {
 		if err := keys.WriteCredentials(ctx, u.Client, u.OwnerID, u.User, creds); err != nil {
 			return err
 		}
 	}
-	if u.Record(creds.Key.Public, creds.Token, issuer); status.SecretName != name {
+
+	u.Record(creds.Key.Public, creds.Token, issuer)
+	if status.SecretName != name {
 		if err := u.keys.DeleteCredentials(ctx, u.OwnerID, u.User, status.SecretName); err != nil {
 			return err
 		}
 	}
+
 	status.SecretName = name
 	return nil
 }
@@ -249,11 +301,13 @@ func (u *userRun) checkKey(ctx context.Context, key string) error {
 	if u.User.Spec.PublicKey == "" { // generated keys do not race, so do not wait for the writes of other users
 		options = append(options, client.DisableReadYourWritesConsistency)
 	}
+
 	var holders v1beta1.NatsUserList
 	err := u.Client.List(ctx, &holders, options...)
 	for i := range holders.Items {
-		if holder := &holders.Items[i]; refs.AccountTarget(holder, holder.Spec.AccountRef) == u.accountID &&
-			record.MayName(u.Issued.Keys, key, holder) {
+		holder := &holders.Items[i]
+		sameAccount := refs.AccountTarget(holder, holder.Spec.AccountRef) == u.accountID
+		if sameAccount && record.MayName(u.Issued.Keys, key, holder) {
 			err = cmp.Or(err, refs.CheckHolder(key, holder, u.User, u.User.Status.PublicKey == key))
 		}
 	}

@@ -25,28 +25,39 @@ import (
 func (u *userRun) finalize(ctx context.Context) error {
 	err := u.loadAccount(ctx)
 	// These reasons are written together with the journal.
-	journalled := slices.Contains([]string{v1beta1.ReasonRevoking, v1beta1.ReasonDistributing, v1beta1.ReasonKicking},
-		report.FindCondition(u.User.Status.Conditions, v1beta1.ConditionReady).Reason)
-	if !journalled || len(u.User.Status.ReplacedKeys) == 0 {
-		err = errors.Join(err, u.revokeAll(ctx))
-	}
-	if err == nil {
-		err = u.awaitRevocation(ctx)
-	}
-	if err == nil && u.Account.Object == nil && len(u.User.Status.ReplacedKeys) > 0 {
-		err = u.records.Archive(ctx, u.accountID, u.AddToArchive)
+	reasons := []string{v1beta1.ReasonRevoking, v1beta1.ReasonDistributing, v1beta1.ReasonKicking}
+	ready := report.FindCondition(u.User.Status.Conditions, v1beta1.ConditionReady)
+	journalled := slices.Contains(reasons, ready.Reason) && len(u.User.Status.ReplacedKeys) > 0
+	if !journalled {
+		revokeErr := u.revokeAll(ctx)
+		err = errors.Join(err, revokeErr)
 	}
 	if err != nil {
 		return err
 	}
+
+	if err := u.awaitRevocation(ctx); err != nil {
+		return err
+	}
+
+	accountGone := u.Account.Object == nil
+	if accountGone && len(u.User.Status.ReplacedKeys) > 0 {
+		if err := u.records.Archive(ctx, u.accountID, u.AddToArchive); err != nil {
+			return err
+		}
+	}
 	return u.deleteSecrets(ctx)
 }
 
+// awaitRevocation returns a problem until the journalled keys are revoked and disconnected, or reported as unrevoked.
 func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 	phase := u.phase(ctx)
-	if (phase == revocation.Distributing || phase == revocation.Kicking) && u.isLockedOutBy(ctx) {
-		phase = revocation.Abandoned // the account pushes the revocation when the user is created again
+	if phase == revocation.Distributing || phase == revocation.Kicking {
+		if u.locksOutController(ctx) {
+			phase = revocation.Abandoned // the account pushes the revocation when the user is created again
+		}
 	}
+
 	switch phase {
 	case revocation.Revoking:
 		err = resource.Waiting(v1beta1.ReasonRevoking,
@@ -55,22 +66,26 @@ func (u *userRun) awaitRevocation(ctx context.Context) (err error) {
 		err = resource.Waiting(v1beta1.ReasonDistributing,
 			"Waiting for every server to confirm the revocation.").With(u.accountID.Inspect(v1beta1.ConditionDistributed))
 	case revocation.Kicking:
-		if err = u.kick(ctx); err != nil {
+		err = u.kick(ctx)
+		if err != nil {
 			err = resource.Waiting(v1beta1.ReasonKicking,
 				"The user is revoked, but may still be connected: %v", err).
 				With(u.accountID.Inspect(v1beta1.ConditionDistributed)).After(time.Second)
 		}
 	case revocation.Abandoned:
 		err = u.reportJournal(ctx)
-	case revocation.Done:
+	case revocation.Done: // nothing to wait for
 	}
 	return err
 }
 
-// isLockedOutBy reports whether the system connection uses this user's Secret and no longer works.
-func (u *userRun) isLockedOutBy(ctx context.Context) bool {
+// locksOutController reports whether the system connection uses this user's Secret and no longer works.
+func (u *userRun) locksOutController(ctx context.Context) bool {
+	if u.User.Namespace != u.systemConnection.Namespace {
+		return false
+	}
 	var connection natsv1beta1.NatsConnection
-	if u.User.Namespace != u.systemConnection.Namespace || u.Cache.Get(ctx, u.systemConnection, &connection) != nil {
+	if err := u.Cache.Get(ctx, u.systemConnection, &connection); err != nil {
 		return false
 	}
 	_, err := u.roster.Servers(ctx)
@@ -81,8 +96,9 @@ func (u *userRun) isLockedOutBy(ctx context.Context) bool {
 // reportJournal records that servers may still accept the journalled keys.
 func (u *userRun) reportJournal(ctx context.Context) (err error) {
 	for _, key := range u.User.Status.ReplacedKeys {
-		err = errors.Join(err, u.unrevoked.Record(ctx, refs.Of(u.User), key, u.accountID,
-			"The account, its NatsOperator or the system connection no longer exists."))
+		recordErr := u.unrevoked.Record(ctx, refs.Of(u.User), key, u.accountID,
+			"The account, its NatsOperator or the system connection no longer exists.")
+		err = errors.Join(err, recordErr)
 	}
 	return err
 }
@@ -97,10 +113,14 @@ func (u *userRun) withdraw(ctx context.Context, denial error) error {
 			return err
 		}
 	}
-	if err := errors.Join(u.loadAccount(ctx), u.revokeAll(ctx)); err != nil {
+
+	loadErr := u.loadAccount(ctx)
+	revokeErr := u.revokeAll(ctx)
+	if err := errors.Join(loadErr, revokeErr); err != nil {
 		return err
 	}
-	u.Record("", "", "")
+
+	u.ClearKey()
 	u.SetCondition(v1beta1.ConditionReady, false, resource.ReasonOf(denial), denial.Error())
 	if err := u.SaveStatus(ctx); err != nil {
 		return err
@@ -108,7 +128,7 @@ func (u *userRun) withdraw(ctx context.Context, denial error) error {
 	return u.deleteSecrets(ctx)
 }
 
-// revokeAll journals the recorded key even if it returns an error.
+// revokeAll journals every key of the user. It journals the recorded key even if it returns an error.
 func (u *userRun) revokeAll(ctx context.Context) error {
 	creds, unread := u.keys.ReadCredentials(ctx, u.OwnerID, u.User)
 	if unread != nil {
@@ -116,7 +136,9 @@ func (u *userRun) revokeAll(ctx context.Context) error {
 	}
 	denial := refs.Authorize(ctx, u.Client, u.User, u.accountID)
 	if denial == nil && u.Claims != nil { // a key that was never issued also takes room in the revocation list
-		denial = cmp.Or(u.admit(ctx, creds.Key.Public), u.admit(ctx, u.User.Spec.PublicKey))
+		secretKeyDenial := u.admit(ctx, creds.Key.Public)
+		specKeyDenial := u.admit(ctx, u.User.Spec.PublicKey)
+		denial = cmp.Or(secretKeyDenial, specKeyDenial)
 	}
 	u.RevokeAll(creds, denial == nil)
 	return errors.Join(resource.IgnoreProblem(unread), resource.IgnoreProblem(denial))
@@ -157,16 +179,19 @@ func (u *userRun) pruneJournal(ctx context.Context) error {
 	if len(u.User.Status.ReplacedKeys) == 0 {
 		return nil
 	}
+
 	u.RequeueAfter(u.RetryPeriod)
 	if err := u.loadAccount(ctx); err != nil || u.Account.Object == nil {
 		return err
 	}
+
 	phase := u.phase(ctx)
 	if phase == revocation.Abandoned {
 		if err := u.reportJournal(ctx); err != nil {
 			return err
 		}
 	}
+
 	if phase != revocation.Revoking && phase != revocation.Distributing {
 		u.User.Status.ReplacedKeys = nil
 	}
@@ -176,15 +201,22 @@ func (u *userRun) pruneJournal(ctx context.Context) error {
 // kick returns nil when every server reports that the revoked keys have no connection.
 func (u *userRun) kick(ctx context.Context) error {
 	servers, err := u.roster.Servers(ctx)
+	if err != nil {
+		return err
+	}
+
 	for _, key := range u.User.Status.ReplacedKeys {
-		if err != nil || u.IsTaken(key.PublicKey) { // another user has claimed this replaced key and has a newer JWT
+		if u.IsTaken(key.PublicKey) { // another user has claimed this replaced key and has a newer JWT
 			continue
 		}
-		var found int
-		if found, err = servers.Kick(ctx, u.Account.Status.PublicKey, key.PublicKey); found > 0 {
+		found, err := servers.Kick(ctx, u.Account.Status.PublicKey, key.PublicKey)
+		if found > 0 {
 			u.Events.Action(u.User, nil, "UserKicked", "Kick", fmt.Sprintf("Closed %d connections.", found))
-			err = cmp.Or(err, errors.New("the last check found connections"))
+			return cmp.Or(err, errors.New("the last check found connections"))
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }

@@ -28,10 +28,12 @@ import (
 // and resync periods cover the rest, including Secrets, which are never watched.
 func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Options, env resource.Env) error {
 	var (
-		operators, users         = &v1beta1.NatsOperatorList{}, &v1beta1.NatsUserList{}
-		accounts, systemAccounts = &v1beta1.NatsAccountList{}, &v1beta1.NatsSystemAccountList{}
-		operatorTrusts           = &natsv1beta1.NatsOperatorTrustList{}
-		accountTrusts            = &natsv1beta1.NatsAccountTrustList{}
+		operators      = &v1beta1.NatsOperatorList{}
+		users          = &v1beta1.NatsUserList{}
+		accounts       = &v1beta1.NatsAccountList{}
+		systemAccounts = &v1beta1.NatsSystemAccountList{}
+		operatorTrusts = &natsv1beta1.NatsOperatorTrustList{}
+		accountTrusts  = &natsv1beta1.NatsAccountTrustList{}
 	)
 	control := func(kind client.Object, list client.ObjectList, filters ...predicate.Predicate) *builder.Builder {
 		byGrant := func(ctx context.Context, grant client.Object) []reconcile.Request {
@@ -41,6 +43,7 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 			For(kind, builder.WithPredicates(filters...)).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, handler.EnqueueRequestsFromMapFunc(byGrant))
 	}
+
 	external := predicate.Or(manager.IgnoreStatusUpdates, predicate.NewPredicateFuncs(watch.HasEmptyStatus))
 	controlAccount := func(kind client.Object, list client.ObjectList) *builder.Builder {
 		return control(kind, list, external).
@@ -49,50 +52,66 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 			Watches(&v1beta1.NatsUser{}, watch.Recorder(refs.Of(kind).Kind)).
 			WatchesRawSource(r.watchRoster(list))
 	}
+
 	userController := control(&v1beta1.NatsUser{}, users, external, manager.IgnoreFirstFinalizer)
 	for _, kind := range []client.Object{&v1beta1.NatsAccount{}, &v1beta1.NatsSystemAccount{}} {
 		userController = userController.Watches(kind, r.Referrers(users), watch.OnChange(watch.AccountSummary)).
 			Watches(kind, handler.EnqueueRequestsFromMapFunc(r.WaitingUsers))
 	}
-	return errors.Join(
-		control(&v1beta1.NatsOperator{}, operators).
-			Watches(&v1beta1.NatsSystemAccount{}, r.Referrers(operators)).
-			Watches(&v1beta1.NatsAccount{}, watch.Recorder(v1beta1.KindNatsOperator)).
-			WatchesRawSource(r.watchRoster(operators)).
-			Complete(loop(env, resource.Kind[*v1beta1.NatsOperator]{
-				Object: &v1beta1.NatsOperator{}, Start: r.startOperator,
-				ReadyReason: v1beta1.ReasonSigned, ReadyMessage: "The NATS operator and its system account are signed.",
-			})),
-		controlAccount(&v1beta1.NatsSystemAccount{}, systemAccounts).
-			Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.StepdownImporters),
-				watch.OnChange(watch.AccountSummary)).
-			Complete(loop(env, resource.Kind[client.Object]{Object: &v1beta1.NatsSystemAccount{}, Start: r.startAccount})),
-		controlAccount(&v1beta1.NatsAccount{}, accounts).
-			Watches(&v1beta1.NatsAccount{}, r.Referrers(accounts), watch.OnChange(watch.AccountSummary)).
-			Complete(loop(env, resource.Kind[client.Object]{
-				Object: &v1beta1.NatsAccount{}, Start: r.startAccount, Finalizer: v1beta1.FinalizerDelete,
-				Forget: func(key client.ObjectKey) { r.expiry.Set(refs.ID{Kind: v1beta1.KindNatsAccount, ObjectKey: key}, 0) },
-			})),
-		userController.Complete(loop(env, resource.Kind[*v1beta1.NatsUser]{
-			Object: &v1beta1.NatsUser{}, Start: r.startUser, Finalizer: v1beta1.FinalizerRevoke,
-			Forget: func(key client.ObjectKey) { r.expiry.Set(refs.ID{Kind: v1beta1.KindNatsUser, ObjectKey: key}, 0) },
-		})),
-		control(&natsv1beta1.NatsOperatorTrust{}, operatorTrusts).
-			Watches(&v1beta1.NatsOperator{}, r.Referrers(operatorTrusts)).
-			Complete(loop(env, resource.Kind[*natsv1beta1.NatsOperatorTrust]{
-				Object: &natsv1beta1.NatsOperatorTrust{}, Start: startOperatorTrust,
-			})),
-		control(&natsv1beta1.NatsAccountTrust{}, accountTrusts).
-			Watches(&v1beta1.NatsAccount{}, r.Referrers(accountTrusts)).
-			Complete(loop(env, resource.Kind[*natsv1beta1.NatsAccountTrust]{
-				Object: &natsv1beta1.NatsAccountTrust{}, Start: startAccountTrust,
-			})),
-	)
+
+	operatorErr := control(&v1beta1.NatsOperator{}, operators).
+		Watches(&v1beta1.NatsSystemAccount{}, r.Referrers(operators)).
+		Watches(&v1beta1.NatsAccount{}, watch.Recorder(v1beta1.KindNatsOperator)).
+		WatchesRawSource(r.watchRoster(operators)).
+		Complete(loop(env, resource.Kind[*v1beta1.NatsOperator]{
+			Object:       &v1beta1.NatsOperator{},
+			Start:        r.startOperator,
+			ReadyReason:  v1beta1.ReasonSigned,
+			ReadyMessage: "The NATS operator and its system account are signed.",
+		}))
+
+	systemAccountErr := controlAccount(&v1beta1.NatsSystemAccount{}, systemAccounts).
+		Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.StepdownImporters),
+			watch.OnChange(watch.AccountSummary)).
+		Complete(loop(env, resource.Kind[client.Object]{Object: &v1beta1.NatsSystemAccount{}, Start: r.startAccount}))
+
+	accountErr := controlAccount(&v1beta1.NatsAccount{}, accounts).
+		Watches(&v1beta1.NatsAccount{}, r.Referrers(accounts), watch.OnChange(watch.AccountSummary)).
+		Complete(loop(env, resource.Kind[client.Object]{
+			Object:    &v1beta1.NatsAccount{},
+			Start:     r.startAccount,
+			Finalizer: v1beta1.FinalizerDelete,
+			Forget:    func(key client.ObjectKey) { r.expiry.Forget(refs.ID{Kind: v1beta1.KindNatsAccount, ObjectKey: key}) },
+		}))
+
+	userErr := userController.Complete(loop(env, resource.Kind[*v1beta1.NatsUser]{
+		Object:    &v1beta1.NatsUser{},
+		Start:     r.startUser,
+		Finalizer: v1beta1.FinalizerRevoke,
+		Forget:    func(key client.ObjectKey) { r.expiry.Forget(refs.ID{Kind: v1beta1.KindNatsUser, ObjectKey: key}) },
+	}))
+
+	operatorTrustErr := control(&natsv1beta1.NatsOperatorTrust{}, operatorTrusts).
+		Watches(&v1beta1.NatsOperator{}, r.Referrers(operatorTrusts)).
+		Complete(loop(env, resource.Kind[*natsv1beta1.NatsOperatorTrust]{
+			Object: &natsv1beta1.NatsOperatorTrust{},
+			Start:  startOperatorTrust,
+		}))
+
+	accountTrustErr := control(&natsv1beta1.NatsAccountTrust{}, accountTrusts).
+		Watches(&v1beta1.NatsAccount{}, r.Referrers(accountTrusts)).
+		Complete(loop(env, resource.Kind[*natsv1beta1.NatsAccountTrust]{
+			Object: &natsv1beta1.NatsAccountTrust{},
+			Start:  startAccountTrust,
+		}))
+
+	return errors.Join(operatorErr, systemAccountErr, accountErr, userErr, operatorTrustErr, accountTrustErr)
 }
 
 // loop returns the reconciler of a kind.
 func loop[T client.Object](env resource.Env, kind resource.Kind[T]) reconcile.Reconciler {
-	kind.Name, kind.EventRules = refs.Of(kind.Object).Kind, report.EventRules
+	kind.Name = refs.Of(kind.Object).Kind
+	kind.EventRules = report.EventRules
 	return resource.NewReconciler(env, kind)
 }
 

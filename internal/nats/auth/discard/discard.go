@@ -68,23 +68,29 @@ func Preview(ctx context.Context, reader client.Reader, object client.Object) (p
 	return steps, err
 }
 
-func previewEdit(ctx context.Context, reader client.Reader, object client.Object) (steps preview.Steps, err error) {
+func previewEdit(ctx context.Context, reader client.Reader, object client.Object) (preview.Steps, error) {
 	live, _ := reflect.TypeAssert[client.Object](reflect.New(reflect.TypeOf(object).Elem()))
 	if err := reader.Get(ctx, client.ObjectKeyFromObject(object), live); err != nil {
 		return previewNew(ctx, reader, object, err)
 	}
+
+	var steps preview.Steps
 	var listed []string
 	account := func(spec v1beta1.AccountSpec, status v1beta1.AccountStatus) {
-		if listed = status.SigningKeys; spec.Takeover.DroppedClaims == v1beta1.DroppedClaimsAccept {
+		listed = status.SigningKeys
+		if spec.Takeover.DroppedClaims == v1beta1.DroppedClaimsAccept {
 			steps.Discard(CauseTakeover, Claims(status.DroppedClaims))
 		}
 	}
+
 	switch o := object.(type) {
 	case *v1beta1.NatsUser:
 		before, _ := live.(*v1beta1.NatsUser)
 		return previewUser(before, o), nil
 	case *v1beta1.NatsAccount:
-		if steps, err = previewRoles(ctx, reader, refs.View(live), refs.View(o)); err != nil {
+		var err error
+		steps, err = previewRoles(ctx, reader, refs.View(live), refs.View(o))
+		if err != nil {
 			return nil, err
 		}
 		steps.Note(preview.Update, describeCallout(refs.View(live).Spec.AuthCallout, o.Spec.AuthCallout))
@@ -98,9 +104,11 @@ func previewEdit(ctx context.Context, reader client.Reader, object client.Object
 		}
 		listed = o.Status.SigningKeys
 	}
+
 	if len(listed) == 0 || !editsSigningKeys(live, object) {
 		return steps, nil
 	}
+
 	// A Secret that does not exist yet is assumed to get a new key.
 	signers, err := keys.NewStore(reader, nil).Signers(ctx, keys.OwnerOf(object))
 	if err == nil {
@@ -113,20 +121,24 @@ func previewEdit(ctx context.Context, reader client.Reader, object client.Object
 // reading the object.
 func previewNew(
 	ctx context.Context, reader client.Reader, object client.Object, unread error,
-) (steps preview.Steps, _ error) {
+) (preview.Steps, error) {
+	var steps preview.Steps
 	user, isUser := object.(*v1beta1.NatsUser)
 	if !isUser || !apierrors.IsNotFound(unread) {
 		return nil, client.IgnoreNotFound(unread)
 	}
-	secrets, account := keys.NewStore(reader, nil), refs.NamedAccount(refs.AccountTarget(user, user.Spec.AccountRef))
+
+	secrets := keys.NewStore(reader, nil)
+	account := refs.NamedAccount(refs.AccountTarget(user, user.Spec.AccountRef))
 	stored, err := record.NewStore(secrets, nil).Load(ctx, account)
 	if apierrors.IsForbidden(err) { // a tenant cannot read the account's namespace
 		return nil, nil
 	}
+
 	for _, key := range stored.KeysOf(record.UserOwner(user)) {
 		creds, _ := secrets.ReadCredentials(ctx, "", user) // it returns the content for any owner ID
 		switch {
-		case cmp.Or(user.Spec.PublicKey, key) != key:
+		case user.Spec.PublicKey != "" && user.Spec.PublicKey != key:
 			steps.Discard("spec.publicKey changed", UserKey(key))
 		case creds.Token != "" && revocation.Narrowed(user.Spec, creds.Key.Public, creds.Token):
 			steps.Discard(revocation.CauseNarrowed, UserKey(key))
@@ -138,26 +150,32 @@ func previewNew(
 }
 
 // previewRoles predicts the loss of removed roles, and of the users that a changed role binding no longer admits.
-func previewRoles(ctx context.Context, reader client.Reader, live, edited refs.Account) (steps preview.Steps, _ error) {
+func previewRoles(ctx context.Context, reader client.Reader, live, edited refs.Account) (preview.Steps, error) {
+	var steps preview.Steps
 	removed := sets.New[v1beta1.RoleName]()
 	for _, role := range live.Spec.Roles {
 		removed.Insert(role.Name)
 	}
+
 	for _, role := range edited.Spec.Roles {
 		removed.Delete(role.Name)
 	}
+
 	steps.Discard(CauseRoles, Roles(sets.List(removed)))
 	if reflect.DeepEqual(live.Spec.RoleBindings, edited.Spec.RoleBindings) {
 		return steps, nil
 	}
+
 	for _, binding := range edited.Spec.RoleBindings {
 		var users v1beta1.NatsUserList
 		if err := reader.List(ctx, &users, client.InNamespace(binding.Namespace)); err != nil {
 			return nil, err
 		}
+
 		for i := range users.Items {
-			if user := &users.Items[i]; refs.AccountTarget(user, user.Spec.AccountRef) == edited.ID() &&
-				user.Status.PublicKey != "" && !edited.AllowsRoleOf(user) {
+			user := &users.Items[i]
+			ofAccount := refs.AccountTarget(user, user.Spec.AccountRef) == edited.ID()
+			if ofAccount && user.Status.PublicKey != "" && !edited.AllowsRoleOf(user) {
 				steps.Discard(CauseBinding, UserKey(user.Status.PublicKey))
 			}
 		}

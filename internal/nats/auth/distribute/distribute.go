@@ -23,7 +23,7 @@ import (
 // deleteBatch is the number of accounts per delete request, which keeps it within 8 KiB.
 const deleteBatch = 96
 
-// A Link is the system connection from the perspective of one NATS operator.
+// A Link sends the account JWTs and account removals of one NATS operator to the servers that trust it.
 type Link struct {
 	Signers keys.Signers
 	// Accepted lists the signing keys that every server trusts. Without a system connection, it lists all of them.
@@ -37,8 +37,8 @@ type Link struct {
 	trust   map[string]resolver.Trust
 }
 
-// Open checks that the servers trust one of the NATS operator's signing keys. Servers store any JWT that is pushed, so
-// without this check a tenant's own NatsOperator could overwrite other accounts.
+// Open checks that the servers trust one of the NATS operator's signing keys. Servers store any JWT that is pushed,
+// so without this check a tenant's own NatsOperator could overwrite other accounts.
 //
 // wasConnected is true if the NATS operator is known to own the servers. Rejected keys are then a fault to report, and
 // otherwise mean that its servers are elsewhere.
@@ -47,28 +47,36 @@ func Open(ctx context.Context, roster *resolver.Roster, signers keys.Signers, wa
 		return &Link{Signers: signers, Accepted: signers.Public(), Err: resource.Waiting(v1beta1.ReasonNoSystemConnection,
 			"Account JWTs and revocations do not reach the servers. There is %s.", cause)}
 	}
+
 	servers, err := roster.Servers(ctx)
 	if errors.Is(err, resolver.ErrNotConfigured) {
 		return unconfigured(err.Error())
-	} else if err != nil {
+	}
+	if err != nil {
 		return &Link{Signers: signers, Err: unreachable(err)}
 	}
+
 	link := &Link{Signers: signers, servers: servers, trust: map[string]resolver.Trust{}}
-	trusted, rejected := false, false
+	trusted := false
+	rejected := false
 	for _, key := range signers {
 		trust, err := servers.Trust(ctx, key)
 		if err != nil {
 			return &Link{Signers: signers, Err: unreachable(err)}
 		}
+
 		link.trust[key.Public] = trust
-		trusted, rejected = trusted || trust.Any, rejected || len(trust.Rejecting) > 0
+		trusted = trusted || trust.Any
+		rejected = rejected || len(trust.Rejecting) > 0
 		if trust.All {
 			link.Accepted = append(link.Accepted, key.Public)
 		}
 	}
+
 	if !trusted && rejected && !wasConnected {
 		return unconfigured("no system connection to servers that trust this NatsOperator's signing keys")
-	} else if !trusted {
+	}
+	if !trusted {
 		link.Err = errUntrusted
 	}
 	return link
@@ -92,15 +100,19 @@ func (l *Link) Lookup(ctx context.Context, account, token string) (others []*jwt
 	if l.Err != nil {
 		return nil
 	}
+
 	var err error
-	if l.Stored, err = l.servers.Lookup(ctx, account); err != nil {
+	l.Stored, err = l.servers.Lookup(ctx, account)
+	if err != nil {
 		l.Err = unreachable(err)
 	}
+
 	for _, stored := range sets.List(sets.New(l.Stored.JWTs...).Delete(token)) {
 		if other := claims.DecodeAccount(stored, account); other != nil {
 			others = append(others, other)
 		}
 	}
+
 	slices.SortStableFunc(others, func(x, y *jwt.AccountClaims) int { return cmp.Compare(x.IssuedAt, y.IssuedAt) })
 	return others
 }
@@ -118,15 +130,19 @@ func (l *Link) Push(ctx context.Context, token, issuer string) (r Result, err er
 	if l.Err != nil || !l.trust[issuer].Any {
 		return r, cmp.Or(l.Err, errUntrusted)
 	}
+
 	confirmed := l.Stored.Count(token)
 	r = Result{Total: l.servers.Len(), Failed: resolver.Failures{}, Needed: confirmed < len(l.Stored.JWTs)}
 	if r.Needed || confirmed < r.Total {
-		if r.Failed, err = l.servers.Push(ctx, token); err != nil {
+		r.Failed, err = l.servers.Push(ctx, token)
+		if err != nil {
 			return r, unreachable(err)
 		}
 	}
+
 	for _, server := range l.trust[issuer].Rejecting {
-		r.Untrusted, r.Failed[server] = true, "does not trust the signing key"
+		r.Untrusted = true
+		r.Failed[server] = "does not trust the signing key"
 	}
 	return r, nil
 }
@@ -137,10 +153,12 @@ func (l *Link) CheckHolder(ctx context.Context, system v1beta1.SystemAccount) er
 	if l.Err != nil || system.PublicKey == "" {
 		return l.Err
 	}
+
 	stored, err := l.servers.Lookup(ctx, system.PublicKey)
 	if err != nil {
 		return unreachable(err)
-	} else if claims.IsTaken(system.PublicKey, system.JWT, stored.JWTs) {
+	}
+	if claims.IsTaken(system.PublicKey, system.JWT, stored.JWTs) {
 		return resource.Stalled(v1beta1.ReasonDisplaced,
 			"A copy or another installation holds the system account, and decides which accounts are deleted or disabled.").
 			With(wait.Do("To take it back, follow the Ready condition of NatsSystemAccount " + system.Name))
@@ -153,12 +171,15 @@ func (l *Link) Remove(ctx context.Context, system v1beta1.SystemAccount, entries
 	if err := l.CheckHolder(ctx, system); err != nil {
 		return err
 	}
+
 	signer := l.Signers.Choose(claims.Header(system.JWT).Issuer, l.Accepted)
-	failed, accounts := resolver.Failures{}, []string{}
+	failed := resolver.Failures{}
+	accounts := []string{}
 	collect := func(servers resolver.Failures, failure error) {
 		maps.Copy(failed, servers)
 		err = cmp.Or(err, failure)
 	}
+
 	for _, deleted := range entries {
 		switch {
 		case deleted.PublicKey == system.PublicKey: // servers would reject the whole request
@@ -168,12 +189,14 @@ func (l *Link) Remove(ctx context.Context, system v1beta1.SystemAccount, entries
 			accounts = append(accounts, deleted.PublicKey)
 		}
 	}
+
 	for batch := range slices.Chunk(accounts, deleteBatch) {
 		collect(l.servers.Delete(ctx, signer, batch))
 	}
 	if err != nil || len(failed) == 0 {
 		return err
 	}
+
 	return resource.Waiting(v1beta1.ReasonServersBehind,
 		"Some servers may still accept deleted accounts (%s). The controller retries.", failed).
 		With(wait.Do("Check those servers"))
@@ -184,17 +207,21 @@ func (l *Link) disable(ctx context.Context, signer keys.Key, account string) (re
 	if !l.trust[signer.Public].Any {
 		return nil, errUntrusted
 	}
+
 	stored, err := l.servers.Lookup(ctx, account)
 	if err != nil {
 		return nil, err
 	}
+
 	newest := slices.MaxFunc(stored.JWTs, func(x, y string) int { // a successful lookup has at least one reply
 		return cmp.Compare(claims.Header(x).IssuedAt, claims.Header(y).IssuedAt)
 	})
+
 	wanted := claims.Disabled(account, claims.DecodeAccount(newest, account))
 	if revocation.Capacity(wanted, l.servers.MaxPayload()) < len(wanted.Revocations) {
 		wanted.Revocations = nil // the status or the seed Secret keeps them
 	}
+
 	token, err := claims.Sign(wanted, signer, newest)
 	switch {
 	case err != nil || stored.Count(token) >= l.servers.Len():

@@ -63,7 +63,8 @@ func (b *Book) HasUser(user *v1beta1.NatsUser) bool {
 // Attribute returns those of a user's requests that can be for its own keys, and charges them to its tenant.
 func (b *Book) Attribute(user *v1beta1.NatsUser, requests []revocation.Request) (own []revocation.Request) {
 	for _, request := range requests {
-		if request.Tenant = tenancy.Of(user); record.MayName(b.next.Keys, request.PublicKey, user) {
+		request.Tenant = tenancy.Of(user)
+		if record.MayName(b.next.Keys, request.PublicKey, user) {
 			own = append(own, request)
 		}
 	}
@@ -73,8 +74,10 @@ func (b *Book) Attribute(user *v1beta1.NatsUser, requests []revocation.Request) 
 // MayLackRevocations reports whether the servers can have revocations that the record lacks, unless the user has
 // accepted that.
 func (b *Book) MayLackRevocations() bool {
-	return b.unread != nil || !b.isNew && !b.stored.Exists() || b.isReturning && b.stored.IsCopy ||
-		b.next.Gap.Holder != "" && !b.acknowledgement().Given()
+	recordMissing := !b.isNew && !b.stored.Exists()
+	recordRestored := b.isReturning && b.stored.IsCopy
+	unacceptedGap := b.next.Gap.Exists() && !b.acknowledgement().Given()
+	return b.unread != nil || recordMissing || recordRestored || unacceptedGap
 }
 
 // Overwrite returns the remedy of replacing a JWT on the servers that keeps the controller from connecting.
@@ -88,8 +91,11 @@ func (b *Book) ReviewUsers(s *account.State, users []v1beta1.NatsUser, denied ma
 	var due []revocation.Request
 	s.Archived = b.next.Revocations
 	b.review, due = record.ReviewUsers(b.next.Keys, record.Users{
-		Items: users, Denied: denied, Requests: s.Requests, Account: s.Account,
-		Revoked: revocation.List(slices.Concat(s.Status.Revocations, s.Archived)),
+		Items:    users,
+		Denied:   denied,
+		Requests: s.Requests,
+		Account:  s.Account,
+		Revoked:  revocation.List(slices.Concat(s.Status.Revocations, s.Archived)),
 	}, b.grace())
 	s.Requests = append(s.Requests, due...)
 }
@@ -101,14 +107,17 @@ func (b *Book) AccountKeys(
 	knownToUsers := sync.OnceValues(func() ([]string, error) { return b.knownToUsers(ctx, users) }) // for both seeds
 	set, reset, err := b.ensureKeys(ctx, keys.OwnerOf(b.object), func(ctx context.Context, id string) ([]string, error) {
 		known, err := b.knownToOperator(ctx, s.Account, operator, id)
-		if id != "" && b.keeper.hasSigningKeys(ctx, id) {
-			known = append(known, id)
+		if id != "" {
+			if b.keeper.hasSigningKeys(ctx, id) {
+				known = append(known, id)
+			}
 		}
 		issued, unread := knownToUsers()
 		return append(known, issued...), cmp.Or(err, unread)
 	})
 	if reset {
-		s.Archived, s.Requests = nil, nil // the users repeat their requests in the next reconcile
+		s.Archived = nil
+		s.Requests = nil // the users repeat their requests in the next reconcile
 	}
 	return set, err
 }
@@ -126,6 +135,7 @@ func (b *Book) knownToOperator(
 		}
 		return known, err
 	}
+
 	return slices.DeleteFunc(parent.KeysOf(record.AccountOwner(b.object)), func(key string) bool {
 		removal := parent.Keys[key].Removal
 		return removal != nil && (identity != "" || removal.State != v1beta1.DeletedAccountDisabled)
@@ -133,7 +143,8 @@ func (b *Book) knownToOperator(
 }
 
 // knownToUsers returns the accounts that the users' Secrets are for. Other namespaces could forge them.
-func (b *Book) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) (known []string, _ error) {
+func (b *Book) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) ([]string, error) {
+	var known []string
 	read := 0
 	for i := 0; i < len(users) && read < maxWitnesses; i++ {
 		if user := &users[i]; user.Namespace == b.object.GetNamespace() {
@@ -141,11 +152,13 @@ func (b *Book) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) (know
 			creds, err := b.keeper.keys.ReadCredentials(ctx, b.session.OwnerID, user)
 			if resource.IgnoreProblem(err) != nil {
 				return nil, err
-			} else if key := creds.Account(); err == nil && key != "" {
+			}
+			if key := creds.Account(); err == nil && key != "" {
 				known = append(known, key)
 			}
 		}
 	}
+
 	slices.Sort(known)
 	return known, nil
 }
@@ -154,7 +167,8 @@ func (b *Book) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) (know
 func (k *Keeper) lookup(ctx context.Context, key string) (newest *jwt.AccountClaims, complete bool) {
 	stored := k.roster.Lookup(ctx, key)
 	for _, token := range stored.JWTs {
-		if found := claims.DecodeAccount(token, key); found != nil && (newest == nil || found.IssuedAt > newest.IssuedAt) {
+		found := claims.DecodeAccount(token, key)
+		if found != nil && (newest == nil || found.IssuedAt > newest.IssuedAt) {
 			newest = found
 		}
 	}
@@ -173,14 +187,16 @@ func (b *Book) Admit(ctx context.Context, s *account.State, operator *v1beta1.Na
 	if s.Status.Distribution != nil {
 		return nil
 	}
+
 	parent, err := b.keeper.store.Cached(ctx, operator)
 	entry, recorded := parent.Keys[key]
-	if gap := &b.next.Gap; recorded && b.isNew && gap.Holder != "" {
+	if gap := &b.next.Gap; recorded && b.isNew && gap.Exists() {
 		gap.Reason = cmp.Or(gap.Reason, v1beta1.ReasonRecordsMissing)
 	}
 	if err := cmp.Or(err, s.CheckTenant(key, entry.Namespace())); err != nil || !b.isNew {
 		return err
 	}
+
 	siblings, err := refs.ListAccounts(ctx, b.session.Client, refs.To(s.Operator()))
 	if err == nil && (!recorded || entry.Removal != nil) {
 		err = tenancy.AdmitAccount(ctx, b.session.Client, s.Account, key, siblings, operator.Status.DeletedAccounts)
@@ -190,14 +206,17 @@ func (b *Book) Admit(ctx context.Context, s *account.State, operator *v1beta1.Na
 
 // SaveAccount writes the account's record. operator is the identity of its NATS operator, if it has one.
 func (b *Book) SaveAccount(ctx context.Context, s *account.State, operator string) error {
-	next, status := &b.next, s.Status
+	next := &b.next
+	status := s.Status
 	next.Gap = reviewGap(next.Gap, s.WasSignedBefore(), !s.IsRecovering())
-	next.Keys, next.Operator = b.review.Keys, cmp.Or(operator, next.Operator)
+	next.Keys = b.review.Keys
+	next.Operator = cmp.Or(operator, next.Operator)
 	now := b.session.Clock.Now()
 	next.Revocations, _ = revocation.Compact(s.Unexpired(status.SigningKeys, now), revocation.Limit, now)
 	if err := b.save(ctx, status.PublicKey, status.SigningKeys, "users"); err != nil || status.PublicKey == "" {
 		return err
 	}
+
 	if orphaned := b.review.Orphaned; len(orphaned) > 0 {
 		b.session.Events.Warning(b.object, nil, "OrphanRevoked", "Revoke", fmt.Sprintf(
 			"Revoking %d keys whose NatsUsers no longer exist, have no grant, or changed and are not signed: %s.",
@@ -208,10 +227,10 @@ func (b *Book) SaveAccount(ctx context.Context, s *account.State, operator strin
 
 // reviewGap decides from what the servers showed whether supplied keys were used before.
 func reviewGap(gap record.Gap, signedBefore, compared bool) record.Gap {
-	switch undecided := gap.Holder != "" && gap.Reason == ""; {
-	case undecided && signedBefore:
+	switch {
+	case gap.IsUndecided() && signedBefore:
 		gap.Reason = v1beta1.ReasonRecordsMissing
-	case undecided && compared:
+	case gap.IsUndecided() && compared:
 		return record.Gap{}
 	}
 	return gap

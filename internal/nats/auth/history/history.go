@@ -34,9 +34,12 @@ var (
 // orphanNotice is how long before their revocation orphaned keys need the user.
 const orphanNotice = 2 * time.Minute
 
+// maxTokenBytes bounds the consent token that is taken from a record.
+const maxTokenBytes = 64
+
 var recovery = wait.Operation{Name: "Recovery"}
 
-// A Keeper opens records. It is safe for concurrent use.
+// A Keeper opens the records of accounts and NatsOperators. It is safe for concurrent use.
 type Keeper struct {
 	keys   *keys.Store
 	store  *record.Store
@@ -50,6 +53,8 @@ func NewKeeper(secrets *keys.Store, writer client.Client, roster *resolver.Roste
 }
 
 // A Book is the record of one account or NatsOperator during one reconcile.
+// It restores what a status lost, withdraws the keys whose objects did not return, and keeps lost seeds from being
+// replaced silently.
 type Book struct {
 	keeper  *Keeper
 	session *resource.Session
@@ -68,11 +73,13 @@ type Book struct {
 
 // Open reads the record of an account or NatsOperator.
 func (k *Keeper) Open(ctx context.Context, s *resource.Session, object client.Object) *Book {
-	b, key := &Book{keeper: k, session: s, object: object}, keys.OwnerOf(object).Recorded
+	b := &Book{keeper: k, session: s, object: object}
+	key := keys.OwnerOf(object).Recorded
 	b.stored, b.unread = k.store.Load(ctx, object)
 	b.isNew = key == ""
-	if !b.stored.Exists() || cmp.Or(key, b.stored.PublicKey) == b.stored.PublicKey {
-		b.next, b.isReturning = b.stored.Record, b.stored.Exists() && (b.isNew || b.stored.Holder != b.uid())
+	if !b.stored.Exists() || b.isNew || key == b.stored.PublicKey {
+		b.next = b.stored.Record
+		b.isReturning = b.stored.Exists() && (b.isNew || b.stored.Holder != b.uid())
 	}
 	return b
 }
@@ -85,15 +92,17 @@ func (b *Book) grace() record.Grace {
 
 func (b *Book) replaceKey(key string) consent.Consent {
 	return consent.Consent{
-		On: b.object, Key: v1beta1.AnnotationAcceptKeyLoss, Token: key,
-		Loss: loss.Loss{loss.Whole("the credentials and records of identity", key)},
+		On:    b.object,
+		Key:   v1beta1.AnnotationAcceptKeyLoss,
+		Token: key,
+		Loss:  loss.Loss{loss.Whole("the credentials and records of identity", key)},
 	}
 }
 
 func (b *Book) mayReplace(key string) bool { return b.replaceKey(key).Given() }
 
 func (b *Book) acknowledgement() consent.Consent {
-	token := msgfmt.Truncate(b.next.Gap.Holder, 64)
+	token := msgfmt.Truncate(b.next.Gap.Holder, maxTokenBytes)
 	return consent.Consent{On: b.object, Key: v1beta1.AnnotationAcceptHistoryLoss, Token: token}
 }
 
@@ -103,32 +112,45 @@ type witness func(ctx context.Context, identity string) ([]string, error)
 
 // ensureKeys reads or generates the owner's keys. For an owner without a status, it generates no seed that replaces a
 // lost one, and it reports whether it discarded the record of another identity.
-func (b *Book) ensureKeys(ctx context.Context, owner keys.Owner, others witness) (_ keys.Set, reset bool, _ error) {
-	if owner.ID = b.session.OwnerID; !b.isNew {
+func (b *Book) ensureKeys(ctx context.Context, owner keys.Owner, others witness) (keys.Set, bool, error) {
+	owner.ID = b.session.OwnerID
+	if !b.isNew {
 		set, err := b.keeper.keys.Ensure(ctx, owner)
 		b.signers = set.Signers.Public()
 		return set, false, err
-	} else if b.unread != nil {
+	}
+
+	if b.unread != nil {
 		return keys.Set{}, false, b.unread
 	}
+
 	owner.BeforeGenerate = func(ctx context.Context, secret, identity string) error {
 		known, err := others(ctx, identity)
 		return cmp.Or(b.checkLost(secret, identity, known), err)
 	}
+
 	set, err := b.keeper.keys.Ensure(ctx, owner)
-	if b.signers = set.Signers.Public(); err != nil {
+	b.signers = set.Signers.Public()
+	if err != nil {
 		return set, false, err
 	}
+
+	reset := false
 	if old := b.next.PublicKey; old != "" && old != set.Identity.Public {
 		if len(b.next.Keys)+len(b.next.Revocations) > 0 && !b.mayReplace(old) {
 			return keys.Set{}, false, resource.Stalled(v1beta1.ReasonInvalidKeys,
 				"An earlier object of this name had the identity %s.", old).
 				With(wait.Do("Restore that key"), b.replaceKey(old).Remedy("Otherwise, use the new one"))
 		}
-		b.next, b.review, b.isReturning, reset = record.Record{}, record.Review{}, false, true
+		b.next = record.Record{}
+		b.review = record.Review{}
+		b.isReturning = false
+		reset = true
 	}
+
 	if b.next.PublicKey == "" && (set.IsInherited() || owner.IsAdopted()) {
-		if b.next.Gap = (record.Gap{Holder: b.uid(), SigningKeys: set.Signers.Public()}); set.IsInherited() {
+		b.next.Gap = record.Gap{Holder: b.uid(), SigningKeys: set.Signers.Public()}
+		if set.IsInherited() {
 			b.next.Gap.Reason = v1beta1.ReasonRecordsMissing
 		}
 	}
@@ -140,6 +162,7 @@ func (b *Book) checkLost(secret, identity string, known []string) error {
 	if b.stored.Exists() && (identity == "" || len(b.stored.SigningKeys) > 0) {
 		known = append([]string{b.stored.PublicKey}, known...)
 	}
+
 	switch {
 	case identity != "" && slices.Contains(known, identity):
 		return resource.Stalled(v1beta1.ReasonSeedLost,
@@ -158,26 +181,35 @@ func (b *Book) save(ctx context.Context, key string, signingKeys []string, subje
 	if key == "" || b.unread != nil {
 		return b.unread
 	}
+
 	next := &b.next
 	if b.isReturning && b.stored.IsCopy {
 		next.Gap = next.Restored(b.uid())
 	}
-	if next.PublicKey, next.Holder = key, b.uid(); len(signingKeys) > 0 {
+
+	next.PublicKey = key
+	next.Holder = b.uid()
+	if len(signingKeys) > 0 {
 		next.SigningKeys = signingKeys
 	}
+
 	next.Gap = next.Gap.AfterRotation(b.signers, signingKeys)
-	if next.Gap.Holder == "" || b.acknowledgement().Given() {
+	if !next.Gap.Exists() || b.acknowledgement().Given() {
 		next.Gap = record.Gap{}
 	}
+
 	b.reportGap(subject)
 	b.reportOrphans(subject)
 	return b.keeper.store.Save(ctx, b.stored, *next)
 }
 
+// reportGap sets or removes the HistoryLost condition.
 func (b *Book) reportGap(subject string) {
 	var gap wait.Wait
-	name, reason := keys.OwnerOf(b.object).Generated().Records, b.next.Gap.Reason
+	name := keys.OwnerOf(b.object).Generated().Records
+	reason := b.next.Gap.Reason
 	ways := []wait.Remedy{wait.EditSpec("Rotate the signing key"), b.acknowledgement().Remedy("Otherwise, accept that")}
+
 	switch {
 	case reason == v1beta1.ReasonRecordsMissing:
 		gap = gateHistory.Closedf("The keys were used before, but Secret %s was not restored, so %s that no longer exist "+
@@ -193,20 +225,27 @@ func (b *Book) reportGap(subject string) {
 		b.session.RemoveConditions(v1beta1.ConditionHistoryLost)
 		return
 	}
+
 	b.session.SetCondition(v1beta1.ConditionHistoryLost, true, reason, wait.Describe(gap))
 	b.session.AddWaits(recovery.Waits(gap)...)
 }
 
+// reportOrphans sets or removes the OrphanedKeys condition.
 func (b *Book) reportOrphans(subject string) {
-	waiting, deadline := b.review.Waiting, b.review.Deadline
+	waiting := b.review.Waiting
+	deadline := b.review.Deadline
 	if len(waiting) == 0 {
 		b.session.RemoveConditions(v1beta1.ConditionOrphanedKeys)
 		return
 	}
-	gate, left := gateOrphans, deadline.Sub(b.session.Clock.Now())
+
+	gate := gateOrphans
+	left := deadline.Sub(b.session.Clock.Now())
 	if left > orphanNotice {
-		gate, left = gateOwners, left-orphanNotice
+		gate = gateOwners
+		left = left - orphanNotice
 	}
+
 	b.session.RequeueAfter(left)
 	orphans := gate.Closedf("%d %s have no object, or one that is not signed: %s. They lose their access from "+
 		"%s on.", len(waiting), subject, msgfmt.Names(waiting), deadline.UTC().Format(time.RFC3339)).

@@ -27,6 +27,7 @@ func (b *Book) OperatorKeys(
 		if unresolved != nil {
 			return nil, unresolved
 		}
+
 		child, err := b.keeper.store.Cached(ctx, system.Object)
 		if child.Operator == "" {
 			return nil, err
@@ -39,12 +40,17 @@ func (b *Book) OperatorKeys(
 // RestoreRemovals moves the removals of a restored status into the record, where they wait to be compared with the
 // servers. It reports whether the NatsOperator may remove accounts: a copy of a displaced one may still use them.
 func (b *Book) RestoreRemovals(ctx context.Context, operator *v1beta1.NatsOperator) (active bool, err error) {
-	if status := &operator.Status; b.isReturning && !b.isNew {
-		b.next.Keys, status.DeletedAccounts = record.Restore(b.next.Keys, status.DeletedAccounts), nil
+	status := &operator.Status
+	if b.isReturning && !b.isNew {
+		b.next.Keys = record.Restore(b.next.Keys, status.DeletedAccounts)
+		status.DeletedAccounts = nil
 		return false, nil
-	} else if b.isReturning {
+	}
+
+	if b.isReturning {
 		b.next.Keys = record.Restore(b.next.Keys, nil)
 	}
+
 	var system v1beta1.NatsSystemAccount
 	if err := b.session.Client.Get(ctx, refs.SystemAccountOf(operator).ObjectKey, &system); err != nil {
 		err = client.IgnoreNotFound(err)
@@ -56,38 +62,50 @@ func (b *Book) RestoreRemovals(ctx context.Context, operator *v1beta1.NatsOperat
 // SaveOperator writes the record of a NatsOperator. If it is active, it also adds the restored removals and the
 // accounts whose objects did not return to status.deletedAccounts.
 func (b *Book) SaveOperator(ctx context.Context, operator *v1beta1.NatsOperator, active bool) error {
-	status, lookups := &operator.Status, 0
+	status := &operator.Status
+	lookups := 0
 	accounts, err := refs.ListAccounts(ctx, b.session.Client, refs.To(refs.Of(operator)))
 	if err != nil {
 		return err
 	}
+
 	var due []v1beta1.DeletedAccount
 	b.review, due = record.ReviewAccounts(b.next.Keys, record.Accounts{
-		Items: accounts, Removals: status.DeletedAccounts,
+		Items:    accounts,
+		Removals: status.DeletedAccounts,
 		IsDenied: func(view refs.Account) bool {
 			return refs.IsDenied(refs.Authorize(ctx, b.session.Client, view.Object, refs.Of(operator)))
 		},
 		Lookup: func(key string) (*jwt.AccountClaims, bool) {
-			if lookups++; lookups > maxLookups || !active {
+			lookups++
+			if lookups > maxLookups || !active {
 				return nil, false
 			}
 			return b.keeper.lookup(ctx, key)
 		},
 	}, b.grace())
-	if id := refs.SystemAccountOf(operator); status.SystemAccount.JWT != "" && status.SystemAccount.Name == id.Name {
-		b.next.System, b.next.SystemOwner = status.SystemAccount.PublicKey, record.AccountOwner(refs.NamedAccount(id))
+	id := refs.SystemAccountOf(operator)
+	if status.SystemAccount.JWT != "" && status.SystemAccount.Name == id.Name {
+		b.next.System = status.SystemAccount.PublicKey
+		b.next.SystemOwner = record.AccountOwner(refs.NamedAccount(id))
 	}
-	if b.next.Keys = b.review.Keys; b.next.Gap.Reason == "" {
+
+	b.next.Keys = b.review.Keys
+	if b.next.Gap.Reason == "" {
 		b.next.Gap = record.Gap{} // nothing shows whether supplied keys were used before
 	}
 	if err := b.save(ctx, status.PublicKey, status.SigningKeys, "accounts"); err != nil {
 		return err
 	}
+
 	if !active || status.JWT == "" {
 		return nil
 	}
-	due = due[:min(len(due), max(record.MaxKeys-len(status.DeletedAccounts), 0))]
-	if status.DeletedAccounts = slices.Concat(status.DeletedAccounts, due); len(b.review.Orphaned) > 0 {
+
+	room := max(record.MaxKeys-len(status.DeletedAccounts), 0)
+	due = due[:min(len(due), room)]
+	status.DeletedAccounts = slices.Concat(status.DeletedAccounts, due)
+	if len(b.review.Orphaned) > 0 {
 		b.session.Events.Warning(operator, nil, "AccountDisabled", "Delete", fmt.Sprintf(
 			"Disabling %d accounts whose NatsAccounts no longer exist: %s. Their streams stay on the servers.",
 			len(b.review.Orphaned), msgfmt.Names(b.review.Orphaned)))

@@ -54,14 +54,17 @@ func (k Key) derive(prefix nkeys.PrefixByte, label string) (Key, error) {
 	if err != nil {
 		return Key{}, fmt.Errorf("deriving a key: %w", err)
 	}
+
 	raw, err := hkdf.Key(sha256.New, secret, nil, label, sha256.Size)
 	if err != nil {
 		return Key{}, fmt.Errorf("deriving a key: %w", err)
 	}
+
 	pair, err := nkeys.FromRawSeed(prefix, raw)
 	if err != nil {
 		return Key{}, fmt.Errorf("deriving a key: %w", err)
 	}
+
 	public, err := pair.PublicKey()
 	return Key{Public: public, Pair: pair}, err
 }
@@ -107,8 +110,11 @@ func (s Signers) Active() Signers {
 func (s Signers) Choose(current string, accepted []string) Key {
 	safe := s.Only(accepted...)
 	for _, candidates := range []Signers{safe.Active(), safe, s.Only(current), s.Active(), s} {
+		if same := candidates.Only(current); len(same) > 0 {
+			return same[0]
+		}
 		if len(candidates) > 0 {
-			return append(candidates.Only(current), candidates...)[0]
+			return candidates[0]
 		}
 	}
 	return Key{}

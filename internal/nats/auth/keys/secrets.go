@@ -47,11 +47,16 @@ func (s *Store) Get(ctx context.Context, namespace, name string) (*corev1.Secret
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return nil, nil
 	}
+
 	var secret corev1.Secret
 	err := s.reader.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret)
-	if apierrors.IsNotFound(err) || s.IsClosed(ctx, namespace, err) {
+	if apierrors.IsNotFound(err) {
 		return nil, nil
-	} else if err != nil {
+	}
+	if s.IsClosed(ctx, namespace, err) {
+		return nil, nil
+	}
+	if err != nil {
 		return nil, fmt.Errorf("reading Secret %s: %w", name, err)
 	}
 	return &secret, nil
@@ -60,9 +65,15 @@ func (s *Store) Get(ctx context.Context, namespace, name string) (*corev1.Secret
 // IsClosed reports whether a request was refused because the namespace is being deleted, with its Secrets. With
 // watchNamespaces, the controller's RoleBinding can go first.
 func (s *Store) IsClosed(ctx context.Context, namespace string, err error) bool {
+	if apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
+		return true
+	}
+	if !apierrors.IsForbidden(err) {
+		return false
+	}
 	var found corev1.Namespace
-	return apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) || apierrors.IsForbidden(err) &&
-		s.reader.Get(ctx, client.ObjectKey{Name: namespace}, &found) == nil && found.DeletionTimestamp != nil
+	readErr := s.reader.Get(ctx, client.ObjectKey{Name: namespace}, &found)
+	return readErr == nil && found.DeletionTimestamp != nil
 }
 
 // ReadCredentials reads a user's Secret. Malformed content counts as absent. If the Secret does not belong to the user
@@ -72,11 +83,13 @@ func (s *Store) ReadCredentials(ctx context.Context, id kitowner.ID, user *v1bet
 	secret, err := s.Get(ctx, user.Namespace, ref.Name)
 	if secret == nil {
 		return Credentials{}, err
-	} else if !belongsTo(id, user, secret) {
+	}
+	if !belongsTo(id, user, secret) {
 		err = resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s does not belong to this NatsUser.", ref.Name).
 			With(wait.EditSpec("Set another name in spec.credentials"),
 				id.Of(v1beta1.KindNatsUser, user).Adoption().RemedyFor("If it was restored for this user, adopt it", secret))
 	}
+
 	key, _ := Parse(secret.Data[ref.Key], nkeys.PrefixByteUser)
 	token, _ := jwt.ParseDecoratedJWT(secret.Data[ref.Key])
 	return Credentials{Key: key, Token: token, secret: secret}, err
@@ -123,6 +136,7 @@ func WriteCredentials(
 	if user.Spec.IsBearer() {
 		data[v1beta1.BearerTokenKey] = []byte(creds.Token)
 	}
+
 	switch {
 	case err != nil:
 		return err
@@ -132,8 +146,10 @@ func WriteCredentials(
 	case creds.secret == nil:
 		owner := metav1.NewControllerRef(user, v1beta1.GroupVersion.WithKind(v1beta1.KindNatsUser))
 		return api.Create(ctx, &corev1.Secret{Data: data, ObjectMeta: metav1.ObjectMeta{
-			Namespace: user.Namespace, Name: ref.Name, OwnerReferences: []metav1.OwnerReference{*owner},
-			Annotations: map[string]string{kitowner.Annotation: id.Of(v1beta1.KindNatsUser, user).String()},
+			Namespace:       user.Namespace,
+			Name:            ref.Name,
+			OwnerReferences: []metav1.OwnerReference{*owner},
+			Annotations:     map[string]string{kitowner.Annotation: id.Of(v1beta1.KindNatsUser, user).String()},
 		}})
 	case ptr.Deref(creds.secret.Immutable, false):
 		return resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s is immutable and out of date.", ref.Name).
@@ -143,8 +159,10 @@ func WriteCredentials(
 		others := maps.Clone(creds.secret.Data)
 		maps.DeleteFunc(others, func(name string, value []byte) bool {
 			key, _ := Parse(value, nkeys.PrefixByteUser)
-			return name == ref.Key || name == v1beta1.BearerTokenKey || slices.ContainsFunc(user.Status.ReplacedKeys,
-				func(replaced v1beta1.RevokedKey) bool { return replaced.PublicKey == key.Public })
+			isRevoked := slices.ContainsFunc(user.Status.ReplacedKeys, func(replaced v1beta1.RevokedKey) bool {
+				return replaced.PublicKey == key.Public
+			})
+			return name == ref.Key || name == v1beta1.BearerTokenKey || isRevoked
 		})
 		maps.Copy(data, others)
 		_, err = apply.Patch(ctx, api, creds.secret, func(next *corev1.Secret) { next.Data = data })
@@ -154,7 +172,7 @@ func WriteCredentials(
 
 func isValidTarget(ref v1beta1.SeedSecretKeySelector) bool {
 	return ref.Key != v1beta1.BearerTokenKey &&
-		len(validation.IsDNS1123Subdomain(ref.Name))+len(validation.IsConfigMapKey(ref.Key)) == 0
+		len(validation.IsDNS1123Subdomain(ref.Name)) == 0 && len(validation.IsConfigMapKey(ref.Key)) == 0
 }
 
 // DeleteCredentials deletes the named Secret, if it exists and belongs to the user.

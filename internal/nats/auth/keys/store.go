@@ -72,15 +72,23 @@ type Owner struct {
 func OwnerOf(object client.Object) Owner {
 	account := func(role Role, spec v1beta1.AccountSpec, status v1beta1.AccountStatus) Owner {
 		return Owner{
-			Object: object, Role: role, Keys: ptr.Deref(spec.Keys, v1beta1.Keys{}), Offline: spec.PublicKey,
-			Recorded: status.PublicKey, KeepSigning: len(status.SeedSecrets.Signing) > 0,
+			Object:      object,
+			Role:        role,
+			Keys:        ptr.Deref(spec.Keys, v1beta1.Keys{}),
+			Offline:     spec.PublicKey,
+			Recorded:    status.PublicKey,
+			KeepSigning: len(status.SeedSecrets.Signing) > 0,
 		}
 	}
+
 	switch o := object.(type) {
 	case *v1beta1.NatsOperator:
 		return Owner{
-			Object: o, Role: Operator, Keys: ptr.Deref(o.Spec.Keys, v1beta1.Keys{}),
-			Recorded: o.Status.PublicKey, KeepSigning: len(o.Status.SeedSecrets.Signing) > 0,
+			Object:      o,
+			Role:        Operator,
+			Keys:        ptr.Deref(o.Spec.Keys, v1beta1.Keys{}),
+			Recorded:    o.Status.PublicKey,
+			KeepSigning: len(o.Status.SeedSecrets.Signing) > 0,
 		}
 	case *v1beta1.NatsSystemAccount:
 		return account(SystemAccount, o.Spec.AccountSpec, o.Status.AccountStatus)
@@ -148,10 +156,12 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 	var signers Signers
 	var err error
 	if len(owner.Keys.Signing) > 0 { // nothing is generated for an invalid spec
-		if signers, err = s.signing(ctx, owner, ""); err != nil {
+		signers, err = s.signing(ctx, owner, "")
+		if err != nil {
 			return Set{}, err
 		}
 	}
+
 	identity, err := s.identity(ctx, owner)
 	if err != nil {
 		return Set{}, err
@@ -165,11 +175,14 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 				"seed and records Secrets. Then restore the old Secrets and apply the manifests again").
 				Discarding(loss.Whole("identity", owner.Recorded)))
 	}
+
 	if signers == nil {
-		if signers, err = s.signing(ctx, owner, identity.Public); err != nil {
+		signers, err = s.signing(ctx, owner, identity.Public)
+		if err != nil {
 			return Set{}, err
 		}
 	}
+
 	s.signers.Add(owner.cacheKey(), signers, cacheTTL)
 	return Set{Identity: identity, Signers: signers}, nil
 }
@@ -191,13 +204,15 @@ func (s *Store) Signers(ctx context.Context, owner Owner) (Signers, error) {
 // Listed returns the signing keys of an object that have a seed and are listed in its JWT.
 func (s *Store) Listed(ctx context.Context, object client.Object, listed []string) (Signers, error) {
 	signers, err := s.Signers(ctx, OwnerOf(object))
-	if signers = signers.Only(listed...); err == nil && len(signers) == 0 {
+	signers = signers.Only(listed...)
+	if err == nil && len(signers) == 0 {
 		err = resource.Waiting(v1beta1.ReasonKeysPending,
 			"%s has no usable signing key.", refs.Of(object)).With(refs.Of(object).Inspect(v1beta1.ConditionReady))
 	}
 	return signers, err
 }
 
+// identity returns the owner's offline, supplied or generated identity. It generates one only for a new owner.
 func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 	if owner.Offline != "" {
 		if !nkeys.IsValidPublicKey(owner.Offline) || nkeys.Prefix(owner.Offline) != owner.prefix() {
@@ -206,9 +221,11 @@ func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 		}
 		return Key{Public: owner.Offline}, nil
 	}
+
 	if owner.IsAdopted() {
 		return s.supplied(ctx, owner, owner.Keys.Identity.SecretKeyRef)
 	}
+
 	name := owner.Generated().Identity
 	key, found, err := s.generated(ctx, owner, name, true)
 	switch {
@@ -227,6 +244,7 @@ func (s *Store) signing(ctx context.Context, owner Owner, identity string) (sign
 	if len(owner.Keys.Signing) == 0 {
 		return s.defaultSigning(ctx, owner, identity)
 	}
+
 	for _, spec := range owner.Keys.Signing {
 		key, err := s.supplied(ctx, owner, spec.SecretKeyRef)
 		if resource.IgnoreProblem(err) != nil {
@@ -242,33 +260,40 @@ func (s *Store) signing(ctx context.Context, owner Owner, identity string) (sign
 	return signers, problem
 }
 
+// defaultSigning returns the generated signing key of an owner whose spec lists none.
 func (s *Store) defaultSigning(ctx context.Context, owner Owner, identity string) (Signers, error) {
 	name := owner.Generated().Signing[0]
 	key, found, err := s.generated(ctx, owner, name, identity != "")
 	switch {
-	case found || err != nil:
+	case err != nil:
+		return nil, err
+	case found:
+		return Signers{key}, nil
 	case identity == "" || owner.KeepSigning:
-		err = resource.Stalled(v1beta1.ReasonSeedLost,
+		return nil, resource.Stalled(v1beta1.ReasonSeedLost,
 			"Secret %s, which contained the signing seed, is missing.", name).With(LostSignerRemedies...)
-	default:
-		key, err = s.generate(ctx, owner, name, identity)
 	}
+
+	key, err = s.generate(ctx, owner, name, identity)
 	if err != nil {
 		return nil, err
 	}
 	return Signers{key}, nil
 }
 
-// generated reads a generated seed. If claim is true, it also checks and records the installation.
-func (s *Store) generated(ctx context.Context, owner Owner, name string, claim bool) (_ Key, found bool, _ error) {
+// generated reads a generated seed, and reports whether its Secret exists. If claim is true, it also checks and records
+// the installation.
+func (s *Store) generated(ctx context.Context, owner Owner, name string, claim bool) (Key, bool, error) {
 	secret, err := s.Get(ctx, owner.GetNamespace(), name)
 	if secret == nil {
 		return Key{}, false, err
-	} else if secret.Annotations[v1beta1.AnnotationGeneratedFor] != owner.Marker() {
+	}
+	if secret.Annotations[v1beta1.AnnotationGeneratedFor] != owner.Marker() {
 		return Key{}, true, resource.Stalled(v1beta1.ReasonSecretConflict,
 			"Secret %s was not generated for %s.", name, owner.Marker()).
 			With(wait.EditSpec("Reference it in spec.keys, or use another name for this object"))
 	}
+
 	key, err := parseSeed(owner, secret, seedKey)
 	key.inherited = secret.Annotations[v1beta1.AnnotationGeneratedBy] != string(owner.GetUID())
 	if err == nil && claim {
@@ -283,11 +308,12 @@ func (s *Store) claim(ctx context.Context, owner Owner, secret *corev1.Secret) e
 	identity := owner.identity()
 	marked, isMarked := kitowner.Parse(secret.Annotations[kitowner.Annotation])
 	_, requested := secret.Annotations[kitowner.AnnotationAdopt]
+	ofOtherInstallation := isMarked && marked.ID != identity.ID
+
 	switch {
 	case isMarked && marked.ID == identity.ID && !requested:
 		return nil
-	case isMarked && marked.ID != identity.ID && owner.Recorded == "" &&
-		identity.Relation(owner, secret) == kitowner.Unrelated:
+	case ofOtherInstallation && owner.Recorded == "" && identity.Relation(owner, secret) == kitowner.Unrelated:
 		var seeds []client.Object
 		for _, name := range append([]string{owner.Generated().Identity}, owner.Generated().Signing...) {
 			if name != "" {
@@ -306,21 +332,26 @@ func (s *Store) generate(ctx context.Context, owner Owner, name, identity string
 			return Key{}, err
 		}
 	}
+
 	key, err := Generate(owner.prefix())
 	if err != nil {
 		return Key{}, err
 	}
+
 	seed, _ := key.Pair.Seed() // a generated key has one
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: owner.GetNamespace(), Name: name, Annotations: map[string]string{
-			v1beta1.AnnotationGeneratedFor: owner.Marker(), v1beta1.AnnotationGeneratedBy: string(owner.GetUID()),
+			v1beta1.AnnotationGeneratedFor: owner.Marker(),
+			v1beta1.AnnotationGeneratedBy:  string(owner.GetUID()),
 		}},
 		Data: map[string][]byte{seedKey: seed},
 	}
+
 	owner.identity().Mark(secret)
 	if err := s.writer.Create(ctx, secret); err != nil {
 		return Key{}, fmt.Errorf("creating Secret %s: %w", name, err)
 	}
+
 	log.FromContext(ctx).Info("Generated a key", "secret", name, "publicKey", key.Public)
 	return key, nil
 }
@@ -328,9 +359,12 @@ func (s *Store) generate(ctx context.Context, owner Owner, name, identity string
 // supplied returns the key in a Secret that the spec names.
 func (s *Store) supplied(ctx context.Context, owner Owner, ref v1beta1.SeedSecretKeySelector) (Key, error) {
 	secret, err := s.Get(ctx, owner.GetNamespace(), ref.Name)
+	if err != nil {
+		return Key{}, err
+	}
 	if secret == nil {
-		return Key{}, cmp.Or[error](err, resource.Waiting(v1beta1.ReasonKeysPending, "Secret %s does not exist.", ref.Name).
-			With(wait.Do("Create it, or correct spec.keys")))
+		return Key{}, resource.Waiting(v1beta1.ReasonKeysPending, "Secret %s does not exist.", ref.Name).
+			With(wait.Do("Create it, or correct spec.keys"))
 	}
 	return parseSeed(owner, secret, ref.Key)
 }

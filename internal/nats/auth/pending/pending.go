@@ -25,7 +25,8 @@ const (
 	sweepTimeout = time.Minute
 )
 
-// A Tracker sends no request while there is no record, except for one at its start.
+// A Tracker records the keys that could not be revoked, and deletes each record when the servers show that
+// the key is revoked or belongs to a resource again. While there is no record, it sends only one request, at its start.
 type Tracker struct {
 	Records     pendingrevocation.Recorder
 	Cache, Live client.Reader
@@ -41,8 +42,13 @@ type Tracker struct {
 func (t *Tracker) Record(ctx context.Context, id refs.ID, key v1beta1.RevokedKey, parent refs.ID, cause string) error {
 	defer t.idle.Store(false)
 	return t.Records.Record(ctx, pendingrevocation.Credential{
-		Kind: id.Kind, Namespace: id.Namespace, Name: id.Name, ID: key.PublicKey, IssuedUntil: key.At.Time, Cause: cause,
-		Server: serverPrefix + parent.String(),
+		Kind:        id.Kind,
+		Namespace:   id.Namespace,
+		Name:        id.Name,
+		ID:          key.PublicKey,
+		IssuedUntil: key.At.Time,
+		Cause:       cause,
+		Server:      serverPrefix + parent.String(),
 	})
 }
 
@@ -56,7 +62,7 @@ func parentOf(record pendingrevocation.Credential) (id refs.ID) {
 // Start sweeps until ctx is done.
 func (t *Tracker) Start(ctx context.Context) error {
 	for {
-		if !t.idle.Swap(true) {
+		if wasIdle := t.idle.Swap(true); !wasIdle {
 			remaining, err := t.Sweep(ctx)
 			if err != nil && ctx.Err() == nil {
 				log.FromContext(ctx).Error(err, "Cannot review the records of unrevoked keys")
@@ -65,6 +71,7 @@ func (t *Tracker) Start(ctx context.Context) error {
 				t.idle.Store(false)
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -74,9 +81,10 @@ func (t *Tracker) Start(ctx context.Context) error {
 }
 
 // Sweep deletes the records that are settled, and returns the number of the others.
-func (t *Tracker) Sweep(ctx context.Context) (remaining int, _ error) {
+func (t *Tracker) Sweep(ctx context.Context) (remaining int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
+
 	records, err := t.Records.List(ctx, t.Live, v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
 	s := sweep{Tracker: t, stored: map[string]resolver.Stored{}}
 	for _, record := range records {
@@ -85,7 +93,8 @@ func (t *Tracker) Sweep(ctx context.Context) (remaining int, _ error) {
 			continue
 		}
 		log.FromContext(ctx).Info("Deleting the record of a key that is revoked or in use again", "publicKey", record.ID)
-		err = errors.Join(err, t.Records.Resolve(ctx, record))
+		resolveErr := t.Records.Resolve(ctx, record)
+		err = errors.Join(err, resolveErr)
 	}
 	return remaining, err
 }
@@ -96,13 +105,15 @@ type sweep struct {
 	stored map[string]resolver.Stored
 }
 
+// isSettled reports whether the recorded key is revoked on every server, or belongs to its object again.
 func (s sweep) isSettled(ctx context.Context, record pendingrevocation.Credential) bool {
 	id := refs.ID{Kind: record.Kind, ObjectKey: client.ObjectKey{Namespace: record.Namespace, Name: record.Name}}
 	parent := parentOf(record)
 	if record.Kind == v1beta1.KindNatsUser {
 		return s.isUserSettled(ctx, record, id, parent)
 	}
-	if view, ok := s.served(ctx, id); ok && view.Status.PublicKey == record.ID && view.Operator() == parent {
+	view, ok := s.served(ctx, id)
+	if ok && view.Status.PublicKey == record.ID && view.Operator() == parent {
 		return view.Object.GetDeletionTimestamp() == nil
 	}
 	return s.isRemoved(ctx, record.ID, parent)
@@ -113,46 +124,72 @@ func (s sweep) isUserSettled(ctx context.Context, record pendingrevocation.Crede
 	if !ok {
 		return false
 	}
+
 	signed := claims.DecodeAccount(view.JWT, view.Status.PublicKey)
 	if signed == nil {
 		return false
 	}
-	_, byName := signed.Revocations[record.ID]
-	if until := record.IssuedUntil; until.IsZero() && byName ||
-		!until.IsZero() && signed.Revocations.IsRevoked(record.ID, until) {
+
+	_, revoked := signed.Revocations[record.ID]
+	if !record.IssuedUntil.IsZero() {
+		revoked = signed.Revocations.IsRevoked(record.ID, record.IssuedUntil)
+	}
+	if revoked {
 		return true
 	}
+
 	var user v1beta1.NatsUser
-	return s.Cache.Get(ctx, id.ObjectKey, &user) == nil && user.DeletionTimestamp == nil &&
+	if err := s.Cache.Get(ctx, id.ObjectKey, &user); err != nil {
+		return false
+	}
+
+	return user.DeletionTimestamp == nil &&
 		user.Status.PublicKey == record.ID && refs.AccountTarget(&user, user.Spec.AccountRef) == parent
 }
 
 // served returns an account, and reports whether it is ready and admitted, and every server has its JWT.
 func (s sweep) served(ctx context.Context, id refs.ID) (refs.Account, bool) {
-	object, operator := refs.EmptyAccount(id.Kind), &v1beta1.NatsOperator{}
-	if s.Cache.Get(ctx, id.ObjectKey, object) != nil ||
-		refs.Resolve(ctx, s.Cache, object, refs.View(object).Operator(), operator) != nil {
+	object := refs.EmptyAccount(id.Kind)
+	operator := &v1beta1.NatsOperator{}
+	if err := s.Cache.Get(ctx, id.ObjectKey, object); err != nil {
 		return refs.Account{}, false
 	}
+	if err := refs.Resolve(ctx, s.Cache, object, refs.View(object).Operator(), operator); err != nil {
+		return refs.Account{}, false
+	}
+
 	view := refs.View(object).In(operator)
-	return view, view.Is(v1beta1.ConditionReady) && view.JWT != "" &&
-		s.onEveryServer(ctx, view.Status.PublicKey, func(token string) bool { return token == view.JWT })
+	if !view.Is(v1beta1.ConditionReady) || view.JWT == "" {
+		return view, false
+	}
+	return view, s.onEveryServer(ctx, view.Status.PublicKey, func(token string) bool { return token == view.JWT })
 }
 
 // isRemoved reports whether the NatsOperator's own servers have deleted or disabled an account.
 func (s sweep) isRemoved(ctx context.Context, key string, id refs.ID) bool {
 	var operator v1beta1.NatsOperator
-	if s.Cache.Get(ctx, id.ObjectKey, &operator) != nil || !slices.ContainsFunc(operator.Status.DeletedAccounts,
-		func(entry v1beta1.DeletedAccount) bool { return entry.PublicKey == key }) {
+	if err := s.Cache.Get(ctx, id.ObjectKey, &operator); err != nil {
 		return false
 	}
+
+	hasKey := func(entry v1beta1.DeletedAccount) bool { return entry.PublicKey == key }
+	if !slices.ContainsFunc(operator.Status.DeletedAccounts, hasKey) {
+		return false
+	}
+
 	_, connected := s.served(ctx, refs.SystemAccountOf(&operator))
-	return connected && s.onEveryServer(ctx, key, func(token string) bool {
+	if !connected {
+		return false
+	}
+
+	return s.onEveryServer(ctx, key, func(token string) bool {
 		stored := claims.DecodeAccount(token, key)
-		return token == "" || stored != nil && stored.Limits.Conn == 0 && stored.Limits.LeafNodeConn == 0
+		disabled := stored != nil && stored.Limits.Conn == 0 && stored.Limits.LeafNodeConn == 0
+		return token == "" || disabled
 	})
 }
 
+// onEveryServer reports whether every server replied with a JWT of the account that satisfies holds.
 func (s sweep) onEveryServer(ctx context.Context, account string, holds func(token string) bool) bool {
 	stored, known := s.stored[account]
 	if !known {

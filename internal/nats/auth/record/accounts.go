@@ -23,7 +23,8 @@ type Accounts struct {
 	Lookup func(key string) (newest *jwt.AccountClaims, complete bool)
 }
 
-func holderOf(uid string) string { return uid[:min(len(uid), 8)] }
+// holderOf returns the Holder of an account's entry.
+func holderOf(uid string) string { return uid[:min(len(uid), holderLength)] }
 
 // isTaken reports whether a copy or another installation has signed an account during the NatsOperator's lifetime.
 func (a Accounts) isTaken(key string, entry Entry, grace Grace) bool {
@@ -52,22 +53,32 @@ func ReviewAccounts(
 ) (review Review, due []v1beta1.DeletedAccount) {
 	review = newReview(previous)
 	unsigned := review.addAccounts(previous, accounts)
+
 	for _, key := range slices.Sorted(maps.Keys(previous)) {
 		entry := previous[key]
 		_, held := review.Keys[key]
 		claimed, exists := unsigned[entry.Owner]
 		switch {
-		case held || entry.Removal != nil && !entry.Restored: // the status has dropped the removal
-		case exists && cmp.Or(claimed, key) == key:
+		case held: // addAccounts has recorded it
+		case entry.Removal != nil && !entry.Restored: // the status has dropped the removal, so the record does too
+		case exists && (claimed == "" || claimed == key):
 			entry.MissingSince = 0
 			review.Keys[key] = entry
 		case entry.Removal != nil:
 			due = append(due, review.resume(entry, accounts, grace)...)
-		case !review.await(key, entry, grace) && !accounts.isTaken(key, entry, grace):
+		default:
+			if hasTime := review.await(key, entry, grace); hasTime {
+				continue
+			}
+			if accounts.isTaken(key, entry, grace) {
+				continue
+			}
 			review.Orphaned = append(review.Orphaned, key)
 			review.Keys[key] = entry // until the status has the removal
 			due = append(due, v1beta1.DeletedAccount{
-				PublicKey: key, Namespace: entry.Namespace(), State: v1beta1.DeletedAccountDisabled,
+				PublicKey: key,
+				Namespace: entry.Namespace(),
+				State:     v1beta1.DeletedAccountDisabled,
 			})
 		}
 	}
@@ -79,14 +90,18 @@ func ReviewAccounts(
 func (r *Review) addAccounts(previous map[string]Entry, accounts Accounts) (unsigned map[string]string) {
 	unsigned = map[string]string{}
 	for _, view := range accounts.Items {
-		key, owner := view.Status.PublicKey, AccountOwner(view.Object)
-		switch recorded := previous[key]; {
-		case view.Status.Distribution != nil && key != "", view.JWT != "" && recorded.Owner == owner:
+		key := view.Status.PublicKey
+		owner := AccountOwner(view.Object)
+		distributed := view.Status.Distribution != nil && key != ""
+		signedAgain := view.JWT != "" && previous[key].Owner == owner
+		switch {
+		case distributed || signedAgain:
 			r.put(key, Entry{Owner: owner, Holder: holderOf(string(view.Object.GetUID()))}, previous)
 		case !accounts.IsDenied(view):
 			unsigned[owner] = key
 		}
 	}
+
 	for _, removal := range accounts.Removals {
 		key := removal.PublicKey
 		r.put(key, Entry{Owner: cmp.Or(r.Keys[key].Owner, previous[key].Owner), Removal: &removal}, previous)
@@ -98,9 +113,11 @@ func (r *Review) addAccounts(previous map[string]Entry, accounts Accounts) (unsi
 func (r *Review) resume(entry Entry, accounts Accounts, grace Grace) []v1beta1.DeletedAccount {
 	removal := *entry.Removal
 	if removal.State != v1beta1.DeletedAccountDisabled {
-		switch stored, complete := accounts.Lookup(removal.PublicKey); {
+		stored, complete := accounts.Lookup(removal.PublicKey)
+		switch {
 		case stored != nil:
-			removal.State, removal.Expires = v1beta1.DeletedAccountDisabled, nil
+			removal.State = v1beta1.DeletedAccountDisabled
+			removal.Expires = nil
 		case removal.Expires != nil && grace.Now.After(removal.Expires.Time):
 			return nil
 		case !complete:
@@ -108,6 +125,7 @@ func (r *Review) resume(entry Entry, accounts Accounts, grace Grace) []v1beta1.D
 			return nil
 		}
 	}
+
 	r.Keys[removal.PublicKey] = entry // until the status has the removal
 	return []v1beta1.DeletedAccount{removal}
 }

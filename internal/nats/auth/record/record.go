@@ -42,6 +42,14 @@ const (
 	maxIssuers = 256
 )
 
+// The number of characters that an entry keeps of a digest or a UID. Stored records depend on them.
+const (
+	userOwnerLength    = 32
+	accountOwnerLength = 16
+	accessLength       = 12
+	holderLength       = 8
+)
+
 // A Record contains only public keys and JWTs. Copies share their maps and slices, so replace those instead of
 // editing them.
 type Record struct {
@@ -93,14 +101,22 @@ type Gap struct {
 	Open bool `json:"open,omitempty"`
 }
 
+// Exists reports whether history may be missing.
+func (g Gap) Exists() bool { return g.Holder != "" }
+
+// IsUndecided reports whether the servers have yet to show if supplied keys were used before.
+func (g Gap) IsUndecided() bool { return g.Exists() && g.Reason == "" }
+
 // Restored returns the gap of a record that holder found in a backup. No JWT on a server closes it: that JWT can be
 // from the same backup, and never lists the keys that were issued.
 func (r Record) Restored(holder string) Gap {
 	gap := r.Gap
 	if gap.Reason != v1beta1.ReasonRecordsMissing {
-		gap.Reason, gap.Holder = v1beta1.ReasonRecordsRestored, holder
+		gap.Reason = v1beta1.ReasonRecordsRestored
+		gap.Holder = holder
 	}
-	gap.SigningKeys, gap.Open = sets.List(sets.New(gap.SigningKeys...).Insert(r.SigningKeys...)), true
+	gap.SigningKeys = sets.List(sets.New(gap.SigningKeys...).Insert(r.SigningKeys...))
+	gap.Open = true
 	return gap
 }
 
@@ -108,7 +124,8 @@ func (r Record) Restored(holder string) Gap {
 // keys of the spec, and signed those of the JWT. Each is empty if it is unknown.
 func (g Gap) AfterRotation(wanted, signed []string) Gap {
 	if g.Open && len(wanted) > 0 {
-		g.SigningKeys, g.Open = sets.List(sets.New(g.SigningKeys...).Insert(wanted...)), false
+		g.SigningKeys = sets.List(sets.New(g.SigningKeys...).Insert(wanted...))
+		g.Open = false
 	}
 	if g.Open || len(signed) == 0 || sets.New(signed...).HasAny(g.SigningKeys...) {
 		return g
@@ -118,12 +135,12 @@ func (g Gap) AfterRotation(wanted, signed []string) Gap {
 
 // UserOwner returns the Owner of a user's entry.
 func UserOwner(user client.Object) string {
-	return digest.Of(user.GetNamespace() + "/" + user.GetName())[:32]
+	return digest.Of(user.GetNamespace() + "/" + user.GetName())[:userOwnerLength]
 }
 
 // AccountOwner returns the Owner of an account's entry.
 func AccountOwner(account client.Object) string {
-	return account.GetNamespace() + "/" + digest.Of(account.GetName())[:16]
+	return account.GetNamespace() + "/" + digest.Of(account.GetName())[:accountOwnerLength]
 }
 
 // Namespace returns the namespace of an account's entry, or "" if it is unknown.
@@ -177,10 +194,12 @@ func newReview(previous map[string]Entry) Review {
 	return Review{Keys: map[string]Entry{}, room: MaxKeys - len(previous)}
 }
 
+// put stores an entry. It omits a new key if the record is full.
 func (r *Review) put(key string, entry Entry, previous map[string]Entry) {
 	_, recorded := previous[key]
 	if _, added := r.Keys[key]; !recorded && !added {
-		if r.room--; r.room < 0 {
+		r.room--
+		if r.room < 0 {
 			r.Omitted++
 			return
 		}
@@ -190,14 +209,19 @@ func (r *Review) put(key string, entry Entry, previous map[string]Entry) {
 
 // await keeps the entry of a missing owner, and reports whether the owner still has time.
 func (r *Review) await(key string, entry Entry, grace Grace) bool {
-	if entry.MissingSince < max(grace.Created.Unix(), 1) || entry.MissingSince > grace.Now.Unix() {
+	isUnset := entry.MissingSince <= 0
+	if isUnset || entry.MissingSince < grace.Created.Unix() || entry.MissingSince > grace.Now.Unix() {
 		entry.MissingSince = grace.Now.Unix()
 	}
+
 	deadline := time.Unix(entry.MissingSince, 0).Add(grace.Period)
 	if !grace.Now.Before(deadline) {
 		return false
 	}
-	if r.Keys[key], r.Waiting = entry, append(r.Waiting, key); r.Deadline.IsZero() || deadline.Before(r.Deadline) {
+
+	r.Keys[key] = entry
+	r.Waiting = append(r.Waiting, key)
+	if r.Deadline.IsZero() || deadline.Before(r.Deadline) {
 		r.Deadline = deadline
 	}
 	return true
@@ -215,6 +239,7 @@ func encode(r Record) []byte {
 func decode(ctx context.Context, content []byte) (r Record, ok bool, err error) {
 	leased, lease := memlimit.Open(ctx)
 	defer lease.Release()
+
 	var text []byte
 	reader, err := gzip.NewReader(bytes.NewReader(content))
 	if err == nil {
@@ -223,6 +248,7 @@ func decode(ctx context.Context, content []byte) (r Record, ok bool, err error) 
 	if errors.Is(err, memlimit.ErrExhausted) || ctx.Err() != nil {
 		return Record{}, false, cmp.Or(ctx.Err(), err)
 	}
+
 	cost := memlimit.DecodingCost(text, itemBytes)
 	if cost > maxCost {
 		return Record{}, false, nil
@@ -230,6 +256,7 @@ func decode(ctx context.Context, content []byte) (r Record, ok bool, err error) 
 	if err := lease.Add(cost); err != nil {
 		return Record{}, false, err
 	}
+
 	r, ok = parse(text)
 	return r, ok, memlimit.Keep(ctx, memlimit.SizeOf(&r))
 }
@@ -239,27 +266,34 @@ func parse(text []byte) (r Record, ok bool) {
 	if json.Unmarshal(text, &r) != nil {
 		return Record{}, false
 	}
+
 	for _, key := range []string{r.PublicKey, r.Operator, r.System} {
 		if key != "" && !nkeys.IsValidPublicKey(key) {
 			return Record{}, false
 		}
 	}
+
 	valid := nkeys.IsValidPublicUserKey
 	if nkeys.IsValidPublicOperatorKey(r.PublicKey) {
 		valid = nkeys.IsValidPublicAccountKey
 	}
+
 	maps.DeleteFunc(r.Keys, func(key string, entry Entry) bool {
-		return !valid(key) || entry.Removal != nil && entry.Removal.PublicKey != key
+		return !valid(key) || (entry.Removal != nil && entry.Removal.PublicKey != key)
 	})
+
 	r.Revocations = validRevocations(r.Revocations)
 	return r, len(r.Keys) <= MaxKeys
 }
 
 func validRevocations(list []v1beta1.Revocation) []v1beta1.Revocation {
 	list = slices.DeleteFunc(list, func(entry v1beta1.Revocation) bool {
-		return entry.PublicKey != jwt.All && !nkeys.IsValidPublicUserKey(entry.PublicKey) || entry.At.IsZero() ||
-			len(entry.Issuers) > maxIssuers || len(entry.Tenant) > validation.DNS1123LabelMaxLength ||
-			slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
+		validKey := entry.PublicKey == jwt.All || nkeys.IsValidPublicUserKey(entry.PublicKey)
+		tooLarge := len(entry.Issuers) > maxIssuers || len(entry.Tenant) > validation.DNS1123LabelMaxLength
+		if !validKey || tooLarge || entry.At.IsZero() {
+			return true
+		}
+		return slices.ContainsFunc(entry.Issuers, func(key string) bool { return !nkeys.IsValidPublicAccountKey(key) })
 	})
 	return slices.Clone(list[:min(len(list), revocation.Limit)])
 }

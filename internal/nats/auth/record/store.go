@@ -66,29 +66,41 @@ func (s *Store) Load(ctx context.Context, object client.Object) (stored Stored, 
 		defer lease.Release()
 		ctx = leased
 	}
+
 	stored.owner = keys.OwnerOf(object)
 	stored.secret, err = s.secrets.Get(ctx, object.GetNamespace(), stored.owner.Generated().Records)
 	if err != nil {
 		return Stored{}, err
 	}
 	if secret := stored.secret; isGenerated(secret, stored.owner) {
-		if record, ok, err := decode(ctx, secret.Data[dataKey]); err != nil {
+		record, ok, err := decode(ctx, secret.Data[dataKey])
+		if err != nil {
 			return Stored{}, err
-		} else if ok {
-			stored.Record, stored.digest, stored.IsCopy = record, digest.Of(record), !isOriginal(secret)
+		}
+
+		if ok {
+			stored.Record = record
+			stored.digest = digest.Of(record)
+			stored.IsCopy = !isOriginal(secret)
 			stored.HasSecret = true
 			s.remember(object, record)
 			return stored, nil
 		}
 	}
+
 	seed, err := s.seedSecret(ctx, stored.owner)
-	if stored.HasSecret = seed != nil; seed != nil {
-		if record, ok, err := decode(ctx, seed.Data[dataKey]); err != nil {
+	stored.HasSecret = seed != nil
+	if seed != nil {
+		record, ok, err := decode(ctx, seed.Data[dataKey])
+		if err != nil {
 			return Stored{}, err
-		} else if ok {
-			stored.Record, stored.IsCopy = record, true
+		}
+		if ok {
+			stored.Record = record
+			stored.IsCopy = true
 		}
 	}
+
 	if err == nil {
 		s.remember(object, stored.Record)
 	}
@@ -100,8 +112,10 @@ type cached struct {
 	charge memlimit.Cached
 }
 
+// remember caches a record for cacheTTL, if the memory budget of its namespace allows that.
 func (s *Store) remember(owner client.Object, record Record) {
-	uid, entry := owner.GetUID(), &cached{Record: record}
+	uid := owner.GetUID()
+	entry := &cached{Record: record}
 	fits := entry.charge.Set(owner.GetNamespace(), &record, cacheTTL, func() { s.cache.Delete(uid) })
 	if old, found := s.cache.Swap(uid, entry); found {
 		old.(*cached).charge.Release()
@@ -132,7 +146,8 @@ func isOriginal(secret *corev1.Secret) bool {
 func (s *Store) seedSecret(ctx context.Context, owner keys.Owner) (*corev1.Secret, error) {
 	names := owner.Generated()
 	for _, name := range append([]string{names.Identity}, names.Signing...) {
-		if secret, err := s.secrets.Get(ctx, owner.GetNamespace(), name); err != nil || isGenerated(secret, owner) {
+		secret, err := s.secrets.Get(ctx, owner.GetNamespace(), name)
+		if err != nil || isGenerated(secret, owner) {
 			return secret, err
 		}
 	}
@@ -142,8 +157,11 @@ func (s *Store) seedSecret(ctx context.Context, owner keys.Owner) (*corev1.Secre
 // Save replaces a loaded record, unless it is unchanged. It returns a conflict if the Secret changed in the meantime.
 // It succeeds without a Secret in a namespace that is being deleted.
 func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
-	owner, secret := stored.owner, stored.secret
-	name, changed := owner.Generated().Records, digest.Of(next) != stored.digest
+	owner := stored.owner
+	secret := stored.secret
+	name := owner.Generated().Records
+	changed := digest.Of(next) != stored.digest
+
 	switch {
 	case !changed && isOriginal(secret):
 		return nil
@@ -152,6 +170,7 @@ func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
 			"Secret %s is needed for the records of %s.", name, owner.Marker()).With(wait.Do("Use another name for this object"),
 			wait.Do("Otherwise, delete the Secret", wait.Kubectl("delete", secret)...).Discarding(loss.Whole("Secret", name)))
 	}
+
 	content := encode(next)
 	if err := s.saveCopy(ctx, owner, content); err != nil { // first, so that a retry repeats it
 		return err
@@ -161,10 +180,13 @@ func (s *Store) Save(ctx context.Context, stored Stored, next Record) error {
 			With(wait.Do("Delete it, and the controller writes it again", wait.Kubectl("delete", secret)...).
 				Discarding(loss.Whole("Secret", name)))
 	}
-	err := s.write(ctx, stored, content)
-	if err != nil && !s.secrets.IsClosed(ctx, owner.GetNamespace(), err) {
-		return fmt.Errorf("writing Secret %s: %w", name, err)
+
+	if err := s.write(ctx, stored, content); err != nil {
+		if !s.secrets.IsClosed(ctx, owner.GetNamespace(), err) {
+			return fmt.Errorf("writing Secret %s: %w", name, err)
+		}
 	}
+
 	s.remember(owner, next)
 	return nil
 }
@@ -173,13 +195,15 @@ func (s *Store) write(ctx context.Context, stored Stored, content []byte) error 
 	secret := stored.secret
 	if secret == nil {
 		secret = &corev1.Secret{Data: map[string][]byte{dataKey: content}, ObjectMeta: metav1.ObjectMeta{
-			Namespace: stored.owner.GetNamespace(), Name: stored.owner.Generated().Records,
+			Namespace:   stored.owner.GetNamespace(),
+			Name:        stored.owner.Generated().Records,
 			Annotations: map[string]string{v1beta1.AnnotationGeneratedFor: stored.owner.Marker()},
 		}}
 		if err := s.writer.Create(ctx, secret); err != nil {
 			return err
 		}
 	}
+
 	return apply.Edit(ctx, s.writer, secret, func(next *corev1.Secret) {
 		next.Data = map[string][]byte{dataKey: content}
 		if stored.owner.GetUID() != "" { // only the owner reports that its record was restored

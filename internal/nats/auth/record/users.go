@@ -33,7 +33,7 @@ func Access(spec v1beta1.NatsUserSpec) string {
 	if spec.Role != "" || spec.IsBearer() || spec.JWTTTL != "" { // other users keep the digest that is recorded
 		access = append(access, spec.Role, spec.IsBearer(), spec.JWTTTL)
 	}
-	return digest.Of(access)[:12]
+	return digest.Of(access)[:accessLength]
 }
 
 // MayKeep reports whether the JWT in a Secret can show that a key stays, although it is recorded with another Access.
@@ -44,9 +44,11 @@ func MayKeep(spec v1beta1.NatsUserSpec, key string, creds keys.Credentials) bool
 
 // MayName reports whether a key in a user's status can be that user's. A tenant may be able to write its status.
 func MayName(recorded map[string]Entry, key string, user *v1beta1.NatsUser) bool {
+	if user.Spec.AccountRef.NamespaceFrom(user.Namespace) == user.Namespace {
+		return true
+	}
 	entry, found := recorded[key]
-	return user.Spec.AccountRef.NamespaceFrom(user.Namespace) == user.Namespace ||
-		key != jwt.All && (!found || entry.Owner == UserOwner(user))
+	return key != jwt.All && (!found || entry.Owner == UserOwner(user))
 }
 
 func (u Users) isDenied(user *v1beta1.NatsUser) bool {
@@ -59,7 +61,8 @@ func (u Users) hasEnded(user *v1beta1.NatsUser) bool {
 
 // keyOf returns the key that a user holds. A restored status can have a generated key that was revoked since.
 func (u Users) keyOf(user *v1beta1.NatsUser) string {
-	if _, revoked := u.Revoked[user.Status.PublicKey]; u.hasEnded(user) || revoked && user.Spec.PublicKey == "" {
+	_, revoked := u.Revoked[user.Status.PublicKey]
+	if u.hasEnded(user) || (revoked && user.Spec.PublicKey == "") {
 		return ""
 	}
 	return user.Status.PublicKey
@@ -67,40 +70,49 @@ func (u Users) keyOf(user *v1beta1.NatsUser) string {
 
 // isUnclaimed reports whether a user is missing, or has yet to get a key.
 func (u Users) isUnclaimed(user *v1beta1.NatsUser) bool {
-	return user == nil || !u.hasEnded(user) && u.keyOf(user) == ""
+	return user == nil || (!u.hasEnded(user) && u.keyOf(user) == "")
 }
 
 // suits reports whether a user exists and asks for the recorded key and permissions. A user that changed may never be
 // signed again, so it must not keep the earlier JWT valid.
 func (e Entry) suits(key string, user *v1beta1.NatsUser) bool {
-	return user != nil && e.Access == Access(user.Spec) &&
-		(user.Spec.PublicKey == key || user.Spec.PublicKey == "" && !e.External)
+	if user == nil || e.Access != Access(user.Spec) {
+		return false
+	}
+	staysGenerated := user.Spec.PublicKey == "" && !e.External
+	return user.Spec.PublicKey == key || staysGenerated
 }
 
 // ReviewUsers returns the next entries of an account's record, and the revocations of the keys that it drops.
 func ReviewUsers(previous map[string]Entry, users Users, grace Grace) (review Review, due []revocation.Request) {
 	review = newReview(previous)
-	byOwner, requested := review.addUsers(previous, users, grace.Now.Unix()), sets.New[string]()
+	byOwner := review.addUsers(previous, users, grace.Now.Unix())
+	requested := sets.New[string]()
 	for _, request := range users.Requests {
 		requested.Insert(request.PublicKey)
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(previous)) {
 		entry := previous[key]
 		_, held := review.Keys[key]
-		user := byOwner[entry.Owner]
-		switch unclaimed := users.isUnclaimed(user); {
-		case held || requested.Has(key) || users.Revoked[key] >= max(entry.At, 1):
-		case unclaimed && entry.suits(key, user): // it may still take the key back
-			entry.MissingSince = 0
-			review.Keys[key] = entry
-		case unclaimed && review.await(key, entry, grace):
-		default:
-			if unclaimed {
-				review.Orphaned = append(review.Orphaned, key)
-			}
-			revoked := v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(grace.Now.Unix(), 0)}
-			due = append(due, revocation.Request{RevokedKey: revoked, External: entry.External})
+		alreadyRevoked := users.Revoked[key] >= max(entry.At, 1) // zero means that there is no revocation
+		if held || requested.Has(key) || alreadyRevoked {
+			continue
 		}
+
+		if user := byOwner[entry.Owner]; users.isUnclaimed(user) {
+			if entry.suits(key, user) { // it may still take the key back
+				entry.MissingSince = 0
+				review.Keys[key] = entry
+				continue
+			}
+			if hasTime := review.await(key, entry, grace); hasTime {
+				continue
+			}
+			review.Orphaned = append(review.Orphaned, key)
+		}
+		revoked := v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(grace.Now.Unix(), 0)}
+		due = append(due, revocation.Request{RevokedKey: revoked, External: entry.External})
 	}
 	return review, due
 }
@@ -110,19 +122,24 @@ func (r *Review) addUsers(previous map[string]Entry, users Users, now int64) map
 	byOwner := map[string]*v1beta1.NatsUser{}
 	for i := range users.Items {
 		user := &users.Items[i]
-		owner, key := UserOwner(user), users.keyOf(user)
+		owner := UserOwner(user)
+		key := users.keyOf(user)
 		// A restored user whose grant has not returned counts as missing.
 		if !users.isDenied(user) || user.Status.PublicKey != "" || !user.DeletionTimestamp.IsZero() {
 			byOwner[owner] = user
 		}
+
 		if key == "" || !MayName(previous, key, user) {
 			continue
 		}
-		entry, access := previous[key], Access(user.Spec)
-		if entry.Owner != owner || entry.Access != access && user.Status.ObservedGeneration == user.Generation {
+		entry := previous[key]
+		access := Access(user.Spec)
+		accessChanged := entry.Access != access && user.Status.ObservedGeneration == user.Generation
+		if entry.Owner != owner || accessChanged {
 			entry = Entry{Owner: owner, Access: access, At: now, External: user.Spec.PublicKey != ""}
 		}
-		entry.At, entry.MissingSince = max(entry.At, users.Revoked[key]+1), 0 // a supplied key can be signed again
+		entry.At = max(entry.At, users.Revoked[key]+1) // a supplied key can be signed again
+		entry.MissingSince = 0
 		r.put(key, entry, previous)
 	}
 	return byOwner

@@ -94,8 +94,11 @@ func (a Account) LacksSystemConnection() bool {
 // IsDisplaced reports whether a copy of the account, or another installation, has it on the servers.
 func (a Account) IsDisplaced() bool {
 	holder := a.Status.Holder
-	return holder.DisplacedBy != "" && holder.UID == string(a.Object.GetUID()) &&
-		(holder.Cluster != "" || !owner.Reclaim(a.Object, holder.DisplacedBy).Given())
+	if holder.DisplacedBy == "" || holder.UID != string(a.Object.GetUID()) {
+		return false
+	}
+	inOtherCluster := holder.Cluster != ""
+	return inOtherCluster || !owner.Reclaim(a.Object, holder.DisplacedBy).Given()
 }
 
 // IsInEffect reports whether the status describes JWT, and the controller has no server left to send it to.

@@ -33,12 +33,12 @@ func (id ID) Inspect(condition string) wait.Remedy {
 
 // Of returns the ID of an object.
 func Of(object client.Object) ID {
-	return ID{reflect.TypeOf(object).Elem().Name(), client.ObjectKeyFromObject(object)}
+	return ID{Kind: reflect.TypeOf(object).Elem().Name(), ObjectKey: client.ObjectKeyFromObject(object)}
 }
 
 // Target returns the object that a reference in from names.
 func Target(from client.Object, kind string, ref natsv1beta1.ObjectReference) ID {
-	return ID{kind, client.ObjectKey{Namespace: ref.NamespaceFrom(from.GetNamespace()), Name: ref.Name}}
+	return ID{Kind: kind, ObjectKey: client.ObjectKey{Namespace: ref.NamespaceFrom(from.GetNamespace()), Name: ref.Name}}
 }
 
 // AccountTarget is like Target for a reference that names its kind.
@@ -82,7 +82,11 @@ func Resolve(
 
 // ConfirmDenial returns nil if the API server confirms that from may not reference to. Call it before revoking access.
 func ConfirmDenial(ctx context.Context, live client.Reader, from client.Object, to ID) error {
-	return resource.IgnoreProblem(cmp.Or(Authorize(ctx, live, from, to), resource.ErrStale))
+	err := Authorize(ctx, live, from, to)
+	if err == nil {
+		err = resource.ErrStale // the cache lacks the grant
+	}
+	return resource.IgnoreProblem(err)
 }
 
 // IsDenied reports whether err means that no grant allows a reference.
@@ -100,7 +104,7 @@ func CheckHolder(key string, holder, claimant client.Object, claimantRecorded bo
 		holder.GetCreationTimestamp().Compare(claimant.GetCreationTimestamp().Time),
 		cmp.Compare(Of(holder).String(), Of(claimant).String()),
 	)
-	if Of(holder) == Of(claimant) || claimantRecorded && order > 0 {
+	if Of(holder) == Of(claimant) || (claimantRecorded && order > 0) {
 		return nil
 	}
 	return KeyInUse(key, Of(holder))
@@ -129,10 +133,12 @@ func NeedingGrantIn(namespace string) client.MatchingFields {
 // IndexValues returns the entries of an object in Index.
 func IndexValues(object client.Object) (values []string) {
 	add := func(id ID) {
-		if values = append(values, To(id)[Index]); id.Namespace != object.GetNamespace() {
+		values = append(values, To(id)[Index])
+		if id.Namespace != object.GetNamespace() {
 			values = append(values, NeedingGrantIn(id.Namespace)[Index])
 		}
 	}
+
 	switch o := object.(type) {
 	case *v1beta1.NatsOperator:
 		add(SystemAccountOf(o))
@@ -143,6 +149,7 @@ func IndexValues(object client.Object) (values []string) {
 		for _, name := range account.Spec.AuthCallout.AllowedAccounts {
 			add(Target(o, v1beta1.KindNatsAccount, natsv1beta1.ObjectReference{Name: string(name)}))
 		}
+
 		for _, imported := range account.Spec.Imports {
 			if imported.PublicKey == "" {
 				add(AccountTarget(o, imported.AccountRef))

@@ -35,6 +35,9 @@ type validity struct {
 // NewExpiry returns a collector without series.
 func NewExpiry() *Expiry { return &Expiry{jwts: map[refs.ID]validity{}} }
 
+// Forget removes the series of an account or a user.
+func (c *Expiry) Forget(id refs.ID) { c.Set(id, 0) }
+
 // Set records the expiry of an account in Unix seconds. Zero removes the series.
 func (c *Expiry) Set(id refs.ID, expires int64) { c.SetUser(id, expires, 0) }
 
@@ -46,7 +49,7 @@ func (c *Expiry) SetUser(id refs.ID, expires int64, lifetime time.Duration) {
 		delete(c.jwts, id)
 		return
 	}
-	c.jwts[id] = validity{expires, lifetime}
+	c.jwts[id] = validity{expires: expires, lifetime: lifetime}
 }
 
 // Describe implements prometheus.Collector.
@@ -60,12 +63,14 @@ func (c *Expiry) Describe(descriptions chan<- *prometheus.Desc) {
 func (c *Expiry) Collect(found chan<- prometheus.Metric) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for id, token := range c.jwts {
 		emit := func(metric *prometheus.Desc, value time.Duration) {
 			found <- prometheus.MustNewConstMetric(metric, prometheus.GaugeValue, value.Seconds(),
 				id.Kind, id.Namespace, id.Name)
 		}
-		if remaining := time.Until(time.Unix(token.expires, 0)); id.Kind == v1beta1.KindNatsUser {
+		remaining := time.Until(time.Unix(token.expires, 0))
+		if id.Kind == v1beta1.KindNatsUser {
 			emit(userExpiry, remaining)
 			emit(userLifetime, token.lifetime)
 		} else {

@@ -49,21 +49,25 @@ func RetryIf(s *resource.Session, waiting bool) {
 // SetUnknown sets a condition to Unknown.
 func SetUnknown(s *resource.Session, conditionType, reason, message string) {
 	s.SetConditions(metav1.Condition{
-		Type: conditionType, Status: metav1.ConditionUnknown, Reason: reason, Message: message,
+		Type:    conditionType,
+		Status:  metav1.ConditionUnknown,
+		Reason:  reason,
+		Message: message,
 	})
 }
 
 // CopyCondition repeats a condition of another object, or removes it if that object lacks it.
 func CopyCondition(s *resource.Session, conditionType string, from metav1.Condition) {
-	if from.ObservedGeneration = 0; from.Type == "" {
+	from.ObservedGeneration = 0
+	if from.Type == "" {
 		s.RemoveConditions(conditionType)
 	} else {
 		s.SetConditions(from)
 	}
 }
 
-// SetReferences sets ReferencesResolved from the result of resolving a reference, which it returns.
-func SetReferences(s *resource.Session, err error) error {
+// SetReferences sets ReferencesResolved from the result of resolving a reference.
+func SetReferences(s *resource.Session, err error) {
 	reason, message := v1beta1.ReasonResolved, ""
 	if refs.IsDenied(err) {
 		reason, message = v1beta1.ReasonNoGrant, err.Error()
@@ -71,14 +75,14 @@ func SetReferences(s *resource.Session, err error) error {
 		reason, message = cmp.Or(resource.ReasonOf(err), s.FailureReason), err.Error()
 	}
 	s.SetCondition(v1beta1.ConditionReferencesResolved, err == nil, reason, message)
-	return err
 }
 
 // SetRetiring sets RetiringKeysInUse from the names of the objects that still depend on a retiring key.
 func SetRetiring(s *resource.Session, dependents []string) {
 	reason := v1beta1.ReasonNoneInUse
 	message := "This covers only the controller's JWTs. Another signer, such as an auth callout service, is not checked."
-	if slices.Sort(dependents); len(dependents) > 0 {
+	slices.Sort(dependents)
+	if len(dependents) > 0 {
 		reason, message = v1beta1.ReasonInUse, fmt.Sprintf(
 			"%d JWTs still depend on a retiring key: %s. They are re-signed when every server accepts the new key.",
 			len(dependents), msgfmt.Names(dependents))

@@ -87,6 +87,7 @@ type Trust struct {
 
 // Trust checks a signing key by sending a request to delete no accounts. It queries each server process only once.
 func (s *Servers) Trust(ctx context.Context, signer keys.Key) (Trust, error) {
+	// with returns the servers that have the given verdict on the key.
 	with := func(wanted verdict) []string {
 		return s.names(func(_ string, server member) bool {
 			stored, _ := server.verdicts.Load(signer.Public)
@@ -94,17 +95,20 @@ func (s *Servers) Trust(ctx context.Context, signer keys.Key) (Trust, error) {
 			return found == wanted
 		})
 	}
+
 	if slices.ContainsFunc(with(unprobed), func(name string) bool { return s.members[name].responding }) {
 		replies, err := s.requestDelete(ctx, signer, []string{})
 		if err != nil {
 			return Trust{}, err
 		}
+
 		for name, reply := range replies {
 			if server := s.members[name]; server.id == reply.Server.ID {
 				server.verdicts.Store(signer.Public, verdictOf(reply))
 			}
 		}
 	}
+
 	trust := Trust{Any: len(with(trusted)) > 0, Rejecting: with(rejected)}
 	trust.All = trust.Any && len(trust.Rejecting) == 0 && len(with(unprobed)) == 0
 	return trust, nil
@@ -126,6 +130,7 @@ func (s *Servers) Streams(ctx context.Context, account string, withConsumers boo
 	if account == "" {
 		return nil, errors.New("the public key is unknown") // an empty filter would match every account
 	}
+
 	subject := sysapi.Ping("JSZ")
 	request := fmt.Appendf(nil, `{"account":%q,"streams":true,"config":true,"consumer":%t}`, account, withConsumers)
 	replies, err := s.gather(ctx, subject, request)
@@ -139,21 +144,26 @@ func (s *Servers) Streams(ctx context.Context, account string, withConsumers boo
 	if err != nil {
 		return nil, err
 	}
+
 	failed := s.failures(replies)
 	var streams []claims.Stream
 	// The meta group still counts a server that has left the roster.
-	peers, replied := 0, 0
+	peers := 0
+	replied := 0
+
 	for name, reply := range replies {
 		if lacksAccount(reply) {
 			failed[name] = cmp.Or(failed[name], "has not loaded the account")
 		}
 		if size := reply.Data.Meta.Size; size > 0 {
-			peers, replied = max(peers, size), replied+1
+			peers = max(peers, size)
+			replied = replied + 1
 		}
 		for _, details := range reply.Data.Accounts {
 			streams = append(streams, details.Streams...)
 		}
 	}
+
 	if len(failed) > 0 {
 		err = errors.New(failed.String())
 	} else if replied < peers {
@@ -184,10 +194,12 @@ func (s *Servers) Kick(ctx context.Context, account, user string) (int, error) {
 	if account == "" || user == "" {
 		return 0, errors.New("the public key is unknown") // an empty filter would match every connection
 	}
+
 	replies, err := s.gather(ctx, sysapi.Ping("CONNZ"), fmt.Appendf(nil, `{"acc":%q,"user":%q}`, account, user))
 	if err != nil {
 		return 0, err
 	}
+
 	found := 0
 	for _, reply := range replies {
 		for _, connection := range reply.Data.Connections {
@@ -200,6 +212,7 @@ func (s *Servers) Kick(ctx context.Context, account, user string) (int, error) {
 			}
 		}
 	}
+
 	if failed := s.failures(replies); len(failed) > 0 {
 		return found, errors.New(failed.String())
 	}

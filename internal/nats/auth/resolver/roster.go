@@ -76,7 +76,8 @@ func (r *Roster) Start(ctx context.Context) error {
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		servers, err := r.poll(ctx)
 		r.mu.Lock()
-		r.servers, r.err = cmp.Or(servers, r.servers), err
+		r.servers = cmp.Or(servers, r.servers)
+		r.err = err
 		r.mu.Unlock()
 		signal()
 		if state := fmt.Sprint(r.servers.processes(), err); state != previous && ctx.Err() == nil {
@@ -112,12 +113,15 @@ func (r *Roster) Lookup(ctx context.Context, account string) (stored Stored) {
 	return stored
 }
 
+// poll returns the next snapshot. A server that does not respond stays in it for the grace period.
 func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 	conn, err := r.options.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	next, now := &Servers{conn: conn, members: map[string]member{}}, time.Now()
+
+	next := &Servers{conn: conn, members: map[string]member{}}
+	now := time.Now()
 	for name, known := range r.servers.members {
 		if r.err != nil { // the servers had no chance to respond while the connection was down
 			known.lastSeen = now
@@ -127,9 +131,11 @@ func (r *Roster) poll(ctx context.Context) (*Servers, error) {
 			next.members[name] = known
 		}
 	}
+
 	expected := 0
 	err = sysapi.Broadcast(ctx, next.conn, sysapi.Ping("STATSZ"), nil, func(data []byte) bool {
-		if stats := (reply{}); stats.Parse(data) {
+		var stats reply
+		if stats.Parse(data) {
 			next.record(stats, now)
 			expected = max(expected, stats.Stats.ActiveServers)
 		}
@@ -150,15 +156,20 @@ func (s *Servers) record(stats reply, now time.Time) {
 	if from.id != stats.Server.ID {
 		from = member{id: stats.Server.ID, verdicts: &sync.Map{}}
 	}
-	from.responding, from.lastSeen, from.jetStream = true, now, stats.Stats.JetStream
+
+	from.responding = true
+	from.lastSeen = now
+	from.jetStream = stats.Stats.JetStream
 	s.members[sender(stats)] = from
+
 	for _, route := range stats.Stats.Routes {
 		if route.Name == "" {
 			continue
 		}
 		name := path.Join(stats.Server.Cluster, route.Name)
 		peer := s.members[name]
-		peer.lastSeen, peer.verdicts = now, cmp.Or(peer.verdicts, &sync.Map{})
+		peer.lastSeen = now
+		peer.verdicts = cmp.Or(peer.verdicts, &sync.Map{})
 		s.members[name] = peer
 	}
 }
@@ -170,10 +181,12 @@ func (s *Servers) findCacheResolvers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	stored, err := s.Lookup(ctx, unused.Public)
 	if err != nil || len(stored.JWTs) >= s.fullResolvers() {
 		return err
 	}
+
 	replies, err := s.gather(ctx, sysapi.ClaimsUpdate, nil)
 	for name, reply := range replies {
 		if server, known := s.members[name]; known {

@@ -30,7 +30,8 @@ func (s *Servers) MaxPayload() int { return int(s.conn.MaxPayload()) }
 // Standalone returns the JetStream storage of the connected server, and reports whether it has no JetStream cluster.
 func (s *Servers) Standalone() (sysapi.JetStreamStats, bool) {
 	for _, server := range s.members {
-		if stats := server.jetStream; server.id == s.conn.ConnectedServerId() {
+		stats := server.jetStream
+		if server.id == s.conn.ConnectedServerId() {
 			return stats, stats.Config != nil && stats.Meta == nil
 		}
 	}
@@ -92,7 +93,8 @@ func (s *Servers) gather(ctx context.Context, subject string, body []byte) (map[
 	awaited := sets.New(s.names(func(_ string, server member) bool { return server.responding })...)
 	replies := map[string]reply{}
 	err := sysapi.Broadcast(ctx, s.conn, subject, body, func(data []byte) bool {
-		if parsed := (reply{}); parsed.Parse(data) {
+		var parsed reply
+		if parsed.Parse(data) {
 			replies[sender(parsed)] = parsed
 			awaited.Delete(sender(parsed))
 		}

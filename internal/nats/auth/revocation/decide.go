@@ -65,6 +65,7 @@ func Decide(account Account, pending []v1beta1.RevokedKey) Phase {
 	if account.OnServers {
 		last = Abandoned
 	}
+
 	switch {
 	case len(pending) == 0:
 		return Done

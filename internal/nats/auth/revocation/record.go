@@ -44,6 +44,7 @@ func Merge(in Sources) []v1beta1.Revocation {
 	for _, entry := range in.Recorded {
 		merged.add(entry.RevokedKey, entry.Issuers, entry.Tenant)
 	}
+
 	for _, token := range in.JWTs {
 		issuers := in.issuers(claims.SigningKeys(token), true)
 		for key, at := range token.Revocations {
@@ -53,18 +54,22 @@ func Merge(in Sources) []v1beta1.Revocation {
 			}
 		}
 	}
+
 	if len(in.SigningKeys) > 0 {
 		in.prune(merged)
 	}
+
 	for _, request := range in.Requests {
 		merged.add(request.RevokedKey, in.issuers(in.SigningKeys, request.External), request.Tenant)
 	}
+
 	merged.dropCovered()
 	return slices.SortedFunc(maps.Values(merged), func(a, b v1beta1.Revocation) int {
 		return cmp.Compare(a.PublicKey, b.PublicKey)
 	})
 }
 
+// issuers returns the keys that may have signed a user. For an external user key, that includes an adopted identity.
 func (in Sources) issuers(signingKeys []string, external bool) []string {
 	issuers := sets.New(signingKeys...)
 	if external && in.Adopted && in.Identity != "" {
@@ -87,6 +92,7 @@ func (in Sources) prune(merged record) {
 	}
 }
 
+// A record is a set of revocations, by user key.
 type record map[string]v1beta1.Revocation
 
 // add records a revocation unless an existing one covers it. Empty issuers mean that any key may be an issuer.
@@ -101,6 +107,7 @@ func (r record) add(key v1beta1.RevokedKey, issuers []string, tenant string) {
 		r[key.PublicKey] = existing
 		return
 	}
+
 	if len(issuers) > 0 {
 		issuers = sets.List(sets.New(issuers...).Insert(existing.Issuers...))
 	}
@@ -114,14 +121,19 @@ func (r record) dropCovered() {
 	if !exists {
 		return
 	}
-	issuers, unknown := sets.New[string](), false
+
+	issuers := sets.New[string]()
+	unknown := false
 	for key, entry := range r {
 		if !entry.At.After(all.At.Time) {
-			issuers, unknown = issuers.Insert(entry.Issuers...), unknown || len(entry.Issuers) == 0
+			issuers.Insert(entry.Issuers...)
+			unknown = unknown || len(entry.Issuers) == 0
 			delete(r, key)
 		}
 	}
-	if all.Issuers = nil; !unknown {
+
+	all.Issuers = nil
+	if !unknown {
 		all.Issuers = sets.List(issuers)
 	}
 	r[jwt.All] = all
@@ -151,7 +163,10 @@ func Journal(pending []v1beta1.RevokedKey, key v1beta1.RevokedKey) []v1beta1.Rev
 
 // later returns the later of two times, of which nil means never.
 func later(a, b *metav1.Time) *metav1.Time {
-	if a == nil || b != nil && a.After(b.Time) {
+	if a == nil || b == nil {
+		return nil
+	}
+	if a.After(b.Time) {
 		return a
 	}
 	return b

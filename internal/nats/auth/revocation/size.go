@@ -20,7 +20,9 @@ const (
 	// maxRecord limits the revocations in a status, in bytes, so that etcd accepts the object.
 	maxRecord = 768 << 10
 	// The sizes of one revocation in a JWT, and of one revocation and each of its issuers in a status.
-	signedSize, recordedSize, issuerSize = 94, 114, 59
+	signedSize   = 94
+	recordedSize = 114
+	issuerSize   = 59
 	// expirySize is the size of expiredBy.
 	expirySize = 35
 	// tenantSize is the largest size of tenant.
@@ -31,7 +33,8 @@ const (
 func Capacity(account *jwt.AccountClaims, size int) int {
 	bare := *account
 	bare.Revocations = nil
-	return min(Limit, (min(size, MaxJWT)-claims.Size(&bare))/signedSize)
+	free := min(size, MaxJWT) - claims.Size(&bare)
+	return min(Limit, free/signedSize)
 }
 
 // SafeCapacity is like Capacity, but also leaves room in the status for entries of the largest size.

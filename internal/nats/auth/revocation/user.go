@@ -25,7 +25,8 @@ func Recorded(status v1beta1.NatsUserStatus, now time.Time) v1beta1.RevokedKey {
 // generated key, because any other key may have JWTs with an unknown lifetime.
 func Of(status v1beta1.NatsUserStatus, key string, at time.Time) v1beta1.RevokedKey {
 	revoked := v1beta1.RevokedKey{PublicKey: key, At: metav1.Unix(at.Unix(), 0)}
-	if issued := claims.DecodeUser(status.IssuedJWT); issued.Subject == key && issued.Expires != 0 {
+	issued := claims.DecodeUser(status.IssuedJWT)
+	if issued.Subject == key && issued.Expires != 0 {
 		revoked.ExpiredBy = new(metav1.Unix(max(at.Add(claims.Lifetime(issued)).Unix(), issued.Expires), 0))
 	}
 	return revoked
@@ -36,7 +37,9 @@ func Of(status v1beta1.NatsUserStatus, key string, at time.Time) v1beta1.Revoked
 func Outdated(
 	spec v1beta1.NatsUserSpec, status v1beta1.NatsUserStatus, now time.Time,
 ) (revoked v1beta1.RevokedKey, cause string) {
-	token, external := IssuedJWT(status), spec.PublicKey != ""
+	token := IssuedJWT(status)
+	external := spec.PublicKey != ""
+
 	switch {
 	case status.PublicKey == "":
 		return revoked, ""
@@ -62,24 +65,28 @@ func Narrowed(spec v1beta1.NatsUserSpec, key, token string) bool {
 // Due returns the revocations that an account needs for one user: its journal, and its recorded key if the user is
 // being deleted, is denied or has an outdated JWT. recorded are the account's revocations.
 func Due(user *v1beta1.NatsUser, denied bool, recorded jwt.RevocationList, now time.Time) (requests []Request) {
-	status, external := user.Status, user.Spec.PublicKey != "" || user.Status.JWT != ""
+	status := user.Status
+	external := user.Spec.PublicKey != "" || user.Status.JWT != ""
 	for _, key := range status.ReplacedKeys {
 		requests = append(requests, Request{RevokedKey: key, External: external})
 	}
+
 	var key v1beta1.RevokedKey
 	if denied || !user.DeletionTimestamp.IsZero() {
 		key = Recorded(status, now)
 	} else if user.Generation != status.ObservedGeneration {
 		key, _ = Outdated(user.Spec, status, now)
 	}
+
 	if key.PublicKey == "" {
 		return requests
 	}
-	issued := []v1beta1.RevokedKey{Recorded(status, time.Time{})}
+
+	issued := Recorded(status, time.Time{}) // covers exactly the last JWT
 	journalled := slices.ContainsFunc(status.ReplacedKeys, func(entry v1beta1.RevokedKey) bool {
-		return entry.PublicKey == key.PublicKey && !entry.At.Before(&issued[0].At)
+		return entry.PublicKey == key.PublicKey && !entry.At.Before(&issued.At)
 	})
-	if journalled || covers(recorded, issued) {
+	if journalled || recorded.IsRevoked(issued.PublicKey, issued.At.Time) {
 		return requests
 	}
 	return append(requests, Request{RevokedKey: key, External: external})

@@ -53,6 +53,7 @@ func overLimit(cause, advice string) error {
 // can appear that precedes this one.
 const tieWindow = 2 * time.Second
 
+// checkCount returns a problem if used has reached the limit. It postpones an object that is within its tieWindow.
 func checkCount(object client.Object, used int64, limit *int64, what string) error {
 	if limit != nil && time.Since(object.GetCreationTimestamp().Time).Abs() < tieWindow {
 		return resource.Skip(tieWindow, "objects of the same second must be counted together")
@@ -66,9 +67,14 @@ func checkCount(object client.Object, used int64, limit *int64, what string) err
 // precedes reports whether other, which has the given key, takes a place before object. Older objects count without a
 // key, because they may be getting one at this moment.
 func precedes(other client.Object, key string, object client.Object) bool {
-	return other.GetNamespace() == object.GetNamespace() && other.GetName() != object.GetName() && (key != "" ||
-		cmp.Or(other.GetCreationTimestamp().Compare(object.GetCreationTimestamp().Time),
-			cmp.Compare(other.GetName(), object.GetName())) < 0)
+	if other.GetNamespace() != object.GetNamespace() || other.GetName() == object.GetName() {
+		return false
+	}
+	order := cmp.Or(
+		other.GetCreationTimestamp().Compare(object.GetCreationTimestamp().Time),
+		cmp.Compare(other.GetName(), object.GetName()),
+	)
+	return key != "" || order < 0
 }
 
 // AdmitAccount returns a problem if a new account with the given key would exceed a grant's maxAccounts.
@@ -77,16 +83,19 @@ func AdmitAccount(
 	removals []v1beta1.DeletedAccount,
 ) error {
 	used := map[string]bool{}
+
 	for _, other := range siblings {
 		if precedes(other.Object, other.Status.PublicKey, account.Object) {
 			used[cmp.Or(other.Status.PublicKey, other.Object.GetName())] = true
 		}
 	}
+
 	for _, removal := range removals {
 		if removal.Namespace == account.Object.GetNamespace() && removal.State == v1beta1.DeletedAccountDisabled {
 			used[removal.PublicKey] = true
 		}
 	}
+
 	delete(used, key)
 	limits, err := Limits(ctx, reader, account.Object, account.Operator())
 	for _, limit := range limits {
@@ -99,7 +108,8 @@ func AdmitAccount(
 // Cap lowers the limits in an account's claims to those of the grants. It returns a problem if that changes a limit
 // that was set.
 func Cap(account *jwt.AccountClaims, limits []natsv1beta1.ReferenceGrantLimits) (problem error) {
-	asked, own := account.Limits, &account.Limits
+	asked := account.Limits
+	own := &account.Limits
 	lower := func(value *int64, wanted, limit int64) {
 		if *value < 0 || *value > limit {
 			*value = limit
@@ -108,16 +118,21 @@ func Cap(account *jwt.AccountClaims, limits []natsv1beta1.ReferenceGrantLimits) 
 			problem = overLimit("The account is signed, but with the grant's lower limits.", "Lower or remove spec.limits")
 		}
 	}
+
 	storage := func(value *int64, wanted int64, limit *apiresource.Quantity) {
-		if limit != nil && limit.CmpInt64(math.MaxInt64) < 0 { // zero would disable JetStream, which discards streams
-			lower(value, wanted, max(limit.Value()/int64(max(len(own.JetStreamTieredLimits), 1)), 1))
+		if limit != nil && limit.CmpInt64(math.MaxInt64) < 0 {
+			tiers := int64(max(len(own.JetStreamTieredLimits), 1))
+			perTier := max(limit.Value()/tiers, 1) // zero would disable JetStream, which discards streams
+			lower(value, wanted, perTier)
 		}
 	}
+
 	own.JetStreamTieredLimits = maps.Clone(own.JetStreamTieredLimits)
 	for _, limit := range limits {
 		if limit.AccountConnections != nil {
 			lower(&own.Conn, asked.Conn, int64(*limit.AccountConnections))
 		}
+
 		storage(&own.MemoryStorage, asked.MemoryStorage, limit.AccountMemoryStorage)
 		storage(&own.DiskStorage, asked.DiskStorage, limit.AccountDiskStorage)
 		for name, tier := range own.JetStreamTieredLimits {
@@ -128,6 +143,9 @@ func Cap(account *jwt.AccountClaims, limits []natsv1beta1.ReferenceGrantLimits) 
 	}
 	return problem
 }
+
+// tenantsPercent is the part of an account's revocation list that its tenants share.
+const tenantsPercent = 75
 
 // Usage describes an account's revocation list, and the keys that may yet enter it.
 type Usage struct {
@@ -142,11 +160,20 @@ type Usage struct {
 // A revocation is never refused, so each key reserves one when it is issued. Tenants share three quarters of the list,
 // and each may use no more than it leaves to the others.
 func (u Usage) AdmitUser(user *v1beta1.NatsUser, limits []natsv1beta1.ReferenceGrantLimits) (err error) {
-	own, reserved, orphans, before := 0, 0, u.Recorded, int64(0)
+	own := 0              // entries that this namespace uses or has reserved
+	reserved := 0         // entries that all tenants have reserved
+	orphans := u.Recorded // recorded keys that no user has
+	before := int64(0)    // users of this namespace that precede this one
+
 	for i := range u.Users {
 		other := &u.Users[i]
-		live := min(len(other.Status.PublicKey), 1)
-		if orphans -= live; Of(other) != "" {
+		live := 0
+		if other.Status.PublicKey != "" {
+			live = 1
+		}
+
+		orphans -= live
+		if Of(other) != "" {
 			reserved += live + len(other.Status.ReplacedKeys)
 		}
 		if Of(other) == user.Namespace {
@@ -156,17 +183,22 @@ func (u Usage) AdmitUser(user *v1beta1.NatsUser, limits []natsv1beta1.ReferenceG
 			before++
 		}
 	}
+
 	for _, entry := range u.Revocations {
 		if entry.Tenant == user.Namespace {
 			own++
 		}
 	}
+
 	for _, limit := range limits {
 		err = cmp.Or(err, checkCount(user, before, limit.MaxUsers, "users in the account"))
 	}
-	if free := u.Capacity*3/4 - len(u.Revocations) - reserved - max(orphans, 0); err != nil || own < free {
+
+	free := u.Capacity*tenantsPercent/100 - len(u.Revocations) - reserved - max(orphans, 0)
+	if err != nil || own < free {
 		return err
 	}
+
 	return resource.Waiting(v1beta1.ReasonRevocationShareUsed,
 		"The current and revoked users of this namespace have used up its share of the account's revocation list.").
 		With(wait.Do("Ask the account's owner to rotate its signing key, which clears the list, or for another account"))

@@ -70,7 +70,8 @@ func TestUsersOfOneSecondAreCountedTogether(t *testing.T) {
 			admitAll()
 		}
 		<-time.After(time.Minute)
-		if admitAll(); len(admitted) != 1 {
+		admitAll()
+		if len(admitted) != 1 {
 			t.Errorf("admitted %v", admitted)
 		}
 	})

@@ -26,11 +26,12 @@ func Denial(user *v1beta1.NatsUser, account refs.Account, unresolved error) erro
 
 // chooseSigner returns the account's signing key for the JWT that replaces one signed by issuer, and the key that
 // signs it. The two differ for a user with a role.
-func (s *State) chooseSigner(signers keys.Signers, issuer string) (listed, signer keys.Key, _ error) {
+func (s *State) chooseSigner(signers keys.Signers, issuer string) (listed, signer keys.Key, err error) {
 	var accepted []string
 	if s.Account.IsInEffect() {
 		accepted = signers.Public()
 	}
+
 	role := s.User.Spec.Role
 	if role == "" {
 		listed = signers.Choose(issuer, accepted)
@@ -39,12 +40,14 @@ func (s *State) chooseSigner(signers keys.Signers, issuer string) (listed, signe
 	if i := slices.IndexFunc(signers, func(key keys.Key) bool { return key.ForRole(role).Public == issuer }); i >= 0 {
 		issuer = signers[i].Public
 	}
+
 	listed = signers.Choose(issuer, accepted)
 	signer = listed.ForRole(role)
 	if !slices.ContainsFunc(s.Account.Spec.Roles, func(spec v1beta1.Role) bool { return spec.Name == role }) {
 		return listed, signer, resource.Waiting(v1beta1.ReasonRoleNotFound, "%s has no role %s.", s.Account.ID(), role).
 			With(wait.Do("Add it to spec.roles, or choose another"))
 	}
+
 	if s.Claims.SigningKeys[signer.Public] == nil {
 		return listed, signer, resource.Waiting(v1beta1.ReasonPending,
 			"Role %s is not in the JWT of %s yet.", role, s.Account.ID()).With(s.Account.ID().Inspect(v1beta1.ConditionReady))
@@ -56,5 +59,6 @@ func (s *State) chooseSigner(signers keys.Signers, issuer string) (listed, signe
 // Secret, and could otherwise pass off a key that has an unrestricted JWT.
 func (s *State) isProven(creds keys.Credentials) bool {
 	spec := s.User.Spec
-	return spec.Role == "" && spec.JWTTTL == "" || s.User.Status.PublicKey == creds.Key.Public || s.isGenuine(creds)
+	unrestricted := spec.Role == "" && spec.JWTTTL == ""
+	return unrestricted || s.User.Status.PublicKey == creds.Key.Public || s.isGenuine(creds)
 }

@@ -49,16 +49,25 @@ type State struct {
 // Record stores a key and its JWT in the status. Empty values clear them.
 func (s *State) Record(key, token, issuer string) {
 	status := &s.User.Status
-	status.PublicKey, status.Issuer, status.JWT, status.IssuedJWT = key, issuer, "", claims.Redact(token)
+	status.PublicKey = key
+	status.Issuer = issuer
+	status.JWT = ""
+	status.IssuedJWT = claims.Redact(token)
 	status.ExpiresAt = nil
 	if expires := claims.DecodeUser(token).Expires; expires != 0 {
 		status.ExpiresAt = new(metav1.Unix(expires, 0))
 	}
+
 	if s.User.Spec.PublicKey != "" {
-		status.JWT, status.IssuedJWT = token, ""
+		status.JWT = token
+		status.IssuedJWT = ""
 	}
 }
 
+// ClearKey removes the key and its JWT from the status, without revoking them.
+func (s *State) ClearKey() { s.Record("", "", "") }
+
+// journal requests the revocation of the JWTs that were issued for a key until at, unless another user has the key.
 func (s *State) journal(key string, at time.Time) {
 	if key != "" && !s.IsTaken(key) {
 		status := &s.User.Status
@@ -70,7 +79,8 @@ func (s *State) journal(key string, at time.Time) {
 // until there is a new one, even if its key is revoked.
 func Validity(user *v1beta1.NatsUser) (expires int64, lifetime time.Duration) {
 	issued := claims.DecodeUser(revocation.IssuedJWT(user.Status))
-	if ttl, _ := time.ParseDuration(user.Spec.JWTTTL); issued.Subject == "" && ttl > 0 && user.Status.ExpiresAt != nil {
+	ttl, _ := time.ParseDuration(user.Spec.JWTTTL)
+	if issued.Subject == "" && ttl > 0 && user.Status.ExpiresAt != nil {
 		return user.Status.ExpiresAt.Unix(), ttl
 	}
 	return issued.Expires, claims.Lifetime(issued)
@@ -80,7 +90,8 @@ func Validity(user *v1beta1.NatsUser) (expires int64, lifetime time.Duration) {
 func (s *State) discard(key string, at time.Time, cause string) {
 	s.journal(key, at)
 	expires := s.User.Status.ExpiresAt
-	if s.Record("", "", ""); expires != nil && !expires.After(s.Now) {
+	s.ClearKey()
+	if expires != nil && !expires.After(s.Now) {
 		s.User.Status.ExpiresAt = expires
 	}
 	s.Discarded(key, cause)
@@ -89,7 +100,8 @@ func (s *State) discard(key string, at time.Time, cause string) {
 // lastIssue returns a time at or after the issue of every JWT of the user. A tenant can write the Secret, so the time
 // in its token counts only if the account signed it.
 func (s *State) lastIssue(token string) time.Time {
-	last, header := revocation.Recorded(s.User.Status, s.Now).At.Unix(), claims.Header(token)
+	last := revocation.Recorded(s.User.Status, s.Now).At.Unix()
+	header := claims.Header(token)
 	if s.isSigner(header.Issuer) {
 		last = max(last, min(header.IssuedAt, s.Now.Add(maxClockSkew).Unix()))
 	}
@@ -97,8 +109,9 @@ func (s *State) lastIssue(token string) time.Time {
 }
 
 func (s *State) isSigner(key string) bool {
-	return s.Account.Status != nil && slices.Contains(s.Account.Status.SigningKeys, key) ||
-		s.Claims != nil && s.Claims.SigningKeys.Contains(key)
+	inStatus := s.Account.Status != nil && slices.Contains(s.Account.Status.SigningKeys, key)
+	inJWT := s.Claims != nil && s.Claims.SigningKeys.Contains(key)
+	return inStatus || inJWT
 }
 
 // isGenuine reports whether the account signed the JWT in the Secret, for the key in the Secret.
@@ -109,8 +122,9 @@ func (s *State) isGenuine(creds keys.Credentials) bool {
 
 // mayWork reports whether a JWT is neither expired nor revoked. A tenant can collect any number of the others.
 func (s *State) mayWork(token jwt.ClaimsData) bool {
-	return (token.Expires == 0 || token.Expires > s.Now.Unix()) &&
-		(s.Claims == nil || !s.Claims.Revocations.IsRevoked(token.Subject, time.Unix(token.IssuedAt, 0)))
+	expired := token.Expires != 0 && token.Expires <= s.Now.Unix()
+	revoked := s.Claims != nil && s.Claims.Revocations.IsRevoked(token.Subject, time.Unix(token.IssuedAt, 0))
+	return !expired && !revoked
 }
 
 // RevokeOutdated journals the recorded key if the spec no longer matches it, even if no replacement can be issued.
@@ -130,9 +144,10 @@ func (s *State) RevokeUnless(key string) {
 // RevokeAll journals every key that the user may have a JWT for. That includes a key that is missing from the status
 // after a crash or the loss of the status, but only with evidence that the user was entitled to it.
 func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
-	owned, at := sets.New(s.User.Status.PublicKey), s.lastIssue(creds.Token)
+	owned := sets.New(s.User.Status.PublicKey)
+	at := s.lastIssue(creds.Token)
 	owned.Insert(s.Issued.KeysOf(record.UserOwner(s.User))...)
-	if granted || s.isGenuine(creds) && s.mayWork(claims.Header(creds.Token)) {
+	if granted || (s.isGenuine(creds) && s.mayWork(claims.Header(creds.Token))) {
 		owned.Insert(creds.Key.Public)
 	}
 	if granted && len(s.User.Status.Conditions) == 0 && nkeys.IsValidPublicUserKey(s.User.Spec.PublicKey) {
@@ -146,30 +161,37 @@ func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
 // KeepsKey reports whether the generated key in the Secret stays in use, which it never does after it was revoked by
 // name. It journals a key whose JWT allows more than the spec, which the status does not show after a crash.
 func (s *State) KeepsKey(creds keys.Credentials) bool {
-	key, status := creds.Key.Public, s.User.Status
+	key := creds.Key.Public
+	status := s.User.Status
+	if key == "" {
+		return false
+	}
+
+	// A restored key may have been revoked by name, before a revocation of all users replaced that entry.
 	_, recorded := s.Issued.Keys[key]
-	switch {
-	case key == "":
-	case status.PublicKey != key && !recorded && creds.Token != "" &&
-		s.Claims.Revocations.IsRevoked(key, time.Unix(claims.Header(creds.Token).IssuedAt, 0)):
-		// A restored key may have been revoked by name, before a revocation of all users replaced that entry.
-	case s.retiredKeys().Has(key):
+	restored := status.PublicKey != key && !recorded && creds.Token != ""
+	if restored && s.Claims.Revocations.IsRevoked(key, time.Unix(claims.Header(creds.Token).IssuedAt, 0)) {
+		return false
+	}
+
+	if s.retiredKeys().Has(key) {
 		if !s.isRevoked(key, claims.DecodeUser(status.IssuedJWT).IssuedAt) { // the last JWT is newer
 			s.journal(key, s.lastIssue(""))
 		}
-	default:
-		cause := s.replacementCause(creds)
-		if cause == "" {
-			return true
-		}
-		s.discard(key, s.lastIssue(creds.Token), cause)
+		return false
 	}
-	return false
+
+	if cause := s.replacementCause(creds); cause != "" {
+		s.discard(key, s.lastIssue(creds.Token), cause)
+		return false
+	}
+	return true
 }
 
 // replacementCause returns why the JWT in the Secret keeps its key from being used again, or "".
 func (s *State) replacementCause(creds keys.Credentials) string {
-	switch expires := claims.Header(creds.Token).Expires; {
+	expires := claims.Header(creds.Token).Expires
+	switch {
 	case expires != 0 && expires <= s.Now.Unix(): // a restored key may have had a revocation that was removed since
 		return discard.CauseExpired
 	case creds.Token != "" && claims.Redact(creds.Token) == s.User.Status.IssuedJWT:
@@ -207,11 +229,13 @@ func (s *State) NextKey(signers keys.Signers) (keys.Key, error) {
 	if s.User.Spec.JWTTTL != "" {
 		return keys.Generate(nkeys.PrefixByteUser)
 	}
-	signer, retired := signers.Choose("", nil), s.retiredKeys()
+
+	signer := signers.Choose("", nil)
+	retired := s.retiredKeys()
 	for i := range maxDerivations {
 		key, err := keys.DeriveUser(signer,
 			fmt.Sprintf("%s/%s/%s/%d/%d", s.Claims.Subject, s.User.Namespace, s.User.Name, s.Claims.Revocations[jwt.All], i))
-		if err != nil || !retired.Has(key.Public) && !s.IsTaken(key.Public) {
+		if err != nil || (!retired.Has(key.Public) && !s.IsTaken(key.Public)) {
 			return key, err
 		}
 	}
@@ -224,11 +248,19 @@ func (s *State) RevokeChanged(creds keys.Credentials) {
 	if s.User.Status.PublicKey != "" {
 		return
 	}
+
 	for _, key := range s.Issued.KeysOf(record.UserOwner(s.User)) {
-		switch entry := s.Issued.Keys[key]; {
-		case entry.Access == record.Access(s.User.Spec), s.Claims.Revocations[key] >= entry.At:
-		case record.MayKeep(s.User.Spec, key, creds) && s.isGenuine(creds):
-		case !slices.ContainsFunc(s.User.Status.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key }):
+		entry := s.Issued.Keys[key]
+		unchanged := entry.Access == record.Access(s.User.Spec)
+		revoked := s.Claims.Revocations[key] >= entry.At
+		if unchanged || revoked {
+			continue
+		}
+
+		if record.MayKeep(s.User.Spec, key, creds) && s.isGenuine(creds) {
+			continue // KeepsKey decides
+		}
+		if !slices.ContainsFunc(s.User.Status.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key }) {
 			s.discard(key, s.lastIssue(creds.Token), discard.CauseRecreated)
 		}
 	}
@@ -268,11 +300,13 @@ func (s *State) CheckRestored(creds keys.Credentials) error {
 	if status := s.User.Status; status.PublicKey != "" || status.SecretName != "" {
 		return nil
 	}
+
 	previous := creds.Account()
 	if previous == "" || previous == s.Claims.Subject ||
 		previous == consent.Value(s.Account.Object, v1beta1.AnnotationAcceptKeyLoss) {
 		return nil
 	}
+
 	return resource.Stalled(v1beta1.ReasonSeedLost, "Secret %s has credentials for account %s, but %s has another key.",
 		keys.CredentialsOf(s.User).Name, previous, s.Account.ID()).
 		With(wait.Do("Restore the account's seeds and create it again"),
@@ -293,8 +327,8 @@ func (s *State) isRevoked(key string, issued int64) bool {
 // It needs a newer one to read them. KeepsKey replaces the key if they include it.
 func (s *State) mayLockOut(issued int64) bool {
 	created := s.User.CreationTimestamp.Unix()
-	return s.User.Spec.Preset == v1beta1.PresetAuthController && issued < created && created <= s.Now.Unix() &&
-		claims.IsProvisional(s.Account.JWT)
+	restored := issued < created && created <= s.Now.Unix()
+	return s.User.Spec.Preset == v1beta1.PresetAuthController && restored && claims.IsProvisional(s.Account.JWT)
 }
 
 // Sign returns a JWT for the key in creds, which is the JWT in creds if that is still correct, and its signer.
@@ -304,14 +338,17 @@ func (s *State) Sign(wanted *jwt.UserClaims, creds keys.Credentials, signers key
 			"A JWT issued now would be revoked. Signing resumes after the time in the account's status.revocations.").
 			With(wait.Do("Check the clocks")).After(time.Second)
 	}
+
 	header := claims.Header(creds.Token)
 	if s.isRevoked(wanted.Subject, header.IssuedAt) || s.mayLockOut(header.IssuedAt) {
 		creds.Token = ""
 	}
+
 	listed, signer, err := s.chooseSigner(signers, header.Issuer)
 	if err != nil {
 		return "", listed, err
 	}
+
 	ttl := claims.Lifetime(wanted)
 	if ttl > 0 {
 		wanted.Expires = s.Now.Add(ttl).Unix()
@@ -319,6 +356,7 @@ func (s *State) Sign(wanted *jwt.UserClaims, creds keys.Credentials, signers key
 	if ttl > 0 && !s.Now.Before(claims.UserRenewalTime(claims.DecodeUser(creds.Token))) {
 		creds.Token = ""
 	}
+
 	claims.SetNamespace(wanted, s.User.Namespace)
 	token, err := claims.Sign(wanted, signer, creds.Token)
 	return token, listed, err
@@ -338,13 +376,15 @@ func (s *State) AddToArchive(archived []v1beta1.Revocation) []v1beta1.Revocation
 func (s *State) Phase(pushes, connected bool) revocation.Phase {
 	// The controller removes a NatsAccount from the servers or reports it, but a system account always stays.
 	stays := pushes && s.User.Spec.AccountRef.Kind == v1beta1.KindNatsSystemAccount
-	a, pending := s.Account, s.User.Status.ReplacedKeys
+	a := s.Account
+	pending := s.User.Status.ReplacedKeys
 	if a.Object == nil {
 		return revocation.Decide(revocation.Account{Gone: true, OnServers: stays}, pending)
 	}
+
+	rejected := s.Claims == nil && revocation.IsRejection(a.Condition(v1beta1.ConditionReady).Reason)
 	return revocation.Decide(revocation.Account{
-		Unsigned: a.IsDisplaced() ||
-			s.Claims == nil && revocation.IsRejection(a.Condition(v1beta1.ConditionReady).Reason),
+		Unsigned:     a.IsDisplaced() || rejected,
 		OperatorGone: a.Condition(v1beta1.ConditionReferencesResolved).Reason == v1beta1.ReasonReferenceNotFound,
 		Recorded:     revocation.List(a.Status.Revocations),
 		Signed:       ptr.Deref(s.Claims, jwt.AccountClaims{}).Revocations,
@@ -352,6 +392,6 @@ func (s *State) Phase(pushes, connected bool) revocation.Phase {
 		// The condition may predate the connection. An account that was never distributed can also have it while the
 		// controller is connected to another NATS operator's servers.
 		NoSystemConnection: a.LacksSystemConnection() && (!connected || a.Status.Distribution == nil),
-		OnServers:          a.Status.Distribution != nil || stays && !a.LacksSystemConnection(),
+		OnServers:          a.Status.Distribution != nil || (stays && !a.LacksSystemConnection()),
 	}, pending)
 }

@@ -121,7 +121,8 @@ func TestUselessJWTTakesNoRoomInTheRevocationList(t *testing.T) {
 		if creds.Token == revoked.Token {
 			s.Claims.Revoke(jwt.All)
 		}
-		if s.RevokeAll(creds, false); len(s.journalled()) > 0 {
+		s.RevokeAll(creds, false)
+		if len(s.journalled()) > 0 {
 			t.Errorf("got %v", s.journalled())
 		}
 	}
@@ -170,7 +171,8 @@ func TestPhase(t *testing.T) {
 		status := s.Account.Status
 		status.Revocations = []v1beta1.Revocation{{RevokedKey: s.User.Status.ReplacedKeys[0]}}
 		status.JWTHash, status.Distribution = digest.Of(""), &v1beta1.Distribution{}
-		if s.Claims.Revocations = revocation.List(status.Revocations); tc.condition == nil {
+		s.Claims.Revocations = revocation.List(status.Revocations)
+		if tc.condition == nil {
 			s.Account = refs.Account{}
 		} else {
 			status.Conditions = []metav1.Condition{*tc.condition}
@@ -199,7 +201,8 @@ func TestRevokedKeyIsNeverIssuedAgain(t *testing.T) {
 		revoke(key.Public)
 	}
 	restored := issue(signer)
-	if s.Claims.Revoke(jwt.All); s.KeepsKey(restored) {
+	s.Claims.Revoke(jwt.All)
+	if s.KeepsKey(restored) {
 		t.Error("an unrecorded key with a revoked JWT was kept")
 	}
 }

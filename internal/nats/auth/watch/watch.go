@@ -98,12 +98,15 @@ func (r Mapper) Referrers(kind client.ObjectList) handler.EventHandler {
 func RevokingAccount(kind string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) []reconcile.Request {
 		user, ok := object.(*v1beta1.NatsUser)
-		if !ok || string(user.Spec.AccountRef.Kind) != kind ||
-			len(user.Status.ReplacedKeys) == 0 && user.DeletionTimestamp.IsZero() {
+		if !ok || string(user.Spec.AccountRef.Kind) != kind || !isRevoking(user) {
 			return nil
 		}
 		return []reconcile.Request{{NamespacedName: refs.AccountTarget(user, user.Spec.AccountRef).ObjectKey}}
 	})
+}
+
+func isRevoking(user *v1beta1.NatsUser) bool {
+	return !user.DeletionTimestamp.IsZero() || len(user.Status.ReplacedKeys) > 0
 }
 
 // WaitingUsers returns the users that wait for a change in their account's status.
@@ -114,8 +117,7 @@ func (r Mapper) WaitingUsers(ctx context.Context, object client.Object) []reconc
 	var found []reconcile.Request
 	for i := range users.Items {
 		user := &users.Items[i]
-		revoking := !user.DeletionTimestamp.IsZero() || len(user.Status.ReplacedKeys) > 0
-		if revoking || !slices.Contains(signingKeys, user.Status.Issuer) {
+		if isRevoking(user) || !slices.Contains(signingKeys, user.Status.Issuer) {
 			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(user)})
 		}
 	}
@@ -131,7 +133,8 @@ func (r Mapper) StepdownImporters(ctx context.Context, object client.Object) []r
 	return r.Requests(ctx, &v1beta1.NatsSystemAccountList{}, refs.To(view.Operator()))
 }
 
-// Recorder enqueues, after a short delay, the parent of the given kind whose record lists a changed user or account.
+// Recorder enqueues the parent of the given kind whose record lists a changed user or account, after
+// recordDelay.
 func Recorder(kind string) handler.EventHandler {
 	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 	enqueue := func(object client.Object, q queue) {
@@ -139,6 +142,7 @@ func Recorder(kind string) handler.EventHandler {
 			q.AddAfter(reconcile.Request{NamespacedName: parent.ObjectKey}, recordDelay)
 		}
 	}
+
 	return handler.Funcs{
 		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) {
 			_, before := recorded(e.ObjectOld)
