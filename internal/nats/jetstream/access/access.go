@@ -67,6 +67,7 @@ func (c Connector) Connect(
 	if err := c.Get(ctx, from, ref, connection, gateConnection); err != nil {
 		return nil, nil, err
 	}
+
 	conn, err := c.Pool.Current(connection)
 	if c.Dial {
 		conn, err = c.Pool.Get(ctx, connection)
@@ -79,6 +80,7 @@ func (c Connector) Connect(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	domain := connection.Spec.JetStreamDomain
 	if c.LocalOnly && domain != "" {
 		if domain != conn.ConnectedDomain() {
@@ -89,9 +91,11 @@ func (c Connector) Connect(
 		}
 		domain = ""
 	}
+
 	return conn, c.Transport(conn).InDomain(domain).Guarded(func(ctx context.Context) error {
-		return explainDenial(cmp.Or(grants.Check(ctx, c.Live, c.Client.Scheme(), from, ref, connection),
-			grants.Check(ctx, c.Live, c.Client.Scheme(), from, stream, &v1beta1.NatsStream{})))
+		connectionErr := grants.Check(ctx, c.Live, c.Client.Scheme(), from, ref, connection)
+		streamErr := grants.Check(ctx, c.Live, c.Client.Scheme(), from, stream, &v1beta1.NatsStream{})
+		return explainDenial(cmp.Or(connectionErr, streamErr))
 	}), nil
 }
 
@@ -118,7 +122,10 @@ func (c Connector) MayAbandon(ctx context.Context, namespace string, cause error
 		v1beta1.ReasonRejected, v1beta1.ReasonWouldDiscard:
 		return true
 	}
+	if IsMomentary(cause) {
+		return false
+	}
 	var live corev1.Namespace
-	return !IsMomentary(cause) && c.Live.Get(ctx, client.ObjectKey{Name: namespace}, &live) == nil &&
-		live.DeletionTimestamp != nil
+	err := c.Live.Get(ctx, client.ObjectKey{Name: namespace}, &live)
+	return err == nil && live.DeletionTimestamp != nil
 }

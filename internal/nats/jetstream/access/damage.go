@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -28,20 +29,23 @@ type Damage []clusterv1beta1.NatsCluster
 
 // ReadDamage lists the NatsClusters. Without a ClusterRole, it tries the given namespace and those in the connection's
 // host names. It finds none for servers that this installation does not manage.
-func (c Connector) ReadDamage(ctx context.Context, conn *nats.Conn, namespace string) (found Damage, _ error) {
-	namespaces := []string{"", namespace}
+func (c Connector) ReadDamage(ctx context.Context, conn *nats.Conn, namespace string) (Damage, error) {
+	var found Damage
+	namespaces := []string{metav1.NamespaceAll, namespace}
 	for _, url := range conn.Opts.Servers {
 		if service, _, is := strings.Cut(url, ".svc"); is {
 			namespaces = append(namespaces, service[strings.LastIndex(service, ".")+1:])
 		}
 	}
+
 	for _, namespace := range slices.Compact(namespaces) {
 		var list clusterv1beta1.NatsClusterList
 		err := c.Live.List(ctx, &list, client.InNamespace(namespace))
 		if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
 			return nil, fmt.Errorf("checking the NatsClusters for damaged replicas: %w", err)
 		}
-		if found = append(found, list.Items...); err == nil && namespace == "" {
+		found = append(found, list.Items...)
+		if err == nil && namespace == metav1.NamespaceAll {
 			break
 		}
 	}
@@ -51,11 +55,14 @@ func (c Connector) ReadDamage(ctx context.Context, conn *nats.Conn, namespace st
 // Includes reports whether a stream in the named NATS cluster is listed as damaged, or may not have fitted in the list.
 func (d Damage) Includes(cluster, stream string, created v1beta1.Timestamp) bool {
 	return slices.ContainsFunc(d, func(c clusterv1beta1.NatsCluster) bool {
+		if c.Name != cluster {
+			return false
+		}
 		listed := c.Status.DamagedStreams
 		full := len(listed) == clusterv1beta1.MaxDamagedStreams && listed[len(listed)-1].Consumer == ""
-		return c.Name == cluster && (full || slices.ContainsFunc(listed, func(s clusterv1beta1.DamagedStream) bool {
+		return full || slices.ContainsFunc(listed, func(s clusterv1beta1.DamagedStream) bool {
 			return s.Stream == stream && s.Created == string(created)
-		}))
+		})
 	})
 }
 

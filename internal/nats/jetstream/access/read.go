@@ -33,11 +33,17 @@ const (
 	readLifetime = 3 * time.Minute
 	// reportTime is how long a NatsCluster takes to report a difference.
 	reportTime = 2 * time.Minute
+	// smallReadTime is how long a reconcile waits for a read. It is enough for a small stream.
+	smallReadTime = time.Second / 2
+	// failedReadLifetime replaces readLifetime after a read that may have dropped messages, because a second read would
+	// not notice what the first one has dropped.
+	failedReadLifetime = time.Hour
 )
 
 // reads has the latest read of each resource and leader.
 var reads sync.Map
 
+// A read is one check of a stream by its leader. ended and err are valid once done is closed.
 type read struct {
 	expiry *time.Timer
 	done   chan struct{}
@@ -49,35 +55,51 @@ type read struct {
 // resource's connection. NATS keeps and copies that replica, but notices a damaged block only when it reads it.
 func (c Connector) CheckLeader(ctx context.Context, r managed.Resource, leader string) wait.Wait {
 	anyway := consent.Consent{
-		On: r.Object, Key: v1beta1.AnnotationAcceptMessageLoss, Token: fmt.Sprint(r.UID(), ":", r.Object.GetGeneration()),
-		Loss: loss.Loss{loss.Unknown("stream", r.Spec.ServerName(), "message")},
+		On:    r.Object,
+		Key:   v1beta1.AnnotationAcceptMessageLoss,
+		Token: fmt.Sprint(r.UID(), ":", r.Object.GetGeneration()),
+		Loss:  loss.Loss{loss.Unknown("stream", r.Spec.ServerName(), "message")},
 	}
+
 	if anyway.Given() {
 		return wait.Wait{}
 	}
-	skip, found := anyway.Remedy("To skip the check, trust the leader's replica"), c.start(ctx, r, leader)
+
+	skip := anyway.Remedy("To skip the check, trust the leader's replica")
+	found := c.start(ctx, r, leader)
 	reading := GateRead.Closedf("%s is checking every message of %s before a replica is removed.", leader, r.Title()).
 		With(skip)
 	select {
 	case <-found.done:
-	case <-time.After(time.Second / 2): // enough for a small stream
+	case <-time.After(smallReadTime):
 		found.expiry.Reset(readLifetime)
 		return reading
 	}
+
 	if errors.Is(found.err, jsapi.ErrInconclusive) && c.isCompared(ctx, r, leader) {
-		if found.expiry.Reset(readLifetime); time.Since(found.ended) < reportTime {
+		found.expiry.Reset(readLifetime)
+		if time.Since(found.ended) < reportTime {
 			return reading
 		}
 		return wait.Wait{} // the callers check the NatsCluster's report first
 	}
-	gate, advice := gateUnread, "Stop the stream's clients, and move the leader to a server that has not been checked"
+
 	cause := fmt.Sprintf("%s did not pass the check of %s: %v.", leader, r.Title(), found.err)
-	if errors.Is(found.err, jsapi.ErrDamaged) {
-		gate, advice = GateIntact, "Move the leader to another replica, and check the NatsCluster's status"
-	} else if !errors.Is(found.err, jsapi.ErrInconclusive) {
-		return gate.If(found.err != nil, cause).With(wait.Do("Check that the resource's NATS user may take snapshots"), skip)
+	var gate wait.Gate
+	var advice string
+	switch {
+	case errors.Is(found.err, jsapi.ErrDamaged):
+		gate = GateIntact
+		advice = "Move the leader to another replica, and check the NatsCluster's status"
+	case errors.Is(found.err, jsapi.ErrInconclusive):
+		gate = gateUnread
+		advice = "Stop the stream's clients, and move the leader to a server that has not been checked"
+	default:
+		return gateUnread.If(found.err != nil, cause).
+			With(wait.Do("Check that the resource's NATS user may take snapshots"), skip)
 	}
-	found.expiry.Reset(time.Hour) // a second read would not notice what the first one has dropped
+
+	found.expiry.Reset(failedReadLifetime)
 	return gate.Closed(cause).
 		With(wait.Do(advice, "nats", "stream", "cluster", "step-down", "--", r.Spec.ServerName()), skip)
 }
@@ -88,17 +110,23 @@ func (c Connector) start(ctx context.Context, r managed.Resource, leader string)
 	if known, exists := reads.Load(key); exists {
 		return known.(*read)
 	}
-	next, namespace, name := &read{done: make(chan struct{})}, r.Object.GetNamespace(), r.Spec.ServerName()
+
+	next := &read{done: make(chan struct{})}
+	namespace := r.Object.GetNamespace()
+	name := r.Spec.ServerName()
 	conn, send, err := c.Connect(ctx, From(r.Kind(), namespace), r.ConnectionRef, natsv1beta1.ObjectReference{})
-	if next.err = err; err != nil {
+	if err != nil {
+		next.err = err
 		close(next.done)
 		return next
 	}
+
 	ctx, lease := memlimit.OpenFor(context.WithoutCancel(ctx), namespace)
 	next.expiry = time.AfterFunc(readLifetime, func() {
 		lease.Release()
 		reads.CompareAndDelete(key, next)
 	})
+
 	reads.Store(key, next)
 	go func() {
 		defer close(next.done)

@@ -25,7 +25,11 @@ type release struct {
 	level int
 }
 
-var v211, v212, v214 = release{"2.11", 1}, release{"2.12", 2}, release{"2.14", 4}
+var (
+	v211 = release{name: "2.11", level: 1}
+	v212 = release{name: "2.12", level: 2}
+	v214 = release{name: "2.14", level: 4}
+)
 
 // A feature is a field, or a part or value of one, that nats-server 2.10 does not have.
 type feature struct {
@@ -42,20 +46,20 @@ var features = []feature{
 	{since: v211, field: "pause_until"},
 	{since: v211, field: "priority_groups"},
 	{since: v211, field: "priority_timeout"},
-	{v211, "priority_policy", " Overflow", is("overflow")},
-	{v211, "priority_policy", " PinnedClient", is("pinned_client")},
-	{v212, "priority_policy", " Prioritized", is("prioritized")},
+	{since: v211, field: "priority_policy", detail: " Overflow", uses: equals("overflow")},
+	{since: v211, field: "priority_policy", detail: " PinnedClient", uses: equals("pinned_client")},
+	{since: v212, field: "priority_policy", detail: " Prioritized", uses: equals("prioritized")},
 	{since: v212, field: "allow_msg_counter"},
 	{since: v212, field: "allow_atomic"},
 	{since: v212, field: "allow_msg_schedules"},
 	{since: v212, field: "persist_mode"},
 	{since: v214, field: "allow_batched"},
-	{v214, "ack_policy", " FlowControl", is("flow_control")},
-	{v214, "mirror", ".consumer", namesConsumer},
-	{v214, "sources", "[].consumer", namesConsumer},
+	{since: v214, field: "ack_policy", detail: " FlowControl", uses: equals("flow_control")},
+	{since: v214, field: "mirror", detail: ".consumer", uses: namesConsumer},
+	{since: v214, field: "sources", detail: "[].consumer", uses: namesConsumer},
 }
 
-func is(text string) func(any) bool { return func(value any) bool { return value == text } }
+func equals(text string) func(any) bool { return func(value any) bool { return value == text } }
 
 func namesConsumer(value any) bool {
 	if sources, isList := value.([]any); isList {
@@ -85,6 +89,7 @@ func (s Server) Check(ctx context.Context, spec config.Spec, current *jsapi.Info
 	if len(needed) == 0 && !lacksMetadata {
 		return nil
 	}
+
 	level, err := s.Transport.Level(ctx)
 	switch {
 	case errors.Is(err, nats.ErrPermissionViolation) && !lacksMetadata:
@@ -99,9 +104,10 @@ func (s Server) Check(ctx context.Context, spec config.Spec, current *jsapi.Info
 	return checkLevel(spec, needed, level)
 }
 
+// neededFor returns the features that desired has and current lacks.
 func neededFor(current *jsapi.Info, desired config.Config) []feature {
 	needed := slices.DeleteFunc(slices.Clone(features), func(f feature) bool {
-		return !f.isIn(desired) || current != nil && f.isIn(current.Config)
+		return !f.isIn(desired) || (current != nil && f.isIn(current.Config))
 	})
 	if current != nil && current.Config["mirror"] != nil && desired["mirror"] == nil {
 		needed = append(needed, feature{since: v212, field: "mirror", detail: " removal"})

@@ -46,6 +46,7 @@ func encodeStruct(from reflect.Value) (object, error) {
 		if value.IsZero() {
 			continue
 		}
+
 		encoded, err := encode(reflect.Indirect(value))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", specName(field), err)
@@ -76,6 +77,7 @@ func encode(from reflect.Value) (any, error) {
 		}
 		return out, nil
 	}
+
 	switch from.Kind() {
 	case reflect.Struct:
 		return encodeStruct(from)
@@ -86,11 +88,14 @@ func encode(from reflect.Value) (any, error) {
 	}
 }
 
+// minRoundedSize is the smallest size, in bytes, whose fraction is rounded up instead of rejected.
+const minRoundedSize = 1024
+
 // encodeSize rejects overflows and the suffix m. Rounding 500m to one byte would delete every message of a stream.
 func encodeSize(size resource.Quantity) (any, error) {
 	bytes := size.Value()
 	overflows := size.CmpInt64(bytes) > 0
-	fractional := size.CmpInt64(bytes) < 0 && size.CmpInt64(1024) < 0
+	fractional := size.CmpInt64(bytes) < 0 && size.CmpInt64(minRoundedSize) < 0
 	if bytes < -1 || overflows || fractional {
 		return nil, errors.New("must be -1 or a number of bytes, such as 500Mi")
 	}
@@ -100,7 +105,8 @@ func encodeSize(size resource.Quantity) (any, error) {
 func encodeSlice(from reflect.Value) (out []any, err error) {
 	out = make([]any, from.Len())
 	for i := range out {
-		if out[i], err = encode(from.Index(i)); err != nil {
+		out[i], err = encode(from.Index(i))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -110,7 +116,8 @@ func encodeSlice(from reflect.Value) (out []any, err error) {
 // decodeStruct sets the unset fields of a struct. It skips empty strings and objects.
 func decodeStruct(from object, to reflect.Value) {
 	for _, field := range taggedFields(to.Type()) {
-		value, target := from[field.Tag.Get("nats")], to.FieldByIndex(field.Index)
+		value := from[field.Tag.Get("nats")]
+		target := to.FieldByIndex(field.Index)
 		if value == nil || value == "" || reflect.DeepEqual(value, object{}) || !target.IsZero() {
 			continue
 		}
@@ -144,6 +151,7 @@ func decode(from any, to reflect.Value) {
 	}
 }
 
+// decodeByKind decodes a struct, a map, a list or an enum.
 func decodeByKind(from any, to reflect.Value) {
 	fields, _ := from.(object)
 	switch to.Kind() {

@@ -84,7 +84,8 @@ func (c Config) Digest() string {
 
 // Diff returns the sorted names of the fields that differ in meaning.
 func Diff(a, b Config) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.With(b))), func(field string) bool { return Same(a, b, field) })
+	fields := slices.Sorted(maps.Keys(a.With(b)))
+	return slices.DeleteFunc(fields, func(field string) bool { return Same(a, b, field) })
 }
 
 // Same reports whether a field has the same meaning in both configurations.
@@ -113,6 +114,7 @@ func normalize(field string, value any) any {
 		if len(value) == 0 {
 			return nil
 		}
+
 		items := make([]any, len(value))
 		for i, item := range value {
 			items[i] = normalize("", item)
@@ -125,6 +127,7 @@ func normalize(field string, value any) any {
 			}
 		}
 	}
+
 	if slices.Contains([]any{false, "", json.Number("0"), implied[field]}, value) {
 		return nil
 	}

@@ -43,13 +43,17 @@ func (c Config) Owner() Marker {
 // cannot set one.
 func (c Config) OwnedBy(marker Marker) Config {
 	keys := object{
-		v1beta1.MetadataOwner: marker.UID, v1beta1.MetadataOrigin: string(marker.Origin),
-		v1beta1.MetadataIdentity: marker.Identity, v1beta1.MetadataFields: strings.Join(marker.Fields, " "),
-		v1beta1.MetadataCluster: string(marker.Cluster),
+		v1beta1.MetadataOwner:    marker.UID,
+		v1beta1.MetadataOrigin:   string(marker.Origin),
+		v1beta1.MetadataIdentity: marker.Identity,
+		v1beta1.MetadataFields:   strings.Join(marker.Fields, " "),
+		v1beta1.MetadataCluster:  string(marker.Cluster),
 	}
+
 	if marker.Reclaimed {
 		keys[v1beta1.MetadataReclaimed] = "true"
 	}
+
 	maps.DeleteFunc(keys, func(_ string, value any) bool { return value == "" })
 	metadata := c.metadataWithout(serverPrefix, markerPrefix)
 	maps.Copy(metadata, keys)

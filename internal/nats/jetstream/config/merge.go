@@ -15,12 +15,14 @@ func Merge(current, declared Config) Config {
 			changes[field] = nil
 		}
 	}
+
 	merged := current.With(changes)
 	for _, field := range conflicts(merged) {
 		if declared[field] == nil {
 			delete(merged, field)
 		}
 	}
+
 	age := merged.Int("max_age")
 	if declared["duplicate_window"] == nil && age > 0 && merged.Int("duplicate_window") > age {
 		merged["duplicate_window"] = number(age)
@@ -53,13 +55,17 @@ func NextUpdate(current, desired Config) Config {
 	if desired["placement"] == nil || Same(current, desired, "placement") {
 		return desired
 	}
+
 	postponed := Config{"num_replicas": current["num_replicas"], "retention": current["retention"]}
 	if desired.Int("num_replicas") < current.Int("num_replicas") {
 		postponed = Config{"placement": current["placement"]}
 	}
+
 	next := desired.With(postponed)
-	if marker := desired.Owner(); !Same(next, desired, "retention") && marker.UID != "" &&
-		!slices.Contains(marker.Fields, "retention") { // the second update must still know that it was removed
+	marker := desired.Owner()
+	postponesRetention := !Same(next, desired, "retention")
+	if postponesRetention && marker.UID != "" && !slices.Contains(marker.Fields, "retention") {
+		// The second update must still know that the field was removed.
 		marker.Fields = append(marker.Fields, "retention")
 		return next.OwnedBy(marker)
 	}

@@ -52,7 +52,8 @@ func (s Spec) ImmutableFields(current Config) (names []string) {
 // Removed returns the fields that the marker lists and that the spec could set, but does not.
 func (s Spec) Removed(marker Marker, declared Config) (fields []string) {
 	for _, field := range taggedFields(reflect.TypeOf(s.Fields).Elem()) {
-		if name := field.Tag.Get("nats"); declared[name] == nil && slices.Contains(marker.Fields, name) {
+		name := field.Tag.Get("nats")
+		if declared[name] == nil && slices.Contains(marker.Fields, name) {
 			fields = append(fields, name)
 		}
 	}
@@ -82,7 +83,8 @@ func (s Spec) storesOwnKeys(mirror Config) bool {
 
 // Reset returns current with the default values of the fields, and of those that the server derived from them.
 func (s Spec) Reset(current Config, fields []string) Config {
-	initial, changes := s.initial(), Config{}
+	initial := s.initial()
+	changes := Config{}
 	for _, field := range fields {
 		changes[field] = initial[field]
 		switch {
@@ -91,7 +93,8 @@ func (s Spec) Reset(current Config, fields []string) Config {
 		case field == "backoff" && current[field] != nil:
 			changes["ack_wait"] = nil
 		case field == "mirror" && current[field] != nil:
-			changes["mirror_direct"], changes["subjects"] = nil, initial["subjects"]
+			changes["mirror_direct"] = nil
+			changes["subjects"] = initial["subjects"]
 		}
 	}
 	return current.With(changes)

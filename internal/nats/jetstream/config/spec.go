@@ -12,7 +12,11 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 )
 
-const keyValuePrefix, objectStorePrefix = "KV_", "OBJ_"
+// The prefixes of the streams that implement buckets.
+const (
+	keyValuePrefix    = "KV_"
+	objectStorePrefix = "OBJ_"
+)
 
 var (
 	objectName = regexp.MustCompile(`^[^.*>/\\\s[:cntrl:]]+$`)
@@ -95,7 +99,10 @@ func (s Spec) Declared() (Config, error) {
 		return declared, err
 	}
 	if enabled, set := declared["compression"].(bool); set {
-		declared["compression"] = map[bool]string{true: "s2", false: "none"}[enabled]
+		declared["compression"] = "none"
+		if enabled {
+			declared["compression"] = "s2"
+		}
 	}
 	return s.expandOrigins(declared), nil
 }
@@ -105,18 +112,22 @@ func (s Spec) Declared() (Config, error) {
 func (s Spec) expandOrigins(c Config) Config {
 	bucketOf := func(origin Config) string { return strings.TrimPrefix(origin.Text("name"), keyValuePrefix) }
 	if mirror, set := c["mirror"].(object); set {
-		c = c.With(Config{"mirror": object(Config(mirror).With(Config{"name": keyValuePrefix + bucketOf(mirror)}))})
+		expanded := Config(mirror).With(Config{"name": keyValuePrefix + bucketOf(mirror)})
+		c = c.With(Config{"mirror": object(expanded)})
 	}
+
 	sources, set := c["sources"].([]any)
 	if !set {
 		return c
 	}
+
 	sources = slices.Clone(sources)
 	for i := range sources {
 		source, _ := sources[i].(object)
 		if !Same(source, nil, "subject_transforms") {
 			continue
 		}
+
 		origin := bucketOf(source)
 		expanded := Config(source).With(Config{"name": keyValuePrefix + origin})
 		if origin != s.Name {
@@ -170,7 +181,10 @@ func (s Spec) FieldNames(fields []string) string {
 
 // Compare describes the values that the spec and the server have for the given fields, for a message.
 func (s Spec) Compare(fields []string, current Config) string {
-	const maxValue, maxText = 40, 600
+	const (
+		maxValue = 40  // bytes of one value
+		maxText  = 600 // bytes of the result, above which it only names the fields
+	)
 	ours := reflect.ValueOf(s.Fields).Elem()
 	theirs := reflect.New(ours.Type())
 	Spec{Name: s.Name, Fields: theirs.Interface()}.Fill(current)
@@ -178,11 +192,13 @@ func (s Spec) Compare(fields []string, current Config) string {
 		text, _ := json.Marshal(value.Interface())
 		if value.IsZero() {
 			return "unset"
-		} else if len(text) > maxValue {
+		}
+		if len(text) > maxValue {
 			return "a long value"
 		}
 		return strings.NewReplacer(`\u003e`, ">", `"`, "").Replace(string(text))
 	}
+
 	var parts []string
 	for _, field := range taggedFields(ours.Type()) {
 		if slices.Contains(fields, field.Tag.Get("nats")) {
@@ -190,6 +206,7 @@ func (s Spec) Compare(fields []string, current Config) string {
 				specName(field), show(ours.FieldByIndex(field.Index)), show(theirs.Elem().FieldByIndex(field.Index))))
 		}
 	}
+
 	if text := strings.Join(parts, ", "); len(text) <= maxText {
 		return text
 	}

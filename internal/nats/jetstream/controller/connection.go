@@ -27,13 +27,17 @@ const (
 
 // setupConnections adds the reconciler that keeps the pool connected. The others only use established connections.
 func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controller.Options) error {
-	changed, env := &trigger{}, c.env
+	changed := &trigger{}
+	env := c.env
 	pool := &connect.Pool{Preset: Owner, Secrets: env.Live, OnChange: changed.enqueue}
 	c.access = access.Connector{Client: env.Client, Live: env.Live, Pool: pool, Transport: c.Transport}
-	env.ResyncPeriod, env.RetryPeriod = min(secretPollInterval, env.ResyncPeriod), redialInterval
+	env.ResyncPeriod = min(secretPollInterval, env.ResyncPeriod)
+	env.RetryPeriod = redialInterval
 	env.FailureReason = natsv1beta1.ReasonConnectFailed
 	loop := resource.NewReconciler(env, resource.Kind[*natsv1beta1.NatsConnection]{
-		Name: natsv1beta1.KindNatsConnection, Object: &natsv1beta1.NatsConnection{}, Forget: pool.Forget,
+		Name:   natsv1beta1.KindNatsConnection,
+		Object: &natsv1beta1.NatsConnection{},
+		Forget: pool.Forget,
 		EventRules: resource.Always(events.Rules{Types: []string{v1beta1.ConditionReady}, Warnings: []string{
 			natsv1beta1.ReasonDisconnected, natsv1beta1.ReasonConnectFailed,
 			natsv1beta1.ReasonSecretNotFound, natsv1beta1.ReasonInvalidSecret, natsv1beta1.ReasonInvalidURL,
@@ -42,16 +46,20 @@ func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controlle
 			return resource.Handler{Sync: func(ctx context.Context) error { return syncConnection(ctx, s, pool, connection) }}
 		},
 	})
+
 	closePool := ctrlmanager.RunnableFunc(func(ctx context.Context) error {
 		<-ctx.Done()
 		pool.Close()
 		return nil
 	})
-	return errors.Join(mgr.Add(closePool), builder.ControllerManagedBy(mgr).Named("natsconnection").
+
+	poolErr := mgr.Add(closePool)
+	controllerErr := builder.ControllerManagedBy(mgr).Named("natsconnection").
 		WithOptions(fairqueue.ByNamespace(options)).
 		For(&natsv1beta1.NatsConnection{}, builder.WithPredicates(manager.IgnoreStatusUpdates)).
 		WatchesRawSource(changed).
-		Complete(loop))
+		Complete(loop)
+	return errors.Join(poolErr, controllerErr)
 }
 
 func syncConnection(ctx context.Context, s *resource.Session, pool *connect.Pool, c *natsv1beta1.NatsConnection) error {

@@ -42,14 +42,17 @@ func observe(info *jsapi.Info) observation {
 		Created:    info.CreatedAt(),
 		Leader:     msgfmt.Truncate(info.Cluster.Leader, maxName),
 		Messages:   info.State.Messages,
-		Checkpoint: contents.Checkpoint(), Origins: mirrorstatus.Observe(info),
+		Checkpoint: contents.Checkpoint(),
+		Origins:    mirrorstatus.Observe(info),
 	}
+
 	if info.State.Bytes > 0 {
 		server.Bytes = apiresource.NewQuantity(info.State.Bytes, apiresource.BinarySI)
 	}
 	if contents.HadMessages {
 		server.HadMessages = new(true)
 	}
+
 	var offline []string
 	for _, peer := range info.Cluster.Replicas {
 		server.Replicas = append(server.Replicas, replicaStatus(peer))
@@ -57,17 +60,23 @@ func observe(info *jsapi.Info) observation {
 			offline = append(offline, replicaStatus(peer).Name)
 		}
 	}
+
 	slices.SortFunc(server.Replicas, func(a, b v1beta1.ReplicaStatus) int { return cmp.Compare(a.Name, b.Name) })
 	slices.Sort(offline)
 	return observation{
-		digest: info.Config.Digest(), marker: info.Config.Owner(), server: server, contents: contents, offline: offline,
+		digest:   info.Config.Digest(),
+		marker:   info.Config.Owner(),
+		server:   server,
+		contents: contents,
+		offline:  offline,
 	}
 }
 
 func replicaStatus(peer jsapi.Peer) v1beta1.ReplicaStatus {
 	return v1beta1.ReplicaStatus{
 		Name:    msgfmt.Truncate(cmp.Or(peer.Name, "unknown"), maxName),
-		Current: new(peer.Current && !peer.Offline), Lag: int64(min(peer.Lag, math.MaxInt64)),
+		Current: new(peer.Current && !peer.Offline),
+		Lag:     int64(min(peer.Lag, math.MaxInt64)),
 	}
 }
 
@@ -83,7 +92,7 @@ type listingKey struct {
 
 // get returns the listed state of an object, or the zero value if the list failed or does not contain it.
 func (l *listings) get(ctx context.Context, key listingKey, api jsapi.Client, name string) observation {
-	list, _ := l.shared.LoadOrStore(key, sync.OnceValue(func() map[string]observation {
+	load := sync.OnceValue(func() map[string]observation {
 		ctx, lease := memlimit.Open(ctx)
 		found := map[string]observation{}
 		if err := api.List(ctx, func(name string, info *jsapi.Info) { found[name] = observe(info) }); err != nil {
@@ -92,6 +101,9 @@ func (l *listings) get(ctx context.Context, key listingKey, api jsapi.Client, na
 		lease.Release()
 		new(memlimit.Cached).Set(memlimit.Namespace(ctx), found, listingLifetime, func() { l.shared.Delete(key) })
 		return found
-	}))
-	return list.(func() map[string]observation)()[name]
+	})
+
+	stored, _ := l.shared.LoadOrStore(key, load)
+	list := stored.(func() map[string]observation)
+	return list()[name]
 }

@@ -34,31 +34,38 @@ func Preview(
 			access: access.Connector{Client: unindexed{c}, Live: c, Pool: pool, Transport: jsapi.Over, Dial: true},
 			kind:   managed.Kind{Name: object.GetObjectKind().GroupVersionKind().Kind},
 		},
-		Resource: managed.View(object), key: client.ObjectKeyFromObject(object),
+		Resource: managed.View(object),
+		key:      client.ObjectKeyFromObject(object),
 	}
-	s.identity, s.site = id.Of(s.Kind(), object), site
+
+	s.identity = id.Of(s.Kind(), object)
+	s.site = site
 	s.Recall()
 	steps, err := s.preview(ctx)
+	if err == nil {
+		return steps
+	}
+
 	switch resource.ReasonOf(err) {
 	case "", v1beta1.ReasonStreamNotFound, v1beta1.ReasonStreamNotReady, v1beta1.ReasonConnectionNotFound,
 		v1beta1.ReasonConnectionFailed:
-		if err != nil {
-			return preview.Only(preview.Unknown, err.Error())
-		}
-		return steps
+		return preview.Only(preview.Unknown, err.Error())
 	}
 	return preview.Only(preview.Blocked, err.Error())
 }
 
 func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) {
 	_, invalid := s.Declared()
-	if err := cmp.Or(invalid, s.connect(ctx)); err != nil {
+	connectErr := s.connect(ctx)
+	if err := cmp.Or(invalid, connectErr); err != nil {
 		return nil, err
 	}
+
 	state, err := s.read(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	next, err := s.nextStep(ctx, state)
 	switch {
 	case err != nil:
@@ -80,10 +87,12 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed)+promotion(changed))
 		}
 	}
+
 	steps.Discard(next.Cause, next.Loss)
 	return steps, nil
 }
 
+// promotion returns the warning for an update that removes a mirror, or "".
 func promotion(changed []string) string {
 	if slices.Contains(changed, "mirror") {
 		return "; it stops replicating, and cannot become a mirror again"
@@ -100,14 +109,21 @@ func (c unindexed) List(ctx context.Context, list client.ObjectList, options ...
 	if selector == nil {
 		return c.Client.List(ctx, list, options...)
 	}
+
 	key, _ := selector.RequiresExactMatch(index)
-	if err := c.Client.List(ctx, list); apierrors.IsForbidden(err) && strings.HasPrefix(key, ownedPrefix) {
+	err := c.Client.List(ctx, list)
+	if apierrors.IsForbidden(err) && strings.HasPrefix(key, ownedPrefix) {
 		return nil // an unmarked object rarely has an owner, and previewing its adoption needs no cluster-wide role
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	items, err := meta.ExtractList(list)
-	return cmp.Or(err, meta.SetList(list, slices.DeleteFunc(items, func(item runtime.Object) bool {
+	items = slices.DeleteFunc(items, func(item runtime.Object) bool {
 		return !slices.Contains(indexKeys(item.(client.Object)), key)
-	})))
+	})
+
+	setErr := meta.SetList(list, items)
+	return cmp.Or(err, setErr)
 }

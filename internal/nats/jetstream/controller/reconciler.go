@@ -26,6 +26,10 @@ import (
 const (
 	// pollInterval applies to states that usually end within seconds.
 	pollInterval = time.Second
+	// movePollInterval applies while the servers move or scale a stream.
+	movePollInterval = 2 * pollInterval
+	// readPollInterval applies while an update waits for the leader to read the stream.
+	readPollInterval = 5 * pollInterval
 	// recheckInterval applies to states that end without a Kubernetes event, such as a missing stream.
 	recheckInterval = 30 * time.Second
 	// watchInterval replaces a longer resync period for the streams that needsWatching selects.
@@ -42,7 +46,7 @@ var gateReconfigured = wait.Gate{Name: v1beta1.ReasonReconfiguring, Patience: 12
 
 var errReconfiguring = resource.Blocked(gateReconfigured.Closed(
 	"The servers are moving or scaling the stream. The rest of the change is applied when they finish."),
-).After(2 * pollInterval)
+).After(movePollInterval)
 
 // A reconciler has what the sessions of one kind share.
 type reconciler struct {
@@ -103,17 +107,21 @@ type session struct {
 // start returns the handler for one reconcile of a resource.
 func (r *reconciler) start(loop *resource.Session, object client.Object) resource.Handler {
 	s := &session{reconciler: r, Session: loop, Resource: managed.View(object), key: client.ObjectKeyFromObject(object)}
-	s.identity, s.site.Cluster = loop.OwnerID.Of(r.kind.Name, object), loop.ClusterID
+	s.identity = loop.OwnerID.Of(r.kind.Name, object)
+	s.site.Cluster = loop.ClusterID
 	s.Recall()
 	stored, _ := r.memos.Load(s.key)
 	if m, _ := stored.(memo); m.uid == s.UID() && m.generation == object.GetGeneration() {
 		s.memo = m
 	}
+
 	previous := s.Status.DeepCopy()
 	s.applied = previous.Applied
 	return resource.Handler{
-		Sync: s.sync, Finalize: s.finalize, Explain: s.explain,
-		Report: func(p *resource.Problem) { s.report(p, previous) },
+		Sync:     s.sync,
+		Finalize: s.finalize,
+		Explain:  s.explain,
+		Report:   func(p *resource.Problem) { s.report(p, previous) },
 	}
 }
 
@@ -124,19 +132,24 @@ func (r *reconciler) forget(key client.ObjectKey) {
 
 // scheduleResync aligns resyncs to multiples of the period, so that the resources of a connection can share a list.
 func (s *session) scheduleResync() {
-	now, period := s.Clock.Now(), s.ResyncPeriod
+	now := s.Clock.Now()
+	period := s.ResyncPeriod
 	if needsWatching(s.Resource) {
 		period = min(period, watchInterval)
 	}
-	s.memo.uid, s.memo.generation, s.memo.digest = s.UID(), s.Object.GetGeneration(), s.seen.digest
+
+	s.memo.uid = s.UID()
+	s.memo.generation = s.Object.GetGeneration()
+	s.memo.digest = s.seen.digest
 	if s.unmarked {
 		s.memo.digest = ""
 	}
+
 	s.memo.due = now.Truncate(period).Add(period)
 	s.memos.Store(s.key, s.memo)
 	switch {
 	case s.transfer.To != "":
-		s.RequeueAfter(2 * pollInterval)
+		s.RequeueAfter(movePollInterval)
 	case s.drift != "": // keeps DriftCorrected visible
 		s.RequeueAfter(period)
 	case isCatchingUp(s.Status.Server) && now.Sub(s.memo.changed) < catchUpWindow:
@@ -149,9 +162,13 @@ func (s *session) scheduleResync() {
 // needsWatching reports whether a resource is a stream whose state can change for the worse between two resyncs: its
 // first message is not recorded yet, one server can lose it, or it depends on an origin.
 func needsWatching(r managed.Resource) bool {
+	if r.IsConsumer() {
+		return false
+	}
 	server := r.Status.Server
-	return !r.IsConsumer() && (server.HadMessages == nil || len(server.Replicas) == 0 || len(server.Origins) > 0 ||
-		ptr.Deref(r.RecreateOnLoss, false))
+	awaitsFirstMessage := server.HadMessages == nil
+	unreplicated := len(server.Replicas) == 0
+	return awaitsFirstMessage || unreplicated || len(server.Origins) > 0 || ptr.Deref(r.RecreateOnLoss, false)
 }
 
 // retryDelay returns the delay for a state that usually ends within seconds, but can last. It grows with the time
@@ -161,7 +178,8 @@ func retryDelay(r managed.Resource, conditionType string, now time.Time) time.Du
 	if c == nil || c.Status == metav1.ConditionTrue || c.ObservedGeneration != r.Object.GetGeneration() {
 		return pollInterval
 	}
-	return min(max(now.Sub(c.LastTransitionTime.Time)/2, pollInterval), recheckInterval)
+	elapsed := now.Sub(c.LastTransitionTime.Time)
+	return min(max(elapsed/2, pollInterval), recheckInterval)
 }
 
 // explain converts the error of a reconcile to a problem.
@@ -170,7 +188,7 @@ func (s *session) explain(err error) error {
 	switch {
 	case access.IsMomentary(err):
 		return resource.Skip(pollInterval, err.Error())
-	case known:
+	case known: // p already describes it
 	case s.IsDeleting():
 		p = resource.Waiting(v1beta1.ReasonSyncFailed, "Cannot delete %s: %v.", s.Title(), err).Because(err)
 	case jsapi.IsReconfiguring(err):
@@ -189,6 +207,7 @@ func (s *session) explain(err error) error {
 		p = resource.Waiting(v1beta1.ReasonSyncFailed, "Cannot sync %s: %v. The controller will retry.", s.Title(), err).
 			With(wait.Do("Check the servers, the account's limits, the placement and the user's permissions")).Because(err)
 	}
+
 	if s.IsDeleting() {
 		return p.With(wait.EditSpec("To finish the deletion without the server, set spec.deletionPolicy to Retain"))
 	}

@@ -24,7 +24,9 @@ var (
 	gateStream = wait.Gate{Name: v1beta1.ReasonStreamNotFound, Patience: resource.Patience}
 	// gateStreamChange waits for the servers to finish moving or scaling a consumer's stream.
 	gateStreamChange = wait.Gate{
-		Name: "StreamOperation", Patience: wait.Unlimited, Reason: v1beta1.ReasonStreamNotReady,
+		Name:     "StreamOperation",
+		Patience: wait.Unlimited,
+		Reason:   v1beta1.ReasonStreamNotReady,
 	}
 )
 
@@ -35,19 +37,25 @@ func (s *session) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err = s.Spec.CheckName(); err == nil && stream != "" {
+
+	err = s.Spec.CheckName()
+	if err == nil && stream != "" {
 		err = config.Spec{Name: stream}.CheckName()
 	}
 	if err != nil {
 		return resource.Stalled(v1beta1.ReasonRejected, "The %v.", err).
 			With(wait.Do("Recreate the resource with a valid name"))
 	}
-	s.api.Stream, s.connection = stream, client.ObjectKey{Namespace: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name}
-	if s.conn, s.api.Transport, err = s.access.Connect(ctx, from, ref, s.StreamRef); err != nil {
+
+	s.api.Stream = stream
+	s.connection = client.ObjectKey{Namespace: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name}
+	s.conn, s.api.Transport, err = s.access.Connect(ctx, from, ref, s.StreamRef)
+	if err != nil {
 		return err
 	}
+
 	lane := fairqueue.Lane{Group: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name, Tenant: s.key.Namespace}
-	if !s.queue.Enter(reconcile.Request{NamespacedName: s.key}, lane) {
+	if entered := s.queue.Enter(reconcile.Request{NamespacedName: s.key}, lane); !entered {
 		return resource.Skip(0, "waiting for other reconciles on this connection")
 	}
 	return nil
@@ -57,15 +65,18 @@ func (s *session) connect(ctx context.Context) error {
 func (s *session) resolveStream(
 	ctx context.Context, from grants.Referrer,
 ) (string, natsv1beta1.ObjectReference, error) {
-	ref, stream := s.ConnectionRef, &v1beta1.NatsStream{}
+	ref := s.ConnectionRef
+	stream := &v1beta1.NatsStream{}
 	if s.StreamRef.Name == "" {
 		return s.Stream, ref, nil
 	}
+
 	if err := s.access.Get(ctx, from, s.StreamRef, stream, gateStream); err != nil {
 		return "", ref, err
 	}
+
 	// An unchanged consumer stays Ready while an edit of its stream is pending.
-	usable := isUsable(managed.View(stream)) || s.Has(v1beta1.ConditionReady) && wasUsable(managed.View(stream))
+	usable := isUsable(managed.View(stream)) || (s.Has(v1beta1.ConditionReady) && wasUsable(managed.View(stream)))
 	if !usable && !s.IsDeleting() {
 		return "", ref, streamNotReady(stream)
 	}
@@ -116,10 +127,12 @@ func (s *session) ownerExists(ctx context.Context, seen observation) (bool, erro
 	if seen.marker.UID == s.UID() || seen.marker.Identity == s.identity.String() {
 		return seen.marker.UID == s.UID(), nil
 	}
+
 	keys := []string{cmp.Or(seen.marker.UID, ownedKey(s.Resource, seen.server.Created))}
 	if marked, valid := owner.Parse(seen.marker.Identity); valid && marked.ID == s.identity.ID {
 		keys = append(keys, successorKey(marked, s.Spec.ServerName()))
 	}
+
 	for _, key := range keys {
 		for _, k := range managed.Kinds {
 			if found, err := s.lookup(ctx, k, key); err != nil || len(found) > 0 {

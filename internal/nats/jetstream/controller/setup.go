@@ -43,6 +43,9 @@ const Owner = managed.FieldManager
 // index is the cache index of the keys that indexKeys returns.
 const index = "lookup"
 
+// defaultResyncPeriod is the default interval between drift checks.
+const defaultResyncPeriod = 10 * time.Minute
+
 // ManagerOptions returns the manager settings that the controller needs, and its default resync period.
 func ManagerOptions() manager.Options {
 	cached := map[client.Object]cache.ByObject{&natsv1beta1.NatsConnection{}: {}, &natsv1beta1.NatsReferenceGrant{}: {}}
@@ -50,8 +53,10 @@ func ManagerOptions() manager.Options {
 		cached[k.NewObject()] = cache.ByObject{Transform: managed.TrimManagedFields}
 	}
 	return manager.Options{
-		FieldOwner: Owner, Cached: cached, ResyncPeriod: 10 * time.Minute,
-		AccessProbe: v1beta1.GroupVersion.WithResource("natsstreams").GroupResource(),
+		FieldOwner:   Owner,
+		Cached:       cached,
+		ResyncPeriod: defaultResyncPeriod,
+		AccessProbe:  v1beta1.GroupVersion.WithResource("natsstreams").GroupResource(),
 	}
 }
 
@@ -81,16 +86,24 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 	if err != nil {
 		return err
 	}
+
 	c.env = resource.Env{
-		OwnerID: c.OwnerID, ClusterID: cluster,
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Metrics: c.Metrics, Clock: clock.RealClock{},
+		OwnerID:      c.OwnerID,
+		ClusterID:    cluster,
+		Client:       mgr.GetClient(),
+		Live:         mgr.GetAPIReader(),
+		Metrics:      c.Metrics,
+		Clock:        clock.RealClock{},
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
-		ResyncPeriod: c.ResyncPeriod, RetryPeriod: recheckInterval,
+		ResyncPeriod: c.ResyncPeriod,
+		RetryPeriod:  recheckInterval,
 	}
+
 	c.lag = mirrorstatus.NewMetrics(c.Registry)
 	if err := c.setupConnections(mgr, options); err != nil {
 		return err
 	}
+
 	for _, k := range managed.Kinds {
 		if err := mgr.GetFieldIndexer().IndexField(ctx, k.NewObject(), index, indexKeys); err != nil {
 			return err
@@ -99,8 +112,12 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 			return err
 		}
 	}
+
 	return mover.Setup(mgr, options, mover.Options{
-		Env: c.env, Access: c.access, Registry: c.Registry, LeaseNamespace: c.LeaseNamespace,
+		Env:            c.env,
+		Access:         c.access,
+		Registry:       c.Registry,
+		LeaseNamespace: c.LeaseNamespace,
 	})
 }
 
@@ -109,9 +126,14 @@ func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Optio
 	options.RateLimiter = manager.RateLimiter()
 	r.queue, options = fairqueue.New(options, nil)
 	loop := resource.NewReconciler(c.env, resource.Kind[client.Object]{
-		Name: k.Name, Object: k.Object, Finalizer: v1beta1.Finalizer,
-		EventRules: eventRules, Start: r.start, Forget: r.forget,
+		Name:       k.Name,
+		Object:     k.Object,
+		Finalizer:  v1beta1.Finalizer,
+		EventRules: eventRules,
+		Start:      r.start,
+		Forget:     r.forget,
 	})
+
 	// Deletion also changes the generation. The controller's own status and finalizer updates are ignored.
 	edited := predicate.Or[client.Object](predicate.GenerationChangedPredicate{}, predicate.AnnotationChangedPredicate{},
 		predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool { return e.ObjectOld.GetUID() != e.ObjectNew.GetUID() }})
@@ -143,6 +165,7 @@ func indexKeys(object client.Object) []string {
 	} else {
 		keys = append(keys, successorKey(owner.DefaultID.Of(r.Kind(), object), r.Spec.ServerName()))
 	}
+
 	for prefix, ref := range map[string]natsv1beta1.ObjectReference{"connection": r.ConnectionRef, "stream": r.StreamRef} {
 		namespace := ref.NamespaceFrom(object.GetNamespace())
 		if ref.Name != "" {
@@ -152,6 +175,7 @@ func indexKeys(object client.Object) []string {
 			keys = append(keys, "grant/"+namespace)
 		}
 	}
+
 	if r.Stream != "" {
 		keys = append(keys, serverKey(r, r.Stream))
 	}
@@ -174,9 +198,11 @@ func (r *reconciler) dependents(ctx context.Context, object client.Object) (all 
 		stream := managed.View(object)
 		keys = []string{"stream/" + client.ObjectKeyFromObject(object).String(), serverKey(stream, stream.Spec.ServerName())}
 	}
+
 	for _, key := range keys {
 		found, err := r.lookup(ctx, r.kind, key)
-		if all = append(all, found...); err != nil {
+		all = append(all, found...)
+		if err != nil {
 			log.FromContext(ctx).Error(err, "Cannot list dependent resources; waiting for the next resync", "key", key)
 		}
 	}

@@ -24,7 +24,9 @@ var (
 	gateLeader = wait.Gate{Name: "ReplicasHaveLeader", Patience: resource.Patience, Reason: v1beta1.ReasonNoLeader}
 	// gateOrigin waits for a stream to connect to its mirror or sources.
 	gateOrigin = wait.Gate{
-		Name: "OriginConnected", Patience: resource.Patience, Reason: v1beta1.ReasonOriginUnreachable,
+		Name:     "OriginConnected",
+		Patience: resource.Patience,
+		Reason:   v1beta1.ReasonOriginUnreachable,
 	}
 	// gateTransfer waits for the servers to copy a stream to another NATS cluster.
 	gateTransfer = wait.Gate{Name: "StreamTransferred", Patience: 12 * time.Hour, Reason: v1beta1.ReasonMoving}
@@ -43,12 +45,14 @@ func eventRules(previous, next []metav1.Condition) events.Rules {
 	if len(previous) == 0 && hasReason(next, v1beta1.ReasonMatchesSpec) {
 		return events.Rules{} // a creation has no event, and an adoption has its own
 	}
+
 	types := []string{v1beta1.ConditionSynced}
 	outages := []string{v1beta1.ReasonOriginUnreachable, v1beta1.ReasonNoLeader}
-	if hasReason(next, outages...) ||
-		hasReason(previous, outages...) && meta.IsStatusConditionTrue(next, v1beta1.ConditionReady) {
+	recovered := hasReason(previous, outages...) && meta.IsStatusConditionTrue(next, v1beta1.ConditionReady)
+	if hasReason(next, outages...) || recovered {
 		types = append(types, v1beta1.ConditionReady)
 	}
+
 	return events.Rules{Types: types, Warnings: append([]string{
 		v1beta1.ReasonReferenceNotPermitted, v1beta1.ReasonConnectionNotFound, v1beta1.ReasonConnectionFailed,
 		v1beta1.ReasonStreamNotFound, v1beta1.ReasonDataLossSuspected, v1beta1.ReasonNotFound,
@@ -64,12 +68,15 @@ func hasReason(conditions []metav1.Condition, reasons ...string) bool {
 
 // report completes the status and schedules the next reconcile. p is nil after a successful sync.
 func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) {
-	now, next := s.Clock.Now().Truncate(time.Second), s.Status
-	next.Name, next.NextCheckTime = s.Spec.Name, nil
+	now := s.Clock.Now().Truncate(time.Second)
+	next := s.Status
+	next.Name = s.Spec.Name
+	next.NextCheckTime = nil
 	if s.seen.marker.UID == s.UID() {
 		next.Ownership = s.seen.marker.Ownership
 		s.RemoveConditions(v1beta1.ConditionDisplaced)
 	}
+
 	if s.seen.contents.IsEmptied(next.Server) {
 		next.Server.Emptied = new(true)
 	} else if s.seen.marker.UID == s.UID() && s.isServerStatusDue(now, p == nil) {
@@ -78,12 +85,14 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 	if !s.IsConsumer() {
 		s.lag.Set(s.kind.Name, s.key, s.seen.server.Origins)
 	}
+
 	s.RemoveConditions(v1beta1.ConditionTerminal, v1beta1.ConditionReferencesResolved, v1beta1.ConditionAdopted)
 	if p == nil {
 		s.reportSynced()
 	} else {
 		s.reportProblem(p, now)
 	}
+
 	if p != nil && p.Reason == v1beta1.ReasonNotFound {
 		s.SetCondition(v1beta1.ConditionAdopted, false, p.Reason, p.Message)
 	} else if next.Ownership.Origin == v1beta1.OriginAdopted {
@@ -92,7 +101,9 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 	if p != nil {
 		return
 	}
-	next.Transfer, next.Applied = s.transfer, s.applied
+
+	next.Transfer = s.transfer
+	next.Applied = s.applied
 	if !equality.Semantic.DeepEqual(next, previous) {
 		next.LastSyncedTime = new(metav1.NewTime(now))
 	}
@@ -106,13 +117,16 @@ func (s *session) reportSynced() {
 	} else if s.memo.overridden != "" {
 		message = "The spec is applied, but the server overrides: " + s.memo.overridden + "."
 	}
-	if !s.reportNoLeader() {
+
+	if leaderless := s.reportNoLeader(); !leaderless {
 		s.reportReady(message)
 	}
+
 	moving := gateTransfer.If(s.transfer.To != "", "The "+s.Title()+" is moving to NATS cluster "+s.transfer.To+".")
 	if moving.Blocks() {
 		s.reportMove(moving)
 	}
+
 	switch {
 	case s.drift != "":
 		s.SetCondition(v1beta1.ConditionSynced, false, v1beta1.ReasonDriftCorrected, s.drift)
@@ -137,14 +151,17 @@ func (s *session) reportNoLeader() bool {
 		s.memo.leaderless = time.Time{}
 		return false
 	}
+
 	now := s.Clock.Now()
 	if s.memo.leaderless.IsZero() {
 		s.memo.leaderless = now
 	}
+
 	s.RequeueAfter(retryDelay(s.Resource, v1beta1.ConditionReady, now))
 	if now.Sub(s.memo.leaderless) < connectGrace && s.Ready().Reason != v1beta1.ReasonNoLeader {
 		return false
 	}
+
 	s.reportOutage(v1beta1.ReasonNoLeader, gateLeader.Closedf("The %s has no leader, so clients cannot use it. "+
 		"A majority of its replicas must be running and connected.", s.Title()).With(wait.Do("Check the NATS servers")))
 	return true
@@ -158,15 +175,18 @@ func (s *session) reportOutage(reason string, w wait.Wait) {
 
 // reportReady sets Ready after a successful sync. A stream that does not receive its origin's messages is not Ready.
 func (s *session) reportReady(message string) {
-	now, causes := s.Clock.Now(), mirrorstatus.Disconnected(s.seen.server.Origins)
+	now := s.Clock.Now()
+	causes := mirrorstatus.Disconnected(s.seen.server.Origins)
 	if causes == "" {
 		s.memo.disconnected = time.Time{}
 		s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSynced, message)
 		return
 	}
+
 	if s.memo.disconnected.IsZero() {
 		s.memo.disconnected = now
 	}
+
 	s.RequeueAfter(retryDelay(s.Resource, v1beta1.ConditionReady, now))
 	switch {
 	case now.Sub(s.memo.disconnected) >= connectGrace || s.Ready().Reason == v1beta1.ReasonOriginUnreachable:
@@ -183,6 +203,7 @@ func (s *session) reportProblem(p *resource.Problem, now time.Time) {
 	if p.Reason == v1beta1.ReasonDisplaced {
 		s.SetCondition(v1beta1.ConditionDisplaced, true, p.Reason, p.Message)
 	}
+
 	switch {
 	case slices.Contains(terminalReasons, p.Reason):
 		s.SetCondition(v1beta1.ConditionReady, false, v1beta1.ReasonTerminal, p.Message)
@@ -201,10 +222,11 @@ func (s *session) reportProblem(p *resource.Problem, now time.Time) {
 	}
 }
 
-// serverStatus never lowers hadMessages and the checkpoint of a stream, because a recovering replica can report an
-// empty state.
+// serverStatus returns the next status.server. It never lowers hadMessages and the checkpoint of a stream, because a
+// recovering replica can report an empty state.
 func (s *session) serverStatus() v1beta1.ServerStatus {
-	server, last := s.seen.server, s.Status.Server
+	server := s.seen.server
+	last := s.Status.Server
 	server.ImmutableFields = s.memo.immutable
 	if server.Created != last.Created {
 		return server
@@ -217,9 +239,10 @@ func (s *session) serverStatus() v1beta1.ServerStatus {
 	return server
 }
 
-// isServerStatusDue limits the writes that traffic on a stream causes to one per resync period.
+// isServerStatusDue reports whether to update status.server. Traffic on a stream causes one write per resync period.
 func (s *session) isServerStatusDue(now time.Time, synced bool) bool {
-	last, seen := s.Status.Server, s.serverStatus()
+	last := s.Status.Server
+	seen := s.serverStatus()
 	switch {
 	case differsBeyondCounters(last, seen):
 		return true
@@ -232,10 +255,10 @@ func (s *session) isServerStatusDue(now time.Time, synced bool) bool {
 }
 
 func differsBeyondCounters(last, seen v1beta1.ServerStatus) bool {
-	return last.Created != seen.Created || last.Emptied != nil ||
-		last.Checkpoint.Sequence == 0 && seen.Checkpoint.Sequence != 0 ||
-		!slices.Equal(last.ImmutableFields, seen.ImmutableFields) ||
-		mirrorstatus.Disconnected(last.Origins) != mirrorstatus.Disconnected(seen.Origins)
+	startedOver := last.Created != seen.Created || last.Emptied != nil
+	firstCheckpoint := last.Checkpoint.Sequence == 0 && seen.Checkpoint.Sequence != 0
+	originsChanged := mirrorstatus.Disconnected(last.Origins) != mirrorstatus.Disconnected(seen.Origins)
+	return startedOver || firstCheckpoint || originsChanged || !slices.Equal(last.ImmutableFields, seen.ImmutableFields)
 }
 
 func isCatchingUp(server v1beta1.ServerStatus) bool {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +39,7 @@ func (s *session) sync(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		s.transfer = s.observeTransfer(ctx, info.Cluster)
 		if s.NeedsLateInit(s.seen.marker) {
 			if err := s.fillSpec(ctx, info.Config); err != nil {
@@ -60,17 +60,21 @@ func (s *session) prepare(ctx context.Context) error {
 			return err
 		}
 	}
-	_, invalid := s.Declared()
-	if err := cmp.Or(holdTerminal(s.Resource, s.Clock.Now()), invalid); err != nil {
+
+	if err := holdTerminal(s.Resource, s.Clock.Now()); err != nil {
 		return err
 	}
+	if _, err := s.Declared(); err != nil {
+		return err
+	}
+
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
 	return s.addFinalizerIfNeeded(ctx)
 }
 
-// addFinalizerIfNeeded saves a write for a retained object, whose deletion requires nothing.
+// addFinalizerIfNeeded adds the finalizer only for deletionPolicy Delete. A retained object needs no cleanup.
 func (s *session) addFinalizerIfNeeded(ctx context.Context) error {
 	if s.DeletionPolicy != v1beta1.DeletionDelete {
 		return nil
@@ -86,7 +90,9 @@ func (s *session) syncAnnotations(ctx context.Context) error {
 	for _, key := range keys {
 		delete(next, key)
 	}
-	if server := s.serverStatus(); server.HadMessages != nil && !ptr.Deref(s.RecreateOnLoss, false) {
+
+	server := s.serverStatus()
+	if server.HadMessages != nil && !ptr.Deref(s.RecreateOnLoss, false) {
 		next[v1beta1.AnnotationHadMessages] = string(server.Created)
 	}
 	if maps.Equal(next, s.Object.GetAnnotations()) {
@@ -98,23 +104,32 @@ func (s *session) syncAnnotations(ctx context.Context) error {
 // holdTerminal skips the reconcile of a Terminal resource, as its terminal policy requires. OwnedByOther is exempt,
 // because deleting the other resource ends it.
 func holdTerminal(r managed.Resource, now time.Time) error {
-	switch next := r.Status.NextCheckTime; {
-	case !r.Has(v1beta1.ConditionTerminal):
-	case meta.FindStatusCondition(r.Status.Conditions, v1beta1.ConditionTerminal).Reason == v1beta1.ReasonOwnedByOther:
-	case r.TerminalPolicy != v1beta1.TerminalRetry:
+	if !r.Has(v1beta1.ConditionTerminal) {
+		return nil
+	}
+
+	terminal := meta.FindStatusCondition(r.Status.Conditions, v1beta1.ConditionTerminal)
+	if terminal.Reason == v1beta1.ReasonOwnedByOther {
+		return nil
+	}
+	if r.TerminalPolicy != v1beta1.TerminalRetry {
 		return resource.Skip(0, "waiting for a spec change")
-	case next != nil && next.After(now):
+	}
+
+	if next := r.Status.NextCheckTime; next != nil && next.After(now) {
 		return resource.Skip(next.Sub(now), "the next check is not due")
 	}
 	return nil
 }
 
 // isListedUnchanged reports whether a resync is due and the shared list shows the configuration of the last sync.
+// If so, it sets s.seen from the list.
 func (s *session) isListedUnchanged(ctx context.Context) bool {
 	if s.memo.digest == "" || s.Clock.Now().Before(s.memo.due) || !s.Has(v1beta1.ConditionSynced) {
 		return false
 	}
-	listed := s.listings.get(ctx, listingKey{s.conn, s.api.Stream, s.memo.due.UnixNano()}, s.api, s.Spec.ServerName())
+	key := listingKey{conn: s.conn, stream: s.api.Stream, due: s.memo.due.UnixNano()}
+	listed := s.listings.get(ctx, key, s.api, s.Spec.ServerName())
 	if listed.digest != s.memo.digest || listed.contents.IsEmptied(s.Status.Server) {
 		return false
 	}
@@ -124,12 +139,17 @@ func (s *session) isListedUnchanged(ctx context.Context) bool {
 
 // read returns the state of the server object.
 func (s *session) read(ctx context.Context) (state lifecycle.State, err error) {
-	state.Resource, state.Identity, state.Kept = s.Resource, s.identity, s.memo.kept
-	if state.Current, err = s.api.Get(ctx, s.Spec.ServerName()); state.Current != nil {
-		s.seen, s.memo.immutable = observe(state.Current), s.Spec.ImmutableFields(state.Current.Config)
+	state.Resource = s.Resource
+	state.Identity = s.identity
+	state.Kept = s.memo.kept
+	state.Current, err = s.api.Get(ctx, s.Spec.ServerName())
+	if state.Current != nil {
+		s.seen = observe(state.Current)
+		s.memo.immutable = s.Spec.ImmutableFields(state.Current.Config)
 		state.UpToDate = s.seen.digest == s.memo.digest
 		state.OwnerExists, err = s.ownerExists(ctx, s.seen)
 	}
+
 	if err == nil {
 		state.Site, err = connect.Site(ctx, s.access.Client, s.access.Live, s.connection, s.site, s.seen.marker.Cluster)
 	}
@@ -144,12 +164,15 @@ func decide[T any](
 	if !errors.Is(err, lifecycle.ErrNeedsStream) {
 		return result, err
 	}
+
 	if state.IsConsumer() {
-		if state.Parent, err = api.Parent(ctx); err != nil {
+		state.Parent, err = api.Parent(ctx)
+		if err != nil {
 			return result, err
 		}
 		return decision(state)
 	}
+
 	state.Origins = map[string]*jsapi.Info{}
 	for _, name := range discard.Origins(state.Current.Config) {
 		info, err := api.Get(ctx, name)
@@ -165,7 +188,7 @@ func decide[T any](
 func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycle.Step, error) {
 	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
 	if err == nil && state.Current != nil && next.Desired != nil && !s.IsConsumer() {
-		err = checkReplicas(ctx, s, state.Current, next.Desired)
+		err = s.checkReplicas(ctx, state.Current, next.Desired)
 	}
 	if err != nil {
 		return next, err
@@ -180,26 +203,31 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	next, err := s.nextStep(ctx, state)
 	if next.Reclaims { // a cached earlier incarnation must not displace its successor
 		if err := s.CheckCurrent(ctx); err != nil {
 			return nil, err
 		}
 	}
+
 	switch {
 	case next.Repair != nil:
 		s.repair(ctx, next)
 	case err != nil:
+		return nil, err
 	case next.Action == lifecycle.Import:
 		err = s.fillSpec(ctx, state.Current.Config)
 	case next.Action == lifecycle.Recreate:
-		if err = s.api.ValidateConsumer(ctx, next.Desired); err == nil {
+		err = s.api.ValidateConsumer(ctx, next.Desired)
+		if err == nil {
 			err = s.deleteIfOwned(ctx, next.Cause)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
+
 	s.memo.kept = next.Kept
 	if next.Action == lifecycle.Create || next.Action == lifecycle.Recreate {
 		return s.create(ctx, next)
@@ -212,6 +240,7 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 	if err != nil {
 		return nil, err
 	}
+
 	s.recordChange(info, next.Declared)
 	switch {
 	case ptr.Deref(s.Status.Server.HadMessages, false):
@@ -219,7 +248,7 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.Title()))
 	case s.IsApplied():
 		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.Title())
-		fallthrough
+		s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
 	case s.Status.Server.Created != "":
 		s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))
 	default: // the status records the first creation, so an event would only double the writes
@@ -228,8 +257,11 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 	return info, nil
 }
 
+// recordChange remembers the server's reply to a creation or an update.
 func (s *session) recordChange(info *jsapi.Info, declared config.Config) {
-	s.seen, s.memo.changed, s.memo.immutable = observe(info), s.Clock.Now(), s.Spec.ImmutableFields(info.Config)
+	s.seen = observe(info)
+	s.memo.changed = s.Clock.Now()
+	s.memo.immutable = s.Spec.ImmutableFields(info.Config)
 	s.memo.overridden = s.Spec.FieldNames(config.Differences(info.Config, declared))
 }
 
@@ -242,11 +274,14 @@ func (s *session) fillSpec(ctx context.Context, current config.Config) error {
 		for _, field := range skipped {
 			delete(current, field)
 		}
-		if err = s.editSpec(ctx, func(spec config.Spec) { spec.Fill(current) }); err == nil {
+
+		err = s.editSpec(ctx, func(spec config.Spec) { spec.Fill(current) })
+		if err == nil {
 			s.Events.Warning(s.Object, nil, "FieldsUnmanaged", "Adopt", fmt.Sprintf(
 				"The spec cannot express the server's value of: %s. The server keeps that value.", s.Spec.FieldNames(skipped)))
 		}
 	}
+
 	if apierrors.IsInvalid(err) {
 		return resource.Stalled(v1beta1.ReasonRejected, "Cannot copy the server's configuration into the spec: %v.", err).
 			With(wait.EditSpec("Change that value on the server and set spec.terminalPolicy to Retry"))
@@ -256,7 +291,8 @@ func (s *session) fillSpec(ctx context.Context, current config.Config) error {
 
 // invalidPaths returns the paths of the fields that the API server rejected.
 func invalidPaths(err error) (paths []string) {
-	if reply, ok := errors.AsType[*apierrors.StatusError](err); ok && reply.ErrStatus.Details != nil {
+	reply, ok := errors.AsType[*apierrors.StatusError](err)
+	if ok && reply.ErrStatus.Details != nil {
 		for _, cause := range reply.ErrStatus.Details.Causes {
 			paths = append(paths, cause.Field)
 		}
@@ -267,7 +303,8 @@ func invalidPaths(err error) (paths []string) {
 // editSpec patches the configuration in the spec, unless change has no effect.
 func (s *session) editSpec(ctx context.Context, change func(config.Spec)) error {
 	preview := managed.View(s.Object.DeepCopyObject().(client.Object)).Spec
-	if change(preview); equality.Semantic.DeepEqual(preview, s.Spec) {
+	change(preview)
+	if equality.Semantic.DeepEqual(preview, s.Spec) {
 		return nil
 	}
 	next, err := apply.Patch(ctx, s.Client, s.Object, func(o client.Object) { change(managed.View(o).Spec) })

@@ -14,13 +14,15 @@ import (
 
 // observeTransfer returns the progress of a stream's move to another NATS cluster, or the zero value.
 func (s *session) observeTransfer(ctx context.Context, group jsapi.Cluster) v1beta1.Transfer {
-	desired, transfer := group.Desired, s.Status.Transfer
+	desired := group.Desired
+	transfer := s.Status.Transfer
 	if desired == nil || s.api.Stream != "" {
 		return v1beta1.Transfer{}
 	}
 	if desired.Name == "" {
 		return transfer
 	}
+
 	// The leader reaches the target before the move ends. From then on, only the status has the source.
 	if transfer.To != desired.Name {
 		if group.Name == desired.Name {
@@ -29,6 +31,7 @@ func (s *session) observeTransfer(ctx context.Context, group jsapi.Cluster) v1be
 		started := metav1.NewTime(desired.Created.Truncate(time.Second))
 		transfer = v1beta1.Transfer{From: group.Name, To: desired.Name, Started: &started}
 	}
+
 	transfer.Replicas = nil
 	for _, peer := range desired.Replicas {
 		peer.Current = peer.Name == group.Leader
@@ -37,16 +40,20 @@ func (s *session) observeTransfer(ctx context.Context, group jsapi.Cluster) v1be
 		}
 		transfer.Replicas = append(transfer.Replicas, replicaStatus(peer))
 	}
+
 	var moved, total int32
 	consumers := jsapi.Client{Transport: s.api.Transport, Stream: s.Spec.ServerName()}
-	if err := consumers.List(ctx, func(_ string, info *jsapi.Info) {
-		if total++; info.Cluster.Name == desired.Name && info.Cluster.Desired == nil {
+	err := consumers.List(ctx, func(_ string, info *jsapi.Info) {
+		total++
+		if info.Cluster.Name == desired.Name && info.Cluster.Desired == nil {
 			moved++
 		}
-	}); err != nil {
+	})
+	if err != nil {
 		log.FromContext(ctx).Info("Cannot list the consumers of a moving stream", "error", err.Error())
 		return transfer
 	}
+
 	transfer.Consumers = v1beta1.TransferConsumers{Moved: &moved, Total: &total}
 	return transfer
 }

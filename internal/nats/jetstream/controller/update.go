@@ -25,6 +25,7 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 			fmt.Sprintf("The %s was lost with its messages. Continuing with the one that NATS created.", s.Title()))
 		s.Status.Server = v1beta1.ServerStatus{}
 	}
+
 	request := next.Desired
 	if len(config.Diff(current.Config, request)) == 0 {
 		return current, nil
@@ -32,11 +33,13 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 	if current.Cluster.Name != "" {
 		request = config.NextUpdate(current.Config, request)
 	}
+
 	if !s.IsConsumer() && removesReplicas(current, request) {
 		if w := s.access.CheckLeader(ctx, s.Resource, current.Cluster.Leader); w.Blocks() {
-			return nil, resource.Blocked(w).After(5 * pollInterval)
+			return nil, resource.Blocked(w).After(readPollInterval)
 		}
 	}
+
 	info, err := s.send(ctx, current.Config, request)
 	if !jsapi.IsRefused(err) {
 		s.Events.Discard(s.Object, nil, next.Cause, next.Loss)
@@ -48,9 +51,11 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 	if err != nil {
 		return nil, err
 	}
+
 	s.recordChange(info, next.Declared)
-	s.announce(next, s.Spec.FieldNames(config.Diff(current.Config.OwnedBy(info.Config.Owner()), info.Config)),
-		current.Config.Owner().UID == "")
+	changed := config.Diff(current.Config.OwnedBy(info.Config.Owner()), info.Config)
+	wasUnmarked := current.Config.Owner().UID == ""
+	s.announce(next, s.Spec.FieldNames(changed), wasUnmarked)
 	if len(config.Diff(request, next.Desired)) > 0 {
 		return nil, errReconfiguring
 	}
@@ -60,14 +65,15 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 // removesReplicas reports whether an update can delete the message files of a follower.
 func removesReplicas(current *jsapi.Info, request config.Config) bool {
 	had := current.Config.Int("num_replicas")
-	return had > 1 && current.State.Messages > 0 && current.Config.Text("storage") != "memory" &&
-		(request.Int("num_replicas") < had ||
-			request["placement"] != nil && !config.Same(current.Config, request, "placement"))
+	followersHaveFiles := had > 1 && current.State.Messages > 0 && current.Config.Text("storage") != "memory"
+	scalesDown := request.Int("num_replicas") < had
+	moves := request["placement"] != nil && !config.Same(current.Config, request, "placement")
+	return followersHaveFiles && (scalesDown || moves)
 }
 
 // checkReplicas blocks an update that adds, moves or removes replicas of a damaged stream. NATS keeps and copies the
 // leader's, whatever it stores.
-func checkReplicas(ctx context.Context, s *session, current *jsapi.Info, desired config.Config) error {
+func (s *session) checkReplicas(ctx context.Context, current *jsapi.Info, desired config.Config) error {
 	if config.Same(current.Config, desired, "num_replicas") && config.Same(current.Config, desired, "placement") {
 		return nil
 	}
@@ -107,9 +113,11 @@ func (s *session) releaseSubjects(ctx context.Context, current config.Config, de
 			wanted = append(wanted, other.Spec.Subjects...)
 		}
 	}
+
 	subjects := current.Texts("subjects")
 	if kept := discard.Release(subjects, desired, wanted); !slices.Equal(kept, subjects) {
-		if _, err = s.api.Update(ctx, s.Spec.ServerName(), current.With(config.Config{"subjects": kept})); err == nil {
+		_, err = s.api.Update(ctx, s.Spec.ServerName(), current.With(config.Config{"subjects": kept}))
+		if err == nil {
 			s.Events.Action(s.Object, nil, "Updated", "Update",
 				fmt.Sprintf("Released the subjects of %s that another NatsStream declares.", s.Title()))
 		}
@@ -137,10 +145,11 @@ func (s *session) announce(next lifecycle.Step, changed string, remarked bool) {
 	} else if changed == "" && remarked {
 		changed = "the ownership marker"
 	}
+
 	switch {
 	case next.Adopts:
 		s.Events.Action(s.Object, nil, "Adopted", "Adopt", fmt.Sprintf("Adopted %s.", s.Title()))
-	case changed == "":
+	case changed == "": // only the content of the marker changed, which needs no event
 	case s.IsApplied():
 		s.drift = fmt.Sprintf("The %s was changed outside Kubernetes. The controller restored: %s.", s.Title(), changed)
 	default:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -14,24 +15,29 @@ import (
 // happens once the consumer has been unused for that long.
 func ConsumerUpdate(consumer, stream *jsapi.Info, desired config.Config) (effect Effect) {
 	current := consumer.Config
-	unprocessed, position := Unprocessed(consumer, stream), Position(consumer)
+	unprocessed := Unprocessed(consumer, stream)
+	position := Position(consumer)
 	for i := range unprocessed {
 		unprocessed[i].UpperBound = unprocessed[i].Count != nil
 	}
+
 	if len(unprocessed) > 0 && !Covers(filters(desired), filters(current)) {
-		effect = Effect{changed(current, desired, "filter_subject", "filter_subjects"), unprocessed}
+		effect = Effect{Fields: changed(current, desired, "filter_subject", "filter_subjects"), Loss: unprocessed}
 	}
+
 	expiry := desired
 	if desired.Int("inactive_threshold") == 0 { // every update applies the stream's limit
 		expiry = consumerLimits(stream.Config)
 	}
+
 	lost := slices.Concat(unprocessed, position)
 	if len(position) == 0 && startsAtCreation(current) { // messages can arrive before it expires
 		lost = append(lost, positionOf(consumer))
 	}
 	if len(lost) > 0 && lowers("inactive_threshold")(current, expiry) {
-		effect = Effect{append(effect.Fields, "inactive_threshold"), lost}
+		effect = Effect{Fields: append(effect.Fields, "inactive_threshold"), Loss: lost}
 	}
+
 	replicas := func(c config.Config) int64 { return cmp.Or(c.Int("num_replicas"), stream.Config.Int("num_replicas")) }
 	if fewer := replicas(current) - replicas(desired); fewer > 0 && len(position) > 0 {
 		effect.add("num_replicas", loss.Exactly("consumer", consumer.Name(), uint64(fewer), "replica"))
@@ -71,11 +77,16 @@ func uncopied(current, desired config.Config, known map[string]*jsapi.Info) (los
 	if config.Same(current, desired, "sources") && config.Same(current, desired, "mirror") {
 		return nil
 	}
+
 	kept := origins(desired)
 	for _, origin := range origins(current) {
 		name := origin.Text("name")
-		switch info, read := known[name]; {
-		case slices.ContainsFunc(kept, func(c config.Config) bool { return len(config.Diff(origin, c)) == 0 }):
+		if slices.ContainsFunc(kept, func(c config.Config) bool { return len(config.Diff(origin, c)) == 0 }) {
+			continue
+		}
+
+		info, read := known[name]
+		switch {
 		case !read || origin["external"] != nil:
 			lost = append(lost, loss.Unknown("origin stream", name, "message"))
 		case info != nil && isInterest(info.Config):
@@ -87,8 +98,8 @@ func uncopied(current, desired config.Config, known map[string]*jsapi.Info) (los
 
 // Position returns what deleting a consumer discards of the consumer itself.
 func Position(consumer *jsapi.Info) loss.Loss {
-	if consumer.Delivered.Count > 0 || consumer.Pending > 0 && startsAtCreation(consumer.Config) ||
-		!consumer.IsAuthoritative() {
+	wouldSkipPending := consumer.Pending > 0 && startsAtCreation(consumer.Config)
+	if consumer.Delivered.Count > 0 || wouldSkipPending || !consumer.IsAuthoritative() {
 		return loss.Loss{positionOf(consumer)}
 	}
 	return nil
@@ -109,7 +120,7 @@ func Unprocessed(consumer, stream *jsapi.Info) loss.Loss {
 	case !isInterest(stream.Config):
 		return nil
 	case stream.State.Consumers <= 1: // the server purges the stream, whatever the consumer's filter is
-		return messages(stream, bound{stream.State.Messages, true})
+		return messages(stream, bound{count: stream.State.Messages, exact: true})
 	case stream.Cluster.Name != "" && consumer.Cluster.Leader == "": // a starting consumer reports no counters
 		return messages(stream, bound{count: stream.State.Messages})
 	}
@@ -130,9 +141,9 @@ func filters(consumer config.Config) []string {
 
 // Covers reports whether each of the subjects is a subset of one of the patterns.
 func Covers(patterns, subjects []string) bool {
-	return !slices.ContainsFunc(subjects, func(subject string) bool {
-		return !slices.Contains(patterns, subject) &&
-			!slices.ContainsFunc(patterns, func(pattern string) bool { return wildcard.Covers(pattern, subject) })
+	return lists.All(subjects, func(subject string) bool {
+		return slices.Contains(patterns, subject) ||
+			slices.ContainsFunc(patterns, func(pattern string) bool { return wildcard.Covers(pattern, subject) })
 	})
 }
 
@@ -141,8 +152,8 @@ func Covers(patterns, subjects []string) bool {
 func Release(current, desired, wanted []string) (kept []string) {
 	for _, subject := range current {
 		shared := slices.DeleteFunc(slices.Clone(desired), func(d string) bool { return !wildcard.Overlap(subject, d) })
-		if slices.ContainsFunc(wanted, func(w string) bool { return wildcard.Overlap(subject, w) }) &&
-			Covers([]string{subject}, shared) {
+		isWanted := slices.ContainsFunc(wanted, func(w string) bool { return wildcard.Overlap(subject, w) })
+		if isWanted && Covers([]string{subject}, shared) {
 			kept = append(kept, shared...)
 		} else {
 			kept = append(kept, subject)

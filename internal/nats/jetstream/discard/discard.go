@@ -24,7 +24,8 @@ type Effect struct {
 
 func (e *Effect) add(field string, lost ...loss.Item) {
 	if len(lost) > 0 {
-		e.Fields, e.Loss = append(e.Fields, field), append(e.Loss, lost...)
+		e.Fields = append(e.Fields, field)
+		e.Loss = append(e.Loss, lost...)
 	}
 }
 
@@ -44,40 +45,54 @@ type rule struct {
 
 // rules follow stream.updateWithAdvisory and the UpdateConfig methods of the stores in nats-server.
 var rules = []rule{
-	{[]string{"max_msgs", "discard"}, evicts("max_msgs"), func(s *jsapi.Info, desired config.Config) bound {
-		return bound{s.State.Messages - desired.Int("max_msgs"), true}
-	}},
-	{[]string{"max_bytes", "discard"}, evicts("max_bytes"), func(s *jsapi.Info, desired config.Config) bound {
-		return allIf(s.State.Bytes > desired.Int("max_bytes"), s, false)
-	}},
-	{[]string{"max_age"}, shortensAge, func(s *jsapi.Info, desired config.Config) bound {
-		oldest := s.Time.Add(-time.Duration(desired.Int("max_age")))
-		return allIf(s.State.FirstTime.Before(oldest.Add(horizon)), s, s.State.LastTime.Before(oldest))
-	}},
-	{[]string{"max_msgs_per_subject"}, lowers("max_msgs_per_subject"), func(s *jsapi.Info, desired config.Config) bound {
-		// In the worst case, every subject but one has a single message.
-		limit, subjects := desired.Int("max_msgs_per_subject"), max(s.State.Subjects, 1)
-		return bound{s.State.Messages - (subjects - 1) - limit, limit == 1 || subjects == 1}
-	}},
-	{[]string{"retention"}, becomesInterest, func(s *jsapi.Info, _ config.Config) bound {
-		return bound{s.State.Messages, s.State.Consumers == 0}
-	}},
-	{[]string{"consumer_limits"}, endangersConsumers, func(s *jsapi.Info, desired config.Config) bound {
-		return allIf(isInterest(desired) && s.State.Consumers > 0, s, false)
-	}},
-	{[]string{"allow_msg_ttl", "subject_delete_marker_ttl"}, enablesTTL, func(s *jsapi.Info, _ config.Config) bound {
-		return bound{count: s.State.Messages}
-	}},
-	{[]string{"allow_msg_schedules"}, enablesSchedules, func(s *jsapi.Info, _ config.Config) bound {
-		return bound{count: s.State.Messages}
-	}},
+	{fields: []string{"max_msgs", "discard"}, tightens: evicts("max_msgs"), removes: overMaxMessages},
+	{fields: []string{"max_bytes", "discard"}, tightens: evicts("max_bytes"), removes: overMaxBytes},
+	{fields: []string{"max_age"}, tightens: shortensAge, removes: overMaxAge},
+	{fields: []string{"max_msgs_per_subject"}, tightens: lowers("max_msgs_per_subject"), removes: overMaxPerSubject},
+	{fields: []string{"retention"}, tightens: becomesInterest, removes: withoutInterest},
+	{fields: []string{"consumer_limits"}, tightens: endangersConsumers, removes: keptForConsumers},
+	{fields: []string{"allow_msg_ttl", "subject_delete_marker_ttl"}, tightens: enablesTTL, removes: anyMessage},
+	{fields: []string{"allow_msg_schedules"}, tightens: enablesSchedules, removes: anyMessage},
 }
 
+func overMaxMessages(s *jsapi.Info, desired config.Config) bound {
+	return bound{count: s.State.Messages - desired.Int("max_msgs"), exact: true}
+}
+
+func overMaxBytes(s *jsapi.Info, desired config.Config) bound {
+	return allIf(s.State.Bytes > desired.Int("max_bytes"), s, false)
+}
+
+func overMaxAge(s *jsapi.Info, desired config.Config) bound {
+	oldest := s.Time.Add(-time.Duration(desired.Int("max_age")))
+	firstExpires := s.State.FirstTime.Before(oldest.Add(horizon))
+	allExpired := s.State.LastTime.Before(oldest)
+	return allIf(firstExpires, s, allExpired)
+}
+
+func overMaxPerSubject(s *jsapi.Info, desired config.Config) bound {
+	limit := desired.Int("max_msgs_per_subject")
+	subjects := max(s.State.Subjects, 1)
+	// In the worst case, every subject but one has a single message.
+	return bound{count: s.State.Messages - (subjects - 1) - limit, exact: limit == 1 || subjects == 1}
+}
+
+func withoutInterest(s *jsapi.Info, _ config.Config) bound {
+	return bound{count: s.State.Messages, exact: s.State.Consumers == 0}
+}
+
+func keptForConsumers(s *jsapi.Info, desired config.Config) bound {
+	return allIf(isInterest(desired) && s.State.Consumers > 0, s, false)
+}
+
+func anyMessage(s *jsapi.Info, _ config.Config) bound { return bound{count: s.State.Messages} }
+
+// allIf returns all messages of an affected stream, and otherwise none.
 func allIf(affected bool, stream *jsapi.Info, exact bool) bound {
 	if !affected {
 		return bound{}
 	}
-	return bound{stream.State.Messages, exact}
+	return bound{count: stream.State.Messages, exact: exact}
 }
 
 // lowers returns a function that reports whether a limit becomes stricter. Zero and -1 mean unlimited.
@@ -93,7 +108,7 @@ func evicts(field string) func(current, desired config.Config) bool {
 		if desired.Text("discard") == "new" || desired["sealed"] == true {
 			return false
 		}
-		return lowers(field)(current, desired) || desired.Int(field) > 0 && current.Text("discard") == "new"
+		return lowers(field)(current, desired) || (desired.Int(field) > 0 && current.Text("discard") == "new")
 	}
 }
 
@@ -111,8 +126,8 @@ func becomesInterest(current, desired config.Config) bool {
 // restart. With an inherited maxAckPending, a push consumer without acknowledgements is invalid and does not load.
 func endangersConsumers(current, desired config.Config) bool {
 	before, after := consumerLimits(current), consumerLimits(desired)
-	return lowers("inactive_threshold")(before, after) ||
-		before.Int("max_ack_pending") <= 0 && after.Int("max_ack_pending") > 0
+	addsAckLimit := before.Int("max_ack_pending") <= 0 && after.Int("max_ack_pending") > 0
+	return lowers("inactive_threshold")(before, after) || addsAckLimit
 }
 
 // enablesTTL reports whether stored TTL headers take effect. Only replicated messages can have one already.
@@ -147,16 +162,19 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 		if !r.tightens(stream.Config, desired) {
 			continue
 		}
+
 		removed := r.removes(stream, desired)
 		if removed.count <= 0 && stream.IsAuthoritative() {
 			continue
 		}
-		total = bound{total.count + removed.count, removed.exact && len(effect.Fields) == 0}
+		total = bound{count: total.count + removed.count, exact: removed.exact && len(effect.Fields) == 0}
 		effect.Fields = append(effect.Fields, changed(stream.Config, desired, r.fields...)...)
 	}
+
 	if len(effect.Fields) > 0 {
 		effect.Loss = messages(stream, total)
 	}
+
 	fewer := stream.Config.Int("num_replicas") - max(desired.Int("num_replicas"), 1)
 	if fewer > 0 && (stream.State.Messages > 0 || !stream.IsAuthoritative()) {
 		effect.add("num_replicas", loss.Exactly("stream", stream.Name(), uint64(fewer), "replica"))
@@ -164,6 +182,7 @@ func StreamUpdate(stream *jsapi.Info, desired config.Config, origins map[string]
 	if stream.State.Consumers > 0 && endangersConsumers(stream.Config, desired) {
 		effect.add("consumer_limits", loss.AtMost("stream", stream.Name(), uint64(stream.State.Consumers), "consumer"))
 	}
+
 	effect.add(originField(stream.Config), uncopied(stream.Config, desired, origins)...)
 	slices.Sort(effect.Fields)
 	effect.Fields = slices.Compact(effect.Fields)
@@ -180,11 +199,14 @@ func Later(stream *jsapi.Info, desired config.Config) (effect Effect) {
 		(evicts("max_msgs")(current, desired) || evicts("max_bytes")(current, desired)) {
 		effect.Fields = append(effect.Fields, "discard")
 	}
+
 	const perSubject = "discard_new_per_subject"
 	if current[perSubject] == true && desired[perSubject] != true && desired.Int("max_msgs_per_subject") > 0 {
 		effect.Fields = append(effect.Fields, changed(current, desired, "discard", perSubject)...)
 	}
-	if effect.Loss = messages(stream, bound{count: stream.State.Messages}); len(effect.Fields) == 0 || effect.Loss == nil {
+
+	effect.Loss = messages(stream, bound{count: stream.State.Messages})
+	if len(effect.Fields) == 0 || effect.Loss == nil {
 		return Effect{}
 	}
 	return effect
@@ -195,6 +217,7 @@ func narrowed(current, desired config.Config) (fields []string) {
 	if shortensAge(current, desired) {
 		fields = append(fields, "max_age")
 	}
+
 	for _, field := range []string{"max_msgs", "max_bytes"} {
 		if lowers(field)(current, desired) && evicts(field)(current, desired) {
 			fields = append(fields, field)
@@ -203,6 +226,7 @@ func narrowed(current, desired config.Config) (fields []string) {
 	if lowers("max_msgs_per_subject")(current, desired) && desired["discard_new_per_subject"] != true {
 		fields = append(fields, "max_msgs_per_subject")
 	}
+
 	if desired["subjects"] != nil && !Covers(desired.Texts("subjects"), current.Texts("subjects")) {
 		fields = append(fields, "subjects")
 	}
@@ -211,7 +235,7 @@ func narrowed(current, desired config.Config) (fields []string) {
 
 // StreamDeletion returns what deleting a stream discards. origins is as in StreamUpdate.
 func StreamDeletion(stream *jsapi.Info, origins map[string]*jsapi.Info) loss.Loss {
-	lost := messages(stream, bound{stream.State.Messages, true})
+	lost := messages(stream, bound{count: stream.State.Messages, exact: true})
 	if stream.State.Consumers > 0 {
 		lost = append(lost, loss.Exactly("stream", stream.Name(), uint64(stream.State.Consumers), "consumer"))
 	}
@@ -224,6 +248,7 @@ func PurgesAtRestart(stream *jsapi.Info) bool {
 	return stream.Config.Int("first_seq") > int64(min(stream.State.FirstSeq, math.MaxInt64))
 }
 
+// messages returns the loss of the removed messages. Their number is unknown unless the leader replied.
 func messages(stream *jsapi.Info, removed bound) loss.Loss {
 	count := uint64(max(min(removed.count, stream.State.Messages), 0))
 	switch {

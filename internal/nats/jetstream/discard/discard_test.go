@@ -172,7 +172,8 @@ func TestDeletionAndOrigins(t *testing.T) {
 func TestPurgesAtRestart(t *testing.T) {
 	for configured, want := range map[string]bool{"null": false, "8": false, "9": false, "10": true} {
 		s := stream(t, "first_seq: "+configured)
-		if s.State.FirstSeq = 9; PurgesAtRestart(s) != want {
+		s.State.FirstSeq = 9
+		if PurgesAtRestart(s) != want {
 			t.Errorf("first_seq %s: want %t", configured, want)
 		}
 	}

@@ -23,23 +23,29 @@ func Account(ctx context.Context, send jsapi.Transport, cluster string) (*Snapsh
 	if err := send.Request(ctx, "$SYS.REQ.USER.INFO", nil, &user); err != nil {
 		return nil, err
 	}
+
 	if user.Data.Account == "" {
 		return nil, errors.New("the server did not report the user's account")
 	}
-	s, account := newSnapshot(), monitorapi.Account{ID: user.Data.Account, Name: user.Data.Account}
-	verdict, err := settled.CheckAccount(ctx, func() (_ monitorapi.Account, err error) {
+
+	s := newSnapshot()
+	account := monitorapi.Account{ID: user.Data.Account, Name: user.Data.Account}
+	verdict, err := settled.CheckAccount(ctx, func() (monitorapi.Account, error) {
+		var err error
 		account.Streams, s.Missing, err = listStreams(ctx, send, cluster)
 		return account, err
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	s.Account = account.ID
 	s.addAccount("", account)
 	servers := sets.New[string]()
 	for _, g := range s.groups {
 		servers.Insert(g.Members...)
 	}
+
 	for name := range servers {
 		s.Servers = append(s.Servers, placement.Server{Name: name})
 	}
@@ -54,17 +60,21 @@ func listStreams(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	streams = slices.DeleteFunc(all.Streams, func(s monitorapi.Stream) bool {
 		return s.Config == nil || s.Cluster == nil || s.Cluster.Name != cluster
 	})
+
 	consumers := make([]listing, len(streams))
 	err = forEach(ctx, len(streams), func(i int) (err error) {
 		if streams[i].State.Consumers > 0 {
 			consumers[i], err = list(ctx, send, "$JS.API.CONSUMER.LIST."+streams[i].Config.Name)
 		}
-		streams[i].Name, streams[i].Consumers = streams[i].Config.Name, consumers[i].Consumers
+		streams[i].Name = streams[i].Config.Name
+		streams[i].Consumers = consumers[i].Consumers
 		return err
 	})
+
 	for _, listed := range slices.Concat(consumers, []listing{all}) {
 		for _, name := range listed.Missing {
 			missing = append(missing, name+" is unavailable")
@@ -85,6 +95,7 @@ type listing struct {
 	Missing   []string              `json:"missing"`
 }
 
+// list reads all pages of a stream or consumer list.
 func list(ctx context.Context, send jsapi.Transport, subject string) (all listing, err error) {
 	for offset := 0; offset < maxItems; {
 		var page listing
@@ -94,9 +105,12 @@ func list(ctx context.Context, send jsapi.Transport, subject string) (all listin
 		if page.Error != nil {
 			return all, page.Error
 		}
-		all.Streams, all.Consumers = append(all.Streams, page.Streams...), append(all.Consumers, page.Consumers...)
+
+		all.Streams = append(all.Streams, page.Streams...)
+		all.Consumers = append(all.Consumers, page.Consumers...)
 		all.Missing = append(all.Missing, page.Missing...)
-		if offset += page.Limit; page.Limit <= 0 || offset >= page.Total {
+		offset += page.Limit
+		if page.Limit <= 0 || offset >= page.Total {
 			break
 		}
 	}

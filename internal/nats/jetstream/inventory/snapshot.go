@@ -46,11 +46,15 @@ func (s *Snapshot) addAccount(server string, account monitorapi.Account) {
 		id := placement.ID{Account: account.ID, Stream: stream.Name}
 		from := ptr.Deref(stream.Config, monitorapi.StreamConfig{})
 		config := &placement.Config{
-			Cluster: from.Placement.Cluster, Tags: from.Placement.Tags,
-			MaxBytes: from.MaxBytes, InMemory: from.Storage == "memory", OwnerUID: from.Metadata.Owner,
+			Cluster:       from.Placement.Cluster,
+			Tags:          from.Placement.Tags,
+			MaxBytes:      from.MaxBytes,
+			InMemory:      from.Storage == "memory",
+			OwnerUID:      from.Metadata.Owner,
 			OwnerIdentity: from.Metadata.Identity,
 			Created:       v1beta1.Timestamp(stream.Created.UTC().Format(time.RFC3339Nano)),
 		}
+
 		if known := s.groups[id]; known != nil {
 			config = known.Config
 		}
@@ -58,6 +62,7 @@ func (s *Snapshot) addAccount(server string, account monitorapi.Account) {
 		if len(seen.Replicas)+1 < from.Replicas {
 			s.Unsettled = append(s.Unsettled, fmt.Sprintf("%s has too few replicas", id))
 		}
+
 		s.addGroup(server, id, config, seen)
 		for _, consumer := range stream.Consumers {
 			id.Consumer = consumer.Name
@@ -66,6 +71,7 @@ func (s *Snapshot) addAccount(server string, account monitorapi.Account) {
 	}
 }
 
+// addGroup merges one report of a group into the snapshot.
 func (s *Snapshot) addGroup(server string, id placement.ID, config *placement.Config, seen monitorapi.Group) {
 	g := s.groups[id]
 	if g == nil {
@@ -73,11 +79,15 @@ func (s *Snapshot) addGroup(server string, id placement.ID, config *placement.Co
 		s.groups[id] = g
 	}
 	if seen.Desired != nil {
-		g.Moving, g.Target = true, cmp.Or(g.Target, seen.Desired.Name)
+		g.Moving = true
+		g.Target = cmp.Or(g.Target, seen.Desired.Name)
 	}
-	if server = cmp.Or(server, seen.Leader); server == "" {
+
+	server = cmp.Or(server, seen.Leader)
+	if server == "" {
 		return
 	}
+
 	g.Members = append(g.Members, server)
 	if seen.Leader == server { // only the leader knows the other members
 		g.Leader = server
@@ -92,8 +102,10 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 	s.Groups = slices.SortedFunc(maps.Values(s.groups), func(a, b *placement.Group) int {
 		return cmp.Or(cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Consumer, b.Consumer))
 	})
+
 	for _, g := range s.Groups {
-		if g.Members = distinct(g.Members); len(g.Members) > 1 {
+		g.Members = distinct(g.Members)
+		if len(g.Members) > 1 {
 			g.Config.ReplicatedGroups++
 		}
 		g.Damaged = s.Account == "" && !verdict.Replicas[settled.Group(g.StreamID())].Agrees()
@@ -101,6 +113,7 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 			s.Unsettled = append(s.Unsettled, fmt.Sprintf("%s is moving", g.StreamID()))
 		}
 	}
+
 	for _, group := range verdict.Groups {
 		if group.Reason == clusterv1beta1.ReasonMembersOffline {
 			s.Unsettled = append(s.Unsettled, group.Servers[0]+" is offline")
@@ -109,11 +122,14 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 	if verdict.Known && !verdict.Settled {
 		s.Unsettled = append(s.Unsettled, verdict.Message)
 	}
+
 	if len(verdict.Unchecked) > 0 { // a shared connection does not tell a denied request from a slow one
 		s.Unsettled = append(s.Unsettled, "the user may lack the permission to publish to "+settled.HealthSubject)
 	}
+
 	slices.SortFunc(s.Servers, func(a, b placement.Server) int { return cmp.Compare(a.Name, b.Name) })
-	s.Missing, s.Unsettled = distinct(s.Missing), distinct(s.Unsettled)
+	s.Missing = distinct(s.Missing)
+	s.Unsettled = distinct(s.Unsettled)
 	return s
 }
 

@@ -33,21 +33,25 @@ func (s System) Cluster(ctx context.Context, known []string) (*Snapshot, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	stats, err := client.Stats(ctx, connected.Server.Name)
 	if err != nil {
 		return nil, err
 	}
+
 	local := sets.New(known...).Insert(connected.Server.Name)
 	for _, route := range stats.Routes {
 		local.Insert(route.Name)
 	}
+
 	r := &recorder{client: client, consumers: true}
 	return r.snapshot(ctx, connected, local.Has, func(targets []settled.Target) settled.Verdict {
-		return settled.Check(ctx, struct {
+		api := struct {
 			*recorder
 			settled.HealthAPI
 			settled.RemoteAPI
-		}{r, client, client}, targets, true)
+		}{recorder: r, HealthAPI: client, RemoteAPI: client}
+		return settled.Check(ctx, api, targets, true)
 	}), nil
 }
 
@@ -69,11 +73,14 @@ func (s System) CheckConfined(ctx context.Context, snapshot *Snapshot) error {
 	if len(snapshot.Remote) == 0 {
 		return nil
 	}
+
 	client, _, err := sysapi.Over(ctx, s.Send, s.ServerID)
 	if err != nil {
 		return err
 	}
-	remote, tags := distinct(snapshot.Remote), placement.CommonTags(snapshot.Servers)
+
+	remote := distinct(snapshot.Remote)
+	tags := placement.CommonTags(snapshot.Servers)
 	return forEach(ctx, len(remote), func(i int) error {
 		reply, err := client.Describe(ctx, remote[i])
 		if err != nil {
@@ -93,6 +100,7 @@ func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, clu
 	if err != nil {
 		return err
 	}
+
 	return forEach(ctx, len(servers), func(i int) error {
 		if servers[i].Cluster != cluster {
 			return nil
@@ -101,6 +109,7 @@ func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, clu
 		if err != nil {
 			return fmt.Errorf("the user must be allowed to publish to %s: %w", sysapi.Ping("HEALTHZ"), err)
 		}
+
 		if len(health.Errors) > 0 {
 			byText := func(a, b monitorapi.HealthError) int { return cmp.Compare(a.Error, b.Error) }
 			return fmt.Errorf("%s reports %q", servers[i].Name, slices.MinFunc(health.Errors, byText).Error)
@@ -112,11 +121,13 @@ func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, clu
 // audit returns an error if the server may store streams of an expired or deleted account, which the general health
 // check skips.
 func audit(ctx context.Context, client *sysapi.Client, server string) error {
-	observed := settled.Audit(ctx, struct {
+	api := struct {
 		*recorder
 		settled.AccountsAPI
-	}{&recorder{client: client}, client}, []settled.Target{{Name: server, At: server}})
+	}{recorder: &recorder{client: client}, AccountsAPI: client}
+	observed := settled.Audit(ctx, api, []settled.Target{{Name: server, At: server}})
 	answer, ok := observed.Servers[0].Answer.Get()
+
 	switch {
 	case !ok || !answer.JetStreamUp:
 		return fmt.Errorf("%s does not report its streams", server)
@@ -139,10 +150,11 @@ type recorder struct {
 func (r *recorder) Varz(ctx context.Context, server string) (monitorapi.Varz, error) {
 	reply, err := r.client.Describe(ctx, server)
 	r.replies.Store(server, &reply)
-	return monitorapi.Varz{ID: reply.Server.ID, Name: reply.Server.Name, Gateway: monitorapi.ListenerVarz{Port: -1}}, err
+	assumed := monitorapi.ListenerVarz{Port: -1} // any port but 0 means that the listener is enabled
+	return monitorapi.Varz{ID: reply.Server.ID, Name: reply.Server.Name, Gateway: assumed}, err
 }
 
-// Jsz follows Varz.
+// Jsz reads one page and adds it to the server's reply. Varz must be called first.
 func (r *recorder) Jsz(ctx context.Context, server string, offset, limit int) (monitorapi.Jsz, error) {
 	page, err := r.client.Streams(ctx, server, offset, limit, r.consumers)
 	all := &r.replyOf(server).Jsz
@@ -165,6 +177,7 @@ func (r *recorder) snapshot(
 	if problem != "" {
 		s.Missing = append(s.Missing, problem)
 	}
+
 	var targets []settled.Target
 	for _, member := range members {
 		if !selected(member.Name) {
@@ -178,14 +191,17 @@ func (r *recorder) snapshot(
 			s.Missing = append(s.Missing, member.Name+" is offline")
 		}
 	}
+
 	if len(s.Missing) > 0 {
 		return s.finish(settled.Verdict{})
 	}
+
 	slices.SortFunc(targets, func(a, b settled.Target) int { return cmp.Compare(a.Name, b.Name) })
 	verdict := judge(targets)
 	for _, name := range verdict.Silent {
 		s.Missing = append(s.Missing, name+" does not answer"+verdict.Cause)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(verdict.Servers)) {
 		s.addServer(*r.replyOf(name))
 	}
@@ -211,20 +227,31 @@ func (r *recorder) metaMembers(ctx context.Context, leader string) (members []mo
 }
 
 func (s *Snapshot) addServer(reply sysapi.Description) {
-	server, d := reply.Server, reply.Jsz
+	server := reply.Server
+	d := reply.Jsz
 	if leaderOf(reply) == "" {
 		s.Missing = append(s.Missing, server.Name+" has no contact with the meta leader")
 		return
 	}
+
+	maxGroups := d.GroupLimits.MaxHAAssets
+	if maxGroups <= 0 { // unlimited
+		maxGroups = math.MaxInt64
+	}
+
 	s.Servers = append(s.Servers, placement.Server{
-		Name: server.Name, ID: server.ID, Cluster: server.Cluster, Tags: server.Tags,
+		Name:    server.Name,
+		ID:      server.ID,
+		Cluster: server.Cluster,
+		Tags:    server.Tags,
 		Capacity: &placement.Capacity{
 			Memory:    d.Config.MaxMemory - int64(max(d.Memory, d.ReservedMemory)),
 			Storage:   d.Config.MaxStorage - int64(max(d.Storage, d.ReservedStorage)),
-			Groups:    max(cmp.Or(max(d.GroupLimits.MaxHAAssets, 0), math.MaxInt64)-d.HAAssets, 0),
+			Groups:    max(maxGroups-d.HAAssets, 0),
 			UniqueTag: d.Config.UniqueTag,
 		},
 	})
+
 	for _, account := range d.Accounts {
 		s.addAccount(server.Name, account)
 	}

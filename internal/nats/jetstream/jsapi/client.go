@@ -54,6 +54,7 @@ func (t Transport) InDomain(domain string) Transport {
 	if domain == "" {
 		return t
 	}
+
 	return func(ctx context.Context, subject string, body []byte) ([]byte, error) {
 		if rest, found := strings.CutPrefix(subject, "$JS.API."); found {
 			subject = "$JS." + domain + ".API." + rest
@@ -221,6 +222,7 @@ func (t Transport) Level(ctx context.Context) (int, error) {
 			Level int `json:"level"`
 		} `json:"api"`
 	}
+
 	if err := t.Request(ctx, "$JS.API.INFO", nil, &out); err != nil {
 		return 0, err
 	}
@@ -234,11 +236,14 @@ func (t Transport) Level(ctx context.Context) (int, error) {
 func (t Transport) Request(ctx context.Context, subject string, body, out any) (err error) {
 	var data []byte
 	if body != nil {
-		if data, err = json.Marshal(body); err != nil {
+		data, err = json.Marshal(body)
+		if err != nil {
 			return err
 		}
 	}
-	if data, err = t(ctx, subject, data); err != nil {
+
+	data, err = t(ctx, subject, data)
+	if err != nil {
 		return err
 	}
 	if err := memlimit.Unmarshal(ctx, data, out); err != nil {
@@ -261,7 +266,7 @@ func (c Client) requestInfo(ctx context.Context, verb, name string, body any) (*
 // Get returns an object, or nil if the server replies that it does not exist. A consumer's missing stream is an error.
 func (c Client) Get(ctx context.Context, name string) (*Info, error) {
 	info, err := c.requestInfo(ctx, "INFO", name, nil)
-	if hasCode(err, codeConsumerNotFound) || c.Stream == "" && IsStreamNotFound(err) {
+	if hasCode(err, codeConsumerNotFound) || (c.Stream == "" && IsStreamNotFound(err)) {
 		return nil, nil
 	}
 	return info, err
@@ -279,10 +284,12 @@ func (c Client) List(ctx context.Context, visit func(name string, info *Info)) e
 		if err != nil {
 			return err
 		}
+
 		for _, info := range slices.Concat(page.Streams, page.Consumers) {
 			visit(info.Name(), &info)
 		}
-		if offset += page.Limit; page.Limit <= 0 || offset >= page.Total {
+		offset += page.Limit
+		if page.Limit <= 0 || offset >= page.Total {
 			break
 		}
 	}
@@ -336,12 +343,15 @@ func (c Client) ValidateConsumer(ctx context.Context, desired config.Config) err
 	if !hasCode(err, codeNoConsumerToUpdate) {
 		return err
 	}
+
 	// The server checks the rules of work queues only at creation.
 	stream, err := c.Parent(ctx)
 	if err != nil || stream.Config.Text("retention") != "workqueue" {
 		return err
 	}
-	if ack := desired.Text("ack_policy"); ack == "none" || ack == "all" || desired.Text("deliver_policy") != "all" {
+
+	ack := desired.Text("ack_policy")
+	if ack == "none" || ack == "all" || desired.Text("deliver_policy") != "all" {
 		return errWorkQueue
 	}
 	return nil

@@ -91,6 +91,7 @@ func IsRejected(err error) bool {
 	if !ok || IsConflict(err) {
 		return errors.Is(err, errWorkQueue)
 	}
+
 	switch reply.Code {
 	case codeInvalidConfig, codeNotClustered:
 		return true

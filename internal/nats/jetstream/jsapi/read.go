@@ -22,12 +22,30 @@ const (
 	windowSize = 8 * chunkSize
 	// maxGaps is the longest list of deleted sequences that is requested.
 	maxGaps = 100_000
+	// readBytes is charged to the memory budget for the buffers of one read.
+	readBytes = 5 * windowSize
+	// The subscription queues at most two windows.
+	maxPendingBytes  = 2 * windowSize
+	maxPendingChunks = maxPendingBytes / chunkSize
+	// chunkTimeout bounds the wait for the next part of a snapshot.
+	chunkTimeout = 3 * requestTimeout
 )
 
-// pace limits all reads together to 16 MiB per second, because what a connection has received stays charged to the
-// memory budget for two seconds. unpacking limits the CPU time for decompression, in reads of a few KiB.
-var pace, unpacking = flowcontrol.NewTokenBucketRateLimiter(128, 1), flowcontrol.NewTokenBucketRateLimiter(1<<15, 1<<10)
+// The values of the Status header with which a server ends a snapshot.
+const (
+	statusComplete = "204"
+	statusFailed   = "500"
+)
 
+var (
+	// pace limits all reads together to 16 MiB per second, because what a connection has received stays charged to the
+	// memory budget for two seconds.
+	pace = flowcontrol.NewTokenBucketRateLimiter((16<<20)/chunkSize, 1)
+	// unpacking limits the CPU time for decompression, in reads of a few KiB.
+	unpacking = flowcontrol.NewTokenBucketRateLimiter(1<<15, 1<<10)
+)
+
+// gaps returns the number of absent sequences between the first and the last message.
 func (s State) gaps() int64 { return int64(s.LastSeq+1-s.FirstSeq) - s.Messages }
 
 var (
@@ -42,37 +60,53 @@ var (
 //
 // A server before 2.15 is not checked. Its snapshot copies the files unread, and its own check stops the stream.
 func (c Client) ReadAll(ctx context.Context, conn *nats.Conn, name, leader string) error {
-	if v, err := version.ParseGeneric(conn.ConnectedServerVersion()); err == nil && v.LessThan(version.MajorMinor(2, 15)) {
+	connected, err := version.ParseGeneric(conn.ConnectedServerVersion())
+	if err == nil && connected.LessThan(version.MajorMinor(2, 15)) {
 		return nil
 	}
+
 	chunks, err := conn.SubscribeSync(conn.NewInbox())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = chunks.Unsubscribe() }()
-	if err := cmp.Or(memlimit.Keep(ctx, 5*windowSize), chunks.SetPendingLimits(16, 2*windowSize)); err != nil {
+
+	budgetErr := memlimit.Keep(ctx, readBytes)
+	limitsErr := chunks.SetPendingLimits(maxPendingChunks, maxPendingBytes)
+	if err := cmp.Or(budgetErr, limitsErr); err != nil {
 		return err
 	}
+
 	before, err := c.request(ctx, "SNAPSHOT", name, map[string]any{
 		"deliver_subject": chunks.Subject, "no_consumers": true, "chunk_size": chunkSize, "window_size": windowSize,
 	})
 	if err != nil {
 		return err
 	}
+
 	seen, err := scan(ctx, chunks, before.State)
 	if err != nil {
 		return err
 	}
+
 	after, err := c.request(ctx, "INFO", name, map[string]bool{"deleted_details": before.State.gaps() < maxGaps})
-	if err != nil || after.Cluster.Leader != leader {
-		return cmp.Or(err, errors.New("another server leads now"))
+	if err != nil {
+		return err
 	}
-	return cmp.Or(seen.check(before.State, after.State), checkDropped(before.State, after.Info))
+	if after.Cluster.Leader != leader {
+		return errors.New("another server leads now")
+	}
+
+	if err := seen.check(before.State, after.State); err != nil {
+		return err
+	}
+	return checkDropped(before.State, after.Info)
 }
 
 // checkDropped looks for the damaged blocks that a server drops without an error. It lists only some of them as lost.
 func checkDropped(before State, after Info) error {
-	now, added := after.State, int64(after.State.LastSeq-before.LastSeq)
+	now := after.State
+	added := int64(after.State.LastSeq - before.LastSeq)
 	idle := added == 0 && after.Config.Text("retention") == "limits" && after.Config["allow_msg_ttl"] != true
 	switch {
 	case now.Lost != nil && len(now.Lost.Sequences) > 0, idle && now.gaps() > before.gaps():
@@ -91,7 +125,10 @@ type contents struct {
 
 // check looks for messages with a wrong checksum, which a server leaves out of a snapshot but still counts.
 func (c contents) check(before, now State) error {
-	if c.messages < now.Messages-int64(now.LastSeq-before.LastSeq) || now.gaps() == 0 && c.absent >= now.FirstSeq {
+	added := int64(now.LastSeq - before.LastSeq)
+	tooFew := c.messages < now.Messages-added
+	lacksStored := now.gaps() == 0 && c.absent >= now.FirstSeq
+	if tooFew || lacksStored {
 		return ErrDamaged
 	}
 	return nil
@@ -103,7 +140,8 @@ type readerFunc func([]byte) (int, error)
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // scan receives the snapshot of a stream with the given state.
-func scan(ctx context.Context, chunks *nats.Subscription, state State) (seen contents, ended error) {
+func scan(ctx context.Context, chunks *nats.Subscription, state State) (contents, error) {
+	var ended error
 	var rest []byte
 	packed := readerFunc(func(p []byte) (int, error) {
 		if len(rest) == 0 && ended == nil {
@@ -113,23 +151,33 @@ func scan(ctx context.Context, chunks *nats.Subscription, state State) (seen con
 		rest = rest[n:]
 		return n, ended
 	})
+
 	unpacked := s2.NewReader(packed, s2.ReaderMaxBlockSize(windowSize))
-	entries, last := archive.NewReader(readerFunc(func(p []byte) (int, error) {
+	entries := archive.NewReader(readerFunc(func(p []byte) (int, error) {
 		n, err := unpacked.Read(p)
-		return n, cmp.Or(err, unpacking.Wait(ctx))
-	})), uint64(0)
+		waitErr := unpacking.Wait(ctx)
+		return n, cmp.Or(err, waitErr)
+	}))
+
+	var seen contents
+	var last uint64
 	entry, err := entries.Next()
 	if errors.Is(err, archive.ErrInvalidArchive) { // the leader is older than the connected server
-		seen.messages, err = state.Messages, io.EOF
+		seen.messages = state.Messages
+		err = io.EOF
 	}
+
 	for ; err == nil; entry, err = entries.Next() {
 		if entry.Sequence > last+1 {
 			seen.absent = entry.Sequence - 1
 		}
 		if entry.Sequence > 0 {
-			seen.messages, last = seen.messages+1, entry.Sequence
+			seen.messages = seen.messages + 1
+			last = entry.Sequence
 		}
 	}
+
+	// Receive the rest. The server's own error takes precedence over one of the archive.
 	if _, failure := io.Copy(io.Discard, packed); failure != nil || errors.Is(err, io.EOF) {
 		err = failure
 	}
@@ -138,20 +186,27 @@ func scan(ctx context.Context, chunks *nats.Subscription, state State) (seen con
 
 // nextChunk acknowledges and returns a part of a snapshot, or returns io.EOF.
 func nextChunk(ctx context.Context, chunks *nats.Subscription) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, chunkTimeout)
 	defer cancel()
+
 	chunk, err := chunks.NextMsgWithContext(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case chunk.Header.Get("Status") == "500":
+	}
+
+	status := chunk.Header.Get("Status")
+	switch {
+	case status == statusFailed:
 		return nil, fmt.Errorf("%w: %.300s", ErrDamaged, chunk.Header.Get("Description"))
-	case cmp.Or(chunk.Header.Get("Status"), "204") != "204":
+	case status != "" && status != statusComplete:
 		return nil, fmt.Errorf("%.300s", chunk.Header.Get("Description"))
 	case len(chunk.Data) == 0:
 		return nil, io.EOF
 	case !strings.HasPrefix(chunk.Reply, "$JS.SNAPSHOT.ACK."): // the last one; no sender may choose another subject
 		return chunk.Data, nil
 	}
-	return chunk.Data, cmp.Or(pace.Wait(ctx), chunk.Respond(nil))
+
+	waitErr := pace.Wait(ctx)
+	ackErr := chunk.Respond(nil)
+	return chunk.Data, cmp.Or(waitErr, ackErr)
 }

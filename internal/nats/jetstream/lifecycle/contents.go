@@ -24,8 +24,11 @@ type Contents struct {
 // ContentsOf summarizes a reply.
 func ContentsOf(info *jsapi.Info) Contents {
 	return Contents{
-		State: info.State, Created: info.CreatedAt(), Time: info.Time, Authoritative: info.IsAuthoritative(),
-		HadMessages: info.State.Messages > 0 || info.State.LastSeq >= uint64(max(info.Config.Int("first_seq"), 1)),
+		State:         info.State,
+		Created:       info.CreatedAt(),
+		Time:          info.Time,
+		Authoritative: info.IsAuthoritative(),
+		HadMessages:   info.State.Messages > 0 || info.State.LastSeq >= uint64(max(info.Config.Int("first_seq"), 1)),
 	}
 }
 
@@ -39,7 +42,8 @@ func (c Contents) Checkpoint() v1beta1.Checkpoint {
 		at = c.LastTime
 	}
 	return v1beta1.Checkpoint{
-		Sequence: int64(min(c.LastSeq, math.MaxInt64)), Time: v1beta1.Timestamp(at.UTC().Format(time.RFC3339Nano)),
+		Sequence: int64(min(c.LastSeq, math.MaxInt64)),
+		Time:     v1beta1.Timestamp(at.UTC().Format(time.RFC3339Nano)),
 	}
 }
 
@@ -52,6 +56,7 @@ func (c Contents) IsEmptied(last v1beta1.ServerStatus) bool {
 	if c.Created != last.Created || !ptr.Deref(last.HadMessages, false) {
 		return false
 	}
+
 	at, err := time.Parse(time.RFC3339, string(last.Checkpoint.Time))
 	sequence := uint64(max(last.Checkpoint.Sequence, 0))
 	switch {
@@ -61,10 +66,12 @@ func (c Contents) IsEmptied(last v1beta1.ServerStatus) bool {
 		return true
 	case !c.Authoritative:
 		return false
-	case err != nil:
+	case err != nil: // there is no checkpoint
 		return !c.HadMessages
 	}
-	return c.LastSeq < sequence || c.Messages > 0 && c.FirstSeq <= sequence && c.FirstTime.After(at)
+
+	reusesSequences := c.Messages > 0 && c.FirstSeq <= sequence && c.FirstTime.After(at)
+	return c.LastSeq < sequence || reusesSequences
 }
 
 // predates reports whether the stream has a message, or the record of its last one, from before the given time.

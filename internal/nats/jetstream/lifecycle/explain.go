@@ -62,16 +62,22 @@ func (s State) explain(in Input, reason string, declared config.Config) *resourc
 }
 
 func (s State) explainLoss(in Input) *resource.Problem {
-	state, way := "has started over, as it does when all its replicas are lost", "Otherwise, accept the loss"
+	state := "has started over, as it does when all its replicas are lost"
+	way := "Otherwise, accept the loss"
 	if in.Object == nil {
-		state, way = "no longer exists", "Otherwise, create an empty one"
+		state = "no longer exists"
+		way = "Otherwise, create an empty one"
 	} else if !in.Object.Emptied {
 		state = "was replaced by a new one at " + string(in.Object.Created)
 	}
+
 	accept := consent.Consent{
-		On: s.Object, Key: v1beta1.AnnotationAcceptStreamLoss, Token: string(in.lossID()),
-		Loss: loss.Loss{loss.Whole("the earlier messages of", s.Title())},
+		On:    s.Object,
+		Key:   v1beta1.AnnotationAcceptStreamLoss,
+		Token: string(in.lossID()),
+		Loss:  loss.Loss{loss.Whole("the earlier messages of", s.Title())},
 	}
+
 	return resource.Stalled(v1beta1.ReasonDataLossSuspected, "The %s had data and %s.", s.Title(), state).
 		With(wait.Do("Restore it"), accept.Remedy(way))
 }
@@ -83,11 +89,13 @@ func (s State) explainOwner(object *Object) *resource.Problem {
 	} else if object.Owner == "" {
 		name = "the resource with status.server.created " + string(object.Created)
 	}
+
 	if !object.OwnerExists {
 		return resource.Stalled(v1beta1.ReasonOwnedByOther, "The %s belongs to %s, which can be in another Kubernetes "+
 			"cluster.", s.Title(), name).With(owner.Reclaim(s.Object, printable(object.Owner)).
 			Remedy("To take it over, set spec.adoptionPolicy to Adopt and run"))
 	}
+
 	return resource.Stalled(v1beta1.ReasonOwnedByOther, "The %s belongs to %s.", s.Title(), name).
 		With(wait.Do("Delete this resource"), wait.Do("To transfer ownership instead, delete the owner with "+
 			"deletionPolicy Retain, and set spec.adoptionPolicy to Adopt here"))
@@ -96,7 +104,9 @@ func (s State) explainOwner(object *Object) *resource.Problem {
 // printable makes a part of a marker safe to use in a command that the user copies.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
-		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("-./", r) {
+		isLetter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
+		isDigit := '0' <= r && r <= '9'
+		if isLetter || isDigit || strings.ContainsRune("-./", r) {
 			return r
 		}
 		return '_'

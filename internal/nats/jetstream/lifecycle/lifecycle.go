@@ -87,13 +87,14 @@ type Plan struct {
 func Decide(in Input) Plan {
 	verdict := in.verdict()
 	if verdict == owner.Displaced {
-		return Plan{Reason: v1beta1.ReasonDisplaced}
+		return Plan{Action: Block, Reason: v1beta1.ReasonDisplaced}
 	}
 	if verdict == owner.Elsewhere {
-		return Plan{Reason: owner.ReasonHeldByOtherCluster}
+		return Plan{Action: Block, Reason: owner.ReasonHeldByOtherCluster}
 	}
+
 	if in.suspectsLoss() {
-		return Plan{Reason: v1beta1.ReasonDataLossSuspected}
+		return Plan{Action: Block, Reason: v1beta1.ReasonDataLossSuspected}
 	}
 	if in.Object == nil {
 		return decideMissing(in)
@@ -104,33 +105,42 @@ func Decide(in Input) Plan {
 func decideExisting(in Input, verdict owner.Verdict) Plan {
 	if !in.isMarked() && !in.lostMarker() {
 		if reason := refuseAdoption(in); reason != "" {
-			return Plan{Reason: reason}
+			return Plan{Action: Block, Reason: reason}
 		}
 		if in.Adoption == v1beta1.AdoptionAdopt {
 			return Plan{Action: Import}
 		}
 	}
+
 	if !in.Object.ImmutableChange {
 		return Plan{Action: Update}
 	}
+
 	// Until a first sync, the difference is not an edit. A restore can bring back an older spec.
 	if verdict == owner.Held && in.MayRecreate && in.Status.Applied.Generation != 0 {
 		return Plan{Action: Recreate}
 	}
-	return Plan{Reason: v1beta1.ReasonImmutableField}
+	return Plan{Action: Block, Reason: v1beta1.ReasonImmutableField}
 }
 
+// verdict returns how the ownership marker relates to the resource.
 func (in Input) verdict() owner.Verdict {
-	if in.holder() == "" && in.Reclaim != in.UID &&
-		meta.IsStatusConditionTrue(in.Status.Conditions, v1beta1.ConditionDisplaced) {
+	wasDisplaced := meta.IsStatusConditionTrue(in.Status.Conditions, v1beta1.ConditionDisplaced)
+	if wasDisplaced && in.holder() == "" && in.Reclaim != in.UID {
 		return owner.Displaced // the copy restores a missing marker or object, unless it deleted the object on purpose
 	}
 	if in.Object == nil {
 		return owner.Unmarked
 	}
+
 	return owner.Claim{
-		Identity: in.Identity.String(), Holder: in.UID, MarkedIdentity: in.Object.Identity, MarkedHolder: in.Object.Owner,
-		HasHeld: in.wasOwner(), Reclaim: in.Reclaim, IsElsewhere: in.Object.IsElsewhere,
+		Identity:       in.Identity.String(),
+		Holder:         in.UID,
+		MarkedIdentity: in.Object.Identity,
+		MarkedHolder:   in.Object.Owner,
+		HasHeld:        in.wasOwner(),
+		Reclaim:        in.Reclaim,
+		IsElsewhere:    in.Object.IsElsewhere,
 	}.Verdict()
 }
 
@@ -165,7 +175,11 @@ func (in Input) suspectsLoss() bool {
 	if !in.hadMessages() || in.RecreateOnLoss || in.AcceptedLoss == string(in.lossID()) {
 		return false
 	}
-	return in.Object == nil || in.Object.Emptied || !in.isMarked() && in.Object.Created != in.Status.Server.Created
+	if in.Object == nil {
+		return true
+	}
+	replaced := !in.isMarked() && in.Object.Created != in.Status.Server.Created
+	return in.Object.Emptied || replaced
 }
 
 // lossID returns the value that accepts this loss and no later one. An emptied stream keeps its creation time.
@@ -182,7 +196,7 @@ func decideMissing(in Input) Plan {
 	}
 	recreates := in.wasOwner() && (in.MayRecreate || in.RecreateOnLoss)
 	if in.Adoption == v1beta1.AdoptionAdopt && !recreates {
-		return Plan{Reason: v1beta1.ReasonNotFound}
+		return Plan{Action: Block, Reason: v1beta1.ReasonNotFound}
 	}
 	return Plan{Action: Create}
 }
@@ -190,11 +204,15 @@ func decideMissing(in Input) Plan {
 // mayHaveRemoteOwner reports whether the marker can belong to a living resource that this controller cannot see. A
 // previous owner yields to any unknown UID. Otherwise two Kubernetes clusters would adopt the object in turns.
 func (in Input) mayHaveRemoteOwner() bool {
+	if in.Object.Owner == "" || in.Reclaim == in.Object.Owner {
+		return false
+	}
 	marked, valid := owner.Parse(in.Object.Identity)
-	return in.Object.Owner != "" && in.Reclaim != in.Object.Owner &&
-		(in.wasOwner() || valid && marked.ID != in.Identity.ID)
+	ofOtherInstallation := valid && marked.ID != in.Identity.ID
+	return in.wasOwner() || ofOtherInstallation
 }
 
+// refuseAdoption returns the reason why the resource may not adopt the object, or "".
 func refuseAdoption(in Input) string {
 	if in.Object.OwnerExists || in.mayHaveRemoteOwner() {
 		return v1beta1.ReasonOwnedByOther
@@ -202,11 +220,13 @@ func refuseAdoption(in Input) string {
 	if in.Object.WrongLayout {
 		return v1beta1.ReasonNotABucket
 	}
+
 	if in.Adoption != v1beta1.AdoptionAdopt && in.Adoption != v1beta1.AdoptionAdoptOrCreate {
 		return v1beta1.ReasonExistsUnowned
 	}
+
 	// Adopt must not overwrite a declared value either: the next apply of the manifest would restore it as an edit.
-	if in.Object.Harmful || in.Object.Differs && in.Adoption == v1beta1.AdoptionAdopt {
+	if in.Object.Harmful || (in.Object.Differs && in.Adoption == v1beta1.AdoptionAdopt) {
 		return v1beta1.ReasonSpecDiffers
 	}
 	return ""

@@ -65,54 +65,80 @@ type Step struct {
 
 // Next returns the next step of a resource that is not being deleted, or a resource.Problem if it is blocked.
 func (s State) Next() (next Step, err error) {
-	if next.Declared, err = s.Declared(); err != nil {
+	next.Declared, err = s.Declared()
+	if err != nil {
 		return next, err
 	}
 	if s.Current != nil {
 		delete(next.Declared, "first_seq") // see discard.PurgesAtRestart
 	}
+
 	in, err := s.input(next.Declared)
 	if err != nil {
 		return next, err
 	}
+
 	decision := Decide(in)
-	switch next.Action = decision.Action; next.Action {
+	next.Action = decision.Action
+	switch next.Action {
 	case Block:
 		return next, s.explain(in, decision.Reason, next.Declared)
 	case Update, Import:
-		next.Reclaims, next.AcceptsLoss = in.verdict() == owner.Reclaimable, in.Object.Emptied
+		next.Reclaims = in.verdict() == owner.Reclaimable
+		next.AcceptsLoss = in.Object.Emptied
 		return s.update(next)
 	case Recreate:
 		next.Cause = "spec.recreateOnImmutableChange allows recreating the consumer"
 		next.Loss, err = s.DeletionLoss()
-	case Create:
+	case Create: // it needs only the configuration below
 	}
+
 	next.Desired = config.Merge(s.Spec.Defaults(), next.Declared).OwnedBy(config.Marker{
 		Ownership: v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginCreated},
-		Identity:  s.Identity.String(), Cluster: s.Site.Cluster, Fields: s.SetByUser(next.Declared),
+		Identity:  s.Identity.String(),
+		Cluster:   s.Site.Cluster,
+		Fields:    s.SetByUser(next.Declared),
 	})
 	return next, err
 }
 
+// input collects what Decide needs.
 func (s State) input(declared config.Config) (Input, error) {
 	in := Input{
-		UID: s.UID(), Adoption: s.AdoptionPolicy, MayRecreate: s.MayRecreate, Status: *s.Status,
+		UID:            s.UID(),
+		Adoption:       s.AdoptionPolicy,
+		MayRecreate:    s.MayRecreate,
+		Status:         *s.Status,
 		RecreateOnLoss: ptr.Deref(s.RecreateOnLoss, false),
 		AcceptedLoss:   consent.Value(s.Object, v1beta1.AnnotationAcceptStreamLoss),
-		Identity:       s.Identity, Reclaim: consent.Value(s.Object, owner.AnnotationReclaim),
+		Identity:       s.Identity,
+		Reclaim:        consent.Value(s.Object, owner.AnnotationReclaim),
 	}
+
 	if s.Current != nil {
 		current := s.Current.Config
-		differences, desired := config.Differences(current, declared), current.With(declared)
+		differences := config.Differences(current, declared)
+		desired := current.With(declared)
 		in.Object = &Object{
-			Created: s.Current.CreatedAt(), Owner: current.Owner().UID, OwnerExists: s.OwnerExists,
-			WrongLayout: !s.Spec.Fits(current), ImmutableChange: len(config.ImmutableChanges(current, desired)) > 0,
-			Identity: current.Owner().Identity, Emptied: ContentsOf(s.Current).IsEmptied(s.Status.Server),
-			Differs: len(differences) > 0, IsElsewhere: !s.Site.Admits(current.Owner().Cluster),
-			Harmful: slices.ContainsFunc(differences, func(f string) bool { return !discard.IsHarmless(current, desired, f) }),
+			Created:         s.Current.CreatedAt(),
+			Owner:           current.Owner().UID,
+			OwnerExists:     s.OwnerExists,
+			WrongLayout:     !s.Spec.Fits(current),
+			ImmutableChange: len(config.ImmutableChanges(current, desired)) > 0,
+			Identity:        current.Owner().Identity,
+			Emptied:         ContentsOf(s.Current).IsEmptied(s.Status.Server),
+			Differs:         len(differences) > 0,
+			IsElsewhere:     !s.Site.Admits(current.Owner().Cluster),
+			Harmful: slices.ContainsFunc(differences, func(f string) bool {
+				return !discard.IsHarmless(current, desired, f)
+			}),
 		}
-	} else if created, err := time.Parse(time.RFC3339, string(s.Status.Server.Created)); err == nil &&
-		s.IsConsumer() && s.AdoptionPolicy == v1beta1.AdoptionAdopt {
+		return in, nil
+	}
+
+	// A missing adopted consumer is created again only if it was lost with its stream.
+	created, err := time.Parse(time.RFC3339, string(s.Status.Server.Created))
+	if err == nil && s.IsConsumer() && s.AdoptionPolicy == v1beta1.AdoptionAdopt {
 		if s.Parent == nil {
 			return in, ErrNeedsStream
 		}
@@ -121,14 +147,17 @@ func (s State) input(declared config.Config) (Input, error) {
 	return in, nil
 }
 
-func (s State) effectOf(desired config.Config) (none discard.Effect, err error) {
-	switch changes := config.Diff(s.Current.Config, desired); {
+// effectOf returns what updating Current to desired discards, or ErrNeedsStream.
+func (s State) effectOf(desired config.Config) (discard.Effect, error) {
+	changes := config.Diff(s.Current.Config, desired)
+	changesOrigins := slices.Contains(changes, "sources") || slices.Contains(changes, "mirror")
+	switch {
 	case len(changes) == 0:
-		return none, nil
+		return discard.Effect{}, nil
 	case s.IsConsumer() && s.Parent != nil:
 		return discard.ConsumerUpdate(s.Current, s.Parent, desired), nil
-	case s.IsConsumer(), s.Origins == nil && (slices.Contains(changes, "sources") || slices.Contains(changes, "mirror")):
-		return none, ErrNeedsStream
+	case s.IsConsumer(), changesOrigins && s.Origins == nil:
+		return discard.Effect{}, ErrNeedsStream
 	}
 	return discard.StreamUpdate(s.Current, desired, s.Origins), nil
 }
@@ -142,18 +171,25 @@ func (s State) DeletionLoss() (loss.Loss, error) {
 	if !s.IsConsumer() {
 		return discard.StreamDeletion(s.Current, s.Origins), nil
 	}
-	messages, created := discard.Unprocessed(s.Current, s.Parent), s.Current.CreatedAt()
+
+	messages := discard.Unprocessed(s.Current, s.Parent)
+	created := s.Current.CreatedAt()
 	accept := consent.Consent{
-		On: s.Object, Key: v1beta1.AnnotationAcceptMessageLoss, Token: string(created), Loss: messages,
+		On:    s.Object,
+		Key:   v1beta1.AnnotationAcceptMessageLoss,
+		Token: string(created),
+		Loss:  messages,
 	}
 	if len(messages) == 0 || accept.Given() {
 		return append(messages, discard.Position(s.Current)...), nil
 	}
+
 	if s.IsDeleting() {
 		return nil, resource.Stalled(v1beta1.ReasonWouldDiscard, "deleting it would discard %s, which has Interest "+
 			"retention. The stream keeps collecting messages for it.", messages).With(wait.Do("Apply the resource again"),
 			wait.Do("Otherwise, delete it", "nats", "consumer", "rm", s.Parent.Name(), s.Spec.Name).Discarding(messages...))
 	}
+
 	return nil, resource.Stalled(v1beta1.ReasonWouldDiscard, "Recreating %s would discard unprocessed messages of "+
 		"Interest stream %s.", s.Title(), s.Parent.Name()).
 		With(wait.EditSpec("Wait until they are processed, or revert the change"), accept.Remedy("Otherwise, discard them"))

@@ -12,28 +12,36 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 )
 
-// update blocks if it would discard something that no edit of the spec asks for.
+// update completes the step for an existing object. It returns a problem if the step would discard something that no
+// edit of the spec asks for.
 func (s State) update(next Step) (Step, error) {
 	current := s.Current.Config
 	if s.UpToDate {
-		next.Desired, next.Kept = current, s.Kept
+		next.Desired = current
+		next.Kept = s.Kept
 		return next, nil
 	}
+
 	var marker config.Marker
-	if marker, next.Adopts = s.marker(next); !next.Adopts && discard.PurgesAtRestart(s.Current) {
+	marker, next.Adopts = s.marker(next)
+	if !next.Adopts && discard.PurgesAtRestart(s.Current) {
 		current = current.With(config.Config{"first_seq": nil})
 	}
+
 	current = current.OwnedBy(marker)
 	var err error
-	if next.Desired, next.Kept, err = s.desired(current, next.Declared); err != nil {
+	next.Desired, next.Kept, err = s.desired(current, next.Declared)
+	if err != nil {
 		return next, err
 	}
+
 	next.OnlyMarks = s.Current.Config.Owner().UID == s.UID() &&
 		len(config.Diff(s.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired)) == 0
 	effect, err := s.effectOf(next.Desired)
 	if err != nil {
 		return next, err
 	}
+
 	if next.OnlyMarks && len(effect.Fields) > 0 {
 		next.Desired = s.Current.Config
 		return next, nil
@@ -44,26 +52,34 @@ func (s State) update(next Step) (Step, error) {
 		}
 		return next, err
 	}
-	next.Loss, next.Cause = effect.Loss, "the spec changes "+s.Spec.FieldNames(effect.Fields)
+
+	next.Loss = effect.Loss
+	next.Cause = "the spec changes " + s.Spec.FieldNames(effect.Fields)
 	return next, nil
 }
 
 // marker returns the marker that makes the resource the owner, with the fields that were recorded so far.
 func (s State) marker(next Step) (marker config.Marker, adopts bool) {
-	switch marker = s.Current.Config.Owner(); {
-	case marker.UID == s.UID():
+	marker = s.Current.Config.Owner()
+	switch {
+	case marker.UID == s.UID(): // the resource already owns the object
 	case next.Reclaims:
-		marker.UID, marker.Reclaimed = s.UID(), true
+		marker.UID = s.UID()
+		marker.Reclaimed = true
 		if s.AdoptionPolicy == v1beta1.AdoptionAdopt || s.AdoptionPolicy == v1beta1.AdoptionAdoptOrCreate {
 			// An omitted field may have been filled in, and recorded as the user's after a restore. It is not reset.
 			marker.Fields = slices.DeleteFunc(marker.Fields, func(f string) bool { return next.Declared[f] == nil })
 		}
 	case marker.UID == "" && s.Status.Ownership.UID == s.UID() && s.Status.Server.Created == s.Current.CreatedAt():
+		// A client has removed the marker.
 		marker = config.Marker{Ownership: s.Status.Ownership}
 	default:
-		marker, adopts = config.Marker{Ownership: v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginAdopted}}, true
+		marker = config.Marker{Ownership: v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginAdopted}}
+		adopts = true
 	}
-	marker.Identity, marker.Cluster = s.Identity.String(), s.Site.Cluster
+
+	marker.Identity = s.Identity.String()
+	marker.Cluster = s.Site.Cluster
 	return marker, adopts
 }
 
@@ -82,6 +98,7 @@ func (s State) desired(current, declared config.Config) (desired config.Config, 
 		harmful := slices.Concat(effect.Fields, discard.Later(s.Current, merge()).Fields)
 		reset = slices.DeleteFunc(reset, func(f string) bool { return f != "mirror" && slices.Contains(harmful, f) })
 	}
+
 	desired = merge()
 	stay := s.Spec.NonDefault(desired, removed)
 	stay = slices.DeleteFunc(stay, func(f string) bool { return slices.Contains(reset, f) })
@@ -89,7 +106,9 @@ func (s State) desired(current, declared config.Config) (desired config.Config, 
 		kept = fmt.Sprintf("The %s keeps %s, because a reset would discard data or replicas, or NATS does not allow it",
 			s.Title(), s.Spec.Compare(stay, current))
 	}
-	marker.Fields = slices.Sorted(slices.Values(append(s.resettable(current, declared), stay...)))
+
+	recorded := append(s.resettable(current, declared), stay...)
+	marker.Fields = slices.Sorted(slices.Values(recorded))
 	return desired.OwnedBy(marker), kept, nil
 }
 
@@ -109,8 +128,9 @@ func (s State) checkPromotion(effect discard.Effect) error {
 // fields that were filled in, and a restore makes them look like the user's. After taking an object back, a field
 // therefore counts only if it was recorded before or the resource changes its value.
 func (s State) resettable(current, declared config.Config) []string {
-	marker, fields := current.Owner(), s.SetByUser(declared)
-	if !marker.Reclaimed || s.AdoptionPolicy == v1beta1.AdoptionNever && marker.Origin == v1beta1.OriginCreated {
+	marker := current.Owner()
+	fields := s.SetByUser(declared)
+	if !marker.Reclaimed || (s.AdoptionPolicy == v1beta1.AdoptionNever && marker.Origin == v1beta1.OriginCreated) {
 		return fields
 	}
 	known := slices.Concat(marker.Fields, config.Differences(current, declared))
@@ -125,17 +145,22 @@ func (s State) checkConsent(next Step, effect discard.Effect) error {
 			With(wait.EditSpec("Remove that limit, or set the threshold yourself: in the spec if this resource owns the " +
 				"consumer, and otherwise on the server"))
 	}
-	applied, cause := s.Status.Applied, "was changed on the server"
+
+	applied := s.Status.Applied
+	cause := "was changed on the server"
 	if next.Reclaims || applied.Generation == 0 {
-		applied, cause = v1beta1.AppliedSpec{}, "existed before this resource"
+		applied = v1beta1.AppliedSpec{}
+		cause = "existed before this resource"
 		if len(effect.Fields) == 0 {
 			effect = discard.Later(s.Current, next.Desired)
 		}
 	}
+
 	fields := effect.Drifted(applied, s.Current.Config)
 	if len(fields) == 0 {
 		return nil
 	}
+
 	return resource.Stalled(v1beta1.ReasonWouldDiscard, "The %s %s, and applying %s would discard data of %s.",
 		s.Title(), cause, s.Spec.Compare(fields, s.Current.Config), effect.Loss[:1].Objects()).
 		With(wait.Do("Set the server's values in the manifest that you apply, not with kubectl edit: changing them back " +

@@ -20,13 +20,15 @@ const FieldManager = "jetstream-controller"
 func (r Resource) SetByUser(declared config.Config) []string {
 	filled := r.Spec.ServerFields(filledIn(r.Object))
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(declared)), func(field string) bool {
-		return slices.Contains(filled, field) || field == "first_seq" || field == "deliver_subject" && declared[field] == ""
+		declaresPull := field == "deliver_subject" && declared[field] == ""
+		return slices.Contains(filled, field) || field == "first_seq" || declaresPull
 	})
 }
 
 // TrimManagedFields is a cache transform that drops the managed fields unless SetByUser needs them.
 func TrimManagedFields(cached any) (any, error) {
-	if object, ok := cached.(metav1.Object); ok && object.GetManagedFields() != nil && len(filledIn(object)) == 0 {
+	object, ok := cached.(metav1.Object)
+	if ok && object.GetManagedFields() != nil && len(filledIn(object)) == 0 {
 		object.SetManagedFields(nil)
 	}
 	return cached, nil
@@ -34,14 +36,20 @@ func TrimManagedFields(cached any) (any, error) {
 
 // filledIn returns the spec fields that only the controller manages.
 func filledIn(object metav1.Object) []string {
-	ours, others := sets.New[string](), sets.New[string]()
+	ours := sets.New[string]()
+	others := sets.New[string]()
 	for _, entry := range object.GetManagedFields() {
 		var fields struct {
 			Spec map[string]json.RawMessage `json:"f:spec"`
 		}
-		if entry.FieldsV1 == nil || json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields) != nil {
+
+		if entry.FieldsV1 == nil {
 			continue
 		}
+		if err := json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields); err != nil {
+			continue
+		}
+
 		owned := others
 		if entry.Manager == FieldManager {
 			owned = ours

@@ -28,10 +28,10 @@ type Kind struct {
 
 // Kinds lists the kinds that View accepts.
 var Kinds = []Kind{
-	{v1beta1.KindNatsStream, &v1beta1.NatsStream{}, &v1beta1.NatsStreamList{}},
-	{v1beta1.KindNatsConsumer, &v1beta1.NatsConsumer{}, &v1beta1.NatsConsumerList{}},
-	{v1beta1.KindNatsKeyValue, &v1beta1.NatsKeyValue{}, &v1beta1.NatsKeyValueList{}},
-	{v1beta1.KindNatsObjectStore, &v1beta1.NatsObjectStore{}, &v1beta1.NatsObjectStoreList{}},
+	{Name: v1beta1.KindNatsStream, Object: &v1beta1.NatsStream{}, List: &v1beta1.NatsStreamList{}},
+	{Name: v1beta1.KindNatsConsumer, Object: &v1beta1.NatsConsumer{}, List: &v1beta1.NatsConsumerList{}},
+	{Name: v1beta1.KindNatsKeyValue, Object: &v1beta1.NatsKeyValue{}, List: &v1beta1.NatsKeyValueList{}},
+	{Name: v1beta1.KindNatsObjectStore, Object: &v1beta1.NatsObjectStore{}, List: &v1beta1.NatsObjectStoreList{}},
 }
 
 // NewObject returns an empty object of the kind.
@@ -61,6 +61,7 @@ func View(object client.Object) Resource {
 		spec := config.Spec{Name: cmp.Or(policies.Name, object.GetName()), Fields: fields}
 		return Resource{StreamLifecycle: policies, Object: object, Noun: noun, Spec: spec, Status: status}
 	}
+
 	switch o := object.(type) {
 	case *v1beta1.NatsStream:
 		return of("stream", o.Spec.StreamLifecycle, &o.Spec.StreamConfig, &o.Status)
@@ -70,9 +71,12 @@ func View(object client.Object) Resource {
 		return of("bucket", o.Spec.StreamLifecycle, &o.Spec.ObjectStoreConfig, &o.Status)
 	case *v1beta1.NatsConsumer:
 		r := of("consumer", v1beta1.StreamLifecycle{
-			Lifecycle: o.Spec.Lifecycle, ConnectionRef: o.Spec.ConnectionRef, DeletionPolicy: o.Spec.DeletionPolicy,
+			Lifecycle:      o.Spec.Lifecycle,
+			ConnectionRef:  o.Spec.ConnectionRef,
+			DeletionPolicy: o.Spec.DeletionPolicy,
 		}, &o.Spec.ConsumerConfig, &o.Status)
-		r.Stream, r.StreamRef = o.Spec.Stream, o.Spec.StreamRef
+		r.Stream = o.Spec.Stream
+		r.StreamRef = o.Spec.StreamRef
 		r.MayRecreate = ptr.Deref(o.Spec.RecreateOnImmutableChange, false)
 		return r
 	}
@@ -160,7 +164,8 @@ func (r Resource) Recall() {
 		*r.Status = v1beta1.ResourceStatus{ObservedGeneration: r.Status.ObservedGeneration, Server: r.Status.Server}
 	}
 	created := r.Object.GetAnnotations()[v1beta1.AnnotationHadMessages]
-	if at, err := time.Parse(time.RFC3339, created); err == nil && r.Status.Server.Created == "" && !r.IsConsumer() {
+	at, err := time.Parse(time.RFC3339, created)
+	if err == nil && r.Status.Server.Created == "" && !r.IsConsumer() {
 		r.Status.Server.Created = v1beta1.Timestamp(at.UTC().Format(time.RFC3339Nano))
 		r.Status.Server.HadMessages = new(true)
 	}

@@ -25,7 +25,10 @@ const (
 	// 10 to 20 seconds without one.
 	maxSilence = 30 * time.Second
 	// maxListed and maxText are the limits of the status.
-	maxListed, maxText = 64, 512
+	maxListed = 64
+	maxText   = 512
+	// neverActive is the Active of an origin that has sent nothing yet.
+	neverActive = -1
 )
 
 // Observe returns the state of a stream's origins, with the disconnected ones first.
@@ -34,21 +37,29 @@ func Observe(stream *jsapi.Info) []v1beta1.OriginStatus {
 	if stream.Mirror != nil {
 		reported = append(reported, *stream.Mirror)
 	}
+
 	// The server omits an origin until it has tried to reach it.
 	for _, origin := range configured(stream) {
 		if !slices.ContainsFunc(reported, func(o jsapi.Origin) bool { return o.Name == origin.Name }) {
-			origin.Active = -1
+			origin.Active = neverActive
 			reported = append(reported, origin)
 		}
 	}
+
 	list := lists.Map(reported, func(origin jsapi.Origin) v1beta1.OriginStatus { return statusOf(origin, stream.Time) })
-	rank := map[bool]int{true: 1}
 	slices.SortFunc(list, func(a, b v1beta1.OriginStatus) int {
-		return cmp.Or(rank[*a.Connected]-rank[*b.Connected], cmp.Compare(a.Name, b.Name), cmp.Compare(b.Lag, a.Lag))
+		switch {
+		case !*a.Connected && *b.Connected:
+			return -1
+		case *a.Connected && !*b.Connected:
+			return 1
+		}
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(b.Lag, a.Lag))
 	})
 	return list[:min(len(list), maxListed)]
 }
 
+// configured returns the origins in a stream's configuration.
 func configured(stream *jsapi.Info) (list []jsapi.Origin) {
 	entries, _ := stream.Config["sources"].([]any)
 	if mirror := stream.Config["mirror"]; mirror != nil {
@@ -64,10 +75,14 @@ func statusOf(origin jsapi.Origin, now time.Time) v1beta1.OriginStatus {
 	if origin.External.API != "" {
 		name += " (" + origin.External.API + ")"
 	}
+
 	connected := origin.Error == nil && origin.Active >= 0 && origin.Active <= maxSilence
 	status := v1beta1.OriginStatus{
-		Name: msgfmt.Truncate(name, maxText), Connected: &connected, Lag: int64(min(origin.Lag, math.MaxInt64)),
+		Name:      msgfmt.Truncate(name, maxText),
+		Connected: &connected,
+		Lag:       int64(min(origin.Lag, math.MaxInt64)),
 	}
+
 	if !connected && origin.Active >= 0 {
 		status.LastContact = new(metav1.NewTime(now.Add(-origin.Active).Truncate(time.Second)))
 	}
@@ -97,7 +112,8 @@ type Metrics struct{ lag *prometheus.GaugeVec }
 // NewMetrics registers the metrics.
 func NewMetrics(registry prometheus.Registerer) Metrics {
 	m := Metrics{lag: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "nats_operator_origin_lag_messages", Help: "Number of messages left to replicate from a mirror or source.",
+		Name: "nats_operator_origin_lag_messages",
+		Help: "Number of messages left to replicate from a mirror or source.",
 	}, []string{"kind", "namespace", "name", "origin"})}
 	registry.MustRegister(m.lag)
 	return m

@@ -30,6 +30,10 @@ const (
 	// their turn, and for at least minRefusalBackoff.
 	refusalIntervals  = 5
 	minRefusalBackoff = 5 * time.Minute
+	// defaultInterval is the default of spec.interval.
+	defaultInterval = time.Minute
+	// moveAgeDivisor adds that fraction of a move's age to movePollInterval, so that a long move is polled less often.
+	moveAgeDivisor = 4
 )
 
 var balance = wait.Operation{Name: "Balance"}
@@ -57,7 +61,7 @@ type balancer struct {
 
 func newBalancer(p *pass, spec v1beta1.BalancerSpec, state *v1beta1.BalancerStatus, s scope) *balancer {
 	interval, _ := time.ParseDuration(string(spec.Interval)) // the schema validates it
-	return &balancer{pass: p, scope: s, spec: spec, status: state, interval: cmp.Or(interval, time.Minute)}
+	return &balancer{pass: p, scope: s, spec: spec, status: state, interval: cmp.Or(interval, defaultInterval)}
 }
 
 func enabledMoves(spec v1beta1.BalancerSpec) (leaders, replicas bool) {
@@ -71,22 +75,28 @@ func (b *balancer) run(ctx context.Context) error {
 	if err := b.connect(ctx); err != nil {
 		return err
 	}
+
 	others, err := b.listNeighbors(ctx)
 	if err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, surveyTimeout)
+
+	limited, cancel := context.WithTimeout(ctx, inventoryTimeout)
 	defer cancel()
+
 	cluster := b.conn.ConnectedClusterName()
 	snapshot, err := b.scope.observe(limited, others)
 	if err != nil {
 		return err
 	}
-	b.status.Cluster, b.tags = cluster, placement.CommonTags(snapshot.Servers)
+
+	b.status.Cluster = cluster
+	b.tags = placement.CommonTags(snapshot.Servers)
 	unsettled := slices.Concat(snapshot.Missing, snapshot.Unsettled)
 	if err := b.trackPending(ctx, snapshot.Groups, len(unsettled) == 0); err != nil {
 		return err
 	}
+
 	if len(b.status.Pending) > 0 {
 		b.AddWaits(balance.Waits(checkServers(snapshot))...)
 		return b.hold(v1beta1.ReasonMovePending, pendingMessage(b.status.Pending[0]))
@@ -94,11 +104,16 @@ func (b *balancer) run(ctx context.Context) error {
 	if len(unsettled) > 0 {
 		return b.hold(v1beta1.ReasonUnsettled, "The NATS cluster is not settled: "+msgfmt.Reasons(unsettled)+".")
 	}
-	if err := cmp.Or(b.resolveOwners(ctx, snapshot.Groups), b.markDamage(ctx, cluster, snapshot.Groups)); err != nil {
+
+	ownersErr := b.resolveOwners(ctx, snapshot.Groups)
+	damageErr := b.markDamage(ctx, cluster, snapshot.Groups)
+	if err := cmp.Or(ownersErr, damageErr); err != nil {
 		return err
 	}
+
 	b.restrict(snapshot, others.isEvacuating(b.conn.ConnectedServerId()))
-	return b.advance(ctx, snapshot, b.scope.assess(limited, snapshot, others))
+	yieldTo := b.scope.assess(limited, snapshot, others)
+	return b.advance(ctx, snapshot, yieldTo)
 }
 
 // trackPending renews the Lease while the pending move lasts, and releases it afterwards.
@@ -106,22 +121,28 @@ func (b *balancer) trackPending(ctx context.Context, groups []*placement.Group, 
 	if len(b.status.Pending) == 0 {
 		return nil
 	}
+
 	move := b.status.Pending[0]
 	done := placement.IsDone(move, groups)
 	target := placement.Destination(move, groups)
 	if err := b.keepInCluster(ctx, move, target); err != nil { // the reply to the request may have been lost
 		b.skip(move, err)
 	}
-	if target != "" || (!settled || !done) && age(move) < placement.StartTimeout {
+
+	inProgress := target != ""
+	mayStillStart := (!settled || !done) && age(move) < placement.StartTimeout
+	if inProgress || mayStillStart {
 		_, err := b.acquireLease(ctx)
 		return err
 	}
+
 	if !settled { // let the Lease expire, so that an outage does not block the NATS clusters that share it
 		return nil
 	}
 	if err := b.releaseLease(ctx); err != nil {
 		return err
 	}
+
 	b.status.Pending = nil
 	if done {
 		b.Events.Action(b.object, nil, eventMoveDone, "Move", "Moved "+describeMove(move)+".")
@@ -139,18 +160,25 @@ func (b *balancer) restrict(snapshot *inventory.Snapshot, evacuating bool) {
 		b.maxServers = len(snapshot.Servers)
 		clear(b.tried)
 	}
+
 	for _, g := range snapshot.Groups {
 		_, refused := b.refused[g.ID]
-		fixed := refused || g.Damaged || evacuating && g.Owner.Cluster == ""
-		g.FixedLeader, g.FixedReplicas, g.Tried = fixed, fixed, b.tried.Has(g.ID)
+		fixed := refused || g.Damaged || (evacuating && g.Owner.Cluster == "")
+		g.FixedLeader = fixed
+		g.FixedReplicas = fixed
+		g.Tried = b.tried.Has(g.ID)
 	}
 }
 
 // advance plans the next move of a settled cluster, and starts it if it is due.
 func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yieldTo string) error {
 	in := placement.Balance{
-		Cluster: b.status.Cluster, Servers: snapshot.Servers, Groups: snapshot.Groups, PerPool: snapshot.Account != "",
+		Cluster: b.status.Cluster,
+		Servers: snapshot.Servers,
+		Groups:  snapshot.Groups,
+		PerPool: snapshot.Account != "",
 	}
+
 	in.Leaders, in.Replicas = enabledMoves(b.spec)
 	if ptr.Deref(b.spec.DryRun, false) {
 		b.status.Planned = placement.Plan(in, maxPlanned)
@@ -159,11 +187,13 @@ func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yi
 	if yieldTo != "" {
 		return b.hold(v1beta1.ReasonYieldingToSystemBalancer, "NatsSystemBalancer "+yieldTo+" has a pending move.")
 	}
+
 	moves := placement.Plan(in, 1)
 	if len(moves) == 0 {
 		b.report(b.interval, v1beta1.ReasonSettled, "No permitted move improves the balance.")
 		return nil
 	}
+
 	delay := b.interval - age(b.status.LastMove)
 	if !isActive(b.status.MoverStatus) {
 		delay = pollInterval // balancers that start together must first see each other's status
@@ -172,6 +202,7 @@ func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yi
 		b.report(delay, v1beta1.ReasonSettled, "The next move waits for spec.interval.")
 		return nil
 	}
+
 	if moves[0].Kind == v1beta1.MovePlacement {
 		if w := b.checkLeader(ctx, snapshot.Groups, placement.IDOf(moves[0])); w.Blocks() {
 			if w.Gate != access.GateRead {
@@ -180,6 +211,7 @@ func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yi
 			return b.hold(v1beta1.ReasonUnsettled, w.Cause)
 		}
 	}
+
 	holder, err := b.acquireLease(ctx)
 	if err != nil {
 		return err
@@ -195,26 +227,34 @@ func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yi
 func (b *balancer) start(ctx context.Context, move v1beta1.Move) error {
 	move.Time = new(metav1.Now())
 	previous := b.status.LastMove
-	b.status.Pending, b.status.LastMove = []v1beta1.Move{move}, move
+	b.status.Pending = []v1beta1.Move{move}
+	b.status.LastMove = move
 	b.setConditions(v1beta1.ReasonMovePending, pendingMessage(move))
 	if err := b.SaveStatus(ctx); err != nil {
 		return err
 	}
+
 	err := b.request(ctx, move)
 	if jsapi.IsRefused(err) || errors.Is(err, errLeftCluster) {
 		b.skip(move, err)
 		delete(b.exports, move.Account)
-		b.status.Pending, b.status.LastMove = nil, previous
+		b.status.Pending = nil
+		b.status.LastMove = previous
 		b.report(min(b.interval, recheckInterval), v1beta1.ReasonSettled, "The last move was refused.")
-		return errors.Join(b.SaveStatus(ctx), b.releaseLease(ctx))
+		saveErr := b.SaveStatus(ctx)
+		releaseErr := b.releaseLease(ctx)
+		return errors.Join(saveErr, releaseErr)
 	}
+
 	if err == nil {
 		b.Events.Action(b.object, nil, eventMoveStarted, "Move", pendingMessage(move))
 	}
+
 	b.RequeueAfter(min(b.interval, movePollInterval))
 	return err
 }
 
+// skip excludes the group of a refused move from the next plans.
 func (b *balancer) skip(move v1beta1.Move, cause error) {
 	b.refuse(placement.IDOf(move), cause, max(minRefusalBackoff, refusalIntervals*b.interval))
 }
@@ -222,7 +262,8 @@ func (b *balancer) skip(move v1beta1.Move, cause error) {
 var errLeftCluster = errors.New("no other server in the NATS cluster accepts a replica")
 
 func (b *balancer) request(ctx context.Context, move v1beta1.Move) error {
-	api, id := b.mover(move.Account), placement.IDOf(move)
+	api := b.mover(move.Account)
+	id := placement.IDOf(move)
 	if move.Kind == v1beta1.MoveLeader {
 		b.leaderMoves[id] = time.Now()
 		return api.StepDown(ctx, move.Stream, move.Consumer, move.To)
@@ -253,8 +294,8 @@ func (b *balancer) keepInCluster(ctx context.Context, move v1beta1.Move, target 
 func (b *balancer) hold(reason, message string) error {
 	b.series.held.WithLabelValues(b.labelValues(reason)...).Inc()
 	after := min(b.interval, recheckInterval)
-	if reason == v1beta1.ReasonMovePending { // poll a long move less often
-		after = min(after, movePollInterval+age(b.status.Pending[0])/4)
+	if reason == v1beta1.ReasonMovePending {
+		after = min(after, movePollInterval+age(b.status.Pending[0])/moveAgeDivisor)
 	}
 	b.report(after, reason, message)
 	return nil

@@ -30,6 +30,7 @@ func parsePools(b *v1beta1.NatsBalancer) (pools, error) {
 	if b == nil {
 		return pools{}, nil
 	}
+
 	p := pools{namespace: b.Namespace}
 	for _, pool := range b.Spec.Pools {
 		selector, err := metav1.LabelSelectorAsSelector(pool.Selector)
@@ -37,7 +38,8 @@ func parsePools(b *v1beta1.NatsBalancer) (pools, error) {
 			return pools{}, resource.Stalled(v1beta1.ReasonInvalidPool, "The selector of pool %s is invalid: %v.", pool.Name,
 				err).With(wait.EditSpec("Correct the spec"))
 		}
-		p.names, p.selectors = append(p.names, pool.Name), append(p.selectors, selector)
+		p.names = append(p.names, pool.Name)
+		p.selectors = append(p.selectors, selector)
 	}
 	return p, nil
 }
@@ -63,13 +65,17 @@ type accountScope struct {
 }
 
 func (a *accountScope) observe(ctx context.Context, others neighbors) (snapshot *inventory.Snapshot, err error) {
-	if a.pools, err = parsePools(a.self); err != nil {
+	a.pools, err = parsePools(a.self)
+	if err != nil {
 		return nil, err
 	}
+
 	cluster := a.conn.ConnectedClusterName()
-	if snapshot, err = inventory.Account(ctx, a.send, cluster); err != nil {
+	snapshot, err = inventory.Account(ctx, a.send, cluster)
+	if err != nil {
 		return nil, err
 	}
+
 	a.self.Status.Account = snapshot.Account
 	first := others.accountBalancer(cluster, snapshot.Account, a.key.Namespace)
 	if first != nil && compareAge(first, a.self) < 0 {
@@ -87,11 +93,12 @@ func (a *accountScope) assess(_ context.Context, snapshot *inventory.Snapshot, o
 	if len(system.Status.Pending) > 0 {
 		yieldTo = client.ObjectKeyFromObject(system).String()
 	}
+
 	// If the goals of the two balancers conflict, this one stops repeating its moves.
 	leaders, replicas := enabledMoves(system.Spec)
 	for _, g := range snapshot.Groups {
-		g.FixedLeader = g.FixedLeader || leaders && !a.leaderMoves[g.ID].IsZero()
-		g.FixedReplicas = g.FixedReplicas || replicas && g.Tried
+		g.FixedLeader = g.FixedLeader || (leaders && !a.leaderMoves[g.ID].IsZero())
+		g.FixedReplicas = g.FixedReplicas || (replicas && g.Tried)
 	}
 	return yieldTo
 }
@@ -102,7 +109,8 @@ func (a *accountScope) assignPools(snapshot *inventory.Snapshot) metav1.Conditio
 	streams := map[string]int32{}
 	for _, g := range snapshot.Groups {
 		names := a.pools.matching(g.Owner)
-		if g.Pool = names[0]; g.Consumer != "" {
+		g.Pool = names[0]
+		if g.Consumer != "" {
 			continue
 		}
 		streams[g.Pool]++
@@ -110,6 +118,7 @@ func (a *accountScope) assignPools(snapshot *inventory.Snapshot) metav1.Conditio
 			overlapping = append(overlapping, g.Stream)
 		}
 	}
+
 	members := placement.ByPool(snapshot.Groups)
 	a.self.Status.Pools = nil
 	for _, name := range append(a.pools.names, defaultPool) {
@@ -118,6 +127,7 @@ func (a *accountScope) assignPools(snapshot *inventory.Snapshot) metav1.Conditio
 		a.self.Status.Pools = append(a.self.Status.Pools, pool)
 		a.setGauge(a.series.skew, *pool.LeaderSkew, name)
 	}
+
 	if len(overlapping) > 0 {
 		return condition(v1beta1.ConditionOverlapping, true, v1beta1.ReasonStreamsInSeveralPools,
 			"Several pools select "+msgfmt.Names(overlapping)+". Each stream belongs to the first pool that matches.")

@@ -34,13 +34,18 @@ type systemScope struct {
 
 func (s *systemScope) observe(ctx context.Context, others neighbors) (*inventory.Snapshot, error) {
 	state := &s.self.Status
-	if first := others.systemBalancer(s.conn.ConnectedServerId()); first != nil && compareAge(first, s.self) < 0 {
-		state.Servers, state.Skew, state.Pending = nil, v1beta1.Load{}, nil
+	first := others.systemBalancer(s.conn.ConnectedServerId())
+	if first != nil && compareAge(first, s.self) < 0 {
+		state.Servers = nil
+		state.Skew = v1beta1.Load{}
+		state.Pending = nil
 		return nil, s.duplicateOf(first)
 	}
+
 	if cluster := s.conn.ConnectedClusterName(); cluster != "" && cluster != state.Cluster {
 		state.Servers = nil
 	}
+
 	known := lists.Map(state.Servers, func(server v1beta1.ServerLoad) string { return server.Name })
 	return s.system().Cluster(ctx, known)
 }
@@ -51,10 +56,12 @@ func (s *systemScope) assess(ctx context.Context, snapshot *inventory.Snapshot, 
 	state.Servers = nil
 	for _, server := range snapshot.Servers {
 		state.Servers = append(state.Servers, v1beta1.ServerLoad{
-			Name: server.Name, ID: server.ID,
+			Name: server.Name,
+			ID:   server.ID,
 			Load: v1beta1.Load{Leaders: new(leaders[server.Name]), Replicas: new(replicas[server.Name])},
 		})
 	}
+
 	state.Skew = v1beta1.Load{Leaders: new(leaders.Skew(snapshot.Servers)), Replicas: new(replicas.Skew(snapshot.Servers))}
 	s.setGauge(s.series.skew, *state.Skew.Leaders, "")
 
@@ -66,15 +73,18 @@ func (s *systemScope) assess(ctx context.Context, snapshot *inventory.Snapshot, 
 		}
 		g.Pool = g.Account + "/" + accounts[g.Account].matching(g.Owner)[0]
 	}
+
 	state.Capabilities = s.probeCapabilities(ctx, slices.Sorted(maps.Keys(accounts)))
 	if *state.Capabilities.Placement {
 		if err := s.system().CheckConfined(ctx, snapshot); err != nil {
 			state.Capabilities.Placement = new(false)
-			s.AddWaits(balance.Waits(gateConfined.Closedf("Placement moves could leave the NATS cluster, because %v.", err).
+			unconfined := gateConfined.Closedf("Placement moves could leave the NATS cluster, because %v.", err).
 				With(wait.Do("Give all of its servers a tag that no other server has, with spec.serverTags of a NatsCluster"),
-					wait.EditSpec("Otherwise, set spec.moves.placement to false")))...)
+					wait.EditSpec("Otherwise, set spec.moves.placement to false"))
+			s.AddWaits(balance.Waits(unconfined)...)
 		}
 	}
+
 	for _, g := range snapshot.Groups {
 		g.FixedReplicas = g.FixedReplicas || !*state.Capabilities.Placement
 		g.FixedLeader = g.FixedLeader || s.exports[g.Account].IsZero()
@@ -90,11 +100,15 @@ func (s *systemScope) probeCapabilities(ctx context.Context, accounts []string) 
 	if !leaders {
 		return capabilities
 	}
+
 	maps.DeleteFunc(s.exports, func(_ string, at time.Time) bool { return time.Since(at) > s.ResyncPeriod })
 	found := make([]bool, len(accounts))
 	workqueue.ParallelizeUntil(ctx, parallelProbes, len(accounts), func(i int) {
-		found[i] = s.exports[accounts[i]].IsZero() && s.mover(accounts[i]).CanStepDown(ctx)
+		if s.exports[accounts[i]].IsZero() {
+			found[i] = s.mover(accounts[i]).CanStepDown(ctx)
+		}
 	})
+
 	var lacking []string
 	for i, account := range accounts {
 		if found[i] {
@@ -103,6 +117,7 @@ func (s *systemScope) probeCapabilities(ctx context.Context, accounts []string) 
 			lacking = append(lacking, account)
 		}
 	}
+
 	switch len(lacking) {
 	case 0:
 		capabilities.Leader = v1beta1.LeaderFull
@@ -112,6 +127,7 @@ func (s *systemScope) probeCapabilities(ctx context.Context, accounts []string) 
 	default:
 		capabilities.Leader = v1beta1.LeaderPartial
 	}
+
 	capabilities.LeaderReason = msgfmt.Truncate(fmt.Sprintf("%d of %d accounts lack the jetstream-stepdown export: %s.",
 		len(lacking), len(accounts), msgfmt.Names(lacking)), maxLeaderReason)
 	return capabilities

@@ -60,6 +60,7 @@ func (e *evacuation) run(ctx context.Context) error {
 	if err := e.AddFinalizer(ctx); err != nil {
 		return err
 	}
+
 	e.RequeueAfter(recheckInterval)
 	state := &e.self.Status
 	previous := readyReason(state.MoverStatus)
@@ -70,11 +71,13 @@ func (e *evacuation) run(ctx context.Context) error {
 		e.SetConditions(state.Conditions...) // the user is expected to delete the source
 		return nil
 	}
+
 	next := e.selectMoves(ctx)
 	ready := e.report()
 	if err := e.SaveStatus(ctx); err != nil { // records the moves before they are requested
 		return err
 	}
+
 	e.announce(eventMoveDone, "Moved", e.progress.Done)
 	// An unverified source usually has a replica that is being removed.
 	if len(state.Requested) > 0 || e.unverified != nil || e.unread.Gate == access.GateRead {
@@ -86,6 +89,7 @@ func (e *evacuation) run(ctx context.Context) error {
 		}
 		return resource.Blocked(e.waits[0])
 	}
+
 	err := e.request(ctx, next)
 	e.report()
 	return err
@@ -96,8 +100,10 @@ func (e *evacuation) observe(ctx context.Context) error {
 	if err := e.connect(ctx); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, surveyTimeout)
+
+	limited, cancel := context.WithTimeout(ctx, inventoryTimeout)
 	defer cancel()
+
 	snapshot, err := e.system().Supercluster(limited)
 	if err != nil {
 		return err
@@ -105,25 +111,42 @@ func (e *evacuation) observe(ctx context.Context) error {
 	if down := checkServers(snapshot); down.Blocks() {
 		return resource.Blocked(down)
 	}
-	from, state := e.self.Spec.From.Cluster, &e.self.Status
+
+	from := e.self.Spec.From.Cluster
+	state := &e.self.Status
 	if !slices.ContainsFunc(snapshot.Servers, func(s placement.Server) bool { return s.Cluster == from }) {
 		return resource.Blocked(gateServers.Closedf("No server belongs to NATS cluster %s.", from)).
 			With(wait.Do("Check spec.from.cluster"))
 	}
-	if err := cmp.Or(e.resolveOwners(ctx, snapshot.Groups), e.markDamage(ctx, from, snapshot.Groups)); err != nil {
+
+	ownersErr := e.resolveOwners(ctx, snapshot.Groups)
+	damageErr := e.markDamage(ctx, from, snapshot.Groups)
+	if err := cmp.Or(ownersErr, damageErr); err != nil {
 		return err
 	}
+
 	p := placement.Evacuate(placement.Evacuation{
-		From: from, Tags: e.self.Spec.To.ServerTags, Servers: snapshot.Servers, Streams: snapshot.Groups,
-		Requested: state.Requested, Now: time.Now(),
+		From:      from,
+		Tags:      e.self.Spec.To.ServerTags,
+		Servers:   snapshot.Servers,
+		Streams:   snapshot.Groups,
+		Requested: state.Requested,
+		Now:       time.Now(),
 	})
-	e.progress, e.streams = p, snapshot.Groups
+
+	e.progress = p
+	e.streams = snapshot.Groups
 	if p.Remaining == 0 && readyReason(state.MoverStatus) != v1beta1.ReasonEvacuated {
 		e.unverified = e.system().CheckLoaded(limited, snapshot.Servers, from)
 	}
-	state.Moved, state.Remaining = new(ptr.Deref(state.Moved, 0)+int32(len(p.Done))), new(p.Remaining)
-	state.Requested, state.Planned, state.SourceServerIDs = p.Requested, nil, p.SourceIDs
-	state.Pinned, state.StalePlacement = p.Pinned[:min(len(p.Pinned), maxReported)], accountStreams(p.Stale)
+
+	state.Moved = new(ptr.Deref(state.Moved, 0) + int32(len(p.Done)))
+	state.Remaining = new(p.Remaining)
+	state.Requested = p.Requested
+	state.Planned = nil
+	state.SourceServerIDs = p.SourceIDs
+	state.Pinned = p.Pinned[:min(len(p.Pinned), maxReported)]
+	state.StalePlacement = accountStreams(p.Stale)
 	e.setGauge(e.series.remaining, p.Remaining)
 	e.setGauge(e.series.stale, int32(len(p.Stale)))
 	return nil
@@ -131,20 +154,24 @@ func (e *evacuation) observe(ctx context.Context) error {
 
 // selectMoves adds the next moves to the status and returns them. Refused streams come last, so they block no others.
 func (e *evacuation) selectMoves(ctx context.Context) (next []placement.ID) {
-	state, movable := &e.self.Status, sets.New(e.progress.Movable...)
+	state := &e.self.Status
+	movable := sets.New(e.progress.Movable...)
 	maps.DeleteFunc(e.refused, func(id placement.ID, _ refusal) bool { return !movable.Has(id) })
 	if ptr.Deref(e.self.Spec.DryRun, false) {
 		state.Planned = accountStreams(e.progress.Movable)
 		return nil
 	}
+
 	reading := 0
 	byRetry := func(a, b placement.ID) int { return e.refused[a].retry.Compare(e.refused[b].retry) }
 	for _, id := range slices.SortedStableFunc(slices.Values(e.progress.Movable), byRetry) {
 		if len(state.Requested)+reading >= maxInFlight || time.Now().Before(e.refused[id].retry) {
 			break
 		}
+
 		if w := e.checkLeader(ctx, e.streams, id); w.Blocks() {
-			if e.unread = w; w.Gate == access.GateRead {
+			e.unread = w
+			if w.Gate == access.GateRead {
 				reading++
 			}
 			continue
@@ -156,11 +183,14 @@ func (e *evacuation) selectMoves(ctx context.Context) (next []placement.ID) {
 	return next
 }
 
+// request starts the moves, and removes the refused ones from the status.
 func (e *evacuation) request(ctx context.Context, streams []placement.ID) error {
 	var started []placement.ID
 	defer func() { e.announce(eventMoveStarted, "Moving", started) }()
+
 	for _, id := range streams {
-		switch err := e.mover(id.Account).MoveToTags(ctx, id.Stream, e.self.Spec.To.ServerTags); {
+		err := e.mover(id.Account).MoveToTags(ctx, id.Stream, e.self.Spec.To.ServerTags)
+		switch {
 		case err == nil:
 			delete(e.refused, id)
 			started = append(started, id)
@@ -178,15 +208,19 @@ func (e *evacuation) request(ctx context.Context, streams []placement.ID) error 
 
 // report sets the conditions, and returns Ready.
 func (e *evacuation) report() metav1.Condition {
-	inFlight, moved, blocked := len(e.self.Status.Requested), int(ptr.Deref(e.self.Status.Moved, 0)), e.check()
+	inFlight := len(e.self.Status.Requested)
+	moved := int(ptr.Deref(e.self.Status.Moved, 0))
+	blocked := e.check()
 	operation := wait.Operation{Name: "Evacuation", Done: moved, Total: moved + int(e.progress.Remaining)}
 	if blocked.Gate == gateMoving { // each move has its own time
 		operation.Step = e.self.Status.Requested[0].Stream
 	}
+
 	e.waits = operation.Waits(blocked)
 	ready := readyUnless(blocked, v1beta1.ReasonEvacuated, "NATS cluster "+e.self.Spec.From.Cluster+" has no streams.")
 	e.self.Status.InFlight = new(int32(inFlight))
 	reason := v1beta1.ReasonNothingMovable
+
 	switch ready.Reason {
 	case v1beta1.ReasonEvacuated, v1beta1.ReasonTargetTagsInSource, v1beta1.ReasonDryRun:
 		reason = ready.Reason
@@ -194,6 +228,7 @@ func (e *evacuation) report() metav1.Condition {
 	if inFlight > 0 {
 		reason = v1beta1.ReasonMoving
 	}
+
 	progressing := condition(v1beta1.ConditionProgressing, inFlight > 0, reason, ready.Message)
 	e.SetConditions(ready, progressing, e.quorumAtRisk())
 	return ready
@@ -212,7 +247,9 @@ func (e *evacuation) quorumAtRisk() metav1.Condition {
 
 // check returns what keeps the evacuation from being complete.
 func (e *evacuation) check() wait.Wait {
-	switch p, from := e.progress, e.self.Spec.From.Cluster; {
+	p := e.progress
+	from := e.self.Spec.From.Cluster
+	switch {
 	case len(p.Tagged) > 0:
 		return gateTags.Closedf("The target tags match %s in the source.", msgfmt.Names(p.Tagged)).On(p.Tagged...).
 			With(wait.Do("Recreate the evacuation with a tag that only the target servers have"))
@@ -246,7 +283,10 @@ func (e *evacuation) check() wait.Wait {
 // finalize cancels the moves in progress.
 func (e *evacuation) finalize(ctx context.Context) error {
 	err := e.cancelMoves(ctx)
-	if err != nil && e.options.Access.MayAbandon(ctx, e.key.Namespace, err) {
+	if err == nil {
+		return nil
+	}
+	if e.options.Access.MayAbandon(ctx, e.key.Namespace, err) {
 		e.Events.Warning(e.self, nil, "MoveNotCancelled", "Move", fmt.Sprintf("The requested moves continue: %v", err))
 		return nil
 	}
@@ -260,14 +300,17 @@ func (e *evacuation) cancelMoves(ctx context.Context) error {
 	if err := e.connect(ctx); err != nil {
 		return err
 	}
+
 	var cancelled []placement.ID
 	var errs []error
 	for _, r := range e.self.Status.Requested {
 		wasMoving, err := e.mover(r.Account).Cancel(ctx, r.Stream)
-		if errs = append(errs, err); wasMoving {
+		errs = append(errs, err)
+		if wasMoving {
 			cancelled = append(cancelled, placement.ID{Account: r.Account, Stream: r.Stream})
 		}
 	}
+
 	e.announce(eventMoveCancelled, "Cancelled the move of", cancelled)
 	return cmp.Or(errs...)
 }

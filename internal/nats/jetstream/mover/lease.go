@@ -33,10 +33,12 @@ func (b *balancer) identity() string { return b.kind.Name + "/" + b.key.String()
 // readLease returns the move Lease of the NATS cluster, which may not exist yet, and its holder, if any.
 func (b *balancer) readLease(ctx context.Context) (lease *coordinationv1.Lease, holder string, err error) {
 	lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{
-		Namespace: b.options.LeaseNamespace, Name: LeaseName(b.status.Cluster),
+		Namespace: b.options.LeaseNamespace,
+		Name:      LeaseName(b.status.Cluster),
 	}}
 	err = client.IgnoreNotFound(b.Live.Get(ctx, client.ObjectKeyFromObject(lease), lease))
-	if renewed := lease.Spec.RenewTime; renewed != nil && time.Since(renewed.Time) < leaseDuration {
+	renewed := lease.Spec.RenewTime
+	if renewed != nil && time.Since(renewed.Time) < leaseDuration {
 		holder = ptr.Deref(lease.Spec.HolderIdentity, "")
 	}
 	return lease, holder, err
@@ -45,20 +47,24 @@ func (b *balancer) readLease(ctx context.Context) (lease *coordinationv1.Lease, 
 // acquireLease acquires or renews the move Lease. If another balancer holds it, it returns that balancer.
 func (b *balancer) acquireLease(ctx context.Context) (other string, err error) {
 	lease, holder, err := b.readLease(ctx)
-	if err != nil || holder != "" && holder != b.identity() {
+	if err != nil || (holder != "" && holder != b.identity()) {
 		return holder, err
 	}
 	if holder != "" && time.Since(lease.Spec.RenewTime.Time) < leaseRenewal {
 		return "", nil
 	}
+
 	lease.Spec = coordinationv1.LeaseSpec{
-		HolderIdentity: new(b.identity()), RenewTime: new(metav1.NowMicro()),
+		HolderIdentity:       new(b.identity()),
+		RenewTime:            new(metav1.NowMicro()),
 		LeaseDurationSeconds: new(int32(leaseDuration / time.Second)),
 	}
 	if lease.ResourceVersion != "" {
 		return "", b.Client.Update(ctx, lease)
 	}
-	if err = b.Client.Create(ctx, lease); apierrors.IsAlreadyExists(err) {
+
+	err = b.Client.Create(ctx, lease)
+	if apierrors.IsAlreadyExists(err) {
 		err = resource.ErrStale
 	}
 	return "", err

@@ -15,21 +15,27 @@ func newMoveMetrics(registry prometheus.Registerer) *moveMetrics {
 	with := func(more ...string) []string { return append([]string{"kind", "namespace", "name"}, more...) }
 	m := &moveMetrics{
 		skew: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "nats_operator_balancer_leader_skew", Help: "Highest minus lowest number of leaders on a server.",
+			Name: "nats_operator_balancer_leader_skew",
+			Help: "Highest minus lowest number of leaders on a server.",
 		}, with("pool")),
 		pending: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "nats_operator_balancer_pending_moves", Help: "Number of moves in progress.",
+			Name: "nats_operator_balancer_pending_moves",
+			Help: "Number of moves in progress.",
 		}, with("move_kind")),
 		held: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "nats_operator_balancer_held_passes_total", Help: "Number of reconciles in which moves were blocked.",
+			Name: "nats_operator_balancer_held_passes_total",
+			Help: "Number of reconciles in which moves were blocked.",
 		}, with("reason")),
 		remaining: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "nats_operator_evacuation_remaining", Help: "Number of streams that have not left the source.",
+			Name: "nats_operator_evacuation_remaining",
+			Help: "Number of streams that have not left the source.",
 		}, with()),
 		stale: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "nats_operator_evacuation_stale_placements", Help: "Number of moved streams that still name the source.",
+			Name: "nats_operator_evacuation_stale_placements",
+			Help: "Number of moved streams that still name the source.",
 		}, with()),
 	}
+
 	registry.MustRegister(m.skew, m.pending, m.held, m.remaining, m.stale)
 	return m
 }

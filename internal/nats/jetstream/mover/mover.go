@@ -57,8 +57,8 @@ const (
 	recheckInterval = 30 * time.Second
 	// movePollInterval applies while a move is in progress.
 	movePollInterval = 2 * time.Second
-	// surveyTimeout leaves a reconcile enough time to report unresponsive servers.
-	surveyTimeout = 25 * time.Second
+	// inventoryTimeout leaves a reconcile enough time to report unresponsive servers.
+	inventoryTimeout = 25 * time.Second
 )
 
 // Event reasons.
@@ -75,7 +75,8 @@ var Kinds = []managed.Kind{
 	{Name: v1beta1.KindNatsSystemBalancer, Object: &v1beta1.NatsSystemBalancer{}, List: &v1beta1.NatsSystemBalancerList{}},
 	{
 		Name:   v1beta1.KindNatsClusterEvacuation,
-		Object: &v1beta1.NatsClusterEvacuation{}, List: &v1beta1.NatsClusterEvacuationList{},
+		Object: &v1beta1.NatsClusterEvacuation{},
+		List:   &v1beta1.NatsClusterEvacuationList{},
 	},
 }
 
@@ -132,17 +133,23 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, o Options) error
 	for _, k := range Kinds {
 		r := &reconciler{options: o, kind: k, series: series}
 		kind := resource.Kind[client.Object]{
-			Name: k.Name, Object: k.Object, EventRules: resource.Always(eventRules), Start: r.start, Forget: r.forget,
+			Name:       k.Name,
+			Object:     k.Object,
+			EventRules: resource.Always(eventRules),
+			Start:      r.start,
+			Forget:     r.forget,
 		}
+
 		if k.Name == v1beta1.KindNatsClusterEvacuation {
 			kind.Finalizer = v1beta1.Finalizer
 		}
 		dependents := handler.EnqueueRequestsFromMapFunc(r.dependents)
-		if err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(fairqueue.ByNamespace(options)).
+		err := builder.ControllerManagedBy(mgr).Named(strings.ToLower(k.Name)).WithOptions(fairqueue.ByNamespace(options)).
 			For(k.NewObject(), builder.WithPredicates(manager.IgnoreStatusUpdates)).
 			Watches(&natsv1beta1.NatsConnection{}, dependents).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, dependents).
-			Complete(resource.NewReconciler(o.Env, kind)); err != nil {
+			Complete(resource.NewReconciler(o.Env, kind))
+		if err != nil {
 			return err
 		}
 	}
@@ -151,11 +158,12 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, o Options) error
 
 // dependents returns the objects whose connection is in the namespace of a changed NatsConnection or grant.
 func (r *reconciler) dependents(ctx context.Context, changed client.Object) (found []reconcile.Request) {
-	if err := r.visit(ctx, r.kind, func(o client.Object) {
+	err := r.visit(ctx, r.kind, func(o client.Object) {
 		if connectionRef(o).NamespaceFrom(o.GetNamespace()) == changed.GetNamespace() {
 			found = append(found, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)})
 		}
-	}); err != nil {
+	})
+	if err != nil {
 		log.FromContext(ctx).Error(err, "Cannot list dependent resources; waiting for the next resync")
 	}
 	return found
@@ -204,8 +212,13 @@ type pass struct {
 
 func (r *reconciler) start(s *resource.Session, object client.Object) resource.Handler {
 	p := &pass{
-		Session: s, reconciler: r, history: r.historyOf(object), key: client.ObjectKeyFromObject(object), object: object,
+		Session:    s,
+		reconciler: r,
+		history:    r.historyOf(object),
+		key:        client.ObjectKeyFromObject(object),
+		object:     object,
 	}
+
 	h := resource.Handler{Explain: explain, Report: p.finish}
 	switch o := object.(type) {
 	case *v1beta1.NatsBalancer:
@@ -214,7 +227,8 @@ func (r *reconciler) start(s *resource.Session, object client.Object) resource.H
 		h.Sync = newBalancer(p, o.Spec, &o.Status.BalancerStatus, &systemScope{pass: p, self: o}).run
 	case *v1beta1.NatsClusterEvacuation:
 		e := &evacuation{pass: p, self: o}
-		h.Sync, h.Finalize = e.run, e.finalize
+		h.Sync = e.run
+		h.Finalize = e.finalize
 	}
 	return h
 }
@@ -224,27 +238,37 @@ func (r *reconciler) forget(key client.ObjectKey) {
 	r.series.forget(r.kind.Name, key)
 }
 
+// historyOf returns the history of an object. Each generation starts with an empty one.
 func (r *reconciler) historyOf(object client.Object) *history {
-	key, version := client.ObjectKeyFromObject(object), fmt.Sprintf("%s/%d", object.GetUID(), object.GetGeneration())
+	key := client.ObjectKeyFromObject(object)
+	version := fmt.Sprintf("%s/%d", object.GetUID(), object.GetGeneration())
 	if known, ok := r.histories.Load(key); ok && known.(*history).version == version {
 		return known.(*history)
 	}
+
 	h := &history{
-		version: version, refused: map[placement.ID]refusal{}, leaderMoves: map[placement.ID]time.Time{},
-		tried: sets.New[placement.ID](), exports: map[string]time.Time{},
+		version:     version,
+		refused:     map[placement.ID]refusal{},
+		leaderMoves: map[placement.ID]time.Time{},
+		tried:       sets.New[placement.ID](),
+		exports:     map[string]time.Time{},
 	}
+
 	r.histories.Store(key, h)
 	r.series.forget(r.kind.Name, key) // the spec may have lost a pool
 	return h
 }
 
 func (p *pass) connect(ctx context.Context) (err error) {
-	from, ref := access.From(p.kind.Name, p.key.Namespace), connectionRef(p.object)
+	from := access.From(p.kind.Name, p.key.Namespace)
+	ref := connectionRef(p.object)
 	connector := p.options.Access
 	connector.LocalOnly = true // moves are planned for the cluster of the connected server
-	if p.conn, p.send, err = connector.Connect(ctx, from, ref, natsv1beta1.ObjectReference{}); err != nil {
+	p.conn, p.send, err = connector.Connect(ctx, from, ref, natsv1beta1.ObjectReference{})
+	if err != nil {
 		return err
 	}
+
 	if p.conn.ConnectedClusterName() == "" && !p.conn.IsClosed() {
 		return resource.Stalled(v1beta1.ReasonNotClustered,
 			"The server is not part of a NATS cluster, so no stream can move.").
@@ -271,24 +295,29 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 		if k.Name == v1beta1.KindNatsConsumer {
 			continue
 		}
-		if err := p.visit(ctx, k, func(o client.Object) {
+
+		err := p.visit(ctx, k, func(o client.Object) {
 			r := managed.View(o)
 			owner := placement.Owner{
 				PinnedObject: v1beta1.PinnedObject{Kind: k.Name, Namespace: o.GetNamespace(), Name: o.GetName()},
-				Labels:       o.GetLabels(), Cluster: r.PinnedCluster(),
+				Labels:       o.GetLabels(),
+				Cluster:      r.PinnedCluster(),
 			}
-			owners[identity{r.Spec.ServerName(), r.UID()}], p.resources[owner.PinnedObject] = owner, r
-			owners[identity{r.Spec.ServerName(), p.OwnerID.Of(k.Name, o).String()}] = owner
-			owners[identity{r.Spec.ServerName(), string(r.Status.Server.Created)}] = owner
-		}); err != nil {
+			owners[identity{stream: r.Spec.ServerName(), proof: r.UID()}] = owner
+			p.resources[owner.PinnedObject] = r
+			owners[identity{stream: r.Spec.ServerName(), proof: p.OwnerID.Of(k.Name, o).String()}] = owner
+			owners[identity{stream: r.Spec.ServerName(), proof: string(r.Status.Server.Created)}] = owner
+		})
+		if err != nil {
 			return err
 		}
 	}
+
 	for _, g := range groups {
 		var found bool
-		g.Owner, found = owners[identity{g.Stream, cmp.Or(g.Config.OwnerUID, string(g.Config.Created))}]
+		g.Owner, found = owners[identity{stream: g.Stream, proof: cmp.Or(g.Config.OwnerUID, string(g.Config.Created))}]
 		if !found && g.Config.OwnerIdentity != "" {
-			g.Owner = owners[identity{g.Stream, g.Config.OwnerIdentity}]
+			g.Owner = owners[identity{stream: g.Stream, proof: g.Config.OwnerIdentity}]
 		}
 	}
 	return nil
@@ -366,7 +395,8 @@ func (p *pass) markDamage(ctx context.Context, cluster string, groups []*placeme
 	reported, err := p.options.Access.ReadDamage(ctx, p.conn, p.key.Namespace)
 	zones := reported.Zones(cluster)
 	for _, g := range groups {
-		g.Damaged, g.Zones = g.Damaged || reported.Includes(cluster, g.Stream, g.Config.Created), zones
+		g.Damaged = g.Damaged || reported.Includes(cluster, g.Stream, g.Config.Created)
+		g.Zones = zones
 	}
 	return err
 }
@@ -374,8 +404,10 @@ func (p *pass) markDamage(ctx context.Context, cluster string, groups []*placeme
 // checkLeader blocks the move of a replicated file stream until its leader has read every message. The system account
 // cannot request that, so it needs the stream's resource.
 func (p *pass) checkLeader(ctx context.Context, groups []*placement.Group, id placement.ID) wait.Wait {
-	g := groups[slices.IndexFunc(groups, func(g *placement.Group) bool { return g.ID == id })]
-	if g.Owner.Name == "" || len(g.Members) < 2 || g.Config.InMemory {
+	i := slices.IndexFunc(groups, func(g *placement.Group) bool { return g.ID == id })
+	g := groups[i]
+	replicated := len(g.Members) > 1
+	if g.Owner.Name == "" || !replicated || g.Config.InMemory {
 		return wait.Wait{}
 	}
 	return p.options.Access.CheckLeader(ctx, p.resources[g.Owner.PinnedObject], g.Leader)

@@ -22,12 +22,15 @@ type neighbors struct {
 	evacuations v1beta1.NatsClusterEvacuationList
 }
 
-func (p *pass) listNeighbors(ctx context.Context) (n neighbors, err error) {
-	api := p.Client
-	err = errors.Join(api.List(ctx, &n.systems), api.List(ctx, &n.accounts), api.List(ctx, &n.evacuations))
+func (p *pass) listNeighbors(ctx context.Context) (neighbors, error) {
+	var n neighbors
+	systemsErr := p.Client.List(ctx, &n.systems)
+	accountsErr := p.Client.List(ctx, &n.accounts)
+	evacuationsErr := p.Client.List(ctx, &n.evacuations)
+
 	slices.SortFunc(n.systems.Items, func(a, b v1beta1.NatsSystemBalancer) int { return compareAge(&a, &b) })
 	slices.SortFunc(n.accounts.Items, func(a, b v1beta1.NatsBalancer) int { return compareAge(&a, &b) })
-	return n, err
+	return n, errors.Join(systemsErr, accountsErr, evacuationsErr)
 }
 
 // compareAge orders objects from the oldest to the newest.
@@ -55,8 +58,8 @@ func (n neighbors) systemBalancer(serverID string) *v1beta1.NatsSystemBalancer {
 // account names recur in unrelated NATS clusters, so they match only within namespace.
 func (n neighbors) accountBalancer(cluster, account, namespace string) *v1beta1.NatsBalancer {
 	for _, b := range n.accounts.Items {
-		if b.Status.Cluster == cluster && b.Status.Account == account && isActive(b.Status.MoverStatus) &&
-			(b.Namespace == namespace || nkeys.IsValidPublicAccountKey(account)) {
+		sameAccount := b.Status.Account == account && (b.Namespace == namespace || nkeys.IsValidPublicAccountKey(account))
+		if sameAccount && b.Status.Cluster == cluster && isActive(b.Status.MoverStatus) {
 			return &b
 		}
 	}
@@ -66,8 +69,8 @@ func (n neighbors) accountBalancer(cluster, account, namespace string) *v1beta1.
 // isEvacuating reports whether the server process belongs to the source of an active evacuation.
 func (n neighbors) isEvacuating(serverID string) bool {
 	return slices.ContainsFunc(n.evacuations.Items, func(e v1beta1.NatsClusterEvacuation) bool {
-		return slices.Contains(e.Status.SourceServerIDs, serverID) && ptr.Deref(e.Status.Remaining, 0) > 0 &&
-			!ptr.Deref(e.Spec.DryRun, false) && readyReason(e.Status.MoverStatus) != v1beta1.ReasonTargetTagsInSource
+		mayMove := !ptr.Deref(e.Spec.DryRun, false) && readyReason(e.Status.MoverStatus) != v1beta1.ReasonTargetTagsInSource
+		return mayMove && ptr.Deref(e.Status.Remaining, 0) > 0 && slices.Contains(e.Status.SourceServerIDs, serverID)
 	})
 }
 

@@ -29,15 +29,19 @@ func Plan(in Balance, limit int) []v1beta1.Move {
 	groups := make([]*Group, len(in.Groups))
 	for i, original := range in.Groups {
 		g := *original
-		if cmp.Or(g.Owner.Cluster, g.Config.Cluster, in.Cluster) != in.Cluster {
-			g.FixedLeader, g.FixedReplicas = true, true
+		declared := cmp.Or(g.Owner.Cluster, g.Config.Cluster)
+		if declared != "" && declared != in.Cluster {
+			g.FixedLeader = true
+			g.FixedReplicas = true
 		}
 		groups[i] = &g
 	}
+
 	scopes := map[string][]*Group{"": groups}
 	if in.PerPool {
 		scopes = ByPool(groups)
 	}
+
 	var moves []v1beta1.Move
 	exhaust := func(next func([]Server, []*Group) v1beta1.Move) {
 		for _, name := range slices.Sorted(maps.Keys(scopes)) {
@@ -51,6 +55,7 @@ func Plan(in Balance, limit int) []v1beta1.Move {
 			}
 		}
 	}
+
 	if in.Replicas {
 		exhaust(nextReplicaMove)
 	}
@@ -63,8 +68,11 @@ func Plan(in Balance, limit int) []v1beta1.Move {
 // IsDone reports whether the leader or replica has left its source, or the group no longer exists.
 func IsDone(move v1beta1.Move, groups []*Group) bool {
 	return !slices.ContainsFunc(groups, func(g *Group) bool {
-		return g.ID == IDOf(move) &&
-			(g.Leader == move.From || move.Kind == v1beta1.MovePlacement && slices.Contains(g.Members, move.From))
+		if g.ID != IDOf(move) {
+			return false
+		}
+		replicaRemains := move.Kind == v1beta1.MovePlacement && slices.Contains(g.Members, move.From)
+		return g.Leader == move.From || replicaRemains
 	})
 }
 
@@ -78,6 +86,7 @@ func Destination(move v1beta1.Move, groups []*Group) string {
 	return ""
 }
 
+// simulate applies a move to the groups. The consumers of a stream move with its replica.
 func simulate(groups []*Group, move v1beta1.Move) {
 	for _, g := range groups {
 		if move.Kind == v1beta1.MoveLeader && g.ID == IDOf(move) {
@@ -86,8 +95,10 @@ func simulate(groups []*Group, move v1beta1.Move) {
 		if move.Kind != v1beta1.MovePlacement || g.StreamID() != IDOf(move) {
 			continue
 		}
+
 		if i := slices.Index(g.Members, move.From); i >= 0 {
-			g.Members, g.Tried = slices.Replace(slices.Clone(g.Members), i, i+1, move.To), true
+			g.Members = slices.Replace(slices.Clone(g.Members), i, i+1, move.To)
+			g.Tried = true
 		}
 		if g.Leader == move.From {
 			g.Leader = move.To
@@ -107,23 +118,29 @@ func nextReplicaMove(servers []Server, groups []*Group) (best v1beta1.Move) {
 	fullest := slices.Clone(emptiest)
 	slices.Reverse(fullest)
 	byName := map[string]Server{}
+
 	for _, s := range servers {
 		byName[s.Name] = s
 	}
+
 	var bestGap int32
 	for _, g := range groups {
 		if g.Consumer != "" || g.FixedReplicas {
 			continue
 		}
+
 		for _, from := range g.Members {
 			eligible := func(s Server) bool { return g.canMove(from, s, byName) }
 			to := slices.IndexFunc(emptiest, eligible)
 			if to < 0 || load[from]-load[emptiest[to].Name] < minGap {
 				continue
 			}
-			gap := load[from] - load[fullest[slices.IndexFunc(fullest, eligible)].Name]
-			if (gap >= minGap || !g.Tried) && (best.Kind == "" || gap > bestGap) {
-				best, bestGap = g.move(v1beta1.MovePlacement, from, emptiest[to].Name), gap
+			worstTarget := fullest[slices.IndexFunc(fullest, eligible)]
+			gap := load[from] - load[worstTarget.Name]
+			worthTrying := gap >= minGap || !g.Tried
+			if worthTrying && (best.Kind == "" || gap > bestGap) {
+				best = g.move(v1beta1.MovePlacement, from, emptiest[to].Name)
+				bestGap = gap
 			}
 		}
 	}
@@ -134,13 +151,17 @@ func nextReplicaMove(servers []Server, groups []*Group) (best v1beta1.Move) {
 //
 // The follower of two replicas stays. The new one would copy the leader, including damage that it has not noticed.
 func (g *Group) canMove(from string, to Server, servers map[string]Server) bool {
-	return (len(g.Members) != 2 || from == g.Leader) && !slices.Contains(g.Members, to.Name) && to.accepts(g.Config) &&
-		g.staysSpread(from, to, servers)
+	isOnlyFollower := len(g.Members) == 2 && from != g.Leader
+	if isOnlyFollower || slices.Contains(g.Members, to.Name) {
+		return false
+	}
+	return to.accepts(g.Config) && g.staysSpread(from, to, servers)
 }
 
 // staysSpread reports whether the target differs in its unique tag, if one applies, from the members that stay.
 func (g *Group) staysSpread(from string, to Server, servers map[string]Server) bool {
-	if zone := g.Zones[to.Name]; to.Capacity == nil {
+	if to.Capacity == nil {
+		zone := g.Zones[to.Name]
 		return zone == "" || !slices.ContainsFunc(g.Members, func(m string) bool { return m != from && g.Zones[m] == zone })
 	}
 	isUnique := func(tag string) bool { return strings.HasPrefix(tag, to.Capacity.UniqueTag) }
@@ -160,14 +181,18 @@ type hop struct{ from, to string }
 func nextLeaderMove(servers []Server, groups []*Group) v1beta1.Move {
 	load, _ := Count(groups)
 	targets := leaderTargets(servers, groups)
-	best, bestGap := hop{}, int32(minGap-1)
+	best := hop{}
+	bestGap := int32(minGap - 1)
+
 	for _, from := range servers {
 		for _, to := range targets[from.Name] {
 			if gap := load[from.Name] - load[to]; gap > bestGap {
-				best, bestGap = hop{from.Name, to}, gap
+				best = hop{from: from.Name, to: to}
+				bestGap = gap
 			}
 		}
 	}
+
 	if best == (hop{}) {
 		best = startOfChain(servers, targets, load)
 	}
@@ -183,14 +208,15 @@ func leaderTargets(servers []Server, groups []*Group) map[string][]string {
 	for _, g := range groups {
 		if !g.FixedLeader {
 			for _, member := range g.Members {
-				possible[hop{g.Leader, member}] = member != g.Leader
+				possible[hop{from: g.Leader, to: member}] = member != g.Leader
 			}
 		}
 	}
+
 	targets := map[string][]string{}
 	for _, from := range servers {
 		for _, to := range servers {
-			if possible[hop{from.Name, to.Name}] {
+			if possible[hop{from: from.Name, to: to.Name}] {
 				targets[from.Name] = append(targets[from.Name], to.Name)
 			}
 		}
@@ -205,18 +231,22 @@ func startOfChain(servers []Server, targets map[string][]string, load Load) hop 
 		first hop
 		end   string
 	}
+
 	var queue []path
 	seen := map[string]bool{}
 	extend := func(first hop, to string) {
 		if !seen[to] && load[first.from]-load[to] == 1 {
-			seen[to], queue = true, append(queue, path{first, to})
+			seen[to] = true
+			queue = append(queue, path{first: first, end: to})
 		}
 	}
+
 	for _, from := range servers {
 		for _, to := range targets[from.Name] {
-			extend(hop{from.Name, to}, to)
+			extend(hop{from: from.Name, to: to}, to)
 		}
 	}
+
 	for ; len(queue) > 0; queue = queue[1:] {
 		p := queue[0]
 		for _, to := range targets[p.end] {
@@ -236,8 +266,10 @@ func chooseGroup(groups []*Group, h hop) *Group {
 		pool     string
 		isStream bool
 	}
-	classOf := func(g *Group) class { return class{g.Pool, g.Consumer == ""} }
-	poolGap, classGap := map[string]int{}, map[class]int{}
+
+	classOf := func(g *Group) class { return class{pool: g.Pool, isStream: g.Consumer == ""} }
+	poolGap := map[string]int{}
+	classGap := map[class]int{}
 	var candidates []*Group
 	for _, g := range groups {
 		switch g.Leader {
@@ -252,6 +284,7 @@ func chooseGroup(groups []*Group, h hop) *Group {
 			}
 		}
 	}
+
 	return slices.MaxFunc(candidates, func(a, b *Group) int {
 		return cmp.Or(poolGap[a.Pool]-poolGap[b.Pool], classGap[classOf(a)]-classGap[classOf(b)])
 	})

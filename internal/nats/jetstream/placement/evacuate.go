@@ -51,11 +51,14 @@ func Evacuate(in Evacuation) Progress {
 		if s.Cluster != in.From {
 			continue
 		}
-		source[s.Name], p.SourceIDs = true, append(p.SourceIDs, s.ID)
+
+		source[s.Name] = true
+		p.SourceIDs = append(p.SourceIDs, s.ID)
 		if s.Matches(in.Tags) {
 			p.Tagged = append(p.Tagged, s.Name)
 		}
 	}
+
 	p.NeededForQuorum = len(source) >= len(in.Servers)-len(source)
 	for _, g := range in.Streams {
 		p.add(in, g, slices.ContainsFunc(g.Members, func(member string) bool { return source[member] }))
@@ -66,15 +69,24 @@ func Evacuate(in Evacuation) Progress {
 	return p
 }
 
+// add classifies one stream. inSource is true if a source server has one of its replicas.
 func (p *Progress) add(in Evacuation, g *Group, inSource bool) {
 	i := slices.IndexFunc(in.Requested, func(r v1beta1.RequestedMove) bool {
 		return r.Account == g.Account && r.Stream == g.Stream
 	})
+
+	requested := i >= 0
+	mayStillStart := func() bool { return inSource && in.Now.Sub(in.Requested[i].Time.Time) < StartTimeout }
 	switch {
-	case i >= 0 && (g.Moving || inSource && in.Now.Sub(in.Requested[i].Time.Time) < StartTimeout):
+	case requested && (g.Moving || mayStillStart()):
 		p.Requested = append(p.Requested, in.Requested[i])
 	case !inSource:
-		p.addOutside(in.From, g, i >= 0)
+		if requested {
+			p.Done = append(p.Done, g.ID)
+		}
+		if g.Config.Cluster == in.From && g.Owner.Name == "" {
+			p.Stale = append(p.Stale, g.ID)
+		}
 		return
 	case g.Owner.Cluster == in.From:
 		p.Pinned = append(p.Pinned, g.Owner.PinnedObject)
@@ -86,13 +98,4 @@ func (p *Progress) add(in Evacuation, g *Group, inSource bool) {
 		p.Movable = append(p.Movable, g.ID)
 	}
 	p.Remaining++
-}
-
-func (p *Progress) addOutside(source string, g *Group, requested bool) {
-	if requested {
-		p.Done = append(p.Done, g.ID)
-	}
-	if g.Config.Cluster == source && g.Owner.Name == "" {
-		p.Stale = append(p.Stale, g.ID)
-	}
 }

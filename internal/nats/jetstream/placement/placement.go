@@ -23,7 +23,9 @@ const StartTimeout = 20 * time.Second
 type ID struct{ Account, Stream, Consumer string }
 
 // IDOf returns the group that a move applies to.
-func IDOf(move v1beta1.Move) ID { return ID{move.Account, move.Stream, move.Consumer} }
+func IDOf(move v1beta1.Move) ID {
+	return ID{Account: move.Account, Stream: move.Stream, Consumer: move.Consumer}
+}
 
 // StreamID returns the ID of the stream itself.
 func (id ID) StreamID() ID { return ID{Account: id.Account, Stream: id.Stream} }
@@ -117,8 +119,9 @@ func (s Server) accepts(stream *Config) bool {
 	if stream.InMemory {
 		free = s.Capacity.Memory
 	}
-	return stream.MaxBytes <= free && stream.ReplicatedGroups <= s.Capacity.Groups &&
-		!s.hasTag("!jetstream") && s.Matches(stream.Tags)
+	hasRoom := stream.MaxBytes <= free && stream.ReplicatedGroups <= s.Capacity.Groups
+	cordoned := s.hasTag("!jetstream")
+	return hasRoom && !cordoned && s.Matches(stream.Tags)
 }
 
 // CommonTags returns the tags that all servers have. Added to a move request, they rule out every other NATS cluster
@@ -129,8 +132,8 @@ func CommonTags(servers []Server) []string {
 	}
 	return slices.DeleteFunc(slices.Clone(servers[0].Tags), func(tag string) bool {
 		return strings.HasPrefix(tag, "!") || slices.ContainsFunc(servers, func(s Server) bool {
-			return !s.hasTag(tag) ||
-				s.Capacity != nil && s.Capacity.UniqueTag != "" && strings.HasPrefix(tag, s.Capacity.UniqueTag)
+			isUnique := s.Capacity != nil && s.Capacity.UniqueTag != "" && strings.HasPrefix(tag, s.Capacity.UniqueTag)
+			return !s.hasTag(tag) || isUnique
 		})
 	})
 }
@@ -140,7 +143,8 @@ type Load map[string]int32
 
 // Count returns the stream and consumer leaders, and the stream replicas, of each server.
 func Count(groups []*Group) (leaders, replicas Load) {
-	leaders, replicas = Load{}, Load{}
+	leaders = Load{}
+	replicas = Load{}
 	for _, g := range groups {
 		leaders[g.Leader]++
 		if g.Consumer == "" {
@@ -157,7 +161,9 @@ func (l Load) Skew(servers []Server) int32 {
 	if len(servers) == 0 {
 		return 0
 	}
-	return l[slices.MaxFunc(servers, l.compare).Name] - l[slices.MinFunc(servers, l.compare).Name]
+	fullest := slices.MaxFunc(servers, l.compare)
+	emptiest := slices.MinFunc(servers, l.compare)
+	return l[fullest.Name] - l[emptiest.Name]
 }
 
 func (l Load) compare(a, b Server) int { return int(l[a.Name] - l[b.Name]) }

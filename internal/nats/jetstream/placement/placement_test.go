@@ -143,7 +143,8 @@ func TestPlanTerminatesAndRespectsPlacement(t *testing.T) {
 			if move.Kind == v1beta1.MovePlacement {
 				move.To = rapid.SampledFrom(targets).Draw(t, "target")
 			}
-			if simulate(in.Groups, move); !IsDone(move, in.Groups) {
+			simulate(in.Groups, move)
+			if !IsDone(move, in.Groups) {
 				t.Fatalf("%+v is not done", move)
 			}
 		}
@@ -232,7 +233,8 @@ func BenchmarkBalancePlan(b *testing.B) {
 		for i := range times {
 			start := time.Now()
 			for _, leaders := range []bool{true, false} {
-				if in.Leaders, in.Replicas = leaders, !leaders; len(Plan(in, 20)) != 20 {
+				in.Leaders, in.Replicas = leaders, !leaders
+				if len(Plan(in, 20)) != 20 {
 					b.Fatal("the plan is too short")
 				}
 			}
