@@ -36,6 +36,9 @@ const (
 	probation           = time.Second
 	// pingInterval detects a frozen or partitioned server in about 15 seconds.
 	pingInterval = 5 * time.Second
+	// settingsCopies is the memory that a connection's settings take, in multiples of their size. Certificates are also
+	// kept parsed.
+	settingsCopies = 3
 )
 
 // ErrConnecting means that the outcome of the first connection attempt is not known yet.
@@ -75,10 +78,12 @@ type entry struct {
 	dialedAt time.Time // the end of the last attempt
 }
 
+// describes reports whether the entry, which may be nil, is for the current generation of connection.
 func (e *entry) describes(connection *natsv1beta1.NatsConnection) bool {
 	return e != nil && e.uid == connection.UID && e.generation == connection.Generation
 }
 
+// end cancels the entry's attempt, or closes its connection.
 func (e *entry) end() {
 	if e.lease != nil {
 		e.lease.Release()
@@ -108,6 +113,7 @@ func (p *Pool) Current(connection *natsv1beta1.NatsConnection) (*nats.Conn, erro
 	if !e.describes(connection) {
 		e = &entry{}
 	}
+
 	state := *e
 	p.mu.Unlock()
 	switch {
@@ -157,11 +163,14 @@ func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnecti
 	if resource.IgnoreProblem(err) != nil {
 		return nil, err // an API server outage leaves the connection open
 	}
-	key, sum := client.ObjectKeyFromObject(connection), digest.Of([]any{settings, err})
+
+	key := client.ObjectKeyFromObject(connection)
+	sum := digest.Of([]any{settings, err})
 	_, unusable := p.Current(connection)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	e := p.entries[key]
 	if !e.describes(connection) || e.settings != sum {
 		e = &entry{uid: connection.UID, generation: connection.Generation, settings: sum, err: err}
@@ -169,15 +178,18 @@ func (p *Pool) refresh(ctx context.Context, connection *natsv1beta1.NatsConnecti
 	} else if unusable == nil {
 		return nil, nil
 	}
+
 	if err == nil && e.dialing == nil && !e.isConnected() && e.mayRedial() {
 		e.end()
 		leased, lease := memlimit.OpenFor(context.WithoutCancel(ctx), key.Namespace)
-		e.dialing, e.lease = make(chan struct{}), lease
+		e.dialing = make(chan struct{})
+		e.lease = lease
 		go p.attempt(leased, key, e, settings, e.wasRejected())
 	}
 	return e.dialing, err
 }
 
+// attempt dials and stores the outcome in e. It runs in its own goroutine.
 func (p *Pool) attempt(
 	ctx context.Context, key types.NamespacedName, e *entry, settings login.Settings, onProbation bool,
 ) {
@@ -188,24 +200,30 @@ func (p *Pool) attempt(
 	defer p.notify(key)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if err != nil {
 		e.err = dialError(err, e.conn != nil)
 		e.end()
 	} else {
-		e.conn, e.err = conn, nil
+		e.conn = conn
+		e.err = nil
 	}
+
 	close(e.dialing)
-	e.dialing, e.dialedAt = nil, time.Now()
+	e.dialing = nil
+	e.dialedAt = time.Now()
 }
 
 func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings login.Settings) (*nats.Conn, error) {
-	if err := memlimit.Keep(ctx, 3*memlimit.SizeOf(settings)); err != nil { // certificates are also kept parsed
+	if err := memlimit.Keep(ctx, settingsCopies*memlimit.SizeOf(settings)); err != nil {
 		return nil, err
 	}
+
 	options, err := settings.Options()
 	if err != nil {
 		return nil, err
 	}
+
 	options = append(options,
 		nats.Name(fmt.Sprintf("nats-%s %s", p.Preset, key)),
 		nats.CustomInboxPrefix("_INBOX."+p.Preset),
@@ -221,6 +239,7 @@ func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings logi
 		dialer = p.Dialer(key.Namespace)
 		options = append(options, nats.SetCustomDialer(dialer))
 	}
+
 	conn, err := safeconn.Connect(ctx, settings.Servers, options...)
 	if err != nil && p.TryHeadless {
 		options = append(options, nats.SetCustomDialer(headlessDialer(dialer.Dial)))
@@ -231,6 +250,7 @@ func (p *Pool) dial(ctx context.Context, key types.NamespacedName, settings logi
 	return conn, err
 }
 
+// dialError turns the error of an attempt into a problem with a stable message.
 func dialError(err error, wasConnected bool) error {
 	if network, ok := errors.AsType[*net.OpError](err); ok {
 		err = network.Err // drop the local port, which would change the message on every attempt
@@ -239,6 +259,7 @@ func dialError(err error, wasConnected bool) error {
 		// In a mistyped URL, the host name can be part of a password or token.
 		err = errors.New("the host name of a server cannot be resolved: " + lookup.Err)
 	}
+
 	if wasConnected {
 		return resource.Waiting(natsv1beta1.ReasonDisconnected, "The connection was lost. Cannot reconnect: %v.", err).
 			With(wait.Do("Check the servers and the credentials"))
@@ -247,6 +268,7 @@ func dialError(err error, wasConnected bool) error {
 		return resource.Waiting(natsv1beta1.ReasonLeafnodePort,
 			"The URL is a leaf node port, which only leafRemotes can use. Other resources need the client port.")
 	}
+
 	return resource.Waiting(natsv1beta1.ReasonConnectFailed, "Cannot connect: %v.", err).
 		With(wait.Do("Check the servers, the TLS settings and the credentials"))
 }

@@ -64,7 +64,8 @@ func TestAnEditEndsThePreviousAttempt(t *testing.T) {
 	}
 	connection.Generation, connection.Spec.Servers = 1, []string{"127.0.0.1:1"}
 	_, _ = pool.Sync(t.Context(), connection)
-	if <-dialing; accepted.Load() > 1 {
+	<-dialing
+	if accepted.Load() > 1 {
 		t.Errorf("the old attempt went on to %d servers", accepted.Load())
 	}
 }

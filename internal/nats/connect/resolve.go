@@ -36,10 +36,15 @@ func Resolve(
 ) (login.Settings, error) {
 	r := &reader{client: secrets, namespace: connection.Namespace, secrets: map[string]*corev1.Secret{}}
 	spec := connection.Spec
-	ca, pair, user := spec.TLS.CA.SecretKeyRef, spec.TLS.ClientCertificate, spec.Credentials.SecretKeyRef
-	password, token, seed := spec.Password.SecretKeyRef, spec.Token.SecretKeyRef, spec.NKey.SecretKeyRef
+	ca := spec.TLS.CA.SecretKeyRef
+	pair := spec.TLS.ClientCertificate
+	user := spec.Credentials.SecretKeyRef
+	password := spec.Password.SecretKeyRef
+	token := spec.Token.SecretKeyRef
+	seed := spec.NKey.SecretKeyRef
 	s := login.Settings{
-		Servers: spec.Servers, TLS: spec.TLS != natsv1beta1.ConnectionTLS{},
+		Servers:        spec.Servers,
+		TLS:            spec.TLS != natsv1beta1.ConnectionTLS{},
 		HandshakeFirst: ptr.Deref(spec.TLS.HandshakeFirst, false),
 
 		CA:          r.read(ctx, ca.Name, cmp.Or(ca.Key, "ca.crt"), checkCertificates),
@@ -50,9 +55,11 @@ func Resolve(
 		Password:    r.readDisclosed(ctx, password.Name, cmp.Or(password.Key, "password")),
 		Username:    spec.Password.Username,
 	}
+
 	if s.Username == "" {
 		s.Username = r.readDisclosed(ctx, password.Name, cmp.Or(spec.Password.UsernameKey, "username"))
 	}
+
 	s.PrivateKey = r.read(ctx, pair.SecretName, cmp.Or(pair.PrivateKeyKey, corev1.TLSPrivateKeyKey),
 		func(key []byte) error {
 			if _, err := tls.X509KeyPair(s.Certificate, key); err != nil {
@@ -79,18 +86,22 @@ func (r *reader) read(ctx context.Context, name, key string, validate func([]byt
 	if name == "" || r.err != nil {
 		return nil
 	}
+
 	id := client.ObjectKey{Namespace: r.namespace, Name: name}
 	if r.secrets[name] == nil {
 		r.secrets[name] = &corev1.Secret{}
-		if err := r.client.Get(ctx, id, r.secrets[name]); apierrors.IsNotFound(err) {
+		err := r.client.Get(ctx, id, r.secrets[name])
+		if apierrors.IsNotFound(err) {
 			r.err = resource.Waiting(natsv1beta1.ReasonSecretNotFound, "Secret %s does not exist.", id).
 				With(wait.Do("Create it"))
 			return nil
-		} else if err != nil {
+		}
+		if err != nil {
 			r.err = fmt.Errorf("read Secret %s: %w", id, err)
 			return nil
 		}
 	}
+
 	value, found := r.secrets[name].Data[key]
 	if !found {
 		r.err = resource.Waiting(natsv1beta1.ReasonInvalidSecret, "Secret %s has no key %s.", id, key).
@@ -108,7 +119,9 @@ func (r *reader) readDisclosed(ctx context.Context, name, key string) string {
 	trim := func(value []byte) string { return strings.TrimRight(string(value), "\r\n") }
 	return trim(r.read(ctx, name, key, func(value []byte) error {
 		_, notSeed := nkeys.FromSeed(bytes.TrimSpace(value))
-		switch text, kind := trim(value), r.secrets[name].Type; {
+		text := trim(value)
+		kind := r.secrets[name].Type
+		switch {
 		case kind != corev1.SecretTypeBasicAuth && strings.Contains(string(kind), "kubernetes.io/"):
 			return fmt.Errorf("a Secret of type %s is never sent to a server; use the type Opaque", kind)
 		case notSeed == nil:
@@ -141,11 +154,13 @@ func checkURLs(servers []string) error {
 		return resource.Stalled(natsv1beta1.ReasonInvalidURL, "spec.servers[%d] contains credentials.", i).
 			With(wait.Do("Put them in a Secret, and set spec.password or spec.token"))
 	}
+
 	for i, server := range servers {
 		if !strings.Contains(server, "://") {
 			server = "nats://" + server
 		}
-		if u, err := url.Parse(server); err != nil || strings.Contains(server, ",") || !isWellFormed(u) {
+		u, err := url.Parse(server)
+		if err != nil || strings.Contains(server, ",") || !isWellFormed(u) {
 			return resource.Stalled(natsv1beta1.ReasonInvalidURL, "spec.servers[%d] is not a valid URL.", i).
 				With(wait.EditSpec("Use the form nats://host:port"))
 		}
@@ -156,5 +171,6 @@ func checkURLs(servers []string) error {
 func isWellFormed(u *url.URL) bool {
 	_, err := strconv.ParseUint(cmp.Or(u.Port(), "0"), 10, 16)
 	host := u.Hostname()
-	return err == nil && host != "" && (!strings.Contains(host, ":") || strings.HasPrefix(u.Host, "["))
+	unbracketedIPv6 := strings.Contains(host, ":") && !strings.HasPrefix(u.Host, "[")
+	return err == nil && host != "" && !unbracketedIPv6
 }

@@ -18,21 +18,25 @@ import (
 var localURL = regexp.MustCompile(
 	`^(?:\w+://)?(?:(?:[^.]+\.)?([^.]+)-headless|([^.]+))\.([^.:]+)(?:\.svc(?:\.cluster\.local\.?)?)?(?::\d+)?$`)
 
-// Site completes site for the data behind a NatsConnection. It finds out who runs the servers only if that decides
-// about the marked cluster.
+// Site completes site for the data behind a NatsConnection. It checks whether this Kubernetes cluster runs the servers
+// only if site does not already admit the marked cluster.
 func Site(
 	ctx context.Context, cache, live client.Reader, name client.ObjectKey, site owner.Site, marked owner.Cluster,
-) (_ owner.Site, err error) {
+) (owner.Site, error) {
 	if site.Admits(marked) {
 		return site, nil
 	}
+
 	connection := &natsv1beta1.NatsConnection{}
 	site.Via = connection
 	if err := cache.Get(ctx, name, connection); err != nil || site.Admits(marked) {
 		return site, err
 	}
+
+	var err error
 	for _, url := range connection.Spec.Servers {
-		if site.RunsServers, err = runsAlone(ctx, live, url, connection.Spec.JetStreamDomain); !site.RunsServers {
+		site.RunsServers, err = runsAlone(ctx, live, url, connection.Spec.JetStreamDomain)
+		if !site.RunsServers {
 			break
 		}
 	}
@@ -45,13 +49,20 @@ func runsAlone(ctx context.Context, live client.Reader, url, domain string) (boo
 	if parts == nil {
 		return false, nil
 	}
+
 	cluster := &unstructured.Unstructured{} // the kind may not be installed
 	cluster.SetGroupVersionKind(clusterv1beta1.GroupVersion.WithKind(clusterv1beta1.KindNatsCluster))
-	err := live.Get(ctx, client.ObjectKey{Namespace: parts[3], Name: parts[1] + parts[2]}, cluster)
+	name := parts[1] + parts[2] // only one of the two groups matches
+	err := live.Get(ctx, client.ObjectKey{Namespace: parts[3], Name: name}, cluster)
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
 		return false, nil
 	}
+	if err != nil {
+		return false, err
+	}
+
 	spec, _ := cluster.Object["spec"].(map[string]any)
 	own, _, _ := unstructured.NestedString(spec, "jetstream", "domain")
-	return err == nil && spec["gateway"] == nil && spec["leafRemotes"] == nil && (domain == "" || domain == own), err
+	isolated := spec["gateway"] == nil && spec["leafRemotes"] == nil
+	return isolated && (domain == "" || domain == own), nil
 }

@@ -26,10 +26,12 @@ func Admitted(ctx context.Context, reader client.Reader, from Referrer, to Refer
 	if from.Namespace == to.Namespace {
 		return true, nil
 	}
+
 	var grants natsv1beta1.NatsReferenceGrantList
 	if err := reader.List(ctx, &grants, client.InNamespace(to.Namespace)); err != nil {
 		return false, fmt.Errorf("list the NatsReferenceGrants of namespace %s: %w", to.Namespace, err)
 	}
+
 	for _, grant := range grants.Items {
 		if grant.DeletionTimestamp.IsZero() && admits(grant.Spec, from, to) {
 			return true, nil
@@ -41,10 +43,12 @@ func Admitted(ctx context.Context, reader client.Reader, from Referrer, to Refer
 // Limits returns the limits of the grants that let from reference to. All of them apply.
 func Limits(
 	ctx context.Context, reader client.Reader, from Referrer, to Referent,
-) (limits []natsv1beta1.ReferenceGrantLimits, _ error) {
+) ([]natsv1beta1.ReferenceGrantLimits, error) {
+	var limits []natsv1beta1.ReferenceGrantLimits
 	if from.Namespace == to.Namespace {
 		return nil, nil
 	}
+
 	var grants natsv1beta1.NatsReferenceGrantList
 	err := reader.List(ctx, &grants, client.InNamespace(to.Namespace))
 	for _, grant := range grants.Items {

@@ -41,9 +41,11 @@ func (s Settings) Options() ([]nats.Option, error) {
 		public, _ := pair.PublicKey() // a parsed seed has one
 		options = append(options, nats.Nkey(public, pair.Sign))
 	}
+
 	if !s.TLS {
 		return options, nil
 	}
+
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if s.CA != nil {
 		config.RootCAs = x509.NewCertPool()
@@ -56,6 +58,7 @@ func (s Settings) Options() ([]nats.Option, error) {
 		}
 		config.Certificates = []tls.Certificate{certificate}
 	}
+
 	if s.HandshakeFirst {
 		options = append(options, nats.TLSHandshakeFirst())
 	}

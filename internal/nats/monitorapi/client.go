@@ -28,12 +28,16 @@ const (
 	// idleTimeout keeps a connection open between two observations.
 	idleTimeout = time.Minute
 	maxIdle     = 512
+	// maxErrorBytes limits the text that is quoted from an error reply.
+	maxErrorBytes = 200
 )
 
 // direct ignores any proxy in the environment, and follows no redirects.
 var direct = &http.Client{
 	Transport: &http.Transport{
-		IdleConnTimeout: idleTimeout, MaxIdleConns: maxIdle, MaxResponseHeaderBytes: memlimit.MaxHeaderBytes,
+		IdleConnTimeout:        idleTimeout,
+		MaxIdleConns:           maxIdle,
+		MaxResponseHeaderBytes: memlimit.MaxHeaderBytes,
 	},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
@@ -71,6 +75,7 @@ func (c Client) Jsz(ctx context.Context, base string, offset, limit int) (Jsz, e
 		"offset":    {strconv.Itoa(offset)},
 		"limit":     {strconv.Itoa(limit)},
 	}
+
 	var reply Jsz
 	if err := c.get(ctx, GroupsTimeout, base, "/jsz", query, &reply); err != nil {
 		return Jsz{}, err
@@ -108,27 +113,32 @@ func (c Client) Accountz(ctx context.Context, base string) (ids []string, err er
 func (c Client) get(ctx context.Context, timeout time.Duration, base, path string, query url.Values, reply any) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, timeout))
 	defer cancel()
+
 	address := strings.TrimSuffix(base, "/") + path
 	if len(query) > 0 {
 		address += "?" + query.Encode()
 	}
+
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return fmt.Errorf("query nats-server at %q: %w", base, err)
 	}
+
 	client := cmp.Or(c.HTTP, direct)
 	response, err := client.Do(request)
 	if err != nil {
 		return fmt.Errorf("query nats-server at %s: %w", base, err)
 	}
 	defer func() { _ = response.Body.Close() }()
-	unhealthy := path == pathHealthz && (response.StatusCode >= http.StatusInternalServerError ||
-		response.StatusCode == http.StatusNotFound && query.Has("account"))
+
+	accountNotFound := response.StatusCode == http.StatusNotFound && query.Has("account")
+	unhealthy := path == pathHealthz && (response.StatusCode >= http.StatusInternalServerError || accountNotFound)
 	if response.StatusCode != http.StatusOK && !unhealthy {
 		// The start of the body has the server's error message.
-		message, _ := io.ReadAll(io.LimitReader(response.Body, 200))
+		message, _ := io.ReadAll(io.LimitReader(response.Body, maxErrorBytes))
 		return fmt.Errorf("query nats-server at %s: %s returned %s: %q", base, path, response.Status, message)
 	}
+
 	if err := decode(ctx, response.Body, 0, cmp.Or(c.maxReply, maxReply), reply); err != nil {
 		return fmt.Errorf("query nats-server at %s: read the reply of %s: %w", base, path, err)
 	}

@@ -17,15 +17,19 @@ func (c Client) IgnoresCredentials(ctx context.Context, base string) (bool, erro
 	if err := c.get(ctx, requestTimeout, base, "/varz", nil, Fields{"auth_required": &checks}); err != nil || checks {
 		return false, err
 	}
-	for offset, total := 0, 1; offset < min(total, maxConnections); offset += connectionsPerPage {
+
+	total := 1 // until the first page reports it
+	for offset := 0; offset < min(total, maxConnections); offset += connectionsPerPage {
 		var page []struct {
 			User string `json:"authorized_user"`
 		}
+
 		query := url.Values{"auth": {"true"}, "offset": {strconv.Itoa(offset)}, "limit": {strconv.Itoa(connectionsPerPage)}}
 		reply := Fields{"total": &total, "connections": &page}
 		if err := c.get(ctx, requestTimeout, base, "/connz", query, reply); err != nil {
 			return false, err
 		}
+
 		for _, connection := range page {
 			if connection.User != "" {
 				return true, nil

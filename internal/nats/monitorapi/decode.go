@@ -34,7 +34,7 @@ type Fields map[string]any
 // time, so the reply text is never held in memory. held is the number of bytes that r itself holds, such as a
 // compressed message.
 //
-// Memory is charged to the context's lease. Decode returns budget.ErrExhausted or ErrTooLarge if the reply exceeds a
+// Memory is charged to the context's lease. Decode returns memlimit.ErrExhausted or ErrTooLarge if the reply exceeds a
 // limit. After an error, the caller must discard target.
 func Decode(ctx context.Context, r io.Reader, held int, target any) error {
 	return decode(ctx, r, held, maxReply, target)
@@ -44,12 +44,14 @@ func decode(ctx context.Context, r io.Reader, held int, limit int64, target any)
 	if err := memlimit.Keep(ctx, held); err != nil {
 		return err
 	}
+
 	d := &decoder{from: r, limit: limit, expired: ctx.Err, charge: func(n int) error { return memlimit.Keep(ctx, n) }}
 	d.json = json.NewDecoder(d)
 	err := d.value(target)
 	if err != nil {
 		held += d.retained
 	}
+
 	_ = d.charge(-held - d.buffer) // fails only if the lease has ended
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -80,11 +82,13 @@ func (d *decoder) Read(p []byte) (int, error) {
 	if d.read >= d.limit {
 		return 0, ErrTooLarge
 	}
+
 	n, err := d.from.Read(p[:min(int64(len(p)), d.limit-d.read)])
 	d.read += int64(n)
 	d.commas += bytes.Count(p[:n], []byte(","))
 	if buffer := int(d.read-d.json.InputOffset())*bufferFactor + d.commas*itemBytes; buffer > d.buffer {
-		if d.failed = d.charge(buffer - d.buffer); d.failed != nil {
+		d.failed = d.charge(buffer - d.buffer)
+		if d.failed != nil {
 			return 0, d.failed
 		}
 		d.buffer = buffer
@@ -125,7 +129,8 @@ func (d *decoder) value(target any) error {
 	case *[]Consumer:
 		err = decodeArray(d, t)
 	default:
-		if err = d.json.Decode(target); err == nil {
+		err = d.json.Decode(target)
+		if err == nil {
 			err = d.retain(memlimit.SizeOf(target))
 		}
 	}
@@ -171,11 +176,13 @@ func (d *decoder) each(open json.Delim, next func() error) error {
 	if token != open {
 		return fmt.Errorf("expected %s before offset %d", open, d.json.InputOffset())
 	}
+
 	for d.json.More() {
 		if err := next(); err != nil {
 			return err
 		}
 	}
+
 	_, err = d.json.Token()
 	return err
 }

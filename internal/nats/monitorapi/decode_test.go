@@ -22,7 +22,8 @@ func TestDecodeMatchesUnmarshalOnRecordedReplies(t *testing.T) {
 	}
 	replies := map[string][]byte{"disabled": []byte(`{"disabled":true,"meta_cluster":null,"account_details":null}`)}
 	for _, file := range files {
-		if replies[file], err = os.ReadFile(file); err != nil {
+		replies[file], err = os.ReadFile(file)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -8,9 +8,10 @@ import (
 // PeerID returns the Raft peer ID that nats-server derives from a server name.
 func PeerID(server string) string {
 	const base62 = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+	const length = 8
 	sum := sha256.Sum256([]byte(server))
 	var id strings.Builder
-	for _, b := range sum[:8] {
+	for _, b := range sum[:length] {
 		id.WriteByte(base62[int(b)%len(base62)])
 	}
 	return id.String()
@@ -20,5 +21,5 @@ func PeerID(server string) string {
 // reports a placeholder with its peer ID instead of its name.
 func IsPeer(name, server string) bool {
 	_, id, placeholder := strings.Cut(name, "(peerID: ")
-	return name == server || placeholder && id == PeerID(server)+")"
+	return name == server || (placeholder && id == PeerID(server)+")")
 }

@@ -18,7 +18,10 @@ type Range struct{ Min, Max uint64 }
 func (r Range) below(other Range) bool { return r.Max < other.Min }
 func (r Range) meets(other Range) bool { return !r.below(other) && !other.below(r) }
 func (r Range) isConstant() bool       { return r.Min == r.Max }
-func (r Range) join(other Range) Range { return Range{min(r.Min, other.Min), max(r.Max, other.Max)} }
+
+func (r Range) join(other Range) Range {
+	return Range{Min: min(r.Min, other.Min), Max: max(r.Max, other.Max)}
+}
 
 // Contents describes the messages of a replica.
 type Contents struct {
@@ -38,9 +41,10 @@ type Contents struct {
 
 // Sample returns the contents according to one reply.
 func Sample(first, last, messages uint64) Contents {
-	at := func(value uint64) Range { return Range{value, value} }
+	at := func(value uint64) Range { return Range{Min: value, Max: value} }
 	c := Contents{First: at(first), Last: at(last), Messages: at(messages), Removed: at(last - messages), Samples: 1}
-	if c.Latest = [3]uint64{first, last, messages}; messages > 0 {
+	c.Latest = [3]uint64{first, last, messages}
+	if messages > 0 {
 		c.Gaps = at(max(last-first+1, messages) - messages)
 	}
 	return c
@@ -48,9 +52,13 @@ func Sample(first, last, messages uint64) Contents {
 
 // Join adds earlier replies of the same process.
 func (c Contents) Join(earlier Contents) Contents {
-	c.First, c.Last, c.Messages = c.First.join(earlier.First), c.Last.join(earlier.Last), c.Messages.join(earlier.Messages)
-	c.Gaps, c.Removed = c.Gaps.join(earlier.Gaps), c.Removed.join(earlier.Removed)
-	c.Expiring, c.Samples = c.Expiring || earlier.Expiring, c.Samples+earlier.Samples
+	c.First = c.First.join(earlier.First)
+	c.Last = c.Last.join(earlier.Last)
+	c.Messages = c.Messages.join(earlier.Messages)
+	c.Gaps = c.Gaps.join(earlier.Gaps)
+	c.Removed = c.Removed.join(earlier.Removed)
+	c.Expiring = c.Expiring || earlier.Expiring
+	c.Samples = c.Samples + earlier.Samples
 	return c
 }
 
@@ -72,12 +80,12 @@ func (c Contents) lacks(other Contents) bool {
 	case c.Expiring && other.Expiring && !c.First.meets(other.First):
 		return false
 	}
-	return c.hasFewer(other) || moreGaps && !other.hasFewer(c)
+	return c.hasFewer(other) || (moreGaps && !other.hasFewer(c))
 }
 
 // covers reports whether c has every sequence that other has. Counters cannot show that if c has gaps.
 func (c Contents) covers(other Contents) bool {
-	return other.Messages.Max == 0 || c.isContiguous() && !other.First.below(c.First)
+	return other.Messages.Max == 0 || (c.isContiguous() && !other.First.below(c.First))
 }
 
 // conflicts reports whether two idle replicas have different messages under the same sequences.
@@ -116,7 +124,8 @@ func (r Replica) hasLeft(leader Replica) bool {
 	}
 	follows := r.State == Current || r.State == Lagging
 	stuck := follows && r.Last.isConstant() && r.Last.below(leader.Last) && leader.Messages.Min > 0
-	return stuck || r.Messages.Min > 0 && leader.Last.below(r.Last) || r.conflicts(leader.Contents)
+	ahead := r.Messages.Min > 0 && leader.Last.below(r.Last)
+	return stuck || ahead || r.conflicts(leader.Contents)
 }
 
 // A Group is a stream or consumer.
@@ -155,10 +164,13 @@ func (g Group) On(server string) Replica {
 // Agrees reports whether every replica was compared, and none differs.
 func (g Group) Agrees() bool {
 	leader := g.On(g.Leader)
-	return g.Reason == "" && leader.State == Current && len(g.Replicas) >= g.Size &&
-		!slices.ContainsFunc(g.Replicas, func(r Replica) bool {
-			return r.State != Current || !r.Last.meets(leader.Last) && leader.Messages.Min > 0
-		})
+	if g.Reason != "" || leader.State != Current || len(g.Replicas) < g.Size {
+		return false
+	}
+	return !slices.ContainsFunc(g.Replicas, func(r Replica) bool {
+		endsElsewhere := !r.Last.meets(leader.Last) && leader.Messages.Min > 0
+		return r.State != Current || endsElsewhere
+	})
 }
 
 // Matches is a stricter Agrees, which a burst of traffic cannot satisfy by widening the ranges.
@@ -185,14 +197,19 @@ func (g Group) Compare() (f Finding) {
 		} else if r.State == Current || g.Leader == "" {
 			f.Intact = append(f.Intact, r.Server)
 		}
-		f.Reason = severity[max(slices.Index(severity, f.Reason), slices.Index(severity, reason))]
+		if slices.Index(severity, reason) > slices.Index(severity, f.Reason) {
+			f.Reason = reason
+		}
 	}
+
+	halfDamaged := 2*len(f.Damaged) >= g.Size
+	majorityIntact := 2*len(f.Intact) > g.Size
 	switch {
 	case f.Reason == "":
 		return Finding{}
-	case f.Reason == v1beta1.ReasonRaftStateCorrupt && 2*len(f.Damaged) >= g.Size: // the rest may lack the last writes
+	case f.Reason == v1beta1.ReasonRaftStateCorrupt && halfDamaged: // the rest may lack the last writes
 		f.Reason = v1beta1.ReasonReplicasDiverged
-	case f.Reason == v1beta1.ReasonMessagesMissing && 2*len(f.Intact) <= g.Size:
+	case f.Reason == v1beta1.ReasonMessagesMissing && !majorityIntact:
 		f.Reason = v1beta1.ReasonReplicasDiffer
 	}
 	return f
@@ -209,6 +226,7 @@ func (g Group) judge(r Replica) (reason string) {
 	case r.State != Current:
 		return ""
 	}
+
 	for _, other := range g.Replicas {
 		if other.State != Current || !r.lacks(other.Contents) {
 			continue
@@ -230,14 +248,18 @@ func NeedsChoice(reason string) bool {
 func IsSole(d v1beta1.DamagedStream, server string) bool {
 	if d.Consumer != "" {
 		return false
-	} else if slices.Contains(d.Damaged, server) {
-		return d.Reason == v1beta1.ReasonReplicasDiverged || d.Reason == v1beta1.ReasonReplicasDiffer && len(d.Intact) == 0
+	}
+	if slices.Contains(d.Damaged, server) {
+		return d.Reason == v1beta1.ReasonReplicasDiverged || (d.Reason == v1beta1.ReasonReplicasDiffer && len(d.Intact) == 0)
 	}
 	return slices.Equal(d.Intact, []string{server})
 }
 
 // BlocksRemoval reports whether replacing the server's replica with a copy of the leader's could lose messages.
 func (f Finding) BlocksRemoval(server, leader string) bool {
-	return slices.Contains(f.Intact, server) ||
-		slices.Contains(f.Damaged, server) && (NeedsChoice(f.Reason) || !slices.Contains(f.Intact, leader))
+	if slices.Contains(f.Intact, server) {
+		return true
+	}
+	leaderIsTrusted := !NeedsChoice(f.Reason) && slices.Contains(f.Intact, leader)
+	return slices.Contains(f.Damaged, server) && !leaderIsTrusted
 }

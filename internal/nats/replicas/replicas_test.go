@@ -84,7 +84,8 @@ func TestCompare(t *testing.T) {
 		"half unloaded":           {of(in(Unknown, full), unloaded), "ReplicasDiverged b a"},
 	} {
 		g, got := tc.group, unknown
-		if g.Finding = g.Compare(); g.Agrees() {
+		g.Finding = g.Compare()
+		if g.Agrees() {
 			got = agree
 		} else if g.Reason != "" {
 			got = fmt.Sprintf("%s %s %s", g.Reason, strings.Join(g.Damaged, ""), strings.Join(g.Intact, ""))
@@ -94,7 +95,8 @@ func TestCompare(t *testing.T) {
 		}
 	}
 	silent := of(full, full)
-	if silent.Size = 3; silent.Agrees() || growing.Samples != 2 {
+	silent.Size = 3
+	if silent.Agrees() || growing.Samples != 2 {
 		t.Error("a group agrees without one of its replicas, or replies are not counted")
 	}
 }

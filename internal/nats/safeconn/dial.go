@@ -39,24 +39,30 @@ func Connect(ctx context.Context, servers []string, options ...nats.Option) (con
 			return nil, err
 		}
 	}
+
 	urls := make([]*url.URL, len(servers))
 	for i, server := range servers {
 		if !strings.Contains(server, "://") {
 			server = "nats://" + server
 		}
-		if urls[i], err = url.Parse(server); err != nil {
+
+		urls[i], err = url.Parse(server)
+		if err != nil {
 			return nil, errors.New("the URL of a server is invalid")
 		}
 		// As in the library, one such URL requires TLS from all servers.
 		settings.Secure = settings.Secure || urls[i].Scheme == "tls" || urls[i].Scheme == "wss"
 	}
+
 	if !settings.NoRandomize {
 		//nolint:gosec // the order only spreads the load
 		rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
 	}
+
 	err = nats.ErrNoServers
 	for _, server := range urls {
-		if connection, err = (dialer{server, settings}).connect(ctx); err == nil || ctx.Err() != nil {
+		connection, err = dialer{server: server, settings: settings}.connect(ctx)
+		if err == nil || ctx.Err() != nil {
 			break
 		}
 	}
@@ -76,10 +82,15 @@ func (d dialer) connect(ctx context.Context) (*nats.Conn, error) {
 	if port, found := webSocketPorts[d.server.Scheme]; found {
 		plain.Url = "nats://" + net.JoinHostPort(d.server.Hostname(), cmp.Or(d.server.Port(), port))
 	}
-	plain.Secure, plain.TLSHandshakeFirst, plain.TLSConfig = false, false, nil
+
+	plain.Secure = false
+	plain.TLSHandshakeFirst = false
+	plain.TLSConfig = nil
 	plain.CustomDialer = dialFunc(func(address string) (net.Conn, error) { return d.dial(ctx, address) })
-	plain.SkipHostLookup, plain.FlusherTimeout = true, writeTimeout
-	plain.AllowReconnect, plain.IgnoreDiscoveredServers = false, true
+	plain.SkipHostLookup = true
+	plain.FlusherTimeout = writeTimeout
+	plain.AllowReconnect = false
+	plain.IgnoreDiscoveredServers = true
 	return plain.Connect()
 }
 
@@ -91,7 +102,8 @@ func (dialFunc) SkipTLSHandshake() bool { return true }
 // Dial implements nats.CustomDialer.
 func (dial dialFunc) Dial(_, address string) (net.Conn, error) { return dial(address) }
 
-func (d dialer) dial(ctx context.Context, address string) (_ net.Conn, err error) {
+func (d dialer) dial(ctx context.Context, address string) (net.Conn, error) {
+	var err error
 	var socket net.Conn
 	if d.settings.CustomDialer != nil {
 		socket, err = d.settings.CustomDialer.Dial("tcp", address)
@@ -101,11 +113,13 @@ func (d dialer) dial(ctx context.Context, address string) (_ net.Conn, err error
 	if err != nil {
 		return nil, err
 	}
+
 	leased, lease := memlimit.Open(ctx)
 	context.AfterFunc(leased, func() { _ = socket.Close() })
 	_ = socket.SetDeadline(time.Now().Add(d.settings.Timeout)) // the library resets it
 	c := &conn{Conn: socket, from: bufio.NewReaderSize(socket, maxLine), lease: lease, credit: idleCredit}
-	if err = lease.Add(connectionBytes); err == nil {
+	err = lease.Add(connectionBytes)
+	if err == nil {
 		err = d.handshake(c)
 	}
 	if err != nil {
@@ -115,6 +129,7 @@ func (d dialer) dial(ctx context.Context, address string) (_ net.Conn, err error
 	return c, nil
 }
 
+// handshake sets up WebSocket and TLS, as the URL, the settings and the server's INFO require.
 func (d dialer) handshake(c *conn) error {
 	if webSocketPorts[d.server.Scheme] != "" {
 		return d.startWebSocket(c)
@@ -122,13 +137,22 @@ func (d dialer) handshake(c *conn) error {
 	if d.settings.TLSHandshakeFirst {
 		return d.startTLS(c)
 	}
+
 	if err := c.readOperation(); err != nil {
 		return err
 	}
-	var info nats.ServerInfo
-	switch text, found := strings.CutPrefix(string(c.checked[0]), "INFO "); {
-	case !found || json.Unmarshal([]byte(text), &info) != nil:
+
+	text, found := strings.CutPrefix(string(c.checked[0]), "INFO ")
+	if !found {
 		return nats.ErrNoInfoReceived
+	}
+
+	var info nats.ServerInfo
+	if err := json.Unmarshal([]byte(text), &info); err != nil {
+		return nats.ErrNoInfoReceived
+	}
+
+	switch {
 	case info.TLSRequired, d.settings.Secure && info.TLSAvailable:
 		return d.startTLS(c)
 	case d.settings.Secure:
@@ -155,6 +179,7 @@ func (d dialer) startWebSocket(c *conn) error {
 			return err
 		}
 	}
+
 	wire := &limitedConn{Conn: c.Conn, limit: io.LimitedReader{R: c.Conn, N: memlimit.MaxHeaderBytes}}
 	upgrader := websocket.Dialer{NetDial: func(_, _ string) (net.Conn, error) { return wire, nil }}
 	address := *d.server
@@ -163,6 +188,7 @@ func (d dialer) startWebSocket(c *conn) error {
 	if err != nil {
 		return err
 	}
+
 	c.Conn = &webSocket{Conn: c.Conn, wire: wire, frames: frames, message: strings.NewReader("")}
 	c.from.Reset(c.Conn)
 	return response.Body.Close()
@@ -189,8 +215,10 @@ type webSocket struct {
 func (w *webSocket) Read(p []byte) (n int, err error) {
 	w.wire.limit.N = int64(len(p)) + maxLine
 	for n == 0 && err == nil {
-		if n, err = w.message.Read(p); errors.Is(err, io.EOF) {
-			if err = nil; n == 0 {
+		n, err = w.message.Read(p)
+		if errors.Is(err, io.EOF) {
+			err = nil
+			if n == 0 {
 				err = w.nextMessage()
 			}
 		}

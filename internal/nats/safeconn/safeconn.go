@@ -79,7 +79,8 @@ func (c *conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if requests := bytes.Count(p, []byte("PUB ")); requests > 0 {
-		c.credit, c.requested = min(c.credit+requests*requestCredit, maxCredit), time.Now()
+		c.credit = min(c.credit+requests*requestCredit, maxCredit)
+		c.requested = time.Now()
 	} else if bytes.Contains(p, []byte("PING\r\n")) {
 		c.credit = max(c.credit, idleCredit)
 	}
@@ -92,29 +93,37 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
+// readOperation reads and checks the server's next operation, and stores it in c.checked.
 func (c *conn) readOperation() error {
 	line, err := c.from.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
 		return fmt.Errorf("%w: a protocol line exceeds %d bytes", ErrRejected, maxLine)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	line = bytes.Clone(line)
 	sizes := messageLine.FindSubmatch(line)
-	switch {
-	case sizes == nil && !controlLine.Match(line):
+	isMessage := sizes != nil
+	if !isMessage && !controlLine.Match(line) {
 		return fmt.Errorf("%w: it is not the NATS protocol", ErrRejected)
-	case !c.spendCredit(1, sizes != nil):
+	}
+
+	if allowed := c.spendCredit(1, isMessage); !allowed {
 		return fmt.Errorf("%w: it was not requested", ErrRejected)
-	case sizes == nil:
+	}
+	if !isMessage {
 		c.checked = net.Buffers{line}
 		return nil
 	}
+
 	header, _ := strconv.Atoi(string(sizes[1])) // 0 if there is none, and the largest int after an overflow
 	size, _ := strconv.Atoi(string(sizes[2]))
 	return c.readMessage(line, header, size)
 }
 
+// spendCredit charges an operation to the server, and reports whether the server was allowed to send it.
 func (c *conn) spendCredit(amount int, isMessage bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -122,31 +131,41 @@ func (c *conn) spendCredit(amount int, isMessage bool) bool {
 	return c.credit >= 0 && (!isMessage || time.Since(c.requested) < replyWindow)
 }
 
+// readMessage reads the payload that line announces. It discards a message that does not fit the memory budget.
 func (c *conn) readMessage(line []byte, header, size int) error {
 	if size > maxMessage || header > min(size, memlimit.MaxHeaderBytes) {
 		return fmt.Errorf("%w: a message exceeds 64 MiB, or its headers 16 KiB", ErrRejected)
 	}
-	rest := io.LimitReader(c.from, int64(size)+2)
-	payload, err := c.lease.ReadAll(rest, size+2)
+
+	terminated := size + len("\r\n")
+	rest := io.LimitReader(c.from, int64(terminated))
+	payload, err := c.lease.ReadAll(rest, terminated)
+	charged := 2 * len(payload) // by ReadAll
 	queued := len(line) + header*headerFactor + size
 	if err == nil {
-		err = c.lease.Add(queued - 2*len(payload))
+		err = c.lease.Add(queued - charged)
 	}
+
 	switch {
 	case errors.Is(err, memlimit.ErrExhausted):
 		// Only this request fails, because other tenants may share the connection.
-		if c.lease.Add(-2*len(payload)) != nil || !c.spendCredit(size/bytesPerCredit, true) {
+		if refundErr := c.lease.Add(-charged); refundErr != nil {
+			return fmt.Errorf("%w: %w", ErrRejected, err)
+		}
+
+		if allowed := c.spendCredit(size/bytesPerCredit, true); !allowed {
 			return fmt.Errorf("%w: %w", ErrRejected, err)
 		}
 		_, err = io.Copy(io.Discard, rest)
 		return err
 	case err != nil:
 		return err
-	case len(payload) < size+2:
+	case len(payload) < terminated:
 		return net.ErrClosed
 	case string(payload[size:]) != "\r\n":
 		return fmt.Errorf("%w: a message does not have its announced size", ErrRejected)
 	}
+
 	time.AfterFunc(linger, func() { _ = c.lease.Add(-queued) }) // fails only if the lease has ended
 	c.checked = net.Buffers{line, payload}
 	return nil

@@ -24,12 +24,17 @@ type AccountsAPI interface {
 func Audit(ctx context.Context, api MonitorAPI, targets []Target) Observation {
 	o := Observe(ctx, api, targets, true)
 	accounts, ok := api.(AccountsAPI)
+	if !ok {
+		return o
+	}
+
 	var all sync.WaitGroup
 	for i, server := range o.Servers {
-		if answer, _ := server.Answer.Get(); ok && answer.JetStreamUp && answer.Health.Unlisted == "" {
+		if answer, _ := server.Answer.Get(); answer.JetStreamUp && answer.Health.Unlisted == "" {
 			all.Go(func() {
 				var err error
-				if answer.Health.Unlisted, err = findUnloaded(ctx, api, accounts, targets[i].At); err != nil {
+				answer.Health.Unlisted, err = findUnloaded(ctx, api, accounts, targets[i].At)
+				if err != nil {
 					answer.Health.Unlisted = "it did not report its accounts (with auth.systemCredentials, " +
 						"allow the user to publish to $SYS.REQ.SERVER.PING.ACCOUNTZ)"
 				}
@@ -37,6 +42,7 @@ func Audit(ctx context.Context, api MonitorAPI, targets []Target) Observation {
 			})
 		}
 	}
+
 	all.Wait()
 	return o
 }
@@ -47,8 +53,10 @@ func findUnloaded(ctx context.Context, api MonitorAPI, accounts AccountsAPI, at 
 	if err != nil {
 		return "", err
 	}
+
 	loaded := map[string]bool{}
-	for offset, total := 0, 1; offset < total; offset += accountsPerPage {
+	total := 1 // until the first page reports it
+	for offset := 0; offset < total; offset += accountsPerPage {
 		page, err := api.Jsz(ctx, at, offset, accountsPerPage)
 		if err != nil {
 			return "", err
@@ -58,15 +66,15 @@ func findUnloaded(ctx context.Context, api MonitorAPI, accounts AccountsAPI, at 
 			loaded[account.ID] = true
 		}
 	}
+
 	slices.Sort(ids)
 	for _, id := range slices.DeleteFunc(ids, func(id string) bool { return loaded[id] }) {
 		health, err := accounts.AccountHealthz(ctx, at, id) // an account without streams is "not found"
 		if err != nil {
 			return "", err
 		}
-		if slices.ContainsFunc(health.Errors, func(e monitorapi.HealthError) bool {
-			return strings.HasSuffix(e.Error, "is expired")
-		}) {
+		isExpired := func(e monitorapi.HealthError) bool { return strings.HasSuffix(e.Error, "is expired") }
+		if slices.ContainsFunc(health.Errors, isExpired) {
 			return "account " + id + " has streams, but was deleted or has expired", nil
 		}
 	}

@@ -18,7 +18,9 @@ const maxSkew = time.Minute
 func contents(stream monitorapi.Stream, now time.Time) *replicas.Contents {
 	state := stream.State
 	c := replicas.Sample(state.FirstSeq, state.LastSeq, state.Messages)
-	c.Bytes, c.Created, c.LastTime = state.Bytes, stream.Created, state.LastTime
+	c.Bytes = state.Bytes
+	c.Created = stream.Created
+	c.LastTime = state.LastTime
 	if config := stream.Config; config != nil && config.MaxAge > 0 && state.Messages > 0 {
 		c.Expiring = now.Sub(state.FirstTime) > config.MaxAge-maxSkew
 	}
@@ -32,6 +34,7 @@ func (v *Verdict) compare(groups []merged) {
 		if g.Group.Stream == "" {
 			continue
 		}
+
 		group := v.compareGroup(g)
 		if g.Group.Consumer != "" {
 			stream := v.Replicas[Group{Account: g.Group.Account, Stream: g.Group.Stream}]
@@ -39,7 +42,8 @@ func (v *Verdict) compare(groups []merged) {
 				stream.Consumers[g.Group.Consumer] = group.Leader
 			}
 			if group.Reason == "" && stream.Agrees() && g.Position > stream.On(stream.Leader).Last.Max {
-				group.Reason, group.Position = v1beta1.ReasonConsumerAhead, g.Position
+				group.Reason = v1beta1.ReasonConsumerAhead
+				group.Position = g.Position
 			}
 			if group.Agrees() && stream.Agrees() {
 				continue
@@ -50,6 +54,7 @@ func (v *Verdict) compare(groups []merged) {
 	}
 }
 
+// compareGroup compares the replicas of one stream or consumer.
 func (v *Verdict) compareGroup(g merged) replicas.Group {
 	group := replicas.Group{Size: g.Replicas, Moving: g.Moving, Replicas: make([]replicas.Replica, len(g.holders))}
 	if g.Replicas == 1 && len(g.holders) == 1 { // a standalone server names no leader
@@ -57,11 +62,14 @@ func (v *Verdict) compareGroup(g merged) replicas.Group {
 	} else if g.claims == 1 {
 		group.Leader = g.leader
 	}
+
 	for i, h := range g.holders {
-		group.RaftGroup, group.Replicas[i].Server = cmp.Or(group.RaftGroup, h.RaftGroup), h.name
-		if cmp.Or(group.Leader, h.name) == h.name { // without a leader, any replica can become it
+		group.RaftGroup = cmp.Or(group.RaftGroup, h.RaftGroup)
+		group.Replicas[i].Server = h.name
+		if group.Leader == "" || group.Leader == h.name { // without a leader, any replica can become it
 			group.Passed = max(group.Passed, h.Passed)
 		}
+
 		if h.Contents != nil {
 			group.Replicas[i].Contents = *h.Contents
 		}
@@ -69,23 +77,27 @@ func (v *Verdict) compareGroup(g merged) replicas.Group {
 			group.Replicas[i].State = v.stateOf(g, h, group.Leader)
 		}
 	}
-	if group.Finding = group.Compare(); !group.Matches() {
+
+	group.Finding = group.Compare()
+	if !group.Matches() {
 		group.Consumers = map[string]string{}
 	}
 	return group
 }
 
+// stateOf returns the part that a server's replica plays in its group.
 func (v *Verdict) stateOf(g merged, h holder, leader string) replicas.State {
 	server := v.Servers[h.name]
 	problem := server.Health.Groups[g.Group]
 	i := slices.IndexFunc(g.Members, func(m Member) bool { return m.Name == h.name && !m.Offline })
+	followsLeader := leader != "" && h.Leader == leader && i >= 0
+
 	switch {
 	case h.name == leader:
 		return replicas.Current
 	case !h.Raft && g.failedToLoad(problem):
 		return replicas.Unloaded
-	case leader == "" || h.Leader != leader || i < 0 || server.Health.WriteFailed,
-		strings.HasSuffix(problem, "catching up"):
+	case !followsLeader, server.Health.WriteFailed, strings.HasSuffix(problem, "catching up"):
 		return replicas.Unknown
 	case g.Members[i].Current:
 		return replicas.Current
@@ -96,9 +108,11 @@ func (v *Verdict) stateOf(g merged, h holder, leader string) replicas.State {
 // failedToLoad reports whether a failed health check points at the server's Raft state. nats-server does not always
 // keep the cause. If no server runs the group, that is more likely its account.
 func (g merged) failedToLoad(problem string) bool {
-	return strings.HasSuffix(problem, " corrupt") || strings.HasSuffix(problem, "corrupt peer state") ||
-		strings.HasSuffix(problem, "group node missing") &&
-			slices.ContainsFunc(g.holders, func(h holder) bool { return h.Raft })
+	if strings.HasSuffix(problem, " corrupt") || strings.HasSuffix(problem, "corrupt peer state") {
+		return true
+	}
+	runsElsewhere := slices.ContainsFunc(g.holders, func(h holder) bool { return h.Raft })
+	return strings.HasSuffix(problem, "group node missing") && runsElsewhere
 }
 
 // HasFindings reports whether any comparison shows damage.
@@ -123,7 +137,10 @@ func (v *Verdict) Excusing(damage []v1beta1.DamagedStream) *Verdict {
 		if g.Reason == v1beta1.ReasonGroupsCatchingUp {
 			g.Servers = rest
 		}
-		if g.Reason != v1beta1.ReasonGroupsLeaderless || len(rest) == len(g.Servers) || 2*len(rest) > len(g.Servers) {
+
+		noneExcused := len(rest) == len(g.Servers)
+		majorityRemains := 2*len(rest) > len(g.Servers)
+		if g.Reason != v1beta1.ReasonGroupsLeaderless || noneExcused || majorityRemains {
 			next.Groups = append(next.Groups, g)
 		}
 	}
@@ -134,6 +151,7 @@ func (v *Verdict) Excusing(damage []v1beta1.DamagedStream) *Verdict {
 func (v *Verdict) explains(d v1beta1.DamagedStream, g Unsettled, server string) bool {
 	title := v.Replicas[d.GroupReference].Title
 	outOfRaft := d.Reason == v1beta1.ReasonReplicasDiverged || d.Reason == v1beta1.ReasonRaftStateCorrupt
-	return slices.Contains(d.Damaged, server) &&
-		(outOfRaft && g.IsPartOf(title) || g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp)
+	leftGroup := outOfRaft && g.IsPartOf(title)
+	lags := g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp
+	return slices.Contains(d.Damaged, server) && (leftGroup || lags)
 }

@@ -71,7 +71,8 @@ type Unsettled struct {
 
 // IsPartOf reports whether the group has the title, or is a consumer of the stream with that title.
 func (u Unsettled) IsPartOf(title string) bool {
-	return u.Group == title || strings.HasPrefix(u.Group, kinds[2]+strings.TrimPrefix(title, kinds[1])+"/")
+	consumerPrefix := kindConsumer + strings.TrimPrefix(title, kindStream) + "/"
+	return u.Group == title || strings.HasPrefix(u.Group, consumerPrefix)
 }
 
 // severity orders the reasons of a group, worst first.
@@ -82,27 +83,34 @@ func Judge(o Observation) Verdict {
 	v := Verdict{Servers: make(map[string]ServerFacts, len(o.Servers))}
 	answers := v.collectAnswers(o.Servers)
 	if len(answers) == 0 {
-		v.Reason, v.Message = v1beta1.ReasonObservationFailed, "no server answers"+v.Cause
+		v.Reason = v1beta1.ReasonObservationFailed
+		v.Message = "no server answers" + v.Cause
 		return v
 	}
+
 	v.Known = true
 	order := newRoster(o.Servers)
 	if !o.JetStream {
 		v.conclude(order, "every server answers")
 		return v
 	}
+
 	// A single target without a meta group is standalone and has no Raft groups.
 	clustered := o.OneAccount || len(o.Servers) > 1 || answers[0].clustered()
 	for _, answer := range answers {
-		if !answer.JetStreamUp || clustered && !answer.clustered() && !o.OneAccount {
+		recovering := clustered && !answer.clustered() && !o.OneAccount
+		if !answer.JetStreamUp || recovering {
 			v.Down = append(v.Down, answer.name)
 		}
 	}
+
 	groups := o.groups(answers)
-	if v.compare(groups); !clustered {
+	v.compare(groups)
+	if !clustered {
 		v.conclude(order, "the server answers and its JetStream is up")
 		return v
 	}
+
 	v.MetaPeers, v.MetaOffline = metaPeers(answers)
 	v.judgeGroups(order, answers, groups)
 	v.conclude(order, "every Raft group has a leader and every member is current")
@@ -174,16 +182,19 @@ type answering struct {
 
 // clustered reports whether the server has a meta group, with or without a leader.
 func (a Answer) clustered() bool {
-	return slices.ContainsFunc(a.Reports, func(r Report) bool { return r.Group == Group{} })
+	return slices.ContainsFunc(a.Reports, Report.isMeta)
 }
 
 // conclude sets Settled, Reason and Message. settled is the message for a healthy cluster.
 func (v *Verdict) conclude(order roster, settled string) {
 	v.Reason, v.Message = v.worst(order)
 	if v.Reason == "" && len(v.Unchecked) > 0 { // only that check shows write errors and stalled catch-ups
-		v.Reason, v.Message = v1beta1.ReasonServersSilent, v.DescribeUnchecked(v.Unchecked)
+		v.Reason = v1beta1.ReasonServersSilent
+		v.Message = v.DescribeUnchecked(v.Unchecked)
 	} else if v.Reason == "" {
-		v.Settled, v.Reason, v.Message = true, v1beta1.ReasonAllGroupsCurrent, settled
+		v.Settled = true
+		v.Reason = v1beta1.ReasonAllGroupsCurrent
+		v.Message = settled
 	}
 }
 
@@ -201,12 +212,14 @@ func (v *Verdict) worst(order roster) (reason, message string) {
 	if len(v.Silent) == 1 {
 		return v1beta1.ReasonServersSilent, v.Silent[0] + " does not answer" + v.Cause
 	}
+
 	if len(v.Silent) > 0 {
 		return v1beta1.ReasonServersSilent, msgfmt.Names(v.Silent) + " do not answer" + v.Cause
 	}
 	if len(v.Groups) > 0 && v.Groups[0].Reason == v1beta1.ReasonGroupsLeaderless {
 		return v1beta1.ReasonGroupsLeaderless, v.summarizeGroups(order)
 	}
+
 	if len(v.Down) > 0 {
 		// To its groups, a server without JetStream is offline.
 		message = "JetStream is not up on " + msgfmt.Names(v.Down)
@@ -215,6 +228,7 @@ func (v *Verdict) worst(order roster) (reason, message string) {
 		}
 		return v1beta1.ReasonMembersOffline, message
 	}
+
 	if len(v.Groups) > 0 {
 		return v.Groups[0].Reason, v.summarizeGroups(order)
 	}
@@ -227,7 +241,7 @@ func (v *Verdict) Concerns(server string) bool {
 	case v.Reason == v1beta1.ReasonWriteFailed:
 		return slices.Contains(v.WriteFailed, server)
 	case v.Reason == v1beta1.ReasonServersSilent:
-		return slices.Contains(v.Silent, server) || len(v.Silent) == 0 && slices.Contains(v.Unchecked, server)
+		return slices.Contains(v.Silent, server) || (len(v.Silent) == 0 && slices.Contains(v.Unchecked, server))
 	case v.Reason == v1beta1.ReasonMembersOffline && len(v.Down) > 0:
 		return slices.Contains(v.Down, server)
 	}
@@ -239,7 +253,7 @@ func (v *Verdict) Concerns(server string) bool {
 // CopiesStreams reports whether undisputed lag is the only problem, and a stream is among the groups that lag.
 func (v *Verdict) CopiesStreams() bool {
 	return v.Reason == v1beta1.ReasonGroupsCatchingUp &&
-		slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return kind(g.Group) == kind("stream") }) &&
+		slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return kind(g.Group) == kind(kindStream) }) &&
 		!slices.ContainsFunc(v.Groups, func(g Unsettled) bool { return len(g.Disputed) > 0 })
 }
 
@@ -279,12 +293,16 @@ func (v *Verdict) summarizeGroups(order roster) string {
 			}
 		}
 	}
+
 	groups := fmt.Sprintf("%d Raft groups have", count)
 	if count == 1 {
 		groups = "1 Raft group has"
 	}
+
 	names := order.sorted(slices.Collect(maps.Keys(servers)))
-	switch on, disputed := msgfmt.Names(names), lists.Filter(names, v.Disputes); {
+	on := msgfmt.Names(names)
+	disputed := lists.Filter(names, v.Disputes)
+	switch {
 	case reason == v1beta1.ReasonGroupsLeaderless:
 		return groups + " no leader"
 	case reason == v1beta1.ReasonMembersOffline:
@@ -355,6 +373,7 @@ type holder struct {
 	*Report
 }
 
+// merge combines the reports of all servers by group, in the order in which the groups first appear.
 func merge(answers []answering) []merged {
 	var groups []merged
 	at := map[Group]int{}
@@ -367,15 +386,19 @@ func merge(answers []answering) []merged {
 				groups = append(groups, merged{Report: report})
 			}
 			group := &groups[i]
-			group.holders = append(group.holders, holder{answer.name, &answer.Reports[r]})
+			group.holders = append(group.holders, holder{name: answer.name, Report: &answer.Reports[r]})
 			if report.claimedBy(answer.name) {
-				group.Report, group.leader = report, answer.name
+				group.Report = report
+				group.leader = answer.name
 				group.claims++
 			}
 		}
 	}
 	return groups
 }
+
+// isMeta reports whether the report is about the meta group.
+func (r Report) isMeta() bool { return r.Group == Group{} }
 
 // claimedBy reports whether the reporting server, name, leads the group. A starting server reports itself as leader
 // before it runs a Raft node, which is correct only for a single replica.
@@ -397,7 +420,7 @@ func (v *Verdict) addEndedEarly(order roster, answers []answering, behindInMeta 
 func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged) {
 	copying := map[string]bool{}
 	for _, group := range groups {
-		if group.Group == (Group{}) {
+		if group.isMeta() {
 			// A supercluster shares one meta group. Ignore members from other clusters.
 			group.Members = slices.DeleteFunc(slices.Clone(group.Members), func(m Member) bool {
 				_, ours := order[m.Name]
@@ -405,29 +428,36 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 			})
 			v.readMeta(group, answers)
 		}
+
 		reason, servers := group.judge(answers)
-		if group.Group == (Group{}) && reason != v1beta1.ReasonGroupsLeaderless {
+		if group.isMeta() && reason != v1beta1.ReasonGroupsLeaderless {
 			v.addEndedEarly(order, answers, servers)
 		}
 		var disputed []string
 		for _, h := range group.holders {
-			switch {
-			case !strings.Contains(v.Servers[h.name].Health.Groups[group.Group], "stream catching up"):
-			case reason != "" && reason != v1beta1.ReasonGroupsCatchingUp:
-			case slices.Contains(servers, h.name):
-				copying[h.name] = true
-			default:
-				reason, servers, disputed = v1beta1.ReasonGroupsCatchingUp, append(servers, h.name), append(disputed, h.name)
+			reportsCatchUp := strings.Contains(v.Servers[h.name].Health.Groups[group.Group], "stream catching up")
+			hasWorseProblem := reason != "" && reason != v1beta1.ReasonGroupsCatchingUp
+			if !reportsCatchUp || hasWorseProblem {
+				continue
 			}
+			if slices.Contains(servers, h.name) { // the leader agrees
+				copying[h.name] = true
+				continue
+			}
+			reason = v1beta1.ReasonGroupsCatchingUp
+			servers = append(servers, h.name)
+			disputed = append(disputed, h.name)
 		}
 		if reason != "" {
 			v.Groups = append(v.Groups,
 				Unsettled{Group: group.title(), Reason: reason, Servers: order.sorted(servers), Disputed: disputed})
 		}
 	}
+
 	for i, g := range v.Groups { // the health checks are older than the reports, so some of the copies have ended since
 		v.Groups[i].Disputed = slices.DeleteFunc(g.Disputed, func(server string) bool { return copying[server] })
 	}
+
 	slices.SortFunc(v.Groups, func(a, b Unsettled) int {
 		return cmp.Or(
 			cmp.Compare(slices.Index(severity, a.Reason), slices.Index(severity, b.Reason)),
@@ -437,11 +467,13 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 	})
 }
 
+// readMeta fills MetaLeader, FromFollowers and OutsideMeta, if the meta group has exactly one leader.
 func (v *Verdict) readMeta(meta merged, answers []answering) {
 	if meta.claims != 1 {
 		return
 	}
-	v.MetaLeader, v.FromFollowers = meta.leader, meta.fromFollowers
+	v.MetaLeader = meta.leader
+	v.FromFollowers = meta.fromFollowers
 	for _, answer := range answers {
 		member := slices.ContainsFunc(meta.Members, func(m Member) bool { return m.Name == answer.name })
 		if !member && answer.name != meta.leader {
@@ -459,6 +491,7 @@ func (g merged) judge(answers []answering) (reason string, servers []string) {
 		}
 		return v1beta1.ReasonGroupsLeaderless, servers
 	}
+
 	var offline, behind []string
 	for _, member := range g.Members {
 		if member.Name == g.leader {
@@ -470,12 +503,14 @@ func (g merged) judge(answers []answering) (reason string, servers []string) {
 			behind = append(behind, member.Name)
 		}
 	}
+
 	if len(g.Members) == 0 && g.Replicas > 1 {
 		behind = g.candidates(answers)
 	}
 	if len(offline) > 0 {
 		return v1beta1.ReasonMembersOffline, offline
 	}
+
 	if len(behind) > 0 {
 		return v1beta1.ReasonGroupsCatchingUp, behind
 	}
@@ -509,8 +544,15 @@ func (g merged) missesMessages(name string, answers []answering) bool {
 	return slices.ContainsFunc(answers, func(a answering) bool { return a.name == name })
 }
 
+// The first word of a group's title.
+const (
+	kindMeta     = "meta"
+	kindStream   = "stream"
+	kindConsumer = "consumer"
+)
+
 // kinds lists the title prefixes in sort order.
-var kinds = []string{"meta", "stream", "consumer"}
+var kinds = []string{kindMeta, kindStream, kindConsumer}
 
 // kind returns the index of the title's prefix in kinds.
 func kind(title string) int {
@@ -520,12 +562,12 @@ func kind(title string) int {
 
 // title returns the group's name for Unsettled.Group.
 func (r Report) title() string {
-	if r.Group == (Group{}) {
-		return kinds[0]
+	if r.isMeta() {
+		return kindMeta
 	}
 	stream := r.AccountName + "/" + r.Group.Stream
 	if r.Group.Consumer == "" {
-		return kinds[1] + " " + stream
+		return kindStream + " " + stream
 	}
-	return kinds[2] + " " + stream + "/" + r.Group.Consumer
+	return kindConsumer + " " + stream + "/" + r.Group.Consumer
 }

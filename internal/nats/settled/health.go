@@ -86,19 +86,22 @@ func summarizeHealth(reply monitorapi.Healthz, err error, reports []Report) Heal
 		h.Unlisted = "it" + h.whyUnchecked()
 		return h
 	}
+
 	listed := map[Group]bool{}
 	for _, report := range reports {
 		listed[report.Group] = report.Group.Stream != ""
 	}
+
 	var h Health
-	for _, check := range slices.SortedFunc(slices.Values(reply.Errors), func(a, b monitorapi.HealthError) int {
-		return strings.Compare(a.Error, b.Error)
-	}) {
+	byText := func(a, b monitorapi.HealthError) int { return strings.Compare(a.Error, b.Error) }
+	for _, check := range slices.SortedFunc(slices.Values(reply.Errors), byText) {
 		text := msgfmt.Truncate(check.Error, maxProblemBytes)
 		says := func(a, b string) bool { return strings.Contains(check.Error, a) || strings.Contains(check.Error, b) }
 		if !h.WriteFailed && says("write error", "no space left") {
-			h.Problem, h.WriteFailed = text, true
+			h.Problem = text
+			h.WriteFailed = true
 		}
+
 		h.Problem = cmp.Or(h.Problem, text)
 		if h.Groups == nil {
 			h.Groups = map[Group]string{}

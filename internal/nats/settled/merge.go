@@ -10,14 +10,16 @@ import (
 // lowered to its earlier value. Under load, healthy members are rarely all current at one instant, while a member that
 // is catching up never is. Nothing carries over across a member restart or a leader change.
 func (o Observation) Merge(earlier Observation) Observation {
-	before, now := processes(earlier), processes(o)
+	before := processes(earlier)
+	now := processes(o)
 	same := func(server string) bool { return now[server].ID != "" && now[server].ID == before[server].ID }
 	reported := reports(earlier)
 	both := o
 	both.Servers = slices.Clone(o.Servers)
-	if is, was := o.RemoteMeta, earlier.RemoteMeta; is != nil && was != nil && is.Leader == was.Leader {
-		both.RemoteMeta = new(is.merge(*was, same))
+	if o.RemoteMeta != nil && earlier.RemoteMeta != nil && o.RemoteMeta.Leader == earlier.RemoteMeta.Leader {
+		both.RemoteMeta = new(o.RemoteMeta.merge(*earlier.RemoteMeta, same))
 	}
+
 	for i, server := range both.Servers {
 		answer, ok := server.Answer.Get()
 		if !ok || !same(server.Name) {
@@ -26,9 +28,10 @@ func (o Observation) Merge(earlier Observation) Observation {
 		if health := before[server.Name].Health; !health.endedEarly() { // only those checks are sure to run again
 			answer.Health = health
 		}
+
 		answer.Reports = slices.Clone(answer.Reports)
 		for r, report := range answer.Reports {
-			if was := reported[membership{report.Group, server.Name}]; was != nil {
+			if was := reported[membership{group: report.Group, server: server.Name}]; was != nil {
 				answer.Reports[r] = report.mergeOwn(*was, server.Name, same)
 			}
 		}
@@ -60,7 +63,7 @@ func reports(o Observation) map[membership]*Report {
 	for _, server := range o.Servers {
 		answer, _ := server.Answer.Get()
 		for i, report := range answer.Reports {
-			found[membership{report.Group, server.Name}] = &answer.Reports[i]
+			found[membership{group: report.Group, server: server.Name}] = &answer.Reports[i]
 		}
 	}
 	return found
@@ -68,7 +71,8 @@ func reports(o Observation) map[membership]*Report {
 
 // mergeOwn combines any server's report with its earlier one.
 func (r Report) mergeOwn(was Report, server string, same func(server string) bool) Report {
-	if r.Position = min(r.Position, was.Position); r.Contents != nil && was.Contents != nil {
+	r.Position = min(r.Position, was.Position)
+	if r.Contents != nil && was.Contents != nil {
 		r.Contents = new(r.Contents.Join(*was.Contents))
 	}
 	if r.claimedBy(server) && was.claimedBy(server) {
@@ -82,7 +86,7 @@ func (r Report) merge(was Report, same func(server string) bool) Report {
 	r.Members = slices.Clone(r.Members)
 	for i, member := range r.Members {
 		before := slices.ContainsFunc(was.Members, func(m Member) bool { return m.Current && m.Name == member.Name })
-		r.Members[i].Current = member.Current || before && same(member.Name)
+		r.Members[i].Current = member.Current || (before && same(member.Name))
 	}
 	if was.LastSeq > 0 {
 		r.LastSeq = min(r.LastSeq, was.LastSeq)

@@ -77,6 +77,7 @@ func (r reader) observe(ctx context.Context, targets []Target) Observation {
 			o.Servers[i] = r.observeServer(ctx, target)
 		})
 	}
+
 	all.Wait()
 	o.RemoteMeta = r.readRemoteMeta(ctx, o)
 	return o
@@ -90,6 +91,7 @@ func (r reader) observeServer(ctx context.Context, target Target) Server {
 		server.Answer = fact.Known(answer)
 		return server
 	}
+
 	server.Answer = fact.Unknown[Answer](err.Error())
 	var other otherNameError
 	switch {
@@ -114,6 +116,7 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 	if target.At == "" {
 		return Answer{}, errNoAddress
 	}
+
 	varz, err := r.api.Varz(ctx, target.At)
 	if err != nil {
 		return Answer{}, err
@@ -121,15 +124,22 @@ func (r reader) query(ctx context.Context, target Target) (Answer, error) {
 	if varz.Name != target.Name {
 		return Answer{}, fmt.Errorf("%s: %w", target.At, otherNameError(varz.Name))
 	}
+
 	answer := Answer{ServerFacts: ServerFacts{
-		// its clock may have been set back
-		ID: varz.ID, Version: varz.Version, ConfigRevision: varz.Metadata[revisionKey], Start: varz.Start,
-		Uptime:  max(0, varz.Now.Sub(varz.Start)),
-		Remotes: varz.Remotes, ConfigDigest: varz.ConfigDigest,
-		ClientCertNotAfter: varz.CertificateNotAfter, RouteCertNotAfter: varz.Cluster.CertificateNotAfter,
-		ListenerCertNotAfter: varz.ListenerExpiry(), Gateway: varz.Gateway.Port != 0,
-		Cordoned: slices.Contains(varz.Tags, monitorapi.TagCordoned), AccountsRevision: varz.Metadata[AccountsRevisionKey],
-		Zone: zoneOf(varz.Tags),
+		ID:                   varz.ID,
+		Version:              varz.Version,
+		ConfigRevision:       varz.Metadata[revisionKey],
+		Start:                varz.Start,
+		Uptime:               max(0, varz.Now.Sub(varz.Start)), // its clock may have been set back
+		Remotes:              varz.Remotes,
+		ConfigDigest:         varz.ConfigDigest,
+		ClientCertNotAfter:   varz.CertificateNotAfter,
+		RouteCertNotAfter:    varz.Cluster.CertificateNotAfter,
+		ListenerCertNotAfter: varz.ListenerExpiry(),
+		Gateway:              varz.Gateway.Port != 0,
+		Cordoned:             slices.Contains(varz.Tags, monitorapi.TagCordoned),
+		AccountsRevision:     varz.Metadata[AccountsRevisionKey],
+		Zone:                 zoneOf(varz.Tags),
 	}}
 	if r.jetstream {
 		if err := r.readJetStream(ctx, target.At, &answer); err != nil {
@@ -169,6 +179,7 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 		if err != nil {
 			return err
 		}
+
 		if page.ServerID != into.ID {
 			return fmt.Errorf("%s: %w", at, errOtherProcess)
 		}
@@ -180,6 +191,7 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 			into.File = Store{Used: int64(page.Storage), Reserved: int64(page.ReservedStorage), Limit: page.Config.MaxStorage}
 			into.addMeta(page.Meta)
 		}
+
 		if page.Total != total || len(page.Accounts) != min(r.page, total-offset) {
 			return fmt.Errorf("%s: %w", at, errMoved)
 		}
@@ -191,6 +203,7 @@ func (r reader) readGroups(ctx context.Context, at string, into *Answer) error {
 			into.addAccount(account)
 		}
 	}
+
 	byName := func(a, b loss.Item) int { return cmp.Compare(a.Name, b.Name) }
 	slices.SortFunc(into.Unreplicated, byName)
 	slices.SortFunc(into.InMemory, byName)
@@ -202,7 +215,8 @@ func (a *Answer) addMeta(meta *monitorapi.Meta) {
 	if meta == nil {
 		return
 	}
-	a.KnowsMetaLeader, a.MetaLog = meta.Leader != "", meta.Log
+	a.KnowsMetaLeader = meta.Leader != ""
+	a.MetaLog = meta.Log
 	a.Reports = append(a.Reports, Report{Raft: true, Leader: meta.Leader, Members: meta.Replicas})
 }
 
@@ -211,19 +225,24 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 		a.Memory.Accounts += max(0, int64(account.MaxMemory))
 		a.File.Accounts += max(0, int64(account.MaxStorage))
 	}
+
 	for _, stream := range account.Streams {
 		group := Group{Account: account.ID, Stream: stream.Name}
 		a.Streams = append(a.Streams, storedStream(account.ID, stream))
 		a.addGroup(group, account.Name, stream.WantedReplicas(), stream.Cluster)
 		report := &a.Reports[len(a.Reports)-1]
-		report.LastSeq, report.Empty = stream.State.LastSeq, stream.State.Messages == 0
+		report.LastSeq = stream.State.LastSeq
+		report.Empty = stream.State.Messages == 0
 		report.Contents = contents(stream, a.Start.Add(a.Uptime))
-		switch name, count := account.Name+"/"+stream.Name, stream.State.Messages; {
+		name := account.Name + "/" + stream.Name
+		count := stream.State.Messages
+		switch {
 		case stream.IsUnreplicatedFile():
 			a.Unreplicated = append(a.Unreplicated, loss.Exactly("stream", name, count, "message"))
 		case stream.WantedReplicas() == 1:
 			a.InMemory = append(a.InMemory, loss.Exactly("memory stream", name, count, "message"))
 		}
+
 		for _, consumer := range stream.Consumers {
 			if !a.clustered() {
 				a.StandaloneConsumers = append(a.StandaloneConsumers,
@@ -242,8 +261,11 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 func (a *Answer) addGroup(group Group, accountName string, replicas int, seen *monitorapi.Group) {
 	report := Report{Group: group, AccountName: accountName, Replicas: replicas}
 	if seen != nil {
-		report.Raft, report.Leader, report.Members = seen.RaftGroup != "", seen.Leader, seen.Replicas
-		report.Moving, report.RaftGroup = seen.Desired != nil, seen.RaftGroup
+		report.Raft = seen.RaftGroup != ""
+		report.Leader = seen.Leader
+		report.Members = seen.Replicas
+		report.Moving = seen.Desired != nil
+		report.RaftGroup = seen.RaftGroup
 	}
 	a.Reports = append(a.Reports, report)
 }
@@ -260,10 +282,11 @@ func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool
 	r := newReader(api, jetstream).withHealth()
 	return poll(ctx, func() (Observation, func()) {
 		observed, release := r.observeLeased(ctx, targets)
-		if !slices.ContainsFunc(observed.Servers, func(server Server) bool {
+		endedEarly := func(server Server) bool {
 			answer, _ := server.Answer.Get()
 			return answer.Health.endedEarly()
-		}) {
+		}
+		if !slices.ContainsFunc(observed.Servers, endedEarly) { // the later polls reuse complete health checks
 			r.health = nil
 		}
 		return observed, release
@@ -289,12 +312,16 @@ func fromLeaders(account monitorapi.Account) Observation {
 	listed.addAccount(account)
 	led := map[string][]Report{"": nil} // "" has the groups without a leader
 	for _, report := range listed.Reports {
-		report.LastSeq, report.Position = 0, 0 // the followers' sequences are unknown
+		report.LastSeq = 0 // the followers' sequences are unknown
+		report.Position = 0
 		led[report.Leader] = append(led[report.Leader], report)
 		for _, member := range report.Members {
-			led[member.Name] = slices.Clip(led[member.Name])
+			if _, known := led[member.Name]; !known {
+				led[member.Name] = nil // a server that leads no group
+			}
 		}
 	}
+
 	o := Observation{JetStream: true, OneAccount: true}
 	for _, name := range slices.Sorted(maps.Keys(led)) {
 		answer := Answer{ServerFacts: ServerFacts{ID: name}, JetStreamUp: true, Reports: led[name]}
@@ -305,9 +332,11 @@ func fromLeaders(account monitorapi.Account) Observation {
 
 // mayClearSoon reports whether another observation is likely to show that the problem was brief.
 func (v *Verdict) mayClearSoon() bool {
+	if v.Reason == v1beta1.ReasonGroupsLeaderless || v.Reason == v1beta1.ReasonGroupsCatchingUp {
+		return true
+	}
 	endedEarly := func(server string) bool { return v.Servers[server].Health.endedEarly() }
-	return v.Reason == v1beta1.ReasonGroupsLeaderless || v.Reason == v1beta1.ReasonGroupsCatchingUp ||
-		len(v.Silent) == 0 && (v.HasFindings() || slices.ContainsFunc(v.Unchecked, endedEarly))
+	return len(v.Silent) == 0 && (v.HasFindings() || slices.ContainsFunc(v.Unchecked, endedEarly))
 }
 
 // poll judges the observations that observe returns, each with the function that releases its memory.
@@ -315,12 +344,14 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 	start := time.Now()
 	observed, release := observe()
 	defer func() { release() }()
+
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
 	for range maxPolls - 1 {
 		if !verdict.mayClearSoon() {
 			break
 		}
+
 		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime {
 			break // an interrupted poll would report slow servers as silent
 		}
@@ -329,6 +360,7 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 			return verdict
 		case <-time.After(pollInterval):
 		}
+
 		next, releaseNext := observe()
 		observed = next.Merge(observed)
 		release()
@@ -351,13 +383,16 @@ func (s Server) hasRecovered(start time.Time) bool {
 // recovered its data, because any server may have the only replica of a stream. It is never empty if a server may store
 // a stream that it does not report.
 func (o Observation) Streams() fact.Fact[[]string] {
-	found, unlisted := map[string]bool{}, ""
+	found := map[string]bool{}
+	unlisted := ""
 	for _, server := range o.Servers {
 		answer, ok := server.Answer.Get()
-		switch {
-		case !ok:
+		if !ok {
 			return fact.Unknown[[]string](server.Name + " does not answer")
-		case !answer.JetStreamUp || !answer.clustered() && (len(o.Servers) > 1 || !server.hasRecovered(answer.Start)):
+		}
+
+		recovered := answer.clustered() || (len(o.Servers) == 1 && server.hasRecovered(answer.Start))
+		if !answer.JetStreamUp || !recovered {
 			return fact.Unknown[[]string](msgfmt.Because("JetStream is not up on "+server.Name, answer.Health.Unlisted))
 		}
 		unlisted = cmp.Or(unlisted, answer.Health.DescribeUnlisted(server.Name))
@@ -367,6 +402,7 @@ func (o Observation) Streams() fact.Fact[[]string] {
 			}
 		}
 	}
+
 	if len(found) == 0 && unlisted != "" {
 		return fact.Unknown[[]string](unlisted)
 	}

@@ -43,7 +43,8 @@ func (g PlacedGroup) Includes(server string) bool {
 // Placement returns the placement of every group that a responding server knows.
 func (o Observation) Placement() Placement {
 	p := Placement{Unlisted: map[string]string{}}
-	answers := (&Verdict{Servers: map[string]ServerFacts{}}).collectAnswers(o.Servers)
+	scratch := Verdict{Servers: map[string]ServerFacts{}}
+	answers := scratch.collectAnswers(o.Servers)
 	for _, answer := range answers {
 		if answer.JetStreamUp && answer.clustered() {
 			p.Complete = append(p.Complete, answer.name)
@@ -52,6 +53,7 @@ func (o Observation) Placement() Placement {
 			p.Unlisted[answer.name] = why
 		}
 	}
+
 	for _, group := range o.groups(answers) {
 		placed := PlacedGroup{Name: group.title(), Replicas: group.Replicas, Moving: group.Moving}
 		for _, member := range group.Members {
@@ -60,8 +62,9 @@ func (o Observation) Placement() Placement {
 				placed.Offline = append(placed.Offline, member.Name)
 			}
 		}
+
 		switch {
-		case group.Group != Group{}:
+		case !group.isMeta():
 			for _, holder := range group.holders {
 				placed.Servers = append(placed.Servers, holder.name)
 			}
@@ -70,9 +73,11 @@ func (o Observation) Placement() Placement {
 		case group.fromFollowers: // the members are unknown
 		case group.claims == 1: // a server outside the meta group reports it too, so only the leader counts
 			placed.Servers = append(placed.Servers, group.leader)
-			p.MetaLeader, p.Meta = group.leader, placed
+			p.MetaLeader = group.leader
+			p.Meta = placed
 		}
 	}
+
 	slices.SortFunc(p.Groups, func(a, b PlacedGroup) int {
 		return cmp.Or(cmp.Compare(kind(a.Name), kind(b.Name)), cmp.Compare(a.Name, b.Name))
 	})

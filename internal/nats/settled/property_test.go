@@ -154,7 +154,8 @@ func (m *model) Jsz(_ context.Context, base string, offset, limit int) (monitora
 		return monitorapi.Jsz{}, errScripted
 	}
 	reply := monitorapi.Jsz{ServerID: base, Total: len(accounts)}
-	if view := m.views[Group{}][base]; !m.noMeta[base] {
+	view := m.views[Group{}][base]
+	if !m.noMeta[base] {
 		reply.Meta = &monitorapi.Meta{Leader: view.Leader, Replicas: view.Replicas}
 	}
 	from := min(offset, len(accounts))

@@ -21,10 +21,11 @@ func (o Observation) remoteLeader() string {
 	for _, server := range o.Servers {
 		answer, _ := server.Answer.Get()
 		gateway = gateway || answer.Gateway
-		if i := slices.IndexFunc(answer.Reports, func(r Report) bool { return r.Group == Group{} }); i >= 0 {
+		if i := slices.IndexFunc(answer.Reports, Report.isMeta); i >= 0 {
 			named = append(named, answer.Reports[i].Leader)
 		}
 	}
+
 	named = slices.Compact(named)
 	if !gateway || len(named) != 1 || slices.ContainsFunc(o.Servers, func(s Server) bool { return s.Name == named[0] }) {
 		return ""
@@ -48,7 +49,8 @@ func (r reader) readRemoteMeta(ctx context.Context, o Observation) *Report {
 
 // groups merges the answers, and names the members that their leader knows only by ID.
 func (o Observation) groups(answers []answering) []merged {
-	groups, order := o.mergeWithRemote(answers), newRoster(o.Servers)
+	groups := o.mergeWithRemote(answers)
+	order := newRoster(o.Servers)
 	for i := range groups {
 		groups[i].Members = order.identify(groups[i].Members)
 	}
@@ -58,17 +60,22 @@ func (o Observation) groups(answers []answering) []merged {
 // mergeWithRemote merges the answers, and completes a meta group that is led from another cluster. Without the leader's
 // report, every responding server counts as a current member.
 func (o Observation) mergeWithRemote(answers []answering) []merged {
-	groups, leader := merge(answers), o.remoteLeader()
-	if leader == "" || o.RemoteMeta != nil && o.RemoteMeta.Leader != leader {
+	groups := merge(answers)
+	leader := o.remoteLeader()
+	if leader == "" || (o.RemoteMeta != nil && o.RemoteMeta.Leader != leader) {
 		return groups
 	}
-	meta := &groups[slices.IndexFunc(groups, func(g merged) bool { return g.Group == Group{} })]
-	meta.leader, meta.claims = leader, 1
+
+	meta := &groups[slices.IndexFunc(groups, merged.isMeta)]
+	meta.leader = leader
+	meta.claims = 1
 	if o.RemoteMeta != nil {
 		meta.Report = *o.RemoteMeta
 		return groups
 	}
-	meta.fromFollowers, meta.Members = true, nil
+
+	meta.fromFollowers = true
+	meta.Members = nil
 	for _, answer := range answers {
 		meta.Members = append(meta.Members, Member{Name: answer.name, Current: true})
 	}
@@ -79,10 +86,11 @@ func (o Observation) mergeWithRemote(answers []answering) []merged {
 // members.
 func metaPeers(answers []answering) (names, offline []string) {
 	for _, answer := range answers {
-		i := slices.IndexFunc(answer.Reports, func(r Report) bool { return r.Group == Group{} })
+		i := slices.IndexFunc(answer.Reports, Report.isMeta)
 		if i < 0 || !answer.Gateway {
 			continue
 		}
+
 		names = append(names, answer.name)
 		if leader := answer.Reports[i].Leader; leader != "" {
 			names = append(names, leader)

@@ -47,8 +47,10 @@ func zoneOf(tags []string) string {
 func storedStream(account string, stream monitorapi.Stream) StoredStream {
 	out := StoredStream{Account: account, Name: stream.Name, Consumers: stream.State.Consumers}
 	if config := stream.Config; config != nil {
-		out.Memory, out.Consumers = config.Storage == "memory", max(out.Consumers, config.MaxConsumers)
-		out.Replicas, out.ZoneTags = config.Replicas, lists.Filter(config.Placement.Tags, isZoneTag)
+		out.Memory = config.Storage == "memory"
+		out.Consumers = max(out.Consumers, config.MaxConsumers)
+		out.Replicas = config.Replicas
+		out.ZoneTags = lists.Filter(config.Placement.Tags, isZoneTag)
 		out.Retention = config.Retention
 		out.Reserved = min(max(config.MaxBytes, 0), MaxReserved) * int64(max(config.Replicas, 1))
 	}

@@ -65,28 +65,36 @@ type Reply[Data any] struct {
 
 // Parse decodes a reply, and reports whether it names its server.
 func (r *Reply[Data]) Parse(text []byte) bool {
-	return json.Unmarshal(text, r) == nil && r.Server.ID != ""
+	err := json.Unmarshal(text, r)
+	return err == nil && r.Server.ID != ""
 }
 
 var errNoReply = errors.New(
 	"no server replied; the connection needs a user with the auth-controller preset and servers with a full resolver")
+
+// maxQueuedReplies is the number of replies to one broadcast that can wait to be processed.
+const maxQueuedReplies = 1024
 
 // Broadcast sends a request and passes each reply to receive, until receive returns true or the request times out. It
 // returns an error only if there is no reply.
 func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte, receive func([]byte) bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+
 	// SubscribeSync would allocate a 512 KiB channel for every request.
-	replies := make(chan *nats.Msg, 1024)
+	replies := make(chan *nats.Msg, maxQueuedReplies)
 	inbox, err := conn.ChanSubscribe(conn.NewInbox(), replies)
 	if err != nil {
 		return fmt.Errorf("subscribing to replies: %w", err)
 	}
 	defer func() { _ = inbox.Unsubscribe() }()
+
 	if err := conn.PublishRequest(subject, inbox.Subject, body); err != nil {
 		return fmt.Errorf("sending the request: %w", err)
 	}
-	for err = errNoReply; ; err = nil {
+
+	err = errNoReply
+	for {
 		select {
 		case message := <-replies:
 			if message.Header.Get("Status") != "" { // no responders
@@ -95,6 +103,7 @@ func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte
 			if receive(message.Data) {
 				return nil
 			}
+			err = nil // one reply is enough
 		case <-ctx.Done():
 			return err
 		}
@@ -106,8 +115,8 @@ func Broadcast(ctx context.Context, conn *nats.Conn, subject string, body []byte
 func (c *Client) DescribeAll(ctx context.Context) (all []Description) {
 	_ = Broadcast(ctx, c.conn, Ping("JSZ"), nil, func(text []byte) bool { // an error means that there is no reply
 		var reply Reply[monitorapi.Jsz]
-		if memlimit.Unmarshal(ctx, text, &reply) == nil && reply.Server.ID != "" {
-			all = append(all, Description{reply.Server, reply.Data})
+		if err := memlimit.Unmarshal(ctx, text, &reply); err == nil && reply.Server.ID != "" {
+			all = append(all, Description{Server: reply.Server, Jsz: reply.Data})
 		}
 		return reply.Data.Meta != nil && reply.Data.Meta.Leader != ""
 	})

@@ -61,6 +61,7 @@ func Over(
 	if errors.Is(err, nats.ErrNoResponders) {
 		err = errors.New("the connection's user is not in the system account")
 	}
+
 	c.filter = map[string]any{"domain": connected.Server.Domain}
 	return c, connected, err
 }
@@ -156,21 +157,26 @@ func (c *Client) request(ctx context.Context, subject string, body map[string]an
 	if body != nil {
 		payload, _ = json.Marshal(body) // the values are strings, numbers and booleans
 	}
+
 	answer, err := c.send(ctx, subject, payload)
 	if err != nil {
 		return failed(err)
 	}
+
 	data, err := unpack(answer)
 	if err != nil {
 		return failed(err)
 	}
+
 	var refusal *struct {
 		Description string `json:"description"`
 	}
+
 	envelope, whole := reply.(monitorapi.Fields)
 	if !whole {
 		envelope = monitorapi.Fields{"data": reply}
 	}
+
 	envelope["error"] = &refusal
 	if err := monitorapi.Decode(ctx, data, len(answer.Data), envelope); err != nil {
 		return failed(fmt.Errorf("read the reply: %w", err))

@@ -51,10 +51,12 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 	if len(options.URLs) == 0 {
 		return nil, errNoServers
 	}
+
 	login, err := options.login()
 	if err != nil {
 		return nil, err
 	}
+
 	client := &Client{filter: map[string]any{"cluster": options.Cluster}}
 	client.send = client.sendCompressed
 	settings := []nats.Option{
@@ -67,16 +69,21 @@ func Dial(ctx context.Context, options Options) (*Client, error) {
 		nats.MaxPingsOutstanding(pingsOut),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
 			if errors.Is(err, nats.ErrPermissionViolation) {
-				client.refused.Store(&violation{err, time.Now()})
+				client.refused.Store(&violation{err: err, at: time.Now()})
 			}
 		}),
 	}
+
 	if options.TLS != nil {
 		settings = append(settings, nats.Secure(options.TLS))
 	}
+
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	defer context.AfterFunc(ctx, cancel)() // ctx ends only the attempt
-	if client.conn, err = safeconn.Connect(lifetime, options.URLs, settings...); err != nil {
+	stop := context.AfterFunc(ctx, cancel) // ctx ends only the attempt
+	defer stop()
+
+	client.conn, err = safeconn.Connect(lifetime, options.URLs, settings...)
+	if err != nil {
 		return nil, fmt.Errorf("connect to the system account: %w", cmp.Or(ctx.Err(), err))
 	}
 	return client, nil
@@ -114,15 +121,18 @@ func CheckCredentials(text []byte) error {
 	if err != nil {
 		return errors.New("the credentials contain no user JWT: use a credentials file in nsc format")
 	}
+
 	claims, err := jwt.DecodeUserClaims(token)
 	if err != nil {
 		return errors.New("the JWT in the credentials is not a user JWT")
 	}
+
 	pair, err := jwt.ParseDecoratedUserNKey(text)
 	if err != nil {
 		return errors.New("the credentials contain no user seed: use a credentials file in nsc format")
 	}
 	defer pair.Wipe()
+
 	if public, err := pair.PublicKey(); err != nil || public != claims.Subject {
 		return errors.New("the seed in the credentials does not match the user JWT")
 	}

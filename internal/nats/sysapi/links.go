@@ -34,16 +34,18 @@ func (c *Client) DisconnectLeaves(ctx context.Context, server, id string, accoun
 			Account string `json:"account"`
 		} `json:"leafs"`
 	}
+
 	if err := c.query(ctx, requestTimeout, server, "LEAFZ", nil, &reply); err != nil {
 		return err
 	}
+
 	for _, leaf := range reply.Leafs {
 		if leaf.IsSpoke || !slices.Contains(accounts, leaf.Account) {
 			continue
 		}
 		// A refusal means that the connection has ended.
-		if err := c.request(ctx, Kick(id), map[string]any{"cid": leaf.ID}, server, nil); err != nil &&
-			!errors.Is(err, ErrRefused) {
+		err := c.request(ctx, Kick(id), map[string]any{"cid": leaf.ID}, server, nil)
+		if err != nil && !errors.Is(err, ErrRefused) {
 			return err
 		}
 	}

@@ -41,20 +41,24 @@ func (p *Pool) Get(ctx context.Context, key string, options Options, trust []byt
 	entry := p.entry(key)
 	entry.mu.Lock()
 	defer entry.mu.Unlock()
+
 	settings := fingerprint(options, trust)
 	if client := entry.client; client != nil {
-		if entry.fingerprint == settings && client.conn.IsConnected() && !client.suspect.Load() &&
-			slices.Contains(options.URLs, client.conn.ConnectedUrl()) {
+		usable := entry.fingerprint == settings && client.conn.IsConnected() && !client.suspect.Load()
+		if usable && slices.Contains(options.URLs, client.conn.ConnectedUrl()) {
 			return client, nil
 		}
 		client.Close()
 		entry.client = nil
 	}
+
 	client, err := p.Dial(ctx, options)
 	if err != nil {
 		return nil, err
 	}
-	entry.client, entry.fingerprint = client, settings
+
+	entry.client = client
+	entry.fingerprint = settings
 	return client, nil
 }
 
@@ -62,6 +66,7 @@ func (p *Pool) Get(ctx context.Context, key string, options Options, trust []byt
 func (p *Pool) entry(key string) *pooled {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	now := p.Clock.Now()
 	if p.open == nil {
 		p.open = map[string]*pooled{}
@@ -69,9 +74,13 @@ func (p *Pool) entry(key string) *pooled {
 	if p.open[key] == nil {
 		p.open[key] = &pooled{}
 	}
+
 	p.open[key].used = now
 	for other, entry := range p.open {
-		if now.Sub(entry.used) > idleTimeout && entry.mu.TryLock() {
+		if now.Sub(entry.used) <= idleTimeout {
+			continue
+		}
+		if locked := entry.mu.TryLock(); locked {
 			entry.close()
 			entry.mu.Unlock()
 			delete(p.open, other)
