@@ -15,11 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/history"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
@@ -38,10 +35,10 @@ type accountRun struct {
 	operator v1beta1.NatsOperator
 	// users share memory with the cache.
 	users v1beta1.NatsUserList
-	// book is the account's history.
-	book *history.Book
+	// history is the account's record.
+	history *history
 	// link is set when the servers were queried. pushed is the JWT that this reconcile sent to them.
-	link   *distribute.Link
+	link   *serverLink
 	pushed string
 	// signed is true if this reconcile has issued a JWT.
 	signed bool
@@ -54,8 +51,10 @@ func (r *shared) startAccount(s *resource.Session, object client.Object) resourc
 	return resource.Handler{
 		Sync:     func(ctx context.Context) error { return a.sync(ctx, false) },
 		Finalize: a.finalize,
-		Explain:  report.Explain(s),
-		Report:   func(*resource.Problem) { r.expiry.Set(a.ID(), ptr.Deref(a.Current, jwt.AccountClaims{}).Expires) },
+		Explain:  skipSameSecond(s),
+		Report: func(*resource.Problem) {
+			r.expiry.setAccount(a.ID(), ptr.Deref(a.Current, jwt.AccountClaims{}).Expires)
+		},
 	}
 }
 
@@ -81,7 +80,7 @@ func (a *accountRun) sync(ctx context.Context, disable bool) error {
 	distributed := a.checkDistributed(ctx)
 	a.AddWaits(wait.Operation{Name: "Distribution"}.Waits(distributed)...)
 
-	unsaved := a.book.SaveAccount(ctx, &a.State, a.operator.Status.PublicKey)
+	unsaved := a.history.saveAccount(ctx, &a.State, a.operator.Status.PublicKey)
 	// A failure takes precedence over a problem.
 	return cmp.Or(resource.IgnoreProblem(err), resource.IgnoreProblem(unsaved), err, unsaved)
 }
@@ -95,7 +94,7 @@ func (a *accountRun) checkDistributed(ctx context.Context) wait.Wait {
 		missing = missing.With(wait.Do("Check that every server is running and trusts the NatsOperator"),
 			resource.Inspect("Check the system connection", natsv1beta1.KindNatsConnection, a.systemConnection))
 		if a.IsSystem && claims.IsProvisional(a.JWT) {
-			return missing.With(a.book.Overwrite())
+			return missing.With(a.history.overwriteRemedy())
 		}
 		return missing
 	}
@@ -118,8 +117,8 @@ func (a *accountRun) listUsers(ctx context.Context) error {
 	if err := a.Client.List(ctx, &a.users, refs.To(a.ID()), client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
-	if a.book == nil {
-		a.book = a.records.Open(ctx, a.Session, a.Object)
+	if a.history == nil {
+		a.history = a.histories.open(ctx, a.Session, a.Object)
 	}
 
 	recorded := revocation.List(a.Status.Revocations)
@@ -128,15 +127,15 @@ func (a *accountRun) listUsers(ctx context.Context) error {
 	for i := range a.users.Items {
 		user := &a.users.Items[i]
 		_, checked := denied[user.Namespace]
-		if !checked && (user.Status.PublicKey != "" || a.book.HasUser(user)) {
+		if !checked && (user.Status.PublicKey != "" || a.history.hasUser(user)) {
 			denied[user.Namespace] = a.hasLostGrant(ctx, user)
 		}
 		ended := denied[user.Namespace] || !a.AllowsRoleOf(user)
 		due := revocation.Due(user, ended, recorded, a.Clock.Now())
-		a.Requests = append(a.Requests, a.book.Attribute(user, due)...)
+		a.Requests = append(a.Requests, a.history.attribute(user, due)...)
 	}
 
-	a.book.ReviewUsers(&a.State, a.users.Items, denied)
+	a.history.reviewUsers(&a.State, a.users.Items, denied)
 	return nil
 }
 
@@ -153,7 +152,7 @@ func (a *accountRun) hasLostGrant(ctx context.Context, user *v1beta1.NatsUser) b
 func (a *accountRun) resolveOperator(ctx context.Context) error {
 	id := a.Operator()
 	err := refs.Resolve(ctx, a.Client, a.Object, id, &a.operator)
-	report.SetReferences(a.Session, err)
+	setReferences(a.Session, err)
 	switch {
 	case refs.IsDenied(err) && a.JWT != "":
 		if withdrawErr := a.withdraw(ctx); withdrawErr != nil {
@@ -178,7 +177,7 @@ func (a *accountRun) resolveOperator(ctx context.Context) error {
 
 // applySpec signs and distributes the spec. If the spec or the keys are unusable, it keeps the last valid claims.
 func (a *accountRun) applySpec(ctx context.Context) error {
-	set, invalid := a.book.AccountKeys(ctx, &a.State, &a.operator, a.users.Items)
+	set, invalid := a.history.accountKeys(ctx, &a.State, &a.operator, a.users.Items)
 	key := cmp.Or(set.Identity.Public, a.Status.PublicKey)
 	if key == "" {
 		return invalid
@@ -213,7 +212,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		report.SetRetiring(a.Session, account.UsingRetiringKeys(set.Signers, a.users.Items, importers))
+		setRetiring(a.Session, account.UsingRetiringKeys(set.Signers, a.users.Items, importers))
 	}
 
 	retained, err := a.publish(ctx, wanted)
@@ -244,7 +243,7 @@ func (a *accountRun) claimKey(ctx context.Context, key string, hasSeed bool) err
 	defer lock(a.claiming, key)()
 
 	inUse := a.checkKey(ctx, key)
-	notAdmitted := a.book.Admit(ctx, &a.State, &a.operator, key)
+	notAdmitted := a.history.admit(ctx, &a.State, &a.operator, key)
 	err := cmp.Or(inUse, notAdmitted)
 	if !hasSeed {
 		err = cmp.Or(err, a.CheckNamespace())
@@ -318,7 +317,7 @@ func (a *accountRun) resolveImports(ctx context.Context, activate bool) (account
 		if err := a.checkKey(ctx, key); err != nil {
 			return true, resource.IgnoreProblem(err)
 		}
-		return a.records.HasAccount(ctx, &a.operator, key)
+		return a.histories.hasAccount(ctx, &a.operator, key)
 	}
 
 	if activate {
@@ -337,6 +336,6 @@ func (a *accountRun) resolveImports(ctx context.Context, activate bool) (account
 	}
 
 	a.SetCondition(v1beta1.ConditionReferencesResolved, imports.Omitted == nil, reason, message)
-	report.RetryIf(a.Session, imports.Retiring)
+	retryIf(a.Session, imports.Retiring)
 	return imports, nil
 }

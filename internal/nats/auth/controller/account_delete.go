@@ -22,14 +22,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/watch"
 )
 
 // finalize hands the deletion to the NatsOperator, which retries it for as long as the last JWT is valid. An account
 // that has to wait stays in service, so it still needs renewals and revocations.
 func (a *accountRun) finalize(ctx context.Context) error {
 	a.RequeueAfter(a.RetryPeriod)
-	if watch.HasEmptyStatus(a.Object) {
+	if hasEmptyStatus(a.Object) {
 		if err := a.sync(ctx, false); err != nil {
 			return err
 		}
@@ -50,7 +49,7 @@ func (a *accountRun) finalize(ctx context.Context) error {
 		return err
 	}
 
-	err := a.book.SaveAccount(ctx, &a.State, a.operator.Status.PublicKey)
+	err := a.history.saveAccount(ctx, &a.State, a.operator.Status.PublicKey)
 	return resource.IgnoreProblem(err)
 }
 
@@ -253,7 +252,7 @@ func (a *accountRun) reportValid(ctx context.Context, cause string) error {
 	if a.Status.Distribution == nil {
 		return nil
 	}
-	return a.unrevoked.Record(ctx, a.ID(), v1beta1.RevokedKey{PublicKey: a.Status.PublicKey}, a.Operator(), cause)
+	return a.unrevoked.record(ctx, a.ID(), v1beta1.RevokedKey{PublicKey: a.Status.PublicKey}, a.Operator(), cause)
 }
 
 // reportUnadoptedUsers reports the users that were signed before the adoption of their account was blocked.
@@ -266,7 +265,7 @@ func (a *accountRun) reportUnadoptedUsers(ctx context.Context) error {
 	for i := range a.users.Items {
 		if user := &a.users.Items[i]; user.Status.PublicKey != "" {
 			key := revocation.Recorded(user.Status, a.Clock.Now())
-			recordErr := a.unrevoked.Record(ctx, refs.Of(user), key, a.ID(),
+			recordErr := a.unrevoked.record(ctx, refs.Of(user), key, a.ID(),
 				"The account was never adopted, and stays on the servers.")
 			err = errors.Join(err, recordErr)
 		}

@@ -19,9 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/tenancy"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
@@ -98,22 +96,22 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 	}
 
 	recovering := a.IsRecovering()
-	complete := a.link.Stored.Complete
+	complete := a.link.stored.Complete
 	var dropped []string
 	if recovering {
-		dropped, err = a.Recover(wanted, !complete && a.link.IsConfigured())
+		dropped, err = a.Recover(wanted, !complete && a.link.isConfigured())
 		if err != nil {
 			return nil, a.hold(err)
 		}
 	}
 
-	if a.link.IsConfigured() || a.Status.Distribution != nil {
+	if a.link.isConfigured() || a.Status.Distribution != nil {
 		retained = a.RetainJetStream(wanted, a.listStreams(ctx), a.Clock.Now())
 	}
 
 	capped := tenancy.Cap(wanted, limits)
-	canPush := a.link.Err == nil && (complete || !recovering)
-	release, exceeded := a.capacity.Reserve(ctx, &a.State, wanted, canPush)
+	canPush := a.link.err == nil && (complete || !recovering)
+	release, exceeded := a.capacity.reserve(ctx, &a.State, wanted, canPush)
 	defer release()
 
 	retained = cmp.Or(retained, exceeded, capped)
@@ -124,9 +122,9 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 
 	a.RemoveConditions(v1beta1.ConditionRevocationsUnrecovered)
 	if recovering && !complete {
-		a.link.Err = cmp.Or[error](a.link.Err, resource.Waiting(v1beta1.ReasonUnreachable,
+		a.link.err = cmp.Or[error](a.link.err, resource.Waiting(v1beta1.ReasonUnreachable,
 			"The JWT is not pushed until every server responds, because a server may have unknown revocations."))
-		a.SetCondition(v1beta1.ConditionRevocationsUnrecovered, true, resource.ReasonOf(a.link.Err),
+		a.SetCondition(v1beta1.ConditionRevocationsUnrecovered, true, resource.ReasonOf(a.link.err),
 			"The account was signed without checking every server for earlier revocations. The controller retries.")
 		dropped = nil
 	}
@@ -149,13 +147,13 @@ func (a *accountRun) checkHolder(ctx context.Context) error {
 	site, unknown := connect.Site(ctx, a.Client, a.Live, a.systemConnection, a.Site, a.OtherCluster())
 	a.Site = site
 	err := a.CheckHolder()
-	report.RetryIf(a.Session, a.Status.Holder.Cluster != "") // the consent is on an object that is not watched
+	retryIf(a.Session, a.Status.Holder.Cluster != "") // the consent is on an object that is not watched
 	if unknown != nil && a.IsDisplaced() {
 		return unknown
 	}
 
 	if err == nil && a.WasDisabled() { // a copy that lacks this account would disable it again
-		err = a.link.CheckHolder(ctx, a.operator.Status.SystemAccount)
+		err = a.link.checkHolder(ctx, a.operator.Status.SystemAccount)
 	}
 	if err != nil {
 		return a.hold(err)
@@ -174,10 +172,10 @@ func (a *accountRun) observe(ctx context.Context, key string) error {
 		return err
 	}
 
-	a.link = distribute.Open(ctx, a.roster, signers, a.Status.Distribution != nil)
-	others := a.link.Lookup(ctx, key, a.JWT)
-	if a.link.Err == nil {
-		a.Observe(others, a.link.Stored.Count(a.JWT) > 0)
+	a.link = openLink(ctx, a.roster, signers, a.Status.Distribution != nil)
+	others := a.link.lookup(ctx, key, a.JWT)
+	if a.link.err == nil {
+		a.Observe(others, a.link.stored.Count(a.JWT) > 0)
 	}
 
 	a.MaxSize = a.maxSize(ctx)
@@ -195,7 +193,7 @@ func (r *shared) maxSize(ctx context.Context) int {
 // hold reports that the servers' JWT is left unchanged if err is a problem, and returns err.
 func (a *accountRun) hold(err error) error {
 	if reason := resource.ReasonOf(err); reason != "" {
-		report.SetUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "See the Ready condition.")
+		setUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "See the Ready condition.")
 		if a.Condition(v1beta1.ConditionReady).Reason != reason {
 			a.Events.Warning(a.Object, nil, "JWTHeld", "Push", err.Error())
 		}
@@ -205,14 +203,14 @@ func (a *accountRun) hold(err error) error {
 
 // isBlind reports whether the servers could not be read, and may have revocations that the record lacks.
 func (a *accountRun) isBlind() bool {
-	unread := a.link.Err != nil || (a.IsRecovering() && !a.link.Stored.Complete)
-	return unread && a.book.MayLackRevocations()
+	unread := a.link.err != nil || (a.IsRecovering() && !a.link.stored.Complete)
+	return unread && a.history.mayLackRevocations()
 }
 
 // sign returns the JWT for wanted and the revocations from every source, which it also records.
 func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExtend bool) (string, error) {
-	signer, err := a.ChooseSigner(a.link.Signers, a.link.Accepted, a.operator.Status.SigningKeys)
-	report.RetryIf(a.Session, signer.Retiring)
+	signer, err := a.ChooseSigner(a.link.signers, a.link.accepted, a.operator.Status.SigningKeys)
+	retryIf(a.Session, signer.Retiring)
 	if err != nil {
 		return "", a.hold(err)
 	}
@@ -223,7 +221,7 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 	if errors.Is(err, claims.ErrSameSecond) && a.signed {
 		// restrict has used this second. After a requeue, a steady stream of revocations could take every second.
 		select {
-		case <-time.After(report.UntilNextSecond(a.Session)):
+		case <-time.After(untilNextSecond(a.Session)):
 			token, err = a.Sign(wanted, signer, mayExtend, a.Clock.Now())
 		case <-ctx.Done():
 		}
@@ -265,7 +263,7 @@ func (a *accountRun) store(ctx context.Context, token string, force bool) error 
 	} else if force {
 		err = a.SaveStatus(ctx)
 	}
-	if err != nil || a.link.Err != nil { // a removal stays recorded until the JWT can replace it
+	if err != nil || a.link.err != nil { // a removal stays recorded until the JWT can replace it
 		return err
 	}
 	return a.cancelRemoval(ctx)
@@ -278,7 +276,7 @@ func (a *accountRun) storeNew(ctx context.Context) error {
 		a.Status.Distribution.Current = new(int32(0))
 	}
 	if a.Condition(v1beta1.ConditionDistributed).Status != metav1.ConditionFalse {
-		report.SetUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "A new JWT was signed.")
+		setUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "A new JWT was signed.")
 	}
 
 	if err := a.SaveStatus(ctx); err != nil {
@@ -303,16 +301,16 @@ func (a *accountRun) push(ctx context.Context) {
 	}
 
 	a.pushed = a.JWT
-	result, err := a.link.Push(ctx, a.JWT, a.Current.Issuer)
+	result, err := a.link.push(ctx, a.JWT, a.Current.Issuer)
 	reason := v1beta1.ReasonAllServersCurrent
-	message := fmt.Sprintf("%d of %d servers have the current JWT.", result.Total-len(result.Failed), result.Total)
+	message := fmt.Sprintf("%d of %d servers have the current JWT.", result.total-len(result.failed), result.total)
 	if err == nil {
-		behind := slices.Sorted(maps.Keys(result.Failed))
-		if received := a.RecordPush(result.Total, behind, result.Needed, a.Clock.Now()); received {
+		behind := slices.Sorted(maps.Keys(result.failed))
+		if received := a.RecordPush(result.total, behind, result.needed, a.Clock.Now()); received {
 			a.Events.Action(a.Object, nil, "JWTPushed", "Push", message)
 		}
 
-		if len(behind) < result.Total {
+		if len(behind) < result.total {
 			if reclaimed := a.Hold(); reclaimed {
 				a.Events.Action(a.Object, nil, "Reclaimed", "Push", "Took back the account "+a.Status.PublicKey+".")
 			}
@@ -322,13 +320,13 @@ func (a *accountRun) push(ctx context.Context) {
 	switch {
 	case err != nil:
 		reason, message = resource.ReasonOf(err), err.Error()
-	case result.Untrusted:
-		reason, message = v1beta1.ReasonUntrustedSigner, fmt.Sprintf("%s Check %s.", message, result.Failed)
-	case len(result.Failed) > 0:
-		reason, message = v1beta1.ReasonServersBehind, fmt.Sprintf("%s Check %s.", message, result.Failed)
+	case result.untrusted:
+		reason, message = v1beta1.ReasonUntrustedSigner, fmt.Sprintf("%s Check %s.", message, result.failed)
+	case len(result.failed) > 0:
+		reason, message = v1beta1.ReasonServersBehind, fmt.Sprintf("%s Check %s.", message, result.failed)
 	}
 
 	done := reason == v1beta1.ReasonAllServersCurrent
 	a.SetCondition(v1beta1.ConditionDistributed, done, reason, message)
-	report.RetryIf(a.Session, !done && a.link.IsConfigured())
+	retryIf(a.Session, !done && a.link.isConfigured())
 }

@@ -35,14 +35,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/pendingrevocation"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/capacity"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/history"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/pending"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/resolver"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/watch"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 )
 
@@ -87,13 +82,13 @@ type Options struct {
 
 // shared contains the dependencies that all kinds share, besides those of the resource loop.
 type shared struct {
-	watch.Mapper
+	cache            client.Reader
 	systemConnection client.ObjectKey
-	unrevoked        *pending.Tracker
-	expiry           *report.Expiry
+	unrevoked        *unrevokedTracker
+	expiry           *expiryCollector
 	keys             *keys.Store
-	records          *history.Keeper
-	capacity         *capacity.Checker
+	histories        *historyStore
+	capacity         *storageChecker
 	applier          *apply.Applier
 	pool             *connect.Pool
 	roster           *resolver.Roster
@@ -140,9 +135,9 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 	}
 
 	r := &shared{
-		Mapper:           watch.Mapper{Cache: env.Client},
+		cache:            env.Client,
 		systemConnection: options.SystemConnection,
-		expiry:           report.NewExpiry(),
+		expiry:           newExpiryCollector(),
 		keys:             keys.NewStore(mgr.GetAPIReader(), mgr.GetClient()),
 		pool: &connect.Pool{
 			Preset:      string(v1beta1.PresetAuthController),
@@ -161,16 +156,16 @@ func Setup(ctx context.Context, mgr ctrlmanager.Manager, workers controller.Opti
 		Grace:    cmp.Or(options.ServerGrace, defaultServerGrace),
 	})
 
-	r.records = history.NewKeeper(r.keys, env.Client, r.roster, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
-	r.unrevoked = &pending.Tracker{
-		Records: pendingrevocation.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
-		Cache:   env.Client,
-		Live:    env.Live,
-		Lookup:  r.roster.Lookup,
-		Period:  retriesPerSweep * env.RetryPeriod,
+	r.histories = newHistoryStore(r.keys, env.Client, r.roster, cmp.Or(options.OrphanGrace, DefaultOrphanGrace))
+	r.unrevoked = &unrevokedTracker{
+		records: pendingrevocation.Recorder{Client: env.Client, Events: env.Events, Namespace: options.Namespace},
+		cache:   env.Client,
+		live:    env.Live,
+		lookup:  r.roster.Lookup,
+		period:  retriesPerSweep * env.RetryPeriod,
 	}
 
-	r.capacity = capacity.NewChecker(env.Client, r.roster)
+	r.capacity = newStorageChecker(env.Client, r.roster)
 	for kind := range Cached() {
 		if err := mgr.GetFieldIndexer().IndexField(ctx, kind, refs.Index, refs.IndexValues); err != nil {
 			return fmt.Errorf("indexing %T: %w", kind, err)
@@ -196,7 +191,7 @@ func (r *shared) connect(ctx context.Context) (*nats.Conn, error) {
 	}
 
 	var connection natsv1beta1.NatsConnection
-	err := r.Cache.Get(ctx, name, &connection)
+	err := r.cache.Get(ctx, name, &connection)
 	if apierrors.IsNotFound(err) {
 		r.pool.Forget(name)
 		return nil, fmt.Errorf("%w: NatsConnection %s does not exist", resolver.ErrNotConfigured, name)

@@ -17,11 +17,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/distribute"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/history"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 )
 
 // gateSystemAccount waits for a problem of the NatsOperator's NatsSystemAccount to end.
@@ -33,14 +30,14 @@ type operatorRun struct {
 	*shared
 	*resource.Session
 	operator *v1beta1.NatsOperator
-	book     *history.Book
+	history  *history
 }
 
 func (r *shared) startOperator(s *resource.Session, operator *v1beta1.NatsOperator) resource.Handler {
 	return resource.Handler{Sync: func(ctx context.Context) error {
-		book := r.records.Open(ctx, s, operator)
-		o := operatorRun{shared: r, Session: s, operator: operator, book: book}
-		active, unsent := o.book.RestoreRemovals(ctx, operator)
+		o := operatorRun{shared: r, Session: s, operator: operator}
+		o.history = r.histories.open(ctx, s, operator)
+		active, unsent := o.history.restoreRemovals(ctx, operator)
 		if active {
 			unsent = o.sendRemovals(ctx) // first, and even if the spec is invalid
 		}
@@ -49,7 +46,7 @@ func (r *shared) startOperator(s *resource.Session, operator *v1beta1.NatsOperat
 		if err != nil {
 			s.RemoveConditions(v1beta1.ConditionRetiringKeysInUse) // a stale False would report the rotation as complete
 		}
-		unsaved := o.book.SaveOperator(ctx, operator, active)
+		unsaved := o.history.saveOperator(ctx, operator, active)
 		return cmp.Or(resource.IgnoreProblem(unsaved), err, unsent, unsaved)
 	}}
 }
@@ -85,7 +82,7 @@ func (o operatorRun) sendRemovals(ctx context.Context) error {
 		o.AddWaits(wait.Operation{Name: "AccountRemoval"}.Waits(resource.WaitOf(err))...)
 	}
 
-	report.RetryIf(o.Session, err != nil) // the system account reports any other cause
+	retryIf(o.Session, err != nil) // the system account reports any other cause
 	return nil
 }
 
@@ -97,8 +94,8 @@ func (r *shared) removeAccounts(
 	if err != nil {
 		return err
 	}
-	link := distribute.Open(ctx, r.roster, signers, true)
-	return link.Remove(ctx, operator.Status.SystemAccount, entries)
+	link := openLink(ctx, r.roster, signers, true)
+	return link.remove(ctx, operator.Status.SystemAccount, entries)
 }
 
 // sign issues the NATS operator's JWT, or checks the one in spec.jwt, and records it in the status.
@@ -116,7 +113,7 @@ func (o operatorRun) sign(ctx context.Context) (err error) {
 	}
 
 	system, unresolved := o.resolveSystemAccount(ctx)
-	set, err := o.book.OperatorKeys(ctx, owner, system, unresolved)
+	set, err := o.history.operatorKeys(ctx, owner, system, unresolved)
 	if err != nil {
 		return err
 	}
@@ -152,7 +149,7 @@ func (o operatorRun) sign(ctx context.Context) (err error) {
 	}
 
 	accounts, err := refs.ListAccounts(ctx, o.Client, refs.To(refs.Of(o.operator)))
-	report.SetRetiring(o.Session, account.UsingRetiringOperatorKeys(set.Signers, system.In(o.operator), accounts))
+	setRetiring(o.Session, account.UsingRetiringOperatorKeys(set.Signers, system.In(o.operator), accounts))
 	return err
 }
 
@@ -160,7 +157,7 @@ func (o operatorRun) resolveSystemAccount(ctx context.Context) (refs.Account, er
 	id := refs.SystemAccountOf(o.operator)
 	object := &v1beta1.NatsSystemAccount{}
 	err := refs.Resolve(ctx, o.Client, o.operator, id, object)
-	report.SetReferences(o.Session, err)
+	setReferences(o.Session, err)
 	if err != nil {
 		return refs.Account{}, err
 	}
@@ -172,7 +169,7 @@ func (o operatorRun) resolveSystemAccount(ctx context.Context) (refs.Account, er
 	}
 
 	const unrecovered = v1beta1.ConditionRevocationsUnrecovered
-	report.CopyCondition(o.Session, unrecovered, system.Condition(unrecovered))
+	copyCondition(o.Session, unrecovered, system.Condition(unrecovered))
 	if system.Status.PublicKey == "" {
 		return system, systemAccountPending(system)
 	}

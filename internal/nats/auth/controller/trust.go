@@ -9,7 +9,6 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 )
 
 func startOperatorTrust(s *resource.Session, trust *natsv1beta1.NatsOperatorTrust) resource.Handler {
@@ -52,7 +51,7 @@ func mirror(
 
 		id := refs.Target(trust, refs.Of(source).Kind, ref)
 		err := refs.Resolve(ctx, s.Client, trust, id, source)
-		report.SetReferences(s, err)
+		setReferences(s, err)
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/record"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/tenancy"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/user"
@@ -59,7 +58,7 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 	h := resource.Handler{Finalize: run(u.finalize), Sync: run(syncAndPrune)}
 	h.Report = func(*resource.Problem) {
 		expires, lifetime := user.Validity(object)
-		r.expiry.SetUser(refs.Of(object), expires, lifetime)
+		r.expiry.setUser(refs.Of(object), expires, lifetime)
 	}
 	if key := object.Spec.PublicKey; key != "" && !isDeleting(object) {
 		h.Done = lock(r.claiming, key) // until the status records the key
@@ -71,7 +70,7 @@ func (r *shared) startUser(s *resource.Session, object *v1beta1.NatsUser) resour
 func (u *userRun) sync(ctx context.Context) error {
 	object := refs.EmptyAccount(u.accountID.Kind)
 	err := refs.Resolve(ctx, u.Client, u.User, u.accountID, object)
-	report.SetReferences(u.Session, err)
+	setReferences(u.Session, err)
 	if denial := user.Denial(u.User, refs.View(object), err); denial != nil {
 		withdrawErr := u.withdraw(ctx, denial)
 		return cmp.Or(withdrawErr, denial)
@@ -102,7 +101,7 @@ func (u *userRun) sync(ctx context.Context) error {
 
 	u.RemoveConditions(v1beta1.ConditionDistributed)
 	if u.Account.LacksSystemConnection() {
-		report.CopyCondition(u.Session, v1beta1.ConditionDistributed, u.Account.Condition(v1beta1.ConditionDistributed))
+		copyCondition(u.Session, v1beta1.ConditionDistributed, u.Account.Condition(v1beta1.ConditionDistributed))
 	}
 	if unusable != nil {
 		return unusable
@@ -150,7 +149,7 @@ func (u *userRun) setAccount(ctx context.Context, object client.Object) (err err
 	}
 	u.Claims = claims.DecodeAccount(u.Account.JWT, u.Account.Status.PublicKey)
 	if err == nil {
-		u.Issued, err = u.records.Issued(ctx, u.Account)
+		u.Issued, err = u.histories.issued(ctx, u.Account)
 	}
 	return err
 }
@@ -226,7 +225,7 @@ func (u *userRun) issue(ctx context.Context, creds keys.Credentials) error {
 	}
 
 	token, signer, err := u.Sign(wanted, creds, signers)
-	report.RetryIf(u.Session, signer.Retiring)
+	retryIf(u.Session, signer.Retiring)
 	if err != nil {
 		return err
 	}
@@ -271,7 +270,7 @@ func (u *userRun) store(ctx context.Context, creds keys.Credentials, issuer stri
 
 		u.Record(creds.Key.Public, creds.Token, issuer)
 		if !renewed {
-			report.SetUnknown(u.Session, v1beta1.ConditionReady, v1beta1.ReasonPending, "The Secret is being written.")
+			setUnknown(u.Session, v1beta1.ConditionReady, v1beta1.ReasonPending, "The Secret is being written.")
 		}
 		if err := u.SaveStatus(ctx); err != nil {
 			return err

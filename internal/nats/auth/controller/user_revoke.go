@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/revocation"
 )
 
@@ -26,7 +25,7 @@ func (u *userRun) finalize(ctx context.Context) error {
 	err := u.loadAccount(ctx)
 	// These reasons are written together with the journal.
 	reasons := []string{v1beta1.ReasonRevoking, v1beta1.ReasonDistributing, v1beta1.ReasonKicking}
-	ready := report.FindCondition(u.User.Status.Conditions, v1beta1.ConditionReady)
+	ready := findCondition(u.User.Status.Conditions, v1beta1.ConditionReady)
 	journalled := slices.Contains(reasons, ready.Reason) && len(u.User.Status.ReplacedKeys) > 0
 	if !journalled {
 		revokeErr := u.revokeAll(ctx)
@@ -42,7 +41,7 @@ func (u *userRun) finalize(ctx context.Context) error {
 
 	accountGone := u.Account.Object == nil
 	if accountGone && len(u.User.Status.ReplacedKeys) > 0 {
-		if err := u.records.Archive(ctx, u.accountID, u.AddToArchive); err != nil {
+		if err := u.histories.archive(ctx, u.accountID, u.AddToArchive); err != nil {
 			return err
 		}
 	}
@@ -85,7 +84,7 @@ func (u *userRun) locksOutController(ctx context.Context) bool {
 		return false
 	}
 	var connection natsv1beta1.NatsConnection
-	if err := u.Cache.Get(ctx, u.systemConnection, &connection); err != nil {
+	if err := u.cache.Get(ctx, u.systemConnection, &connection); err != nil {
 		return false
 	}
 	_, err := u.roster.Servers(ctx)
@@ -96,7 +95,7 @@ func (u *userRun) locksOutController(ctx context.Context) bool {
 // reportJournal records that servers may still accept the journalled keys.
 func (u *userRun) reportJournal(ctx context.Context) (err error) {
 	for _, key := range u.User.Status.ReplacedKeys {
-		recordErr := u.unrevoked.Record(ctx, refs.Of(u.User), key, u.accountID,
+		recordErr := u.unrevoked.record(ctx, refs.Of(u.User), key, u.accountID,
 			"The account, its NatsOperator or the system connection no longer exists.")
 		err = errors.Join(err, recordErr)
 	}

@@ -20,8 +20,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/refs"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/report"
-	"github.com/holdfast-dev/holdfast/internal/nats/auth/watch"
 )
 
 // addControllers registers one controller per kind. Watches cover the changes that need a prompt reaction. The retry
@@ -37,31 +35,31 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 	)
 	control := func(kind client.Object, list client.ObjectList, filters ...predicate.Predicate) *builder.Builder {
 		byGrant := func(ctx context.Context, grant client.Object) []reconcile.Request {
-			return r.Requests(ctx, list, refs.NeedingGrantIn(grant.GetNamespace()))
+			return r.requests(ctx, list, refs.NeedingGrantIn(grant.GetNamespace()))
 		}
 		return builder.ControllerManagedBy(mgr).WithOptions(fairqueue.ByNamespace(workers)).
 			For(kind, builder.WithPredicates(filters...)).
 			Watches(&natsv1beta1.NatsReferenceGrant{}, handler.EnqueueRequestsFromMapFunc(byGrant))
 	}
 
-	external := predicate.Or(manager.IgnoreStatusUpdates, predicate.NewPredicateFuncs(watch.HasEmptyStatus))
+	external := predicate.Or(manager.IgnoreStatusUpdates, predicate.NewPredicateFuncs(hasEmptyStatus))
 	controlAccount := func(kind client.Object, list client.ObjectList) *builder.Builder {
 		return control(kind, list, external).
-			Watches(&v1beta1.NatsOperator{}, r.Referrers(list), watch.OnChange(watch.OperatorSummary)).
-			Watches(&v1beta1.NatsUser{}, watch.RevokingAccount(refs.Of(kind).Kind), watch.OnChange(watch.PendingRevocations)).
-			Watches(&v1beta1.NatsUser{}, watch.Recorder(refs.Of(kind).Kind)).
+			Watches(&v1beta1.NatsOperator{}, r.enqueueReferrers(list), onChange(operatorSummary)).
+			Watches(&v1beta1.NatsUser{}, enqueueRevokingAccount(refs.Of(kind).Kind), onChange(pendingRevocations)).
+			Watches(&v1beta1.NatsUser{}, enqueueRecordOwner(refs.Of(kind).Kind)).
 			WatchesRawSource(r.watchRoster(list))
 	}
 
 	userController := control(&v1beta1.NatsUser{}, users, external, manager.IgnoreFirstFinalizer)
 	for _, kind := range []client.Object{&v1beta1.NatsAccount{}, &v1beta1.NatsSystemAccount{}} {
-		userController = userController.Watches(kind, r.Referrers(users), watch.OnChange(watch.AccountSummary)).
-			Watches(kind, handler.EnqueueRequestsFromMapFunc(r.WaitingUsers))
+		userController = userController.Watches(kind, r.enqueueReferrers(users), onChange(accountSummary)).
+			Watches(kind, handler.EnqueueRequestsFromMapFunc(r.waitingUsers))
 	}
 
 	operatorErr := control(&v1beta1.NatsOperator{}, operators).
-		Watches(&v1beta1.NatsSystemAccount{}, r.Referrers(operators)).
-		Watches(&v1beta1.NatsAccount{}, watch.Recorder(v1beta1.KindNatsOperator)).
+		Watches(&v1beta1.NatsSystemAccount{}, r.enqueueReferrers(operators)).
+		Watches(&v1beta1.NatsAccount{}, enqueueRecordOwner(v1beta1.KindNatsOperator)).
 		WatchesRawSource(r.watchRoster(operators)).
 		Complete(loop(env, resource.Kind[*v1beta1.NatsOperator]{
 			Object:       &v1beta1.NatsOperator{},
@@ -71,35 +69,35 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 		}))
 
 	systemAccountErr := controlAccount(&v1beta1.NatsSystemAccount{}, systemAccounts).
-		Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.StepdownImporters),
-			watch.OnChange(watch.AccountSummary)).
+		Watches(&v1beta1.NatsAccount{}, handler.EnqueueRequestsFromMapFunc(r.stepdownImporters),
+			onChange(accountSummary)).
 		Complete(loop(env, resource.Kind[client.Object]{Object: &v1beta1.NatsSystemAccount{}, Start: r.startAccount}))
 
 	accountErr := controlAccount(&v1beta1.NatsAccount{}, accounts).
-		Watches(&v1beta1.NatsAccount{}, r.Referrers(accounts), watch.OnChange(watch.AccountSummary)).
+		Watches(&v1beta1.NatsAccount{}, r.enqueueReferrers(accounts), onChange(accountSummary)).
 		Complete(loop(env, resource.Kind[client.Object]{
 			Object:    &v1beta1.NatsAccount{},
 			Start:     r.startAccount,
 			Finalizer: v1beta1.FinalizerDelete,
-			Forget:    func(key client.ObjectKey) { r.expiry.Forget(refs.ID{Kind: v1beta1.KindNatsAccount, ObjectKey: key}) },
+			Forget:    func(key client.ObjectKey) { r.expiry.forget(refs.ID{Kind: v1beta1.KindNatsAccount, ObjectKey: key}) },
 		}))
 
 	userErr := userController.Complete(loop(env, resource.Kind[*v1beta1.NatsUser]{
 		Object:    &v1beta1.NatsUser{},
 		Start:     r.startUser,
 		Finalizer: v1beta1.FinalizerRevoke,
-		Forget:    func(key client.ObjectKey) { r.expiry.Forget(refs.ID{Kind: v1beta1.KindNatsUser, ObjectKey: key}) },
+		Forget:    func(key client.ObjectKey) { r.expiry.forget(refs.ID{Kind: v1beta1.KindNatsUser, ObjectKey: key}) },
 	}))
 
 	operatorTrustErr := control(&natsv1beta1.NatsOperatorTrust{}, operatorTrusts).
-		Watches(&v1beta1.NatsOperator{}, r.Referrers(operatorTrusts)).
+		Watches(&v1beta1.NatsOperator{}, r.enqueueReferrers(operatorTrusts)).
 		Complete(loop(env, resource.Kind[*natsv1beta1.NatsOperatorTrust]{
 			Object: &natsv1beta1.NatsOperatorTrust{},
 			Start:  startOperatorTrust,
 		}))
 
 	accountTrustErr := control(&natsv1beta1.NatsAccountTrust{}, accountTrusts).
-		Watches(&v1beta1.NatsAccount{}, r.Referrers(accountTrusts)).
+		Watches(&v1beta1.NatsAccount{}, r.enqueueReferrers(accountTrusts)).
 		Complete(loop(env, resource.Kind[*natsv1beta1.NatsAccountTrust]{
 			Object: &natsv1beta1.NatsAccountTrust{},
 			Start:  startAccountTrust,
@@ -111,7 +109,7 @@ func (r *shared) addControllers(mgr ctrlmanager.Manager, workers controller.Opti
 // loop returns the reconciler of a kind.
 func loop[T client.Object](env resource.Env, kind resource.Kind[T]) reconcile.Reconciler {
 	kind.Name = refs.Of(kind.Object).Kind
-	kind.EventRules = report.EventRules
+	kind.EventRules = eventRules
 	return resource.NewReconciler(env, kind)
 }
 
@@ -119,7 +117,7 @@ func loop[T client.Object](env resource.Env, kind resource.Kind[T]) reconcile.Re
 func (r *shared) watchRoster(kind client.ObjectList) source.Source {
 	changes := make(chan event.GenericEvent, 1)
 	r.rosterWatchers = append(r.rosterWatchers, changes)
-	all := func(ctx context.Context, _ client.Object) []reconcile.Request { return r.Requests(ctx, kind) }
+	all := func(ctx context.Context, _ client.Object) []reconcile.Request { return r.requests(ctx, kind) }
 	return source.Channel(changes, handler.EnqueueRequestsFromMapFunc(all))
 }
 

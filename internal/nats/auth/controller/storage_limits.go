@@ -1,8 +1,4 @@
-// Package capacity keeps the JetStream storage limits of accounts within what a standalone server can reserve.
-//
-// Such a server stores any account JWT. When it starts, it enables JetStream for an account only if the limits of all
-// accounts fit, and it never becomes ready if that fails for an account with streams. Clusters make no such check.
-package capacity
+package controller
 
 import (
 	"context"
@@ -27,8 +23,8 @@ import (
 )
 
 const (
-	cacheSize = 8192
-	cacheTTL  = time.Hour
+	limitsCacheSize = 8192
+	limitsCacheTTL  = time.Hour
 )
 
 // storage is an amount of memory and of disk space, in bytes.
@@ -55,8 +51,8 @@ func (s storage) exceeds(other storage) bool {
 	return s[inMemory] > other[inMemory] || s[onDisk] > other[onDisk]
 }
 
-// limitsOf returns the sum of an account's limits over its tiers. The account may be nil.
-func limitsOf(account *jwt.AccountClaims) (sum storage) {
+// storageLimitsOf returns the sum of an account's limits over its tiers. The account may be nil.
+func storageLimitsOf(account *jwt.AccountClaims) (sum storage) {
 	if account == nil {
 		return sum
 	}
@@ -89,12 +85,12 @@ func checkFit(previous, wanted, others, total storage) (refused bool, problem er
 	return refused, problem
 }
 
-// A Checker keeps the JetStream storage limits of accounts within what a standalone server can reserve. It is
+// A storageChecker keeps the JetStream storage limits of accounts within what a standalone server can reserve. It is
 // safe for concurrent use.
 //
 // Such a server stores any account JWT. When it starts, it enables JetStream for an account only if the limits of all
 // accounts fit, and it never becomes ready if that fails for an account with streams. Clusters make no such check.
-type Checker struct {
+type storageChecker struct {
 	cache  client.Reader
 	roster *resolver.Roster
 	// raising serializes the accounts that take more storage.
@@ -103,18 +99,18 @@ type Checker struct {
 	limits *utilcache.LRUExpireCache
 }
 
-func NewChecker(cache client.Reader, roster *resolver.Roster) *Checker {
-	return &Checker{cache: cache, roster: roster, limits: utilcache.NewLRUExpireCache(cacheSize)}
+func newStorageChecker(cache client.Reader, roster *resolver.Roster) *storageChecker {
+	return &storageChecker{cache: cache, roster: roster, limits: utilcache.NewLRUExpireCache(limitsCacheSize)}
 }
 
-// Reserve returns a problem if the limits in wanted do not fit, and keeps the previous limits in wanted if the new
+// reserve returns a problem if the limits in wanted do not fit, and keeps the previous limits in wanted if the new
 // ones are higher. connected is true if the JWT can be pushed now. Call release after storing the JWT.
-func (c *Checker) Reserve(
+func (c *storageChecker) reserve(
 	ctx context.Context, s *account.State, wanted *jwt.AccountClaims, connected bool,
 ) (release func(), problem error) {
-	previous := inEffect(s)
-	limits := limitsOf(wanted)
-	raises := limits.exceeds(limitsOf(previous))
+	previous := claimsInEffect(s)
+	limits := storageLimitsOf(wanted)
+	raises := limits.exceeds(storageLimitsOf(previous))
 	release = func() {}
 	if limits == (storage{}) {
 		return release, nil
@@ -128,7 +124,7 @@ func (c *Checker) Reserve(
 		release = c.raising.Unlock
 	}
 
-	refused, problem := c.check(ctx, s, limitsOf(previous), limits, connected)
+	refused, problem := c.check(ctx, s, storageLimitsOf(previous), limits, connected)
 	if problem != nil && kitresource.ReasonOf(problem) == "" {
 		if !raises {
 			return release, nil
@@ -145,8 +141,8 @@ func (c *Checker) Reserve(
 	return release, problem
 }
 
-// inEffect returns the claims that the servers have, which allow nothing if they do not have the account.
-func inEffect(s *account.State) *jwt.AccountClaims {
+// claimsInEffect returns the claims that the servers have, which allow nothing if they do not have the account.
+func claimsInEffect(s *account.State) *jwt.AccountClaims {
 	switch {
 	case !s.IsRecovering():
 		return s.Current
@@ -157,7 +153,7 @@ func inEffect(s *account.State) *jwt.AccountClaims {
 }
 
 // check queries the server's storage and its other accounts, and then returns the result of checkFit.
-func (c *Checker) check(
+func (c *storageChecker) check(
 	ctx context.Context, s *account.State, previous, wanted storage, connected bool,
 ) (refused bool, err error) {
 	servers, err := c.roster.Servers(ctx)
@@ -172,7 +168,7 @@ func (c *Checker) check(
 
 	others, managed, err := c.managedLimits(ctx, s)
 	if err == nil && wanted.exceeds(previous) {
-		others, err = addUnmanaged(ctx, servers, others, managed)
+		others, err = addUnmanagedLimits(ctx, servers, others, managed)
 	}
 	if err != nil {
 		return false, err
@@ -206,7 +202,7 @@ func withoutStreams(reserved storage, streams []claims.Stream) storage {
 }
 
 // managedLimits returns the limits of the other NatsAccounts that may be on the servers, and the keys that it covers.
-func (c *Checker) managedLimits(ctx context.Context, s *account.State) (storage, sets.Set[string], error) {
+func (c *storageChecker) managedLimits(ctx context.Context, s *account.State) (storage, sets.Set[string], error) {
 	var sum storage
 	siblings, err := refs.ListAccounts(ctx, c.cache, refs.To(s.Operator()))
 	managed := sets.New(s.Status.PublicKey)
@@ -219,8 +215,8 @@ func (c *Checker) managedLimits(ctx context.Context, s *account.State) (storage,
 		cached, _ := c.limits.Get(status.JWTHash)
 		limits, found := cached.(storage)
 		if !found {
-			limits = limitsOf(claims.DecodeAccount(sibling.JWT, status.PublicKey))
-			c.limits.Add(status.JWTHash, limits, cacheTTL)
+			limits = storageLimitsOf(claims.DecodeAccount(sibling.JWT, status.PublicKey))
+			c.limits.Add(status.JWTHash, limits, limitsCacheTTL)
 		}
 		sum = sum.plus(limits)
 		managed.Insert(status.PublicKey)
@@ -228,8 +224,8 @@ func (c *Checker) managedLimits(ctx context.Context, s *account.State) (storage,
 	return sum, managed, err
 }
 
-// addUnmanaged adds the limits of the server's other accounts, such as disabled ones.
-func addUnmanaged(
+// addUnmanagedLimits adds the limits of the server's other accounts, such as disabled ones.
+func addUnmanagedLimits(
 	ctx context.Context, servers *resolver.Servers, sum storage, managed sets.Set[string],
 ) (storage, error) {
 	loaded, err := servers.JetStreamAccounts(ctx)
@@ -238,7 +234,7 @@ func addUnmanaged(
 		if err != nil {
 			return sum, err
 		}
-		sum = sum.plus(limitsOf(claims.DecodeAccount(stored.JWTs[0], key))) // a successful lookup has a reply
+		sum = sum.plus(storageLimitsOf(claims.DecodeAccount(stored.JWTs[0], key))) // a successful lookup has a reply
 	}
 	return sum, err
 }

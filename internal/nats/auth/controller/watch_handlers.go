@@ -1,5 +1,4 @@
-// Package watch maps a change of one auth object to the objects that must be reconciled.
-package watch
+package controller
 
 import (
 	"context"
@@ -26,11 +25,8 @@ import (
 // recordDelay batches the changes to one record, so that creating many users does not rewrite it for each of them.
 const recordDelay = time.Second
 
-// A Mapper finds dependent objects in the cache.
-type Mapper struct{ Cache client.Reader }
-
-// OnChange drops the updates that leave an object's summary unchanged.
-func OnChange[P client.Object](summary func(P) any) builder.Predicates {
+// onChange drops the updates that leave an object's summary unchanged.
+func onChange[P client.Object](summary func(P) any) builder.Predicates {
 	return builder.WithPredicates(predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		before, _ := e.ObjectOld.(P)
 		after, _ := e.ObjectNew.(P)
@@ -38,15 +34,15 @@ func OnChange[P client.Object](summary func(P) any) builder.Predicates {
 	}})
 }
 
-// OperatorSummary returns what the accounts of a NatsOperator depend on.
-func OperatorSummary(operator *v1beta1.NatsOperator) any {
+// operatorSummary returns what the accounts of a NatsOperator depend on.
+func operatorSummary(operator *v1beta1.NatsOperator) any {
 	system := operator.Status.SystemAccount
 	return []any{operator.Generation, operator.Status.JWT, system.PublicKey, system.JWT == ""}
 }
 
-// AccountSummary returns what the ready users and importers of an account depend on. It omits the JWT, so that one
+// accountSummary returns what the ready users and importers of an account depend on. It omits the JWT, so that one
 // revocation does not reconcile all of them.
-func AccountSummary(object client.Object) any {
+func accountSummary(object client.Object) any {
 	view := refs.View(object)
 	rotating := view.Is(v1beta1.ConditionRetiringKeysInUse)
 	return []any{
@@ -57,21 +53,21 @@ func AccountSummary(object client.Object) any {
 	}
 }
 
-// PendingRevocations returns what an account must react to at once.
-func PendingRevocations(user *v1beta1.NatsUser) any {
+// pendingRevocations returns what an account must react to at once.
+func pendingRevocations(user *v1beta1.NatsUser) any {
 	return []any{user.Status.ReplacedKeys, !user.DeletionTimestamp.IsZero()}
 }
 
-// HasEmptyStatus reports whether a user or account was never reconciled, or lost its status.
-func HasEmptyStatus(object client.Object) bool {
+// hasEmptyStatus reports whether a user or account was never reconciled, or lost its status.
+func hasEmptyStatus(object client.Object) bool {
 	if user, ok := object.(*v1beta1.NatsUser); ok {
 		return len(user.Status.Conditions) == 0
 	}
 	return len(refs.View(object).Status.Conditions) == 0
 }
 
-// Requests returns a request for each matching object. kind is an empty list and is not modified.
-func (r Mapper) Requests(
+// requests returns a request for each matching object. kind is an empty list and is not modified.
+func (r *shared) requests(
 	ctx context.Context, kind client.ObjectList, options ...client.ListOption,
 ) []reconcile.Request {
 	list, _ := kind.DeepCopyObject().(client.ObjectList)
@@ -80,22 +76,22 @@ func (r Mapper) Requests(
 }
 
 // list reads the cache without waiting for pending writes, which would block the delivery of events.
-func (r Mapper) list(ctx context.Context, list client.ObjectList, options ...client.ListOption) {
+func (r *shared) list(ctx context.Context, list client.ObjectList, options ...client.ListOption) {
 	options = append(options, client.UnsafeDisableDeepCopy, client.DisableReadYourWritesConsistency)
-	if err := r.Cache.List(ctx, list, options...); err != nil && ctx.Err() == nil {
+	if err := r.cache.List(ctx, list, options...); err != nil && ctx.Err() == nil {
 		log.FromContext(ctx).Error(err, "Cannot list the affected objects; waiting for the next resync")
 	}
 }
 
-// Referrers enqueues the objects of one kind that reference the changed object.
-func (r Mapper) Referrers(kind client.ObjectList) handler.EventHandler {
+// enqueueReferrers enqueues the objects of one kind that reference the changed object.
+func (r *shared) enqueueReferrers(kind client.ObjectList) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, object client.Object) []reconcile.Request {
-		return r.Requests(ctx, kind, refs.To(refs.Of(object)))
+		return r.requests(ctx, kind, refs.To(refs.Of(object)))
 	})
 }
 
-// RevokingAccount enqueues the account of a user that has keys to revoke.
-func RevokingAccount(kind string) handler.EventHandler {
+// enqueueRevokingAccount enqueues the account of a user that has keys to revoke.
+func enqueueRevokingAccount(kind string) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(_ context.Context, object client.Object) []reconcile.Request {
 		user, ok := object.(*v1beta1.NatsUser)
 		if !ok || string(user.Spec.AccountRef.Kind) != kind || !isRevoking(user) {
@@ -109,8 +105,8 @@ func isRevoking(user *v1beta1.NatsUser) bool {
 	return !user.DeletionTimestamp.IsZero() || len(user.Status.ReplacedKeys) > 0
 }
 
-// WaitingUsers returns the users that wait for a change in their account's status.
-func (r Mapper) WaitingUsers(ctx context.Context, object client.Object) []reconcile.Request {
+// waitingUsers returns the users that wait for a change in their account's status.
+func (r *shared) waitingUsers(ctx context.Context, object client.Object) []reconcile.Request {
 	var users v1beta1.NatsUserList
 	r.list(ctx, &users, refs.To(refs.Of(object)))
 	signingKeys := refs.View(object).Status.SigningKeys
@@ -124,29 +120,29 @@ func (r Mapper) WaitingUsers(ctx context.Context, object client.Object) []reconc
 	return found
 }
 
-// StepdownImporters returns the system accounts that import from an account.
-func (r Mapper) StepdownImporters(ctx context.Context, object client.Object) []reconcile.Request {
+// stepdownImporters returns the system accounts that import from an account.
+func (r *shared) stepdownImporters(ctx context.Context, object client.Object) []reconcile.Request {
 	view := refs.View(object)
 	if !view.ExportsStepdown() {
 		return nil
 	}
-	return r.Requests(ctx, &v1beta1.NatsSystemAccountList{}, refs.To(view.Operator()))
+	return r.requests(ctx, &v1beta1.NatsSystemAccountList{}, refs.To(view.Operator()))
 }
 
-// Recorder enqueues the parent of the given kind whose record lists a changed user or account, after
+// enqueueRecordOwner enqueues the parent of the given kind whose record lists a changed user or account, after
 // recordDelay.
-func Recorder(kind string) handler.EventHandler {
+func enqueueRecordOwner(kind string) handler.EventHandler {
 	type queue = workqueue.TypedRateLimitingInterface[reconcile.Request]
 	enqueue := func(object client.Object, q queue) {
-		if parent, _ := recorded(object); parent.Kind == kind {
+		if parent, _ := recordSummary(object); parent.Kind == kind {
 			q.AddAfter(reconcile.Request{NamespacedName: parent.ObjectKey}, recordDelay)
 		}
 	}
 
 	return handler.Funcs{
 		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q queue) {
-			_, before := recorded(e.ObjectOld)
-			if _, after := recorded(e.ObjectNew); before != after {
+			_, before := recordSummary(e.ObjectOld)
+			if _, after := recordSummary(e.ObjectNew); before != after {
 				enqueue(e.ObjectNew, q)
 			}
 		},
@@ -154,8 +150,8 @@ func Recorder(kind string) handler.EventHandler {
 	}
 }
 
-// recorded returns the parent of a user or account, and the values that the parent's record depends on.
-func recorded(object client.Object) (parent refs.ID, summary [2]any) {
+// recordSummary returns the parent of a user or account, and the values that the parent's record depends on.
+func recordSummary(object client.Object) (parent refs.ID, summary [2]any) {
 	if user, ok := object.(*v1beta1.NatsUser); ok {
 		return refs.AccountTarget(user, user.Spec.AccountRef), [2]any{user.Status.PublicKey, user.Status.ObservedGeneration}
 	}

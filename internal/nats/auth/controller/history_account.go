@@ -1,4 +1,4 @@
-package history
+package controller
 
 import (
 	"cmp"
@@ -26,89 +26,89 @@ import (
 // maxWitnesses is the number of users whose Secrets are searched for an account's earlier identity.
 const maxWitnesses = 16
 
-// Issued returns the record of an account, without a request unless this process has not seen it.
-func (k *Keeper) Issued(ctx context.Context, view refs.Account) (record.Record, error) {
-	found, err := k.store.Cached(ctx, view.Object)
+// issued returns the record of an account, without a request unless this process has not seen it.
+func (hs *historyStore) issued(ctx context.Context, view refs.Account) (record.Record, error) {
+	found, err := hs.records.Cached(ctx, view.Object)
 	if key := view.Status.PublicKey; key != "" && found.PublicKey != key {
 		return record.Record{}, err
 	}
 	return found, err
 }
 
-// HasAccount reports whether the record of a NatsOperator lists an account, which may be missing or deleted.
-func (k *Keeper) HasAccount(ctx context.Context, operator *v1beta1.NatsOperator, key string) (bool, error) {
-	found, err := k.store.Cached(ctx, operator)
+// hasAccount reports whether the record of a NatsOperator lists an account, which may be missing or deleted.
+func (hs *historyStore) hasAccount(ctx context.Context, operator *v1beta1.NatsOperator, key string) (bool, error) {
+	found, err := hs.records.Cached(ctx, operator)
 	_, listed := found.Keys[key]
 	return listed, err
 }
 
-// Archive updates the revocations in the record of an account that no longer exists, if it left one.
-func (k *Keeper) Archive(
+// archive updates the revocations in the record of an account that no longer exists, if it left one.
+func (hs *historyStore) archive(
 	ctx context.Context, id refs.ID, update func([]v1beta1.Revocation) []v1beta1.Revocation,
 ) error {
-	stored, err := k.store.Load(ctx, refs.NamedAccount(id))
+	stored, err := hs.records.Load(ctx, refs.NamedAccount(id))
 	if err != nil || !stored.HasSecret {
 		return err
 	}
 	next := stored.Record
 	next.Revocations = update(slices.Clone(next.Revocations))
-	return resource.IgnoreProblem(k.store.Save(ctx, stored, next))
+	return resource.IgnoreProblem(hs.records.Save(ctx, stored, next))
 }
 
-// HasUser reports whether the record has a key of the user.
-func (b *Book) HasUser(user *v1beta1.NatsUser) bool {
-	return len(b.next.KeysOf(record.UserOwner(user))) > 0
+// hasUser reports whether the record has a key of the user.
+func (h *history) hasUser(user *v1beta1.NatsUser) bool {
+	return len(h.next.KeysOf(record.UserOwner(user))) > 0
 }
 
-// Attribute returns those of a user's requests that can be for its own keys, and charges them to its tenant.
-func (b *Book) Attribute(user *v1beta1.NatsUser, requests []revocation.Request) (own []revocation.Request) {
+// attribute returns those of a user's requests that can be for its own keys, and charges them to its tenant.
+func (h *history) attribute(user *v1beta1.NatsUser, requests []revocation.Request) (own []revocation.Request) {
 	for _, request := range requests {
 		request.Tenant = tenancy.Of(user)
-		if record.MayName(b.next.Keys, request.PublicKey, user) {
+		if record.MayName(h.next.Keys, request.PublicKey, user) {
 			own = append(own, request)
 		}
 	}
 	return own
 }
 
-// MayLackRevocations reports whether the servers can have revocations that the record lacks, unless the user has
+// mayLackRevocations reports whether the servers can have revocations that the record lacks, unless the user has
 // accepted that.
-func (b *Book) MayLackRevocations() bool {
-	recordMissing := !b.isNew && !b.stored.Exists()
-	recordRestored := b.isReturning && b.stored.IsCopy
-	unacceptedGap := b.next.Gap.Exists() && !b.acknowledgement().Given()
-	return b.unread != nil || recordMissing || recordRestored || unacceptedGap
+func (h *history) mayLackRevocations() bool {
+	recordMissing := !h.isNew && !h.stored.Exists()
+	recordRestored := h.isReturning && h.stored.IsCopy
+	unacceptedGap := h.next.Gap.Exists() && !h.acknowledgement().Given()
+	return h.unread != nil || recordMissing || recordRestored || unacceptedGap
 }
 
-// Overwrite returns the remedy of replacing a JWT on the servers that keeps the controller from connecting.
-func (b *Book) Overwrite() wait.Remedy {
-	return b.acknowledgement().Remedy("If the servers reject the restored keys, run this and then restart them").
-		Discarding(loss.Whole("the unrecorded revocations of account", b.object.GetName()))
+// overwriteRemedy returns the remedy of replacing a JWT on the servers that keeps the controller from connecting.
+func (h *history) overwriteRemedy() wait.Remedy {
+	return h.acknowledgement().Remedy("If the servers reject the restored keys, run this and then restart them").
+		Discarding(loss.Whole("the unrecorded revocations of account", h.object.GetName()))
 }
 
-// ReviewUsers adds the recorded revocations to the state, and requests those of the keys that lost their users.
-func (b *Book) ReviewUsers(s *account.State, users []v1beta1.NatsUser, denied map[string]bool) {
+// reviewUsers adds the recorded revocations to the state, and requests those of the keys that lost their users.
+func (h *history) reviewUsers(s *account.State, users []v1beta1.NatsUser, denied map[string]bool) {
 	var due []revocation.Request
-	s.Archived = b.next.Revocations
-	b.review, due = record.ReviewUsers(b.next.Keys, record.Users{
+	s.Archived = h.next.Revocations
+	h.review, due = record.ReviewUsers(h.next.Keys, record.Users{
 		Items:    users,
 		Denied:   denied,
 		Requests: s.Requests,
 		Account:  s.Account,
 		Revoked:  revocation.List(slices.Concat(s.Status.Revocations, s.Archived)),
-	}, b.grace())
+	}, h.grace())
 	s.Requests = append(s.Requests, due...)
 }
 
-// AccountKeys reads or generates the keys of an account.
-func (b *Book) AccountKeys(
+// accountKeys reads or generates the keys of an account.
+func (h *history) accountKeys(
 	ctx context.Context, s *account.State, operator *v1beta1.NatsOperator, users []v1beta1.NatsUser,
 ) (keys.Set, error) {
-	knownToUsers := sync.OnceValues(func() ([]string, error) { return b.knownToUsers(ctx, users) }) // for both seeds
-	set, reset, err := b.ensureKeys(ctx, keys.OwnerOf(b.object), func(ctx context.Context, id string) ([]string, error) {
-		known, err := b.knownToOperator(ctx, s.Account, operator, id)
+	knownToUsers := sync.OnceValues(func() ([]string, error) { return h.knownToUsers(ctx, users) }) // for both seeds
+	set, reset, err := h.ensureKeys(ctx, keys.OwnerOf(h.object), func(ctx context.Context, id string) ([]string, error) {
+		known, err := h.knownToOperator(ctx, s.Account, operator, id)
 		if id != "" {
-			if b.keeper.hasSigningKeys(ctx, id) {
+			if h.store.hasSigningKeys(ctx, id) {
 				known = append(known, id)
 			}
 		}
@@ -123,33 +123,33 @@ func (b *Book) AccountKeys(
 }
 
 // knownToOperator returns the account's keys that are still on the servers. A disabled account has no signing key.
-func (b *Book) knownToOperator(
+func (h *history) knownToOperator(
 	ctx context.Context, view refs.Account, operator *v1beta1.NatsOperator, identity string,
 ) (known []string, err error) {
-	parent, err := b.keeper.store.Cached(ctx, operator)
+	parent, err := h.store.records.Cached(ctx, operator)
 	if view.IsSystem {
 		if system := operator.Status.SystemAccount; system.JWT != "" && system.Name == view.ID().Name {
 			known = append(known, system.PublicKey)
-		} else if parent.SystemOwner == record.AccountOwner(b.object) {
+		} else if parent.SystemOwner == record.AccountOwner(h.object) {
 			known = append(known, parent.System)
 		}
 		return known, err
 	}
 
-	return slices.DeleteFunc(parent.KeysOf(record.AccountOwner(b.object)), func(key string) bool {
+	return slices.DeleteFunc(parent.KeysOf(record.AccountOwner(h.object)), func(key string) bool {
 		removal := parent.Keys[key].Removal
 		return removal != nil && (identity != "" || removal.State != v1beta1.DeletedAccountDisabled)
 	}), err
 }
 
 // knownToUsers returns the accounts that the users' Secrets are for. Other namespaces could forge them.
-func (b *Book) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) ([]string, error) {
+func (h *history) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) ([]string, error) {
 	var known []string
 	read := 0
 	for i := 0; i < len(users) && read < maxWitnesses; i++ {
-		if user := &users[i]; user.Namespace == b.object.GetNamespace() {
+		if user := &users[i]; user.Namespace == h.object.GetNamespace() {
 			read++
-			creds, err := b.keeper.keys.ReadCredentials(ctx, b.session.OwnerID, user)
+			creds, err := h.store.keys.ReadCredentials(ctx, h.session.OwnerID, user)
 			if resource.IgnoreProblem(err) != nil {
 				return nil, err
 			}
@@ -164,8 +164,8 @@ func (b *Book) knownToUsers(ctx context.Context, users []v1beta1.NatsUser) ([]st
 }
 
 // lookup returns the newest JWT that a server has for an account, or nil, and reports whether every server replied.
-func (k *Keeper) lookup(ctx context.Context, key string) (newest *jwt.AccountClaims, complete bool) {
-	stored := k.roster.Lookup(ctx, key)
+func (hs *historyStore) lookup(ctx context.Context, key string) (newest *jwt.AccountClaims, complete bool) {
+	stored := hs.roster.Lookup(ctx, key)
 	for _, token := range stored.JWTs {
 		found := claims.DecodeAccount(token, key)
 		if found != nil && (newest == nil || found.IssuedAt > newest.IssuedAt) {
@@ -176,49 +176,49 @@ func (k *Keeper) lookup(ctx context.Context, key string) (newest *jwt.AccountCla
 }
 
 // hasSigningKeys reports whether a server has a JWT with signing keys that the controller signed for the account.
-func (k *Keeper) hasSigningKeys(ctx context.Context, key string) bool {
-	signed, _ := k.lookup(ctx, key)
+func (hs *historyStore) hasSigningKeys(ctx context.Context, key string) bool {
+	signed, _ := hs.lookup(ctx, key)
 	return signed != nil && claims.IsManaged(signed) && len(signed.SigningKeys) > 0
 }
 
-// Admit returns a problem if a NatsAccount may not have the key, because another tenant had it or its namespace has
+// admit returns a problem if a NatsAccount may not have the key, because another tenant had it or its namespace has
 // too many accounts.
-func (b *Book) Admit(ctx context.Context, s *account.State, operator *v1beta1.NatsOperator, key string) error {
+func (h *history) admit(ctx context.Context, s *account.State, operator *v1beta1.NatsOperator, key string) error {
 	if s.Status.Distribution != nil {
 		return nil
 	}
 
-	parent, err := b.keeper.store.Cached(ctx, operator)
+	parent, err := h.store.records.Cached(ctx, operator)
 	entry, recorded := parent.Keys[key]
-	if gap := &b.next.Gap; recorded && b.isNew && gap.Exists() {
+	if gap := &h.next.Gap; recorded && h.isNew && gap.Exists() {
 		gap.Reason = cmp.Or(gap.Reason, v1beta1.ReasonRecordsMissing)
 	}
-	if err := cmp.Or(err, s.CheckTenant(key, entry.Namespace())); err != nil || !b.isNew {
+	if err := cmp.Or(err, s.CheckTenant(key, entry.Namespace())); err != nil || !h.isNew {
 		return err
 	}
 
-	siblings, err := refs.ListAccounts(ctx, b.session.Client, refs.To(s.Operator()))
+	siblings, err := refs.ListAccounts(ctx, h.session.Client, refs.To(s.Operator()))
 	if err == nil && (!recorded || entry.Removal != nil) {
-		err = tenancy.AdmitAccount(ctx, b.session.Client, s.Account, key, siblings, operator.Status.DeletedAccounts)
+		err = tenancy.AdmitAccount(ctx, h.session.Client, s.Account, key, siblings, operator.Status.DeletedAccounts)
 	}
 	return cmp.Or(err, s.CheckQuota(key, siblings, operator.Status.DeletedAccounts))
 }
 
-// SaveAccount writes the account's record. operator is the identity of its NATS operator, if it has one.
-func (b *Book) SaveAccount(ctx context.Context, s *account.State, operator string) error {
-	next := &b.next
+// saveAccount writes the account's record. operator is the identity of its NATS operator, if it has one.
+func (h *history) saveAccount(ctx context.Context, s *account.State, operator string) error {
+	next := &h.next
 	status := s.Status
 	next.Gap = reviewGap(next.Gap, s.WasSignedBefore(), !s.IsRecovering())
-	next.Keys = b.review.Keys
+	next.Keys = h.review.Keys
 	next.Operator = cmp.Or(operator, next.Operator)
-	now := b.session.Clock.Now()
+	now := h.session.Clock.Now()
 	next.Revocations, _ = revocation.Compact(s.Unexpired(status.SigningKeys, now), revocation.Limit, now)
-	if err := b.save(ctx, status.PublicKey, status.SigningKeys, "users"); err != nil || status.PublicKey == "" {
+	if err := h.save(ctx, status.PublicKey, status.SigningKeys, "users"); err != nil || status.PublicKey == "" {
 		return err
 	}
 
-	if orphaned := b.review.Orphaned; len(orphaned) > 0 {
-		b.session.Events.Warning(b.object, nil, "OrphanRevoked", "Revoke", fmt.Sprintf(
+	if orphaned := h.review.Orphaned; len(orphaned) > 0 {
+		h.session.Events.Warning(h.object, nil, "OrphanRevoked", "Revoke", fmt.Sprintf(
 			"Revoking %d keys whose NatsUsers no longer exist, have no grant, or changed and are not signed: %s.",
 			len(orphaned), msgfmt.Names(orphaned)))
 	}

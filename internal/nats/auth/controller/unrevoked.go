@@ -1,6 +1,4 @@
-// Package pending records the keys that could not be revoked, and deletes each record when the servers show that the
-// key is revoked or belongs to a resource again.
-package pending
+package controller
 
 import (
 	"context"
@@ -25,23 +23,25 @@ const (
 	sweepTimeout = time.Minute
 )
 
-// A Tracker records the keys that could not be revoked, and deletes each record when the servers show that
+// An unrevokedTracker records the keys that could not be revoked, and deletes each record when the servers show that
 // the key is revoked or belongs to a resource again. While there is no record, it sends only one request, at its start.
-type Tracker struct {
-	Records     pendingrevocation.Recorder
-	Cache, Live client.Reader
-	// Lookup returns the servers' JWTs of an account.
-	Lookup func(ctx context.Context, account string) resolver.Stored
-	// Period is the interval between two sweeps.
-	Period time.Duration
+type unrevokedTracker struct {
+	records     pendingrevocation.Recorder
+	cache, live client.Reader
+	// lookup returns the servers' JWTs of an account.
+	lookup func(ctx context.Context, account string) resolver.Stored
+	// period is the interval between two sweeps.
+	period time.Duration
 
 	idle atomic.Bool
 }
 
-// Record reports that the servers of parent may still accept a key of the object id.
-func (t *Tracker) Record(ctx context.Context, id refs.ID, key v1beta1.RevokedKey, parent refs.ID, cause string) error {
+// record reports that the servers of parent may still accept a key of the object id.
+func (t *unrevokedTracker) record(
+	ctx context.Context, id refs.ID, key v1beta1.RevokedKey, parent refs.ID, cause string,
+) error {
 	defer t.idle.Store(false)
-	return t.Records.Record(ctx, pendingrevocation.Credential{
+	return t.records.Record(ctx, pendingrevocation.Credential{
 		Kind:        id.Kind,
 		Namespace:   id.Namespace,
 		Name:        id.Name,
@@ -52,7 +52,7 @@ func (t *Tracker) Record(ctx context.Context, id refs.ID, key v1beta1.RevokedKey
 	})
 }
 
-func parentOf(record pendingrevocation.Credential) (id refs.ID) {
+func parentOfUnrevoked(record pendingrevocation.Credential) (id refs.ID) {
 	var key string
 	id.Kind, key, _ = strings.Cut(strings.TrimPrefix(record.Server, serverPrefix), " ")
 	id.Namespace, id.Name, _ = strings.Cut(key, "/")
@@ -60,10 +60,10 @@ func parentOf(record pendingrevocation.Credential) (id refs.ID) {
 }
 
 // Start sweeps until ctx is done.
-func (t *Tracker) Start(ctx context.Context) error {
+func (t *unrevokedTracker) Start(ctx context.Context) error {
 	for {
 		if wasIdle := t.idle.Swap(true); !wasIdle {
-			remaining, err := t.Sweep(ctx)
+			remaining, err := t.sweepOnce(ctx)
 			if err != nil && ctx.Err() == nil {
 				log.FromContext(ctx).Error(err, "Cannot review the records of unrevoked keys")
 			}
@@ -75,25 +75,25 @@ func (t *Tracker) Start(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(t.Period):
+		case <-time.After(t.period):
 		}
 	}
 }
 
-// Sweep deletes the records that are settled, and returns the number of the others.
-func (t *Tracker) Sweep(ctx context.Context) (remaining int, err error) {
+// sweepOnce deletes the records that are settled, and returns the number of the others.
+func (t *unrevokedTracker) sweepOnce(ctx context.Context) (remaining int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
 
-	records, err := t.Records.List(ctx, t.Live, v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
-	s := sweep{Tracker: t, stored: map[string]resolver.Stored{}}
+	records, err := t.records.List(ctx, t.live, v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
+	s := sweep{unrevokedTracker: t, stored: map[string]resolver.Stored{}}
 	for _, record := range records {
 		if !s.isSettled(ctx, record) {
 			remaining++
 			continue
 		}
 		log.FromContext(ctx).Info("Deleting the record of a key that is revoked or in use again", "publicKey", record.ID)
-		resolveErr := t.Records.Resolve(ctx, record)
+		resolveErr := t.records.Resolve(ctx, record)
 		err = errors.Join(err, resolveErr)
 	}
 	return remaining, err
@@ -101,14 +101,14 @@ func (t *Tracker) Sweep(ctx context.Context) (remaining int, err error) {
 
 // A sweep asks the servers once for each account. Whatever it cannot read counts as not settled.
 type sweep struct {
-	*Tracker
+	*unrevokedTracker
 	stored map[string]resolver.Stored
 }
 
 // isSettled reports whether the recorded key is revoked on every server, or belongs to its object again.
 func (s sweep) isSettled(ctx context.Context, record pendingrevocation.Credential) bool {
 	id := refs.ID{Kind: record.Kind, ObjectKey: client.ObjectKey{Namespace: record.Namespace, Name: record.Name}}
-	parent := parentOf(record)
+	parent := parentOfUnrevoked(record)
 	if record.Kind == v1beta1.KindNatsUser {
 		return s.isUserSettled(ctx, record, id, parent)
 	}
@@ -139,7 +139,7 @@ func (s sweep) isUserSettled(ctx context.Context, record pendingrevocation.Crede
 	}
 
 	var user v1beta1.NatsUser
-	if err := s.Cache.Get(ctx, id.ObjectKey, &user); err != nil {
+	if err := s.cache.Get(ctx, id.ObjectKey, &user); err != nil {
 		return false
 	}
 
@@ -151,10 +151,10 @@ func (s sweep) isUserSettled(ctx context.Context, record pendingrevocation.Crede
 func (s sweep) served(ctx context.Context, id refs.ID) (refs.Account, bool) {
 	object := refs.EmptyAccount(id.Kind)
 	operator := &v1beta1.NatsOperator{}
-	if err := s.Cache.Get(ctx, id.ObjectKey, object); err != nil {
+	if err := s.cache.Get(ctx, id.ObjectKey, object); err != nil {
 		return refs.Account{}, false
 	}
-	if err := refs.Resolve(ctx, s.Cache, object, refs.View(object).Operator(), operator); err != nil {
+	if err := refs.Resolve(ctx, s.cache, object, refs.View(object).Operator(), operator); err != nil {
 		return refs.Account{}, false
 	}
 
@@ -168,7 +168,7 @@ func (s sweep) served(ctx context.Context, id refs.ID) (refs.Account, bool) {
 // isRemoved reports whether the NatsOperator's own servers have deleted or disabled an account.
 func (s sweep) isRemoved(ctx context.Context, key string, id refs.ID) bool {
 	var operator v1beta1.NatsOperator
-	if err := s.Cache.Get(ctx, id.ObjectKey, &operator); err != nil {
+	if err := s.cache.Get(ctx, id.ObjectKey, &operator); err != nil {
 		return false
 	}
 
@@ -193,7 +193,7 @@ func (s sweep) isRemoved(ctx context.Context, key string, id refs.ID) bool {
 func (s sweep) onEveryServer(ctx context.Context, account string, holds func(token string) bool) bool {
 	stored, known := s.stored[account]
 	if !known {
-		stored = s.Lookup(ctx, account)
+		stored = s.lookup(ctx, account)
 		s.stored[account] = stored
 	}
 	return stored.Complete && len(stored.JWTs) > 0 &&

@@ -1,4 +1,4 @@
-package report
+package controller
 
 import (
 	"sync"
@@ -21,8 +21,8 @@ var (
 		"Lifetime of the user's current JWT, in seconds. Absent if it never expires.", expiryLabels, nil)
 )
 
-// Expiry computes the time to expiry at each scrape, so the value falls even if reconciles are stuck.
-type Expiry struct {
+// expiryCollector computes the time to expiry at each scrape, so the value falls even if reconciles are stuck.
+type expiryCollector struct {
 	mu   sync.Mutex
 	jwts map[refs.ID]validity
 }
@@ -32,17 +32,17 @@ type validity struct {
 	lifetime time.Duration
 }
 
-// NewExpiry returns a collector without series.
-func NewExpiry() *Expiry { return &Expiry{jwts: map[refs.ID]validity{}} }
+// newExpiryCollector returns a collector without series.
+func newExpiryCollector() *expiryCollector { return &expiryCollector{jwts: map[refs.ID]validity{}} }
 
-// Forget removes the series of an account or a user.
-func (c *Expiry) Forget(id refs.ID) { c.Set(id, 0) }
+// forget removes the series of an account or a user.
+func (c *expiryCollector) forget(id refs.ID) { c.setUser(id, 0, 0) }
 
-// Set records the expiry of an account in Unix seconds. Zero removes the series.
-func (c *Expiry) Set(id refs.ID, expires int64) { c.SetUser(id, expires, 0) }
+// setAccount records the expiry of an account in Unix seconds. Zero removes the series.
+func (c *expiryCollector) setAccount(id refs.ID, expires int64) { c.setUser(id, expires, 0) }
 
-// SetUser is like Set, and also records the lifetime of a user's JWT.
-func (c *Expiry) SetUser(id refs.ID, expires int64, lifetime time.Duration) {
+// setUser is like setAccount, and also records the lifetime of a user's JWT.
+func (c *expiryCollector) setUser(id refs.ID, expires int64, lifetime time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if expires == 0 {
@@ -53,14 +53,14 @@ func (c *Expiry) SetUser(id refs.ID, expires int64, lifetime time.Duration) {
 }
 
 // Describe implements prometheus.Collector.
-func (c *Expiry) Describe(descriptions chan<- *prometheus.Desc) {
+func (c *expiryCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	descriptions <- accountExpiry
 	descriptions <- userExpiry
 	descriptions <- userLifetime
 }
 
 // Collect implements prometheus.Collector.
-func (c *Expiry) Collect(found chan<- prometheus.Metric) {
+func (c *expiryCollector) Collect(found chan<- prometheus.Metric) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 

@@ -1,5 +1,4 @@
-// Package distribute sends the account JWTs and account removals of one NATS operator to the servers that trust it.
-package distribute
+package controller
 
 import (
 	"cmp"
@@ -23,29 +22,30 @@ import (
 // deleteBatch is the number of accounts per delete request, which keeps it within 8 KiB.
 const deleteBatch = 96
 
-// A Link sends the account JWTs and account removals of one NATS operator to the servers that trust it.
-type Link struct {
-	Signers keys.Signers
-	// Accepted lists the signing keys that every server trusts. Without a system connection, it lists all of them.
-	Accepted []string
-	// Err is a problem, with a reason of the Distributed condition, if the servers cannot be used.
-	Err error
-	// Stored is the result of Lookup.
-	Stored resolver.Stored
+// A serverLink sends the account JWTs and account removals of one NATS operator to the servers that trust it.
+type serverLink struct {
+	signers keys.Signers
+	// accepted lists the signing keys that every server trusts. Without a system connection, it lists all of them.
+	accepted []string
+	// err is a problem, with a reason of the Distributed condition, if the servers cannot be used.
+	err error
+	// stored is the result of lookup.
+	stored resolver.Stored
 
 	servers *resolver.Servers
 	trust   map[string]resolver.Trust
 }
 
-// Open checks that the servers trust one of the NATS operator's signing keys. Servers store any JWT that is pushed,
+// openLink checks that the servers trust one of the NATS operator's signing keys. Servers store any JWT that is pushed,
 // so without this check a tenant's own NatsOperator could overwrite other accounts.
 //
 // wasConnected is true if the NATS operator is known to own the servers. Rejected keys are then a fault to report, and
 // otherwise mean that its servers are elsewhere.
-func Open(ctx context.Context, roster *resolver.Roster, signers keys.Signers, wasConnected bool) *Link {
-	unconfigured := func(cause string) *Link {
-		return &Link{Signers: signers, Accepted: signers.Public(), Err: resource.Waiting(v1beta1.ReasonNoSystemConnection,
-			"Account JWTs and revocations do not reach the servers. There is %s.", cause)}
+func openLink(ctx context.Context, roster *resolver.Roster, signers keys.Signers, wasConnected bool) *serverLink {
+	unconfigured := func(cause string) *serverLink {
+		err := resource.Waiting(v1beta1.ReasonNoSystemConnection,
+			"Account JWTs and revocations do not reach the servers. There is %s.", cause)
+		return &serverLink{signers: signers, accepted: signers.Public(), err: err}
 	}
 
 	servers, err := roster.Servers(ctx)
@@ -53,23 +53,23 @@ func Open(ctx context.Context, roster *resolver.Roster, signers keys.Signers, wa
 		return unconfigured(err.Error())
 	}
 	if err != nil {
-		return &Link{Signers: signers, Err: unreachable(err)}
+		return &serverLink{signers: signers, err: unreachable(err)}
 	}
 
-	link := &Link{Signers: signers, servers: servers, trust: map[string]resolver.Trust{}}
+	link := &serverLink{signers: signers, servers: servers, trust: map[string]resolver.Trust{}}
 	trusted := false
 	rejected := false
 	for _, key := range signers {
 		trust, err := servers.Trust(ctx, key)
 		if err != nil {
-			return &Link{Signers: signers, Err: unreachable(err)}
+			return &serverLink{signers: signers, err: unreachable(err)}
 		}
 
 		link.trust[key.Public] = trust
 		trusted = trusted || trust.Any
 		rejected = rejected || len(trust.Rejecting) > 0
 		if trust.All {
-			link.Accepted = append(link.Accepted, key.Public)
+			link.accepted = append(link.accepted, key.Public)
 		}
 	}
 
@@ -77,7 +77,7 @@ func Open(ctx context.Context, roster *resolver.Roster, signers keys.Signers, wa
 		return unconfigured("no system connection to servers that trust this NatsOperator's signing keys")
 	}
 	if !trusted {
-		link.Err = errUntrusted
+		link.err = errUntrusted
 	}
 	return link
 }
@@ -90,24 +90,24 @@ func unreachable(err error) error {
 	return resource.Waiting(v1beta1.ReasonUnreachable, "The system connection failed: %v", err)
 }
 
-// IsConfigured reports whether there is a system connection to the NATS operator's servers, working or not.
-func (l *Link) IsConfigured() bool {
-	return resource.ReasonOf(l.Err) != v1beta1.ReasonNoSystemConnection
+// isConfigured reports whether there is a system connection to the NATS operator's servers, working or not.
+func (l *serverLink) isConfigured() bool {
+	return resource.ReasonOf(l.err) != v1beta1.ReasonNoSystemConnection
 }
 
-// Lookup returns the servers' JWTs of an account that differ from token, oldest first.
-func (l *Link) Lookup(ctx context.Context, account, token string) (others []*jwt.AccountClaims) {
-	if l.Err != nil {
+// lookup returns the servers' JWTs of an account that differ from token, oldest first.
+func (l *serverLink) lookup(ctx context.Context, account, token string) (others []*jwt.AccountClaims) {
+	if l.err != nil {
 		return nil
 	}
 
 	var err error
-	l.Stored, err = l.servers.Lookup(ctx, account)
+	l.stored, err = l.servers.Lookup(ctx, account)
 	if err != nil {
-		l.Err = unreachable(err)
+		l.err = unreachable(err)
 	}
 
-	for _, stored := range sets.List(sets.New(l.Stored.JWTs...).Delete(token)) {
+	for _, stored := range sets.List(sets.New(l.stored.JWTs...).Delete(token)) {
 		if other := claims.DecodeAccount(stored, account); other != nil {
 			others = append(others, other)
 		}
@@ -117,41 +117,41 @@ func (l *Link) Lookup(ctx context.Context, account, token string) (others []*jwt
 	return others
 }
 
-// A Result describes the servers after a push.
-type Result struct {
-	Total  int
-	Failed resolver.Failures
-	// Needed is true if a server had another JWT, and Untrusted if one rejects the signing key.
-	Needed, Untrusted bool
+// A pushResult describes the servers after a push.
+type pushResult struct {
+	total  int
+	failed resolver.Failures
+	// needed is true if a server had another JWT, and untrusted if one rejects the signing key.
+	needed, untrusted bool
 }
 
-// Push sends the JWT of the account that was looked up, unless every server has it.
-func (l *Link) Push(ctx context.Context, token, issuer string) (r Result, err error) {
-	if l.Err != nil || !l.trust[issuer].Any {
-		return r, cmp.Or(l.Err, errUntrusted)
+// push sends the JWT of the account that was looked up, unless every server has it.
+func (l *serverLink) push(ctx context.Context, token, issuer string) (r pushResult, err error) {
+	if l.err != nil || !l.trust[issuer].Any {
+		return r, cmp.Or(l.err, errUntrusted)
 	}
 
-	confirmed := l.Stored.Count(token)
-	r = Result{Total: l.servers.Len(), Failed: resolver.Failures{}, Needed: confirmed < len(l.Stored.JWTs)}
-	if r.Needed || confirmed < r.Total {
-		r.Failed, err = l.servers.Push(ctx, token)
+	confirmed := l.stored.Count(token)
+	r = pushResult{total: l.servers.Len(), failed: resolver.Failures{}, needed: confirmed < len(l.stored.JWTs)}
+	if r.needed || confirmed < r.total {
+		r.failed, err = l.servers.Push(ctx, token)
 		if err != nil {
 			return r, unreachable(err)
 		}
 	}
 
 	for _, server := range l.trust[issuer].Rejecting {
-		r.Untrusted = true
-		r.Failed[server] = "does not trust the signing key"
+		r.untrusted = true
+		r.failed[server] = "does not trust the signing key"
 	}
 	return r, nil
 }
 
-// CheckHolder returns a problem unless the servers show that no other installation has taken the system account. The
+// checkHolder returns a problem unless the servers show that no other installation has taken the system account. The
 // NatsSystemAccount cannot tell: it may be deleted, or not have noticed yet.
-func (l *Link) CheckHolder(ctx context.Context, system v1beta1.SystemAccount) error {
-	if l.Err != nil || system.PublicKey == "" {
-		return l.Err
+func (l *serverLink) checkHolder(ctx context.Context, system v1beta1.SystemAccount) error {
+	if l.err != nil || system.PublicKey == "" {
+		return l.err
 	}
 
 	stored, err := l.servers.Lookup(ctx, system.PublicKey)
@@ -166,13 +166,15 @@ func (l *Link) CheckHolder(ctx context.Context, system v1beta1.SystemAccount) er
 	return nil
 }
 
-// Remove deletes or disables accounts. The error has the reason ServersBehind if only some servers failed.
-func (l *Link) Remove(ctx context.Context, system v1beta1.SystemAccount, entries []v1beta1.DeletedAccount) (err error) {
-	if err := l.CheckHolder(ctx, system); err != nil {
+// remove deletes or disables accounts. The error has the reason ServersBehind if only some servers failed.
+func (l *serverLink) remove(
+	ctx context.Context, system v1beta1.SystemAccount, entries []v1beta1.DeletedAccount,
+) (err error) {
+	if err := l.checkHolder(ctx, system); err != nil {
 		return err
 	}
 
-	signer := l.Signers.Choose(claims.Header(system.JWT).Issuer, l.Accepted)
+	signer := l.signers.Choose(claims.Header(system.JWT).Issuer, l.accepted)
 	failed := resolver.Failures{}
 	accounts := []string{}
 	collect := func(servers resolver.Failures, failure error) {
@@ -203,7 +205,7 @@ func (l *Link) Remove(ctx context.Context, system v1beta1.SystemAccount, entries
 }
 
 // disable replaces an account's newest JWT on the servers with one that allows no connections.
-func (l *Link) disable(ctx context.Context, signer keys.Key, account string) (resolver.Failures, error) {
+func (l *serverLink) disable(ctx context.Context, signer keys.Key, account string) (resolver.Failures, error) {
 	if !l.trust[signer.Public].Any {
 		return nil, errUntrusted
 	}

@@ -1,6 +1,4 @@
-// Package history connects the reconcilers of accounts and NatsOperators with their records. It restores what a status
-// lost, withdraws the keys whose objects did not return, and keeps lost seeds from being replaced silently.
-package history
+package controller
 
 import (
 	"cmp"
@@ -37,26 +35,28 @@ const orphanNotice = 2 * time.Minute
 // maxTokenBytes bounds the consent token that is taken from a record.
 const maxTokenBytes = 64
 
-var recovery = wait.Operation{Name: "Recovery"}
+var recoveryOperation = wait.Operation{Name: "Recovery"}
 
-// A Keeper opens the records of accounts and NatsOperators. It is safe for concurrent use.
-type Keeper struct {
-	keys   *keys.Store
-	store  *record.Store
-	roster *resolver.Roster
-	grace  time.Duration
+// A historyStore opens the records of accounts and NatsOperators. It is safe for concurrent use.
+type historyStore struct {
+	keys    *keys.Store
+	records *record.Store
+	roster  *resolver.Roster
+	grace   time.Duration
 }
 
-// NewKeeper returns a Keeper. grace is how long a recorded key stays valid without its object.
-func NewKeeper(secrets *keys.Store, writer client.Client, roster *resolver.Roster, grace time.Duration) *Keeper {
-	return &Keeper{keys: secrets, store: record.NewStore(secrets, writer), roster: roster, grace: grace}
+// newHistoryStore returns a historyStore. grace is how long a recorded key stays valid without its object.
+func newHistoryStore(
+	secrets *keys.Store, writer client.Client, roster *resolver.Roster, grace time.Duration,
+) *historyStore {
+	return &historyStore{keys: secrets, records: record.NewStore(secrets, writer), roster: roster, grace: grace}
 }
 
-// A Book is the record of one account or NatsOperator during one reconcile.
+// A history is the record of one account or NatsOperator during one reconcile.
 // It restores what a status lost, withdraws the keys whose objects did not return, and keeps lost seeds from being
 // replaced silently.
-type Book struct {
-	keeper  *Keeper
+type history struct {
+	store   *historyStore
 	session *resource.Session
 	object  client.Object
 
@@ -71,39 +71,39 @@ type Book struct {
 	isNew, isReturning bool
 }
 
-// Open reads the record of an account or NatsOperator.
-func (k *Keeper) Open(ctx context.Context, s *resource.Session, object client.Object) *Book {
-	b := &Book{keeper: k, session: s, object: object}
+// open reads the record of an account or NatsOperator.
+func (hs *historyStore) open(ctx context.Context, s *resource.Session, object client.Object) *history {
+	h := &history{store: hs, session: s, object: object}
 	key := keys.OwnerOf(object).Recorded
-	b.stored, b.unread = k.store.Load(ctx, object)
-	b.isNew = key == ""
-	if !b.stored.Exists() || b.isNew || key == b.stored.PublicKey {
-		b.next = b.stored.Record
-		b.isReturning = b.stored.Exists() && (b.isNew || b.stored.Holder != b.uid())
+	h.stored, h.unread = hs.records.Load(ctx, object)
+	h.isNew = key == ""
+	if !h.stored.Exists() || h.isNew || key == h.stored.PublicKey {
+		h.next = h.stored.Record
+		h.isReturning = h.stored.Exists() && (h.isNew || h.stored.Holder != h.uid())
 	}
-	return b
+	return h
 }
 
-func (b *Book) uid() string { return string(b.object.GetUID()) }
+func (h *history) uid() string { return string(h.object.GetUID()) }
 
-func (b *Book) grace() record.Grace {
-	return record.Grace{Now: b.session.Clock.Now(), Created: b.object.GetCreationTimestamp().Time, Period: b.keeper.grace}
+func (h *history) grace() record.Grace {
+	return record.Grace{Now: h.session.Clock.Now(), Created: h.object.GetCreationTimestamp().Time, Period: h.store.grace}
 }
 
-func (b *Book) replaceKey(key string) consent.Consent {
+func (h *history) replaceKey(key string) consent.Consent {
 	return consent.Consent{
-		On:    b.object,
+		On:    h.object,
 		Key:   v1beta1.AnnotationAcceptKeyLoss,
 		Token: key,
 		Loss:  loss.Loss{loss.Whole("the credentials and records of identity", key)},
 	}
 }
 
-func (b *Book) mayReplace(key string) bool { return b.replaceKey(key).Given() }
+func (h *history) mayReplace(key string) bool { return h.replaceKey(key).Given() }
 
-func (b *Book) acknowledgement() consent.Consent {
-	token := msgfmt.Truncate(b.next.Gap.Holder, maxTokenBytes)
-	return consent.Consent{On: b.object, Key: v1beta1.AnnotationAcceptHistoryLoss, Token: token}
+func (h *history) acknowledgement() consent.Consent {
+	token := msgfmt.Truncate(h.next.Gap.Holder, maxTokenBytes)
+	return consent.Consent{On: h.object, Key: v1beta1.AnnotationAcceptHistoryLoss, Token: token}
 }
 
 // A witness returns the identities under which other objects or the servers know an owner. identity is empty if the
@@ -112,103 +112,103 @@ type witness func(ctx context.Context, identity string) ([]string, error)
 
 // ensureKeys reads or generates the owner's keys. For an owner without a status, it generates no seed that replaces a
 // lost one, and it reports whether it discarded the record of another identity.
-func (b *Book) ensureKeys(ctx context.Context, owner keys.Owner, others witness) (keys.Set, bool, error) {
-	owner.ID = b.session.OwnerID
-	if !b.isNew {
-		set, err := b.keeper.keys.Ensure(ctx, owner)
-		b.signers = set.Signers.Public()
+func (h *history) ensureKeys(ctx context.Context, owner keys.Owner, others witness) (keys.Set, bool, error) {
+	owner.ID = h.session.OwnerID
+	if !h.isNew {
+		set, err := h.store.keys.Ensure(ctx, owner)
+		h.signers = set.Signers.Public()
 		return set, false, err
 	}
 
-	if b.unread != nil {
-		return keys.Set{}, false, b.unread
+	if h.unread != nil {
+		return keys.Set{}, false, h.unread
 	}
 
 	owner.BeforeGenerate = func(ctx context.Context, secret, identity string) error {
 		known, err := others(ctx, identity)
-		return cmp.Or(b.checkLost(secret, identity, known), err)
+		return cmp.Or(h.checkLost(secret, identity, known), err)
 	}
 
-	set, err := b.keeper.keys.Ensure(ctx, owner)
-	b.signers = set.Signers.Public()
+	set, err := h.store.keys.Ensure(ctx, owner)
+	h.signers = set.Signers.Public()
 	if err != nil {
 		return set, false, err
 	}
 
 	reset := false
-	if old := b.next.PublicKey; old != "" && old != set.Identity.Public {
-		if len(b.next.Keys)+len(b.next.Revocations) > 0 && !b.mayReplace(old) {
+	if old := h.next.PublicKey; old != "" && old != set.Identity.Public {
+		if len(h.next.Keys)+len(h.next.Revocations) > 0 && !h.mayReplace(old) {
 			return keys.Set{}, false, resource.Stalled(v1beta1.ReasonInvalidKeys,
 				"An earlier object of this name had the identity %s.", old).
-				With(wait.Do("Restore that key"), b.replaceKey(old).Remedy("Otherwise, use the new one"))
+				With(wait.Do("Restore that key"), h.replaceKey(old).Remedy("Otherwise, use the new one"))
 		}
-		b.next = record.Record{}
-		b.review = record.Review{}
-		b.isReturning = false
+		h.next = record.Record{}
+		h.review = record.Review{}
+		h.isReturning = false
 		reset = true
 	}
 
-	if b.next.PublicKey == "" && (set.IsInherited() || owner.IsAdopted()) {
-		b.next.Gap = record.Gap{Holder: b.uid(), SigningKeys: set.Signers.Public()}
+	if h.next.PublicKey == "" && (set.IsInherited() || owner.IsAdopted()) {
+		h.next.Gap = record.Gap{Holder: h.uid(), SigningKeys: set.Signers.Public()}
 		if set.IsInherited() {
-			b.next.Gap.Reason = v1beta1.ReasonRecordsMissing
+			h.next.Gap.Reason = v1beta1.ReasonRecordsMissing
 		}
 	}
 	return set, reset, nil
 }
 
 // checkLost returns a problem if the seed that is about to be generated existed before.
-func (b *Book) checkLost(secret, identity string, known []string) error {
-	if b.stored.Exists() && (identity == "" || len(b.stored.SigningKeys) > 0) {
-		known = append([]string{b.stored.PublicKey}, known...)
+func (h *history) checkLost(secret, identity string, known []string) error {
+	if h.stored.Exists() && (identity == "" || len(h.stored.SigningKeys) > 0) {
+		known = append([]string{h.stored.PublicKey}, known...)
 	}
 
 	switch {
 	case identity != "" && slices.Contains(known, identity):
 		return resource.Stalled(v1beta1.ReasonSeedLost,
 			"Secret %s is missing, but %s already had a signing key.", secret, identity).With(keys.LostSignerRemedies...)
-	case identity == "" && len(known) > 0 && !slices.ContainsFunc(known, b.mayReplace):
+	case identity == "" && len(known) > 0 && !slices.ContainsFunc(known, h.mayReplace):
 		return resource.Stalled(v1beta1.ReasonSeedLost,
 			"Secret %s is missing, but an earlier object of this name had the identity %s.", secret, known[0]).
 			With(wait.Do("Restore it from a backup"),
-				b.replaceKey(known[0]).Remedy("Otherwise, start again without its credentials and streams"))
+				h.replaceKey(known[0]).Remedy("Otherwise, start again without its credentials and streams"))
 	}
 	return nil
 }
 
 // save writes the record and reports its conditions. subject is "users" or "accounts".
-func (b *Book) save(ctx context.Context, key string, signingKeys []string, subject string) error {
-	if key == "" || b.unread != nil {
-		return b.unread
+func (h *history) save(ctx context.Context, key string, signingKeys []string, subject string) error {
+	if key == "" || h.unread != nil {
+		return h.unread
 	}
 
-	next := &b.next
-	if b.isReturning && b.stored.IsCopy {
-		next.Gap = next.Restored(b.uid())
+	next := &h.next
+	if h.isReturning && h.stored.IsCopy {
+		next.Gap = next.Restored(h.uid())
 	}
 
 	next.PublicKey = key
-	next.Holder = b.uid()
+	next.Holder = h.uid()
 	if len(signingKeys) > 0 {
 		next.SigningKeys = signingKeys
 	}
 
-	next.Gap = next.Gap.AfterRotation(b.signers, signingKeys)
-	if !next.Gap.Exists() || b.acknowledgement().Given() {
+	next.Gap = next.Gap.AfterRotation(h.signers, signingKeys)
+	if !next.Gap.Exists() || h.acknowledgement().Given() {
 		next.Gap = record.Gap{}
 	}
 
-	b.reportGap(subject)
-	b.reportOrphans(subject)
-	return b.keeper.store.Save(ctx, b.stored, *next)
+	h.reportGap(subject)
+	h.reportOrphans(subject)
+	return h.store.records.Save(ctx, h.stored, *next)
 }
 
 // reportGap sets or removes the HistoryLost condition.
-func (b *Book) reportGap(subject string) {
+func (h *history) reportGap(subject string) {
 	var gap wait.Wait
-	name := keys.OwnerOf(b.object).Generated().Records
-	reason := b.next.Gap.Reason
-	ways := []wait.Remedy{wait.EditSpec("Rotate the signing key"), b.acknowledgement().Remedy("Otherwise, accept that")}
+	name := keys.OwnerOf(h.object).Generated().Records
+	reason := h.next.Gap.Reason
+	ways := []wait.Remedy{wait.EditSpec("Rotate the signing key"), h.acknowledgement().Remedy("Otherwise, accept that")}
 
 	switch {
 	case reason == v1beta1.ReasonRecordsMissing:
@@ -217,39 +217,39 @@ func (b *Book) reportGap(subject string) {
 	case reason == v1beta1.ReasonRecordsRestored:
 		gap = gateHistory.Closedf("The records are from a backup of Secret %s or from their copy in a seed Secret, so %s "+
 			"that were created or revoked later may be valid.", name, subject).With(ways...)
-	case b.review.Omitted > 0:
+	case h.review.Omitted > 0:
 		reason = v1beta1.ReasonRecordsFull
 		gap = gateHistory.Closedf("Secret %s lists only %d %s. The others stay valid if their objects are lost.",
 			name, record.MaxKeys, subject).With(wait.Do("Delete the " + subject + " that you do not need"))
 	default:
-		b.session.RemoveConditions(v1beta1.ConditionHistoryLost)
+		h.session.RemoveConditions(v1beta1.ConditionHistoryLost)
 		return
 	}
 
-	b.session.SetCondition(v1beta1.ConditionHistoryLost, true, reason, wait.Describe(gap))
-	b.session.AddWaits(recovery.Waits(gap)...)
+	h.session.SetCondition(v1beta1.ConditionHistoryLost, true, reason, wait.Describe(gap))
+	h.session.AddWaits(recoveryOperation.Waits(gap)...)
 }
 
 // reportOrphans sets or removes the OrphanedKeys condition.
-func (b *Book) reportOrphans(subject string) {
-	waiting := b.review.Waiting
-	deadline := b.review.Deadline
+func (h *history) reportOrphans(subject string) {
+	waiting := h.review.Waiting
+	deadline := h.review.Deadline
 	if len(waiting) == 0 {
-		b.session.RemoveConditions(v1beta1.ConditionOrphanedKeys)
+		h.session.RemoveConditions(v1beta1.ConditionOrphanedKeys)
 		return
 	}
 
 	gate := gateOrphans
-	left := deadline.Sub(b.session.Clock.Now())
+	left := deadline.Sub(h.session.Clock.Now())
 	if left > orphanNotice {
 		gate = gateOwners
 		left = left - orphanNotice
 	}
 
-	b.session.RequeueAfter(left)
+	h.session.RequeueAfter(left)
 	orphans := gate.Closedf("%d %s have no object, or one that is not signed: %s. They lose their access from "+
 		"%s on.", len(waiting), subject, msgfmt.Names(waiting), deadline.UTC().Format(time.RFC3339)).
 		With(wait.Do("To keep them, restore their objects or check their Ready condition"))
-	b.session.SetCondition(v1beta1.ConditionOrphanedKeys, true, v1beta1.ReasonAwaitingOwners, wait.Describe(orphans))
-	b.session.AddWaits(recovery.Waits(orphans)...)
+	h.session.SetCondition(v1beta1.ConditionOrphanedKeys, true, v1beta1.ReasonAwaitingOwners, wait.Describe(orphans))
+	h.session.AddWaits(recoveryOperation.Waits(orphans)...)
 }

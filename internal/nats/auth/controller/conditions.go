@@ -1,5 +1,4 @@
-// Package report contains the conditions, event rules and metrics that the auth kinds share.
-package report
+package controller
 
 import (
 	"cmp"
@@ -24,30 +23,30 @@ import (
 // gateResigned waits for the JWTs of a retiring key to be signed again, once the servers accept the new key.
 var gateResigned = wait.Gate{Name: "RetiringKeysInUse", Patience: wait.Unlimited}
 
-// UntilNextSecond returns the delay after which a JWT gets a later time of issue.
-func UntilNextSecond(s *resource.Session) time.Duration {
+// untilNextSecond returns the delay after which a JWT gets a later time of issue.
+func untilNextSecond(s *resource.Session) time.Duration {
 	return time.Second - time.Duration(s.Clock.Now().Nanosecond())
 }
 
-// Explain postpones a reconcile that needs a second JWT within one second.
-func Explain(s *resource.Session) func(error) error {
+// skipSameSecond postpones a reconcile that needs a second JWT within one second.
+func skipSameSecond(s *resource.Session) func(error) error {
 	return func(err error) error {
 		if errors.Is(err, claims.ErrSameSecond) {
-			return resource.Skip(UntilNextSecond(s), err.Error())
+			return resource.Skip(untilNextSecond(s), err.Error())
 		}
 		return err
 	}
 }
 
-// RetryIf selects the retry period instead of the resync period.
-func RetryIf(s *resource.Session, waiting bool) {
+// retryIf selects the retry period instead of the resync period.
+func retryIf(s *resource.Session, waiting bool) {
 	if waiting {
 		s.RequeueAfter(s.RetryPeriod)
 	}
 }
 
-// SetUnknown sets a condition to Unknown.
-func SetUnknown(s *resource.Session, conditionType, reason, message string) {
+// setUnknown sets a condition to Unknown.
+func setUnknown(s *resource.Session, conditionType, reason, message string) {
 	s.SetConditions(metav1.Condition{
 		Type:    conditionType,
 		Status:  metav1.ConditionUnknown,
@@ -56,8 +55,8 @@ func SetUnknown(s *resource.Session, conditionType, reason, message string) {
 	})
 }
 
-// CopyCondition repeats a condition of another object, or removes it if that object lacks it.
-func CopyCondition(s *resource.Session, conditionType string, from metav1.Condition) {
+// copyCondition repeats a condition of another object, or removes it if that object lacks it.
+func copyCondition(s *resource.Session, conditionType string, from metav1.Condition) {
 	from.ObservedGeneration = 0
 	if from.Type == "" {
 		s.RemoveConditions(conditionType)
@@ -66,8 +65,8 @@ func CopyCondition(s *resource.Session, conditionType string, from metav1.Condit
 	}
 }
 
-// SetReferences sets ReferencesResolved from the result of resolving a reference.
-func SetReferences(s *resource.Session, err error) {
+// setReferences sets ReferencesResolved from the result of resolving a reference.
+func setReferences(s *resource.Session, err error) {
 	reason, message := v1beta1.ReasonResolved, ""
 	if refs.IsDenied(err) {
 		reason, message = v1beta1.ReasonNoGrant, err.Error()
@@ -77,8 +76,8 @@ func SetReferences(s *resource.Session, err error) {
 	s.SetCondition(v1beta1.ConditionReferencesResolved, err == nil, reason, message)
 }
 
-// SetRetiring sets RetiringKeysInUse from the names of the objects that still depend on a retiring key.
-func SetRetiring(s *resource.Session, dependents []string) {
+// setRetiring sets RetiringKeysInUse from the names of the objects that still depend on a retiring key.
+func setRetiring(s *resource.Session, dependents []string) {
 	reason := v1beta1.ReasonNoneInUse
 	message := "This covers only the controller's JWTs. Another signer, such as an auth callout service, is not checked."
 	slices.Sort(dependents)
@@ -89,11 +88,11 @@ func SetRetiring(s *resource.Session, dependents []string) {
 		s.AddWaits(wait.Operation{Name: "KeyRotation"}.Waits(gateResigned.Closed(message))...)
 	}
 	s.SetCondition(v1beta1.ConditionRetiringKeysInUse, len(dependents) > 0, reason, message)
-	RetryIf(s, len(dependents) > 0)
+	retryIf(s, len(dependents) > 0)
 }
 
-// FindCondition returns the condition of the given type, or the zero value.
-func FindCondition(conditions []metav1.Condition, conditionType string) metav1.Condition {
+// findCondition returns the condition of the given type, or the zero value.
+func findCondition(conditions []metav1.Condition, conditionType string) metav1.Condition {
 	return ptr.Deref(meta.FindStatusCondition(conditions, conditionType), metav1.Condition{})
 }
 
@@ -103,15 +102,15 @@ var progressReasons = []string{
 	v1beta1.ReasonNoSystemConnection,
 }
 
-// EventRules selects the conditions that are or were abnormal, so that creating a valid object emits no event.
-func EventRules(previous, next []metav1.Condition) (rules events.Rules) {
+// eventRules selects the conditions that are or were abnormal, so that creating a valid object emits no event.
+func eventRules(previous, next []metav1.Condition) (rules events.Rules) {
 	for _, abnormal := range []metav1.Condition{
 		{Type: v1beta1.ConditionReady, Status: metav1.ConditionFalse},
 		{Type: v1beta1.ConditionDistributed, Status: metav1.ConditionFalse},
 		{Type: v1beta1.ConditionRetiringKeysInUse, Status: metav1.ConditionTrue},
 	} {
-		after := FindCondition(next, abnormal.Type)
-		if after.Status == abnormal.Status || FindCondition(previous, abnormal.Type).Status == abnormal.Status {
+		after := findCondition(next, abnormal.Type)
+		if after.Status == abnormal.Status || findCondition(previous, abnormal.Type).Status == abnormal.Status {
 			rules.Types = append(rules.Types, abnormal.Type)
 		}
 		failing := after.Status == metav1.ConditionFalse && after.Status == abnormal.Status
