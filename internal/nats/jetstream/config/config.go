@@ -1,4 +1,5 @@
 // Package config converts between resource specs and the JSON configuration of the JetStream API, and merges the two.
+// It also finds the fields that an older nats-server does not have.
 //
 // An update replaces the entire configuration on the server. Config is therefore untyped: fields that a newer server
 // has, and that Holdfast does not know, pass through unchanged.

@@ -21,7 +21,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/compat"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -193,8 +192,12 @@ func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycl
 	if err != nil {
 		return next, err
 	}
-	server := compat.Server{Transport: s.api.Transport, Version: s.conn.ConnectedServerVersion()}
-	return next, server.Check(ctx, s.Spec, state.Current, next.Desired)
+	var current config.Config
+	if state.Current != nil {
+		current = state.Current.Config
+	}
+	server := config.Server{Level: s.api.Transport.Level, Version: s.conn.ConnectedServerVersion()}
+	return next, server.Check(ctx, s.Spec, current, next.Desired)
 }
 
 // converge reads the server object, takes the next step of its lifecycle and returns the resulting state.

@@ -1,4 +1,4 @@
-package compat
+package config_test
 
 import (
 	"context"
@@ -35,11 +35,11 @@ func TestCheck(t *testing.T) {
 		"an error is not level 0":       {reply: `{"error":{"description":"no leader"}}`, desired: ttl, want: "no leader"},
 		"the request is not permitted":  {err: nats.ErrPermissionViolation, desired: ttl},
 	} {
-		server := Server{Version: tc.version, Transport: func(context.Context, string, []byte) ([]byte, error) {
+		transport := jsapi.Transport(func(context.Context, string, []byte) ([]byte, error) {
 			return []byte(tc.reply), tc.err
-		}}
-		err := server.Check(t.Context(), config.Spec{Fields: &v1beta1.StreamConfig{}}, &jsapi.Info{Config: tc.current},
-			tc.desired)
+		})
+		server := config.Server{Version: tc.version, Level: transport.Level}
+		err := server.Check(t.Context(), config.Spec{Fields: &v1beta1.StreamConfig{}}, tc.current, tc.desired)
 		if (err == nil) != (tc.want == "") || !strings.Contains(fmt.Sprint(err), tc.want) {
 			t.Errorf("%s: got %v, want %q", name, err, tc.want)
 		}

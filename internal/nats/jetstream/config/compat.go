@@ -1,6 +1,4 @@
-// Package compat finds the fields of a configuration that an older nats-server does not have. Up to 2.11, the server
-// drops such a field without an error. Later versions reject it under its name in the JetStream API.
-package compat
+package config
 
 import (
 	"context"
@@ -15,8 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
-	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
 
 // A release is a minor version of nats-server and its lowest JetStream API level.
@@ -31,7 +27,8 @@ var (
 	v214 = release{name: "2.14", level: 4}
 )
 
-// A feature is a field, or a part or value of one, that nats-server 2.10 does not have.
+// A feature is a field, or a part or value of one, that nats-server 2.10 does not have. Up to 2.11, the server drops
+// an unknown field without an error. Later versions reject it under its name in the JetStream API.
 type feature struct {
 	since release
 	field string
@@ -69,28 +66,29 @@ func namesConsumer(value any) bool {
 	return source["consumer"] != nil
 }
 
-func (f feature) isIn(c config.Config) bool {
-	return !config.Same(c, nil, f.field) && (f.uses == nil || f.uses(c[f.field]))
+func (f feature) isIn(c Config) bool {
+	return !Same(c, nil, f.field) && (f.uses == nil || f.uses(c[f.field]))
 }
 
 // A Server is the JetStream API behind a connection.
 type Server struct {
-	Transport jsapi.Transport
+	// Level requests the JetStream API level.
+	Level func(context.Context) (int, error)
 	// Version is that of the connected server. Behind a leaf node or a gateway, another server stores the data.
 	Version string
 }
 
 // Check returns a resource.Problem if the server cannot store desired. current is nil for a new object. It sends a
 // request only if desired has a feature that current lacks, or if the connected server is older than 2.10.
-func (s Server) Check(ctx context.Context, spec config.Spec, current *jsapi.Info, desired config.Config) error {
-	needed := neededFor(current, desired)
+func (s Server) Check(ctx context.Context, spec Spec, current, desired Config) error {
+	needed := addedFeatures(current, desired)
 	connected, err := version.ParseGeneric(s.Version)
 	lacksMetadata := err == nil && connected.LessThan(version.MajorMinor(2, 10))
 	if len(needed) == 0 && !lacksMetadata {
 		return nil
 	}
 
-	level, err := s.Transport.Level(ctx)
+	level, err := s.Level(ctx)
 	switch {
 	case errors.Is(err, nats.ErrPermissionViolation) && !lacksMetadata:
 		return nil // the Synced condition then names a field that the server drops or rejects
@@ -104,18 +102,18 @@ func (s Server) Check(ctx context.Context, spec config.Spec, current *jsapi.Info
 	return checkLevel(spec, needed, level)
 }
 
-// neededFor returns the features that desired has and current lacks.
-func neededFor(current *jsapi.Info, desired config.Config) []feature {
+// addedFeatures returns the features that desired has and current lacks.
+func addedFeatures(current, desired Config) []feature {
 	needed := slices.DeleteFunc(slices.Clone(features), func(f feature) bool {
-		return !f.isIn(desired) || (current != nil && f.isIn(current.Config))
+		return !f.isIn(desired) || f.isIn(current)
 	})
-	if current != nil && current.Config["mirror"] != nil && desired["mirror"] == nil {
+	if current["mirror"] != nil && desired["mirror"] == nil {
 		needed = append(needed, feature{since: v212, field: "mirror", detail: " removal"})
 	}
 	return needed
 }
 
-func checkLevel(spec config.Spec, needed []feature, level int) error {
+func checkLevel(spec Spec, needed []feature, level int) error {
 	var missing []string
 	for _, f := range needed {
 		if level < f.since.level {
