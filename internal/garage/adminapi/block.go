@@ -35,17 +35,24 @@ func (c *Client) HasBlockReference(ctx context.Context, hash string) (bool, erro
 	if err != nil && strings.Contains(err.Error(), "Block not found") {
 		return false, nil
 	}
-	return IgnoreTooLarge(err) == nil, IgnoreTooLarge(err)
+	err = IgnoreTooLarge(err) // a reply of that size lists references
+	return err == nil, err
 }
 
 func readBlockReference(o *object) BlockReference {
 	ref := BlockReference{Version: required[string](o, "versionId")}
-	found := !required[bool](o, "garbageCollected")
-	ref.Deleted = required[bool](o, "refDeleted") || found && required[bool](o, "versionDeleted")
+	hasVersion := !required[bool](o, "garbageCollected")
+	ref.Deleted = required[bool](o, "refDeleted")
+	if !ref.Deleted && hasVersion {
+		ref.Deleted = required[bool](o, "versionDeleted")
+	}
+
 	type owner struct{ BucketID, Key string }
 	if backlink := orNull[struct{ Object, Upload *owner }](o, "backlink"); backlink != nil {
-		if ref.Part = backlink.Upload != nil; backlink.Object != nil {
-			ref.BucketID, ref.Key = backlink.Object.BucketID, backlink.Object.Key
+		ref.Part = backlink.Upload != nil
+		if backlink.Object != nil {
+			ref.BucketID = backlink.Object.BucketID
+			ref.Key = backlink.Object.Key
 		}
 	}
 	return ref
@@ -74,7 +81,8 @@ func (c *Client) InspectObject(ctx context.Context, bucketID, key string) ([]Obj
 	return invoke(ctx, c, op, nil, func(o *object) []ObjectVersion {
 		return listOf(o, "versions", func(o *object) ObjectVersion {
 			return ObjectVersion{
-				UUID: required[string](o, "uuid"), Incomplete: required[bool](o, "uploading") || required[bool](o, "aborted"),
+				UUID:       required[string](o, "uuid"),
+				Incomplete: required[bool](o, "uploading") || required[bool](o, "aborted"),
 			}
 		})
 	})

@@ -122,20 +122,24 @@ func readBucket(o *object) Bucket {
 		Uploads:       required[int64](o, "unfinishedMultipartUploads"),
 		UploadBytes:   required[int64](o, "unfinishedMultipartUploadBytes"),
 	}
+
 	bucket.Lifecycle, _ = maybe[[]LifecycleRule](o, "lifecycleRules").Get()
 	bucket.CORS, _ = maybe[[]CORSRule](o, "corsRules").Get()
 	bucket.Website, _ = maybe[Website](o, "websiteConfig").Get()
 	bucket.Website.Enabled = required[bool](o, "websiteAccess")
-	bucket.Keys = slices.DeleteFunc(bucket.Keys, func(key BucketKey) bool {
+
+	for _, key := range bucket.Keys {
 		for _, alias := range key.LocalAliases {
 			bucket.addMarker(key.ID, alias)
 		}
-		return IsMarkerKey(key.ID)
-	})
+	}
+
+	bucket.Keys = slices.DeleteFunc(bucket.Keys, func(key BucketKey) bool { return IsMarkerKey(key.ID) })
 	slices.SortFunc(bucket.Keys, func(a, b BucketKey) int { return cmp.Compare(a.ID, b.ID) })
 	return bucket
 }
 
+// addMarker records a local alias as a marker if it belongs to a marker key.
 func (b *Bucket) addMarker(keyID, alias string) {
 	if IsMarkerKey(keyID) {
 		b.Markers = append(b.Markers, Alias{BucketID: b.ID, KeyID: keyID, Local: alias})
@@ -148,11 +152,14 @@ func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 		KeyID string `json:"accessKeyId"`
 		Alias string `json:"alias"`
 	}
+
 	// Garage 2.5 stops at 10,000 by default, without saying so. Older versions always use this limit.
-	return invoke(ctx, c, readCall("ListBuckets", url.Values{"limit": {"1000000"}}), nil, readEach(func(o *object) Bucket {
+	op := readCall("ListBuckets", url.Values{"limit": {"1000000"}})
+	return invoke(ctx, c, op, nil, readEach(func(o *object) Bucket {
 		bucket := Bucket{ID: required[string](o, "id"), GlobalAliases: stringList(o, "globalAliases")}
 		for _, local := range required[[]localAlias](o, "localAliases") {
-			if bucket.addMarker(local.KeyID, local.Alias); !IsMarkerKey(local.KeyID) {
+			bucket.addMarker(local.KeyID, local.Alias)
+			if !IsMarkerKey(local.KeyID) {
 				bucket.Keys = append(bucket.Keys, BucketKey{ID: local.KeyID, LocalAliases: []string{local.Alias}})
 			}
 		}

@@ -84,8 +84,10 @@ func (op call) uncertainClass() Class {
 // direct ignores proxy environment variables. Keep-alives are disabled because open connections delay Garage's shutdown
 // by 10 s, and because the address may belong to another process by the next call.
 var direct = &http.Transport{
-	DisableKeepAlives: true, DisableCompression: true, MaxResponseHeaderBytes: memlimit.MaxHeaderBytes,
-	DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
+	DisableKeepAlives:      true,
+	DisableCompression:     true,
+	MaxResponseHeaderBytes: memlimit.MaxHeaderBytes,
+	DialContext:            (&net.Dialer{Timeout: dialTimeout}).DialContext,
 }
 
 // Client calls the Admin API of one Garage cluster member. It is safe for concurrent use, and formatting it never
@@ -97,7 +99,7 @@ type Client struct {
 	http    *http.Client
 	target  NodeID        // target of per-node calls; empty for the member itself
 	timeout time.Duration // overrides all timeouts in tests, if not zero
-	bound   int
+	bound   int           // size limit of a reply, in bytes
 }
 
 // bearer matches the tokens that fit in an Authorization header.
@@ -115,6 +117,7 @@ func New(base, token string, transport http.RoundTripper) (*Client, error) {
 		return nil, fmt.Errorf("the address of the Garage Admin API at %s must not have a user, a path or a query",
 			address.Host)
 	}
+
 	if !bearer.MatchString(token) {
 		return nil, fmt.Errorf("the token for the Garage Admin API at %s must be printable ASCII without spaces, "+
 			"and not empty", address.Host)
@@ -122,6 +125,7 @@ func New(base, token string, transport http.RoundTripper) (*Client, error) {
 	if transport == nil {
 		transport = direct
 	}
+
 	return &Client{
 		base:  address.Scheme + "://" + address.Host,
 		token: func() string { return token },
@@ -145,22 +149,30 @@ func invoke[T any](ctx context.Context, c *Client, op call, body any, read func(
 	var value, none T
 	leased, lease := memlimit.Open(ctx)
 	defer lease.Release()
+
 	reply, err := c.exchange(leased, lease, op, body)
 	if err != nil {
 		return none, err
 	}
+
 	shared, _ := ctx.Value(sharedKey{}).(*sharedEntries)
 	if op.uniform {
 		if known, found := shared.load(op.endpoint, reply).(T); found {
 			return known, nil
 		}
 	}
-	err = decode(reply, func(o *object) { o.shared = shared; value = read(o) })
-	if err := memlimit.Keep(ctx, memlimit.SizeOf(&value)-shared.takeSavings()); err != nil {
+
+	decodeErr := decode(reply, func(o *object) {
+		o.shared = shared
+		value = read(o)
+	})
+
+	size := memlimit.SizeOf(&value) - shared.takeSavings()
+	if err := memlimit.Keep(ctx, size); err != nil {
 		return none, c.transportError(op, err)
 	}
-	if err != nil {
-		return none, c.fail(op, NotUnderstood, err.Error())
+	if decodeErr != nil {
+		return none, c.fail(op, NotUnderstood, decodeErr.Error())
 	}
 	if op.uniform {
 		shared.store(op.endpoint, reply, value)
@@ -183,21 +195,26 @@ func (c *Client) exchange(ctx context.Context, lease *memlimit.Lease, op call, b
 		e.cause = err
 		return nil, e
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, op.timeout))
 	defer cancel()
-	request, err := c.request(ctx, op, body)
-	if err := cmp.Or(err, lease.Add(requestBytes)); err != nil {
+	request, requestErr := c.request(ctx, op, body)
+	budgetErr := lease.Add(requestBytes)
+	if err := cmp.Or(requestErr, budgetErr); err != nil {
 		return nil, c.fail(op, Unavailable, err.Error())
 	}
+
 	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, c.transportError(op, err)
 	}
 	defer func() { _ = response.Body.Close() }()
+
 	reply, err := lease.ReadAll(lease.InTurn(ctx, response.Body), c.bound+1)
 	if err == nil && len(reply) <= c.bound {
 		err = lease.Add(memlimit.DecodingCost(reply, itemBytes) - len(reply)) // ReadAll has dropped one copy
 	}
+
 	switch {
 	case len(reply) > c.bound:
 		e := c.fail(op, NotUnderstood, fmt.Sprintf("the reply is larger than %d bytes", c.bound))
@@ -218,17 +235,21 @@ func (c *Client) request(ctx context.Context, op call, body any) (*http.Request,
 	} else if op.query != "" {
 		address += "?" + op.query
 	}
+
 	var text []byte
 	if body != nil {
 		var err error
-		if text, err = json.Marshal(body); err != nil {
+		text, err = json.Marshal(body)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	request, err := http.NewRequestWithContext(ctx, op.method, address, bytes.NewReader(text))
 	if err != nil {
 		return nil, err
 	}
+
 	request.Header.Set("Authorization", "Bearer "+c.token())
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
@@ -250,17 +271,21 @@ func invokeNode[T any](ctx context.Context, c *Client, op call, body any, read f
 	op.node = true
 	var refusal error
 	answer, err := invoke(ctx, c, op, body, func(o *object) (answer Answer[T]) {
-		success, failed := required[map[string]json.RawMessage](o, "success"), required[map[string]string](o, "error")
+		success := required[map[string]json.RawMessage](o, "success")
+		failed := required[map[string]string](o, "error")
 		if n := len(success) + len(failed); n != 1 {
 			o.errorf("got results for %d nodes, want 1", n)
 			return answer
 		}
+
 		for _, text := range failed {
 			refusal = c.nodeError(op, text)
 		}
+
 		for id, value := range success {
 			var err error
-			if answer.Node, err = ParseNodeID(id); err == nil {
+			answer.Node, err = ParseNodeID(id)
+			if err == nil {
 				err = decodeValue(value, answer.Node, func(o *object) { answer.Value = read(o) })
 			}
 			if err != nil {

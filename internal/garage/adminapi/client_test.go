@@ -437,7 +437,7 @@ func TestRefusals(t *testing.T) {
 		"variable does not exist", "Cannot set value of scrub-next-run", "invalid value: x",
 		"Invalid number of resync workers, must be between 1 and 8",
 	} {
-		if !refusal("InternalError", "Internal error: "+text) {
+		if !isRefusal("InternalError", "Internal error: "+text) {
 			t.Errorf("%q is not classified as a refusal", text)
 		}
 	}

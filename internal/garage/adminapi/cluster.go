@@ -3,6 +3,7 @@ package adminapi
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 
@@ -11,14 +12,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
+// hexIDLength is the number of hexadecimal digits in a node ID or a block hash.
+const hexIDLength = 64
+
 // NodeID is the identity of a node: its public key as 64 lower-case hexadecimal digits.
 type NodeID string
 
 // indexOf returns the position of id among count entries, or -1. It is fast if they are sorted, as Garage sends them.
 func indexOf(count int, at func(int) NodeID, id NodeID) int {
-	if i := sort.Search(count, func(i int) bool { return at(i) >= id }); i < count && at(i) == id {
-		return i
+	sorted := sort.Search(count, func(i int) bool { return at(i) >= id })
+	if sorted < count && at(sorted) == id {
+		return sorted
 	}
+
 	for i := range count {
 		if at(i) == id {
 			return i
@@ -29,7 +35,7 @@ func indexOf(count int, at func(int) NodeID, id NodeID) int {
 
 // ParseNodeID returns text as a NodeID, or an error unless it is 64 lower-case hexadecimal digits.
 func ParseNodeID(text string) (NodeID, error) {
-	if len(text) != 64 || strings.TrimLeft(text, "0123456789abcdef") != "" {
+	if len(text) != hexIDLength || strings.TrimLeft(text, "0123456789abcdef") != "" {
 		return "", fmt.Errorf("invalid node ID %.80q: want 64 lower-case hexadecimal digits", text)
 	}
 	return NodeID(text), nil
@@ -96,7 +102,8 @@ func readSpace(o *object) Space {
 func (c *Client) GetClusterStatus(ctx context.Context) (ClusterStatus, error) {
 	return invoke(ctx, c, readCall("GetClusterStatus", nil), nil, func(o *object) ClusterStatus {
 		return ClusterStatus{
-			LayoutVersion: required[uint64](o, "layoutVersion"), Nodes: listOf(o, "nodes", readNodeStatus),
+			LayoutVersion: required[uint64](o, "layoutVersion"),
+			Nodes:         listOf(o, "nodes", readNodeStatus),
 		}
 	})
 }
@@ -150,6 +157,7 @@ func (c *Client) GetClusterHealth(ctx context.Context) (ClusterHealth, error) {
 		if _, present := o.fields.get(up); !present {
 			up = "storageNodesOk" // its name in Garage 2.0
 		}
+
 		health := ClusterHealth{
 			Status:           HealthStatus(required[string](o, "status")),
 			KnownNodes:       required[uint64](o, "knownNodes"),
@@ -160,9 +168,7 @@ func (c *Client) GetClusterHealth(ctx context.Context) (ClusterHealth, error) {
 			PartitionsQuorum: required[uint64](o, "partitionsQuorum"),
 			PartitionsAllOK:  required[uint64](o, "partitionsAllOk"),
 		}
-		switch health.Status {
-		case Healthy, Degraded, OutOfService:
-		default:
+		if !slices.Contains([]HealthStatus{Healthy, Degraded, OutOfService}, health.Status) {
 			o.errorf("unknown health status %.40q", health.Status)
 		}
 		return health

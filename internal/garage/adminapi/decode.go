@@ -140,10 +140,13 @@ func list[T any](o *object, text json.RawMessage, label string, read func(*objec
 	values := make([]T, 0, min(len(items), maxReserved))
 	item := &object{node: o.node, err: o.err, shared: o.shared}
 	for i, text := range items {
-		if item.raw, item.fields = text, fieldsOf(text, item.fields); item.fields == nil {
+		item.raw = text
+		item.fields = fieldsOf(text, item.fields)
+		if item.fields == nil {
 			o.errorf("%s[%d] is not an object", label, i)
 		}
-		if values = append(values, read(item)); *o.err != nil {
+		values = append(values, read(item))
+		if *o.err != nil {
 			break
 		}
 	}

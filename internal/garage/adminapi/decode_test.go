@@ -470,7 +470,8 @@ func TestGarbage(t *testing.T) {
 		body = body[:rapid.IntRange(0, len(body)).Draw(r, "length")]
 		got, err := tc.call(t.Context(), client(t, "http://member:3903", replying(200, string(body))))
 		if err != nil {
-			if faultOf(t, err); !reflect.ValueOf(got).IsZero() {
+			faultOf(t, err)
+			if !reflect.ValueOf(got).IsZero() {
 				r.Fatalf("%v, and the value %+v", err, got)
 			}
 		}

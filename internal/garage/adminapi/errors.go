@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
@@ -52,7 +53,7 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("call %s on Garage at %s: %s: %s", e.Call, e.Base, e.Class, e.Message)
 }
 
-// Unwrap returns context.DeadlineExceeded, context.Canceled or budget.ErrExhausted if that ended the call, and nil
+// Unwrap returns context.DeadlineExceeded, context.Canceled or memlimit.ErrExhausted if that ended the call, and nil
 // otherwise. Errors from net/http are not wrapped because they can contain the token.
 func (e *Error) Unwrap() error { return e.cause }
 
@@ -78,10 +79,16 @@ func IgnoreNotFound(err error) error {
 	return err
 }
 
-// IgnoreTooLarge returns nil if the call succeeded but its reply was too large to read, and err otherwise. The owner of
-// a bucket decides the size of every reply that describes it.
+// IsTooLarge reports whether the call succeeded but its reply was too large to read. The owner of a bucket decides the
+// size of every reply that describes it.
+func IsTooLarge(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.tooLarge
+}
+
+// IgnoreTooLarge returns nil if IsTooLarge(err), and err otherwise.
 func IgnoreTooLarge(err error) error {
-	if e, ok := errors.AsType[*Error](err); ok && e.tooLarge {
+	if IsTooLarge(err) {
 		return nil
 	}
 	return err
@@ -89,7 +96,7 @@ func IgnoreTooLarge(err error) error {
 
 // IsUnread reports whether the member answered, but its reply exceeded the size limit or the memory budget.
 func IsUnread(err error) bool {
-	return err != nil && IgnoreTooLarge(err) == nil || errors.Is(err, memlimit.ErrExhausted)
+	return IsTooLarge(err) || errors.Is(err, memlimit.ErrExhausted)
 }
 
 // RegionOf returns the S3 region in an error from Garage, or "". No successful reply of the Admin API has it.
@@ -111,35 +118,51 @@ const maxMessage = 500
 
 // fail creates an Error. All call errors must be created here, so that secrets are always redacted.
 func (c *Client) fail(op call, class Class, message string) *Error {
-	message = message[:min(len(message), 16*maxMessage+2*len(c.token()))] // the steps below multiply its size
-	message = hide(hide(message, c.token(), "[token]"), op.secret, "[secret key]")
-	message = strings.Join(strings.Fields(strings.ToValidUTF8(message, "?")), " ")
+	// The message is cut first, because the steps below multiply its size.
+	maxInput := 16*maxMessage + 2*len(c.token())
+	message = message[:min(len(message), maxInput)]
+
+	message = hide(message, c.token(), "[token]")
+	message = hide(message, op.secret, "[secret key]")
+	message = strings.ToValidUTF8(message, "?")
+	message = strings.Join(strings.Fields(message), " ")
 	if len(message) > maxMessage {
 		message = strings.ToValidUTF8(message[:maxMessage-len("…")], "") + "…"
 	}
+
 	return &Error{
-		Class: class, Call: op.endpoint, Base: c.base, Message: cmp.Or(message, "no error message"), mutates: op.mutates,
+		Class:   class,
+		Call:    op.endpoint,
+		Base:    c.base,
+		Message: cmp.Or(message, "no error message"),
+		mutates: op.mutates,
 	}
 }
 
+// hide replaces the secret in a message, in its plain and its escaped forms.
 func hide(message, secret, placeholder string) string {
 	if secret == "" {
 		return message
 	}
+
 	quoted := strconv.Quote(secret) // quotes and backslashes are escaped in JSON and by %q
 	inJSON, _ := json.Marshal(secret)
 	return strings.NewReplacer(
-		secret, placeholder, quoted[1:len(quoted)-1], placeholder, string(inJSON[1:len(inJSON)-1]), placeholder,
+		secret, placeholder,
+		quoted[1:len(quoted)-1], placeholder,
+		string(inJSON[1:len(inJSON)-1]), placeholder,
 	).Replace(message)
 }
 
 // transportError classifies a request that got no complete response.
 func (c *Client) transportError(op call, err error) *Error {
 	class := Unavailable
-	var network *net.OpError
-	if op.mutates && (!errors.As(err, &network) || network.Op != "dial") {
+	network, isNetwork := errors.AsType[*net.OpError](err)
+	neverSent := isNetwork && network.Op == "dial"
+	if op.mutates && !neverSent {
 		class = Ambiguous
 	}
+
 	e := c.fail(op, class, err.Error())
 	for _, cause := range []error{context.DeadlineExceeded, context.Canceled, memlimit.ErrExhausted} {
 		if errors.Is(err, cause) {
@@ -151,20 +174,23 @@ func (c *Client) transportError(op call, err error) *Error {
 
 // status classifies a response with a status other than 200.
 func (c *Client) status(op call, status int, body []byte) *Error {
-	if status == 403 {
+	if status == http.StatusForbidden {
 		return c.fail(op, AccessDenied, "check that the token is the admin_token of this member")
 	}
+
 	var parsed struct{ Code, Message, Region string }
-	if err := decode(body, func(o *object) {
+	err := decode(body, func(o *object) {
 		parsed.Code = required[string](o, "code")
 		parsed.Message = required[string](o, "message")
 		parsed.Region, _ = maybe[string](o, "region").Get()
-	}); err != nil {
-		if status >= 500 {
+	})
+	if err != nil {
+		if status >= http.StatusInternalServerError {
 			return c.fail(op, op.uncertainClass(), fmt.Sprintf("status %d", status))
 		}
 		return c.fail(op, NotUnderstood, fmt.Sprintf("status %d without a Garage error body", status))
 	}
+
 	e := c.apiError(op, status, parsed.Code, parsed.Message)
 	e.region = strings.Clone(parsed.Region[:min(len(parsed.Region), maxMessage)]) // it is cached
 	return e
@@ -189,9 +215,9 @@ func (c *Client) apiError(op call, status int, code, message string) *Error {
 	switch {
 	case code == "AccessDenied":
 		return c.fail(op, AccessDenied, message)
-	case status < 400:
+	case status < http.StatusBadRequest:
 		return c.fail(op, NotUnderstood, fmt.Sprintf("status %d with the error %s: %s", status, code, message))
-	case status < 500 || refusal(code, message):
+	case status < http.StatusInternalServerError || isRefusal(code, message):
 		e := c.fail(op, Refused, message)
 		e.code = code
 		return e
@@ -220,7 +246,8 @@ var refusals = []string{
 	"Invalid number of resync workers",
 }
 
-func refusal(code, message string) bool {
+// isRefusal reports whether an internal error is one of the refusals.
+func isRefusal(code, message string) bool {
 	message = strings.Join(strings.Fields(strings.TrimPrefix(message, "Internal error: ")), " ")
 	return code == "InternalError" && slices.ContainsFunc(refusals, func(begins string) bool {
 		return strings.HasPrefix(message, begins)

@@ -71,13 +71,15 @@ const maxKeyPages = 25
 
 // ListKeys returns the ID, name and times of every key except the marker keys. Garage before 2.5 has no pages, and
 // lists at most 10,000.
-func (c *Client) ListKeys(ctx context.Context) (keys []Key, _ error) {
+func (c *Client) ListKeys(ctx context.Context) ([]Key, error) {
+	var keys []Key
 	from := ""
 	for range maxKeyPages {
 		page, err := invoke(ctx, c, pageCall("ListKeys", from, keysPerPage), nil, readEach(readListedKey))
 		if err != nil {
 			return nil, err
 		}
+
 		for _, key := range page {
 			if key.ID > from && !IsMarkerKey(key.ID) { // a page starts with the last key of the one before
 				keys = append(keys, key)
@@ -88,6 +90,7 @@ func (c *Client) ListKeys(ctx context.Context) (keys []Key, _ error) {
 		}
 		from = page[len(page)-1].ID
 	}
+
 	e := c.fail(readCall("ListKeys", nil), NotUnderstood, fmt.Sprintf("there are more than %d keys", len(keys)))
 	e.tooLarge = true
 	return nil, e

@@ -39,7 +39,8 @@ func HasRole(roles []NodeRole, id NodeID) bool {
 
 func readNodeRole(o *object) NodeRole {
 	return NodeRole{
-		ID: nodeID(o, "id"), Role: readRole(o),
+		ID:               nodeID(o, "id"),
+		Role:             readRole(o),
 		StoredPartitions: maybe[uint64](o, "storedPartitions"),
 		UsableCapacity:   maybe[uint64](o, "usableCapacity"),
 	}
@@ -112,11 +113,14 @@ func (c *Client) GetClusterLayoutHistory(ctx context.Context) (LayoutHistory, er
 			MinAck:         required[uint64](o, "minAck"),
 			Versions: listOf(o, "versions", func(o *object) LayoutVersion {
 				return LayoutVersion{
-					Version: required[uint64](o, "version"), Status: LayoutStatus(required[string](o, "status")),
-					StorageNodes: required[uint64](o, "storageNodes"), GatewayNodes: required[uint64](o, "gatewayNodes"),
+					Version:      required[uint64](o, "version"),
+					Status:       LayoutStatus(required[string](o, "status")),
+					StorageNodes: required[uint64](o, "storageNodes"),
+					GatewayNodes: required[uint64](o, "gatewayNodes"),
 				}
 			}),
 		}
+
 		history.Trackers = ptr.Deref(nestedOrNull(o, "updateTrackers", readTrackers), nil)
 		history.check(o)
 		return history
@@ -128,14 +132,18 @@ func readTrackers(o *object) map[NodeID]Tracker {
 	if len(o.fields) == 0 {
 		o.errorf("updateTrackers has no node")
 	}
+
 	for field, text := range o.fields.all {
 		node, err := ParseNodeID(field)
 		if err != nil {
 			o.errorf("updateTrackers: %v", err)
 		}
+
 		t := o.inner(text, field)
 		trackers[node] = Tracker{
-			Ack: required[uint64](t, "ack"), Sync: required[uint64](t, "sync"), SyncAck: required[uint64](t, "syncAck"),
+			Ack:     required[uint64](t, "ack"),
+			Sync:    required[uint64](t, "sync"),
+			SyncAck: required[uint64](t, "syncAck"),
 		}
 		if *o.err != nil {
 			break
@@ -146,7 +154,8 @@ func readTrackers(o *object) map[NodeID]Tracker {
 
 // check rejects an inconsistent history, so that a draining layout is never mistaken for a settled one.
 func (h LayoutHistory) check(o *object) {
-	current, draining := 0, 0
+	current := 0
+	draining := 0
 	for _, version := range h.Versions {
 		switch version.Status {
 		case Current:
@@ -156,7 +165,7 @@ func (h LayoutHistory) check(o *object) {
 			}
 		case Draining:
 			draining++
-		case Historical:
+		case Historical: // any number of them is consistent
 		default:
 			o.errorf("unknown status %.40q of layout version %d", version.Status, version.Version)
 		}
@@ -184,11 +193,13 @@ func (c *Client) UpdateClusterLayout(ctx context.Context, change LayoutChange) (
 	if len(change.Roles) == 0 && change.Redundancy == nil {
 		return Layout{}, c.fail(op, Refused, "the change is empty")
 	}
+
 	for _, role := range change.Roles {
 		if err := role.check(); err != nil {
 			return Layout{}, c.fail(op, Refused, err.Error())
 		}
 	}
+
 	body := map[string]any{"roles": append([]RoleChange{}, change.Roles...)}
 	if change.Redundancy != nil {
 		body["parameters"] = map[string]ZoneRedundancy{"zoneRedundancy": *change.Redundancy}
@@ -279,6 +290,7 @@ func (c *Client) ClusterLayoutSkipDeadNodes(ctx context.Context, skip SkipDeadNo
 		}
 		return nodes
 	}
+
 	return invoke(ctx, c, writeCall("ClusterLayoutSkipDeadNodes", nil), skip, func(o *object) SkippedNodes {
 		return SkippedNodes{Ack: ids(o, "ackUpdated"), Sync: ids(o, "syncUpdated")}
 	})

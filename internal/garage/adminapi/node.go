@@ -33,6 +33,7 @@ func (c *Client) GetNodeInfo(ctx context.Context) (Answer[NodeInfo], error) {
 		if id := nodeID(o, "nodeId"); id != o.node {
 			o.errorf("the result for node %s has nodeId %s", o.node, id)
 		}
+
 		name := required[string](o, "garageVersion")
 		return NodeInfo{
 			GarageVersion: name,
@@ -152,19 +153,31 @@ const (
 
 // repairTypes maps each repair to its repairType value in the request.
 var repairTypes = map[Repair]any{
-	RepairTables: RepairTables, RepairBlocks: RepairBlocks, RepairVersions: RepairVersions,
-	RepairMultipartUploads: RepairMultipartUploads, RepairBlockRefs: RepairBlockRefs, RepairBlockRC: RepairBlockRC,
-	RepairRebalance: RepairRebalance, RepairAliases: RepairAliases,
-	ScrubStart: scrub("start"), ScrubPause: scrub("pause"), ScrubResume: scrub("resume"), ScrubCancel: scrub("cancel"),
+	RepairTables:           RepairTables,
+	RepairBlocks:           RepairBlocks,
+	RepairVersions:         RepairVersions,
+	RepairMultipartUploads: RepairMultipartUploads,
+	RepairBlockRefs:        RepairBlockRefs,
+	RepairBlockRC:          RepairBlockRC,
+	RepairRebalance:        RepairRebalance,
+	RepairAliases:          RepairAliases,
+
+	ScrubStart:  scrub("start"),
+	ScrubPause:  scrub("pause"),
+	ScrubResume: scrub("resume"),
+	ScrubCancel: scrub("cancel"),
 }
 
 func scrub(command string) map[string]string { return map[string]string{"scrub": command} }
 
 // workers has the name of the worker that each repair starts.
 var workers = map[Repair]string{
-	RepairBlocks: "Block repair worker", RepairVersions: "version repair worker",
-	RepairMultipartUploads: "multipart_upload repair worker", RepairBlockRefs: "block_ref repair worker",
-	RepairBlockRC: "Block refcount repair worker", RepairRebalance: "Block rebalance worker",
+	RepairBlocks:           "Block repair worker",
+	RepairVersions:         "version repair worker",
+	RepairMultipartUploads: "multipart_upload repair worker",
+	RepairBlockRefs:        "block_ref repair worker",
+	RepairBlockRC:          "Block refcount repair worker",
+	RepairRebalance:        "Block rebalance worker",
 }
 
 // SyncedByRepair reports whether RepairTables triggers a sync of table. Other tables sync only periodically: every ten

@@ -6,6 +6,9 @@ import (
 	"slices"
 )
 
+// minCapacity is the smallest capacity of a storage node that Garage accepts, in bytes.
+const minCapacity = 1024
+
 // Capacity is either a size in bytes or the explicit marker for a gateway. The zero value is invalid, because Garage
 // treats a role without a capacity as a gateway and would drain the node.
 type Capacity struct {
@@ -74,13 +77,17 @@ func (c RoleChange) check() error {
 	if _, err := ParseNodeID(string(c.node)); err != nil {
 		return err
 	}
+	if c.remove {
+		return nil
+	}
+
 	bytes, storage := c.role.Capacity.Storage()
 	switch {
-	case c.remove:
 	case c.role.Zone == "":
 		return fmt.Errorf("the role for node %s has no zone", c.node)
-	case storage && bytes < 1024:
-		return fmt.Errorf("the role for node %s has a capacity of %d bytes: want at least 1024, or Gateway()", c.node, bytes)
+	case storage && bytes < minCapacity:
+		return fmt.Errorf("the role for node %s has a capacity of %d bytes: want at least %d, or Gateway()",
+			c.node, bytes, minCapacity)
 	}
 	return nil
 }
@@ -90,6 +97,7 @@ func (c RoleChange) MarshalJSON() ([]byte, error) {
 	if c.remove {
 		return json.Marshal(map[string]any{"id": c.node, "remove": true})
 	}
+
 	change := struct {
 		ID       NodeID   `json:"id"`
 		Zone     string   `json:"zone"`
@@ -138,6 +146,7 @@ func readParameters(o *object) ZoneRedundancy {
 		}
 		return ZoneRedundancy{}
 	}
+
 	z := ZoneRedundancy{AtLeast: required[uint64](o.inner(text, "zoneRedundancy"), "atLeast")}
 	if z.AtLeast == 0 {
 		o.errorf("zoneRedundancy.atLeast must be positive")

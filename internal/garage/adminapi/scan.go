@@ -18,6 +18,7 @@ func fieldsOf(text []byte, reused fields) fields {
 	if !bytes.HasPrefix(text, []byte("{")) {
 		return nil
 	}
+
 	parts := split(text, reused)
 	for i := 0; i < len(parts); i += 2 {
 		if key := parts[i]; isPlainString(key) {
@@ -60,11 +61,13 @@ var isStructural = [256]bool{'"': true, '{': true, '}': true, '[': true, ']': tr
 // split returns the items of a list, or the keys and values of an object in turn. It overwrites reused.
 func split(text []byte, reused []json.RawMessage) []json.RawMessage {
 	parts := make([]json.RawMessage, 0, 32) // on the stack
-	depth, start := 0, 1
+	depth := 0
+	start := 1
 	for i := 0; i < len(text); i++ {
 		if !isStructural[text[i]] {
 			continue
 		}
+
 		switch text[i] {
 		case '"':
 			i = endOfString(text, i)
@@ -73,10 +76,11 @@ func split(text []byte, reused []json.RawMessage) []json.RawMessage {
 			depth++
 			continue
 		case '}', ']':
-			if depth--; depth > 0 {
+			depth--
+			if depth > 0 {
 				continue
 			}
-		default:
+		default: // a comma or a colon
 			if depth > 1 {
 				continue
 			}
@@ -108,8 +112,10 @@ func endOfString(text []byte, start int) int {
 
 // unmarshal is json.Unmarshal with shortcuts for the most frequent values.
 func unmarshal[T any](text []byte, value *T) error {
-	if len(text) > 0 && shortcut(text, value) {
-		return nil
+	if len(text) > 0 {
+		if decoded := shortcut(text, value); decoded {
+			return nil
+		}
 	}
 	decoded := new(T) // keeps value off the heap
 	err := json.Unmarshal(text, decoded)
@@ -117,23 +123,29 @@ func unmarshal[T any](text []byte, value *T) error {
 	return err
 }
 
-func shortcut(text []byte, value any) (done bool) {
+// shortcut decodes text into value without encoding/json, and reports whether that was possible.
+func shortcut(text []byte, value any) bool {
 	switch value := value.(type) {
 	case *json.RawMessage:
-		*value, done = text, true
+		*value = text
+		return true
 	case *[]json.RawMessage:
-		if done = text[0] == '['; done {
+		if text[0] == '[' {
 			*value = split(text, nil)
+			return true
 		}
 	case *string:
-		if done = isPlainString(text); done {
+		if isPlainString(text) {
 			*value = string(text[1 : len(text)-1])
+			return true
 		}
 	case *uint64:
 		number, err := strconv.ParseUint(string(text), 10, 64)
-		*value, done = number, err == nil
+		*value = number
+		return err == nil
 	case *bool:
-		*value, done = text[0] == 't', text[0] == 't' || text[0] == 'f'
+		*value = text[0] == 't'
+		return text[0] == 't' || text[0] == 'f'
 	}
-	return done
+	return false
 }

@@ -28,13 +28,18 @@ func ScrubOf(workers []Worker) Scrub {
 	if i < 0 {
 		return Scrub{}
 	}
+
+	worker := workers[i]
 	state := Scrub{Enabled: true}
-	_, state.Running = workers[i].Progress.Get()
-	state.Corruptions, _ = workers[i].PersistentErrors.Get()
-	if last := workers[i].LastError; last != nil && !strings.HasSuffix(last.Message, "not found on node") {
-		state.ReadError = last // and not a block that was deleted meanwhile
+	_, state.Running = worker.Progress.Get()
+	state.Corruptions, _ = worker.PersistentErrors.Get()
+
+	// A block that was deleted during the scrub is not a read error.
+	if last := worker.LastError; last != nil && !strings.HasSuffix(last.Message, "not found on node") {
+		state.ReadError = last
 	}
-	for _, line := range workers[i].Freeform {
+
+	for _, line := range worker.Freeform {
 		if at, err := time.Parse("Last scrub completed at "+time.RFC3339, line); err == nil && at.Unix() > 0 {
 			state.CompletedAt = at
 		}

@@ -34,16 +34,17 @@ func (s *sharedEntries) load(name string, text []byte) any {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.values[entryKey{name, string(text)}]
+	return s.values[entryKey{name: name, text: string(text)}]
 }
 
 func (s *sharedEntries) store(name string, text []byte, value any) {
-	if s != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.values[entryKey{name, string(text)}] = value
-		s.savings.Add(-int64(len(text)))
+	if s == nil {
+		return
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.values[entryKey{name: name, text: string(text)}] = value
+	s.savings.Add(-int64(len(text)))
 }
 
 // takeSavings returns the savings since the last call, in bytes.
@@ -61,7 +62,11 @@ func shared[T any](o *object, field string, read func(*object, string) T) T {
 	value, found := o.shared.load(field, text).(T)
 	if found {
 		o.shared.savings.Add(int64(memlimit.SizeOf(value)))
-	} else if value = read(o, field); *o.err == nil {
+		return value
+	}
+
+	value = read(o, field)
+	if *o.err == nil {
 		o.shared.store(field, text, value)
 	}
 	return value

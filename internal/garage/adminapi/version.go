@@ -30,10 +30,12 @@ func ParseVersion(text string) fact.Fact[Version] {
 	if found == nil {
 		return unknown
 	}
+
 	var v Version
 	for i, into := range []*int{&v.Major, &v.Minor, &v.Patch} {
 		var err error
-		if *into, err = strconv.Atoi(found[i+1]); err != nil {
+		*into, err = strconv.Atoi(found[i+1])
+		if err != nil {
 			return unknown
 		}
 	}

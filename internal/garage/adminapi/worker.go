@@ -71,10 +71,12 @@ func ResyncWorkers(workers []Worker) []Worker {
 		_, enabled := w.QueueLength.Get()
 		return !strings.HasPrefix(w.Name, ResyncWorker) || !enabled
 	})
+
 	buffer, exists := findResyncBuffer(workers)
 	if !exists {
 		return resync
 	}
+
 	for i := range resync {
 		w := &resync[i]
 		queued, _ := w.QueueLength.Get()
@@ -119,9 +121,9 @@ func PostponesRepairs(workers []Worker) bool {
 	return exists
 }
 
-// AwaitsRetry reports whether a node that lists that many block errors may not have retried further ones. Since Garage
-// 2.5, "block retry-now" clears the errors without waking the resync workers, which can sleep for another hour. A
-// sleeping worker still reports the count from its last step.
+// AwaitsRetry reports whether the node may have failed blocks beyond the listed number, which it has not retried yet.
+// Since Garage 2.5, "block retry-now" clears the errors without waking the resync workers, which can sleep for another
+// hour. A sleeping worker still reports the count from its last step.
 func AwaitsRetry(workers []Worker, listed int) bool {
 	return PostponesRepairs(workers) && slices.ContainsFunc(ResyncWorkers(workers), func(w Worker) bool {
 		count, _ := w.PersistentErrors.Get()
@@ -185,9 +187,7 @@ func readState(o *object) WorkerState {
 		})
 		return WorkerThrottled
 	}
-	switch word {
-	case WorkerBusy, WorkerIdle, WorkerDone:
-	default:
+	if !slices.Contains([]WorkerState{WorkerBusy, WorkerIdle, WorkerDone}, word) {
 		o.errorf("unknown worker state %.40q", word)
 	}
 	return word
@@ -232,15 +232,18 @@ func (c *Client) ListBlockErrors(ctx context.Context) (Answer[[]BlockError], err
 	seconds := func(o *object, field string) time.Duration {
 		return time.Duration(required[uint32](o, field)) * time.Second
 	}
+
 	return invokeNode(ctx, c, readCall("ListBlockErrors", nil), nil, readEach(func(o *object) BlockError {
 		hash := required[string](o, "blockHash")
-		if len(hash) > 64 { // callers remember hashes
+		if len(hash) > hexIDLength { // callers keep the hashes in memory
 			o.errorf("blockHash is too long")
 		}
 		return BlockError{
-			Hash: hash, References: required[uint64](o, "refcount"),
+			Hash:       hash,
+			References: required[uint64](o, "refcount"),
 			Errors:     required[uint64](o, "errorCount"),
-			LastTryAgo: seconds(o, "lastTrySecsAgo"), NextTryIn: seconds(o, "nextTryInSecs"),
+			LastTryAgo: seconds(o, "lastTrySecsAgo"),
+			NextTryIn:  seconds(o, "nextTryInSecs"),
 		}
 	}))
 }

@@ -30,6 +30,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+const (
+	// tokenBytes is the number of random bytes in a token.
+	tokenBytes = 32
+	// handlePoll is the retry interval while external servers do not accept the token.
+	handlePoll = 10 * time.Second
+)
+
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	watches := builder.ControllerManagedBy(mgr).
@@ -37,11 +44,14 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		Watches(&v1beta2.GarageCluster{}, env.EnqueueAll(&v1beta1.GarageAdminTokenList{}), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageAdminToken]{
 		Kind: resource.Kind[*v1beta1.GarageAdminToken]{
-			Name: v1beta1.KindGarageAdminToken, Object: &v1beta1.GarageAdminToken{},
-			Finalizer:   v1beta1.FinalizerAdminToken,
-			ReadyReason: v1beta1.ReasonTokenReady, ReadyMessage: "The GarageCluster refers to the token's Secret.",
+			Name:         v1beta1.KindGarageAdminToken,
+			Object:       &v1beta1.GarageAdminToken{},
+			Finalizer:    v1beta1.FinalizerAdminToken,
+			ReadyReason:  v1beta1.ReasonTokenReady,
+			ReadyMessage: "The GarageCluster refers to the token's Secret.",
 		},
-		Sync: sync, Finalize: finalize,
+		Sync:     sync,
+		Finalize: finalize,
 	})
 }
 
@@ -73,8 +83,8 @@ func users(
 // neededBy returns the name of a cluster that is not being torn down, or "".
 func neededBy(clusters []v1beta2.GarageCluster) (user string) {
 	for _, cluster := range clusters {
-		if !cluster.MayTearDown() {
-			user = min(cmp.Or(user, cluster.Name), cluster.Name) // the cache lists in random order
+		if !cluster.MayTearDown() && (user == "" || cluster.Name < user) { // the cache lists in random order
+			user = cluster.Name
 		}
 	}
 	return user
@@ -94,12 +104,14 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 	if err != nil {
 		return err
 	}
+
 	reportUse(s, neededBy(clusters))
 	name := managed.Locate(token, token.Spec.ClusterRef)
 	if name.Namespace != token.Namespace {
 		return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.clusterRef must be in the same namespace.").
 			With(wait.Do("Create the GarageAdminToken in namespace " + name.Namespace))
 	}
+
 	target, err := connect.Resolve(ctx, s.Client, name)
 	if err != nil {
 		return managed.ClusterNotReady(name, err)
@@ -110,7 +122,9 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 	if err := writeSecret(ctx, s, token, target.Cluster); err != nil {
 		return err
 	}
-	if ref := secretRef(token); !usesToken(target.Cluster, token) {
+
+	if !usesToken(target.Cluster, token) {
+		ref := secretRef(token)
 		return resource.Waiting(v1beta1.ReasonTokenNotUsed, "GarageCluster %s does not use the token.", target.Cluster.Name).
 			With(wait.Do(fmt.Sprintf("Set its adminTokenSecretRef to {name: %s, key: %s}", ref.Name, ref.Key)))
 	}
@@ -119,7 +133,7 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 		return resource.Waiting(v1beta1.ReasonClusterNotReady,
 			"The servers of GarageCluster %s do not accept the token, or do not answer.", target.Cluster.Name).
 			With(wait.Do("Copy it from Secret " + secretRef(token).Name + " to their admin_token")).
-			After(10 * time.Second)
+			After(handlePoll)
 	}
 	return nil
 }
@@ -127,16 +141,19 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 func writeSecret(
 	ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken, cluster *v1beta2.GarageCluster,
 ) error {
-	t, ref := token.Spec.SecretTemplate, secretRef(token)
+	t := token.Spec.SecretTemplate
+	ref := secretRef(token)
 	plan, err := render.Listeners(cluster)
 	if err != nil {
 		return err
 	}
+
 	live, err := s.ReadSecret(ctx, ref.Name)
 	if err != nil {
 		return err
 	}
-	value := cmp.Or(string(live.Data[ref.Key]), managed.RandomHex(32))
+
+	value := cmp.Or(string(live.Data[ref.Key]), managed.RandomHex(tokenBytes))
 	data := map[string][]byte{ref.Key: []byte(value)}
 	if ptr.Deref(t.IncludeEndpoint, true) {
 		external := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{}).AdminAPIEndpoint
@@ -145,9 +162,11 @@ func writeSecret(
 	if err := s.WriteSecret(ctx, live, t.SecretMetadata, corev1.SecretTypeOpaque, data); err != nil {
 		return err
 	}
+
 	if token.Status.TokenID != "" && len(live.Data[ref.Key]) == 0 {
 		s.Events.Warning(token, nil, "TokenReplaced", "Replace", "Secret "+ref.Name+" had lost its token and has a new one")
 	}
+
 	token.Status.SecretRef = &v1beta1.ObjectReference{Namespace: token.Namespace, Name: ref.Name}
 	token.Status.TokenID = fingerprint(value)
 	return nil
@@ -163,27 +182,36 @@ func finalize(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdmi
 	return err
 }
 
+// release blocks the deletion while a GarageCluster needs the token, and records a token that stays valid.
 func release(ctx context.Context, s *managed.Session, reader client.Reader, token *v1beta1.GarageAdminToken) error {
 	if token.Status.SecretRef == nil {
 		ref := secretRef(token)
 		live, err := s.ReadSecret(ctx, ref.Name)
-		if apierrors.IsForbidden(err) || err == nil && s.Identity().Relation(token, live) == owner.Unrelated {
-			return nil // the Secret belongs to the user, or is deleted with its namespace
-		} else if err != nil {
+		if apierrors.IsForbidden(err) {
+			return nil // the Secret is deleted with its namespace
+		}
+		if err != nil {
 			return err
+		}
+		if s.Identity().Relation(token, live) == owner.Unrelated {
+			return nil // the Secret belongs to the user
 		}
 		token.Status.TokenID = fingerprint(string(live.Data[ref.Key]))
 	}
+
 	clusters, err := users(ctx, reader, token)
 	if err != nil {
 		return err
 	}
 	if user := neededBy(clusters); user != "" {
 		reportUse(s, user)
-		return cmp.Or[error](cancelDeletion(ctx, s, token), resource.Waiting(v1beta1.ReasonTokenInUse,
-			"GarageCluster %s still uses the token.", user).
-			With(wait.Do("Change or remove its adminTokenSecretRef"), canceldeletion.Remedy))
+		if err := cancelDeletion(ctx, s, token); err != nil {
+			return err
+		}
+		return resource.Waiting(v1beta1.ReasonTokenInUse, "GarageCluster %s still uses the token.", user).
+			With(wait.Do("Change or remove its adminTokenSecretRef"), canceldeletion.Remedy)
 	}
+
 	// The token of a cluster with Pods stops working with them.
 	for _, cluster := range clusters {
 		if cluster.Spec.ConnectTo != nil {
@@ -199,7 +227,8 @@ func cancelDeletion(ctx context.Context, s *managed.Session, token *v1beta1.Gara
 	secret, err := s.ReadSecret(ctx, secretRef(token).Name)
 	if apierrors.IsForbidden(err) { // a watched namespace is being deleted
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	return s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending, secret)

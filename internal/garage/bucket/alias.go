@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -37,19 +38,26 @@ func (s *syncer) alias() string { return aliasOf(s.bucket) }
 // syncAliases adds the new alias before it removes the old ones, so that the bucket always has a name. In an exchange,
 // one bucket moves to a temporary name first. That derives from its ID, so it needs no journal.
 func (s *syncer) syncAliases(ctx context.Context) error {
-	temporary, journal := fmt.Sprintf("renaming-%.32s", s.observed.ID), s.bucket.Status.ManagedGlobalAliases
-	err := s.explainAlias(ctx, s.rename(ctx, s.alias(), union(journal, temporary)))
-	if resource.ReasonOf(err) == v1beta1.ReasonBucketConflict && s.isSwapping(ctx) {
-		err = cmp.Or(s.rename(ctx, temporary, journal), err)
+	temporary := fmt.Sprintf("renaming-%.32s", s.observed.ID)
+	journal := s.bucket.Status.ManagedGlobalAliases
+	renameErr := s.rename(ctx, s.alias(), union(journal, temporary))
+	renameErr = s.explainAlias(ctx, renameErr)
+	if resource.ReasonOf(renameErr) == v1beta1.ReasonBucketConflict && s.isSwapping(ctx) {
+		if err := s.rename(ctx, temporary, journal); err != nil {
+			renameErr = err
+		}
 	}
-	return cmp.Or(passOnName(ctx, s), err)
+	if err := s.passOnName(ctx); err != nil {
+		return err
+	}
+	return renameErr
 }
 
 // rename gives the bucket a global alias, and then removes those of the obsolete ones that it has.
 func (s *syncer) rename(ctx context.Context, name string, obsolete []string) error {
 	id := s.observed.ID
 	if !slices.Contains(s.observed.GlobalAliases, name) {
-		if err := checkReserved(ctx, s, name); err != nil {
+		if err := s.checkReserved(ctx, name); err != nil {
 			return err
 		}
 		if err := s.record(s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: name})); err != nil {
@@ -57,6 +65,7 @@ func (s *syncer) rename(ctx context.Context, name string, obsolete []string) err
 		}
 		s.Emit("AliasAdded", "Added the global alias %s", name)
 	}
+
 	for _, old := range obsolete {
 		if old == s.alias() || !slices.Contains(s.observed.GlobalAliases, old) {
 			continue
@@ -70,12 +79,13 @@ func (s *syncer) rename(ctx context.Context, name string, obsolete []string) err
 		}
 		s.Emit("AliasRemoved", "Removed the global alias %s", old)
 	}
+
 	s.bucket.Status.ManagedGlobalAliases = []string{s.alias()}
 	return nil
 }
 
-// heirOf returns the GarageBucket of the same namespace that has journalled the name in a bucket's status, or nil.
-func heirOf(ctx context.Context, s *syncer, from *v1beta1.GarageBucket) *v1beta1.GarageBucket {
+// heirOf returns the GarageBucket of the same namespace that waits for the alias in from's status, or nil.
+func (s *syncer) heirOf(ctx context.Context, from *v1beta1.GarageBucket) *v1beta1.GarageBucket {
 	waiting, _ := s.ListBuckets(ctx, managed.DeclaringAlias(from.Status.GlobalAlias))
 	for i, other := range waiting {
 		if other.Namespace == from.Namespace && other.DeletionTimestamp == nil &&
@@ -87,27 +97,31 @@ func heirOf(ctx context.Context, s *syncer, from *v1beta1.GarageBucket) *v1beta1
 }
 
 // passOnName gives the name that the bucket has lost to its heir. Until then it stays in the status, which reserves it.
-func passOnName(ctx context.Context, s *syncer) error {
+func (s *syncer) passOnName(ctx context.Context) error {
 	name := s.bucket.Status.GlobalAlias
 	if name == "" || slices.Contains(s.observed.GlobalAliases, name) {
 		return nil
 	}
-	heir := heirOf(ctx, s, s.bucket)
+
+	heir := s.heirOf(ctx, s.bucket)
 	if heir == nil || heir.UID == s.bucket.UID {
 		return nil
 	}
 	if _, err := s.Garage.GetBucketByAlias(ctx, name); !errors.Is(err, adminapi.ErrNoSuchBucket) {
 		return adminapi.IgnoreTooLarge(err)
 	}
-	if checkReserved(ctx, s, name) != nil { // a Problem would end this bucket's own reservation
+	if s.checkReserved(ctx, name) != nil { // a Problem would end this bucket's own reservation
 		return fmt.Errorf("a GarageBucket of another namespace also has the name %s in its status", name)
 	}
+
 	id := heir.Status.BucketID
 	if marked, err := s.ReadMarker(ctx, id); err != nil || !marked.Names(s.OwnerID, heir) {
 		return adminapi.IgnoreNotFound(err)
 	}
+
 	_, err := s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: name})
-	if s.Buckets.Forget(s.Target, id); err == nil {
+	s.Buckets.Forget(s.Target, id)
+	if err == nil {
 		s.Events.Action(heir, s.bucket, "AliasAdded", "Sync", "Added the global alias "+name)
 	}
 	return err
@@ -115,10 +129,11 @@ func passOnName(ctx context.Context, s *syncer) error {
 
 // checkReserved returns a Problem while the name moves between two buckets of another namespace. A tenant's
 // status, which may be forged, never restricts the cluster's namespace.
-func checkReserved(ctx context.Context, s *syncer, name string) error {
+func (s *syncer) checkReserved(ctx context.Context, name string) error {
 	holders, err := s.ListBuckets(ctx, managed.WithAlias(name))
 	for _, from := range holders {
-		if s.IsTenant() && from.Namespace != s.bucket.Namespace && aliasOf(&from) != name && heirOf(ctx, s, &from) != nil {
+		isLeavingElsewhere := from.Namespace != s.bucket.Namespace && aliasOf(&from) != name
+		if s.IsTenant() && isLeavingElsewhere && s.heirOf(ctx, &from) != nil {
 			return nameTaken(name, "", false)
 		}
 	}
@@ -128,11 +143,18 @@ func checkReserved(ctx context.Context, s *syncer, name string) error {
 // leaving returns the GarageBucket that has the alias but declares another, or nil. It prefers the own namespace.
 func (s *syncer) leaving(ctx context.Context, alias string) *v1beta1.GarageBucket {
 	holders, _ := s.ListBuckets(ctx, managed.WithAlias(alias))
-	i := max(slices.IndexFunc(holders, func(b v1beta1.GarageBucket) bool { return b.Namespace == s.bucket.Namespace }), 0)
-	if len(holders) == 0 || aliasOf(&holders[i]) == alias {
+	if len(holders) == 0 {
 		return nil
 	}
-	return &holders[i]
+
+	holder := lists.Find(holders, func(b v1beta1.GarageBucket) bool { return b.Namespace == s.bucket.Namespace })
+	if holder == nil {
+		holder = &holders[0]
+	}
+	if aliasOf(holder) == alias {
+		return nil
+	}
+	return holder
 }
 
 // isSwapping reports whether the bucket waits for a name in a cycle of renames, where one must give up its own first.
@@ -140,8 +162,12 @@ func (s *syncer) leaving(ctx context.Context, alias string) *v1beta1.GarageBucke
 func (s *syncer) isSwapping(ctx context.Context) bool {
 	next := s.bucket
 	for range maxSwap {
-		if next = s.leaving(ctx, aliasOf(next)); next == nil || next.UID == s.bucket.UID {
-			return next != nil
+		next = s.leaving(ctx, aliasOf(next))
+		if next == nil {
+			return false
+		}
+		if next.UID == s.bucket.UID {
+			return true
 		}
 		if next.DeletionTimestamp != nil || readyReason(next) != v1beta1.ReasonBucketConflict {
 			break
@@ -157,7 +183,9 @@ func (s *syncer) explainAlias(ctx context.Context, err error) error {
 		errors.Is(err, adminapi.ErrInvalidRequest) && strings.Contains(err.Error(), "Invalid bucket name"):
 		return s.invalidAlias()
 	case errors.Is(err, adminapi.ErrBucketExists), errors.Is(err, adminapi.ErrInvalidRequest):
-		return cmp.Or(s.checkAliasIsFree(ctx), err)
+		if conflict := s.checkAliasIsFree(ctx); conflict != nil {
+			return conflict
+		}
 	}
 	return err
 }
@@ -167,16 +195,19 @@ func (s *syncer) invalidAlias() error {
 		With(wait.EditSpec("Choose another spec.globalAlias"))
 }
 
+// checkAliasIsFree returns a Problem if another bucket has the declared global alias.
 func (s *syncer) checkAliasIsFree(ctx context.Context) error {
 	if other := s.leaving(ctx, s.alias()); other != nil {
 		key := client.ObjectKeyFromObject(other)
 		return resource.Blocked(gateReleased.Closedf("Waiting for GarageBucket %s to give up the name %s.", key, s.alias())).
 			With(resource.Inspect("Check its Ready condition", v1beta1.KindGarageBucket, key)).After(aliasPoll)
 	}
+
 	other, err := s.readNamed(ctx)
 	if err != nil {
 		return adminapi.IgnoreNotFound(err)
 	}
+
 	isNew := s.bucket.Status.BucketID == ""
 	if isNew && s.hasIdentity(other) { // the list was out of date
 		s.Inventory.NoteMarked(s.Identity(), nil)

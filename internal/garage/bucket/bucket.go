@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/garage/website"
 	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -40,8 +41,12 @@ import (
 // Survey returns the drift check of all buckets.
 func Survey(env managed.Env) managed.Survey[adminapi.Bucket] {
 	return managed.Survey[adminapi.Bucket]{
-		Observations: env.Buckets, Clusters: env.Client, Pool: env.Pool, List: (*adminapi.Client).ListBucketsInfo,
-		ID: func(bucket adminapi.Bucket) string { return bucket.ID }, Agrees: agrees,
+		Observations: env.Buckets,
+		Clusters:     env.Client,
+		Pool:         env.Pool,
+		List:         (*adminapi.Client).ListBucketsInfo,
+		ID:           func(bucket adminapi.Bucket) string { return bucket.ID },
+		Agrees:       agrees,
 	}
 }
 
@@ -50,6 +55,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	if err := mgr.Add(Survey(env)); err != nil {
 		return err
 	}
+
 	list := &v1beta1.GarageBucketList{}
 	heirs := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, object client.Object) []reconcile.Request {
 		if b := object.(*v1beta1.GarageBucket); b.Status.GlobalAlias != "" && b.Status.GlobalAlias != aliasOf(b) {
@@ -57,6 +63,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		}
 		return nil
 	})
+
 	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageBucket{}, managed.Edits).
 		Watches(&v1beta1.GarageBucket{}, heirs).
@@ -64,11 +71,15 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageBucket]{
 		Kind: resource.Kind[*v1beta1.GarageBucket]{
-			Name: v1beta1.KindGarageBucket, Object: &v1beta1.GarageBucket{}, Finalizer: v1beta1.FinalizerBucket,
-			ReadyReason: v1beta1.ReasonBucketReady, ReadyMessage: "The bucket matches the spec.",
+			Name:         v1beta1.KindGarageBucket,
+			Object:       &v1beta1.GarageBucket{},
+			Finalizer:    v1beta1.FinalizerBucket,
+			ReadyReason:  v1beta1.ReasonBucketReady,
+			ReadyMessage: "The bucket matches the spec.",
 		},
-		Sync: syncWithRoute, Finalize: finalizeWithRoute,
-		Cluster: func(bucket *v1beta1.GarageBucket) v1beta1.ObjectReference { return bucket.Spec.ClusterRef },
+		Sync:     syncWithRoute,
+		Finalize: finalizeWithRoute,
+		Cluster:  func(bucket *v1beta1.GarageBucket) v1beta1.ObjectReference { return bucket.Spec.ClusterRef },
 	})
 }
 
@@ -90,7 +101,8 @@ func syncWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta
 	if resource.IsSkip(err) {
 		return err
 	}
-	return cmp.Or(err, website.Sync(ctx, session, bucket))
+	routeErr := website.Sync(ctx, session, bucket)
+	return cmp.Or(err, routeErr)
 }
 
 // finalizeWithRoute does the same while a deletion waits. Afterwards, the garbage collector deletes the route.
@@ -99,23 +111,29 @@ func finalizeWithRoute(ctx context.Context, session *managed.Session, bucket *v1
 	if err == nil || resource.IsSkip(err) || bucket.Status.WebsiteExposure == nil {
 		return err
 	}
-	return cmp.Or(err, website.Sync(ctx, session, bucket))
+	routeErr := website.Sync(ctx, session, bucket)
+	return cmp.Or(err, routeErr)
 }
 
 func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
-	s, started := &syncer{Session: session, bucket: bucket}, time.Now()
+	s := &syncer{Session: session, bucket: bucket}
+	started := time.Now()
 	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef); err != nil {
-		return evict(ctx, s, err)
+		return s.evict(ctx, err)
 	}
 	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.enforceLimits(ctx), s.AddFinalizer(ctx)); err != nil {
+
+	limitsErr := s.enforceLimits(ctx)
+	finalizerErr := s.AddFinalizer(ctx)
+	if err := cmp.Or(limitsErr, finalizerErr); err != nil {
 		return err
 	}
 	if err := s.ensureBucket(ctx); err != nil {
 		return err
 	}
+
 	err := s.configure(ctx)
 	if resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.IgnoreProblem(err) != nil {
 		s.Buckets.Forget(s.Target, s.observed.ID)
@@ -124,12 +142,17 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	if s.isFresh {
 		s.Buckets.Put(s.Target, s.observed.ID, s.Version(), s.observed, started)
 	}
+
 	s.fillStatus()
-	if err == nil && s.observed.Website.Enabled && bucket.Spec.Website != nil && !s.Target.ServesWebsites() {
+	wantsWebsite := s.observed.Website.Enabled && bucket.Spec.Website != nil
+	if err == nil && wantsWebsite && !s.Target.ServesWebsites() {
 		err = resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is usable, but its website is not served.").
 			With(wait.Do("Set spec.webApi.enabled of the GarageCluster to true, or remove spec.website"))
 	}
-	return cmp.Or(s.reportPermissions(ctx), err, s.checkQuotas())
+
+	permissionsErr := s.reportPermissions(ctx)
+	quotaErr := s.checkQuotas()
+	return cmp.Or(permissionsErr, err, quotaErr)
 }
 
 // record keeps the result of a successful Admin API call. If it has no markers, the known ones stay.
@@ -140,18 +163,21 @@ func (s *syncer) record(observed adminapi.Bucket, err error) error {
 	if len(observed.Markers) == 0 && observed.ID == s.observed.ID {
 		observed.Markers = s.observed.Markers
 	}
-	s.observed, s.isFresh = observed, true
+	s.observed = observed
+	s.isFresh = true
 	return nil
 }
 
 func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
-	s, id := &syncer{Session: session, bucket: bucket}, bucket.Status.BucketID
+	s := &syncer{Session: session, bucket: bucket}
+	id := bucket.Status.BucketID
 	if bucket.Spec.DeletionPolicy != v1beta1.DeletionDelete {
 		if id != "" {
 			s.Emit("BucketRetained", "Retained bucket %s. A GarageBucket with this name takes it back", id)
 		}
 		return nil
 	}
+
 	// A cancellation comes first, because the bucket may have become empty since the request.
 	if bucket.Annotations[v1beta1.AnnotationDeletionPending] == string(bucket.UID) {
 		if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
@@ -159,12 +185,20 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 		}
 		return s.deleteIfHeld(ctx)
 	}
-	if err := s.deleteIfHeld(ctx); err != nil { // whatever it waits for, an apply must be noticed from now on
-		return cmp.Or(s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending), err)
+
+	deleteErr := s.deleteIfHeld(ctx)
+	if deleteErr == nil {
+		return nil
 	}
-	return nil
+
+	// The deletion has to wait. From now on, applying the manifest again must cancel it.
+	if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
+		return err
+	}
+	return deleteErr
 }
 
+// deleteIfHeld deletes the bucket, unless another resource holds it or the cluster is gone.
 func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	bucket := s.bucket
 	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
@@ -176,14 +210,20 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 			"Nothing was deleted in Garage: "+gone.Error())
 		return nil
 	}
-	switch isHeld, err := s.checkHeld(ctx); {
-	case err != nil:
+
+	isHeld, err := s.checkHeld(ctx)
+	if err != nil {
 		return managed.Skippable(err)
-	case !isHeld:
+	}
+	if !isHeld {
 		return nil
 	}
-	denied := evict(ctx, s, s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef))
-	if err := cmp.Or(s.enforceLimits(ctx), denied); err != nil { // the deletion can wait while keys still write
+
+	// The grant and its limits still apply, because keys can write for as long as the deletion waits.
+	denied := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef)
+	denied = s.evict(ctx, denied)
+	limitsErr := s.enforceLimits(ctx)
+	if err := cmp.Or(limitsErr, denied); err != nil {
 		return managed.Skippable(err)
 	}
 	bucket.Status.BucketID = s.observed.ID
@@ -196,6 +236,7 @@ func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
 	if err := s.record(s.readMarkers(ctx)); err != nil {
 		return false, adminapi.IgnoreNotFound(err)
 	}
+
 	verdict, err := s.verdict(ctx)
 	if s.bucket.Status.BucketID == "" {
 		return verdict == owner.Held && s.hasIdentity(s.observed), nil
@@ -207,20 +248,22 @@ func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
 	return true, err
 }
 
-// readMarkers returns the bucket that the GarageBucket may hold. Its owner can make the reply about it too large, and
-// other tenants the list, so either is enough.
+// readMarkers returns the bucket that the GarageBucket may hold. It tries the list of buckets and then the single
+// bucket, because tenants can make either reply too large to read.
 func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
 	all, err := s.Inventory.Buckets(ctx, s.Garage, s.Started)
 	id := cmp.Or(s.bucket.Status.BucketID, s.bucket.Spec.BucketID, marker.FindBucket(all, s.Identity(), s.alias()))
-	switch i := slices.IndexFunc(all, func(bucket adminapi.Bucket) bool { return bucket.ID == id }); {
-	case i >= 0:
-		return all[i], nil
+	if listed, found := lists.Lookup(all, func(bucket adminapi.Bucket) bool { return bucket.ID == id }); found {
+		return listed, nil
+	}
+
+	switch {
 	case adminapi.IgnoreTooLarge(err) != nil:
 		return adminapi.Bucket{}, err
 	case s.bucket.Status.BucketID != "":
 		err := s.read(ctx, id)
 		return s.observed, err
-	case err != nil:
+	case adminapi.IsTooLarge(err):
 		return s.Garage.GetBucketByAlias(ctx, s.alias())
 	}
 	return adminapi.Bucket{}, adminapi.ErrNoSuchBucket
@@ -232,6 +275,7 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 	if err != nil || !policy.DeletesBucket(s.bucket, managers) {
 		return err
 	}
+
 	err = s.Garage.DeleteBucket(ctx, id)
 	if err == nil {
 		s.Emit("BucketDeleted", "Deleted bucket %s and any incomplete uploads", id)
@@ -242,6 +286,7 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 	if err := s.record(s.Garage.GetBucket(ctx, id)); err != nil {
 		return err
 	}
+
 	s.fillStatus()
 	return resource.Stalled(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty.").After(s.RetryPeriod).With(
 		wait.EditSpec("To keep it, set spec.deletionPolicy to Retain"), canceldeletion.Remedy,

@@ -29,19 +29,24 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 	case id == "" && s.bucket.Spec.BucketID != "":
 		return s.adopt(ctx, s.bucket.Spec.BucketID)
 	case id == "":
-		if found, err := s.find(ctx, s.Inventory.LastMarked(s.Identity())); err != nil {
+		found, err := s.find(ctx, s.Inventory.LastMarked(s.Identity()))
+		if err != nil {
 			return err
-		} else if found {
+		}
+		if found {
 			return s.hold(ctx)
 		}
 		return s.create(ctx)
 	}
+
 	surveyed := len(s.bucket.Status.BlockedSettings) == 0 // the object count decides whether those are applied
 	if cached, ok := s.Buckets.Get(s.Target, id, s.Version(), surveyed); ok && len(cached.Markers) > 0 {
 		s.observed = cached
 		return s.hold(ctx)
 	}
-	switch err := s.read(ctx, id); {
+
+	err := s.read(ctx, id)
+	switch {
 	case errors.Is(err, adminapi.ErrNoSuchBucket):
 		return s.replaceMissing(ctx, id)
 	case err != nil:
@@ -69,10 +74,12 @@ func (s *syncer) hasIdentity(bucket adminapi.Bucket) bool {
 // verdict returns a Problem unless the GarageBucket may use the observed bucket. Without a marker, that takes the same
 // grant as an adoption, because a tenant may be able to write any ID into its status.
 func (s *syncer) verdict(ctx context.Context) (owner.Verdict, error) {
-	marked, id := marker.OfBucket(s.observed), s.observed.ID
-	if marked.Holder == "" && s.WasHeld(s.bucket, "bucket "+id) {
-		return owner.Unmarked, nil
-	} else if marked.Holder == "" {
+	marked := marker.OfBucket(s.observed)
+	id := s.observed.ID
+	if marked.IsZero() {
+		if s.WasHeld(s.bucket, "bucket "+id) {
+			return owner.Unmarked, nil
+		}
 		return owner.Unmarked, s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
 	return s.Verdict("bucket "+id, marked.Identity, marked.Holder, marked.Cluster, s.bucket.Status.Holder)
@@ -84,30 +91,41 @@ func (s *syncer) dropForeignID(ctx context.Context, verdict owner.Verdict) error
 	if verdict != owner.Foreign || !marked.IsFrom(s.OwnerID) || marked.Cluster != s.ClusterID {
 		return nil
 	}
+
 	s.Events.Warning(s.bucket, nil, "StatusReset", "Sync", "status.bucketId named the bucket of another GarageBucket")
 	s.bucket.Status = v1beta1.GarageBucketStatus{
-		ResourceStatus: s.bucket.Status.ResourceStatus, WebsiteExposure: s.bucket.Status.WebsiteExposure,
+		ResourceStatus:  s.bucket.Status.ResourceStatus,
+		WebsiteExposure: s.bucket.Status.WebsiteExposure,
 	}
-	return cmp.Or(s.SaveStatus(ctx), resource.ErrStale)
+	if err := s.SaveStatus(ctx); err != nil {
+		return err
+	}
+	return resource.ErrStale
 }
 
 // hold checks that the GarageBucket may change the observed bucket, and takes it back if the status has no journal.
 func (s *syncer) hold(ctx context.Context) error {
 	status := &s.bucket.Status
-	verdict, err := s.verdict(ctx)
+	verdict, refusal := s.verdict(ctx)
 	isCurrent := verdict == owner.Held && status.Holder == s.Holder() && status.BucketID == s.observed.ID
-	if err != nil || isCurrent || verdict == owner.Unmarked {
-		return cmp.Or(s.dropForeignID(ctx, verdict), err)
+	if refusal != nil || isCurrent || verdict == owner.Unmarked {
+		if err := s.dropForeignID(ctx, verdict); err != nil {
+			return err
+		}
+		return refusal
 	}
+
 	// The marker may already name this holder, but only on the nodes that a failed write reached.
 	marked := marker.OfBucket(s.observed)
-	marked.Holder, marked.Cluster = s.Holder(), s.ClusterID
+	marked.Holder = s.Holder()
+	marked.Cluster = s.ClusterID
 	if err := s.CheckCurrent(ctx); err != nil {
 		return err
 	}
 	if err := s.addMarker(ctx, &marked); err != nil {
 		return err
 	}
+
 	s.Emit(managed.EventReclaimed, "Took back bucket %s", s.observed.ID)
 	if id := s.bucket.Spec.BucketID; id != "" && id != s.observed.ID {
 		s.Events.Warning(s.bucket, nil, "BucketReplaced", "Reclaim", "Bucket "+id+" no longer exists, and bucket "+
@@ -119,8 +137,10 @@ func (s *syncer) hold(ctx context.Context) error {
 
 // restoreJournal copies the marker's records to the status, and blocks the settings that would discard anything.
 func restoreJournal(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) {
-	status, marked := &bucket.Status, marker.OfBucket(observed)
-	status.ManagedSettings, status.ManagedGlobalAliases = marked.Settings(), marked.Aliases(observed)
+	status := &bucket.Status
+	marked := marker.OfBucket(observed)
+	status.ManagedSettings = marked.Settings()
+	status.ManagedGlobalAliases = marked.Aliases(observed)
 	status.BlockedSettings = nil
 	for _, setting := range declaredSettings(bucket.Spec) {
 		status.BlockedSettings = append(status.BlockedSettings, fingerprint(bucket.Spec, setting))
@@ -149,11 +169,13 @@ func (s *syncer) addMarker(ctx context.Context, marked *marker.Bucket) error {
 // mark makes the given marker the bucket's only one.
 func (s *syncer) mark(ctx context.Context, want marker.Bucket) error {
 	has := marker.OfBucket(s.observed)
-	if want.Serial = has.Serial; want != has {
+	want.Serial = has.Serial
+	if want != has {
 		if err := s.addMarker(ctx, &want); err != nil {
 			return err
 		}
 	}
+
 	for _, old := range s.observed.Markers {
 		if old.Local != want.String() {
 			if err := s.removeMarker(ctx, old); err != nil {
@@ -179,37 +201,48 @@ func (s *syncer) findReplacement(ctx context.Context) (bool, error) {
 	return found && (s.bucket.Spec.BucketID == "" || slices.Contains(s.observed.GlobalAliases, s.alias())), err
 }
 
+// replaceMissing handles a bucket in the status that no longer exists. It takes back a restored bucket, recreates one
+// that was empty, and otherwise reports the loss.
 func (s *syncer) replaceMissing(ctx context.Context, id string) error {
 	// The status may be older than the bucket that replaced this one.
-	if found, err := s.findReplacement(ctx); err != nil {
+	found, err := s.findReplacement(ctx)
+	if err != nil {
 		return err
-	} else if found && !s.isLeftover() {
+	}
+	if found && !s.isLeftover() {
 		return s.hold(ctx)
 	}
+
 	if !policy.RecreatesBucket(s.bucket) {
 		return resource.Stalled(v1beta1.ReasonBucketMissing, "Bucket %s no longer exists in Garage.", id).
 			With(wait.Do("Restore it from a backup"),
 				wait.Do("For a new, empty bucket, delete this GarageBucket and create it again without spec.bucketId"))
 	}
+
 	s.bucket.Status = v1beta1.GarageBucketStatus{ResourceStatus: s.bucket.Status.ResourceStatus}
 	if err := s.SaveStatus(ctx); err != nil {
 		return err
 	}
+
 	s.Events.Warning(s.bucket, nil, v1beta1.ReasonBucketMissing, "Recreate",
 		"Bucket "+id+" no longer exists in Garage. It was empty at the last check, so it is created again.")
 	return s.create(ctx)
 }
 
+// adopt starts to manage the bucket in spec.bucketId. A bucket with the GarageBucket's own identity needs no grant.
 func (s *syncer) adopt(ctx context.Context, id string) error {
 	if denied := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); denied != nil {
 		all, err := s.Inventory.Buckets(ctx, s.Garage, s.Inventory.LastMarked(s.Identity()))
-		if !slices.ContainsFunc(all, func(b adminapi.Bucket) bool {
+		isOwn := slices.ContainsFunc(all, func(b adminapi.Bucket) bool {
 			return s.hasIdentity(b) && (b.ID == id || slices.Contains(b.GlobalAliases, s.alias()))
-		}) {
+		})
+		if !isOwn {
 			return cmp.Or(adminapi.IgnoreTooLarge(err), denied)
 		}
 	}
-	switch err := s.read(ctx, id); {
+
+	err := s.read(ctx, id)
+	switch {
 	case errors.Is(err, adminapi.ErrNoSuchBucket):
 		return s.adoptReplacement(ctx, id)
 	case err != nil:
@@ -217,23 +250,34 @@ func (s *syncer) adopt(ctx context.Context, id string) error {
 	case s.hasIdentity(s.observed):
 		return s.hold(ctx)
 	}
-	err := cmp.Or(s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id), s.checkUnmanaged(ctx),
-		checkAdoption(s.bucket, s.observed))
-	if err == nil {
-		err = s.mark(ctx, s.newMarker(s.alias(), declaredSettings(s.bucket.Spec)))
+
+	denied := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
+	conflict := s.checkUnmanaged(ctx)
+	if err := cmp.Or(denied, conflict); err != nil {
+		return err
 	}
-	if err == nil {
-		s.Emit("BucketAdopted", "Adopted bucket %s", id)
+	if err := checkAdoption(s.bucket, s.observed); err != nil {
+		return err
 	}
-	return err
+
+	marked := s.newMarker(s.alias(), declaredSettings(s.bucket.Spec))
+	if err := s.mark(ctx, marked); err != nil {
+		return err
+	}
+	s.Emit("BucketAdopted", "Adopted bucket %s", id)
+	return nil
 }
 
 func (s *syncer) adoptReplacement(ctx context.Context, id string) error {
-	if found, err := s.findReplacement(ctx); !found {
-		return cmp.Or[error](err, resource.Stalled(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s.", id).
-			With(wait.Do("Correct spec.bucketId, or restore the bucket from a backup")))
+	found, err := s.findReplacement(ctx)
+	if found {
+		return s.hold(ctx)
 	}
-	return s.hold(ctx)
+	if err != nil {
+		return err
+	}
+	return resource.Stalled(v1beta1.ReasonBucketMissing, "Garage has no bucket with ID %s.", id).
+		With(wait.Do("Correct spec.bucketId, or restore the bucket from a backup"))
 }
 
 // isCredible reports whether another GarageBucket's claim to the observed bucket rests on more than a tenant's status.
@@ -247,17 +291,20 @@ func (s *syncer) checkUnmanaged(ctx context.Context) error {
 	if err := s.Client.List(ctx, &others, managed.WithBucketID(s.observed.ID)); err != nil {
 		return err
 	}
+
 	marked := marker.OfBucket(s.observed)
 	for _, other := range others.Items {
-		if marker.Holder(&other) == marked.Holder || s.isCredible(other) && s.InCluster(ctx, &other, other.Spec.ClusterRef) {
+		isHolder := marker.Holder(&other) == marked.Holder
+		if isHolder || (s.isCredible(other) && s.InCluster(ctx, &other, other.Spec.ClusterRef)) {
 			return resource.Blocked(gateReleased.Closedf("GarageBucket %s already manages this bucket.",
 				client.ObjectKeyFromObject(&other))).With(wait.Do("Delete it with deletionPolicy Retain first"))
 		}
 	}
+
 	if err := s.CheckSite("bucket "+s.observed.ID, marked.Cluster); err != nil {
 		return err
 	}
-	if marked.Holder != "" && !marked.IsFrom(s.OwnerID) {
+	if !marked.IsZero() && !marked.IsFrom(s.OwnerID) {
 		return s.CheckHandover(gateHandover, "bucket "+s.observed.ID, marked.Holder)
 	}
 	return nil
@@ -277,13 +324,17 @@ func (s *syncer) recheckRejectedAlias(ctx context.Context) error {
 }
 
 func (s *syncer) create(ctx context.Context) error {
-	if err := cmp.Or(checkReserved(ctx, s, s.alias()), s.recheckRejectedAlias(ctx)); err != nil {
+	reserved := s.checkReserved(ctx, s.alias())
+	rejected := s.recheckRejectedAlias(ctx)
+	if err := cmp.Or(reserved, rejected); err != nil {
 		return err
 	}
-	return s.WithinLimit(s.limits.Buckets, func(after time.Time) (int, error) {
+
+	count := func(after time.Time) (int, error) {
 		all, err := s.Inventory.Buckets(ctx, s.Garage, after)
 		return marker.CountBuckets(all, s.Identity()), err
-	}, func() error { return s.createMarked(ctx) })
+	}
+	return s.WithinLimit(s.limits.Buckets, count, func() error { return s.createMarked(ctx) })
 }
 
 // createMarked creates the bucket together with its name and its marker.
@@ -295,16 +346,19 @@ func (s *syncer) createMarked(ctx context.Context) error {
 		observed, err := s.Garage.CreateBucket(ctx, s.alias(), alias)
 		return s.recordMarked(alias, observed, err)
 	})
+
 	s.Inventory.NoteMarked(s.Identity(), err)
 	if errors.Is(err, adminapi.ErrBucketExists) { // the list may have been out of date, or incomplete
 		if named, unread := s.readNamed(ctx); unread == nil && s.hasIdentity(named) {
-			s.observed, s.isFresh = named, true
+			s.observed = named
+			s.isFresh = true
 			return s.hold(ctx)
 		}
 	}
 	if err != nil {
 		return s.explainAlias(ctx, err)
 	}
+
 	s.isNew = true
 	s.Emit("BucketCreated", "Created bucket %s with ID %s", s.alias(), s.observed.ID)
 	return nil

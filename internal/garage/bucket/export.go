@@ -18,7 +18,9 @@ import (
 // It leaves out the CORS rules, which applications often set themselves through S3.
 func SpecOf(observed adminapi.Bucket) v1beta1.GarageBucketSpec {
 	spec := v1beta1.GarageBucketSpec{
-		BucketID: observed.ID, GlobalAlias: cmp.Or(observed.GlobalAliases...), DeletionPolicy: v1beta1.DeletionRetain,
+		BucketID:       observed.ID,
+		GlobalAlias:    cmp.Or(observed.GlobalAliases...),
+		DeletionPolicy: v1beta1.DeletionRetain,
 	}
 	if observed.Quotas != (adminapi.Quotas{}) {
 		spec.Quotas = &v1beta1.BucketQuotas{MaxObjects: observed.Quotas.MaxObjects}
@@ -26,14 +28,18 @@ func SpecOf(observed adminapi.Bucket) v1beta1.GarageBucketSpec {
 			spec.Quotas.MaxSize = resource.NewQuantity(*size, resource.BinarySI)
 		}
 	}
+
 	if site := observed.Website; site.Enabled {
 		spec.Website = &v1beta1.BucketWebsite{Enabled: true}
-		spec.Website.IndexDocument, spec.Website.ErrorDocument = site.IndexDocument, site.ErrorDocument
+		spec.Website.IndexDocument = site.IndexDocument
+		spec.Website.ErrorDocument = site.ErrorDocument
 	}
+
 	rules := &v1beta1.BucketLifecycle{}
 	for _, rule := range observed.Lifecycle {
 		rules.Rules = append(rules.Rules, ruleSpec(rule))
 	}
+
 	// Rules that the spec cannot express stay unmanaged, because a changed rule could expire other objects.
 	unnamed := slices.ContainsFunc(observed.Lifecycle, func(rule adminapi.LifecycleRule) bool { return rule.ID == "" })
 	if len(rules.Rules) > 0 && !unnamed && reflect.DeepEqual(lifecycle(rules), observed.Lifecycle) {
@@ -51,10 +57,12 @@ func ruleSpec(from adminapi.LifecycleRule) v1beta1.LifecycleRule {
 	if date, err := time.Parse(time.RFC3339, from.Expiration.Date); err == nil {
 		rule.ExpirationDate = new(metav1.NewTime(date))
 	}
+
 	if filter := ptr.Deref(from.Filter.And, from.Filter); filter != (adminapi.LifecycleFilter{}) {
 		rule.Filter = &v1beta1.LifecycleFilter{
 			Prefix:                filter.Prefix,
-			ObjectSizeGreaterThan: filter.ObjectSizeGreaterThan, ObjectSizeLessThan: filter.ObjectSizeLessThan,
+			ObjectSizeGreaterThan: filter.ObjectSizeGreaterThan,
+			ObjectSizeLessThan:    filter.ObjectSizeLessThan,
 		}
 	}
 	return rule

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -62,16 +63,22 @@ func allowedSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (al
 	var lost loss.Loss
 	var fields, remaining []string
 	for _, setting := range declaredSettings(bucket.Spec) {
-		entry, discards := fingerprint(bucket.Spec, setting), updateLoss(bucket, observed, []string{setting})
+		entry := fingerprint(bucket.Spec, setting)
+		discards := updateLoss(bucket, observed, []string{setting})
 		if len(discards) > 0 && slices.Contains(bucket.Status.BlockedSettings, entry) {
-			lost, fields, remaining = append(lost, discards...), append(fields, "spec."+setting), append(remaining, entry)
+			lost = append(lost, discards...)
+			fields = append(fields, "spec."+setting)
+			remaining = append(remaining, entry)
 		} else {
 			allowed = append(allowed, setting)
 		}
 	}
-	if bucket.Status.BlockedSettings = remaining; len(remaining) == 0 {
+
+	bucket.Status.BlockedSettings = remaining
+	if len(remaining) == 0 {
 		return allowed, nil
 	}
+
 	return allowed, resource.Stalled(v1beta1.ReasonAdoptionBlocked,
 		"The bucket was taken back without applying %s, which would discard %s.", msgfmt.Names(fields),
 		withoutCounts(lost)).
@@ -97,6 +104,7 @@ func Preview(
 	if !needsPreview(bucket) {
 		return nil
 	}
+
 	var observed adminapi.Bucket
 	garage, err := connect()
 	if err == nil {
@@ -105,6 +113,7 @@ func Preview(
 	if err != nil {
 		return previewUnknown(bucket, err)
 	}
+
 	if marked := marker.OfBucket(observed); !site.Admits(marked.Cluster) {
 		return preview.Only(preview.Blocked, wait.Describe(site.Refusal("bucket "+observed.ID, marked.Cluster)))
 	}
@@ -120,9 +129,12 @@ func Preview(
 func needsPreview(bucket *v1beta1.GarageBucket) bool {
 	isEdited := bucket.Generation != ptr.Deref(bucket.Status.ObservedGeneration, 0)
 	isRenamed := !slices.Contains(bucket.Status.ManagedGlobalAliases, aliasOf(bucket))
-	return bucket.Status.BucketID == "" || isEdited && (isRenamed || len(declaredSettings(bucket.Spec)) > 0)
+	isNew := bucket.Status.BucketID == ""
+	hasSettings := len(declaredSettings(bucket.Spec)) > 0
+	return isNew || (isEdited && (isRenamed || hasSettings))
 }
 
+// previewUnknown returns the preview for a bucket that cannot be read. It assumes that the bucket has objects.
 func previewUnknown(bucket *v1beta1.GarageBucket, err error) preview.Steps {
 	steps := preview.Only(preview.Unknown, "The bucket cannot be compared with the spec: "+err.Error())
 	expires := len(policy.ExpiryLoss("", adminapi.Bucket{Objects: 1}, lifecycle(bucket.Spec.Lifecycle))) > 0
@@ -146,6 +158,7 @@ func previewName(
 	case bucket.Status.BucketID == "" && marker.OfBucket(named).Identity == identity.Digest():
 		return nil // a take-back, although the list was too large to read
 	}
+
 	other := managerOf(named.ID)
 	if other != nil && aliasOf(other) != alias && slices.Contains(other.Status.ManagedGlobalAliases, alias) {
 		return nil // it is being renamed
@@ -154,23 +167,31 @@ func previewName(
 	return preview.Only(preview.Blocked, nameTaken(alias, named.ID, mayAdopt).Error())
 }
 
+// readForPreview returns the bucket that the GarageBucket would manage, or the zero value if it would create one.
 func readForPreview(
 	ctx context.Context, bucket *v1beta1.GarageBucket, identity owner.Identity, garage Reader,
-) (_ adminapi.Bucket, err error) {
+) (adminapi.Bucket, error) {
 	id := cmp.Or(bucket.Status.BucketID, bucket.Spec.BucketID)
 	var all []adminapi.Bucket
 	if bucket.Status.BucketID == "" {
+		var err error
 		all, err = garage.ListBuckets(ctx)
-		id, err = cmp.Or(id, marker.FindBucket(all, identity, aliasOf(bucket))), adminapi.IgnoreTooLarge(err)
+		if adminapi.IgnoreTooLarge(err) != nil {
+			return adminapi.Bucket{}, err
+		}
+		id = cmp.Or(id, marker.FindBucket(all, identity, aliasOf(bucket)))
 	}
-	if id == "" || err != nil {
-		return adminapi.Bucket{}, err
+
+	if id == "" {
+		return adminapi.Bucket{}, nil
 	}
+
 	observed, err := garage.GetBucket(ctx, id)
-	if i := slices.IndexFunc(all, func(other adminapi.Bucket) bool {
+	replacement, hasReplacement := lists.Lookup(all, func(other adminapi.Bucket) bool {
 		return marker.OfBucket(other).Identity == identity.Digest() && slices.Contains(other.GlobalAliases, aliasOf(bucket))
-	}); i >= 0 && errors.Is(err, adminapi.ErrNoSuchBucket) { // see findReplacement
-		observed, err = garage.GetBucket(ctx, all[i].ID)
+	})
+	if hasReplacement && errors.Is(err, adminapi.ErrNoSuchBucket) { // see findReplacement
+		observed, err = garage.GetBucket(ctx, replacement.ID)
 	}
 	if len(observed.Markers) == 0 {
 		observed.Markers, _ = marker.Listed(all, observed.ID)
@@ -178,27 +199,32 @@ func readForPreview(
 	return observed, err
 }
 
+// previewChange returns the steps for an existing bucket: its adoption, if any, and what the settings discard.
 func previewChange(
 	bucket *v1beta1.GarageBucket, identity owner.Identity, observed adminapi.Bucket, managerOf ManagerOf,
 ) (steps preview.Steps) {
-	marked, confirmed := marker.OfBucket(observed), bucket.Annotations[owner.AnnotationReclaim]
-	switch blocked := checkAdoption(bucket, observed); {
-	case bucket.Status.BucketID != "":
+	marked := marker.OfBucket(observed)
+	confirmed := bucket.Annotations[owner.AnnotationReclaim]
+	adoptionErr := checkAdoption(bucket, observed)
+	switch {
+	case bucket.Status.BucketID != "": // already managed, so there is nothing to adopt
 	case marked.Identity == identity.Digest():
 		restoreJournal(bucket, observed)
 		steps.Add(preview.Adopt, "an earlier GarageBucket with this name left its bucket", bucket.Name)
 	case managerOf(observed.ID) != nil:
 		return preview.Only(preview.Blocked,
 			"Another GarageBucket already manages this bucket. Delete it with deletionPolicy Retain first.")
-	case marked.Holder != "" && !marked.IsFrom(identity.ID) && confirmed != marked.Holder:
+	case !marked.IsZero() && !marked.IsFrom(identity.ID) && confirmed != marked.Holder:
 		return preview.Only(preview.Blocked, "An installation with another owner ID manages the bucket.")
-	case blocked != nil:
-		return preview.Only(preview.Blocked, blocked.Error())
+	case adoptionErr != nil:
+		return preview.Only(preview.Blocked, adoptionErr.Error())
 	default:
 		steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", bucket.Name)
 	}
+
 	allowed, blocked := allowedSettings(bucket, observed)
-	if steps.Discard(updateCause, updateLoss(bucket, observed, allowed)); blocked != nil {
+	steps.Discard(updateCause, updateLoss(bucket, observed, allowed))
+	if blocked != nil {
 		steps.Note(preview.Blocked, blocked.Error())
 	}
 	return steps

@@ -16,11 +16,17 @@ import (
 // warningPercent is below 100, because Garage refuses a large upload before the bucket is full.
 const warningPercent = 90
 
-// percentOf returns the used share of a quota, rounded down and at most 100, or -1 if there is no quota.
+// noQuota is the result of percentOf for a bucket without that quota. It is lower than any percentage.
+const noQuota = -1
+
+// collectTimeout bounds a scrape's wait for the cache to sync.
+const collectTimeout = time.Second
+
+// percentOf returns the used share of a quota, rounded down and at most 100, or noQuota.
 func percentOf(used int64, limit *int64) int32 {
 	switch {
 	case limit == nil:
-		return -1
+		return noQuota
 	case used >= *limit:
 		return 100
 	}
@@ -28,24 +34,30 @@ func percentOf(used int64, limit *int64) int32 {
 }
 
 // reportQuota sets QuotaAvailable from status.quotaUsage. A full bucket still matches its spec, so it stays Ready.
-func reportQuota(s *syncer) {
+func (s *syncer) reportQuota() {
 	const condition = v1beta1.ConditionQuotaAvailable
 	usage := s.bucket.Status.QuotaUsage
-	bytes, objects := percentOf(*usage.SizeBytes, usage.SizeLimit), percentOf(*usage.ObjectCount, usage.ObjectLimit)
+	bytes := percentOf(*usage.SizeBytes, usage.SizeLimit)
+	objects := percentOf(*usage.ObjectCount, usage.ObjectLimit)
 	var quota, advice string
 	switch {
 	case objects > bytes:
-		quota, advice = fmt.Sprint(*usage.ObjectLimit, " objects"), "Delete objects, or raise spec.quotas.maxObjects"
+		quota = fmt.Sprint(*usage.ObjectLimit, " objects")
+		advice = "Delete objects, or raise spec.quotas.maxObjects"
 	case bytes >= 0:
-		quota, advice = msgfmt.Size(*usage.SizeLimit), "Delete objects, or raise spec.quotas.maxSize"
+		quota = msgfmt.Size(*usage.SizeLimit)
+		advice = "Delete objects, or raise spec.quotas.maxSize"
 	default:
 		s.RemoveConditions(condition)
 		return
 	}
+
 	if s.limits.HasQuotas() {
 		advice += " within spec.limits of the GarageReferenceGrant in namespace " + s.Target.Cluster.Namespace
 	}
-	switch usage.Percent = new(max(bytes, objects)); {
+
+	usage.Percent = new(max(bytes, objects))
+	switch {
 	case *usage.Percent == 100:
 		s.SetCondition(condition, false, v1beta1.ReasonQuotaReached,
 			fmt.Sprintf("The bucket has reached its quota of %s, so Garage refuses new objects. %s.", quota, advice))
@@ -63,7 +75,9 @@ func UsageMetrics(cache client.Reader) prometheus.Collector {
 	describe := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc(name, help, []string{"namespace", "name"}, prometheus.Labels{"kind": "GarageBucket"})
 	}
-	return usageCollector{cache, []*prometheus.Desc{
+
+	// Collect relies on this order.
+	return usageCollector{cache: cache, gauges: []*prometheus.Desc{
 		describe("garage_operator_bucket_size_bytes", "Total size of the bucket's objects."),
 		describe("garage_operator_bucket_quota_bytes", "Size quota of the bucket. Absent if it has none."),
 		describe("garage_operator_bucket_objects", "Number of objects in the bucket."),
@@ -85,10 +99,11 @@ func (c usageCollector) Describe(descriptions chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector. It reports nothing until the cache has synced.
 func (c usageCollector) Collect(found chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
 	defer cancel()
 	var buckets v1beta1.GarageBucketList
 	_ = c.cache.List(ctx, &buckets, client.UnsafeDisableDeepCopy)
+
 	for _, bucket := range buckets.Items {
 		usage := ptr.Deref(bucket.Status.QuotaUsage, v1beta1.QuotaUsage{})
 		for i, value := range []*int64{usage.SizeBytes, usage.SizeLimit, usage.ObjectCount, usage.ObjectLimit} {

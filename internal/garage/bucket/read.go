@@ -13,12 +13,15 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
-// read observes a bucket with its markers. If only the list has them, drift checks that find nothing to change share a
-// recent list. Anything else needs a new one, because a copy may have taken the bucket.
+// read observes a bucket with its markers. If Garage reports markers only in the list of buckets, a recent list is
+// enough for a bucket that needs no change. Otherwise it takes a new list, because a copy of the GarageBucket may have
+// taken the bucket.
 func (s *syncer) read(ctx context.Context, id string) (err error) {
-	if s.observed, err = s.Garage.GetBucket(ctx, id); err != nil {
+	s.observed, err = s.Garage.GetBucket(ctx, id)
+	if err != nil {
 		return err
 	}
+
 	s.isFresh = true
 	reply := s.observed
 	if len(reply.Markers) == 0 && s.isSettled() {
@@ -41,8 +44,9 @@ func agrees(known, listed adminapi.Bucket) bool {
 
 // isSettled reports whether the observed bucket needs no write, apart from its marker.
 func (s *syncer) isSettled() bool {
-	return readyReason(s.bucket) == v1beta1.ReasonBucketReady && s.bucket.DeletionTimestamp == nil &&
-		slices.Contains(s.observed.GlobalAliases, s.alias()) && s.pendingUpdate() == adminapi.BucketUpdate{}
+	isReady := readyReason(s.bucket) == v1beta1.ReasonBucketReady && s.bucket.DeletionTimestamp == nil
+	hasName := slices.Contains(s.observed.GlobalAliases, s.alias())
+	return isReady && hasName && s.pendingUpdate() == adminapi.BucketUpdate{}
 }
 
 // readyReason returns the reason of the Ready condition, or "" unless that describes the current spec.
@@ -55,7 +59,8 @@ func readyReason(bucket *v1beta1.GarageBucket) string {
 }
 
 func (s *syncer) hasOnlyCurrentMarker() bool {
-	want, has := s.newMarker(s.alias(), s.bucket.Status.ManagedSettings), marker.OfBucket(s.observed)
+	want := s.newMarker(s.alias(), s.bucket.Status.ManagedSettings)
+	has := marker.OfBucket(s.observed)
 	want.Serial = has.Serial
 	return want == has && len(s.observed.Markers) == 1
 }
@@ -74,7 +79,8 @@ func (s *syncer) recordMarked(added adminapi.Alias, observed adminapi.Bucket, er
 	if err := s.record(observed, err); err != nil {
 		return err
 	}
-	if added.BucketID = observed.ID; !slices.Contains(s.observed.Markers, added) {
+	added.BucketID = observed.ID
+	if !slices.Contains(s.observed.Markers, added) {
 		s.observed.Markers = append(slices.Clip(s.observed.Markers), added)
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -29,27 +30,40 @@ func (s *syncer) configure(ctx context.Context) error {
 	existing := slices.DeleteFunc(status.ManagedGlobalAliases, func(alias string) bool {
 		return !slices.Contains(s.observed.GlobalAliases, alias)
 	})
-	status.BucketID, status.Holder = s.observed.ID, s.Holder()
+
+	status.BucketID = s.observed.ID
+	status.Holder = s.Holder()
 	status.GlobalAlias = cmp.Or(status.GlobalAlias, cmp.Or(existing...)) // a bucket that was taken back has its old name
 	status.ManagedGlobalAliases = union(existing, s.alias())
 	status.ManagedSettings = union(status.ManagedSettings, append(allowed, s.imposed()...)...)
-	if err := cmp.Or(saveJournal(ctx, s), s.ClearReclaim(ctx)); err != nil {
+	saveErr := s.saveJournal(ctx)
+	clearErr := s.ClearReclaim(ctx)
+	if err := cmp.Or(saveErr, clearErr); err != nil {
 		return err
 	}
+
 	if err := s.applySettings(ctx, lost); err != nil {
 		return err
 	}
+
+	wanted := append(declaredSettings(s.bucket.Spec), s.imposed()...)
 	status.ManagedSettings = slices.DeleteFunc(status.ManagedSettings, func(setting string) bool {
-		return !slices.Contains(append(declaredSettings(s.bucket.Spec), s.imposed()...), setting)
+		return !slices.Contains(wanted, setting)
 	})
-	renamed := s.syncAliases(ctx)
-	if resource.IgnoreProblem(renamed) != nil {
-		return renamed
+
+	aliasErr := s.syncAliases(ctx)
+	if resource.IgnoreProblem(aliasErr) != nil {
+		return aliasErr
 	}
-	if err := cmp.Or(s.syncMarker(ctx), renamed, blocked); err != nil {
+	if err := s.syncMarker(ctx); err != nil {
 		return err
 	}
-	switch ignored := s.pendingUpdate(); {
+	if err := cmp.Or(aliasErr, blocked); err != nil {
+		return err
+	}
+
+	ignored := s.pendingUpdate()
+	switch {
 	case ignored.Lifecycle != nil:
 		return resource.Stalled(v1beta1.ReasonLifecycleUnsupported, "Garage did not store the lifecycle rules.").
 			With(wait.Do("Upgrade to Garage 2.3 or later, or remove spec.lifecycle"))
@@ -61,7 +75,7 @@ func (s *syncer) configure(ctx context.Context) error {
 }
 
 // saveJournal writes the status, unless the bucket was created with its journal in the marker and needs no other write.
-func saveJournal(ctx context.Context, s *syncer) error {
+func (s *syncer) saveJournal(ctx context.Context) error {
 	if s.isNew && s.hasOnlyCurrentMarker() && s.pendingUpdate() == (adminapi.BucketUpdate{}) {
 		return nil
 	}
@@ -70,25 +84,35 @@ func saveJournal(ctx context.Context, s *syncer) error {
 
 // syncMarker records the journal in Garage. During a rename, the marker names the alias that is still to be removed.
 func (s *syncer) syncMarker(ctx context.Context) error {
-	status, alias := s.bucket.Status, s.alias()
+	status := s.bucket.Status
+	alias := s.alias()
 	if i := slices.IndexFunc(status.ManagedGlobalAliases, func(old string) bool { return old != alias }); i >= 0 {
 		alias = status.ManagedGlobalAliases[i]
 	}
-	want, has := s.newMarker(alias, status.ManagedSettings), marker.OfBucket(s.observed)
-	if want.Serial = has.Serial; want != has && !s.isFresh { // a copy may have taken the bucket in the meantime
+
+	want := s.newMarker(alias, status.ManagedSettings)
+	has := marker.OfBucket(s.observed)
+	want.Serial = has.Serial
+	if want != has && !s.isFresh { // a copy may have taken the bucket in the meantime
 		s.Buckets.Forget(s.Target, s.observed.ID)
 		return resource.ErrStale
 	}
 	return s.mark(ctx, want)
 }
 
+// pendingUpdate returns the managed settings that differ from Garage's, with the quotas capped by the grant.
 func (s *syncer) pendingUpdate() adminapi.BucketUpdate {
-	spec, status := s.bucket.Spec, s.bucket.Status
-	update := pendingUpdate(spec, slices.DeleteFunc(slices.Clone(status.ManagedSettings), func(setting string) bool {
+	spec := s.bucket.Spec
+	status := s.bucket.Status
+	unblocked := slices.DeleteFunc(slices.Clone(status.ManagedSettings), func(setting string) bool {
 		return slices.Contains(status.BlockedSettings, fingerprint(spec, setting))
-	}), s.observed)
+	})
+
+	update := pendingUpdate(spec, unblocked, s.observed)
+
 	capped := s.limits.Cap(ptr.Deref(update.Quotas, s.observed.Quotas))
-	if update.Quotas = nil; !equality.Semantic.DeepEqual(capped, s.observed.Quotas) {
+	update.Quotas = nil
+	if !equality.Semantic.DeepEqual(capped, s.observed.Quotas) {
 		update.Quotas = &capped
 	}
 	return update
@@ -112,14 +136,17 @@ func (s *syncer) applySettings(ctx context.Context, lost loss.Loss) error {
 // fingerprint returns the entry of status.blockedSettings for a setting's current value in the spec.
 func fingerprint(spec v1beta1.GarageBucketSpec, setting string) string {
 	values := map[string]any{
-		marker.SettingLifecycle: spec.Lifecycle, marker.SettingQuotas: spec.Quotas, marker.SettingWebsite: spec.Website,
-		marker.SettingCORS: spec.CORS,
+		marker.SettingLifecycle: spec.Lifecycle,
+		marker.SettingQuotas:    spec.Quotas,
+		marker.SettingWebsite:   spec.Website,
+		marker.SettingCORS:      spec.CORS,
 	}
 	return setting + "=" + digest.Of(values[setting])[:12]
 }
 
 func union(list []string, more ...string) []string {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(list, more))))
+	all := slices.Concat(list, more)
+	return lists.Unique(all)
 }
 
 // declaredSettings returns the settings in the spec, sorted.
@@ -152,6 +179,7 @@ func pendingUpdate(spec v1beta1.GarageBucketSpec, settings []string, observed ad
 	if want := websiteOf(spec.Website); differs(marker.SettingWebsite, want, observed.Website) {
 		update.Website = &want
 	}
+
 	if want := lifecycle(spec.Lifecycle); differs(marker.SettingLifecycle, want, observed.Lifecycle) {
 		update.Lifecycle = &want
 	}
@@ -173,55 +201,72 @@ func cors(spec *v1beta1.BucketCORS) []adminapi.CORSRule {
 // no write to the GarageBucket, no other setting, and no reply whose size the tenant controls.
 func (s *syncer) enforceLimits(ctx context.Context) (err error) {
 	usage := s.bucket.Status.QuotaUsage
-	if s.limits, err = s.Limits(ctx, s.Client); err != nil || usage == nil {
+	s.limits, err = s.Limits(ctx, s.Client)
+	if err != nil || usage == nil {
 		return err
 	}
+
 	known := adminapi.Quotas{MaxSize: usage.SizeLimit, MaxObjects: usage.ObjectLimit}
 	capped := s.limits.Cap(known)
 	if equality.Semantic.DeepEqual(capped, known) {
 		return nil
 	}
+
 	listed, err := s.readMarkers(ctx)
 	if err != nil || !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
 		return adminapi.IgnoreNotFound(err)
 	}
+
 	s.Buckets.Forget(s.Target, listed.ID)
 	_, err = s.Garage.UpdateBucket(ctx, listed.ID, adminapi.BucketUpdate{Quotas: &capped})
-	if err = adminapi.IgnoreTooLarge(err); err == nil {
-		usage.SizeLimit, usage.ObjectLimit = capped.MaxSize, capped.MaxObjects
-		s.Emit("BucketUpdated", "Applied the grant's quotas")
+	if adminapi.IgnoreTooLarge(err) != nil {
+		return err
 	}
-	return err
+
+	usage.SizeLimit = capped.MaxSize
+	usage.ObjectLimit = capped.MaxObjects
+	s.Emit("BucketUpdated", "Applied the grant's quotas")
+	return nil
 }
 
-// evict takes the result of the authorization for the cluster, and passes it on. Without the grant, the bucket must not
-// be served as a website, and keys that still have theirs must stay within its quotas.
-func evict(ctx context.Context, s *syncer, denied error) error {
-	if resource.ReasonOf(denied) == "" || s.bucket.Status.BucketID == "" ||
-		s.Connect(ctx, s.bucket.Spec.ClusterRef) != nil {
+// evict restricts a bucket whose namespace may no longer use the cluster: it disables the website, and applies the
+// quotas to the keys that still have a grant. denied is the result of Authorize, and is returned unless a step fails.
+func (s *syncer) evict(ctx context.Context, denied error) error {
+	if resource.ReasonOf(denied) == "" || s.bucket.Status.BucketID == "" {
 		return denied
 	}
-	return cmp.Or(adminapi.IgnoreNotFound(disableWebsite(ctx, s)), s.enforceLimits(ctx), denied)
+	if err := s.Connect(ctx, s.bucket.Spec.ClusterRef); err != nil {
+		return denied
+	}
+	websiteErr := adminapi.IgnoreNotFound(s.disableWebsite(ctx))
+	limitsErr := s.enforceLimits(ctx)
+	return cmp.Or(websiteErr, limitsErr, denied)
 }
 
 // disableWebsite asks Garage instead of the status, because an owner key can also enable a website through S3.
-func disableWebsite(ctx context.Context, s *syncer) error {
-	status, version := &s.bucket.Status, s.Version("evicted")
+func (s *syncer) disableWebsite(ctx context.Context) error {
+	status := &s.bucket.Status
+	version := s.Version("evicted")
 	if cached, ok := s.Buckets.Get(s.Target, status.BucketID, version, true); ok && !cached.Website.Enabled {
 		return nil
 	}
+
 	observed, err := s.Garage.GetBucket(ctx, status.BucketID)
 	if err == nil && !observed.Website.Enabled {
 		s.Buckets.Put(s.Target, observed.ID, version, observed, s.Started)
-		status.WebsiteEnabled, status.WebsiteURL = new(false), ""
+		status.WebsiteEnabled = new(false)
+		status.WebsiteURL = ""
 		return nil
 	}
+
 	listed, err := s.readMarkers(ctx) // the tenant can make the reply above unreadable
 	if err != nil || !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
 		return err
 	}
+
 	_, err = s.Garage.UpdateBucket(ctx, listed.ID, adminapi.BucketUpdate{Website: &adminapi.Website{}})
-	if s.Buckets.Forget(s.Target, listed.ID); adminapi.IgnoreTooLarge(err) != nil {
+	s.Buckets.Forget(s.Target, listed.ID)
+	if adminapi.IgnoreTooLarge(err) != nil {
 		return err
 	}
 	s.Emit("BucketUpdated", "Disabled the website, because no grant lets this namespace use the cluster")
@@ -249,7 +294,9 @@ func websiteOf(spec *v1beta1.BucketWebsite) adminapi.Website {
 		return adminapi.Website{}
 	}
 	return adminapi.Website{
-		Enabled: true, IndexDocument: cmp.Or(spec.IndexDocument, "index.html"), ErrorDocument: spec.ErrorDocument,
+		Enabled:       true,
+		IndexDocument: cmp.Or(spec.IndexDocument, "index.html"),
+		ErrorDocument: spec.ErrorDocument,
 	}
 }
 
@@ -273,10 +320,15 @@ func lifecycle(spec *v1beta1.BucketLifecycle) []adminapi.LifecycleRule {
 
 func lifecycleFilter(spec v1beta1.LifecycleFilter) adminapi.LifecycleFilter {
 	filter := adminapi.LifecycleFilter{
-		Prefix: spec.Prefix, ObjectSizeGreaterThan: spec.ObjectSizeGreaterThan, ObjectSizeLessThan: spec.ObjectSizeLessThan,
+		Prefix:                spec.Prefix,
+		ObjectSizeGreaterThan: spec.ObjectSizeGreaterThan,
+		ObjectSizeLessThan:    spec.ObjectSizeLessThan,
 	}
-	hasMin, hasMax := spec.ObjectSizeGreaterThan != nil, spec.ObjectSizeLessThan > 0
-	if hasMin && hasMax || spec.Prefix != "" && (hasMin || hasMax) {
+
+	hasMin := spec.ObjectSizeGreaterThan != nil
+	hasMax := spec.ObjectSizeLessThan > 0
+	hasSeveralConditions := (hasMin && hasMax) || (spec.Prefix != "" && (hasMin || hasMax))
+	if hasSeveralConditions {
 		return adminapi.LifecycleFilter{And: &filter}
 	}
 	return filter

@@ -18,37 +18,55 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// The longest values that the status accepts.
+const (
+	maxNameLength   = 253
+	maxRuleIDLength = 255
+)
+
 // fillStatus copies the observation to the status. Keys wait for createdAt, so quotas apply before the first upload.
 func (s *syncer) fillStatus() {
-	status, observed := &s.bucket.Status, s.observed
+	status := &s.bucket.Status
+	observed := s.observed
 	if slices.Contains(observed.GlobalAliases, s.alias()) {
 		status.GlobalAlias = s.alias()
 	} else if !slices.Contains(observed.GlobalAliases, status.GlobalAlias) {
 		status.GlobalAlias = ""
 	}
-	status.CreatedAt, status.Size = managed.Timestamp(observed.Created), msgfmt.Size(max(observed.Bytes, 0))
+
+	status.CreatedAt = managed.Timestamp(observed.Created)
+	status.Size = msgfmt.Size(max(observed.Bytes, 0))
 	status.QuotaUsage = (&v1beta1.QuotaUsage{
-		ObjectCount: new(max(observed.Objects, 0)), ObjectLimit: observed.Quotas.MaxObjects,
-		SizeBytes: new(max(observed.Bytes, 0)), SizeLimit: observed.Quotas.MaxSize,
+		ObjectCount: new(max(observed.Objects, 0)),
+		ObjectLimit: observed.Quotas.MaxObjects,
+		SizeBytes:   new(max(observed.Bytes, 0)),
+		SizeLimit:   observed.Quotas.MaxSize,
 	}).DeepCopy()
-	reportQuota(s)
-	status.IncompleteUploads, status.IncompleteUploadBytes = max(observed.Uploads, 0), max(observed.UploadBytes, 0)
-	status.WebsiteEnabled, status.WebsiteURL = new(observed.Website.Enabled), ""
+	s.reportQuota()
+	status.IncompleteUploads = max(observed.Uploads, 0)
+	status.IncompleteUploadBytes = max(observed.UploadBytes, 0)
+	status.WebsiteEnabled = new(observed.Website.Enabled)
+	status.WebsiteURL = ""
 	if observed.Website.Enabled {
 		status.WebsiteURL = s.Target.WebsiteURL(status.GlobalAlias)
 	}
-	status.Keys, status.LifecycleRules = nil, nil
+
+	status.Keys = nil
+	status.LifecycleRules = nil
 	for _, key := range managed.Listed(observed.Keys) {
 		label, _ := marker.SplitKey(key.Name)
 		status.Keys = append(status.Keys, v1beta1.BucketKey{
-			KeyID: msgfmt.Truncate(key.ID, 253), Name: msgfmt.Truncate(label, 253),
-			Permissions: v1beta1.Permissions(key.Permissions), LocalAliases: slices.Clone(managed.Listed(key.LocalAliases)),
+			KeyID:        msgfmt.Truncate(key.ID, maxNameLength),
+			Name:         msgfmt.Truncate(label, maxNameLength),
+			Permissions:  v1beta1.Permissions(key.Permissions),
+			LocalAliases: slices.Clone(managed.Listed(key.LocalAliases)),
 		})
 	}
+
 	for _, rule := range managed.Listed(observed.Lifecycle) {
 		if rule.ID != "" {
 			status.LifecycleRules = append(status.LifecycleRules,
-				v1beta1.LifecycleRuleState{ID: msgfmt.Truncate(rule.ID, 255), Status: rule.Status})
+				v1beta1.LifecycleRuleState{ID: msgfmt.Truncate(rule.ID, maxRuleIDLength), Status: rule.Status})
 		}
 	}
 }
@@ -61,6 +79,7 @@ func (s *syncer) reportPermissions(ctx context.Context) error {
 		s.RemoveConditions(condition)
 		return nil
 	}
+
 	byName := func(a, b client.ObjectKey) int { return cmp.Compare(a.String(), b.String()) }
 	for _, name := range slices.SortedFunc(maps.Keys(declared), byName) {
 		err := s.checkAccess(ctx, name, policy.AccessOf(declared[name]...))
@@ -72,19 +91,23 @@ func (s *syncer) reportPermissions(ctx context.Context) error {
 			return err
 		}
 	}
+
 	s.SetCondition(condition, true, v1beta1.ReasonKeyReady, "Every listed key has its permissions and local aliases.")
 	return nil
 }
 
+// checkAccess returns a Problem unless the named GarageKey has the declared access to the bucket.
 func (s *syncer) checkAccess(ctx context.Context, name client.ObjectKey, declared policy.Access) error {
 	ref := v1beta1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
 	if err := s.Authorize(ctx, v1beta1.KindGarageKey, ref); err != nil {
 		return err
 	}
+
 	var key v1beta1.GarageKey
 	if err := s.Client.Get(ctx, name, &key); client.IgnoreNotFound(err) != nil {
 		return err
 	}
+
 	applied := policy.Access{}
 	for _, has := range s.observed.Keys {
 		if has.ID == key.Status.AccessKeyID {
@@ -95,6 +118,7 @@ func (s *syncer) checkAccess(ctx context.Context, name client.ObjectKey, declare
 		reported := policy.AccessOf(key.Status.Buckets...)[s.observed.ID]
 		applied.Add(s.observed.ID, v1beta1.Permissions{}, reported.LocalAliases...)
 	}
+
 	if len(declared.Without(applied)) > 0 {
 		return resource.Waiting(v1beta1.ReasonKeyNotReady, "GarageKey %s does not have its access yet.", name).
 			With(wait.Do("Check that it exists, uses the same cluster and is Ready"))

@@ -60,12 +60,13 @@ func isUsable(cluster *v1beta2.GarageCluster) bool {
 // Find is Resolve, but also accepts a deleted GarageCluster through which keys can still be revoked.
 func Find(ctx context.Context, reader client.Reader, name client.ObjectKey) (Target, error) {
 	var (
-		s3       string
-		declared string
+		s3       string // the nearest connectTo.s3Endpoint
+		declared string // the nearest s3Api.clientEndpoint
 		path     []string
 		deleting bool
 		edge     *v1beta2.GarageCluster
 	)
+
 	for range maxHops {
 		cluster := &v1beta2.GarageCluster{}
 		err := reader.Get(ctx, name, cluster)
@@ -75,35 +76,46 @@ func Find(ctx context.Context, reader client.Reader, name client.ObjectKey) (Tar
 		if err != nil {
 			return Target{}, fmt.Errorf("reading GarageCluster %s: %w", name, err)
 		}
-		path, deleting = append(path, name.Name), deleting || cluster.DeletionTimestamp != nil
+
+		path = append(path, name.Name)
+		deleting = deleting || cluster.DeletionTimestamp != nil
 		to := ptr.Deref(cluster.Spec.ConnectTo, v1beta2.ConnectToSpec{})
 		if s3 == "" && edge == nil { // a nearer endpoint or gateway takes precedence
 			declared = cmp.Or(declared, ptr.Deref(cluster.Spec.S3API, v1beta2.S3APISpec{}).ClientEndpoint)
 		}
-		s3, name.Name = cmp.Or(s3, strings.TrimSuffix(to.S3Endpoint, "/")), to.ClusterRef.Name
+
+		s3 = cmp.Or(s3, strings.TrimSuffix(to.S3Endpoint, "/"))
+		name.Name = to.ClusterRef.Name
 		if edge == nil && cluster.IsEdge() {
 			edge = cluster
 		}
 		if name.Name == "" {
 			fallback, err := defaultS3(cmp.Or(edge, cluster))
 			return Target{
-				Cluster: cluster, edge: edge, Path: path, Deleting: deleting,
-				S3: cmp.Or(s3, fallback), ClientS3: cmp.Or(strings.TrimSuffix(declared, "/"), s3, fallback),
+				Cluster:  cluster,
+				edge:     edge,
+				Path:     path,
+				Deleting: deleting,
+				S3:       cmp.Or(s3, fallback),
+				ClientS3: cmp.Or(strings.TrimSuffix(declared, "/"), s3, fallback),
 			}, err
 		}
 	}
 	return Target{}, fmt.Errorf("connectTo.clusterRef forms a cycle, or a chain of over %d GarageClusters", maxHops)
 }
 
+// defaultS3 returns the URL of the S3 Service. For a management handle, it is the Admin API's host with the S3 port.
 func defaultS3(cluster *v1beta2.GarageCluster) (string, error) {
 	plan, err := render.Listeners(cluster)
 	if err != nil {
 		return "", err
 	}
+
 	service := plan.Endpoints().S3
 	if !cluster.IsHandle() {
 		return service, nil
 	}
+
 	admin, err := url.Parse(cluster.Spec.ConnectTo.AdminAPIEndpoint)
 	if err != nil {
 		return "", err
@@ -138,7 +150,8 @@ func (t Target) IsExternal() bool { return t.Front().IsHandle() }
 
 // ServesWebsites reports whether the GarageCluster's web endpoint is enabled.
 func (t Target) ServesWebsites() bool {
-	return ptr.Deref(ptr.Deref(t.Front().Spec.WebAPI, v1beta2.WebAPISpec{}).Enabled, true)
+	web := ptr.Deref(t.Front().Spec.WebAPI, v1beta2.WebAPISpec{})
+	return ptr.Deref(web.Enabled, true)
 }
 
 // WebsiteURL returns the URL of a bucket's website, or "" if the cluster serves none or its domain is unknown.
@@ -153,7 +166,7 @@ func (t Target) WebsiteURL(alias string) string {
 func (t Target) WebsiteHost(alias string) string {
 	front := t.Front()
 	domain := strings.TrimPrefix(ptr.Deref(front.Spec.WebAPI, v1beta2.WebAPISpec{}).RootDomain, ".")
-	if !t.ServesWebsites() || domain == "" && t.IsExternal() {
+	if !t.ServesWebsites() || (domain == "" && t.IsExternal()) {
 		return ""
 	}
 	return alias + "." + cmp.Or(strings.ToLower(domain), front.Name+"."+front.Namespace+".svc")
@@ -183,6 +196,7 @@ func Token(ctx context.Context, live client.Reader, namespace string, ref v1beta
 	if err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: ref.Name}, &secret); err != nil {
 		return "", fmt.Errorf("reading the admin token: %w", err)
 	}
+
 	key := cmp.Or(ref.Key, render.KeyAdminToken)
 	token := strings.TrimSpace(string(secret.Data[key]))
 	if token == "" {

@@ -42,9 +42,13 @@ type Pool struct {
 // NewPool returns a Pool that reads Pods from cached and Secrets from live. transport may be nil.
 func NewPool(cached, live client.Reader, transport http.RoundTripper) *Pool {
 	return &Pool{
-		cached: cached, live: live, transport: transport,
-		clients: utilcache.NewExpiring(), failures: utilcache.NewExpiring(),
-		regions: utilcache.NewExpiring(), probes: utilcache.NewExpiring(),
+		cached:    cached,
+		live:      live,
+		transport: transport,
+		clients:   utilcache.NewExpiring(),
+		failures:  utilcache.NewExpiring(),
+		regions:   utilcache.NewExpiring(),
+		probes:    utilcache.NewExpiring(),
 	}
 }
 
@@ -70,24 +74,30 @@ func (p *Pool) Connect(ctx context.Context, cluster *v1beta2.GarageCluster) (Con
 			return p.endpoint(ctx, cluster)
 		})
 	}
+
 	plan, err := render.Listeners(cluster)
 	if err != nil {
 		return Connection{}, err
 	}
+
 	var list corev1.PodList
 	if err := observe.ListLabelled(ctx, p.cached, cluster, &list); err != nil {
 		return Connection{}, fmt.Errorf("listing Pods: %w", err)
 	}
+
 	serving := slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool {
 		return pod.Labels[v1beta2.LabelS3Member] != "true" || !(observe.Node{Pod: &pod}).Ready()
 	})
 	if len(serving) == 0 {
 		return Connection{}, fmt.Errorf("GarageCluster %s has no node that serves requests", cluster.Name)
 	}
+
 	pod := slices.MinFunc(serving, func(a, b corev1.Pod) int {
 		storageFirst := cmp.Compare(b.Labels[v1beta2.LabelTier], a.Labels[v1beta2.LabelTier])
-		return cmp.Or(p.lastFailure(a.UID).Compare(p.lastFailure(b.UID)), storageFirst, cmp.Compare(a.Name, b.Name))
+		oldestFailureFirst := p.lastFailure(a.UID).Compare(p.lastFailure(b.UID))
+		return cmp.Or(oldestFailureFirst, storageFirst, cmp.Compare(a.Name, b.Name))
 	})
+
 	admin := observe.Admin{Live: p.live, Transport: p.transport}
 	admin.Port, _ = plan.Ports()
 	connection, err := p.open(string(pod.UID), func() (*adminapi.Client, error) {
@@ -123,6 +133,7 @@ func (p *Pool) lastFailure(pod types.UID) time.Time {
 	return at
 }
 
+// open returns the member's cached client, or creates one.
 func (p *Pool) open(member string, create func() (*adminapi.Client, error)) (Connection, error) {
 	value, _ := p.clients.Get(member)
 	if api, ok := value.(*adminapi.Client); ok {

@@ -42,8 +42,10 @@ func (p *Pool) Region(ctx context.Context, target Target, garage Connection) (st
 	if probed := p.RegionAt(ctx, garage, target.S3); probed != "" {
 		return probed, nil
 	}
+
 	reported, known := p.regions.Get(garage.Member)
 	if !known {
+		// Only an error of the Admin API has the region, so this requests a bucket that does not exist.
 		_, err := garage.GetBucket(ctx, strings.Repeat("0", 64))
 		if adminapi.IgnoreNotFound(err) != nil {
 			return "", err
@@ -62,21 +64,26 @@ func (p *Pool) probe(ctx context.Context, endpoint string) string {
 	if err != nil {
 		return ""
 	}
+
 	request.Close = true
 	transport := p.transport
 	if transport == nil {
 		transport = &http.Transport{MaxResponseHeaderBytes: memlimit.MaxHeaderBytes} // no proxy, as for the Admin API
 	}
+
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return ""
 	}
 	defer func() { _ = response.Body.Close() }()
+
 	var refusal struct {
 		XMLName xml.Name `xml:"Error"`
 		Region  string
 	}
-	if xml.NewDecoder(io.LimitReader(response.Body, maxProbeReply)).Decode(&refusal) != nil {
+
+	body := io.LimitReader(response.Body, maxProbeReply)
+	if err := xml.NewDecoder(body).Decode(&refusal); err != nil {
 		return ""
 	}
 	return refusal.Region

@@ -73,6 +73,7 @@ func project(stored *unstructured.Unstructured) *unstructured.Unstructured {
 	storage, hasStorage := take(spec, fieldStorage).(fields)
 	gateway, hasGateway := take(spec, fieldGateway).(fields)
 	spec[fieldGateway] = hasGateway && !hasStorage
+
 	switch {
 	case hasStorage:
 		move(storage, spec, topLevel)
@@ -85,13 +86,17 @@ func project(stored *unstructured.Unstructured) *unstructured.Unstructured {
 		spec["replicas"] = int64(0)
 	}
 
-	payloads, markers := map[string]string{}, []string(nil)
+	payloads := map[string]string{}
+	var markers []string
 	if hasGateway {
-		payloads[AnnotationGateway], markers = encode(gateway), append(markers, markerGateway)
+		payloads[AnnotationGateway] = encode(gateway)
+		markers = append(markers, markerGateway)
 	}
 	if pools := take(storage, fieldPools); pools != nil {
-		payloads[AnnotationPools], markers = encode(pools), append(markers, markerPools)
+		payloads[AnnotationPools] = encode(pools)
+		markers = append(markers, markerPools)
 	}
+
 	if len(markers) > 0 {
 		payloads[AnnotationMarker] = strings.Join(markers, ",")
 	}
@@ -108,6 +113,7 @@ func ToV1beta2(view *unstructured.Unstructured) (*unstructured.Unstructured, err
 	if err != nil {
 		return nil, err
 	}
+
 	stored, spec := copyAs(view, v1beta2.GroupVersion.String())
 	setReserved(stored, nil)
 
@@ -123,6 +129,7 @@ func ToV1beta2(view *unstructured.Unstructured) (*unstructured.Unstructured, err
 		spec[fieldGateway] = tier
 		return stored, nil
 	}
+
 	if gateway != nil {
 		spec[fieldGateway] = gateway
 	}
@@ -136,7 +143,9 @@ func ToV1beta2(view *unstructured.Unstructured) (*unstructured.Unstructured, err
 // clients send.
 func isBlank(tier fields) bool {
 	for name, value := range tier {
-		if object, isObject := value.(fields); name != "replicas" && (!isObject || len(object) > 0) {
+		object, isObject := value.(fields)
+		isEmptyObject := isObject && len(object) == 0
+		if name != "replicas" && !isEmptyObject {
 			return false
 		}
 	}
@@ -147,14 +156,17 @@ func decodePayloads(annotations map[string]string) (gateway fields, pools []any,
 	if annotations[AnnotationMarker] == markerTooLarge {
 		return nil, nil, errors.New("the pools and gateways of this GarageCluster are too large for v1beta1; use v1beta2")
 	}
+
 	for name, target := range map[string]any{AnnotationGateway: &gateway, AnnotationPools: &pools} {
-		if payload, found := annotations[name]; found {
-			if err = common.CheckDecodingCost[any]([]byte(payload)); err == nil {
-				err = json.Unmarshal([]byte(payload), target)
-			}
-			if err != nil {
-				return nil, nil, fmt.Errorf("annotation %s: %w", name, err)
-			}
+		payload, found := annotations[name]
+		if !found {
+			continue
+		}
+		if err := common.CheckDecodingCost[any]([]byte(payload)); err != nil {
+			return nil, nil, fmt.Errorf("annotation %s: %w", name, err)
+		}
+		if err := json.Unmarshal([]byte(payload), target); err != nil {
+			return nil, nil, fmt.Errorf("annotation %s: %w", name, err)
 		}
 	}
 	return gateway, pools, nil

@@ -40,6 +40,7 @@ func (m migrator) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluster)
 	if !hasV1beta1Manager(cluster) {
 		return reconcile.Result{}, nil
 	}
+
 	entries, err := convertManagedFields(cluster)
 	if err == nil {
 		err = apply.Edit(ctx, m.api, cluster, func(cluster *v1beta2.GarageCluster) { cluster.ManagedFields = entries })
@@ -67,19 +68,24 @@ func convertManagedFields(cluster *v1beta2.GarageCluster) ([]metav1.ManagedField
 			return nil, err
 		}
 		if isV1beta1(entry) {
-			entry.APIVersion, owned = v1beta2.GroupVersion.String(), convertPaths(owned, cluster.IsEdge())
+			entry.APIVersion = v1beta2.GroupVersion.String()
+			owned = convertPaths(owned, cluster.IsEdge())
 		}
+
 		// A manager that updated through both versions has an entry for each.
-		if i := slices.IndexFunc(entries, func(other metav1.ManagedFieldsEntry) bool {
+		i := slices.IndexFunc(entries, func(other metav1.ManagedFieldsEntry) bool {
 			return other.Manager == entry.Manager && other.Operation == entry.Operation &&
 				other.Subresource == entry.Subresource
-		}); i >= 0 {
+		})
+		if i >= 0 {
 			earlier, err := ownedFields(entries[i])
 			if err != nil {
 				return nil, err
 			}
-			owned, entries = owned.Union(earlier), slices.Delete(entries, i, i+1)
+			owned = owned.Union(earlier)
+			entries = slices.Delete(entries, i, i+1)
 		}
+
 		raw, err := owned.ToJSON()
 		if err != nil {
 			return nil, err
@@ -98,11 +104,13 @@ func ownedFields(entry metav1.ManagedFieldsEntry) (*fieldpath.Set, error) {
 	return owned, owned.FromJSON(entry.FieldsV1.GetRawReader())
 }
 
+// convertPaths moves v1beta1 paths below spec.storage, or below spec.gateway for edge gateways.
 func convertPaths(owned *fieldpath.Set, edge bool) *fieldpath.Set {
 	tier := fieldpath.MakePathOrDie("spec", fieldStorage)
 	if edge {
 		tier = fieldpath.MakePathOrDie("spec", fieldGateway)
 	}
+
 	converted := fieldpath.NewSet()
 	for path := range owned.All() {
 		name := ""

@@ -73,8 +73,9 @@ type Writer struct {
 
 func (w Writer) empty(kind string) *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": apiVersions[kind], "kind": kind,
-		"metadata": map[string]any{"namespace": w.Owner.GetNamespace(), "name": w.Name},
+		"apiVersion": apiVersions[kind],
+		"kind":       kind,
+		"metadata":   map[string]any{"namespace": w.Owner.GetNamespace(), "name": w.Name},
 	}}
 }
 
@@ -100,7 +101,8 @@ func (w Writer) Apply(ctx context.Context, route Route) (reason, message string)
 }
 
 func (w Writer) apply(ctx context.Context, route Route) (*unstructured.Unstructured, error) {
-	desired, live := w.render(route), w.empty(KindOf(route.Route))
+	desired := w.render(route)
+	live := w.empty(KindOf(route.Route))
 	changed, err := w.Applier.Apply(ctx, w.Owner, desired)
 	if changed && err == nil {
 		w.Events.Action(w.Owner, nil, "RouteApplied", "Apply",
@@ -115,7 +117,8 @@ func (w Writer) apply(ctx context.Context, route Route) (*unstructured.Unstructu
 // owned returns the owner's object of the given kind, or nil.
 func (w Writer) owned(ctx context.Context, kind string) (*unstructured.Unstructured, error) {
 	live := w.empty(kind)
-	switch err := w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live); {
+	err := w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live)
+	switch {
 	case meta.IsNoMatchError(err), apierrors.IsNotFound(err):
 		return nil, nil
 	case err != nil:
@@ -133,6 +136,7 @@ func (w Writer) Hostnames(ctx context.Context, kind string) ([]string, error) {
 	if live == nil {
 		return nil, err
 	}
+
 	var route struct {
 		Spec struct {
 			Hostnames []string `json:"hostnames"`
@@ -141,6 +145,7 @@ func (w Writer) Hostnames(ctx context.Context, kind string) ([]string, error) {
 			} `json:"rules"`
 		} `json:"spec"`
 	}
+
 	err = runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &route)
 	hosts := route.Spec.Hostnames
 	for _, rule := range route.Spec.Rules {
@@ -167,10 +172,14 @@ func (w Writer) Remove(ctx context.Context, kind string) error {
 type fields = map[string]any
 
 func (w Writer) render(route Route) *unstructured.Unstructured {
-	object, metadata, spec := w.empty(KindOf(route.Route)), route.Gateway.RouteMetadata, httpRouteSpec
+	object := w.empty(KindOf(route.Route))
+	metadata := route.Gateway.RouteMetadata
+	spec := httpRouteSpec
 	if route.Ingress != nil {
-		metadata, spec = route.Ingress.RouteMetadata, ingressSpec
+		metadata = route.Ingress.RouteMetadata
+		spec = ingressSpec
 	}
+
 	// An unstructured object can contain only the types of decoded JSON. Neither call can fail for these values.
 	encoded, _ := json.Marshal(fields{"kind": object.GetKind(), "spec": spec(route)})
 	decoded := &unstructured.Unstructured{}
@@ -191,6 +200,7 @@ func ingressSpec(route Route) fields {
 	for _, host := range route.Hostnames {
 		rules = append(rules, fields{"host": host, "http": fields{"paths": paths}})
 	}
+
 	spec := fields{"rules": rules}
 	if class := route.Ingress.IngressClassName; class != "" {
 		spec["ingressClassName"] = class
@@ -202,10 +212,11 @@ func ingressSpec(route Route) fields {
 }
 
 func httpRouteSpec(route Route) fields {
-	rule := fields{"backendRefs": []any{struct {
+	type backendRef struct {
 		v1beta1.BackendReference
 		Port int32 `json:"port"`
-	}{route.Backend, route.Port}}}
+	}
+	rule := fields{"backendRefs": []any{backendRef{BackendReference: route.Backend, Port: route.Port}}}
 	if route.RewriteHost != "" {
 		rule["filters"] = []fields{{"type": "URLRewrite", "urlRewrite": fields{"hostname": route.RewriteHost}}}
 	}
@@ -224,10 +235,12 @@ func rejection(live *unstructured.Unstructured, parents []v1beta2.ParentReferenc
 			Parents []parentStatus `json:"parents"`
 		} `json:"status"`
 	}
+
 	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &route) // a malformed status accepts nothing
 	identify := func(ref v1beta2.ParentReference) string {
 		return fmt.Sprint(cmp.Or(ref.Namespace, live.GetNamespace()), "/", ref.Name, "/", ref.SectionName, "/", ref.Port)
 	}
+
 	for _, parent := range parents {
 		var conditions []metav1.Condition
 		for _, reported := range route.Status.Parents {
@@ -235,6 +248,7 @@ func rejection(live *unstructured.Unstructured, parents []v1beta2.ParentReferenc
 				conditions = append(conditions, reported.Conditions...)
 			}
 		}
+
 		conditions = slices.DeleteFunc(conditions, func(c metav1.Condition) bool {
 			return c.ObservedGeneration != 0 && c.ObservedGeneration != live.GetGeneration()
 		})
@@ -248,8 +262,10 @@ func rejection(live *unstructured.Unstructured, parents []v1beta2.ParentReferenc
 
 func parentProblem(conditions []metav1.Condition) string {
 	for _, c := range conditions {
+		if c.Status != metav1.ConditionFalse {
+			continue
+		}
 		switch {
-		case c.Status != metav1.ConditionFalse:
 		case c.Reason == "RefNotPermitted":
 			return "The backend's namespace needs a Gateway API ReferenceGrant from this namespace's HTTPRoutes."
 		case c.Type == "Accepted", c.Type == "ResolvedRefs":

@@ -12,33 +12,42 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 )
 
+// noRoute stands for the kind of a route that is not wanted.
+const noRoute = ""
+
 // SyncS3 creates, updates or deletes the route of spec.s3Exposure. It returns the S3Exposed condition, or nothing if
 // there is no route. A failure never stops the reconcile.
 func SyncS3(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) []metav1.Condition {
 	reported := meta.FindStatusCondition(cluster.Status.Conditions, v1beta2.ConditionS3Exposed)
-	spec, wanted := cluster.Spec.S3Exposure, ""
+	spec := cluster.Spec.S3Exposure
+	wanted := noRoute
 	if len(spec.Hostnames) > 0 {
 		wanted = KindOf(spec.Route)
 	} else if reported == nil {
 		return nil
 	}
+
 	writer := Writer{Applier: env.Applier, Events: env.Events, Owner: cluster, Name: cluster.Name + "-s3"}
 	plan, err := render.Listeners(cluster)
 	isSettled := reported != nil && reported.ObservedGeneration == cluster.Generation &&
 		reported.Reason != v1beta2.ReasonExposureFailed
-	if err == nil && (wanted == "" || !isSettled) {
+	if err == nil && (wanted == noRoute || !isSettled) {
 		err = writer.RemoveOthers(ctx, wanted)
 	}
+
 	result := metav1.Condition{Type: v1beta2.ConditionS3Exposed, Status: metav1.ConditionFalse}
 	switch {
 	case err != nil:
-		result.Reason, result.Message = v1beta2.ReasonExposureFailed, err.Error()
-	case wanted == "":
+		result.Reason = v1beta2.ReasonExposureFailed
+		result.Message = err.Error()
+	case wanted == noRoute:
 		return nil
 	default:
 		result.Reason, result.Message = writer.Apply(ctx, Route{
-			Route: spec.Route, Hostnames: spec.Hostnames,
-			Backend: v1beta1.BackendReference{Name: Service(cluster)}, Port: plan.S3Port(),
+			Route:     spec.Route,
+			Hostnames: spec.Hostnames,
+			Backend:   v1beta1.BackendReference{Name: Service(cluster)},
+			Port:      plan.S3Port(),
 		})
 	}
 	if result.Reason == v1beta2.ReasonExposed {

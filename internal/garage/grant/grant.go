@@ -30,7 +30,8 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		Watches(&v1beta1.GarageKey{}, all, managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageReferenceGrant]{
 		Kind: resource.Kind[*v1beta1.GarageReferenceGrant]{
-			Name: v1beta1.KindGarageReferenceGrant, Object: &v1beta1.GarageReferenceGrant{},
+			Name:   v1beta1.KindGarageReferenceGrant,
+			Object: &v1beta1.GarageReferenceGrant{},
 		},
 		Sync: sync,
 	})
@@ -41,6 +42,7 @@ func sync(ctx context.Context, s *managed.Session, grant *v1beta1.GarageReferenc
 	if err != nil {
 		return err
 	}
+
 	var users []v1beta1.GrantUser
 	for _, ref := range all {
 		allowed, err := s.Allows(ctx, grant, ref.Reference)
@@ -52,15 +54,18 @@ func sync(ctx context.Context, s *managed.Session, grant *v1beta1.GarageReferenc
 			users = append(users, v1beta1.GrantUser{Kind: ref.FromKind, ObjectReference: user})
 		}
 	}
+
 	slices.SortFunc(users, func(a, b v1beta1.GrantUser) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
+
 	grant.Status.InUseBy = managed.Listed(slices.Compact(users))
 	if len(users) > 0 {
 		s.SetCondition(v1beta1.ConditionInUse, true, v1beta1.ReasonReferenced, "See status.inUseBy.")
 	} else {
 		s.SetCondition(v1beta1.ConditionInUse, false, v1beta1.ReasonUnreferenced, "No object uses the grant.")
 	}
+
 	message := "The grant is valid."
 	for i, from := range grant.Spec.From {
 		if from.Kind == v1beta1.KindGarageAdminToken {
@@ -71,6 +76,7 @@ func sync(ctx context.Context, s *managed.Session, grant *v1beta1.GarageReferenc
 				With(wait.EditSpec("Correct the spec"))
 		}
 	}
+
 	s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonGrantReady, message)
 	return nil
 }
@@ -85,17 +91,19 @@ type references []reference
 
 func (r *references) add(kind string, from client.Object, toKind string, to v1beta1.ObjectReference) {
 	if ref := managed.Reference(kind, from, toKind, to); ref.FromNamespace != ref.ToNamespace {
-		*r = append(*r, reference{ref, from.GetName()})
+		*r = append(*r, reference{Reference: ref, fromName: from.GetName()})
 	}
 }
 
 func (r *references) addUnmanaged(kind string, from client.Object, toKind, clusterNamespace, id string) {
 	ref := managed.Reference(kind, from, toKind, v1beta1.ObjectReference{Namespace: clusterNamespace, Name: id})
-	if ref.Unmanaged = true; id != "" && ref.FromNamespace != ref.ToNamespace {
-		*r = append(*r, reference{ref, from.GetName()})
+	ref.Unmanaged = true
+	if id != "" && ref.FromNamespace != ref.ToNamespace {
+		*r = append(*r, reference{Reference: ref, fromName: from.GetName()})
 	}
 }
 
+// listReferences returns the cross-namespace references of all GarageBuckets and GarageKeys.
 func listReferences(ctx context.Context, reader client.Reader) (references, error) {
 	const bucketKind, keyKind = v1beta1.KindGarageBucket, v1beta1.KindGarageKey
 	var (
@@ -103,9 +111,10 @@ func listReferences(ctx context.Context, reader client.Reader) (references, erro
 		keys    v1beta1.GarageKeyList
 		all     references
 	)
-	err := errors.Join(
-		reader.List(ctx, &buckets, client.UnsafeDisableDeepCopy), reader.List(ctx, &keys, client.UnsafeDisableDeepCopy),
-	)
+
+	bucketsErr := reader.List(ctx, &buckets, client.UnsafeDisableDeepCopy)
+	keysErr := reader.List(ctx, &keys, client.UnsafeDisableDeepCopy)
+
 	managers := map[string]v1beta1.ObjectReference{}
 	for _, bucket := range buckets.Items {
 		managers[bucket.Status.BucketID] = v1beta1.ObjectReference{Namespace: bucket.Namespace, Name: bucket.Name}
@@ -115,6 +124,7 @@ func listReferences(ctx context.Context, reader client.Reader) (references, erro
 			all.add(bucketKind, &bucket, keyKind, entry.KeyRef)
 		}
 	}
+
 	for _, key := range keys.Items {
 		all.add(keyKind, &key, v1beta2.KindGarageCluster, key.Spec.ClusterRef)
 		all.addUnmanaged(keyKind, &key, keyKind, key.Spec.ClusterRef.Namespace, key.Status.AccessKeyID)
@@ -128,5 +138,5 @@ func listReferences(ctx context.Context, reader client.Reader) (references, erro
 			all.addUnmanaged(keyKind, &key, bucketKind, key.Spec.ClusterRef.Namespace, entry.BucketID)
 		}
 	}
-	return all, err
+	return all, errors.Join(bucketsErr, keysErr)
 }

@@ -45,6 +45,9 @@ import (
 
 const finalizer = v1beta2.FinalizerRevocation
 
+// revocationPoll is the retry interval while a deleted GarageCluster waits for its keys to be revoked.
+const revocationPoll = time.Second
+
 // Setup registers the reconciler with the manager.
 func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env) error {
 	r := reconciler{Env: env, started: sync.OnceValue(env.Clock.Now)}
@@ -55,9 +58,11 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		}
 		return env.Requests(ctx, &v1beta2.GarageClusterList{}, client.InNamespace(namespace))
 	})
+
 	gone := func(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 		return reconcile.Result{}, r.deleteCopy(ctx, request.NamespacedName) // a user removed the finalizer
 	}
+
 	return builder.ControllerManagedBy(mgr).Named("garagehandle").WithOptions(fairqueue.ByNamespace(options)).
 		For(&v1beta2.GarageCluster{}, managed.SpecChanges).
 		Watches(&v1beta1.GarageKey{}, users, managed.SpecChanges).
@@ -77,25 +82,36 @@ func (r reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageCluste
 	if !protected && (cluster.Spec.ConnectTo == nil || cluster.DeletionTimestamp != nil) {
 		return reconcile.Result{}, nil
 	}
+
 	started := r.started()
 	users, err := r.listUsers(ctx, cluster)
+	if err != nil {
+		return outcome.Result(outcome.Failed(err))
+	}
+
 	out := outcome.Continue()
 	switch {
-	case err != nil:
 	case cluster.DeletionTimestamp == nil && len(users) > 0:
-		err, out = r.protect(ctx, cluster), outcome.Retry(r.ResyncPeriod, "the token may change")
+		err = r.protect(ctx, cluster)
+		out = outcome.Retry(r.ResyncPeriod, "the token may change")
 	case cluster.DeletionTimestamp != nil &&
 		policy.HoldsHandle(users, r.Clock.Since(cluster.DeletionTimestamp.Time), r.Clock.Since(started)):
-		out = outcome.Retry(time.Second, "keys are being revoked")
+		out = outcome.Retry(revocationPoll, "keys are being revoked")
 	case protected:
-		if err = r.deleteCopy(ctx, client.ObjectKeyFromObject(cluster)); err == nil {
-			err = client.IgnoreNotFound(r.edit(ctx, cluster, controllerutil.RemoveFinalizer))
-		}
+		err = r.release(ctx, cluster)
 	}
 	if err != nil {
 		out = outcome.Failed(err)
 	}
 	return outcome.Result(out)
+}
+
+// release deletes the copy of the token, and then removes the GarageCluster's finalizer.
+func (r reconciler) release(ctx context.Context, cluster *v1beta2.GarageCluster) error {
+	if err := r.deleteCopy(ctx, client.ObjectKeyFromObject(cluster)); err != nil {
+		return err
+	}
+	return client.IgnoreNotFound(r.edit(ctx, cluster, controllerutil.RemoveFinalizer))
 }
 
 // listUsers returns the GarageKeys and GarageAdminTokens that need the GarageCluster for their deletion.
@@ -106,10 +122,14 @@ func (r reconciler) listUsers(ctx context.Context, cluster *v1beta2.GarageCluste
 		namespace corev1.Namespace
 		users     []policy.HandleUser
 	)
-	err := errors.Join(r.Client.List(ctx, &keys, client.UnsafeDisableDeepCopy), r.Client.List(ctx, &tokens))
+
+	keysErr := r.Client.List(ctx, &keys, client.UnsafeDisableDeepCopy)
+	tokensErr := r.Client.List(ctx, &tokens)
+	err := errors.Join(keysErr, tokensErr)
 	if err == nil && cluster.DeletionTimestamp != nil {
 		err = r.Live.Get(ctx, client.ObjectKey{Name: cluster.Namespace}, &namespace)
 	}
+
 	uses := map[client.ObjectKey]bool{client.ObjectKeyFromObject(cluster): true}
 	add := func(user managed.Object, ref v1beta1.ObjectReference, userFinalizer string) {
 		name := managed.Locate(user, ref)
@@ -125,9 +145,11 @@ func (r reconciler) listUsers(ctx context.Context, cluster *v1beta2.GarageCluste
 			})
 		}
 	}
+
 	for i, key := range keys.Items {
 		add(&keys.Items[i], key.Spec.ClusterRef, v1beta1.FinalizerKey)
 	}
+
 	for i, token := range tokens.Items {
 		add(&tokens.Items[i], token.Spec.ClusterRef, v1beta1.FinalizerAdminToken)
 	}
@@ -140,6 +162,7 @@ func (r reconciler) edit(ctx context.Context, object client.Object, change func(
 		client.FieldOwner(r.Applier.Owner+"-revocation"))
 }
 
+// protect adds the GarageCluster's finalizer, and keeps the copy of its token current.
 func (r reconciler) protect(ctx context.Context, cluster *v1beta2.GarageCluster) error {
 	if cluster.Spec.ConnectTo == nil { // its manifest has the finalizer
 		return nil
@@ -149,14 +172,17 @@ func (r reconciler) protect(ctx context.Context, cluster *v1beta2.GarageCluster)
 			return err
 		}
 	}
+
 	ref := cluster.Spec.ConnectTo.AdminTokenSecretRef
 	if ref == nil {
 		return nil
 	}
+
 	token, unreadable := connect.Token(ctx, r.Live, cluster.Namespace, *ref)
 	if unreadable != nil {
 		return nil //nolint:nilerr // ManagementHandleReady reports this, and the copy keeps the last token
 	}
+
 	err := r.copyToken(ctx, cluster, token)
 	if err != nil {
 		r.Events.Warning(cluster, nil, "TokenCopyFailed", "Sync",
@@ -167,15 +193,20 @@ func (r reconciler) protect(ctx context.Context, cluster *v1beta2.GarageCluster)
 
 func (r reconciler) copyToken(ctx context.Context, cluster *v1beta2.GarageCluster, token string) error {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
-		Namespace: cluster.Namespace, Name: connect.TokenCopy(cluster.Name),
+		Namespace: cluster.Namespace,
+		Name:      connect.TokenCopy(cluster.Name),
 	}}
+
 	err := r.Live.Get(ctx, client.ObjectKeyFromObject(secret), secret)
 	if client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	if err == nil && !isCopy(secret, cluster.Name) {
+
+	exists := err == nil
+	if exists && !isCopy(secret, cluster.Name) {
 		return &apply.ForeignError{Kind: "Secret", Namespace: secret.Namespace, Name: secret.Name}
 	}
+
 	fill := func(next *corev1.Secret) {
 		next.Data = map[string][]byte{render.KeyAdminToken: []byte(token)}
 		r.Applier.Identity(cluster).Mark(next)
@@ -188,8 +219,10 @@ func (r reconciler) copyToken(ctx context.Context, cluster *v1beta2.GarageCluste
 			controllerutil.AddFinalizer(next, finalizer)
 		}
 	}
+
 	want := secret.DeepCopy()
-	if fill(want); err != nil {
+	fill(want)
+	if !exists {
 		return r.Client.Create(ctx, want)
 	}
 	if !equality.Semantic.DeepEqual(want, secret) {
@@ -207,7 +240,8 @@ func isCopy(secret *corev1.Secret, name string) bool {
 }
 
 func (r reconciler) deleteCopy(ctx context.Context, cluster client.ObjectKey) error {
-	secret, name := &corev1.Secret{}, client.ObjectKey{Namespace: cluster.Namespace, Name: connect.TokenCopy(cluster.Name)}
+	secret := &corev1.Secret{}
+	name := client.ObjectKey{Namespace: cluster.Namespace, Name: connect.TokenCopy(cluster.Name)}
 	err := r.Live.Get(ctx, name, secret)
 	if r.IsNamespaced && apierrors.IsForbidden(err) { // the copy is deleted with its namespace
 		return nil
@@ -215,7 +249,9 @@ func (r reconciler) deleteCopy(ctx context.Context, cluster client.ObjectKey) er
 	if err != nil || !isCopy(secret, cluster.Name) {
 		return client.IgnoreNotFound(err)
 	}
-	if err = r.edit(ctx, secret, controllerutil.RemoveFinalizer); err == nil {
+
+	err = r.edit(ctx, secret, controllerutil.RemoveFinalizer)
+	if err == nil {
 		err = r.Applier.Delete(ctx, secret, apply.At(secret))
 	}
 	if client.IgnoreNotFound(err) != nil {

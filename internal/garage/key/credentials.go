@@ -34,7 +34,8 @@ func newSecretKey() string   { return managed.RandomHex(32) }
 // ensureKey creates, imports or rotates the key, and journals the access that later steps grant.
 func (s *syncer) ensureKey(ctx context.Context) error {
 	status := &s.key.Status
-	revision, replaced := s.key.Spec.Rotation.Revision, policy.RotationLoss(s.key)
+	revision := s.key.Spec.Rotation.Revision
+	replaced := policy.RotationLoss(s.key)
 	switch {
 	case s.key.Spec.ImportKey != nil:
 		if err := s.importKey(ctx); err != nil {
@@ -46,24 +47,37 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 			return err
 		}
 		status.AccessKeyID = cmp.Or(s.observed.ID, newAccessKeyID())
-	case len(replaced) == 0 && !policy.IsHalfDeleted(s.key, s.observed):
+	case len(replaced) == 0 && !policy.IsHalfDeleted(s.key, s.observed): // the current key stays
 	case status.PreviousKey != nil:
-		s.declared.note(resource.Blocked(gateOverlap.Closedf("The rotation is waiting for the overlap of key %s to end.",
-			status.PreviousKey.AccessKeyID)).With(wait.EditSpec("To end it now, set spec.rotation.overlapSeconds to 0").
-			Discarding(loss.Whole("key", status.PreviousKey.AccessKeyID))))
+		previous := status.PreviousKey.AccessKeyID
+		overlap := gateOverlap.Closedf("The rotation is waiting for the overlap of key %s to end.", previous)
+		endNow := wait.EditSpec("To end it now, set spec.rotation.overlapSeconds to 0").
+			Discarding(loss.Whole("key", previous))
+		s.declared.note(resource.Blocked(overlap).With(endNow))
 	default:
-		if s.Events.Discard(s.key, nil, rotationCause, replaced); len(replaced) == 0 {
+		s.Events.Discard(s.key, nil, rotationCause, replaced)
+		if len(replaced) == 0 {
 			s.Events.Warning(s.key, nil, "KeyReplaced", "Replace",
 				"Key "+status.AccessKeyID+" was revoked by the deletion of an earlier GarageKey and gets new credentials")
 		}
 		status.PreviousKey = &v1beta1.PreviousKey{AccessKeyID: status.AccessKeyID}
-		status.AccessKeyID, status.RotationRevision, s.observed = newAccessKeyID(), revision, adminapi.Key{}
+		status.AccessKeyID = newAccessKeyID()
+		status.RotationRevision = revision
+		s.observed = adminapi.Key{}
 	}
+
 	journal := s.declared.journal(s.key)
-	status.SharedBucketIDs, status.Holder = s.sharedBuckets(ctx, journal), s.Holder()
-	status.ManagedGrants, status.ManagedCreateBucket = journal, s.key.Spec.Permissions.CreateBucket
-	if err := cmp.Or(s.SaveStatus(ctx), s.ClearReclaim(ctx)); err != nil || s.observed.ID != "" {
+	status.SharedBucketIDs = s.sharedBuckets(ctx, journal)
+	status.Holder = s.Holder()
+	status.ManagedGrants = journal
+	status.ManagedCreateBucket = s.key.Spec.Permissions.CreateBucket
+	saveErr := s.SaveStatus(ctx)
+	clearErr := s.ClearReclaim(ctx)
+	if err := cmp.Or(saveErr, clearErr); err != nil {
 		return err
+	}
+	if s.keyExists() {
+		return nil
 	}
 	return s.generateKey(ctx)
 }
@@ -72,10 +86,12 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 // an administrator deleted it, Garage refuses the ID and the key gets new credentials.
 func (s *syncer) generateKey(ctx context.Context) error {
 	id := s.key.Status.AccessKeyID
-	if err := s.createKey(ctx, id, cmp.Or(s.storedSecretKey(), newSecretKey())); err != nil || s.observed.ID != "" {
+	secret := cmp.Or(s.storedSecretKey(), newSecretKey())
+	if err := s.createKey(ctx, id, secret); err != nil || s.keyExists() {
 		_, foreign := s.verdict(ctx, s.observed) // the key may have existed
 		return cmp.Or(err, foreign)
 	}
+
 	s.key.Status.AccessKeyID = newAccessKeyID()
 	if err := s.SaveStatus(ctx); err != nil {
 		return err
@@ -84,14 +100,16 @@ func (s *syncer) generateKey(ctx context.Context) error {
 	return s.createKey(ctx, s.key.Status.AccessKeyID, newSecretKey())
 }
 
-// createKey leaves s.observed zero if the ID belongs to a deleted key.
+// createKey imports the credentials into Garage, or reads the key that already has the ID. It leaves s.observed zero if
+// the ID belongs to a deleted key.
 func (s *syncer) createKey(ctx context.Context, id, secret string) error {
 	if adminapi.IsMarkerKey(id) {
 		return s.rejectCredentials("the access key ID is reserved for the operator")
 	}
+
 	var created adminapi.Key
-	err := withinKeyLimit(ctx, s.editor, id, func() (err error) {
-		created, err = s.Garage.ImportKey(ctx, id, secret, s.name(0))
+	err := s.withinKeyLimit(ctx, id, func() (err error) {
+		created, err = s.Garage.ImportKey(ctx, id, secret, s.name(neverChecked))
 		s.Inventory.NoteMarked(s.Identity(), err)
 		return err
 	})
@@ -101,16 +119,19 @@ func (s *syncer) createKey(ctx context.Context, id, secret string) error {
 	if err != nil {
 		return err
 	}
+
 	created.Secret = secret
-	s.observed, s.isFresh = created, true
+	s.observed = created
+	s.isFresh = true
 	s.Emit("KeyCreated", "Created key %s", id)
 	return nil
 }
 
 func (s *syncer) importKey(ctx context.Context) error {
-	if s.observed.ID != "" {
+	if s.keyExists() {
 		return nil
 	}
+
 	id, secret, err := s.readImport(ctx)
 	if err != nil {
 		return err
@@ -118,10 +139,11 @@ func (s *syncer) importKey(ctx context.Context) error {
 	if err := s.claimKey(ctx, id, secret); err != nil {
 		return err
 	}
-	if s.observed.ID == "" {
+	if !s.keyExists() {
 		return resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s was deleted, and Garage never accepts its ID again.", id).
 			With(wait.Do("Import a different key"))
 	}
+
 	s.key.Status.AccessKeyID = id
 	return nil
 }
@@ -152,31 +174,39 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 	if err := s.checkUnmanaged(ctx, id); err != nil {
 		return err
 	}
+
 	err := s.createKey(ctx, id, secret)
 	if errors.Is(err, adminapi.ErrInvalidRequest) {
 		return s.rejectCredentials(err.Error())
 	}
-	if err != nil || s.observed.ID == "" || s.observed.Name == s.name(marker.OfKey(s.observed).Checked) {
+	if err != nil || !s.keyExists() {
 		return err
+	}
+
+	hasOwnMarker := s.observed.Name == s.name(marker.OfKey(s.observed).Checked)
+	if hasOwnMarker {
+		return nil
 	}
 	return s.claimExisting(ctx, secret)
 }
 
 // claimExisting proves that the GarageKey may manage the observed key, whose secret key it claims to know.
 func (s *syncer) claimExisting(ctx context.Context, secret string) error {
-	id, imports := s.observed.ID, s.key.Spec.ImportKey != nil
+	id := s.observed.ID
+	imports := s.key.Spec.ImportKey != nil
 	marked := marker.OfKey(s.observed)
 	_, suspended := policy.SuspensionOf(s.observed)
-	switch isOwn := marked.Identity == s.Identity(); {
+	isOwn := marked.Identity == s.Identity()
+	switch {
 	case !imports && (suspended || marked.Imported): // a deletion or rotation would destroy the user's credentials
 		s.observed = adminapi.Key{}
 		return nil
 	case isOwn && s.observed.Secret == secret:
 		return s.takeBack(ctx, id)
-	case !imports && !isOwn && marked.Holder != "":
+	case !imports && !isOwn && !marked.IsZero():
 		return resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s belongs to another GarageKey.", id)
 	}
-	if err := s.authorizeExisting(ctx, secret); err != nil || marked.Holder == "" {
+	if err := s.authorizeExisting(ctx, secret); err != nil || marked.IsZero() {
 		return err
 	}
 	return s.takeOver(ctx)
@@ -187,11 +217,17 @@ func (s *syncer) claimExisting(ctx context.Context, secret string) error {
 func (s *syncer) takeOver(ctx context.Context) error {
 	label, earlier := marker.SplitKey(s.observed.Name)
 	marked := marker.Key{
-		Identity: s.Identity(), Holder: s.Holder(), Cluster: s.ClusterID, Imported: true,
-		Disabled: earlier.Disabled, Expiration: earlier.Expiration,
+		Identity:   s.Identity(),
+		Holder:     s.Holder(),
+		Cluster:    s.ClusterID,
+		Imported:   true,
+		Disabled:   earlier.Disabled,
+		Expiration: earlier.Expiration,
 	}
+
 	if !earlier.Retained && earlier.Identity.ID == marked.Identity.ID {
-		marked.Grants, marked.CreateBucket = earlier.Grants, earlier.CreateBucket
+		marked.Grants = earlier.Grants
+		marked.CreateBucket = earlier.CreateBucket
 	}
 	if err := s.rename(ctx, s.observed.ID, marked.Name(label)); err != nil {
 		return err
@@ -199,8 +235,12 @@ func (s *syncer) takeOver(ctx context.Context) error {
 	return s.takeBack(ctx, s.observed.ID)
 }
 
+// authorizeExisting returns a Problem unless the GarageKey has the grant, the secret key and any consent that importing
+// the observed key needs.
 func (s *syncer) authorizeExisting(ctx context.Context, secret string) error {
-	id, marked := s.observed.ID, marker.OfKey(s.observed)
+	id := s.observed.ID
+	marked := marker.OfKey(s.observed)
+
 	// Knowing the secret is not enough for a tenant, who could otherwise revive an expired key and its permissions.
 	if !policy.MayResume(s.observed, s.key.Namespace) {
 		if err := s.AuthorizeUnmanaged(ctx, v1beta1.KindGarageKey, id); err != nil {
@@ -211,17 +251,18 @@ func (s *syncer) authorizeExisting(ctx context.Context, secret string) error {
 		return resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s already exists with a different secret key.", id).
 			With(wait.Do("Correct the credentials to import"))
 	}
+
 	if err := s.CheckSite("key "+id, marked.Cluster); err != nil {
 		return err
 	}
-	if marked.Holder != "" && marked.Identity.ID != s.Identity().ID {
+	if !marked.IsZero() && marked.Identity.ID != s.Identity().ID {
 		return s.CheckHandover(gateHandover, "key "+id, marked.Holder)
 	}
 	return nil
 }
 
-func (e editor) rejectCredentials(cause string) error {
-	if spec := e.key.Spec.ImportKey; spec != nil && spec.SecretRef == nil {
+func (s *syncer) rejectCredentials(cause string) error {
+	if spec := s.key.Spec.ImportKey; spec != nil && spec.SecretRef == nil {
 		return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.importKey is invalid: %s.", cause).
 			With(wait.Do("Recreate the GarageKey"))
 	}
@@ -229,13 +270,14 @@ func (e editor) rejectCredentials(cause string) error {
 		With(wait.Do("Correct the Secret"))
 }
 
-func (e editor) checkUnmanaged(ctx context.Context, id string) error {
+func (s *syncer) checkUnmanaged(ctx context.Context, id string) error {
 	var others v1beta1.GarageKeyList
-	if err := e.Client.List(ctx, &others, managed.WithKeyID(id)); err != nil {
+	if err := s.Client.List(ctx, &others, managed.WithKeyID(id)); err != nil {
 		return fmt.Errorf("listing GarageKeys: %w", err)
 	}
+
 	for _, other := range others.Items {
-		if other.UID != e.key.UID && e.InCluster(ctx, &other, other.Spec.ClusterRef) {
+		if other.UID != s.key.UID && s.InCluster(ctx, &other, other.Spec.ClusterRef) {
 			return resource.Blocked(gateReleased.Closedf("Another GarageKey already manages key %s.", id)).
 				With(wait.Do("Import a different key"))
 		}
@@ -253,12 +295,16 @@ func (e editor) readImport(ctx context.Context) (id, secret string, err error) {
 			"spec.importKey.secretRef must be in the GarageKey's namespace.").
 			With(wait.Do("Copy the Secret and recreate the GarageKey"))
 	}
+
 	source, err := e.ReadSecret(ctx, spec.SecretRef.Name)
 	if err != nil {
 		return "", "", err
 	}
-	idKey, secretKey := cmp.Or(spec.AccessKeyIDKey, defaultIDKey), cmp.Or(spec.SecretAccessKeyKey, defaultSecretKey)
-	id, secret = strings.TrimSpace(string(source.Data[idKey])), strings.TrimSpace(string(source.Data[secretKey]))
+
+	idKey := cmp.Or(spec.AccessKeyIDKey, defaultIDKey)
+	secretKey := cmp.Or(spec.SecretAccessKeyKey, defaultSecretKey)
+	id = strings.TrimSpace(string(source.Data[idKey]))
+	secret = strings.TrimSpace(string(source.Data[secretKey]))
 	if id == "" || secret == "" || id == secret { // the ID is published in the status
 		return "", "", resource.Waiting(v1beta1.ReasonSecretNotReady,
 			"Waiting for Secret %s with different values in the keys %s and %s.", source.Name, idKey, secretKey).

@@ -24,7 +24,7 @@ import (
 
 // finalize needs no grant, because it only removes access. The garbage collector deletes the Secret.
 func finalize(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
-	e := editor{session, key}
+	e := editor{Session: session, key: key}
 	if key.Spec.DeletionPolicy == v1beta1.DeletionRetain {
 		return e.retain(ctx)
 	}
@@ -34,7 +34,9 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 		}
 		return managed.Skippable(err)
 	}
-	switch err := e.prepareDeletion(ctx); {
+
+	err := e.prepareDeletion(ctx)
+	switch {
 	case resource.ReasonOf(err) == v1beta1.ReasonDisplaced, resource.ReasonOf(err) == owner.ReasonHeldByOtherCluster:
 		e.Events.Warning(key, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: another resource manages the key")
 		return nil
@@ -43,6 +45,8 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 	case key.Spec.ImportKey != nil:
 		return managed.Skippable(e.suspend(ctx))
 	}
+
+	// All keys are expired before any is deleted, and one key's failure does not stop the others.
 	ids := managed.KeyIDs(key)
 	var failed error
 	expired := make([]adminapi.Key, len(ids))
@@ -51,8 +55,10 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 		expired[i], err = e.expire(ctx, id)
 		failed = cmp.Or(failed, err)
 	}
+
 	for _, one := range expired {
-		failed = cmp.Or(failed, e.deleteKey(ctx, one, nil))
+		err := e.deleteKey(ctx, one, nil)
+		failed = cmp.Or(failed, err)
 	}
 	return managed.Skippable(failed)
 }
@@ -70,10 +76,13 @@ func (e editor) prepareDeletion(ctx context.Context) error {
 			return e.takeBack(ctx, own.ID)
 		}
 	}
-	return cmp.Or(e.checkHeld(ctx), dropForeignPrevious(ctx, e))
+
+	heldErr := e.checkHeld(ctx)
+	previousErr := e.dropForeignPrevious(ctx)
+	return cmp.Or(heldErr, previousErr)
 }
 
-// retain never waits for Garage, because Retain is the way out of a blocked deletion.
+// retain leaves the key valid. It never waits for Garage, because Retain is the way out of a blocked deletion.
 func (e editor) retain(ctx context.Context) error {
 	if e.key.Status.Phase == v1beta1.PhaseDeleting {
 		return e.abandon(ctx, "", "deletionPolicy was set to Retain while the revocation was blocked")
@@ -81,15 +90,17 @@ func (e editor) retain(ctx context.Context) error {
 	if !hasOwnStatus(e.key) {
 		return nil
 	}
-	// The policy may have changed together with the deletion.
-	isApplied := ptr.Deref(e.key.Status.ObservedGeneration, 0) >= e.key.Generation-1 && e.key.Status.Holder != "" &&
-		e.key.Status.Phase == v1beta1.PhaseReady
+
+	// The policy may have changed together with the deletion, which itself adds one generation.
+	sawLastSpec := ptr.Deref(e.key.Status.ObservedGeneration, 0) >= e.key.Generation-1
+	isApplied := sawLastSpec && e.key.Status.Holder != "" && e.key.Status.Phase == v1beta1.PhaseReady
 	if !isApplied {
 		if err := e.markRetained(ctx); err != nil {
 			e.Events.Warning(e.key, nil, "RetentionNotRecorded", "Finalize", "Unless Garage already has the policy Retain, "+
 				"the key is disabled until a GarageKey with this name exists again: "+err.Error())
 		}
 	}
+
 	e.Emit("KeyRetained", "Retained key %s and its permissions in Garage", msgfmt.Names(managed.KeyIDs(e.key)))
 	return nil
 }
@@ -101,28 +112,40 @@ func (e editor) markRetained(ctx context.Context) error {
 	if err := e.checkHeld(ctx); err != nil {
 		return resource.IgnoreProblem(err)
 	}
+
 	key, err := e.Garage.GetKey(ctx, e.key.Status.AccessKeyID)
 	if err != nil {
 		return adminapi.IgnoreNotFound(err)
 	}
-	if label, marked := marker.SplitKey(key.Name); marked.Holder != "" && !marked.Retained {
+	if label, marked := marker.SplitKey(key.Name); !marked.IsZero() && !marked.Retained {
 		marked.Retained = true
 		return e.rename(ctx, key.ID, marked.Name(label))
 	}
 	return nil
 }
 
+// isManagedElsewhere reports whether the Ready condition says that another resource manages the key.
+func isManagedElsewhere(key *v1beta1.GarageKey) bool {
+	ready := meta.FindStatusCondition(key.Status.Conditions, v1beta1.ConditionReady)
+	if ready == nil {
+		return false
+	}
+	neverHeld := ready.Reason == owner.ReasonHeldByOtherCluster && !hasOwnStatus(key)
+	return ready.Reason == v1beta1.ReasonDisplaced || neverHeld
+}
+
 // abandon reports the keys that stay valid, in a place that outlives the GarageKey's namespace.
 func (e editor) abandon(ctx context.Context, holder, cause string) error {
-	if ready := meta.FindStatusCondition(e.key.Status.Conditions, v1beta1.ConditionReady); ready != nil &&
-		(ready.Reason == v1beta1.ReasonDisplaced || ready.Reason == owner.ReasonHeldByOtherCluster && !hasOwnStatus(e.key)) {
+	if isManagedElsewhere(e.key) {
 		return nil
 	}
+
 	command := "/garage key delete"
 	if e.key.Spec.ImportKey != nil {
 		command = "/garage key set --expires-in 0s"
 		cause += ". The key was imported: expire it instead of deleting it, or it can never be imported again"
 	}
+
 	for _, id := range managed.KeyIDs(e.key) {
 		if err := e.RecordUnrevoked(ctx, id, holder, e.key.Spec.ClusterRef, cause); err != nil {
 			return err
@@ -137,13 +160,13 @@ func (e editor) abandon(ctx context.Context, holder, cause string) error {
 // to delete: the key is missing, or stays because its buckets cannot be listed.
 func (e editor) expire(ctx context.Context, id string) (adminapi.Key, error) {
 	key, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: policy.LongAgo})
-	if err != nil && adminapi.IgnoreTooLarge(err) == nil {
+	if adminapi.IsTooLarge(err) {
 		e.Events.Warning(e.key, nil, "KeyNotDeleted", "Delete", "Key "+id+" is expired but stays in Garage, because "+
 			"it has too many buckets to list. They may have no other name")
 	} else if adminapi.IgnoreNotFound(err) != nil { // a snapshot may have a key that is missing now
 		return key, err
 	}
-	return key, recordRevoked(ctx, e, revoked.Entry{ID: id, Created: key.Created})
+	return key, e.recordRevoked(ctx, revoked.Entry{ID: id, Created: key.Created})
 }
 
 // deleteKey deletes an expired key. successor is the access of the key that replaces it.
@@ -154,6 +177,7 @@ func (e editor) deleteKey(ctx context.Context, key adminapi.Key, successor polic
 	if err := Delete(ctx, e.Garage.Client, key, successor, e.Events, e.key); err != nil {
 		return err
 	}
+
 	for _, bucket := range key.Buckets {
 		e.Buckets.Forget(e.Target, bucket.ID)
 	}
@@ -169,20 +193,22 @@ func Delete(
 	for _, alias := range policy.RescueAliases(key, successor) {
 		// Garage serves a website only under a global alias, so the alias would publish the bucket.
 		_, err := garage.UpdateBucket(ctx, alias.BucketID, adminapi.BucketUpdate{Website: &adminapi.Website{}})
-		if adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
+		if ignoreMissingOrTooLarge(err) != nil {
 			return err
 		}
+
 		_, err = garage.AddBucketAlias(ctx, alias)
 		if isRejected(err) { // anyone can take the name
 			alias.Global = "bucket-" + managed.RandomHex(16)
 			_, err = garage.AddBucketAlias(ctx, alias)
 		}
-		if adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
+		if ignoreMissingOrTooLarge(err) != nil {
 			return err
 		}
 		recorder.Warning(object, nil, "BucketRenamed", "Rename", fmt.Sprintf("A bucket was named only by key %s, and is "+
 			"now named %s. To manage it, create a GarageBucket with spec.bucketId %s", key.ID, alias.Global, alias.BucketID))
 	}
+
 	if err := garage.DeleteKey(ctx, key.ID); err != nil {
 		return err
 	}
@@ -194,20 +220,28 @@ func Delete(
 func (e editor) suspend(ctx context.Context) error {
 	id := e.key.Status.AccessKeyID
 	suspension := policy.Suspension{
-		Namespace: e.key.Namespace, Expiration: ptr.Deref(e.key.Status.ExpiresAt, metav1.Time{}).Time,
+		Namespace:  e.key.Namespace,
+		Expiration: ptr.Deref(e.key.Status.ExpiresAt, metav1.Time{}).Time,
 	}
+
 	_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{
-		Name: suspension.Name(), Expiration: policy.LongAgo,
-		Deny: adminapi.KeyPermissions{CreateBucket: e.key.Status.ManagedCreateBucket},
+		Name:       suspension.Name(),
+		Expiration: policy.LongAgo,
+		Deny:       adminapi.KeyPermissions{CreateBucket: e.key.Status.ManagedCreateBucket},
 	})
-	if e.Inventory.NoteMarked(e.Identity(), err); adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)) != nil {
+
+	e.Inventory.NoteMarked(e.Identity(), err)
+	if ignoreMissingOrTooLarge(err) != nil {
 		return err
 	}
+
 	// The next GarageKey has no journal of these permissions, and could not revoke them.
 	if err := e.revoke(ctx, policy.AccessOf(e.key.Status.ManagedGrants...)); err != nil {
 		return err
 	}
+
 	e.Emit("KeySuspended", "Expired the imported key %s and revoked its permissions. Importing it again restores it", id)
-	return cmp.Or(recordWithdrawn(ctx, e, nil, e.key.Status.ManagedCreateBucket),
-		recordRevoked(ctx, e, revoked.Entry{ID: id, Holder: e.Holder()}))
+	accessErr := e.recordWithdrawn(ctx, nil, e.key.Status.ManagedCreateBucket)
+	keyErr := e.recordRevoked(ctx, revoked.Entry{ID: id, Holder: e.Holder()})
+	return cmp.Or(accessErr, keyErr)
 }

@@ -41,8 +41,12 @@ import (
 // Survey returns the drift check of all keys.
 func Survey(env managed.Env) managed.Survey[adminapi.Key] {
 	return managed.Survey[adminapi.Key]{
-		Observations: env.Keys, Clusters: env.Client, Pool: env.Pool, List: (*adminapi.Client).ListKeysInfo,
-		ID: func(key adminapi.Key) string { return key.ID }, Agrees: agrees,
+		Observations: env.Keys,
+		Clusters:     env.Client,
+		Pool:         env.Pool,
+		List:         (*adminapi.Client).ListKeysInfo,
+		ID:           func(key adminapi.Key) string { return key.ID },
+		Agrees:       agrees,
 	}
 }
 
@@ -60,6 +64,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	if err := mgr.Add(Survey(env)); err != nil {
 		return err
 	}
+
 	list := &v1beta1.GarageKeyList{}
 	watches := builder.ControllerManagedBy(mgr).
 		For(&v1beta1.GarageKey{}, managed.Edits).
@@ -67,12 +72,16 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		Watches(&v1beta1.GarageReferenceGrant{}, env.EnqueueAll(list), managed.SpecChanges)
 	return managed.Complete(watches, options, env, managed.Kind[*v1beta1.GarageKey]{
 		Kind: resource.Kind[*v1beta1.GarageKey]{
-			Name: v1beta1.KindGarageKey, Object: &v1beta1.GarageKey{}, Finalizer: v1beta1.FinalizerKey,
-			ReadyReason: v1beta1.ReasonKeyReady, ReadyMessage: "The key and its Secret match the spec.",
+			Name:         v1beta1.KindGarageKey,
+			Object:       &v1beta1.GarageKey{},
+			Finalizer:    v1beta1.FinalizerKey,
+			ReadyReason:  v1beta1.ReasonKeyReady,
+			ReadyMessage: "The key and its Secret match the spec.",
 		},
-		Sync: sync, Finalize: finalize,
-		Cluster: func(key *v1beta1.GarageKey) v1beta1.ObjectReference { return key.Spec.ClusterRef },
-		Revoke:  revocations,
+		Sync:     sync,
+		Finalize: finalize,
+		Cluster:  func(key *v1beta1.GarageKey) v1beta1.ObjectReference { return key.Spec.ClusterRef },
+		Revoke:   revocations,
 	})
 }
 
@@ -94,14 +103,18 @@ type syncer struct {
 	isInterrupted bool
 }
 
+// keyExists reports whether Garage had the key when it was last observed.
+func (s *syncer) keyExists() bool { return s.observed.ID != "" }
+
 func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
 	for _, revoke := range revocations {
 		if err := revoke(ctx, session, key); err != nil {
 			return err
 		}
 	}
+
 	started := time.Now()
-	s := &syncer{editor: editor{session, key}, checkedAt: started}
+	s := &syncer{editor: editor{Session: session, key: key}, checkedAt: started}
 	denied := s.Authorize(ctx, v1beta2.KindGarageCluster, key.Spec.ClusterRef)
 	if denied != nil && key.Status.AccessKeyID == "" {
 		return denied
@@ -109,32 +122,48 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 	if err := s.Connect(ctx, key.Spec.ClusterRef); err != nil {
 		return err
 	}
+
 	steps := []func(context.Context) error{s.observe, s.resolveAccess, s.retirePrevious}
 	if denied == nil {
 		steps = append(steps,
-			s.validate, s.AddFinalizer, s.ensureKey, endSuspension(s), applyRecords(s), s.updateKey, s.grant,
-			s.prepareRotation, s.checkEndpoint, s.writeSecret, s.startOverlap)
+			s.validate,
+			s.AddFinalizer,
+			s.ensureKey,
+			s.endSuspension,
+			s.applyRecords,
+			s.updateKey,
+			s.grant,
+			s.prepareRotation,
+			s.checkEndpoint,
+			s.writeSecret,
+			s.startOverlap,
+		)
 	}
+
 	for _, run := range steps {
 		if err := run(ctx); err != nil {
 			s.Keys.Forget(s.Target, key.Status.AccessKeyID)
 			return err
 		}
 	}
-	if s.isFresh && s.observed.ID != "" {
+	if s.isFresh && s.keyExists() {
 		public := s.observed
 		public.Secret = ""
 		s.Keys.Put(s.Target, public.ID, s.Version(s.observed.Secret), public, started)
 	}
+
 	s.fillStatus()
-	reportAllBuckets(s, denied == nil)
-	return cmp.Or(denied, s.declared.blocked, s.checkExpiry())
+	s.reportAllBuckets(denied == nil)
+	expired := s.checkExpiry()
+	return cmp.Or(denied, s.declared.blocked, expired)
 }
 
 // observe reads the Secret and the key. A cached key is used only while the Secret still has the right secret key.
-func (s *syncer) observe(ctx context.Context) (err error) {
-	s.secret, err = s.ReadSecret(ctx, secretName(s.key))
-	if err := cmp.Or(err, dropForeignPrevious(ctx, s.editor)); err != nil {
+func (s *syncer) observe(ctx context.Context) error {
+	secret, secretErr := s.ReadSecret(ctx, secretName(s.key))
+	s.secret = secret
+	previousErr := s.dropForeignPrevious(ctx)
+	if err := cmp.Or(secretErr, previousErr); err != nil {
 		return err
 	}
 	if !hasOwnStatus(s.key) {
@@ -142,6 +171,7 @@ func (s *syncer) observe(ctx context.Context) (err error) {
 			return err
 		}
 	}
+
 	stored := s.storedSecretKey()
 	surveyed := s.key.Spec.AllBuckets == nil || s.IsTenant() // its own drift check looks for new unmanaged buckets
 	if cached, ok := s.Keys.Get(s.Target, s.key.Status.AccessKeyID, s.Version(stored), surveyed); ok {
@@ -164,16 +194,24 @@ func (s *syncer) refresh(ctx context.Context, id string) (err error) {
 // validate delays a new key until its buckets exist, so that a Pod that waits for the Secret can use it at once.
 func (s *syncer) validate(ctx context.Context) error {
 	left := queuePatience - s.Clock.Since(s.key.CreationTimestamp.Time)
-	if s.declared.isBucketQueued && s.key.Status.AccessKeyID == "" && left > 0 {
+	isNew := s.key.Status.AccessKeyID == ""
+	if isNew && s.declared.isBucketQueued && left > 0 {
 		return resource.Skip(left, "the operator has not reached the key's GarageBucket yet")
 	}
-	if s.declared.failed != nil || s.key.Status.AccessKeyID == "" && s.declared.blocked != nil {
-		return cmp.Or(s.declared.failed, s.declared.blocked)
+	if s.declared.failed != nil {
+		return s.declared.failed
+	}
+
+	if isNew && s.declared.blocked != nil {
+		return s.declared.blocked
 	}
 	if _, err := s.secretData(); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.checkImportSource(), checkCreateBucket(ctx, s.editor)); err != nil {
+
+	sourceErr := s.checkImportSource()
+	limitErr := s.checkCreateBucket(ctx)
+	if err := cmp.Or(sourceErr, limitErr); err != nil {
 		return err
 	}
 	return s.claimSecret(ctx)
@@ -192,20 +230,26 @@ func (s *syncer) checkImportSource() error {
 
 // pendingUpdate returns the settings and the marker that differ from Garage's.
 func (s *syncer) pendingUpdate() (update adminapi.KeyUpdate) {
-	update.Allow.CreateBucket = s.key.Spec.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket
-	update.Deny.CreateBucket = !s.key.Spec.Permissions.CreateBucket && s.observed.Permissions.CreateBucket &&
-		marker.OfKey(s.observed).CreateBucket // a rollback has brought it back
-	if name := s.name(max(s.revokedUpTo, marker.OfKey(s.observed).Checked)); s.observed.Name != name {
+	marked := marker.OfKey(s.observed)
+	wanted := s.key.Spec.Permissions.CreateBucket
+	granted := s.observed.Permissions.CreateBucket
+	update.Allow.CreateBucket = wanted && !granted
+	update.Deny.CreateBucket = !wanted && granted && marked.CreateBucket // a rollback has brought it back
+
+	if name := s.name(max(s.revokedUpTo, marked.Checked)); s.observed.Name != name {
 		update.Name = name
 	}
 	if expiration := policy.Expiration(s.key, s.observed); expiration.Unix() != s.observed.Expiration.Unix() {
-		update.Expiration, update.NeverExpires = expiration, expiration.IsZero()
+		update.Expiration = expiration
+		update.NeverExpires = expiration.IsZero()
 	}
 	return update
 }
 
 func (s *syncer) updateKey(ctx context.Context) error {
-	update, expiration := s.pendingUpdate(), policy.Expiration(s.key, s.observed)
+	update := s.pendingUpdate()
+	expiration := policy.Expiration(s.key, s.observed)
+
 	// The revocations trust status.expiresAt, so the key must never outlive it, even if a later step fails.
 	if at := s.key.Status.ExpiresAt; at != nil && (expiration.IsZero() || expiration.Unix() > at.Unix()) {
 		s.key.Status.ExpiresAt = nil
@@ -215,14 +259,17 @@ func (s *syncer) updateKey(ctx context.Context) error {
 	}
 	if update != (adminapi.KeyUpdate{}) {
 		updated, err := s.Garage.UpdateKey(ctx, s.observed.ID, update)
-		if s.Inventory.NoteMarked(s.Identity(), err); err != nil {
+		s.Inventory.NoteMarked(s.Identity(), err)
+		if err != nil {
 			return err
 		}
 		updated.Secret = s.observed.Secret
-		s.observed, s.isFresh = s.withHiddenAliases(ctx, updated, accessOf(s.observed).List()), true
+		s.observed = s.withHiddenAliases(ctx, updated, accessOf(s.observed).List())
+		s.isFresh = true
 		s.key.Status.ExpiresAt = managed.Timestamp(updated.Expiration)
 		s.Emit("KeyUpdated", "Applied the name, expiry and createBucket permission of key %s", updated.ID)
 	}
+
 	s.key.Status.ManagedExpiry = s.key.Spec.ExpiresAt != nil
 	return nil
 }
@@ -237,12 +284,14 @@ func (s *syncer) checkExpiry() error {
 
 func (s *syncer) fillStatus() {
 	status := &s.key.Status
-	status.CreatedAt, status.ExpiresAt = managed.Timestamp(s.observed.Created), managed.Timestamp(s.observed.Expiration)
+	status.CreatedAt = managed.Timestamp(s.observed.Created)
+	status.ExpiresAt = managed.Timestamp(s.observed.Expiration)
 	status.Permissions = v1beta1.KeyPermissions(s.observed.Permissions)
 	access := accessOf(s.observed)
 	for _, bucket := range s.observed.Buckets {
 		if entry, ok := access[bucket.ID]; ok {
-			entry.GlobalAlias, entry.LocalAliases = cmp.Or(bucket.GlobalAliases...), managed.Listed(entry.LocalAliases)
+			entry.GlobalAlias = cmp.Or(bucket.GlobalAliases...)
+			entry.LocalAliases = managed.Listed(entry.LocalAliases)
 			access[bucket.ID] = entry
 		}
 	}

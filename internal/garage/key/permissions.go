@@ -22,14 +22,19 @@ func (s *syncer) resolveAccess(ctx context.Context) error {
 	if len(obsolete) == 0 {
 		return nil
 	}
-	return cmp.Or(s.revoke(ctx, obsolete), s.refresh(ctx, s.key.Status.AccessKeyID))
+	revokeErr := s.revoke(ctx, obsolete)
+	refreshErr := s.refresh(ctx, s.key.Status.AccessKeyID)
+	return cmp.Or(revokeErr, refreshErr)
 }
+
+// checkpointInterval is how often a long reconcile looks for withdrawn access.
+const checkpointInterval = time.Second
 
 // checkpoint ends a long reconcile when access is withdrawn, so that a tenant cannot delay the revocation by having
 // many or slow buckets.
 func (s *syncer) checkpoint(ctx context.Context) error {
-	if !s.isInterrupted && time.Since(s.checkedAt) > time.Second {
-		s.isInterrupted = len(s.declareOffline(ctx).obsolete(s.key).Permissions()) > 0
+	if !s.isInterrupted && time.Since(s.checkedAt) > checkpointInterval {
+		s.isInterrupted = len(s.withdrawnPermissions(ctx)) > 0
 		s.checkedAt = time.Now()
 	}
 	if s.isInterrupted {
@@ -43,10 +48,13 @@ func (s *syncer) checkpoint(ctx context.Context) error {
 func (s *syncer) grant(ctx context.Context) error {
 	var unconfirmed error
 	for _, entry := range s.declared.access.Without(accessOf(s.observed)).List() {
-		err := cmp.Or(s.checkpoint(ctx), checkBucket(ctx, s.Session, entry.BucketID, s.declared.vouchers[entry.BucketID]))
+		interrupted := s.checkpoint(ctx)
+		bucketErr := s.checkBucket(ctx, entry.BucketID, s.declared.vouchers[entry.BucketID])
+		err := cmp.Or(interrupted, bucketErr)
 		if err == nil {
 			err = s.add(ctx, entry)
 		}
+
 		switch {
 		case errors.Is(err, adminapi.ErrNoSuchBucket):
 			if slices.Contains(s.declared.required, entry.BucketID) {
@@ -57,13 +65,16 @@ func (s *syncer) grant(ctx context.Context) error {
 			s.declared.note(resource.Stalled(v1beta1.ReasonInvalidSpec, "Garage rejected a local alias: %v.", err).
 				With(wait.Do("Correct the GarageBucket")))
 		case s.declared.skips(entry.BucketID, err):
+			continue
 		case resource.ReasonOf(err) != "":
 			unconfirmed = err
 		case err != nil:
 			return err
 		}
 	}
-	if s.declared.note(unconfirmed); s.key.Status.SecretRef == nil {
+
+	s.declared.note(unconfirmed)
+	if s.key.Status.SecretRef == nil {
 		return unconfirmed
 	}
 	return nil
@@ -83,6 +94,7 @@ func (s *syncer) add(ctx context.Context, entry v1beta1.BucketAccess) error {
 	if err := s.checkpoint(ctx); err != nil {
 		return err
 	}
+
 	bucket, err := s.change(ctx, s.observed.ID, entry, s.Garage.AllowBucketKey, s.Garage.AddBucketAlias)
 	if !s.isFresh {
 		s.Keys.Forget(s.Target, s.observed.ID)
@@ -90,23 +102,27 @@ func (s *syncer) add(ctx context.Context, entry v1beta1.BucketAccess) error {
 	if err != nil {
 		return err
 	}
+
 	// accessOf merges entries for the same bucket, so the key need not be read again.
 	s.observed.Buckets = append(slices.Clip(s.observed.Buckets), adminapi.KeyBucket{
-		ID: entry.BucketID, GlobalAliases: bucket.GlobalAliases,
-		LocalAliases: entry.LocalAliases, Permissions: adminapi.Permissions(entry.Permissions),
+		ID:            entry.BucketID,
+		GlobalAliases: bucket.GlobalAliases,
+		LocalAliases:  entry.LocalAliases,
+		Permissions:   adminapi.Permissions(entry.Permissions),
 	})
 	s.Emit("PermissionsGranted", "Granted %s to key %s", describe(entry), s.observed.ID)
 	return nil
 }
 
 // reportAllBuckets sets PermissionsConfigured. It is separate from Ready, because allBuckets covers future buckets.
-func reportAllBuckets(s *syncer, mayUseCluster bool) {
+func (s *syncer) reportAllBuckets(mayUseCluster bool) {
 	const condition = v1beta1.ConditionPermissionsConfigured
 	scope := "It covers every bucket of the cluster."
 	if s.IsTenant() {
 		scope = "It covers only the GarageBuckets in namespace " + s.key.Namespace +
 			". List the shared buckets of other namespaces in spec.bucketPermissions."
 	}
+
 	switch {
 	case s.key.Spec.AllBuckets == nil || !mayUseCluster:
 		s.RemoveConditions(condition)

@@ -20,11 +20,17 @@ func (e editor) readKey(ctx context.Context, id string, expected ...v1beta1.Buck
 	return e.withHiddenAliases(ctx, key, expected), nil
 }
 
+// ignoreMissingOrTooLarge returns nil if the key or bucket does not exist, or if only the reply was too large to read.
+func ignoreMissingOrTooLarge(err error) error {
+	return adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
+}
+
 // withHiddenAliases completes a reply of Garage 2.2, which omits the buckets on which the key has no permissions. It
 // looks up expected local aliases on a missing bucket in the list of buckets. If that list cannot be read, they count
 // as absent, so that it never blocks a revocation of permissions.
 func (e editor) withHiddenAliases(ctx context.Context, key adminapi.Key, expected []v1beta1.BucketAccess) adminapi.Key {
-	shown, hidden := accessOf(key), map[string]bool{}
+	shown := accessOf(key)
+	hidden := map[string]bool{}
 	for _, entry := range expected {
 		if _, isShown := shown[entry.BucketID]; !isShown && len(entry.LocalAliases) > 0 {
 			hidden[entry.BucketID] = true
@@ -33,12 +39,15 @@ func (e editor) withHiddenAliases(ctx context.Context, key adminapi.Key, expecte
 	if len(hidden) == 0 {
 		return key
 	}
+
 	all, _ := e.Inventory.Buckets(ctx, e.Garage, time.Now())
 	for _, bucket := range all {
 		for _, has := range bucket.Keys {
 			if has.ID == key.ID && hidden[bucket.ID] {
 				key.Buckets = append(key.Buckets, adminapi.KeyBucket{
-					ID: bucket.ID, GlobalAliases: bucket.GlobalAliases, LocalAliases: has.LocalAliases,
+					ID:            bucket.ID,
+					GlobalAliases: bucket.GlobalAliases,
+					LocalAliases:  has.LocalAliases,
 				})
 			}
 		}
@@ -56,8 +65,10 @@ func agrees(known, listed adminapi.Key) bool {
 		}
 		return byID
 	}
-	return known.Name == listed.Name && known.Permissions == listed.Permissions &&
-		known.Created.Equal(listed.Created) && known.Expiration.Equal(listed.Expiration) &&
-		equality.Semantic.DeepEqual(accessOf(known), accessOf(listed)) &&
-		equality.Semantic.DeepEqual(names(known), names(listed))
+
+	sameSettings := known.Name == listed.Name && known.Permissions == listed.Permissions
+	sameTimes := known.Created.Equal(listed.Created) && known.Expiration.Equal(listed.Expiration)
+	sameAccess := equality.Semantic.DeepEqual(accessOf(known), accessOf(listed))
+	sameAliases := equality.Semantic.DeepEqual(names(known), names(listed))
+	return sameSettings && sameTimes && sameAccess && sameAliases
 }

@@ -23,14 +23,24 @@ func hasOwnStatus(key *v1beta1.GarageKey) bool {
 
 func (e editor) label() string { return cmp.Or(e.key.Spec.Name, e.key.Name) }
 
+// neverChecked is the marker's Checked before any recorded revocation was applied.
+const neverChecked = 0
+
 // name returns the current key's name in Garage, whose marker repeats the journal.
 func (e editor) name(checked int64) string {
-	spec, status := e.key.Spec, e.key.Status
+	spec := e.key.Spec
+	status := e.key.Status
 	marked := marker.Key{
-		Identity: e.Identity(), Holder: e.Holder(), Cluster: e.ClusterID, Local: e.Target.IsLocal(),
-		Retained: spec.DeletionPolicy == v1beta1.DeletionRetain, Imported: spec.ImportKey != nil,
-		CreateBucket: status.ManagedCreateBucket, Grants: marker.GrantsOf(status.ManagedGrants),
-		Revision: status.RotationRevision, Checked: checked,
+		Identity:     e.Identity(),
+		Holder:       e.Holder(),
+		Cluster:      e.ClusterID,
+		Local:        e.Target.IsLocal(),
+		Retained:     spec.DeletionPolicy == v1beta1.DeletionRetain,
+		Imported:     spec.ImportKey != nil,
+		CreateBucket: status.ManagedCreateBucket,
+		Grants:       marker.GrantsOf(status.ManagedGrants),
+		Revision:     status.RotationRevision,
+		Checked:      checked,
 	}
 	if status.PreviousKey != nil {
 		marked.Previous = status.PreviousKey.AccessKeyID
@@ -41,8 +51,9 @@ func (e editor) name(checked int64) string {
 // verdict decides about a key that the status names, and returns a Problem unless the GarageKey may use it. Without a
 // marker, that takes the same grant as an import, because a tenant may be able to write any ID into its status.
 func (e editor) verdict(ctx context.Context, key adminapi.Key) (owner.Verdict, error) {
-	switch marked := marker.OfKey(key); {
-	case marked.Holder != "" && key.Name != e.label(): // after a takeover, spec.name is the whole name
+	marked := marker.OfKey(key)
+	switch {
+	case !marked.IsZero() && key.Name != e.label(): // after a takeover, spec.name is the whole name
 		return e.Verdict("key "+key.ID, marked.Identity.Digest(), marked.Holder, marked.Cluster, e.key.Status.Holder)
 	case marked.Holder == e.Holder(),
 		key.ID == "",
@@ -60,7 +71,9 @@ func (e editor) listed(ctx context.Context, id string, after time.Time) (adminap
 	if i := slices.IndexFunc(all, func(k adminapi.Key) bool { return k.ID == id }); i >= 0 {
 		return all[i], nil
 	}
-	if err != nil && !adminapi.IsUnread(err) || id == "" {
+
+	listFailed := err != nil && !adminapi.IsUnread(err)
+	if listFailed || id == "" {
 		return adminapi.Key{}, adminapi.IgnoreTooLarge(err)
 	}
 	key, err := e.Garage.GetKey(ctx, id)
@@ -74,7 +87,7 @@ func (e editor) checkHeld(ctx context.Context) error {
 		_, err = e.verdict(ctx, key)
 	}
 	if isDenied(err) {
-		return reportUnmarked(ctx, e, key.ID)
+		return e.reportUnmarked(ctx, key.ID)
 	}
 	return err
 }
@@ -99,8 +112,9 @@ func (e editor) findOwn(ctx context.Context, inSecret string, after time.Time) (
 	if id != "" && e.key.Spec.ImportKey != nil {
 		id, _, err = e.readImport(ctx)
 	}
+
 	i := slices.IndexFunc(own, func(key adminapi.Key) bool {
-		return key.ID == id || e.key.Spec.ImportKey != nil && marker.OfKey(key).Holder == e.Holder()
+		return key.ID == id || (e.key.Spec.ImportKey != nil && marker.OfKey(key).Holder == e.Holder())
 	})
 	if i < 0 {
 		return adminapi.Key{}, resource.IgnoreProblem(err)
@@ -116,37 +130,56 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 		return resource.ErrStale
 	}
 	defer unlock()
-	if err := cmp.Or(e.CheckCurrent(ctx), e.AddFinalizer(ctx)); err != nil {
+
+	staleErr := e.CheckCurrent(ctx)
+	finalizerErr := e.AddFinalizer(ctx)
+	if err := cmp.Or(staleErr, finalizerErr); err != nil {
 		return err
 	}
+
 	key, err := e.Garage.GetKey(ctx, id)
 	if adminapi.IgnoreNotFound(err) != nil {
 		return err
 	}
+
 	label, marked := marker.SplitKey(key.Name)
 	if marked.Identity != e.Identity() { // the list is out of date
 		e.Inventory.NoteMarked(e.Identity(), nil)
 		return resource.ErrStale
 	}
-	previous, err := e.previousKey(ctx, marked.Previous)
-	if err := cmp.Or(e.CheckSite("key "+id, marked.Cluster), err); err != nil {
+
+	previous, previousErr := e.previousKey(ctx, marked.Previous)
+	siteErr := e.CheckSite("key "+id, marked.Cluster)
+	if err := cmp.Or(siteErr, previousErr); err != nil {
 		return err
 	}
+
 	// The marker may already name this holder, but only on the nodes that a failed write reached.
-	marked.Holder, marked.Cluster = e.Holder(), e.ClusterID
+	marked.Holder = e.Holder()
+	marked.Cluster = e.ClusterID
 	if err := e.rename(ctx, id, marked.Name(label)); err != nil {
 		return err
 	}
+
 	e.Emit(managed.EventReclaimed, "Took back key %s", id)
 	e.key.Status = v1beta1.GarageKeyStatus{
-		ResourceStatus: e.key.Status.ResourceStatus, SecretRef: e.key.Status.SecretRef,
-		AccessKeyID: id, Holder: e.Holder(), ReclaimedAt: managed.Timestamp(e.Clock.Now()),
-		ManagedCreateBucket: marked.CreateBucket, RotationRevision: marked.Revision, PreviousKey: previous,
+		ResourceStatus:      e.key.Status.ResourceStatus,
+		SecretRef:           e.key.Status.SecretRef,
+		AccessKeyID:         id,
+		Holder:              e.Holder(),
+		ReclaimedAt:         managed.Timestamp(e.Clock.Now()),
+		ManagedCreateBucket: marked.CreateBucket,
+		RotationRevision:    marked.Revision,
+		PreviousKey:         previous,
 	}
+
 	journal := policy.AccessOf(marked.Grants.Journal(key)...).List()
 	e.key.Status.SharedBucketIDs = e.sharedBuckets(ctx, journal)
 	e.key.Status.ManagedGrants = journal
-	return cmp.Or(e.SaveStatus(ctx), e.ClearReclaim(ctx), resource.ErrStale)
+
+	saveErr := e.SaveStatus(ctx)
+	clearErr := e.ClearReclaim(ctx)
+	return cmp.Or(saveErr, clearErr, resource.ErrStale)
 }
 
 func (e editor) rename(ctx context.Context, id, name string) error {
@@ -157,13 +190,13 @@ func (e editor) rename(ctx context.Context, id, name string) error {
 }
 
 // previousKey returns the state of the rotation that replaces the given key, or nil if that key is gone.
-func (e editor) previousKey(ctx context.Context, id string) (previous *v1beta1.PreviousKey, err error) {
+func (e editor) previousKey(ctx context.Context, id string) (*v1beta1.PreviousKey, error) {
 	if id == "" {
-		return previous, nil
+		return nil, nil
 	}
 	key, err := e.Garage.GetKey(ctx, id)
 	if adminapi.IgnoreTooLarge(err) != nil {
-		return previous, adminapi.IgnoreNotFound(err)
+		return nil, adminapi.IgnoreNotFound(err)
 	}
 	started := policy.OverlapStart(e.key.Spec, key.Expiration, e.Clock.Now())
 	return &v1beta1.PreviousKey{AccessKeyID: id, ReplacedAt: managed.Timestamp(started)}, nil
@@ -179,7 +212,7 @@ func (s *syncer) reclaim(ctx context.Context) error {
 	return s.takeBack(ctx, own.ID)
 }
 
-// findSuccessor returns the key with which a copy has replaced the missing one, or the zero value.
+// findSuccessor returns the key with which a copy of the GarageKey has replaced the missing one, or the zero value.
 func (s *syncer) findSuccessor(ctx context.Context) (adminapi.Key, error) {
 	key, err := s.findOwn(ctx, "", s.Started)
 	isOlder := s.key.Status.CreatedAt != nil && key.Created.Before(s.key.Status.CreatedAt.Time)
@@ -195,10 +228,13 @@ func (s *syncer) verify(ctx context.Context) error {
 	if status.AccessKeyID == "" {
 		return nil
 	}
-	key, err := s.observed, error(nil)
+
+	var err error
+	key := s.observed
 	if key.ID == "" && s.key.Spec.ImportKey == nil {
 		key, err = s.findSuccessor(ctx)
 	}
+
 	verdict, displaced := s.verdict(ctx, key)
 	if err := cmp.Or(err, displaced); err != nil {
 		return err
@@ -210,15 +246,21 @@ func (s *syncer) verify(ctx context.Context) error {
 		}
 		return s.takeBack(ctx, key.ID)
 	}
+
 	if verdict == owner.Unmarked {
-		if err := markEarly(ctx, s); err != nil {
+		if err := s.markEarly(ctx); err != nil {
 			return err
 		}
 	}
+
 	s.restoreJournal()
 	isRestored := !hasOwnStatus(s.key)
-	if status.Holder = s.Holder(); isRestored {
-		return cmp.Or(s.SaveStatus(ctx), resource.ErrStale)
+	status.Holder = s.Holder()
+	if isRestored {
+		if err := s.SaveStatus(ctx); err != nil {
+			return err
+		}
+		return resource.ErrStale
 	}
 	return nil
 }

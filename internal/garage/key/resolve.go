@@ -58,6 +58,7 @@ func (d *declaration) rely(bucket *v1beta1.GarageBucket) string {
 	return id
 }
 
+// note keeps the first Problem as blocked, and the first other error as failed.
 func (d *declaration) note(err error) {
 	if resource.IgnoreProblem(err) != nil {
 		d.failed = cmp.Or(d.failed, err)
@@ -87,16 +88,22 @@ func (e editor) declareOffline(ctx context.Context) declaration {
 	return r.declare(ctx)
 }
 
+// declare resolves the key's own references, those of the GarageBuckets that list it, and spec.allBuckets.
 func (r *resolver) declare(ctx context.Context) declaration {
-	r.access, r.undecided, r.vouchers = policy.Access{}, policy.Access{}, map[string][]*v1beta1.GarageBucket{}
-	if isEvicted(ctx, r.editor) {
+	r.access = policy.Access{}
+	r.undecided = policy.Access{}
+	r.vouchers = map[string][]*v1beta1.GarageBucket{}
+	if r.isEvicted(ctx) {
 		return r.declaration
 	}
+
 	var unresolved v1beta1.Permissions
 	arrived := r.arrivedBuckets(ctx)
 	for i, entry := range r.key.Spec.BucketPermissions {
 		id, name, err := r.resolveBucket(ctx, entry)
-		switch r.note(err); {
+		r.note(err)
+
+		switch {
 		case resource.IgnoreProblem(err) != nil && id != "":
 			r.undecided.Add(id, entry.Permissions)
 		case resource.IgnoreProblem(err) != nil:
@@ -109,6 +116,7 @@ func (r *resolver) declare(ctx context.Context) declaration {
 			}
 		}
 	}
+
 	r.note(r.addFromBuckets(ctx))
 	if r.key.Spec.SecretTemplate.IncludeBucketName && r.bucketName == "" {
 		r.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "The Secret needs a bucket name, but the key has no bucket.").
@@ -120,6 +128,7 @@ func (r *resolver) declare(ctx context.Context) declaration {
 			r.undecided.Add(entry.BucketID, *r.key.Spec.AllBuckets)
 		}
 	}
+
 	r.keepCandidates(ctx, unresolved)
 	r.keepWhileRestoring(arrived)
 	return r.declaration
@@ -140,15 +149,21 @@ func (r *resolver) arrivedBuckets(ctx context.Context) map[string]bool {
 	if at := r.key.Status.ReclaimedAt; at == nil || r.Clock.Since(at.Time) >= backlogPatience {
 		return nil
 	}
+
 	arrived := map[string]bool{}
 	for _, entry := range r.key.Status.ManagedGrants {
 		managers, _ := r.ListBuckets(ctx, managed.WithBucketID(entry.BucketID))
 		arrived[entry.BucketID] = slices.ContainsFunc(managers, isCreated)
 	}
-	if r.patience() <= 0 && (!slices.Contains(slices.Collect(maps.Values(arrived)), false) || !r.hasBacklog(ctx)) {
-		return nil
+	if r.patience() > 0 {
+		return arrived
 	}
-	return arrived
+
+	anyMissing := slices.Contains(slices.Collect(maps.Values(arrived)), false)
+	if anyMissing && r.hasBacklog(ctx) {
+		return arrived
+	}
+	return nil
 }
 
 // patience returns what is left of restorePatience.
@@ -171,11 +186,16 @@ func (r *resolver) keepWhileRestoring(arrived map[string]bool) {
 	if arrived == nil {
 		return
 	}
+
 	needsGrant := r.patience() > 0 && (isDenied(r.blocked) || r.isDeniedToBucket)
 	for id, entry := range r.obsolete(r.key) {
 		if needsGrant || !arrived[id] {
 			r.undecided.Add(id, entry.Permissions, entry.LocalAliases...)
-			r.RequeueAfter(cmp.Or(max(r.patience(), 0), restorePatience))
+			delay := r.patience()
+			if delay <= 0 {
+				delay = restorePatience
+			}
+			r.RequeueAfter(delay)
 			r.note(resource.Waiting(v1beta1.ReasonBucketNotReady, "The key has access that nothing declares yet. "+
 				"It is revoked unless its GarageBucket arrives within %s of status.reclaimedAt.", restorePatience))
 		}
@@ -196,24 +216,37 @@ func (r *resolver) keepCandidates(ctx context.Context, unresolved v1beta1.Permis
 	}
 }
 
-// resolveBucket also returns the bucket's ID with an error, if it is known.
+// resolveBucket returns the ID and name of the bucket in an entry. If the ID is known, it is set even with an error.
 func (r *resolver) resolveBucket(ctx context.Context, entry v1beta1.BucketPermission) (id, name string, err error) {
 	if entry.BucketRef == nil {
 		id, name, err = r.lookUp(ctx, entry)
-		if id = cmp.Or(id, entry.BucketID); id != "" {
-			err = cmp.Or(r.authorizeBucketID(ctx, id), err)
+		id = cmp.Or(id, entry.BucketID)
+		if id != "" {
+			if denied := r.authorizeBucketID(ctx, id); denied != nil {
+				err = denied
+			}
 		}
 		return id, cmp.Or(entry.GlobalAlias, name), err
 	}
+
 	target := managed.Locate(r.key, *entry.BucketRef)
 	found, err := r.ListBuckets(ctx, managed.WithBucketName(target))
-	if err = cmp.Or(r.Authorize(ctx, v1beta1.KindGarageBucket, *entry.BucketRef), err); len(found) > 0 &&
-		isCreated(found[0]) {
+	if denied := r.Authorize(ctx, v1beta1.KindGarageBucket, *entry.BucketRef); denied != nil {
+		err = denied
+	}
+	if len(found) > 0 && isCreated(found[0]) {
 		return r.rely(&found[0]), found[0].Status.GlobalAlias, err
 	}
-	r.isBucketQueued = r.isBucketQueued || err == nil && len(found) > 0 && found[0].Status.Phase == ""
-	return "", "", cmp.Or[error](err, resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for GarageBucket %s.",
-		target).With(wait.Do("Check that it exists, uses the same cluster and is Ready")))
+	if err != nil {
+		return "", "", err
+	}
+
+	if len(found) > 0 && found[0].Status.Phase == "" {
+		r.isBucketQueued = true
+	}
+
+	return "", "", resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for GarageBucket %s.", target).
+		With(wait.Do("Check that it exists, uses the same cluster and is Ready"))
 }
 
 func isDenied(err error) bool { return resource.ReasonOf(err) == v1beta1.ReasonReferenceNotPermitted }
@@ -237,10 +270,14 @@ func (r *resolver) lookUp(ctx context.Context, entry v1beta1.BucketPermission) (
 	if err := r.checkpoint(ctx); err != nil {
 		return "", "", err
 	}
-	get, wanted := r.Garage.GetBucket, entry.BucketID
+
+	get := r.Garage.GetBucket
+	wanted := entry.BucketID
 	if wanted == "" {
-		get, wanted = r.Garage.GetBucketByAlias, entry.GlobalAlias
+		get = r.Garage.GetBucketByAlias
+		wanted = entry.GlobalAlias
 	}
+
 	found, err := get(ctx, wanted)
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
 		err = resource.Waiting(v1beta1.ReasonBucketNotReady, "Waiting for bucket %s, which does not exist in Garage.",
@@ -257,15 +294,22 @@ func (r *resolver) managersOf(ctx context.Context, id string) ([]v1beta1.GarageB
 	if i := slices.IndexFunc(claims, func(b v1beta1.GarageBucket) bool { return r.WasHeld(&b, "bucket "+id) }); i >= 0 {
 		return claims[i : i+1], nil
 	}
-	if len(claims) == 0 || len(claims) == 1 && isDenied(r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)) {
+	if len(claims) == 0 {
 		return claims, err
+	}
+
+	if len(claims) == 1 {
+		if byID := r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); isDenied(byID) {
+			return claims, err
+		}
 	}
 	if err := r.checkpoint(ctx); err != nil {
 		return nil, err
 	}
+
 	marked, err := r.ReadMarker(ctx, id)
-	return slices.DeleteFunc(claims, func(b v1beta1.GarageBucket) bool { return !marked.Names(r.OwnerID, &b) }),
-		adminapi.IgnoreNotFound(err)
+	holders := slices.DeleteFunc(claims, func(b v1beta1.GarageBucket) bool { return !marked.Names(r.OwnerID, &b) })
+	return holders, adminapi.IgnoreNotFound(err)
 }
 
 // authorizeBucketID requires from a tenant the same grant as a bucketRef to the GarageBucket that manages the bucket.
@@ -273,6 +317,7 @@ func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
 	if !r.IsTenant() {
 		return nil
 	}
+
 	managers, err := r.managersOf(ctx, id)
 	if err != nil {
 		return err
@@ -280,8 +325,10 @@ func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
 	if len(managers) == 0 {
 		return r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id)
 	}
+
 	ref := v1beta1.ObjectReference{Namespace: managers[0].Namespace, Name: managers[0].Name}
-	if err = r.Authorize(ctx, v1beta1.KindGarageBucket, ref); err == nil {
+	err = r.Authorize(ctx, v1beta1.KindGarageBucket, ref)
+	if err == nil {
 		r.rely(&managers[0])
 	} else if ref.Namespace == r.Target.Cluster.Namespace { // its grant for the ID outlasts an adoption
 		if byID := r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); !isDenied(byID) {
@@ -298,6 +345,7 @@ func (r *resolver) addFromBuckets(ctx context.Context) error {
 	if err != nil {
 		r.undecided = policy.AccessOf(r.key.Status.ManagedGrants...)
 	}
+
 	self := v1beta1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
 	for _, bucket := range buckets {
 		denied := r.Check(ctx, managed.Reference(v1beta1.KindGarageBucket, &bucket, v1beta1.KindGarageKey, self))
@@ -305,10 +353,13 @@ func (r *resolver) addFromBuckets(ctx context.Context) error {
 		if isDenied(denied) || !isCreated(bucket) {
 			continue
 		}
+
 		into := r.access
 		if denied != nil {
-			into, err = r.undecided, denied
+			into = r.undecided
+			err = denied
 		}
+
 		for _, entry := range managed.DeclaredAccess(&bucket)[name] {
 			into.Add(r.rely(&bucket), entry.Permissions, entry.LocalAliases...)
 			if len(r.key.Spec.BucketPermissions) == 0 && entry.LocalAliases == nil {
@@ -319,11 +370,13 @@ func (r *resolver) addFromBuckets(ctx context.Context) error {
 	return err
 }
 
+// addAllBuckets adds spec.allBuckets. For a tenant, that covers only the GarageBuckets of its namespace.
 func (r *resolver) addAllBuckets(ctx context.Context) (err error) {
 	permissions := r.key.Spec.AllBuckets
 	if permissions == nil {
 		return nil
 	}
+
 	var ids []string
 	namespace := metav1.NamespaceAll
 	switch {
@@ -333,20 +386,26 @@ func (r *resolver) addAllBuckets(ctx context.Context) (err error) {
 		if err := r.checkpoint(ctx); err != nil {
 			return err
 		}
-		if ids, err = r.Garage.ListBucketIDs(ctx); err != nil {
+		ids, err = r.Garage.ListBucketIDs(ctx)
+		if err != nil {
 			return err
 		}
 	default:
 		ids = slices.Collect(maps.Keys(accessOf(r.observed)))
 	}
+
 	buckets, err := r.ListBuckets(ctx, client.InNamespace(namespace))
 	for _, bucket := range buckets {
-		if isCreated(bucket) && r.IsTenant() {
+		if !isCreated(bucket) {
+			continue
+		}
+		if r.IsTenant() {
 			ids = append(ids, r.rely(&bucket))
-		} else if isCreated(bucket) {
+		} else {
 			ids = append(ids, bucket.Status.BucketID)
 		}
 	}
+
 	r.matched = len(ids)
 	for _, id := range ids {
 		r.access.Add(id, *permissions)

@@ -31,6 +31,7 @@ var revocations = []func(context.Context, *managed.Session, *v1beta1.GarageKey) 
 	connected(editor.revokeShared), connected(editor.revokeOwn),
 }
 
+// connected returns a revocation that connects to Garage and runs step, unless there is no key to revoke from.
 func connected(
 	step func(editor, context.Context) error,
 ) func(context.Context, *managed.Session, *v1beta1.GarageKey) error {
@@ -40,19 +41,27 @@ func connected(
 		if !hasOwnStatus(key) || retained {
 			return nil
 		}
+
 		if err := session.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {
 			return err
 		}
-		if err := dropForeignPrevious(ctx, editor{session, key}); err != nil {
+
+		e := editor{Session: session, key: key}
+		if err := e.dropForeignPrevious(ctx); err != nil {
 			return err
 		}
-		return step(editor{session, key}, ctx)
+		return step(e, ctx)
 	}
+}
+
+// withdrawnPermissions returns the journalled permissions that are known to be obsolete without a request to Garage.
+func (e editor) withdrawnPermissions(ctx context.Context) policy.Access {
+	return e.declareOffline(ctx).obsolete(e.key).Permissions()
 }
 
 // revokeShared revokes withdrawn permissions on other namespaces' buckets, and whatever takes only one request.
 func (e editor) revokeShared(ctx context.Context) error {
-	obsolete := e.declareOffline(ctx).obsolete(e.key).Permissions()
+	obsolete := e.withdrawnPermissions(ctx)
 	maps.DeleteFunc(obsolete, func(id string, _ v1beta1.BucketAccess) bool {
 		managers, _ := e.ListBuckets(ctx, managed.WithBucketID(id))
 		if len(managers) > 0 {
@@ -60,17 +69,32 @@ func (e editor) revokeShared(ctx context.Context) error {
 		}
 		return !slices.Contains(e.key.Status.SharedBucketIDs, id)
 	})
-	err := cmp.Or(evict(ctx, e), e.revoke(ctx, obsolete), e.endValidity(ctx))
-	if e.key.Status.ManagedCreateBucket && (!e.key.Spec.Permissions.CreateBucket ||
-		resource.ReasonOf(checkCreateBucket(ctx, e)) != "" ||
-		isDenied(e.Authorize(ctx, v1beta2.KindGarageCluster, e.key.Spec.ClusterRef))) {
-		err = cmp.Or(err, e.revokeCreateBucket(ctx))
+
+	// Each step runs even if an earlier one has failed.
+	evictErr := e.evict(ctx)
+	revokeErr := e.revoke(ctx, obsolete)
+	expireErr := e.endValidity(ctx)
+	var createBucketErr error
+	if e.key.Status.ManagedCreateBucket && e.isCreateBucketWithdrawn(ctx) {
+		createBucketErr = e.revokeCreateBucket(ctx)
 	}
-	return err
+	return cmp.Or(evictErr, revokeErr, expireErr, createBucketErr)
 }
 
+// isCreateBucketWithdrawn reports whether the spec, a limit or a missing grant rules out the createBucket permission.
+func (e editor) isCreateBucketWithdrawn(ctx context.Context) bool {
+	if !e.key.Spec.Permissions.CreateBucket {
+		return true
+	}
+	if err := e.checkCreateBucket(ctx); resource.ReasonOf(err) != "" {
+		return true
+	}
+	return isDenied(e.Authorize(ctx, v1beta2.KindGarageCluster, e.key.Spec.ClusterRef))
+}
+
+// revokeOwn revokes the withdrawn permissions that revokeShared has left.
 func (e editor) revokeOwn(ctx context.Context) error {
-	return e.revoke(ctx, e.declareOffline(ctx).obsolete(e.key).Permissions())
+	return e.revoke(ctx, e.withdrawnPermissions(ctx))
 }
 
 // sharedBuckets returns the buckets of a tenant's next journal that belong to another namespace, or to none. A bucket
@@ -80,6 +104,7 @@ func (e editor) sharedBuckets(ctx context.Context, journal []v1beta1.BucketAcces
 	for _, id := range e.key.Status.SharedBucketIDs {
 		delete(own, id)
 	}
+
 	for _, entry := range journal {
 		_, isOwn := own[entry.BucketID]
 		if managers, _ := e.ListBuckets(ctx, managed.WithBucketID(entry.BucketID)); len(managers) > 0 {
@@ -99,13 +124,14 @@ func (e editor) endValidity(ctx context.Context) (failed error) {
 			return err
 		}
 	}
+
 	for id, at := range policy.Overdue(e.key, e.Clock.Now()) {
 		if err := e.checkHeld(ctx); err != nil {
 			return err
 		}
 		e.Keys.Forget(e.Target, id)
 		_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: at})
-		failed = cmp.Or(failed, adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)))
+		failed = cmp.Or(failed, ignoreMissingOrTooLarge(err))
 		if failed == nil && id == e.key.Status.AccessKeyID && e.key.DeletionTimestamp == nil {
 			e.key.Status.ExpiresAt = managed.Timestamp(at)
 			e.Emit("KeyUpdated", "Expired key %s", id)
@@ -118,15 +144,19 @@ func (e editor) revokeCreateBucket(ctx context.Context) (failed error) {
 	if err := e.checkHeld(ctx); err != nil {
 		return err
 	}
+
 	e.Keys.Forget(e.Target, e.key.Status.AccessKeyID)
 	for _, id := range managed.KeyIDs(e.key) {
 		_, err := e.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Deny: adminapi.KeyPermissions{CreateBucket: true}})
-		if failed = cmp.Or(failed, adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))); err == nil {
+		failed = cmp.Or(failed, ignoreMissingOrTooLarge(err))
+		if err == nil {
 			e.Emit("PermissionsRevoked", "Revoked createBucket from key %s", id)
 		}
 	}
-	failed = cmp.Or(failed, recordWithdrawn(ctx, e, nil, true))
-	e.key.Status.ManagedCreateBucket = failed != nil
+
+	recordErr := e.recordWithdrawn(ctx, nil, true)
+	failed = cmp.Or(failed, recordErr)
+	e.key.Status.ManagedCreateBucket = failed != nil // it stays in the journal for a retry
 	return failed
 }
 
@@ -142,28 +172,40 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 	if err := e.checkHeld(ctx); err != nil {
 		return err
 	}
-	started, done, interrupted := time.Now(), policy.Access{}, false
+
+	started := time.Now()
+	done := policy.Access{}
+	interrupted := false
 	for id, entry := range obsolete {
-		if interrupted = time.Since(started) > revocationTurn; interrupted {
+		if time.Since(started) > revocationTurn {
+			interrupted = true
 			break
 		}
+
 		e.Keys.Forget(e.Target, e.key.Status.AccessKeyID)
 		var err error
 		for _, keyID := range managed.KeyIDs(e.key) {
-			err = cmp.Or(err, e.revokeEntry(ctx, keyID, entry))
+			keyErr := e.revokeEntry(ctx, keyID, entry)
+			err = cmp.Or(err, keyErr)
 		}
-		if failed = cmp.Or(failed, err); err == nil {
+
+		failed = cmp.Or(failed, err)
+		if err == nil {
 			done[id] = entry
 		}
 	}
-	if err := recordWithdrawn(ctx, e, done, false); err != nil {
+	if err := e.recordWithdrawn(ctx, done, false); err != nil {
 		return err
 	}
+
 	if len(done) > 0 {
 		e.key.Status.ManagedGrants = policy.AccessOf(e.key.Status.ManagedGrants...).Without(done).List()
 	}
 	if interrupted && failed == nil {
-		return cmp.Or(e.SaveStatus(ctx), resource.ErrStale)
+		if err := e.SaveStatus(ctx); err != nil {
+			return err
+		}
+		return resource.ErrStale
 	}
 	return failed
 }
@@ -182,6 +224,7 @@ func (e editor) revokeEntry(ctx context.Context, keyID string, entry v1beta1.Buc
 			return nil
 		}
 	}
+
 	_, err := e.change(ctx, keyID, entry, e.Garage.DenyBucketKey, e.Garage.RemoveBucketAlias)
 	if err == nil {
 		e.Emit("PermissionsRevoked", "Revoked %s from key %s", describe(entry), keyID)
@@ -202,9 +245,12 @@ func (e editor) change(
 	started := time.Now()
 	if entry.Permissions != (v1beta1.Permissions{}) {
 		bucket, err = changePermissions(ctx, adminapi.PermissionChange{
-			BucketID: entry.BucketID, KeyID: keyID, Permissions: adminapi.Permissions(entry.Permissions),
+			BucketID:    entry.BucketID,
+			KeyID:       keyID,
+			Permissions: adminapi.Permissions(entry.Permissions),
 		})
 	}
+
 	for _, alias := range entry.LocalAliases {
 		if adminapi.IgnoreTooLarge(err) == nil {
 			bucket, err = changeAlias(ctx, adminapi.Alias{BucketID: entry.BucketID, KeyID: keyID, Local: alias})
@@ -214,6 +260,7 @@ func (e editor) change(
 		e.Buckets.Forget(e.Target, entry.BucketID)
 		return bucket, adminapi.IgnoreTooLarge(err)
 	}
+
 	e.Buckets.Put(e.Target, entry.BucketID, "", bucket, started)
 	return bucket, nil
 }
@@ -228,12 +275,16 @@ func accessOf(key adminapi.Key) policy.Access {
 
 func describe(entry v1beta1.BucketAccess) string {
 	var parts []string
-	for name, has := range map[string]bool{"read": entry.Read, "write": entry.Write, "owner": entry.Owner} {
-		if has {
-			parts = append(parts, name)
-		}
+	if entry.Owner {
+		parts = append(parts, "owner")
 	}
-	slices.Sort(parts)
+	if entry.Read {
+		parts = append(parts, "read")
+	}
+	if entry.Write {
+		parts = append(parts, "write")
+	}
+
 	for _, alias := range entry.LocalAliases {
 		parts = append(parts, "local alias "+alias)
 	}

@@ -25,66 +25,73 @@ import (
 // keyTimeout bounds each request about one key, whose tenant can make the reply slow.
 const keyTimeout = 5 * time.Second
 
-func recordRevoked(ctx context.Context, e editor, entry revoked.Entry) error {
-	entry.Namespace, entry.Local = e.key.Namespace, e.Target.IsLocal()
+func (e editor) recordRevoked(ctx context.Context, entry revoked.Entry) error {
+	entry.Namespace = e.key.Namespace
+	entry.Local = e.Target.IsLocal()
 	return revoked.Record(ctx, e.Client, e.Events, e.Target.Cluster, entry)
 }
 
 // recordWithdrawn records revoked permissions. It must succeed before they leave the journal.
-func recordWithdrawn(ctx context.Context, e editor, access policy.Access, createBucket bool) (failed error) {
+func (e editor) recordWithdrawn(ctx context.Context, access policy.Access, createBucket bool) (failed error) {
 	var grants marker.Grants
 	for _, entry := range access.Permissions().List() {
 		grants += marker.GrantsOf([]v1beta1.BucketAccess{entry}) + ","
 	}
+	if grants == "" && !createBucket {
+		return nil
+	}
+
 	for _, id := range managed.KeyIDs(e.key) {
-		if grants != "" || createBucket {
-			failed = cmp.Or(failed, recordRevoked(ctx, e, revoked.Entry{ID: id, Grants: grants, CreateBucket: createBucket}))
-		}
+		err := e.recordRevoked(ctx, revoked.Entry{ID: id, Grants: grants, CreateBucket: createBucket})
+		failed = cmp.Or(failed, err)
 	}
 	return failed
 }
 
-func readReturned(ctx context.Context, e editor, key adminapi.Key) (policy.Returned, error) {
-	records, err := revoked.Read(ctx, e.Live, e.Target.Cluster)
+// readReturned returns the recorded revocations that the key's marker does not show as applied.
+func (s *syncer) readReturned(ctx context.Context, key adminapi.Key) (policy.Returned, error) {
+	records, err := revoked.Read(ctx, s.Live, s.Target.Cluster)
 	return policy.Recorded(key, records[key.ID]), err
 }
 
-// applyRecords returns the step that repeats the revocations that are newer than the key's marker, so that the marker
-// can advance. From then on they apply only after a rollback, and not to a later grant, even one by hand.
-func applyRecords(s *syncer) func(context.Context) error {
-	return func(ctx context.Context) error {
-		status := &s.key.Status
-		regrants := status.SecretRef != nil && len(s.declared.access.Without(accessOf(s.observed))) > 0
-		hidesChanges := s.isFresh && marker.OfKey(s.observed).Grants.IsSummary()
-		updates := s.pendingUpdate() != adminapi.KeyUpdate{}
-		if !cmp.Or(updates, regrants, hidesChanges) {
-			return nil
-		}
-		r, err := readReturned(ctx, s.editor, s.observed)
-		_, resumes := policy.SuspensionOf(s.observed)
-		switch advances := cmp.Or(r.Grants != "", r.CreateBucket, resumes); {
-		case !s.isFresh && cmp.Or(updates, advances): // the key may have been rolled back, or taken by a copy
-			return resource.ErrStale
-		case err != nil, !advances:
-			return err
-		}
-		s.revokedUpTo, r.CreateBucket = time.Now().UnixMilli(), r.CreateBucket && !status.ManagedCreateBucket
-		found, err := revokeReturned(ctx, s.Garage.Client, s.observed, r, s.key)
-		if len(found) > 0 {
-			s.Emit("PermissionsRevoked", "Revoked %s from key %s again", msgfmt.Names(found), s.observed.ID)
-		}
+// applyRecords repeats the revocations that are newer than the key's marker, so that the marker can advance. From then
+// on they apply only after a rollback, and not to a later grant, even one by hand.
+func (s *syncer) applyRecords(ctx context.Context) error {
+	status := &s.key.Status
+	regrants := status.SecretRef != nil && len(s.declared.access.Without(accessOf(s.observed))) > 0
+	hidesChanges := s.isFresh && marker.OfKey(s.observed).Grants.IsSummary()
+	updates := s.pendingUpdate() != adminapi.KeyUpdate{}
+	if !updates && !regrants && !hidesChanges {
+		return nil
+	}
+
+	returned, err := s.readReturned(ctx, s.observed)
+	_, resumes := policy.SuspensionOf(s.observed)
+	advances := returned.Grants != "" || returned.CreateBucket || resumes
+	if !s.isFresh && (updates || advances) {
+		return resource.ErrStale // the key may have been rolled back, or taken by a copy
+	}
+	if err != nil || !advances {
 		return err
 	}
+
+	s.revokedUpTo = time.Now().UnixMilli()
+	returned.CreateBucket = returned.CreateBucket && !status.ManagedCreateBucket
+	found, err := revokeReturned(ctx, s.Garage.Client, s.observed, returned, s.key)
+	if len(found) > 0 {
+		s.Emit("PermissionsRevoked", "Revoked %s from key %s again", msgfmt.Names(found), s.observed.ID)
+	}
+	return err
 }
 
-// endSuspension returns the step that removes the record of a disabled key, before the key becomes valid again.
-func endSuspension(s *syncer) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if !s.observed.Expiration.Equal(policy.LongAgo) || policy.Expiration(s.key, s.observed).Equal(policy.LongAgo) {
-			return nil
-		}
-		return revoked.Resume(ctx, s.Client, s.Target.Cluster, s.observed.ID)
+// endSuspension removes the record of a disabled key, before the key becomes valid again.
+func (s *syncer) endSuspension(ctx context.Context) error {
+	isDisabled := s.observed.Expiration.Equal(policy.LongAgo)
+	staysDisabled := policy.Expiration(s.key, s.observed).Equal(policy.LongAgo)
+	if !isDisabled || staysDisabled {
+		return nil
 	}
+	return revoked.Resume(ctx, s.Client, s.Target.Cluster, s.observed.ID)
 }
 
 // An Auditor revokes again what a rollback of Garage's metadata has brought back.
@@ -99,12 +106,14 @@ func (a Auditor) CheckNode(
 	ctx context.Context, cluster *v1beta2.GarageCluster, garage *adminapi.Client, done map[string]bool,
 ) error {
 	listed, err := garage.ListKeys(ctx)
-	if err != nil {
-		if adminapi.IgnoreTooLarge(err) == nil {
-			a.Events.Warning(cluster, nil, "KeysNotChecked", "Revoke", "The list of keys is too large to check for a rollback")
-		}
-		return adminapi.IgnoreTooLarge(err)
+	if adminapi.IsTooLarge(err) {
+		a.Events.Warning(cluster, nil, "KeysNotChecked", "Revoke", "The list of keys is too large to check for a rollback")
+		return nil
 	}
+	if err != nil {
+		return err
+	}
+
 	target, err := connect.Find(ctx, a.Client, client.ObjectKeyFromObject(cluster))
 	if err != nil { // edge gateways outlive the GarageCluster that they refer to
 		target = connect.Target{Cluster: cluster}
@@ -113,8 +122,8 @@ func (a Auditor) CheckNode(
 	return a.Check(ctx, target, garage, listed, done)
 }
 
-// Check checks the listed keys that are not in done, and adds them. The GarageKeys of those that are missing or changed
-// read them in their next reconcile.
+// Check revokes returned access from the listed keys that are not in done, and adds them to done. It drops the cached
+// observations of missing or changed keys, so that their GarageKeys read them again.
 func (a Auditor) Check(
 	ctx context.Context, target connect.Target, garage *adminapi.Client, listed []adminapi.Key, done map[string]bool,
 ) error {
@@ -122,23 +131,27 @@ func (a Auditor) Check(
 	if failed != nil {
 		return failed
 	}
+
 	var report []string
 	unchanged := map[string]adminapi.Key{}
 	for _, key := range listed {
 		var found []string
+
 		// The cache fails only for a namespace that is not watched, or a GarageCluster that does not exist.
-		manager, unknown := a.manager(ctx, a.Client, target, key)
-		r := policy.DecideReturned(key, records[key.ID], manager, a.Clock.Now())
-		if !done[key.ID] && r != (policy.Returned{}) {
+		manager, cacheErr := a.manager(ctx, a.Client, target, key)
+		returned := policy.DecideReturned(key, records[key.ID], manager, a.Clock.Now())
+		if !done[key.ID] && returned != (policy.Returned{}) {
 			var err error
-			if unknown == nil { // the journal is written before the marker, but the cache may be older than the list
+			if cacheErr == nil { // the journal is written before the marker, but the cache may be older than the list
 				manager, err = a.manager(ctx, a.Live, target, key)
 			}
 			if err == nil {
 				found, err = a.revoke(ctx, garage, key, records[key.ID], manager)
 			}
-			done[key.ID], failed = err == nil, cmp.Or(failed, err)
+			done[key.ID] = err == nil
+			failed = cmp.Or(failed, err)
 		}
+
 		if len(found) == 0 {
 			unchanged[key.ID] = key
 			continue
@@ -150,6 +163,7 @@ func (a Auditor) Check(
 		a.Events.Warning(target.Cluster, nil, "AccessRevokedAgain", "Revoke",
 			"Revoked access had returned, as after a rollback of Garage's metadata: "+strings.Join(report, ", "))
 	}
+
 	a.Keys.ForgetIf(target, func(known adminapi.Key) bool {
 		return known.Name != unchanged[known.ID].Name || !known.Expiration.Equal(unchanged[known.ID].Expiration)
 	})
@@ -159,24 +173,36 @@ func (a Auditor) Check(
 // manager returns the GarageKey that the marker names if it manages the key in this cluster, and nil otherwise.
 func (a Auditor) manager(
 	ctx context.Context, reader client.Reader, target connect.Target, key adminapi.Key,
-) (none *v1beta1.GarageKey, err error) {
-	marked, object := marker.OfKey(key), &v1beta1.GarageKey{}
-	if marked.Identity.ID != a.OwnerID.Of("", target.Cluster).ID || !target.Site(a.ClusterID).Admits(marked.Cluster) {
-		return none, nil
+) (*v1beta1.GarageKey, error) {
+	marked := marker.OfKey(key)
+	isFromInstallation := marked.Identity.ID == a.OwnerID.Of("", target.Cluster).ID
+	if !isFromInstallation || !target.Site(a.ClusterID).Admits(marked.Cluster) {
+		return nil, nil
 	}
-	err = reader.Get(ctx, client.ObjectKey{Namespace: marked.Identity.Namespace, Name: marked.Identity.Name}, object)
-	if err != nil || !hasOwnStatus(object) || !slices.Contains(managed.KeyIDs(object), key.ID) {
-		return none, client.IgnoreNotFound(err)
+
+	object := &v1beta1.GarageKey{}
+	name := client.ObjectKey{Namespace: marked.Identity.Namespace, Name: marked.Identity.Name}
+	if err := reader.Get(ctx, name, object); err != nil {
+		return nil, client.IgnoreNotFound(err)
 	}
-	// In a cluster that others can use, another holder may be a newer one.
+	if !hasOwnStatus(object) || !slices.Contains(managed.KeyIDs(object), key.ID) {
+		return nil, nil
+	}
+
 	own, err := connect.Find(ctx, a.Client, managed.Locate(object, object.Spec.ClusterRef))
-	if err != nil || own.Cluster.UID != target.Cluster.UID || !target.IsLocal() && marked.Holder != marker.Holder(object) {
-		return none, err
+	if err != nil {
+		return nil, err
+	}
+
+	// In a cluster that others can use, another holder may be a newer one.
+	mayBeDisplaced := !target.IsLocal() && marked.Holder != marker.Holder(object)
+	if own.Cluster.UID != target.Cluster.UID || mayBeDisplaced {
+		return nil, nil
 	}
 	return object, nil
 }
 
-// revoke returns what it has revoked.
+// revoke removes the returned access of one key, and describes what it has removed.
 func (a Auditor) revoke(
 	ctx context.Context, garage *adminapi.Client, key adminapi.Key, records []revoked.Entry, manager *v1beta1.GarageKey,
 ) ([]string, error) {
@@ -187,24 +213,28 @@ func (a Auditor) revoke(
 	if !r.Expire && !r.Disable {
 		limited, cancel := context.WithTimeout(ctx, keyTimeout)
 		defer cancel()
-		switch current, err := garage.GetKey(limited, key.ID); {
+		current, err := garage.GetKey(limited, key.ID)
+		isUnreadable := adminapi.IsTooLarge(err) || limited.Err() != nil
+		switch {
 		case err == nil && current.Name != key.Name: // its GarageKey has dealt with it
 			return nil, nil
 		case err == nil:
 			return revokeReturned(ctx, garage, current, r, cmp.Or(manager, &v1beta1.GarageKey{}))
-		case !a.delaysPod, adminapi.IgnoreTooLarge(err) != nil && limited.Err() == nil:
+		case !a.delaysPod, !isUnreadable:
 			return nil, err
 		}
 	}
-	// That includes a key whose permissions cannot be read, which must neither stay valid nor block the node.
-	if err := a.end(ctx, garage, key, r.Expire, records); adminapi.IgnoreTooLarge(err) != nil &&
-		!isListedAsEnded(ctx, garage, key.ID) {
-		return nil, err
+
+	// A key whose permissions cannot be read is ended too, because it must neither stay valid nor block the node.
+	if err := a.end(ctx, garage, key, r.Expire, records); adminapi.IgnoreTooLarge(err) != nil {
+		if !isListedAsEnded(ctx, garage, key.ID) {
+			return nil, err
+		}
 	}
 	return []string{"the whole key"}, nil
 }
 
-// isListedAsEnded confirms a write whose reply was as slow as that of reading the key.
+// isListedAsEnded reports whether the list of keys shows the key as expired. That confirms a write that timed out.
 func isListedAsEnded(ctx context.Context, garage *adminapi.Client, id string) bool {
 	all, _ := garage.ListKeys(ctx)
 	return slices.ContainsFunc(all, func(k adminapi.Key) bool { return k.ID == id && k.Expiration.Equal(policy.LongAgo) })
@@ -216,10 +246,11 @@ func (a Auditor) end(
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
 	defer cancel()
+
 	update := adminapi.KeyUpdate{Expiration: policy.LongAgo}
 	switch {
-	case final:
-	case marker.OfKey(key).Holder == "":
+	case final: // the name stays as it is
+	case marker.OfKey(key).IsZero():
 		update.Name = policy.Suspension{Namespace: records[0].Namespace, Expiration: key.Expiration}.Name()
 	default:
 		unlock := a.Inventory.TryLock(key.ID)
@@ -229,27 +260,35 @@ func (a Auditor) end(
 		defer unlock()
 		return Disable(ctx, garage, a.Inventory, key)
 	}
+
 	_, err := garage.UpdateKey(ctx, key.ID, update)
 	return err
 }
 
+// revokeReturned revokes the returned permissions that the manager's journal lacks, and describes them.
 func revokeReturned(
 	ctx context.Context, garage *adminapi.Client, key adminapi.Key, r policy.Returned, manager *v1beta1.GarageKey,
 ) (found []string, failed error) {
 	note := func(what string, err error) {
-		if err = adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err)); err == nil {
+		err = ignoreMissingOrTooLarge(err)
+		if err == nil {
 			found = append(found, what)
 		}
 		failed = errors.Join(failed, err)
 	}
+
 	if r.CreateBucket && key.Permissions.CreateBucket {
 		_, err := garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Deny: key.Permissions})
 		note("createBucket", err)
 	}
+
 	journal := policy.AccessOf(manager.Status.ManagedGrants...)
-	for _, entry := range policy.AccessOf(r.Grants.Journal(key)...).Without(journal).Permissions().List() {
+	returned := policy.AccessOf(r.Grants.Journal(key)...)
+	for _, entry := range returned.Without(journal).Permissions().List() {
 		_, err := garage.DenyBucketKey(ctx, adminapi.PermissionChange{
-			BucketID: entry.BucketID, KeyID: key.ID, Permissions: adminapi.Permissions(entry.Permissions),
+			BucketID:    entry.BucketID,
+			KeyID:       key.ID,
+			Permissions: adminapi.Permissions(entry.Permissions),
 		})
 		note(describe(entry), err)
 	}

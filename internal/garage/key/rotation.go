@@ -17,6 +17,10 @@ import (
 
 const rotationCause = "spec.rotation.revision changed"
 
+// maxInheritedBuckets is the number of buckets left to copy above which the previous key loses createBucket. A client
+// with that key could otherwise create buckets faster than they are copied.
+const maxInheritedBuckets = 100
+
 // Preview returns what applying the GarageKey would take back or discard. list returns the keys in Garage. If it fails,
 // as it does before the cluster exists, a new GarageKey is predicted to create a key.
 func Preview(
@@ -27,6 +31,7 @@ func Preview(
 		if err != nil && key.Spec.Rotation.Revision != "" {
 			steps.Note(preview.Unknown, "A key that is taken back is rotated if it has another revision: "+err.Error())
 		}
+
 		own := withIdentity(all, identity, key.Spec)
 		id := marker.Current(own, "")
 		if i := slices.IndexFunc(own, func(k adminapi.Key) bool { return k.ID == id }); i >= 0 {
@@ -34,10 +39,12 @@ func Preview(
 				return preview.Only(preview.Blocked, wait.Describe(site.Refusal("key "+id, cluster)))
 			}
 			key = key.DeepCopy()
-			key.Status.AccessKeyID, key.Status.RotationRevision = id, marker.OfKey(own[i]).Revision
+			key.Status.AccessKeyID = id
+			key.Status.RotationRevision = marker.OfKey(own[i]).Revision
 			steps.Add(preview.Adopt, "an earlier GarageKey with this name left key "+id, key.Name)
 		}
 	}
+
 	steps.Discard(rotationCause, policy.RotationLoss(key))
 	return steps
 }
@@ -51,20 +58,21 @@ func (s *syncer) prepareRotation(ctx context.Context) error {
 	if err := s.endValidity(ctx); err != nil {
 		return err
 	}
+
 	previous, err := s.Garage.GetKey(ctx, rotation.AccessKeyID)
-	returned, unread := readReturned(ctx, s.editor, previous)
+	returned, unread := s.readReturned(ctx, previous)
 	if err := cmp.Or(err, unread); err != nil {
-		return adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
+		return ignoreMissingOrTooLarge(err)
 	}
-	if previous.Permissions.CreateBucket && !cmp.Or(s.observed.Permissions.CreateBucket, returned.CreateBucket) {
+	if previous.Permissions.CreateBucket && !s.observed.Permissions.CreateBucket && !returned.CreateBucket {
 		if _, err := s.Garage.UpdateKey(ctx, s.observed.ID, adminapi.KeyUpdate{Allow: previous.Permissions}); err != nil {
 			return err
 		}
 		s.observed.Permissions = previous.Permissions
 	}
-	// A client with the previous key could otherwise create buckets faster than they are copied.
-	const many = 100
-	if previous.Permissions.CreateBucket && len(policy.Inherited(s.key, accessOf(previous), accessOf(s.observed))) > many {
+
+	inherited := policy.Inherited(s.key, accessOf(previous), accessOf(s.observed))
+	if previous.Permissions.CreateBucket && len(inherited) > maxInheritedBuckets {
 		if _, err := s.Garage.UpdateKey(ctx, previous.ID, adminapi.KeyUpdate{Deny: previous.Permissions}); err != nil {
 			return err
 		}
@@ -72,17 +80,21 @@ func (s *syncer) prepareRotation(ctx context.Context) error {
 	return s.inherit(ctx, previous)
 }
 
-// inherit ignores an alias that the current key already uses for another bucket. deleteKey then names that bucket.
+// inherit copies the previous key's undeclared access to the current key. It ignores an alias that the current key
+// already uses for another bucket. deleteKey then names that bucket.
 func (s *syncer) inherit(ctx context.Context, previous adminapi.Key) error {
 	inherited := policy.Inherited(s.key, accessOf(previous), accessOf(s.observed))
-	if s.observed.ID == "" || len(inherited) == 0 {
+	if !s.keyExists() || len(inherited) == 0 {
 		return nil
 	}
-	returned, err := readReturned(ctx, s.editor, previous)
+
+	returned, err := s.readReturned(ctx, previous)
 	if err != nil {
 		return err
 	}
-	for _, entry := range inherited.Without(policy.AccessOf(returned.Grants.Journal(previous)...)).List() {
+
+	withdrawn := policy.AccessOf(returned.Grants.Journal(previous)...)
+	for _, entry := range inherited.Without(withdrawn).List() {
 		if err := s.add(ctx, entry); adminapi.IgnoreNotFound(err) != nil && !isRejected(err) {
 			return err
 		}
@@ -90,12 +102,13 @@ func (s *syncer) inherit(ctx context.Context, previous adminapi.Key) error {
 	return nil
 }
 
-// startOverlap must run after the Secret has the current key.
+// startOverlap starts the time in which both keys of a rotation work. It must run after the Secret has the current key.
 func (s *syncer) startOverlap(ctx context.Context) error {
 	previous := s.key.Status.PreviousKey
 	if previous == nil || previous.ReplacedAt != nil {
 		return nil
 	}
+
 	previous.ReplacedAt = managed.Timestamp(s.Clock.Now())
 	if err := s.SaveStatus(ctx); err != nil {
 		return err
@@ -111,26 +124,30 @@ func (s *syncer) retirePrevious(ctx context.Context) error {
 	if !started {
 		return nil
 	}
+
 	id := s.key.Status.PreviousKey.AccessKeyID
 	if !end.After(s.Clock.Now()) {
 		previous, err := s.expire(ctx, id)
-		if err == nil {
-			err = s.inherit(ctx, previous)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			err = s.deleteKey(ctx, previous, accessOf(s.observed))
+		if err := s.inherit(ctx, previous); err != nil {
+			return err
 		}
-		if err == nil {
-			s.key.Status.PreviousKey = nil
+		if err := s.deleteKey(ctx, previous, accessOf(s.observed)); err != nil {
+			return err
 		}
-		return err
+		s.key.Status.PreviousKey = nil
+		return nil
 	}
+
 	previous, err := s.Garage.GetKey(ctx, id)
-	if adminapi.IgnoreTooLarge(err) == nil && (previous.Expiration.IsZero() || previous.Expiration.After(end)) {
+	outlivesOverlap := previous.Expiration.IsZero() || previous.Expiration.After(end)
+	if adminapi.IgnoreTooLarge(err) == nil && outlivesOverlap {
 		_, err = s.Garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: end.UTC()})
 	}
 	if err != nil {
-		return adminapi.IgnoreNotFound(adminapi.IgnoreTooLarge(err))
+		return ignoreMissingOrTooLarge(err)
 	}
 	return s.inherit(ctx, previous)
 }

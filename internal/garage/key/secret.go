@@ -24,9 +24,13 @@ const (
 	defaultSecretKey = "secret-access-key"
 )
 
+// secretPoll is the retry interval while another GarageKey is giving up the Secret.
+const secretPoll = 3 * time.Second
+
 // stored returns the credentials in the Secret.
 func (s *syncer) stored() (id, secret string) {
-	t, data := s.key.Spec.SecretTemplate, s.secret.Data
+	t := s.key.Spec.SecretTemplate
+	data := s.secret.Data
 	id = string(data[cmp.Or(t.AccessKeyIDKey, defaultIDKey)])
 	return id, string(data[cmp.Or(t.SecretAccessKeyKey, defaultSecretKey)])
 }
@@ -39,13 +43,17 @@ func (s *syncer) storedSecretKey() string {
 	return ""
 }
 
-func (s *syncer) secretData() (data map[string][]byte, err error) {
-	t, data := s.key.Spec.SecretTemplate, map[string][]byte{}
-	if kind := corev1.SecretType(t.Type); kind == corev1.SecretTypeServiceAccountToken ||
-		kind == corev1.SecretTypeBootstrapToken {
+// secretData returns the contents of the Secret, and a Problem if spec.secretTemplate is invalid.
+func (s *syncer) secretData() (map[string][]byte, error) {
+	t := s.key.Spec.SecretTemplate
+	kind := corev1.SecretType(t.Type)
+	if kind == corev1.SecretTypeServiceAccountToken || kind == corev1.SecretTypeBootstrapToken {
 		return nil, resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.secretTemplate.type must not be a Kubernetes token.").
 			With(wait.EditSpec("Correct the spec"))
 	}
+
+	var err error
+	data := map[string][]byte{}
 	put := func(key, value string) {
 		if _, taken := data[key]; taken {
 			err = resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.secretTemplate uses the data key %s twice.", key).
@@ -53,9 +61,11 @@ func (s *syncer) secretData() (data map[string][]byte, err error) {
 		}
 		data[key] = []byte(value)
 	}
+
 	for key, value := range t.AdditionalData {
 		put(key, value)
 	}
+
 	put(cmp.Or(t.AccessKeyIDKey, defaultIDKey), s.observed.ID)
 	put(cmp.Or(t.SecretAccessKeyKey, defaultSecretKey), s.observed.Secret)
 	if ptr.Deref(t.IncludeEndpoint, true) {
@@ -64,10 +74,12 @@ func (s *syncer) secretData() (data map[string][]byte, err error) {
 		put(cmp.Or(t.HostKey, "host"), host)
 		put(cmp.Or(t.SchemeKey, "scheme"), scheme)
 	}
+
 	if ptr.Deref(t.IncludeRegion, true) {
 		put(cmp.Or(t.RegionKey, "region"), s.region)
 	}
-	if key := cmp.Or(t.BucketNameKey, "bucket"); t.IncludeBucketName {
+	if t.IncludeBucketName {
+		key := cmp.Or(t.BucketNameKey, "bucket")
 		put(key, cmp.Or(s.declared.bucketName, string(s.secret.Data[key]))) // keep the name while the bucket is unavailable
 	}
 	if t.IncludeCredentialsFile {
@@ -84,6 +96,7 @@ func (s *syncer) writeSecret(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	t := s.key.Spec.SecretTemplate
 	secretType := cmp.Or(corev1.SecretType(t.Type), corev1.SecretTypeOpaque)
 	if err := s.WriteSecret(ctx, s.secret, t.SecretMetadata, secretType, data); err != nil {
@@ -118,14 +131,20 @@ func (s *syncer) claimSecret(ctx context.Context) error {
 	if len(apply.Foreign(err)) == 0 || controller == nil {
 		return err
 	}
+
 	var other v1beta1.GarageKey
-	if s.Client.Get(ctx, client.ObjectKey{Namespace: s.key.Namespace, Name: controller.Name}, &other) != nil ||
-		other.UID != controller.UID || secretName(&other) == s.secret.Name {
+	readErr := s.Client.Get(ctx, client.ObjectKey{Namespace: s.key.Namespace, Name: controller.Name}, &other)
+	isRenaming := readErr == nil && other.UID == controller.UID && secretName(&other) != s.secret.Name
+	if !isRenaming {
 		return err
 	}
-	return cmp.Or[error](s.deleteRenamedSecret(ctx), resource.Waiting(v1beta1.ReasonSecretNotReady,
+	if err := s.deleteRenamedSecret(ctx); err != nil {
+		return err
+	}
+
+	return resource.Waiting(v1beta1.ReasonSecretNotReady,
 		"Waiting for GarageKey %s to give up Secret %s.", other.Name, s.secret.Name).
-		With(wait.Do("Check the Ready condition of that GarageKey")).After(3*time.Second))
+		With(wait.Do("Check the Ready condition of that GarageKey")).After(secretPoll)
 }
 
 // checkEndpoint finds the region for the Secret, and reports whether an external endpoint answers. That does not affect
@@ -133,23 +152,31 @@ func (s *syncer) claimSecret(ctx context.Context) error {
 func (s *syncer) checkEndpoint(ctx context.Context) error {
 	const condition = v1beta1.ConditionEndpointVerified
 	region, err := s.Pool.Region(ctx, s.Target, s.Garage)
-	if s.region = region; err != nil {
+	s.region = region
+	if err != nil {
 		return err
 	}
+
 	note := ""
 	if declared := s.Target.DeclaredRegion(); declared != "" && declared != region {
 		note = fmt.Sprintf(" The Secret has the server's region %.64q instead of the GarageCluster's %q.", region, declared)
 	}
-	endpoint, field, isChecked := s.Target.ClientS3, "spec.connectTo.s3Endpoint", s.Target.IsExternal()
+
+	endpoint := s.Target.ClientS3
+	field := "spec.connectTo.s3Endpoint"
+	isChecked := s.Target.IsExternal()
 	if endpoint != s.Target.S3 {
-		field, isChecked = "spec.s3Api.clientEndpoint", true
+		field = "spec.s3Api.clientEndpoint"
+		isChecked = true
 	}
-	switch {
-	case !isChecked || !ptr.Deref(s.key.Spec.SecretTemplate.IncludeEndpoint, true):
+	if !isChecked || !ptr.Deref(s.key.Spec.SecretTemplate.IncludeEndpoint, true) {
 		s.RemoveConditions(condition)
-	case s.Pool.RegionAt(ctx, s.Garage, endpoint) == region:
+		return nil
+	}
+
+	if reported := s.Pool.RegionAt(ctx, s.Garage, endpoint); reported == region {
 		s.SetCondition(condition, true, v1beta1.ReasonEndpointAnswers, "Garage answers at "+endpoint+"."+note)
-	default:
+	} else {
 		s.SetCondition(condition, false, v1beta1.ReasonEndpointUnverified, "The operator gets no answer from Garage at "+
 			endpoint+". If clients get none either, correct "+field+" of the GarageCluster."+note)
 	}

@@ -13,6 +13,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// verdictMemory is how long WasHeld remembers a verdict beyond the next resync.
+const verdictMemory = time.Hour
+
 // Identity returns the object's durable identity.
 func (s *Session) Identity() owner.Identity { return s.OwnerID.Of(s.kind, s.object) }
 
@@ -25,7 +28,8 @@ func (s *Session) IsTenant() bool { return s.object.GetNamespace() != s.Target.C
 // ReadMarker returns the current marker of a bucket.
 func (s *Session) ReadMarker(ctx context.Context, id string) (marker.Bucket, error) {
 	bucket, err := s.Garage.GetBucket(ctx, id)
-	if bucket.ID = id; adminapi.IgnoreTooLarge(err) == nil {
+	bucket.ID = id
+	if adminapi.IgnoreTooLarge(err) == nil {
 		bucket.Markers, err = s.Inventory.Markers(ctx, s.Garage, bucket, s.Started)
 	}
 	return marker.OfBucket(bucket), err
@@ -47,24 +51,28 @@ func (s *Session) Verdict(
 ) (owner.Verdict, error) {
 	elsewhere := s.CheckSite(what, cluster)
 	verdict := owner.Claim{
-		Identity: s.Identity().Digest(), Holder: s.Holder(), MarkedIdentity: identity, MarkedHolder: holder,
-		HasHeld: statusHolder == s.Holder(), Reclaim: consent.Value(s.object, owner.AnnotationReclaim),
-		IsElsewhere: elsewhere != nil,
+		Identity:       s.Identity().Digest(),
+		Holder:         s.Holder(),
+		MarkedIdentity: identity,
+		MarkedHolder:   holder,
+		HasHeld:        statusHolder == s.Holder(),
+		Reclaim:        consent.Value(s.object, owner.AnnotationReclaim),
+		IsElsewhere:    elsewhere != nil,
 	}.Verdict()
-	s.Inventory.held.Set(s.pair(s.object, what), verdict, time.Hour+s.ResyncPeriod)
+	s.Inventory.held.Set(s.verdictKey(s.object, what), verdict, verdictMemory+s.ResyncPeriod)
 	if verdict == owner.Elsewhere {
 		return verdict, elsewhere
 	}
 	return verdict, s.checkVerdict(verdict, what, holder)
 }
 
-func (s *Session) pair(object Object, what string) any {
+func (s *Session) verdictKey(object Object, what string) any {
 	return [...]any{s.Target.Cluster.UID, object.GetUID(), what}
 }
 
 // WasHeld reports whether the last marker that this process saw on a bucket or key named the object.
 func (s *Session) WasHeld(object Object, what string) bool {
-	verdict, _ := s.Inventory.held.Get(s.pair(object, what))
+	verdict, _ := s.Inventory.held.Get(s.verdictKey(object, what))
 	return verdict == owner.Held
 }
 

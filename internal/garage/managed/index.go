@@ -60,10 +60,9 @@ func linked(link string) client.ListOption { return client.MatchingFields{linkIn
 
 // AddIndexes registers the cache indexes that the reconcilers need.
 func AddIndexes(ctx context.Context, indexer client.FieldIndexer) error {
-	return errors.Join(
-		indexer.IndexField(ctx, &v1beta1.GarageBucket{}, linkIndex, links),
-		indexer.IndexField(ctx, &v1beta1.GarageKey{}, linkIndex, links),
-	)
+	bucketsErr := indexer.IndexField(ctx, &v1beta1.GarageBucket{}, linkIndex, links)
+	keysErr := indexer.IndexField(ctx, &v1beta1.GarageKey{}, linkIndex, links)
+	return errors.Join(bucketsErr, keysErr)
 }
 
 func links(object client.Object) []string {
@@ -79,13 +78,18 @@ func links(object client.Object) []string {
 
 func bucketLinks(bucket *v1beta1.GarageBucket) []string {
 	all := []string{
-		linkBucket + client.ObjectKeyFromObject(bucket).String(), linkBucketID + bucket.Status.BucketID,
-		linkAlias + bucket.Status.GlobalAlias, linkDeclared + cmp.Or(bucket.Spec.GlobalAlias, bucket.Name),
-		linkAllBuckets + bucket.Namespace, linkAllBuckets + bucket.Spec.ClusterRef.Namespace,
+		linkBucket + client.ObjectKeyFromObject(bucket).String(),
+		linkBucketID + bucket.Status.BucketID,
+		linkAlias + bucket.Status.GlobalAlias,
+		linkDeclared + cmp.Or(bucket.Spec.GlobalAlias, bucket.Name),
+		linkAllBuckets + bucket.Namespace,
+		linkAllBuckets + bucket.Spec.ClusterRef.Namespace,
 	}
+
 	for _, host := range ptr.Deref(bucket.Status.WebsiteExposure, v1beta1.WebsiteExposureStatus{}).Hostnames {
 		all = append(all, linkHostname+host)
 	}
+
 	for key := range DeclaredAccess(bucket) {
 		all = append(all, linkKey+key.String())
 	}
@@ -100,6 +104,7 @@ func keyLinks(key *v1beta1.GarageKey) []string {
 	if key.Spec.AllBuckets != nil {
 		all = append(all, linkAllBuckets+key.Namespace)
 	}
+
 	for _, entry := range key.Spec.BucketPermissions {
 		all = append(all, linkBucketID+entry.BucketID, linkAlias+entry.GlobalAlias)
 		if entry.BucketRef != nil {
@@ -117,11 +122,13 @@ func KeyIDs(key *v1beta1.GarageKey) []string {
 
 // DeclaredAccess returns the permissions and local aliases that a GarageBucket declares, by GarageKey.
 func DeclaredAccess(bucket *v1beta1.GarageBucket) map[client.ObjectKey][]v1beta1.BucketAccess {
-	declared, id := map[client.ObjectKey][]v1beta1.BucketAccess{}, bucket.Status.BucketID
+	declared := map[client.ObjectKey][]v1beta1.BucketAccess{}
+	id := bucket.Status.BucketID
 	for _, entry := range bucket.Spec.KeyPermissions {
 		key := Locate(bucket, entry.KeyRef)
 		declared[key] = append(declared[key], v1beta1.BucketAccess{BucketID: id, Permissions: entry.Permissions})
 	}
+
 	for _, entry := range bucket.Spec.LocalAliases {
 		key := client.ObjectKey{Namespace: bucket.Namespace, Name: entry.KeyRef}
 		declared[key] = append(declared[key], v1beta1.BucketAccess{BucketID: id, LocalAliases: []string{entry.Alias}})

@@ -22,6 +22,8 @@ import (
 const (
 	// listingLifetime is how long a marker that another Kubernetes cluster wrote can stay unnoticed by a new resource.
 	listingLifetime = time.Minute
+	// memberLifetime is how long the state of an unused connection is kept.
+	memberLifetime = time.Hour
 	// maxMarkerKeys bounds one search for a marker key that is neither deleted nor full.
 	maxMarkerKeys = 256
 	// markersPerKey is the number of markers at which a key is full. Garage stores all local aliases of a key in one
@@ -71,24 +73,30 @@ func (l *listing[T]) get(ctx context.Context, after time.Time, list func(context
 	arrived := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	isRecent := l.started.After(after) && arrived.Sub(l.started) < listingLifetime
-	if l.err == nil && !isRecent || l.err != nil && l.finished.Before(arrived) {
-		l.charge.Release()
-		l.items, l.started = nil, time.Now()
-		provider, _, _ := strings.Cut(memlimit.Namespace(ctx), "/") // the list serves all of its tenants
-		ctx, lease := memlimit.OpenFor(ctx, provider)
-		l.items, l.err = list(ctx)
-		lease.Release()
-		l.finished = time.Now()
-		l.charge.Set(provider, l.items, listingLifetime, l.drop)
+
+	isRecent := l.err == nil && l.started.After(after) && arrived.Sub(l.started) < listingLifetime
+	failedWhileWaiting := l.err != nil && !l.finished.Before(arrived)
+	if isRecent || failedWhileWaiting {
+		return l.items, l.err
 	}
+
+	l.charge.Release()
+	l.items = nil
+	l.started = time.Now()
+	provider, _, _ := strings.Cut(memlimit.Namespace(ctx), "/") // the list serves all of its tenants
+	ctx, lease := memlimit.OpenFor(ctx, provider)
+	l.items, l.err = list(ctx)
+	lease.Release()
+	l.finished = time.Now()
+	l.charge.Set(provider, l.items, listingLifetime, l.drop)
 	return l.items, l.err
 }
 
 func (l *listing[T]) drop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.items, l.started = nil, time.Time{}
+	l.items = nil
+	l.started = time.Time{}
 }
 
 func (i *Inventory) member(garage connect.Connection) *memberState {
@@ -98,7 +106,7 @@ func (i *Inventory) member(garage connect.Connection) *memberState {
 	if !known {
 		state = &memberState{}
 	}
-	i.members.Set(garage.Member, state, time.Hour)
+	i.members.Set(garage.Member, state, memberLifetime)
 	return state.(*memberState)
 }
 
@@ -124,11 +132,14 @@ func (i *Inventory) Markers(
 		state.showsMarkers.Store(true)
 		return bucket.Markers, nil
 	}
+
 	all, err := i.Buckets(ctx, garage, after)
 	markers, found := marker.Listed(all, bucket.ID)
-	if err = adminapi.IgnoreTooLarge(err); err != nil || found || state.showsMarkers.Load() {
+	err = adminapi.IgnoreTooLarge(err)
+	if err != nil || found || state.showsMarkers.Load() {
 		return markers, err
 	}
+
 	return nil, fmt.Errorf("the marker of bucket %s is unknown, because Garage's list of buckets lacks the bucket or is "+
 		"too large to read; if that lasts, delete unused buckets or aliases, or upgrade to Garage 2.4", bucket.ID)
 }
@@ -159,31 +170,37 @@ func (i *Inventory) TryLock(id string) (unlock func()) {
 // WithMarkerKey calls write with the ID of a key whose local aliases mark buckets. It creates another key if that one
 // is full, or if an administrator has deleted it.
 func (i *Inventory) WithMarkerKey(ctx context.Context, garage connect.Connection, write func(id string) error) error {
-	state, deleted := i.member(garage), ""
-	for {
-		id, err := state.ensureMarkerKey(ctx, garage, deleted)
-		if err != nil {
-			return err
-		}
-		if err := write(id); deleted != "" || !errors.Is(err, adminapi.ErrNoSuchKey) {
-			return err
-		}
-		deleted = id
+	state := i.member(garage)
+	id, err := state.ensureMarkerKey(ctx, garage, "")
+	if err != nil {
+		return err
 	}
+	if err := write(id); !errors.Is(err, adminapi.ErrNoSuchKey) {
+		return err
+	}
+
+	replacement, err := state.ensureMarkerKey(ctx, garage, id)
+	if err != nil {
+		return err
+	}
+	return write(replacement)
 }
 
-// ensureMarkerKey tries each ID in turn, because Garage never accepts the ID of a deleted key again.
+// ensureMarkerKey returns the ID of a marker key with room. deleted is an ID that was just found missing, or "". It
+// tries each ID in turn, because Garage never accepts the ID of a deleted key again.
 func (m *memberState) ensureMarkerKey(ctx context.Context, garage connect.Connection, deleted string) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if adminapi.MarkerKeyID(m.markerKey) == deleted {
 		m.usesLeft = 0
 	}
+
 	for tried := 0; m.usesLeft == 0; tried++ {
 		if tried == maxMarkerKeys {
 			return "", fmt.Errorf("%d keys that mark buckets are deleted or full; the search continues", maxMarkerKeys)
 		}
-		switch hasRoom, err := prepareMarkerKey(ctx, garage, adminapi.MarkerKeyID(m.markerKey)); {
+		hasRoom, err := prepareMarkerKey(ctx, garage, adminapi.MarkerKeyID(m.markerKey))
+		switch {
 		case err != nil:
 			return "", err
 		case hasRoom:
@@ -192,6 +209,7 @@ func (m *memberState) ensureMarkerKey(ctx context.Context, garage connect.Connec
 			m.markerKey++
 		}
 	}
+
 	m.usesLeft--
 	return adminapi.MarkerKeyID(m.markerKey), nil
 }

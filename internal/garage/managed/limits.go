@@ -19,31 +19,41 @@ import (
 // ForBucket returns a session in which another controller checks the limits of a GarageBucket.
 func ForBucket(loop *resource.Session, locks *Inventory, target connect.Target, bucket *v1beta1.GarageBucket) *Session {
 	return &Session{
-		Session: loop, Services: Services{Inventory: locks}, Target: target, kind: v1beta1.KindGarageBucket, object: bucket,
+		Session:  loop,
+		Services: Services{Inventory: locks},
+		Target:   target,
+		kind:     v1beta1.KindGarageBucket,
+		object:   bucket,
 	}
 }
 
 // Limits returns the limits of the object's namespace in the connected cluster. A grant for buckets also binds keys,
 // which could otherwise create buckets, and one for a GarageCluster also binds those that lead to it.
-func (s *Session) Limits(ctx context.Context, reader client.Reader) (limits policy.Limits, _ error) {
+func (s *Session) Limits(ctx context.Context, reader client.Reader) (policy.Limits, error) {
+	var limits policy.Limits
 	if !s.IsTenant() {
 		return limits, nil
 	}
+
 	var grants v1beta1.GarageReferenceGrantList
 	namespace := s.Target.Cluster.Namespace
 	if err := reader.List(ctx, &grants, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return limits, fmt.Errorf("listing GarageReferenceGrants: %w", err)
 	}
+
 	for _, grant := range grants.Items {
 		if grant.Spec.Limits == (v1beta1.GrantLimits{}) {
 			continue
 		}
+
 		for _, name := range s.Target.Path {
 			for _, kind := range []string{v1beta1.KindGarageBucket, v1beta1.KindGarageKey} {
 				to := v1beta1.ObjectReference{Namespace: namespace, Name: name}
-				if applies, err := s.Allows(ctx, &grant, Reference(kind, s.object, v1beta2.KindGarageCluster, to)); err != nil {
+				applies, err := s.Allows(ctx, &grant, Reference(kind, s.object, v1beta2.KindGarageCluster, to))
+				if err != nil {
 					return limits, err
-				} else if applies {
+				}
+				if applies {
 					limits = limits.With(grant.Spec.Limits)
 				}
 			}
@@ -65,12 +75,14 @@ func (s *Session) WithinLimit(limit *int64, count func(after time.Time) (int, er
 	if limit == nil {
 		return create()
 	}
+
 	tenant := owner.Identity{Kind: s.kind, Namespace: s.object.GetNamespace()}
 	unlock := s.Inventory.TryLock(tenant.String())
 	if unlock == nil {
 		return resource.ErrStale
 	}
 	defer unlock()
+
 	started := time.Now()
 	used, err := count(s.Inventory.LastMarked(tenant))
 	if err == nil && int64(used) < *limit { // only a refusal may rest on an old list: a restore creates buckets too
@@ -78,7 +90,9 @@ func (s *Session) WithinLimit(limit *int64, count func(after time.Time) (int, er
 	}
 	if err != nil {
 		return err
-	} else if int64(used) >= *limit {
+	}
+
+	if int64(used) >= *limit {
 		return s.OverLimit(fmt.Sprintf("This namespace has reached its limit of %d %ss, which includes what deleted ones "+
 			"have retained.", *limit, s.kind), "Use an existing one")
 	}

@@ -32,12 +32,15 @@ type clusterKey struct {
 }
 
 func keyOf(target connect.Target) clusterKey {
-	return clusterKey{client.ObjectKeyFromObject(target.Cluster), target.Cluster.UID}
+	return clusterKey{name: client.ObjectKeyFromObject(target.Cluster), uid: target.Cluster.UID}
 }
+
+// discarded is the version of an observation that must not be used.
+const discarded = ""
 
 type observation[V any] struct {
 	value V
-	// version is a Session.Version, or empty if the value must not be used.
+	// version is a Session.Version, or discarded.
 	version string
 	// stored is the time of the last Put, and confirmed is that or the time of a later Survey. used is the time of the
 	// last Put or Get.
@@ -56,6 +59,7 @@ func (o *Observations[V]) Get(target connect.Target, id, version string, surveye
 	if entry == nil {
 		return value, false
 	}
+
 	entry.used = time.Now()
 	checked := entry.stored
 	if surveyed {
@@ -71,22 +75,29 @@ func (o *Observations[V]) Put(target connect.Target, id, version string, value V
 	next.charge.Set(target.Cluster.Namespace, &value, 0, func() { o.Forget(target, id) })
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	key, now := keyOf(target), time.Now()
+
+	key := keyOf(target)
+	now := time.Now()
 	if o.clusters[key] == nil {
 		o.clusters[key] = map[string]*observation[V]{}
 	}
+
 	old := cmp.Or(o.clusters[key][id], &observation[V]{})
 	old.charge.Release()
-	next.stored, next.confirmed, next.used = now, now, now
+	next.stored = now
+	next.confirmed = now
+	next.used = now
 	if old.stored.Before(requested) {
-		next.value, next.version = value, cmp.Or(version, old.version)
+		next.value = value
+		next.version = cmp.Or(version, old.version)
 	}
 	o.clusters[key][id] = next
 }
 
 // Forget makes the next reconcile query Garage.
 func (o *Observations[V]) Forget(target connect.Target, id string) {
-	o.Put(target, id, "", *new(V), time.Time{})
+	var none V
+	o.Put(target, id, "", none, time.Time{}) // Put discards a response that is older than the stored one
 }
 
 // ForgetIf is Forget for each observation of the cluster that matches.
@@ -94,8 +105,9 @@ func (o *Observations[V]) ForgetIf(target connect.Target, matches func(V) bool) 
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, entry := range o.clusters[keyOf(target)] {
-		if entry.version == "" || matches(entry.value) { // a running request may be about to replace either
-			entry.version, entry.stored = "", time.Now()
+		if entry.version == discarded || matches(entry.value) { // a running request may be about to replace either
+			entry.version = discarded
+			entry.stored = time.Now()
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -88,9 +87,10 @@ var eventRules = events.Rules{
 
 // selectEvents omits the conditions that start as True, because the creation has its own event.
 func selectEvents(previous, next []metav1.Condition) events.Rules {
-	return events.Rules{Warnings: eventRules.Warnings, Types: lists.Filter(eventRules.Types, func(name string) bool {
+	types := lists.Filter(eventRules.Types, func(name string) bool {
 		return meta.FindStatusCondition(previous, name) != nil || !meta.IsStatusConditionTrue(next, name)
-	})}
+	})
+	return events.Rules{Warnings: eventRules.Warnings, Types: types}
 }
 
 // Complete registers the reconciler of a kind. The concurrency in options applies to each namespace with
@@ -100,6 +100,7 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 	if kind.Cluster != nil {
 		turns, options = fairqueue.New(options, nil)
 	}
+
 	kind.EventRules = selectEvents
 	kind.Start = func(loop *resource.Session, object T) resource.Handler {
 		s := &Session{Session: loop, Services: env.Services, Started: time.Now(), kind: kind.Name, object: object}
@@ -122,29 +123,42 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 
 // takeTurn runs the function if its lane has room. Otherwise the object only revokes access while it waits.
 func (k Kind[T]) takeTurn(
-	ctx context.Context, s *Session, turns *fairqueue.Queue[reconcile.Request], run func(context.Context, *Session, T) error,
+	ctx context.Context, s *Session, turns *fairqueue.Queue[reconcile.Request],
+	run func(context.Context, *Session, T) error,
 ) error {
 	object := s.object.(T)
 	if k.Cluster == nil {
 		return run(ctx, s, object)
 	}
+
 	// A tenant's replies from a shared cluster are charged apart from those of other tenants, and of its own servers.
-	provider, tenant := Locate(object, k.Cluster(object)).Namespace, object.GetNamespace()
-	ctx, lease := memlimit.OpenFor(ctx, strings.TrimSuffix(provider+"/"+tenant, "/"+provider))
+	provider := Locate(object, k.Cluster(object)).Namespace
+	tenant := object.GetNamespace()
+	account := provider
+	if tenant != provider {
+		account += "/" + tenant
+	}
+
+	ctx, lease := memlimit.OpenFor(ctx, account)
 	defer lease.Release()
 	request := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)}
-	lane, urgent := fairqueue.Lane{Group: provider, Tenant: tenant}, provider+"/urgent"
+	lane := fairqueue.Lane{Group: provider, Tenant: tenant}
+	urgent := provider + "/urgent"
 	if object.GetDeletionTimestamp() != nil {
 		lane = fairqueue.Lane{Group: urgent, Name: tenant + "/deletion"}
 	}
+
 	if turns.Enter(request, lane) {
 		return s.withFailover(func() error { return run(ctx, s, object) })
 	}
+
 	for i, revoke := range k.Revoke {
 		if !turns.Enter(request, fairqueue.Lane{Group: urgent, Name: fmt.Sprint(tenant, "/revocation/", i)}) {
 			break
 		}
-		if err := cmp.Or(s.withFailover(func() error { return revoke(ctx, s, object) }), s.SaveStatus(ctx)); err != nil {
+		revokeErr := s.withFailover(func() error { return revoke(ctx, s, object) })
+		saveErr := s.SaveStatus(ctx)
+		if err := cmp.Or(revokeErr, saveErr); err != nil {
 			return err
 		}
 	}

@@ -20,8 +20,11 @@ import (
 // Reference returns the reference from an object of the given kind to another object.
 func Reference(fromKind string, from client.Object, toKind string, to v1beta1.ObjectReference) policy.Reference {
 	return policy.Reference{
-		FromKind: fromKind, FromNamespace: from.GetNamespace(),
-		ToKind: toKind, ToNamespace: Locate(from, to).Namespace, ToName: to.Name,
+		FromKind:      fromKind,
+		FromNamespace: from.GetNamespace(),
+		ToKind:        toKind,
+		ToNamespace:   Locate(from, to).Namespace,
+		ToName:        to.Name,
 	}
 }
 
@@ -42,16 +45,19 @@ func (s *Session) Check(ctx context.Context, ref policy.Reference) error {
 	if ref.FromNamespace == ref.ToNamespace {
 		return nil
 	}
+
 	// Listing only the target namespace would fail if it is not watched. A tenant could use that to block revocations.
 	var grants v1beta1.GarageReferenceGrantList
 	if err := s.Client.List(ctx, &grants, client.UnsafeDisableDeepCopy); err != nil {
 		return fmt.Errorf("listing GarageReferenceGrants: %w", err)
 	}
+
 	for i := range grants.Items {
 		if allowed, err := s.Allows(ctx, &grants.Items[i], ref); allowed || err != nil {
 			return err
 		}
 	}
+
 	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "The reference is not permitted. Namespace %s needs a "+
 		"GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}.", ref.ToNamespace, ref.FromKind,
 		ref.FromNamespace, ref.ToKind, ref.ToName).With(wait.Do("Create the grant, or remove the reference"))
@@ -92,9 +98,11 @@ func (s *Session) ListBuckets(ctx context.Context, matching client.ListOption) (
 	if err := s.Client.List(ctx, &list, matching, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, fmt.Errorf("listing GarageBuckets: %w", err)
 	}
+
 	slices.SortFunc(list.Items, func(a, b v1beta1.GarageBucket) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Namespace, b.Namespace))
 	})
+
 	return slices.DeleteFunc(list.Items, func(bucket v1beta1.GarageBucket) bool {
 		return !s.InCluster(ctx, &bucket, bucket.Spec.ClusterRef)
 	}), nil

@@ -51,16 +51,22 @@ func (s *Session) WriteSecret(
 	if err := s.ClaimSecret(ctx, live); err != nil {
 		return err
 	}
+
 	desired := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: live.Namespace, Name: live.Name, Annotations: metadata.Annotations,
-			Labels: podspec.Overlay(map[string]string{"app.kubernetes.io/managed-by": s.Applier.Owner}, metadata.Labels),
+			Namespace:   live.Namespace,
+			Name:        live.Name,
+			Annotations: metadata.Annotations,
+			Labels:      podspec.Overlay(map[string]string{"app.kubernetes.io/managed-by": s.Applier.Owner}, metadata.Labels),
 		},
-		Type: secretType, Data: data,
+		Type: secretType,
+		Data: data,
 	}
+
 	if same, err := s.Applier.Matches(s.object, desired, live); same || err != nil {
 		return err
 	}
+
 	at := apply.At(live)
 	if live.UID != "" && live.Type != secretType { // the type is immutable
 		// The API server validates before it checks for an existing name, so a bad type cannot cost the old Secret.
@@ -72,6 +78,7 @@ func (s *Session) WriteSecret(
 		}
 		at = apply.Precondition{}
 	}
+
 	if err := s.Applier.ApplyAt(ctx, s.object, desired, at); err != nil {
 		return err
 	}

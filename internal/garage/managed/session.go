@@ -69,10 +69,13 @@ func (s *Session) connect(
 	resolve func(context.Context, client.Reader, client.ObjectKey) (connect.Target, error),
 ) (err error) {
 	name := Locate(s.object, cluster)
-	if s.Target, err = resolve(ctx, s.Client, name); err != nil {
+	s.Target, err = resolve(ctx, s.Client, name)
+	if err != nil {
 		return ClusterNotReady(name, err)
 	}
-	if s.Garage, err = s.Pool.Connect(ctx, s.Target.Cluster); err == nil {
+
+	s.Garage, err = s.Pool.Connect(ctx, s.Target.Cluster)
+	if err == nil {
 		return nil
 	}
 	if waits := s.Target.Cluster.Status.Waits; len(waits) > 0 && !wait.NeedsUser(waits) {
@@ -114,20 +117,27 @@ func (s *Session) RecordUnrevoked(
 	ctx context.Context, id, holder string, cluster v1beta1.ObjectReference, cause string,
 ) error {
 	return s.Unrevoked.Record(ctx, pendingrevocation.Credential{
-		Kind: s.kind, Namespace: s.object.GetNamespace(), Name: s.object.GetName(), ID: id, Holder: holder,
-		Server: "GarageCluster " + Locate(s.object, cluster).String(), Cause: cause,
+		Kind:      s.kind,
+		Namespace: s.object.GetNamespace(),
+		Name:      s.object.GetName(),
+		ID:        id,
+		Holder:    holder,
+		Server:    "GarageCluster " + Locate(s.object, cluster).String(),
+		Cause:     cause,
 	})
 }
 
 // withFailover calls run again with another member if the first one failed.
 func (s *Session) withFailover(run func() error) (err error) {
-	for range 2 {
+	const attempts = 2
+	for range attempts {
 		err = run()
 		failure, failed := errors.AsType[*adminapi.Error](err)
 		if !failed || failure.Class == adminapi.Refused || adminapi.IsUnread(err) {
 			break
 		}
-		if s.Pool.MarkFailed(s.Garage); !s.Garage.HasFallback {
+		s.Pool.MarkFailed(s.Garage)
+		if !s.Garage.HasFallback {
 			break
 		}
 	}

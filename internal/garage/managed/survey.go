@@ -48,12 +48,14 @@ func (s Survey[V]) Start(ctx context.Context) error {
 	interval := s.Observations.lifetime / 4 * 3
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
+
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
 		}
+
 		round, cancel := context.WithTimeout(ctx, interval)
 		var clusters sync.WaitGroup
 		for key, ids := range s.Observations.inUse() {
@@ -63,6 +65,7 @@ func (s Survey[V]) Start(ctx context.Context) error {
 				}
 			})
 		}
+
 		clusters.Wait()
 		cancel()
 	}
@@ -89,23 +92,27 @@ func (s Survey[V]) renewAll(ctx context.Context, garage *adminapi.Client, key cl
 		lease.Release()
 		if err != nil {
 			// Garage before 2.5 reports the unknown endpoint as an invalid request.
-			if failures++; failures == maxFailedPages || errors.Is(err, adminapi.ErrInvalidRequest) {
+			failures++
+			if failures == maxFailedPages || errors.Is(err, adminapi.ErrInvalidRequest) {
 				return err
 			}
 			ids = ids[min(surveyPage, len(ids)):]
 			continue
 		}
+
 		for _, listed := range page {
 			s.renew(key, listed, requested)
 		}
 		if len(page) < surveyPage {
 			break
 		}
+
 		covered, found := slices.BinarySearch(ids, s.ID(page[len(page)-1]))
 		if found {
 			covered++
 		}
-		ids, failures = ids[max(covered, 1):], 0
+		ids = ids[max(covered, 1):]
+		failures = 0
 	}
 	return nil
 }
@@ -114,12 +121,15 @@ func (s Survey[V]) renewAll(ctx context.Context, garage *adminapi.Client, key cl
 func (s Survey[V]) renew(key clusterKey, listed V, requested time.Time) {
 	s.Observations.mu.Lock()
 	defer s.Observations.mu.Unlock()
-	switch entry := s.Observations.clusters[key][s.ID(listed)]; {
-	case entry == nil || entry.version == "" || !entry.stored.Before(requested):
-	case s.Agrees(entry.value, listed) && memlimit.SizeOf(&listed) <= entry.size+maxGrowth:
-		entry.value, entry.confirmed = listed, requested
-	default:
-		entry.version = ""
+	entry := s.Observations.clusters[key][s.ID(listed)]
+	if entry == nil || entry.version == discarded || !entry.stored.Before(requested) {
+		return
+	}
+	if s.Agrees(entry.value, listed) && memlimit.SizeOf(&listed) <= entry.size+maxGrowth {
+		entry.value = listed
+		entry.confirmed = requested
+	} else {
+		entry.version = discarded
 	}
 }
 

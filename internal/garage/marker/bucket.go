@@ -44,9 +44,13 @@ type Bucket struct {
 // NewBucket returns the marker of a resource that manages the given global alias and settings.
 func NewBucket(identity owner.Identity, holder, alias string, managed []string) Bucket {
 	marked := Bucket{
-		installation: short(identity.ID.String()), Identity: identity.Digest(), Holder: holder, alias: short(alias),
-		namespace: namespaceDigest(identity),
+		installation: short(identity.ID.String()),
+		Identity:     identity.Digest(),
+		Holder:       holder,
+		alias:        short(alias),
+		namespace:    namespaceDigest(identity),
 	}
+
 	for i, setting := range settings {
 		if slices.Contains(managed, setting) {
 			marked.settings |= 1 << i
@@ -55,6 +59,10 @@ func NewBucket(identity owner.Identity, holder, alias string, managed []string) 
 	return marked
 }
 
+// IsZero reports whether the bucket has no marker. Every marker has a holder.
+func (b Bucket) IsZero() bool { return b.Holder == "" }
+
+// short returns a digest of six hexadecimal digits.
 func short(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:3])
@@ -72,23 +80,37 @@ func (b Bucket) String() string {
 	return fmt.Sprintf("%062s", packed.Text(36))
 }
 
+// aliasLength is the length of the result of Bucket.String.
+const aliasLength = 62
+
+// bucketPattern splits the hexadecimal digits into the fields of Bucket.String. A cluster of zeros stays empty.
 var bucketPattern = regexp.MustCompile(`^(\w{6})(\w{32})(\w{8})(\w{6})(\w{9})(\w)(?:0{8}|(\w{8}))(\w{10})$`)
 
 // parseBucket returns the zero value if the alias is not a marker.
 func parseBucket(alias string) Bucket {
-	var parts []string
-	if len(alias) == 62 {
-		if packed, valid := new(big.Int).SetString(alias, 36); valid {
-			parts = bucketPattern.FindStringSubmatch(fmt.Sprintf("%080x", packed))
-		}
+	if len(alias) != aliasLength {
+		return Bucket{}
 	}
+
+	packed, valid := new(big.Int).SetString(alias, 36)
+	if !valid {
+		return Bucket{}
+	}
+
+	parts := bucketPattern.FindStringSubmatch(fmt.Sprintf("%080x", packed))
 	if parts == nil {
 		return Bucket{}
 	}
+
 	marked := Bucket{
-		installation: parts[1], Identity: parts[2], Holder: parts[3], alias: parts[4],
-		Cluster: owner.Cluster(parts[7]), namespace: parts[8],
+		installation: parts[1],
+		Identity:     parts[2],
+		Holder:       parts[3],
+		alias:        parts[4],
+		Cluster:      owner.Cluster(parts[7]),
+		namespace:    parts[8],
 	}
+
 	marked.Serial, _ = strconv.ParseInt(parts[5], 16, 64) // both have only digits
 	marked.settings, _ = strconv.ParseInt(parts[6], 16, 64)
 	return marked
@@ -98,7 +120,7 @@ func parseBucket(alias string) Bucket {
 func OfBucket(bucket adminapi.Bucket) (latest Bucket) {
 	for _, alias := range bucket.Markers {
 		marked := parseBucket(alias.Local)
-		if marked.Serial > latest.Serial || marked.Serial == latest.Serial && marked.Holder > latest.Holder {
+		if marked.Serial > latest.Serial || (marked.Serial == latest.Serial && marked.Holder > latest.Holder) {
 			latest = marked
 		}
 	}
@@ -144,14 +166,19 @@ func (b Bucket) Aliases(bucket adminapi.Bucket) []string {
 // FindBucket returns the ID of the bucket that carries the identity, or "". If the resource has retained several, it is
 // the one with the given global alias, or else the one that was marked last.
 func FindBucket(buckets []adminapi.Bucket, identity owner.Identity, alias string) (id string) {
-	digest, serial := identity.Digest(), int64(0)
+	digest := identity.Digest()
+	serial := int64(0)
 	for _, bucket := range buckets {
-		switch marked := OfBucket(bucket); {
-		case marked.Identity != digest:
-		case slices.Contains(bucket.GlobalAliases, alias):
+		marked := OfBucket(bucket)
+		if marked.Identity != digest {
+			continue
+		}
+		if slices.Contains(bucket.GlobalAliases, alias) {
 			return bucket.ID
-		case marked.Serial > serial:
-			id, serial = bucket.ID, marked.Serial
+		}
+		if marked.Serial > serial {
+			id = bucket.ID
+			serial = marked.Serial
 		}
 	}
 	return id

@@ -5,7 +5,6 @@
 package marker
 
 import (
-	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -46,6 +45,9 @@ type Key struct {
 	Expiration time.Time
 }
 
+// IsZero reports whether the key has no marker. Every marker has a holder.
+func (k Key) IsZero() bool { return k.Holder == "" }
+
 const keyPrefix = " [holdfast "
 
 // Name returns the name in Garage of a key with the given label.
@@ -56,29 +58,39 @@ func (k Key) Name(label string) string {
 			fields = append(fields, name)
 		}
 	}
+
 	values := map[string]string{
-		"grants": string(k.Grants), "revision": url.QueryEscape(k.Revision), "previous": k.Previous,
-		"cluster": string(k.Cluster),
+		"grants":   string(k.Grants),
+		"revision": url.QueryEscape(k.Revision),
+		"previous": k.Previous,
+		"cluster":  string(k.Cluster),
 	}
 	if !k.Expiration.IsZero() {
 		values["expiry"] = strconv.FormatInt(k.Expiration.Unix(), 10)
 	}
+
 	if k.Checked != 0 {
 		values["checked"] = strconv.FormatInt(k.Checked, 10)
 	}
+
 	for name, value := range values {
 		if value != "" { // with a space, a value from a status could add a field or a whole marker
 			fields = append(fields, name+"="+strings.Join(strings.Fields(value), "_"))
 		}
 	}
+
 	slices.Sort(fields)
-	return label + keyPrefix + strings.Join(append([]string{k.Identity.String(), k.Holder}, fields...), " ") + "]"
+	fields = append([]string{k.Identity.String(), k.Holder}, fields...)
+	return label + keyPrefix + strings.Join(fields, " ") + "]"
 }
 
 func (k *Key) flags() map[string]*bool {
 	return map[string]*bool{
-		"local": &k.Local, "retained": &k.Retained, "imported": &k.Imported, "create-bucket": &k.CreateBucket,
-		"disabled": &k.Disabled,
+		"local":         &k.Local,
+		"retained":      &k.Retained,
+		"imported":      &k.Imported,
+		"create-bucket": &k.CreateBucket,
+		"disabled":      &k.Disabled,
 	}
 }
 
@@ -88,21 +100,31 @@ func SplitKey(name string) (label string, marked Key) {
 	if start < 0 || !strings.HasSuffix(name, "]") {
 		return name, Key{}
 	}
+
 	fields := strings.Fields(name[start+len(keyPrefix) : len(name)-1])
-	identity, valid := owner.Parse(cmp.Or(fields...))
-	if !valid || len(fields) < 2 {
+	if len(fields) < 2 {
+		return name, Key{} // a marker starts with the identity and the holder
+	}
+
+	identity, valid := owner.Parse(fields[0])
+	if !valid {
 		return name, Key{}
 	}
-	marked.Identity, marked.Holder = identity, fields[1]
+
+	marked.Identity = identity
+	marked.Holder = fields[1]
 	values := map[string]string{}
 	for _, field := range fields[2:] {
 		name, value, _ := strings.Cut(field, "=")
 		values[name] = value
 	}
+
 	for name, isSet := range marked.flags() {
 		_, *isSet = values[name]
 	}
-	marked.Grants, marked.Previous = Grants(values["grants"]), values["previous"]
+
+	marked.Grants = Grants(values["grants"])
+	marked.Previous = values["previous"]
 	marked.Cluster = owner.ParseCluster(values["cluster"])
 	marked.Checked, _ = strconv.ParseInt(values["checked"], 10, 64)
 	marked.Revision, _ = url.QueryUnescape(values["revision"])
@@ -123,11 +145,14 @@ func OfKey(key adminapi.Key) Key {
 func Current(keys []adminapi.Key, preferred string) string {
 	var current adminapi.Key
 	for _, key := range keys {
-		switch {
-		case slices.ContainsFunc(keys, func(other adminapi.Key) bool { return OfKey(other).Previous == key.ID }):
-		case key.ID == preferred:
+		isReplaced := slices.ContainsFunc(keys, func(other adminapi.Key) bool { return OfKey(other).Previous == key.ID })
+		if isReplaced {
+			continue
+		}
+		if key.ID == preferred {
 			return key.ID
-		case !key.Created.Before(current.Created):
+		}
+		if !key.Created.Before(current.Created) {
 			current = key
 		}
 	}
@@ -140,6 +165,7 @@ func Current(keys []adminapi.Key, preferred string) string {
 type Grants string
 
 const (
+	// maxGrants is the length in bytes above which Grants become a summary.
 	maxGrants = 512
 	wildcard  = "*"
 )
@@ -151,7 +177,9 @@ func GrantsOf(journal []v1beta1.BucketAccess) Grants {
 	for _, entry := range journal {
 		entries = append(entries, encodeGrant(fmt.Sprintf("%.8s", entry.BucketID), entry.Permissions, entry.LocalAliases))
 		union = v1beta1.Permissions{
-			Read: union.Read || entry.Read, Write: union.Write || entry.Write, Owner: union.Owner || entry.Owner,
+			Read:  union.Read || entry.Read,
+			Write: union.Write || entry.Write,
+			Owner: union.Owner || entry.Owner,
 		}
 		if len(entry.LocalAliases) > 0 {
 			anyAlias = []string{wildcard}
@@ -167,13 +195,17 @@ func GrantsOf(journal []v1beta1.BucketAccess) Grants {
 func (g Grants) IsSummary() bool { return strings.HasPrefix(string(g), wildcard) }
 
 func encodeGrant(bucket string, p v1beta1.Permissions, aliases []string) string {
-	var letters []byte
-	for i, has := range []bool{p.Read, p.Write, p.Owner} {
-		if has {
-			letters = append(letters, "rwo"[i])
-		}
+	letters := ""
+	if p.Read {
+		letters += "r"
 	}
-	return strings.Join(append([]string{bucket, string(letters)}, aliases...), ":")
+	if p.Write {
+		letters += "w"
+	}
+	if p.Owner {
+		letters += "o"
+	}
+	return strings.Join(append([]string{bucket, letters}, aliases...), ":")
 }
 
 // Journal returns the part of the key's access that the grants describe. The entry for all buckets does not cover
@@ -184,10 +216,14 @@ func (g Grants) Journal(key adminapi.Key) (journal []v1beta1.BucketAccess) {
 		if len(parts) < 2 {
 			continue
 		}
+
+		idPrefix := parts[0]
+		letters := parts[1]
+		aliases := parts[2:]
 		for _, bucket := range key.Buckets {
 			created := len(bucket.GlobalAliases) == 0 && len(bucket.LocalAliases) > 0
-			if strings.HasPrefix(bucket.ID, parts[0]) || parts[0] == wildcard && !created {
-				journal = append(journal, intersect(bucket, parts[1], parts[2:]))
+			if strings.HasPrefix(bucket.ID, idPrefix) || (idPrefix == wildcard && !created) {
+				journal = append(journal, intersect(bucket, letters, aliases))
 			}
 		}
 	}

@@ -28,23 +28,27 @@ var ErrNoTask = errors.New("not a task")
 
 // Run runs a subcommand and returns its output.
 func Run(args []string) (string, error) {
+	if len(args) < 2 {
+		return "", ErrNoTask
+	}
+
+	task := args[0]
+	metadata := args[1]
 	switch {
-	case len(args) < 2:
-	case args[0] == TaskFlush:
+	case task == TaskFlush:
 		return "", flushFiles(args[1:]...)
-	case args[0] == TaskDiscardKey:
-		return "", discardKey(args[1])
-	case args[0] == TaskSampleBlocks && len(args) > 3:
+	case task == TaskDiscardKey:
+		return "", discardKey(metadata)
+	case task == TaskSampleBlocks && len(args) > 3:
 		return sampleBlocks(args[2], args[3:])
-	case len(args) != 5:
-	case args[0] == TaskCheckSnapshots:
+	case task == TaskCheckSnapshots && len(args) == 5:
 		names, err := completeSnapshots(args[2])
 		if len(names) == 0 && err == nil {
-			names, err = completeSnapshots(defaultSnapshots(args[1]))
+			names, err = completeSnapshots(defaultSnapshots(metadata))
 		}
 		return strings.Join(names, " "), err
-	case args[0] == TaskReplaceDatabase:
-		return "", replaceDatabase(args[1], args[2], args[3], args[4])
+	case task == TaskReplaceDatabase && len(args) == 5:
+		return "", replaceDatabase(metadata, args[2], args[3], args[4])
 	}
 	return "", ErrNoTask
 }
@@ -58,10 +62,12 @@ func flushFiles(directories ...string) (failed error) {
 		entries, err := os.ReadDir(directory)
 		for _, entry := range entries {
 			if entry.Type().IsRegular() {
-				failed = errors.Join(failed, Flush(filepath.Join(directory, entry.Name())))
+				fileErr := Flush(filepath.Join(directory, entry.Name()))
+				failed = errors.Join(failed, fileErr)
 			}
 		}
-		failed = errors.Join(failed, err, Flush(directory))
+		directoryErr := Flush(directory)
+		failed = errors.Join(failed, err, directoryErr)
 	}
 	return failed
 }
@@ -72,7 +78,18 @@ func Flush(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(file.Sync(), file.Close())
+	syncErr := file.Sync()
+	closeErr := file.Close()
+	return errors.Join(syncErr, closeErr)
+}
+
+// flushEach flushes the paths in order, even after a failure.
+func flushEach(paths ...string) error {
+	var errs []error
+	for _, path := range paths {
+		errs = append(errs, Flush(path))
+	}
+	return errors.Join(errs...)
 }
 
 // discardKey removes the key of a node that lost power before it was flushed, and the record of its marker files.
@@ -84,7 +101,10 @@ func discardKey(metadata string) error {
 	if info, err := os.Stat(filepath.Join(metadata, "cluster_layout")); err == nil && info.Size() > 0 {
 		return errors.New("the node has a layout, so it may store data under its old ID")
 	}
-	return errors.Join(os.RemoveAll(filepath.Join(metadata, "data_layout")), os.Remove(key))
+
+	layoutErr := os.RemoveAll(filepath.Join(metadata, "data_layout"))
+	keyErr := os.Remove(key)
+	return errors.Join(layoutErr, keyErr)
 }
 
 // replaceDatabase sets the database aside, once for each ID, and then restores the snapshot, if any.
@@ -95,48 +115,65 @@ func replaceDatabase(metadata, snapshots, id, snapshot string) (err error) {
 		source = filepath.Join(defaultSnapshots(metadata), snapshot)
 	}
 	if snapshot != "" {
-		if from, err = checkSnapshot(source); err != nil {
+		from, err = checkSnapshot(source)
+		if err != nil {
 			return fmt.Errorf("snapshot %s: %w", snapshot, err)
 		}
 	}
+
 	aside := filepath.Join(metadata, "damaged-"+id)
 	if err := setAside(metadata, aside); err != nil {
 		return err
 	}
+
 	// The name sorts before every snapshot, so Garage deletes it once it has written another and has two.
 	moveOut(aside, filepath.Join(snapshots, "0-damaged-"+id))
 	if snapshot == "" {
 		return nil
 	}
-	target, staged := filepath.Join(metadata, from.target), filepath.Join(metadata, "restoring")
+
+	target := filepath.Join(metadata, from.target)
+	staged := filepath.Join(metadata, "restoring")
 	if _, err := os.Stat(target); !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return err // nil if an earlier attempt has restored the snapshot
 	}
 	if err := copyFile(filepath.Join(source, from.file), staged); err != nil {
-		return errors.Join(err, os.RemoveAll(staged))
+		cleanupErr := os.RemoveAll(staged)
+		return errors.Join(err, cleanupErr)
 	}
+
 	directory := filepath.Dir(target)
-	return errors.Join(os.MkdirAll(directory, 0o750), os.Rename(staged, target), Flush(directory), Flush(metadata))
+	mkdirErr := os.MkdirAll(directory, 0o750)
+	renameErr := os.Rename(staged, target)
+	flushErr := flushEach(directory, metadata)
+	return errors.Join(mkdirErr, renameErr, flushErr)
 }
 
 // setAside moves the database into a directory, which gets its name only when it has every file.
 func setAside(metadata, aside string) error {
 	if _, err := os.Stat(aside); !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return err // nil if an earlier attempt has finished
 	}
 	if _, err := os.Stat(filepath.Join(metadata, "node_key")); err != nil {
 		return fmt.Errorf("the volume is not that of a Garage node: %w", err)
 	}
+
 	partial := aside + ".partial"
-	files, err := filepath.Glob(filepath.Join(metadata, "db.*"))
-	err = errors.Join(err, os.MkdirAll(partial, 0o750))
+	files, globErr := filepath.Glob(filepath.Join(metadata, "db.*"))
+	mkdirErr := os.MkdirAll(partial, 0o750)
+	errs := []error{globErr, mkdirErr}
 	for _, file := range files {
-		err = errors.Join(err, os.Rename(file, filepath.Join(partial, filepath.Base(file))))
+		errs = append(errs, os.Rename(file, filepath.Join(partial, filepath.Base(file))))
 	}
-	if err := errors.Join(err, Flush(partial), Flush(metadata)); err != nil {
+
+	errs = append(errs, flushEach(partial, metadata))
+	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(partial, aside), Flush(metadata))
+
+	renameErr := os.Rename(partial, aside)
+	flushErr := Flush(metadata)
+	return errors.Join(renameErr, flushErr)
 }
 
 // moveOut makes room for the next database. The files stay if they are unreadable, or the other volume is full.
@@ -145,10 +182,17 @@ func moveOut(aside, to string) {
 		if err != nil || entry.IsDir() {
 			return err
 		}
+
 		// Garage's cleanup fails on a subdirectory.
-		target := filepath.Join(to, strings.ReplaceAll(strings.TrimPrefix(path, aside+"/"), "/", "_"))
-		if err := errors.Join(os.MkdirAll(to, 0o750), copyFile(path, target), Flush(to)); err != nil {
-			return errors.Join(err, os.Remove(target))
+		flatName := strings.ReplaceAll(strings.TrimPrefix(path, aside+"/"), "/", "_")
+		target := filepath.Join(to, flatName)
+
+		mkdirErr := os.MkdirAll(to, 0o750)
+		copyErr := copyFile(path, target)
+		flushErr := Flush(to)
+		if err := errors.Join(mkdirErr, copyErr, flushErr); err != nil {
+			cleanupErr := os.Remove(target)
+			return errors.Join(err, cleanupErr)
 		}
 		return os.Remove(path)
 	})
@@ -160,10 +204,14 @@ func copyFile(from, to string) error {
 		return err
 	}
 	defer func() { _ = source.Close() }()
+
 	target, err := os.OpenFile(filepath.Clean(to), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(target, source)
-	return errors.Join(err, target.Sync(), target.Close())
+
+	_, copyErr := io.Copy(target, source)
+	syncErr := target.Sync()
+	closeErr := target.Close()
+	return errors.Join(copyErr, syncErr, closeErr)
 }

@@ -15,11 +15,14 @@ const (
 	sampleDepth = 1 << 14
 	// inFlight is the number of milliseconds by which a block's file may reach the disk before its reference.
 	inFlight = 2000
+	// A block's file is named after its hash, in directories that are named after one byte of it, in hexadecimal.
+	hashLength          = 64
+	directoryNameLength = 2
 )
 
 type blockFile struct {
 	hash    string
-	written int64
+	written int64 // Unix time in milliseconds
 }
 
 // sampleBlocks returns the hashes of about 40 block files: the last one of each of the latest seconds with writes, and
@@ -30,18 +33,22 @@ func sampleBlocks(outage string, directories []string) (string, error) {
 	_, err := fmt.Sscanf(outage, "%d-%d", &from, &to)
 	var files []blockFile
 	for _, directory := range directories {
-		err = errors.Join(err, walkBlocks(directory, func(file blockFile) {
+		walkErr := walkBlocks(directory, func(file blockFile) {
 			if file.written <= to {
 				files = append(files, file)
 			}
 			if len(files) == 2*sampleDepth {
 				files = newest(files)
 			}
-		}))
+		})
+		err = errors.Join(err, walkErr)
 	}
-	if files = newest(files); len(files) == 0 || err != nil {
+
+	files = newest(files)
+	if len(files) == 0 || err != nil {
 		return "", err
 	}
+
 	stopped := max(from, files[0].written)
 	files = slices.DeleteFunc(files, func(file blockFile) bool { return file.written >= stopped-inFlight })
 	var hashes []string
@@ -51,6 +58,7 @@ func sampleBlocks(outage string, directories []string) (string, error) {
 	return strings.Join(hashes, " "), nil
 }
 
+// newest returns the last file of each of the latest sampleDepth seconds with writes, the newest first.
 func newest(files []blockFile) []blockFile {
 	slices.SortFunc(files, func(a, b blockFile) int { return cmp.Compare(b.written, a.written) })
 	files = slices.CompactFunc(files, func(a, b blockFile) bool { return a.written/1000 == b.written/1000 })
@@ -62,19 +70,23 @@ func walkBlocks(directory string, visit func(blockFile)) error {
 		if err != nil || path == directory {
 			return err
 		}
+
 		hash := strings.TrimSuffix(entry.Name(), ".zst")
-		if entry.IsDir() && len(hash) != 2 {
+		if entry.IsDir() && len(hash) != directoryNameLength {
 			return fs.SkipDir
 		}
-		if len(hash) != 64 {
+		if len(hash) != hashLength {
 			return nil
 		}
+
 		info, err := entry.Info()
-		if err == nil {
-			visit(blockFile{hash, info.ModTime().UnixMilli()})
-		} else if !errors.Is(err, fs.ErrNotExist) { // Garage keeps running
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // Garage keeps running, and has deleted the block
+		}
+		if err != nil {
 			return err
 		}
+		visit(blockFile{hash: hash, written: info.ModTime().UnixMilli()})
 		return nil
 	})
 }

@@ -20,9 +20,9 @@ type format struct {
 
 // formats lacks Fjall, whose snapshots do not show whether they are complete.
 var formats = []format{
-	{"db.lmdb", "db.lmdb/data.mdb", isCompleteLMDB},
-	{"data.mdb", "db.lmdb/data.mdb", isCompleteLMDB},
-	{"db.sqlite", "db.sqlite", isCompleteSQLite},
+	{file: "db.lmdb", target: "db.lmdb/data.mdb", isComplete: isCompleteLMDB},
+	{file: "data.mdb", target: "db.lmdb/data.mdb", isComplete: isCompleteLMDB},
+	{file: "db.sqlite", target: "db.sqlite", isComplete: isCompleteSQLite},
 }
 
 var errIncomplete = errors.New("it is not a complete LMDB or SQLite database")
@@ -33,11 +33,13 @@ func completeSnapshots(directory string) (names []string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	for _, entry := range slices.Backward(entries) {
 		if _, err := time.Parse(time.RFC3339, entry.Name()); err != nil || len(names) == 2 {
 			continue
 		}
-		switch _, err := checkSnapshot(filepath.Join(directory, entry.Name())); {
+		_, err := checkSnapshot(filepath.Join(directory, entry.Name()))
+		switch {
 		case err == nil:
 			names = append(names, entry.Name())
 		case !errors.Is(err, errIncomplete):
@@ -47,7 +49,8 @@ func completeSnapshots(directory string) (names []string, err error) {
 	return names, err
 }
 
-// checkSnapshot finds a snapshot that was interrupted or not flushed. Neither engine has checksums for its rows.
+// checkSnapshot returns the snapshot's format, or errIncomplete if it was interrupted or not flushed. Neither engine
+// has checksums for its rows.
 func checkSnapshot(directory string) (format, error) {
 	for _, f := range formats {
 		file, err := os.Open(filepath.Clean(filepath.Join(directory, f.file)))
@@ -60,7 +63,8 @@ func checkSnapshot(directory string) (format, error) {
 		if err == nil && !f.isComplete(file, info.Size()) {
 			err = errIncomplete
 		}
-		return f, errors.Join(err, file.Close())
+		closeErr := file.Close()
+		return f, errors.Join(err, closeErr)
 	}
 	return format{}, errIncomplete
 }
@@ -68,18 +72,37 @@ func checkSnapshot(directory string) (format, error) {
 // isCompleteLMDB checks a compacted copy from a 64-bit machine. Its second page has the last page number, and each
 // page starts with its own number, unless it continues a large value.
 func isCompleteLMDB(file io.ReaderAt, size int64) bool {
-	const magic, magicAt, pageSizeAt, lastPageAt, flagsAt, spanAt, overflow = 0xBEEFC0DE, 16, 40, 136, 10, 12, 0x04
-	order, head := binary.NativeEndian, make([]byte, lastPageAt+8)
-	read := func(at int64) bool { _, err := file.ReadAt(head, at); return err == nil }
-	if !read(0) || order.Uint32(head[magicAt:]) != magic {
+	const (
+		magic     = 0xBEEFC0DE
+		overflow  = 0x04 // the flag of a page that starts a large value
+		metaPages = 2
+
+		// Byte offsets within a page.
+		flagsAt    = 10
+		spanAt     = 12
+		magicAt    = 16
+		pageSizeAt = 40
+		lastPageAt = 136
+	)
+
+	order := binary.NativeEndian
+	head := make([]byte, lastPageAt+8)
+	if _, err := file.ReadAt(head, 0); err != nil || order.Uint32(head[magicAt:]) != magic {
 		return false
 	}
+
 	pageSize := int64(order.Uint32(head[pageSizeAt:]))
-	if !read(pageSize) || size != (int64(order.Uint64(head[lastPageAt:]))+1)*pageSize {
+	if _, err := file.ReadAt(head, pageSize); err != nil {
 		return false
 	}
-	for page := int64(2); page*pageSize < size; page++ {
-		if !read(page*pageSize) || int64(order.Uint64(head)) != page {
+
+	pages := int64(order.Uint64(head[lastPageAt:])) + 1
+	if size != pages*pageSize {
+		return false
+	}
+
+	for page := int64(metaPages); page*pageSize < size; page++ {
+		if _, err := file.ReadAt(head, page*pageSize); err != nil || int64(order.Uint64(head)) != page {
 			return false
 		}
 		if order.Uint16(head[flagsAt:])&overflow != 0 {
@@ -91,17 +114,27 @@ func isCompleteLMDB(file io.ReaderAt, size int64) bool {
 
 // isCompleteSQLite checks the size in the header, which is written when the copy commits, and looks for blank pages.
 func isCompleteSQLite(file io.ReaderAt, size int64) bool {
-	const pageSizeAt, pagesAt = 16, 28
-	head := make([]byte, 100)
+	const (
+		headerBytes = 100
+
+		// Byte offsets within the header.
+		pageSizeAt = 16
+		pagesAt    = 28
+	)
+
+	head := make([]byte, headerBytes)
 	if _, err := file.ReadAt(head, 0); err != nil || !bytes.HasPrefix(head, []byte("SQLite format 3\x00")) {
 		return false
 	}
+
 	pageSize := int64(binary.BigEndian.Uint16(head[pageSizeAt:]))
 	if size != pageSize*int64(binary.BigEndian.Uint32(head[pagesAt:])) {
 		return false
 	}
-	// One blank page can be the end of a large value.
-	pages, blank := make([]byte, 2*pageSize), make([]byte, 2*pageSize)
+
+	// One blank page can be the end of a large value, so this looks for two in a row.
+	pages := make([]byte, 2*pageSize)
+	blank := make([]byte, 2*pageSize)
 	for at := int64(0); at+pageSize < size; at += pageSize {
 		if _, err := file.ReadAt(pages, at); err != nil || bytes.Equal(pages, blank) {
 			return false

@@ -45,11 +45,13 @@ func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	case len(args) == 3 && replicationfactor.Tasks[args[0]] != nil:
 		return replicationfactor.Tasks[args[0]](ctx, args[1], args[2])
 	}
+
 	output, err := metadatadir.Run(args)
 	if errors.Is(err, metadatadir.ErrNoTask) {
 		return runControllers(ctx, args, clock)
 	}
-	return errors.Join(err, os.WriteFile(terminationLog, []byte(output), 0o600))
+	writeErr := os.WriteFile(terminationLog, []byte(output), 0o600)
+	return errors.Join(err, writeErr)
 }
 
 func runControllers(ctx context.Context, args []string, clock clock.PassiveClock) error {
@@ -61,10 +63,12 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 	if settings.pools {
 		maps.Copy(options.Cached, garagecontroller.CachedForPools())
 	}
+
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		if err := webhook.Setup(mgr, webhooks); err != nil {
 			return err
 		}
+
 		reconciler := &garagecontroller.Reconciler{
 			Client:       mgr.GetClient(),
 			Live:         mgr.GetAPIReader(),
@@ -79,10 +83,12 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 			OwnerID:      options.OwnerID,
 		}
 		if settings.pools {
-			if reconciler.Pools, err = discovery.NewDiscoveryClientForConfig(mgr.GetConfig()); err != nil {
+			reconciler.Pools, err = discovery.NewDiscoveryClientForConfig(mgr.GetConfig())
+			if err != nil {
 				return err
 			}
 		}
+
 		records := pendingrevocation.Recorder{}.Gauge(reconciler.Live, v1beta1.KindGarageKey, v1beta1.KindGarageAdminToken)
 		return errors.Join(
 			metrics.Registry.Register(records),
@@ -105,8 +111,11 @@ type settings struct {
 
 func parse(args []string, webhooks *webhook.Options) (options manager.Options, settings settings, err error) {
 	options = manager.Options{
-		Scheme: runtime.NewScheme(), FieldOwner: garagecontroller.Owner, Cached: Cached(),
+		Scheme:     runtime.NewScheme(),
+		FieldOwner: garagecontroller.Owner,
+		Cached:     Cached(),
 	}
+
 	flags := flag.NewFlagSet("garage-operator", flag.ContinueOnError)
 	options.Bind(flags, v1beta2.GroupVersion.Group)
 	options.BindOwnerID(flags)
@@ -123,6 +132,7 @@ func parse(args []string, webhooks *webhook.Options) (options manager.Options, s
 	if err := manager.Parse(flags, args); err != nil {
 		return options, settings, err
 	}
+
 	switch {
 	case settings.driftPeriod < time.Second:
 		return options, settings, errors.New("--drift-period must be at least 1s")
@@ -134,8 +144,10 @@ func parse(args []string, webhooks *webhook.Options) (options manager.Options, s
 		return options, settings, errors.New("--leader-elect=false lets two replicas write one layout: " +
 			"run one replica with --unsafe-allow-no-leader-election, or leave leader election on")
 	}
-	return options, settings, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
-		apiextensionsv1.AddToScheme(options.Scheme), v1beta1.AddToScheme(options.Scheme), v1beta2.AddToScheme(options.Scheme))
+
+	kinds := runtime.NewSchemeBuilder(
+		clientgoscheme.AddToScheme, apiextensionsv1.AddToScheme, v1beta1.AddToScheme, v1beta2.AddToScheme)
+	return options, settings, kinds.AddToScheme(options.Scheme)
 }
 
 const terminationLog = "/dev/termination-log"

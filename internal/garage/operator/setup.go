@@ -51,12 +51,19 @@ func SetupResources(
 	if err != nil {
 		return err
 	}
+
 	env := managed.Env{
 		IsNamespaced: len(watchNamespaces) > 0,
 		Env: resource.Env{
-			Client: clusters.Client, Live: clusters.Live, Events: clusters.Events, Metrics: clusters.Metrics,
-			Clock: clusters.Clock, ResyncPeriod: min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
-			FailureReason: v1beta1.ReasonReconcileFailed, OwnerID: clusters.OwnerID, ClusterID: cluster,
+			Client:        clusters.Client,
+			Live:          clusters.Live,
+			Events:        clusters.Events,
+			Metrics:       clusters.Metrics,
+			Clock:         clusters.Clock,
+			ResyncPeriod:  min(cmp.Or(clusters.ResyncPeriod, time.Minute), driftPeriod),
+			FailureReason: v1beta1.ReasonReconcileFailed,
+			OwnerID:       clusters.OwnerID,
+			ClusterID:     cluster,
 		},
 		Services: managed.Services{
 			Pool:      connect.NewPool(clusters.Client, clusters.Live, clusters.Transport),
@@ -65,11 +72,15 @@ func SetupResources(
 			Inventory: managed.NewInventory(),
 			Unrevoked: pendingrevocation.Recorder{Client: clusters.Client, Events: clusters.Events},
 			Applier: &apply.Applier{
-				Client: clusters.Client, Reader: clusters.Live, OwnerID: clusters.OwnerID,
-				Owner: garagecontroller.Owner, DigestAnnotation: v1beta2.AnnotationSpecDigest,
+				Client:           clusters.Client,
+				Reader:           clusters.Live,
+				OwnerID:          clusters.OwnerID,
+				Owner:            garagecontroller.Owner,
+				DigestAnnotation: v1beta2.AnnotationSpecDigest,
 			},
 		},
 	}
+
 	clusters.RevokeAgain = key.Auditor{Env: env}.CheckNode
 	errs := []error{managed.AddIndexes(ctx, mgr.GetFieldIndexer())}
 	for _, setup := range []func(ctrlmanager.Manager, controller.Options, managed.Env) error{

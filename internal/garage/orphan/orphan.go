@@ -40,6 +40,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/garage/revoked"
 	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -64,17 +65,20 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 			into.Add(request)
 		}
 	}
+
 	deletions := handler.Funcs{DeleteFunc: func(ctx context.Context, deleted event.DeleteEvent, into queue) {
 		if key, ok := deleted.Object.(*v1beta1.GarageKey); ok {
 			requestLists(ctx, managed.Locate(key, key.Spec.ClusterRef).Namespace, into)
 		}
 	}}
+
 	// A GarageCluster that is created again with another connectTo.clusterRef moves its GarageKeys.
 	aliases := handler.Funcs{CreateFunc: func(ctx context.Context, created event.CreateEvent, into queue) {
 		if cluster, ok := created.Object.(*v1beta2.GarageCluster); ok && isAlias(cluster) {
 			requestLists(ctx, cluster.Namespace, into)
 		}
 	}}
+
 	gone := func(_ context.Context, request reconcile.Request) (reconcile.Result, error) {
 		if known, found := r.clusters.LoadAndDelete(request.NamespacedName); found {
 			known.(*memory).charge.Release()
@@ -82,6 +86,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 		r.requested.Delete(request.NamespacedName)
 		return reconcile.Result{}, nil
 	}
+
 	return builder.ControllerManagedBy(mgr).Named("garageorphans").WithOptions(fairqueue.ByNamespace(options)).
 		For(&v1beta2.GarageCluster{}).Watches(&v1beta1.GarageKey{}, deletions).Watches(&v1beta2.GarageCluster{}, aliases).
 		Complete(manager.ByName(env.Client, r, gone))
@@ -116,18 +121,23 @@ func (r *reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 	if isAlias(cluster) || cluster.DeletionTimestamp != nil {
 		return reconcile.Result{}, nil
 	}
+
 	s := sweep{Env: r.Env, memory: r.remember(cluster), target: connect.Target{Cluster: cluster}}
-	requested, needsList := r.requested.Load(name)
-	if needsList = needsList || time.Now().After(s.nextList); !needsList && len(s.pending) == 0 {
+	requested, isRequested := r.requested.Load(name)
+	needsList := isRequested || time.Now().After(s.nextList)
+	if !needsList && len(s.pending) == 0 {
 		return s.idle()
 	}
+
 	var unready error
-	if s.garage, unready = r.Pool.Connect(ctx, cluster); unready != nil {
+	s.garage, unready = r.Pool.Connect(ctx, cluster)
+	if unready != nil {
 		return outcome.Result(outcome.Retry(poll, "the cluster is not ready"))
 	}
 	if at, _ := requested.(time.Time); time.Since(at) < settle {
 		return outcome.Result(outcome.Retry(settle-time.Since(at), "more objects may follow"))
 	}
+
 	r.requested.Delete(name)
 	// Losing the memory only starts the grace periods again.
 	defer s.charge.Set(name.Namespace, s.memory, 0, func() { r.clusters.Delete(name) })
@@ -148,6 +158,7 @@ func (m *memory) idle() (reconcile.Result, error) {
 	return outcome.Result(outcome.Retry(time.Until(m.nextList), "the next drift check"))
 }
 
+// remember returns the memory about a GarageCluster. It requests a list if the spec has changed.
 func (r *reconciler) remember(cluster *v1beta2.GarageCluster) *memory {
 	name := client.ObjectKeyFromObject(cluster)
 	value, _ := r.clusters.Load(name)
@@ -172,25 +183,32 @@ type sweep struct {
 	records []pendingrevocation.Credential
 }
 
+// run lists the keys and acts on each orphan. Unless needsList is set, it does so only when a pending key is due.
 func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 	var unreadable error
-	if s.records, unreadable = s.Unrevoked.List(ctx, s.Live, v1beta1.KindGarageKey); unreadable != nil {
+	s.records, unreadable = s.Unrevoked.List(ctx, s.Live, v1beta1.KindGarageKey)
+	if unreadable != nil {
 		log.FromContext(ctx).Error(unreadable, "Pending deletions of keys are not carried out")
 	}
-	if !needsList && !slices.ContainsFunc(s.pending, func(key adminapi.Key) bool {
-		return s.decide(ctx, s.Client, key) != policy.OrphanWait
-	}) {
-		return nil
+	if !needsList {
+		isDue := func(key adminapi.Key) bool { return s.decide(ctx, s.Client, key) != policy.OrphanWait }
+		if !slices.ContainsFunc(s.pending, isDue) {
+			return nil
+		}
 	}
+
 	all, err := s.Inventory.Keys(ctx, s.garage, time.Now())
 	if err != nil {
 		return err
 	}
+
 	s.nextList = time.Now().Add(s.Keys.Lifetime())
 	failed = garagekey.Auditor{Env: s.Env}.Check(ctx, s.target, s.garage.Client, all, map[string]bool{})
 	failed = adminapi.IgnoreNotFound(failed) // the key was deleted after the list
 	before := s.since
-	s.pending, s.since = nil, map[string]time.Time{}
+	s.pending = nil
+	s.since = map[string]time.Time{}
+
 	for _, key := range all {
 		if !s.isOwn(key) {
 			continue
@@ -198,7 +216,8 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 		s.since[key.ID] = before[key.ID]
 		action := s.decide(ctx, s.Client, key)
 		if action != policy.OrphanIgnore && action != policy.OrphanWait {
-			failed = errors.Join(failed, s.act(ctx, key))
+			err := s.act(ctx, key)
+			failed = errors.Join(failed, err)
 		}
 		if action != policy.OrphanIgnore {
 			s.pending = append(s.pending, key)
@@ -211,20 +230,25 @@ func (s *sweep) run(ctx context.Context, needsList bool) (failed error) {
 // server can report any key. A key that is newer than a record has only been imported here with the same ID.
 func (s *sweep) recordsOf(key adminapi.Key) []pendingrevocation.Credential {
 	marked := marker.OfKey(key)
-	return slices.DeleteFunc(slices.Clone(s.records), func(record pendingrevocation.Credential) bool {
-		return record.ID != key.ID || record.Namespace != marked.Identity.Namespace || record.Name != marked.Identity.Name ||
-			record.Holder != marked.Holder && !key.Created.Before(record.Recorded.Time) ||
-			!strings.HasPrefix(record.Server, "GarageCluster "+s.target.Cluster.Namespace+"/")
+	return lists.Filter(s.records, func(record pendingrevocation.Credential) bool {
+		sameResource := record.Namespace == marked.Identity.Namespace && record.Name == marked.Identity.Name
+		sameKey := record.ID == key.ID && (record.Holder == marked.Holder || key.Created.Before(record.Recorded.Time))
+		sameProvider := strings.HasPrefix(record.Server, "GarageCluster "+s.target.Cluster.Namespace+"/")
+		return sameResource && sameKey && sameProvider
 	})
 }
 
+// decide returns the next step for a key, and starts or ends its grace period.
 func (s *sweep) decide(ctx context.Context, reader client.Reader, key adminapi.Key) policy.OrphanAction {
-	marked, records, now := marker.OfKey(key), s.recordsOf(key), s.Clock.Now()
+	marked := marker.OfKey(key)
+	records := s.recordsOf(key)
+	now := s.Clock.Now()
 	var resource v1beta1.GarageKey
 	err := reader.Get(ctx, client.ObjectKey{Namespace: marked.Identity.Namespace, Name: marked.Identity.Name}, &resource)
 	if client.IgnoreNotFound(err) != nil { // the namespace may belong to another installation
 		return policy.OrphanIgnore
 	}
+
 	isManaged := slices.Contains(managed.KeyIDs(&resource), key.ID) &&
 		policy.Manages(marked, marker.Holder(&resource), s.locate(ctx, &resource))
 	if isManaged {
@@ -232,17 +256,25 @@ func (s *sweep) decide(ctx context.Context, reader client.Reader, key adminapi.K
 	} else {
 		s.since[key.ID] = cmp.Or(s.since[key.ID], now)
 	}
+
+	isFromHolder := func(record pendingrevocation.Credential) bool { return record.Holder == marked.Holder }
 	return policy.DecideOrphan(policy.Orphan{
-		Marker: marked, IsManaged: isManaged, HasResource: err == nil, IsLocal: s.target.IsLocal(),
-		HasRecord: len(records) > 0, IsReported: s.reported[key.ID],
-		IsDeleted: slices.ContainsFunc(records, func(r pendingrevocation.Credential) bool { return r.Holder == marked.Holder }),
-		IsExpired: !key.Expiration.IsZero() && !key.Expiration.After(now), Age: now.Sub(s.since[key.ID]),
+		Marker:      marked,
+		IsManaged:   isManaged,
+		HasResource: err == nil,
+		IsLocal:     s.target.IsLocal(),
+		HasRecord:   len(records) > 0,
+		IsReported:  s.reported[key.ID],
+		IsDeleted:   slices.ContainsFunc(records, isFromHolder),
+		IsExpired:   !key.Expiration.IsZero() && !key.Expiration.After(now),
+		Age:         now.Sub(s.since[key.ID]),
 	})
 }
 
 // locate compares the GarageKey's cluster with the one that is swept.
 func (s *sweep) locate(ctx context.Context, key *v1beta1.GarageKey) policy.Location {
-	switch target, err := connect.Find(ctx, s.Client, managed.Locate(key, key.Spec.ClusterRef)); {
+	target, err := connect.Find(ctx, s.Client, managed.Locate(key, key.Spec.ClusterRef))
+	switch {
 	case err != nil:
 		return policy.LocationUnknown
 	case target.Cluster.UID == s.target.Cluster.UID:
@@ -255,12 +287,14 @@ func (s *sweep) locate(ctx context.Context, key *v1beta1.GarageKey) policy.Locat
 
 // act decides again without the cache, while no GarageKey can take the key back.
 func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
-	cluster, identity := s.target.Cluster, marker.OfKey(key).Identity
+	cluster := s.target.Cluster
+	identity := marker.OfKey(key).Identity
 	unlock := s.Inventory.TryLock(key.ID)
 	if unlock == nil {
 		return fmt.Errorf("GarageKey %s/%s is taking back its key", identity.Namespace, identity.Name)
 	}
 	defer unlock()
+
 	describe := fmt.Sprintf("Key %s was issued for GarageKey %s/%s, which no longer manages it", key.ID,
 		identity.Namespace, identity.Name)
 	entry := revoked.Entry{ID: key.ID, Created: key.Created, Namespace: identity.Namespace, Local: s.target.IsLocal()}
@@ -271,15 +305,18 @@ func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 			"ID "+identity.ID.String()+" uses it, revoke it with: garage key set --expires-in 0s "+key.ID)
 	case policy.OrphanDisable:
 		entry.Holder = marker.OfKey(key).Holder
-		unrecorded := revoked.Record(ctx, s.Client, s.Events, cluster, entry)
-		if err := cmp.Or(garagekey.Disable(ctx, s.garage.Client, s.Inventory, key), unrecorded); err != nil {
+		recordErr := revoked.Record(ctx, s.Client, s.Events, cluster, entry)
+		disableErr := garagekey.Disable(ctx, s.garage.Client, s.Inventory, key)
+		if err := cmp.Or(disableErr, recordErr); err != nil {
 			return err
 		}
 		s.Events.Warning(cluster, nil, "KeyDisabled", "Revoke",
 			describe+". The key is expired until a GarageKey with that name takes it back")
 	case policy.OrphanDelete:
-		expired, err := s.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: policy.LongAgo})
-		if err = cmp.Or(revoked.Record(ctx, s.Client, s.Events, cluster, entry), err); err == nil {
+		expired, expireErr := s.garage.UpdateKey(ctx, key.ID, adminapi.KeyUpdate{Expiration: policy.LongAgo})
+		recordErr := revoked.Record(ctx, s.Client, s.Events, cluster, entry)
+		err := cmp.Or(recordErr, expireErr)
+		if err == nil {
 			err = garagekey.Delete(ctx, s.garage.Client, expired, nil, s.Events, cluster)
 		}
 		if adminapi.IgnoreTooLarge(err) != nil {
@@ -288,7 +325,7 @@ func (s *sweep) act(ctx context.Context, key adminapi.Key) error {
 		return s.forget(ctx, key)
 	case policy.OrphanForget:
 		return s.forget(ctx, key)
-	case policy.OrphanIgnore, policy.OrphanWait:
+	case policy.OrphanIgnore, policy.OrphanWait: // the cache was out of date
 	}
 	return nil
 }
@@ -301,7 +338,8 @@ func (s *sweep) isOwn(key adminapi.Key) bool {
 
 func (s *sweep) forget(ctx context.Context, key adminapi.Key) (failed error) {
 	for _, record := range s.recordsOf(key) {
-		failed = errors.Join(failed, s.Unrevoked.Resolve(ctx, record))
+		err := s.Unrevoked.Resolve(ctx, record)
+		failed = errors.Join(failed, err)
 	}
 	return failed
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // Access is a key's set of permissions and local aliases, by bucket ID.
@@ -25,11 +26,13 @@ func (a Access) Add(bucketID string, p v1beta1.Permissions, aliases ...string) {
 	if p == (v1beta1.Permissions{}) && len(aliases) == 0 {
 		return
 	}
+
 	had := a[bucketID]
+	all := slices.Concat(had.LocalAliases, aliases)
 	a[bucketID] = v1beta1.BucketAccess{
 		BucketID:     bucketID,
 		Permissions:  Union(had.Permissions, p),
-		LocalAliases: slices.Compact(slices.Sorted(slices.Values(slices.Concat(had.LocalAliases, aliases)))),
+		LocalAliases: lists.Unique(all),
 	}
 }
 
@@ -48,7 +51,9 @@ func (a Access) Without(other Access) Access {
 			return slices.Contains(drop.LocalAliases, alias)
 		})
 		left.Add(id, v1beta1.Permissions{
-			Read: has.Read && !drop.Read, Write: has.Write && !drop.Write, Owner: has.Owner && !drop.Owner,
+			Read:  has.Read && !drop.Read,
+			Write: has.Write && !drop.Write,
+			Owner: has.Owner && !drop.Owner,
 		}, aliases...)
 	}
 	return left

@@ -28,6 +28,11 @@ func RecreatesBucket(bucket *v1beta1.GarageBucket) bool {
 
 const defaultOverlapSeconds = 3600
 
+// overlapOf returns how long both keys of a rotation work.
+func overlapOf(spec v1beta1.GarageKeySpec) time.Duration {
+	return time.Duration(ptr.Deref(spec.Rotation.OverlapSeconds, defaultOverlapSeconds)) * time.Second
+}
+
 // OverlapEnd returns when the key that a rotation replaced must stop working. It returns false if there is no such
 // key, or if the Secret may still contain it.
 func OverlapEnd(key *v1beta1.GarageKey) (time.Time, bool) {
@@ -35,8 +40,7 @@ func OverlapEnd(key *v1beta1.GarageKey) (time.Time, bool) {
 	if previous == nil || previous.ReplacedAt == nil {
 		return time.Time{}, false
 	}
-	seconds := ptr.Deref(key.Spec.Rotation.OverlapSeconds, defaultOverlapSeconds)
-	end := previous.ReplacedAt.Add(time.Duration(seconds) * time.Second)
+	end := previous.ReplacedAt.Add(overlapOf(key.Spec))
 	if expiry := key.Spec.ExpiresAt; expiry != nil && expiry.Time.Before(end) {
 		return expiry.Time, true
 	}
@@ -46,8 +50,9 @@ func OverlapEnd(key *v1beta1.GarageKey) (time.Time, bool) {
 // OverlapStart derives the start of an overlap from the expiry of the key that the rotation replaces. It returns zero
 // if the overlap has not set that expiry.
 func OverlapStart(spec v1beta1.GarageKeySpec, expiration, now time.Time) time.Time {
-	start := expiration.Add(-time.Duration(ptr.Deref(spec.Rotation.OverlapSeconds, defaultOverlapSeconds)) * time.Second)
-	if !expiration.After(LongAgo) || start.After(now) || spec.ExpiresAt != nil && spec.ExpiresAt.Time.Equal(expiration) {
+	start := expiration.Add(-overlapOf(spec))
+	isDeclaredExpiry := spec.ExpiresAt != nil && spec.ExpiresAt.Time.Equal(expiration)
+	if !expiration.After(LongAgo) || start.After(now) || isDeclaredExpiry {
 		return time.Time{}
 	}
 	return start
@@ -70,6 +75,7 @@ const (
 // its deletion, and running is the time since the operator started.
 func HoldsHandle(users []HandleUser, deleted, running time.Duration) bool {
 	return slices.ContainsFunc(users, func(user HandleUser) bool {
-		return deleted < handleGrace || user.Deleted && (!user.Blocked || min(deleted, running) < handlePatience)
+		isGivenUp := user.Blocked && min(deleted, running) >= handlePatience
+		return deleted < handleGrace || (user.Deleted && !isGivenUp)
 	})
 }

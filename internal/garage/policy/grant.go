@@ -31,24 +31,32 @@ func Allows(
 	if slices.Contains(grant.Spec.From, v1beta1.GrantFrom{Kind: ref.FromKind, Namespace: ref.FromNamespace}) {
 		return true, nil
 	}
+
 	for _, from := range grant.Spec.From {
 		selector, invalid := metav1.LabelSelectorAsSelector(from.NamespaceSelector)
 		if from.Kind != ref.FromKind || from.NamespaceSelector == nil || invalid != nil {
 			continue
 		}
-		if set, err := namespaceLabels(); err != nil || selector.Matches(set) {
-			return err == nil, err
+		set, err := namespaceLabels()
+		if err != nil {
+			return false, err
+		}
+		if selector.Matches(set) {
+			return true, nil
 		}
 	}
 	return false, nil
 }
 
+// coversTarget reports whether spec.to of a grant includes the target. An empty list excludes GarageKeys, and only an
+// entry with a name includes an unmanaged target.
 func coversTarget(targets []v1beta1.GrantTo, ref Reference) bool {
 	if len(targets) == 0 {
 		return !ref.Unmanaged && ref.ToKind != v1beta1.KindGarageKey
 	}
 	return slices.ContainsFunc(targets, func(to v1beta1.GrantTo) bool {
-		return to.Kind == ref.ToKind && (to.Name == ref.ToName || to.Name == "" && !ref.Unmanaged)
+		coversAnyName := to.Name == "" && !ref.Unmanaged
+		return to.Kind == ref.ToKind && (to.Name == ref.ToName || coversAnyName)
 	})
 }
 

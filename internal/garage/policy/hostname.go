@@ -9,6 +9,6 @@ import (
 func CoversHost(patterns []string, host string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		suffix, isWildcard := strings.CutPrefix(pattern, "*")
-		return pattern == host || isWildcard && strings.HasSuffix(host, suffix)
+		return pattern == host || (isWildcard && strings.HasSuffix(host, suffix))
 	})
 }

@@ -30,14 +30,16 @@ var LongAgo = time.Unix(1, 0).UTC()
 
 // IsHalfDeleted reports whether the deletion of an earlier GarageKey expired the key, and got no further.
 func IsHalfDeleted(resource *v1beta1.GarageKey, key adminapi.Key) bool {
-	marked, declared := marker.OfKey(key), ptr.Deref(resource.Spec.ExpiresAt, metav1.Time{})
-	return marked.Holder != "" && !marked.Disabled && key.Expiration.Equal(LongAgo) && !declared.Time.Equal(LongAgo)
+	marked := marker.OfKey(key)
+	declared := ptr.Deref(resource.Spec.ExpiresAt, metav1.Time{})
+	return !marked.IsZero() && !marked.Disabled && key.Expiration.Equal(LongAgo) && !declared.Time.Equal(LongAgo)
 }
 
 // Overdue returns the expiry to set on each key that must no longer work and may still do so. Every expiry is in the
 // past, so applying it needs no grant.
 func Overdue(key *v1beta1.GarageKey, now time.Time) map[string]time.Time {
-	overdue, status := map[string]time.Time{}, key.Status
+	overdue := map[string]time.Time{}
+	status := key.Status
 	passed := func(at *metav1.Time) bool { return at != nil && !at.After(now) }
 	deleted := key.DeletionTimestamp != nil && key.Spec.DeletionPolicy != v1beta1.DeletionRetain
 	if deleted {
@@ -45,9 +47,10 @@ func Overdue(key *v1beta1.GarageKey, now time.Time) map[string]time.Time {
 	} else if passed(key.Spec.ExpiresAt) && !passed(status.ExpiresAt) {
 		overdue[status.AccessKeyID] = key.Spec.ExpiresAt.UTC()
 	}
+
 	end, started := OverlapEnd(key)
-	noOverlap := ptr.Deref(key.Spec.Rotation.OverlapSeconds, defaultOverlapSeconds) == 0
-	if status.PreviousKey != nil && (deleted || noOverlap || passed(key.Spec.ExpiresAt) || started && !end.After(now)) {
+	overlapIsOver := overlapOf(key.Spec) == 0 || (started && !end.After(now))
+	if status.PreviousKey != nil && (deleted || overlapIsOver || passed(key.Spec.ExpiresAt)) {
 		overdue[status.PreviousKey.AccessKeyID] = LongAgo
 	}
 	return overdue
@@ -64,12 +67,18 @@ func Inherited(key *v1beta1.GarageKey, previous, current Access) Access {
 	return missing
 }
 
+// hasOnlyLocalNames reports whether only the key's own aliases name a bucket, as when the key has created it.
+func hasOnlyLocalNames(bucket adminapi.KeyBucket) bool {
+	return len(bucket.GlobalAliases) == 0 && len(bucket.LocalAliases) > 0
+}
+
 // RescueAliases returns a global alias for each bucket that has none, that the key names, and that its successor does
 // not. The alias is the key's name for the bucket, followed by the start of the bucket's ID.
 func RescueAliases(key adminapi.Key, successor Access) []adminapi.Alias {
 	var aliases []adminapi.Alias
 	for _, bucket := range key.Buckets {
-		if len(bucket.GlobalAliases) == 0 && len(bucket.LocalAliases) > 0 && len(successor[bucket.ID].LocalAliases) == 0 {
+		if hasOnlyLocalNames(bucket) && len(successor[bucket.ID].LocalAliases) == 0 {
+			// An alias has at most 63 characters.
 			name := fmt.Sprintf("%.46s-%.16s", slices.Min(bucket.LocalAliases), bucket.ID)
 			aliases = append(aliases, adminapi.Alias{BucketID: bucket.ID, Global: name})
 		}
@@ -105,17 +114,20 @@ func SuspensionOf(key adminapi.Key) (Suspension, bool) {
 // an administrator, who must agree again.
 func MayResume(key adminapi.Key, namespace string) bool {
 	suspension, suspended := SuspensionOf(key)
-	return suspended && suspension.Namespace == namespace && !key.Permissions.CreateBucket &&
-		!slices.ContainsFunc(key.Buckets, func(bucket adminapi.KeyBucket) bool {
-			created := len(bucket.GlobalAliases) == 0 && len(bucket.LocalAliases) > 0
-			return !created && bucket.Permissions != adminapi.Permissions{}
-		})
+	if !suspended || suspension.Namespace != namespace {
+		return false
+	}
+	hasGrantedAccess := slices.ContainsFunc(key.Buckets, func(bucket adminapi.KeyBucket) bool {
+		return !hasOnlyLocalNames(bucket) && bucket.Permissions != adminapi.Permissions{}
+	})
+	return !key.Permissions.CreateBucket && !hasGrantedAccess
 }
 
 // Expiration returns the expiry that the key should have, or zero for none.
 func Expiration(resource *v1beta1.GarageKey, key adminapi.Key) time.Time {
 	suspension, suspended := SuspensionOf(key)
-	switch marked := marker.OfKey(key); {
+	marked := marker.OfKey(key)
+	switch {
 	case resource.Spec.ImportKey == nil && IsHalfDeleted(resource, key): // it is replaced instead
 		return key.Expiration
 	case resource.Spec.ExpiresAt != nil:

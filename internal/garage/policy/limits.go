@@ -10,6 +10,9 @@ import (
 // DefaultMaxKeys keeps one tenant from filling the list of keys, on which the revocation of orphaned keys depends.
 const DefaultMaxKeys = 1000
 
+// belowAnyLimit is the count that lets a key pass even a limit of zero.
+const belowAnyLimit = -1
+
 // CountKeys returns the number of keys that a GarageKey's namespace has or has left behind. It returns -1 if a key with
 // the given ID would not add to them, because it is one of them or rotates the GarageKey's only key.
 func CountKeys(all []adminapi.Key, own owner.Identity, id string, imports bool) (count int) {
@@ -22,15 +25,18 @@ func CountKeys(all []adminapi.Key, own owner.Identity, id string, imports bool) 
 		if other.ID != own.ID || other.Namespace != own.Namespace {
 			continue
 		}
+
 		if key.ID == id {
-			return -1
+			return belowAnyLimit
 		}
-		if byName[other.Name]++; byName[other.Name] != 2 { // the second key is that of a rotation
+
+		byName[other.Name]++
+		if byName[other.Name] != 2 { // the second key is that of a rotation
 			count++
 		}
 	}
 	if byName[own.Name] == 1 && !imports {
-		return -1
+		return belowAnyLimit
 	}
 	return count
 }
@@ -44,15 +50,17 @@ type Limits struct {
 // With returns the limits after one more grant.
 func (l Limits) With(grant v1beta1.GrantLimits) Limits {
 	return Limits{
-		Buckets: lower(l.Buckets, grant.MaxBuckets), Keys: lower(l.Keys, grant.MaxKeys),
-		Quotas: l.Cap(Quotas(grant.BucketQuotas)),
+		Buckets: lower(l.Buckets, grant.MaxBuckets),
+		Keys:    lower(l.Keys, grant.MaxKeys),
+		Quotas:  l.Cap(Quotas(grant.BucketQuotas)),
 	}
 }
 
 // Cap returns the quotas that a bucket gets if it asks for the given ones.
 func (l Limits) Cap(wanted adminapi.Quotas) adminapi.Quotas {
 	return adminapi.Quotas{
-		MaxSize: lower(wanted.MaxSize, l.Quotas.MaxSize), MaxObjects: lower(wanted.MaxObjects, l.Quotas.MaxObjects),
+		MaxSize:    lower(wanted.MaxSize, l.Quotas.MaxSize),
+		MaxObjects: lower(wanted.MaxObjects, l.Quotas.MaxObjects),
 	}
 }
 

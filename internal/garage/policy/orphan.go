@@ -22,7 +22,9 @@ const (
 // Manages reports whether the GarageKey with the given holder manages a key whose ID is in its status. The ID is not
 // enough, because a GarageKey that moves to another cluster imports the credentials in its Secret there.
 func Manages(marked marker.Key, holder string, at Location) bool {
-	return marked.Holder == holder && at != LocationElsewhere || at == LocationHere && !marked.Imported
+	isHolder := marked.Holder == holder && at != LocationElsewhere
+	isGeneratedHere := at == LocationHere && !marked.Imported
+	return isHolder || isGeneratedHere
 }
 
 // An Orphan is a key with this installation's marker, which may have lost its GarageKey.
@@ -56,10 +58,11 @@ const (
 // DecideOrphan returns the next step. Only a recorded deletion deletes a key. Without one, a key is changed only if no
 // other Kubernetes cluster with the same owner ID can have issued it.
 func DecideOrphan(o Orphan) OrphanAction {
+	mayStayValid := o.Marker.Retained && !o.IsDeleted
 	switch {
 	case o.IsDeleted && !o.HasResource:
 		return finishDeletion(o)
-	case !o.IsManaged && !o.IsExpired && (!o.Marker.Retained || o.IsDeleted):
+	case !o.IsManaged && !o.IsExpired && !mayStayValid:
 		return withdraw(o)
 	case o.HasRecord && (o.IsManaged || o.IsExpired):
 		return OrphanForget
@@ -67,6 +70,7 @@ func DecideOrphan(o Orphan) OrphanAction {
 	return OrphanIgnore
 }
 
+// finishDeletion returns the next step for a key whose GarageKey was deleted before it could revoke the key.
 func finishDeletion(o Orphan) OrphanAction {
 	switch {
 	case !o.IsExpired:
@@ -79,11 +83,12 @@ func finishDeletion(o Orphan) OrphanAction {
 	return OrphanDelete
 }
 
+// withdraw returns the next step for a valid key that no GarageKey manages.
 func withdraw(o Orphan) OrphanAction {
 	switch {
 	case o.Age < OrphanGrace:
 		return OrphanWait
-	case o.IsDeleted || o.IsLocal && o.Marker.Local:
+	case o.IsDeleted || (o.IsLocal && o.Marker.Local):
 		return OrphanDisable
 	case o.IsReported:
 		return OrphanIgnore

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -23,20 +22,25 @@ func DecideReturned(key adminapi.Key, records []revoked.Entry, manager *v1beta1.
 	if !key.Expiration.IsZero() && !key.Expiration.After(now) {
 		return Returned{}
 	}
+
 	recorded := Recorded(key, records)
 	if manager == nil || recorded.Expire {
 		return recorded
 	}
-	marked, status := marker.OfKey(key), manager.Status
+
+	marked := marker.OfKey(key)
+	status := manager.Status
 	r := Returned{
 		Expire:       Overdue(manager, now)[key.ID].Equal(LongAgo),
 		Disable:      key.ID == status.AccessKeyID && status.ExpiresAt != nil && !status.ExpiresAt.After(now),
-		CreateBucket: cmp.Or(marked.CreateBucket, recorded.CreateBucket) && !status.ManagedCreateBucket,
+		CreateBucket: (marked.CreateBucket || recorded.CreateBucket) && !status.ManagedCreateBucket,
 		Grants:       recorded.Grants,
 	}
+
 	// The marker still shows a revocation whose record is lost.
 	journal := marker.GrantsOf(status.ManagedGrants)
-	if marked.Grants != journal && cmp.Or(!marked.Grants.IsSummary(), !journal.IsSummary()) {
+	bothAreSummaries := marked.Grants.IsSummary() && journal.IsSummary()
+	if marked.Grants != journal && !bothAreSummaries {
 		r.Grants += marked.Grants
 	}
 	return r
@@ -46,22 +50,27 @@ func DecideReturned(key adminapi.Key, records []revoked.Entry, manager *v1beta1.
 func Recorded(key adminapi.Key, records []revoked.Entry) (r Returned) {
 	marked := marker.OfKey(key)
 	for _, e := range records {
+		if key.Created.After(e.Created) {
+			continue // the record is about an earlier key with this ID
+		}
+
 		switch {
-		case key.Created.After(e.Created):
-		case e.Grants != "", e.CreateBucket:
+		case e.Grants != "", e.CreateBucket: // only permissions were revoked
 			if e.At > marked.Checked && !isRevivedByHand(key) {
-				r.Grants, r.CreateBucket = r.Grants+e.Grants, cmp.Or(r.CreateBucket, e.CreateBucket)
+				r.Grants += e.Grants
+				r.CreateBucket = r.CreateBucket || e.CreateBucket
 			}
-		case e.Holder == "":
+		case e.Holder == "": // the key was deleted
 			r.Expire = true
 		// Any other holder may have resumed the key through another GarageCluster, which has its own records.
-		case e.Holder == marked.Holder, marked.Holder == "" && !isRevivedByHand(key), e.Local && marked.Local:
+		case e.Holder == marked.Holder, marked.IsZero() && !isRevivedByHand(key), e.Local && marked.Local:
 			r.Disable = true
 		}
 	}
 	return r
 }
 
+// isRevivedByHand reports whether an administrator has changed the expiry of a suspended key.
 func isRevivedByHand(key adminapi.Key) bool {
 	_, suspended := SuspensionOf(key)
 	return suspended && !key.Expiration.Equal(LongAgo)

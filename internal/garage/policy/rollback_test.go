@@ -61,7 +61,8 @@ func TestDecideReturned(t *testing.T) {
 		if got := DecideReturned(key, c.records, c.manager, now); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
-		if key.Expiration = now; DecideReturned(key, c.records, c.manager, now) != (Returned{}) {
+		key.Expiration = now
+		if DecideReturned(key, c.records, c.manager, now) != (Returned{}) {
 			t.Errorf("%s: an expired key is revoked again", name)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 // ExpiryLoss returns the objects and uploads that new lifecycle rules can delete, and the bucket's current rules would
 // keep for longer. Garage cannot count the matches of a rule, so the numbers are upper bounds.
 func ExpiryLoss(name string, bucket adminapi.Bucket, rules []adminapi.LifecycleRule) loss.Loss {
+	// tightens reports whether a new rule has a limit that no current rule for the same objects reaches as early.
 	tightens := func(limit func(adminapi.LifecycleRule) string) bool {
 		return slices.ContainsFunc(rules, func(rule adminapi.LifecycleRule) bool {
 			covers := func(old adminapi.LifecycleRule) bool {
@@ -24,15 +25,18 @@ func ExpiryLoss(name string, bucket adminapi.Bucket, rules []adminapi.LifecycleR
 			return rule.Status == "Enabled" && limit(rule) != "" && !slices.ContainsFunc(bucket.Lifecycle, covers)
 		})
 	}
+
 	var lost loss.Loss
 	byAge := tightens(func(rule adminapi.LifecycleRule) string { return sortable(rule.Expiration.Days) })
 	byDate := tightens(func(rule adminapi.LifecycleRule) string { return rule.Expiration.Date })
 	if bucket.Objects > 0 && (byAge || byDate) {
 		lost = append(lost, loss.AtMost("bucket", name, uint64(bucket.Objects), "object"))
 	}
-	if bucket.Uploads > 0 && tightens(func(rule adminapi.LifecycleRule) string {
+
+	abortsEarlier := tightens(func(rule adminapi.LifecycleRule) string {
 		return sortable(rule.AbortIncompleteMultipartUpload.DaysAfterInitiation)
-	}) {
+	})
+	if bucket.Uploads > 0 && abortsEarlier {
 		lost = append(lost, loss.AtMost("bucket", name, uint64(bucket.Uploads), "incomplete upload"))
 	}
 	return lost
@@ -58,6 +62,7 @@ func OverwrittenSettings(bucket adminapi.Bucket, update adminapi.BucketUpdate) l
 		quota("maxSize", bucket.Quotas.MaxSize, update.Quotas.MaxSize)
 		quota("maxObjects", bucket.Quotas.MaxObjects, update.Quotas.MaxObjects)
 	}
+
 	if has := bucket.Website; update.Website != nil && has.Enabled && has != *update.Website {
 		lost = append(lost, loss.Whole("setting",
 			fmt.Sprintf("website={indexDocument: %.64q, errorDocument: %.64q}", has.IndexDocument, has.ErrorDocument)))
@@ -72,6 +77,7 @@ func overwrittenRules(bucket adminapi.Bucket, update adminapi.BucketUpdate) (los
 			lost = append(lost, loss.Whole("CORS rule", fmt.Sprintf("%.64s", cmp.Or(rule.ID, "without an ID"))))
 		}
 	}
+
 	for _, rule := range bucket.Lifecycle {
 		same := func(other adminapi.LifecycleRule) bool { return reflect.DeepEqual(rule, other) }
 		if update.Lifecycle != nil && !slices.ContainsFunc(*update.Lifecycle, same) {

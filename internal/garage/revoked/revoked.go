@@ -48,6 +48,7 @@ func configMap(cluster client.Object) *corev1.ConfigMap {
 	}
 }
 
+// name returns the entry's key in the ConfigMap. It depends on whether there is a holder, but not on which.
 func (e Entry) name() string {
 	return digest.Of([]any{e.ID, e.Grants, e.CreateBucket, e.Holder != ""})[:16]
 }
@@ -66,12 +67,18 @@ func Resume(ctx context.Context, api client.Writer, cluster client.Object, id st
 // Record adds an entry. A refusal is only a warning, because it must not block the deletion of a namespace.
 func Record(ctx context.Context, api client.Writer, recorder events.Recorder, cluster client.Object, e Entry) error {
 	record := configMap(cluster)
-	e.At, e.Created = time.Now().UnixMilli(), cmp.Or(e.Created, time.Now())
-	value, err := json.Marshal(e)
+	e.At = time.Now().UnixMilli()
+	e.Created = cmp.Or(e.Created, time.Now())
+	value, encodeErr := json.Marshal(e)
 	added := map[string]any{e.name(): string(value)}
-	if err = cmp.Or(err, patch(ctx, api, record, added)); apierrors.IsNotFound(err) {
-		err = cmp.Or(client.IgnoreAlreadyExists(api.Create(ctx, record)), patch(ctx, api, record, added))
+	patchErr := patch(ctx, api, record, added)
+	err := cmp.Or(encodeErr, patchErr)
+	if apierrors.IsNotFound(err) {
+		createErr := client.IgnoreAlreadyExists(api.Create(ctx, record))
+		patchErr = patch(ctx, api, record, added)
+		err = cmp.Or(createErr, patchErr)
 	}
+
 	if dropped := surplus(record.Data); err == nil && len(dropped) > 0 {
 		err = patch(ctx, api, record, dropped)
 	}
@@ -93,17 +100,24 @@ func surplus(data map[string]string) map[string]any {
 	if size <= maxBytes {
 		return nil
 	}
-	largest, sizes := "", map[string]int{}
-	entries, names, dropped := decode(data), map[string][]string{}, map[string]any{}
+
+	largest := ""
+	sizes := map[string]int{}
+	entries := decode(data)
+	names := map[string][]string{}
 	for name, e := range entries {
 		names[e.Namespace] = append(names[e.Namespace], name)
-		if sizes[e.Namespace] += len(data[name]); sizes[e.Namespace] > sizes[largest] {
+		sizes[e.Namespace] += len(data[name])
+		if sizes[e.Namespace] > sizes[largest] {
 			largest = e.Namespace
 		}
 	}
-	most := names[largest]
-	slices.SortFunc(most, func(a, b string) int { return cmp.Compare(entries[a].At, entries[b].At) })
-	for _, name := range most[:(len(most)+9)/10] {
+
+	byAge := names[largest]
+	slices.SortFunc(byAge, func(a, b string) int { return cmp.Compare(entries[a].At, entries[b].At) })
+	tenth := (len(byAge) + 9) / 10 // rounded up
+	dropped := map[string]any{}
+	for _, name := range byAge[:tenth] {
 		dropped[name] = nil
 	}
 	return dropped
@@ -122,7 +136,8 @@ func decode(data map[string]string) map[string]Entry {
 
 // Read returns the entries of a GarageCluster, by key ID.
 func Read(ctx context.Context, live client.Reader, cluster client.Object) (map[string][]Entry, error) {
-	record, byID := configMap(cluster), map[string][]Entry{}
+	record := configMap(cluster)
+	byID := map[string][]Entry{}
 	err := live.Get(ctx, client.ObjectKeyFromObject(record), record)
 	for _, e := range decode(record.Data) {
 		byID[e.ID] = append(byID[e.ID], e)

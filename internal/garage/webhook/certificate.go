@@ -52,7 +52,8 @@ func (c *certificate) NeedLeaderElection() bool { return false }
 
 // Start keeps the key pair current until ctx ends.
 func (c *certificate) Start(ctx context.Context) error {
-	for retry := firstRetry; ; {
+	retry := firstRetry
+	for {
 		attempt, cancel := context.WithTimeout(ctx, syncPeriod)
 		err := c.sync(attempt)
 		cancel()
@@ -60,11 +61,13 @@ func (c *certificate) Start(ctx context.Context) error {
 		if err == nil {
 			retry = firstRetry
 		} else {
-			delay, retry = retry, min(2*retry, syncPeriod)
+			delay = retry
+			retry = min(2*retry, syncPeriod)
 		}
 		if err != nil && ctx.Err() == nil && !apierrors.IsConflict(err) { // a conflict means another replica was faster
 			log.FromContext(ctx).Error(err, "Cannot update the webhook certificate", "secret", c.Secret.String())
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -82,6 +85,7 @@ func (c *certificate) sync(ctx context.Context) error {
 			return err
 		}
 	}
+
 	var secret corev1.Secret
 	if err := c.reader.Get(ctx, c.Secret, &secret); err != nil {
 		return err
@@ -91,6 +95,7 @@ func (c *certificate) sync(ctx context.Context) error {
 			return err
 		}
 	}
+
 	pair, err := tls.X509KeyPair(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
 	if err != nil {
 		return err
@@ -112,11 +117,13 @@ func (c *certificate) injectIntoCRD(ctx context.Context, host string, bundle []b
 	if crd.Spec.Conversion == nil || crd.Spec.Conversion.Webhook == nil {
 		return nil
 	}
+
 	config := crd.Spec.Conversion.Webhook.ClientConfig
 	target := admissionv1.WebhookClientConfig{URL: config.URL, Service: (*admissionv1.ServiceReference)(config.Service)}
 	if hostOf(target) != host || bytes.Equal(config.CABundle, bundle) {
 		return nil
 	}
+
 	return apply.Edit(ctx, c.writer, crd, func(crd *apiextensionsv1.CustomResourceDefinition) {
 		crd.Spec.Conversion.Webhook.ClientConfig.CABundle = bundle
 	})
@@ -137,12 +144,15 @@ func (c *certificate) issue(
 		secret.Data = data
 		log.FromContext(ctx).Info("Issued a webhook certificate", "secret", c.Secret.String(), "host", host)
 	}
+
 	bundle := secret.Data[keyBundle]
-	if !slices.ContainsFunc(configuration.Webhooks, func(hook admissionv1.ValidatingWebhook) bool {
+	isOutdated := slices.ContainsFunc(configuration.Webhooks, func(hook admissionv1.ValidatingWebhook) bool {
 		return !bytes.Equal(hook.ClientConfig.CABundle, bundle)
-	}) {
+	})
+	if !isOutdated {
 		return nil
 	}
+
 	return apply.Edit(ctx, c.writer, configuration, func(configuration *admissionv1.ValidatingWebhookConfiguration) {
 		for i := range configuration.Webhooks {
 			configuration.Webhooks[i].ClientConfig.CABundle = bundle
@@ -161,8 +171,13 @@ func hostOf(config admissionv1.WebhookClientConfig) string {
 
 func needsRenewal(data map[string][]byte, host string, now time.Time) bool {
 	pair, err := tls.X509KeyPair(data[corev1.TLSCertKey], data[corev1.TLSPrivateKeyKey])
-	return err != nil || !bytes.Contains(data[keyBundle], data[corev1.TLSCertKey]) ||
-		pair.Leaf.VerifyHostname(host) != nil || now.Add(renewBefore).After(pair.Leaf.NotAfter)
+	if err != nil {
+		return true
+	}
+	isTrusted := bytes.Contains(data[keyBundle], data[corev1.TLSCertKey])
+	matchesHost := pair.Leaf.VerifyHostname(host) == nil
+	expiresSoon := now.Add(renewBefore).After(pair.Leaf.NotAfter)
+	return !isTrusted || !matchesHost || expiresSoon
 }
 
 // renew returns the Secret's next data. The bundle includes the previous certificate, which the other replicas serve
@@ -170,7 +185,8 @@ func needsRenewal(data map[string][]byte, host string, now time.Time) bool {
 func renew(previous map[string][]byte, host string) (map[string][]byte, error) {
 	chain, key, err := cert.GenerateSelfSignedCertKey(host, nil, nil)
 	return map[string][]byte{
-		corev1.TLSCertKey: chain, corev1.TLSPrivateKeyKey: key,
-		keyBundle: slices.Concat(chain, previous[corev1.TLSCertKey]),
+		corev1.TLSCertKey:       chain,
+		corev1.TLSPrivateKeyKey: key,
+		keyBundle:               slices.Concat(chain, previous[corev1.TLSCertKey]),
 	}, err
 }

@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -28,18 +27,24 @@ func serveConversion(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("expected a ConversionReview of up to %d bytes", maxReviewBytes), http.StatusBadRequest)
 		return
 	}
+
 	response := &apiextensionsv1.ConversionResponse{
-		UID: review.Request.UID, Result: metav1.Status{Status: metav1.StatusSuccess},
+		UID:    review.Request.UID,
+		Result: metav1.Status{Status: metav1.StatusSuccess},
 	}
+
 	for _, object := range review.Request.Objects {
 		converted, err := convert(object.Raw, review.Request.DesiredAPIVersion)
 		if err != nil {
-			response.ConvertedObjects, response.Result = nil, metav1.Status{Status: metav1.StatusFailure, Message: err.Error()}
+			response.ConvertedObjects = nil
+			response.Result = metav1.Status{Status: metav1.StatusFailure, Message: err.Error()}
 			break
 		}
 		response.ConvertedObjects = append(response.ConvertedObjects, runtime.RawExtension{Raw: converted})
 	}
-	review.Request, review.Response = nil, response
+
+	review.Request = nil
+	review.Response = response
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(review) // the API server reports a broken response
 }
@@ -49,8 +54,11 @@ func convert(raw []byte, apiVersion string) ([]byte, error) {
 	if err := object.UnmarshalJSON(raw); err != nil {
 		return nil, err
 	}
-	legacy, current := v1beta1.GroupVersion.String(), v1beta2.GroupVersion.String()
-	switch from := object.GetAPIVersion(); {
+
+	legacy := v1beta1.GroupVersion.String()
+	current := v1beta2.GroupVersion.String()
+	from := object.GetAPIVersion()
+	switch {
 	case from == current && apiVersion == legacy:
 		return conversion.ToV1beta1(object).MarshalJSON()
 	case from == legacy && apiVersion == current:
@@ -59,15 +67,23 @@ func convert(raw []byte, apiVersion string) ([]byte, error) {
 			return nil, err
 		}
 		// No schema has checked the fields that came from annotations, and one undecodable object would stop the informer.
-		spec, err := json.Marshal(stored.Object["spec"])
-		if err = cmp.Or(err, common.CheckDecodingCost[v1beta2.GarageClusterSpec](spec)); err == nil {
-			err = json.Unmarshal(spec, &v1beta2.GarageClusterSpec{})
-		}
-		if err != nil {
+		if err := checkDecodable(stored.Object["spec"]); err != nil {
 			return nil, fmt.Errorf("spec: %w", err)
 		}
 		return stored.MarshalJSON()
 	default:
 		return nil, fmt.Errorf("cannot convert %s to %s", from, apiVersion)
 	}
+}
+
+// checkDecodable returns an error unless the operator can decode an unstructured v1beta2 spec.
+func checkDecodable(spec any) error {
+	encoded, err := json.Marshal(spec)
+	if err != nil {
+		return err
+	}
+	if err := common.CheckDecodingCost[v1beta2.GarageClusterSpec](encoded); err != nil {
+		return err
+	}
+	return json.Unmarshal(encoded, &v1beta2.GarageClusterSpec{})
 }

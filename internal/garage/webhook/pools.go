@@ -31,19 +31,22 @@ func validatePoolMember(ctx context.Context, reader client.Reader, node *v1beta1
 
 // poolWarnings describes the consequences of a change to a GarageCluster's pools. old is nil on creation.
 func poolWarnings(old, object client.Object) (warnings admission.Warnings) {
-	cluster, is := object.(*v1beta2.GarageCluster)
-	if !is {
+	cluster, ok := object.(*v1beta2.GarageCluster)
+	if !ok {
 		return nil
 	}
+
 	var oldPools []v1beta2.NodeLocalPoolSpec
-	if old, is := old.(*v1beta2.GarageCluster); is {
+	if old, ok := old.(*v1beta2.GarageCluster); ok {
 		oldPools = old.Spec.Storage.NodeLocalPools
 	}
+
 	for _, pool := range oldPools {
 		if findPool(cluster.Spec.Storage.NodeLocalPools, pool.Name) == nil {
 			warnings = append(warnings, "pool "+pool.Name+": all its members will be drained")
 		}
 	}
+
 	for _, pool := range cluster.Spec.Storage.NodeLocalPools {
 		notes := newPoolNotes(cluster, pool)
 		if before := findPool(oldPools, pool.Name); before != nil {
@@ -65,8 +68,8 @@ func newPoolNotes(cluster *v1beta2.GarageCluster, pool v1beta2.NodeLocalPoolSpec
 		notes = append(notes, "DirectoryOrCreate does not detect unmounted disks, and creates directories owned by root")
 	}
 	network := cluster.Spec.Network
-	if pool.Network.RPCPublicAddrTemplate == "" &&
-		(cluster.Spec.Storage.RPCPublicAddr != "" || network != nil && network.RPCPublicAddr != "") {
+	hasPublicAddr := cluster.Spec.Storage.RPCPublicAddr != "" || (network != nil && network.RPCPublicAddr != "")
+	if hasPublicAddr && pool.Network.RPCPublicAddrTemplate == "" {
 		notes = append(notes, "rpcPublicAddr does not apply to pools; set network.rpcPublicAddrTemplate")
 	}
 	return notes

@@ -67,7 +67,8 @@ func TestPoolMemberNeedsLiveOwner(t *testing.T) {
 	if err := validate(t.Context(), node); err != nil {
 		t.Error(err)
 	}
-	if node.OwnerReferences[0].UID = "forged"; validate(t.Context(), node) == nil {
+	node.OwnerReferences[0].UID = "forged"
+	if validate(t.Context(), node) == nil {
 		t.Error("a forged owner reference was accepted")
 	}
 }

@@ -43,6 +43,7 @@ func (s *storageSchema) load(ctx context.Context, reader client.Reader) (*Schema
 	if rules := s.compiled.Load(); rules != nil && rules.resourceVersion == crd.ResourceVersion {
 		return rules, nil
 	}
+
 	rules, err := CompileSchema(&crd, v1beta2.GroupVersion.Version)
 	if err == nil {
 		s.compiled.Store(rules)
@@ -56,16 +57,21 @@ func CompileSchema(crd *apiextensionsv1.CustomResourceDefinition, name string) (
 	if err != nil {
 		return nil, err
 	}
+
 	var props apiextensions.JSONSchemaProps
 	err = apiextensionsv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(version.OpenAPIV3Schema, &props, nil)
 	if err != nil {
 		return nil, err
 	}
+
 	rules := &SchemaRules{resourceVersion: crd.ResourceVersion}
-	if rules.structure, err = schema.NewStructural(&props); err != nil {
+	rules.structure, err = schema.NewStructural(&props)
+	if err != nil {
 		return nil, err
 	}
-	if rules.openAPI, _, err = validation.NewSchemaValidator(&props); err != nil {
+
+	rules.openAPI, _, err = validation.NewSchemaValidator(&props)
+	if err != nil {
 		return nil, err
 	}
 	rules.cel = cel.NewValidator(rules.structure, true, celconfig.PerCallLimit)
@@ -87,6 +93,7 @@ func (r *SchemaRules) Validate(ctx context.Context, old, object map[string]any) 
 		}
 		return problems.ToAggregate()
 	}
+
 	change := common.NewCorrelatedObject(object, old, &model.Structural{Structural: r.structure})
 	problems := validation.ValidateCustomResourceUpdate(nil, object, old, r.openAPI, validation.WithRatcheting(change))
 	if len(problems) == 0 {

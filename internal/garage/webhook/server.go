@@ -48,6 +48,7 @@ func Setup(mgr manager.Manager, o Options) error {
 	if o.Address == "" {
 		return nil
 	}
+
 	host, portText, err := net.SplitHostPort(o.Address)
 	port, portErr := strconv.Atoi(portText)
 	switch {
@@ -56,6 +57,7 @@ func Setup(mgr manager.Manager, o Options) error {
 	case o.Secret.Name == "" || o.Secret.Namespace == "":
 		return errors.New("--webhook-bind-address requires --webhook-secret and --webhook-secret-namespace")
 	}
+
 	certificate := &certificate{Options: o, reader: mgr.GetAPIReader(), writer: mgr.GetClient()}
 	server := webhook.NewServer(webhook.Options{Host: host, Port: port, TLSOpts: []func(*tls.Config){
 		func(config *tls.Config) { config.GetCertificate = certificate.get },
@@ -65,9 +67,13 @@ func Setup(mgr manager.Manager, o Options) error {
 		server.Register("/validate-garagecluster-v1beta1",
 			&admission.Webhook{Handler: &v1beta1Validator{reader: mgr.GetAPIReader()}})
 	}
+
 	clusters := admission.WithValidator(mgr.GetScheme(), clusterValidator(mgr.GetAPIReader()))
 	clusters.Handler = requireConvertible(clusters.Handler)
 	server.Register("/validate-garagecluster", clusters)
 	server.Register("/validate-garagenode", admission.WithValidator(mgr.GetScheme(), nodeValidator(mgr.GetAPIReader())))
-	return errors.Join(mgr.Add(certificate), mgr.Add(server))
+
+	certificateErr := mgr.Add(certificate)
+	serverErr := mgr.Add(server)
+	return errors.Join(certificateErr, serverErr)
 }

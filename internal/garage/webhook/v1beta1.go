@@ -34,12 +34,14 @@ func (v *v1beta1Validator) Handle(ctx context.Context, request admission.Request
 	} else {
 		old, object, err = convertWrite(old, object)
 	}
+
 	switch {
 	case errors.Is(err, errModified):
 		return admission.Errored(http.StatusConflict, err)
 	case err != nil:
 		return admission.Denied(err.Error())
 	}
+
 	rules, err := v.schema.load(ctx, v.reader)
 	if err != nil {
 		return admission.Errored(http.StatusInternalServerError, fmt.Errorf("loading the v1beta2 schema: %w", err))
@@ -55,8 +57,11 @@ func convertWrite(oldView, view *unstructured.Unstructured) (old, object *unstru
 	if err := conversion.CheckPayloads(oldView.GetAnnotations(), view.GetAnnotations()); err != nil {
 		return nil, nil, err
 	}
-	if old = oldView; old.Object != nil {
-		if old, err = conversion.ToV1beta2(oldView); err != nil {
+
+	old = oldView
+	if old.Object != nil {
+		old, err = conversion.ToV1beta2(oldView)
+		if err != nil {
 			return nil, nil, err
 		}
 	}
@@ -76,9 +81,11 @@ func (v *v1beta1Validator) projectScale(
 	if old.GetResourceVersion() != oldScale.GetResourceVersion() {
 		return nil, nil, errModified
 	}
+
 	if _, found, _ := unstructured.NestedFieldNoCopy(old.Object, "spec", "storage"); !found {
 		return nil, nil, errors.New("the scale subresource applies only to storage nodes; for gateways, edit spec.replicas")
 	}
+
 	replicas, _, _ := unstructured.NestedInt64(scale.Object, "spec", "replicas") // a Scale omits 0
 	object = old.DeepCopy()
 	return old, object, unstructured.SetNestedField(object.Object, replicas, "spec", "storage", "replicas")
@@ -104,9 +111,11 @@ func requireConvertible(next admission.Handler) admission.HandlerFunc {
 
 // decodeRequest returns the objects of a create or update. On creation, old is empty.
 func decodeRequest(request admission.Request) (old, object *unstructured.Unstructured, err error) {
-	old, object = &unstructured.Unstructured{}, &unstructured.Unstructured{}
+	old = &unstructured.Unstructured{}
+	object = &unstructured.Unstructured{}
 	if len(request.OldObject.Raw) > 0 {
 		err = old.UnmarshalJSON(request.OldObject.Raw)
 	}
-	return old, object, errors.Join(err, object.UnmarshalJSON(request.Object.Raw))
+	objectErr := object.UnmarshalJSON(request.Object.Raw)
+	return old, object, errors.Join(err, objectErr)
 }

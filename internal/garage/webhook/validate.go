@@ -24,12 +24,18 @@ func clusterValidator(reader client.Reader) validator[*v1beta2.GarageCluster] {
 
 // mayHaveStatefulNodes sends a request only for a cluster with pools, because the answer matters only there.
 func mayHaveStatefulNodes(ctx context.Context, reader client.Reader, cluster *v1beta2.GarageCluster) bool {
+	if len(cluster.Spec.Storage.NodeLocalPools) == 0 {
+		return true
+	}
+
 	var nodes v1beta1.GarageNodeList
-	return len(cluster.Spec.Storage.NodeLocalPools) == 0 ||
-		reader.List(ctx, &nodes, client.InNamespace(cluster.Namespace)) != nil ||
-		slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool {
-			return node.Spec.ClusterRef.Name == cluster.Name && render.IsStatefulStorage(&node)
-		})
+	if err := reader.List(ctx, &nodes, client.InNamespace(cluster.Namespace)); err != nil {
+		return true
+	}
+
+	return slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool {
+		return node.Spec.ClusterRef.Name == cluster.Name && render.IsStatefulStorage(&node)
+	})
 }
 
 func validateCluster(cluster *v1beta2.GarageCluster) error {
@@ -51,15 +57,19 @@ func nodeValidator(reader client.Reader) validator[*v1beta1.GarageNode] {
 		if node.InPool() {
 			return validatePoolMember(ctx, reader, node)
 		}
+
 		var cluster v1beta2.GarageCluster
 		key := client.ObjectKey{Namespace: node.Namespace, Name: node.Spec.ClusterRef.Name}
-		if reader.Get(ctx, key, &cluster) == nil && validateCluster(&cluster) == nil {
+		if err := reader.Get(ctx, key, &cluster); err == nil && validateCluster(&cluster) == nil {
 			return render.NodeExtras(&cluster, node).Validate()
 		}
+
 		own := render.NodeExtras(&v1beta2.GarageCluster{}, node)
-		own.Ports, own.UnknownVolumes = nil, node.Spec.ExtraVolumes == nil
+		own.Ports = nil
+		own.UnknownVolumes = node.Spec.ExtraVolumes == nil
 		return own.Validate()
 	}
+
 	return validator[*v1beta1.GarageNode]{
 		check: check,
 		ineffective: func(_ context.Context, node *v1beta1.GarageNode) []string {
@@ -78,7 +88,8 @@ type validator[T client.Object] struct {
 
 // ValidateCreate implements admission.Validator.
 func (v validator[T]) ValidateCreate(ctx context.Context, object T) (admission.Warnings, error) {
-	return append(poolWarnings(nil, object), v.ineffective(ctx, object)...), v.check(ctx, object)
+	warnings := append(poolWarnings(nil, object), v.ineffective(ctx, object)...)
+	return warnings, v.check(ctx, object)
 }
 
 // ValidateUpdate implements admission.Validator. A problem that the object already had is only a warning, so that an

@@ -57,12 +57,16 @@ type site struct {
 func Sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
 	const condition = v1beta1.ConditionWebsiteExposed
 	s := &site{Session: session, bucket: bucket, writer: exposure.Writer{
-		Applier: session.Applier, Events: session.Events, Owner: bucket, Name: bucket.Name + "-website",
+		Applier: session.Applier,
+		Events:  session.Events,
+		Owner:   bucket,
+		Name:    bucket.Name + "-website",
 	}}
 	if bucket.Spec.WebsiteExposure == nil {
 		s.RemoveConditions(condition)
 		return s.removeRecorded(ctx, "")
 	}
+
 	message, err := s.expose(ctx)
 	if problem, ok := errors.AsType[*resource.Problem](err); ok {
 		s.SetCondition(condition, false, problem.Reason, problem.Message)
@@ -74,40 +78,51 @@ func Sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	return err
 }
 
-func (s *site) expose(ctx context.Context) (message string, _ error) {
+// expose writes the route for the permitted hostnames, and returns the message of the condition.
+func (s *site) expose(ctx context.Context) (string, error) {
 	route, refused := s.plan(ctx)
 	if err := resource.IgnoreProblem(refused); err != nil {
 		return "", err
 	}
+
 	kind := exposure.KindOf(s.bucket.Spec.WebsiteExposure.Route)
 	if len(route.Hostnames) == 0 { // a restored route is not in the status
-		return "", cmp.Or(s.writer.Remove(ctx, kind), s.removeRecorded(ctx, ""), refused)
+		declaredErr := s.writer.Remove(ctx, kind)
+		recordedErr := s.removeRecorded(ctx, "")
+		return "", cmp.Or(declaredErr, recordedErr, refused)
 	}
 	if err := s.removeRecorded(ctx, kind); err != nil {
 		return "", err
 	}
+
 	reason, message, err := s.write(ctx, route)
 	if err != nil {
 		return "", err
 	}
+
 	switch {
 	case refused != nil:
+		return message, refused
 	case reason == v1beta2.ReasonRouteNotAccepted:
-		refused = resource.Blocked(gateAccepted.Closed(message)).After(routePoll).With(
+		return message, resource.Blocked(gateAccepted.Closed(message)).After(routePoll).With(
 			resource.Inspect("Check the route", kind, client.ObjectKey{Namespace: s.bucket.Namespace, Name: s.writer.Name}))
 	case reason != v1beta2.ReasonExposed:
-		refused = resource.Blocked(gateWritten.Closed(message)).After(routePoll).
+		return message, resource.Blocked(gateWritten.Closed(message)).After(routePoll).
 			With(wait.EditSpec("Correct or remove spec.websiteExposure"))
 	}
-	return message, refused
+	return message, nil
 }
 
 // write records and applies the route.
 func (s *site) write(ctx context.Context, route exposure.Route) (reason, message string, err error) {
-	status, before := &s.bucket.Status, s.routedHosts()
+	status := &s.bucket.Status
+	before := s.routedHosts()
 	next := &v1beta1.WebsiteExposureStatus{
-		Type: exposure.KindOf(route.Route), Name: s.writer.Name, Hostnames: route.Hostnames,
+		Type:      exposure.KindOf(route.Route),
+		Name:      s.writer.Name,
+		Hostnames: route.Hostnames,
 	}
+
 	drops := slices.ContainsFunc(before, func(host string) bool { return !slices.Contains(route.Hostnames, host) })
 	if !drops && len(before) < len(route.Hostnames) {
 		status.WebsiteExposure = next
@@ -115,9 +130,13 @@ func (s *site) write(ctx context.Context, route exposure.Route) (reason, message
 			return "", "", err
 		}
 	}
-	if reason, message = s.writer.Apply(ctx, route); reason != v1beta2.ReasonExposureFailed {
+
+	reason, message = s.writer.Apply(ctx, route)
+	if reason != v1beta2.ReasonExposureFailed {
 		status.WebsiteExposure = next
-	} else if served, err := s.writer.Hostnames(ctx, next.Type); err == nil { // otherwise the next attempt decides
+		return reason, message, nil
+	}
+	if served, err := s.writer.Hostnames(ctx, next.Type); err == nil { // otherwise the next attempt decides
 		return reason, message, s.keepIfPermitted(ctx, next, served)
 	}
 	return reason, message, nil
@@ -136,11 +155,13 @@ func (s *site) keepIfPermitted(ctx context.Context, next *v1beta1.WebsiteExposur
 		if err := resource.IgnoreProblem(problem); err != nil {
 			return err
 		}
-		if next.Hostnames = served; problem != nil {
+		next.Hostnames = served
+		if problem != nil {
 			s.bucket.Status.WebsiteExposure = next
 			return s.removeRecorded(ctx, "")
 		}
 	}
+
 	s.bucket.Status.WebsiteExposure = next
 	return nil
 }
@@ -168,15 +189,25 @@ func (s *site) plan(ctx context.Context) (route exposure.Route, err error) {
 	if err := s.Authorize(ctx, v1beta2.KindGarageCluster, s.bucket.Spec.ClusterRef); err != nil {
 		return route, err
 	}
+
 	s.target, err = connect.Resolve(ctx, s.Client, managed.Locate(s.bucket, s.bucket.Spec.ClusterRef))
 	if err != nil || s.bucket.Status.WebsiteEnabled == nil {
 		return route, errUndecided
 	}
+
 	front := s.target.Front()
 	listeners, err := render.Listeners(front)
-	if err := cmp.Or(err, s.checkWebsite(), s.checkBackend()); err != nil {
+	if err != nil {
 		return route, err
 	}
+	if err := s.checkWebsite(); err != nil {
+		return route, err
+	}
+
+	if err := s.checkBackend(); err != nil {
+		return route, err
+	}
+
 	route = exposure.Route{Route: spec.Route, Backend: spec.BackendRef, Port: listeners.WebPort()}
 	if route.Backend.Name == "" {
 		route.Backend = v1beta1.BackendReference{Namespace: front.Namespace, Name: exposure.Service(front)}
@@ -184,22 +215,27 @@ func (s *site) plan(ctx context.Context) (route exposure.Route, err error) {
 	return s.addHosts(ctx, route)
 }
 
+// addHosts adds the permitted hostnames to the route, and returns the first refusal.
 func (s *site) addHosts(ctx context.Context, route exposure.Route) (exposure.Route, error) {
 	alias := s.bucket.Status.GlobalAlias
-	hosts, own := s.bucket.Spec.WebsiteExposure.Hostnames, cmp.Or(s.target.WebsiteHost(alias), alias)
+	hosts := s.bucket.Spec.WebsiteExposure.Hostnames
+	own := cmp.Or(s.target.WebsiteHost(alias), alias)
 	if len(hosts) == 0 {
 		hosts = []string{own}
 	}
+
 	var refused error
 	for _, host := range hosts {
 		problem := s.checkHost(ctx, host)
 		if err := resource.IgnoreProblem(problem); err != nil {
 			return route, err
 		}
-		if refused = cmp.Or(refused, problem); problem != nil {
+		refused = cmp.Or(refused, problem)
+		if problem != nil {
 			continue
 		}
-		if route.Hostnames = append(route.Hostnames, host); s.aliasOf(host) != alias {
+		route.Hostnames = append(route.Hostnames, host)
+		if s.aliasOf(host) != alias {
 			route.RewriteHost = own
 		}
 	}
@@ -212,7 +248,8 @@ func (s *site) isTenant() bool { return s.bucket.Namespace != s.target.Cluster.N
 func (s *site) aliasOf(host string) string { return strings.TrimSuffix(host, s.target.WebsiteHost("")) }
 
 func (s *site) checkWebsite() error {
-	switch status := s.bucket.Status; {
+	status := s.bucket.Status
+	switch {
 	case !ptr.Deref(status.WebsiteEnabled, false):
 		return resource.Waiting(v1beta1.ReasonWebsiteNotServed, "The bucket is not a website.").
 			With(wait.EditSpec("Set spec.website.enabled to true, or remove spec.websiteExposure"))
@@ -227,15 +264,19 @@ func (s *site) checkWebsite() error {
 }
 
 func (s *site) checkBackend() error {
-	spec, namespace := s.bucket.Spec.WebsiteExposure, s.bucket.Namespace
+	spec := s.bucket.Spec.WebsiteExposure
+	namespace := s.bucket.Namespace
 	var cause, advice string
 	switch {
 	case len(s.writer.Name) > validation.DNS1123SubdomainMaxLength:
-		cause, advice = "The GarageBucket's name is too long for that of a route.", "Use at most 245 characters"
+		cause = "The GarageBucket's name is too long for that of a route."
+		advice = "Use at most 245 characters"
 	case spec.Ingress != nil && (s.isTenant() || cmp.Or(spec.BackendRef.Namespace, namespace) != namespace):
-		cause, advice = "An Ingress cannot reach a Service in another namespace.", "Use spec.websiteExposure.gateway"
+		cause = "An Ingress cannot reach a Service in another namespace."
+		advice = "Use spec.websiteExposure.gateway"
 	case spec.BackendRef.Name == "" && s.target.IsExternal():
-		cause, advice = "A management handle has no Service.", "Set spec.websiteExposure.backendRef"
+		cause = "A management handle has no Service."
+		advice = "Set spec.websiteExposure.backendRef"
 	default:
 		return nil
 	}
@@ -261,10 +302,12 @@ func (s *site) authorizeHost(ctx context.Context, host string) error {
 	if !s.isTenant() || host == s.target.WebsiteHost(s.bucket.Status.GlobalAlias) {
 		return nil
 	}
+
 	var grants v1beta1.GarageReferenceGrantList
 	if err := s.Client.List(ctx, &grants, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
+
 	ref := managed.Reference(v1beta1.KindGarageBucket, s.bucket, v1beta2.KindGarageCluster, s.bucket.Spec.ClusterRef)
 	for i := range grants.Items {
 		if grant := &grants.Items[i]; policy.CoversHost(grant.Spec.WebsiteHostnames, host) {
@@ -273,6 +316,7 @@ func (s *site) authorizeHost(ctx context.Context, host string) error {
 			}
 		}
 	}
+
 	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted, "The hostname %s is not permitted.", host).
 		With(wait.Do("Add it to spec.websiteHostnames of the GarageReferenceGrant in namespace " + ref.ToNamespace))
 }
@@ -284,10 +328,12 @@ func (s *site) checkUnused(ctx context.Context, host string) error {
 	if err := s.Client.List(ctx, &routing, managed.WithHostname(host), client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
+
 	holds := slices.Contains(s.routedHosts(), host)
 	isTaken := slices.ContainsFunc(routing.Items, func(other v1beta1.GarageBucket) bool {
 		age := other.CreationTimestamp.Compare(s.bucket.CreationTimestamp.Time)
-		return other.UID != s.bucket.UID && (!holds || cmp.Or(age, cmp.Compare(other.UID, s.bucket.UID)) < 0)
+		isOlder := age < 0 || (age == 0 && other.UID < s.bucket.UID)
+		return other.UID != s.bucket.UID && (!holds || isOlder)
 	})
 	if alias := s.aliasOf(host); !holds && alias != host && alias != s.bucket.Status.GlobalAlias {
 		named, err := s.namedBuckets(ctx, alias)
@@ -296,6 +342,7 @@ func (s *site) checkUnused(ctx context.Context, host string) error {
 		}
 		isTaken = isTaken || len(named) > 0
 	}
+
 	if isTaken || policy.CoversHost(s.s3Hostnames(), host) {
 		return resource.Waiting(v1beta1.ReasonHostnameConflict,
 			"The hostname %s belongs to another bucket or to the S3 endpoint.", host).With(wait.Do("Choose another"))
