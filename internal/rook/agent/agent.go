@@ -58,9 +58,13 @@ const (
 // maxErrorBytes limits the standard error that is quoted in an error, so that it fits in an event.
 const maxErrorBytes = 400
 
+// commandTimeout ends a command that takes only seconds unless a disk hangs.
+const commandTimeout = 30 * time.Second
+
 // Handles reports whether the command line, including the program name, is meant for Main.
 func Handles(argv []string) bool {
-	return argv[0] == Program || argv[0] == Ceph || len(argv) == 2 && argv[1] == CommandInstall
+	isInstall := len(argv) == 2 && argv[1] == CommandInstall
+	return argv[0] == Program || argv[0] == Ceph || isInstall
 }
 
 // Main runs the command line, which includes the program name.
@@ -71,7 +75,9 @@ func Main(ctx context.Context, argv []string) error {
 	if len(argv) < 2 {
 		return errors.New("missing command")
 	}
-	h, request := host{root: "/", exec: execute}, []byte(argv[len(argv)-1])
+
+	h := host{root: "/", exec: execute}
+	request := []byte(argv[len(argv)-1])
 	switch argv[1] {
 	case CommandInstall:
 		return install()
@@ -115,18 +121,24 @@ func CommandLine[T ReleaseRequest | PrepareRequest](command string, request T) [
 	return []string{Program, command, string(encoded)}
 }
 
+// install copies the running binary to Program, and links Ceph to it.
 func install() error {
 	self, err := os.Open("/proc/self/exe")
 	if err != nil {
 		return err
 	}
 	defer self.Close()
+
 	target, err := os.OpenFile(Program, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o755)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(target, self)
-	return errors.Join(err, target.Close(), os.RemoveAll(Ceph), os.Symlink(Program, Ceph))
+
+	_, copyErr := io.Copy(target, self)
+	closeErr := target.Close()
+	unlinkErr := os.RemoveAll(Ceph)
+	linkErr := os.Symlink(Program, Ceph)
+	return errors.Join(copyErr, closeErr, unlinkErr, linkErr)
 }
 
 // A host gives access to a Kubernetes node's files and tools.
@@ -139,9 +151,9 @@ func (h host) path(elements ...string) string {
 	return filepath.Join(h.root, filepath.Join(elements...))
 }
 
-// run runs a command that takes at most seconds unless a disk hangs.
+// run runs a command without input, for at most commandTimeout.
 func (h host) run(ctx context.Context, argv ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	return h.exec(ctx, nil, argv...)
 }
@@ -151,7 +163,10 @@ func (h host) run(ctx context.Context, argv ...string) ([]byte, error) {
 func execute(ctx context.Context, stdin []byte, argv ...string) ([]byte, error) {
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(stdin), &stdout, &stderr
+	cmd.Stdin = bytes.NewReader(stdin)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+
 	// The container cannot synchronize with the host's udev.
 	cmd.Env = append(os.Environ(), "DM_DISABLE_UDEV=1")
 	if argv[0] == cephVolume {
@@ -161,6 +176,7 @@ func execute(ctx context.Context, stdin []byte, argv ...string) ([]byte, error) 
 		cmd.Env = append(cmd.Env, "PATH="+Dir+":"+os.Getenv("PATH"), "CEPH_CONF="+configFile,
 			"CEPH_VOLUME_SKIP_RESTORECON=1", "CEPH_VOLUME_ALLOW_LOOP_DEVICES=1")
 	}
+
 	done := make(chan error, 1)
 	go func() { done <- cmd.Run() }()
 	select {

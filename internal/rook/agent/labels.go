@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 )
 
@@ -15,7 +16,8 @@ import (
 // OSD keeps copies at 1, 10, 100 and 1000 GiB, which wipefs leaves in place. The data of an LVM OSD starts at 1 MiB.
 func labelBlocks(disk disks.Disk) (blocks []int64) {
 	for _, gib := range []int64{1000, 100, 10, 1, 0} {
-		for _, block := range []int64{gib<<10 + 1, gib << 10} {
+		mib := gib << 10
+		for _, block := range []int64{mib + 1, mib} {
 			if block < disk.Bytes/testBlockBytes {
 				blocks = append(blocks, block)
 			}
@@ -30,32 +32,38 @@ func (h host) probeLabelCopies(ctx context.Context, disk *disks.Disk) {
 		data, err := h.run(ctx, "dd", "if="+disk.Path(), "iflag=direct", "bs=4096", "count=1", "status=none",
 			fmt.Sprint("skip=", block*testBlockBytes/4096))
 		if err != nil || len(data) == 0 {
-			disk.Unavailable, disk.Leftover = "it cannot be read", false
+			disk.Unavailable = "it cannot be read"
+			disk.Leftover = false
 			return
 		}
 		if label := blueStoreLabel.FindSubmatch(data); label != nil && !slices.Contains(disk.OSDs, string(label[1])) {
-			disk.Unavailable, disk.Leftover = "it has leftover BlueStore labels", true
+			disk.Unavailable = "it has leftover BlueStore labels"
+			disk.Leftover = true
 			disk.OSDs = append(disk.OSDs, string(label[1]))
 		}
 	}
 }
 
-// wipe takes a device and OSD UUIDs. The user may run the command long after reading it, when the kernel name belongs
-// to another disk, so the UUIDs must cover what the disk holds.
+// wipe makes a disk blank. Its arguments are a device and OSD UUIDs. The user may run the command long after reading
+// it, when the kernel name belongs to another disk, so the UUIDs must cover what the disk holds.
 func (h host) wipe(ctx context.Context, args []string) error {
 	if len(args) == 0 {
 		return errors.New("usage: wipe DEVICE OSD_UUID")
 	}
+
 	inventory, err := h.scan(ctx)
 	if err != nil {
 		return err
 	}
-	device, uuids := args[0], args[1:]
-	i := slices.IndexFunc(inventory.Disks, func(d disks.Disk) bool { return d.IsNamed(device) })
-	if i < 0 || len(inventory.Disks[i].OSDs) == 0 {
+
+	device := args[0]
+	uuids := args[1:]
+	disk, found := lists.Lookup(inventory.Disks, func(d disks.Disk) bool { return d.IsNamed(device) })
+	if !found || len(disk.OSDs) == 0 {
 		return fmt.Errorf("%s is not a disk with an OSD, so nothing was wiped", device)
 	}
-	disk, lvm := inventory.Disks[i], false
+
+	lvm := false
 	for _, uuid := range disk.OSDs {
 		if uuid != "" && !slices.Contains(uuids, uuid) {
 			return fmt.Errorf("%s holds another OSD, so nothing was wiped", device)
@@ -79,6 +87,7 @@ func (h host) erase(ctx context.Context, disk disks.Disk) error {
 		return err
 	}
 	defer lock.Close()
+
 	for _, block := range labelBlocks(disk) {
 		if err := h.testBlock(ctx, disk.Path(), strconv.FormatInt(block, 10), make([]byte, testBlockBytes)); err != nil {
 			return err

@@ -57,7 +57,8 @@ func (h host) prepareAndReport(ctx context.Context, request PrepareRequest) erro
 		result = Result{Error: err.Error(), Faulty: errors.Is(err, errFaulty), SlotTaken: errors.Is(err, errSlotTaken)}
 	}
 	encoded, encodeErr := json.Marshal(result)
-	return errors.Join(err, encodeErr, os.WriteFile(h.path(ResultFile), encoded, 0o644))
+	writeErr := os.WriteFile(h.path(ResultFile), encoded, 0o644)
+	return errors.Join(err, encodeErr, writeErr)
 }
 
 // prepare checks the request against the node and Ceph before it writes, because a Job can start long after the
@@ -66,10 +67,12 @@ func (h host) prepare(ctx context.Context, request PrepareRequest) (Result, erro
 	if err := h.checkSlot(ctx, request); err != nil {
 		return Result{}, err
 	}
+
 	disk, inventory, err := h.blankDisk(ctx, request.Disk)
 	if err != nil {
 		return Result{}, err
 	}
+
 	db, err := h.freeDB(ctx, request, inventory)
 	if err != nil {
 		return Result{}, err
@@ -77,16 +80,22 @@ func (h host) prepare(ctx context.Context, request PrepareRequest) (Result, erro
 	if err := h.testDisk(ctx, disk); err != nil {
 		return Result{}, err
 	}
+
 	// Starting the old Deployment after the destroy recreates the OSD's key, which makes the claim fail.
-	if err := errors.Join(h.ceph().RemoveKey(ctx, request.OSD), h.writeConfig(request.FSID)); err != nil {
+	keyErr := h.ceph().RemoveKey(ctx, request.OSD)
+	configErr := h.writeConfig(request.FSID)
+	if err := errors.Join(keyErr, configErr); err != nil {
 		return Result{}, err
 	}
+
 	var result Result
-	if _, err = h.exec(ctx, nil, request.commandLine(disk, db)...); err == nil {
+	_, err = h.exec(ctx, nil, request.commandLine(disk, db)...)
+	if err == nil {
 		result, err = h.verify(ctx, request)
 	}
 	if err != nil {
-		return Result{}, errors.Join(err, h.undo(ctx, request))
+		undoErr := h.undo(ctx, request)
+		return Result{}, errors.Join(err, undoErr)
 	}
 	return result, nil
 }
@@ -112,12 +121,16 @@ func (h host) test(ctx context.Context, id string) (Result, error) {
 	return Result{}, err
 }
 
+// checkSlot returns errSlotTaken unless the ID is that of a destroyed OSD in the requested Ceph cluster.
 func (h host) checkSlot(ctx context.Context, request PrepareRequest) error {
 	osdMap, err := h.ceph().OSDMap(ctx)
-	if err == nil && (osdMap.FSID != request.FSID || !osdMap.Slots[request.OSD].Destroyed) {
+	if err != nil {
+		return err
+	}
+	if osdMap.FSID != request.FSID || !osdMap.Slots[request.OSD].Destroyed {
 		return fmt.Errorf("%s is %w of cluster %s", ceph.Name(request.OSD), errSlotTaken, request.FSID)
 	}
-	return err
+	return nil
 }
 
 func (r PrepareRequest) commandLine(disk disks.Disk, db string) []string {
@@ -125,6 +138,7 @@ func (r PrepareRequest) commandLine(disk disks.Disk, db string) []string {
 	if r.Layout.LVM {
 		mode = "lvm"
 	}
+
 	argv := []string{cephVolume, mode, "prepare", "--bluestore", "--osd-id", strconv.Itoa(r.OSD), "--data", disk.Path()}
 	if db != "" {
 		argv = append(argv, "--block.db", db)
@@ -144,6 +158,7 @@ func (h host) freeDB(ctx context.Context, request PrepareRequest, inventory disk
 	if request.Layout.DB == "" {
 		return "", nil
 	}
+
 	db, _ := inventory.Volume(request.Layout.DB)
 	if !db.IsDBOf(request.FSID, request.OSD) {
 		return "", fmt.Errorf("DB volume %s is missing or does not belong to this OSD", request.Layout.DB)
@@ -151,6 +166,7 @@ func (h host) freeDB(ctx context.Context, request PrepareRequest, inventory disk
 	if err := h.release(ctx, ReleaseRequest{OSDUUIDs: request.StaleUUIDs, DB: db.UUID}); err != nil {
 		return "", err
 	}
+
 	all, err := h.mappings(ctx)
 	if err == nil && !slices.ContainsFunc(all, func(m mapping) bool { return m.isVolume(db.UUID) && !m.open }) {
 		return "", fmt.Errorf("DB volume %s is inactive or in use", db.Name)
@@ -166,6 +182,7 @@ func (h host) testDisk(ctx context.Context, disk disks.Disk) error {
 		return err
 	}
 	defer lock.Close()
+
 	random := make([]byte, testBlockBytes)
 	_, _ = rand.Read(random) // never fails
 	last := disk.Bytes/testBlockBytes - 1
@@ -179,17 +196,22 @@ func (h host) testDisk(ctx context.Context, disk disks.Disk) error {
 	return nil
 }
 
+// testBlock writes the pattern at an offset in MiB, and reads it back.
 func (h host) testBlock(ctx context.Context, path, block string, pattern []byte) error {
 	_, err := h.exec(ctx, pattern, "dd", "of="+path, "seek="+block, "bs=1M", "count=1", "iflag=fullblock",
 		"oflag=direct", "conv=fsync,nocreat,notrunc", "status=none")
 	if err != nil {
 		return err
 	}
+
 	read, err := h.exec(ctx, nil, "dd", "if="+path, "skip="+block, "bs=1M", "count=1", "iflag=direct", "status=none")
-	if err == nil && !bytes.Equal(read, pattern) {
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(read, pattern) {
 		return fmt.Errorf("the data at %s MiB differs from what was written", block)
 	}
-	return err
+	return nil
 }
 
 // claimed returns the UUID that has claimed the OSD ID and a new inventory. It fails unless the OSD is on the requested
@@ -199,10 +221,12 @@ func (h host) claimed(ctx context.Context, request PrepareRequest) (string, disk
 	if err != nil {
 		return "", disks.Inventory{}, err
 	}
+
 	inventory, err := h.scan(ctx)
 	if err != nil {
 		return "", disks.Inventory{}, err
 	}
+
 	slot := osdMap.Slots[request.OSD]
 	disk, _ := inventory.Disk(request.Disk)
 	if !slot.New || slot.Destroyed || !slices.Equal(disk.OSDs, []string{slot.UUID}) {
@@ -224,6 +248,7 @@ func (h host) verify(ctx context.Context, request PrepareRequest) (Result, error
 		disk, _ := inventory.DiskOf(uuid)
 		return Result{UUID: uuid, BlockPath: disk.Path()}, nil
 	}
+
 	data, _ := inventory.VolumeOf(uuid, disks.RoleData)
 	if db, _ := inventory.VolumeOf(uuid, disks.RoleDB); db.UUID != request.Layout.DB {
 		return Result{}, errors.New("ceph-volume did not reuse the DB volume")
@@ -239,6 +264,7 @@ func (h host) verifyKey(ctx context.Context, uuid string, volumes []disks.Volume
 	if err != nil {
 		return err
 	}
+
 	for _, volume := range volumes {
 		if volume.OSDUUID != uuid {
 			continue
@@ -261,6 +287,7 @@ func (h host) undo(ctx context.Context, request PrepareRequest) error {
 	if err != nil {
 		return err
 	}
+
 	disk, _ := inventory.DiskOf(uuid)
 	if request.Layout.LVM {
 		err := h.release(ctx, ReleaseRequest{OSDUUIDs: []string{uuid}, DB: request.Layout.DB, Deactivate: true})

@@ -41,10 +41,12 @@ func (h host) mappings(ctx context.Context) ([]mapping, error) {
 	if err != nil || strings.HasPrefix(string(out), "No devices found") {
 		return nil, err
 	}
+
+	const columns = 6 // as in --options
 	var found []mapping
 	for line := range strings.Lines(string(out)) {
 		f := strings.Split(strings.TrimSpace(line), "|")
-		if len(f) != 6 {
+		if len(f) != columns {
 			return nil, fmt.Errorf("unexpected output of dmsetup: %q", line)
 		}
 		found = append(found, mapping{name: f[0], uuid: f[1], device: f[2] + ":" + f[3], backing: f[4], open: f[5] != "0"})
@@ -57,6 +59,7 @@ func (h host) release(ctx context.Context, request ReleaseRequest) error {
 	if err != nil {
 		return err
 	}
+
 	// Unlike cryptsetup and lvchange, dmsetup does not read the disk.
 	for _, name := range request.targets(all) {
 		if _, err := h.run(ctx, "dmsetup", "remove", "--retry", name); err != nil {

@@ -49,16 +49,23 @@ func (h host) scan(ctx context.Context) (disks.Inventory, error) {
 	if err != nil {
 		return disks.Inventory{}, err
 	}
+
 	var inventory disks.Inventory
 	links := h.links()
 	for _, device := range listing.BlockDevices {
 		if !h.isDisk(device) {
 			continue
 		}
+
 		disk := disks.Disk{
-			ID: h.identify(device), Name: device.KName, Serial: device.Serial, Bytes: int64(device.Size),
-			Media: disks.MediaOf(device.KName, device.Rota != 0), Links: links[device.KName],
+			ID:     h.identify(device),
+			Name:   device.KName,
+			Serial: device.Serial,
+			Bytes:  int64(device.Size),
+			Media:  disks.MediaOf(device.KName, device.Rota != 0),
+			Links:  links[device.KName],
 		}
+
 		disk.Unavailable = device.unavailable(listing.BlockDevices)
 		disk.Unread = disk.Unavailable != "" && device.Size > 0
 		if disk.Unavailable == "" {
@@ -70,6 +77,7 @@ func (h host) scan(ctx context.Context) (disks.Inventory, error) {
 		disk.Blank = disk.Unavailable == ""
 		inventory.Disks = append(inventory.Disks, disk)
 	}
+
 	err = h.addVolumes(ctx, &inventory)
 	return inventory, err
 }
@@ -87,11 +95,13 @@ func (h host) query(ctx context.Context, into any, argv ...string) error {
 
 func (h host) isDisk(device blockDevice) bool {
 	_, err := os.Stat(h.path("dev", device.KName))
-	return err == nil && (device.Type == "disk" || device.Type == "loop") && !virtualDisk.MatchString(device.KName)
+	isWhole := device.Type == "disk" || device.Type == "loop"
+	return err == nil && isWhole && !virtualDisk.MatchString(device.KName)
 }
 
 func (d blockDevice) hardwareID() string { return strings.Trim(d.Serial+"/"+d.WWN, "/") }
 
+// unavailable returns why lsblk's output rules out the device as a new disk, or "".
 func (d blockDevice) unavailable(all []blockDevice) string {
 	isOtherPath := func(other blockDevice) bool { return other.KName != d.KName && other.hardwareID() == d.hardwareID() }
 	switch {
@@ -105,7 +115,7 @@ func (d blockDevice) unavailable(all []blockDevice) string {
 		return "it is attached by USB"
 	case d.Size < minDiskBytes:
 		return "it is smaller than 5 GiB"
-	case d.FSType == "mpath_member" || d.hardwareID() != "" && slices.ContainsFunc(all, isOtherPath):
+	case d.FSType == "mpath_member" || (d.hardwareID() != "" && slices.ContainsFunc(all, isOtherPath)):
 		return "it is one of several paths to a disk"
 	}
 	return ""
@@ -118,8 +128,9 @@ func (h host) identify(device blockDevice) string {
 		content, _ := os.ReadFile(h.path(path...)) // diskseq exists since Linux 5.15
 		return strings.TrimSpace(string(content))
 	}
-	return cmp.Or(device.hardwareID(), fmt.Sprintf("%s/%.8s/%s",
-		device.KName, read("proc/sys/kernel/random/boot_id"), read("sys/block", device.KName, "diskseq")))
+	bootID := read("proc/sys/kernel/random/boot_id")
+	sequence := read("sys/block", device.KName, "diskseq")
+	return cmp.Or(device.hardwareID(), fmt.Sprintf("%s/%.8s/%s", device.KName, bootID, sequence))
 }
 
 // links returns udev's symbolic links by kernel name.
@@ -145,6 +156,7 @@ func (h host) probe(ctx context.Context, path string) (unavailable string, osds 
 	if label := blueStoreLabel.FindSubmatch(head); label != nil {
 		return "it contains an OSD", []string{string(label[1])}
 	}
+
 	signatures, err := h.run(ctx, "wipefs", "--no-act", "--noheadings", "--output", "TYPE", path)
 	if err != nil {
 		return "it cannot be read", nil
@@ -160,12 +172,14 @@ func (h host) addVolumes(ctx context.Context, inventory *disks.Inventory) error 
 	var listing struct {
 		Report []struct{ LV []map[string]string }
 	}
+
 	err := h.query(ctx, &listing, "lvs", "--readonly", "--driverloaded", "n", "--reportformat", "json",
 		"--config", `devices { global_filter = [ "r|^/dev/[rn]bd|" ] }`,
 		"--options", "lv_full_name,lv_uuid,lv_tags,devices")
 	if err != nil {
 		return err
 	}
+
 	for _, report := range listing.Report {
 		for _, row := range report.LV {
 			tags := map[string]string{}
@@ -173,11 +187,17 @@ func (h host) addVolumes(ctx context.Context, inventory *disks.Inventory) error 
 				key, value, _ := strings.Cut(tag, "=")
 				tags[key] = value
 			}
+
 			volume := disks.Volume{
-				Name: row["lv_full_name"], UUID: row["lv_uuid"], Role: tags["ceph.type"],
-				FSID: tags["ceph.cluster_fsid"], OSD: tags["ceph.osd_id"], OSDUUID: tags["ceph.osd_fsid"],
+				Name:      row["lv_full_name"],
+				UUID:      row["lv_uuid"],
+				Role:      tags["ceph.type"],
+				FSID:      tags["ceph.cluster_fsid"],
+				OSD:       tags["ceph.osd_id"],
+				OSDUUID:   tags["ceph.osd_fsid"],
 				Encrypted: tags["ceph.encrypted"] == "1",
 			}
+
 			inventory.Volumes = append(inventory.Volumes, volume)
 			for i, disk := range inventory.Disks {
 				if volume.Role == disks.RoleData && strings.HasPrefix(row["devices"], disk.Path()+"(") {

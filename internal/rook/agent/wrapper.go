@@ -43,6 +43,7 @@ func cephCommandLine(monitors string, args []string) ([]string, error) {
 	if slices.Contains(args, "purge-new") {
 		return nil, errors.New("refusing purge-new, to keep the OSD ID and its DB volume")
 	}
+
 	argv := []string{
 		cephCLI, "--conf=/dev/null", "--mon-host=" + monitors, "--name=client.admin",
 		"--keyring=" + ConfigDir + "/keyring", "--rados-mon-op-timeout=60",
@@ -50,10 +51,11 @@ func cephCommandLine(monitors string, args []string) ([]string, error) {
 	if len(args) > 0 && args[0] == ceph.Rados {
 		return slices.Concat([]string{radosCLI}, argv[1:], args[1:]), nil
 	}
+
 	argv = append(argv, "--connect-timeout=60")
 	for i := 0; i < len(args); i++ {
 		if args[i] == "--name" || args[i] == "--keyring" {
-			i++
+			i++ // skip the flag's value too
 			continue
 		}
 		argv = append(argv, args[i])
@@ -67,14 +69,17 @@ func (h host) ceph() ceph.Client {
 	}
 }
 
-// keepKey copies the passphrase here, so that it passes neither the controller nor a command line.
+// keepKey copies an OSD's passphrase to ceph.KeptKey. It runs in the agent, so that the passphrase passes through
+// neither the controller nor a command line.
 func (h host) keepKey(ctx context.Context, uuid string) error {
 	key, err := h.ceph().LUKSKey(ctx, uuid)
-	if err == nil {
-		_, err = h.exec(ctx, key, Ceph, "config-key", "set", ceph.KeptKey(uuid), "-i", "-")
-	} else if strings.Contains(err.Error(), "ENOENT") {
-		return nil // the destroy has no key to delete
+	if err != nil {
+		if strings.Contains(err.Error(), "ENOENT") {
+			return nil // the destroy has no key to delete
+		}
+		return err
 	}
+	_, err = h.exec(ctx, key, Ceph, "config-key", "set", ceph.KeptKey(uuid), "-i", "-")
 	return err
 }
 
@@ -85,6 +90,7 @@ func (h host) writeConfig(fsid string) error {
 	if err != nil {
 		return err
 	}
+
 	override, err := os.ReadFile(h.path(ConfigDir, "config"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

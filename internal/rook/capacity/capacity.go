@@ -1,5 +1,5 @@
-// Package capacity predicts whether the other OSDs can take the data of an OSD, by failure domain and by capacity. It does
-// no I/O.
+// Package capacity predicts whether the other OSDs can take the data of an OSD, by failure domain and by capacity. It
+// does no I/O.
 //
 // The capacity is an estimate: each PG is spread, by CRUSH weight, over the OSDs that its rule allows in place of the
 // leaving one. CRUSH puts the whole PG on one of them.
@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 )
@@ -54,10 +55,10 @@ func (v Verdict) Problem() string {
 // Check returns the verdict for an OSD, which can be up or down, and in or out.
 func Check(p ceph.Placement, id int) Verdict {
 	var v Verdict
-	all := slices.DeleteFunc(slices.Sorted(maps.Keys(p.OSDs)), func(osd int) bool { return p.OSDs[osd].Weight == 0 })
-	targets := slices.DeleteFunc(slices.Clone(all), func(osd int) bool {
-		return osd == id || !p.OSDs[osd].Up || !p.OSDs[osd].In
-	})
+	ids := slices.Sorted(maps.Keys(p.OSDs))
+	all := lists.Filter(ids, func(osd int) bool { return p.OSDs[osd].Weight != 0 })
+	targets := lists.Filter(all, func(osd int) bool { return osd != id && p.OSDs[osd].Up && p.OSDs[osd].In })
+
 	f := forecast{Placement: p, id: id, targets: targets, moved: map[int]float64{}, arriving: map[int]float64{}}
 	var rules []rule
 	for _, pool := range p.Pools {
@@ -70,14 +71,17 @@ func Check(p ceph.Placement, id int) Verdict {
 			v.addPool(Pool{Pool: pool, Places: r.places(targets), AllPlaces: r.places(all), PlacesWithOSD: with}, r)
 		}
 	}
+
 	for _, osd := range all {
 		isUsed := slices.ContainsFunc(rules, func(r rule) bool { return r.uses(osd) })
 		if isUsed && osd != id {
 			v.addPeer(osd, p.OSDs[osd])
 		}
 	}
+
 	overfull := f.overfull()
-	v.causes, v.Overfull = append(v.causes, overfull...), v.Overfull || len(overfull) > 0
+	v.causes = append(v.causes, overfull...)
+	v.Overfull = v.Overfull || len(overfull) > 0
 	return v
 }
 
@@ -127,6 +131,7 @@ func (f *forecast) addBackfills(pool ceph.Pool) {
 	}
 }
 
+// addDrain spreads the pool's PGs on the leaving OSD over the targets that could take its place.
 func (f *forecast) addDrain(pool ceph.Pool, r rule) {
 	for _, pg := range pool.PGs {
 		// The PGs of an OSD that is down but in have a gap where it was.
@@ -134,14 +139,18 @@ func (f *forecast) addDrain(pool ceph.Pool, r rule) {
 		if len(staying) >= pool.Size {
 			continue
 		}
+
 		f.stored += shardBytes(pool, pg)
-		placed, weights, total := r.places(staying), map[int]float64{}, 0.0
+		placed := r.places(staying)
+		weights := map[int]float64{}
+		total := 0.0
 		for _, osd := range f.targets {
 			if !slices.Contains(staying, osd) && r.places(append(slices.Clip(staying), osd)) > placed {
 				weights[osd] = f.OSDs[osd].Weight
 				total += weights[osd]
 			}
 		}
+
 		for osd, weight := range weights {
 			f.moved[osd] += shardBytes(pool, pg) * weight / total
 		}
@@ -155,12 +164,15 @@ func (f *forecast) overfull() (causes []string) {
 	if data := f.OSDs[f.id].Data; data > 0 && f.stored > 0 {
 		scale = float64(data) / f.stored
 	}
+
 	for _, id := range f.targets {
 		osd := f.OSDs[id]
 		if f.moved[id] == 0 || osd.Bytes == 0 {
 			continue
 		}
-		if full := (float64(osd.Used) + scale*(f.moved[id]+f.arriving[id])) / float64(osd.Bytes); full > f.BackfillFull {
+		incoming := scale * (f.moved[id] + f.arriving[id])
+		full := (float64(osd.Used) + incoming) / float64(osd.Bytes)
+		if full > f.BackfillFull {
 			causes = append(causes, fmt.Sprintf("%s would be about %.0f%% full, and backfill stops at %.0f%%",
 				ceph.Name(id), 100*full, 100*f.BackfillFull))
 		}

@@ -35,10 +35,12 @@ func ruleOf(p ceph.Placement, pool ceph.Pool) rule {
 	return r
 }
 
+// pathsBelow returns branch.paths for an item of the CRUSH hierarchy.
 func pathsBelow(buckets map[int]ceph.Bucket, item int) map[int]map[string]int {
-	if item >= 0 {
+	if item >= 0 { // an OSD: buckets have negative IDs
 		return map[int]map[string]int{item: {"osd": item}}
 	}
+
 	paths := map[int]map[string]int{}
 	for _, child := range buckets[item].Items {
 		for osd, path := range pathsBelow(buckets, child) {
@@ -77,27 +79,34 @@ func (r rule) places(osds []int) int {
 	return min(total, r.size)
 }
 
+// places groups the OSDs by the bucket type of the first choice, and adds up the groups that can place the most.
 func (b branch) places(osds []int, choices []ceph.Step, size int) int {
 	if len(choices) == 0 {
 		return min(len(osds), 1)
 	}
-	choice, groups := choices[0], map[int][]int{}
+
+	choice := choices[0]
+	groups := map[int][]int{}
 	for _, osd := range osds {
 		if bucket, found := b.paths[osd][choice.Type]; found {
 			groups[bucket] = append(groups[bucket], osd)
 		}
 	}
+
 	var counts []int
 	for _, group := range groups {
 		counts = append(counts, b.places(group, choices[1:], size))
 	}
+
 	slices.SortFunc(counts, func(a, b int) int { return cmp.Compare(b, a) })
 	wanted := choice.Num
 	if wanted <= 0 {
 		wanted += size // a number that is not positive is relative to the pool's size
 	}
+
+	chosen := min(max(wanted, 0), len(counts))
 	total := 0
-	for _, count := range counts[:min(max(wanted, 0), len(counts))] {
+	for _, count := range counts[:chosen] {
 		total += count
 	}
 	return total

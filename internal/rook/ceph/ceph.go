@@ -75,18 +75,24 @@ func (c Client) OSDMap(ctx context.Context) (OSDMap, error) {
 			State       []string
 		}
 	}
+
 	if err := c.query(ctx, &dump, "osd", "dump"); err != nil {
 		return OSDMap{}, err
 	}
 	if dump.FSID == "" || dump.OSDs == nil {
 		return OSDMap{}, fmt.Errorf("ceph osd dump returned no OSD list for cluster %q", dump.FSID)
 	}
+
 	found := OSDMap{FSID: dump.FSID, Slots: map[int]Slot{}, Flags: dump.Flags}
 	for _, osd := range dump.OSDs {
 		found.Slots[osd.OSD] = Slot{
-			Exists: true, Up: osd.Up == 1, In: osd.In == 1, UUID: osd.UUID,
-			Destroyed: slices.Contains(osd.State, "destroyed"), New: slices.Contains(osd.State, "new"),
-			NoOut: slices.Contains(osd.State, "noout"),
+			Exists:    true,
+			Up:        osd.Up == 1,
+			In:        osd.In == 1,
+			UUID:      osd.UUID,
+			Destroyed: slices.Contains(osd.State, "destroyed"),
+			New:       slices.Contains(osd.State, "new"),
+			NoOut:     slices.Contains(osd.State, "noout"),
 		}
 	}
 	return found, nil
@@ -119,6 +125,7 @@ func (c Client) Usage(ctx context.Context, id int) (Usage, error) {
 	if err := c.query(ctx, &df, "osd", "df"); err != nil {
 		return Usage{}, err
 	}
+
 	for _, row := range slices.Concat(df.Nodes, df.Stray) {
 		if row.ID == id {
 			return row, nil
@@ -143,6 +150,7 @@ func (c Client) Recovery(ctx context.Context) (unclean int, moving bool, err err
 			} `json:"num_pg_by_state"`
 		} `json:"pg_summary"`
 	}
+
 	err = c.query(ctx, &stat, "pg", "stat")
 	for _, state := range stat.Summary.States {
 		if !strings.HasPrefix(state.Name, "active+clean") {

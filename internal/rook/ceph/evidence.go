@@ -46,7 +46,8 @@ func (c Client) isActive(ctx context.Context, id int) bool {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	var status struct{ State string }
-	return c.query(ctx, &status, "tell", Name(id), "status", osdTimeout) == nil && status.State == "active"
+	err := c.query(ctx, &status, "tell", Name(id), "status", osdTimeout)
+	return err == nil && status.State == "active"
 }
 
 // A Scrub is the result of a scrub that found errors.
@@ -111,9 +112,10 @@ func (c Client) LastScrubError(ctx context.Context) (stamp string, err error) {
 // OSDs answer, new errors are not located, because that query could hang.
 func (c Client) Scrubs(
 	ctx context.Context, pools []Pool, known map[string]Scrub, allAnswer bool,
-) (_ map[string]Scrub, err error) {
+) (map[string]Scrub, error) {
 	found := map[string]Scrub{}
 	maps.Copy(found, known) // a PG can be missing from one listing
+
 	for _, pool := range pools {
 		for _, pg := range pool.PGs {
 			scrub := known[pg.ID]
@@ -121,12 +123,17 @@ func (c Client) Scrubs(
 				scrub = Scrub{}
 				delete(found, pg.ID)
 			}
-			if isCurrent := scrub.Located && scrub.Stamp >= pg.Scrubbed; pg.Is("inconsistent") && !isCurrent {
-				found[pg.ID], err = c.locate(ctx, pg, scrub.OSDs, allAnswer)
+
+			isCurrent := scrub.Located && scrub.Stamp >= pg.Scrubbed
+			if !pg.Is("inconsistent") || isCurrent {
+				continue
 			}
+
+			located, err := c.locate(ctx, pg, scrub.OSDs, allAnswer)
 			if err != nil {
 				return nil, err
 			}
+			found[pg.ID] = located
 		}
 	}
 	return found, nil
@@ -162,20 +169,24 @@ func (o inconsistentObject) damaged() (osds []int, located bool) {
 	return osds, agree && len(osds) > 0
 }
 
+// locate queries which OSDs have the PG's scrub errors, and adds them to those that are known to be damaged.
 func (c Client) locate(ctx context.Context, pg PG, damaged []int, allAnswer bool) (Scrub, error) {
 	scrub := Scrub{Stamp: pg.Scrubbed, OSDs: slices.Clone(damaged)}
 	if !allAnswer || !pg.Is("clean") || pg.Is("stale") || pg.Is("scrubbing") {
 		return scrub, nil // the result is out of reach, gone or partial
 	}
+
 	var list struct{ Inconsistents []inconsistentObject }
 	err := c.query(ctx, &list, Rados, "list-inconsistent-obj", pg.ID, osdTimeout)
 	if err != nil && !strings.Contains(err.Error(), "No scrub information") {
 		return scrub, err
 	}
+
 	scrub.Located = len(list.Inconsistents) > 0 && pg.Scrubbed == pg.DeepScrubbed // a shallow scrub reads no data
 	for _, object := range list.Inconsistents {
 		osds, located := object.damaged()
-		scrub.OSDs, scrub.Located = members(append(scrub.OSDs, osds...)), scrub.Located && located
+		scrub.OSDs = members(append(scrub.OSDs, osds...))
+		scrub.Located = scrub.Located && located
 	}
 	return scrub, nil
 }

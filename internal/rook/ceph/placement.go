@@ -1,7 +1,6 @@
 package ceph
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // A Placement describes where Ceph stores its data, and where its CRUSH rules allow it to.
@@ -112,25 +113,39 @@ type pgStat struct {
 
 func (s pgStat) parse() PG {
 	pg := PG{
-		ID: s.PGID, States: strings.Split(s.State, "+"), Epoch: s.Epoch, Up: members(s.Up), Acting: members(s.Acting),
-		Bytes: s.Sum.Bytes + s.Sum.Omap, Unfound: s.Sum.Unfound,
-		Scrubbed: s.Scrubbed, DeepScrubbed: s.DeepScrubbed,
+		ID:           s.PGID,
+		States:       strings.Split(s.State, "+"),
+		Epoch:        s.Epoch,
+		Up:           members(s.Up),
+		Acting:       members(s.Acting),
+		Bytes:        s.Sum.Bytes + s.Sum.Omap,
+		Unfound:      s.Sum.Unfound,
+		Scrubbed:     s.Scrubbed,
+		DeepScrubbed: s.DeepScrubbed,
 	}
+
 	// Ceph maintains the list of available OSDs only for a degraded PG.
-	pg.Complete = slices.DeleteFunc(slices.Clone(pg.Acting), func(id int) bool {
-		return pg.Is("degraded") && !slices.ContainsFunc(s.Available, func(shard string) bool {
-			osd, _, _ := strings.Cut(shard, "(")
-			return osd == strconv.Itoa(id)
-		})
-	})
+	pg.Complete = slices.Clone(pg.Acting)
+	if pg.Is("degraded") {
+		pg.Complete = slices.DeleteFunc(pg.Complete, func(id int) bool { return !s.isAvailable(id) })
+	}
 	return pg
 }
 
-// members drops the placeholder of a shard that has no OSD.
-func members(ids []int) []int {
-	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(ids))), func(id int) bool {
-		return id == math.MaxInt32
+// isAvailable reports whether Ceph lists the OSD as missing no object of the PG.
+func (s pgStat) isAvailable(id int) bool {
+	return slices.ContainsFunc(s.Available, func(shard string) bool {
+		osd, _, _ := strings.Cut(shard, "(")
+		return osd == strconv.Itoa(id)
 	})
+}
+
+// noOSD is Ceph's placeholder for a shard that has no OSD.
+const noOSD = math.MaxInt32
+
+// members returns the distinct OSD IDs in order, without noOSD.
+func members(ids []int) []int {
+	return slices.DeleteFunc(lists.Unique(ids), func(id int) bool { return id == noOSD })
 }
 
 type crushDump struct {
@@ -202,24 +217,34 @@ func (c Client) Placement(ctx context.Context) (Placement, error) {
 		crush crushDump
 		dump  osdDump
 	)
-	for _, q := range []struct {
-		into    any
-		command string
-	}{{&stats, "pg ls"}, {&df, "osd df"}, {&crush, "osd crush dump"}, {&dump, "osd dump"}} {
-		if err := c.query(ctx, q.into, strings.Fields(q.command)...); err != nil {
-			return Placement{}, err
-		}
+	if err := c.query(ctx, &stats, "pg", "ls"); err != nil {
+		return Placement{}, err
 	}
+
+	if err := c.query(ctx, &df, "osd", "df"); err != nil {
+		return Placement{}, err
+	}
+	if err := c.query(ctx, &crush, "osd", "crush", "dump"); err != nil {
+		return Placement{}, err
+	}
+	if err := c.query(ctx, &dump, "osd", "dump"); err != nil {
+		return Placement{}, err
+	}
+
 	if !stats.Ready {
 		return Placement{}, errors.New("the Ceph manager has not received the PG statistics yet")
 	}
 	if len(dump.OSDs) == 0 || len(crush.Buckets) == 0 || len(df.Nodes) == 0 {
 		return Placement{}, errors.New("ceph returned no OSDs or no CRUSH buckets")
 	}
+
 	pools, err := dump.pools(crush, stats.PGs)
 	return Placement{
-		OSDs: dump.osds(df.Nodes), Pools: pools, Buckets: crush.buckets(), BackfillFull: dump.BackfillFull,
-		NoDown: dump.hasFlag("nodown"),
+		OSDs:         dump.osds(df.Nodes),
+		Pools:        pools,
+		Buckets:      crush.buckets(),
+		BackfillFull: dump.BackfillFull,
+		NoDown:       dump.hasFlag("nodown"),
 	}, err
 }
 
@@ -236,15 +261,23 @@ func (c crushDump) buckets() map[int]Bucket {
 }
 
 func (d osdDump) osds(rows []usageRow) map[int]OSD {
-	usage, osds := map[int]usageRow{}, map[int]OSD{}
+	usage := map[int]usageRow{}
+	osds := map[int]OSD{}
 	for _, row := range rows {
 		usage[row.ID] = row
 	}
+
 	for _, osd := range d.OSDs {
 		row := usage[osd.OSD]
 		osds[osd.OSD] = OSD{
-			Up: osd.Up == 1, In: osd.In == 1, UpFrom: osd.UpFrom, DownAt: osd.DownAt, Weight: row.Weight,
-			Bytes: row.KB << 10, Used: row.Used << 10, Data: (row.Data + row.Omap) << 10,
+			Up:     osd.Up == 1,
+			In:     osd.In == 1,
+			UpFrom: osd.UpFrom,
+			DownAt: osd.DownAt,
+			Weight: row.Weight,
+			Bytes:  row.KB << 10,
+			Used:   row.Used << 10,
+			Data:   (row.Data + row.Omap) << 10,
 		}
 	}
 	return osds
@@ -252,19 +285,29 @@ func (d osdDump) osds(rows []usageRow) map[int]OSD {
 
 func (d osdDump) pools(crush crushDump, stats []pgStat) (pools []Pool, err error) {
 	const replicated = 1
-	pgs, rules := map[string][]PG{}, map[int][]Step{}
+	pgs := map[string][]PG{}
+	rules := map[int][]Step{}
 	for _, stat := range stats {
 		pool, _, _ := strings.Cut(stat.PGID, ".")
 		pgs[pool] = append(pgs[pool], stat.parse())
 	}
+
 	for _, rule := range crush.Rules {
 		rules[rule.ID] = rule.Steps
 	}
+
 	for _, row := range d.Pools {
 		pool := Pool{
-			Name: row.Name, Size: row.Size, MinSize: row.MinSize, K: 1, Erasure: row.Type != replicated,
-			Rule: rules[row.Rule], PGCount: row.PGs, PGs: pgs[strconv.Itoa(row.ID)],
+			Name:    row.Name,
+			Size:    row.Size,
+			MinSize: row.MinSize,
+			K:       1,
+			Erasure: row.Type != replicated,
+			Rule:    rules[row.Rule],
+			PGCount: row.PGs,
+			PGs:     pgs[strconv.Itoa(row.ID)],
 		}
+
 		if pool.Erasure {
 			pool.K = dataShards(d.Profiles[row.Profile], row.MinSize)
 		}
@@ -279,6 +322,11 @@ func (d osdDump) pools(crush crushDump, stats []pgStat) (pools []Pool, err error
 // dataShards returns k. An LRC profile that is defined by layers has a mapping instead. Ceph keeps min_size at or above
 // k, so that fallback never overstates the number of spare shards.
 func dataShards(profile map[string]string, minSize int) int {
-	k, _ := strconv.Atoi(profile["k"])
-	return cmp.Or(max(k, 0), strings.Count(profile["mapping"], "D"), minSize)
+	if k, _ := strconv.Atoi(profile["k"]); k > 0 {
+		return k
+	}
+	if mapped := strings.Count(profile["mapping"], "D"); mapped > 0 {
+		return mapped
+	}
+	return minSize
 }

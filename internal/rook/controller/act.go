@@ -25,7 +25,9 @@ func (o *operation) act(ctx context.Context, plan replace.Plan) error {
 	if err := o.run(ctx, plan); err != nil {
 		return err
 	}
-	change, waits := deploymentChange(plan), o.publish(plan.Wait)
+
+	change := deploymentChange(plan)
+	waits := o.publish(plan.Wait)
 	err := o.patchDeployment(ctx, waits, change)
 	if err == nil || change == nil { // the action has happened even if the status annotation could not be written
 		o.report(waits)
@@ -42,7 +44,9 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 	if plan.DropsKey {
 		return o.ceph().DropKeptKey(ctx, plan.Record.UUID)
 	}
-	switch record := plan.Record; plan.Action {
+
+	record := plan.Record
+	switch plan.Action {
 	case replace.MarkOut:
 		return o.ceph().MarkOut(ctx, o.id)
 	case replace.MarkIn:
@@ -71,8 +75,10 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 	}
 }
 
+// destroy closes the OSD's mappings, checks that the plan still applies, and destroys the OSD in Ceph.
 func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
-	record, force := plan.Record, plan.Action != replace.Destroy
+	record := plan.Record
+	force := plan.Action != replace.Destroy
 	if record.Layout.Encrypted {
 		if err := o.release(ctx, agent.ReleaseRequest{OSDUUIDs: record.StaleUUIDs(), DB: record.Layout.DB}); err != nil {
 			return fmt.Errorf("closing the dm-crypt mappings: %w", err)
@@ -83,6 +89,7 @@ func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
 			return err
 		}
 	}
+
 	// Observing takes seconds, during which the user may have cancelled.
 	current, err := o.readDeployment(ctx)
 	if err != nil {
@@ -94,6 +101,7 @@ func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
 	if !force {
 		return o.ceph().Destroy(ctx, o.id)
 	}
+
 	o.Events.Discard(current, nil, "the annotation "+rookapi.AnnotationAcceptDegraded+" names the OSD", plan.Loss)
 	return o.ceph().ForceDestroy(ctx, o.id)
 }
@@ -114,19 +122,27 @@ func announce(d *appsv1.Deployment) {
 
 // deploymentChange returns the plan's edit of the Deployment, or nil.
 func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
-	return map[replace.Action]func(*appsv1.Deployment){
-		replace.Mark:     rookapi.Mark,
-		replace.Stop:     func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) },
-		replace.Start:    func(d *appsv1.Deployment) { d.Spec.Replicas = &plan.Record.Replicas },
-		replace.Forget:   rookapi.Tidy,
-		replace.Announce: announce,
-		replace.Offer:    announce,
-		replace.HandBack: func(d *appsv1.Deployment) {
+	switch plan.Action {
+	case replace.Mark:
+		return rookapi.Mark
+	case replace.Stop:
+		return func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) }
+	case replace.Start:
+		return func(d *appsv1.Deployment) { d.Spec.Replicas = &plan.Record.Replicas }
+	case replace.Forget:
+		return rookapi.Tidy
+	case replace.Announce, replace.Offer:
+		return announce
+	case replace.HandBack:
+		return func(d *appsv1.Deployment) {
 			rookapi.SetDisk(d, plan.Record.Prepared.UUID, plan.Record.Prepared.BlockPath)
 			rookapi.Unmark(d, 1)
-		},
-		replace.Restore: func(d *appsv1.Deployment) { rookapi.Unmark(d, plan.Record.Replicas) },
-	}[plan.Action]
+		}
+	case replace.Restore:
+		return func(d *appsv1.Deployment) { rookapi.Unmark(d, plan.Record.Replicas) }
+	default:
+		return nil
+	}
 }
 
 // patchDeployment writes the optional change and the status in one request. It fails if the Deployment is no longer
@@ -134,9 +150,11 @@ func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
 func (o *operation) patchDeployment(ctx context.Context, waits common.Waits, change func(*appsv1.Deployment)) error {
 	_, recorded := o.journal.records[o.id]
 	hasLostRecord := o.support == rookapi.Supported && rookapi.Describe(o.deployment).InProgress
-	if accepted := recorded || hasLostRecord; !accepted || o.deployment == nil {
+	accepted := recorded || hasLostRecord
+	if !accepted || o.deployment == nil {
 		return nil
 	}
+
 	next := o.deployment.DeepCopy()
 	if change != nil {
 		change(next)
@@ -144,9 +162,11 @@ func (o *operation) patchDeployment(ctx context.Context, waits common.Waits, cha
 	if o.retract {
 		delete(next.Annotations, rookapi.AnnotationReadyForSwap)
 	}
+
 	// A Rook with its own flow can drop a request if the Deployment changes before it has accepted it.
 	isUnaccepted := rookapi.HasRequest(next) && !rookapi.Describe(next).InProgress
-	if mayWrite := !isUnaccepted || o.support == rookapi.Supported; mayWrite && len(waits) > 0 {
+	mayWrite := !isUnaccepted || o.support == rookapi.Supported
+	if mayWrite && len(waits) > 0 {
 		rookapi.SetWaits(next, waits)
 	}
 	if equality.Semantic.DeepEqual(next, o.deployment) {

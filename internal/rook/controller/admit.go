@@ -14,13 +14,14 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/jobs"
 	"github.com/holdfast-dev/holdfast/internal/rook/replace"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
-// admit validates a request and creates its record.
+// admit validates a request and creates its record. It returns the delay before the next step, as step does.
 func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 	if o.deployment == nil || !rookapi.HasRequest(o.deployment) {
 		return 0, nil
@@ -28,9 +29,10 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 	if err := o.readOwner(ctx); err != nil {
 		return 0, err
 	}
-	if o.isDeclined() {
+	if declined := o.decline(); declined {
 		return 0, nil
 	}
+
 	record, rejection, err := o.validate(ctx)
 	switch {
 	case err != nil:
@@ -46,17 +48,18 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 		}
 		return nextStep, nil
 	case rookapi.Describe(o.deployment).InProgress:
-		waits := o.publish(gateRecordRebuilt.Closed("The journal record cannot be rebuilt. " + rejection).
-			With(wait.Do("Correct that, or delete the Deployment", wait.Kubectl("delete", o.deployment)...)))
+		remedy := wait.Do("Correct that, or delete the Deployment", wait.Kubectl("delete", o.deployment)...)
+		waits := o.publish(gateRecordRebuilt.Closed("The journal record cannot be rebuilt. " + rejection).With(remedy))
 		o.report(waits)
 		return o.PollPeriod, o.patchDeployment(ctx, waits, nil)
 	}
 	return nextStep, o.reject(ctx, rejection) // the next step deletes the Jobs
 }
 
-// isDeclined reports whether the request is not to be validated, and reports why.
-func (o *operation) isDeclined() bool {
-	switch reason, rejected := rookapi.Rejection(o.deployment); {
+// decline returns true if the request is not to be validated, after publishing the reason.
+func (o *operation) decline() bool {
+	reason, rejected := rookapi.Rejection(o.deployment)
+	switch {
 	case rejected && !rookapi.Describe(o.deployment).InProgress:
 		o.remember(o.publish(replace.Rejected(o.deployment, reason)))
 	case o.support == rookapi.Unknown:
@@ -71,23 +74,25 @@ func (o *operation) accept(ctx context.Context, record replace.Record) error {
 	if o.support == rookapi.Native {
 		record = record.Assist()
 	}
-	_, err := o.journal.save(ctx, record)
-	if err == nil {
-		o.emit(NoticeAction, replace.SelectorWarning(record.Disk, o.cluster.Selector(record.Node, record.Hostname)))
+	if _, err := o.journal.save(ctx, record); err != nil {
+		return err
 	}
-	return err
+	selector := o.cluster.Selector(record.Node, record.Hostname)
+	o.emit(NoticeAction, replace.SelectorWarning(record.Disk, selector))
+	return nil
 }
 
 // reject overwrites the request. Otherwise a forgotten annotation would start a drain once the cause is corrected.
 func (o *operation) reject(ctx context.Context, reason string) error {
 	next := o.deployment.DeepCopy()
 	rookapi.Reject(next, reason)
-	err := o.Client.Patch(ctx, next, client.StrategicMergeFrom(o.deployment, client.MergeFromWithOptimisticLock{}))
-	if err == nil {
-		delete(o.reported, o.id) // every request gets its own event
-		o.report(o.publish(replace.Rejected(o.deployment, reason)))
+	patch := client.StrategicMergeFrom(o.deployment, client.MergeFromWithOptimisticLock{})
+	if err := o.Client.Patch(ctx, next, patch); err != nil {
+		return err
 	}
-	return err
+	delete(o.reported, o.id) // every request gets its own event
+	o.report(o.publish(replace.Rejected(o.deployment, reason)))
+	return nil
 }
 
 func (o *operation) readOwner(ctx context.Context) error {
@@ -98,15 +103,19 @@ func (o *operation) readOwner(ctx context.Context) error {
 	return o.readCluster(ctx, owner.Name)
 }
 
-// validate first runs the checks that need no Job.
+// validate returns the record for a request, or the reason to reject it. The checks that need no Job run first.
 func (o *operation) validate(ctx context.Context) (record replace.Record, rejection string, err error) {
-	nodes := slices.DeleteFunc(slices.Clone(o.nodes), func(n corev1.Node) bool { return !runsOn(o.deployment, &n) })
+	nodes := lists.Filter(o.nodes, func(n corev1.Node) bool { return runsOn(o.deployment, &n) })
 	request := replace.Request{
-		ID: o.id, OSD: rookapi.Describe(o.deployment), Support: o.support, Nodes: len(nodes),
+		ID:      o.id,
+		OSD:     rookapi.Describe(o.deployment),
+		Support: o.support,
+		Nodes:   len(nodes),
 		InMaintenance: slices.ContainsFunc(o.deployments, func(d appsv1.Deployment) bool {
 			return d.Labels[rookapi.LabelOSD] == strconv.Itoa(o.id) && d.Name != o.deployment.Name
 		}),
 	}
+
 	// The only entry is the hostname label, whose key is configurable in Rook.
 	for _, hostname := range o.deployment.Spec.Template.Spec.NodeSelector {
 		request.Hostname = hostname
@@ -117,11 +126,15 @@ func (o *operation) validate(ctx context.Context) (record replace.Record, reject
 	if rejection := request.Rejection(); rejection != "" {
 		return record, rejection, nil
 	}
+
 	record = replace.Record{
-		OSD: o.id, Cluster: o.cluster.object.GetName(), Node: nodes[0].Name, Pod: jobs.SettingsOf(o.deployment),
+		OSD:      o.id,
+		Cluster:  o.cluster.object.GetName(),
+		Node:     nodes[0].Name,
+		Pod:      jobs.SettingsOf(o.deployment),
 		Hostname: request.Hostname,
 	}
-	if o.toolbox == nil {
+	if !o.isPreview() {
 		if err := o.startJobs(ctx, record); err != nil {
 			return record, "", err
 		}
@@ -129,9 +142,10 @@ func (o *operation) validate(ctx context.Context) (record replace.Record, reject
 	return o.inspect(ctx, record, request.OSD)
 }
 
+// inspect completes the record from Ceph and a scan of the node, or returns the reason to reject the request.
 func (o *operation) inspect(
 	ctx context.Context, record replace.Record, osd rookapi.OSD,
-) (_ replace.Record, rejection string, err error) {
+) (inspected replace.Record, rejection string, err error) {
 	osdMap, err := o.ceph().OSDMap(ctx)
 	if err != nil {
 		return record, "", err
@@ -139,25 +153,32 @@ func (o *operation) inspect(
 	if rejection := replace.SlotRejection(o.regarding(), osd, osdMap.Slots[o.id]); rejection != "" {
 		return record, rejection, nil
 	}
+
 	metadata, err := o.ceph().AllMetadata(ctx)
 	if err != nil {
 		return record, "", err
 	}
+
 	hardware := replace.NewHardware(o.id, metadata, osdMap)
 	hardware.Selector = o.cluster.Selector(record.Node, record.Hostname)
 	hardware.Resumed = isResumed(o.deployment)
 	hardware.Inventory, err = o.scan(ctx, record, osdMap)
 	_, hung := errors.AsType[hungDiskError](err)
-	if canWait := hung && !hardware.Resumed && !record.Uninspected; canWait || errors.Is(err, errPreview) {
-		hardware.Unscanned, record.Uninspected = true, true // a drain needs nothing from the node
+	canWait := hung && !hardware.Resumed && !record.Uninspected
+	if canWait || errors.Is(err, errPreview) {
+		hardware.Unscanned = true
+		record.Uninspected = true // a drain needs nothing from the node
 	} else if err != nil {
 		return record, "", err
 	}
+
 	usage, err := o.ceph().Usage(ctx, o.id)
 	if err != nil {
 		return record, "", err
 	}
-	record.FSID, record.Class = osdMap.FSID, usage.Class
+
+	record.FSID = osdMap.FSID
+	record.Class = usage.Class
 	record, rejection = replace.Inspect(record, osd, hardware)
 	if !osd.InProgress && o.support != rookapi.Native {
 		rejection = cmp.Or(rejection, o.cluster.Hazard(record.Layout))
@@ -165,7 +186,8 @@ func (o *operation) inspect(
 	return record, rejection, nil
 }
 
-// isResumed does not rely on the in-progress annotation alone, which Rook's own flow can set before the validation.
+// isResumed reports whether the controller has worked on the request before. The in-progress annotation alone does not
+// show that, because Rook's own flow can set it before the validation.
 func isResumed(d *appsv1.Deployment) bool {
 	return rookapi.Describe(d).InProgress && len(rookapi.Waits(d)) > 0
 }

@@ -20,6 +20,8 @@ import (
 
 const (
 	execTimeout = 90 * time.Second
+	// killTimeout ends the command in the Pod before the controller gives up on it.
+	killTimeout = execTimeout - 10*time.Second
 	// toolboxContainer is the container of Rook's toolbox, which may have sidecars.
 	toolboxContainer = "rook-ceph-tools"
 )
@@ -33,27 +35,32 @@ func NewExec(config *rest.Config) (Exec, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	return func(ctx context.Context, pod *corev1.Pod, argv []string) ([]byte, error) {
 		// Closing the stream does not stop the command. Without its own limit, a ceph command that waits for a manager
 		// could take effect long after the controller gave up.
-		command := append([]string{"timeout", "--signal=KILL", fmt.Sprint(execTimeout.Seconds() - 10)}, argv...)
+		command := append([]string{"timeout", "--signal=KILL", fmt.Sprint(killTimeout.Seconds())}, argv...)
 		options := &corev1.PodExecOptions{Container: jobs.Container, Command: command, Stdout: true, Stderr: true}
 		if pods.Container(pod, jobs.Container) == nil {
 			options.Container = "" // the only container of another Pod
 		}
+
 		if pods.Has(pod, toolboxContainer) {
 			options.Container = toolboxContainer
 		}
+
 		url := core.RESTClient().Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("exec").
 			VersionedParams(options, scheme.ParameterCodec).URL()
 		executor, err := remotecommand.NewSPDYExecutor(config, http.MethodPost, url)
 		if err != nil {
 			return nil, err
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, execTimeout)
 		defer cancel()
 		var stdout, stderr bytes.Buffer
 		err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdout: &stdout, Stderr: &stderr})
+
 		switch {
 		case err == nil:
 			return stdout.Bytes(), nil

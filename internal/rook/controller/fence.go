@@ -30,21 +30,26 @@ func fenceOwner(node *corev1.Node) string {
 
 // syncFences taints exactly the nodes that need it. The trigger is created before a taint is removed and deleted
 // afterwards, so Rook catches up with the node even after a crash.
-func (s *scope) syncFences(ctx context.Context) (err error) {
+func (s *scope) syncFences(ctx context.Context) error {
+	var errs []error
 	for _, node := range s.nodes {
-		switch owner, needed := fenceOwner(&node), s.needsFence(&node); {
+		owner := fenceOwner(&node)
+		needed := s.needsFence(&node)
+		switch {
 		case owner == "" && needed:
-			err = errors.Join(err, s.setFence(ctx, &node, true))
+			errs = append(errs, s.setFence(ctx, &node, true))
 		case owner == s.namespace && !needed && !s.hasUnrecordedReplacement(&node):
 			if err := s.createTrigger(ctx); err != nil {
 				return err
 			}
-			err = errors.Join(err, s.setFence(ctx, &node, false))
+			errs = append(errs, s.setFence(ctx, &node, false))
 		}
 	}
-	if err != nil {
+
+	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+
 	var trigger corev1.ConfigMap
 	if err := s.Client.Get(ctx, s.key(triggerName), &trigger); err != nil {
 		return client.IgnoreNotFound(err)
@@ -78,6 +83,7 @@ func (s *scope) setFence(ctx context.Context, node *corev1.Node, fenced bool) er
 		next.Spec.Taints = append(next.Spec.Taints,
 			corev1.Taint{Key: rookapi.FenceTaint, Value: s.namespace, Effect: corev1.TaintEffectPreferNoSchedule})
 	}
+
 	patch := client.MergeFromWithOptions(node, client.MergeFromWithOptimisticLock{})
 	if err := s.Client.Patch(ctx, next, patch); err != nil {
 		return fmt.Errorf("updating the taints of node %s: %w", node.Name, err)
@@ -94,10 +100,13 @@ func (s *scope) createTrigger(ctx context.Context) error {
 			continue
 		}
 		owner.BlockOwnerDeletion = nil
-		return client.IgnoreAlreadyExists(s.Client.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
-			Namespace: s.namespace, Name: triggerName, OwnerReferences: []metav1.OwnerReference{*owner},
-			Labels: map[string]string{jobs.LabelComponent: "trigger"},
-		}}))
+		trigger := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
+			Namespace:       s.namespace,
+			Name:            triggerName,
+			OwnerReferences: []metav1.OwnerReference{*owner},
+			Labels:          map[string]string{jobs.LabelComponent: "trigger"},
+		}}
+		return client.IgnoreAlreadyExists(s.Client.Create(ctx, trigger))
 	}
 	return nil
 }

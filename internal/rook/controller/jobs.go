@@ -33,18 +33,26 @@ func (e jobPendingError) Error() string { return "Waiting for the Pod of Job " +
 // startJobs creates the Jobs in which the controller runs commands for the OSD.
 func (o *operation) startJobs(ctx context.Context, record replace.Record) error {
 	o.builder = jobs.Builder{
-		Settings: record.Pod, Namespace: o.namespace, Node: record.Node, AgentImage: o.AgentImage,
-		Metadata: o.cluster.PodMetadata(),
+		Settings:   record.Pod,
+		Namespace:  o.namespace,
+		Node:       record.Node,
+		AgentImage: o.AgentImage,
+		Metadata:   o.cluster.PodMetadata(),
 	}
-	return errors.Join(o.ensureJob(ctx, o.builder.Ceph()), o.ensureJob(ctx, o.builder.Host()))
+
+	cephErr := o.ensureJob(ctx, o.builder.Ceph())
+	hostErr := o.ensureJob(ctx, o.builder.Host())
+	return errors.Join(cephErr, hostErr)
 }
 
 func (s *scope) ensureJob(ctx context.Context, job *batchv1.Job) error {
 	if s.neededJobs[job.Name] {
 		return nil
 	}
+
 	s.neededJobs[job.Name] = true
-	switch existing := s.job(job.Name); {
+	existing := s.job(job.Name)
+	switch {
 	case existing == nil:
 		return client.IgnoreAlreadyExists(s.Client.Create(ctx, job))
 	case jobs.IsFinished(existing): // its Pod was evicted; the next reconcile creates the Job again
@@ -63,17 +71,19 @@ func (s *scope) deleteJob(ctx context.Context, job *batchv1.Job) error {
 }
 
 // deleteUnneededJobs keeps prepare Jobs until their replacement ends, so that the user can read their logs.
-func (s *scope) deleteUnneededJobs(ctx context.Context) (err error) {
+func (s *scope) deleteUnneededJobs(ctx context.Context) error {
 	recorded := map[string]bool{}
 	for id := range s.journal.records {
 		recorded[strconv.Itoa(id)] = true
 	}
+
+	var errs []error
 	for _, job := range s.jobs {
 		if !s.neededJobs[job.Name] && !recorded[job.Labels[jobs.LabelOSD]] {
-			err = errors.Join(err, s.deleteJob(ctx, &job))
+			errs = append(errs, s.deleteJob(ctx, &job))
 		}
 	}
-	return err
+	return errors.Join(errs...)
 }
 
 func (s *scope) podsOf(ctx context.Context, job string) ([]corev1.Pod, error) {
@@ -95,21 +105,25 @@ func (s *scope) isProvisioning(ctx context.Context, job *batchv1.Job) (bool, err
 	if jobs.IsFinished(job) {
 		return false, nil
 	}
+
 	found, err := s.podsOf(ctx, job.Name)
 	found = slices.DeleteFunc(found, func(pod corev1.Pod) bool {
 		return !metav1.IsControlledBy(&pod, job) || hasTerminated(pod)
 	})
-	return len(found) == 0 || slices.ContainsFunc(found, func(pod corev1.Pod) bool {
-		return pods.TaskPhase(&pod, rookPrepareContainer) != corev1.PodSucceeded
-	}), err
+
+	hasFinished := len(found) > 0 && lists.All(found, func(pod corev1.Pod) bool {
+		return pods.TaskPhase(&pod, rookPrepareContainer) == corev1.PodSucceeded
+	})
+	return !hasFinished, err
 }
 
-// observePrepareJob also considers the Pods, which can outlive a deleted Job.
+// observePrepareJob returns the state of a prepare Job. It also considers the Pods, which can outlive a deleted Job.
 func (s *scope) observePrepareJob(ctx context.Context, name string) (replace.Job, error) {
 	found, err := s.podsOf(ctx, name)
 	if err != nil {
 		return replace.Job{}, err
 	}
+
 	var result agent.Result
 	for _, pod := range found {
 		if !pods.TaskEnded(&pod, jobs.Container) {
@@ -119,6 +133,7 @@ func (s *scope) observePrepareJob(ctx context.Context, name string) (replace.Job
 			_ = json.Unmarshal([]byte(container.State.Terminated.Message), &result) // a killed Pod leaves no result
 		}
 	}
+
 	if job := s.job(name); len(found) == 0 && (job == nil || !jobs.IsFinished(job)) {
 		return replace.Job{Running: job != nil}, nil
 	}
@@ -134,12 +149,24 @@ func (s *scope) execIn(ctx context.Context, name string, argv ...string) ([]byte
 	if err != nil {
 		return nil, err
 	}
+
 	job := s.job(name)
+	if job == nil {
+		return nil, jobPendingError{name}
+	}
+
 	for _, pod := range found {
-		switch container := pods.Container(&pod, jobs.Container); {
-		case job == nil || !metav1.IsControlledBy(&pod, job) || pod.DeletionTimestamp != nil || container == nil:
+		container := pods.Container(&pod, jobs.Container)
+		if !metav1.IsControlledBy(&pod, job) || pod.DeletionTimestamp != nil || container == nil {
+			continue
+		}
+
+		switch {
 		case container.State.Terminated != nil: // a sidecar would keep the Job from failing
-			return nil, cmp.Or(s.deleteJob(ctx, job), error(jobPendingError{name}))
+			if err := s.deleteJob(ctx, job); err != nil {
+				return nil, err
+			}
+			return nil, jobPendingError{name}
 		case container.State.Running != nil && !hasTerminated(pod):
 			return s.Exec(ctx, &pod, argv)
 		}
@@ -148,7 +175,7 @@ func (s *scope) execIn(ctx context.Context, name string, argv ...string) ([]byte
 }
 
 func (o *operation) ceph() ceph.Client {
-	if o.toolbox != nil {
+	if o.isPreview() {
 		return o.toolbox
 	}
 	return func(ctx context.Context, args ...string) ([]byte, error) {
@@ -165,12 +192,14 @@ func (e hungDiskError) Error() string { return replace.HungDisk(e.record).Cause 
 // timedOut matches the time limit of a command in the agent, and that of the whole exec, which kills the agent.
 var timedOut = regexp.MustCompile(`context deadline exceeded|exit code 137`)
 
+// scan returns the node's disks and the OSD that owns each. It returns a hungDiskError if the scan times out.
 func (o *operation) scan(
 	ctx context.Context, record replace.Record, osdMap ceph.OSDMap,
 ) (inventory disks.Inventory, err error) {
-	if o.toolbox != nil {
+	if o.isPreview() {
 		return inventory, errPreview
 	}
+
 	out, err := o.execIn(ctx, o.builder.Host().Name, agent.Program, agent.CommandScan)
 	switch {
 	case err == nil:

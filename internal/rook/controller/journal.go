@@ -27,7 +27,9 @@ type journal struct {
 
 func emptyJournal(namespace string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: JournalName, Labels: map[string]string{jobs.LabelComponent: "journal"},
+		Namespace: namespace,
+		Name:      JournalName,
+		Labels:    map[string]string{jobs.LabelComponent: "journal"},
 	}}
 }
 
@@ -37,6 +39,7 @@ func loadJournal(ctx context.Context, live client.Reader, writer client.Writer, 
 		j.object = emptyJournal(namespace)
 		return j, client.IgnoreNotFound(err)
 	}
+
 	for key, text := range j.object.Data {
 		var record replace.Record
 		if err := json.Unmarshal([]byte(text), &record); err != nil {
@@ -53,10 +56,12 @@ func (j *journal) save(ctx context.Context, record replace.Record) (bool, error)
 	if err != nil || j.object.Data[ceph.Name(record.OSD)] == string(encoded) {
 		return false, err
 	}
+
 	next := j.object.DeepCopy()
 	if next.Data == nil {
 		next.Data = map[string]string{}
 	}
+
 	next.Data[ceph.Name(record.OSD)] = string(encoded)
 	if err := j.write(ctx, next); err != nil {
 		return false, err
@@ -75,6 +80,7 @@ func (j *journal) forget(ctx context.Context, id int) error {
 	return nil
 }
 
+// write creates or updates the ConfigMap, or deletes it if it has no records left.
 func (j *journal) write(ctx context.Context, next *corev1.ConfigMap) (err error) {
 	switch {
 	case next.ResourceVersion == "":
@@ -88,6 +94,7 @@ func (j *journal) write(ctx context.Context, next *corev1.ConfigMap) (err error)
 	if err != nil {
 		return fmt.Errorf("writing the journal: %w", err)
 	}
+
 	j.object = next
 	return nil
 }

@@ -27,6 +27,7 @@ type cluster struct {
 	object unstructured.Unstructured
 }
 
+// hazard returns the setting that makes the recorded kind of replacement unsafe, or "".
 func (c *cluster) hazard(record replace.Record) string {
 	switch {
 	case !record.Assisted:
@@ -51,8 +52,10 @@ func (o *operation) readCluster(ctx context.Context, name string) error {
 	if err := o.Live.Get(ctx, o.key(name), &c.object); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	encoded, err := c.object.MarshalJSON()
-	if err := errors.Join(err, json.Unmarshal(encoded, &c.Cluster)); err != nil {
+
+	encoded, encodeErr := c.object.MarshalJSON()
+	decodeErr := json.Unmarshal(encoded, &c.Cluster)
+	if err := errors.Join(encodeErr, decodeErr); err != nil {
 		return fmt.Errorf("parsing CephCluster %s: %w", name, err)
 	}
 	o.cluster = c
@@ -65,10 +68,12 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	if err := o.observeKubernetes(ctx, &in); err != nil {
 		return replace.Plan{}, err
 	}
+
 	end := in.End(replace.ReasonAbandoned, "The Ceph cluster was deleted or recreated. No disk was erased.")
 	if o.cluster == nil {
 		return end, nil
 	}
+
 	// After an upgrade of Rook, the controller finishes only a disk that it is already preparing.
 	in.Record.Assisted = o.support == rookapi.Native && record.Attempt == nil && record.Prepared == nil
 	if record.Assisted && !in.Record.Assisted {
@@ -77,6 +82,7 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 	if err := o.startJobs(ctx, record); err != nil {
 		return replace.Plan{}, err
 	}
+
 	// The OSD map must be newer than the state of the prepare Job, or a success would look like a failure.
 	osdMap, err := o.ceph().OSDMap(ctx)
 	if err != nil || osdMap.FSID != record.FSID {
@@ -88,22 +94,30 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 // decide scans the node before it queries the other OSDs, so that their answers are as recent as possible.
 func (o *operation) decide(ctx context.Context, in replace.Input, osdMap ceph.OSDMap) (replace.Plan, error) {
 	record := in.Record
-	in.Slot, in.Flags = osdMap.Slots[o.id], osdMap.Flags
+	in.Slot = osdMap.Slots[o.id]
+	in.Flags = osdMap.Flags
 	if err := o.completeInspection(ctx, &in); err != nil {
 		return replace.Plan{}, err
 	}
+
 	in.Hazard = cmp.Or(in.Hazard, o.cluster.hazard(in.Record))
-	in.Selector, in.Agent = o.cluster.Selector(record.Node, record.Hostname), o.agentCommand()
+	in.Selector = o.cluster.Selector(record.Node, record.Hostname)
+	in.Agent = o.agentCommand()
 	scanErr := o.observeDisks(ctx, &in, osdMap)
-	if isGone := in.Slot.Destroyed || in.Slot.UUID != record.UUID; isGone && scanErr != nil {
+	isGone := in.Slot.Destroyed || in.Slot.UUID != record.UUID
+	if isGone && scanErr != nil {
 		return replace.Plan{}, scanErr
 	}
+
 	in.Hung = in.Hung || scanErr != nil // the rule must still be able to start the OSD again
 	if err := o.observeDrain(ctx, &in); err != nil {
 		return replace.Plan{}, err
 	}
+
 	plan := replace.Decide(in)
-	if _, hung := errors.AsType[hungDiskError](scanErr); !hung && plan.Wait.Gate == replace.HungDisk(record).Gate {
+	// A scan that failed for another reason must not be reported as a hung disk.
+	_, hung := errors.AsType[hungDiskError](scanErr)
+	if !hung && plan.Wait.Gate == replace.HungDisk(record).Gate {
 		return plan, scanErr
 	}
 	return plan, nil
@@ -117,15 +131,20 @@ func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (e
 		rookJobs batchv1.JobList
 		osdPods  corev1.PodList
 	)
+
 	namespace := client.InNamespace(o.namespace)
-	if err := errors.Join(
-		client.IgnoreNotFound(o.Live.Get(ctx, client.ObjectKey{Name: in.Record.Node}, &node)),
-		o.readCluster(ctx, in.Record.Cluster),
-		o.Live.List(ctx, &rookJobs, namespace, client.MatchingLabels{"app": "rook-ceph-osd-prepare"}),
-		o.Live.List(ctx, &osdPods, namespace, client.MatchingLabels{rookapi.LabelOSD: strconv.Itoa(o.id)}),
-	); err != nil || o.cluster == nil {
+	nodeErr := client.IgnoreNotFound(o.Live.Get(ctx, client.ObjectKey{Name: in.Record.Node}, &node))
+	clusterErr := o.readCluster(ctx, in.Record.Cluster)
+	jobsErr := o.Live.List(ctx, &rookJobs, namespace, client.MatchingLabels{"app": "rook-ceph-osd-prepare"})
+	podsErr := o.Live.List(ctx, &osdPods, namespace, client.MatchingLabels{rookapi.LabelOSD: strconv.Itoa(o.id)})
+	if err := errors.Join(nodeErr, clusterErr, jobsErr, podsErr); err != nil {
 		return err
 	}
+
+	if o.cluster == nil {
+		return nil
+	}
+
 	for _, job := range rookJobs.Items {
 		selected := slices.Collect(maps.Values(job.Spec.Template.Spec.NodeSelector))
 		if !slices.Contains(selected, in.Record.Hostname) {
@@ -139,7 +158,9 @@ func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (e
 			in.RookJob = job.Name
 		}
 	}
-	in.Tainted, in.RookCaughtUp = fenceOwner(&node) == o.namespace, o.cluster.IsCaughtUp()
+
+	in.Tainted = fenceOwner(&node) == o.namespace
+	in.RookCaughtUp = o.cluster.IsCaughtUp()
 	in.NodeGone = node.UID == ""
 	in.Pods = len(slices.DeleteFunc(osdPods.Items, hasTerminated))
 	o.journal.observeOthers(o.id, in)
@@ -149,22 +170,27 @@ func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (e
 	return err
 }
 
+// observeOthers sets NodeBusy and Others from the records of the other OSDs.
 func (j *journal) observeOthers(osd int, in *replace.Input) {
 	for id, other := range j.records {
 		if id == osd {
 			continue
 		}
-		in.NodeBusy = in.NodeBusy || other.Node == in.Record.Node && other.Attempt != nil
+		if other.Node == in.Record.Node && other.Attempt != nil {
+			in.NodeBusy = true
+		}
 		if other.IsWithdrawn() {
 			in.Others = append(in.Others, id)
 		}
 	}
 }
 
+// observeDisks scans the node if the decision needs that, and pairs its blank disks with the OSDs that wait for one.
 func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap ceph.OSDMap) error {
 	if !in.NeedsScan() && !in.NeedsNewDisk() {
 		return nil
 	}
+
 	inventory, err := o.scan(ctx, in.Record, osdMap)
 	if err != nil {
 		return err
@@ -173,6 +199,7 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 		in.Record.NewDisk = diskOf(inventory, in.Slot)
 		return nil
 	}
+
 	record := in.Record
 	vacancies := []disks.Vacancy{record.Vacancy(true, in.OSD.AllowSmaller)}
 	for id, other := range o.journal.records {
@@ -182,6 +209,7 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 			vacancies = append(vacancies, other.Vacancy(isAnnounced && other.Prepared == nil, osd.AllowSmaller))
 		}
 	}
+
 	in.Match = disks.Pair(vacancies, inventory.Disks, in.Selector)[o.id]
 	db, _ := inventory.Volume(record.Layout.DB)
 	in.DBMissing = record.Layout.DB != "" && !db.IsDBOf(record.FSID, o.id)

@@ -17,6 +17,8 @@ import (
 
 var errPreview = errors.New("a preview cannot scan the node")
 
+func (o *operation) isPreview() bool { return o.toolbox != nil }
+
 // Preview predicts the response to the request on an OSD's Deployment, which need not be stored. It only reads, and
 // knows the disks only from Ceph's metadata.
 func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv1.Deployment) (preview.Steps, error) {
@@ -30,6 +32,7 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 	if o.support == rookapi.Unknown {
 		return preview.Only(preview.Unknown, replace.UnknownRook(d).Cause), nil
 	}
+
 	o.toolbox = toolbox
 	in := replace.Input{Namespace: d.Namespace, OSD: rookapi.Describe(d)}
 	record, rejection, err := o.validate(ctx)
@@ -37,19 +40,23 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 		in.Record = record
 		err = observeReplicas(ctx, o.ceph(), &in, func(context.Context, ceph.ScrubHistory) error { return nil })
 	}
+
 	switch {
 	case err != nil:
 		return preview.Only(preview.Unknown, fmt.Sprint("Cannot query Ceph: ", err)), nil
 	case rejection != "":
-		return previewRejection(o, record, rejection), nil
+		return o.previewRejection(record, rejection), nil
 	}
-	in.Record.Assisted, in.Record.Degraded = o.support == rookapi.Native, in.NeedsEvidence()
-	in.Hazard, in.Selector = o.cluster.hazard(in.Record), o.cluster.Selector(record.Node, record.Hostname)
+
+	in.Record.Assisted = o.support == rookapi.Native
+	in.Record.Degraded = in.NeedsEvidence()
+	in.Hazard = o.cluster.hazard(in.Record)
+	in.Selector = o.cluster.Selector(record.Node, record.Hostname)
 	o.journal.observeOthers(o.id, &in)
 	return replace.Preview(in), nil
 }
 
-func previewRejection(o *operation, record replace.Record, rejection string) preview.Steps {
+func (o *operation) previewRejection(record replace.Record, rejection string) preview.Steps {
 	switch {
 	case o.support == rookapi.Native:
 		return preview.Only(preview.Unknown, replace.LeftToRook(o.deployment, rejection).Cause)
@@ -66,17 +73,20 @@ func previewOperation(ctx context.Context, c client.Reader, d *appsv1.Deployment
 		nodes       corev1.NodeList
 		operator    appsv1.Deployment
 	)
+
 	s := &scope{Reconciler: &Reconciler{Live: c}, namespace: d.Namespace}
 	o := &operation{scope: s, deployment: d}
 	o.id, _ = rookapi.IDOf(d)
-	journal, err := loadJournal(ctx, c, nil, d.Namespace)
-	err = errors.Join(err,
-		c.List(ctx, &deployments, client.InNamespace(d.Namespace), client.HasLabels{rookapi.LabelCluster}),
-		c.List(ctx, &nodes, client.MatchingLabels(d.Spec.Template.Spec.NodeSelector)),
-		client.IgnoreNotFound(c.Get(ctx, s.key(rookOperator), &operator)),
-		o.readOwner(ctx),
-	)
-	s.deployments, s.nodes, s.journal = deployments.Items, nodes.Items, journal
+
+	journal, journalErr := loadJournal(ctx, c, nil, d.Namespace)
+	deploymentsErr := c.List(ctx, &deployments, client.InNamespace(d.Namespace), client.HasLabels{rookapi.LabelCluster})
+	nodesErr := c.List(ctx, &nodes, client.MatchingLabels(d.Spec.Template.Spec.NodeSelector))
+	operatorErr := client.IgnoreNotFound(c.Get(ctx, s.key(rookOperator), &operator))
+	ownerErr := o.readOwner(ctx)
+
+	s.deployments = deployments.Items
+	s.nodes = nodes.Items
+	s.journal = journal
 	s.support = rookapi.SupportOf(rookapi.Versions(&operator, deployments.Items))
-	return o, err
+	return o, errors.Join(journalErr, deploymentsErr, nodesErr, operatorErr, ownerErr)
 }

@@ -59,24 +59,29 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 	if err != nil {
 		return reconcile.Result{}, err
 	}
+
 	var result reconcile.Result
-	ids, failed := s.activeOSDs(), false
+	ids := s.activeOSDs()
+	failed := false
 	for _, id := range ids {
 		op := &operation{scope: s, id: id}
 		delay, err := op.step(ctx)
 		if err != nil {
-			delay, failed = op.handleError(ctx, err), true
+			delay = op.handleError(ctx, err)
+			failed = true
 		}
 		if delay > 0 && (result.IsZero() || delay < result.RequeueAfter) {
 			result.RequeueAfter = delay
 		}
 	}
+
 	s.forgetReportsExcept(ids)
-	err = s.syncFences(ctx)
+	fenceErr := s.syncFences(ctx)
+	var jobsErr error
 	if !failed { // a failed step may not have named its Jobs
-		err = errors.Join(err, s.deleteUnneededJobs(ctx))
+		jobsErr = s.deleteUnneededJobs(ctx)
 	}
-	if err != nil {
+	if err := errors.Join(fenceErr, jobsErr); err != nil {
 		return reconcile.Result{}, err
 	}
 	return result, nil
@@ -91,21 +96,28 @@ func (r *Reconciler) load(ctx context.Context, namespace string) (*scope, error)
 		jobList     batchv1.JobList
 		operator    appsv1.Deployment
 	)
+
 	in := client.InNamespace(namespace)
-	if err := errors.Join(
-		r.Client.List(ctx, &deployments, in),
-		r.Client.List(ctx, &nodes),
-		r.Live.List(ctx, &jobList, in, client.HasLabels{jobs.LabelComponent}),
-		client.IgnoreNotFound(r.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: rookOperator}, &operator)),
-	); err != nil {
+	deploymentsErr := r.Client.List(ctx, &deployments, in)
+	nodesErr := r.Client.List(ctx, &nodes)
+	jobsErr := r.Live.List(ctx, &jobList, in, client.HasLabels{jobs.LabelComponent})
+	operatorErr := r.Live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: rookOperator}, &operator)
+	if err := errors.Join(deploymentsErr, nodesErr, jobsErr, client.IgnoreNotFound(operatorErr)); err != nil {
 		return nil, err
 	}
+
 	reported, _ := r.reports.LoadOrStore(namespace, map[int]report{})
 	journal, err := loadJournal(ctx, r.Live, r.Client, namespace)
 	return &scope{
-		Reconciler: r, namespace: namespace, deployments: deployments.Items, nodes: nodes.Items, jobs: jobList.Items,
-		journal: journal, support: rookapi.SupportOf(rookapi.Versions(&operator, deployments.Items)),
-		reported: reported.(map[int]report), neededJobs: map[string]bool{},
+		Reconciler:  r,
+		namespace:   namespace,
+		deployments: deployments.Items,
+		nodes:       nodes.Items,
+		jobs:        jobList.Items,
+		journal:     journal,
+		support:     rookapi.SupportOf(rookapi.Versions(&operator, deployments.Items)),
+		reported:    reported.(map[int]report),
+		neededJobs:  map[string]bool{},
 	}, err
 }
 
@@ -142,18 +154,22 @@ type operation struct {
 // step returns the delay before the next step, or zero if only a change to the Deployment can lead to one.
 func (o *operation) step(ctx context.Context) (time.Duration, error) {
 	var err error
-	if o.deployment, err = o.readDeployment(ctx); err != nil {
+	o.deployment, err = o.readDeployment(ctx)
+	if err != nil {
 		return 0, err
 	}
+
 	record, accepted := o.journal.records[o.id]
 	if !accepted {
 		return o.admit(ctx)
 	}
+
 	plan, err := o.plan(ctx, record)
 	if err != nil {
 		o.retract = record.Offered && !record.Assisted // the rule is no longer known to hold
 		return 0, err
 	}
+
 	changed, err := o.journal.save(ctx, plan.Record)
 	if err == nil {
 		err = o.act(ctx, plan)
@@ -164,6 +180,7 @@ func (o *operation) step(ctx context.Context) (time.Duration, error) {
 	return o.pollPeriod(plan.Wait), err
 }
 
+// pollPeriod returns the interval between checks of a wait. It is short only for the waits that should end soon.
 func (o *operation) pollPeriod(w wait.Wait) time.Duration {
 	long := []string{replace.ReasonDraining, replace.ReasonBackfilling, replace.ReasonRetrying, replace.ReasonBlocked}
 	isOpenEnded := w.Gate.Patience == 0 || w.Gate.Patience == wait.Unlimited
@@ -182,6 +199,7 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nextStep // the controller is shutting down
 	}
+
 	w := gateStepSucceeded.Closedf("The last step failed and will be retried: %v", err).
 		With(wait.Do("Check the OSD's Kubernetes node, and Ceph's monitors and manager", "ceph", "status"))
 	if pending, ok := errors.AsType[jobPendingError](err); ok {
@@ -191,9 +209,11 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 	if hung, ok := errors.AsType[hungDiskError](err); ok {
 		w = replace.HungDisk(hung.record)
 	}
+
 	if o.journal.records[o.id].Offered {
 		w = w.With(replace.WayBack(o.regarding()))
 	}
+
 	waits := o.publish(w)
 	o.report(waits)
 	_ = o.patchDeployment(ctx, waits, nil) // the event has the same text, and the next step writes this again

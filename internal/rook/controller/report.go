@@ -30,13 +30,16 @@ type report struct {
 	decided common.Waits
 }
 
+// regarding returns the Deployment that events and remedies refer to, even if it no longer exists.
 func (o *operation) regarding() *appsv1.Deployment {
 	return cmp.Or(o.deployment, rookapi.Ref(o.namespace, o.id))
 }
 
+// publish returns the wait in its published form. A wait that was reported before keeps its start time.
 func (o *operation) publish(w wait.Wait) common.Waits {
 	last := o.reported[o.id]
-	return replace.Publish(o.id, slices.Concat(rookapi.Waits(o.regarding()), last.waits, last.decided), o.Clock.Now(), w)
+	previous := slices.Concat(rookapi.Waits(o.regarding()), last.waits, last.decided)
+	return replace.Publish(o.id, previous, o.Clock.Now(), w)
 }
 
 // report updates the metrics, and emits an event if the wait is new.
@@ -46,12 +49,13 @@ func (o *operation) report(waits common.Waits) {
 	}
 	last := o.reported[o.id].waits
 	o.remember(waits)
-	if next := waits[0]; needsEvent(last, waits) {
+	if needsEvent(last, waits) {
+		next := waits[0]
 		o.emit(next.Gate, replace.Notice{Reason: next.Reason, Note: wait.Message(waits), Warning: isWarning(next)})
 	}
 }
 
-// isWarning excludes the swap, which every replacement needs.
+// isWarning reports whether the wait needs the user for anything but the swap, which every replacement needs.
 func isWarning(w common.Wait) bool { return w.NeedsUser && w.Reason != replace.ReasonReadyForSwap }
 
 // emit emits the notice, if there is one, on the Deployment and the CephCluster.
@@ -59,11 +63,14 @@ func (o *operation) emit(action string, notice replace.Notice) {
 	if notice.Reason == "" {
 		return
 	}
+
 	emit := events.Recorder.Action
 	if notice.Warning {
 		emit = events.Recorder.Warning
 	}
-	reason, note := EventPrefix+notice.Reason, ceph.Name(o.id)+": "+notice.Note
+
+	reason := EventPrefix + notice.Reason
+	note := ceph.Name(o.id) + ": " + notice.Note
 	emit(o.Events, o.regarding(), nil, reason, action, note)
 	if o.cluster != nil {
 		unlogged := events.Recorder{Events: o.Events.Events}
@@ -77,11 +84,13 @@ func (o *operation) remember(waits common.Waits) {
 	if gate := waits[0].Gate; gate == gateStepSucceeded.Name || gate == gateJobRunning.Name {
 		next.decided = o.reported[o.id].decided
 	}
+
 	o.reported[o.id] = next
 	progressing := metav1.Condition{Type: "Progressing", Status: metav1.ConditionTrue, Reason: wait.Reason(waits)}
 	if isWarning(waits[0]) {
 		progressing.Status = metav1.ConditionFalse
 	}
+
 	key := o.key(rookapi.DeploymentName(o.id))
 	o.Metrics.Conditions(metricKind, key, []metav1.Condition{progressing})
 	o.Metrics.Waits(metricKind, key, waits)

@@ -69,10 +69,12 @@ func Cached() map[client.Object]cache.ByObject {
 func dropUnusedFields(object any) (any, error) {
 	switch o := object.(type) {
 	case *corev1.Node:
-		o.ManagedFields, o.Status = nil, corev1.NodeStatus{}
+		o.ManagedFields = nil
+		o.Status = corev1.NodeStatus{}
 	case *appsv1.Deployment:
 		delete(o.Annotations, "banzaicloud.com/last-applied")
-		o.ManagedFields, o.Spec.Template.Spec = nil, corev1.PodSpec{NodeSelector: o.Spec.Template.Spec.NodeSelector}
+		o.ManagedFields = nil
+		o.Spec.Template.Spec = corev1.PodSpec{NodeSelector: o.Spec.Template.Spec.NodeSelector}
 	}
 	return object, nil
 }
@@ -84,11 +86,13 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options, 
 		if node, ok := o.(*corev1.Node); ok {
 			namespace = fenceOwner(node)
 		}
-		if namespace == "" || len(namespaces) > 0 && !slices.Contains(namespaces, namespace) {
+		isWatched := len(namespaces) == 0 || slices.Contains(namespaces, namespace)
+		if namespace == "" || !isWatched {
 			return nil
 		}
 		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: namespace}}}
 	})
+
 	options.ReconciliationTimeout = reconcileTimeout
 	return builder.ControllerManagedBy(mgr).Named("osd-replacement").WithOptions(options).
 		Watches(&appsv1.Deployment{}, byNamespace, builder.WithPredicates(predicate.Funcs{UpdateFunc: requestChanged})).
@@ -99,7 +103,8 @@ func (r *Reconciler) Setup(mgr ctrlmanager.Manager, options controller.Options, 
 
 // requestChanged ignores the controller's own status annotation, which changes throughout a drain.
 func requestChanged(e event.UpdateEvent) bool {
-	before, after := e.ObjectOld.(*appsv1.Deployment), e.ObjectNew.(*appsv1.Deployment)
+	before := e.ObjectOld.(*appsv1.Deployment)
+	after := e.ObjectNew.(*appsv1.Deployment)
 	if rookapi.Describe(before) != rookapi.Describe(after) {
 		return true
 	}

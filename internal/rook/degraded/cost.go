@@ -80,18 +80,20 @@ func RedundancyOf(v capacity.Verdict) (r Redundancy) {
 	for _, pool := range v.Pools {
 		r.Short += max(0, pool.PGCount-len(pool.PGs))
 		for _, pg := range pool.PGs {
-			if pg.Is("stale") || pg.Is("unknown") {
+			if isUnreported(pg) {
 				r.Short++
 				continue
 			}
+
 			left := len(pg.Complete)
 			if left >= pool.AllPlaces {
 				continue
 			}
+
 			r.Short++
 			if spare := left - pool.K; r.Summary == "" || spare < fewest {
-				fewest, r.Summary = spare, fmt.Sprintf("Pool %s has %d of %d %ss.",
-					pool.Name, left, pool.Size, pool.Unit())
+				fewest = spare
+				r.Summary = fmt.Sprintf("Pool %s has %d of %d %ss.", pool.Name, left, pool.Size, pool.Unit())
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/capacity"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
@@ -46,7 +47,7 @@ type Request struct {
 	ceph.Placement
 	OSD    int
 	Health Health
-	// Room is the result of room.Check.
+	// Room is the result of capacity.Check.
 	Room capacity.Verdict
 	// NoSpare is the consent to keep only min_size replicas.
 	NoSpare bool
@@ -75,6 +76,9 @@ type Verdict struct {
 	NeedsRepair bool
 }
 
+// spareReplicas is what a PG keeps beyond the K that hold its data, so that one more fault loses nothing.
+const spareReplicas = 1
+
 // required returns the number of replicas or shards that each PG of the pool must keep.
 func (r Request) required(pool ceph.Pool) int {
 	switch {
@@ -83,14 +87,15 @@ func (r Request) required(pool ceph.Pool) int {
 	case r.NoSpare:
 		return max(pool.MinSize, pool.K)
 	}
-	return max(pool.MinSize, pool.K+1)
+	return max(pool.MinSize, pool.K+spareReplicas)
 }
 
 // Judged returns the pools that can use the OSD, or still do after a change of their rule.
 func (r Request) Judged() []ceph.Pool {
-	return slices.DeleteFunc(slices.Clone(r.Pools), func(pool ceph.Pool) bool {
+	return lists.Filter(r.Pools, func(pool ceph.Pool) bool {
 		canUse := slices.ContainsFunc(r.Room.Pools, func(p capacity.Pool) bool { return p.Name == pool.Name })
-		return !canUse && !slices.ContainsFunc(pool.PGs, func(pg ceph.PG) bool { return slices.Contains(pg.Acting, r.OSD) })
+		isOnOSD := func(pg ceph.PG) bool { return slices.Contains(pg.Acting, r.OSD) }
+		return canUse || slices.ContainsFunc(pool.PGs, isOnOSD)
 	})
 }
 
@@ -121,11 +126,13 @@ func (r Request) Check() Verdict {
 	for _, pool := range r.Pools {
 		verdicts = append(verdicts, checkReports(pool)...)
 	}
+
 	for _, pool := range r.Judged() {
 		for _, pg := range pool.PGs {
 			verdicts = append(verdicts, r.checkPG(pool, pg))
 		}
 	}
+
 	pending := ""
 	for _, verdict := range verdicts {
 		if verdict.Refusal != "" {
@@ -147,12 +154,14 @@ func (r Request) Forecast() Verdict {
 	return verdict
 }
 
+// checkOSDs checks the state of the OSDs. Like the other checks, it returns the zero Verdict if it has no objection.
 func (r Request) checkOSDs() Verdict {
 	for _, id := range r.Room.Peers {
 		if r.Health != Dead && slices.Contains(r.Others, id) {
 			return Verdict{Refusal: "the replacement of " + ceph.Name(id) + " must be completed or cancelled first"}
 		}
 	}
+
 	for _, id := range r.Survivors() {
 		if !slices.Contains(r.Answered, id) {
 			return Verdict{
@@ -161,6 +170,7 @@ func (r Request) checkOSDs() Verdict {
 			}
 		}
 	}
+
 	osd, exists := r.OSDs[r.OSD]
 	lingers := r.Stopped && osd.Up
 	switch {
@@ -194,6 +204,7 @@ func checkReports(pool ceph.Pool) (verdicts []Verdict) {
 	if len(pool.PGs) < pool.PGCount {
 		verdicts = append(verdicts, Verdict{Pending: "some PGs of pool " + pool.Name + " have not reported"})
 	}
+
 	for _, pg := range pool.PGs {
 		if isUnreported(pg) {
 			verdicts = append(verdicts, Verdict{Pending: nameOf(pool, pg) + doubt(pg)})
@@ -229,19 +240,24 @@ func (r Request) checkPG(pool ceph.Pool, pg ceph.PG) Verdict {
 	return r.checkReplicas(pool, pg)
 }
 
+// checkReplicas refuses unless the PG keeps enough good replicas without the OSD.
 func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
 	scrub := r.Scrubs[pg.ID]
 	if r.Doubts(pg) && !scrub.Located && !r.acceptsUnlocatedErrors() {
 		return r.locateErrors(pool, pg)
 	}
+
 	good := r.undamaged(pg)
 	if r.Health == Dead && r.NoSpare {
 		good = pg.Complete // Ceph cannot repair the PG until the OSD is replaced. Damaged states the loss.
 	}
-	left := r.countOthers(good) + max(0, r.places[pool.Name]-r.countOthers(pg.Acting))
+
+	arriving := max(0, r.places[pool.Name]-r.countOthers(pg.Acting)) // zero except in a Forecast
+	left := r.countOthers(good) + arriving
 	if left >= r.required(pool) {
 		return Verdict{}
 	}
+
 	verdict.Refusal = fmt.Sprintf("%s would keep %d of %d %ss, and needs %d",
 		nameOf(pool, pg), left, pool.Size, pool.Unit(), r.required(pool))
 	if r.countOthers(scrub.OSDs) > 0 && r.Health != Dead {
@@ -251,12 +267,14 @@ func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
 	return verdict
 }
 
+// undamaged returns the OSDs that have a complete replica of the PG without a known scrub error.
 func (r Request) undamaged(pg ceph.PG) []int {
 	return slices.DeleteFunc(slices.Clone(pg.Complete), func(id int) bool {
 		return slices.Contains(r.Scrubs[pg.ID].OSDs, id)
 	})
 }
 
+// locateErrors returns the refusal for a PG whose scrub errors could be on any OSD.
 func (r Request) locateErrors(pool ceph.Pool, pg ceph.PG) Verdict {
 	if pg.DeepScrubbed < r.ScrubAfter {
 		return Verdict{
@@ -264,6 +282,7 @@ func (r Request) locateErrors(pool ceph.Pool, pg ceph.PG) Verdict {
 			Remedy:  wait.Do("With all its OSDs up, scrub it again", "ceph", "osd", "pool", "deep-scrub", pool.Name),
 		}
 	}
+
 	return Verdict{
 		Refusal: nameOf(pool, pg) + " has scrub errors on unknown OSDs",
 		Remedy: wait.Do("With all its OSDs up, locate them. If that does not help, repair the PG",
@@ -280,18 +299,19 @@ func (r Request) acceptsUnlocatedErrors() bool {
 }
 
 func (r Request) countOthers(osds []int) int {
-	return len(slices.DeleteFunc(slices.Clone(osds), func(id int) bool { return id == r.OSD }))
+	return lists.Count(osds, func(id int) bool { return id != r.OSD })
 }
 
 // classify returns one of the PG's passing states, and one that is neither passing nor steady.
 func classify(pg ceph.PG) (passing, other string) {
 	for _, state := range pg.States {
-		switch {
-		case slices.Contains(steadyStates, state):
-		case state == "backfill_wait" && pg.Is("backfill_toofull"):
-		case slices.Contains(passingStates, state):
+		waitsForRoom := state == "backfill_wait" && pg.Is("backfill_toofull")
+		if slices.Contains(steadyStates, state) || waitsForRoom {
+			continue
+		}
+		if slices.Contains(passingStates, state) {
 			passing = state
-		default:
+		} else {
 			other = state
 		}
 	}

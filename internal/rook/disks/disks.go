@@ -67,7 +67,10 @@ func (d Disk) StableName() string {
 	if link, found := lists.Lookup(links, d.hasSerialIn); found {
 		return link
 	}
-	return cmp.Or(append(links, d.Bay(), d.Path())...)
+	if len(links) > 0 {
+		return links[0]
+	}
+	return cmp.Or(d.Bay(), d.Path())
 }
 
 func (d Disk) hasSerialIn(link string) bool {

@@ -56,12 +56,15 @@ func Pair(vacancies []Vacancy, present []Disk, selector Selector) map[int]Match 
 	vacancies = slices.SortedFunc(slices.Values(vacancies), func(a, b Vacancy) int {
 		return cmp.Or(cmp.Compare(b.Old.Bytes, a.Old.Bytes), cmp.Compare(a.OSD, b.OSD))
 	})
+
 	free := slices.SortedFunc(slices.Values(present), func(a, b Disk) int {
 		return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Bay(), b.Bay()), cmp.Compare(a.Name, b.Name))
 	})
+
 	free = slices.DeleteFunc(free, func(d Disk) bool {
 		return slices.ContainsFunc(vacancies, func(v Vacancy) bool { return v.isInBay(d) })
 	})
+
 	matches := map[int]Match{}
 	for _, v := range vacancies {
 		if !v.Open {
@@ -76,14 +79,17 @@ func Pair(vacancies []Vacancy, present []Disk, selector Selector) map[int]Match 
 	return matches
 }
 
+// choose returns the first disk that suits the vacancy, starting with the one in its bay, or the reasons why none does.
 func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 	if stale, found := lists.Lookup(present, v.isStale); found {
 		return Match{Stale: &stale}
 	}
+
 	free = lists.Filter(free, func(d Disk) bool { return v.isCandidate(d, selector) })
 	if inBay, found := lists.Lookup(present, v.isInBay); found {
 		free = append([]Disk{inBay}, free...)
 	}
+
 	lenient := v
 	lenient.AllowSmaller = true
 	for _, d := range free {
@@ -101,6 +107,7 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 	return match
 }
 
+// accept returns the match for a suitable disk, unless the vacancy is Alone and Rook could prepare another.
 func (v Vacancy) accept(d Disk, free []Disk, selector Selector) Match {
 	isRival := func(other Disk) bool { return other.ID != d.ID && other.Blank && selector.Selects(other) }
 	if rival, found := lists.Lookup(free, isRival); found && v.Alone {
@@ -114,10 +121,12 @@ func (v Vacancy) isCandidate(d Disk, selector Selector) bool {
 	if d.Blank || d.Leftover {
 		return true
 	}
-	return v.Known != nil && !slices.Contains(v.Known, d.ID) && !slices.Contains(v.Known, d.Owner) && selector.Selects(d)
+	isNew := v.Known != nil && !slices.Contains(v.Known, d.ID) && !slices.Contains(v.Known, d.Owner)
+	return isNew && selector.Selects(d)
 }
 
-// needsOnlyAWipe excludes an existing OSD whose first block is damaged.
+// needsOnlyAWipe reports whether only leftover labels rule out the disk. That is never true of an existing OSD whose
+// first block is damaged.
 func (v Vacancy) needsOnlyAWipe(d Disk, selector Selector) bool {
 	isMeant := v.isInBay(d) || selector.Selects(d)
 	return isMeant && d.Leftover && d.Owner == "" && v.misfit(d, selector) == ""
@@ -125,16 +134,19 @@ func (v Vacancy) needsOnlyAWipe(d Disk, selector Selector) bool {
 
 func (v Vacancy) isInBay(d Disk) bool { return slices.Contains(d.Links, v.Old.Bay()) }
 
+// isStale reports whether the disk may still carry a label of the vacancy's OSD ID.
 func (v Vacancy) isStale(d Disk) bool {
 	// The old disk may have been wiped and given to another OSD. A damaged label has an empty UUID.
 	identified := slices.ContainsFunc(d.OSDs, func(uuid string) bool { return uuid != "" })
-	return d.ID == v.Old.ID && !d.Blank && !identified ||
-		slices.ContainsFunc(d.OSDs, func(uuid string) bool { return slices.Contains(v.StaleUUIDs, uuid) })
+	isUnidentifiedOldDisk := d.ID == v.Old.ID && !d.Blank && !identified
+	hasStaleUUID := slices.ContainsFunc(d.OSDs, func(uuid string) bool { return slices.Contains(v.StaleUUIDs, uuid) })
+	return isUnidentifiedOldDisk || hasStaleUUID
 }
 
 // refusal returns the reason why the disk cannot fill the vacancy, or "" if it can.
 func (v Vacancy) refusal(d Disk, selector Selector) string {
-	switch misfit := v.misfit(d, selector); {
+	misfit := v.misfit(d, selector)
+	switch {
 	case d.Owner != "":
 		return "holds " + d.Owner + " of this cluster, and must stay as it is"
 	case slices.Contains(v.Faulty, d.ID):
@@ -143,7 +155,9 @@ func (v Vacancy) refusal(d Disk, selector Selector) string {
 		return "is unavailable: " + d.Unavailable
 	case misfit != "":
 		return misfit
-	case selector.Selects(d) || v.AllowRenamed && v.isInBay(d) && selector.Selects(Disk{Name: v.Old.Name}):
+	case selector.Selects(d):
+		return ""
+	case v.AllowRenamed && v.isInBay(d) && selector.Selects(Disk{Name: v.Old.Name}):
 		return ""
 	}
 	return "is not selected by the CephCluster: to use it, " + selector.Edit(v.Old, d)

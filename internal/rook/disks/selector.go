@@ -89,9 +89,10 @@ func (s Selector) Edit(old, d Disk) string {
 	// Changing the entry keeps its settings. A kernel name or a bay could meanwhile refer to another disk.
 	entry, listed := lists.Lookup(s.Devices, func(device Device) bool {
 		reference := device.Reference
-		return strings.HasPrefix(reference, byID) &&
-			(old.IsNamed(reference) || old.Serial != "" && strings.HasSuffix(reference, old.Serial))
+		hasOldSerial := old.Serial != "" && strings.HasSuffix(reference, old.Serial)
+		return strings.HasPrefix(reference, byID) && (old.IsNamed(reference) || hasOldSerial)
 	})
+
 	switch {
 	case listed:
 		return fmt.Sprintf("change the entry %s in %s to %s", entry.Reference, s.Field, d.StableName())

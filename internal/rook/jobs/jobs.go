@@ -43,9 +43,12 @@ type Settings struct {
 func SettingsOf(d *appsv1.Deployment) Settings {
 	pod := d.Spec.Template
 	return Settings{
-		Image: rookapi.Daemon(d).Image, ServiceAccount: pod.Spec.ServiceAccountName,
-		PullSecrets: pod.Spec.ImagePullSecrets, Tolerations: pod.Spec.Tolerations,
-		HostNetwork: pod.Spec.HostNetwork, Networks: pod.Annotations[multusNetworks],
+		Image:          rookapi.Daemon(d).Image,
+		ServiceAccount: pod.Spec.ServiceAccountName,
+		PullSecrets:    pod.Spec.ImagePullSecrets,
+		Tolerations:    pod.Spec.Tolerations,
+		HostNetwork:    pod.Spec.HostNetwork,
+		Networks:       pod.Annotations[multusNetworks],
 	}
 }
 
@@ -77,16 +80,19 @@ func (b Builder) Host() *batchv1.Job {
 // Prepare returns a Job that runs the request once.
 func (b Builder) Prepare(name string, request agent.PrepareRequest) *batchv1.Job {
 	job := b.job("prepare", agent.CommandLine(agent.CommandPrepare, request)...)
-	job.Name, job.Labels[LabelOSD] = name, strconv.Itoa(request.OSD)
+	job.Name = name
+	job.Labels[LabelOSD] = strconv.Itoa(request.OSD)
 	job.Spec.Template.Labels[LabelOSD] = job.Labels[LabelOSD]
 	pod := &job.Spec.Template.Spec
 	b.connect(&job.Spec.Template)
 	b.attach(pod)
+
 	// ceph-osd drops its privileges and then aborts if it cannot create this directory.
 	mount(pod, corev1.VolumeMount{Name: "run", MountPath: "/run/ceph"},
 		corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
 	pod.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: &corev1.ConfigMapEnvSource{
-		LocalObjectReference: corev1.LocalObjectReference{Name: "rook-ceph-osd-env-override"}, Optional: new(true),
+		LocalObjectReference: corev1.LocalObjectReference{Name: "rook-ceph-osd-env-override"},
+		Optional:             new(true),
 	}}}
 	pod.HostIPC = request.Layout.Encrypted // cryptsetup synchronizes with udev through semaphores
 	if request.Layout.LVM {
@@ -102,19 +108,30 @@ func named(job *batchv1.Job) *batchv1.Job {
 	return job
 }
 
+// job returns an unnamed Job that installs the agent and runs the command in the Ceph image.
 func (b Builder) job(component string, command ...string) *batchv1.Job {
 	base := corev1.Container{
 		VolumeMounts: []corev1.VolumeMount{{Name: "agent", MountPath: agent.Dir}},
 		Resources:    corev1.ResourceRequirements{Requests: podspec.Resources("10m", "64Mi")},
 		SecurityContext: &corev1.SecurityContext{
-			RunAsUser: new(nonRootUser), RunAsNonRoot: new(true), AllowPrivilegeEscalation: new(false),
-			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			RunAsUser:                new(nonRootUser),
+			RunAsNonRoot:             new(true),
+			AllowPrivilegeEscalation: new(false),
+			Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		},
 	}
-	install, main := base, *base.DeepCopy()
-	install.Name, install.Image, install.Args = "install", b.AgentImage, []string{agent.CommandInstall}
-	main.Name, main.Image, main.Command = Container, b.Image, command
+
+	install := base
+	install.Name = "install"
+	install.Image = b.AgentImage
+	install.Args = []string{agent.CommandInstall}
+
+	main := *base.DeepCopy()
+	main.Name = Container
+	main.Image = b.Image
+	main.Command = command
 	main.TerminationMessagePath = agent.ResultFile // the default would create a file in the host's /dev
+
 	labels := map[string]string{LabelComponent: component, "app.kubernetes.io/part-of": "holdfast"}
 	podMeta := metav1.ObjectMeta{Labels: labels}
 	b.Metadata.AddTo(&podMeta)
@@ -147,18 +164,21 @@ func (b Builder) connect(pod *corev1.PodTemplateSpec) {
 	if b.Networks != "" {
 		metav1.SetMetaDataAnnotation(&pod.ObjectMeta, multusNetworks, b.Networks)
 	}
+
 	secret := func(name, key string) corev1.VolumeProjection {
 		return corev1.VolumeProjection{Secret: &corev1.SecretProjection{
 			LocalObjectReference: corev1.LocalObjectReference{Name: name},
 			Items:                []corev1.KeyToPath{{Key: key, Path: key}},
 		}}
 	}
+
 	mount(&pod.Spec, corev1.VolumeMount{Name: "ceph", MountPath: agent.ConfigDir, ReadOnly: true},
 		corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
 			secret("rook-ceph-admin-keyring", "keyring"),
 			secret("rook-ceph-config", "mon_host"),
 			{ConfigMap: &corev1.ConfigMapProjection{
-				LocalObjectReference: corev1.LocalObjectReference{Name: "rook-config-override"}, Optional: new(true),
+				LocalObjectReference: corev1.LocalObjectReference{Name: "rook-config-override"},
+				Optional:             new(true),
 			}},
 		}}})
 }

@@ -43,7 +43,11 @@ func LeftToRook(d *appsv1.Deployment, rejection string) wait.Wait {
 // Assist returns a new record as that of a replacement that Rook carries out.
 func (r Record) Assist() Record {
 	wasStopped := r.Degraded && r.Fenced // by the controller, before it lost the record
-	r.Assisted, r.Fenced, r.Degraded, r.KeepIn, r.SetNoOut = true, wasStopped, wasStopped, false, false
+	r.Assisted = true
+	r.Fenced = wasStopped
+	r.Degraded = wasStopped
+	r.KeepIn = false
+	r.SetNoOut = false
 	return r
 }
 
@@ -56,6 +60,7 @@ func (in Input) assist() Plan {
 	if in.Match.Disk == nil {
 		in.Record.Triggers = 0
 	}
+
 	switch {
 	case !in.Slot.Exists:
 		return in.abandoned()
@@ -67,9 +72,11 @@ func (in Input) assist() Plan {
 	return in.followStart()
 }
 
+// followDrain handles an OSD that Rook has not destroyed yet.
 func (in Input) followDrain() Plan {
 	in.Record.Drained = !in.Slot.In && (in.Drain.Safe || in.Record.Drained)
-	switch rule := in.Rule(); {
+	rule := in.Rule()
+	switch {
 	case in.OSD.ReadyForSwap && in.OSD.InProgress && !in.Record.Degraded: // otherwise ours, from before an upgrade
 		return in.falselyAnnounced()
 	case !in.OSD.Requested:
@@ -83,7 +90,9 @@ func (in Input) followDrain() Plan {
 	case in.restart() == Start:
 		return in.do(Start)
 	}
-	in.Record.Degraded, in.Record.Fenced = false, in.Record.Offered
+
+	in.Record.Degraded = false
+	in.Record.Fenced = in.Record.Offered
 	if plan, pending := in.followAcceptance(); pending {
 		return plan
 	}
@@ -104,10 +113,11 @@ func (in Input) followCancel() Plan {
 // followAcceptance returns the wait for Rook to mark the OSD out, and false once it has.
 func (in Input) followAcceptance() (Plan, bool) {
 	if in.isMarked() {
-		return in.report(None, gateStarted, "Rook is replacing a disk on %s (%s), and marks the OSD out in its next health "+
-			"check. Do not remove the disk yet.%s", in.Record.Node, in.Record.Disk.Details(), in.keptDB()).
-			with(readRookLog, restartRook), in.Slot.In
+		plan := in.report(None, gateStarted, "Rook is replacing a disk on %s (%s), and marks the OSD out in its next health "+
+			"check. Do not remove the disk yet.%s", in.Record.Node, in.Record.Disk.Details(), in.keptDB())
+		return plan.with(readRookLog, restartRook), in.Slot.In
 	}
+
 	why := ""
 	switch {
 	case in.OSD.Paused:
@@ -115,10 +125,12 @@ func (in Input) followAcceptance() (Plan, bool) {
 	case !in.RookCaughtUp:
 		why = " Rook has not finished its reconcile."
 	}
+
 	return in.report(None, gateRookResponded, "Waiting for Rook to accept the request for the disk on %s (%s).%s",
 		in.Record.Node, in.Record.Disk.Details(), why).with(readRookLog, restartRook), true
 }
 
+// followProgress handles an OSD that Rook has marked out.
 func (in Input) followProgress() Plan {
 	switch {
 	case !in.Drain.Safe:
@@ -127,6 +139,7 @@ func (in Input) followProgress() Plan {
 		plan, _ := in.stop()
 		return plan
 	}
+
 	// The message does not change while Rook takes these steps, when a write could collide with Rook's.
 	return in.report(None, gateRookDestroyed, "The OSD is drained. Waiting for Rook to stop and destroy it.").
 		with(readRookLog, restartRook)
@@ -138,6 +151,7 @@ func (in Input) falselyAnnounced() Plan {
 		with(wait.Do("If the Deployment was rolled back, undo that"), in.deleteDeployment())
 }
 
+// followSwap handles a destroyed OSD until Rook uses the new disk.
 func (in Input) followSwap() Plan {
 	switch {
 	case in.OSD.Replicas > 0:
@@ -161,15 +175,19 @@ func (in Input) followSwap() Plan {
 
 // trigger makes Rook look at the new disk. Rook can miss it, for example by reusing a prepare Job that is running.
 func (in Input) trigger() Plan {
-	disk, action := in.Match.Disk, None
+	disk := in.Match.Disk
+	action := None
 	if in.Record.NewDisk == nil || in.Record.NewDisk.ID != disk.ID {
-		in.Record.NewDisk, in.Record.Triggers = disk, 0
+		in.Record.NewDisk = disk
+		in.Record.Triggers = 0
 	}
 	if in.Record.Triggers == 0 || in.Now.Sub(in.Record.TriggeredAt) >= triggerDelay {
 		if in.Record.Triggers >= maxTriggers {
 			return in.report(None, gateRookUsedDisk, "Rook has not used %s.", disk).with(in.readPrepareLog(), restartRook)
 		}
-		action, in.Record.Triggers, in.Record.TriggeredAt = Trigger, in.Record.Triggers+1, in.Now
+		action = Trigger
+		in.Record.Triggers++
+		in.Record.TriggeredAt = in.Now
 	}
 	return in.report(action, gateDiskPrepared, "Found %s, and triggered a reconcile so that Rook prepares it.", disk)
 }

@@ -48,7 +48,8 @@ var phases = []string{ReasonDraining, ReasonStopping, ReasonReadyForSwap, Reason
 func Publish(id int, previous common.Waits, now time.Time, w wait.Wait) common.Waits {
 	operation := wait.Operation{Name: "Replace", Step: ceph.Name(id)}
 	if i := slices.Index(phases, w.Gate.Reason); i >= 0 {
-		operation.Done, operation.Total = i, len(phases)
+		operation.Done = i
+		operation.Total = len(phases)
 	}
 	return wait.Publish(nil, previous, now, operation.Waits(w.On(ceph.Name(id))), nil)
 }
@@ -96,6 +97,7 @@ func (in Input) purge(condition string) []wait.Remedy {
 	if in.Slot.Destroyed {
 		return []wait.Remedy{wait.Do(condition+", purge the destroyed OSD", "ceph", "osd", "purge", name, "--force"), remove}
 	}
+
 	return []wait.Remedy{
 		withdraw(in.ref(), condition+", note these steps and cancel the replacement"),
 		wait.Do("Then mark the OSD out, and add another if its data has no place", "ceph", "osd", "out", name),

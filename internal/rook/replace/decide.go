@@ -148,12 +148,15 @@ type Plan struct {
 	mayPull bool
 }
 
+// do returns a plan that takes the action and keeps the previous wait.
 func (in Input) do(action Action) Plan { return Plan{Record: in.Record, Action: action} }
 
+// report returns a plan that takes the action and then waits at the gate, with a formatted cause.
 func (in Input) report(action Action, gate wait.Gate, format string, args ...any) Plan {
 	return in.await(action, gate.Closedf(format, args...))
 }
 
+// await returns a plan that takes the action and then reports the wait.
 func (in Input) await(action Action, w wait.Wait) Plan {
 	return Plan{Record: in.Record, Action: action, Wait: w}
 }
@@ -183,7 +186,8 @@ func (in Input) NeedsScan() bool {
 	if in.isRetiring() {
 		awaitsDisk = in.Record.Degraded && in.Pods == 0 && !in.Hung
 	}
-	return awaitsDisk && in.OSD.Replicas == 0 && in.Job == Job{} && !in.NodeBusy && !in.NodeGone
+	isNodeFree := in.Job == Job{} && !in.NodeBusy && !in.NodeGone
+	return awaitsDisk && in.OSD.Replicas == 0 && isNodeFree
 }
 
 // IsReplaced reports whether the Deployment runs a new OSD that is up and in.
@@ -196,9 +200,12 @@ func (in Input) isAnnounced() bool { return in.OSD.ReadyForSwap || !in.OSD.Exist
 // Decide returns the next step.
 func Decide(in Input) Plan {
 	in = in.settle()
-	return in.guardSwap(in.withDegraded(in.next()))
+	plan := in.next()
+	plan = in.withDegraded(plan)
+	return in.guardSwap(plan)
 }
 
+// next chooses the part of the replacement that the OSD's slot is in.
 func (in Input) next() Plan {
 	isRequested := in.isIntact() && in.OSD.Requested
 	needsNode := isRequested || in.Slot.Destroyed
@@ -231,6 +238,7 @@ func (in Input) stop() (Plan, bool) {
 	return plan, in.OSD.Replicas > 0 || in.Pods > 0
 }
 
+// cancel undoes the steps so far, after the user has withdrawn the request.
 func (in Input) cancel() Plan {
 	switch {
 	case in.Record.MarkedOut && !in.Slot.In:
@@ -251,6 +259,7 @@ func (in Input) handleClaim() Plan {
 	case !in.OSD.InProgress:
 		return in.abandoned()
 	}
+
 	plan := in.report(None, gateOSDUnchanged, "The OSD was purged or recreated outside this replacement, or the "+
 		"Deployment was rolled back.").with(in.deleteDeployment())
 	plan.Retract = in.OSD.ReadyForSwap
@@ -262,6 +271,7 @@ func (in Input) deleteDeployment() wait.Remedy {
 		wait.Kubectl("delete", in.ref())...)
 }
 
+// handBack starts the prepared OSD. If its Deployment cannot be rewritten, Rook has to create it again.
 func (in Input) handBack() Plan {
 	switch {
 	case in.OSD.UUID == in.Slot.UUID:
@@ -269,11 +279,13 @@ func (in Input) handBack() Plan {
 	case in.OSD.Rewritable:
 		return in.starting(HandBack)
 	}
+
 	in.Record.Fenced = false
 	if in.Tainted {
 		return in.report(None, gateNodeReleased, "The new disk is prepared. Rook recreates the Deployment once no "+
 			"other OSD on %s is waiting for a disk.", in.Record.Node)
 	}
+
 	plan := in.report(None, gateDeploymentRecreated, "Waiting for Rook to recreate the Deployment.").
 		with(readRookLog, restartRook)
 	if in.OSD.Exists {
@@ -293,13 +305,17 @@ func (in Input) starting(action Action) Plan {
 
 // awaitNewOSD handles a Deployment that refers to the new disk.
 func (in Input) awaitNewOSD() Plan {
+	// A new request can arrive before the last one has ended. Rook's own flow must accept it first, which sets InProgress.
+	hasNewRequest := in.OSD.Requested && !in.Slot.New && in.OSD.InProgress == in.Record.Assisted
 	switch {
-	case in.OSD.Requested && !in.Slot.New && in.OSD.InProgress == in.Record.Assisted:
-		return in.do(Forget) // a new request arrived before the last one ended; Rook's own flow must accept it first
+	case hasNewRequest:
+		return in.do(Forget)
 	case !in.IsReplaced():
 		return in.starting(None)
 	}
-	in.Record.Fenced, in.Record.KeepIn = false, false
+
+	in.Record.Fenced = false
+	in.Record.KeepIn = false
 	switch {
 	case in.Usage.Weight == 0:
 		return in.report(None, gateWeighted, "The new OSD is up and in, but receives no data: its CRUSH weight is 0.").

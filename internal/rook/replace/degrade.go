@@ -71,10 +71,17 @@ func (in Input) Rule() degraded.Request {
 	if in.isCommitted() && in.Record.KeepIn {
 		verdict.Overfull = true
 	}
+
 	return degraded.Request{
-		Placement: in.Placement, OSD: in.Record.OSD, Health: in.Record.Health, Room: verdict,
-		NoSpare: in.OSD.AllowNoSpare, Answered: in.Answered, ScrubHistory: in.Record.ScrubHistory, Others: in.Others,
-		Stopped: in.OSD.Replicas == 0 && in.Pods == 0,
+		Placement:    in.Placement,
+		OSD:          in.Record.OSD,
+		Health:       in.Record.Health,
+		Room:         verdict,
+		NoSpare:      in.OSD.AllowNoSpare,
+		Answered:     in.Answered,
+		ScrubHistory: in.Record.ScrubHistory,
+		Others:       in.Others,
+		Stopped:      in.OSD.Replicas == 0 && in.Pods == 0,
 	}
 }
 
@@ -84,7 +91,10 @@ func (in Input) noRoom(rule degraded.Request, allow wait.Remedy) wait.Wait {
 	if in.Record.Assisted {
 		w.Cause += " Rook does not check this, and its drain does not end."
 	}
-	if rule.NoSpare = true; rule.Shortfall() != "" {
+
+	// The consent is offered only if the most lenient rule could hold.
+	rule.NoSpare = true
+	if rule.Shortfall() != "" {
 		w.Cause += " A degraded replacement is not possible: " + rule.Shortfall() + "."
 		return w
 	}
@@ -96,14 +106,16 @@ func lostReplicas(rule degraded.Request) loss.Item {
 	return loss.Whole("the OSD's replicas of", degraded.Loss(rule.Room).Objects())
 }
 
-// refusal offers the further consent only if it would help.
+// refusal returns the wait for a verdict that refuses. It offers to continue without a spare only if that would help.
 func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wait {
 	w := gateDegradedSafe.Closedf("A degraded replacement is not safe: %s.", verdict.Refusal).With(verdict.Remedy)
 	if verdict.Remedy.Text == "" {
 		w = w.With(checkCeph)
 	}
+
 	w = w.With(in.repeatAsDead(rule, verdict))
-	if rule.NoSpare = true; !in.OSD.AllowNoSpare && rule.Forecast().Refusal == "" {
+	rule.NoSpare = true
+	if !in.OSD.AllowNoSpare && rule.Forecast().Refusal == "" {
 		text := "Or continue without a spare, so that one more fault loses data"
 		if len(rule.Suspects()) > 0 {
 			text += ". The old disk may also have the only good copy of the objects with scrub errors"
@@ -116,8 +128,14 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 
 // repeatAsDead returns a remedy if the rule could accept a dead disk. The new request inherits the scrub errors.
 func (in Input) repeatAsDead(rule degraded.Request, verdict degraded.Verdict) wait.Remedy {
-	switch rule.Health, rule.NoSpare = degraded.Dead, true; {
-	case rule.OSDs[rule.OSD].Up || in.Record.Offered || in.Record.Health == degraded.Dead || rule.Check().Refusal != "":
+	if rule.OSDs[rule.OSD].Up || in.Record.Offered || in.Record.Health == degraded.Dead {
+		return wait.Remedy{}
+	}
+
+	rule.Health = degraded.Dead
+	rule.NoSpare = true
+	switch {
+	case rule.Check().Refusal != "":
 		return wait.Remedy{}
 	case in.Record.Uninspected:
 		return wait.Do("The scan of the node timed out. If the kernel log shows that the OSD's disk is dead, pull it " +
@@ -133,27 +151,35 @@ func (in Input) repeatAsDead(rule degraded.Request, verdict degraded.Verdict) wa
 // Record.Degraded then excludes the other OSDs of its pools from doing the same.
 func (in Input) degrade(rule degraded.Request) Plan {
 	if !in.OSD.AllowDegraded {
-		in.Record.Degraded, in.Record.KeepIn = false, false
-		return in.await(in.undoStop(), in.noRoom(rule, in.allow(runDegraded, rookapi.AnnotationAcceptDegraded)))
+		in.Record.Degraded = false
+		in.Record.KeepIn = false
+		allow := in.allow(runDegraded, rookapi.AnnotationAcceptDegraded)
+		return in.await(in.undoStop(), in.noRoom(rule, allow))
 	}
-	switch forecast := rule.Forecast(); {
+
+	forecast := rule.Forecast()
+	switch {
 	case forecast.Refusal != "": // KeepIn lasts, or Ceph would mark a dead OSD out and fill another
 		return in.await(in.undoStop(), in.refusal(rule, forecast)).with(in.withdraw())
 	case forecast.Pending != "":
 		return in.waitForReplicas(forecast.Pending)
 	}
-	in.Record.Degraded, in.Record.KeepIn = true, rule.Room.Overfull && in.Slot.In && !in.Record.Assisted
+
+	in.Record.Degraded = true
+	in.Record.KeepIn = rule.Room.Overfull && in.Slot.In && !in.Record.Assisted
 	if plan, pending := in.prepareDegraded(); pending {
 		return plan
 	}
 	if verdict := rule.Check(); !verdict.Allowed { // the data has not moved as forecast
 		return in.await(in.restart(), in.refusal(rule, verdict)).with(in.withdraw())
 	}
+
 	in.Record.Fenced = true
 	if plan, pending := in.stopBehindFence(); pending {
 		plan.Record.Offered = in.Record.Offered || in.Hung
 		return plan
 	}
+
 	plan := in.swap()
 	plan.Loss = append(rule.Damaged(), degraded.Loss(rule.Room)...)
 	return plan
@@ -205,6 +231,7 @@ func (in Input) swap() Plan {
 	case in.NodeBusy:
 		return in.waitForNode()
 	}
+
 	in.Record.Offered = true
 	plan := in.await(None, in.askForSwap(gateDegradedSwap, "The OSD is stopped, but not destroyed. "+
 		"Keep the old disk until the replacement is completed."))
@@ -219,6 +246,7 @@ func (in Input) swap() Plan {
 	case len(in.Match.Refused) > 0:
 		plan = in.refused()
 	}
+
 	plan.mayPull = true
 	if plan.Action == TestAndDestroy {
 		return plan
@@ -231,6 +259,7 @@ func (in Input) guardSwap(plan Plan) Plan {
 	if !in.isIntact() {
 		return plan
 	}
+
 	isForeign := in.Record.Assisted && !in.Record.Degraded
 	mayAnnounce := plan.mayPull && !in.Record.Assisted
 	plan.Retract = in.OSD.ReadyForSwap && !mayAnnounce && !isForeign
@@ -240,6 +269,7 @@ func (in Input) guardSwap(plan Plan) Plan {
 	if !plan.Wait.Blocks() && plan.Action != Forget {
 		plan.Wait = gateOldOSDBack.Closed("The swap is no longer offered.")
 	}
+
 	plan.Wait.Remedies = append([]wait.Remedy{putBack}, plan.Wait.Remedies...)
 	return plan
 }
@@ -259,8 +289,11 @@ func (in Input) restoring() wait.Wait {
 		in.allow("Or repeat the request", rookapi.AnnotationReplace), in.deleteDeployment())
 }
 
+// hasPlacement reports whether Ceph has reported the placement.
+func (in Input) hasPlacement() bool { return in.Placement.OSDs != nil }
+
 func (in Input) redundancy() degraded.Redundancy {
-	if in.Placement.OSDs == nil {
+	if !in.hasPlacement() {
 		return degraded.Unknown
 	}
 	return degraded.RedundancyOf(capacity.Check(in.Placement, in.Record.OSD))
@@ -268,10 +301,11 @@ func (in Input) redundancy() degraded.Redundancy {
 
 // backfill follows a degraded replacement from the start of the new OSD until it has its data.
 func (in Input) backfill() Plan {
-	if in.Placement.OSDs == nil {
+	if !in.hasPlacement() {
 		return in.report(None, gateBackfillMoving, "The OSD is up and in, but Ceph reports no PGs.").with(checkCeph)
 	}
-	if degraded.Unfilled(capacity.Check(in.Placement, in.Record.OSD), in.Record.OSD) == 0 {
+	verdict := capacity.Check(in.Placement, in.Record.OSD)
+	if degraded.Unfilled(verdict, in.Record.OSD) == 0 {
 		return in.completed()
 	}
 	return in.moving(gateBackfilled, gateBackfillMoving, "The OSD is up and in, and some PGs still lack a replica. "+
@@ -281,7 +315,8 @@ func (in Input) backfill() Plan {
 // withDegraded adds to any plan what a degraded replacement needs throughout: the removal of its noout flag, and the
 // number of replicas in the status.
 func (in Input) withDegraded(plan Plan) Plan {
-	if needsFlag := plan.Record.KeepIn && plan.Action != Forget; plan.Record.SetNoOut && !needsFlag {
+	needsFlag := plan.Record.KeepIn && plan.Action != Forget
+	if plan.Record.SetNoOut && !needsFlag {
 		if in.Slot.NoOut {
 			return Plan{Record: plan.Record, Action: UnsetNoOut}
 		}

@@ -45,7 +45,8 @@ type Drain struct {
 
 // settle records that Rook has seen the label and the taint, and what has become of the old OSD.
 func (in Input) settle() Input {
-	in.Record.Health, in.Record.Offered = in.health(), in.isOffered()
+	in.Record.Health = in.health()
+	in.Record.Offered = in.isOffered()
 	in.Record.MarkSettled = in.isMarked() && (in.Record.MarkSettled || in.RookCaughtUp)
 	in.Record.FenceSettled = in.Tainted && (in.Record.FenceSettled || in.RookCaughtUp)
 	return in
@@ -54,6 +55,7 @@ func (in Input) settle() Input {
 // isFenced reports whether Rook can no longer take a blank disk on the node.
 func (in Input) isFenced() bool { return in.Record.FenceSettled && in.RookJob == "" }
 
+// isSettled reports whether Rook has seen both the label and the taint, so that the OSD can be stopped.
 func (in Input) isSettled() bool { return in.Record.MarkSettled && in.isFenced() }
 
 // isRetiring reports whether the next step depends on where the OSD's data is. It does not while the stop only waits
@@ -69,7 +71,8 @@ func (in Input) NeedsDrain() bool { return in.isRetiring() && !in.Slot.In }
 // NeedsPlacement reports whether Decide reads Placement to decide about the old OSD. Set Drain first. The placement
 // lists every PG, so it is not read while an ordinary drain makes progress.
 func (in Input) NeedsPlacement() bool {
-	return in.isRetiring() && !in.Drain.Safe && (!in.Drain.Moving || !in.isMarked() || in.OSD.AllowDegraded)
+	isOrdinaryProgress := in.Drain.Moving && in.isMarked() && !in.OSD.AllowDegraded
+	return in.isRetiring() && !in.Drain.Safe && !isOrdinaryProgress
 }
 
 // ReportsRedundancy reports whether Decide reads Placement to describe the pools after a forced destroy.
@@ -95,6 +98,7 @@ func (in Input) retire() Plan {
 	case !in.isRetiring():
 		return in.waitForRook()
 	}
+
 	in.Record.Drained = !in.Slot.In && (in.Drain.Safe || in.Record.Drained)
 	rule := in.Rule()
 	if in.cannotDrain(rule) {
@@ -109,11 +113,13 @@ func (in Input) drainIfMeasured(verdict capacity.Verdict) Plan {
 		return in.report(in.restart(), gateRoomKnown, "The free space cannot be estimated while other OSDs are down "+
 			"but in: %s.", msgfmt.Names(verdict.Down)).with(wait.Do("Start those OSDs, or mark them out"), in.withdraw())
 	}
-	in.Record.Degraded, in.Record.KeepIn = false, false
+	in.Record.Degraded = false
+	in.Record.KeepIn = false
 	return in.drain()
 }
 
-// drain does not wait for Rook. If Rook overwrites the Deployment, the request is gone and the OSD is marked in again.
+// drain marks the OSD out, and stops and destroys it once it is empty. Its first steps do not wait for Rook: if Rook
+// overwrites the Deployment, the request is gone and the OSD is marked in again.
 func (in Input) drain() Plan {
 	switch {
 	case !in.isMarked():
@@ -125,6 +131,7 @@ func (in Input) drain() Plan {
 	case !in.Drain.Safe:
 		return in.waitForDrain()
 	}
+
 	in.Record.Fenced = true
 	if plan, pending := in.stopBehindFence(); pending {
 		return plan
@@ -157,6 +164,7 @@ func (in Input) moving(unlimited, finite wait.Gate, format string, args ...any) 
 	if in.isIntact() && in.Slot.Up {
 		flags = append(flags, "norebalance") // it does not affect degraded PGs
 	}
+
 	for _, flag := range flags {
 		if slices.Contains(in.Flags, flag) {
 			return in.report(None, finite, "%s The %s flag is set.", fmt.Sprintf(format, args...), flag).
@@ -170,7 +178,8 @@ func (in Input) moving(unlimited, finite wait.Gate, format string, args ...any) 
 }
 
 func (in Input) waitForDrain() Plan {
-	state, remedy := "PGs remain on the OSD, and some PGs in the cluster are not clean.", checkCeph
+	state := "PGs remain on the OSD, and some PGs in the cluster are not clean."
+	remedy := checkCeph
 	if in.Drain.Stored == 0 {
 		state = "No PG remains on the OSD, but Ceph does not yet report it as safe to destroy."
 	} else if in.Drain.Unclean == 0 {
@@ -229,13 +238,15 @@ func (in Input) waitForRook() Plan {
 			in.RookJob, in.Record.Node).
 			with(in.kubectl("If a failed disk makes it hang, delete the Job", "delete", "job", in.RookJob))
 	}
+
 	return in.report(None, gateFenced, "Waiting for Rook to end its current reconcile or begin the next. "+
 		"If Rook keeps retrying, this takes about 20 minutes.").with(restartRook)
 }
 
 // restart returns Start if the controller has stopped an OSD that still has data, and otherwise None.
 func (in Input) restart() Action {
-	if in.Record.Fenced && !in.Record.Drained && in.isMarked() && in.OSD.Replicas < in.Record.Replicas {
+	wasStopped := in.Record.Fenced && in.isMarked() && in.OSD.Replicas < in.Record.Replicas
+	if wasStopped && !in.Record.Drained {
 		return Start
 	}
 	return None

@@ -17,7 +17,8 @@ import (
 func see(scenario cephfake.Scenario) func(*Input) {
 	return func(in *Input) {
 		var err error
-		if in.Placement, err = scenario.Placement(context.Background()); err != nil {
+		in.Placement, err = scenario.Placement(context.Background())
+		if err != nil {
 			panic(err)
 		}
 		in.Slot.Up, in.Slot.In = in.Placement.OSDs[1].Up, in.Placement.OSDs[1].In

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -62,8 +63,10 @@ func (in Input) End(reason, note string) Plan {
 	if !in.Record.Degraded || !in.Record.Layout.Encrypted {
 		return plan
 	}
+
 	isFilled := reason == ReasonCompleted && len(in.Rule().Suspects()) == 0
-	if plan.DropsKey = isFilled || reason == ReasonCancelled; !plan.DropsKey {
+	plan.DropsKey = isFilled || reason == ReasonCancelled
+	if !plan.DropsKey {
 		plan.Notice.Note += " Once you no longer need the old disk, delete its key: ceph config-key rm " +
 			ceph.KeptKey(in.Record.UUID)
 	}
@@ -74,14 +77,17 @@ func (in Input) completed() Plan { return in.End(ReasonCompleted, strings.Join(i
 
 // aftermath returns the sentences that describe a replaced OSD and what is left to do.
 func (in Input) aftermath() []string {
-	old, disk := in.Record.Disk, in.Record.NewDisk
-	place, data := "", "Ceph moves its data back."
+	old := in.Record.Disk
+	disk := in.Record.NewDisk
+	place := ""
+	data := "Ceph moves its data back."
 	if disk != nil {
 		place = " on " + disk.String()
 	}
 	if in.Record.Degraded {
 		data = "has its data. " + cmp.Or(in.redundancy().Summary, "Its pools have all their replicas again.")
 	}
+
 	notes := []string{"The OSD is up and in" + place + ", and " + data}
 	if pools := in.Rule().Suspects(); len(pools) > 0 {
 		notes = append(notes, "These pools may have scrub errors: "+msgfmt.Names(pools)+". Run ceph osd pool deep-scrub on "+
@@ -90,6 +96,7 @@ func (in Input) aftermath() []string {
 	if disk == nil || disk.ID != old.ID {
 		notes = append(notes, "The old disk ("+old.Label()+") was not erased: wipe it before you reuse or dispose of it.")
 	}
+
 	if in.Usage.Reweight < 1 {
 		reset := wait.Do("The OSD is still reweighted. To undo that",
 			"ceph", "osd", "reweight", ceph.Name(in.Record.OSD), "1")
@@ -98,6 +105,7 @@ func (in Input) aftermath() []string {
 	if disk == nil {
 		return notes
 	}
+
 	if math.Abs(in.Usage.Weight/weightOf(*disk)-1) > sizeTolerance {
 		notes = append(notes, in.reweight().String()+".")
 	}
@@ -115,7 +123,8 @@ func (in Input) aftermath() []string {
 func weightOf(disk disks.Disk) float64 { return float64(disk.Bytes) / (1 << 40) }
 
 func (in Input) reweight() wait.Remedy {
-	weight := fmt.Sprintf("%.5f", weightOf(*cmp.Or(in.Record.NewDisk, &in.Record.Disk)))
+	disk := ptr.Deref(in.Record.NewDisk, in.Record.Disk)
+	weight := fmt.Sprintf("%.5f", weightOf(disk))
 	return wait.Do("Match the CRUSH weight to the size of the disk",
 		"ceph", "osd", "crush", "reweight", ceph.Name(in.Record.OSD), weight)
 }
@@ -124,6 +133,7 @@ func (in Input) cancelled() Plan {
 	if w := in.restoring(); w.Blocks() {
 		return in.await(None, w)
 	}
+
 	text := "The request was removed, and the disk is unchanged. If you did not cancel, Rook overwrote the " +
 		"Deployment: repeat the request."
 	if !in.OSD.Exists {

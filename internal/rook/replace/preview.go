@@ -11,12 +11,15 @@ import (
 
 // Preview returns the steps that would follow an accepted request. It reads Hazard, Selector and what Rule reads.
 func Preview(in Input) (steps preview.Steps) {
-	id, rule := in.Record.OSD, in.Rule()
+	id := in.Record.OSD
+	rule := in.Rule()
 	forecast := rule.Forecast()
 	if rule.Health == degraded.Down { // only a scan of the node can tell whether it is dead
 		rule.Health = degraded.Dead
 	}
-	switch best := rule.Forecast(); {
+
+	best := rule.Forecast()
+	switch {
 	case in.Hazard != "":
 		return preview.Only(preview.Blocked, in.Hazard)
 	case rule.Room.Problem() == "":
@@ -38,10 +41,12 @@ func Preview(in Input) (steps preview.Steps) {
 		steps.Discard("the OSD is destroyed without a drain, once the new disk and the other replicas are verified",
 			append(rule.Damaged(), degraded.Loss(rule.Room)...))
 	}
+
 	actor := "Holdfast"
 	if in.Record.Assisted {
 		actor = "Rook"
 	}
+
 	steps.Add(preview.Replace, fmt.Sprintf("%s destroys it, and creates it again with the same ID and CRUSH weight once "+
 		"you have swapped the disk on %s (%s).%s", actor, in.Record.Node, in.Record.Disk.Details(), in.keptDB()),
 		ceph.Name(id))

@@ -51,9 +51,11 @@ func (in Input) refill() Plan {
 	if in.OSD.Exists && !in.isMarked() {
 		return in.do(Mark)
 	}
+
 	if plan, running := in.stop(); running {
 		return plan
 	}
+
 	switch {
 	case in.Job.Result != nil:
 		return in.recordFailure()
@@ -66,6 +68,7 @@ func (in Input) refill() Plan {
 	case !in.isFenced():
 		return in.waitForRook()
 	}
+
 	in.Record.Failures = nil // removing the annotation is how the user retries a disk
 	return in.await(Announce, in.askForSwap(gateDiskSwapped, "The OSD is destroyed."))
 }
@@ -73,12 +76,14 @@ func (in Input) refill() Plan {
 // askForSwap names the disk to pull only by its current kernel name. An earlier name may now belong to a healthy
 // disk.
 func (in Input) askForSwap(gate wait.Gate, state string) wait.Wait {
-	stale, node := in.Match.Stale, in.Record.Node
+	stale := in.Match.Stale
+	node := in.Record.Node
 	if stale == nil {
 		return gate.Closedf("%s The old disk (%s) is no longer visible.", state, in.Record.Disk.Details()).
 			With(wait.Do("Insert a blank disk into " + node + ". If the new disk has already become another OSD, " +
 				"keep that one and abandon the replacement"))
 	}
+
 	swap := wait.Do(fmt.Sprintf("Replace %s on %s with a blank disk", stale, node))
 	switch {
 	case stale.Owner != "" && stale.Owner != ceph.Name(in.Record.OSD):
@@ -114,8 +119,10 @@ func (in Input) refused() Plan {
 	return plan
 }
 
+// chooseDisk records an attempt for the matching disk, and starts it once the disk has stayed blank for long enough.
 func (in Input) chooseDisk() Plan {
-	attempt, disk := in.Record.Attempt, in.Match.Disk
+	attempt := in.Record.Attempt
+	disk := in.Match.Disk
 	switch {
 	case disk == nil || in.DBMissing:
 		in.Record.Attempt = nil
@@ -126,14 +133,18 @@ func (in Input) chooseDisk() Plan {
 		start := in.Now.Add(settleTime + time.Duration(in.Record.Failures[disk.ID])*retryDelay)
 		in.Record.NewDisk = disk
 		in.Record.Attempt = &Attempt{
-			Job: fmt.Sprintf("osd-replace-prepare-%d-%d", in.Record.OSD, in.Now.Unix()), Disk: *disk, NotBefore: start,
+			Job:       fmt.Sprintf("osd-replace-prepare-%d-%d", in.Record.OSD, in.Now.Unix()),
+			Disk:      *disk,
+			NotBefore: start,
 		}
 		return in.provisioning(None)
 	case in.Now.Before(attempt.NotBefore):
 		return in.provisioning(None)
 	}
+
 	started := *attempt
-	started.Started, in.Record.Attempt = true, &started
+	started.Started = true
+	in.Record.Attempt = &started
 	return in.provisioning(Prepare)
 }
 
@@ -171,7 +182,8 @@ func (in Input) provisioning(action Action) Plan {
 // isClaimedByAttempt reports whether the slot holds an OSD that has never been up, and that appeared once the attempt
 // had started on the destroyed slot.
 func (in Input) isClaimedByAttempt() bool {
-	attempt, result := in.Record.Attempt, in.Job.Result
+	attempt := in.Record.Attempt
+	result := in.Job.Result
 	if attempt == nil || !in.Slot.New || in.Slot.Up {
 		return false
 	}
@@ -186,9 +198,11 @@ func (in Input) isClaimedByAttempt() bool {
 // wait for clean PGs, and those may be waiting for this OSD.
 func (in Input) finishAttempt() Plan {
 	if result := in.Job.Result; result != nil && result.UUID == in.Slot.UUID {
-		in.Record.Attempt, in.Record.Prepared = nil, result
+		in.Record.Attempt = nil
+		in.Record.Prepared = result
 		return in.do(None)
 	}
+
 	in.Record.addFailedUUID(in.Slot.UUID)
 	if in.Slot.In && !in.Record.KeepIn {
 		return in.do(MarkOut)
@@ -210,7 +224,9 @@ func Failed(record Record, disk disks.Disk, result agent.Result, note string) Pl
 	if result.Faulty {
 		failures[disk.ID] = maxFailures
 	}
-	record.Attempt, record.Failures = nil, failures
+
+	record.Attempt = nil
+	record.Failures = failures
 	notice := Notice{Reason: ReasonProvisionFailed, Note: note + " Cause: " + result.Error, Warning: true}
 	return Plan{Record: record, Notice: notice}
 }

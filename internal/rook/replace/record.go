@@ -114,10 +114,17 @@ func (r *Record) addFailedUUID(uuid string) {
 // Vacancy returns the input for disks.Pair.
 func (r Record) Vacancy(open, allowSmaller bool) disks.Vacancy {
 	vacancy := disks.Vacancy{
-		OSD: r.OSD, Open: open, Old: r.Disk, Class: r.Class, StaleUUIDs: r.StaleUUIDs(), AllowSmaller: allowSmaller,
-		Known: r.Known, Alone: r.Assisted && r.Offered,
+		OSD:          r.OSD,
+		Open:         open,
+		Old:          r.Disk,
+		Class:        r.Class,
+		StaleUUIDs:   r.StaleUUIDs(),
+		AllowSmaller: allowSmaller,
+		Known:        r.Known,
+		Alone:        r.Assisted && r.Offered,
 		AllowRenamed: !r.Assisted, // Rook uses only what the CephCluster selects
 	}
+
 	for disk, failures := range r.Failures {
 		if failures >= maxFailures {
 			vacancy.Faulty = append(vacancy.Faulty, disk)
@@ -129,6 +136,11 @@ func (r Record) Vacancy(open, allowSmaller bool) disks.Vacancy {
 // PrepareRequest returns the request for the current attempt.
 func (r Record) PrepareRequest() agent.PrepareRequest {
 	return agent.PrepareRequest{
-		FSID: r.FSID, OSD: r.OSD, Disk: r.Attempt.Disk.ID, Layout: r.Layout, Class: r.Class, StaleUUIDs: r.StaleUUIDs(),
+		FSID:       r.FSID,
+		OSD:        r.OSD,
+		Disk:       r.Attempt.Disk.ID,
+		Layout:     r.Layout,
+		Class:      r.Class,
+		StaleUUIDs: r.StaleUUIDs(),
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/ceph"
 	"github.com/holdfast-dev/holdfast/internal/rook/degraded"
@@ -37,6 +38,7 @@ func (r Request) Rejection() string {
 	if rejection := r.unsupported(); rejection != "" || r.OSD.InProgress {
 		return rejection
 	}
+
 	switch {
 	case !r.OSD.Requested:
 		return fmt.Sprintf("The annotation %s must have the value %s.",
@@ -51,6 +53,7 @@ func (r Request) Rejection() string {
 }
 
 func (r Request) unsupported() string {
+	isSupportedMode := r.OSD.Mode == "lvm" || (r.OSD.Mode == "raw" && !r.OSD.Encrypted)
 	switch {
 	case r.Support < rookapi.Supported:
 		return "The Rook version is older than 1.18. Upgrade to Rook 1.18 or later."
@@ -58,7 +61,7 @@ func (r Request) unsupported() string {
 		return "The Deployment does not belong to a CephCluster."
 	case r.OSD.OnPVC:
 		return "OSDs on PVCs are not supported." + manualProcedure
-	case r.OSD.UUID == "" || r.OSD.Mode != "lvm" && (r.OSD.Mode != "raw" || r.OSD.Encrypted):
+	case r.OSD.UUID == "" || !isSupportedMode:
 		return "The Deployment does not describe an LVM OSD or an unencrypted raw OSD." + manualProcedure
 	case r.Nodes == 0:
 		return "The Kubernetes node " + r.Hostname + " does not exist. Bring it back if you can." + manualProcedure
@@ -102,11 +105,11 @@ type Hardware struct {
 // NewHardware returns what Ceph knows about an OSD's disks. all is the metadata of every OSD.
 func NewHardware(id int, all []ceph.Metadata, osdMap ceph.OSDMap) Hardware {
 	h := Hardware{Slots: osdMap.Slots}
-	if i := slices.IndexFunc(all, func(m ceph.Metadata) bool { return m.ID == id }); i >= 0 {
-		h.Metadata = all[i]
-	}
+	h.Metadata = lists.FirstOrZero(all, func(m ceph.Metadata) bool { return m.ID == id })
 	for _, m := range all {
-		if slot := h.Slots[m.ID]; m.ID != id && m.Hostname == h.Metadata.Hostname && slot.Exists && !slot.Destroyed {
+		slot := h.Slots[m.ID]
+		isOnSameHost := m.ID != id && m.Hostname == h.Metadata.Hostname
+		if isOnSameHost && slot.Exists && !slot.Destroyed {
 			h.Siblings = append(h.Siblings, m)
 		}
 	}
@@ -120,20 +123,33 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	if !hasDB && osd.ReadyForSwap {
 		db, _ = h.Inventory.DBOf(record.FSID, record.OSD) // a failed attempt has retagged the volume
 	}
-	record.UUID, record.Disk, record.Replicas = osd.UUID, h.oldDisk(osd.UUID), osd.Replicas
+
+	record.UUID = osd.UUID
+	record.Disk = h.oldDisk(osd.UUID)
+	record.Replicas = osd.Replicas
 	record.Layout = disks.Layout{
-		LVM: osd.Mode == "lvm", Encrypted: osd.Encrypted || data.Encrypted || db.Encrypted, DB: db.UUID,
+		LVM:       osd.Mode == "lvm",
+		Encrypted: osd.Encrypted || data.Encrypted || db.Encrypted,
+		DB:        db.UUID,
 	}
+
 	if h.Unscanned && h.Metadata.DedicatedDB != 0 {
 		record.Layout.DB = "unknown" // until the node is scanned, which precedes any use of the volume
 	}
-	record.DBDevice, record.Health, record.Known = h.Metadata.DBDisks, h.health(record), h.known()
+
+	record.DBDevice = h.Metadata.DBDisks
+	record.Health = h.health(record)
+	record.Known = h.known()
 	record.Successor = h.successor(record)
 	if osd.InProgress {
 		// The original state was lost with the record. Assume that the OSD was running.
-		record.Replicas, record.MarkedOut, record.Fenced = 1, true, osd.Replicas == 0
+		record.Replicas = 1
+		record.MarkedOut = true
+		record.Fenced = osd.Replicas == 0
 		keptIn := osd.AllowDegraded && h.Slots[record.OSD].NoOut
-		record.Degraded, record.KeepIn, record.SetNoOut = osd.AllowDegraded, keptIn, keptIn
+		record.Degraded = osd.AllowDegraded
+		record.KeepIn = keptIn
+		record.SetNoOut = keptIn
 		record.Offered = record.Degraded && record.Fenced
 	}
 	if problem := h.unsupported(record); problem != "" {
@@ -142,6 +158,7 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	return record, ""
 }
 
+// health returns the OSD's state at the request. It is Dead only if a scan has shown that its label cannot be read.
 func (h Hardware) health(record Record) degraded.Health {
 	mayHaveLabel := record.Disk.Unread && !record.Layout.LVM
 	switch {
@@ -153,6 +170,7 @@ func (h Hardware) health(record Record) degraded.Health {
 	return degraded.Dead
 }
 
+// known returns the value of disks.Vacancy.Known.
 func (h Hardware) known() (known []string) {
 	for _, disk := range h.Inventory.Disks {
 		known = append(known, disk.ID)
@@ -193,17 +211,21 @@ func (h Hardware) unsupported(record Record) string {
 // metadata and the CephCluster show that.
 func (h Hardware) isShared(disk disks.Disk) bool {
 	readable := len(disk.OSDs) > 0
-	if len(disk.OSDs) > 1 || !readable && h.Selector.Splits(disk) {
+	if len(disk.OSDs) > 1 || (!readable && h.Selector.Splits(disk)) {
 		return true
 	}
+
 	return slices.ContainsFunc(h.Siblings, func(sibling ceph.Metadata) bool {
 		names := strings.Split(sibling.DBDisks+","+sibling.WALDisks, ",")
 		if _, elsewhere := h.Inventory.DiskOf(h.Slots[sibling.ID].UUID); !readable && !elsewhere {
 			names = append(names, strings.Split(sibling.Disk, ",")...)
 		}
+
 		return slices.ContainsFunc(names, func(name string) bool {
 			// A kernel name can pass to another disk when the node reboots.
-			if own, other := h.Metadata.DiskID(), sibling.IDOf(name); own != "" && other != "" {
+			own := h.Metadata.DiskID()
+			other := sibling.IDOf(name)
+			if own != "" && other != "" {
 				return own == other
 			}
 			return name != "" && name == h.Metadata.Disk
@@ -211,6 +233,7 @@ func (h Hardware) isShared(disk disks.Disk) bool {
 	})
 }
 
+// isWholeDisk reports whether the OSD has one whole disk. If the scan did not find that, Ceph's metadata decides.
 func (h Hardware) isWholeDisk(record Record) bool {
 	found := len(record.Disk.OSDs) > 0
 	if !record.Layout.LVM {
@@ -228,15 +251,18 @@ func (h Hardware) oldDisk(uuid string) disks.Disk {
 	if disk, found := h.Inventory.DiskOf(uuid); found {
 		return disk
 	}
+
 	m := h.Metadata
 	disk := disks.Disk{Name: m.Disk, Serial: m.DiskID(), Media: disks.MediaOf(m.Disk, m.Rotational != 0)}
 	if path := m.DiskPath(); path != "" {
 		disk.Links = []string{path}
 	}
-	if i := slices.IndexFunc(h.Inventory.Disks, func(d disks.Disk) bool {
+
+	hasSameSerial := func(d disks.Disk) bool {
 		return d.Serial != "" && len(d.OSDs) == 0 && strings.HasSuffix("_"+m.DiskID(), "_"+d.Serial)
-	}); i >= 0 {
-		disk = h.Inventory.Disks[i]
+	}
+	if present, found := lists.Lookup(h.Inventory.Disks, hasSameSerial); found {
+		disk = present
 	}
 	disk.Bytes = m.Bytes // a dead disk can report a size of zero
 	return disk

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
@@ -85,10 +86,13 @@ func (c *Cluster) IsCaughtUp() bool {
 // Hazard returns the setting that makes the replacement of an OSD with the layout unsafe and how to correct it, or ""
 // if there is none.
 func (c *Cluster) Hazard(layout disks.Layout) string {
+	if hazard := c.commonHazard(layout); hazard != "" {
+		return hazard
+	}
+
+	storage := c.Spec.Storage
 	tolerations := slices.Concat(c.Spec.Placement["all"].Tolerations, c.Spec.Placement["osd"].Tolerations)
-	switch storage, common := c.Spec.Storage, c.commonHazard(layout); {
-	case common != "":
-		return common
+	switch {
 	case storage.Migration.Confirmation != "" || storage.Store.UpdateStore != "":
 		return "An OSD migration could delete the Deployment. After the migration, remove " +
 			"spec.storage.migration.confirmation and spec.storage.store.updateStore."
@@ -121,7 +125,9 @@ func (c *Cluster) commonHazard(layout disks.Layout) string {
 }
 
 func toleratesFence(t corev1.Toleration) bool {
-	return (t.Effect == "" || t.Effect == corev1.TaintEffectPreferNoSchedule) && (t.Key == "" || t.Key == FenceTaint)
+	matchesEffect := t.Effect == "" || t.Effect == corev1.TaintEffectPreferNoSchedule
+	matchesKey := t.Key == "" || t.Key == FenceTaint
+	return matchesEffect && matchesKey
 }
 
 // Selector returns the device selection for a Kubernetes node that is known by any of the names, of which the last is
@@ -132,6 +138,7 @@ func (c *Cluster) Selector(names ...string) disks.Selector {
 	if all.UseAllNodes {
 		return resolve(selection{}, all.selection, storageField)
 	}
+
 	for _, node := range all.Nodes {
 		if slices.Contains(names, node.Name) {
 			return resolve(node.selection, all.selection, nodeField(node.Name))
@@ -167,23 +174,27 @@ func isSplit(osdsPerDevice string) bool {
 	return !slices.Contains([]string{"", "0", "1"}, osdsPerDevice)
 }
 
+// resolve merges a node's settings with the cluster-wide ones. own is the path of the node's settings.
 func resolve(node, cluster selection, own string) disks.Selector {
 	setting := func(key string) string { return cmp.Or(node.Config[key], cluster.Config[key]) }
 	selector := disks.Selector{
 		NameFilter:      cmp.Or(node.DeviceFilter, cluster.DeviceFilter),
 		PathFilter:      cmp.Or(node.DevicePathFilter, cluster.DevicePathFilter),
-		All:             *cmp.Or(node.UseAllDevices, cluster.UseAllDevices, new(false)),
+		All:             ptr.Deref(node.UseAllDevices, ptr.Deref(cluster.UseAllDevices, false)),
 		MetadataDevices: []string{setting("metadataDevice")},
 		Split:           isSplit(setting("osdsPerDevice")),
 		Field:           selectingField(node, cluster, own),
 	}
+
 	if len(node.Devices) == 0 {
 		node.Devices = cluster.Devices
 	}
+
 	for _, device := range node.Devices {
 		selector.Devices = append(selector.Devices, disks.Device{
-			Reference: cmp.Or(device.FullPath, device.Name), Class: device.Config["deviceClass"],
-			Split: isSplit(cmp.Or(device.Config["osdsPerDevice"], setting("osdsPerDevice"))),
+			Reference: cmp.Or(device.FullPath, device.Name),
+			Class:     device.Config["deviceClass"],
+			Split:     isSplit(cmp.Or(device.Config["osdsPerDevice"], setting("osdsPerDevice"))),
 		})
 		selector.MetadataDevices = append(selector.MetadataDevices, device.Config["metadataDevice"])
 	}

@@ -71,7 +71,9 @@ func IDOf(d metav1.Object) (int, bool) {
 // Ref returns an OSD's Deployment with only its identity, for events and commands.
 func Ref(namespace string, id int) *appsv1.Deployment {
 	return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: DeploymentName(id), Labels: map[string]string{LabelOSD: strconv.Itoa(id)},
+		Namespace: namespace,
+		Name:      DeploymentName(id),
+		Labels:    map[string]string{LabelOSD: strconv.Itoa(id)},
 	}}
 }
 
@@ -86,7 +88,7 @@ func Consent(d *appsv1.Deployment, key string) consent.Consent {
 
 // Waits returns the value of AnnotationWaits, or nil if it is absent or invalid.
 func Waits(d *appsv1.Deployment) (waits common.Waits) {
-	if json.Unmarshal([]byte(d.Annotations[AnnotationWaits]), &waits) != nil {
+	if err := json.Unmarshal([]byte(d.Annotations[AnnotationWaits]), &waits); err != nil {
 		return nil
 	}
 	return waits
@@ -115,7 +117,7 @@ func Reject(d *appsv1.Deployment, reason string) {
 	removePermissions(d)
 }
 
-// removePermissions keeps them from applying to a later request.
+// removePermissions removes the user's consents, so that they do not apply to a later request.
 func removePermissions(d *appsv1.Deployment) {
 	for _, key := range []string{AnnotationForceSmallerDisk, AnnotationAcceptDegraded, AnnotationAcceptNoSpare} {
 		delete(d.Annotations, key)
@@ -151,11 +153,13 @@ func Describe(d *appsv1.Deployment) OSD {
 	if d == nil {
 		return OSD{}
 	}
+
 	daemon := Daemon(d)
 	uuid := envOf(daemon, envUUID)
 	hasDataDir := slices.ContainsFunc(d.Spec.Template.Spec.Volumes, func(v corev1.Volume) bool {
 		return v.HostPath != nil && strings.HasSuffix(v.HostPath.Path, "_"+uuid)
 	})
+
 	return OSD{
 		Exists:       true,
 		Requested:    Consent(d, AnnotationReplace).Given(),
@@ -233,6 +237,7 @@ func SetDisk(d *appsv1.Deployment, uuid, blockPath string) {
 			}
 		}
 	}
+
 	for _, volume := range pod.Volumes {
 		if volume.HostPath != nil {
 			volume.HostPath.Path = rewrite(volume.HostPath.Path)
@@ -259,16 +264,29 @@ const (
 // in development: its last tag and a commit count.
 var masterBuild = regexp.MustCompile(`^(master$|v?1\.20\.0-alpha\.\d+[.-]\d+)`)
 
+// The first versions of Rook that are Supported and Native.
+var (
+	firstSupported = version.MajorMinor(1, 18)
+	firstNative    = version.MajorMinor(1, 21)
+)
+
 // SupportOf classifies the newest of the versions. They differ while Rook is being upgraded.
 func SupportOf(versions []string) Support {
 	support := Unknown
 	for _, text := range versions {
-		parsed, err := version.ParseGeneric(text)
-		switch {
-		case masterBuild.MatchString(text) || err == nil && parsed.AtLeast(version.MajorMinor(1, 21)):
+		if masterBuild.MatchString(text) {
 			return Native
-		case err != nil || parsed.Major() == 0:
-		case parsed.AtLeast(version.MajorMinor(1, 18)):
+		}
+
+		parsed, err := version.ParseGeneric(text)
+		if err != nil || parsed.Major() == 0 {
+			continue // a build without a version
+		}
+
+		switch {
+		case parsed.AtLeast(firstNative):
+			return Native
+		case parsed.AtLeast(firstSupported):
 			support = Supported
 		default:
 			support = max(support, Unsupported)
@@ -281,10 +299,12 @@ func SupportOf(versions []string) Support {
 // empty, because it can run in another namespace.
 func Versions(operator *appsv1.Deployment, daemons []appsv1.Deployment) (versions []string) {
 	for _, container := range operator.Spec.Template.Spec.Containers {
-		if image, _, _ := strings.Cut(container.Image, "@"); container.Name == operator.Name {
+		if container.Name == operator.Name {
+			image, _, _ := strings.Cut(container.Image, "@")
 			versions = append(versions, image[strings.LastIndex(image, ":")+1:])
 		}
 	}
+
 	for _, d := range daemons {
 		versions = append(versions, d.Labels[LabelVersion])
 	}

@@ -171,7 +171,8 @@ func TestRookIsCaughtUpWhenIdleOrEarlyInAReconcile(t *testing.T) {
 		{Type: "Progressing", Status: "True", Message: "Processing OSD 0 on node"}: false,
 	} {
 		var c rookapi.Cluster
-		if c.Status.Conditions = []metav1.Condition{condition}; c.IsCaughtUp() != want {
+		c.Status.Conditions = []metav1.Condition{condition}
+		if c.IsCaughtUp() != want {
 			t.Errorf("%+v: want %t", condition, want)
 		}
 	}
