@@ -24,15 +24,19 @@ var gateCancelled = wait.Gate{
 // If the API server refuses the new NatsCluster, the outcome reports that and continues, so that the servers are still
 // maintained and the deletion can still finish.
 func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) outcome.Outcome {
-	if env.DryRun || cluster.DeletionTimestamp.IsZero() ||
-		!controllerutil.ContainsFinalizer(cluster, v1beta1.FinalizerJetStreamData) ||
-		isForced(cluster) {
+	hasFinalizer := controllerutil.ContainsFinalizer(cluster, v1beta1.FinalizerJetStreamData)
+	isPending := !cluster.DeletionTimestamp.IsZero() && hasFinalizer
+	if env.DryRun || !isPending || isForced(cluster) {
 		return outcome.Continue()
 	}
+
 	canceller := canceldeletion.Canceller{
-		Client: env.Client, Events: env.Events,
-		Finalizer: v1beta1.FinalizerJetStreamData, Annotation: v1beta1.AnnotationDeletionPending,
+		Client:     env.Client,
+		Events:     env.Events,
+		Finalizer:  v1beta1.FinalizerJetStreamData,
+		Annotation: v1beta1.AnnotationDeletionPending,
 	}
+
 	if requested, err := canceller.IsRequested(ctx, cluster); !requested {
 		return step.Fail(cluster, err)
 	}
@@ -42,11 +46,11 @@ func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) out
 			wait.Do("To keep the servers, orphan them and apply the manifest again",
 				wait.Kubectl("delete", cluster, "--cascade=orphan")...)))
 	}
-	err := reclaim.Orphan(ctx, env, cluster)
-	if err == nil {
-		err = canceller.Replace(ctx, cluster)
+
+	if err := reclaim.Orphan(ctx, env, cluster); err != nil {
+		return step.Fail(cluster, err)
 	}
-	if err != nil {
+	if err := canceller.Replace(ctx, cluster); err != nil {
 		return step.Fail(cluster, err)
 	}
 	return outcome.Wait("the cancelled deletion")

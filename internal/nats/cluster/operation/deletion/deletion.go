@@ -130,12 +130,14 @@ func (in Input) checkServers() Plan {
 	case len(servers.Running()) == 0 || in.neverUp(servers):
 		return Plan{Action: RemoveFinalizer}
 	}
+
 	if gone := in.missingServers(servers); len(gone) > 0 {
 		return in.notObserved(fmt.Sprintf("%s cannot answer without a Pod", msgfmt.Names(gone)))
 	}
 	if plan := in.checkStreams(); plan.Wait.Blocks() {
 		return plan
 	}
+
 	for _, server := range servers {
 		if w := server.Downgraded(); w.Blocks() {
 			return in.notObserved(w.Cause, w.Remedies...)
@@ -150,13 +152,16 @@ func (in Input) checkQuorum(servers observe.Servers) Plan {
 	own := servers.Names()
 	others, online := in.Settled.MetaPeersExcept(own...)
 	total := len(in.Settled.MetaPeers)
-	if others == 0 || 2*online > total {
+	keepsMajority := 2*online > total
+	if others == 0 || keepsMajority {
 		return Plan{Action: RemoveFinalizer}
 	}
+
 	advice := "Scale this cluster down, or another member up"
 	if online < others {
 		advice = "Restore the offline servers, or remove them from the meta group: " + msgfmt.Names(in.Settled.MetaOffline)
 	}
+
 	return Plan{Wait: gateQuorum.Closedf("Deleting NATS cluster %s would stop the JetStream API in the supercluster, "+
 		"with %d of %d meta group servers left online", in.Cluster, online, total).With(
 		wait.Do(advice), in.force().Remedy("If you are deleting every member, force the deletion"))}
@@ -182,10 +187,12 @@ func (in Input) checkStreams() Plan {
 	case len(streams) == 0:
 		return Plan{Action: RemoveFinalizer}
 	}
+
 	count := fmt.Sprintf("%d streams are", len(streams))
 	if len(streams) == 1 {
 		count = "1 stream is"
 	}
+
 	return in.block(gateEmpty.Closedf("%s on NATS cluster %s: %s", count, in.Cluster, msgfmt.Names(streams)).With(
 		wait.Do("Move the streams to another NATS cluster")))
 }
@@ -205,8 +212,10 @@ func (in Input) block(w wait.Wait) Plan {
 
 func (in Input) force() consent.Consent {
 	return consent.Consent{
-		On: consent.Object(v1beta1.KindNatsCluster, in.Namespace, in.Cluster, nil), Key: v1beta1.AnnotationForceDelete,
-		Token: consent.True, Loss: loss.Loss{loss.Whole("the streams without a PVC of NATS cluster", in.Cluster)},
+		On:    consent.Object(v1beta1.KindNatsCluster, in.Namespace, in.Cluster, nil),
+		Key:   v1beta1.AnnotationForceDelete,
+		Token: consent.True,
+		Loss:  loss.Loss{loss.Whole("the streams without a PVC of NATS cluster", in.Cluster)},
 	}
 }
 
@@ -221,13 +230,15 @@ func isForced(cluster *v1beta1.NatsCluster) bool {
 // answering the controller.
 func (in Input) neverUp(servers observe.Servers) bool {
 	return !slices.ContainsFunc(servers, func(server observe.Server) bool {
-		return in.EverUp[server.Name] || !server.Stopped() || !in.NeverReady && (server.HasRun() || server.PVC != nil)
+		mayHaveRun := !in.NeverReady && (server.HasRun() || server.PVC != nil)
+		return in.EverUp[server.Name] || !server.Stopped() || mayHaveRun
 	})
 }
 
 // forcedLoss returns every stream that is not on a PVC.
 func forcedLoss(snap observe.Snapshot) loss.Loss {
-	lost, servers := rollout.TotalLoss(snap, true), snap.Known().Running()
+	lost := rollout.TotalLoss(snap, true)
+	servers := snap.Known().Running()
 	switch { // the observation counts only the streams with one replica
 	case len(servers) < 2:
 		return lost
@@ -243,7 +254,8 @@ const CauseForced = "the deletion is forced"
 // Run adds or removes the finalizer. Its outcome is outcome.Wait once nothing blocks the deletion. A blocked cluster is
 // still reconciled, because moving streams can take weeks and certificates may expire meanwhile.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcome.Outcome) {
-	cluster, in := snap.Cluster, newInput(ctx, env, snap)
+	cluster := snap.Cluster
+	in := newInput(ctx, env, snap)
 	plan := Decide(in)
 	if plan.Action == RemoveFinalizer && in.Deleting && in.Forced && !in.Orphaned {
 		plan.Loss = forcedLoss(snap)
@@ -253,6 +265,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcom
 			return plan, outcome.Failed(err)
 		}
 	}
+
 	switch {
 	case in.Deleting && !plan.Wait.Blocks():
 		return plan, outcome.Wait("deletion")
@@ -265,18 +278,24 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcom
 func newInput(ctx context.Context, env step.Env, snap observe.Snapshot) Input {
 	cluster := snap.Cluster
 	in := Input{
-		Cluster: cluster.Name, Namespace: cluster.Namespace,
-		JetStream: cluster.Spec.JetStream != nil || inheritsJetStream(env.Applier, snap),
-		Servers:   snap.Servers, EverUp: snap.EverUp(), NeverReady: ptr.Deref(cluster.Status.NeverReady, false),
+		Cluster:      cluster.Name,
+		Namespace:    cluster.Namespace,
+		JetStream:    cluster.Spec.JetStream != nil || inheritsJetStream(env.Applier, snap),
+		Servers:      snap.Servers,
+		EverUp:       snap.EverUp(),
+		NeverReady:   ptr.Deref(cluster.Status.NeverReady, false),
 		HasFinalizer: controllerutil.ContainsFinalizer(cluster, v1beta1.FinalizerJetStreamData),
 		Deleting:     !cluster.DeletionTimestamp.IsZero(),
 		Forced:       isForced(cluster),
 	}
+
 	in.Orphaned = in.Deleting && orphaned(snap)
 	if in.Deleting && in.HasFinalizer && !in.Forced && !in.Orphaned {
 		// A prune deletes the system credentials together with the cluster.
 		observed, err := env.NATS.GroupsAnyway(ctx, snap.Known())
-		if in.Streams, in.Settled = observed.Streams(), settled.Judge(observed); err != nil {
+		in.Streams = observed.Streams()
+		in.Settled = settled.Judge(observed)
+		if err != nil {
 			in.Streams = fact.Unknown[[]string](err.Error())
 		}
 	}
@@ -290,13 +309,17 @@ func inheritsJetStream(applier *apply.Applier, snap observe.Snapshot) bool {
 		if server.ConfigMap == nil {
 			return len(server.StatefulSet.Spec.VolumeClaimTemplates) > 0
 		}
+		if !applier.Inherited(snap.Cluster, server.StatefulSet) {
+			return false
+		}
+
 		var config struct{ JetStream any }
-		return applier.Inherited(snap.Cluster, server.StatefulSet) &&
-			json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) == nil && config.JetStream != nil
+		err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config)
+		return err == nil && config.JetStream != nil
 	})
 }
 
-// orphaned returns Input.Orphaned.
+// orphaned reports whether the servers have StatefulSets, but the cluster controls none of them.
 func orphaned(snap observe.Snapshot) bool {
 	found := false
 	for _, server := range snap.Known() {
@@ -321,20 +344,25 @@ func dependentsReleased(snap observe.Snapshot) bool {
 // act changes the finalizer with a resourceVersion precondition and updates cluster in place.
 func act(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, plan Plan, in Input) error {
 	change := controllerutil.RemoveFinalizer
-	reason, note := "FinalizerRemoved", "Removed the finalizer: no server is serving streams"
-	if plan.Action == AddFinalizer {
+	reason := "FinalizerRemoved"
+	note := "Removed the finalizer: no server is serving streams"
+	switch {
+	case plan.Action == AddFinalizer:
 		change = controllerutil.AddFinalizer
-		reason, note = "FinalizerAdded", "Added the finalizer that blocks deletion while streams exist"
-	} else if in.Orphaned {
+		reason = "FinalizerAdded"
+		note = "Added the finalizer that blocks deletion while streams exist"
+	case in.Orphaned:
 		note = "Removed the finalizer: the servers keep running, and a NatsCluster with this name takes them back"
-	} else if in.Forced {
+	case in.Forced:
 		reason = "DeletionForced"
 		note = "Removed the finalizer without checking for streams, as requested by " + v1beta1.AnnotationForceDelete
 	}
+
 	err := apply.Edit(ctx, env.Client, cluster, func(c *v1beta1.NatsCluster) { change(c, v1beta1.FinalizerJetStreamData) })
 	if client.IgnoreNotFound(err) != nil {
 		return fmt.Errorf("%s on %s: %w", plan.Action, cluster.Name, err)
 	}
+
 	env.Events.Discard(cluster, nil, CauseForced, plan.Loss)
 	env.Events.Action(cluster, nil, reason, string(plan.Action), note)
 	return nil

@@ -164,7 +164,8 @@ func TestFalseDoesNotForceTheDeletion(t *testing.T) {
 		t.Error("forced without the annotation")
 	}
 	for value, want := range map[string]bool{"": true, "true": true, "false": false, " False ": false} {
-		if cluster.Annotations = map[string]string{v1beta1.AnnotationForceDelete: value}; isForced(cluster) != want {
+		cluster.Annotations = map[string]string{v1beta1.AnnotationForceDelete: value}
+		if isForced(cluster) != want {
 			t.Errorf("%q: want %t", value, want)
 		}
 	}

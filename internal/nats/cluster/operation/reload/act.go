@@ -35,13 +35,16 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, rendered rend
 	if err := resume(ctx, env, snap, rendered); err != nil {
 		return Plan{}, step.Fail(snap.Cluster, err)
 	}
-	in, now := NewInput(env, snap, rendered), env.Clock.Now()
+
+	in := NewInput(env, snap, rendered)
+	now := env.Clock.Now()
 	plan := Decide(in, now)
 	if env.DryRun {
 		return plan, outcome.Continue()
 	}
+
 	var errs []error
-	actor := Actor{env, env.NATS.Reloader(len(plan.Changes))}
+	actor := Actor{Env: env, Reloader: env.NATS.Reloader(len(plan.Changes))}
 	timeLeft := step.Budget(ctx)
 	for _, change := range plan.Changes {
 		if writes := change.Need == Reload || change.Need == Rewrite; !writes || timeLeft() {
@@ -59,8 +62,8 @@ func resume(ctx context.Context, env step.Env, snap observe.Snapshot, rendered r
 			continue
 		}
 		// The rollout reports a template that the API server rejects.
-		if err := env.Applier.Resume(ctx, snap.Cluster, wanted.StatefulSetLike(set), set); !apierrors.IsInvalid(err) &&
-			err != nil {
+		err := env.Applier.Resume(ctx, snap.Cluster, wanted.StatefulSetLike(set), set)
+		if err != nil && !apierrors.IsInvalid(err) {
 			return err
 		}
 	}
@@ -97,12 +100,12 @@ func (a Actor) applyChange(
 	config := wanted.ConfigMap
 	switch change.Need {
 	case Rewrite:
-		if err := a.put(ctx, cluster, WithApplyState(config, server.ConfigMap), server); err != nil {
+		if err := a.applyConfigMap(ctx, cluster, WithApplyState(config, server.ConfigMap), server); err != nil {
 			return err
 		}
 		a.Events.Action(cluster, config, "ObjectApplied", "Apply", "Applied ConfigMap "+config.Name)
 	case Reload:
-		if err := a.put(ctx, cluster, ToReload(config, now), server); err != nil {
+		if err := a.applyConfigMap(ctx, cluster, ToReload(config, now), server); err != nil {
 			return err
 		}
 		note := fmt.Sprintf("Reloading server %s to revision %s", server.Name, in.Rendered.Revision)
@@ -113,12 +116,12 @@ func (a Actor) applyChange(
 		if change.Renew {
 			_ = a.requestReload(ctx, in, server.Name) // best effort: the pending restart also loads the certificate
 		}
-	case Nothing:
+	case Nothing: // the server is up to date
 	}
 	return nil
 }
 
-func (a Actor) put(
+func (a Actor) applyConfigMap(
 	ctx context.Context, cluster *v1beta1.NatsCluster, desired *corev1.ConfigMap, server observe.Server,
 ) error {
 	return a.Applier.ApplyAt(ctx, cluster, desired, step.AsRead(server.ConfigMap))
@@ -131,7 +134,8 @@ func (a Actor) requestReload(ctx context.Context, in Input, server string) error
 	if a.Reloader == nil || !answers {
 		return nil
 	}
-	err := WithoutValues(a.Reloader(ctx, process.ID), in.Servers.Get(server))
+	err := a.Reloader(ctx, process.ID)
+	err = WithoutValues(err, in.Servers.Get(server))
 	log.FromContext(ctx).V(1).Info("Sent reload request", "server", server, "error", err)
 	return err
 }
@@ -141,7 +145,8 @@ var restartOnly = regexp.MustCompile(`config reload not supported for [\w ]+`)
 
 // WithoutValues removes the settings that a refusal may quote, if the server reads any from a Secret.
 func WithoutValues(err error, server observe.Server) error {
-	if !errors.Is(err, sysapi.ErrRefused) || server.Pod != nil && !render.ReadsSecretConfig(server.Pod.Spec) {
+	mayQuoteSecret := server.Pod == nil || render.ReadsSecretConfig(server.Pod.Spec)
+	if !errors.Is(err, sysapi.ErrRefused) || !mayQuoteSecret {
 		return err
 	}
 	return fmt.Errorf("%w: %s", sysapi.ErrRefused, cmp.Or(restartOnly.FindString(err.Error()), "see its log"))
@@ -158,10 +163,12 @@ func (a Actor) confirm(
 	if !errors.Is(rejection, sysapi.ErrRefused) || upToDate {
 		return nil
 	}
+
 	config := toRestart(wanted.ConfigMap, fmt.Sprintf("reload failed: %v", rejection))
-	if err := a.put(ctx, cluster, config, server); err != nil {
+	if err := a.applyConfigMap(ctx, cluster, config, server); err != nil {
 		return err
 	}
+
 	note := fmt.Sprintf("Server %s rejected the reload and will be restarted instead: %v", server.Name, rejection)
 	a.Events.Warning(cluster, config, "ReloadRejected", "Reload", note)
 	return nil
@@ -175,6 +182,7 @@ func WithApplyState(rendered, present *corev1.ConfigMap) *corev1.ConfigMap {
 		present.Annotations[v1beta1.AnnotationConfigRevision] != rendered.Annotations[v1beta1.AnnotationConfigRevision] {
 		return out
 	}
+
 	for _, key := range []string{
 		v1beta1.AnnotationConfigApply, v1beta1.AnnotationReloadSince, v1beta1.AnnotationRestartReason,
 	} {

@@ -82,8 +82,8 @@ func minor(version string) string {
 // CanReload reports whether the given server version can reload a change to path, a key at most two levels deep. Values
 // are decoded JSON with numbers as json.Number; nil means unset.
 func CanReload(version, path string, old, next any) bool {
-	may, listed := allowed[minor(version)][path]
-	return listed && may(old, next)
+	allows, listed := allowed[minor(version)][path]
+	return listed && allows(old, next)
 }
 
 type difference struct {
@@ -99,20 +99,23 @@ func differences(running, rendered string) []difference {
 	if errOld != nil || errNext != nil {
 		return []difference{{path: "the configuration file"}}
 	}
+
 	var found []difference
 	for _, key := range keysOf(old, next) {
 		if slices.Contains(startupOnly, key) {
 			continue
 		}
+
 		// The keys inside server_metadata are not settings, so compare it as one value.
-		inner, isMap := old[key].(map[string]any)
-		other, alsoMap := next[key].(map[string]any)
-		if key == "server_metadata" || !isMap || !alsoMap {
+		oldBlock, oldIsBlock := old[key].(map[string]any)
+		nextBlock, nextIsBlock := next[key].(map[string]any)
+		if key == "server_metadata" || !oldIsBlock || !nextIsBlock {
 			found = appendIfDiffers(found, key, old[key], next[key])
 			continue
 		}
-		for _, deeper := range keysOf(inner, other) {
-			found = appendIfDiffers(found, key+"."+deeper, inner[deeper], other[deeper])
+
+		for _, inner := range keysOf(oldBlock, nextBlock) {
+			found = appendIfDiffers(found, key+"."+inner, oldBlock[inner], nextBlock[inner])
 		}
 	}
 	return found
@@ -122,7 +125,7 @@ func appendIfDiffers(found []difference, path string, old, next any) []differenc
 	if equality.Semantic.DeepEqual(old, next) {
 		return found
 	}
-	return append(found, difference{path, old, next})
+	return append(found, difference{path: path, old: old, next: next})
 }
 
 func parse(text string) (map[string]any, error) {

@@ -29,10 +29,9 @@ func Decide(in Input, now time.Time) Plan {
 			continue
 		}
 		need, reason := in.need(wanted, server, now)
-		plan.Changes = append(plan.Changes, Change{
-			Server: wanted.Name, Need: need, Reason: reason,
-			Renew: need == Restart && in.canRenewEarly(server, wanted.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities]),
-		})
+		authorities := wanted.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities]
+		renew := need == Restart && in.canRenewEarly(server, authorities)
+		plan.Changes = append(plan.Changes, Change{Server: wanted.Name, Need: need, Reason: reason, Renew: renew})
 	}
 	return plan
 }
@@ -41,22 +40,27 @@ func Decide(in Input, now time.Time) Plan {
 // The restart may be blocked until after the old certificate expires.
 func (in Input) canRenewEarly(server observe.Server, routeAuthorities string) bool {
 	process, answers := in.Processes[server.Name]
-	if !in.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil ||
-		!SafeToReload(server, process) ||
-		routeAuthorities != server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] {
+	if !in.Credentials || !answers || server.Pod == nil || server.ConfigMap == nil {
 		return false
 	}
+
+	sameAuthorities := routeAuthorities == server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities]
+	if !SafeToReload(server, process) || !sameAuthorities {
+		return false
+	}
+
 	return slices.ContainsFunc(in.listeners(process), func(l listener) bool {
-		return l.secret == l.mounted(server.Pod) && !l.presented.IsZero() && !l.isCurrent() &&
-			CanReload(in.version(server), l.path, nil, nil)
+		isMounted := l.secret == l.mounted(server.Pod)
+		isOutdated := !l.presented.IsZero() && !l.isCurrent()
+		return isMounted && isOutdated && CanReload(in.version(server), l.path, nil, nil)
 	})
 }
 
 // SafeToReload reports whether the process runs its ConfigMap, or was already meant to reload it.
 func SafeToReload(server observe.Server, process settled.ServerFacts) bool {
 	state := applyStateOf(server)
-	return hasLoaded(server, process, server.ConfigMap) ||
-		state.apply == v1beta1.ApplyReload && state.revision != process.ConfigRevision
+	reloadPending := state.apply == v1beta1.ApplyReload && state.revision != process.ConfigRevision
+	return hasLoaded(server, process, server.ConfigMap) || reloadPending
 }
 
 // hasLoaded reports whether the process runs config. Settings from a Secret are part of the reported digest, so only
@@ -68,6 +72,7 @@ func hasLoaded(server observe.Server, process settled.ServerFacts, config *corev
 	return process.ConfigDigest == Digest(config.Data[render.ConfigKey])
 }
 
+// need returns the kind of update that the server needs and, for a restart, the reason.
 func (in Input) need(wanted render.Server, server observe.Server, now time.Time) (Need, string) {
 	if server.ConfigMap == nil {
 		return in.needWithoutConfigMap(wanted, server)
@@ -75,11 +80,13 @@ func (in Input) need(wanted render.Server, server observe.Server, now time.Time)
 	if reason := in.podReason(wanted, server); reason != "" {
 		return Restart, reason
 	}
+
 	state := applyStateOf(server)
 	if state.apply != v1beta1.ApplyReload && !startedWith(server) {
 		// An earlier reconcile chose a restart and wrote the ConfigMap, but not yet the Pod template.
 		return Restart, cmp.Or(state.reason, TemplateChanged)
 	}
+
 	changed := differences(server.ConfigMap.Data[render.ConfigKey], wanted.ConfigMap.Data[render.ConfigKey])
 	if reason := in.configReason(server, changed); reason != "" {
 		return Restart, reason
@@ -87,6 +94,7 @@ func (in Input) need(wanted render.Server, server observe.Server, now time.Time)
 	if reason := in.certificateReason(wanted, server); reason != "" {
 		return Restart, reason
 	}
+
 	switch {
 	case state.revision != in.Rendered.Revision, in.edited(changed), in.missedZone(server, state):
 		return Reload, ""
@@ -126,14 +134,14 @@ func (in Input) edited(changed []difference) bool { return len(changed) > 0 && i
 // immediately if the process runs the rendered configuration. If the process reached that configuration by a reload,
 // the ConfigMap must record the reload, because the Pod template has an older revision.
 func (in Input) needWithoutConfigMap(wanted render.Server, server observe.Server) (Need, string) {
-	process, answers := in.Processes[server.Name]
-	switch {
-	case !in.Pods[server.Name]:
-	case templateMatches(server, wanted.ConfigMap):
-		return Rewrite, ""
-	case answers && hasLoaded(server, process, wanted.ConfigMap) &&
-		in.certificatesCurrent(process):
-		return Reload, ""
+	if in.Pods[server.Name] {
+		if templateMatches(server, wanted.ConfigMap) {
+			return Rewrite, ""
+		}
+		process, answers := in.Processes[server.Name]
+		if answers && hasLoaded(server, process, wanted.ConfigMap) && in.certificatesCurrent(process) {
+			return Reload, ""
+		}
 	}
 	return Restart, fmt.Sprintf("ConfigMap %s does not exist", wanted.ConfigMap.Name)
 }
@@ -149,11 +157,15 @@ func (in Input) podReason(wanted render.Server, server observe.Server) string {
 	if in.Pods[server.Name] {
 		return ""
 	}
-	from, to := server.ImageTag(), observe.ImageTag(wanted.StatefulSet)
+
+	from := server.ImageTag()
+	to := observe.ImageTag(wanted.StatefulSet)
 	if from != to {
 		return fmt.Sprintf("version %s -> %s is restart-only", from, to)
 	}
-	next, has := wanted.StatefulSet.Spec.Template.Annotations, server.StatefulSet.Spec.Template.Annotations
+
+	next := wanted.StatefulSet.Spec.Template.Annotations
+	has := server.StatefulSet.Spec.Template.Annotations
 	if next[v1beta1.AnnotationStaticAuth] != has[v1beta1.AnnotationStaticAuth] {
 		return "this change of staticAuth is restart-only"
 	}
@@ -171,28 +183,34 @@ func startedWith(server observe.Server) bool { return templateMatches(server, se
 
 // templateMatches reports whether the Pod template has the ConfigMap's revision and certificate digests.
 func templateMatches(server observe.Server, of *corev1.ConfigMap) bool {
-	config, template := of.Annotations, server.StatefulSet.Spec.Template.Annotations
+	config := of.Annotations
+	template := server.StatefulSet.Spec.Template.Annotations
 	return !slices.ContainsFunc(render.StartedWith, func(key string) bool { return config[key] != template[key] })
 }
 
 // certificateReason returns why a certificate change needs a restart, or "". A server reports only the expiry time of
 // its certificates and nothing about its CAs. Changes that cannot be verified that way need a restart.
 func (in Input) certificateReason(wanted render.Server, server observe.Server) string {
-	next, has := wanted.ConfigMap.Annotations, server.ConfigMap.Annotations
+	next := wanted.ConfigMap.Annotations
+	has := server.ConfigMap.Annotations
 	if next[v1beta1.AnnotationRouteAuthorities] != has[v1beta1.AnnotationRouteAuthorities] {
 		return "the CA of the routes is restart-only"
 	}
+
 	process, answers := in.Processes[server.Name]
-	for _, of := range in.listeners(process) {
+	for _, l := range in.listeners(process) {
+		if next[l.annotation] == has[l.annotation] {
+			continue
+		}
+
+		// If the expiry time has changed, a server that presents the new one has already reloaded.
+		expiryChanged := has[l.expiryAnnotation] != "" && has[l.expiryAnnotation] != next[l.expiryAnnotation]
 		switch {
-		case next[of.annotation] == has[of.annotation]:
-		case !CanReload(in.version(server), of.path, nil, nil):
+		case !CanReload(in.version(server), l.path, nil, nil):
 			return "a certificate is restart-only"
 		case !in.Credentials:
 			return "a certificate is restart-only without a system user"
-		// otherwise already reloaded
-		case answers && of.isCurrent() &&
-			(has[of.expiryAnnotation] == "" || has[of.expiryAnnotation] == next[of.expiryAnnotation]):
+		case answers && l.isCurrent() && !expiryChanged:
 			return "a certificate with an unchanged expiry time is restart-only"
 		}
 	}
@@ -201,6 +219,7 @@ func (in Input) certificateReason(wanted render.Server, server observe.Server) s
 
 // listener describes the certificate of one TLS listener.
 type listener struct {
+	// path is the certificate's key in the allowlist, and annotation the ConfigMap annotation with its digest.
 	path, annotation string
 	// expiryAnnotation is the ConfigMap annotation that holds the expiry time.
 	expiryAnnotation string
@@ -215,24 +234,40 @@ func (l listener) isCurrent() bool { return l.presented.Equal(l.wanted) }
 
 func (in Input) listeners(process settled.ServerFacts) []listener {
 	var found []listener
-	if to := in.Rendered.ClientTLS; to != nil {
+	if cert := in.Rendered.ClientTLS; cert != nil {
 		found = append(found, listener{
-			ClientCertificate, v1beta1.AnnotationClientCertificate, v1beta1.AnnotationClientCertificateEnds,
-			to.SecretName, render.ClientCertificate, to.NotAfter, process.ClientCertNotAfter,
+			path:             ClientCertificate,
+			annotation:       v1beta1.AnnotationClientCertificate,
+			expiryAnnotation: v1beta1.AnnotationClientCertificateEnds,
+			secret:           cert.SecretName,
+			mounted:          render.ClientCertificate,
+			wanted:           cert.NotAfter,
+			presented:        process.ClientCertNotAfter,
 		})
 	}
-	if to := in.Rendered.RoutesTLS; to != nil {
+
+	if cert := in.Rendered.RoutesTLS; cert != nil {
 		found = append(found, listener{
-			RouteCertificate, v1beta1.AnnotationRouteCertificate, v1beta1.AnnotationRouteCertificateEnds,
-			to.SecretName, render.RouteCertificate, to.NotAfter, process.RouteCertNotAfter,
+			path:             RouteCertificate,
+			annotation:       v1beta1.AnnotationRouteCertificate,
+			expiryAnnotation: v1beta1.AnnotationRouteCertificateEnds,
+			secret:           cert.SecretName,
+			mounted:          render.RouteCertificate,
+			wanted:           cert.NotAfter,
+			presented:        process.RouteCertNotAfter,
 		})
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(in.Rendered.ListenerTLS)) {
-		to := in.Rendered.ListenerTLS[name]
+		cert := in.Rendered.ListenerTLS[name]
 		found = append(found, listener{
-			ListenerCertificate, render.CertificateAnnotation(name), render.ExpiryAnnotation(name),
-			to.SecretName, func(pod *corev1.Pod) string { return render.ListenerCertificate(pod, name) },
-			to.NotAfter, process.ListenerCertNotAfter[name],
+			path:             ListenerCertificate,
+			annotation:       render.CertificateAnnotation(name),
+			expiryAnnotation: render.ExpiryAnnotation(name),
+			secret:           cert.SecretName,
+			mounted:          func(pod *corev1.Pod) string { return render.ListenerCertificate(pod, name) },
+			wanted:           cert.NotAfter,
+			presented:        process.ListenerCertNotAfter[name],
 		})
 	}
 	return found
@@ -255,21 +290,23 @@ func (in Input) configReason(server observe.Server, changed []difference) string
 			restartOnly = append(restartOnly, change.path)
 		}
 	}
+
 	switch {
 	case len(restartOnly) > 0:
-		return paths(restartOnly, "restart-only")
+		return describeKeys(restartOnly, "restart-only")
 	case len(all) > 0 && !in.Credentials:
-		return paths(all, "restart-only without a system user")
+		return describeKeys(all, "restart-only without a system user")
 	}
 	return ""
 }
 
-func paths(of []string, are string) string {
+// describeKeys returns a phrase such as "port, debug are restart-only".
+func describeKeys(keys []string, property string) string {
 	verb := "is"
-	if len(of) > 1 {
+	if len(keys) > 1 {
 		verb = "are"
 	}
-	return fmt.Sprintf("%s %s %s", strings.Join(of, ", "), verb, are)
+	return fmt.Sprintf("%s %s %s", strings.Join(keys, ", "), verb, property)
 }
 
 // version returns the version that the process reports, or the image tag if it does not respond.

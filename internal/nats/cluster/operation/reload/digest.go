@@ -14,6 +14,7 @@ func Digest(config string) string {
 	if err != nil {
 		return ""
 	}
+
 	var out bytes.Buffer
 	// Use an Encoder, as nats-server does, to get the same trailing newline and HTML escaping.
 	if err := json.NewEncoder(&out).Encode(parsed); err != nil {

@@ -29,9 +29,14 @@ type Input struct {
 // difference; the following write reports the error.
 func NewInput(env step.Env, snap observe.Snapshot, rendered render.Output) Input {
 	in := Input{
-		Rendered: rendered, Servers: snap.Known(), Processes: snap.Settled.Servers,
-		Credentials: rendered.NoSystemUser == "", Pods: map[string]bool{}, Configs: map[string]bool{},
+		Rendered:    rendered,
+		Servers:     snap.Known(),
+		Processes:   snap.Settled.Servers,
+		Credentials: rendered.NoSystemUser == "",
+		Pods:        map[string]bool{},
+		Configs:     map[string]bool{},
 	}
+
 	for _, wanted := range rendered.Servers {
 		server := in.Servers.Get(wanted.Name)
 		if set := server.StatefulSet; set != nil {

@@ -39,14 +39,18 @@ type Actor struct {
 // Run consumes the user's requests and performs at most one action. The caller journals the plan, which is nil if there
 // is nothing to do.
 func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Plan, outcome.Outcome) {
-	cluster, now := snap.Cluster, metav1.NewTime(a.Clock.Now())
+	cluster := snap.Cluster
+	now := metav1.NewTime(a.Clock.Now())
 	requested, err := a.consumeRequests(ctx, a.input(snap), now)
 	if err != nil {
 		return requested, outcome.Failed(err)
 	}
-	if len(cluster.Status.Removals)+len(snap.Surplus())+len(a.Outdated) == 0 && cluster.Status.SpareServer == "" {
+
+	hasCandidates := len(cluster.Status.Removals) > 0 || len(snap.Surplus()) > 0 || len(a.Outdated) > 0
+	if !hasCandidates && cluster.Status.SpareServer == "" {
 		return requested, outcome.Continue()
 	}
+
 	in := a.observe(ctx, snap)
 	in.RestartDue = a.RestartDue
 	plan := Decide(in, now)
@@ -54,12 +58,17 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Plan, outcome.O
 		return &plan, outcome.Continue()
 	}
 	if plan.Cordon {
-		err = a.cordon(ctx, snap, in.Servers.Get(plan.Server))
+		if err := a.cordon(ctx, snap, in.Servers.Get(plan.Server)); err != nil {
+			return &plan, step.Fail(cluster, err)
+		}
 	}
-	if err != nil || plan.Action == "" {
-		return &plan, step.Fail(cluster, err)
+
+	if plan.Action == "" {
+		return &plan, outcome.Continue()
 	}
-	return &plan, a.confirm(ctx, &plan, now)
+
+	out := a.confirm(ctx, &plan, now)
+	return &plan, out
 }
 
 // consumeRequests journals the replace-server and accept-data-loss annotations and then removes them.
@@ -69,15 +78,18 @@ func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (
 	if requests.Wait.Blocks() {
 		plan.Wait = requests.Wait
 		return plan, nil
-	} else if len(requests.Consumed) == 0 {
+	}
+	if len(requests.Consumed) == 0 {
 		return nil, nil
 	}
 	if err := a.Journal(ctx, plan); err != nil || a.DryRun {
 		return plan, err
 	}
+
 	if err := consent.Spend(ctx, a.Client, in.Cluster, requests.Consumed...); err != nil {
 		return plan, err
 	}
+
 	for reason, note := range requests.Ignored {
 		a.Events.Warning(in.Cluster, nil, reason, "Replace", note)
 	}
@@ -86,8 +98,12 @@ func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (
 
 func (a Actor) input(snap observe.Snapshot) Input {
 	return Input{
-		Cluster: snap.Cluster, Servers: slices.Clone(snap.Known()), Surplus: snap.Surplus(), Outdated: a.Outdated,
-		Settled: snap.Settled, NoSystemUser: a.NoSystemUser,
+		Cluster:      snap.Cluster,
+		Servers:      slices.Clone(snap.Known()),
+		Surplus:      snap.Surplus(),
+		Outdated:     a.Outdated,
+		Settled:      snap.Settled,
+		NoSystemUser: a.NoSystemUser,
 	}
 }
 
@@ -108,19 +124,24 @@ func (a Actor) cordon(ctx context.Context, snap observe.Snapshot, server observe
 	if need := a.Changes.Of(server.Name).Need; need == reload.Reload || need == reload.Rewrite {
 		return nil // the reload step has just written the tag
 	}
+
 	config, err := render.Cordon(server.ConfigMap)
 	if err != nil {
 		return err
 	}
 	if config.Data[render.ConfigKey] == server.ConfigMap.Data[render.ConfigKey] {
-		err = a.NATS.Reloader(1)(ctx, snap.Settled.Servers[server.Name].ID) // repeated until the server reports the tag
+		requestReload := a.NATS.Reloader(1)
+		err = requestReload(ctx, snap.Settled.Servers[server.Name].ID) // repeated until the server reports the tag
 		log.FromContext(ctx).V(1).Info("Sent reload request", "server", server.Name, "error", err)
 		return nil
 	}
-	if err = a.Applier.ApplyAt(ctx, snap.Cluster, config, apply.At(server.ConfigMap)); err == nil {
-		a.Events.Action(snap.Cluster, config, "ServerCordoned", "Apply", "Excluded "+server.Name+" from stream placement")
+
+	if err := a.Applier.ApplyAt(ctx, snap.Cluster, config, apply.At(server.ConfigMap)); err != nil {
+		return err
 	}
-	return err
+
+	a.Events.Action(snap.Cluster, config, "ServerCordoned", "Apply", "Excluded "+server.Name+" from stream placement")
+	return nil
 }
 
 // confirm performs the plan's action if uncached reads lead to the same decision.
@@ -129,18 +150,25 @@ func (a Actor) confirm(ctx context.Context, plan *Plan, now metav1.Time) outcome
 	if _, known := fresh.Servers.Get(); !known {
 		return outcome.Continue()
 	}
+
 	in := a.observe(ctx, fresh)
-	// The observation takes time, during which another leader may have moved on.
-	if Decide(in, now).Action != plan.Action || !a.NATS.Unchanged(ctx) {
+	if Decide(in, now).Action != plan.Action {
 		return outcome.Continue()
 	}
+
+	// The observation takes time, during which another leader may have moved on.
+	if !a.NATS.Unchanged(ctx) {
+		return outcome.Continue()
+	}
+
+	server := in.Servers.Get(plan.Server)
 	if plan.Action == Evacuate {
-		if w := a.lead(ctx, in, in.Servers.Get(plan.Server)); w.Blocks() {
+		if w := a.lead(ctx, in, server); w.Blocks() {
 			plan.Wait = w
 			return outcome.Continue()
 		}
 	}
-	return step.Fail(in.Cluster, a.perform(ctx, in.Cluster, plan, in.Servers.Get(plan.Server)))
+	return step.Fail(in.Cluster, a.perform(ctx, in.Cluster, plan, server))
 }
 
 // perform sends the plan's request. A NATS error is only reported, because the next observation shows whether the
@@ -150,6 +178,7 @@ func (a Actor) perform(ctx context.Context, cluster *v1beta1.NatsCluster, plan *
 	if !ok {
 		return errors.New("the system account connection cannot change the meta group")
 	}
+
 	var err error
 	switch plan.Action {
 	case Evacuate:
@@ -165,9 +194,11 @@ func (a Actor) perform(ctx context.Context, cluster *v1beta1.NatsCluster, plan *
 	case DeleteConfigMap:
 		return a.Delete(ctx, cluster, "ConfigMap", server.ConfigMap)
 	}
+
 	log.FromContext(ctx).V(1).Info("Sent membership request", "server", server.Name, "action", plan.Action, "error", err)
 	if err != nil { // the gate stays the same, so that an intermittent error does not restart its clock
-		plan.Wait.Gate, plan.Wait.Cause = cmp.Or(plan.Wait.Gate, wait.GateProgress), "retrying: "+err.Error()
+		plan.Wait.Gate = cmp.Or(plan.Wait.Gate, wait.GateProgress)
+		plan.Wait.Cause = "retrying: " + err.Error()
 	}
 	return nil
 }
@@ -185,6 +216,7 @@ func Record(recorder events.Recorder, cluster *v1beta1.NatsCluster, before []v1b
 			recorder.Discard(cluster, nil, CauseAcknowledged, Loss(cluster, entry.Name))
 		}
 	}
+
 	for _, entry := range before {
 		if Find(after, entry.Name) == nil {
 			recorder.Action(cluster, nil, "RemovalCompleted", "Remove", "Finished removing or replacing server "+entry.Name)

@@ -1,7 +1,6 @@
 package removal
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -71,9 +70,13 @@ func NeedsSystemUser(advice string) string {
 
 // CannotReplace returns why the cluster's servers cannot be replaced, or "".
 func CannotReplace(cluster *v1beta1.NatsCluster, rendered render.Output) string {
-	return cmp.Or(Unsupported(cluster, render.ServerName(cluster.Name, 0)), NeedsSystemUser(rendered.NoSystemUser))
+	if why := Unsupported(cluster, render.ServerName(cluster.Name, 0)); why != "" {
+		return why
+	}
+	return NeedsSystemUser(rendered.NoSystemUser)
 }
 
+// planned reports whether the cluster still needs the server, which makes its removal a replacement.
 func (v *view) planned() bool { return slices.Contains(render.ServerNames(v.Cluster), v.server.Name) }
 
 // isLost reports whether the user has given up the server's data, and Kubernetes confirms that it cannot start.
@@ -86,7 +89,8 @@ func (v *view) isLost(name string) bool {
 func (v *view) cannotRun(name string) bool {
 	server := v.Servers.Get(name)
 	_, answers := v.Settled.Servers[name]
-	return !answers && (server.Stuck() || server.Cause != "" || server.StatefulSet == nil && server.Pod == nil)
+	isGone := server.StatefulSet == nil && server.Pod == nil
+	return !answers && (server.Stuck() || server.Cause != "" || isGone)
 }
 
 // exempt reports whether the gates ignore the health of a group member: the server being removed, or a lost one.
@@ -122,6 +126,7 @@ func (v *view) neededForQuorum() []string {
 		if staying >= group.Replicas {
 			continue
 		}
+
 		for _, server := range v.Servers {
 			if server.Name != v.server.Name && !slices.Contains(names, server.Name) && group.Includes(server.Name) {
 				names = append(names, server.Name)
@@ -134,10 +139,14 @@ func (v *view) neededForQuorum() []string {
 // needsSpare reports whether a replacement must first add a server, because a group has a replica on every server or
 // has already lost one for lack of a destination.
 func (v *view) needsSpare() bool {
-	return v.planned() && !v.isLost(v.server.Name) && v.spare != render.SpareName(v.Cluster) &&
-		slices.ContainsFunc(v.Placement.Groups, func(g settled.PlacedGroup) bool {
-			return g.Replicas >= int(v.Cluster.Spec.Replicas) || !g.Moving && len(g.Servers) < g.Replicas
-		})
+	if !v.planned() || v.isLost(v.server.Name) || v.spare == render.SpareName(v.Cluster) {
+		return false
+	}
+	return slices.ContainsFunc(v.Placement.Groups, func(g settled.PlacedGroup) bool {
+		onEveryServer := g.Replicas >= int(v.Cluster.Spec.Replicas)
+		lacksReplica := !g.Moving && len(g.Servers) < g.Replicas
+		return onEveryServer || lacksReplica
+	})
 }
 
 // needsCordon reports whether NATS can still place streams on the server. Without a ConfigMap, it cannot be cordoned.
@@ -150,6 +159,7 @@ func unsupported(why string) wait.Wait {
 	return gateSupported.Closed(why).With(wait.EditSpec("Correct or revert the spec"))
 }
 
+// tooManyReplicas blocks a scale-down while a group has more replicas than spec.replicas.
 func (v *view) tooManyReplicas() wait.Wait {
 	size := int(v.Cluster.Spec.Replicas)
 	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Replicas > size })
@@ -160,6 +170,7 @@ func (v *view) tooManyReplicas() wait.Wait {
 		wait.EditSpec("Lower the replica count, or restore spec.replicas"))
 }
 
+// cannotStart returns what keeps the server's removal from beginning.
 func (v *view) cannotStart() wait.Wait {
 	switch {
 	case ptr.Deref(v.Cluster.Spec.Rollout.Paused, false):
@@ -174,8 +185,9 @@ func (v *view) cannotStart() wait.Wait {
 	return step.First(v.unsafe(), v.underReplicated())
 }
 
-// unavailable ignores the restart mark of a surplus server, because the rollout never finishes that restart. A late
-// deletion of its Pod is tolerable: a removal stops no server that is still a member of a group.
+// unavailable blocks while the named server is not available. It ignores the restart mark of a surplus server, because
+// the rollout never finishes that restart. A late deletion of its Pod is tolerable: a removal stops no server that is
+// still a member of a group.
 func (v *view) unavailable(name string) wait.Wait {
 	server := v.Servers.Get(name)
 	why := server.Unavailable()
@@ -185,14 +197,16 @@ func (v *view) unavailable(name string) wait.Wait {
 	return observe.GateReady.If(why != "", why).With(v.postponeRestart(server)...)
 }
 
+// unsafe blocks while damaged replicas or unhealthy servers make it unsafe to take the server out.
 func (v *view) unsafe() wait.Wait { return step.First(v.damaged(), v.unhealthy()) }
 
-// judged returns the verdict for the gates. A stalled catch-up may need a replacement, which would wait for this
-// removal, so it counts only if the removal takes a working replica from its group.
-func (v *view) judged() settled.Verdict {
-	if !v.isLost(v.server.Name) && slices.ContainsFunc(v.Settled.Groups, func(g settled.Unsettled) bool {
+// verdictForGates returns the verdict for the gates. A stalled catch-up may need a replacement, which would wait for
+// this removal, so it counts only if the removal takes a working replica from its group.
+func (v *view) verdictForGates() settled.Verdict {
+	inDisputedGroup := slices.ContainsFunc(v.Settled.Groups, func(g settled.Unsettled) bool {
 		return len(g.Disputed) > 0 && slices.Contains(v.groupsOnServer(), g.Group)
-	}) {
+	})
+	if inDisputedGroup && !v.isLost(v.server.Name) {
 		return v.Settled
 	}
 	return *v.Settled.IgnoringDisputes()
@@ -200,9 +214,10 @@ func (v *view) judged() settled.Verdict {
 
 // unhealthy blocks unless the server's groups are known and all other servers are healthy.
 func (v *view) unhealthy() wait.Wait {
-	verdict := v.judged()
+	verdict := v.verdictForGates()
 	unchecked := observe.Unchecked(verdict, v.exempt)
-	switch verdict = *verdict.IgnoringUnchecked(); {
+	verdict = *verdict.IgnoringUnchecked()
+	switch {
 	case v.isLost(v.server.Name):
 		// A group that lost its quorum with the server can elect a leader only after the removal.
 		affected := v.groupsOnServer()
@@ -216,6 +231,7 @@ func (v *view) unhealthy() wait.Wait {
 	case !slices.Contains(v.Placement.Complete, v.server.Name):
 		return v.unreachable()
 	}
+
 	if !verdict.SettledExcept(v.exempt) {
 		return observe.GateSettled.Closed(verdict.Message)
 	}
@@ -225,11 +241,13 @@ func (v *view) unhealthy() wait.Wait {
 // othersAbsent blocks until every server that is not exempt is available and in the meta group.
 func (v *view) othersAbsent() wait.Wait {
 	for _, name := range slices.Concat(render.ServerNames(v.Cluster), v.Surplus) {
-		switch w := v.unavailable(name); {
-		case v.exempt(name):
-		case w.Blocks():
+		if v.exempt(name) {
+			continue
+		}
+		if w := v.unavailable(name); w.Blocks() {
 			return w
-		case !slices.Contains(v.Placement.Complete, name) || !v.Placement.Meta.Includes(name):
+		}
+		if !slices.Contains(v.Placement.Complete, name) || !v.Placement.Meta.Includes(name) {
 			return observe.GateSettled.Closedf("waiting for %s to join the meta group", name)
 		}
 	}
@@ -253,14 +271,16 @@ func (v *view) postponeRestart(server observe.Server) []wait.Remedy {
 	if !v.isLost(v.server.Name) || !server.MarkedForRestart() || slices.Contains(v.Surplus, server.Name) {
 		return nil
 	}
-	return []wait.Remedy{consent.Consent{On: server.StatefulSet, Key: v1beta1.AnnotationRestartPod}.Withdraw(
-		server.Name + " cannot restart while " + v.server.Name + " is down, so postpone that until after the removal")}
+	mark := consent.Consent{On: server.StatefulSet, Key: v1beta1.AnnotationRestartPod}
+	advice := server.Name + " cannot restart while " + v.server.Name + " is down, so postpone that until after the removal"
+	return []wait.Remedy{mark.Withdraw(advice)}
 }
 
 // losesQuorum blocks if the meta group of a supercluster would have no majority online after the removal.
 func (v *view) losesQuorum() wait.Wait {
 	others, online := v.Settled.MetaPeersExcept(v.server.Name)
-	if others == 0 || 2*online > others {
+	keepsMajority := 2*online > others
+	if others == 0 || keepsMajority {
 		return wait.Wait{}
 	}
 	return gateQuorum.Closedf("only %d of %d meta group servers would be online, which stops the JetStream API",
@@ -270,25 +290,32 @@ func (v *view) losesQuorum() wait.Wait {
 
 // unlisted blocks while a responding server may store streams that it does not report.
 func (v *view) unlisted() wait.Wait {
-	gate, why := observe.GateListed, v.Placement.Unlisted[v.server.Name]
+	why := v.Placement.Unlisted[v.server.Name]
 	if why == "" {
 		return v.server.Downgraded()
 	}
+
+	gate := observe.GateListed
 	if v.Settled.Servers[v.server.Name].Health.AccountMissing {
 		gate = gateAccounts
 	}
+
 	return gate.Closed(why).On(v.server.Name).With(
 		wait.Do(`Follow "Replace a server that has not loaded its streams" in the maintenance guide`))
 }
 
 // unreachable explains how to proceed with a server that cannot be evacuated.
 func (v *view) unreachable() wait.Wait {
-	name, gate := v.server.Name, observe.GateListed
+	name := v.server.Name
+	gate := observe.GateListed
 	if v.cannotRun(name) {
 		gate = gateRecovered
 	}
-	w := gate.Closed(msgfmt.Because("waiting for "+name+" to respond with JetStream up, so that its streams can move",
-		v.server.NotServing())).On(name).With(wait.Do("Let its Pod start, for example by uncordoning its Node"))
+
+	cause := msgfmt.Because("waiting for "+name+" to respond with JetStream up, so that its streams can move",
+		v.server.NotServing())
+	w := gate.Closed(cause).On(name).With(wait.Do("Let its Pod start, for example by uncordoning its Node"))
+
 	if entry := Find(v.journal, name); entry != nil && ptr.Deref(entry.AcceptDataLoss, false) {
 		return w.With(wait.Do("If its Kubernetes node is lost for good, delete the Node, so that Kubernetes reports that " +
 			"it cannot start").Discarding(Loss(v.Cluster, name)...))
@@ -296,6 +323,7 @@ func (v *view) unreachable() wait.Wait {
 	if !v.planned() { // a surplus server keeps its template
 		w = w.With(wait.Do(fmt.Sprintf("A spec change reaches it only with spec.replicas %d", v.server.Ordinal+1)))
 	}
+
 	return w.With(Acknowledgement(v.Cluster, v.server).Remedy(
 		"If its volume is lost for good, give up every stream that has its only replica there"))
 }
@@ -314,6 +342,7 @@ func (v *view) notEvacuated() wait.Wait {
 	return v.underReplicated()
 }
 
+// underReplicated blocks while any group is moving or lacks a replica.
 func (v *view) underReplicated() wait.Wait {
 	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || len(g.Servers) < g.Replicas })
 	w := GatePlaced.If(len(groups) > 0, "waiting for all replicas of "+msgfmt.Names(groups)).With(checkPlacement)

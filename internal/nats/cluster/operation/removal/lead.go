@@ -18,9 +18,17 @@ import (
 // gateLeads waits for a server that leaves to lead its streams, so that NATS copies the replicas that it removes.
 var gateLeads = wait.Gate{Name: "LeavingServerLeads", Patience: wait.Brief}
 
-// followed returns the file streams of which an evacuation would replace the server's replica by a copy of another,
-// unless its own is known to be damaged.
-func (in Input) followed(server string) (streams []settled.Group) {
+const (
+	// replicasToCompare is the size from which a stream has a replica besides the leader and the leaving one.
+	replicasToCompare = 3
+	// maxStepDownCommands limits the commands that one wait lists.
+	maxStepDownCommands = 3
+)
+
+// followed returns the server's non-empty file streams that another server leads. An evacuation would copy the leader
+// and drop this replica. It leaves out streams that are already moving, and replicas that are known to be damaged.
+func (in Input) followed(server string) []settled.Group {
+	var streams []settled.Group
 	for _, stored := range in.Settled.Servers[server].Streams {
 		id := settled.Group{Account: stored.Account, Stream: stored.Name}
 		g := in.Settled.Replicas[id]
@@ -28,7 +36,9 @@ func (in Input) followed(server string) (streams []settled.Group) {
 			slices.ContainsFunc(in.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
 				return d.GroupReference == id && slices.Contains(d.Damaged, server)
 			})
-		if !stored.Memory && !g.Moving && !damaged && g.Leader != server && g.On(server).Messages.Max > 0 {
+		follows := !g.Moving && g.Leader != server
+		hasFileData := !stored.Memory && g.On(server).Messages.Max > 0
+		if follows && hasFileData && !damaged {
 			streams = append(streams, id)
 		}
 	}
@@ -39,26 +49,40 @@ func (in Input) followed(server string) (streams []settled.Group) {
 // reads it, so the copy of another replica can lack messages that this one has. If move cannot give it the leadership,
 // a third replica must stay, which then shows the difference. With three replicas, the leadership is not enough,
 // because NATS can pass it on before the copy begins.
-func (in Input) checkLeaders(server observe.Server, move func(settled.Group) bool) (w wait.Wait) {
+func (in Input) checkLeaders(server observe.Server, move func(settled.Group) bool) wait.Wait {
 	anyway := consent.Consent{
-		On: in.Cluster, Key: v1beta1.AnnotationForceKeepLeaders, Token: volumeUID(in.Cluster, server), List: true,
-		Loss: loss.Loss{loss.Unknown("server", server.Name, "message")},
+		On:    in.Cluster,
+		Key:   v1beta1.AnnotationForceKeepLeaders,
+		Token: volumeUID(in.Cluster, server),
+		List:  true,
+		Loss:  loss.Loss{loss.Unknown("server", server.Name, "message")},
 	}
+
 	if anyway.Given() {
-		return w
+		return wait.Wait{}
 	}
 	if others := consent.Value(in.Cluster, anyway.Key); others != "" { // the command overwrites the list
 		anyway.Token = others + "," + anyway.Token
 	}
+
 	var commands []wait.Remedy
 	for _, id := range in.followed(server.Name) {
-		if g := in.Settled.Replicas[id]; g.On(server.Name).State == replicas.Current && move(id) || len(g.Replicas) < 3 {
+		group := in.Settled.Replicas[id]
+		moveRequested := false
+		if group.On(server.Name).State == replicas.Current {
+			moveRequested = move(id)
+		}
+		if moveRequested || len(group.Replicas) < replicasToCompare {
 			commands = append(commands, damage.StepDown(id, server.Name))
 		}
 	}
+
 	slices.SortFunc(commands, func(a, b wait.Remedy) int { return strings.Compare(a.Text, b.Text) })
-	return gateLeads.If(len(commands) > 0, "NATS copies each stream's leader, which may have a damaged block that it "+
-		"has not read, so "+server.Name+" must lead its streams first").With(commands[:min(len(commands), 3)]...).With(
+	commands = commands[:min(len(commands), maxStepDownCommands)]
+
+	cause := "NATS copies each stream's leader, which may have a damaged block that it has not read, so " +
+		server.Name + " must lead its streams first"
+	return gateLeads.If(len(commands) > 0, cause).With(commands...).With(
 		wait.Do("Or give such accounts the jetstream-stepdown export, or their streams three replicas"),
 		anyway.Remedy("Or trust the present leaders"))
 }

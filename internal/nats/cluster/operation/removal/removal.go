@@ -26,7 +26,6 @@
 package removal
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -125,14 +124,19 @@ func Decide(in Input, now metav1.Time) Plan {
 	if name := v.choose(); name != "" {
 		v.server = in.Servers.Get(name)
 		plan = v.step()
-		plan.Server, plan.NeededForQuorum = v.server.Name, v.neededForQuorum()
+		plan.Server = v.server.Name
+		plan.NeededForQuorum = v.neededForQuorum()
 	} else {
-		plan.Server, v.spare = v.spare, "" // the spare, if any, becomes surplus
+		plan.Server = v.spare
+		v.spare = "" // the spare, if any, becomes surplus
 	}
+
 	if withdrawn { // the journal changes
 		plan.Action = ""
 	}
-	plan.Journal, plan.Spare = v.journal, v.spare
+
+	plan.Journal = v.journal
+	plan.Spare = v.spare
 	return plan
 }
 
@@ -152,12 +156,18 @@ func (v *view) choose() string {
 		return active.Name
 	}
 	if len(v.journal) > 0 {
-		lost := slices.IndexFunc(v.journal, func(entry v1beta1.RemovalStatus) bool { return v.isLost(entry.Name) })
-		return v.journal[max(lost, 0)].Name
+		for _, entry := range v.journal {
+			if v.isLost(entry.Name) {
+				return entry.Name
+			}
+		}
+		return v.journal[0].Name
 	}
+
 	if len(v.Surplus) > 0 {
 		return v.Surplus[len(v.Surplus)-1]
 	}
+
 	for _, name := range slices.Backward(v.Outdated) {
 		if name != v.Placement.MetaLeader || len(v.Outdated) == 1 {
 			return name
@@ -166,8 +176,17 @@ func (v *view) choose() string {
 	return ""
 }
 
+// cannotRemove returns why the spec or the lack of a system user rules out removing the server, or "".
+func (in Input) cannotRemove(server string) string {
+	if why := Unsupported(in.Cluster, server); why != "" {
+		return why
+	}
+	return NeedsSystemUser(in.NoSystemUser)
+}
+
+// step returns the plan for the phase that the server is in.
 func (v *view) step() Plan {
-	if why := cmp.Or(Unsupported(v.Cluster, v.server.Name), NeedsSystemUser(v.NoSystemUser)); why != "" {
+	if why := v.cannotRemove(v.server.Name); why != "" {
 		return Plan{Wait: unsupported(why)}
 	}
 	if v.Placement.MetaLeader == "" {
@@ -177,13 +196,15 @@ func (v *view) step() Plan {
 		return Plan{Wait: GateConnected.Closed("waiting for the system user: " + v.NotConnected).With(
 			wait.Do("Let the controller reach the client port"))}
 	}
+
 	entry := Find(v.journal, v.server.Name)
 	switch {
 	case entry == nil || entry.Phase == v1beta1.RemovalRequested:
 		return v.start()
 	case entry.Phase == v1beta1.RemovalEvacuating:
 		plan := v.evacuate(entry)
-		plan.Cordon, plan.Wait = v.needsCordon(), plan.Wait.With(v.otherSource()...)
+		plan.Cordon = v.needsCordon()
+		plan.Wait = plan.Wait.With(v.otherSource()...)
 		return plan
 	case entry.Phase == v1beta1.RemovalRemoved:
 		return v.remove(entry)
@@ -198,8 +219,10 @@ func (v *view) enter(phase v1beta1.RemovalPhase) Plan {
 	if Find(v.journal, v.server.Name) == nil {
 		v.journal = append(v.journal, v1beta1.RemovalStatus{Name: v.server.Name})
 	}
+
 	entry := Find(v.journal, v.server.Name)
-	entry.Phase, entry.Since = phase, v.now
+	entry.Phase = phase
+	entry.Since = v.now
 	if phase == v1beta1.RemovalDeleting {
 		entry.RejoinAfter = new(metav1.NewTime(v.now.Add(tombstone)))
 	}
@@ -214,6 +237,7 @@ func (v *view) finish() Plan {
 	return Plan{Finished: true}
 }
 
+// start enters the Evacuating phase once the gates are open and the server's streams have a destination.
 func (v *view) start() Plan {
 	if w := v.tooManyReplicas(); w.Blocks() {
 		return Plan{Wait: w}
@@ -235,6 +259,8 @@ func (v *view) addSpare() Plan {
 	return Plan{}
 }
 
+// evacuate handles the Evacuating phase, which ends when the server has no group, is not the meta leader and is
+// cordoned.
 func (v *view) evacuate(entry *v1beta1.RemovalStatus) Plan {
 	if w := v.unsafe(); w.Blocks() {
 		return Plan{Wait: w}
@@ -248,15 +274,18 @@ func (v *view) evacuate(entry *v1beta1.RemovalStatus) Plan {
 	if w := v.stranded(); w.Blocks() {
 		return v.provideZone(w)
 	}
+
 	if w := v.notEvacuated(); w.Blocks() {
 		plan := Plan{Wait: w}
 		// The zone of a spare must have reached the meta leader.
 		early := zones.Enforced(v.Settled) && v.now.Sub(entry.Since.Time) < cordonDelay
-		if !early && len(v.groups(func(g settled.PlacedGroup) bool { return g.Includes(entry.Name) && !g.Moving })) > 0 {
+		unmoved := v.groups(func(g settled.PlacedGroup) bool { return g.Includes(entry.Name) && !g.Moving })
+		if !early && len(unmoved) > 0 {
 			plan.Action = Evacuate
 		}
 		return plan
 	}
+
 	if v.Placement.MetaLeader == v.server.Name {
 		return Plan{Action: StepDown}
 	}
@@ -268,6 +297,7 @@ func (v *view) evacuate(entry *v1beta1.RemovalStatus) Plan {
 	return v.enter(v1beta1.RemovalRemoved)
 }
 
+// remove handles the Removed phase: it confirms the evacuation again, and removes the server from the meta group.
 func (v *view) remove(entry *v1beta1.RemovalStatus) Plan {
 	if !v.Placement.Meta.Includes(v.server.Name) {
 		return v.enter(v1beta1.RemovalDeleting)
@@ -284,6 +314,7 @@ func (v *view) remove(entry *v1beta1.RemovalStatus) Plan {
 	return Plan{Action: RemovePeer}
 }
 
+// deleteObjects handles the Deleting phase: it deletes the StatefulSet, the PVC and the ConfigMap, in that order.
 func (v *view) deleteObjects() Plan {
 	if v.Placement.Meta.Includes(v.server.Name) { // it restarted and rejoined while the controller was down
 		return v.enter(v1beta1.RemovalEvacuating)
@@ -291,6 +322,7 @@ func (v *view) deleteObjects() Plan {
 	if groups := v.groupsOnServer(); len(groups) > 0 {
 		return Plan{Wait: gateDeleted.Closed("waiting for it to leave " + msgfmt.Names(groups)).With(checkPlacement)}
 	}
+
 	switch server := v.server; {
 	case server.StatefulSet != nil:
 		return Plan{Action: DeleteStatefulSet}
@@ -313,13 +345,16 @@ func (v *view) deleteObjects() Plan {
 
 // Leftover returns the wait for the PVCs of removed servers that the controller must not delete, if there are any.
 func Leftover(namespace string, pvcs ...string) wait.Wait {
-	return GateLeftover.If(len(pvcs) > 0,
-		"The controller does not delete PVCs that lack their server's labels: "+msgfmt.Names(pvcs)).With(
-		wait.Do("Their streams were moved or given up when the server was removed, so delete them",
-			slices.Concat([]string{"kubectl", "delete", "pvc"}, pvcs, []string{"-n", namespace})...,
-		).Discarding(loss.Whole("PVC", msgfmt.Names(pvcs))))
+	names := msgfmt.Names(pvcs)
+	command := slices.Concat([]string{"kubectl", "delete", "pvc"}, pvcs, []string{"-n", namespace})
+	remedy := wait.Do("Their streams were moved or given up when the server was removed, so delete them", command...).
+		Discarding(loss.Whole("PVC", names))
+
+	cause := "The controller does not delete PVCs that lack their server's labels: " + names
+	return GateLeftover.If(len(pvcs) > 0, cause).With(remedy)
 }
 
+// rejoin handles the Rejoining phase, which ends when the new server is in the meta group and the groups have settled.
 func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 	switch {
 	case !v.planned():
@@ -331,9 +366,12 @@ func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 			entry.RejoinAfter.UTC().Format(time.RFC3339)).With(wait.InspectPod(v.Cluster.Namespace, entry.Name+"-0"))}
 	case slices.ContainsFunc(v.journal, func(other v1beta1.RemovalStatus) bool { return v.isLost(other.Name) }):
 		return v.finish() // the groups cannot recover until that server is replaced too
+	}
+
 	// Another server's stalled catch-up may need a replacement, which would wait for this one.
-	case v.Settled.Disputes(entry.Name),
-		!v.Settled.IgnoringDisputes().IgnoringUnchecked().SettledExcept(func(string) bool { return false }):
+	verdict := v.Settled.IgnoringDisputes().IgnoringUnchecked()
+	exemptNone := func(string) bool { return false }
+	if v.Settled.Disputes(entry.Name) || !verdict.SettledExcept(exemptNone) {
 		return Plan{Wait: observe.GateSettled.Closed(v.Settled.Message)}
 	}
 	if w := v.notRestored(); w.Blocks() {

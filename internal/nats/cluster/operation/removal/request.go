@@ -32,19 +32,24 @@ type Requests struct {
 func ReadRequests(in Input, now metav1.Time) Requests {
 	r := Requests{Journal: slices.Clone(in.Cluster.Status.Removals), Ignored: map[string]string{}}
 	if name, requested := in.Cluster.Annotations[v1beta1.AnnotationReplaceServer]; requested {
-		switch why := cmp.Or(Unsupported(in.Cluster, name), NeedsSystemUser(in.NoSystemUser)); {
-		case name != "" && in.Servers.Get(name) == observe.Server{Name: name}:
+		why := in.cannotRemove(name)
+		exists := in.Servers.Get(name) != observe.Server{Name: name}
+		switch {
+		case name != "" && !exists:
 			r.Ignored["ReplaceServerIgnored"] = fmt.Sprintf("Ignored and removed %s: server %q does not exist.",
 				v1beta1.AnnotationReplaceServer, name)
 		case name != "" && why != "":
 			cancel := consent.Consent{On: in.Cluster, Key: v1beta1.AnnotationReplaceServer}.Withdraw("Or cancel the request")
-			r.Server, r.Wait = name, unsupported(why).With(cancel)
+			r.Server = name
+			r.Wait = unsupported(why).With(cancel)
 			return r
 		default:
-			r.Server, r.Journal = name, request(r.Journal, name, now)
+			r.Server = name
+			r.Journal = request(r.Journal, name, now)
 		}
 		r.Consumed = append(r.Consumed, v1beta1.AnnotationReplaceServer)
 	}
+
 	// A failed observation does not show whether the server responds, so the annotation waits for the next one.
 	if _, given := in.Cluster.Annotations[v1beta1.AnnotationAcceptDataLoss]; given && in.Settled.Known {
 		if why := r.acknowledge(in, now); why != "" {
@@ -76,29 +81,38 @@ func (r *Requests) acknowledge(in Input, now metav1.Time) string {
 	if i < 0 {
 		return "its value does not name the current volume of a server; copy it from the Progressing condition"
 	}
+
 	name := in.Servers[i].Name
 	if _, answers := in.Settled.Servers[name]; answers {
 		return name + " responds, and only the data of a stopped server can be given up"
 	}
+
 	entry := Find(r.Journal, name)
-	if (entry == nil || entry.Phase == v1beta1.RemovalRejoining) &&
-		!slices.Contains(slices.Concat(in.Surplus, in.Outdated), name) {
+	isJournalled := entry != nil && entry.Phase != v1beta1.RemovalRejoining
+	isDue := slices.Contains(in.Surplus, name) || slices.Contains(in.Outdated, name)
+	if !isJournalled && !isDue {
 		return "no replacement or removal of " + name + " is pending"
 	}
-	r.Server, r.Journal = name, request(r.Journal, name, now)
+
+	r.Server = name
+	r.Journal = request(r.Journal, name, now)
 	entry = Find(r.Journal, name)
-	entry.AcceptDataLoss, entry.VolumeUID = new(true), volumeUID(in.Cluster, in.Servers[i])
+	entry.AcceptDataLoss = new(true)
+	entry.VolumeUID = volumeUID(in.Cluster, in.Servers[i])
 	return ""
 }
 
 // Acknowledgement returns the consent that gives up the server's current volume.
 func Acknowledgement(cluster *v1beta1.NatsCluster, server observe.Server) consent.Consent {
 	return consent.Consent{
-		On: cluster, Key: v1beta1.AnnotationAcceptDataLoss, Token: server.Name + ":" + volumeUID(cluster, server),
-		Loss: Loss(cluster, server.Name),
+		On:    cluster,
+		Key:   v1beta1.AnnotationAcceptDataLoss,
+		Token: server.Name + ":" + volumeUID(cluster, server),
+		Loss:  Loss(cluster, server.Name),
 	}
 }
 
+// volumeUID identifies the server's volume in a consent: its PVC, the last one seen, or else the cluster.
 func volumeUID(cluster *v1beta1.NatsCluster, server observe.Server) string {
 	if server.PVC != nil {
 		return string(server.PVC.UID)
@@ -108,19 +122,36 @@ func volumeUID(cluster *v1beta1.NatsCluster, server observe.Server) string {
 
 // withdrawConsent clears the acknowledgements of servers that respond again or have another PVC, so that a later outage
 // needs a new one. It keeps those of servers that have already been removed, and reports whether it cleared any.
-func (v *view) withdrawConsent() (cleared bool) {
+func (v *view) withdrawConsent() bool {
+	var cleared bool
 	for i, entry := range v.journal {
+		if entry.AcceptDataLoss == nil || v.isRemoved(entry) {
+			continue
+		}
+
 		_, answers := v.Settled.Servers[entry.Name]
 		pvc := v.Servers.Get(entry.Name).PVC
-		outside := v.Placement.MetaLeader != "" && !v.Placement.Meta.Includes(entry.Name)
-		removed := entry.Phase == v1beta1.RemovalRejoining || entry.Phase == v1beta1.RemovalRemoved && outside ||
-			entry.Phase == v1beta1.RemovalDeleting && !v.Placement.Meta.Includes(entry.Name)
-		if entry.AcceptDataLoss != nil && !removed && (answers || pvc != nil && string(pvc.UID) != entry.VolumeUID) {
-			v.journal[i].AcceptDataLoss, v.journal[i].VolumeUID, v.journal[i].LostStreams = nil, "", nil
+		hasOtherPVC := pvc != nil && string(pvc.UID) != entry.VolumeUID
+		if answers || hasOtherPVC {
+			v.journal[i].AcceptDataLoss = nil
+			v.journal[i].VolumeUID = ""
+			v.journal[i].LostStreams = nil
 			cleared = true
 		}
 	}
 	return cleared
+}
+
+// isRemoved reports whether the entry's old server has left the meta group.
+func (v *view) isRemoved(entry v1beta1.RemovalStatus) bool {
+	isMember := v.Placement.Meta.Includes(entry.Name)
+	if entry.Phase == v1beta1.RemovalRemoved {
+		return v.Placement.MetaLeader != "" && !isMember
+	}
+	if entry.Phase == v1beta1.RemovalDeleting {
+		return !isMember
+	}
+	return entry.Phase == v1beta1.RemovalRejoining
 }
 
 // CauseAcknowledged is the cause of a Loss.

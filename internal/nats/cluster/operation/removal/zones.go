@@ -18,17 +18,20 @@ var gateZones = wait.Gate{Name: "EnoughZones"}
 func (v *view) checkZones(from, to []string) wait.Wait {
 	tags := lists.Map(to, func(name string) string { return v.Settled.Servers[name].Zone })
 	// A surplus server never gets a new setting, so its own counts only while it is the meta leader.
-	spread := slices.ContainsFunc(append(render.ServerNames(v.Cluster), v.Placement.MetaLeader), func(name string) bool {
+	deciding := append(render.ServerNames(v.Cluster), v.Placement.MetaLeader)
+	spread := slices.ContainsFunc(deciding, func(name string) bool {
 		return v.Settled.Servers[name].UniqueTag == monitorapi.TagZone
 	})
 	misfits := zones.Misfits(v.Settled, from, tags, spread)
-	if len(misfits) == 0 || !spread && v.Cluster.Spec.Zones.NodeLabel == "" || v.isLost(v.server.Name) {
+	usesZones := spread || v.Cluster.Spec.Zones.NodeLabel != ""
+	if len(misfits) == 0 || !usesZones || v.isLost(v.server.Name) {
 		return wait.Wait{}
 	}
 	if i := slices.Index(tags, ""); i >= 0 {
 		return zones.GateKnown.Closedf("waiting for %s to report its zone", to[i]).With(
 			wait.InspectPod(v.Cluster.Namespace, to[i]+"-0"))
 	}
+
 	return gateZones.Closed(zones.TooFew(tags, misfits)).With(zones.Shrink,
 		wait.EditSpec("Or raise spec.replicas, so that a server runs in the missing zone"))
 }
@@ -39,13 +42,15 @@ func (v *view) stranded() wait.Wait {
 		return v.checkZones(v.Surplus, render.ServerNames(v.Cluster)).With(wait.Do(
 			"Or replace a server that shares its zone with another, which moves it to the missing zone"))
 	}
-	return v.checkZones([]string{v.server.Name}, lists.Filter(slices.Concat(render.ServerNames(v.Cluster), v.Surplus),
-		func(name string) bool { return name != v.server.Name }))
+	all := slices.Concat(render.ServerNames(v.Cluster), v.Surplus)
+	others := lists.Filter(all, func(name string) bool { return name != v.server.Name })
+	return v.checkZones([]string{v.server.Name}, others)
 }
 
 // notRestored blocks while a group lacks a replica, unless only the rollout that stops spreading can bring it back.
 func (v *view) notRestored() wait.Wait {
-	short, w := v.underReplicated(), v.checkZones(v.Servers.Names(), v.Servers.Existing().Names())
+	short := v.underReplicated()
+	w := v.checkZones(v.Servers.Names(), v.Servers.Existing().Names())
 	switch {
 	case !short.Blocks() || !w.Blocks():
 		return short
@@ -58,12 +63,21 @@ func (v *view) notRestored() wait.Wait {
 // provideZone returns the step towards a spare in the server's zone, or w if that would not help. A spare that an
 // earlier replacement left in another zone is removed first.
 func (v *view) provideZone(w wait.Wait) Plan {
-	spare, entry := render.SpareName(v.Cluster), Find(v.journal, v.server.Name)
+	if !v.Cluster.Spec.Zones.Spreads() && slices.Contains(v.Surplus, v.Placement.MetaLeader) {
+		return Plan{Action: StepDown} // a surplus meta leader still spreads replicas
+	}
+	if w.Gate != gateZones || !v.planned() {
+		return Plan{Wait: w}
+	}
+
+	withoutSpare := render.ServerNames(v.Cluster)[:v.Cluster.Spec.Replicas]
+	if v.checkZones([]string{v.server.Name}, withoutSpare).Blocks() {
+		return Plan{Wait: w} // the streams do not fit even with the server's own zone
+	}
+
+	spare := render.SpareName(v.Cluster)
+	entry := Find(v.journal, v.server.Name)
 	switch {
-	case !v.Cluster.Spec.Zones.Spreads() && slices.Contains(v.Surplus, v.Placement.MetaLeader):
-		return Plan{Action: StepDown}
-	case w.Gate != gateZones || !v.planned():
-	case v.checkZones([]string{v.server.Name}, render.ServerNames(v.Cluster)[:v.Cluster.Spec.Replicas]).Blocks():
 	case v.Servers.Get(spare).StatefulSet == nil:
 		return v.addSpare()
 	case entry != nil && entry.Phase != v1beta1.RemovalRequested: // only one removal can be active
@@ -75,5 +89,4 @@ func (v *view) provideZone(w wait.Wait) Plan {
 		v.server = v.Servers.Get(spare)
 		return v.start()
 	}
-	return Plan{Wait: w}
 }

@@ -27,6 +27,9 @@ var (
 	gateCompacted = wait.Gate{Name: "MetaSnapshotTaken", Patience: wait.Brief}
 )
 
+// reserveDivisor leaves a tenth of a volume for the file system and the Raft logs.
+const reserveDivisor = 10
+
 // view is a snapshot together with the repair and its present step.
 type view struct {
 	observe.Snapshot
@@ -36,34 +39,55 @@ type view struct {
 
 func (v view) server() observe.Server { return v.Known().Get(v.step.Server) }
 
+// repairsMetaGroup reports whether the repair includes the meta group, which has no stream name and sorts first.
+func (v view) repairsMetaGroup() bool { return v.journal.Groups[0].Stream == "" }
+
+// acceptance returns the consent to accept the rebuilt replica and delete the old files.
 func (v view) acceptance() consent.Consent {
 	return consent.Consent{
-		On: v.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: v.step.ID + ":rebuilt", List: true,
-		Loss: loss.Loss{loss.Whole("the old files of repair", v.step.ID)},
+		On:    v.Cluster,
+		Key:   v1beta1.AnnotationKeepReplica,
+		Token: v.step.ID + ":rebuilt",
+		List:  true,
+		Loss:  loss.Loss{loss.Whole("the old files of repair", v.step.ID)},
 	}
 }
 
+// skipping returns the consent to keep the consumers' positions, although they may skip messages.
 func (v view) skipping() consent.Consent {
 	return consent.Consent{
-		On: v.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: v.step.ID + ":positions", List: true,
-		Loss: loss.Loss{loss.Whole("the deliveries that consumers skip after repair", v.step.ID)},
+		On:    v.Cluster,
+		Key:   v1beta1.AnnotationKeepReplica,
+		Token: v.step.ID + ":positions",
+		List:  true,
+		Loss:  loss.Loss{loss.Whole("the deliveries that consumers skip after repair", v.step.ID)},
 	}
 }
 
+// next returns the plan for the present step.
 func (v view) next() repairplan.Plan {
 	server := v.server()
 	receipt, aside := server.RepairReceipt()
 	in := repairplan.Input{
-		Journal: *v.journal, Step: v.step, Groups: v.Settled.Replicas, Receipt: receipt, Accepted: v.acceptance().Given(),
-		Up: v.Reports(server.Name), Damage: v.Cluster.Status.DamagedStreams, MaySkip: v.skipping().Given(),
-		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkOtherDamage()),
+		Journal:  *v.journal,
+		Step:     v.step,
+		Groups:   v.Settled.Replicas,
+		Receipt:  receipt,
+		Accepted: v.acceptance().Given(),
+		Up:       v.Reports(server.Name),
+		Damage:   v.Cluster.Status.DamagedStreams,
+		MaySkip:  v.skipping().Given(),
+		Unsafe:   step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkOtherDamage()),
 	}
+
 	if server.Pod != nil && server.Pod.DeletionTimestamp == nil {
 		in.PodUID = string(server.Pod.UID)
 	}
-	if server.PVC != nil { // a tenth is left for the file system and the Raft logs
+	if server.PVC != nil {
 		size := server.PVC.Status.Capacity.Storage().Value()
-		in.Free = uint64(max(0, size-size/10-aside-v.Settled.Servers[server.Name].File.Used))
+		usable := size - size/reserveDivisor
+		used := aside + v.Settled.Servers[server.Name].File.Used
+		in.Free = uint64(max(0, usable-used))
 	}
 	return repairplan.Next(in)
 }
@@ -86,7 +110,8 @@ func (v view) checkServers() wait.Wait {
 	for _, server := range v.Known().Running() {
 		why := server.WithoutSidecars().Unavailable()
 		runs := !server.Stopped() && server.Pod.DeletionTimestamp == nil && !server.MarkedForRestart()
-		if why != "" && !v.isExempt(server.Name) && (!runs || !slices.Contains(excused, server.Name)) {
+		isExcused := runs && slices.Contains(excused, server.Name)
+		if why != "" && !v.isExempt(server.Name) && !isExcused {
 			return observe.GateReady.Closed(why).With(wait.InspectPod(v.Cluster.Namespace, server.Name+"-0"))
 		}
 	}
@@ -98,24 +123,26 @@ func (v view) isExempt(server string) bool {
 	return server == v.step.Server && v.step.Action != storecheck.Clean
 }
 
-// checkGroups requires every group to be settled that can be without a repair. A stalled catch-up does not block,
+// checkGroups requires every group to be settled, unless only a repair can settle it. A stalled catch-up is ignored,
 // because its replica still counts for the quorum, and the replacement that ends it must wait for the repair.
 func (v view) checkGroups() wait.Wait {
 	verdict := v.Settled.Excusing(v.Cluster.Status.DamagedStreams).IgnoringDisputes().IgnoringUnchecked()
 	var stopped []string
 	for _, d := range v.Cluster.Status.DamagedStreams {
-		if g := verdict.Replicas[d.GroupReference]; d.Reason == v1beta1.ReasonReplicasDiverged &&
-			(g.Leader == "" || ptr.Deref(v.journal.Offline, false)) {
-			stopped = append(stopped, g.Title)
+		group := verdict.Replicas[d.GroupReference]
+		isOffline := group.Leader == "" || ptr.Deref(v.journal.Offline, false)
+		if d.Reason == v1beta1.ReasonReplicasDiverged && isOffline {
+			stopped = append(stopped, group.Title)
 		}
 	}
+
 	// A stream can need a server that is down for its quorum. The meta group must not, since its leader is copied.
 	down := v.isExempt(v.step.Server) && !v.Reports(v.step.Server) && verdict.MetaLeader != ""
 	verdict.Groups = slices.DeleteFunc(verdict.Groups, func(g settled.Unsettled) bool {
-		return slices.ContainsFunc(stopped, g.IsPartOf) || down && g.Reason == v1beta1.ReasonGroupsLeaderless
+		return slices.ContainsFunc(stopped, g.IsPartOf) || (down && g.Reason == v1beta1.ReasonGroupsLeaderless)
 	})
 	if !verdict.SettledExcept(v.isExempt) {
-		return observe.GateSettled.Closed(verdict.Message).With(v.settle())
+		return observe.GateSettled.Closed(verdict.Message).With(v.unsettledRemedy())
 	}
 	if outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt); len(outside) > 0 {
 		return observe.GateSettled.
@@ -126,9 +153,11 @@ func (v view) checkGroups() wait.Wait {
 	return wait.Wait{}
 }
 
-func (v view) settle() wait.Remedy {
-	if all := v.Cluster.Status.DamagedStreams; len(all) > 0 && all[0].Stream == "" && v.journal.Groups[0].Stream != "" {
-		return wait.Do("Cancel this repair, and first repair the meta group on " + all[0].Damaged[0])
+func (v view) unsettledRemedy() wait.Remedy {
+	damaged := v.Cluster.Status.DamagedStreams
+	metaGroupDamaged := len(damaged) > 0 && damaged[0].Stream == ""
+	if metaGroupDamaged && !v.repairsMetaGroup() {
+		return wait.Do("Cancel this repair, and first repair the meta group on " + damaged[0].Damaged[0])
 	}
 	return wait.Do("Bring the other servers back. If most of them cannot start, restore the streams from a backup")
 }
@@ -136,11 +165,13 @@ func (v view) settle() wait.Remedy {
 // checkMetaLog blocks the rebuild of the meta group's state while its log has entries from before the request. The
 // server would apply old stream limits again, and so delete messages.
 func (v view) checkMetaLog() wait.Wait {
-	if v.step.Action != storecheck.Rebuild || v.journal.Groups[0].Stream != "" { // the meta group sorts first
+	if v.step.Action != storecheck.Rebuild || !v.repairsMetaGroup() {
 		return wait.Wait{}
 	}
+
 	for name, server := range v.Settled.Servers {
-		if log := server.MetaLog; name != v.step.Server && log.Entries > 0 && !log.Compacted.After(v.journal.Since.Time) {
+		hasOldEntries := server.MetaLog.Entries > 0 && !server.MetaLog.Compacted.After(v.journal.Since.Time)
+		if name != v.step.Server && hasOldEntries {
 			return gateCompacted.Closed("waiting for the other servers to take a snapshot of the meta group").
 				With(wait.EditSpec("Remove meta_compact and meta_compact_size from spec.extraConfig"))
 		}
@@ -151,12 +182,14 @@ func (v view) checkMetaLog() wait.Wait {
 // checkOtherDamage protects the last ready server, and the streams for which the server's replica is not rebuilt.
 func (v view) checkOtherDamage() wait.Wait {
 	force := rollout.Force(v.Snapshot, v.step.Server)
-	if force.Given() || v.journal.PodUID != "" || v.server().Stopped() {
+	restartBegun := v.journal.PodUID != ""
+	if force.Given() || restartBegun || v.server().Stopped() {
 		return wait.Wait{}
 	}
 	if w := damage.CheckServing(v.Snapshot, v.step.Server); w.Blocks() {
 		return w.With(force.Remedy("Restart it anyway, which disconnects all clients until a server is ready"))
 	}
+
 	others := slices.DeleteFunc(slices.Clone(v.Cluster.Status.DamagedStreams), func(d v1beta1.DamagedStream) bool {
 		return slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool {
 			return g.GroupReference == d.GroupReference && slices.Contains(g.Rebuild, v.step.Server)

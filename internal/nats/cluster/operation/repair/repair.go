@@ -64,6 +64,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	if err := a.consumeRequest(ctx, snap); err != nil {
 		return nil, step.Fail(cluster, err)
 	}
+
 	journal := cluster.Status.Repair
 	if a.DryRun {
 		return &Result{Journal: journal}, outcome.Continue()
@@ -71,7 +72,8 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	if journal == nil || int(journal.Restarts) >= len(repairplan.Steps(journal)) {
 		return &Result{}, step.Fail(cluster, a.finish(ctx, snap))
 	}
-	v := view{snap, journal, repairplan.Steps(journal)[journal.Restarts]}
+
+	v := view{Snapshot: snap, journal: journal, step: repairplan.Steps(journal)[journal.Restarts]}
 	plan := v.next()
 	result := v.result(plan)
 	if plan.Journal.PodUID != journal.PodUID || plan.Journal.Restarts != journal.Restarts {
@@ -79,20 +81,26 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 			return nil, step.Fail(cluster, err)
 		}
 	}
-	if v.journal = result.Journal; v.journal.PodUID == "" {
+
+	v.journal = result.Journal
+	if v.journal.PodUID == "" { // no restart is due
 		return result, step.Fail(cluster, a.writeRequests(ctx, snap, v.journal))
 	}
 	return result, step.Fail(cluster, a.restart(ctx, v))
 }
 
+// result adds the remedies to the plan's wait, and reports the progress of the repair.
 func (v view) result(plan repairplan.Plan) *Result {
-	w, cluster := plan.Wait.On(v.step.Server), v.Cluster
+	w := plan.Wait.On(v.step.Server)
+	cluster := v.Cluster
 	for _, g := range v.journal.Groups {
-		if w.Gate == repairplan.GateLeader && len(w.Remedies) == 0 && len(g.Keep) > 0 &&
-			!slices.Contains(g.Keep, v.Settled.Replicas[g.GroupReference].Leader) {
+		leader := v.Settled.Replicas[g.GroupReference].Leader
+		wrongLeader := len(g.Keep) > 0 && !slices.Contains(g.Keep, leader)
+		if w.Gate == repairplan.GateLeader && len(w.Remedies) == 0 && wrongLeader {
 			w = w.With(damage.StepDown(g.GroupReference, g.Keep[0]))
 		}
 	}
+
 	switch {
 	case w.Gate == repairplan.GateAccepted:
 		w = w.With(v.acceptance().Remedy("If that is expected, and the kept server logged no damage, delete the old files"))
@@ -101,34 +109,44 @@ func (v view) result(plan repairplan.Plan) *Result {
 	case len(w.Remedies) == 0:
 		w = w.With(wait.InspectPod(cluster.Namespace, v.step.Server+"-0"))
 	}
+
 	w = w.With(
 		wait.Do("Or cancel the repair, which keeps the old files on the volume, and request it again if damage remains",
 			"kubectl", "holdfast", "repair", cluster.Name+"/"+v.journal.Server, "-n", cluster.Namespace, "--cancel"),
 	)
-	return &Result{Journal: &plan.Journal, Waits: wait.Operation{
-		Name: Operation, Step: string(v.step.Action) + " " + v.step.Server,
-		Done: int(v.journal.Restarts), Total: len(repairplan.Steps(v.journal)),
-	}.Running(w)}
+
+	operation := wait.Operation{
+		Name:  Operation,
+		Step:  string(v.step.Action) + " " + v.step.Server,
+		Done:  int(v.journal.Restarts),
+		Total: len(repairplan.Steps(v.journal)),
+	}
+	return &Result{Journal: &plan.Journal, Waits: operation.Running(w)}
 }
 
 // consumeRequest journals the repair-server annotation, and then removes it together with keep-replica.
 func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error {
-	cluster, journal := snap.Cluster, snap.Cluster.Status.Repair
+	cluster := snap.Cluster
+	journal := snap.Cluster.Status.Repair
 	name, requested := cluster.Annotations[v1beta1.AnnotationRepairServer]
 	switch {
 	case !requested:
 		return nil
-	case name == "":
+	case name == "": // cancels the repair
 		journal = nil
 	case journal == nil:
 		journal = repairplan.Accept(repairplan.Request{
-			Server: name, Damage: cluster.Status.DamagedStreams, Groups: snap.Settled.Replicas,
-			Keeps: func(d v1beta1.DamagedStream, server string) bool { return damage.Keep(cluster, d, server).Given() },
+			Server: name,
+			Damage: cluster.Status.DamagedStreams,
+			Groups: snap.Settled.Replicas,
+			Keeps:  func(d v1beta1.DamagedStream, server string) bool { return damage.Keep(cluster, d, server).Given() },
 		}, metav1.NewTime(a.Clock.Now().Truncate(time.Second)))
 	}
+
 	if err := a.Journal(ctx, journal); err != nil || a.DryRun {
 		return err
 	}
+
 	a.announce(cluster, name)
 	return consent.Spend(ctx, a.Client, cluster, v1beta1.AnnotationRepairServer, v1beta1.AnnotationKeepReplica)
 }
@@ -137,6 +155,7 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 const Refusal = "A repair needs damage that status.damagedStreams reports and the running servers still show, a kept " +
 	"replica that has loaded its Raft state, any choice that status.waits asks for, and no other repair in progress."
 
+// announce emits the event that answers a repair request.
 func (a Actor) announce(cluster *v1beta1.NatsCluster, requested string) {
 	switch journal := cluster.Status.Repair; {
 	case requested == "":
@@ -148,6 +167,7 @@ func (a Actor) announce(cluster *v1beta1.NatsCluster, requested string) {
 	}
 }
 
+// finish clears the journal, if any, and withdraws the servers' requests.
 func (a Actor) finish(ctx context.Context, snap observe.Snapshot) error {
 	if journal := snap.Cluster.Status.Repair; journal != nil {
 		if err := a.Journal(ctx, nil); err != nil {
@@ -169,7 +189,9 @@ func (a Actor) restart(ctx context.Context, v view) error {
 			return err
 		}
 	}
-	if v.Snapshot = a.NATS.Reread(ctx); v.server().Pod == nil || v.next().Journal.PodUID != string(pod.UID) {
+
+	v.Snapshot = a.NATS.Reread(ctx)
+	if v.server().Pod == nil || v.next().Journal.PodUID != string(pod.UID) {
 		return nil
 	}
 	if err := a.writeRequests(ctx, v.Snapshot, v.journal); err != nil {
@@ -178,6 +200,7 @@ func (a Actor) restart(ctx context.Context, v view) error {
 	if err := a.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); err != nil {
 		return client.IgnoreNotFound(err)
 	}
+
 	a.Events.Action(v.Cluster, pod, "RepairStep", string(v.step.Action),
 		fmt.Sprintf("Restarting server %s for repair step %s", v.step.Server, v.step.Action))
 	lost := rollout.TotalLoss(v.Snapshot, false, v.step.Server)
@@ -189,19 +212,24 @@ func (a Actor) restart(ctx context.Context, v view) error {
 func (a Actor) writeRequests(ctx context.Context, snap observe.Snapshot, journal *v1beta1.RepairStatus) error {
 	wanted := map[string][]byte{}
 	if journal != nil {
+		done := int(journal.Restarts)
 		for i, s := range repairplan.Steps(journal) {
-			if done := int(journal.Restarts); i < done || i == done && journal.PodUID != "" {
+			inProgress := i == done && journal.PodUID != ""
+			if i < done || inProgress {
 				wanted[s.Server], _ = json.Marshal(s.Request) // it has only strings
 			}
 		}
 	}
+
 	for _, server := range snap.Known() {
 		text := wanted[server.Name]
 		if server.ConfigMap == nil || slices.Equal(server.ConfigMap.BinaryData[storecheck.RequestKey], text) {
 			continue
 		}
+
 		written, err := apply.Patch(ctx, a.Client, server.ConfigMap, func(config *corev1.ConfigMap) {
-			if config.BinaryData = nil; text != nil {
+			config.BinaryData = nil
+			if text != nil {
 				config.BinaryData = map[string][]byte{storecheck.RequestKey: text}
 			}
 		}, client.FieldOwner(a.Applier.Owner+"-repair"))
@@ -215,18 +243,23 @@ func (a Actor) writeRequests(ctx context.Context, snap observe.Snapshot, journal
 
 // MoveLeaders moves the leaders of damaged streams and their consumers to a replica that is intact, or that a repair
 // keeps. It returns the groups that a smaller replica still leads.
-func MoveLeaders(ctx context.Context, env step.Env, snap observe.Snapshot) (misled []settled.Group) {
+func MoveLeaders(ctx context.Context, env step.Env, snap observe.Snapshot) []settled.Group {
 	ctx, cancel := context.WithTimeout(ctx, observe.LeadTime)
 	defer cancel()
+	var misled []settled.Group
 	for _, d := range snap.Cluster.Status.DamagedStreams {
 		to, consumers := repairplan.LeaderMoves(d, snap.Settled.Replicas[d.GroupReference], snap.Cluster.Status.Repair)
 		for _, consumer := range consumers {
 			id := settled.Group{Account: d.Account, Stream: d.Stream, Consumer: consumer}
-			if to != "" && env.NATS.MoveLeader(ctx, id, to) == nil {
-				env.Events.Action(snap.Cluster, nil, "LeaderMoved", "StepDown", "Moved a leader of stream "+d.Stream+" to "+to)
-			} else {
+			if to == "" {
 				misled = append(misled, id)
+				continue
 			}
+			if err := env.NATS.MoveLeader(ctx, id, to); err != nil {
+				misled = append(misled, id)
+				continue
+			}
+			env.Events.Action(snap.Cluster, nil, "LeaderMoved", "StepDown", "Moved a leader of stream "+d.Stream+" to "+to)
 		}
 	}
 	return misled

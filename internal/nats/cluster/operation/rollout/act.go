@@ -55,7 +55,8 @@ func (a Actor) Due(snap observe.Snapshot, changes reload.Plan) bool {
 
 // Run decides the next step, journals it, and then performs it. changes is the result of the reload step.
 func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Plan) (Result, outcome.Outcome) {
-	cluster, in := snap.Cluster, a.input(snap, changes)
+	cluster := snap.Cluster
+	in := a.input(snap, changes)
 	plan := Decide(in, metav1.NewTime(a.Clock.Now()))
 	result := Result{Plan: &plan, Restarts: in.pendingRestarts()}
 	if a.DryRun {
@@ -69,14 +70,18 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Pl
 			return result, outcome.Failed(err)
 		}
 	}
+
 	if out := ConsumeForceStep(ctx, a.Env, cluster, plan.Forced); out.Stops() || plan.Step == nil {
 		return result, out
 	}
+
 	stale, err := a.perform(ctx, in.Journal, *plan.Step)
 	if err != nil {
 		return result, step.Fail(cluster, fmt.Errorf("%s of %s: %w", plan.Step.Kind, plan.Step.Server, err))
 	}
-	if result.Skipped = stale; stale {
+
+	result.Skipped = stale
+	if stale {
 		if plan.Forced {
 			a.Events.Warning(cluster, nil, "ForceStepFailed", "ForceStep", fmt.Sprintf(
 				"Did not restart %s as requested by %s because the cluster state changed. Set the annotation again to retry.",
@@ -84,6 +89,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Pl
 		}
 		return result, outcome.Stale("the cluster state changed before the step for " + plan.Step.Server)
 	}
+
 	a.record(snap, plan, result.Restarts[plan.Step.Server])
 	return result, outcome.Retry(step.WhenBusy, "step taken")
 }
@@ -92,12 +98,15 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Pl
 // step, because the updated one would exempt the step's server from gates that must still apply.
 func (a Actor) perform(ctx context.Context, journal *v1beta1.RolloutStatus, next Step) (stale bool, err error) {
 	fresh := a.Reread(ctx)
-	in := a.input(fresh, reload.Decide(reload.NewInput(a.Env, fresh, a.Rendered), a.Clock.Now()))
+	changes := reload.Decide(reload.NewInput(a.Env, fresh, a.Rendered), a.Clock.Now())
+	in := a.input(fresh, changes)
 	in.Journal = journal
 	if again := Decide(in, metav1.Time{}); again.Step == nil || *again.Step != next {
 		return true, nil
 	}
-	switch server := fresh.Known().Get(next.Server); {
+
+	server := fresh.Known().Get(next.Server)
+	switch {
 	case next.Kind == Restart:
 		err = a.restart(ctx, fresh.Cluster, in, server)
 	case server.StatefulSet != nil:
@@ -105,12 +114,14 @@ func (a Actor) perform(ctx context.Context, journal *v1beta1.RolloutStatus, next
 	default:
 		err = a.Applier.Delete(ctx, server.ConfigMap, apply.At(server.ConfigMap))
 	}
+
 	if apierrors.IsConflict(err) {
 		return true, nil
 	}
 	return false, err
 }
 
+// record emits the events for a step that was performed.
 func (a Actor) record(snap observe.Snapshot, plan Plan, reason string) {
 	server := snap.Known().Get(plan.Step.Server)
 	note := "Removing server " + server.Name
@@ -120,6 +131,7 @@ func (a Actor) record(snap observe.Snapshot, plan Plan, reason string) {
 	if plan.Forced {
 		note += " (forced by " + v1beta1.AnnotationForceStep + ")"
 	}
+
 	a.Events.Action(snap.Cluster, nil, "RolloutStep", string(plan.Step.Kind), note)
 	a.Events.Discard(snap.Cluster, server.Pod, "server "+server.Name+" restarts",
 		Loss(snap.Cluster, server, snap.Settled, plan.Forced))
@@ -132,10 +144,12 @@ func ConsumeForceStep(ctx context.Context, env step.Env, cluster *v1beta1.NatsCl
 	if !requested {
 		return outcome.Continue()
 	}
+
 	without := cluster.DeepCopy() // the step that follows decides again, and must still see the request
 	if err := consent.Spend(ctx, env.Client, without, v1beta1.AnnotationForceStep); err != nil {
 		return outcome.Failed(err)
 	}
+
 	cluster.ResourceVersion = without.ResourceVersion
 	if !used {
 		env.Events.Warning(cluster, nil, "ForceStepIgnored", "ForceStep", fmt.Sprintf(
@@ -151,6 +165,7 @@ func (a Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, in Inp
 	if !planned {
 		return fmt.Errorf("%s is not rendered", server.Name)
 	}
+
 	// Dry-run the template first. If it is rejected, a server that crashes must still find its old configuration.
 	if err := a.Applier.Try(ctx, cluster, wanted.StatefulSet); err != nil {
 		return err
@@ -158,21 +173,28 @@ func (a Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, in Inp
 	if err := markDowngrade(ctx, a.Applier, cluster, server); err != nil {
 		return err
 	}
-	var set apply.Precondition
+
 	pod, err := a.podToDelete(cluster, in, server, wanted)
 	if err != nil {
 		return err
 	}
+
+	var setVersion apply.Precondition
 	if server.StatefulSet != nil {
-		if set, err = a.annotateFence(ctx, cluster, server, pod); err != nil {
+		setVersion, err = a.annotateFence(ctx, cluster, server, pod)
+		if err != nil {
 			return err
 		}
 	}
+
 	if err := a.Applier.ApplyAt(ctx, cluster, wanted.ConfigMap, step.AsRead(server.ConfigMap)); err != nil {
 		return err
 	}
-	if err := a.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, set); err != nil || pod == nil {
+	if err := a.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, setVersion); err != nil {
 		return err
+	}
+	if pod == nil {
+		return nil
 	}
 	return client.IgnoreNotFound(a.Applier.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}))
 }
@@ -180,10 +202,13 @@ func (a Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, in Inp
 // markDowngrade records on the PVC that the server last ran a newer minor version than the one that it is about to get.
 func markDowngrade(ctx context.Context, a *apply.Applier, cluster *v1beta1.NatsCluster, server observe.Server) error {
 	ran := observe.LastSeen(cluster, server.Name).Version
-	if server.PVC == nil || !observe.NewerMinor(ran, cluster.Spec.Version) ||
-		observe.NewerMinor(server.PVC.Annotations[v1beta1.AnnotationDowngradedFrom], cluster.Spec.Version) {
+	if server.PVC == nil || !observe.NewerMinor(ran, cluster.Spec.Version) {
 		return nil
 	}
+	if observe.NewerMinor(server.PVC.Annotations[v1beta1.AnnotationDowngradedFrom], cluster.Spec.Version) {
+		return nil // already recorded
+	}
+
 	_, err := apply.Patch(ctx, a.Client, server.PVC, func(pvc *corev1.PersistentVolumeClaim) {
 		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta1.AnnotationDowngradedFrom, observe.Minor(ran))
 	})
@@ -198,9 +223,12 @@ func (a Actor) podToDelete(
 	if server.StatefulSet == nil || server.Pod == nil || server.Pod.DeletionTimestamp != nil {
 		return nil, nil
 	}
+
 	same, err := a.Applier.Matches(cluster, wanted.StatefulSet, server.StatefulSet)
-	if server.TemplateRevision() != in.Target || same && server.AwaitsRestart() ||
-		in.drifted(server, wanted) && server.NotReady() == "" {
+	templateOutdated := server.TemplateRevision() != in.Target
+	podOutdated := same && server.AwaitsRestart()
+	processDrifted := in.drifted(server, wanted) && server.NotReady() == ""
+	if templateOutdated || podOutdated || processDrifted {
 		return server.Pod, err
 	}
 	return nil, err
@@ -209,11 +237,18 @@ func (a Actor) podToDelete(
 // drifted reports whether the process runs another revision, or a manually edited ConfigMap that kept its revision.
 func (in Input) drifted(server observe.Server, wanted render.Server) bool {
 	process, answers := in.Settled.Servers[server.Name]
-	if !answers || server.ConfigMap == nil {
-		return answers && process.ConfigRevision != in.Target
+	switch {
+	case !answers:
+		return false
+	case process.ConfigRevision != in.Target:
+		return true
+	case server.ConfigMap == nil:
+		return false
 	}
-	had, has := server.ConfigMap.Data[render.ConfigKey], wanted.ConfigMap.Data[render.ConfigKey]
-	return process.ConfigRevision != in.Target || had != has && process.ConfigDigest == reload.Digest(had)
+
+	live := server.ConfigMap.Data[render.ConfigKey]
+	isEdited := live != wanted.ConfigMap.Data[render.ConfigKey]
+	return isEdited && process.ConfigDigest == reload.Digest(live)
 }
 
 // fence changes the resourceVersion of the named server's StatefulSet, if any, so that in-flight writes from an earlier
@@ -222,6 +257,7 @@ func (a Actor) fence(ctx context.Context, cluster *v1beta1.NatsCluster, server s
 	if server == "" {
 		return nil
 	}
+
 	servers, known := a.Reread(ctx).Servers.Get()
 	if !known {
 		return fmt.Errorf("fencing StatefulSet %s: the servers' objects could not be read", server)
@@ -231,6 +267,7 @@ func (a Actor) fence(ctx context.Context, cluster *v1beta1.NatsCluster, server s
 			return err
 		}
 	}
+
 	a.Events.Action(cluster, nil, "RolloutStepCancelled", "Fence",
 		"Cancelled the pending step for server "+server+" and invalidated its in-flight writes")
 	return nil

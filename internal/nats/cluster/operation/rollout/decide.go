@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -57,14 +56,17 @@ func Decide(in Input, now metav1.Time) Plan {
 	if !known {
 		return Plan{Gates: []wait.Wait{observe.GateReady.Closed(in.Servers.Why())}, Journal: in.Journal}
 	}
+
 	waiting := pendingSteps(in, servers)
 	if len(waiting) == 0 && in.current() == "" {
 		return Plan{} // no step is pending or in progress
 	}
+
 	plan := next(in, servers, waiting)
 	if plan.Next != nil || len(plan.Gates) > 0 { // otherwise the rollout is complete
 		plan.Journal = journal(in, servers, waiting, plan, now)
 	}
+
 	plan.AwaitsRemoval = plan.Step == nil && awaitsRemoval(in, servers, plan.Next)
 	plan.Fence = fence(in, servers, plan.Journal)
 	return plan
@@ -77,13 +79,17 @@ func next(in Input, servers observe.Servers, waiting []Step) Plan {
 	if len(waiting) > 0 {
 		plan.Next, plan.Forced = choose(v, waiting)
 		plan.Paused = in.Paused && !plan.Forced && !removalStarted(servers, *plan.Next)
-		v.next, v.removes = plan.Next.Server, plan.Next.Kind == Remove
+		v.next = plan.Next.Server
+		v.removes = plan.Next.Kind == Remove
 		v.inProgress = v.next == in.current()
 	}
+
 	if plan.Next == nil || plan.Next.Kind == Remove || !v.canSkipGates(v.next) {
 		plan.Gates = v.closedGates()
 	}
-	if plan.Forced || len(plan.Gates) == 0 && !plan.Paused {
+
+	mayProceed := len(plan.Gates) == 0 && !plan.Paused
+	if plan.Forced || mayProceed {
 		plan.Step = plan.Next
 	}
 	return plan
@@ -128,6 +134,7 @@ func (v view) canSkipGates(name string) bool {
 	if _, answers := v.Settled.Servers[name]; answers || !server.Stopped() {
 		return false
 	}
+
 	current := v.current()
 	switch {
 	case !v.EverUp[name] && v.historyReliable():
@@ -179,10 +186,15 @@ func (v view) otherUpdateUnconfirmed(name string) bool {
 // fence returns the journalled server if next abandons its step or target before its StatefulSet was updated. An
 // updated StatefulSet needs no fence, because its resourceVersion has already changed.
 func fence(in Input, servers observe.Servers, next *v1beta1.RolloutStatus) string {
-	if in.current() == "" || next != nil && next.Current == in.current() &&
-		next.TargetRevision == in.Journal.TargetRevision {
+	if in.current() == "" {
 		return ""
 	}
+
+	keepsStep := next != nil && next.Current == in.current() && next.TargetRevision == in.Journal.TargetRevision
+	if keepsStep {
+		return ""
+	}
+
 	server := servers.Get(in.current())
 	if server.StatefulSet == nil || in.stepPerformed(server) {
 		return ""
@@ -196,16 +208,16 @@ func pendingSteps(in Input, servers observe.Servers) []Step {
 	var removals, restarts, last []Step
 	for _, server := range slices.Backward(servers) {
 		switch {
-		case slices.Contains(in.Leaving, server.Name):
+		case slices.Contains(in.Leaving, server.Name): // package removal takes it out
 		case !slices.Contains(in.Planned, server.Name):
 			if server.StatefulSet != nil || server.ConfigMap != nil {
-				removals = append(removals, Step{Remove, server.Name})
+				removals = append(removals, Step{Kind: Remove, Server: server.Name})
 			}
-		case !in.needsRestart(server):
+		case !in.needsRestart(server): // up to date
 		case server.Name == in.Settled.MetaLeader:
-			last = append(last, Step{Restart, server.Name})
+			last = append(last, Step{Kind: Restart, Server: server.Name})
 		default:
-			restarts = append(restarts, Step{Restart, server.Name})
+			restarts = append(restarts, Step{Kind: Restart, Server: server.Name})
 		}
 	}
 	return slices.Concat(removals, restarts, last)
@@ -223,15 +235,18 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 	if i := slices.IndexFunc(waiting, func(s Step) bool { return s.Kind == Restart && s.Server == v.Force }); i >= 0 {
 		return &waiting[i], true
 	}
+
 	lasting := []wait.Gate{damage.GateRepaired, observe.GateReady}
-	for _, is := range []func(Step) bool{
+	preferences := []func(Step) bool{
 		func(s Step) bool { return s.Kind == Restart && v.canSkipGates(s.Server) },
 		func(s Step) bool { return v.servers.Get(s.Server).MarkedForRestart() },
 		func(s Step) bool { return v.blocksRemoval(s.Server) },
 		func(s Step) bool { return s.Server == v.current() },
 		func(s Step) bool { return s.Server != v.Removing && !slices.Contains(lasting, v.Damage[s.Server].Gate) },
-	} {
-		if i := slices.IndexFunc(waiting, is); i >= 0 {
+	}
+
+	for _, isPreferred := range preferences {
+		if i := slices.IndexFunc(waiting, isPreferred); i >= 0 {
 			return &waiting[i], false
 		}
 	}
@@ -242,7 +257,8 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now metav1.Time) *v1beta1.RolloutStatus {
 	next := &v1beta1.RolloutStatus{TargetRevision: in.Target}
 	if in.Journal != nil {
-		next.Current, next.Minors = in.Journal.Current, in.Journal.Minors
+		next.Current = in.Journal.Current
+		next.Minors = in.Journal.Minors
 	}
 	if plan.Step != nil {
 		next.Current = plan.Step.Server
@@ -250,18 +266,22 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 	if plan.Step != nil && plan.Step.Kind == Restart {
 		next.Minors = minors(in, servers.Get(plan.Step.Server), next.Minors)
 	}
+
 	for _, name := range in.Planned {
 		if server := servers.Get(name); name != next.Current && server.StatefulSet != nil && !in.needsRestart(server) {
 			next.Updated = append(next.Updated, name)
 		}
 	}
+
 	for _, step := range waiting {
 		if step.Server != next.Current {
 			next.Pending = append(next.Pending, step.Server)
 		}
 	}
+
 	if len(plan.Gates) > 0 {
-		next.Gate = &v1beta1.GateStatus{WaitingFor: journalName(plan.Gates[0].Gate), Since: since(in.Journal, next, now)}
+		since := gateClosedSince(in.Journal, next, now)
+		next.Gate = &v1beta1.GateStatus{WaitingFor: journalName(plan.Gates[0].Gate), Since: since}
 	}
 	return next
 }
@@ -278,8 +298,8 @@ func minors(in Input, server observe.Server, journalled []string) []string {
 	return next
 }
 
-// since returns when the gate closed. The time resets with each step and each target.
-func since(old, next *v1beta1.RolloutStatus, now metav1.Time) metav1.Time {
+// gateClosedSince returns when the gate closed. The time resets with each step and each target.
+func gateClosedSince(old, next *v1beta1.RolloutStatus, now metav1.Time) metav1.Time {
 	if old != nil && old.Gate != nil && old.TargetRevision == next.TargetRevision && old.Current == next.Current {
 		return old.Gate.Since
 	}
@@ -348,6 +368,7 @@ func notReadyOrLocksOut(v view) wait.Wait {
 	if v.Repairing {
 		return step.GateQueued.Closed("waiting for the repair")
 	}
+
 	w := notReady(v)
 	if !v.inProgress {
 		w = step.First(w, v.Admitted)
@@ -362,10 +383,13 @@ func notReadyOrLocksOut(v view) wait.Wait {
 // an unresponsive server itself, because other gates exempt a step in progress. Memory streams do not block.
 func notEvacuated(v view) wait.Wait {
 	process, answers := v.Settled.Servers[v.next]
-	server, sole, on := v.servers.Get(v.next), process.Unreplicated.Names(), "on ephemeral storage"
+	server := v.servers.Get(v.next)
+	sole := process.Unreplicated.Names()
+	on := "on ephemeral storage"
 	if !v.Ephemeral {
 		on = "on a PVC that is being deleted"
 	}
+
 	switch {
 	case !v.storageIsEphemeral(server) || server.Pod == nil: // no Pod, so no data to lose
 		return wait.Wait{}
@@ -378,6 +402,7 @@ func notEvacuated(v view) wait.Wait {
 		why := process.Health.DescribeUnlisted(v.next)
 		return observe.GateListed.If(why != "", why)
 	}
+
 	return GateEvacuated.Closedf("%s has the only replica of %s %s, so a restart would lose data", v.next,
 		msgfmt.Names(sole), on).With(protectStreams(sole)...)
 }
@@ -399,7 +424,9 @@ func notSettled(v view) wait.Wait {
 // exempt reports whether the gates ignore the server's own health. A removal exempts all surplus servers, or two failed
 // ones would block each other.
 func (v view) exempt(name string) bool {
-	return v.inProgress && name == v.next || v.removes && !slices.Contains(v.Planned, name)
+	isOwnStep := v.inProgress && name == v.next
+	isSurplus := !slices.Contains(v.Planned, name)
+	return isOwnStep || (v.removes && isSurplus)
 }
 
 // notReady blocks until every planned Pod is ready, up to date and routed to its peers, and removed Pods are gone. A
@@ -413,15 +440,18 @@ func notReady(v view) wait.Wait {
 			why = append(why, reason)
 		}
 	}
+
 	for _, server := range v.servers {
-		if server.Pod != nil && server.Name != v.next && !slices.Contains(v.Planned, server.Name) &&
-			server.StatefulSet == nil {
+		isRemoved := server.StatefulSet == nil && !slices.Contains(v.Planned, server.Name)
+		if isRemoved && server.Pod != nil && server.Name != v.next {
 			why = append(why, fmt.Sprintf("Pod %s still exists", server.Pod.Name))
 		}
 	}
+
 	if v.Removing != "" && !v.blocksRemoval(v.next) {
 		why = append(why, v.Removing+" is being removed or replaced")
 	}
+
 	why = append(why, v.Settled.MissingRoutes(v.next)...)
 	return observe.GateReady.If(len(why) > 0, msgfmt.Reasons(why))
 }
@@ -429,9 +459,12 @@ func notReady(v view) wait.Wait {
 // blocksRemoval reports whether a removal waits for the server's Pod to become ready or to finish an interrupted
 // restart. The pending restart may be what resolves that, so it must not wait for the removal in turn.
 func (v view) blocksRemoval(name string) bool {
+	if v.Removing == "" || name == v.Removing || !slices.Contains(v.Planned, name) {
+		return false
+	}
 	server := v.servers.Get(name)
-	return v.Removing != "" && name != v.Removing && slices.Contains(v.Planned, name) &&
-		(server.NotServing() != "" || server.MarkedForRestart() && !v.leavingServerDown())
+	canFinishRestart := server.MarkedForRestart() && !v.leavingServerDown()
+	return server.NotServing() != "" || canFinishRestart
 }
 
 // leavingServerDown reports whether a server that package removal takes out is stopped or stopping. The Ready gate
@@ -451,10 +484,15 @@ func (v view) unready(name string) string {
 	if name == v.next {
 		return server.NotServing()
 	}
+
+	why := server.NotReady()
 	if v.needsRestart(server) {
-		return cmp.Or(server.Unavailable(), v.syncingAccounts(name))
+		why = server.Unavailable()
 	}
-	return cmp.Or(server.NotReady(), v.syncingAccounts(name))
+	if why != "" {
+		return why
+	}
+	return v.syncingAccounts(name)
 }
 
 // syncingAccounts returns a reason if the server started too recently to have fetched account JWTs from its peers.

@@ -64,22 +64,37 @@ type Input struct {
 
 func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 	snap := observed.ExcusingDamage()
-	cluster, js := snap.Cluster, snap.Cluster.Spec.JetStream
+	cluster := snap.Cluster
+	js := snap.Cluster.Spec.JetStream
 	in := Input{
-		Target: a.Rendered.Revision, Version: cluster.Spec.Version, Servers: snap.Servers, Repairing: snap.Repairing(),
-		Settled: snap.Settled, Damage: map[string]wait.Wait{},
-		Journal: cluster.Status.Rollout, Restarts: changes.Restarts(), EverUp: snap.EverUp(), Served: map[string]bool{},
-		Ephemeral: js != nil && js.VolumeClaimTemplate == nil, AccountSyncTime: render.AccountSyncTime(cluster),
-		Paused: ptr.Deref(cluster.Spec.Rollout.Paused, false), Force: consent.Value(cluster, v1beta1.AnnotationForceStep),
-		Leaving: append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)), Lockout: a.Lockout, Admitted: a.Admitted,
+		Target:          a.Rendered.Revision,
+		Version:         cluster.Spec.Version,
+		Servers:         snap.Servers,
+		Repairing:       snap.Repairing(),
+		Settled:         snap.Settled,
+		Damage:          map[string]wait.Wait{},
+		Journal:         cluster.Status.Rollout,
+		Restarts:        changes.Restarts(),
+		EverUp:          snap.EverUp(),
+		Served:          map[string]bool{},
+		Ephemeral:       js != nil && js.VolumeClaimTemplate == nil,
+		AccountSyncTime: render.AccountSyncTime(cluster),
+		Paused:          ptr.Deref(cluster.Spec.Rollout.Paused, false),
+		Force:           consent.Value(cluster, v1beta1.AnnotationForceStep),
+		Leaving:         append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)),
+		Lockout:         a.Lockout,
+		Admitted:        a.Admitted,
 	}
+
 	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {
 		in.Removing = a.Removal.Server
 	}
+
 	for _, wanted := range a.Rendered.Servers {
 		in.Planned = append(in.Planned, wanted.Name)
 		in.SystemUser = wanted.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationSystemUser]
 	}
+
 	for _, server := range snap.Known() {
 		in.Served[server.Name] = served(server, observe.LastSeen(cluster, server.Name))
 		in.Damage[server.Name] = damage.CheckStop(observed, server)
@@ -87,8 +102,10 @@ func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 			delete(in.Restarts, server.Name)
 		}
 		// Servers keep their ephemeral storage until they are replaced.
-		in.Ephemeral = in.Ephemeral || slices.Contains(a.Outdated, server.Name) && server.StatefulSet != nil &&
-			len(server.StatefulSet.Spec.VolumeClaimTemplates) == 0
+		hasNoPVC := server.StatefulSet != nil && len(server.StatefulSet.Spec.VolumeClaimTemplates) == 0
+		if hasNoPVC && slices.Contains(a.Outdated, server.Name) {
+			in.Ephemeral = true
+		}
 	}
 	return in
 }
@@ -101,8 +118,9 @@ func served(server observe.Server, last v1beta1.ServerStatus) bool {
 		return true
 	}
 	revision := last.ConfigRevision
-	return revision != "" && (server.Pod != nil && server.Pod.Annotations[key] == revision ||
-		server.ConfigMap != nil && server.ConfigMap.Annotations[key] == revision)
+	matchesPod := server.Pod != nil && server.Pod.Annotations[key] == revision
+	matchesConfigMap := server.ConfigMap != nil && server.ConfigMap.Annotations[key] == revision
+	return revision != "" && (matchesPod || matchesConfigMap)
 }
 
 func (in Input) pendingRestarts() map[string]string {
@@ -118,13 +136,17 @@ func (in Input) pendingRestarts() map[string]string {
 
 // RestartReason returns why the named server needs a restart, or "" if it only has to complete an earlier one.
 func (in Input) RestartReason(name string) string {
+	if reason := in.Restarts[name]; reason != "" {
+		return reason
+	}
+
 	servers, _ := in.Servers.Get()
 	server := servers.Get(name)
-	if in.Restarts[name] == "" && server.AwaitsRestart() && !server.MarkedForRestart() &&
-		server.Pod.Annotations[v1beta1.AnnotationConfigRevision] == server.TemplateRevision() {
+	podOutdated := server.AwaitsRestart() && !server.MarkedForRestart()
+	if podOutdated && server.Pod.Annotations[v1beta1.AnnotationConfigRevision] == server.TemplateRevision() {
 		return "another client changed the Pod template, for example for a rollout restart"
 	}
-	return in.Restarts[name]
+	return ""
 }
 
 // StepKind is the operation that a step performs.

@@ -17,10 +17,12 @@ func Loss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.V
 	if cluster.Spec.JetStream == nil || server.Pod == nil {
 		return nil
 	}
-	files := ungated && server.HasRun() && server.Ephemeral()
+
+	losesFiles := ungated && server.HasRun() && server.Ephemeral()
 	process, answers := verdict.Servers[server.Name]
-	lost, incomplete := slices.Clone(process.InMemory), !answers && !server.Stopped()
-	if files {
+	lost := slices.Clone(process.InMemory)
+	incomplete := !answers && !server.Stopped()
+	if losesFiles {
 		lost = append(lost, process.Unreplicated...)
 		incomplete = !answers || process.Health.Unlisted != "" || slices.Contains(verdict.Down, server.Name)
 	}
@@ -31,7 +33,8 @@ func Loss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.V
 }
 
 // TotalLoss returns the Loss of the named servers, or of all servers.
-func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) (lost loss.Loss) {
+func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) loss.Loss {
+	var lost loss.Loss
 	for _, server := range snap.Known() {
 		if len(names) == 0 || slices.Contains(names, server.Name) {
 			lost = append(lost, Loss(snap.Cluster, server, snap.Settled, ungated)...)
@@ -43,7 +46,9 @@ func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) (lost loss.
 // Force returns the consent to restart the server through every gate.
 func Force(snap observe.Snapshot, server string) consent.Consent {
 	return consent.Consent{
-		On: snap.Cluster, Key: v1beta1.AnnotationForceStep, Token: server,
-		Loss: append(TotalLoss(snap, true, server), damage.RestartLoss(snap.Cluster, server)...),
+		On:    snap.Cluster,
+		Key:   v1beta1.AnnotationForceStep,
+		Token: server,
+		Loss:  append(TotalLoss(snap, true, server), damage.RestartLoss(snap.Cluster, server)...),
 	}
 }

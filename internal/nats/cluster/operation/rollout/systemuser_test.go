@@ -28,7 +28,8 @@ func TestSystemUserGates(t *testing.T) {
 			in.SystemUser, in.Lockout = tc.wants, observe.GateLockout.If(tc.lockout != "", tc.lockout)
 			servers, _ := in.Servers.Get()
 			servers.Get("demo-2").Pod.Annotations = map[string]string{v1beta1.AnnotationSystemUser: tc.has}
-			if facts := in.Settled.Servers["demo-2"]; tc.inMemory {
+			facts := in.Settled.Servers["demo-2"]
+			if tc.inMemory {
 				facts.InMemory = loss.Loss{{Name: "S"}}
 				in.Settled.Servers["demo-2"] = facts
 			}

@@ -1,5 +1,5 @@
-// Package stuckrestart restarts a server once if it has not loaded its streams. A server that starts while an account JWT
-// is missing or expired does not start that account's Raft groups, even after it receives the JWT. The gates of a
+// Package stuckrestart restarts a server once if it has not loaded its streams. A server that starts while an account
+// JWT is missing or expired does not start that account's Raft groups, even after it receives the JWT. The gates of a
 // rollout cannot open for it, because they wait for those groups. The same holds for a server whose disk was full
 // while it started: it disables JetStream, and the liveness probe does not run before the startup probe has passed.
 //
@@ -37,15 +37,22 @@ const startTime = 30 * time.Second
 
 // Decide returns the server to restart now, or "". No other server may be down, stopping or starting.
 func Decide(snap observe.Snapshot) string {
-	servers := snap.Known().Existing()
-	if ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false) || snap.Cluster.Status.Repair != nil ||
-		snap.InPhase(v1beta1.RemovalRemoved, v1beta1.RemovalDeleting) != "" ||
-		slices.ContainsFunc(servers, func(s observe.Server) bool {
-			return s.Stopped() || s.Pod.DeletionTimestamp != nil || s.MarkedForRestart() ||
-				snap.Settled.Servers[s.Name].Uptime < startTime
-		}) {
+	paused := ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false)
+	repairing := snap.Cluster.Status.Repair != nil
+	removing := snap.InPhase(v1beta1.RemovalRemoved, v1beta1.RemovalDeleting) != ""
+	if paused || repairing || removing {
 		return ""
 	}
+
+	servers := snap.Known().Existing()
+	isDisrupted := func(s observe.Server) bool {
+		starting := snap.Settled.Servers[s.Name].Uptime < startTime
+		return s.Stopped() || s.Pod.DeletionTimestamp != nil || s.MarkedForRestart() || starting
+	}
+	if slices.ContainsFunc(servers, isDisrupted) {
+		return ""
+	}
+
 	for _, server := range servers {
 		if needsRestart(snap, server) && keepsData(snap, server) {
 			return server.Name
@@ -57,9 +64,13 @@ func Decide(snap observe.Snapshot) string {
 // needsRestart reports whether the server has its accounts, has not loaded a stream, and has not had its restart.
 func needsRestart(snap observe.Snapshot, server observe.Server) bool {
 	health := snap.Settled.Servers[server.Name].Health
+	restartHelps := health.NeedsRestart() && !strings.HasSuffix(health.Problem, " corrupt") && !health.AccountMissing
+	if !restartHelps || serves(server) {
+		return false
+	}
+
 	uid, restarted := server.StatefulSet.Annotations[v1beta1.AnnotationRecoveryRestart]
-	return health.NeedsRestart() && !strings.HasSuffix(health.Problem, " corrupt") &&
-		!health.AccountMissing && !serves(server) && (!restarted || uid == string(server.Pod.UID))
+	return !restarted || uid == string(server.Pod.UID)
 }
 
 // keepsData reports whether everything that the server stores is on a PVC, or in memory on healthy peers too.
@@ -68,10 +79,14 @@ func keepsData(snap observe.Snapshot, server observe.Server) bool {
 	if len(damage.RestartLoss(snap.Cluster, server.Name)) > 0 {
 		return false
 	}
-	return !server.Ephemeral() && len(process.InMemory) == 0 && (process.Memory.Used == 0 ||
-		!slices.ContainsFunc(snap.Known().Existing(), func(s observe.Server) bool {
-			return s.Name != server.Name && !serves(s)
-		}))
+	if server.Ephemeral() || len(process.InMemory) > 0 {
+		return false
+	}
+
+	peerIsDown := slices.ContainsFunc(snap.Known().Existing(), func(s observe.Server) bool {
+		return s.Name != server.Name && !serves(s)
+	})
+	return process.Memory.Used == 0 || !peerIsDown
 }
 
 func serves(server observe.Server) bool { return server.WithoutSidecars().NotServing() == "" }
@@ -81,17 +96,21 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 	if env.DryRun {
 		return outcome.Continue()
 	}
+
 	for _, server := range snap.Known().Existing() {
 		if _, has := server.StatefulSet.Annotations[v1beta1.AnnotationRecoveryRestart]; has && serves(server) {
-			return step.Fail(snap.Cluster, annotate(ctx, env, server, func(set *appsv1.StatefulSet) {
+			err := annotate(ctx, env, server, func(set *appsv1.StatefulSet) {
 				delete(set.Annotations, v1beta1.AnnotationRecoveryRestart)
-			}))
+			})
+			return step.Fail(snap.Cluster, err)
 		}
 	}
+
 	name := Decide(snap)
 	if name == "" {
 		return outcome.Continue()
 	}
+
 	fresh := env.NATS.Reread(ctx)
 	if Decide(fresh) != name {
 		return outcome.Continue()
@@ -101,14 +120,16 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 
 func restart(ctx context.Context, env step.Env, snap observe.Snapshot, server observe.Server) error {
 	pod := server.Pod
-	if err := annotate(ctx, env, server, func(set *appsv1.StatefulSet) {
+	err := annotate(ctx, env, server, func(set *appsv1.StatefulSet) {
 		metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationRecoveryRestart, string(pod.UID))
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	if err := env.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); err != nil {
 		return client.IgnoreNotFound(fmt.Errorf("restarting %s: %w", server.Name, err))
 	}
+
 	env.Events.Action(snap.Cluster, pod, "RecoveryRestart", "Restart", fmt.Sprintf(
 		"Restarting server %s once, because it reports: %s", server.Name, snap.Settled.Servers[server.Name].Health.Problem))
 	return nil

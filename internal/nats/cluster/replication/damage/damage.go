@@ -23,6 +23,10 @@ const (
 	confirmTime = 25 * time.Second
 	// enoughSamples is the number of replies below which a finding must recur with the same sequences.
 	enoughSamples = 4
+	// idLength is the number of digest characters in the ID of an entry.
+	idLength = 8
+	// maxMessage is the schema's limit on the message of an entry.
+	maxMessage = 1024
 )
 
 // A Tracker remembers since when each unreported finding has lasted. Losing it only delays a report.
@@ -41,7 +45,8 @@ type Result struct {
 // Observe returns the damage to report. An entry stays until its replicas have been compared again, so that stopping
 // an intact server does not clear it.
 func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
-	found, since, entries := findings(snap), map[string]time.Time{}, map[settled.Group]v1beta1.DamagedStream{}
+	found := findings(snap)
+	entries := map[settled.Group]v1beta1.DamagedStream{}
 	for _, d := range snap.Cluster.Status.DamagedStreams {
 		g, persists := found[d.GroupReference]
 		if persists || !isResolved(snap, d) {
@@ -51,16 +56,22 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 			delete(found, d.GroupReference)
 		}
 	}
+
+	since := map[string]time.Time{}
 	for id, g := range found {
 		key := fingerprint(id, g)
-		if since[key] = cmp.Or(t.since[key], now); now.Sub(since[key]) >= confirmTime {
+		since[key] = cmp.Or(t.since[key], now)
+		if now.Sub(since[key]) >= confirmTime {
 			entries[id] = entry(id, g, since[key])
 		}
 	}
-	if slices.ContainsFunc(snap.Serving(), func(name string) bool { return slices.Contains(snap.Settled.Silent, name) }) {
+
+	isSilent := func(name string) bool { return slices.Contains(snap.Settled.Silent, name) }
+	if slices.ContainsFunc(snap.Serving(), isSilent) {
 		maps.Copy(since, t.since) // a missed reply does not contradict a finding
 	}
 	t.since = since
+
 	all := slices.SortedFunc(maps.Values(entries), func(a, b v1beta1.DamagedStream) int { // consumers last
 		return cmp.Or(cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream))
 	})
@@ -72,9 +83,12 @@ func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream
 	if d.Reason == g.Reason && slices.Equal(d.Damaged, g.Damaged) && slices.Equal(d.Intact, g.Intact) {
 		return false
 	}
+	if d.Stream == "" { // the meta group
+		return true
+	}
 	partial := slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unknown })
 	worse := g.Reason == v1beta1.ReasonReplicasDiverged && d.Reason != g.Reason
-	return d.Stream == "" || allReport(snap, slices.Concat(d.Damaged, d.Intact)) && (!partial || worse)
+	return allReport(snap, slices.Concat(d.Damaged, d.Intact)) && (!partial || worse)
 }
 
 // findings returns the groups that show damage now, except the streams that a repair is rebuilding.
@@ -88,14 +102,17 @@ func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
 			found[id] = g
 		}
 	}
-	if repair := snap.Cluster.Status.Repair; snap.Repairing() {
-		for _, g := range repair.Groups {
+
+	if snap.Repairing() {
+		for _, g := range snap.Cluster.Status.Repair.Groups {
 			delete(found, g.GroupReference)
 		}
 	}
+
 	meta := replicas.Group{Title: "the meta group", Finding: replicas.Finding{Reason: v1beta1.ReasonRaftStateCorrupt}}
 	for _, server := range snap.Known() {
-		if server.MetaStateCorrupt() && !snap.Reports(server.Name) || hasForked(snap, server.Name, "meta") {
+		cannotLoad := server.MetaStateCorrupt() && !snap.Reports(server.Name)
+		if cannotLoad || hasForked(snap, server.Name, "meta") {
 			meta.Damaged = append(meta.Damaged, server.Name)
 			found[settled.Group{}] = meta
 		}
@@ -106,13 +123,16 @@ func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
 // hasForked reports whether a server with a diverged stream lags in the group with the title. The writes that its peers
 // lost included other Raft logs, and it never catches up in those either.
 func hasForked(snap observe.Snapshot, server, title string) bool {
-	reported := snap.Cluster.Status.DamagedStreams
-	return !snap.Repairing() && slices.ContainsFunc(reported, func(d v1beta1.DamagedStream) bool {
+	diverged := slices.ContainsFunc(snap.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
 		return d.Reason == v1beta1.ReasonReplicasDiverged && slices.Contains(d.Damaged, server)
-	}) &&
-		slices.ContainsFunc(snap.Settled.Groups, func(g settled.Unsettled) bool {
-			return g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(g.Servers, server)
-		})
+	})
+	if !diverged || snap.Repairing() {
+		return false
+	}
+
+	return slices.ContainsFunc(snap.Settled.Groups, func(g settled.Unsettled) bool {
+		return g.Group == title && g.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(g.Servers, server)
+	})
 }
 
 // forkedLog compares the replicas of a consumer as if those with a forked log had not loaded it.
@@ -137,12 +157,13 @@ func allReport(snap observe.Snapshot, servers []string) bool {
 // isResolved reports whether the replicas agree, or the group has been deleted.
 func isResolved(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
 	if g, exists := snap.Settled.Replicas[d.GroupReference]; exists {
-		return g.Matches() || g.Agrees() && repairplan.HasRebuilt(snap.Cluster.Status.Repair, d.GroupReference)
+		return g.Matches() || (g.Agrees() && repairplan.HasRebuilt(snap.Cluster.Status.Repair, d.GroupReference))
 	}
 	return allReport(snap, slices.Concat(d.Damaged, d.Intact, snap.Settled.Silent, snap.Settled.Down))
 }
 
-// fingerprint changes if a replica that seemed to stand still has advanced.
+// fingerprint identifies a finding across observations. It changes if a replica that seemed to stand still has
+// advanced.
 func fingerprint(id settled.Group, g replicas.Group) string {
 	key := []any{id, g.Finding, g.Position}
 	for _, server := range g.Damaged {
@@ -155,18 +176,23 @@ func fingerprint(id settled.Group, g replicas.Group) string {
 	return fmt.Sprint(key)
 }
 
+// entry returns the entry in status.damagedStreams for a confirmed finding.
 func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedStream {
 	d := v1beta1.DamagedStream{
-		GroupReference: id, ID: digest.Of([]any{id, g.Finding, since})[:8], Reason: g.Reason, Damaged: g.Damaged,
-		Intact: g.Intact,
+		GroupReference: id,
+		ID:             digest.Of([]any{id, g.Finding, since})[:idLength],
+		Reason:         g.Reason,
+		Damaged:        g.Damaged,
+		Intact:         g.Intact,
 	}
+
+	anyUnloaded := slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unloaded })
 	var parts []string
 	switch {
 	case g.Reason == v1beta1.ReasonConsumerAhead:
 		parts = []string{fmt.Sprintf("its position %d is beyond the stream's end, so it skips new messages", g.Position)}
-	// nats-server runs a consumer whose Raft state fails to load as a second leader. One with a forked log only lags.
-	case id.Consumer != "" &&
-		slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unloaded }):
+		// nats-server runs a consumer whose Raft state fails to load as a second leader. One with a forked log only lags.
+	case id.Consumer != "" && anyUnloaded:
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state, and can deliver messages a second time"}
 	case id.Consumer != "" || g.Reason == v1beta1.ReasonRaftStateCorrupt:
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state"}
@@ -176,9 +202,12 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 				r.Server, r.Messages.Max, r.First.Max, r.Last.Max))
 		}
 	}
+
 	if id.Stream != "" && id.Consumer == "" {
-		d.Created = g.On(cmp.Or(g.Leader, g.Damaged[0])).Created.UTC().Format(time.RFC3339Nano)
+		source := cmp.Or(g.Leader, g.Damaged[0])
+		d.Created = g.On(source).Created.UTC().Format(time.RFC3339Nano)
 	}
-	d.Message = msgfmt.Truncate(g.Title+": "+strings.Join(parts, ", "), 1024)
+
+	d.Message = msgfmt.Truncate(g.Title+": "+strings.Join(parts, ", "), maxMessage)
 	return d
 }

@@ -24,8 +24,11 @@ var (
 // Keep returns the consent to rebuild the replicas that differ from the server's.
 func Keep(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, server string) consent.Consent {
 	return consent.Consent{
-		On: cluster, Key: v1beta1.AnnotationKeepReplica, Token: d.ID + ":" + server, List: true,
-		Loss: loss.Loss{loss.Unknown("stream", d.Account+"/"+d.Stream, "message")},
+		On:    cluster,
+		Key:   v1beta1.AnnotationKeepReplica,
+		Token: d.ID + ":" + server,
+		List:  true,
+		Loss:  loss.Loss{loss.Unknown("stream", d.Account+"/"+d.Stream, "message")},
 	}
 }
 
@@ -46,12 +49,15 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 	default:
 		w.Cause += "; each side may have messages or deletions that the other lacks"
 	}
+
 	all := slices.Concat(d.Damaged, d.Intact)
-	for _, keep := range slices.Concat(d.Intact[:min(len(d.Intact), 1)], d.Damaged) {
+	oneIntact := d.Intact[:min(len(d.Intact), 1)] // choosing it keeps all intact replicas
+	for _, keep := range slices.Concat(oneIntact, d.Damaged) {
 		if i := slices.IndexFunc(all, func(server string) bool { return server != keep }); i >= 0 {
+			choice := Keep(cluster, d, keep)
 			w = w.With(wait.Do("To keep the replica on "+keep+", rebuild those that differ from it",
 				"kubectl", "holdfast", "repair", cluster.Name+"/"+all[i], "-n", cluster.Namespace,
-				"--keep", Keep(cluster, d, keep).Token).Discarding(Keep(cluster, d, keep).Loss...))
+				"--keep", choice.Token).Discarding(choice.Loss...))
 		}
 	}
 	return w.With(wait.Do("If no replica has all messages, restore the stream from a backup"))
@@ -64,12 +70,15 @@ const Operation = "Damage"
 const maxWaits = 5
 
 // Waits returns the waits of the first entries that no repair covers.
-func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus) (waits []wait.Wait) {
+func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus) []wait.Wait {
+	var waits []wait.Wait
 	for _, d := range r.Streams {
 		covers := func(g v1beta1.RepairedGroup) bool { return g.GroupReference == d.GroupReference }
-		if len(waits) == maxWaits || repair != nil && slices.ContainsFunc(repair.Groups, covers) {
+		inRepair := repair != nil && slices.ContainsFunc(repair.Groups, covers)
+		if len(waits) == maxWaits || inRepair {
 			continue
 		}
+
 		w := Wait(cluster, d)
 		misled := slices.DeleteFunc(slices.Clone(r.Misled), func(id settled.Group) bool {
 			return id.Account != d.Account || id.Stream != d.Stream || len(d.Intact) == 0
@@ -77,6 +86,7 @@ func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus
 		if len(misled) > 0 {
 			w.Cause += "; consumers can skip messages, because the controller cannot move a leader off a smaller replica"
 		}
+
 		for _, id := range misled {
 			w = w.With(StepDown(id, d.Intact[0]))
 		}
@@ -87,9 +97,11 @@ func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus
 
 // StepDown returns the remedy of moving the leader of a stream or consumer.
 func StepDown(id settled.Group, to string) wait.Remedy {
-	kind, names := "stream", []string{id.Stream}
+	kind := "stream"
+	names := []string{id.Stream}
 	if id.Consumer != "" {
-		kind, names = "consumer", append(names, id.Consumer)
+		kind = "consumer"
+		names = append(names, id.Consumer)
 	}
 	return wait.Do("As a user of account "+id.Account+", move the leader of "+kind+" "+names[len(names)-1]+" to "+to,
 		append([]string{"nats", kind, "cluster", "step-down", "--preferred", to, "--"}, names...)...)
@@ -109,7 +121,8 @@ func CheckRestart(cluster *v1beta1.NatsCluster, damage []v1beta1.DamagedStream, 
 }
 
 // RestartLoss returns what restarting the server despite CheckRestart can discard.
-func RestartLoss(cluster *v1beta1.NatsCluster, server string) (lost loss.Loss) {
+func RestartLoss(cluster *v1beta1.NatsCluster, server string) loss.Loss {
+	var lost loss.Loss
 	for _, d := range cluster.Status.DamagedStreams {
 		if replicas.IsSole(d, server) {
 			lost = append(lost, Keep(cluster, d, server).Loss[0])
@@ -124,17 +137,23 @@ func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server 
 	var givenUp []string
 	for _, d := range cluster.Status.DamagedStreams {
 		now := verdict.Replicas[d.GroupReference]
-		optional := slices.Contains(d.Damaged, server) && slices.Contains(d.Intact, now.Leader)
-		switch f := (replicas.Finding{Reason: d.Reason, Damaged: d.Damaged, Intact: d.Intact}); {
-		case !f.BlocksRemoval(server, now.Leader):
-		case !optional:
+		finding := replicas.Finding{Reason: d.Reason, Damaged: d.Damaged, Intact: d.Intact}
+		if !finding.BlocksRemoval(server, now.Leader) {
+			continue
+		}
+
+		canGiveUp := slices.Contains(d.Damaged, server) && slices.Contains(d.Intact, now.Leader)
+		if !canGiveUp {
 			return Wait(cluster, d)
-		case !Keep(cluster, d, d.Intact[0]).Given():
-			return Wait(cluster, d).With(Keep(cluster, d, d.Intact[0]).Remedy("Or give up the replica on " + server))
-		case !slices.Contains(now.Damaged, now.Leader):
+		}
+		if keep := Keep(cluster, d, d.Intact[0]); !keep.Given() {
+			return Wait(cluster, d).With(keep.Remedy("Or give up the replica on " + server))
+		}
+		if !slices.Contains(now.Damaged, now.Leader) {
 			givenUp = append(givenUp, now.RaftGroup)
 		}
 	}
+
 	return checkFindings(verdict, func(_ settled.Group, g replicas.Group) bool {
 		return g.BlocksRemoval(server, g.Leader) && !slices.Contains(givenUp, g.RaftGroup)
 	})
@@ -142,12 +161,12 @@ func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server 
 
 // CheckServing blocks the restart of the last server that accepts clients. Damage can keep the others from starting.
 func CheckServing(snap observe.Snapshot, server string) wait.Wait {
-	return observe.GateReady.If(len(snap.Known()) > 1 && slices.Equal(snap.Serving(), []string{server}),
-		server+" is the only server that accepts clients")
+	isLast := len(snap.Known()) > 1 && slices.Equal(snap.Serving(), []string{server})
+	return observe.GateReady.If(isLast, server+" is the only server that accepts clients")
 }
 
-// CheckStop is CheckRestart, including the findings that are not confirmed yet, and except for the replicas that do not
-// run. Without a PVC, it is CheckRemoval.
+// CheckStop blocks if stopping the server could lose messages. Unlike CheckRestart, it includes unconfirmed findings
+// and ignores replicas that the server has not loaded. A server without a PVC must pass CheckRemoval instead.
 func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
 	all := snap.Cluster.Status.DamagedStreams
 	var last wait.Wait
@@ -157,16 +176,20 @@ func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
 	if server.Ephemeral() {
 		return step.First(CheckRemoval(snap.Cluster, snap.Settled, server.Name), last)
 	}
+
 	idle := func(d v1beta1.DamagedStream) bool {
 		return snap.Settled.Replicas[d.GroupReference].On(server.Name).State == replicas.Unloaded
 	}
+
 	reported := CheckRestart(snap.Cluster, slices.DeleteFunc(slices.Clone(all), idle), server.Name)
-	return step.First(reported, last, checkFindings(snap.Settled, func(id settled.Group, g replicas.Group) bool {
+	unconfirmed := checkFindings(snap.Settled, func(id settled.Group, g replicas.Group) bool {
 		d := v1beta1.DamagedStream{GroupReference: id, Reason: g.Reason, Damaged: g.Damaged, Intact: g.Intact}
 		return replicas.IsSole(d, server.Name) && !idle(d)
-	}))
+	})
+	return step.First(reported, last, unconfirmed)
 }
 
+// checkFindings blocks if blocks is true for any group in the latest observation.
 func checkFindings(verdict settled.Verdict, blocks func(settled.Group, replicas.Group) bool) wait.Wait {
 	var differing []string
 	for id, g := range verdict.Replicas {
@@ -180,7 +203,8 @@ func checkFindings(verdict settled.Verdict, blocks func(settled.Group, replicas.
 }
 
 // ChosenLoss returns what the choices in the keep-replica annotation can discard.
-func ChosenLoss(cluster *v1beta1.NatsCluster) (lost loss.Loss) {
+func ChosenLoss(cluster *v1beta1.NatsCluster) loss.Loss {
+	var lost loss.Loss
 	for _, d := range cluster.Status.DamagedStreams {
 		for _, server := range slices.Concat(d.Damaged, d.Intact) {
 			if keep := Keep(cluster, d, server); keep.Given() {

@@ -30,17 +30,23 @@ type Request struct {
 func Accept(r Request, now metav1.Time) *v1beta1.RepairStatus {
 	var online, offline []v1beta1.RepairedGroup
 	for _, d := range r.Damage {
-		switch g := r.group(d); {
-		case g.RaftGroup == "" || !slices.Contains(g.Rebuild, r.Server):
+		g := r.group(d)
+		if g.RaftGroup == "" || !slices.Contains(g.Rebuild, r.Server) {
+			continue
+		}
+
+		switch {
 		case d.Reason != v1beta1.ReasonReplicasDiverged || r.canLead(d, g.Keep[0]):
 			online = append(online, g)
 		case len(offline) == 0 || slices.Equal(offline[0].Keep, g.Keep):
 			offline = append(offline, g)
 		}
 	}
+
 	if len(offline) > 0 {
 		return &v1beta1.RepairStatus{Server: r.Server, Since: now, Groups: offline, Offline: new(true)}
-	} else if len(online) > 0 {
+	}
+	if len(online) > 0 {
 		return &v1beta1.RepairStatus{Server: r.Server, Since: now, Groups: online}
 	}
 	return nil
@@ -51,25 +57,29 @@ func (r Request) canLead(d v1beta1.DamagedStream, server string) bool {
 }
 
 // group returns the repair of one entry. It rebuilds nothing without a replica to keep.
-func (r Request) group(d v1beta1.DamagedStream) (none v1beta1.RepairedGroup) {
-	if d.Stream == "" {
+func (r Request) group(d v1beta1.DamagedStream) v1beta1.RepairedGroup {
+	if d.Stream == "" { // the meta group
 		others := func(server string) bool { return server != r.Server }
 		return v1beta1.RepairedGroup{RaftGroup: "_meta_", Rebuild: slices.DeleteFunc(slices.Clone(d.Damaged), others)}
 	}
+
 	now := r.Groups[d.GroupReference]
 	g := v1beta1.RepairedGroup{GroupReference: d.GroupReference, RaftGroup: now.RaftGroup}
-	if g.Keep, g.Rebuild = r.sides(d); len(g.Keep) == 0 || !stillApplies(d, now) {
-		return none
+	g.Keep, g.Rebuild = r.sides(d)
+	if len(g.Keep) == 0 || !stillApplies(d, now) {
+		return v1beta1.RepairedGroup{}
 	}
+
 	kept := now.On(g.Keep[0])
 	if kept.Server == "" || kept.State == replicas.Unloaded {
-		return none
+		return v1beta1.RepairedGroup{}
 	}
 	if d.Reason != v1beta1.ReasonRaftStateCorrupt && d.Consumer == "" {
 		g.Messages = &v1beta1.KeptMessages{
 			LastSequence: int64(min(kept.Last.Min, math.MaxInt64)), Removed: int64(min(kept.Removed.Max, math.MaxInt64)),
 		}
 	}
+
 	// A replica that takes no part in the quorum comes first.
 	slices.SortStableFunc(g.Rebuild, func(a, b string) int { return int(now.On(b).State - now.On(a).State) })
 	return g
@@ -80,14 +90,21 @@ func stillApplies(d v1beta1.DamagedStream, now replicas.Group) bool {
 	if d.Consumer != "" && now.Reason == "" { // a forked log shows only as lag
 		return !now.Agrees()
 	}
-	return now.Reason == d.Reason && slices.Equal(now.Damaged, d.Damaged) || now.Agrees() && !now.Matches()
+	sameDamage := now.Reason == d.Reason && slices.Equal(now.Damaged, d.Damaged)
+	inconclusive := now.Agrees() && !now.Matches()
+	return sameDamage || inconclusive
 }
 
+// sides returns the replicas to keep and to rebuild. Both are empty if the damage needs a choice, and the user has not
+// chosen exactly one replica.
 func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
+	if !replicas.NeedsChoice(d.Reason) {
+		return d.Intact, slices.Clone(d.Damaged)
+	}
+
 	all := slices.Concat(d.Damaged, d.Intact)
 	chosen := slices.DeleteFunc(slices.Clone(all), func(server string) bool { return !r.Keeps(d, server) })
 	switch {
-	case !replicas.NeedsChoice(d.Reason):
 	case len(chosen) != 1:
 		return nil, nil
 	case !slices.Contains(d.Intact, chosen[0]):
@@ -99,16 +116,20 @@ func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
 // LeaderMoves returns the consumers whose leader should move to a server. An empty name stands for the stream.
 // There is no such server if the larger replicas are a minority that the user has not chosen.
 func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairStatus) (to string, consumers []string) {
-	good, trusted := d.Intact, 2*len(d.Intact) > now.Size
+	good := d.Intact
+	trusted := 2*len(d.Intact) > now.Size // a majority
 	for _, g := range ptr.Deref(j, v1beta1.RepairStatus{}).Groups {
 		if g.GroupReference == d.GroupReference {
-			good, trusted = g.Keep, true
+			good = g.Keep
+			trusted = true
 		}
 	}
+
 	i := slices.IndexFunc(good, func(server string) bool { return now.On(server).State == replicas.Current })
 	if i < 0 || now.Matches() || d.Consumer != "" {
 		return "", nil
 	}
+
 	leaders := map[string]string{"": now.Leader}
 	maps.Copy(leaders, now.Consumers)
 	maps.DeleteFunc(leaders, func(_, leader string) bool { return leader == "" || slices.Contains(good, leader) })

@@ -42,7 +42,7 @@ type Step struct {
 
 // Steps returns the restarts of a repair, in order. An offline repair first suspends all replicas to rebuild but one.
 // None of them can then copy another, and only the kept replica can be elected.
-func Steps(j *v1beta1.RepairStatus) (steps []Step) {
+func Steps(j *v1beta1.RepairStatus) []Step {
 	var servers []string
 	requests := map[string]storecheck.Request{}
 	for _, g := range j.Groups {
@@ -51,19 +51,26 @@ func Steps(j *v1beta1.RepairStatus) (steps []Step) {
 			if !listed {
 				servers = append(servers, server)
 			}
-			r.ID, r.RaftGroups = j.Since.UTC().Format("20060102T150405Z"), append(r.RaftGroups, g.RaftGroup)
+			r.ID = j.Since.UTC().Format("20060102T150405Z")
+			r.RaftGroups = append(r.RaftGroups, g.RaftGroup)
 			if g.Messages != nil {
 				r.Streams = append(r.Streams, [2]string{g.Account, g.Stream})
 			}
 			requests[server] = r
 		}
 	}
+
+	offline := ptr.Deref(j.Offline, false)
+	var steps []Step
 	for _, action := range []storecheck.Action{storecheck.Suspend, storecheck.Rebuild, storecheck.Clean} {
 		for i, server := range servers {
-			if r := requests[server]; action != storecheck.Suspend || i > 0 && ptr.Deref(j.Offline, false) {
-				r.Action = action
-				steps = append(steps, Step{server, r})
+			needsSuspension := offline && i > 0
+			if action == storecheck.Suspend && !needsSuspension {
+				continue
 			}
+			request := requests[server]
+			request.Action = action
+			steps = append(steps, Step{Server: server, Request: request})
 		}
 	}
 	return steps
@@ -71,23 +78,34 @@ func Steps(j *v1beta1.RepairStatus) (steps []Step) {
 
 // HasRebuilt reports whether the repair, which may be nil, covers the group and only has old files left to delete.
 func HasRebuilt(j *v1beta1.RepairStatus, id v1beta1.GroupReference) bool {
-	return j != nil &&
-		slices.ContainsFunc(j.Groups, func(g v1beta1.RepairedGroup) bool { return g.GroupReference == id }) &&
-		!slices.ContainsFunc(Steps(j)[j.Restarts:], func(s Step) bool { return s.Action != storecheck.Clean })
+	covers := func(g v1beta1.RepairedGroup) bool { return g.GroupReference == id }
+	if j == nil || !slices.ContainsFunc(j.Groups, covers) {
+		return false
+	}
+
+	remaining := Steps(j)[j.Restarts:]
+	return !slices.ContainsFunc(remaining, func(s Step) bool { return s.Action != storecheck.Clean })
 }
 
 // Damaged returns the servers that have a damaged replica, or one whose repair has not had its last restart yet.
-func Damaged(j *v1beta1.RepairStatus, reported []v1beta1.DamagedStream) (servers []string) {
+func Damaged(j *v1beta1.RepairStatus, reported []v1beta1.DamagedStream) []string {
+	var servers []string
 	for _, g := range j.Groups {
 		servers = append(servers, g.Rebuild...)
 	}
+
 	for _, d := range reported {
 		servers = append(servers, d.Damaged...)
 	}
+
 	for _, done := range Steps(j)[:j.Restarts] {
-		if done.Action == storecheck.Clean && !slices.ContainsFunc(reported, func(d v1beta1.DamagedStream) bool {
+		if done.Action != storecheck.Clean {
+			continue
+		}
+		stillDamaged := slices.ContainsFunc(reported, func(d v1beta1.DamagedStream) bool {
 			return slices.Contains(d.Damaged, done.Server) && !HasRebuilt(j, d.GroupReference)
-		}) {
+		})
+		if !stillDamaged {
 			servers = slices.DeleteFunc(servers, func(server string) bool { return server == done.Server })
 		}
 	}
@@ -122,24 +140,34 @@ func Next(in Input) Plan {
 	j := in.Journal
 	restarting := gateRestarted.Closed("waiting for " + in.Step.Server + " to restart and confirm the request").
 		With(wait.Do("Check its Pod. If that has started without the request, delete it again"))
+
+	confirmed := in.Receipt == in.Step.Receipt()
+	podGone := in.PodUID == ""
+	podReplaced := j.PodUID != "" && j.PodUID != in.PodUID
 	switch {
-	case in.Receipt == in.Step.Receipt() && in.Up:
-		j.Restarts, j.PodUID = j.Restarts+1, ""
+	case confirmed && in.Up:
+		j.Restarts++
+		j.PodUID = ""
 		return Plan{Journal: j}
-	case in.PodUID == "" || in.Receipt == in.Step.Receipt() || j.PodUID != "" && j.PodUID != in.PodUID:
+	case confirmed || podGone || podReplaced:
 		return Plan{Journal: j, Wait: restarting}
 	}
+
 	if closed := wait.Closed(in.checkGroups(), in.Unsafe, in.checkRoom(), in.checkConsumers()); len(closed) > 0 {
 		j.PodUID = ""
 		return Plan{Journal: j, Wait: closed[0]}
 	}
+
 	j.PodUID = in.PodUID
 	return Plan{Journal: j, Wait: restarting}
 }
 
-func (in Input) checkGroups() (w wait.Wait) {
+// checkGroups returns the wait of the first repaired group that is not ready for the step.
+func (in Input) checkGroups() wait.Wait {
+	var w wait.Wait
 	for _, g := range in.Journal.Groups {
-		switch now, listed := in.Groups[g.GroupReference]; {
+		now, listed := in.Groups[g.GroupReference]
+		switch {
 		case !listed && g.Messages == nil: // Unsafe covers the meta group and healthy consumers
 		case now.RaftGroup != g.RaftGroup && in.Step.Action == storecheck.Clean: // its owner has deleted it
 		case now.RaftGroup != g.RaftGroup:
@@ -149,6 +177,7 @@ func (in Input) checkGroups() (w wait.Wait) {
 		case slices.Contains(g.Rebuild, in.Step.Server):
 			w = in.checkSource(g, now)
 		}
+
 		if w.Blocks() {
 			break
 		}
@@ -166,11 +195,14 @@ func (in Input) checkSource(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 	offline := ptr.Deref(in.Journal.Offline, false)
 	for _, server := range g.Keep {
 		r := now.On(server)
-		takesPart := r.State == replicas.Current || offline && r.Server != "" && r.State != replicas.Unloaded
-		if !takesPart || !reaches(r, g.Messages) || len(g.Keep) > 1 && slices.Contains(now.Damaged, server) {
+		isLoaded := r.Server != "" && r.State != replicas.Unloaded
+		takesPart := r.State == replicas.Current || (offline && isLoaded)
+		newlyDamaged := len(g.Keep) > 1 && slices.Contains(now.Damaged, server)
+		if !takesPart || !reaches(r, g.Messages) || newlyDamaged {
 			return gateSource.Closedf("the kept replica of %s on %s is not current, or has lost messages", now.Title, server)
 		}
 	}
+
 	if offline {
 		return wait.Wait{}
 	}
@@ -185,7 +217,8 @@ func (in Input) checkQuorum(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 			return copying(now)
 		}
 	}
-	return GateLeader.If(len(g.Keep)+1 < now.Size && !slices.Contains(g.Keep, now.Leader),
+	hasOtherCandidates := len(g.Keep)+1 < now.Size
+	return GateLeader.If(hasOtherCandidates && !slices.Contains(g.Keep, now.Leader),
 		"a rebuilt replica copies the leader, but "+g.Keep[0]+" does not lead "+now.Title)
 }
 
@@ -200,19 +233,23 @@ func (in Input) checkResult(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 	case !now.Agrees() || !reaches(now.On(now.Leader), g.Messages):
 		return gateChecked.Closedf("the replicas of %s still differ, or end too early", now.Title)
 	}
+
 	// Copying can uncover damage in its source. A second kept replica would then differ.
-	return GateAccepted.If(len(g.Keep) == 1 && now.On(now.Leader).Removed.Min > uint64(g.Messages.Removed) && !in.Accepted,
+	messagesRemoved := now.On(now.Leader).Removed.Min > uint64(g.Messages.Removed)
+	return GateAccepted.If(len(g.Keep) == 1 && messagesRemoved && !in.Accepted,
 		"messages left "+now.Title+" during the repair, through its limits and clients or through damage to the kept replica")
 }
 
+// copying returns the wait for a rebuilt replica that is not current yet.
 func copying(now replicas.Group) wait.Wait {
-	if now.Leader == "" || len(now.Replicas) < now.Size || now.Reason == v1beta1.ReasonRaftStateCorrupt ||
-		now.Reason == v1beta1.ReasonReplicasDiverged {
+	cannotFollow := now.Reason == v1beta1.ReasonRaftStateCorrupt || now.Reason == v1beta1.ReasonReplicasDiverged
+	if now.Leader == "" || len(now.Replicas) < now.Size || cannotFollow {
 		return gateChecked.Closedf("a replica of %s does not follow a leader", now.Title)
 	}
 	return gateRebuilt.Closed("copying " + now.Title)
 }
 
+// checkRoom blocks unless the new replicas fit on the volume beside the files that are set aside.
 func (in Input) checkRoom() wait.Wait {
 	var needed uint64
 	for _, g := range in.Journal.Groups {
@@ -232,6 +269,7 @@ func (in Input) checkConsumers() wait.Wait {
 	if in.MaySkip || slices.ContainsFunc(Steps(&in.Journal)[:in.Journal.Restarts], emptied) {
 		return wait.Wait{}
 	}
+
 	for _, g := range in.Journal.Groups {
 		i := slices.IndexFunc(in.Damage, func(d v1beta1.DamagedStream) bool {
 			return d.GroupReference == g.GroupReference && d.Reason == v1beta1.ReasonReplicasDiverged
@@ -239,6 +277,7 @@ func (in Input) checkConsumers() wait.Wait {
 		if i < 0 || g.Messages == nil || !slices.Contains(g.Rebuild, in.Step.Server) {
 			continue
 		}
+
 		now := in.Groups[g.GroupReference]
 		kept := now.On(g.Keep[0])
 		shared := sharedUpTo(kept, now.On(in.Step.Server), in.Damage[i].Intact)
@@ -262,6 +301,7 @@ func sharedUpTo(kept, discarded replicas.Replica, intact []string) uint64 {
 	if !slices.Contains(intact, kept.Server) {
 		led, other = discarded, kept
 	}
+
 	switch {
 	case discarded.State == replicas.Unloaded:
 		return kept.Last.Max
@@ -272,7 +312,8 @@ func sharedUpTo(kept, discarded replicas.Replica, intact []string) uint64 {
 }
 
 // consumersPast returns the consumers of a stream that will not deliver the sequence.
-func (in Input) consumersPast(stream v1beta1.GroupReference, sequence uint64) (names []string) {
+func (in Input) consumersPast(stream v1beta1.GroupReference, sequence uint64) []string {
+	var names []string
 	for id, g := range in.Groups {
 		if id.Account == stream.Account && id.Stream == stream.Stream && g.Passed >= sequence {
 			names = append(names, id.Consumer)

@@ -31,7 +31,8 @@ func group(letters string) replicas.Group {
 	g := replicas.Group{RaftGroup: "S", Size: len(letters)}
 	for i, letter := range strings.ToLower(letters) {
 		r, answers := kinds[letter]
-		if r.Server, r.Bytes = string(rune('a'+i)), 10; answers {
+		r.Server, r.Bytes = string(rune('a'+i)), 10
+		if answers {
 			g.Replicas = append(g.Replicas, r)
 		}
 		if rune(letters[i]) != letter {
@@ -267,7 +268,8 @@ func TestConsumersMustNotBePastTheSharedMessages(t *testing.T) {
 		if w := Next(in).Wait; w.Gate != gateRestarted {
 			got = w.Remedies[0].Command[4]
 		}
-		if in.MaySkip = true; got != tc.want || Next(in).Wait.Gate != gateRestarted {
+		in.MaySkip = true
+		if got != tc.want || Next(in).Wait.Gate != gateRestarted {
 			t.Errorf("%s: got %q, want %q, and no wait with consent", name, got, tc.want)
 		}
 	}

@@ -51,14 +51,14 @@ func (r Request) paths(system string) (paths []string, err error) {
 	for _, group := range r.RaftGroups {
 		paths = append(paths, filepath.Join("jetstream", system, "_js_", group))
 	}
+
 	for _, stream := range r.Streams {
 		names = append(names, stream[:]...)
 		paths = append(paths, filepath.Join("jetstream", stream[0], "streams", stream[1], "msgs"))
 	}
-	if slices.ContainsFunc(
-		names,
-		func(n string) bool { return !filepath.IsLocal(n) || n == "." || filepath.Base(n) != n },
-	) {
+
+	isInvalid := func(name string) bool { return !filepath.IsLocal(name) || name == "." || filepath.Base(name) != name }
+	if slices.ContainsFunc(names, isInvalid) {
 		return nil, errors.New("it has a name that is not that of a directory")
 	}
 	return paths, nil
@@ -68,29 +68,36 @@ func (r Request) paths(system string) (paths []string, err error) {
 func repair(root, file, dir, system string) error {
 	raft := filepath.Join(dir, "jetstream", system, "_js_")
 	groups, _ := os.ReadDir(raft) // a new or unreadable volume has no suspension
-	for _, group := range slices.DeleteFunc(groups, func(e fs.DirEntry) bool { return !e.Type().IsRegular() }) {
+	for _, group := range groups {
+		if !group.Type().IsRegular() { // a suspension is a file in place of the group's directory
+			continue
+		}
 		if err := os.Remove(filepath.Join(raft, group.Name())); err != nil {
 			return err
 		}
 	}
+
 	var r Request
-	switch text, err := os.ReadFile(file); {
-	case ignoreMissing(err) != nil:
+	text, err := os.ReadFile(file)
+	if ignoreMissing(err) != nil {
 		return err
-	case err == nil:
-		if err = json.Unmarshal(text, &r); err == nil {
-			err = r.run(dir, system)
+	}
+	if err == nil {
+		if err := json.Unmarshal(text, &r); err != nil {
+			return fmt.Errorf("the repair request failed: %w", err)
 		}
-		if err != nil {
+		if err := r.run(dir, system); err != nil {
 			return fmt.Errorf("the repair request failed: %w", err)
 		}
 	}
+
 	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), r.Receipt())
 	_ = os.WriteFile(filepath.Join(root, ReceiptFile), receipt, 0o600) // the controller reports a missing receipt
 	return nil
 }
 
-func sizeOf(dir string) (bytes int64) {
+func sizeOf(dir string) int64 {
+	var bytes int64
 	_ = filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
 			bytes += info.Size()
@@ -105,21 +112,26 @@ func (r Request) run(dir, system string) error {
 	if err != nil {
 		return err
 	}
+
 	aside := filepath.Join(dir, AsideDir)
-	switch r.Action {
-	case Clean:
+	if r.Action == Clean {
 		return clean(aside, paths)
-	case Suspend, Rebuild:
-	default:
+	}
+	if r.Action != Suspend && r.Action != Rebuild {
 		return fmt.Errorf("this image does not know the action %q", r.Action)
 	}
+
 	for i, path := range paths {
-		err := setAside(filepath.Join(dir, path), filepath.Join(aside, r.ID, path))
-		if err == nil && r.Action == Suspend && i < len(r.RaftGroups) {
-			err = os.WriteFile(filepath.Join(dir, path), nil, 0o600) // nats-server cannot create the directory
-		}
-		if err != nil {
+		if err := setAside(filepath.Join(dir, path), filepath.Join(aside, r.ID, path)); err != nil {
 			return err
+		}
+
+		isRaftDir := i < len(r.RaftGroups)
+		if r.Action == Suspend && isRaftDir {
+			// A file in its place keeps nats-server from creating the directory.
+			if err := os.WriteFile(filepath.Join(dir, path), nil, 0o600); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -136,17 +148,25 @@ func setAside(from, to string) error {
 	if err := ignoreMissing(os.Rename(from, to)); err != nil {
 		return err
 	}
-	return cmp.Or(os.MkdirAll(to, 0o750), flush(filepath.Dir(to)), flush(filepath.Dir(from)))
+
+	// Flush both sides of the rename even after an error, and report the first one.
+	createErr := os.MkdirAll(to, 0o750)
+	flushToErr := flush(filepath.Dir(to))
+	flushFromErr := flush(filepath.Dir(from))
+	return cmp.Or(createErr, flushToErr, flushFromErr)
 }
 
-// clean leaves empty directories, so that a repeated request does not set the new files aside.
+// clean deletes the files that any repair has set aside below paths, and returns the first error. It leaves empty
+// directories, so that a repeated request does not set the new files aside.
 func clean(aside string, paths []string) error {
 	repairs, err := os.ReadDir(aside)
 	err = ignoreMissing(err)
 	for _, repair := range repairs {
 		for _, path := range paths {
 			path = filepath.Join(aside, repair.Name(), path)
-			err = cmp.Or(err, os.RemoveAll(path), ignoreMissing(os.Mkdir(path, 0o750)))
+			removeErr := os.RemoveAll(path)
+			createErr := ignoreMissing(os.Mkdir(path, 0o750))
+			err = cmp.Or(err, removeErr, createErr)
 		}
 	}
 	return err
@@ -157,7 +177,9 @@ func flush(dir string) error {
 	if err != nil {
 		return ignoreMissing(err)
 	}
-	return cmp.Or(file.Sync(), file.Close())
+	syncErr := file.Sync()
+	closeErr := file.Close()
+	return cmp.Or(syncErr, closeErr)
 }
 
 func ignoreMissing(err error) error {

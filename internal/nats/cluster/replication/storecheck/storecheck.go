@@ -59,6 +59,7 @@ func Check(ctx context.Context, root, configFile string) error {
 	if err != nil {
 		return fmt.Errorf("reading the configuration: %w", err)
 	}
+
 	var config struct {
 		SystemAccount string    `json:"system_account"`
 		Cluster       *struct{} `json:"cluster"`
@@ -66,18 +67,24 @@ func Check(ctx context.Context, root, configFile string) error {
 			StoreDir string `json:"store_dir"`
 		} `json:"jetstream"`
 	}
+
 	if err := json.Unmarshal(text, &config); err != nil {
 		slog.WarnContext(ctx, "The volume is not checked, because the configuration was edited")
-	} else if config.Cluster != nil && config.JetStream.StoreDir != "" {
-		dir, system := filepath.Join(root, config.JetStream.StoreDir), cmp.Or(config.SystemAccount, DefaultAccount)
-		if err := checkStore(ctx, filepath.Join(dir, "jetstream"), system); err != nil {
-			return err
-		}
-		return repair(root, filepath.Join(root, filepath.Dir(configFile), RequestKey), dir, system)
+		return nil //nolint:nilerr // nats-server also reads files that are not JSON
 	}
-	return nil
+	if config.Cluster == nil || config.JetStream.StoreDir == "" {
+		return nil
+	}
+
+	dir := filepath.Join(root, config.JetStream.StoreDir)
+	system := cmp.Or(config.SystemAccount, DefaultAccount)
+	if err := checkStore(ctx, filepath.Join(dir, "jetstream"), system); err != nil {
+		return err
+	}
+	return repair(root, filepath.Join(root, filepath.Dir(configFile), RequestKey), dir, system)
 }
 
+// checkStore returns a *RefusalError if dir was written by a standalone server or under another system account.
 func checkStore(ctx context.Context, dir, system string) error {
 	_, err := os.Stat(filepath.Join(dir, system)) // a system account has no streams, so only Raft creates this
 	switch {
@@ -89,6 +96,7 @@ func checkStore(ctx context.Context, dir, system string) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("reading the volume: %w", err)
 	}
+
 	store := os.DirFS(dir)
 	if groups, _ := fs.Glob(store, "*/_js_"); len(groups) > 0 { // the patterns are valid
 		return &RefusalError{SystemAccount: filepath.Dir(groups[0])}
