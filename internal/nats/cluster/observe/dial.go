@@ -23,10 +23,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
-var _, _ interface {
-	settled.HealthAPI
-	settled.AccountsAPI
-} = monitorapi.Client{}, (*sysapi.Client)(nil)
+var (
+	_ settled.HealthAPI   = monitorapi.Client{}
+	_ settled.AccountsAPI = monitorapi.Client{}
+	_ settled.HealthAPI   = (*sysapi.Client)(nil)
+	_ settled.AccountsAPI = (*sysapi.Client)(nil)
+)
 
 // System queries the servers of one cluster through its system account. sysapi.Client implements it.
 type System interface {
@@ -85,24 +87,29 @@ func (o *Observer) connect(ctx context.Context, servers Servers) (System, error)
 	if o.Cluster.Spec.Replicas == 1 {
 		return o.dial(ctx, key, "", servers.Running())
 	}
+
 	system, err := o.dial(ctx, key, o.Cluster.Name, servers.Running())
 	if err != nil || o.Cluster.Spec.JetStream != nil {
 		return system, err
 	}
-	return perServerSystem{system, func(ctx context.Context, server string) (System, error) {
+
+	dialServer := func(ctx context.Context, server string) (System, error) {
 		return o.dial(ctx, key+"/"+server, "", Servers{servers.Get(server)})
-	}}, nil
+	}
+	return perServerSystem{System: system, to: dialServer}, nil
 }
 
 func (o *Observer) connectionKey() string {
 	return ConnectionPrefix(client.ObjectKeyFromObject(o.Cluster)) + string(o.Cluster.UID)
 }
 
+// dial returns the connection to one of the servers, cached under key. cluster is "" for a single server.
 func (o *Observer) dial(ctx context.Context, key, cluster string, to Servers) (System, error) {
 	target, err := o.dialConfigFor(ctx, to)
 	if err != nil {
 		return nil, err
 	}
+
 	target.options.Cluster = cluster
 	system, err := o.Accounts(ctx, key, target.options, target.trust)
 	if err != nil && !unreachable(err) {
@@ -135,7 +142,7 @@ func (o perServerSystem) Varz(ctx context.Context, server string) (monitorapi.Va
 
 // Direct returns the connection that api shares between all servers.
 func Direct(api settled.MonitorAPI) settled.MonitorAPI {
-	if wrapped, is := api.(perServerSystem); is {
+	if wrapped, ok := api.(perServerSystem); ok {
 		return wrapped.System
 	}
 	return api
@@ -156,7 +163,8 @@ func (o *Observer) dialConfigFor(ctx context.Context, servers Servers) (dialConf
 	target, err := o.loadDialConfig(ctx, certificate)
 	next := render.ClientSecret(o.Cluster)
 	renewed := withCertificate(servers, next)
-	if errors.Is(err, errNoSecret) && next != certificate && (next != "" || len(renewed) > 0) {
+	hasSuccessor := next != certificate && (next != "" || len(renewed) > 0)
+	if errors.Is(err, errNoSecret) && hasSuccessor {
 		// The old Secret was deleted before the rollout finished. Use the new Secret and try updated servers first. The
 		// others often have a certificate from the same CA.
 		alike = slices.Concat(renewed, alike)
@@ -164,9 +172,11 @@ func (o *Observer) dialConfigFor(ctx context.Context, servers Servers) (dialConf
 		target, err = o.loadDialConfig(ctx, next)
 		target.missingSecret = gone
 	}
+
 	if err != nil {
 		return dialConfig{}, err
 	}
+
 	for _, server := range alike {
 		if at := address(server, "nats", render.PortClient); at != "" {
 			target.options.URLs = append(target.options.URLs, at)
@@ -184,9 +194,10 @@ func (o *Observer) listeners(servers Servers) (certificate string, alike Servers
 		if server.Pod == nil {
 			continue
 		}
-		its := render.ClientCertificate(server.Pod)
-		if like := withCertificate(servers, its); len(like) > len(alike) {
-			certificate, alike = its, like
+		mounted := render.ClientCertificate(server.Pod)
+		if group := withCertificate(servers, mounted); len(group) > len(alike) {
+			certificate = mounted
+			alike = group
 		}
 	}
 	return certificate, alike
@@ -217,22 +228,28 @@ func (o *Observer) clientTLS(ctx context.Context, name string) (*tls.Config, []b
 	if err != nil {
 		return nil, nil, err
 	}
+
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: serverName(secret, render.ClientHost(o.Cluster))}
 	if name == render.ClientSecret(o.Cluster) && o.Cluster.Spec.TLS.ServerName != "" {
 		config.ServerName = o.Cluster.Spec.TLS.ServerName
 	}
-	if config.Certificates, err = o.ownCertificate(ctx); err != nil {
+
+	config.Certificates, err = o.ownCertificate(ctx)
+	if err != nil {
 		return nil, nil, err
 	}
+
 	ca := secret.Data[render.KeyCA]
 	if len(ca) == 0 {
 		return config, nil, nil
 	}
+
 	// Servers that have not loaded the Secret yet can have a certificate from its previous CA.
-	if inUse, err := o.secret(ctx, render.ClientCAsSecretName(o.Cluster.Name)); err == nil &&
-		Owns(o.OwnerID, o.Cluster, inUse) && !bytes.Equal(inUse.Data[render.KeyCA], ca) {
+	inUse, err := o.secret(ctx, render.ClientCAsSecretName(o.Cluster.Name))
+	if err == nil && Owns(o.OwnerID, o.Cluster, inUse) && !bytes.Equal(inUse.Data[render.KeyCA], ca) {
 		ca = slices.Concat(ca, []byte("\n"), inUse.Data[render.KeyCA])
 	}
+
 	config.RootCAs = x509.NewCertPool()
 	if !config.RootCAs.AppendCertsFromPEM(ca) {
 		return nil, nil, fmt.Errorf("connect to the system account: Secret %s has no certificate in %s", name, render.KeyCA)
@@ -243,15 +260,17 @@ func (o *Observer) clientTLS(ctx context.Context, name string) (*tls.Config, []b
 // ownCertificate returns the controller's certificate, if any. Servers can require it although the spec does not.
 func (o *Observer) ownCertificate(ctx context.Context) ([]tls.Certificate, error) {
 	secret, err := o.secret(ctx, render.ControllerTLSSecretName(o.Cluster.Name))
-	if err == nil {
-		pair, invalid := tls.X509KeyPair(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
-		if invalid == nil {
-			return []tls.Certificate{pair}, nil
-		}
-	} else if !errors.Is(err, errNoSecret) {
+	if errors.Is(err, errNoSecret) {
+		return nil, nil
+	}
+	if err != nil {
 		return nil, err
 	}
-	return nil, nil
+
+	if pair, err := tls.X509KeyPair(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]); err == nil {
+		return []tls.Certificate{pair}, nil
+	}
+	return nil, nil // an invalid certificate counts as none
 }
 
 // serverName returns preferred if the Secret's certificate is valid for it, and otherwise a name that it is valid for.

@@ -22,21 +22,26 @@ func (o *Observer) Connect(ctx context.Context) error {
 	if o.system != nil || o.Cluster.Spec.Auth != nil {
 		return nil
 	}
-	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+
+	ctx, cancel := WithTimeout(ctx, o.extraQueryTime())
 	defer cancel()
 	accepting, err := o.acceptingGeneratedUser(ctx)
 	if err != nil {
 		return err
 	}
+
 	cluster := o.Cluster.Name
 	if o.Cluster.Spec.Replicas == 1 {
 		cluster = ""
 	}
+
 	system, err := o.dial(ctx, o.connectionKey(), cluster, accepting)
-	if err == nil {
-		o.system = system
+	if err != nil {
+		return err
 	}
-	return err
+
+	o.system = system
+	return nil
 }
 
 // acceptingGeneratedUser returns the servers whose Pod started with the current key. They route requests to the others.
@@ -52,6 +57,7 @@ func (o *Observer) acceptingGeneratedUser(ctx context.Context) (Servers, error) 
 		key := sysapi.PublicKey(seed)
 		accepting = slices.DeleteFunc(accepting, func(s Server) bool { return render.SystemUserOf(s.Pod) != key })
 	}
+
 	if len(accepting) == 0 {
 		return nil, fmt.Errorf("no server has restarted with the user in Secret %s yet. If the rollout cannot proceed, "+
 			"restart a healthy server with the annotation %s", name, v1beta1.AnnotationForceStep)
@@ -83,10 +89,13 @@ func (o *Observer) Processes(ctx context.Context, snap Snapshot) map[string]sett
 	if len(silent) == 0 || o.Cluster.Spec.JetStream == nil {
 		return snap.Settled.Servers
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, varzTime)
 	defer cancel()
+
+	reloadable := settled.Check(ctx, o.Monitor, targetsByAddress(silent), false)
 	all := map[string]settled.ServerFacts{}
-	maps.Copy(all, settled.Check(ctx, o.Monitor, targetsOf(silent, false), false).Servers)
+	maps.Copy(all, reloadable.Servers)
 	maps.Copy(all, snap.Settled.Servers)
 	return all
 }
@@ -103,10 +112,12 @@ func (o *Observer) DisconnectLeaves(ctx context.Context, server, id string, acco
 	if err := o.Connect(ctx); err != nil {
 		return err
 	}
+
 	api, supported := o.system.(leavesAPI)
 	if !supported {
 		return errors.ErrUnsupported
 	}
+
 	ctx, cancel := WithTimeout(ctx, o.ReloadTime/time.Duration(max(1, len(o.queried))))
 	defer cancel()
 	return api.DisconnectLeaves(ctx, server, id, accounts)
@@ -116,13 +127,16 @@ func (o *Observer) DisconnectLeaves(ctx context.Context, server, id string, acco
 // would not help.
 func (o *Observer) reloadAsGeneratedUser(ctx context.Context, id string) error {
 	err := o.Connect(ctx)
-	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted ||
-		errors.Is(err, nats.ErrAuthorization) {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	if untrusted || errors.Is(err, nats.ErrAuthorization) {
 		return fmt.Errorf("%w: %w", sysapi.ErrRefused, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
-	if err = o.system.Reload(ctx, id); err != nil && !errors.Is(err, sysapi.ErrRefused) {
+
+	err = o.system.Reload(ctx, id)
+	if err != nil && !errors.Is(err, sysapi.ErrRefused) {
 		o.system.MarkSuspect() // the connected server may be the one without routes
 	}
 	return err

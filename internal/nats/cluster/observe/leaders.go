@@ -25,18 +25,23 @@ func (o *Observer) MoveLeader(ctx context.Context, id settled.Group, to string) 
 	if id.Account == sysapi.GlobalAccount && o.Cluster.Spec.StaticAuth != nil {
 		return errors.ErrUnsupported
 	}
-	err := o.Connect(ctx)
-	system := o.system
-	if err == nil && id.Account == sysapi.GlobalAccount {
-		var target dialConfig
-		if target, err = o.dialConfigFor(ctx, o.queried); err == nil {
-			target.options.Anonymous = true
-			system, err = o.Accounts(ctx, o.connectionKey()+"/"+id.Account, target.options, target.trust)
-		}
-	}
-	if err != nil {
+	if err := o.Connect(ctx); err != nil {
 		return err
 	}
+
+	system := o.system
+	if id.Account == sysapi.GlobalAccount {
+		target, err := o.dialConfigFor(ctx, o.queried)
+		if err != nil {
+			return err
+		}
+		target.options.Anonymous = true
+		system, err = o.Accounts(ctx, o.connectionKey()+"/"+id.Account, target.options, target.trust)
+		if err != nil {
+			return err
+		}
+	}
+
 	if api, supported := system.(leadersAPI); supported {
 		return api.MoveLeader(ctx, id.Account, id.Stream, id.Consumer, to)
 	}

@@ -31,14 +31,17 @@ func (o *Observer) Lockout(ctx context.Context, snap Snapshot, rendered render.O
 	if !supported || !rendered.OnlyGeneratedUsers {
 		return wait.Wait{}
 	}
-	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+
+	ctx, cancel := WithTimeout(ctx, o.extraQueryTime())
 	defer cancel()
 	for _, server := range snap.Known() {
-		if _, answers := snap.Settled.Servers[server.Name]; !answers || server.Pod == nil ||
-			render.SystemUserOf(server.Pod) != "" {
+		_, answers := snap.Settled.Servers[server.Name]
+		if !answers || server.Pod == nil || render.SystemUserOf(server.Pod) != "" {
 			continue
 		}
-		switch found, err := api.IgnoresCredentials(ctx, address(server, "http", render.PortMonitor)); {
+
+		found, err := api.IgnoresCredentials(ctx, address(server, "http", render.PortMonitor))
+		switch {
 		case err != nil:
 			return GateReady.Closedf("cannot tell whether spec.systemUser would lock out clients of %s: %v", server.Name, err)
 		case found:
@@ -61,8 +64,9 @@ func (e loginError) Unwrap() error { return e.error }
 
 // unreachable reports whether the error is from opening the TCP connection.
 func unreachable(err error) bool {
-	op, is := errors.AsType[*net.OpError](err)
-	return is && op.Op == "dial" || errors.Is(err, nats.ErrNoServers)
+	op, ok := errors.AsType[*net.OpError](err)
+	dialFailed := ok && op.Op == "dial"
+	return dialFailed || errors.Is(err, nats.ErrNoServers)
 }
 
 // Admitted logs in to the server that the rollout restarted last, and blocks if that fails, whichever setting is the
@@ -70,20 +74,33 @@ func unreachable(err error) bool {
 func (o *Observer) Admitted(ctx context.Context, snap Snapshot, rendered render.Output) wait.Wait {
 	journal := ptr.Deref(snap.Cluster.Status.Rollout, v1beta1.RolloutStatus{})
 	server := snap.Known().Get(journal.Current)
-	if _, planned := rendered.Server(server.Name); !planned || rendered.NoSystemUser != "" || !snap.accepts(server) {
+	_, planned := rendered.Server(server.Name)
+	if !planned || rendered.NoSystemUser != "" || !snap.accepts(server) {
 		return wait.Wait{}
 	}
+
 	err := o.logIn(ctx, server)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	if err == nil || (untrusted || unreachable(err)) &&
-		(len(journal.Pending) == 0 || o.logIn(ctx, snap.Known().Get(journal.Pending[0])) != nil) {
+	if err == nil {
 		return wait.Wait{}
 	}
+
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	if untrusted || unreachable(err) {
+		if len(journal.Pending) == 0 {
+			return wait.Wait{}
+		}
+		next := snap.Known().Get(journal.Pending[0])
+		if nextErr := o.logIn(ctx, next); nextErr != nil {
+			return wait.Wait{} // a server that has not restarted fails too
+		}
+	}
+
 	log.FromContext(ctx).Info("Cannot log in to a restarted server", "server", server.Name, "error", err.Error())
 	remedy := wait.Do("Find the reason in its log", "kubectl", "logs", server.Pod.Name, "-n", snap.Cluster.Namespace)
 	if untrusted {
 		remedy = wait.Do("Its certificate is not trusted: check ca.crt in its Secret, and spec.tls.serverName")
 	}
+
 	return GateAdmitted.Closedf("the controller cannot log in to %s since its restart", server.Name).On(server.Name).
 		With(remedy, wait.EditSpec("Or revert the change"))
 }
@@ -95,10 +112,10 @@ func (s Snapshot) accepts(server Server) bool {
 
 // logIn opens and closes a connection as the system user.
 func (o *Observer) logIn(ctx context.Context, server Server) error {
-	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+	ctx, cancel := WithTimeout(ctx, o.extraQueryTime())
 	defer cancel()
 	system, err := o.dial(ctx, o.connectionKey()+"/login", "", Servers{server})
-	if closer, is := system.(interface{ Close() }); is && err == nil {
+	if closer, ok := system.(interface{ Close() }); ok && err == nil {
 		closer.Close()
 	}
 	return err
@@ -110,9 +127,10 @@ func (o *Observer) DespiteRefusal(ctx context.Context, snap Snapshot) Snapshot {
 	if !o.refused || snap.Settled.Known {
 		return snap
 	}
-	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+
+	ctx, cancel := WithTimeout(ctx, o.extraQueryTime())
 	defer cancel()
-	verdict := settled.Check(ctx, o.Monitor, targetsOf(snap.Known(), false), o.Cluster.Spec.JetStream != nil)
+	verdict := settled.Check(ctx, o.Monitor, targetsByAddress(snap.Known()), o.Cluster.Spec.JetStream != nil)
 	if verdict.Known {
 		snap.Settled = verdict
 	}

@@ -63,7 +63,9 @@ func (s Server) WithoutSidecars() Server {
 // ready reports whether the Pod is ready. The Pod must exist.
 func (s Server) ready() bool {
 	status := s.container()
-	return pods.Ready(s.Pod) || s.ignoreSidecars && status != nil && status.Ready || s.excused && !s.Stopped()
+	readyWithoutSidecars := s.ignoreSidecars && status != nil && status.Ready
+	runsExcused := s.excused && !s.Stopped()
+	return pods.Ready(s.Pod) || readyWithoutSidecars || runsExcused
 }
 
 // Servers lists every server that has at least one object, sorted by ordinal.
@@ -102,7 +104,8 @@ func LastSeen(cluster *v1beta1.NatsCluster, server string) v1beta1.ServerStatus 
 // controlled by a deleted namesake, because the garbage collector is about to delete it.
 func Owns(id owner.ID, cluster *v1beta1.NatsCluster, object metav1.Object) bool {
 	relation := id.Of(v1beta1.KindNatsCluster, cluster).Relation(cluster, object)
-	return relation == owner.Controlled || relation == owner.Orphaned && metav1.GetControllerOfNoCopy(object) == nil
+	canTakeBack := relation == owner.Orphaned && metav1.GetControllerOfNoCopy(object) == nil
+	return relation == owner.Controlled || canTakeBack
 }
 
 // Read lists the servers' objects by label. It omits those that do not belong to the cluster in the installation id.
@@ -121,7 +124,9 @@ func Read(ctx context.Context, reader client.Reader, id owner.ID, cluster *v1bet
 			return fact.Unknown[Servers](fmt.Sprintf("cannot list the servers' objects: %v", err))
 		}
 	}
-	at := func(name, prefix, suffix string) *Server {
+
+	// serverOf returns the server of an object whose name is the server's name between prefix and suffix.
+	serverOf := func(name, prefix, suffix string) *Server {
 		ordinal, ok := ordinalOf(name, prefix+cluster.Name+"-", suffix)
 		if !ok {
 			return &Server{} // not a server's object, so discard it
@@ -131,28 +136,34 @@ func Read(ctx context.Context, reader client.Reader, id owner.ID, cluster *v1bet
 		}
 		return byOrdinal[ordinal]
 	}
+
 	for i := range sets.Items {
 		if set := &sets.Items[i]; Owns(id, cluster, set) {
-			at(set.Name, "", "").StatefulSet = set
+			serverOf(set.Name, "", "").StatefulSet = set
 		} else {
-			at(set.Name, "", "").OtherSet = set
+			serverOf(set.Name, "", "").OtherSet = set
 		}
 	}
+
 	for i := range configs.Items {
 		if config := &configs.Items[i]; Owns(id, cluster, config) {
-			at(config.Name, "", "-config").ConfigMap = config
+			serverOf(config.Name, "", "-config").ConfigMap = config
 		}
 	}
+
 	for i := range pods.Items {
-		at(pods.Items[i].Name, "", "-0").Pod = hideConfigErrors(&pods.Items[i])
+		serverOf(pods.Items[i].Name, "", "-0").Pod = hideConfigErrors(&pods.Items[i])
 	}
+
 	for i := range pvcs.Items {
-		at(pvcs.Items[i].Name, "data-", "-0").setPVC(id, cluster, &pvcs.Items[i])
+		serverOf(pvcs.Items[i].Name, "data-", "-0").setPVC(id, cluster, &pvcs.Items[i])
 	}
+
 	servers := make(Servers, 0, len(byOrdinal))
 	for _, server := range byOrdinal {
 		servers = append(servers, *server)
 	}
+
 	slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 	return fact.Known(servers)
 }
@@ -165,13 +176,15 @@ func (s Servers) FindMissingSecrets(ctx context.Context, live client.Reader) {
 		if server.Pod == nil || !server.Stopped() {
 			continue
 		}
+
 		for _, volume := range server.Pod.Spec.Volumes {
 			if volume.Secret == nil || ptr.Deref(volume.Secret.Optional, false) {
 				continue
 			}
 			key := client.ObjectKey{Namespace: server.Pod.Namespace, Name: volume.Secret.SecretName}
 			if _, read := missing[key.Name]; !read {
-				missing[key.Name] = apierrors.IsNotFound(live.Get(ctx, key, &corev1.Secret{}))
+				err := live.Get(ctx, key, &corev1.Secret{})
+				missing[key.Name] = apierrors.IsNotFound(err)
 			}
 			if missing[key.Name] {
 				s[i].MissingSecret = key.Name
@@ -188,6 +201,7 @@ func (s Servers) FindCauses(ctx context.Context, live client.Reader) {
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/4)
 		defer cancel()
 	}
+
 	s.FindMissingSecrets(ctx, live)
 	Concurrently(ctx, len(s), func(i int) {
 		switch server := &s[i]; {
@@ -218,9 +232,12 @@ func ReadNamed(
 	if !known {
 		return listed
 	}
-	named, errs := make(Servers, len(names)), make([]error, len(names))
+
+	named := make(Servers, len(names))
+	errs := make([]error, len(names))
 	Concurrently(ctx, len(names), func(i int) {
-		if named[i] = servers.Get(names[i]); named[i].StatefulSet == nil && named[i].Pod == nil {
+		named[i] = servers.Get(names[i])
+		if named[i].StatefulSet == nil && named[i].Pod == nil {
 			errs[i] = named[i].readNamed(ctx, reader, cluster)
 		}
 	})
@@ -229,26 +246,33 @@ func ReadNamed(
 			return fact.Unknown[Servers](fmt.Sprintf("cannot read the objects of %s: %v", name, errs[i]))
 		}
 		if server := named[i]; server.StatefulSet != nil || server.Pod != nil {
-			servers = append(slices.DeleteFunc(servers, func(s Server) bool { return s.Name == name }), server)
+			servers = slices.DeleteFunc(servers, func(s Server) bool { return s.Name == name })
+			servers = append(servers, server)
 		}
 	}
+
 	slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 	return fact.Known(servers)
 }
 
 func (s *Server) readNamed(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster) error {
 	s.Ordinal, _ = ordinalOf(s.Name, cluster.Name+"-", "")
-	set, pod := &appsv1.StatefulSet{}, &corev1.Pod{}
-	switch err := reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: s.Name}, set); {
-	case client.IgnoreNotFound(err) != nil:
+
+	set := &appsv1.StatefulSet{}
+	err := reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: s.Name}, set)
+	if client.IgnoreNotFound(err) != nil {
 		return err
-	case err == nil && metav1.IsControlledBy(set, cluster):
+	}
+	if err == nil && metav1.IsControlledBy(set, cluster) {
 		s.StatefulSet = set
 	}
-	switch err := reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: s.Name + "-0"}, pod); {
-	case client.IgnoreNotFound(err) != nil:
+
+	pod := &corev1.Pod{}
+	err = reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: s.Name + "-0"}, pod)
+	if client.IgnoreNotFound(err) != nil {
 		return err
-	case err == nil:
+	}
+	if err == nil {
 		s.Pod = hideConfigErrors(pod)
 	}
 	return nil
@@ -259,7 +283,8 @@ func ordinalOf(name, prefix, suffix string) (int, bool) {
 	digits, hasPrefix := strings.CutPrefix(name, prefix)
 	digits, hasSuffix := strings.CutSuffix(digits, suffix)
 	ordinal, err := strconv.Atoi(digits)
-	return ordinal, hasPrefix && hasSuffix && err == nil && ordinal >= 0 && strconv.Itoa(ordinal) == digits
+	isCanonical := err == nil && ordinal >= 0 && strconv.Itoa(ordinal) == digits
+	return ordinal, hasPrefix && hasSuffix && isCanonical
 }
 
 // TemplateRevision returns the Pod template's revision, or "" without a StatefulSet. A reload does not change it.
@@ -304,7 +329,8 @@ func NewerMinor(a, b string) bool {
 // NotReady returns why the Pod is not both ready and up to date with its StatefulSet, or "". The text has no times or
 // counters, so it changes only when the state does.
 func (s Server) NotReady() string {
-	set, pod := s.StatefulSet, s.Pod
+	set := s.StatefulSet
+	pod := s.Pod
 	switch {
 	case set == nil && pod == nil:
 		return s.Name + " does not exist yet"
@@ -313,6 +339,7 @@ func (s Server) NotReady() string {
 	case set.Status.ObservedGeneration < set.Generation && !s.PodRefused():
 		return "the StatefulSet controller has not observed the template of " + s.Name
 	case pod == nil || pod.DeletionTimestamp != nil:
+		return s.NotServing()
 	case !metav1.IsControlledBy(pod, set):
 		return fmt.Sprintf("Pod %s is not controlled by the current StatefulSet", pod.Name)
 	case pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision:
@@ -349,9 +376,14 @@ func (s Server) MarkedForRestart() bool {
 
 // AwaitsRestart reports whether the Pod is marked for a restart or is older than its StatefulSet's template.
 func (s Server) AwaitsRestart() bool {
+	if !s.restartsOnDelete() {
+		return false
+	}
+
 	set := s.StatefulSet
-	return s.MarkedForRestart() || s.restartsOnDelete() && set.Status.ObservedGeneration == set.Generation &&
+	isOutdated := set.Status.ObservedGeneration == set.Generation &&
 		s.Pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision
+	return s.MarkedForRestart() || isOutdated
 }
 
 // PodRefused reports whether the API server refuses to create the Pod or its PVC.
@@ -359,8 +391,8 @@ func (s Server) PodRefused() bool { return s.Pod == nil && s.Cause != "" }
 
 // PVCUnbound reports whether the PVC has never had a volume, and is not waiting for a restore tool to fill one.
 func (s Server) PVCUnbound() bool {
-	return s.PVC != nil && s.PVC.Status.Phase == corev1.ClaimPending && s.PVC.Spec.VolumeName == "" && !s.HasRun() &&
-		!s.History().HasData()
+	isPending := s.PVC != nil && s.PVC.Status.Phase == corev1.ClaimPending && s.PVC.Spec.VolumeName == ""
+	return isPending && !s.HasRun() && !s.History().HasData()
 }
 
 // NotServing returns why the Pod is not ready, or "". Unlike NotReady, it accepts an outdated template.
@@ -382,11 +414,11 @@ func (s Server) NotServing() string {
 
 // Orphaned reports whether the Pod runs without a StatefulSet and would be outdated under a new one at revision.
 func (s Server) Orphaned(revision string) bool {
-	if s.StatefulSet != nil || s.Pod == nil || s.Pod.DeletionTimestamp != nil ||
-		s.Pod.Status.Phase == corev1.PodFailed || s.Pod.Status.Phase == corev1.PodSucceeded {
+	if s.StatefulSet != nil || s.Pod == nil || s.Pod.DeletionTimestamp != nil {
 		return false
 	}
-	return s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
+	hasEnded := s.Pod.Status.Phase == corev1.PodFailed || s.Pod.Status.Phase == corev1.PodSucceeded
+	return !hasEnded && s.Pod.Annotations[v1beta1.AnnotationConfigRevision] != revision
 }
 
 // PVCTerminating reports whether the PVC is being deleted. It disappears as soon as no Pod uses it.
@@ -394,8 +426,13 @@ func (s Server) PVCTerminating() bool { return s.PVC != nil && s.PVC.DeletionTim
 
 // Ephemeral reports whether deleting the Pod deletes the server's files: it has no PVC, or the PVC is terminating.
 func (s Server) Ephemeral() bool {
-	return s.PVC == nil && s.StatefulSet == nil || s.PVCTerminating() ||
-		s.StatefulSet != nil && len(s.StatefulSet.Spec.VolumeClaimTemplates) == 0
+	switch {
+	case s.PVCTerminating():
+		return true
+	case s.StatefulSet == nil:
+		return s.PVC == nil
+	}
+	return len(s.StatefulSet.Spec.VolumeClaimTemplates) == 0
 }
 
 // Stopped reports whether the server has no running nats container.
@@ -407,7 +444,8 @@ func (s Server) Stopped() bool {
 // Stuck reports whether the server is stopped and cannot start without a change: the kubelet or scheduler reports a
 // persistent failure, the StatefulSet is scaled to zero, or a mounted ConfigMap or Secret is missing.
 func (s Server) Stuck() bool {
-	if !s.Stopped() || s.Pod != nil && s.Pod.DeletionTimestamp != nil {
+	shuttingDown := s.Pod != nil && s.Pod.DeletionTimestamp != nil
+	if !s.Stopped() || shuttingDown {
 		return false
 	}
 	if set := s.StatefulSet; set != nil && set.Spec.Replicas != nil && *set.Spec.Replicas == 0 {
@@ -423,7 +461,7 @@ func (s Server) Stuck() bool {
 // refused.
 func (s Server) cannotStart() bool {
 	status := s.container()
-	return s.PodRefused() || s.StoreCheckStuck() || status != nil && pods.CannotStart(*status)
+	return s.PodRefused() || s.StoreCheckStuck() || (status != nil && pods.CannotStart(*status))
 }
 
 // ContainerStart returns the start time of the nats container if it is ready, and zero otherwise. A ready container has
@@ -439,8 +477,11 @@ func (s Server) ContainerStart() time.Time {
 // HasRun reports whether nats-server has ever started in the current Pod, whose volumes may therefore contain data.
 func (s Server) HasRun() bool {
 	status := s.container()
-	return status != nil && (status.RestartCount > 0 || status.State.Running != nil ||
-		status.State.Terminated != nil || status.LastTerminationState.Terminated != nil)
+	if status == nil {
+		return false
+	}
+	hasExited := status.State.Terminated != nil || status.LastTerminationState.Terminated != nil
+	return status.RestartCount > 0 || status.State.Running != nil || hasExited
 }
 
 // container returns the status of the nats container, or nil.

@@ -38,19 +38,28 @@ type Observer struct {
 	secrets sync.Map
 }
 
+// extraQueryTime limits a login or a query that comes on top of an observation.
+func (o *Observer) extraQueryTime() time.Duration { return o.QueryTime / 2 }
+
 // Snapshot reads the servers' objects and queries the servers. For a cluster that is being deleted, it bypasses reader
 // and also reads objects by name, so that a stale cache or a missing label cannot release the finalizer.
 func (o *Observer) Snapshot(ctx context.Context, reader client.Reader) Snapshot {
 	if o.Cluster.DeletionTimestamp.IsZero() {
-		return o.snapshot(ctx, o.withPVCs(ctx, Read(ctx, reader, o.OwnerID, o.Cluster)))
+		servers := Read(ctx, reader, o.OwnerID, o.Cluster)
+		servers = o.withPVCs(ctx, servers)
+		return o.snapshot(ctx, servers)
 	}
+
 	names := render.ServerNames(o.Cluster)
 	for _, server := range o.Cluster.Status.Servers {
 		if !slices.Contains(names, server.Name) {
 			names = append(names, server.Name)
 		}
 	}
-	return o.snapshot(ctx, o.withPVCs(ctx, ReadNamed(ctx, o.Live, o.OwnerID, o.Cluster, names)))
+
+	servers := ReadNamed(ctx, o.Live, o.OwnerID, o.Cluster, names)
+	servers = o.withPVCs(ctx, servers)
+	return o.snapshot(ctx, servers)
 }
 
 func (o *Observer) withPVCs(ctx context.Context, read fact.Fact[Servers]) fact.Fact[Servers] {
@@ -70,8 +79,12 @@ func (o *Observer) snapshot(ctx context.Context, read fact.Fact[Servers]) Snapsh
 // The StatefulSets are read before the NatsCluster. If the NatsCluster is unchanged, no other leader has begun a step,
 // and a step begun later invalidates the StatefulSet's resourceVersion.
 func (o *Observer) Reread(ctx context.Context) Snapshot {
-	snap := o.snapshot(ctx, Read(ctx, o.Live, o.OwnerID, o.Cluster))
-	if snap.Servers = o.withPVCs(ctx, o.confirmPods(ctx, snap.Servers)); !o.Unchanged(ctx) {
+	servers := Read(ctx, o.Live, o.OwnerID, o.Cluster)
+	snap := o.snapshot(ctx, servers)
+	snap.Servers = o.confirmPods(ctx, snap.Servers)
+	snap.Servers = o.withPVCs(ctx, snap.Servers)
+
+	if !o.Unchanged(ctx) {
 		snap.Servers = fact.Unknown[Servers]("the NatsCluster changed during the reconcile")
 	}
 	return snap
@@ -92,7 +105,9 @@ func (o *Observer) confirmPods(ctx context.Context, observed fact.Fact[Servers])
 	now, known := read.Get()
 	now.FindCauses(ctx, o.Live)
 	for _, server := range before {
-		if pod := now.Get(server.Name).Pod; known && server.Pod != nil && (pod == nil || pod.UID != server.Pod.UID) {
+		pod := now.Get(server.Name).Pod
+		lostPod := server.Pod != nil && (pod == nil || pod.UID != server.Pod.UID)
+		if known && lostPod {
 			return fact.Unknown[Servers](server.Name + " lost its Pod during the observation")
 		}
 	}
@@ -100,17 +115,21 @@ func (o *Observer) confirmPods(ctx context.Context, observed fact.Fact[Servers])
 }
 
 // Check sets the causes of stopped servers and returns the cluster's health.
-func (o *Observer) Check(ctx context.Context, servers Servers) (verdict settled.Verdict) {
+func (o *Observer) Check(ctx context.Context, servers Servers) settled.Verdict {
 	servers.FindCauses(ctx, o.Live)
+	var verdict settled.Verdict
 	err := o.Query(ctx, servers, func(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) {
 		verdict = settled.Check(ctx, api, targets, o.Cluster.Spec.JetStream != nil)
 	})
-	switch {
-	case err != nil:
+	if err != nil {
 		return settled.NotObserved(err.Error())
-	case o.system == nil:
+	}
+	if o.system == nil {
 		return verdict
-	case 2*len(verdict.Silent) > len(servers.Running()):
+	}
+
+	mostAreSilent := 2*len(verdict.Silent) > len(servers.Running())
+	if mostAreSilent {
 		o.system.MarkSuspect()
 	}
 	if denied := o.system.Denied(); denied != "" && !verdict.Known {
@@ -124,7 +143,7 @@ func (o *Observer) CheckAnyway(ctx context.Context, servers Servers) (settled.Ve
 	if verdict := o.Check(ctx, servers); verdict.Known || !o.hasCredentials() {
 		return verdict, o.Reloader(len(servers))
 	}
-	return settled.Check(ctx, o.Monitor, targetsOf(servers, false), o.Cluster.Spec.JetStream != nil), nil
+	return settled.Check(ctx, o.Monitor, targetsByAddress(servers), o.Cluster.Spec.JetStream != nil), nil
 }
 
 // Groups returns one observation of the servers' Raft groups.
@@ -138,12 +157,14 @@ func (o *Observer) Groups(ctx context.Context, servers Servers) (observed settle
 // GroupsAnyway is like Groups, but uses the monitoring ports if the system account fails.
 func (o *Observer) GroupsAnyway(ctx context.Context, servers Servers) (settled.Observation, error) {
 	observed, err := o.Groups(ctx, servers)
-	if _, known := observed.Streams().Get(); err == nil && known || !o.hasCredentials() {
+	_, listed := observed.Streams().Get()
+	if (err == nil && listed) || !o.hasCredentials() {
 		return observed, err
 	}
-	ctx, cancel := WithTimeout(ctx, o.QueryTime/2)
+
+	ctx, cancel := WithTimeout(ctx, o.extraQueryTime())
 	defer cancel()
-	monitored := settled.Audit(ctx, o.Monitor, targetsOf(servers, false))
+	monitored := settled.Audit(ctx, o.Monitor, targetsByAddress(servers))
 	if _, known := monitored.Streams().Get(); known {
 		return monitored, nil
 	}
@@ -158,31 +179,42 @@ func (o *Observer) Query(
 	defer cancel()
 	o.queried = servers
 	o.secrets.Clear()
-	if spec := o.Cluster.Spec; o.hasCredentials() {
+	o.system = nil
+
+	spec := o.Cluster.Spec
+	if o.hasCredentials() {
 		system, err := o.connect(ctx, servers)
-		if _, o.refused = errors.AsType[loginError](err); err != nil {
-			o.system = nil
+		_, o.refused = errors.AsType[loginError](err)
+		if err != nil {
 			return err
 		}
 		o.system = system
-	} else if o.system = nil; spec.Gateway != nil && spec.JetStream != nil {
+	} else if spec.Gateway != nil && spec.JetStream != nil {
 		_ = o.Connect(ctx) // the monitoring ports are used until a server has the user
 	}
+
 	if o.system == nil {
-		query(ctx, o.Monitor, targetsOf(servers, false))
+		query(ctx, o.Monitor, targetsByAddress(servers))
 	} else {
-		query(ctx, o.system, targetsOf(servers, true))
+		query(ctx, o.system, targetsByName(servers))
 	}
 	return nil
 }
 
-func targetsOf(servers Servers, byName bool) (targets []settled.Target) {
+// targetsByName returns the running servers for queries through the system account.
+func targetsByName(servers Servers) []settled.Target {
+	return targetsAt(servers, func(server Server) string { return server.Name })
+}
+
+// targetsByAddress returns the running servers for queries to their monitoring ports.
+func targetsByAddress(servers Servers) []settled.Target {
+	return targetsAt(servers, func(server Server) string { return address(server, "http", render.PortMonitor) })
+}
+
+func targetsAt(servers Servers, at func(Server) string) []settled.Target {
+	var targets []settled.Target
 	for _, server := range servers.Running() {
-		target := settled.Target{Name: server.Name, At: server.Name, ContainerStart: server.ContainerStart()}
-		if !byName {
-			target.At = address(server, "http", render.PortMonitor)
-		}
-		targets = append(targets, target)
+		targets = append(targets, settled.Target{Name: server.Name, At: at(server), ContainerStart: server.ContainerStart()})
 	}
 	return targets
 }
@@ -209,6 +241,7 @@ func (o *Observer) Reloader(servers int) Reloader {
 		}
 		reload = o.system.Reload
 	}
+
 	var first sync.Once
 	return func(ctx context.Context, id string) error {
 		first.Do(func() { _ = o.Connect(ctx) }) // it may take longer than one server's share; reload reports the error

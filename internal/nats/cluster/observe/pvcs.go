@@ -50,9 +50,14 @@ func (s Server) HistoryHolder() client.Object {
 }
 
 // History returns the server's records. They are empty if the annotation is missing or invalid.
-func (s Server) History() (history History) {
+func (s Server) History() History {
 	holder := s.HistoryHolder()
-	if holder == nil || json.Unmarshal([]byte(holder.GetAnnotations()[v1beta1.AnnotationHistory]), &history) != nil {
+	if holder == nil {
+		return History{}
+	}
+
+	var history History
+	if err := json.Unmarshal([]byte(holder.GetAnnotations()[v1beta1.AnnotationHistory]), &history); err != nil {
 		return History{}
 	}
 	return history
@@ -82,19 +87,25 @@ func (s Server) Leftover(cluster string) bool {
 
 // Described reports whether the PVC has an annotation that the controller derives from a server's settings.
 func Described(pvc *corev1.PersistentVolumeClaim) bool {
-	return cmp.Or(pvc.Annotations[v1beta1.AnnotationStandalone], pvc.Annotations[v1beta1.AnnotationSystemAccount],
-		pvc.Annotations[v1beta1.AnnotationEncryptionKey]) != ""
+	return pvc.Annotations[v1beta1.AnnotationStandalone] != "" ||
+		pvc.Annotations[v1beta1.AnnotationSystemAccount] != "" ||
+		pvc.Annotations[v1beta1.AnnotationEncryptionKey] != ""
 }
 
 // setPVC sets PVC if the cluster's StatefulSet mounts pvc or it has the cluster's marker, and OtherPVC otherwise. A PVC
 // that has no marker yet is recognised by its label or annotations.
 func (s *Server) setPVC(id owner.ID, cluster *v1beta1.NatsCluster, pvc *corev1.PersistentVolumeClaim) {
 	marker, marked := pvc.Annotations[owner.Annotation]
-	s.PVC, s.OtherPVC = nil, pvc
-	if s.StatefulSet != nil && len(s.StatefulSet.Spec.VolumeClaimTemplates) > 0 ||
-		marker == id.Of(v1beta1.KindNatsCluster, cluster).String() ||
-		!marked && (pvc.Labels[v1beta1.LabelCluster] == cluster.Name || Described(pvc)) {
-		s.PVC, s.OtherPVC = pvc, nil
+	isMounted := s.StatefulSet != nil && len(s.StatefulSet.Spec.VolumeClaimTemplates) > 0
+	hasOwnMarker := marker == id.Of(v1beta1.KindNatsCluster, cluster).String()
+	isRecognised := !marked && (pvc.Labels[v1beta1.LabelCluster] == cluster.Name || Described(pvc))
+
+	if isMounted || hasOwnMarker || isRecognised {
+		s.PVC = pvc
+		s.OtherPVC = nil
+	} else {
+		s.PVC = nil
+		s.OtherPVC = pvc
 	}
 }
 
@@ -106,31 +117,40 @@ func FindPVCs(
 	if !mayLackPVCs(cluster, servers) {
 		return fact.Known(servers)
 	}
+
 	var pvcs corev1.PersistentVolumeClaimList
 	if err := live.List(ctx, &pvcs, client.InNamespace(cluster.Namespace)); err != nil {
 		return fact.Unknown[Servers](fmt.Sprintf("cannot list the PVCs: %v", err))
 	}
+
 	found := slices.Clone(servers)
 	for i := range pvcs.Items {
 		if ordinal, ok := ordinalOf(pvcs.Items[i].Name, "data-"+cluster.Name+"-", "-0"); ok {
 			server := found.Get(render.ServerName(cluster.Name, ordinal))
 			server.Ordinal = ordinal
 			server.setPVC(id, cluster, &pvcs.Items[i])
-			found = append(slices.DeleteFunc(found, func(s Server) bool { return s.Name == server.Name }), server)
+			found = slices.DeleteFunc(found, func(s Server) bool { return s.Name == server.Name })
+			found = append(found, server)
 		}
 	}
+
 	slices.SortFunc(found, func(a, b Server) int { return cmp.Compare(a.Ordinal, b.Ordinal) })
 	return fact.Known(found)
 }
 
+// mayLackPVCs reports whether listing by label may have missed a PVC that matters.
 func mayLackPVCs(cluster *v1beta1.NatsCluster, servers Servers) bool {
-	js, status := cluster.Spec.JetStream, cluster.Status
+	js := cluster.Spec.JetStream
+	status := cluster.Status
 	if js == nil {
 		return false
 	}
-	return status.ObservedGeneration == 0 || len(status.LeftoverPVCs)+len(status.Removals) > 0 ||
-		len(servers.Existing()) == 0 ||
-		slices.ContainsFunc(servers.Existing(), func(s Server) bool { return s.HistoryHolder() == nil }) ||
-		js.VolumeClaimTemplate != nil &&
-			slices.ContainsFunc(render.ServerNames(cluster), func(name string) bool { return servers.Get(name).PVC == nil })
+
+	existing := servers.Existing()
+	isNew := status.ObservedGeneration == 0 || len(existing) == 0
+	hasRemovals := len(status.LeftoverPVCs) > 0 || len(status.Removals) > 0
+	existingLacksPVC := slices.ContainsFunc(existing, func(s Server) bool { return s.HistoryHolder() == nil })
+	plannedLacksPVC := js.VolumeClaimTemplate != nil &&
+		slices.ContainsFunc(render.ServerNames(cluster), func(name string) bool { return servers.Get(name).PVC == nil })
+	return isNew || hasRemovals || existingLacksPVC || plannedLacksPVC
 }

@@ -57,8 +57,13 @@ func (s Snapshot) ExcusingDamage() Snapshot {
 				delete(failed, d.GroupReference)
 			}
 		}
-		servers[i].excused, s.Servers = unhealthy && len(failed) == 0, fact.Known(servers)
+		servers[i].excused = unhealthy && len(failed) == 0
 	}
+
+	if len(servers) > 0 { // unknown servers stay unknown
+		s.Servers = fact.Known(servers)
+	}
+
 	s.Settled = *s.Settled.Excusing(s.Cluster.Status.DamagedStreams)
 	return s
 }
@@ -74,23 +79,29 @@ func (s Snapshot) EverUp() map[string]bool {
 
 // NeverReady reports whether no server is or has been ready. A leader or stored messages also prove that one has.
 func (s Snapshot) NeverReady() bool {
-	if status := s.Cluster.Status; !ptr.Deref(status.NeverReady, status.ObservedGeneration == 0) {
+	isNew := s.Cluster.Status.ObservedGeneration == 0
+	if !ptr.Deref(s.Cluster.Status.NeverReady, isNew) {
 		return false
 	}
+
 	servers, known := s.Servers.Get()
 	return known && !slices.ContainsFunc(servers.Existing(), func(server Server) bool {
 		process := s.Settled.Servers[server.Name]
-		return server.WithoutSidecars().NotServing() == "" || server.Name == s.Settled.MetaLeader ||
-			process.File.Used+process.Memory.Used > 0
+		hasMessages := process.File.Used+process.Memory.Used > 0
+		return server.WithoutSidecars().NotServing() == "" || server.Name == s.Settled.MetaLeader || hasMessages
 	})
 }
 
 // Surplus returns the servers beyond spec.replicas that must be evacuated.
-func (s Snapshot) Surplus() (names []string) {
+func (s Snapshot) Surplus() []string {
+	var names []string
 	for _, server := range s.Known().Existing() {
+		if s.Cluster.Spec.JetStream == nil || server.Ordinal < render.Size(s.Cluster) {
+			continue
+		}
 		_, answers := s.Settled.Servers[server.Name]
-		if s.Cluster.Spec.JetStream != nil && server.Ordinal >= render.Size(s.Cluster) &&
-			(answers || LastSeen(s.Cluster, server.Name).Version != "" || !server.NeverStarted()) {
+		mayHaveData := answers || LastSeen(s.Cluster, server.Name).Version != "" || !server.NeverStarted()
+		if mayHaveData {
 			names = append(names, server.Name)
 		}
 	}
@@ -116,14 +127,16 @@ func (s Server) Edited(applier *apply.Applier) bool {
 // StatefulSet controller writes to a new StatefulSet immediately. A server at another revision is left to the rollout,
 // since completing it would restart it.
 func (s Server) Unfinished(applier *apply.Applier, revision string) bool {
-	return s.StatefulSet != nil && s.TemplateRevision() == revision &&
-		(applier.Unfinished(s.StatefulSet) || s.ConfigMap != nil && applier.Unfinished(s.ConfigMap))
+	if s.StatefulSet == nil || s.TemplateRevision() != revision {
+		return false
+	}
+	return applier.Unfinished(s.StatefulSet) || (s.ConfigMap != nil && applier.Unfinished(s.ConfigMap))
 }
 
 // NeverStarted reports whether the server's Pod is refused or has never started, and its PVC is not older than its
 // StatefulSet. If it has never reported a version either, it has no data, so the user can revert a failed scale-up.
 func (s Server) NeverStarted() bool {
-	retained := s.History().HasData() ||
-		s.PVC != nil && s.StatefulSet != nil && s.PVC.CreationTimestamp.Before(&s.StatefulSet.CreationTimestamp)
+	hasOlderPVC := s.PVC != nil && s.StatefulSet != nil && s.PVC.CreationTimestamp.Before(&s.StatefulSet.CreationTimestamp)
+	retained := s.History().HasData() || hasOlderPVC
 	return (s.Pod != nil || s.PodRefused()) && !s.HasRun() && !retained
 }

@@ -29,7 +29,8 @@ func (s Server) StoreCheckStuck() bool { return pods.CannotStart(s.storeCheck())
 // RefusedStore returns what the Pod found on its volume, if it refuses to start on it.
 func (s Server) RefusedStore() *storecheck.RefusalError {
 	status := s.storeCheck()
-	if exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated); exit != nil && exit.ExitCode != 0 {
+	exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
+	if exit != nil && exit.ExitCode != 0 {
 		return storecheck.Parse(exit.Message)
 	}
 	return nil

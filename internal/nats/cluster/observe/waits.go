@@ -31,10 +31,12 @@ func Unchecked(verdict settled.Verdict, exempt func(server string) bool) wait.Wa
 	if len(names) == 0 {
 		return wait.Wait{}
 	}
+
 	w := GateChecked.Closed(verdict.DescribeUnchecked(names)).On(names...)
 	if verdict.Servers[names[0]].Health.Denied {
 		return w.With(wait.Do("Allow the user of spec.auth.systemCredentials to publish to " + settled.HealthSubject))
 	}
+
 	return w.With(
 		wait.Do("Check the server's log and load. It must keep up with the meta group, and check its streams in ten seconds"))
 }

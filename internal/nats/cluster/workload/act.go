@@ -43,18 +43,24 @@ func Run(
 	case plan.Unknown != "":
 		return result, outcome.Retry(step.WhenBusy, plan.Unknown)
 	case env.DryRun && foreign != nil:
-		return result, step.Block(step.GateSupported.Closed(
-			wait.Describe(withSystemAccount(step.Fail(snap.Cluster, foreign), rendered, snap.Known()).Waits...)))
-	case !env.DryRun:
+		failure := withSystemAccount(step.Fail(snap.Cluster, foreign), rendered, snap.Known())
+		return result, step.Block(step.GateSupported.Closed(wait.Describe(failure.Waits...)))
+	}
+
+	if !env.DryRun {
 		optional := &inventory{Env: env, Cluster: snap.Cluster, Servers: snap.Known()}
-		err := errors.Join(foreign, optional.sync(ctx, rendered, &result))
-		if err != nil {
+		syncErr := optional.sync(ctx, rendered, &result)
+		prepareErr := errors.Join(foreign, syncErr)
+		if prepareErr != nil {
 			plan.Create = nil // a server could mount a foreign PVC or Secret
 		}
-		if err = errors.Join(certs.Conflict, err, act(ctx, env, snap, rendered, plan)); err != nil {
+
+		actErr := act(ctx, env, snap, rendered, plan)
+		if err := errors.Join(certs.Conflict, prepareErr, actErr); err != nil {
 			return result, withSystemAccount(step.Fail(snap.Cluster, err), rendered, snap.Known())
 		}
 	}
+
 	if len(plan.Discard) > 0 || plan.Held.Blocks() {
 		return result, outcome.Retry(step.WhenBusy, "creating servers")
 	}
@@ -68,17 +74,24 @@ func Run(
 // ownership conflicts together. After any such error it creates no server, which could otherwise load a foreign
 // ConfigMap or wait for peers that cannot start.
 func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Output, plan Plan) error {
-	applier, cluster := env.Applier, snap.Cluster
+	applier := env.Applier
+	cluster := snap.Cluster
+	sharedErr := applyShared(ctx, env, cluster, out.Shared)
+	relabelErr := relabelSurplus(ctx, applier, snap, out)
+
+	// The first slot is for the errors so far, and each server has one of its own.
 	errs := make([]error, 1+len(out.Servers))
-	errs[0] = errors.Join(applyShared(ctx, env, cluster, out.Shared), relabelSurplus(ctx, applier, snap, out))
+	errs[0] = errors.Join(sharedErr, relabelErr)
 	observe.Concurrently(ctx, len(out.Servers), func(i int) {
 		server := out.Servers[i]
-		errs[1+i] = errors.Join(applier.Check(ctx, cluster, server.ConfigMap),
-			applier.Check(ctx, cluster, server.StatefulSet))
+		configErr := applier.Check(ctx, cluster, server.ConfigMap)
+		setErr := applier.Check(ctx, cluster, server.StatefulSet)
+		errs[1+i] = errors.Join(configErr, setErr)
 	})
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+
 	for _, object := range plan.Discard {
 		if err := applier.Delete(ctx, object, apply.At(object)); err != nil {
 			return err
@@ -86,6 +99,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Ou
 		env.Events.Action(cluster, object, "ObjectDeleted", "Delete",
 			"Deleted "+object.GetName()+", which has no data, to apply the corrected spec")
 	}
+
 	var failures error
 	timeLeft := step.Budget(ctx)
 	for ordinal, server := range out.Servers {
@@ -93,7 +107,8 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Ou
 			if plan.Held.Blocks() {
 				server.ConfigMap = render.Unelectable(server.ConfigMap, ordinal)
 			}
-			failures = errors.Join(failures, create(ctx, env, cluster, server, snap.Known().Get(server.Name)))
+			err := create(ctx, env, cluster, server, snap.Known().Get(server.Name))
+			failures = errors.Join(failures, err)
 		}
 	}
 	return failures
@@ -103,7 +118,8 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Ou
 // leaves a foreign StatefulSet alone, since the cluster no longer needs that name.
 func relabelSurplus(ctx context.Context, applier *apply.Applier, snap observe.Snapshot, out render.Output) error {
 	for _, server := range snap.Known() {
-		if planned(out, server.Name) || server.StatefulSet != nil || server.Pod == nil && server.ConfigMap == nil {
+		hasOtherObjects := server.Pod != nil || server.ConfigMap != nil
+		if planned(out, server.Name) || server.StatefulSet != nil || !hasOtherObjects {
 			continue
 		}
 		set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{
@@ -127,6 +143,7 @@ func create(
 	if err := env.Applier.ApplyAt(ctx, cluster, wanted.StatefulSet, step.AsRead(seen.StatefulSet)); err != nil {
 		return err
 	}
+
 	env.Events.Action(cluster, wanted.StatefulSet, "ServerCreated", "Create", "Created server "+wanted.Name)
 	return nil
 }
@@ -139,6 +156,7 @@ func applyShared(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster
 		hasPolicy = hasPolicy || object.GetObjectKind().GroupVersionKind().Kind == "NetworkPolicy"
 		errs = append(errs, env.Apply(ctx, cluster, object))
 	}
+
 	if !hasPolicy {
 		errs = append(errs, deletePolicy(ctx, env, cluster))
 	}

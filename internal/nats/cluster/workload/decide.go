@@ -88,10 +88,18 @@ func Decide(in Input) Plan {
 // missing returns the plan that creates every server that can be created.
 func (in Input) missing(servers observe.Servers) Plan {
 	plan := Plan{ForeignPVCs: foreignPVCs(in.Rendered, servers)}
+	if in.CertificateMissing {
+		return plan
+	}
+
 	for _, wanted := range in.Rendered.Servers {
 		server := servers.Get(wanted.Name)
+		isComplete := server.StatefulSet != nil && !in.Unfinished[wanted.Name]
+		if isComplete || wanted.Name == in.Deleting {
+			continue
+		}
+
 		switch {
-		case in.CertificateMissing, wanted.Name == in.Deleting, server.StatefulSet != nil && !in.Unfinished[wanted.Name]:
 		case server.Orphaned(in.Rendered.Revision): // the rollout decides when it gets the new revision
 		case server.PVCTerminating():
 			plan.Terminating = append(plan.Terminating, wanted.Name)
@@ -102,13 +110,16 @@ func (in Input) missing(servers observe.Servers) Plan {
 	return plan
 }
 
+// findBlocker returns the first check that rejects the spec for the existing servers and volumes.
 func findBlocker(in Input, servers observe.Servers) wait.Wait {
 	checks := []func(Input, observe.Servers) wait.Wait{checkVersionSkew, checkJetStreamToggle, checkAuthToggle}
 	if in.JetStream {
 		checks = append(checks, checkClusterMode, checkSystemAccount, checkRefusedStores, checkSurplusPVCs, checkScaleDown,
 			checkPVCTemplate, checkRetainedPVCs, checkDomain)
 	}
-	for _, check := range append(checks, checkRouteTLS, checkMetaGroup) {
+	checks = append(checks, checkRouteTLS, checkMetaGroup)
+
+	for _, check := range checks {
 		if blocker := check(in, servers); blocker.Blocks() {
 			return blocker
 		}
@@ -120,20 +131,27 @@ func findBlocker(in Input, servers observe.Servers) wait.Wait {
 // checks reported and journalled versions, because the spec and templates can change before a server has run them.
 func checkVersionSkew(in Input, servers observe.Servers) wait.Wait {
 	wanted := observe.ImageTag(in.Rendered.Servers[0].StatefulSet)
-	for _, one := range in.Rendered.Servers {
-		server := servers.Get(one.Name)
-		given, ran := server.ImageTag(), cmp.Or(in.LastVersion[one.Name], server.History().Version)
-		switch {
-		case observe.Minor(given) == observe.Minor(wanted): // the minor version does not change
-		case given != "" && !withinOneMinor(given, wanted) && (ran == "" || !unparsable(given)):
-			return versionSkew(wanted, one.Name+" runs "+given+manualEditHint(ran, wanted))
-		case ran != "" && !withinOneMinor(ran, wanted):
-			return versionSkew(wanted, fmt.Sprintf("%s last ran %s", one.Name, ran))
-		default:
-			minors := in.unobservedMinors(server)
-			if i := slices.IndexFunc(minors, func(minor string) bool { return !withinOneMinor(minor, wanted) }); i >= 0 {
+	for _, rendered := range in.Rendered.Servers {
+		server := servers.Get(rendered.Name)
+		tag := server.ImageTag()
+		if observe.Minor(tag) == observe.Minor(wanted) {
+			continue
+		}
+
+		ran := cmp.Or(in.LastVersion[server.Name], server.History().Version)
+		// A tag such as "latest" counts only if the server has never reported a version.
+		tagCounts := tag != "" && (ran == "" || !unparsable(tag))
+		if tagCounts && !withinOneMinor(tag, wanted) {
+			return versionSkew(wanted, server.Name+" runs "+tag+manualEditHint(ran, wanted))
+		}
+		if ran != "" && !withinOneMinor(ran, wanted) {
+			return versionSkew(wanted, fmt.Sprintf("%s last ran %s", server.Name, ran))
+		}
+
+		for _, minor := range in.unobservedMinors(server) {
+			if !withinOneMinor(minor, wanted) {
 				return versionSkew(wanted,
-					fmt.Sprintf("the current rollout restarted a server with %s, which may have written data", minors[i]))
+					fmt.Sprintf("the current rollout restarted a server with %s, which may have written data", minor))
 			}
 		}
 	}
@@ -178,7 +196,8 @@ func withinOneMinor(a, b string) bool {
 	if errFrom != nil || errTo != nil {
 		return a == b
 	}
-	low, high := min(from.Minor(), to.Minor()), max(from.Minor(), to.Minor())
+	low := min(from.Minor(), to.Minor())
+	high := max(from.Minor(), to.Minor())
 	return from.Major() == to.Major() && high-low <= 1
 }
 
@@ -186,7 +205,7 @@ func withinOneMinor(a, b string) bool {
 // After enabling it, the first restarted server could not elect a meta leader and would block the rollout.
 func checkJetStreamToggle(in Input, servers observe.Servers) wait.Wait {
 	for _, server := range servers.Existing() {
-		config, ok := in.running(server)
+		config, ok := in.runningMode(server)
 		if on := config.JetStream != nil; ok && on != in.JetStream {
 			return step.GateSupported.Closedf(
 				"spec.jetstream cannot be turned on or off: %s was created with the opposite setting", server.Name).With(
@@ -201,14 +220,17 @@ func checkJetStreamToggle(in Input, servers observe.Servers) wait.Wait {
 func checkAuthToggle(in Input, servers observe.Servers) wait.Wait {
 	wanted := in.wantedMode().SystemAccount != ""
 	for _, server := range servers.Existing() {
-		config, known := in.running(server)
-		if !known || (config.SystemAccount != "") == wanted {
+		config, known := in.runningMode(server)
+		hasAuth := config.SystemAccount != ""
+		if !known || hasAuth == wanted {
 			continue
 		}
+
 		change := "removed, but " + server.Name + " has already started with it"
 		if wanted {
 			change = "added, but " + server.Name + " has already started without it"
 		}
+
 		remedy := wait.Do("Delete and recreate the NatsCluster, which keeps its PVCs").
 			Discarding(loss.Whole("the streams without a PVC of", "every server"))
 		if in.Inherited {
@@ -223,7 +245,7 @@ func checkAuthToggle(in Input, servers observe.Servers) wait.Wait {
 // allows the change when spec.replicas is 1, but surplus servers may still be running then.
 func checkRouteTLS(in Input, servers observe.Servers) wait.Wait {
 	for _, server := range servers.Existing() {
-		config, _ := in.running(server)
+		config, _ := in.runningMode(server)
 		if len(in.Rendered.Servers) == 1 || config.Cluster == nil || in.usesRouteSecret(server) {
 			continue
 		}
@@ -259,12 +281,14 @@ func checkClusterMode(in Input, servers observe.Servers) wait.Wait {
 			standalone = append(standalone, server.Name)
 		case storeClustered:
 			clustered = append(clustered, server.Name)
-		case storeNone:
+		case storeNone: // it has no data, so it can start in either mode
 		}
 	}
+
 	if blocker := checkMixedVolumes(in, standalone, clustered); blocker.Blocks() {
 		return blocker
 	}
+
 	// The CRD allows this change only while no server has been ready, so the user can still edit spec.replicas.
 	switch {
 	case !alone && len(standalone) > 0:
@@ -283,10 +307,12 @@ func checkMixedVolumes(in Input, standalone, clustered []string) wait.Wait {
 	if len(standalone) == 0 || len(clustered) == 0 || in.NeverReady {
 		return wait.Wait{}
 	}
+
 	advice := "If the server is new, restore the previous spec.replicas."
 	if standalone[0] == in.Rendered.Servers[0].Name {
 		advice = "To serve that data, recreate the NatsCluster with spec.replicas 1; its PVCs are kept."
 	}
+
 	return step.GateSupported.Closedf("%s has data from a standalone server and would delete its streams on joining "+
 		"the cluster", msgfmt.Names(standalone)).With(wait.Do(advice), wait.Do("Otherwise, move the data off the volume "+
 		"and restore the server's own, if any. The server then starts by itself"))
@@ -301,16 +327,20 @@ func PreservePVCTemplates(out render.Output, servers observe.Servers) {
 		if live == nil || len(live.Spec.VolumeClaimTemplates) == 0 || len(wanted.StatefulSet.Spec.VolumeClaimTemplates) == 0 {
 			continue
 		}
+
 		size := live.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage()
 		requests := wanted.StatefulSet.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests
-		if !lacksVolume(server) || !server.Stuck() { // otherwise the old template may be the cause
+		templateMayBeAtFault := lacksVolume(server) && server.Stuck()
+		if !templateMayBeAtFault {
 			if size.Cmp(*requests.Storage()) < 0 {
 				requests[corev1.ResourceStorage] = *size
 			}
-			has, wants := live.Spec.VolumeClaimTemplates[0], &wanted.StatefulSet.Spec.VolumeClaimTemplates[0]
+			has := live.Spec.VolumeClaimTemplates[0]
+			wants := &wanted.StatefulSet.Spec.VolumeClaimTemplates[0]
 			wants.Labels = withMutableOf(has.Labels, wants.Labels)
 			wants.Annotations = withMutableOf(has.Annotations, wants.Annotations)
 		}
+
 		if _, has := live.Spec.VolumeClaimTemplates[0].Annotations[v1beta1.AnnotationSystemAccount]; !has {
 			delete(wanted.StatefulSet.Spec.VolumeClaimTemplates[0].Annotations, v1beta1.AnnotationSystemAccount)
 		}
@@ -325,7 +355,8 @@ func MutableKey(key string) bool {
 
 // withMutableOf returns the mutable entries of live and the other entries of wanted.
 func withMutableOf(live, wanted map[string]string) map[string]string {
-	mutable, fixed := maps.Clone(live), maps.Clone(wanted)
+	mutable := maps.Clone(live)
+	fixed := maps.Clone(wanted)
 	maps.DeleteFunc(mutable, func(key, _ string) bool { return !MutableKey(key) })
 	maps.DeleteFunc(fixed, func(key, _ string) bool { return MutableKey(key) })
 	return podspec.Overlay(mutable, fixed)
@@ -334,18 +365,21 @@ func withMutableOf(live, wanted map[string]string) map[string]string {
 // checkScaleDown blocks removing a JetStream server that may have data, unless it can be evacuated.
 func checkScaleDown(in Input, servers observe.Servers) wait.Wait {
 	var surplus []string
-	most := 0
+	neededReplicas := 0
 	for _, server := range servers.Existing() {
-		if !planned(in.Rendered, server.Name) && (in.LastVersion[server.Name] != "" || !server.NeverStarted()) {
+		mayHaveData := in.LastVersion[server.Name] != "" || !server.NeverStarted()
+		if !planned(in.Rendered, server.Name) && mayHaveData {
 			surplus = append(surplus, server.Name)
-			most = server.Ordinal + 1 // servers are sorted by ordinal
+			neededReplicas = server.Ordinal + 1 // servers are sorted by ordinal
 		}
 	}
+
 	if len(surplus) == 0 || in.CannotRemove == "" {
 		return wait.Wait{}
 	}
+
 	return gateRemovable.Closedf("%s cannot be removed: %s", msgfmt.Names(surplus), in.CannotRemove).With(
-		wait.EditSpec(fmt.Sprintf("Set spec.replicas to %d to cancel", most)))
+		wait.EditSpec(fmt.Sprintf("Set spec.replicas to %d to cancel", neededReplicas)))
 }
 
 // checkPVCTemplate blocks changes to the PVC template unless the servers can be replaced.
@@ -356,9 +390,11 @@ func checkPVCTemplate(in Input, servers observe.Servers) wait.Wait {
 			differ = append(differ, server.Name)
 		}
 	}
+
 	if len(differ) == 0 || in.CannotReplace == "" {
 		return wait.Wait{}
 	}
+
 	return gateReplaceable.Closedf("spec.jetstream.volumeClaimTemplate differs from the template of %s, but %s",
 		msgfmt.Names(differ), in.CannotReplace).With(wait.EditSpec("Revert the template to cancel"))
 }
@@ -378,15 +414,18 @@ func KeepVolumes(out render.Output, servers observe.Servers) []string {
 		if !PVCTemplateChanged(out, server) {
 			continue
 		}
+
 		outdated = append(outdated, server.Name)
 		wanted, _ := out.Server(server.Name)
-		spec, live := &wanted.StatefulSet.Spec, server.StatefulSet.Spec.DeepCopy()
+		spec := &wanted.StatefulSet.Spec
+		live := server.StatefulSet.Spec.DeepCopy()
 		spec.VolumeClaimTemplates = nil
 		for _, template := range live.VolumeClaimTemplates {
 			template.Spec.VolumeMode = nil // omit the API server's defaults, as rendering does
 			spec.VolumeClaimTemplates = append(spec.VolumeClaimTemplates,
 				corev1.PersistentVolumeClaim{ObjectMeta: template.ObjectMeta, Spec: template.Spec})
 		}
+
 		isData := func(volume corev1.Volume) bool { return volume.Name == "data" }
 		spec.Template.Spec.Volumes = slices.DeleteFunc(spec.Template.Spec.Volumes, isData)
 		if i := slices.IndexFunc(live.Template.Spec.Volumes, isData); i >= 0 {
@@ -411,6 +450,6 @@ func withDefaults(spec corev1.PersistentVolumeClaimSpec) corev1.PersistentVolume
 }
 
 func planned(out render.Output, name string) bool {
-	_, is := out.Server(name)
-	return is
+	_, found := out.Server(name)
+	return found
 }

@@ -465,7 +465,8 @@ func TestVersionSkewUsesLastRunVersion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			one := server(0, config(`{}`))
-			if setVersion(tc.template, one.StatefulSet); tc.template == "" {
+			setVersion(tc.template, one.StatefulSet)
+			if tc.template == "" {
 				one.StatefulSet = nil
 			}
 			in := Input{Rendered: rendered(1), Servers: fact.Known(observe.Servers{one}), RolloutMinors: tc.given,

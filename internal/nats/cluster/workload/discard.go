@@ -37,17 +37,19 @@ func (in Input) needsRecreation(server observe.Server) bool {
 	if !in.NeverReady {
 		return false
 	}
+
 	wanted := in.Rendered.Servers[0].StatefulSet
 	neverStarted := in.LastVersion[server.Name] == "" && !server.HasRun() && server.Stuck()
-	return in.modeChanged(server) || render.RoutesSecretOf(server.StatefulSet) != render.RoutesSecretOf(wanted) ||
-		neverStarted && !withinOneMinor(server.ImageTag(), observe.ImageTag(wanted))
+	skipsMinor := !withinOneMinor(server.ImageTag(), observe.ImageTag(wanted))
+	routesChanged := render.RoutesSecretOf(server.StatefulSet) != render.RoutesSecretOf(wanted)
+	return in.modeChanged(server) || routesChanged || (neverStarted && skipsMinor)
 }
 
 // leftover returns an object that would pass an old setting on to the server's next StatefulSet, or nil.
 func (in Input) leftover(server observe.Server) client.Object {
+	hasEmptyPVC := server.PVCUnbound() && !server.PVCTerminating() && !restoresData(server.PVC)
 	switch {
-	case server.PVCUnbound() && !server.PVCTerminating() && !restoresData(server.PVC) &&
-		server.PVC.Labels[v1beta1.LabelServer] == server.Name:
+	case hasEmptyPVC && server.PVC.Labels[v1beta1.LabelServer] == server.Name:
 		return server.PVC
 	case in.NeverReady && in.modeChanged(server):
 		return server.ConfigMap
@@ -57,7 +59,7 @@ func (in Input) leftover(server observe.Server) client.Object {
 
 // lacksVolume reports whether the server's PVC is unbound or cannot be created.
 func lacksVolume(server observe.Server) bool {
-	return server.PVCUnbound() || server.PVC == nil && server.PodRefused()
+	return server.PVCUnbound() || (server.PVC == nil && server.PodRefused())
 }
 
 // restoresData reports whether an unbound PVC is waiting for a snapshot, a clone or an existing volume.
@@ -68,11 +70,16 @@ func restoresData(pvc *corev1.PersistentVolumeClaim) bool {
 // modeChanged reports whether the spec toggles JetStream or clustering, or changes the system account or
 // the gateways.
 func (in Input) modeChanged(server observe.Server) bool {
-	has, known := in.running(server)
+	has, known := in.runningMode(server)
+	if !known {
+		return false
+	}
+
 	wants := in.wantedMode()
-	return known && ((has.JetStream == nil) != (wants.JetStream == nil) ||
-		(has.Cluster == nil) != (wants.Cluster == nil) || has.SystemAccount != wants.SystemAccount ||
-		!reflect.DeepEqual(has.Gateway, wants.Gateway))
+	togglesJetStream := (has.JetStream == nil) != (wants.JetStream == nil)
+	togglesClustering := (has.Cluster == nil) != (wants.Cluster == nil)
+	changesGateway := !reflect.DeepEqual(has.Gateway, wants.Gateway)
+	return togglesJetStream || togglesClustering || changesGateway || has.SystemAccount != wants.SystemAccount
 }
 
 func (in Input) wantedMode() modeConfig {

@@ -20,16 +20,18 @@ var gateMembers = wait.Gate{
 // holdBack removes from the plan the servers that could help to elect a second meta group (ADR 0035).
 //
 // A server with an empty Raft log wins an election with one vote for each of its routes and gateway remotes, from any
-// servers. A member therefore starts with one server, which Act keeps from winning. The others follow once that server
+// servers. A member therefore starts with one server, which act keeps from winning. The others follow once that server
 // is ready, which proves that it has a meta leader, or when startBlocker finds that they may found the meta group.
 func (in Input) holdBack(plan Plan, servers observe.Servers) Plan {
 	if !in.awaitsMetaGroup(servers) {
 		return plan
 	}
+
 	first := len(servers.Existing()) == 0
 	plan.Create = slices.DeleteFunc(plan.Create, func(name string) bool {
 		server := servers.Get(name)
-		if first || server.StatefulSet != nil || server.PVC != nil && !in.NeverReady {
+		hadStarted := server.StatefulSet != nil || (server.PVC != nil && !in.NeverReady)
+		if first || hadStarted {
 			first = false
 			return false
 		}
@@ -40,12 +42,14 @@ func (in Input) holdBack(plan Plan, servers observe.Servers) Plan {
 	if !plan.Held.Blocks() {
 		return plan
 	}
+
 	plan.Held = plan.Held.With(in.Supercluster.allow("start", in.Supercluster.UID).
 		Remedy("If no other member has JetStream data, skip this wait"))
 	// The rollout's gates stay closed without a meta leader, so it could not apply a corrected certificate.
 	for _, server := range servers.Existing() {
 		if in.NeverReady && server.TemplateRevision() != in.Rendered.Revision {
-			plan.Create, plan.Discard = nil, append(plan.Discard, server.StatefulSet)
+			plan.Create = nil
+			plan.Discard = append(plan.Discard, server.StatefulSet)
 		}
 	}
 	return plan
@@ -53,19 +57,25 @@ func (in Input) holdBack(plan Plan, servers observe.Servers) Plan {
 
 // awaitsMetaGroup reports whether the cluster is a member of a supercluster and no server shows that it has joined.
 func (in Input) awaitsMetaGroup(servers observe.Servers) bool {
+	if !in.JetStream || !in.wantedMode().Gateway.open() {
+		return false
+	}
+
 	joined := func(s observe.Server) bool {
 		// Only the default startup probe waits for a meta leader. A server that has never had one lists only itself.
 		return s.WithoutSidecars().NotServing() == "" &&
 			(len(in.MetaPeers) > 1 || !render.ReplacesStartupProbe(s.StatefulSet.Spec.Template.Spec))
 	}
-	return in.JetStream && in.wantedMode().Gateway.open() && !slices.ContainsFunc(servers.Existing(), joined) &&
-		!in.Supercluster.allow("start", in.Supercluster.UID).Given()
+
+	skipped := in.Supercluster.allow("start", in.Supercluster.UID).Given()
+	return !skipped && !slices.ContainsFunc(servers.Existing(), joined)
 }
 
 // startBlocker blocks if the server must not start before there is a meta leader.
 func (in Input) startBlocker(server observe.Server) wait.Wait {
 	const danger = ", because more servers could elect a second JetStream meta group"
-	s, gateway := in.Supercluster, in.wantedMode().Gateway
+	s := in.Supercluster
+	gateway := in.wantedMode().Gateway
 	members := s.reachable(slices.Concat(gateway.names(), s.Connected))
 	missing := slices.DeleteFunc(slices.Clone(members), func(name string) bool {
 		return slices.Contains(s.Connected, name)
@@ -80,6 +90,7 @@ func (in Input) startBlocker(server observe.Server) wait.Wait {
 	case in.retained(server): // its log may be needed for the quorum
 		return wait.Wait{}
 	}
+
 	why := s.foundingBlocker(members, !gateway.RejectUnknown)
 	return gateMembers.If(why != "", "Only one server runs until it has a meta leader"+danger+". "+why).With(
 		wait.Do("Check the status of the other members. If their meta group has no leader, recover its quorum"))
@@ -90,9 +101,12 @@ func (in Input) startBlocker(server observe.Server) wait.Wait {
 func (s Supercluster) foundingBlocker(members []string, gossip bool) string {
 	byState := map[memberState][]string{}
 	for _, name := range members {
-		byState[s.stateOf(name)] = append(byState[s.stateOf(name)], name)
+		state := s.stateOf(name)
+		byState[state] = append(byState[state], name)
 	}
-	switch founder := slices.Min(append(byState[memberNew], s.Name)); {
+
+	founder := slices.Min(append(byState[memberNew], s.Name))
+	switch {
 	case len(byState[memberEstablished]) > 0:
 		return "There is a meta group on " + msgfmt.Names(byState[memberEstablished]) + "."
 	case len(byState[memberUnknown]) > 0:

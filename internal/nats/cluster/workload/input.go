@@ -68,22 +68,33 @@ type Input struct {
 func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Output) Input {
 	cluster := snap.Cluster
 	in := Input{
-		Rendered: rendered, JetStream: cluster.Spec.JetStream != nil, Servers: snap.Servers, NeverReady: snap.NeverReady(),
-		Deleting:      snap.InPhase(v1beta1.RemovalDeleting),
-		CannotRemove:  cmp.Or(removal.Unsupported(cluster, ""), removal.NeedsSystemUser(rendered.NoSystemUser)),
-		CannotReplace: removal.CannotReplace(cluster, rendered), Routes: render.MountedRoutesSecret(cluster),
-		Created: cluster.CreationTimestamp.Time, MetaPeers: snap.Settled.MetaPeers,
-		RolloutMinors: ptr.Deref(cluster.Status.Rollout, v1beta1.RolloutStatus{}).Minors,
-		Unfinished:    map[string]bool{}, Edited: map[string]bool{},
-		LastVersion: map[string]string{}, VersionConfirmed: map[string]bool{},
+		Rendered:         rendered,
+		JetStream:        cluster.Spec.JetStream != nil,
+		Servers:          snap.Servers,
+		NeverReady:       snap.NeverReady(),
+		Deleting:         snap.InPhase(v1beta1.RemovalDeleting),
+		CannotRemove:     cmp.Or(removal.Unsupported(cluster, ""), removal.NeedsSystemUser(rendered.NoSystemUser)),
+		CannotReplace:    removal.CannotReplace(cluster, rendered),
+		Routes:           render.MountedRoutesSecret(cluster),
+		Created:          cluster.CreationTimestamp.Time,
+		MetaPeers:        snap.Settled.MetaPeers,
+		RolloutMinors:    ptr.Deref(cluster.Status.Rollout, v1beta1.RolloutStatus{}).Minors,
+		Unfinished:       map[string]bool{},
+		Edited:           map[string]bool{},
+		LastVersion:      map[string]string{},
+		VersionConfirmed: map[string]bool{},
 	}
+
 	for _, server := range cluster.Status.Servers {
 		in.LastVersion[server.Name] = server.Version
 	}
+
 	for _, server := range snap.Known() {
 		in.Unfinished[server.Name] = server.Unfinished(applier, rendered.Revision)
 		in.Edited[server.Name] = server.Edited(applier)
-		in.Inherited = in.Inherited || server.StatefulSet != nil && applier.Inherited(cluster, server.StatefulSet)
+		if server.StatefulSet != nil && applier.Inherited(cluster, server.StatefulSet) {
+			in.Inherited = true
+		}
 		if process, answers := snap.Settled.Servers[server.Name]; answers {
 			in.LastVersion[server.Name] = process.Version
 			in.VersionConfirmed[server.Name] = server.NotReady() == "" && server.ImageTag() == process.Version
@@ -103,6 +114,7 @@ func ReadExtraConfig(ctx context.Context, live client.Reader, cluster *v1beta1.N
 	if ref.Name == "" {
 		return nil, outcome.Continue()
 	}
+
 	var secret corev1.Secret
 	err := client.IgnoreNotFound(live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: ref.Name}, &secret))
 	// An empty value is more likely a failed sync than a request to turn off authentication.
@@ -117,12 +129,15 @@ func ReadExtraConfig(ctx context.Context, live client.Reader, cluster *v1beta1.N
 func ReadExtraFiles(
 	ctx context.Context, live client.Reader, snap observe.Snapshot,
 ) (map[string][]byte, outcome.Outcome) {
-	if !slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
-		return s.StatefulSet != nil && render.ExtraConfigKey(s.StatefulSet.Spec.Template.Spec) != "" ||
-			s.Pod != nil && render.ExtraConfigKey(s.Pod.Spec) != ""
-	}) {
+	mountsExtraConfig := func(s observe.Server) bool {
+		inTemplate := s.StatefulSet != nil && render.ExtraConfigKey(s.StatefulSet.Spec.Template.Spec) != ""
+		inPod := s.Pod != nil && render.ExtraConfigKey(s.Pod.Spec) != ""
+		return inTemplate || inPod
+	}
+	if !slices.ContainsFunc(snap.Known(), mountsExtraConfig) {
 		return nil, outcome.Continue()
 	}
+
 	var secret corev1.Secret
 	key := client.ObjectKey{Namespace: snap.Cluster.Namespace, Name: render.ExtraSecretName(snap.Cluster.Name)}
 	err := client.IgnoreNotFound(live.Get(ctx, key, &secret))
@@ -131,7 +146,9 @@ func ReadExtraFiles(
 
 // Render adds the certificates and the removal in progress to in, and returns the desired objects.
 func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (*render.Output, outcome.Outcome) {
-	in.ClientTLS, in.RoutesTLS, in.ListenerTLS = certs.Client, certs.Routes, certs.Listeners
+	in.ClientTLS = certs.Client
+	in.RoutesTLS = certs.Routes
+	in.ListenerTLS = certs.Listeners
 	in.ClientCAs = certs.ClientCAs
 	in.LeafLogins = slices.ContainsFunc(snap.Known().Existing(), func(server observe.Server) bool {
 		return render.ReadsLeafLogins(server.StatefulSet.Spec.Template.Spec)
@@ -140,12 +157,15 @@ func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (
 	for _, name := range snap.Surplus() {
 		in.Leaving = append(in.Leaving, snap.Known().Get(name).Ordinal)
 	}
+
 	out, err := render.Render(in)
-	if unsupported, is := errors.AsType[*render.UnsupportedError](err); is {
+	if unsupported, ok := errors.AsType[*render.UnsupportedError](err); ok {
 		return nil, step.Block(step.Invalid(unsupported.Error()))
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
+
 	PreservePVCTemplates(out, snap.Known())
 	addStoreChecks(out, snap.Known(), in.StoreCheckImage)
 	zones.Schedule(out, snap)
@@ -169,7 +189,8 @@ func (in Input) storeOf(server observe.Server) storeMode {
 		}
 		return storeClustered
 	}
-	config, ok := in.running(server)
+
+	config, ok := in.runningMode(server)
 	switch {
 	case !ok || config.JetStream == nil:
 		return storeNone
@@ -188,8 +209,8 @@ type modeConfig struct {
 	SystemAccount string `json:"system_account"`
 }
 
-// running parses the server's ConfigMap. It returns false if that is missing, invalid or manually edited.
-func (in Input) running(server observe.Server) (modeConfig, bool) {
+// runningMode parses the server's ConfigMap. It returns false if that is missing, invalid or manually edited.
+func (in Input) runningMode(server observe.Server) (modeConfig, bool) {
 	var config modeConfig
 	if server.ConfigMap == nil || in.Edited[server.Name] {
 		return config, false

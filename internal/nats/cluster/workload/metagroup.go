@@ -61,8 +61,10 @@ func (g *gatewayConfig) names() []string {
 // reachable returns the given members and, recursively, those that the Neighbors among them list, sorted.
 func (s Supercluster) reachable(listed []string) []string {
 	found := map[string]bool{}
-	for queue := slices.Clone(listed); len(queue) > 0; queue = queue[1:] {
+	queue := slices.Clone(listed)
+	for len(queue) > 0 {
 		name := queue[0]
+		queue = queue[1:]
 		if found[name] || name == s.Name {
 			continue
 		}
@@ -87,9 +89,11 @@ const (
 	memberEstablished
 )
 
+// stateOf combines the replies of the member's servers with what its NatsCluster shows.
 func (s Supercluster) stateOf(member string) memberState {
 	reply, replied := s.Replies[member]
-	switch state := neighborState(s.Neighbors[member]); {
+	state := neighborState(s.Neighbors[member])
+	switch {
 	case reply.MetaGroup:
 		return memberEstablished
 	case state != memberUnknown || !replied:
@@ -125,9 +129,11 @@ var gateOneMetaGroup = wait.Gate{Name: "SingleMetaGroup", Reason: v1beta1.Reason
 func (s Supercluster) allow(action string, targets ...string) consent.Consent {
 	const key = v1beta1.AnnotationForceMetaGroupChange
 	return consent.Consent{
-		On:  consent.Object(v1beta1.KindNatsCluster, s.Namespace, s.Name, map[string]string{key: s.Consent}),
-		Key: key, Token: action + ":" + strings.Join(targets, ","+action+":"), List: true,
-		Loss: loss.Loss{loss.Whole("the streams of", "one side")},
+		On:    consent.Object(v1beta1.KindNatsCluster, s.Namespace, s.Name, map[string]string{key: s.Consent}),
+		Key:   key,
+		Token: action + ":" + strings.Join(targets, ","+action+":"),
+		List:  true,
+		Loss:  loss.Loss{loss.Whole("the streams of", "one side")},
 	}
 }
 
@@ -137,10 +143,11 @@ func (s Supercluster) allow(action string, targets ...string) consent.Consent {
 func checkMetaGroup(in Input, servers observe.Servers) wait.Wait {
 	var running []*gatewayConfig
 	for _, server := range servers {
-		if config, known := in.running(server); known {
+		if config, known := in.runningMode(server); known {
 			running = append(running, config.Gateway)
 		}
 	}
+
 	wanted := in.wantedMode().Gateway
 	switch {
 	case slices.ContainsFunc(running, func(g *gatewayConfig) bool { return reflect.DeepEqual(g, wanted) }):
@@ -150,10 +157,13 @@ func checkMetaGroup(in Input, servers observe.Servers) wait.Wait {
 	case wanted.open():
 		return in.checkJoin(servers, running, wanted)
 	}
+
 	i := slices.IndexFunc(running, (*gatewayConfig).open)
-	if i < 0 || len(in.MetaPeers) > 0 && !in.sharesMetaGroup(servers) {
+	hasOwnMetaGroup := len(in.MetaPeers) > 0 && !in.sharesMetaGroup(servers)
+	if i < 0 || hasOwnMetaGroup {
 		return wait.Wait{}
 	}
+
 	leave := in.Supercluster.allow("leave", orAny(running[i].names())...)
 	return step.GateSupported.If(!leave.Given(), "spec.gateway has no other member left, but JetStream needs a "+
 		"majority of all servers of the supercluster").With(
@@ -174,10 +184,12 @@ func (in Input) checkJoin(servers observe.Servers, running []*gatewayConfig, wan
 	if len(running) == 0 && slices.ContainsFunc(servers, in.retained) && !in.sharesMetaGroup(servers) {
 		return in.Supercluster.checkRejoin()
 	}
+
 	strangers := orAny(wanted.names())
 	if in.sharesMetaGroup(servers) {
 		strangers = in.strangers(running, wanted)
 	}
+
 	join := in.Supercluster.allow("join", strangers...)
 	return gateOneMetaGroup.If(len(strangers) > 0 && !join.Given(), "The servers or their retained PVCs may have their "+
 		"own JetStream meta group, and meeting another one deletes the streams of one side").With(
@@ -203,6 +215,7 @@ func (in Input) strangers(running []*gatewayConfig, wanted *gatewayConfig) []str
 			added = append(added, remote.Name)
 		}
 	}
+
 	return slices.DeleteFunc(in.Supercluster.reachable(added), func(name string) bool {
 		state := neighborState(in.Supercluster.Neighbors[name])
 		return in.isMember(name) || state == memberNew || state == memberCore
@@ -211,8 +224,11 @@ func (in Input) strangers(running []*gatewayConfig, wanted *gatewayConfig) []str
 
 // isMember reports whether the cluster is connected, or its first server is in the meta group.
 func (in Input) isMember(cluster string) bool {
-	return slices.Contains(in.Supercluster.Connected, cluster) || slices.ContainsFunc(in.MetaPeers,
-		func(peer string) bool { return monitorapi.IsPeer(peer, render.ServerName(cluster, 0)) })
+	firstServer := render.ServerName(cluster, 0)
+	inMetaGroup := slices.ContainsFunc(in.MetaPeers, func(peer string) bool {
+		return monitorapi.IsPeer(peer, firstServer)
+	})
+	return inMetaGroup || slices.Contains(in.Supercluster.Connected, cluster)
 }
 
 // checkBridge blocks a cluster without a meta group from listing neighbors that may have different ones. Its gossip
@@ -220,18 +236,24 @@ func (in Input) isMember(cluster string) bool {
 func (s Supercluster) checkBridge(listed []string) wait.Wait {
 	var first *v1beta1.NatsCluster
 	for _, name := range s.reachable(listed) {
-		switch next := s.Neighbors[name]; {
-		case neighborState(next) != memberEstablished:
-		case first == nil:
+		next := s.Neighbors[name]
+		if neighborState(next) != memberEstablished {
+			continue
+		}
+		if first == nil {
 			first = next
-		case metaLeader(first) != "" && metaLeader(first) == metaLeader(next), connected(first, next), connected(next, first):
-		default:
-			if join := s.allow("join", first.Name, next.Name); !join.Given() {
-				return gateOneMetaGroup.Closedf("%s and %s may have different JetStream meta groups, and connecting them "+
-					"deletes the streams of one side", first.Name, next.Name).With(
-					wait.EditSpec("List only the members of one supercluster in spec.gateway.remotes"),
-					join.Remedy("If they share a meta group, allow the change"))
-			}
+			continue
+		}
+
+		sameLeader := metaLeader(first) != "" && metaLeader(first) == metaLeader(next)
+		if sameLeader || connected(first, next) || connected(next, first) {
+			continue
+		}
+		if join := s.allow("join", first.Name, next.Name); !join.Given() {
+			return gateOneMetaGroup.Closedf("%s and %s may have different JetStream meta groups, and connecting them "+
+				"deletes the streams of one side", first.Name, next.Name).With(
+				wait.EditSpec("List only the members of one supercluster in spec.gateway.remotes"),
+				join.Remedy("If they share a meta group, allow the change"))
 		}
 	}
 	return wait.Wait{}

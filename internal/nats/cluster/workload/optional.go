@@ -35,13 +35,17 @@ type inventory struct {
 
 // sync maintains the Services, Secrets, Certificates and PodMonitor of optional features.
 func (i *inventory) sync(ctx context.Context, rendered render.Output, into *Result) error {
-	errs := []error{i.requestCertificates(ctx, &into.Certificates), i.ensurePodMonitor(ctx, into)}
+	var errs []error
+	errs = append(errs, i.requestCertificates(ctx, &into.Certificates))
+	errs = append(errs, i.ensurePodMonitor(ctx, into))
 	for _, object := range rendered.Optional {
 		errs = append(errs, i.add(ctx, object))
 	}
+
 	if i.Cluster.Spec.StaticAuth != nil || slices.ContainsFunc(i.Servers, observe.Server.MountsAccounts) {
 		i.Entries = append(i.Entries, "Secret/"+render.AccountsSecretName(i.Cluster.Name)) // package accounts writes it
 	}
+
 	err := errors.Join(errs...)
 	if err == nil {
 		err = i.prune(ctx)
@@ -49,10 +53,13 @@ func (i *inventory) sync(ctx context.Context, rendered render.Output, into *Resu
 	if err != nil {
 		i.Entries = append(i.Entries, i.Cluster.Status.Inventory...)
 	}
-	into.Inventory = new(slices.Compact(slices.Sorted(slices.Values(i.Entries))))
+
+	sorted := slices.Sorted(slices.Values(i.Entries))
+	into.Inventory = new(slices.Compact(sorted))
 	return err
 }
 
+// requestCertificates applies the cert-manager Certificates, and records in certs why any of them is not issued.
 func (i *inventory) requestCertificates(ctx context.Context, certs *certificates.Result) error {
 	var errs []error
 	for _, wanted := range render.ManagedCertificates(i.Cluster) {
@@ -61,12 +68,14 @@ func (i *inventory) requestCertificates(ctx context.Context, certs *certificates
 				"Set gateway.advertise, or add this cluster to gateway.remotes")
 			continue
 		}
+
 		err := i.add(ctx, wanted.Object)
 		if notInstalled(err) {
 			certs.Block(wanted.Listener, "cert-manager is not installed",
 				"Install it, or use secretRef for the "+wanted.Listener+" certificate")
 			continue
 		}
+
 		errs = append(errs, err)
 		certs.Advise(wanted.Listener,
 			wait.Do("Find out why cert-manager has not issued it", wait.Kubectl("describe", wanted.Object)...))
@@ -82,23 +91,29 @@ func (i *inventory) ensurePodMonitor(ctx context.Context, into *Result) error {
 	if monitor == nil {
 		return nil
 	}
+
 	condition := &metav1.Condition{
-		Type: v1beta1.ConditionPodMonitorReady, Status: metav1.ConditionTrue, Reason: v1beta1.ReasonPodMonitorApplied,
+		Type:    v1beta1.ConditionPodMonitorReady,
+		Status:  metav1.ConditionTrue,
+		Reason:  v1beta1.ReasonPodMonitorApplied,
 		Message: "The PodMonitor is up to date.",
 	}
+
 	if err := i.add(ctx, monitor); notInstalled(err) {
-		condition.Status, condition.Reason = metav1.ConditionFalse, v1beta1.ReasonPodMonitorUnavailable
+		condition.Status = metav1.ConditionFalse
+		condition.Reason = v1beta1.ReasonPodMonitorUnavailable
 		condition.Message = "The PodMonitor CRD is missing. Install the Prometheus Operator, or remove exporter.podMonitor."
 	} else if err != nil {
 		return err
 	}
+
 	into.PodMonitor = condition
 	return nil
 }
 
 // add creates or updates the object and records it.
 func (i *inventory) add(ctx context.Context, object client.Object) error {
-	if secret, is := object.(*corev1.Secret); is {
+	if secret, ok := object.(*corev1.Secret); ok {
 		if err := i.keepMountedKeys(ctx, secret); err != nil {
 			return err
 		}
@@ -114,6 +129,7 @@ func (i *inventory) keepMountedKeys(ctx context.Context, secret *corev1.Secret) 
 	if err := i.Live.Get(ctx, client.ObjectKeyFromObject(secret), &live); err != nil {
 		return client.IgnoreNotFound(err)
 	}
+
 	for key, value := range live.Data {
 		if secret.Data[key] == nil && !strings.HasSuffix(key, render.CredentialsSuffix) && i.mounted(key) {
 			secret.Data[key] = value
@@ -122,11 +138,13 @@ func (i *inventory) keepMountedKeys(ctx context.Context, secret *corev1.Secret) 
 	return nil
 }
 
+// mounted reports whether a server's configuration, template or Pod uses the file with this Secret key.
 func (i *inventory) mounted(key string) bool {
 	return slices.ContainsFunc(i.Servers, func(s observe.Server) bool {
-		return s.ConfigMap != nil && strings.Contains(s.ConfigMap.Data[render.ConfigKey], "/"+key) ||
-			s.StatefulSet != nil && render.ExtraConfigKey(s.StatefulSet.Spec.Template.Spec) == key ||
-			s.Pod != nil && render.ExtraConfigKey(s.Pod.Spec) == key
+		inConfig := s.ConfigMap != nil && strings.Contains(s.ConfigMap.Data[render.ConfigKey], "/"+key)
+		inTemplate := s.StatefulSet != nil && render.ExtraConfigKey(s.StatefulSet.Spec.Template.Spec) == key
+		inPod := s.Pod != nil && render.ExtraConfigKey(s.Pod.Spec) == key
+		return inConfig || inTemplate || inPod
 	})
 }
 
@@ -134,11 +152,14 @@ func (i *inventory) mounted(key string) bool {
 func (i *inventory) prune(ctx context.Context) error {
 	var errs []error
 	for _, entry := range i.Cluster.Status.Inventory {
-		switch kind, name, _ := strings.Cut(entry, "/"); {
-		case slices.Contains(i.Entries, entry):
-		case kind == "Secret":
+		if slices.Contains(i.Entries, entry) {
+			continue
+		}
+
+		kind, name, _ := strings.Cut(entry, "/")
+		if kind == "Secret" {
 			errs = append(errs, i.emptySecret(ctx, name))
-		default:
+		} else {
 			errs = append(errs, i.delete(ctx, kind, name))
 		}
 	}
@@ -147,10 +168,11 @@ func (i *inventory) prune(ctx context.Context) error {
 
 // emptySecret removes the unused keys of a Secret, which the controller has no permission to delete.
 func (i *inventory) emptySecret(ctx context.Context, name string) error {
-	secret, before := render.Secret(i.Cluster, name, map[string][]byte{}), i.Entries
+	secret := render.Secret(i.Cluster, name, map[string][]byte{})
+	before := i.Entries
 	err := i.add(ctx, secret)
 	if len(secret.Data) == 0 {
-		i.Entries = before
+		i.Entries = before // an empty Secret needs no further cleanup
 	}
 	if len(apply.Foreign(err)) > 0 {
 		return nil
@@ -171,8 +193,11 @@ func (i *inventory) delete(ctx context.Context, kind, name string) error {
 	if apimeta.IsNoMatchError(err) {
 		return nil
 	}
-	if err != nil || !observe.Owns(i.Applier.OwnerID, i.Cluster, object) {
+	if err != nil {
 		return client.IgnoreNotFound(err)
+	}
+	if !observe.Owns(i.Applier.OwnerID, i.Cluster, object) {
+		return nil
 	}
 	return i.Delete(ctx, i.Cluster, kind, object)
 }

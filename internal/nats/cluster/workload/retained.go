@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -26,13 +25,15 @@ var StartEmpty = wait.Do("To start without that data, give the NatsCluster anoth
 
 // foreignPVCs returns the PVCs that a new server would start on but that are not the cluster's. When the whole cluster
 // is created on existing PVCs, those of additional servers count too, because its quorum may depend on them.
-func foreignPVCs(out render.Output, servers observe.Servers) (names []string) {
+func foreignPVCs(out render.Output, servers observe.Servers) []string {
 	if len(out.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
 		return nil
 	}
+
 	recreated := len(servers.Existing()) == 0 && slices.ContainsFunc(servers, func(s observe.Server) bool {
 		return planned(out, s.Name) && (s.PVC != nil || s.OtherPVC != nil)
 	})
+	var names []string
 	for _, server := range servers {
 		if server.OtherPVC != nil && (recreated || planned(out, server.Name)) {
 			names = append(names, server.OtherPVC.Name)
@@ -45,19 +46,24 @@ func foreignPVCs(out render.Output, servers observe.Servers) (names []string) {
 // on PVCs that do not show theirs.
 func withSystemAccount(failed outcome.Outcome, out render.Output, servers observe.Servers) outcome.Outcome {
 	const key = v1beta1.AnnotationSystemAccount
-	if len(foreignPVCs(out, servers)) == 0 || len(out.Servers) == 1 || slices.ContainsFunc(servers,
-		func(s observe.Server) bool { return s.OtherPVC != nil && s.OtherPVC.Annotations[key] != "" }) {
+	showsAccount := func(s observe.Server) bool { return s.OtherPVC != nil && s.OtherPVC.Annotations[key] != "" }
+	if len(foreignPVCs(out, servers)) == 0 || len(out.Servers) == 1 || slices.ContainsFunc(servers, showsAccount) {
 		return failed
 	}
+
 	account := out.Servers[0].StatefulSet.Spec.VolumeClaimTemplates[0].Annotations[key]
 	conflict := step.First(failed.Waits...)
 	if conflict.Gate != apply.GateNames {
 		return failed
 	}
-	adopt, written := &conflict.Remedies[len(conflict.Remedies)-1], "without spec.auth"
+
+	adopt := &conflict.Remedies[len(conflict.Remedies)-1]
+	written := "without spec.auth"
 	if account != "" {
-		adopt.Command, written = append(adopt.Command, key+"="+account), "under system account "+account
+		adopt.Command = append(adopt.Command, key+"="+account)
+		written = "under system account " + account
 	}
+
 	adopt.Text = "Adopt only PVCs that were written " + written + ", or the servers refuse to start (if their store " +
 		"check is off or skipped, they delete every stream). " + adopt.Text
 	adopt.Loss = loss.Loss{loss.Whole("the streams of", "another system account")}
@@ -73,13 +79,18 @@ func checkSystemAccount(in Input, servers observe.Servers) wait.Wait {
 	if len(servers.Existing()) > 0 || len(in.Rendered.Servers) == 1 || len(templates) == 0 {
 		return wait.Wait{}
 	}
+
 	wants := templates[0].Annotations[key]
 	var unmarked []client.Object
 	for _, server := range servers {
 		pvc := server.PVC
-		switch {
-		case pvc == nil || server.PVCTerminating() || !planned(in.Rendered, server.Name) || pvc.Annotations[key] == wants:
-		case pvc.Annotations[key] == "":
+		if pvc == nil || server.PVCTerminating() || !planned(in.Rendered, server.Name) {
+			continue
+		}
+
+		switch pvc.Annotations[key] {
+		case wants: // written under the same account
+		case "":
 			unmarked = append(unmarked, pvc)
 		default:
 			return step.GateSupported.Closedf("Retained PVC %s was written under system account %s, and a different "+
@@ -88,9 +99,11 @@ func checkSystemAccount(in Input, servers observe.Servers) wait.Wait {
 			).With(otherWays(pvc.Annotations[key])...)
 		}
 	}
+
 	if len(unmarked) == 0 {
 		return wait.Wait{}
 	}
+
 	mark := consent.Consent{Key: key, Token: wants, Loss: loss.Loss{loss.Whole("the streams on", "those PVCs")}}
 	return step.GateSupported.Closedf("Retained PVC %s is not marked as written under system account %s, and a "+
 		"different account would delete every stream", unmarked[0].GetName(), wants).With(
@@ -115,20 +128,24 @@ func checkSurplusPVCs(in Input, servers observe.Servers) wait.Wait {
 		len(in.Rendered.Servers[0].StatefulSet.Spec.VolumeClaimTemplates) == 0 {
 		return wait.Wait{}
 	}
+
 	var retained []string
-	most := 0
+	neededReplicas := 0
 	for _, server := range servers {
-		if !planned(in.Rendered, server.Name) && server.PVC != nil && !server.PVCTerminating() && !server.Removed() {
+		mayHaveData := server.PVC != nil && !server.PVCTerminating() && !server.Removed()
+		if !planned(in.Rendered, server.Name) && mayHaveData {
 			retained = append(retained, server.PVC.Name)
-			most = server.Ordinal + 1 // servers are sorted by ordinal
+			neededReplicas = server.Ordinal + 1 // servers are sorted by ordinal
 		}
 	}
+
 	if len(retained) == 0 {
 		return wait.Wait{}
 	}
+
 	return gateRemovable.Closedf("spec.replicas is %d, but retained PVCs of additional servers (%s) may have the only "+
 		"replica of a stream", len(in.Rendered.Servers), msgfmt.Names(retained)).With(
-		wait.EditSpec(fmt.Sprintf("Set spec.replicas to %d, and scale down once the cluster is Settled", most)))
+		wait.EditSpec(fmt.Sprintf("Set spec.replicas to %d, and scale down once the cluster is Settled", neededReplicas)))
 }
 
 // checkRetainedPVCs blocks creating a cluster on PVCs of another StorageClass, or beside PVCs that it would not use and
@@ -137,8 +154,10 @@ func checkRetainedPVCs(in Input, servers observe.Servers) wait.Wait {
 	if len(servers.Existing()) > 0 {
 		return wait.Wait{}
 	}
+
 	for _, wanted := range in.Rendered.Servers {
-		server, templates := servers.Get(wanted.Name), wanted.StatefulSet.Spec.VolumeClaimTemplates
+		server := servers.Get(wanted.Name)
+		templates := wanted.StatefulSet.Spec.VolumeClaimTemplates
 		if server.PVC == nil || server.PVCTerminating() {
 			continue
 		}
@@ -146,10 +165,12 @@ func checkRetainedPVCs(in Input, servers observe.Servers) wait.Wait {
 			return gateReplaceable.Closedf("Retained PVC %s may have streams, but the servers would not use it",
 				server.PVC.Name).With(wait.EditSpec("Set spec.jetstream.volumeClaimTemplate"), StartEmpty)
 		}
-		if is, class := server.PVC.Spec.StorageClassName, templates[0].Spec.StorageClassName; is != nil && class != nil &&
-			*is != *class {
+
+		hasClass := server.PVC.Spec.StorageClassName
+		wantsClass := templates[0].Spec.StorageClassName
+		if hasClass != nil && wantsClass != nil && *hasClass != *wantsClass {
 			return gateReplaceable.Closedf("Retained PVC %s has StorageClass %q, but spec.jetstream.volumeClaimTemplate "+
-				"requests %q", server.PVC.Name, *is, *class).With(
+				"requests %q", server.PVC.Name, *hasClass, *wantsClass).With(
 				wait.EditSpec("Set the template to the PVC's StorageClass"), StartEmpty)
 		}
 	}
@@ -160,10 +181,15 @@ func checkRetainedPVCs(in Input, servers observe.Servers) wait.Wait {
 // recreated NatsCluster gets that past the CRD.
 func checkDomain(in Input, servers observe.Servers) wait.Wait {
 	wants := in.wantedMode().domain()
+	if wants == "" || in.NeverReady {
+		return wait.Wait{}
+	}
+
 	for _, server := range servers.Existing() {
-		if config, _ := in.running(server); wants != "" && cmp.Or(config.domain(), wants) != wants && !in.NeverReady {
+		config, _ := in.runningMode(server)
+		if has := config.domain(); has != "" && has != wants {
 			return step.GateSupported.Closedf("spec.jetstream.domain is %s, but %s has the domain %s and would ignore the "+
-				"restarted servers", wants, server.Name, config.domain()).With(wait.EditSpec("Restore the domain"))
+				"restarted servers", wants, server.Name, has).With(wait.EditSpec("Restore the domain"))
 		}
 	}
 	return wait.Wait{}

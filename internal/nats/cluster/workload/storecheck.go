@@ -13,10 +13,12 @@ import (
 // addStoreChecks makes clustered servers check their PVCs before they start.
 func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 	for _, wanted := range out.Servers {
-		spec, server := &wanted.StatefulSet.Spec, servers.Get(wanted.Name)
+		spec := &wanted.StatefulSet.Spec
+		server := servers.Get(wanted.Name)
 		// A server keeps its PVC until it is replaced, and must not restart before that.
 		hasPVC := server.StatefulSet != nil && len(server.StatefulSet.Spec.VolumeClaimTemplates) > 0
-		if len(out.Servers) == 1 || len(spec.VolumeClaimTemplates) == 0 && !hasPVC {
+		wantsPVC := len(spec.VolumeClaimTemplates) > 0
+		if len(out.Servers) == 1 || (!wantsPVC && !hasPVC) {
 			continue
 		}
 		if image := storeCheckImage(server, observe.ImageTag(wanted.StatefulSet), image); image != "" {
@@ -36,11 +38,14 @@ func storeCheckImage(server observe.Server, version, current string) string {
 		}
 		return current
 	}
+
 	failing := storeCheckFails(server)
-	switch unchanged := server.ImageTag() == version; {
+	unchanged := server.ImageTag() == version
+	reverted := !unchanged && server.History().Version == version
+	switch {
 	case unchanged && !failing:
 		return render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec)
-	case !unchanged && failing && server.RefusedStore() == nil && server.History().Version == version:
+	case reverted && failing && server.RefusedStore() == nil:
 		return ""
 	}
 	return current
@@ -61,12 +66,14 @@ func checkRefusedStores(in Input, servers observe.Servers) wait.Wait {
 		if !in.NeverReady || found == nil || found.SystemAccount == "" {
 			continue
 		}
+
 		advice := "Reference a NatsOperatorTrust with that account in spec.auth."
 		if found.SystemAccount == storecheck.DefaultAccount {
 			advice = "Remove spec.auth. Do not set spec.staticAuth.systemAccount."
 		} else if !nkeys.IsValidPublicAccountKey(found.SystemAccount) {
 			advice = "Set spec.staticAuth.systemAccount to that name."
 		}
+
 		return step.GateSupported.Closedf("The volume of %s was written under system account %s, and a different "+
 			"account would delete every stream", server.Name, found.SystemAccount).
 			With(wait.EditSpec(advice)).With(otherWays(found.SystemAccount)...)

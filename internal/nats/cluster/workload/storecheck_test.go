@@ -17,7 +17,8 @@ import (
 func TestStoreCheckRestartsNoServer(t *testing.T) {
 	running := func(version, image string) func(*observe.Server) {
 		return func(s *observe.Server) {
-			if setVersion(version, s.StatefulSet); image != "" {
+			setVersion(version, s.StatefulSet)
+			if image != "" {
 				render.AddStoreCheck(&s.StatefulSet.Spec.Template.Spec, image)
 			}
 			s.Pod = &corev1.Pod{Spec: s.StatefulSet.Spec.Template.Spec}

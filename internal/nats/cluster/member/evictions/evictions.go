@@ -37,21 +37,33 @@ type Budget struct {
 // SyncBudget makes the PodDisruptionBudget follow the servers' health. Package workload creates the budget.
 func SyncBudget(
 	ctx context.Context, env step.Env, snap observe.Snapshot, debouncer *pdb.Debouncer,
-) (result Budget, _ outcome.Outcome) {
-	cluster, live := snap.Cluster, &policyv1.PodDisruptionBudget{}
+) (Budget, outcome.Outcome) {
+	var result Budget
+	cluster := snap.Cluster
+	live := &policyv1.PodDisruptionBudget{}
 	if err := env.Client.Get(ctx, client.ObjectKeyFromObject(cluster), live); client.IgnoreNotFound(err) != nil {
 		return result, outcome.Failed(err)
 	}
+
 	// Without Raft groups there is no quorum to protect, and the rendered budget applies.
 	result.Managed = metav1.IsControlledBy(live, cluster) && cluster.Spec.JetStream != nil && !snap.NeverReady()
 	if _, known := snap.Servers.Get(); !known || !result.Managed {
 		return result, outcome.Continue()
 	}
-	budget, reason, note := render.DisruptionBudget(cluster), "EvictionsAllowed", "One server at a time can be evicted"
-	if pdb.Restrict(budget, v1beta1.LabelServer, debouncer.Observe(budgetMembers(snap), env.Clock.Now())) {
-		reason, note = "EvictionsRestricted", "Healthy servers cannot be evicted until every server is ready and current"
+
+	budget := render.DisruptionBudget(cluster)
+	members := debouncer.Observe(budgetMembers(snap), env.Clock.Now())
+	restricted := pdb.Restrict(budget, v1beta1.LabelServer, members)
+
+	reason := "EvictionsAllowed"
+	note := "One server at a time can be evicted"
+	if restricted {
+		reason = "EvictionsRestricted"
+		note = "Healthy servers cannot be evicted until every server is ready and current"
 	}
-	switch _, err := env.Applier.Apply(ctx, cluster, budget); {
+
+	_, err := env.Applier.Apply(ctx, cluster, budget)
+	switch {
 	case apierrors.IsConflict(err): // Kubernetes updates the budget's status whenever a Pod changes
 		result.Stale = true
 	case err != nil:
@@ -64,12 +76,14 @@ func SyncBudget(
 
 // budgetMembers returns the health of every planned or running server.
 func budgetMembers(snap observe.Snapshot) []pdb.Member {
-	servers, names := snap.Known(), render.ServerNames(snap.Cluster)
+	servers := snap.Known()
+	names := render.ServerNames(snap.Cluster)
 	for _, server := range servers.Running() {
 		if !slices.Contains(names, server.Name) {
 			names = append(names, server.Name)
 		}
 	}
+
 	// One budget cannot both protect the only intact replica and limit the evictions of the other servers.
 	frozen := snap.Repairing() ||
 		slices.ContainsFunc(names, func(name string) bool { return len(damage.RestartLoss(snap.Cluster, name)) > 0 })
@@ -98,6 +112,7 @@ func memberState(server observe.Server, verdict settled.Verdict) pdb.State {
 		slices.Contains(impaired, server.Name):
 		return pdb.Impaired
 	}
+
 	state := pdb.Healthy
 	for _, group := range verdict.Groups {
 		if !slices.Contains(group.Servers, server.Name) {
@@ -118,19 +133,24 @@ func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, er
 	if !known || !snap.Settled.Known {
 		return nil, errors.New(cmp.Or(snap.Servers.Why(), snap.Settled.Message))
 	}
+
 	view := replicaView{servers: servers.Running(), verdict: snap.Settled, damage: snap.Cluster.Status.DamagedStreams}
 	for _, server := range view.servers {
 		view.all.Servers = append(view.all.Servers, server.Name)
 	}
+
 	if snap.Cluster.Spec.JetStream == nil {
 		service := view.group(view.all)
-		service.Name, service.Quorum = "the client Service", 1
+		service.Name = "the client Service"
+		service.Quorum = 1
 		return []redundancy.Group{service}, nil
 	}
+
 	observed, err := nats.Groups(ctx, servers)
 	if err != nil {
 		return nil, err
 	}
+
 	groups := view.raftGroups(observed.Placement())
 	for _, name := range view.all.Servers {
 		// raftGroups reports a silent server as unknown.
@@ -143,6 +163,7 @@ func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, er
 	return groups, nil
 }
 
+// replicaView has what is needed to tell which members of a group are available. all is a group of every server.
 type replicaView struct {
 	servers observe.Servers
 	verdict settled.Verdict
@@ -150,8 +171,11 @@ type replicaView struct {
 	damage  []v1beta1.DamagedStream
 }
 
+// raftGroups returns the meta group, every stream and consumer, and an unknown group for each server that may be up
+// but did not report its streams.
 func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group {
-	standalone, first := len(v.servers) == 1, v.group(v.all)
+	standalone := len(v.servers) == 1
+	first := v.group(v.all)
 	switch {
 	case placement.MetaLeader != "":
 		first = v.group(placement.Meta)
@@ -161,10 +185,12 @@ func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group 
 	default:
 		first.Unknown = "no meta leader reports the JetStream members"
 	}
+
 	groups := []redundancy.Group{first}
 	for _, placed := range placement.Groups {
 		groups = append(groups, v.group(placed))
 	}
+
 	for _, server := range v.servers {
 		if !standalone && !slices.Contains(placement.Complete, server.Name) &&
 			memberState(server.WithoutSidecars(), v.verdict) != pdb.Down {
@@ -176,6 +202,7 @@ func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group 
 	return groups
 }
 
+// group returns the members of a placed group, with their Kubernetes nodes and availability.
 func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
 	unavailable := slices.Concat(placed.Offline, v.verdict.Silent, v.verdict.Down, v.verdict.WriteFailed)
 	for _, unsettled := range v.verdict.Groups {
@@ -183,22 +210,28 @@ func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
 			unavailable = append(unavailable, unsettled.Servers...)
 		}
 	}
+
 	for _, d := range v.damage {
 		if placed.Name != "" && v.verdict.Replicas[d.GroupReference].Title == placed.Name {
 			unavailable = append(unavailable, d.Damaged...)
 		}
 	}
+
 	var members []redundancy.Member
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(placed.Servers))) {
 		server := v.servers.Get(name)
+		podUnavailable := server.Pod != nil && server.WithoutSidecars().Unavailable() != ""
 		members = append(members, redundancy.Member{
-			Name: name, ID: name, Node: pods.NodeName(server.Pod),
-			Unavailable: slices.Contains(unavailable, name) ||
-				server.Pod != nil && server.WithoutSidecars().Unavailable() != "",
+			Name:        name,
+			ID:          name,
+			Node:        pods.NodeName(server.Pod),
+			Unavailable: podUnavailable || slices.Contains(unavailable, name),
 		})
 	}
+
 	group := redundancy.Majority(placed.Name, members)
-	if unchecked := lists.Filter(v.verdict.Unchecked, placed.Includes); placed.Moving {
+	unchecked := lists.Filter(v.verdict.Unchecked, placed.Includes)
+	if placed.Moving {
 		group.Unknown = "replicas are moving between servers"
 	} else if len(unchecked) > 0 {
 		group.Unknown = v.verdict.DescribeUnchecked(unchecked)

@@ -1,8 +1,8 @@
 // Package links resolves a NatsCluster's leaf remotes and preloaded accounts, and reports the state of its gateway and
 // leaf node connections. It writes nothing.
 //
-// A remote whose NatsConnection is not granted is dropped, because it carries credentials. Package withdraw closes
-// its connections. Every other problem keeps the servers on their last configuration.
+// A remote whose NatsConnection is not granted is dropped, because it carries credentials. Package leafrevocation
+// closes its connections. Every other problem keeps the servers on their last configuration.
 package links
 
 import (
@@ -83,8 +83,8 @@ var (
 type reasons struct{ notFound, notReady, invalid wait.Gate }
 
 var (
-	ofRemote  = reasons{gateRemoteFound, gateRemoteReady, gateRemoteValid}
-	ofPreload = reasons{gatePreloadReady, gatePreloadReady, gatePreloadValid}
+	ofRemote  = reasons{notFound: gateRemoteFound, notReady: gateRemoteReady, invalid: gateRemoteValid}
+	ofPreload = reasons{notFound: gatePreloadReady, notReady: gatePreloadReady, invalid: gatePreloadValid}
 )
 
 func block(gate wait.Gate, format string, args ...any) wait.Wait {
@@ -114,11 +114,14 @@ func (r Resolver) Resolve(ctx context.Context) (Resolved, wait.Wait) {
 			return Resolved{}, block(ofPreload.notReady, "NatsAccountTrust %s has no JWT to preload", ref.Name)
 		}
 	}
+
 	for _, spec := range r.Cluster.Spec.LeafRemotes {
 		remote, blocker := r.connection(ctx, spec.ConnectionRef)
-		if !blocker.Blocks() {
-			remote.LocalAccount, blocker = r.localAccount(ctx, spec, out.Preloads)
+		if blocker.Blocks() {
+			return Resolved{}, blocker
 		}
+
+		remote.LocalAccount, blocker = r.localAccount(ctx, spec, out.Preloads)
 		if blocker.Blocks() {
 			return Resolved{}, blocker
 		}
@@ -128,6 +131,7 @@ func (r Resolver) Resolve(ctx context.Context) (Resolved, wait.Wait) {
 		}
 		out.Remotes = append(out.Remotes, remote)
 	}
+
 	var blocker wait.Wait
 	out.Neighbors, blocker = r.neighbors(ctx)
 	return out, blocker
@@ -139,18 +143,26 @@ func (r Resolver) key(ref natsv1beta1.ObjectReference) client.ObjectKey {
 
 // duplicates reports whether the remotes share a NatsConnection, or nats-server could not tell them apart.
 func duplicates(a, b render.LeafRemote) bool {
-	return a.SameConnection(b) || a.Denied == "" && a.Credentials == nil && b.Credentials == nil &&
-		a.LocalAccount == b.LocalAccount && slices.Equal(a.URLs, b.URLs) && bytes.Equal(a.Login, b.Login)
+	if a.SameConnection(b) {
+		return true
+	}
+	if a.Denied != "" || a.Credentials != nil || b.Credentials != nil {
+		return false
+	}
+	return a.LocalAccount == b.LocalAccount && slices.Equal(a.URLs, b.URLs) && bytes.Equal(a.Login, b.Login)
 }
 
+// get reads a referenced object, provided that a grant allows it. A failure closes one of the gates in why.
 func (r Resolver) get(
 	ctx context.Context, ref natsv1beta1.ObjectReference, why reasons, into client.Object,
 ) wait.Wait {
 	from := grants.Referrer{
 		Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: r.Cluster.Namespace,
 	}
+
 	err := grants.Get(ctx, r.Client, r.Client.Scheme(), from, ref, into)
-	switch _, denied := errors.AsType[*grants.DeniedError](err); {
+	_, denied := errors.AsType[*grants.DeniedError](err)
+	switch {
 	case denied:
 		return step.Denied(err.Error())
 	case apierrors.IsNotFound(err):
@@ -164,6 +176,7 @@ func (r Resolver) get(
 // hubURL excludes user names and passwords, which would be stored in a ConfigMap.
 var hubURL = regexp.MustCompile(`^[a-z-]+://([\w.-]+|\[[0-9A-Fa-f:]+\])(:\d{1,5})?(/[\w./-]*)?$`)
 
+// connection resolves the NatsConnection of a leaf remote. A missing grant does not block, but sets Denied.
 func (r Resolver) connection(
 	ctx context.Context, ref natsv1beta1.ObjectReference,
 ) (render.LeafRemote, wait.Wait) {
@@ -176,15 +189,20 @@ func (r Resolver) connection(
 		remote.Denied = blocker.Cause
 		return remote, wait.Wait{}
 	}
+
 	settings, err := connect.Resolve(ctx, r.Secrets, &connection)
 	if resource.ReasonOf(err) == natsv1beta1.ReasonInvalidSecret {
 		return remote, block(ofRemote.invalid, "NatsConnection %s: %v", remote.Connection, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return remote, block(ofRemote.notReady, "NatsConnection %s: %v", remote.Connection, err)
 	}
-	if i := slices.IndexFunc(settings.Servers, func(server string) bool {
-		return !hubURL.MatchString(server) || strings.HasPrefix(server, "ws") != strings.HasPrefix(settings.Servers[0], "ws")
-	}); i >= 0 {
+
+	isInvalid := func(server string) bool {
+		mixesSchemes := strings.HasPrefix(server, "ws") != strings.HasPrefix(settings.Servers[0], "ws")
+		return !hubURL.MatchString(server) || mixesSchemes
+	}
+	if i := slices.IndexFunc(settings.Servers, isInvalid); i >= 0 {
 		return remote, block(ofRemote.invalid, "NatsConnection %s: servers[%d] must have the form scheme://host:port. "+
 			"WebSocket URLs cannot be mixed with others.", remote.Connection, i)
 	}
@@ -192,16 +210,22 @@ func (r Resolver) connection(
 		return remote, block(ofRemote.invalid, "NatsConnection %s: a leaf remote cannot use a token, which nats-server "+
 			"would write to its log. Use a password, an NKey or credentials.", remote.Connection)
 	}
-	remote.URLs, remote.CA, remote.Credentials = settings.Servers, settings.CA, settings.Credentials
-	remote.Certificate, remote.PrivateKey = settings.Certificate, settings.PrivateKey
-	remote.TLS, remote.HandshakeFirst = settings.TLS, settings.HandshakeFirst
-	if remote.Login = loginOf(settings); remote.Login == nil {
+
+	remote.URLs = settings.Servers
+	remote.CA = settings.CA
+	remote.Credentials = settings.Credentials
+	remote.Certificate = settings.Certificate
+	remote.PrivateKey = settings.PrivateKey
+	remote.TLS = settings.TLS
+	remote.HandshakeFirst = settings.HandshakeFirst
+	remote.Login = loginOf(settings)
+	if remote.Login == nil {
 		return remote, wait.Wait{}
 	}
 	return r.withLoginKey(ctx, remote)
 }
 
-// loginOf returns render.LeafRemote.Login.
+// loginOf returns the configuration that logs in with the NKey or the password, or nil if there is neither.
 func loginOf(settings login.Settings) []byte {
 	if pair, err := nkeys.ParseDecoratedUserNKey(settings.Seed); err == nil {
 		seed, _ := pair.Seed() // a parsed seed has one
@@ -210,6 +234,7 @@ func loginOf(settings login.Settings) []byte {
 	if settings.Password == "" {
 		return nil
 	}
+
 	user := url.UserPassword(settings.Username, settings.Password).String()
 	urls := lists.Map(settings.Servers, func(server string) string {
 		return strconv.Quote(strings.Replace(server, "://", "://"+user+"@", 1))
@@ -219,11 +244,13 @@ func loginOf(settings login.Settings) []byte {
 
 // withLoginKey keeps the key of a login that has been copied. A new login gets a new key, which causes a reload.
 func (r Resolver) withLoginKey(ctx context.Context, remote render.LeafRemote) (render.LeafRemote, wait.Wait) {
-	copies, name := &corev1.Secret{}, render.LeafSecretName(r.Cluster)
+	copies := &corev1.Secret{}
+	name := render.LeafSecretName(r.Cluster)
 	err := r.Secrets.Get(ctx, client.ObjectKey{Namespace: r.Cluster.Namespace, Name: name}, copies)
 	if client.IgnoreNotFound(err) != nil {
 		return remote, block(ofRemote.notReady, "Cannot read Secret %s: %v", name, err)
 	}
+
 	remote.LoginKey = remote.NewLoginKey(rand.Text())
 	for _, key := range slices.Sorted(maps.Keys(copies.Data)) {
 		if render.ConnectionOfFile(key) == remote.Connection && bytes.Equal(copies.Data[key], remote.Login) {
@@ -233,12 +260,16 @@ func (r Resolver) withLoginKey(ctx context.Context, remote render.LeafRemote) (r
 	return remote, wait.Wait{}
 }
 
+// localAccount returns the account that the remote binds to, or "" for the global account.
 func (r Resolver) localAccount(
 	ctx context.Context, spec v1beta1.LeafRemote, preloads map[string]string,
 ) (string, wait.Wait) {
-	system, named := ptr.Deref(spec.LocalSystemAccount, false), spec.LocalAccountTrustRef.Name != ""
+	system := ptr.Deref(spec.LocalSystemAccount, false)
+	named := spec.LocalAccountTrustRef.Name != ""
+	usesTrust := system || named
+	hasTrust := r.Trust != nil
 	switch {
-	case (system || named) != (r.Trust != nil):
+	case usesTrust != hasTrust:
 		return "", step.Invalid("spec.leafRemotes: " + spec.ConnectionRef.Name + " must set localAccountTrustRef or " +
 			"localSystemAccount if spec.auth is set, and neither otherwise")
 	case spec.LocalAccount != "" && r.Cluster.Spec.StaticAuth == nil:
@@ -260,12 +291,17 @@ func (r Resolver) account(
 	if blocker := r.get(ctx, ref, why, &trust); blocker.Blocks() {
 		return "", blocker
 	}
-	key, token := trust.Spec.PublicKey, trust.Spec.JWT
+
+	key := trust.Spec.PublicKey
+	token := trust.Spec.JWT
 	if name := trust.Spec.AccountRef.Name; name != "" {
-		if key, token = trust.Status.PublicKey, trust.Status.JWT; token == "" {
+		key = trust.Status.PublicKey
+		token = trust.Status.JWT
+		if token == "" {
 			return "", block(why.notReady, "NatsAccountTrust %s is waiting for the JWT of NatsAccount %s.", ref.Name, name)
 		}
 	}
+
 	if !nkeys.IsValidPublicAccountKey(key) {
 		return "", block(why.invalid, "The publicKey of NatsAccountTrust %s is not a valid account key.", ref.Name)
 	}
@@ -275,10 +311,12 @@ func (r Resolver) account(
 	if problem := r.preloadProblem(key, token, preloads[key]); problem != "" {
 		return "", block(why.invalid, "The JWT of NatsAccountTrust %s %s.", ref.Name, problem)
 	}
+
 	preloads[key] = token
 	return key, wait.Wait{}
 }
 
+// preloadProblem returns why the JWT cannot be preloaded for the account, or "". earlier is the JWT that it has so far.
 func (r Resolver) preloadProblem(key, token, earlier string) string {
 	account, err := jwt.DecodeAccountClaims(token)
 	operator, operatorErr := jwt.DecodeOperatorClaims(r.Trust.OperatorJWT)

@@ -37,29 +37,43 @@ type Observation struct {
 	Members map[string]workload.Member
 }
 
-var _, _ API = monitorapi.Client{}, (*sysapi.Client)(nil)
+var (
+	_ API = monitorapi.Client{}
+	_ API = (*sysapi.Client)(nil)
+)
 
 // Observe queries the responding servers for the kinds of connection that the spec has. After an error, the connections
 // are reported as unknown.
-func Observe(ctx context.Context, env step.Env, snap observe.Snapshot) (o Observation) {
+func Observe(ctx context.Context, env step.Env, snap observe.Snapshot) Observation {
 	spec := snap.Cluster.Spec
-	if spec.Gateway == nil && len(spec.LeafRemotes) == 0 || !snap.Settled.Known {
+	hasLinks := spec.Gateway != nil || len(spec.LeafRemotes) > 0
+	var o Observation
+	if !hasLinks || !snap.Settled.Known {
 		return o
 	}
+
 	_ = env.NATS.Query(ctx, snap.Known(), func(ctx context.Context, monitor settled.MonitorAPI, all []settled.Target) {
-		api, is := observe.Direct(monitor).(API)
+		api, supported := observe.Direct(monitor).(API)
+		if !supported {
+			return
+		}
+
 		targets := slices.DeleteFunc(all, func(t settled.Target) bool { return slices.Contains(snap.Settled.Silent, t.Name) })
-		if is && spec.Gateway != nil {
+		if spec.Gateway != nil {
 			o.Gateways = queryAll(ctx, targets, api.Gatewayz)
 			o.Members = observeMembers(ctx, api, spec, len(targets))
 		}
-		if is && len(spec.LeafRemotes) > 0 {
+		if len(spec.LeafRemotes) > 0 {
 			o.Leafs = queryAll(ctx, targets, api.Leafz)
 		}
 	})
 	return o
 }
 
+// maxQueries limits the concurrent requests of queryAll.
+const maxQueries = 8
+
+// queryAll queries the targets concurrently, and returns the replies of those that respond.
 func queryAll[T any](
 	ctx context.Context, targets []settled.Target, query func(context.Context, string) (T, error),
 ) []T {
@@ -68,7 +82,7 @@ func queryAll[T any](
 		mu      sync.Mutex
 		all     sync.WaitGroup
 	)
-	slots := make(chan struct{}, 8)
+	slots := make(chan struct{}, maxQueries)
 	for _, target := range targets {
 		all.Go(func() {
 			slots <- struct{}{}
@@ -80,6 +94,7 @@ func queryAll[T any](
 			}
 		})
 	}
+
 	all.Wait()
 	return replies
 }
@@ -92,10 +107,13 @@ func (o Observation) GatewayStatus(cluster *v1beta1.NatsCluster) ([]v1beta1.Gate
 	if len(o.Gateways) == 0 {
 		return nil, unknown(v1beta1.ConditionGatewaysConnected, "No server reported its gateway connections.")
 	}
-	inbound, outbound := map[string]int32{}, map[string]int32{}
+
+	inbound := map[string]int32{}
+	outbound := map[string]int32{}
 	for _, remote := range render.RemoteGateways(cluster) {
 		outbound[remote.Name] = 0
 	}
+
 	for _, reply := range o.Gateways {
 		for name := range reply.Outbound {
 			outbound[name]++
@@ -104,23 +122,32 @@ func (o Observation) GatewayStatus(cluster *v1beta1.NatsCluster) ([]v1beta1.Gate
 			inbound[name] += int32(len(connections))
 		}
 	}
+
 	var members []v1beta1.GatewayStatus
 	var missing []string
 	for _, name := range slices.Sorted(maps.Keys(outbound)) {
 		connected := int(outbound[name]) == len(o.Gateways)
 		members = append(members, v1beta1.GatewayStatus{
-			Name: name, Connected: &connected, Inbound: new(inbound[name]), Outbound: new(outbound[name]),
+			Name:      name,
+			Connected: &connected,
+			Inbound:   new(inbound[name]),
+			Outbound:  new(outbound[name]),
 		})
 		if !connected {
 			missing = append(missing, name)
 		}
 	}
+
 	condition := metav1.Condition{
-		Type: v1beta1.ConditionGatewaysConnected, Status: metav1.ConditionTrue, Reason: v1beta1.ReasonAllMembersReachable,
+		Type:    v1beta1.ConditionGatewaysConnected,
+		Status:  metav1.ConditionTrue,
+		Reason:  v1beta1.ReasonAllMembersReachable,
 		Message: fmt.Sprintf("%d of %d remote members connected", len(members)-len(missing), len(members)),
 	}
+
 	if len(missing) > 0 {
-		condition.Status, condition.Reason = metav1.ConditionFalse, v1beta1.ReasonMembersUnreachable
+		condition.Status = metav1.ConditionFalse
+		condition.Reason = v1beta1.ReasonMembersUnreachable
 		condition.Message += ". Check the URL, certificate and remotes of " + msgfmt.Names(missing) + "."
 	}
 	return members[:min(len(members), maxMembers)], condition
@@ -137,34 +164,43 @@ func (o Observation) LeafStatus(
 		connected := 0
 		if remote.Denied == "" {
 			perAccount[remote.LocalAccount]++
-			connected = o.serversWith(perAccount[remote.LocalAccount], cmp.Or(remote.LocalAccount, "$G"))
+			connected = o.serversWith(perAccount[remote.LocalAccount], cmp.Or(remote.LocalAccount, sysapi.GlobalAccount))
 		} else {
 			denied = append(denied, remote.Denied)
 		}
+
 		if connected < servers {
 			missing = append(missing, remote.Connection.String())
 		}
+
 		entries = append(entries, v1beta1.LeafRemoteStatus{
-			ConnectionNamespace: remote.Connection.Namespace, ConnectionName: remote.Connection.Name,
-			Connected: new(int32(connected)), Account: hubAccount(remote.Credentials),
+			ConnectionNamespace: remote.Connection.Namespace,
+			ConnectionName:      remote.Connection.Name,
+			Connected:           new(int32(connected)),
+			Account:             hubAccount(remote.Credentials),
 		})
 	}
+
 	condition := metav1.Condition{
-		Type: v1beta1.ConditionLeafnodesConnected, Status: metav1.ConditionFalse,
+		Type:    v1beta1.ConditionLeafnodesConnected,
+		Status:  metav1.ConditionFalse,
 		Message: fmt.Sprintf("%d of %d remotes connected on every server", len(remotes)-len(missing), len(remotes)),
 	}
+
 	switch {
 	case len(remotes) == 0:
 		return nil, unknown(condition.Type, "The remotes could not be resolved. See the Progressing condition.")
 	case len(denied) > 0:
-		condition.Reason, condition.Message = v1beta1.ReasonNoGrant, msgfmt.Reasons(denied)
+		condition.Reason = v1beta1.ReasonNoGrant
+		condition.Message = msgfmt.Reasons(denied)
 	case len(o.Leafs) == 0:
 		return nil, unknown(condition.Type, "No server reported its leaf node connections.")
 	case len(missing) > 0:
 		condition.Reason = v1beta1.ReasonRemotesDisconnected
 		condition.Message += ". Check the URL, CA and credentials of NatsConnection " + msgfmt.Names(missing) + "."
 	default:
-		condition.Status, condition.Reason = metav1.ConditionTrue, v1beta1.ReasonAllRemotesConnected
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = v1beta1.ReasonAllRemotesConnected
 	}
 	return entries, condition
 }
@@ -181,6 +217,9 @@ func (o Observation) serversWith(connections int, account string) int {
 	return servers
 }
 
+// publicKeyLength is the length of an encoded public NKey.
+const publicKeyLength = 56
+
 // hubAccount returns the account of the user in a credentials file, or "".
 func hubAccount(credentials []byte) string {
 	token, _ := jwt.ParseDecoratedJWT(credentials) // an empty token fails below
@@ -188,11 +227,14 @@ func hubAccount(credentials []byte) string {
 	if err != nil {
 		return ""
 	}
-	return msgfmt.Truncate(cmp.Or(user.IssuerAccount, user.Issuer), 56)
+	return msgfmt.Truncate(cmp.Or(user.IssuerAccount, user.Issuer), publicKeyLength)
 }
 
 func unknown(kind, message string) metav1.Condition {
 	return metav1.Condition{
-		Type: kind, Status: metav1.ConditionUnknown, Reason: v1beta1.ReasonObservationFailed, Message: message,
+		Type:    kind,
+		Status:  metav1.ConditionUnknown,
+		Reason:  v1beta1.ReasonObservationFailed,
+		Message: message,
 	}
 }

@@ -18,9 +18,14 @@ import (
 // Supercluster returns what is known about the other members of the cluster's supercluster.
 func Supercluster(cluster *v1beta1.NatsCluster, resolved Resolved, observed Observation) workload.Supercluster {
 	s := workload.Supercluster{
-		Name: cluster.Name, UID: string(cluster.UID), Neighbors: resolved.Neighbors, Replies: observed.Members,
-		Namespace: cluster.Namespace, Consent: cluster.Annotations[v1beta1.AnnotationForceMetaGroupChange],
+		Name:      cluster.Name,
+		UID:       string(cluster.UID),
+		Neighbors: resolved.Neighbors,
+		Replies:   observed.Members,
+		Namespace: cluster.Namespace,
+		Consent:   cluster.Annotations[v1beta1.AnnotationForceMetaGroupChange],
 	}
+
 	for _, reply := range observed.Gateways {
 		s.Connected = slices.AppendSeq(s.Connected, maps.Keys(reply.Outbound))
 	}
@@ -32,15 +37,17 @@ func Supercluster(cluster *v1beta1.NatsCluster, resolved Resolved, observed Obse
 func observeMembers(
 	ctx context.Context, api API, spec v1beta1.NatsClusterSpec, responding int,
 ) map[string]workload.Member {
-	system, is := api.(interface {
+	system, ok := api.(interface {
 		DescribeAll(context.Context) []sysapi.Description
 	})
-	if !is || spec.JetStream == nil || responding >= int(spec.Replicas) {
+	if !ok || spec.JetStream == nil || responding >= int(spec.Replicas) {
 		return nil
 	}
+
 	members := map[string]workload.Member{}
 	for _, reply := range system.DescribeAll(ctx) {
-		server, meta := reply.Server, reply.Jsz.Meta
+		server := reply.Server
+		meta := reply.Jsz.Meta
 		other := func(peer monitorapi.Peer) bool { return peer.Name != server.Name }
 		// A server with an empty log lists only itself. One that is recovering its data lists nothing.
 		joined := server.JetStream && (meta == nil || meta.Leader != "" || slices.ContainsFunc(meta.Replicas, other))
@@ -52,14 +59,17 @@ func observeMembers(
 	return members
 }
 
+// neighbors returns the other NatsClusters in the namespace that have a gateway, if this one has one.
 func (r Resolver) neighbors(ctx context.Context) (map[string]*v1beta1.NatsCluster, wait.Wait) {
 	if r.Cluster.Spec.Gateway == nil {
 		return nil, wait.Wait{}
 	}
+
 	var list v1beta1.NatsClusterList
 	if err := r.Client.List(ctx, &list, client.InNamespace(r.Cluster.Namespace)); err != nil {
 		return nil, observe.GateObserved.Closedf("Cannot list the NatsClusters of the namespace: %v", err)
 	}
+
 	found := map[string]*v1beta1.NatsCluster{}
 	for _, cluster := range list.Items {
 		if cluster.Spec.Gateway != nil && cluster.Name != r.Cluster.Name {

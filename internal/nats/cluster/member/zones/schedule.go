@@ -20,7 +20,8 @@ import (
 // is worth a restart, so an existing server keeps what it has.
 func Schedule(out render.Output, snap observe.Snapshot) {
 	for _, wanted := range out.Servers {
-		server, template := snap.Known().Get(wanted.Name), &wanted.StatefulSet.Spec.Template
+		server := snap.Known().Get(wanted.Name)
+		template := &wanted.StatefulSet.Spec.Template
 		if len(template.Spec.TopologySpreadConstraints) == 0 {
 			template.Spec.TopologySpreadConstraints = preference(snap.Cluster, server, wanted)
 		}
@@ -37,6 +38,7 @@ func preference(c *v1beta1.NatsCluster, server observe.Server, wanted render.Ser
 			return equality.Semantic.DeepDerivative(render.PreferZones(c.Name, has.TopologyKey), has)
 		})
 	}
+
 	spread := render.PreferZones(c.Name, cmp.Or(c.Spec.Zones.NodeLabel, corev1.LabelTopologyZone))
 	if spare := c.Status.SpareServer; spare != "" {
 		spread.LabelSelector.MatchExpressions = []metav1.LabelSelectorRequirement{
@@ -65,33 +67,47 @@ func templateOf(server observe.Server) *corev1.PodTemplateSpec {
 
 // confinement returns the requirements for the server's Node. They are set for a server without a volume, and are
 // reconsidered only if its Pod cannot be scheduled.
-func confinement(snap observe.Snapshot, server observe.Server) (required []corev1.NodeSelectorRequirement) {
+func confinement(snap observe.Snapshot, server observe.Server) []corev1.NodeSelectorRequirement {
 	live := templateOf(server)
+	var required []corev1.NodeSelectorRequirement
 	if live != nil {
 		_ = json.Unmarshal([]byte(live.Annotations[v1beta1.AnnotationZone]), &required) // most servers have none
 	}
-	if live == nil && server.PVC == nil || required != nil && server.Pod != nil && pods.Unschedulable(server.Pod) {
+
+	isNew := live == nil && server.PVC == nil
+	isUnschedulable := required != nil && server.Pod != nil && pods.Unschedulable(server.Pod)
+	if isNew || isUnschedulable {
 		return vacancy(snap, server.Name)
 	}
 	return required
 }
 
+// unnamedZone stands for a zone that no server or stream names. It is not a valid label value.
+const unnamedZone = "any other"
+
 // vacancy returns the zones in which the streams need the named server, or nil if the other servers are enough.
 func vacancy(snap observe.Snapshot, name string) []corev1.NodeSelectorRequirement {
-	spec, staying := snap.Cluster.Spec.Zones, zonesBeside(snap, name)
+	spec := snap.Cluster.Spec.Zones
+	staying := zonesBeside(snap, name)
 	fits := func(added ...string) bool {
 		return len(Misfits(snap.Settled, snap.Known().Names(), slices.Concat(staying, added), spec.Spreads())) == 0
 	}
+
 	unknown := spec.Spreads() && !snap.Settled.Known && !snap.NeverReady()
-	if spec.NodeLabel == "" || len(staying) == 0 || fits() && !unknown {
+	if spec.NodeLabel == "" || len(staying) == 0 || (fits() && !unknown) {
 		return nil
 	}
+
+	// If a new zone would not help, the streams' tags name the zones that they need.
 	seen := lists.Map(snap.Cluster.Status.Servers, func(server v1beta1.ServerStatus) string { return server.Zone })
-	if named := lists.Filter(seen, func(zone string) bool { return fits(zone) }); len(named) > 0 && !fits("any other") {
+	named := lists.Filter(seen, func(zone string) bool { return fits(zone) })
+	if len(named) > 0 && !fits(unnamedZone) {
 		return []corev1.NodeSelectorRequirement{
 			{Key: spec.NodeLabel, Operator: corev1.NodeSelectorOpIn, Values: lists.Unique(named)},
 		}
 	}
+
+	// Otherwise any zone will do, except those in which another server would not help.
 	full := lists.Filter(staying, func(zone string) bool { return unknown || !fits(zone) })
 	return []corev1.NodeSelectorRequirement{
 		{Key: spec.NodeLabel, Operator: corev1.NodeSelectorOpExists},
@@ -100,13 +116,15 @@ func vacancy(snap observe.Snapshot, name string) []corev1.NodeSelectorRequiremen
 }
 
 // zonesBeside returns the known zone of each other server that stays. That excludes the one that a spare stands in for.
-func zonesBeside(snap observe.Snapshot, name string) (zones []string) {
+func zonesBeside(snap observe.Snapshot, name string) []string {
+	var zones []string
 	for _, server := range snap.Known() {
 		zone := recorded(server, v1beta1.AnnotationZone)
 		if zone != "" && server.Name != name && server.Ordinal < int(snap.Cluster.Spec.Replicas) {
 			zones = append(zones, zone)
 		}
 	}
+
 	if i := slices.Index(zones, snap.Cluster.Status.SpareZone); i >= 0 && name == render.SpareName(snap.Cluster) {
 		return slices.Delete(zones, i, i+1)
 	}
@@ -124,6 +142,8 @@ func confine(template *corev1.PodTemplateSpec, required []corev1.NodeSelectorReq
 	for i, term := range selector.NodeSelectorTerms {
 		selector.NodeSelectorTerms[i].MatchExpressions = slices.Concat(term.MatchExpressions, required)
 	}
-	template.Spec.Affinity, affinity.NodeAffinity = affinity, nodes
+
 	nodes.RequiredDuringSchedulingIgnoredDuringExecution = selector
+	affinity.NodeAffinity = nodes
+	template.Spec.Affinity = affinity
 }

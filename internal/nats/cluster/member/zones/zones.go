@@ -7,6 +7,7 @@ package zones
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -43,11 +44,14 @@ type Result struct {
 
 // Read returns the zones. After spec.zones is removed, servers keep theirs until no possible meta leader needs them.
 func Read(ctx context.Context, live client.Reader, snap observe.Snapshot) Result {
-	label, servers := snap.Cluster.Spec.Zones.NodeLabel, snap.Known()
+	label := snap.Cluster.Spec.Zones.NodeLabel
+	servers := snap.Known()
 	if label == "" && !Enforced(snap.Settled) && !slices.ContainsFunc(servers, spreads) {
 		return Result{}
 	}
-	found, waits := make([]string, len(servers)), make([]wait.Wait, len(servers))
+
+	found := make([]string, len(servers))
+	waits := make([]wait.Wait, len(servers))
 	observe.Concurrently(ctx, len(servers), func(i int) {
 		if label != "" && pods.NodeName(servers[i].Pod) != "" {
 			found[i], waits[i] = readNode(ctx, live, servers[i], label)
@@ -71,6 +75,7 @@ func readNode(ctx context.Context, live client.Reader, server observe.Server, la
 		wait.Do("Label the Node with its zone"), wait.EditSpec("Or correct or remove spec.zones"))
 }
 
+// recorded returns an annotation of the server's ConfigMap, or "".
 func recorded(server observe.Server, annotation string) string {
 	return ptr.Deref(server.ConfigMap, corev1.ConfigMap{}).Annotations[annotation]
 }
@@ -81,10 +86,13 @@ func spreads(server observe.Server) bool {
 
 // AwaitsTags reports whether it is too early to spread replicas, because NATS would exclude a running server.
 func AwaitsTags(snap observe.Snapshot) bool {
-	return !snap.NeverReady() && !Enforced(snap.Settled) && !slices.ContainsFunc(snap.Known(), spreads) &&
-		slices.ContainsFunc(snap.Known().Existing(), func(server observe.Server) bool {
-			return server.Ordinal < render.Size(snap.Cluster) && snap.Settled.Servers[server.Name].Zone == ""
-		})
+	alreadySpreads := Enforced(snap.Settled) || slices.ContainsFunc(snap.Known(), spreads)
+	if snap.NeverReady() || alreadySpreads {
+		return false
+	}
+	return slices.ContainsFunc(snap.Known().Existing(), func(server observe.Server) bool {
+		return server.Ordinal < render.Size(snap.Cluster) && snap.Settled.Servers[server.Name].Zone == ""
+	})
 }
 
 // Enforced reports whether a server would spread replicas if it were the meta leader.
@@ -104,6 +112,7 @@ func (r Result) Check(snap observe.Snapshot) wait.Wait {
 	if spec.NodeLabel == "" || snap.NeverReady() || accepted(snap) {
 		return wait.Wait{}
 	}
+
 	var zones []string
 	revert := wait.EditSpec("Or revert spec.zones")
 	for _, server := range snap.Known().Existing() {
@@ -115,16 +124,25 @@ func (r Result) Check(snap observe.Snapshot) wait.Wait {
 			zones = append(zones, r.Of[server.Name])
 		}
 	}
+
 	misfits := Misfits(snap.Settled, snap.Known().Names(), zones, spec.Spreads())
-	return step.First(r.Wait, step.GateSupported.If(len(misfits) > 0, TooFew(zones, misfits)).With(Shrink, revert))
+	tooFew := step.GateSupported.If(len(misfits) > 0, TooFew(zones, misfits)).With(Shrink, revert)
+	return step.First(r.Wait, tooFew)
 }
 
 // accepted reports whether a server has the settings. Until one spreads replicas, they are checked whenever possible.
 func accepted(snap observe.Snapshot) bool {
-	spec, complete := snap.Cluster.Spec.Zones, lists.All(snap.Known().Existing().Names(), snap.Reports)
+	spec := snap.Cluster.Spec.Zones
+	complete := lists.All(snap.Known().Existing().Names(), snap.Reports)
 	return slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
-		return recorded(s, v1beta1.AnnotationZoneLabel) == spec.NodeLabel &&
-			(!spec.Spreads() || spreads(s) || !complete && recorded(s, v1beta1.AnnotationZoneSpread) != render.SpreadOff)
+		if recorded(s, v1beta1.AnnotationZoneLabel) != spec.NodeLabel {
+			return false
+		}
+		if !spec.Spreads() || spreads(s) {
+			return true
+		}
+		// A pending spread counts only while it cannot be checked again.
+		return !complete && recorded(s, v1beta1.AnnotationZoneSpread) != render.SpreadOff
 	})
 }
 
@@ -133,19 +151,16 @@ var Shrink = wait.Do("Lower the replica count of these streams, or change their 
 
 // TooFew describes the result of Misfits.
 func TooFew(zones, misfits []string) string {
-	return "the servers in " + msgfmt.Names(
-		lists.Unique(zones),
-	) + " cannot hold all replicas of " + msgfmt.Names(
-		misfits,
-	) +
-		" in the required zones"
+	return fmt.Sprintf("the servers in %s cannot hold all replicas of %s in the required zones",
+		msgfmt.Names(lists.Unique(zones)), msgfmt.Names(misfits))
 }
 
 // Misfits returns the streams on the named servers that NATS could not place, given one server for each entry of zones.
 // If a stream fits, any one of its replicas also has a destination, however the others are placed.
-func Misfits(verdict settled.Verdict, servers, zones []string, spread bool) (names []string) {
+func Misfits(verdict settled.Verdict, servers, zones []string, spread bool) []string {
 	zones = lists.Map(zones, strings.ToLower) // as nats-server does
 	distinct := lists.Count(lists.Unique(zones), func(zone string) bool { return zone != "" })
+	var names []string
 	for _, server := range servers {
 		for _, stream := range verdict.Servers[server].Streams {
 			fits := !spread || stream.Replicas <= distinct
@@ -162,22 +177,28 @@ func Misfits(verdict settled.Verdict, servers, zones []string, spread bool) (nam
 
 // AtRisk returns the sorted streams that have no quorum without one of the zones. The meta group comes first, unless it
 // extends to other clusters. Every server must have reported its streams.
-func (r Result) AtRisk(snap observe.Snapshot) (names []string) {
+func (r Result) AtRisk(snap observe.Snapshot) []string {
 	var all []string
-	zones, sizes := map[string][]string{}, map[string]int{}
+	zones := map[string][]string{}
+	sizes := map[string]int{}
 	for server, process := range snap.Settled.Servers {
 		all = append(all, r.Of[server])
 		for _, stream := range process.Streams {
 			name := stream.Account + "/" + stream.Name
-			zones[name], sizes[name] = append(zones[name], r.Of[server]), max(sizes[name], stream.Replicas)
+			zones[name] = append(zones[name], r.Of[server])
+			sizes[name] = max(sizes[name], stream.Replicas)
 		}
 	}
+
+	var names []string
 	for name, size := range sizes {
 		if !survives(zones[name], size) {
 			names = append(names, name)
 		}
 	}
-	if slices.Sort(names); snap.Cluster.Spec.Gateway == nil && !survives(all, len(all)) {
+
+	slices.Sort(names)
+	if snap.Cluster.Spec.Gateway == nil && !survives(all, len(all)) {
 		return slices.Insert(names, 0, "meta")
 	}
 	return names
@@ -186,6 +207,7 @@ func (r Result) AtRisk(snap observe.Snapshot) (names []string) {
 // survives reports whether a group of the size, with a member for each entry of zones, can lose any zone.
 func survives(zones []string, size int) bool {
 	return lists.All(zones, func(lost string) bool {
-		return 2*lists.Count(zones, func(zone string) bool { return zone != lost }) > size
+		remaining := lists.Count(zones, func(zone string) bool { return zone != lost })
+		return 2*remaining > size // a majority
 	})
 }

@@ -61,7 +61,8 @@ func cluster(t *testing.T, zones string) observe.Snapshot {
 	var servers observe.Servers
 	for i, zone := range zones {
 		server := observe.Server{Name: fmt.Sprint("q-", i), Ordinal: i}
-		if first := rendered(t, c).Servers[0]; zone != '-' {
+		first := rendered(t, c).Servers[0]
+		if zone != '-' {
 			server.StatefulSet, server.ConfigMap = first.StatefulSet, first.ConfigMap
 			server.ConfigMap.Annotations[v1beta1.AnnotationZone] = string(zone)
 		}
@@ -98,7 +99,8 @@ func TestZonePreferenceRestartsNoServer(t *testing.T) {
 		if got := set.Spec.Template.Spec.TopologySpreadConstraints; len(got) != 1 || got[0].TopologyKey != label {
 			t.Errorf("%s: %v", label, got)
 		}
-		if snap.Known()[0].StatefulSet = set; !equality.Semantic.DeepEqual(scheduled(t, snap), set) {
+		snap.Known()[0].StatefulSet = set
+		if !equality.Semantic.DeepEqual(scheduled(t, snap), set) {
 			t.Errorf("%s: the server changes again", label)
 		}
 	}
@@ -133,7 +135,8 @@ func TestNewServerFillsTheVacantZone(t *testing.T) {
 					got = fmt.Sprint(last.Operator, last.Values)
 				}
 			}
-			if snap.Known()[0].StatefulSet = set; got != want {
+			snap.Known()[0].StatefulSet = set
+			if got != want {
 				t.Errorf("%s, %s: got %q, want %q", name, when, got, want)
 			}
 		}

@@ -16,31 +16,37 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
-// restoreStatus adds to the status what an earlier incarnation recorded, and writes it.
+// restoreStatus adds to the status what an earlier NatsCluster of the same name recorded, and writes it.
 func restoreStatus(ctx context.Context, env step.Env, snap observe.Snapshot, shared []client.Object) error {
 	cluster := snap.Cluster
 	inherited := func(object client.Object) bool {
 		return cluster.Status.ObservedGeneration == 0 || env.Applier.Inherited(cluster, object)
 	}
+
 	next := restored(cluster, snap.Known(), inherited)
-	if slices.ContainsFunc(shared, func(object client.Object) bool {
+	inheritsShared := slices.ContainsFunc(shared, func(object client.Object) bool {
 		return observe.Owns(env.Applier.OwnerID, cluster, object) && inherited(object)
-	}) {
+	})
+	if inheritsShared {
 		uncached, err := findUncached(ctx, env, cluster)
 		if err != nil {
 			return err
 		}
 		next.Inventory = inventory(cluster, slices.Concat(uncached, shared))
 	}
+
 	if equality.Semantic.DeepEqual(next, cluster.Status) {
 		return nil
 	}
+
 	written := cluster.DeepCopy()
-	if written.Status = next; !env.DryRun {
+	written.Status = next
+	if !env.DryRun {
 		if err := env.Client.Status().Update(ctx, written); err != nil {
 			return fmt.Errorf("restoring the status of %s: %w", cluster.Name, err)
 		}
 	}
+
 	*cluster = *written
 	return nil
 }
@@ -49,14 +55,15 @@ func restoreStatus(ctx context.Context, env step.Env, snap observe.Snapshot, sha
 func inventory(cluster *v1beta1.NatsCluster, found []client.Object) []string {
 	entries := slices.Clone(cluster.Status.Inventory)
 	for _, object := range found {
-		kind, name := object.GetObjectKind().GroupVersionKind().Kind, object.GetName()
+		kind := object.GetObjectKind().GroupVersionKind().Kind
+		name := object.GetName()
 		switch object.(type) {
 		case *corev1.Service:
-			if slices.ContainsFunc([]string{render.Gateway, render.Leafnodes, render.WebSocket, render.MQTT},
-				func(listener string) bool { return name == cluster.Name+"-"+listener }) {
+			listeners := []string{render.Gateway, render.Leafnodes, render.WebSocket, render.MQTT}
+			if slices.ContainsFunc(listeners, func(listener string) bool { return name == cluster.Name+"-"+listener }) {
 				entries = append(entries, "Service/"+name)
 			}
-		case interface{ UnstructuredContent() map[string]any }:
+		case interface{ UnstructuredContent() map[string]any }: // from findUncached
 			if kind != "Secret" || !slices.Contains(generatedSecrets(cluster.Name), name) {
 				entries = append(entries, kind+"/"+name)
 			}
@@ -98,7 +105,9 @@ func restoreVersion(status *v1beta1.NatsClusterStatus, server, version string) {
 	if status.NeverReady != nil || status.ObservedGeneration == 0 {
 		status.NeverReady = new(false)
 	}
-	switch i := slices.IndexFunc(status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server }); {
+
+	i := slices.IndexFunc(status.Servers, func(s v1beta1.ServerStatus) bool { return s.Name == server })
+	switch {
 	case i < 0:
 		status.Servers = append(status.Servers, v1beta1.ServerStatus{Name: server, Version: version, Ready: new(false)})
 	case status.Servers[i].Version == "":
@@ -108,24 +117,31 @@ func restoreVersion(status *v1beta1.NatsClusterStatus, server, version string) {
 
 // restoreRemoval adds the entry unless the journal has one for the server, or another removal would run beside it.
 func restoreRemoval(status *v1beta1.NatsClusterStatus, server string, entry v1beta1.RemovalStatus) {
-	if entry.Name = server; removal.Find(status.Removals, server) == nil &&
-		(entry.Phase == v1beta1.RemovalRequested || removal.Active(status.Removals) == nil) {
+	entry.Name = server
+	isJournalled := removal.Find(status.Removals, server) != nil
+	wouldOverlap := entry.Phase != v1beta1.RemovalRequested && removal.Active(status.Removals) != nil
+	if !isJournalled && !wouldOverlap {
 		status.Removals = append(status.Removals, entry)
 	}
 }
 
 // nextHistory returns the server's records after the observation.
 func nextHistory(snap observe.Snapshot, server observe.Server) observe.History {
-	cluster, next := snap.Cluster, server.History()
+	cluster := snap.Cluster
+	next := server.History()
 	process, answers := snap.Settled.Servers[server.Name]
 	if answers && server.StatefulSet != nil && !snap.NeverReady() {
 		next.Version = process.Version
 	}
-	next.Minors, next.Accounts = nextMinors(cluster, server, next), nextAccounts(snap, server)
+
+	next.Minors = nextMinors(cluster, server, next)
+	next.Accounts = nextAccounts(snap, server)
 	if entry := removal.Find(cluster.Status.Removals, server.Name); entry != nil || !server.Removed() {
 		next.Removal = entry
 	}
-	next.Spare, next.Writer = cluster.Status.SpareServer == server.Name, ""
+
+	next.Spare = cluster.Status.SpareServer == server.Name
+	next.Writer = ""
 	if next.Spare || next.Removal != nil {
 		next.Writer = cluster.UID
 	}
@@ -140,16 +156,20 @@ func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
 	if _, isPVC := server.HistoryHolder().(*corev1.PersistentVolumeClaim); !isPVC || snap.Cluster.Spec.Auth != nil {
 		return nil
 	}
+
 	accounts := server.History().Accounts
 	process, answers := snap.Settled.Servers[server.Name]
-	if answers && process.Health.Unlisted == "" && server.WithoutSidecars().NotServing() == "" {
+	isComplete := answers && process.Health.Unlisted == "" && server.WithoutSidecars().NotServing() == ""
+	if isComplete {
 		accounts = nil
 	}
+
 	for _, stream := range process.Streams {
 		if !stream.Memory {
 			accounts = append(accounts, stream.Account)
 		}
 	}
+
 	slices.Sort(accounts)
 	accounts = slices.Compact(accounts)
 	return accounts[:min(len(accounts), maxAccounts)]
@@ -157,8 +177,10 @@ func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
 
 // nextMinors returns the minor versions that the server may have run without reporting them.
 func nextMinors(cluster *v1beta1.NatsCluster, server observe.Server, history observe.History) []string {
-	switch rollout := cluster.Status.Rollout; {
-	case history.Version == "", server.NotReady() == "" && server.ImageTag() == history.Version:
+	rollout := cluster.Status.Rollout
+	versionConfirmed := server.NotReady() == "" && server.ImageTag() == history.Version
+	switch {
+	case history.Version == "" || versionConfirmed:
 		return nil
 	case rollout != nil && len(rollout.Minors) > 1:
 		return rollout.Minors

@@ -50,26 +50,32 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outco
 	if !known {
 		return outcome.Continue()
 	}
+
 	// Taking back half of what the garbage collector is deleting could leave running servers without their CA.
-	if !env.DryRun && slices.ContainsFunc(servers, func(s observe.Server) bool {
+	beingCollected := func(s observe.Server) bool {
 		return s.OtherSet != nil && env.Applier.Identity(cluster).Relation(cluster, s.OtherSet) == owner.Orphaned
-	}) {
+	}
+	if !env.DryRun && slices.ContainsFunc(servers, beingCollected) {
 		return outcome.Blocked(step.WhenBusy, gateCollected.Closed(
 			"Waiting for Kubernetes to delete the StatefulSets of the previous NatsCluster with this name.").With(
 			wait.Do("Check their finalizers", "kubectl", "get", "statefulset", "-n", cluster.Namespace,
 				"-l", v1beta1.LabelCluster+"="+cluster.Name, "-o", "yaml")))
 	}
+
 	shared, err := list(ctx, env.Client, cluster, sharedKinds()...)
-	if err == nil {
-		err = restoreStatus(ctx, env, snap, shared)
+	if err != nil {
+		return step.Fail(cluster, err)
 	}
-	if err == nil && !env.DryRun {
-		err = takeBack(ctx, env, cluster, append(serverObjects(servers), shared...))
+	if err := restoreStatus(ctx, env, snap, shared); err != nil {
+		return step.Fail(cluster, err)
 	}
-	if err == nil {
-		err = updateVolumes(ctx, env, snap)
+	if !env.DryRun {
+		objects := append(serverObjects(servers), shared...)
+		if err := takeBack(ctx, env, cluster, objects); err != nil {
+			return step.Fail(cluster, err)
+		}
 	}
-	return step.Fail(cluster, err)
+	return step.Fail(cluster, updateVolumes(ctx, env, snap))
 }
 
 func sharedKinds() []client.ObjectList {
@@ -78,7 +84,8 @@ func sharedKinds() []client.ObjectList {
 	}
 }
 
-func serverObjects(servers observe.Servers) (objects []client.Object) {
+func serverObjects(servers observe.Servers) []client.Object {
+	var objects []client.Object
 	for _, server := range servers {
 		if server.ConfigMap != nil {
 			objects = append(objects, server.ConfigMap)
@@ -93,7 +100,8 @@ func serverObjects(servers observe.Servers) (objects []client.Object) {
 // list returns the objects of the given kinds that have the cluster's label.
 func list(
 	ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, kinds ...client.ObjectList,
-) (objects []client.Object, _ error) {
+) ([]client.Object, error) {
+	var objects []client.Object
 	for _, kind := range kinds {
 		err := reader.List(ctx, kind, client.InNamespace(cluster.Namespace),
 			client.MatchingLabels{v1beta1.LabelCluster: cluster.Name})
@@ -105,16 +113,19 @@ func list(
 	return objects, nil
 }
 
+// takeBack makes the cluster the controller of those objects that an earlier NatsCluster of the same name left.
 func takeBack(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, objects []client.Object) error {
 	var errs []error
 	taken := 0
 	for _, object := range objects {
 		orphan := !metav1.IsControlledBy(object, cluster)
 		controlled, err := env.Applier.Reclaim(ctx, cluster, object)
-		if errs = append(errs, client.IgnoreNotFound(err)); orphan && controlled {
+		errs = append(errs, client.IgnoreNotFound(err))
+		if orphan && controlled {
 			taken++
 		}
 	}
+
 	if taken > 0 {
 		env.Events.Action(cluster, nil, "Reclaimed", "Reclaim",
 			fmt.Sprintf("Took back %d of the objects of an earlier NatsCluster with this name", taken))
@@ -132,17 +143,20 @@ func generatedSecrets(cluster string) []string {
 }
 
 // findUncached returns the cluster's objects of the kinds that are not cached, by trying every name that they can have.
-func findUncached(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (found []client.Object, _ error) {
-	name := cluster.Name + "-"
-	for kind, names := range map[schema.GroupVersionKind][]string{
+func findUncached(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) ([]client.Object, error) {
+	prefix := cluster.Name + "-"
+	candidates := map[schema.GroupVersionKind][]string{
 		corev1.SchemeGroupVersion.WithKind("Secret"): append(generatedSecrets(cluster.Name),
 			render.ExtraSecretName(cluster.Name), render.LeafSecretName(cluster), render.AccountsSecretName(cluster.Name)),
 		render.CertificateKind: {
-			name + render.Client, name + render.Routes, name + render.Gateway, name + render.Leafnodes,
-			name + render.WebSocket, name + render.MQTT,
+			prefix + render.Client, prefix + render.Routes, prefix + render.Gateway, prefix + render.Leafnodes,
+			prefix + render.WebSocket, prefix + render.MQTT,
 		},
 		render.PodMonitorKind: {cluster.Name},
-	} {
+	}
+
+	var found []client.Object
+	for kind, names := range candidates {
 		for _, name := range names {
 			object := &unstructured.Unstructured{}
 			object.SetGroupVersionKind(kind)
@@ -167,20 +181,23 @@ func Orphan(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) err
 	if err != nil {
 		return err
 	}
+
 	objects, err := list(ctx, env.Live, cluster,
 		append(sharedKinds(), &corev1.ConfigMapList{}, &appsv1.StatefulSetList{})...)
 	if err != nil {
 		return err
 	}
+
 	for _, object := range slices.Concat(uncached, objects) {
 		if !metav1.IsControlledBy(object, cluster) {
 			continue
 		}
-		if _, err := apply.Patch(ctx, env.Client, object, func(next client.Object) {
+		_, err := apply.Patch(ctx, env.Client, object, func(next client.Object) {
 			env.Applier.Identity(cluster).Mark(next)
 			next.SetOwnerReferences(slices.DeleteFunc(next.GetOwnerReferences(),
 				func(reference metav1.OwnerReference) bool { return reference.UID == cluster.UID }))
-		}, fieldOwner(env)); client.IgnoreNotFound(err) != nil {
+		}, fieldOwner(env))
+		if client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("releasing %s: %w", object.GetName(), err)
 		}
 	}

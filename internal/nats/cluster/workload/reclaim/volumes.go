@@ -25,20 +25,25 @@ import (
 
 // updateVolumes adopts the PVCs that a user hands over, and writes the marker and the records of each server.
 func updateVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) error {
-	cluster, servers := snap.Cluster, snap.Known()
+	cluster := snap.Cluster
+	servers := snap.Known()
 	if cluster.Spec.JetStream == nil {
 		return nil
 	}
+
 	var errs []error
 	for i := range servers {
 		server := &servers[i]
-		if server.OtherPVC != nil && requested(cluster, server.OtherPVC) {
-			server.PVC, server.OtherPVC = server.OtherPVC, nil
+		if server.OtherPVC != nil && adoptionRequested(cluster, server.OtherPVC) {
+			server.PVC = server.OtherPVC
+			server.OtherPVC = nil
 		}
+
 		holder := server.HistoryHolder()
 		if holder == nil || holder.GetDeletionTimestamp() != nil {
 			continue
 		}
+
 		err := update(ctx, env, snap, *server, holder)
 		if !apierrors.IsConflict(err) || len(cluster.Status.Removals) > 0 { // other records can wait for the next reconcile
 			errs = append(errs, client.IgnoreNotFound(err))
@@ -47,7 +52,7 @@ func updateVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) err
 	return errors.Join(errs...)
 }
 
-func requested(cluster *v1beta1.NatsCluster, object client.Object) bool {
+func adoptionRequested(cluster *v1beta1.NatsCluster, object client.Object) bool {
 	return consent.Consent{
 		On: object, Key: owner.AnnotationAdopt, Token: v1beta1.KindNatsCluster + "/" + cluster.Name,
 	}.Given()
@@ -57,8 +62,9 @@ func requested(cluster *v1beta1.NatsCluster, object client.Object) bool {
 func update(
 	ctx context.Context, env step.Env, snap observe.Snapshot, server observe.Server, holder client.Object,
 ) error {
-	cluster, before := snap.Cluster, holder.DeepCopyObject().(client.Object)
-	adopt := requested(cluster, holder)
+	cluster := snap.Cluster
+	before := holder.DeepCopyObject().(client.Object)
+	adopt := adoptionRequested(cluster, holder)
 	history := nextHistory(snap, server)
 	annotations := map[string]string{}
 	if _, isPVC := holder.(*corev1.PersistentVolumeClaim); isPVC {
@@ -67,18 +73,22 @@ func update(
 		maps.Copy(annotations, describeStore(server))
 		env.Applier.Identity(cluster).Mark(holder)
 	}
+
 	if adopt {
 		holder.SetLabels(podspec.Overlay(holder.GetLabels(),
 			map[string]string{v1beta1.LabelCluster: cluster.Name, v1beta1.LabelServer: server.Name}))
 	}
+
 	text, _ := json.Marshal(history) // it has only strings, booleans and times
 	if string(text) != "{}" || holder.GetAnnotations()[v1beta1.AnnotationHistory] != "" {
 		annotations[v1beta1.AnnotationHistory] = string(text)
 	}
+
 	holder.SetAnnotations(podspec.Overlay(holder.GetAnnotations(), annotations))
 	if env.DryRun || maps.Equal(before.GetAnnotations(), holder.GetAnnotations()) {
 		return nil
 	}
+
 	written, err := apply.Patch(ctx, env.Client, before, func(next client.Object) {
 		next.SetLabels(holder.GetLabels())
 		next.SetAnnotations(holder.GetAnnotations())
@@ -86,6 +96,7 @@ func update(
 	if err != nil {
 		return fmt.Errorf("recording the history of %s: %w", server.Name, err)
 	}
+
 	holder.SetResourceVersion(written.GetResourceVersion())
 	if adopt {
 		env.Events.Action(cluster, holder, "Adopted", "Adopt", "Adopted PVC "+holder.GetName())
@@ -96,20 +107,25 @@ func update(
 // hasUnknownContent reports whether the server's PVC is adopted, or was retained and has lost its marker. A restore
 // tool may have yet to fill it.
 func hasUnknownContent(cluster *v1beta1.NatsCluster, server observe.Server) bool {
-	return server.History().Adopted || requested(cluster, server.PVC) ||
-		server.PVC.Annotations[owner.Annotation] == "" && server.StatefulSet == nil &&
-			server.Retained(cluster.CreationTimestamp.Time)
+	lostMarker := server.PVC.Annotations[owner.Annotation] == "" && server.StatefulSet == nil &&
+		server.Retained(cluster.CreationTimestamp.Time)
+	return server.History().Adopted || adoptionRequested(cluster, server.PVC) || lostMarker
 }
 
 // describe returns the annotations that the server's PVC lacks. version is the one that it runs now.
 func describe(servers observe.Servers, server observe.Server, version string) map[string]string {
-	has, add := server.PVC.Annotations, map[string]string{}
-	if ran := server.History().Version; observe.NewerMinor(ran, version) &&
-		!observe.NewerMinor(has[v1beta1.AnnotationDowngradedFrom], version) {
+	has := server.PVC.Annotations
+	add := map[string]string{}
+	ran := server.History().Version
+	downgradeRecorded := observe.NewerMinor(has[v1beta1.AnnotationDowngradedFrom], version)
+	if observe.NewerMinor(ran, version) && !downgradeRecorded {
 		add[v1beta1.AnnotationDowngradedFrom] = observe.Minor(ran)
 	}
+	if has[owner.Annotation] != "" {
+		return add // the other annotations were written together with the marker
+	}
+
 	switch {
-	case has[owner.Annotation] != "":
 	case server.StatefulSet != nil: // a PVC that the StatefulSet did not create lacks the annotations of its template
 		for _, key := range []string{v1beta1.AnnotationStandalone, v1beta1.AnnotationSystemAccount} {
 			if value := server.StatefulSet.Spec.VolumeClaimTemplates[0].Annotations[key]; value != "" && has[key] == "" {
@@ -141,19 +157,26 @@ func describeStore(server observe.Server) map[string]string {
 
 // forgetRefusal corrects the annotations of a volume that has been refilled since it was refused.
 func forgetRefusal(server observe.Server) map[string]string {
+	if server.ConfigMap == nil {
+		return nil
+	}
+
 	var config struct {
 		SystemAccount string    `json:"system_account"`
 		Cluster       *struct{} `json:"cluster"`
 	}
-	if server.ConfigMap == nil || json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) != nil ||
-		config.Cluster == nil {
+
+	err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config)
+	if err != nil || config.Cluster == nil {
 		return nil
 	}
+
 	actual := map[string]string{v1beta1.AnnotationStandalone: "", v1beta1.AnnotationSystemAccount: config.SystemAccount}
 	maps.DeleteFunc(actual, func(key, value string) bool { return server.PVC.Annotations[key] == value })
 	return actual
 }
 
+// hasOnePVC reports whether no server but the first has a PVC.
 func hasOnePVC(servers observe.Servers) bool {
 	return !slices.ContainsFunc(servers, func(s observe.Server) bool {
 		return s.Ordinal > 0 && (s.PVC != nil || s.OtherPVC != nil)

@@ -37,10 +37,12 @@ func undersized(cluster *v1beta1.NatsCluster, servers observe.Servers) (size res
 	if cluster.Spec.JetStream == nil || cluster.Spec.JetStream.VolumeClaimTemplate == nil {
 		return size, nil
 	}
+
 	size = *cluster.Spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests.Storage()
 	for _, server := range servers {
-		if server.Ordinal < int(cluster.Spec.Replicas) && server.PVC != nil && !server.PVCTerminating() &&
-			server.PVC.Status.Phase == corev1.ClaimBound && !pvcs.HasCapacity(server.PVC, size) {
+		isPlanned := server.Ordinal < int(cluster.Spec.Replicas)
+		isBound := server.PVC != nil && !server.PVCTerminating() && server.PVC.Status.Phase == corev1.ClaimBound
+		if isPlanned && isBound && !pvcs.HasCapacity(server.PVC, size) {
 			found = append(found, server)
 		}
 	}
@@ -69,11 +71,15 @@ func Run(
 	if err := syncMetadata(ctx, env, snap); err != nil {
 		return Expansion{}, step.Fail(snap.Cluster, err)
 	}
-	cluster, result := snap.Cluster, Expansion{Outdated: workload.KeepVolumes(rendered, snap.Known())}
+
+	cluster := snap.Cluster
+	result := Expansion{Outdated: workload.KeepVolumes(rendered, snap.Known())}
 	canReplace := len(result.Outdated) == 0 && removal.CannotReplace(cluster, rendered) == ""
-	size, found := undersized(cluster, slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
+	keepingVolume := slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
 		return slices.Contains(result.Outdated, s.Name)
-	}))
+	})
+
+	size, found := undersized(cluster, keepingVolume)
 	for _, server := range found {
 		pvc := server.PVC
 		if pvc.Spec.Resources.Requests.Storage().Cmp(size) < 0 {
@@ -92,6 +98,7 @@ func Run(
 			env.Events.Action(cluster, pvc, "VolumeExpanding", "Expand",
 				fmt.Sprintf("Expanding PVC %s to %s", pvc.Name, &size))
 		}
+
 		if stage, infeasible := pvcs.ResizeProgress(pvc); infeasible {
 			result.Refused = append(result.Refused, "PVC "+pvc.Name+": "+stage)
 		} else {
@@ -103,7 +110,7 @@ func Run(
 
 // WillFinish reports whether PVCs are growing and all of them can.
 func (e Expansion) WillFinish() bool {
-	return len(e.InProgress) > 0 && len(e.Refused)+len(e.Outdated) == 0
+	return len(e.InProgress) > 0 && len(e.Refused) == 0 && len(e.Outdated) == 0
 }
 
 var (

@@ -33,7 +33,8 @@ func storesOf(server observe.Server, verdict settled.Verdict) (memory, file stor
 	memory = store{Store: process.Memory, field: "maxMemoryStore", medium: "memory limit"}
 	file = store{Store: process.File, field: "maxFileStore", medium: "volume"}
 	if server.Pod != nil {
-		memory.capacity, file.capacity = limitsOf(server.Pod.Spec).Memory().Value(), volumeSize(server)
+		memory.capacity = limitsOf(server.Pod.Spec).Memory().Value()
+		file.capacity = volumeSize(server)
 	}
 	return memory, file
 }
@@ -59,6 +60,7 @@ func volumeSize(server observe.Server) int64 {
 		}
 		return size
 	}
+
 	if server.PVC == nil {
 		return 0
 	}
@@ -93,10 +95,13 @@ func CheckLimits(
 		if blocker := file.checkUsage(server.Name, wanted.MaxFileStore); blocker.Blocks() {
 			return blocker
 		}
+
+		// The Pod has a memory limit that neither the spec nor its template sets.
 		injected := spec.Resources.Limits.Memory().IsZero() && memory.capacity > 0 &&
 			limitsOf(server.StatefulSet.Spec.Template.Spec).Memory().IsZero()
-		if limit := wanted.MaxMemoryStore; injected && limit != nil && memory.Limit > 0 &&
-			limit.Value() > max(memory.capacity, memory.Limit) {
+		limit := wanted.MaxMemoryStore
+		raisedTooFar := limit != nil && memory.Limit > 0 && limit.Value() > max(memory.capacity, memory.Limit)
+		if injected && raisedTooFar {
 			return step.GateSupported.Closedf("maxMemoryStore would be %s, but a LimitRange or admission webhook limits "+
 				"the memory of %s to %s", limit, server.Name, format(memory.capacity)).With(
 				wait.EditSpec("Lower it, or set spec.resources.limits.memory"))
@@ -107,16 +112,22 @@ func CheckLimits(
 
 // checkUsage blocks lowering the limit so far that the server could not recover its streams after a restart.
 func (s store) checkUsage(server string, limit *resource.Quantity) wait.Wait {
-	if limit == nil || limit.Value() >= min(s.Limit, max(s.Used, s.Reserved, s.Accounts)) {
+	needed := max(s.Used, s.Reserved, s.Accounts)
+	if limit == nil || limit.Value() >= s.Limit || limit.Value() >= needed {
 		return wait.Wait{}
 	}
-	usage, remedy := "stores "+format(s.Used), "delete messages"
+
+	usage := "stores " + format(s.Used)
+	remedy := "delete messages"
 	if s.Reserved > s.Used {
-		usage, remedy = "has reserved "+format(s.Reserved)+" for streams", "lower the streams' max_bytes"
+		usage = "has reserved " + format(s.Reserved) + " for streams"
+		remedy = "lower the streams' max_bytes"
 	}
 	if s.Accounts > max(s.Used, s.Reserved) {
-		usage, remedy = "needs "+format(s.Accounts)+" for the limits of its accounts to start", "lower those limits"
+		usage = "needs " + format(s.Accounts) + " for the limits of its accounts to start"
+		remedy = "lower those limits"
 	}
+
 	return step.GateUsage.Closedf("%s would be %s, but %s %s", s.field, limit, server, usage).With(wait.EditSpec(
 		fmt.Sprintf("Raise spec.jetstream.limits.%s or the %s that it defaults from, or %s", s.field, s.medium, remedy)))
 }
@@ -129,26 +140,28 @@ const (
 
 // Pressure returns the StoragePressure condition, or nil if it does not apply. previous may be nil.
 func Pressure(servers observe.Servers, verdict settled.Verdict, previous *metav1.Condition) *metav1.Condition {
-	is := func(status metav1.ConditionStatus, reason, message string) *metav1.Condition {
+	condition := func(status metav1.ConditionStatus, reason, message string) *metav1.Condition {
 		return &metav1.Condition{Type: v1beta1.ConditionStoragePressure, Status: status, Reason: reason, Message: message}
 	}
+
 	threshold := raiseAt
 	if previous != nil && previous.Reason == v1beta1.ReasonAlmostFull {
 		threshold = clearAt
 	}
+
 	full, overcommitted := findPressure(servers, verdict, threshold)
 	switch {
 	case len(verdict.WriteFailed) > 0:
-		return is(metav1.ConditionTrue, v1beta1.ReasonWriteFailed, verdict.Message+
+		return condition(metav1.ConditionTrue, v1beta1.ReasonWriteFailed, verdict.Message+
 			". Free space or expand the volume, then delete the Pod to clear the error. Without a PVC, that loses its data.")
 	case len(full) > 0:
-		return is(metav1.ConditionTrue, v1beta1.ReasonAlmostFull,
+		return condition(metav1.ConditionTrue, v1beta1.ReasonAlmostFull,
 			msgfmt.Reasons(full)+". Delete messages or add capacity before writes fail.")
 	case len(overcommitted) > 0:
-		return is(metav1.ConditionTrue, v1beta1.ReasonLimitExceedsCapacity,
+		return condition(metav1.ConditionTrue, v1beta1.ReasonLimitExceedsCapacity,
 			msgfmt.Reasons(overcommitted)+". Set a lower limit in spec.jetstream.limits, or add capacity.")
 	case slices.ContainsFunc(servers, func(s observe.Server) bool { return verdict.Servers[s.Name].Health.Unknown }):
-		return is(metav1.ConditionUnknown, v1beta1.ReasonObservationFailed,
+		return condition(metav1.ConditionUnknown, v1beta1.ReasonObservationFailed,
 			"A server did not answer its health check, so write errors cannot be detected. "+
 				"With auth.systemCredentials, allow the user to publish to $SYS.REQ.SERVER.PING.HEALTHZ.")
 	}
@@ -160,7 +173,8 @@ func findPressure(servers observe.Servers, verdict settled.Verdict, threshold fl
 	for _, server := range servers {
 		memory, file := storesOf(server, verdict)
 		for _, s := range []store{file, memory} {
-			available, bound := tighter(s.Limit, s.capacity), s.field
+			available := tighter(s.Limit, s.capacity)
+			bound := s.field
 			if available < s.Limit {
 				bound = s.medium
 				overcommitted = append(overcommitted, fmt.Sprintf("%s has a %s of %s but a %s of %s",

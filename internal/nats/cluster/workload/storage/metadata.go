@@ -30,26 +30,32 @@ func mutableKeys(of map[string]string) []string {
 
 // syncMetadata applies the labels and annotations in the spec to the existing PVCs, which it updates in snap.
 func syncMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) error {
-	js, timeLeft := snap.Cluster.Spec.JetStream, step.Budget(ctx)
+	js := snap.Cluster.Spec.JetStream
+	timeLeft := step.Budget(ctx)
 	if js == nil || js.VolumeClaimTemplate == nil {
 		return nil
 	}
+
 	for _, server := range snap.Known().Existing() {
 		if server.PVC == nil || server.Ephemeral() || !timeLeft() {
 			continue
 		}
+
 		pvc := server.PVC
 		labels, annotations := nextMetadata(pvc.ObjectMeta, server.StatefulSet.Spec.VolumeClaimTemplates[0].ObjectMeta,
 			js.VolumeClaimTemplate.Metadata)
 		if maps.Equal(labels, pvc.Labels) && maps.Equal(annotations, pvc.Annotations) {
 			continue
 		}
+
 		written, err := apply.Patch(ctx, env.Client, pvc, func(next *corev1.PersistentVolumeClaim) {
-			next.Labels, next.Annotations = labels, annotations
+			next.Labels = labels
+			next.Annotations = annotations
 		}, client.FieldOwner(env.Applier.Owner+"-metadata"))
 		if err != nil {
 			return fmt.Errorf("updating the labels and annotations of PVC %s: %w", pvc.Name, err)
 		}
+
 		*pvc = *written
 		env.Events.Action(snap.Cluster, pvc, "ObjectApplied", "Apply", "Applied the labels and annotations of PVC "+pvc.Name)
 	}
@@ -62,9 +68,11 @@ func nextMetadata(
 	pvc, template metav1.ObjectMeta, wanted v1beta1.EmbeddedObjectMetadata,
 ) (labels, annotations map[string]string) {
 	var had templateKeys
-	if json.Unmarshal([]byte(pvc.Annotations[v1beta1.AnnotationTemplateKeys]), &had) != nil {
-		had = templateKeys{mutableKeys(template.Labels), mutableKeys(template.Annotations)}
+	if err := json.Unmarshal([]byte(pvc.Annotations[v1beta1.AnnotationTemplateKeys]), &had); err != nil {
+		// Without a record, the PVC still has the keys of its template.
+		had = templateKeys{Labels: mutableKeys(template.Labels), Annotations: mutableKeys(template.Annotations)}
 	}
+
 	update := func(present, wanted map[string]string, had []string) map[string]string {
 		next := maps.Collect(maps.All(present))
 		maps.DeleteFunc(next, func(key, _ string) bool { return slices.Contains(had, key) && workload.MutableKey(key) })
@@ -73,9 +81,11 @@ func nextMetadata(
 		}
 		return next
 	}
+
 	labels = update(pvc.Labels, wanted.Labels, had.Labels)
 	annotations = update(pvc.Annotations, wanted.Annotations, had.Annotations)
-	has := templateKeys{mutableKeys(wanted.Labels), mutableKeys(wanted.Annotations)}
+
+	has := templateKeys{Labels: mutableKeys(wanted.Labels), Annotations: mutableKeys(wanted.Annotations)}
 	if !slices.Equal(has.Labels, had.Labels) || !slices.Equal(has.Annotations, had.Annotations) {
 		text, _ := json.Marshal(has) // it has only strings
 		annotations[v1beta1.AnnotationTemplateKeys] = string(text)
