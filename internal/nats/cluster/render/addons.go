@@ -38,9 +38,11 @@ func ManagedCertificates(cluster *v1beta1.NatsCluster) []ManagedCertificate {
 	var found []ManagedCertificate
 	add := func(listener string, from *v1beta1.CertManager, hosts []string) {
 		if from != nil {
-			found = append(found, ManagedCertificate{listener, certificateFor(cluster, listener, *from, hosts)})
+			certificate := certificateFor(cluster, listener, *from, hosts)
+			found = append(found, ManagedCertificate{Listener: listener, Object: certificate})
 		}
 	}
+
 	pods := []string{"*." + RouteDomain(cluster), "*." + RouteDomain(cluster) + ".cluster.local"}
 	if cluster.Spec.TLS != nil {
 		add(Client, cluster.Spec.TLS.CertManager, append(serviceHosts(cluster, cluster.Name), pods...))
@@ -48,6 +50,7 @@ func ManagedCertificates(cluster *v1beta1.NatsCluster) []ManagedCertificate {
 	if cluster.Spec.Replicas > 1 {
 		add(Routes, cluster.Spec.Routes.TLS.CertManager, pods)
 	}
+
 	for _, l := range Listeners(cluster) {
 		add(l.Name, l.TLS.CertManager, l.hosts(cluster))
 	}
@@ -68,6 +71,7 @@ func (l Listener) hosts(cluster *v1beta1.NatsCluster) []string {
 	if l.Name != Gateway {
 		return append(hosts, serviceHosts(cluster, cluster.Name+"-"+l.Name)...)
 	}
+
 	for _, remote := range cluster.Spec.Gateway.Remotes {
 		if address, err := url.Parse(remote.URL); err == nil && remote.Name == cluster.Name {
 			hosts = append(hosts, address.Hostname())
@@ -85,19 +89,25 @@ func certificateFor(
 	if len(hosts) == 0 {
 		return nil
 	}
+
 	usages := []any{"digital signature", "server auth"}
 	if listener == Routes || listener == Gateway {
 		usages = append(usages, "client auth")
 	}
+
 	spec := object{
 		"secretName": secretFor(cluster, listener, v1beta1.CertificateSource{CertManager: &from}),
 		"issuerRef": object{
-			"name": from.IssuerRef.Name, "kind": cmp.Or(from.IssuerRef.Kind, "Issuer"),
+			"name":  from.IssuerRef.Name,
+			"kind":  cmp.Or(from.IssuerRef.Kind, "Issuer"),
 			"group": cmp.Or(from.IssuerRef.Group, CertificateKind.Group),
 		},
-		"privateKey": object{"algorithm": "ECDSA", "size": int64(256)},
-		"usages":     usages, "duration": from.Duration, "renewBefore": from.RenewBefore,
+		"privateKey":  object{"algorithm": "ECDSA", "size": int64(256)},
+		"usages":      usages,
+		"duration":    from.Duration,
+		"renewBefore": from.RenewBefore,
 	}
+
 	maps.DeleteFunc(spec, func(_ string, value any) bool { return value == "" })
 	for _, host := range slices.Compact(slices.Sorted(slices.Values(hosts))) {
 		field := "dnsNames"
@@ -116,6 +126,7 @@ func PodMonitor(cluster *v1beta1.NatsCluster) *unstructured.Unstructured {
 	if spec.PodMonitor == nil || !defaultTrue(spec.Enabled) {
 		return nil
 	}
+
 	monitor := addon(cluster, PodMonitorKind, cluster.Name, object{
 		"selector":            object{"matchLabels": object{v1beta1.LabelCluster: cluster.Name}},
 		"podMetricsEndpoints": []any{object{"port": nameMetrics}},

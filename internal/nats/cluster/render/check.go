@@ -21,6 +21,8 @@ import (
 const (
 	maxNameLength = 40
 	maxReplicas   = 64
+	// minSize is the size below which a quantity is taken to lack its suffix: 1Mi.
+	minSize = 1 << 20
 	// defaultRepository is used if spec.image.repository is unset.
 	defaultRepository = "nats"
 )
@@ -37,7 +39,7 @@ var (
 // returns the first error.
 func check(cluster *v1beta1.NatsCluster) error {
 	spec := cluster.Spec
-	return cmp.Or(
+	results := []error{
 		checkNames(cluster),
 		checkImages(spec),
 		checkTags(spec.ServerTags),
@@ -48,7 +50,14 @@ func check(cluster *v1beta1.NatsCluster) error {
 		checkPVCTemplate(spec.JetStream),
 		checkUnits(spec),
 		checkListeners(spec),
-	)
+	}
+
+	for _, err := range results {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func checkNames(cluster *v1beta1.NatsCluster) error {
@@ -65,18 +74,21 @@ func checkNames(cluster *v1beta1.NatsCluster) error {
 
 func checkImages(spec v1beta1.NatsClusterSpec) error {
 	exporter := spec.Exporter.Image
-	for _, part := range []struct {
+	parts := []struct {
 		path, value string
 		pattern     *regexp.Regexp
 		optional    bool
 	}{
-		{"spec.version", spec.Version, imageTag, false}, // build metadata (+...) is valid semver but not a valid tag
-		{"spec.image.repository", spec.Image.Repository, imageRepository, true},
-		{"spec.image.digest", spec.Image.Digest, imageDigest, true},
-		{"spec.exporter.image.repository", exporter.Repository, imageRepository, true},
-		{"spec.exporter.image.tag", exporter.Tag, imageTag, true},
-		{"spec.exporter.image.digest", exporter.Digest, imageDigest, true},
-	} {
+		// Build metadata (+...) is valid semver but not a valid tag.
+		{path: "spec.version", value: spec.Version, pattern: imageTag},
+		{path: "spec.image.repository", value: spec.Image.Repository, pattern: imageRepository, optional: true},
+		{path: "spec.image.digest", value: spec.Image.Digest, pattern: imageDigest, optional: true},
+		{path: "spec.exporter.image.repository", value: exporter.Repository, pattern: imageRepository, optional: true},
+		{path: "spec.exporter.image.tag", value: exporter.Tag, pattern: imageTag, optional: true},
+		{path: "spec.exporter.image.digest", value: exporter.Digest, pattern: imageDigest, optional: true},
+	}
+
+	for _, part := range parts {
 		if part.value == "" && part.optional {
 			continue
 		}
@@ -115,14 +127,16 @@ func checkUnits(spec v1beta1.NatsClusterSpec) error {
 		"spec.resources.limits.memory":            spec.Resources.Limits.Memory(),
 		"spec.resources.limits.ephemeral-storage": spec.Resources.Limits.StorageEphemeral(),
 	}
+
 	if resources := spec.Exporter.Resources; resources != nil {
 		sizes["spec.exporter.resources.limits.memory"] = resources.Limits.Memory()
 	}
 	if spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil {
 		sizes[pathStorage] = spec.JetStream.VolumeClaimTemplate.Spec.Resources.Requests.Storage()
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(sizes)) {
-		if size := sizes[path]; size.Sign() > 0 && size.CmpInt64(1<<20) < 0 {
+		if size := sizes[path]; size.Sign() > 0 && size.CmpInt64(minSize) < 0 {
 			return refuse(path, "%s is less than 1Mi; use a suffix such as Mi or Gi, "+
 				"because a plain number means bytes and m means thousandths of a byte", size)
 		}
@@ -131,8 +145,8 @@ func checkUnits(spec v1beta1.NatsClusterSpec) error {
 }
 
 func checkMetadata(path string, metadata v1beta1.EmbeddedObjectMetadata) error {
-	if at, why := podspec.CheckMetadata(path+".labels", path+".annotations", metadata.Labels,
-		metadata.Annotations); why != "" {
+	at, why := podspec.CheckMetadata(path+".labels", path+".annotations", metadata.Labels, metadata.Annotations)
+	if why != "" {
 		return refuse(at, "%s", why)
 	}
 	return nil
@@ -140,12 +154,15 @@ func checkMetadata(path string, metadata v1beta1.EmbeddedObjectMetadata) error {
 
 func checkPeers(cluster *v1beta1.NatsCluster) error {
 	lists := map[string][]networkingv1.NetworkPolicyPeer{
-		"exporter.from": cluster.Spec.Exporter.From, "clientsFrom": cluster.Spec.ClientsFrom,
-		"monitor.from": cluster.Spec.Monitor.From,
+		"exporter.from": cluster.Spec.Exporter.From,
+		"clientsFrom":   cluster.Spec.ClientsFrom,
+		"monitor.from":  cluster.Spec.Monitor.From,
 	}
+
 	for _, l := range Listeners(cluster) {
 		lists[l.Name+".from"] = l.From
 	}
+
 	for _, path := range slices.Sorted(maps.Keys(lists)) {
 		for i, peer := range lists[path] {
 			if err := checkPeer(fmt.Sprintf("spec.%s[%d]", path, i), peer); err != nil {
@@ -166,6 +183,7 @@ func checkPeer(path string, peer networkingv1.NetworkPolicyPeer) error {
 	case selects:
 		return refuse(path, "ipBlock cannot be combined with a selector")
 	}
+
 	if _, err := netip.ParsePrefix(peer.IPBlock.CIDR); err != nil {
 		return refuse(path+".ipBlock.cidr", "%q is not a valid CIDR", peer.IPBlock.CIDR)
 	}
@@ -178,14 +196,17 @@ func checkPVCTemplate(jetstream *v1beta1.JetStream) error {
 	if jetstream == nil || jetstream.VolumeClaimTemplate == nil {
 		return nil
 	}
+
 	const path = "spec.jetstream.volumeClaimTemplate"
 	template := jetstream.VolumeClaimTemplate
 	if err := checkMetadata(path+".metadata", template.Metadata); err != nil {
 		return err
 	}
+
 	resources := corev1.ResourceRequirements{
 		Requests: template.Spec.Resources.Requests, Limits: template.Spec.Resources.Limits,
 	}
+
 	if err := checkResources(path+".spec.resources", resources); err != nil {
 		return err
 	}

@@ -52,7 +52,8 @@ func MappedTypesIn(config *corev1.ConfigMap) []v1beta1.ConnectionType {
 // planClientCAs adds the CAs to the ConfigMap under keys that depend on their content. A new CA thereby changes
 // nats.conf, and reaches a server together with it.
 func (p *plan) planClientCAs(bundles map[string][]byte) {
-	p.files, p.clientCAs = map[string]string{}, map[string]string{}
+	p.files = map[string]string{}
+	p.clientCAs = map[string]string{}
 	for listener, auth := range ClientAuths(p.cluster.Spec) {
 		if auth.CASecretRef.Name == "" {
 			continue
@@ -61,6 +62,7 @@ func (p *plan) planClientCAs(bundles map[string][]byte) {
 		p.files[key] = string(bundles[listener])
 		p.clientCAs[listener] = dirConfig + "/" + key
 	}
+
 	for _, kind := range MappedTypes(p.cluster.Spec) {
 		p.sections[MappedVariable+string(kind)] = kind
 	}
@@ -69,7 +71,10 @@ func (p *plan) planClientCAs(bundles map[string][]byte) {
 // listenerTLSAt returns the tls block of a listener whose certificate is in dir.
 func (p plan) listenerTLSAt(listener, dir string) *tlsConfig {
 	settings := tlsAt(dir)
-	settings.CAFile, settings.Verify = p.clientCAs[listener]
+	if caFile, required := p.clientCAs[listener]; required {
+		settings.CAFile = caFile
+		settings.Verify = true
+	}
 	settings.Map = ptr.Deref(ClientAuths(p.cluster.Spec)[listener].MapUsers, false)
 	return settings
 }
@@ -81,13 +86,17 @@ func checkExtraTLS(spec v1beta1.NatsClusterSpec, inline, secret object) error {
 	if managed && slices.Contains(lookUp([]any{inline, secret}, "allow_non_tls"), any(true)) {
 		return refuse("spec.extraConfig", "allow_non_tls would let clients bypass spec.tls.clientAuth; remove it")
 	}
+
 	hasCredentials := ptr.Deref(spec.Auth, v1beta1.Auth{}).SystemCredentials != nil
 	for _, key := range []string{"verify", "verify_and_map", "ca_file"} {
 		values := lookUp([]any{inline}, "tls", key)
-		if managed && len(values) > 0 || hasCredentials && slices.Contains(values, any(true)) {
+		competes := managed && len(values) > 0
+		locksOut := hasCredentials && slices.Contains(values, any(true))
+		if competes || locksOut {
 			return refuse(pathInline, "tls.%s would lock out the controller; remove it, and use spec.tls.clientAuth", key)
 		}
 	}
+
 	for _, key := range []string{"handshake_first", "first", "immediate"} {
 		if hasCredentials && slices.Contains(lookUp([]any{inline}, "tls", key), any(true)) {
 			return refuse(pathInline, "tls.%s would lock out the controller; set it to auto", key)
@@ -97,17 +106,23 @@ func checkExtraTLS(spec v1beta1.NatsClusterSpec, inline, secret object) error {
 }
 
 // NewRefusals describes the clients that a server with the ConfigMap current accepts, but would refuse with next.
-func NewRefusals(current, next *corev1.ConfigMap) (clients []string) {
-	before, after := MappedTypesIn(current), MappedTypesIn(next)
+func NewRefusals(current, next *corev1.ConfigMap) []string {
+	before := MappedTypesIn(current)
+	after := MappedTypesIn(next)
+	var clients []string
 	for _, kind := range []v1beta1.ConnectionType{"STANDARD", "LEAFNODE", "MQTT", "WEBSOCKET"} {
-		port, ca := " on the "+ListenerOf[kind]+" port", dirConfig+"/"+ListenerOf[kind]+"."
+		port := " on the " + ListenerOf[kind] + " port"
+		ca := dirConfig + "/" + ListenerOf[kind] + "."
 		if strings.Contains(next.Data[ConfigKey], ca) && !strings.Contains(current.Data[ConfigKey], ca) {
 			clients = append(clients, "connections without a certificate"+port)
 		}
-		switch was, will := slices.Contains(before, kind), slices.Contains(after, kind); {
-		case will && !was:
+
+		wasMapped := slices.Contains(before, kind)
+		willBeMapped := slices.Contains(after, kind)
+		switch {
+		case willBeMapped && !wasMapped:
 			clients = append(clients, "passwords and the anonymous user"+port)
-		case was && !will:
+		case wasMapped && !willBeMapped:
 			clients = append(clients, "certificate users"+port)
 		}
 	}

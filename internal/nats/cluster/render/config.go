@@ -89,6 +89,7 @@ func configFor(p plan, ordinal int) config {
 		SystemAccount:       p.systemAccount(),
 		ServerTags:          tags(p.cluster.Spec.ServerTags),
 	}
+
 	if size := p.cluster.Spec.MaxPayload; size != nil {
 		out.MaxPayload = size.Value()
 	}
@@ -106,6 +107,7 @@ func configFor(p plan, ordinal int) config {
 			out.Cluster.TLS.CAFile = dirRoutesTLS + "/" + KeyCA
 		}
 	}
+
 	if p.cluster.Spec.JetStream != nil {
 		out.JetStream = &jetStreamConfig{
 			StoreDir:       dirJetStream,
@@ -118,6 +120,7 @@ func configFor(p plan, ordinal int) config {
 			out.JetStream.UniqueTag = monitorapi.TagZone
 		}
 	}
+
 	if p.trust != nil {
 		out.Operator = p.trust.OperatorJWT
 		out.Resolver = resolverFor(p.resolverKind())
@@ -136,8 +139,9 @@ const accountInterval = 10 * time.Second
 // if no sync is needed or possible, for example with a PVC or a single server.
 func AccountSyncTime(cluster *v1beta1.NatsCluster) time.Duration {
 	spec := cluster.Spec
-	if spec.Auth == nil || spec.Auth.Resolver == v1beta1.ResolverCache || spec.Replicas == 1 ||
-		spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil {
+	syncsAccounts := spec.Auth != nil && spec.Auth.Resolver != v1beta1.ResolverCache
+	hasPVC := spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil
+	if !syncsAccounts || spec.Replicas == 1 || hasPVC {
 		return 0
 	}
 	return 2 * accountInterval
@@ -166,7 +170,7 @@ func tlsAt(dir string) *tlsConfig {
 // number of routes as the initial size of the meta group.
 func routes(p plan) []string {
 	var out []string
-	for ordinal := range maxReplicas + 1 {
+	for ordinal := range maxReplicas + 1 { // one more for a spare server
 		if ordinal < Size(p.cluster) || slices.Contains(p.leaving, ordinal) {
 			out = append(out, fmt.Sprintf("nats-route://%s:%d", RouteHost(p.cluster, ordinal), portRoute))
 		}

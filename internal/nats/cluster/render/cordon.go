@@ -55,10 +55,14 @@ func withSettings(from *corev1.ConfigMap, settings object) *corev1.ConfigMap {
 	if include, _, has := strings.Cut(files[leafKey], "\n"); has {
 		files[leafKey] = leafConfig(include, settings)
 	}
+
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: from.Namespace, Name: from.Name, Labels: maps.Clone(from.Labels), Annotations: annotations,
+			Namespace:   from.Namespace,
+			Name:        from.Name,
+			Labels:      maps.Clone(from.Labels),
+			Annotations: annotations,
 		},
 		Data: files,
 	}

@@ -16,6 +16,7 @@ func syncInterval(jetStream *v1beta1.JetStream) string {
 func Risks(cluster *v1beta1.NatsCluster) []string {
 	switch jetStream := cluster.Spec.JetStream; {
 	case jetStream == nil:
+		return nil
 	case jetStream.VolumeClaimTemplate == nil:
 		return []string{"Without jetstream.volumeClaimTemplate, a power cut can lose all messages"}
 	case syncInterval(jetStream) != syncAlways:

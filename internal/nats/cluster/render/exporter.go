@@ -24,16 +24,19 @@ func exporterOf(spec v1beta1.Exporter, defaults ExporterDefaults) (exporter, err
 	if !defaultTrue(spec.Enabled) {
 		return exporter{}, nil
 	}
+
 	image := spec.Image
 	if image == (v1beta1.ExporterImage{}) {
 		image.Digest = defaults.Digest
 	}
+
 	image.Repository = cmp.Or(image.Repository, defaults.Repository)
 	image.Tag = cmp.Or(image.Tag, defaults.Tag)
 	if image.Repository == "" {
 		return exporter{}, refuse("spec.exporter.image.repository",
 			"is required: the installation has no default exporter image; set this field, or set exporter.enabled to false")
 	}
+
 	return exporter{
 		enabled: true,
 		image:   imageRef(image.Repository, image.Tag, image.Digest),

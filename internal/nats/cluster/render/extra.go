@@ -55,22 +55,28 @@ func (p *plan) planSections(in Input) error {
 	for _, l := range p.listeners {
 		p.sections[l.Name] = l.section(p.cluster, p.listenerTLSAt(l.Name, l.dir()))
 	}
+
 	if len(spec.LeafRemotes) > 0 {
 		remotes, names, files := leafRemotes(in.LeafRemotes)
-		p.remotes, p.leafLogins = strings.Join(names, " "), in.usesLeafLogins()
+		p.remotes = strings.Join(names, " ")
+		p.leafLogins = in.usesLeafLogins()
 		mergeInto(p.sections, object{Leafnodes: object{"remotes": remotes}})
 		p.secrets = append(p.secrets, Secret(p.cluster, LeafSecretName(p.cluster), files))
 	}
+
 	var inline object
 	if spec.ExtraConfig.Inline != nil {
 		var err error
-		if inline, err = p.parseExtra(pathInline, spec.ExtraConfig.Inline.Raw); err != nil {
+		inline, err = p.parseExtra(pathInline, spec.ExtraConfig.Inline.Raw)
+		if err != nil {
 			return err
 		}
 	}
+
 	if err := p.planEncryption(in.Keys, inline); err != nil {
 		return err
 	}
+
 	secret := takeSecrets(inline)
 	mergeInto(p.sections, inline)
 	if spec.ExtraConfig.SecretKeyRef.Name != "" {
@@ -78,8 +84,12 @@ func (p *plan) planSections(in Input) error {
 			return err
 		}
 	}
+
 	p.planSystemUsers(in.SystemUsers, secret)
-	if err := cmp.Or(checkExtraTLS(spec, inline, secret), p.planAccounts(in.AccountsRevision, secret)); err != nil {
+	if err := checkExtraTLS(spec, inline, secret); err != nil {
+		return err
+	}
+	if err := p.planAccounts(in.AccountsRevision, secret); err != nil {
 		return err
 	}
 	if spec.ExtraConfig.SecretKeyRef.Name != "" || len(secret) > 0 || p.keys != (Keys{}) {
@@ -94,6 +104,7 @@ func (p *plan) addSecretConfig(secret object, text []byte) error {
 	if err != nil {
 		return err
 	}
+
 	generated := p.merged(configFor(*p, 0))
 	for _, key := range slices.Sorted(maps.Keys(extra)) {
 		if generated[key] != nil || secret[key] != nil {
@@ -111,9 +122,10 @@ func (p *plan) planSecretFile(secret object) {
 	for _, key := range slices.Sorted(maps.Keys(secret)) {
 		file = fmt.Appendf(file, "%q: %s", key, encodeJSON(secret[key]))
 	}
+
 	file = append(file, p.keys.encode()...)
 	p.extraKey = digest.Of([]any{p.cluster.UID, file})[:digestLength] + ".conf"
-	for _, key := range slices.Sorted(maps.Keys(p.extraFiles)) { // an earlier incarnation used another UID
+	for _, key := range slices.Sorted(maps.Keys(p.extraFiles)) { // an earlier NatsCluster had another UID
 		if bytes.Equal(p.extraFiles[key], file) {
 			p.extraKey = key
 			break
@@ -156,11 +168,17 @@ func ExtraConfigKey(pod corev1.PodSpec) string {
 
 // parseExtra decodes and checks a YAML or JSON mapping. Errors quote no values, which may be passwords.
 func (p plan) parseExtra(path string, text []byte) (object, error) {
-	var extra object
+	const notAMapping = "must be a YAML or JSON mapping without duplicate keys"
 	text, err := yaml.YAMLToJSONStrict(text)
-	if err != nil || kjson.Unmarshal(text, &extra) != nil {
-		return nil, refuse(path, "must be a YAML or JSON mapping without duplicate keys")
+	if err != nil {
+		return nil, refuse(path, notAMapping)
 	}
+
+	var extra object
+	if err := kjson.Unmarshal(text, &extra); err != nil {
+		return nil, refuse(path, notAMapping)
+	}
+
 	generated := p.merged(configFor(p, 0))
 	for _, key := range slices.Sorted(maps.Keys(extra)) {
 		if problem := extraProblem(path, key, extra[key], generated); problem != "" {
@@ -170,12 +188,14 @@ func (p plan) parseExtra(path string, text []byte) (object, error) {
 	return extra, nil
 }
 
+// extraProblem returns why a top-level setting cannot be added to the generated configuration, or "".
 func extraProblem(path, key string, value any, generated object) string {
 	const managed = " is managed by the controller; remove it"
 	name := key
 	if path == pathSecret { // a misplaced password can parse as a key
 		name = "a top-level key"
 	}
+
 	section, isObject := value.(object)
 	switch {
 	case key != strings.ToLower(key): // nats-server ignores case, so two spellings would compete
@@ -189,6 +209,7 @@ func extraProblem(path, key string, value any, generated object) string {
 	case !isObject || generated[key] == nil:
 		return key + " must be enabled in the spec, and can then be extended with a mapping"
 	}
+
 	for _, inner := range slices.Sorted(maps.Keys(section)) {
 		if slices.Contains(managedSectionKeys, strings.ToLower(inner)) {
 			return key + "." + inner + managed
@@ -200,10 +221,14 @@ func extraProblem(path, key string, value any, generated object) string {
 	return ""
 }
 
+// defaultMaxPayload is the max_payload of nats-server if the spec sets none: 1Mi.
+const defaultMaxPayload = 1 << 20
+
 // pendingProblem rejects a max_pending below the largest message, with which nats-server does not start.
 func pendingProblem(key string, value any, generated object) string {
 	payload, _ := generated["max_payload"].(int64)
-	if pending, _ := value.(int64); key == "max_pending" && pending > 0 && pending < cmp.Or(payload, 1<<20) {
+	pending, _ := value.(int64)
+	if key == "max_pending" && pending > 0 && pending < cmp.Or(payload, defaultMaxPayload) {
 		return "max_pending must be at least spec.maxPayload, which defaults to 1Mi"
 	}
 	return ""
@@ -231,6 +256,7 @@ func mergeInto(base, from object) {
 	}
 }
 
+// merged returns the configuration with the optional sections.
 func (p plan) merged(c config) object {
 	var out object
 	_ = kjson.Unmarshal(encodeJSON(c), &out) // the input is valid JSON

@@ -11,8 +11,9 @@ import (
 )
 
 // Ignored returns a sorted clause for each setting that another one, or the controller, makes ineffective.
-func Ignored(cluster *v1beta1.NatsCluster) (clauses []string) {
+func Ignored(cluster *v1beta1.NatsCluster) []string {
 	spec := cluster.Spec
+	var clauses []string
 	add := func(applies bool, because string, set map[string]bool) {
 		for path, isSet := range set {
 			if applies && isSet {
@@ -20,10 +21,14 @@ func Ignored(cluster *v1beta1.NatsCluster) (clauses []string) {
 			}
 		}
 	}
-	exporter, routes := spec.Exporter, spec.Routes.TLS
+
+	exporter := spec.Exporter
+	routes := spec.Routes.TLS
 	add(!defaultTrue(exporter.Enabled), "the exporter is disabled", map[string]bool{
-		"exporter.image": exporter.Image != v1beta1.ExporterImage{}, "exporter.from": len(exporter.From) > 0,
-		"exporter.resources": exporter.Resources != nil, "exporter.podMonitor": exporter.PodMonitor != nil,
+		"exporter.image":      exporter.Image != v1beta1.ExporterImage{},
+		"exporter.from":       len(exporter.From) > 0,
+		"exporter.resources":  exporter.Resources != nil,
+		"exporter.podMonitor": exporter.PodMonitor != nil,
 	})
 	add(!defaultTrue(spec.Monitor.NetworkPolicy), "without the NetworkPolicy the port is open to every peer",
 		map[string]bool{
@@ -42,13 +47,18 @@ func Ignored(cluster *v1beta1.NatsCluster) (clauses []string) {
 
 // overridden returns the paths of the labels and annotations in the spec, and whether the controller replaces each.
 func overridden(cluster *v1beta1.NatsCluster) map[string]bool {
-	found, spec := map[string]bool{}, cluster.Spec
+	found := map[string]bool{}
+	spec := cluster.Spec
 	add := func(path string, given, own map[string]string) {
 		for key := range given {
-			value, set := own[key]
-			found[path+"["+key+"]"] = set && value != given[key] || !set && IsOwnKey(key)
+			replaced := IsOwnKey(key)
+			if value, set := own[key]; set {
+				replaced = value != given[key]
+			}
+			found[path+"["+key+"]"] = replaced
 		}
 	}
+
 	add("podTemplate.metadata.labels", spec.PodTemplate.Metadata.Labels, Labels(cluster.Name))
 	add("podTemplate.metadata.annotations", spec.PodTemplate.Metadata.Annotations, nil)
 	if spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil {
@@ -56,6 +66,7 @@ func overridden(cluster *v1beta1.NatsCluster) map[string]bool {
 		add("jetstream.volumeClaimTemplate.metadata.labels", metadata.Labels, selectServers(cluster.Name))
 		add("jetstream.volumeClaimTemplate.metadata.annotations", metadata.Annotations, nil)
 	}
+
 	if monitor := spec.Exporter.PodMonitor; monitor != nil {
 		add("exporter.podMonitor.labels", monitor.Labels, Labels(cluster.Name))
 	}

@@ -152,12 +152,14 @@ var StartedWith = []string{
 // StatefulSetLike returns the rendered StatefulSet with the StartedWith annotations of other. Comparing the result with
 // other ignores changes that a reload can apply.
 func (s Server) StatefulSetLike(other *appsv1.StatefulSet) *appsv1.StatefulSet {
-	set, annotations := s.StatefulSet.DeepCopy(), other.Spec.Template.Annotations
+	set := s.StatefulSet.DeepCopy()
+	annotations := other.Spec.Template.Annotations
 	for _, key := range StartedWith {
 		if value, has := annotations[key]; has {
 			metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, key, value)
 		}
 	}
+
 	metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta1.AnnotationConfigRevision,
 		annotations[v1beta1.AnnotationConfigRevision])
 	return set

@@ -12,8 +12,9 @@ const (
 	defaultLameDuckDuration    = 120
 	defaultLameDuckGracePeriod = 10
 	// shutdownTime is what a Pod's termination grace period adds to lame duck mode, for the server to flush its streams.
-	// podTemplate can reduce it to minShutdownTime.
-	shutdownTime, minShutdownTime = 180, 30
+	shutdownTime = 180
+	// minShutdownTime is the least that podTemplate can reduce shutdownTime to.
+	minShutdownTime = 30
 )
 
 func lameDuckDuration(spec v1beta1.LameDuck) int32 {

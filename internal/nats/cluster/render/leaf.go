@@ -77,7 +77,8 @@ func (r LeafRemote) NewLoginKey(unique string) string {
 // leafConfig returns a file that starts with the line include, and replaces the leafnodes section with one that
 // includes the logins. nats.conf cannot do that, because it is JSON.
 func leafConfig(include string, settings object) string {
-	section := strings.ReplaceAll(string(encodeJSON(settings[Leafnodes])), `"`+loginSetting+`": "`, `include "../..`)
+	section := string(encodeJSON(settings[Leafnodes]))
+	section = strings.ReplaceAll(section, `"`+loginSetting+`": "`, `include "../..`)
 	return include + "\n" + Leafnodes + ": " + section
 }
 
@@ -86,7 +87,8 @@ func ReadsLeafLogins(pod corev1.PodSpec) bool {
 	return slices.Contains(podspec.Container(pod.Containers, containerNATS).Command, dirConfig+"/"+leafKey)
 }
 
-// usesLeafLogins stays true after the last login is removed or withdrawn, which therefore needs no restart.
+// usesLeafLogins reports whether the servers start with the file leafKey. It stays true after the last login is removed
+// or withdrawn, which therefore needs no restart.
 func (in Input) usesLeafLogins() bool {
 	return in.LeafLogins || slices.ContainsFunc(in.LeafRemotes, func(r LeafRemote) bool { return r.Login != nil })
 }
@@ -94,15 +96,20 @@ func (in Input) usesLeafLogins() bool {
 // tlsSettings returns the tls block of the remote, which can be empty, and adds the files that it names.
 func (r LeafRemote) tlsSettings(files map[string][]byte) object {
 	settings := object{}
-	if key := r.caKey(); r.CA != nil {
-		settings["ca_file"], files[key] = dirConfig+"/"+key, r.CA
+	if r.CA != nil {
+		key := r.caKey()
+		settings["ca_file"] = dirConfig + "/" + key
+		files[key] = r.CA
 	}
+
 	if r.Certificate != nil {
 		key := r.key() + "." + digest.Of(r.Certificate)[:digestLength] + clientCertificateSuffix
-		settings["cert_file"], settings["key_file"] = dirConfig+"/"+key, dirConfig+"/"+key
+		settings["cert_file"] = dirConfig + "/" + key
+		settings["key_file"] = dirConfig + "/" + key
 		files[key] = slices.Concat(r.Certificate, []byte("\n"), r.PrivateKey)
 	}
-	if r.HandshakeFirst || r.TLS && len(settings) == 0 { // any tls block requires TLS
+
+	if r.HandshakeFirst || (r.TLS && len(settings) == 0) { // any tls block requires TLS
 		settings["handshake_first"] = r.HandshakeFirst
 	}
 	return settings
@@ -116,25 +123,35 @@ func LeafSecretName(cluster *v1beta1.NatsCluster) string { return cluster.Name +
 
 // leafRemotes returns the value of leafnodes.remotes, the NatsConnection of each entry, and the files that they name.
 func leafRemotes(remotes []LeafRemote) (entries []object, names []string, files map[string][]byte) {
-	entries, files = []object{}, map[string][]byte{}
+	entries = []object{}
+	files = map[string][]byte{}
 	for _, remote := range remotes {
 		if remote.Denied != "" {
 			continue
 		}
+
 		entry := object{"urls": remote.URLs}
 		if remote.LocalAccount != "" {
 			entry["account"] = remote.LocalAccount
 		}
-		if key := remote.CredentialsKey(); remote.Credentials != nil {
-			entry["credentials"], files[key] = dirConfig+"/"+key, remote.Credentials
+		if remote.Credentials != nil {
+			key := remote.CredentialsKey()
+			entry["credentials"] = dirConfig + "/" + key
+			files[key] = remote.Credentials
 		}
-		if key := remote.LoginKey; remote.Login != nil {
-			entry[loginSetting], files[key] = dirConfig+"/"+key, remote.Login
+
+		if remote.Login != nil {
+			key := remote.LoginKey
+			entry[loginSetting] = dirConfig + "/" + key
+			files[key] = remote.Login
 		}
+
 		if settings := remote.tlsSettings(files); len(settings) > 0 {
 			entry["tls"] = settings
 		}
-		entries, names = append(entries, entry), append(names, remote.Connection.String())
+
+		entries = append(entries, entry)
+		names = append(names, remote.Connection.String())
 	}
 	return entries, names, files
 }
@@ -168,12 +185,15 @@ func WithoutRemotes(from *corev1.ConfigMap, drop func(client.ObjectKey) bool) (*
 		if connection.Name != "" && drop(connection) {
 			dropped = append(dropped, connection.String())
 		} else {
-			remaining, kept = append(remaining, entry), append(kept, connection.String())
+			remaining = append(remaining, entry)
+			kept = append(kept, connection.String())
 		}
 	}
+
 	if len(dropped) == 0 {
 		return nil, nil
 	}
+
 	section["remotes"] = remaining
 	revision := digest.Of(settings)[:digestLength]
 	settings["server_metadata"] = object{metadataRevision: revision}
@@ -191,7 +211,8 @@ func connectionOfEntry(entry any) client.ObjectKey {
 		TLS         tlsConfig `json:"tls"`
 	}
 	_ = kjson.Unmarshal(encodeJSON(entry), &files) // a manually edited field stays empty
-	return ConnectionOfFile(path.Base(cmp.Or(files.Credentials, files.Login, files.TLS.CAFile, files.TLS.CertFile)))
+	anyFile := cmp.Or(files.Credentials, files.Login, files.TLS.CAFile, files.TLS.CertFile)
+	return ConnectionOfFile(path.Base(anyFile))
 }
 
 // configVolume returns the volume with nats.conf. A leaf node's credentials share it, so that the kubelet updates both
@@ -217,8 +238,8 @@ func (p plan) resolverKind() v1beta1.ResolverKind {
 }
 
 func (p plan) checkPreloads() error {
-	if len(p.cluster.Spec.LeafRemotes) > 0 && len(p.preloads) > 0 && p.pvc() == nil &&
-		p.resolverKind() == v1beta1.ResolverFull {
+	isPreloadingLeaf := len(p.cluster.Spec.LeafRemotes) > 0 && len(p.preloads) > 0
+	if isPreloadingLeaf && p.pvc() == nil && p.resolverKind() == v1beta1.ResolverFull {
 		return refuse("spec.jetstream.volumeClaimTemplate", "is required on a leaf node that "+
 			"preloads accounts, which would lose their updates with each restart; add it, or set auth.resolver to Cache")
 	}

@@ -35,10 +35,12 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 	if err != nil {
 		return limits{}, err
 	}
+
 	out := limits{goMemory: percent(limit, percentGoMemory)}
 	if spec.JetStream == nil {
 		return out, nil
 	}
+
 	out.memory = percent(limit, percentMemoryStore)
 	if template := spec.JetStream.VolumeClaimTemplate; template != nil {
 		request, err := bytesOf(template.Spec.Resources.Requests[corev1.ResourceStorage], pathStorage)
@@ -47,6 +49,7 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 		}
 		out.file = percent(request, percentFileStore)
 	}
+
 	scratch, err := ephemeralLimit(spec)
 	if err != nil {
 		return limits{}, err
@@ -54,16 +57,20 @@ func limitsOf(spec v1beta1.NatsClusterSpec) (limits, error) {
 	if scratch > 0 {
 		out.file = percent(scratch, percentEphemeralStore)
 	}
+
 	own := spec.JetStream.Limits
-	if out.memory, err = override(own.MaxMemoryStore, out.memory, pathMaxMemory); err != nil {
+	out.memory, err = override(own.MaxMemoryStore, out.memory, pathMaxMemory)
+	if err != nil {
 		return limits{}, err
 	}
+
 	// The file store may exceed the PVC request, because the volume can be larger or expanded later. The memory limit
 	// is enforced by the OOM killer.
 	if limit > 0 && out.memory > limit {
 		return limits{}, refuse(pathMaxMemory, "is more than resources.limits.memory: "+
 			"the server would be killed before the store is full; lower it, or raise the limit")
 	}
+
 	out.file, err = override(own.MaxFileStore, out.file, pathMaxFile)
 	return out, err
 }
@@ -88,25 +95,40 @@ func ephemeralLimit(spec v1beta1.NatsClusterSpec) (int64, error) {
 	if spec.JetStream.VolumeClaimTemplate != nil {
 		return 0, nil
 	}
-	least, err := bytesOf(spec.Resources.Limits[corev1.ResourceEphemeralStorage],
+
+	containerLimit, err := bytesOf(spec.Resources.Limits[corev1.ResourceEphemeralStorage],
 		"spec.resources.limits.ephemeral-storage")
+	if err != nil {
+		return 0, err
+	}
+
 	size := sizeLimit(spec.PodTemplate.Spec)
-	if err != nil || size == nil || size.IsZero() {
-		return least, err
+	if size == nil || size.IsZero() {
+		return containerLimit, nil
 	}
-	most, err := bytesOf(*size, pathPodSpec+".volumes[data].emptyDir.sizeLimit")
-	if least == 0 {
-		return most, err
+
+	volumeLimit, err := bytesOf(*size, pathPodSpec+".volumes[data].emptyDir.sizeLimit")
+	if err != nil {
+		return 0, err
 	}
-	return min(least, most), err
+	if containerLimit == 0 {
+		return volumeLimit, nil
+	}
+	return min(containerLimit, volumeLimit), nil
 }
 
 // sizeLimit returns the data volume's size in a partial Pod spec, or nil. mergePod reports invalid specs.
 func sizeLimit(patch *runtime.RawExtension) *resource.Quantity {
-	var pod corev1.PodSpec
-	if raw, _, err := patchOf(patch); err != nil || json.Unmarshal(raw, &pod) != nil {
+	raw, _, err := patchOf(patch)
+	if err != nil {
 		return nil
 	}
+
+	var pod corev1.PodSpec
+	if err := json.Unmarshal(raw, &pod); err != nil {
+		return nil
+	}
+
 	for _, volume := range pod.Volumes {
 		if volume.Name == volumeData && volume.EmptyDir != nil {
 			return volume.EmptyDir.SizeLimit

@@ -21,6 +21,20 @@ const (
 	MQTT      = "mqtt"
 )
 
+// Ports of the optional listeners.
+const (
+	portGateway   = 7222
+	portLeafnodes = 7422
+	portWebSocket = 8080
+	portMQTT      = 1883
+)
+
+// The range of spec.maxPayload: 1Ki to 64Mi.
+const (
+	lowestMaxPayload  = 1 << 10
+	highestMaxPayload = 64 << 20
+)
+
 // A Listener is an optional port that the spec enables.
 type Listener struct {
 	v1beta1.AdvertisedListener
@@ -35,17 +49,20 @@ func Listeners(cluster *v1beta1.NatsCluster) []Listener {
 	var found []Listener
 	add := func(name string, port int32, spec *v1beta1.AdvertisedListener) {
 		if spec != nil {
-			found = append(found, Listener{*spec, name, port, secretFor(cluster, name, spec.TLS)})
+			secret := secretFor(cluster, name, spec.TLS)
+			found = append(found, Listener{AdvertisedListener: *spec, Name: name, Port: port, Secret: secret})
 		}
 	}
+
 	spec := cluster.Spec
 	if spec.Gateway != nil {
-		add(Gateway, 7222, &spec.Gateway.AdvertisedListener)
+		add(Gateway, portGateway, &spec.Gateway.AdvertisedListener)
 	}
-	add(Leafnodes, 7422, spec.Leafnodes)
-	add(WebSocket, 8080, spec.WebSocket)
+
+	add(Leafnodes, portLeafnodes, spec.Leafnodes)
+	add(WebSocket, portWebSocket, spec.WebSocket)
 	if spec.MQTT != nil {
-		add(MQTT, 1883, &v1beta1.AdvertisedListener{Listener: *spec.MQTT})
+		add(MQTT, portMQTT, &v1beta1.AdvertisedListener{Listener: *spec.MQTT})
 	}
 	return found
 }
@@ -100,9 +117,11 @@ func (l Listener) section(cluster *v1beta1.NatsCluster, files *tlsConfig) object
 		for _, remote := range RemoteGateways(cluster) {
 			remotes = append(remotes, object{"name": remote.Name, "url": remote.URL})
 		}
-		out["name"], out["gateways"] = cluster.Name, remotes
+		out["name"] = cluster.Name
+		out["gateways"] = remotes
 		out["reject_unknown"] = cluster.Spec.Gateway.Discovery == v1beta1.DiscoveryExplicit
 	}
+
 	if l.Secret != "" {
 		out["tls"] = files
 	} else if l.Name == WebSocket {
@@ -152,6 +171,7 @@ func serviceFrom(p plan, name string, from *v1beta1.ServiceTemplate, port corev1
 			LoadBalancerSourceRanges: template.LoadBalancerSourceRanges,
 		},
 	}
+
 	service.Annotations = template.Annotations
 	if template.LoadBalancerClass != "" {
 		service.Spec.LoadBalancerClass = &template.LoadBalancerClass
@@ -167,7 +187,9 @@ func checkListeners(spec v1beta1.NatsClusterSpec) error {
 	if len(MappedTypes(spec)) > 0 && (spec.StaticAuth == nil || spec.StaticAuth.TokenSecretRef.Name != "") {
 		return refuse("spec.staticAuth", "needs users, because a listener sets tls.clientAuth.mapUsers")
 	}
-	if size := spec.MaxPayload; size != nil && (size.CmpInt64(1<<10) < 0 || size.CmpInt64(64<<20) > 0) {
+
+	size := spec.MaxPayload
+	if size != nil && (size.CmpInt64(lowestMaxPayload) < 0 || size.CmpInt64(highestMaxPayload) > 0) {
 		return refuse("spec.maxPayload", "must be from 1Ki to 64Mi")
 	}
 	return nil

@@ -1,7 +1,6 @@
 package render
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -23,14 +22,17 @@ func mergePod(base corev1.PodSpec, patch *runtime.RawExtension) (corev1.PodSpec,
 	if err != nil || len(fields) == 0 {
 		return base, err
 	}
+
 	// A custom affinity replaces the default instead of merging with it.
 	if _, ok := fields["affinity"]; ok {
 		base.Affinity = nil
 	}
+
 	merged, err := strategicMerge(base, raw)
 	if err != nil {
 		return corev1.PodSpec{}, refuse(pathPodSpec, "cannot be merged: %v", err)
 	}
+
 	// The merge puts new containers first, but kubectl logs and exec take the first one.
 	slices.SortStableFunc(merged.Containers, func(a, b corev1.Container) int { return rank(a) - rank(b) })
 	for i, volume := range merged.Volumes {
@@ -38,6 +40,7 @@ func mergePod(base corev1.PodSpec, patch *runtime.RawExtension) (corev1.PodSpec,
 			merged.Volumes[i].EmptyDir = nil
 		}
 	}
+
 	if err := checkMerged(base, merged); err != nil {
 		return corev1.PodSpec{}, err
 	}
@@ -60,6 +63,7 @@ func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 	if patch == nil {
 		return nil, nil, nil
 	}
+
 	raw, err := patch.MarshalJSON()
 	if err != nil {
 		return nil, nil, refuse(pathPodSpec, "is not a JSON object: %v", err)
@@ -67,10 +71,12 @@ func patchOf(patch *runtime.RawExtension) ([]byte, map[string]any, error) {
 	if err := common.CheckDecodingCost[corev1.PodSpec](raw); err != nil {
 		return nil, nil, refuse(pathPodSpec, "cannot be read: %v", err)
 	}
+
 	var fields map[string]any
 	if err := unmarshalStrict(raw, &fields); err != nil {
 		return nil, nil, refuse(pathPodSpec, "is not a JSON object: %v", err)
 	}
+
 	plain, err := json.Marshal(withoutDirectives(fields))
 	if err != nil {
 		return nil, nil, refuse(pathPodSpec, "cannot be read: %v", err)
@@ -116,10 +122,16 @@ func strategicMerge(base corev1.PodSpec, patch []byte) (corev1.PodSpec, error) {
 	if err != nil {
 		return corev1.PodSpec{}, err
 	}
+
 	data, err := strategicpatch.StrategicMergePatch(original, patch, corev1.PodSpec{})
-	if err := cmp.Or(err, common.CheckDecodingCost[corev1.PodSpec](data)); err != nil {
+	if err != nil {
 		return corev1.PodSpec{}, err
 	}
+	if err := common.CheckDecodingCost[corev1.PodSpec](data); err != nil {
+		return corev1.PodSpec{}, err
+	}
+
 	var merged corev1.PodSpec
-	return merged, unmarshalStrict(data, &merged)
+	err = unmarshalStrict(data, &merged)
+	return merged, err
 }

@@ -32,21 +32,36 @@ type rule struct {
 
 func podRules(base, merged corev1.PodSpec) []rule {
 	const byStatefulSet = "is set by the StatefulSet and used for server discovery; remove it"
-	grace, lameDuck := merged.TerminationGracePeriodSeconds, *base.TerminationGracePeriodSeconds-shutdownTime
+	grace := merged.TerminationGracePeriodSeconds
+	lameDuck := *base.TerminationGracePeriodSeconds - shutdownTime
 	return []rule{
-		{"restartPolicy", merged.RestartPolicy != "" && merged.RestartPolicy != corev1.RestartPolicyAlways, "must be Always"},
-		{"hostname", merged.Hostname != "", byStatefulSet},
-		{"subdomain", merged.Subdomain != "", byStatefulSet},
-		{"activeDeadlineSeconds", merged.ActiveDeadlineSeconds != nil, "would terminate the servers; remove it"},
-		{"ephemeralContainers", len(merged.EphemeralContainers) > 0, "cannot be part of a template; remove it"},
 		{
-			"terminationGracePeriodSeconds", grace == nil || *grace < lameDuck+minShutdownTime,
-			fmt.Sprintf("must be at least %d: a server has %d seconds to move its clients, and then shuts down; "+
+			field:   "restartPolicy",
+			broken:  merged.RestartPolicy != "" && merged.RestartPolicy != corev1.RestartPolicyAlways,
+			message: "must be Always",
+		},
+		{field: "hostname", broken: merged.Hostname != "", message: byStatefulSet},
+		{field: "subdomain", broken: merged.Subdomain != "", message: byStatefulSet},
+		{
+			field:   "activeDeadlineSeconds",
+			broken:  merged.ActiveDeadlineSeconds != nil,
+			message: "would terminate the servers; remove it",
+		},
+		{
+			field:   "ephemeralContainers",
+			broken:  len(merged.EphemeralContainers) > 0,
+			message: "cannot be part of a template; remove it",
+		},
+		{
+			field:  "terminationGracePeriodSeconds",
+			broken: grace == nil || *grace < lameDuck+minShutdownTime,
+			message: fmt.Sprintf("must be at least %d: a server has %d seconds to move its clients, and then shuts down; "+
 				"raise it, or lower spec.lameDuck.durationSeconds", lameDuck+minShutdownTime, lameDuck),
 		},
 		{
-			"dnsPolicy", !resolvesServices(merged),
-			"does not resolve Service names, which server discovery needs; with hostNetwork " +
+			field:  "dnsPolicy",
+			broken: !resolvesServices(merged),
+			message: "does not resolve Service names, which server discovery needs; with hostNetwork " +
 				"set ClusterFirstWithHostNet",
 		},
 	}
@@ -59,7 +74,7 @@ func resolvesServices(spec corev1.PodSpec) bool {
 		return false
 	case corev1.DNSClusterFirstWithHostNet, corev1.DNSNone:
 		return true
-	case corev1.DNSClusterFirst:
+	case corev1.DNSClusterFirst: // handled below
 	}
 	return !spec.HostNetwork // unset is ClusterFirst
 }
@@ -68,52 +83,68 @@ func containerRules(base, merged corev1.PodSpec) []rule {
 	var rules []rule
 	for _, want := range base.Containers {
 		if containerNamed(merged, want.Name) == nil {
-			rules = append(rules, rule{fmt.Sprintf("containers[%s]", want.Name), true, "may not be removed or renamed"})
+			field := fmt.Sprintf("containers[%s]", want.Name)
+			rules = append(rules, rule{field: field, broken: true, message: "may not be removed or renamed"})
 		}
 	}
+
 	if len(rules) > 0 {
 		return rules
 	}
-	want, got := containerNamed(base, containerNATS), containerNamed(merged, containerNATS)
+
+	want := containerNamed(base, containerNATS)
+	got := containerNamed(merged, containerNATS)
 	at := func(field string) string { return fmt.Sprintf("containers[%s].%s", containerNATS, field) }
 	rules = []rule{
-		{at("image"), got.Image != want.Image, "is set by spec.image and spec.version; remove it"},
-		{at("command"), !slices.Equal(got.Command, want.Command), "may not be changed: it selects the configuration file"},
-		{at("args"), len(got.Args) > 0, "may not be set: nats-server flags override the managed configuration"},
+		{field: at("image"), broken: got.Image != want.Image, message: "is set by spec.image and spec.version; remove it"},
 		{
-			at("resources"), !apiequality.Semantic.DeepEqual(got.Resources, want.Resources),
-			"is set by spec.resources, which also determines GOMEMLIMIT and the JetStream memory limit; remove it",
+			field:   at("command"),
+			broken:  !slices.Equal(got.Command, want.Command),
+			message: "may not be changed: it selects the configuration file",
 		},
 		{
-			at("lifecycle"), !sameStop(want.Lifecycle, got.Lifecycle),
-			"may not change how a server is stopped, only add postStart",
+			field:   at("args"),
+			broken:  len(got.Args) > 0,
+			message: "may not be set: nats-server flags override the managed configuration",
 		},
 		{
-			at("restartPolicy"), got.RestartPolicy != nil && *got.RestartPolicy != corev1.ContainerRestartPolicyAlways,
-			"must be Always",
+			field:   at("resources"),
+			broken:  !apiequality.Semantic.DeepEqual(got.Resources, want.Resources),
+			message: "is set by spec.resources, which also determines GOMEMLIMIT and the JetStream memory limit; remove it",
+		},
+		{
+			field:   at("lifecycle"),
+			broken:  !sameStop(want.Lifecycle, got.Lifecycle),
+			message: "may not change how a server is stopped, only add postStart",
+		},
+		{
+			field:   at("restartPolicy"),
+			broken:  got.RestartPolicy != nil && *got.RestartPolicy != corev1.ContainerRestartPolicyAlways,
+			message: "must be Always",
 		},
 	}
+
 	for _, port := range want.Ports {
-		rules = append(rules, rule{
-			at("ports"), !slices.ContainsFunc(got.Ports, func(p corev1.ContainerPort) bool { return samePort(p, port) }),
-			fmt.Sprintf("must keep port %d as %s/TCP", port.ContainerPort, port.Name),
-		})
+		kept := slices.ContainsFunc(got.Ports, func(p corev1.ContainerPort) bool { return samePort(p, port) })
+		message := fmt.Sprintf("must keep port %d as %s/TCP", port.ContainerPort, port.Name)
+		rules = append(rules, rule{field: at("ports"), broken: !kept, message: message})
 	}
+
 	for _, mount := range want.VolumeMounts {
-		rules = append(rules, rule{
-			at("volumeMounts"),
-			!slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool {
-				return apiequality.Semantic.DeepEqual(m, mount)
-			}),
-			"must keep " + mount.MountPath + " as it is",
+		kept := slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool {
+			return apiequality.Semantic.DeepEqual(m, mount)
 		})
+		message := "must keep " + mount.MountPath + " as it is"
+		rules = append(rules, rule{field: at("volumeMounts"), broken: !kept, message: message})
 	}
+
+	hidesData := slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool {
+		return strings.HasPrefix(path.Clean(m.MountPath), dirData+"/")
+	})
 	return append(rules, rule{
-		at("volumeMounts"),
-		slices.ContainsFunc(got.VolumeMounts, func(m corev1.VolumeMount) bool {
-			return strings.HasPrefix(path.Clean(m.MountPath), dirData+"/")
-		}),
-		"may not mount below " + dirData + ": that could hide stream data",
+		field:   at("volumeMounts"),
+		broken:  hidesData,
+		message: "may not mount below " + dirData + ": that could hide stream data",
 	})
 }
 
@@ -138,19 +169,20 @@ func sameStop(want, got *corev1.Lifecycle) bool {
 
 func volumeRules(base, merged corev1.PodSpec) []rule {
 	var rules []rule
-	hasPVC := true // with a PVC, the rendered Pod has no data volume
 	for _, want := range base.Volumes {
-		hasPVC = hasPVC && want.Name != volumeData
 		rules = append(rules, rule{
-			fmt.Sprintf("volumes[%s]", want.Name),
-			!slices.ContainsFunc(merged.Volumes, func(v corev1.Volume) bool { return sameVolume(v, want) }),
-			"may not be removed or replaced",
+			field:   fmt.Sprintf("volumes[%s]", want.Name),
+			broken:  !slices.ContainsFunc(merged.Volumes, func(v corev1.Volume) bool { return sameVolume(v, want) }),
+			message: "may not be removed or replaced",
 		})
 	}
+
+	isData := func(v corev1.Volume) bool { return v.Name == volumeData }
+	hasPVC := !slices.ContainsFunc(base.Volumes, isData) // with a PVC, the rendered Pod has no data volume
 	return append(rules, rule{
-		fmt.Sprintf("volumes[%s]", volumeData),
-		hasPVC && slices.ContainsFunc(merged.Volumes, func(v corev1.Volume) bool { return v.Name == volumeData }),
-		"is reserved for the JetStream PVC; choose another name",
+		field:   fmt.Sprintf("volumes[%s]", volumeData),
+		broken:  hasPVC && slices.ContainsFunc(merged.Volumes, isData),
+		message: "is reserved for the JetStream PVC; choose another name",
 	})
 }
 
@@ -158,7 +190,9 @@ func volumeRules(base, merged corev1.PodSpec) []rule {
 // ephemeral volume.
 func sameVolume(a, b corev1.Volume) bool {
 	if (a.EmptyDir != nil || a.Ephemeral != nil) && b.EmptyDir != nil {
-		a.EmptyDir, a.Ephemeral, b.EmptyDir = nil, nil, nil
+		a.EmptyDir = nil
+		a.Ephemeral = nil
+		b.EmptyDir = nil
 	}
 	return apiequality.Semantic.DeepEqual(a, b)
 }

@@ -100,7 +100,8 @@ func ClientCAsSecretName(cluster string) string { return cluster + "-client-cas"
 
 // MountedRoutesSecret returns the name of the route Secret that the servers mount, or "" if route TLS is disabled.
 func MountedRoutesSecret(cluster *v1beta1.NatsCluster) string {
-	name, routes := RoutesSecret(cluster), cluster.Spec.Routes.TLS
+	name := RoutesSecret(cluster)
+	routes := cluster.Spec.Routes.TLS
 	if name != "" && (routes.SecretRef.Name != "" || routes.CertManager != nil) {
 		return MountedSecretName(cluster.Name, Routes)
 	}

@@ -36,12 +36,15 @@ func podSpec(p plan, server string) corev1.PodSpec {
 		Affinity:                      podspec.PreferSeparateNodes(selectServers(p.cluster.Name)),
 		Containers:                    []corev1.Container{natsContainer(p)},
 	}
+
 	if p.exporter.enabled {
 		spec.Containers = append(spec.Containers, exporterContainer(p.exporter))
 	}
+
 	for _, l := range p.listeners {
 		spec.Containers[0].Ports = append(spec.Containers[0].Ports, containerPort(l.Name, l.Port))
 	}
+
 	spec.Volumes, spec.Containers[0].VolumeMounts = volumes(p, server)
 	return spec
 }
@@ -86,9 +89,18 @@ func natsContainer(p plan) corev1.Container {
 // disables it after a disk failure. Neither checks streams: a leaderless stream is no reason to reject clients or
 // restart.
 func probes() (startup, readiness, liveness *corev1.Probe) {
-	startup = probe("/healthz", 1, 24*60*60)
-	readiness = probe("/healthz?js-server-only=true", 2, 3)
-	liveness = probe("/healthz?js-enabled-only=true", 30, 3)
+	const (
+		startupPeriod   = 1 // seconds
+		readinessPeriod = 2
+		livenessPeriod  = 30
+
+		startupFailures = 24 * 60 * 60 / startupPeriod // one day
+		failures        = 3
+	)
+
+	startup = probe("/healthz", startupPeriod, startupFailures)
+	readiness = probe("/healthz?js-server-only=true", readinessPeriod, failures)
+	liveness = probe("/healthz?js-enabled-only=true", livenessPeriod, failures)
 	return startup, readiness, liveness
 }
 
@@ -103,7 +115,9 @@ func ReplacesStartupProbe(pod corev1.PodSpec) bool {
 	return got == nil || got.HTTPGet == nil || got.HTTPGet.Path != want.HTTPGet.Path
 }
 
-// probe uses a five-second timeout. The default of one second is too short with thousands of streams.
+// probeTimeoutSeconds replaces the default of one second, which is too short with thousands of streams.
+const probeTimeoutSeconds = 5
+
 func probe(path string, period, failures int32) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{
@@ -111,7 +125,7 @@ func probe(path string, period, failures int32) *corev1.Probe {
 		}},
 		PeriodSeconds:    period,
 		FailureThreshold: failures,
-		TimeoutSeconds:   5,
+		TimeoutSeconds:   probeTimeoutSeconds,
 	}
 }
 
@@ -129,6 +143,7 @@ func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 		out = append(out, corev1.Volume{Name: name, VolumeSource: source})
 		mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: dir, ReadOnly: readOnly})
 	}
+
 	add(volumeConfig, dirConfig, true, configVolume(p, server))
 	add(volumePID, dirPID, false, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
 	if p.clientTLS != nil {
@@ -137,21 +152,25 @@ func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 	if p.routesTLS != nil {
 		add(volumeRoutesTLS, dirRoutesTLS, true, secretVolume(p.routesTLS, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, KeyCA))
 	}
+
 	for _, l := range p.listeners {
 		if l.Secret != "" {
 			add(l.Name+"-tls", l.dir(), true, secretVolume(p.listenerTLS[l.Name], l.secretKeys()...))
 		}
 	}
+
 	if p.cluster.Spec.StaticAuth != nil {
 		source := secretVolume(&Certificate{SecretName: AccountsSecretName(p.cluster.Name)}, AccountsKey)
 		source.Secret.Items[0].Key = AccountsKeyFor(p.callout)
 		add(volumeAccounts, dirAccounts, true, source)
 	}
+
 	if p.extraKey != "" {
 		source := secretVolume(&Certificate{SecretName: ExtraSecretName(p.cluster.Name)}, p.extraKey)
 		source.Secret.Items[0].Path = fileExtra
 		add(volumeExtra, dirExtra, true, source)
 	}
+
 	switch {
 	case p.pvc() != nil:
 		mounts = append(mounts, corev1.VolumeMount{Name: volumeData, MountPath: dirData})
@@ -192,8 +211,8 @@ func allowAnyUser(spec *corev1.PodSpec, rendered []corev1.Volume) {
 		return
 	}
 	for _, volume := range spec.Volumes {
-		if volume.Secret != nil &&
-			slices.ContainsFunc(rendered, func(v corev1.Volume) bool { return v.Name == volume.Name }) {
+		isRendered := slices.ContainsFunc(rendered, func(v corev1.Volume) bool { return v.Name == volume.Name })
+		if volume.Secret != nil && isRendered {
 			volume.Secret.DefaultMode = ptr.To[int32](0o444)
 		}
 	}

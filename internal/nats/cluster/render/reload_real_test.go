@@ -319,7 +319,8 @@ func set(config map[string]any, path string, to any) any {
 		return set(config[key].(map[string]any), deeper, to)
 	}
 	old := config[key]
-	if config[key] = to; to == nil {
+	config[key] = to
+	if to == nil {
 		delete(config, key)
 	}
 	return old

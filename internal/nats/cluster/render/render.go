@@ -82,12 +82,16 @@ func Render(in Input) (Output, error) {
 	if err != nil {
 		return Output{}, err
 	}
-	if err := cmp.Or(p.checkPreloads(), p.planSections(in)); err != nil {
+	if err := p.checkPreloads(); err != nil {
+		return Output{}, err
+	}
+	if err := p.planSections(in); err != nil {
 		return Output{}, err
 	}
 	if err := p.checkZones(); err != nil {
 		return Output{}, err
 	}
+
 	servers := make([]Server, Size(p.cluster))
 	configs := make([]config, len(servers))
 	for ordinal := range servers {
@@ -99,27 +103,35 @@ func Render(in Input) (Output, error) {
 		configs[ordinal] = configFor(p, ordinal)
 		servers[ordinal] = Server{Name: name, Config: p.encode(configs[ordinal]), StatefulSet: set}
 	}
+
+	// What is added from here on is not part of the revision.
 	revision := revisionOf(p, servers)
 	for ordinal := range servers {
-		zone := in.Zones[servers[ordinal].Name]
+		server := &servers[ordinal]
+		settings := configs[ordinal]
+		zone := in.Zones[server.Name]
 		if zone != "" {
-			configs[ordinal].ServerTags = append(configs[ordinal].ServerTags, monitorapi.TagZone+zone)
+			settings.ServerTags = append(settings.ServerTags, monitorapi.TagZone+zone)
 		}
-		configs[ordinal].ServerMetadata = map[string]string{metadataRevision: revision}
-		configs[ordinal].ResolverPreload = podspec.Overlay(p.preloads, p.trust.preload())
-		servers[ordinal].Config = p.encode(configs[ordinal])
-		servers[ordinal].ConfigMap = configMap(p, servers[ordinal].Name, servers[ordinal].Config)
-		stamp(&servers[ordinal], revision)
-		p.recordZone(servers[ordinal].ConfigMap, zone)
-		if server := &servers[ordinal]; server.Name == in.Cordoned {
+
+		settings.ServerMetadata = map[string]string{metadataRevision: revision}
+		settings.ResolverPreload = podspec.Overlay(p.preloads, p.trust.preload())
+
+		server.Config = p.encode(settings)
+		server.ConfigMap = configMap(p, server.Name, server.Config)
+		stamp(server, revision)
+		p.recordZone(server.ConfigMap, zone)
+		if server.Name == in.Cordoned {
 			server.ConfigMap, _ = Cordon(server.ConfigMap) // the rendered configuration is valid
 			server.Config = []byte(server.ConfigMap.Data[ConfigKey])
 		}
 	}
+
 	shared := []client.Object{clientService(p), headlessService(p), DisruptionBudget(p.cluster)}
 	if defaultTrue(p.cluster.Spec.Monitor.NetworkPolicy) {
 		shared = append(shared, networkPolicy(p))
 	}
+
 	return Output{
 		Revision:    revision,
 		Shared:      shared,
@@ -145,14 +157,17 @@ func planOf(in Input) (plan, error) {
 	if err := check(in.Cluster); err != nil {
 		return plan{}, err
 	}
+
 	limits, err := limitsOf(spec)
 	if err != nil {
 		return plan{}, err
 	}
+
 	exporter, err := exporterOf(spec.Exporter, in.Exporter)
 	if err != nil {
 		return plan{}, err
 	}
+
 	p := plan{
 		cluster:             in.Cluster,
 		controllerNamespace: in.ControllerNamespace,
@@ -167,18 +182,21 @@ func planOf(in Input) (plan, error) {
 		extraFiles:          in.ExtraFiles,
 		callout:             in.Callout,
 	}
+
 	if spec.TLS != nil {
 		p.clientTLS = orPlaceholder(in.ClientTLS, ClientSecret(in.Cluster))
 	}
 	if !p.clustered() || !defaultTrue(spec.Routes.TLS.Enabled) {
 		return p, nil
 	}
+
 	// Without ca.crt, nats-server would verify peers against the system roots, and any publicly trusted certificate
 	// could join the cluster.
 	if in.RoutesTLS != nil && !in.RoutesTLS.CA {
 		return plan{}, refuse("spec.routes.tls.secretRef",
 			"the Secret has no ca.crt, which the servers check each other against; add it")
 	}
+
 	p.routesTLS = orPlaceholder(in.RoutesTLS, MountedRoutesSecret(in.Cluster))
 	return p, nil
 }

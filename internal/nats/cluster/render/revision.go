@@ -19,12 +19,14 @@ func revisionOf(p plan, servers []Server) string {
 		Config string
 		Spec   appsv1.StatefulSetSpec
 	}
+
 	parts := make([]part, 0, len(servers))
 	for _, server := range servers {
 		spec := *server.StatefulSet.Spec.DeepCopy()
 		spec.VolumeClaimTemplates = nil
 		parts = append(parts, part{Config: string(server.Config), Spec: spec})
 	}
+
 	var certificates []string
 	for _, certificate := range []*Certificate{p.clientTLS, p.routesTLS} {
 		if certificate != nil {
@@ -37,9 +39,8 @@ func revisionOf(p plan, servers []Server) string {
 // stamp annotates the server's objects with the revision.
 func stamp(server *Server, revision string) {
 	set := server.StatefulSet
-	for _, object := range []*metav1.ObjectMeta{
-		&set.ObjectMeta, &set.Spec.Template.ObjectMeta, &server.ConfigMap.ObjectMeta,
-	} {
+	objects := []*metav1.ObjectMeta{&set.ObjectMeta, &set.Spec.Template.ObjectMeta, &server.ConfigMap.ObjectMeta}
+	for _, object := range objects {
 		object.Annotations = podspec.Overlay(object.Annotations,
 			map[string]string{v1beta1.AnnotationConfigRevision: revision})
 	}

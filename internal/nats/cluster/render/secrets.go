@@ -25,7 +25,7 @@ func (k Keys) Fingerprints() Keys {
 		}
 		return digest.Of([]any{v1beta1.AnnotationEncryptionKey, []byte(key)})[:digestLength]
 	}
-	return Keys{hash(k.Current), hash(k.Previous)}
+	return Keys{Current: hash(k.Current), Previous: hash(k.Previous)}
 }
 
 // The names of the keys in the jetstream section, with the aliases that nats-server accepts.
@@ -37,8 +37,11 @@ var (
 // InlineKeyFingerprint returns the fingerprint of the encryption key in a ConfigMap, or "". A manual edit can put one
 // there, and the server may then have encrypted data with it. config may be nil.
 func InlineKeyFingerprint(config *corev1.ConfigMap) string {
+	if config == nil {
+		return ""
+	}
 	var parsed struct{ JetStream object }
-	if config == nil || json.Unmarshal([]byte(config.Data[ConfigKey]), &parsed) != nil {
+	if err := json.Unmarshal([]byte(config.Data[ConfigKey]), &parsed); err != nil {
 		return ""
 	}
 	key, _ := takeKey(parsed.JetStream, currentKeyNames)
@@ -52,7 +55,10 @@ func takeKey(section object, names []string) (key string, valid bool) {
 	for name, value := range section {
 		if slices.Contains(names, strings.ToLower(name)) {
 			text, isString := value.(string)
-			key, valid = text, valid && isString && key == ""
+			if !isString || key != "" {
+				valid = false
+			}
+			key = text
 			delete(section, name)
 		}
 	}
@@ -67,14 +73,18 @@ func (p *plan) planEncryption(selected Keys, inline object) error {
 	if !validCurrent || !validPrevious {
 		return refuse(pathInline, "each jetstream encryption key must be one string")
 	}
-	p.keys = Keys{current, previous}
+
+	p.keys = Keys{Current: current, Previous: previous}
 	js := p.cluster.Spec.JetStream
 	if js == nil || js.Encryption == nil {
 		return nil
 	}
-	if cipher, _ := takeKey(section, []string{"cipher"}); p.keys != (Keys{}) || cipher != "" {
+
+	cipher, _ := takeKey(section, []string{"cipher"})
+	if p.keys != (Keys{}) || cipher != "" {
 		return refuse(pathInline, "spec.jetstream.encryption replaces the jetstream keys and cipher; remove them")
 	}
+
 	p.keys = selected
 	if js.Encryption.Cipher == v1beta1.CipherAES {
 		p.sections["jetstream"] = object{"cipher": "aes"}
@@ -85,6 +95,10 @@ func (p *plan) planEncryption(selected Keys, inline object) error {
 // secretSetting matches the names of passwords and tokens, and URLs with a user, in JSON.
 var secretSetting = regexp.MustCompile(`(?i)"(\w+_)?(pass|password|token|secret|seed)":|://[^/"]*@`)
 
+func containsSecret(name string, value any) bool {
+	return secretSetting.Match(encodeJSON(object{name: value}))
+}
+
 // takeSecrets moves the inline settings that contain a secret into a new object, for the file that includes nats.conf.
 //
 // A section in that file would replace the one in nats.conf. nats-server ignores the case of a section's name only
@@ -92,15 +106,16 @@ var secretSetting = regexp.MustCompile(`(?i)"(\w+_)?(pass|password|token|secret|
 func takeSecrets(inline object) object {
 	taken := object{}
 	for key, value := range inline {
-		section, isObject := value.(object)
-		switch {
-		case key == "tls", !secretSetting.Match(encodeJSON(object{key: value})): // tls can only be set as a whole
-		case isObject && slices.Contains(sections, key):
+		if key == "tls" || !containsSecret(key, value) { // tls can only be set as a whole
+			continue
+		}
+
+		if section, isObject := value.(object); isObject && slices.Contains(sections, key) {
 			secret := maps.Clone(section)
-			maps.DeleteFunc(secret, func(name string, v any) bool { return !secretSetting.Match(encodeJSON(object{name: v})) })
+			maps.DeleteFunc(secret, func(name string, v any) bool { return !containsSecret(name, v) })
 			maps.DeleteFunc(section, func(name string, _ any) bool { return secret[name] != nil })
 			taken[strings.ToUpper(key)] = secret
-		default:
+		} else {
 			taken[key] = value
 			delete(inline, key)
 		}
@@ -113,6 +128,7 @@ func (k Keys) encode() []byte {
 	if k == (Keys{}) {
 		return nil
 	}
+
 	escape := func(key string) (escaped []byte) {
 		for _, b := range []byte(key) {
 			escaped = fmt.Appendf(escaped, `\x%02x`, b)

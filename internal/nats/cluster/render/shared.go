@@ -26,14 +26,17 @@ func headlessService(p plan) *corev1.Service {
 		servicePort(nameRoute, portRoute),
 		servicePort(nameMonitor, PortMonitor),
 	}
+
 	if p.exporter.enabled {
 		ports = append(ports, servicePort(nameMetrics, portMetrics))
 	}
+
 	for _, l := range p.listeners {
 		if l.Name == Gateway {
 			ports = append(ports, servicePort(l.Name, l.Port))
 		}
 	}
+
 	return &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: meta(p.cluster, headlessName(p.cluster)),
@@ -54,8 +57,13 @@ func servicePort(name string, port int32) corev1.ServicePort {
 	if name == nameMonitor || name == nameMetrics || name == WebSocket {
 		protocol = "http"
 	}
+
 	return corev1.ServicePort{
-		Name: name, Protocol: corev1.ProtocolTCP, AppProtocol: &protocol, Port: port, TargetPort: intstr.FromInt32(port),
+		Name:        name,
+		Protocol:    corev1.ProtocolTCP,
+		AppProtocol: &protocol,
+		Port:        port,
+		TargetPort:  intstr.FromInt32(port),
 	}
 }
 
@@ -82,6 +90,7 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 			MatchLabels: map[string]string{corev1.LabelMetadataName: p.controllerNamespace},
 		}}}
 	}
+
 	servers := []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{
 		MatchLabels: selectServers(p.cluster.Name),
 	}}}
@@ -91,10 +100,12 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 	if monitors := slices.Concat(controller, p.cluster.Spec.Monitor.From); len(monitors) > 0 {
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(PortMonitor), From: monitors})
 	}
+
 	scrapers := append(slices.Clip(controller), p.cluster.Spec.Exporter.From...)
 	if p.exporter.enabled && len(scrapers) > 0 {
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(portMetrics), From: scrapers})
 	}
+
 	return &networkingv1.NetworkPolicy{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "networking.k8s.io/v1", Kind: "NetworkPolicy"},
 		ObjectMeta: meta(p.cluster, p.cluster.Name),
@@ -117,6 +128,7 @@ func listenerRules(p plan, controller []networkingv1.NetworkPolicyPeer) []networ
 		}
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(port), From: slices.Concat(also, from)})
 	}
+
 	clients := p.cluster.Spec.ClientsFrom
 	add(PortClient, clients, controller)
 	for _, l := range p.listeners {
@@ -125,6 +137,7 @@ func listenerRules(p plan, controller []networkingv1.NetworkPolicyPeer) []networ
 		}
 		add(l.Port, l.From, nil)
 	}
+
 	if len(open) == 0 { // a rule without ports would open all of them
 		return rules
 	}

@@ -23,16 +23,20 @@ func configMap(p plan, server string, config []byte) *corev1.ConfigMap {
 	if p.clientTLS != nil {
 		certificates[v1beta1.AnnotationClientCertificateEnds] = p.clientTLS.NotAfter.UTC().Format(time.RFC3339)
 	}
+
 	for name, certificate := range p.listenerTLS {
 		certificates[ExpiryAnnotation(name)] = certificate.NotAfter.UTC().Format(time.RFC3339)
 	}
+
 	if p.remotes != "" {
 		certificates[v1beta1.AnnotationLeafRemotes] = p.remotes
 	}
+
 	files := podspec.Overlay(p.files, map[string]string{ConfigKey: string(config)})
 	if p.leafLogins {
 		files[leafKey] = leafConfig(`include "../..`+p.settingsFile()+`"`, p.sections)
 	}
+
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
@@ -53,6 +57,7 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	allowAnyUser(&spec, base.Volumes)
 	labels := serverLabels(p.cluster.Name, server)
 	extra := p.cluster.Spec.PodTemplate.Metadata
@@ -78,6 +83,7 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 			},
 		},
 	}
+
 	if len(p.preloads) > 0 { // servers read them only at startup
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationPreloads,
 			digest.Of(p.preloads)[:digestLength])
@@ -91,6 +97,7 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 	if p.accounts != "" {
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationStaticAuth, p.accounts)
 	}
+
 	if p.systemUser != "" { // a server that lacks the user cannot be asked to reload it
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationSystemUser, p.systemUser)
 	}
@@ -110,9 +117,11 @@ func certificateAnnotations(p plan) map[string]string {
 			out[v1beta1.AnnotationRouteTrust] = p.routesTLS.Authorities
 		}
 	}
+
 	if p.clientTLS != nil {
 		out[v1beta1.AnnotationClientCertificate] = p.clientTLS.Digest
 	}
+
 	for name, certificate := range p.listenerTLS {
 		out[CertificateAnnotation(name)] = certificate.Digest
 	}
@@ -125,6 +134,7 @@ func pvcTemplate(p plan, server string) corev1.PersistentVolumeClaim {
 	if len(spec.AccessModes) == 0 {
 		spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	}
+
 	own := map[string]string{}
 	if !p.clustered() {
 		own[v1beta1.AnnotationStandalone] = "true"
@@ -132,6 +142,7 @@ func pvcTemplate(p plan, server string) corev1.PersistentVolumeClaim {
 	if account := p.systemAccount(); account != "" {
 		own[v1beta1.AnnotationSystemAccount] = account
 	}
+
 	return corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:        volumeData,

@@ -79,14 +79,14 @@ func rawJetStreamAccounts(value any) map[string]v1beta1.AccountJetStream {
 	if value != nil && !isMap {
 		return nil
 	}
+
+	isEnabled := func(v any) bool { return v != false && !strings.HasPrefix(strings.ToLower(fmt.Sprint(v)), "disable") }
 	found := map[string]v1beta1.AccountJetStream{GlobalAccount: {}}
 	for name, account := range accounts {
 		if name != DefaultSystemAccount {
 			delete(found, GlobalAccount)
 		}
-		if slices.ContainsFunc(lookUp([]any{account}, "jetstream"), func(v any) bool {
-			return v != false && !strings.HasPrefix(strings.ToLower(fmt.Sprint(v)), "disable")
-		}) {
+		if slices.ContainsFunc(lookUp([]any{account}, "jetstream"), isEnabled) {
 			found[name] = v1beta1.AccountJetStream{}
 		}
 	}
@@ -104,23 +104,31 @@ func StaticUsers(auth *v1beta1.StaticAuth) []v1beta1.StaticUser {
 
 // planAccounts rejects extra configuration that competes with spec.staticAuth, and records what a reload cannot apply.
 func (p *plan) planAccounts(revision string, secret object) error {
-	spec, extra := p.cluster.Spec, []any{p.sections, secret}
+	spec := p.cluster.Spec
+	extra := []any{p.sections, secret}
 	if spec.StaticAuth == nil {
 		if spec.Auth == nil {
-			p.jetStreamAccounts = rawJetStreamAccounts(append(lookUp(extra, "accounts"), nil)[0])
+			var accounts any
+			if found := lookUp(extra, "accounts"); len(found) > 0 {
+				accounts = found[0]
+			}
+			p.jetStreamAccounts = rawJetStreamAccounts(accounts)
 		}
 		return nil
 	}
+
 	replaced := `accounts authorization no_auth_user websocket.authorization mqtt.authorization
 		websocket.authentication mqtt.authentication websocket.no_auth_user mqtt.no_auth_user`
 	if len(spec.StaticAuth.Mappings) > 0 {
 		replaced += " mappings maps"
 	}
+
 	for path := range strings.FieldsSeq(replaced) {
 		if len(lookUp(extra, strings.Split(path, ".")...)) > 0 {
 			return refuse("spec.extraConfig", "%s is replaced by spec.staticAuth; remove it", path)
 		}
 	}
+
 	p.jetStreamAccounts = JetStreamAccounts(spec)
 	// A reload neither takes JetStream from the global account nor adds an anonymous user.
 	_, global := p.jetStreamAccounts[GlobalAccount]
@@ -130,9 +138,11 @@ func (p *plan) planAccounts(revision string, secret object) error {
 			atStartup = append(atStartup, user.Name)
 		}
 	}
+
 	if p.noSystemUser != "" {
 		atStartup = append(atStartup, revision)
 	}
+
 	p.accounts = digest.Of(atStartup)[:digestLength]
 	return nil
 }

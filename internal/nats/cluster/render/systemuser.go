@@ -58,10 +58,12 @@ func (u SystemUsers) Entries(extra ...string) []any {
 		publish, subscribe := claims.Subjects(preset)
 		publish = slices.Concat(publish, more)
 		return object{
-			"nkey": key, "permissions": object{"publish": publish, "subscribe": []string{subscribe}},
+			"nkey":                     key,
+			"permissions":              object{"publish": publish, "subscribe": []string{subscribe}},
 			"allowed_connection_types": []string{"STANDARD"},
 		}
 	}
+
 	return []any{
 		entry(u.Controller, authv1beta1.PresetClusterController, extra...),
 		entry(u.Balancer, authv1beta1.PresetJetStreamController),
@@ -71,7 +73,8 @@ func (u SystemUsers) Entries(extra ...string) []any {
 // planSystemUsers adds the generated users to the system account, wherever the extra configuration has put the
 // accounts. If there is no other account and no authorization, nats-server keeps admitting clients without credentials.
 func (p *plan) planSystemUsers(users SystemUsers, secret object) {
-	if p.noSystemUser = NoSystemUser(p.cluster.Spec); p.noSystemUser != "" || p.cluster.Spec.Auth != nil {
+	p.noSystemUser = NoSystemUser(p.cluster.Spec)
+	if p.noSystemUser != "" || p.cluster.Spec.Auth != nil {
 		return
 	}
 	if setting := conflictingSetting(p.sections, secret); setting != "" {
@@ -82,59 +85,74 @@ func (p *plan) planSystemUsers(users SystemUsers, secret object) {
 		p.noSystemUser = "the controller cannot add one beside " + setting + " in spec.extraConfig, so " + advice
 		return
 	}
-	if p.generatesUsers = true; users.Controller == "" {
+
+	p.generatesUsers = true
+	if users.Controller == "" {
 		return
 	}
-	if p.systemUser = users.Controller; p.cluster.Spec.StaticAuth != nil {
+
+	p.systemUser = users.Controller
+	if p.cluster.Spec.StaticAuth != nil {
 		return // they are in the file of package accounts
 	}
+
 	file := p.sections
 	if secret["accounts"] != nil {
 		file = secret
 		p.systemUser += " " + users.Balancer // any change of that file restarts the servers
 	}
+
 	p.onlyGenerated = file["accounts"] == nil && len(lookUp([]any{p.sections, secret}, "authorization")) == 0
-	account := child(child(file, "accounts"), DefaultSystemAccount)
+	accounts := child(file, "accounts")
+	account := child(accounts, DefaultSystemAccount)
 	existing, _ := account["users"].([]any)
 	account["users"] = append(existing, users.Entries()...)
 }
 
 // child returns the object under key, which it creates if necessary.
 func child(parent object, key string) object {
-	if _, is := parent[key].(object); !is {
+	if _, ok := parent[key].(object); !ok {
 		parent[key] = object{}
 	}
 	return parent[key].(object)
 }
 
+// conflictingPaths are the settings that conflict with a generated user unless they are false.
+var conflictingPaths = strings.Fields(`authorization.token authorization.user authorization.username
+	authorization.auth_callout authorization.auth_hook authorization.proxy_required
+	websocket.authorization mqtt.authorization websocket.authentication mqtt.authentication
+	tls.verify tls.verify_and_map tls.handshake_first tls.first tls.immediate`)
+
 // conflictingSetting names a setting of the extra configuration with which a server would reject a further user, lock
 // it out, or stop admitting other clients. It returns "" if there is none.
 func conflictingSetting(inline, secret object) string {
-	for path := range strings.FieldsSeq(`authorization.token authorization.user authorization.username
-		authorization.auth_callout authorization.auth_hook authorization.proxy_required
-		websocket.authorization mqtt.authorization websocket.authentication mqtt.authentication
-		tls.verify tls.verify_and_map tls.handshake_first tls.first tls.immediate`) {
-		if slices.ContainsFunc(lookUp([]any{inline, secret}, strings.Split(path, ".")...), func(v any) bool {
-			return v != false
-		}) {
+	for _, path := range conflictingPaths {
+		values := lookUp([]any{inline, secret}, strings.Split(path, ".")...)
+		if slices.ContainsFunc(values, func(v any) bool { return v != false }) {
 			return path
 		}
 	}
+
 	all := maps.Clone(inline)
 	maps.Copy(all, secret)
 	accounts, isMap := all["accounts"].(object)
 	system, _ := accounts[DefaultSystemAccount].(object)
+	notAMap := all["accounts"] != nil && !isMap
+	usersNotLowerCase := len(lookUp([]any{system}, "users")) > 0 && system["users"] == nil
 	switch {
-	case all["accounts"] != nil && !isMap, len(lookUp([]any{system}, "users")) > 0 && system["users"] == nil:
+	case notAMap || usersNotLowerCase:
 		return "this form of accounts"
 	case all["accounts"] == nil && all["authorization"] == nil:
 		return ""
 	}
-	users := lookUp(append(slices.Collect(maps.Values(accounts)), all["authorization"]), "users")
-	if !slices.ContainsFunc(users, func(v any) bool { list, _ := v.([]any); return len(list) > 0 }) {
-		return "accounts or authorization without users"
+
+	blocks := append(slices.Collect(maps.Values(accounts)), all["authorization"])
+	for _, users := range lookUp(blocks, "users") {
+		if list, _ := users.([]any); len(list) > 0 {
+			return ""
+		}
 	}
-	return ""
+	return "accounts or authorization without users"
 }
 
 // lookUp returns the values at path in the objects among from. Like nats-server, it ignores the case of keys.
@@ -142,6 +160,7 @@ func lookUp(from []any, path ...string) []any {
 	if len(path) == 0 {
 		return from
 	}
+
 	var found []any
 	for _, value := range from {
 		section, _ := value.(object)

@@ -37,6 +37,7 @@ func (p plan) checkZones() error {
 	case p.noSystemUser != "":
 		return refuse("spec.zones", "a server gets its zone by reload, which needs a system user; %s", p.noSystemUser)
 	}
+
 	for _, tag := range tags(p.cluster.Spec.ServerTags) {
 		if strings.HasPrefix(strings.ToLower(tag), monitorapi.TagZone) {
 			return refuse("spec.serverTags", "the tag zone is set by spec.zones; remove it")
@@ -59,7 +60,9 @@ func (p plan) recordZone(config *corev1.ConfigMap, zone string) {
 // PreferZones returns the soft constraint that spreads a cluster's Pods over the values of a Node label.
 func PreferZones(cluster, label string) corev1.TopologySpreadConstraint {
 	return corev1.TopologySpreadConstraint{
-		MaxSkew: 1, TopologyKey: label, WhenUnsatisfiable: corev1.ScheduleAnyway,
-		LabelSelector: &metav1.LabelSelector{MatchLabels: selectServers(cluster)},
+		MaxSkew:           1,
+		TopologyKey:       label,
+		WhenUnsatisfiable: corev1.ScheduleAnyway,
+		LabelSelector:     &metav1.LabelSelector{MatchLabels: selectServers(cluster)},
 	}
 }

@@ -53,6 +53,7 @@ func checkAccess(snap observe.Snapshot, f file, record []byte, inUse bool) wait.
 	if !inUse {
 		return checkFirstUsers(f.spec)
 	}
+
 	var applied v1beta1.StaticAuth
 	_ = json.Unmarshal(record, &applied) // empty if the Secret is new
 	previous := usersByName(&applied)
@@ -74,12 +75,14 @@ func checkFirstUsers(spec v1beta1.NatsClusterSpec) wait.Wait {
 	mapped := render.MappedTypes(spec)
 	for _, account := range withGlobal(spec.StaticAuth) {
 		for _, user := range account.Users {
-			serves := string(account.Name) != render.StaticSystemAccount(spec) || user.Name == spec.StaticAuth.AuthCallout.User
-			if serves && accepted(user, "STANDARD", mapped) {
+			isSystem := string(account.Name) == render.StaticSystemAccount(spec)
+			isCalloutService := user.Name == spec.StaticAuth.AuthCallout.User
+			if (!isSystem || isCalloutService) && accepted(user, "STANDARD", mapped) {
 				return wait.Wait{}
 			}
 		}
 	}
+
 	return gateAccessible.Closed("spec.staticAuth would lock out every client, because no user outside the system " +
 		"account could use the client port").With(wait.EditSpec("Add one. For clients without credentials, add " +
 		"{name: anonymous, anonymous: true} to spec.staticAuth.users"))
@@ -110,6 +113,7 @@ func (f file) checkAccount(
 		if user.Name != f.spec.StaticAuth.AuthCallout.User {
 			others = append(others, inFile...)
 		}
+
 		for _, kind := range expectedTypes(f.spec, user) {
 			open := func(mapped []v1beta1.ConnectionType) bool {
 				return slices.ContainsFunc(others, func(u v1beta1.StaticUser) bool { return accepted(u, kind, mapped) })
@@ -126,7 +130,7 @@ func (f file) checkAccount(
 }
 
 func hasSecret(user v1beta1.StaticUser) bool {
-	return user.PasswordSecretRef.Name+user.NKeySecretRef.Name != ""
+	return user.PasswordSecretRef.Name != "" || user.NKeySecretRef.Name != ""
 }
 
 func usersByName(auth *v1beta1.StaticAuth) map[string]v1beta1.StaticUser {
@@ -148,12 +152,14 @@ func certificateUser(spec v1beta1.StaticUser) object {
 	return object{"user": spec.Certificate, "allowed_connection_types": lists.Map(typesOf(spec), variableOf)}
 }
 
-// declareVariables returns their defaults, which allow no network connection. It uses each of them in metadata.
+// declareVariables returns the defaults of the connection type variables, which allow no network connection. It adds a
+// reference to each to metadata, because nats-server takes an unused variable for an unknown setting.
 func declareVariables(metadata object) []byte {
 	defaults := object{}
 	for kind := range render.ListenerOf {
 		name := string(variableOf(kind))
-		defaults[name], metadata[name] = "IN_PROCESS", variable(name)
+		defaults[name] = "IN_PROCESS"
+		metadata[name] = variable(name)
 	}
 	return appendSettings(nil, defaults)
 }

@@ -55,7 +55,8 @@ func TestCheckAccess(t *testing.T) {
 		"callout service":                {callout, callout, false, true, "user u"},
 	} {
 		_, snap := running(t, "", "")
-		if snap.Known()[0].ConfigMap = new(corev1.ConfigMap); c.maps {
+		snap.Known()[0].ConfigMap = new(corev1.ConfigMap)
+		if c.maps {
 			snap.Known()[0].ConfigMap.Data = map[string]string{render.ConfigKey: `{"mapUsers_STANDARD": "STANDARD"}`}
 		}
 		applied := specOf(t, c.before).StaticAuth

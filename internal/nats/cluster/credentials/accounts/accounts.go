@@ -84,8 +84,11 @@ type Result struct {
 // Run writes the file unless that is unsafe, and reloads the servers that do not have it.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
 	cluster := snap.Cluster
-	if blocker := checkSystemAccount(env.Applier, snap); blocker.Blocks() || cluster.Spec.StaticAuth == nil {
+	if blocker := checkSystemAccount(env.Applier, snap); blocker.Blocks() {
 		return Result{}, step.Block(blocker)
+	}
+	if cluster.Spec.StaticAuth == nil {
+		return Result{}, outcome.Continue()
 	}
 	if _, known := snap.Servers.Get(); !known {
 		return Result{}, outcome.Retry(step.WhenBusy, snap.Servers.Why())
@@ -93,15 +96,18 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 	if err := validate(cluster.Spec); err != nil {
 		return keepApplied(ctx, env, snap), step.Block(step.Invalid("spec.staticAuth: " + err.Error()))
 	}
+
 	if unfit := checkRunningCallouts(cluster.Spec, snap.Known()); unfit.Blocks() {
 		return keepApplied(ctx, env, snap), step.Block(unfit)
 	}
+
 	live, errLive := readSecret(ctx, env, cluster)
 	file, err := readFile(ctx, env, cluster)
 	err = errors.Join(errLive, err)
 	if len(apply.Foreign(err)) > 0 && !env.DryRun {
 		return Result{Conflict: err}, outcome.Continue()
-	} else if err != nil {
+	}
+	if err != nil {
 		return Result{}, step.Fail(cluster, err)
 	}
 	return update(ctx, env, snap, file, live)
@@ -109,7 +115,8 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outc
 
 // readSecret returns the present Secret, which has no name if it does not exist.
 func readSecret(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (*corev1.Secret, error) {
-	live, name := &corev1.Secret{}, render.AccountsSecretName(cluster.Name)
+	live := &corev1.Secret{}
+	name := render.AccountsSecretName(cluster.Name)
 	err := env.Live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, live)
 	if err == nil {
 		err = env.Claim(ctx, cluster, live)
@@ -130,7 +137,8 @@ func readFile(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (
 
 // keepApplied updates only the credentials in the file, so that a blocked edit cannot delay a revocation. It logs an
 // error, because the status has the reason for the block.
-func keepApplied(ctx context.Context, env step.Env, snap observe.Snapshot) (result Result) {
+func keepApplied(ctx context.Context, env step.Env, snap observe.Snapshot) Result {
+	var result Result
 	if !slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts) {
 		return result
 	}
@@ -140,25 +148,33 @@ func keepApplied(ctx context.Context, env step.Env, snap observe.Snapshot) (resu
 	return result
 }
 
+// writeCredentials writes the spec.staticAuth that was last applied, with the logins that the spec has now.
 func (r *Result) writeCredentials(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 	live, err := readSecret(ctx, env, snap.Cluster)
 	if err != nil || live.Data[keyApplied] == nil {
 		return err
 	}
+
 	cluster := snap.Cluster.DeepCopy()
 	cluster.Spec.StaticAuth = &v1beta1.StaticAuth{}
 	if err := json.Unmarshal(live.Data[keyApplied], cluster.Spec.StaticAuth); err != nil {
 		return fmt.Errorf("reading key %s of Secret %s: %w", keyApplied, live.Name, err)
 	}
+
 	useSecretsOf(snap.Cluster.Spec.StaticAuth, cluster.Spec.StaticAuth)
 	f, err := readFile(ctx, env, cluster)
-	if err != nil || f.hasToken() && f.logins.token == "" {
+	if err != nil {
 		return err
 	}
+	if f.hasToken() && f.logins.token == "" {
+		return nil // leaving the token out would admit everyone
+	}
+
 	r.Revision = string(live.Data[keyRevision])
 	return r.write(ctx, env, snap, f, live)
 }
 
+// update checks the edit against the Secrets, the streams and the present users, and writes the file if it is safe.
 func update(
 	ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret,
 ) (Result, outcome.Outcome) {
@@ -173,14 +189,17 @@ func update(
 		}
 		result.Problem.Cause += ". The servers refuse such a user"
 	}
+
 	// Streams can violate the limits without any edit. That blocks the later steps, but must not delay a revocation.
 	blocker := checkEdit(snap, live.Data[keyJetStream], inUse)
-	if blocker.Blocks() && (!inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())) {
+	isEdit := !inUse || !bytes.Equal(live.Data[keyJetStream], f.jetStream())
+	if blocker.Blocks() && isEdit {
 		return keepApplied(ctx, env, snap), step.Block(blocker)
 	}
 	if lockout := checkAccess(snap, f, live.Data[keyApplied], inUse); lockout.Blocks() {
 		return keepApplied(ctx, env, snap), step.Block(lockout)
 	}
+
 	f.variables = len(render.MappedTypes(f.spec)) > 0
 	f.spec.StaticAuth = deferLimits(snap, live.Data[keyJetStream])
 	if err := result.write(ctx, env, snap, f, live); err != nil {
@@ -191,26 +210,34 @@ func update(
 
 // write updates the Secret if it differs, and brings the servers up to date with it.
 func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
-	f.remoteAccounts, snap.Settled.Servers = remoteAccounts(snap.Known()), env.NATS.Processes(ctx, snap)
+	f.remoteAccounts = remoteAccounts(snap.Known())
+	snap.Settled.Servers = env.NATS.Processes(ctx, snap)
 	f.variables = f.variables || hasCertificateUser(f.spec) || mapsUsers(snap.Known())
 	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
 		bytes.HasPrefix(live.Data[render.AccountsKey], []byte(`"mappings"`))
+
 	var recorded leaves
 	_ = json.Unmarshal(live.Data[keyLeaves], &recorded) // empty if the Secret is new
 	disconnectLeaves(ctx, env, snap, r.Revision, recorded)
 	next := recorded.next(f, snap.Known())
+
 	changed := r.Revision == "" || needsReload(live.Data, f.variants(r.Revision, snap.Known()))
 	if changed {
 		r.Revision = rand.Text()
 	}
+
 	record, _ := json.Marshal(next)               // only strings
 	applied, _ := json.Marshal(f.spec.StaticAuth) // it was decoded from JSON
 	secret := render.Secret(snap.Cluster, render.AccountsSecretName(snap.Cluster.Name), map[string][]byte{
 		keyRevision:  []byte(r.Revision),
-		keyJetStream: f.jetStream(), keyLeaves: record, keyApplied: applied,
+		keyJetStream: f.jetStream(),
+		keyLeaves:    record,
+		keyApplied:   applied,
 	})
 	maps.Copy(secret.Data, f.variants(r.Revision, snap.Known()))
-	if r.Callout = f.wantedCallout(); !env.DryRun && differs(live.Data, secret.Data) {
+	r.Callout = f.wantedCallout()
+
+	if !env.DryRun && differs(live.Data, secret.Data) {
 		if err := env.Applier.ApplyAt(ctx, snap.Cluster, secret, apply.At(live)); err != nil {
 			return err
 		}
@@ -219,6 +246,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 				"Wrote the users and accounts to Secret "+secret.Name)
 		}
 	}
+
 	r.reload(ctx, env, snap)
 	r.awaitLeaves(snap, next)
 	r.LockedOut = f.lockedOut(snap.Known())
@@ -235,7 +263,8 @@ func needsReload(live, files map[string][]byte) bool {
 	return false
 }
 
-// differs ignores keys that others have added, because applying the Secret would not remove them.
+// differs reports whether the Secret needs a write. It ignores keys that others have added, because applying the Secret
+// would not remove them.
 func differs(live, wanted map[string][]byte) bool {
 	own := maps.Clone(live)
 	maps.DeleteFunc(own, func(key string, _ []byte) bool {
@@ -275,10 +304,12 @@ func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot
 	reloader := env.NATS.Reloader(len(snap.Known()))
 	for _, server := range snap.Known() {
 		process, answers := snap.Settled.Servers[server.Name]
-		if !answers || process.AccountsRevision == r.Revision || render.SystemUserOf(server.Pod) == "" ||
-			!render.MountsAccounts(server.Pod.Spec) {
+		isOutdated := answers && process.AccountsRevision != r.Revision
+		canReload := render.SystemUserOf(server.Pod) != "" && render.MountsAccounts(server.Pod.Spec)
+		if !isOutdated || !canReload {
 			continue
 		}
+
 		var err error
 		if !env.DryRun && server.ConfigMap != nil && reload.SafeToReload(server, process) {
 			err = reloader(ctx, process.ID)
@@ -287,9 +318,10 @@ func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot
 			r.Pending = append(r.Pending, server.Name)
 			continue
 		}
+
 		r.Problem = gateAccepted.Closedf("%s keeps its previous users and accounts: %v", server.Name,
 			reload.WithoutValues(err, server)).On(server.Name).With(
-			wait.EditSpec("If its log names an error in them, revert the edit before a server restarts"), restart(snap))
+			wait.EditSpec("If its log names an error in them, revert the edit before a server restarts"), restartRemedy(snap))
 	}
 }
 
@@ -297,14 +329,15 @@ func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot
 func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
 	pending := gateReloaded.If(len(r.Pending) > 0, "Waiting for "+msgfmt.Names(r.Pending)+" to reload spec.staticAuth, "+
 		"which the kubelet can take two minutes to update").On(r.Pending...)
-	if pending = pending.With(wait.Do("Let the controller reach the client port"), restart(snap)); r.LockedOut.Blocks() {
+	pending = pending.With(wait.Do("Let the controller reach the client port"), restartRemedy(snap))
+	if r.LockedOut.Blocks() {
 		pending = r.LockedOut
 	}
 	return wait.Closed(pending, r.Problem)
 }
 
-// restart returns the remedy that applies the file without a reload.
-func restart(snap observe.Snapshot) wait.Remedy {
+// restartRemedy returns the remedy that applies the file without a reload.
+func restartRemedy(snap observe.Snapshot) wait.Remedy {
 	return wait.Do("Otherwise restart the servers", "kubectl", "rollout", "restart", "statefulset",
 		"-l", v1beta1.LabelCluster+"="+snap.Cluster.Name, "-n", snap.Cluster.Namespace,
 	).Discarding(rollout.TotalLoss(snap, false)...)

@@ -20,8 +20,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
 )
 
-// calloutSubject receives the credentials that the callout service checks, and calloutReply its responses.
-const calloutSubject, calloutReply = "$SYS.REQ.USER.AUTH", "$SYS._INBOX.*.*"
+const (
+	// calloutSubject receives the credentials that the callout service checks.
+	calloutSubject = "$SYS.REQ.USER.AUTH"
+	// calloutReply receives its responses.
+	calloutReply = "$SYS._INBOX.*.*"
+)
 
 // callout is the value of AnnotationAuthCallout. A server refuses any reload that changes it.
 type callout struct {
@@ -47,7 +51,8 @@ func (c callout) settings() object {
 }
 
 // runningCallout returns the callout of the server's Pod, which has no user if there is none.
-func runningCallout(server observe.Server) (c callout) {
+func runningCallout(server observe.Server) callout {
+	var c callout
 	if server.Pod != nil {
 		_ = json.Unmarshal([]byte(server.Pod.Annotations[v1beta1.AnnotationAuthCallout]), &c)
 	}
@@ -66,8 +71,12 @@ func findUser(auth *v1beta1.StaticAuth, name string) (v1beta1.StaticUser, v1beta
 
 func validateCallout(cluster v1beta1.NatsClusterSpec) error {
 	spec := cluster.StaticAuth.AuthCallout
-	switch user, home := findUser(cluster.StaticAuth, spec.User); {
-	case spec.User == "":
+	if spec.User == "" {
+		return nil
+	}
+
+	user, home := findUser(cluster.StaticAuth, spec.User)
+	switch {
 	case user.Name == "" || ptr.Deref(user.Anonymous, false):
 		return fmt.Errorf("authCallout.user %s is not a user with credentials", spec.User)
 	case !canServe(ptr.Deref(user.Permissions, v1beta1.Permissions{})):
@@ -83,13 +92,19 @@ func validateCallout(cluster v1beta1.NatsClusterSpec) error {
 	return nil
 }
 
+// canServe reports whether the permissions let a user receive callout requests and respond to them.
 func canServe(p v1beta1.Permissions) bool {
 	allows := func(rule *v1beta1.SubjectPermission, subject v1beta1.Subject) bool {
+		if rule == nil {
+			return true
+		}
 		matches := func(pattern v1beta1.Subject) bool { return wildcard.Covers(pattern, subject) }
-		return rule == nil ||
-			(len(rule.Allow) == 0 || slices.ContainsFunc(rule.Allow, matches)) && !slices.ContainsFunc(rule.Deny, matches)
+		allowed := len(rule.Allow) == 0 || slices.ContainsFunc(rule.Allow, matches)
+		return allowed && !slices.ContainsFunc(rule.Deny, matches)
 	}
-	return allows(p.Subscribe, calloutSubject) && (ptr.Deref(p.AllowResponses, false) || allows(p.Publish, calloutReply))
+
+	canRespond := ptr.Deref(p.AllowResponses, false) || allows(p.Publish, calloutReply)
+	return allows(p.Subscribe, calloutSubject) && canRespond
 }
 
 // exposesRequests reports whether the account's messages can be read without a permission to subscribe to them.
@@ -100,8 +115,11 @@ func exposesRequests(cluster v1beta1.NatsClusterSpec, home string) bool {
 		return string(a.Name) == home && slices.ContainsFunc(a.Exports, covers)
 	}
 	links := func(r v1beta1.LeafRemote) bool { return cmp.Or(string(r.LocalAccount), render.GlobalAccount) == home }
-	return stores && cluster.JetStream != nil || slices.ContainsFunc(cluster.StaticAuth.Accounts, exports) ||
-		slices.ContainsFunc(cluster.LeafRemotes, links)
+
+	hasStreams := stores && cluster.JetStream != nil
+	hasExport := slices.ContainsFunc(cluster.StaticAuth.Accounts, exports)
+	hasLeafRemote := slices.ContainsFunc(cluster.LeafRemotes, links)
+	return hasStreams || hasExport || hasLeafRemote
 }
 
 // wantedCallout returns the encoded callout of the spec, or "". No declared user depends on the service.
@@ -110,13 +128,17 @@ func (f file) wantedCallout() string {
 	if spec.User == "" {
 		return ""
 	}
+
 	_, home := findUser(f.spec.StaticAuth, spec.User)
 	c := callout{User: spec.User, Home: string(home.Name), Issuer: spec.Issuer, XKey: spec.XKey}
-	if c.Account = c.Home; c.Home == render.GlobalAccount {
+	c.Account = c.Home
+	if c.Home == render.GlobalAccount {
 		c.Account = render.StaticSystemAccount(f.spec)
 	}
+
 	exempt := sets.KeySet(f.delegated(c)).Insert(placeholder, f.system.Controller, f.system.Balancer)
-	c.Exempt = sets.List(exempt.Delete(""))
+	exempt.Delete("") // there may be no system users
+	c.Exempt = sets.List(exempt)
 	encoded, _ := json.Marshal(c) // only strings
 	return string(encoded)
 }
@@ -126,13 +148,14 @@ func (f file) wantedCallout() string {
 func (f file) delegated(c callout) map[string]string {
 	names := map[string]string{}
 	for _, account := range withGlobal(f.spec.StaticAuth) {
-		all := account.Name == render.GlobalAccount || string(account.Name) == c.Account
+		wholeAccount := account.Name == render.GlobalAccount || string(account.Name) == c.Account
 		for _, user := range account.Users {
 			login := cmp.Or(user.Certificate, user.Name)
 			if user.NKeySecretRef.Name != "" {
 				login = f.logins.byUser[user.Name]
 			}
-			if login != "" && (all || f.spec.Leafnodes != nil && !cannotBeLeaf(user)) {
+			mayBeLeaf := f.spec.Leafnodes != nil && !cannotBeLeaf(user)
+			if login != "" && (wholeAccount || mayBeLeaf) {
 				names[login] = user.Name
 			}
 		}
@@ -143,13 +166,17 @@ func (f file) delegated(c callout) map[string]string {
 // checkRunningCallouts blocks accounts that do not fit the callout that a server keeps until it restarts.
 func checkRunningCallouts(spec v1beta1.NatsClusterSpec, servers observe.Servers) wait.Wait {
 	for _, server := range servers {
-		c, auth := runningCallout(server), spec.StaticAuth
+		c := runningCallout(server)
+		auth := spec.StaticAuth
 		if c.User != "" && c.XKey == "" && exposesRequests(spec, c.Home) {
 			return step.GateSupported.Closedf("A stream, export or leaf remote of account %s could capture passwords from "+
 				"servers that do not encrypt callout requests yet", c.Home).
 				With(wait.EditSpec("Change only authCallout first, and the account after the servers have restarted"))
 		}
-		if _, home := findUser(auth, c.User); auth.AuthCallout.User != "" && home.Name != "" && string(home.Name) != c.Home {
+
+		_, home := findUser(auth, c.User)
+		moved := home.Name != "" && string(home.Name) != c.Home
+		if auth.AuthCallout.User != "" && moved {
 			return step.GateSupported.Closedf("Moving user %s out of account %s would cut off the auth callout service",
 				c.User, c.Home).With(wait.EditSpec("Name a second user in authCallout.user, and keep this one until the " +
 				"servers have restarted"))
@@ -161,15 +188,18 @@ func checkRunningCallouts(spec v1beta1.NatsClusterSpec, servers observe.Servers)
 // lockedOut reports the logins that work only after a restart. It blocks nothing: a new key revokes the old one.
 func (f file) lockedOut(servers observe.Servers) wait.Wait {
 	for _, server := range servers {
-		c, names := runningCallout(server), sets.New[string]()
+		c := runningCallout(server)
 		if c.User == "" {
 			continue
 		}
+
+		names := sets.New[string]()
 		for login, name := range f.delegated(c) {
 			if !slices.Contains(c.Exempt, login) {
 				names.Insert("user " + name)
 			}
 		}
+
 		if service, _ := findUser(f.spec.StaticAuth, c.User); service.Name == "" || names.Has("user "+c.User) {
 			names.Insert("all clients of the callout service")
 		}
@@ -195,10 +225,11 @@ func (f file) variants(revision string, servers observe.Servers) map[string][]by
 			callouts.Insert(server.Pod.Annotations[v1beta1.AnnotationAuthCallout])
 		}
 	}
+
 	files := map[string][]byte{}
 	for encoded := range callouts {
 		variant := f
-		if json.Unmarshal([]byte(encoded), &variant.callout) == nil {
+		if err := json.Unmarshal([]byte(encoded), &variant.callout); err == nil { // "" is the variant without a callout
 			variant.remoteAccounts = append([]string{variant.callout.Account}, f.remoteAccounts...)
 		}
 		files[render.AccountsKeyFor(encoded)] = variant.encode(revision)

@@ -40,16 +40,23 @@ func checkSystemAccount(applier *apply.Applier, snap observe.Snapshot) wait.Wait
 	if snap.Cluster.Spec.Auth != nil || snap.NeverReady() {
 		return wait.Wait{}
 	}
+
 	for _, server := range snap.Known().Existing() {
+		if server.ConfigMap == nil || server.Edited(applier) {
+			continue
+		}
+
 		var config struct {
 			Operator      string `json:"operator"`
 			SystemAccount string `json:"system_account"`
 		}
-		if server.ConfigMap == nil || server.Edited(applier) ||
-			json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) != nil {
+
+		if err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config); err != nil {
 			continue
 		}
-		has, wants := cmp.Or(config.SystemAccount, render.DefaultSystemAccount), render.StaticSystemAccount(snap.Cluster.Spec)
+
+		has := cmp.Or(config.SystemAccount, render.DefaultSystemAccount)
+		wants := render.StaticSystemAccount(snap.Cluster.Spec)
 		toggled := config.Operator != "" && wants == render.DefaultSystemAccount // package workload reports that
 		if has != wants && !toggled {
 			return step.GateSupported.Closedf("The system account would be %s, but %s runs with %s, and a change would "+
@@ -68,20 +75,29 @@ func checkEdit(snap observe.Snapshot, record []byte, inUse bool) wait.Wait {
 	if spec.JetStream == nil {
 		return wait.Wait{}
 	}
-	wanted, streams := render.JetStreamAccounts(spec), streamsOf(snap)
-	if blocker := step.First(
-		CheckStranded(snap, wanted), checkLimits(wanted, streams), checkStandalone(snap, wanted, streams),
-	); blocker.Blocks() {
+
+	wanted := render.JetStreamAccounts(spec)
+	streams := streamsOf(snap)
+	blocker := step.First(
+		CheckStranded(snap, wanted),
+		checkLimits(wanted, streams),
+		checkStandalone(snap, wanted, streams),
+	)
+	if blocker.Blocks() {
 		return blocker
 	}
+
 	var previous limits
 	_ = json.Unmarshal(record, &previous) // a lost file is restored without waiting, since no server can start without it
-	if inUse && !shrinks(previous, wanted) || snap.NeverReady() {
+	takesNothing := inUse && !shrinks(previous, wanted)
+	if takesNothing || snap.NeverReady() {
 		return wait.Wait{}
 	}
+
 	for _, server := range snap.Known().Existing() {
 		_, answers := snap.Settled.Servers[server.Name]
-		if (!answers || server.WithoutSidecars().NotServing() != "") && !server.Stuck() {
+		reports := answers && server.WithoutSidecars().NotServing() == ""
+		if !reports && !server.Stuck() {
 			return gateReported.Closedf("spec.staticAuth may take JetStream from streams of %s, which is not ready or does "+
 				"not respond", server.Name).With(
 				wait.InspectPod(snap.Cluster.Namespace, server.Name+"-0"), wait.EditSpec("To cancel, revert the change"))
@@ -95,9 +111,10 @@ func shrinks(previous, wanted limits) bool {
 	lower := func(from, to int64) bool { return to != unlimited && (from == unlimited || to < from) }
 	for name, from := range previous {
 		to, kept := wanted[name]
-		if !kept || lower(bytesOf(from.MaxMemoryStore), bytesOf(to.MaxMemoryStore)) ||
-			lower(bytesOf(from.MaxFileStore), bytesOf(to.MaxFileStore)) ||
-			lower(int64(cmp.Or(from.MaxConsumers, unlimited)), int64(cmp.Or(to.MaxConsumers, unlimited))) {
+		lessMemory := lower(bytesOf(from.MaxMemoryStore), bytesOf(to.MaxMemoryStore))
+		lessFile := lower(bytesOf(from.MaxFileStore), bytesOf(to.MaxFileStore))
+		fewerConsumers := lower(int64(cmp.Or(from.MaxConsumers, unlimited)), int64(cmp.Or(to.MaxConsumers, unlimited)))
+		if !kept || lessMemory || lessFile || fewerConsumers {
 			return true
 		}
 	}
@@ -114,11 +131,14 @@ func streamsOf(snap observe.Snapshot) map[string]settled.StoredStream {
 			stream.Consumers = max(stream.Consumers, found[name].Consumers)
 			found[name] = stream
 		}
+
 		if answers || !server.Stuck() {
 			continue
 		}
+
 		for _, name := range observe.LastSeen(snap.Cluster, server.Name).UnreplicatedStreams {
-			if account, stream, whole := strings.Cut(name, "/"); whole && found[name].Name == "" {
+			account, stream, whole := strings.Cut(name, "/")
+			if whole && found[name].Name == "" {
 				found[name] = settled.StoredStream{Account: account, Name: stream}
 			}
 		}
@@ -132,19 +152,23 @@ func CheckStranded(snap observe.Snapshot, wanted map[string]v1beta1.AccountJetSt
 	if wanted == nil {
 		return wait.Wait{}
 	}
+
 	var stranded []string
 	advice := "Keep their account with jetstream enabled"
 	for name, stream := range streamsOf(snap) {
 		if _, kept := wanted[stream.Account]; kept {
 			continue
 		}
-		if stranded = append(stranded, name); stream.Account == render.GlobalAccount {
+		stranded = append(stranded, name)
+		if stream.Account == render.GlobalAccount {
 			advice = "Account $G has JetStream only if there is no other account. Use spec.staticAuth.users instead"
 		}
 	}
+
 	if len(stranded) == 0 {
 		return checkVolumes(snap, wanted)
 	}
+
 	slices.Sort(stranded)
 	return gateUnused.Closed("The change would make these streams unreachable: "+
 		msgfmt.Within(stranded, maxStreamListBytes)).With(wait.EditSpec(advice),
@@ -153,12 +177,14 @@ func CheckStranded(snap observe.Snapshot, wanted map[string]v1beta1.AccountJetSt
 
 // checkVolumes is CheckStranded while no server responds, as in a recreated cluster. It uses the records on the PVCs.
 func checkVolumes(snap observe.Snapshot, wanted limits) wait.Wait {
-	if snap.Cluster.Spec.JetStream == nil || slices.ContainsFunc(snap.Known().Existing(), func(s observe.Server) bool {
+	anyAnswers := slices.ContainsFunc(snap.Known().Existing(), func(s observe.Server) bool {
 		_, answers := snap.Settled.Servers[s.Name]
 		return answers
-	}) {
+	})
+	if snap.Cluster.Spec.JetStream == nil || anyAnswers {
 		return wait.Wait{}
 	}
+
 	for _, server := range snap.Known() {
 		missing := slices.DeleteFunc(server.History().Accounts, func(account string) bool {
 			_, kept := wanted[account]
@@ -167,10 +193,12 @@ func checkVolumes(snap observe.Snapshot, wanted limits) wait.Wait {
 		if len(missing) == 0 || server.PVC == nil || server.PVCTerminating() || server.Removed() {
 			continue
 		}
+
 		advice := "Keep each with jetstream enabled"
 		if slices.Contains(missing, render.GlobalAccount) {
 			advice = "Account $G has JetStream only if there is no other account, so use only spec.staticAuth.users"
 		}
+
 		return gateUnused.Closedf("PVC %s was last seen with streams of account %s, which would be unreachable",
 			server.PVC.Name, msgfmt.Within(missing, maxStreamListBytes)).With(
 			wait.EditSpec(advice+" until the servers are ready and those streams are deleted"), workload.StartEmpty)
@@ -185,7 +213,8 @@ const maxStreamListBytes = 600
 func reserved(streams map[string]settled.StoredStream, account string, memory bool) (total int64, names []string) {
 	for name, stream := range streams {
 		if stream.Account == account && stream.Memory == memory && stream.Reserved > 0 {
-			total, names = min(total+stream.Reserved, settled.MaxReserved), append(names, name)
+			total = min(total+stream.Reserved, settled.MaxReserved)
+			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
@@ -198,15 +227,22 @@ type store struct {
 	memory bool
 }
 
-var stores = []store{{"maxMemoryStore", true}, {"maxFileStore", false}}
+var stores = []store{{field: "maxMemoryStore", memory: true}, {field: "maxFileStore"}}
 
-func (s store) ofAccount(js v1beta1.AccountJetStream) *resource.Quantity { return *s.fieldOf(&js) }
-
-func (s store) fieldOf(js *v1beta1.AccountJetStream) **resource.Quantity {
+// ofAccount returns the account's limit for the store, or nil if it has none.
+func (s store) ofAccount(js v1beta1.AccountJetStream) *resource.Quantity {
 	if s.memory {
-		return &js.MaxMemoryStore
+		return js.MaxMemoryStore
 	}
-	return &js.MaxFileStore
+	return js.MaxFileStore
+}
+
+func (s store) setLimit(js *v1beta1.AccountJetStream, limit *resource.Quantity) {
+	if s.memory {
+		js.MaxMemoryStore = limit
+	} else {
+		js.MaxFileStore = limit
+	}
 }
 
 // needed returns the bytes that a standalone server must have to start, or 0 if no account has a limit.
@@ -220,6 +256,7 @@ func (s store) needed(wanted limits, streams map[string]settled.StoredStream) in
 			others += total
 		}
 	}
+
 	if limited == 0 {
 		return 0
 	}
@@ -235,9 +272,11 @@ func (s store) exceedsServer(snap observe.Snapshot, bytes int64) bool {
 			File   int64 `json:"max_file_store"`
 		} `json:"jetstream"`
 	}
+
 	if configMap := snap.Known().Get(name).ConfigMap; configMap != nil {
 		_ = json.Unmarshal([]byte(configMap.Data[render.ConfigKey]), &config) // invalid JSON has no limits
 	}
+
 	has := []int64{config.JetStream.File, snap.Settled.Servers[name].File.Limit}
 	if s.memory {
 		has = []int64{config.JetStream.Memory, snap.Settled.Servers[name].Memory.Limit}
@@ -262,6 +301,7 @@ func checkLimits(wanted limits, streams map[string]settled.StoredStream) wait.Wa
 			}
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(streams)) {
 		stream := streams[name]
 		if limit := int(wanted[stream.Account].MaxConsumers); limit > 0 && stream.Consumers > limit {
@@ -277,6 +317,7 @@ func checkStandalone(snap observe.Snapshot, wanted limits, streams map[string]se
 	if snap.Cluster.Spec.Replicas > 1 {
 		return wait.Wait{}
 	}
+
 	planned := render.EffectiveLimits(snap.Cluster.Spec)
 	process := snap.Settled.Servers[render.ServerName(snap.Cluster.Name, 0)]
 	for _, store := range stores {
@@ -301,20 +342,25 @@ func deferLimits(snap observe.Snapshot, record []byte) *v1beta1.StaticAuth {
 	if spec.Replicas > 1 {
 		return spec.StaticAuth
 	}
+
 	var previous limits
 	_ = json.Unmarshal(record, &previous) // empty if the Secret is new
-	auth, wanted, streams := spec.StaticAuth.DeepCopy(), render.JetStreamAccounts(spec), streamsOf(snap)
+	auth := spec.StaticAuth.DeepCopy()
+	wanted := render.JetStreamAccounts(spec)
+	streams := streamsOf(snap)
 	for _, store := range stores {
 		if !store.exceedsServer(snap, store.needed(wanted, streams)) {
 			continue
 		}
+
 		for _, account := range auth.Accounts {
 			if account.JetStream == nil {
 				continue
 			}
-			limit, before := store.fieldOf(account.JetStream), store.ofAccount(previous[string(account.Name)])
-			if *limit != nil && (before == nil || before.Cmp(**limit) < 0) {
-				*limit = before
+			limit := store.ofAccount(*account.JetStream)
+			before := store.ofAccount(previous[string(account.Name)])
+			if limit != nil && (before == nil || before.Cmp(*limit) < 0) {
+				store.setLimit(account.JetStream, before)
 			}
 		}
 	}

@@ -52,32 +52,41 @@ func (f file) hasToken() bool { return f.spec.StaticAuth.TokenSecretRef.Name != 
 
 // encode returns the file. The metadata key is in upper case, so that it extends the one in nats.conf.
 func (f file) encode(revision string) []byte {
-	settings := object{"SERVER_METADATA": object{settled.AccountsRevisionKey: revision}, "accounts": f.accounts()}
+	metadata := object{settled.AccountsRevisionKey: revision}
+	settings := object{"SERVER_METADATA": metadata, "accounts": f.accounts()}
+
 	// nats-server admits everyone if it has no user, or only those of the system account and no authorization block.
-	authorization := object{"users": append(f.users(f.spec.StaticAuth.Users),
-		object{"user": placeholder, "allowed_connection_types": []string{"IN_PROCESS"}})}
+	users := f.users(f.spec.StaticAuth.Users)
+	users = append(users, object{"user": placeholder, "allowed_connection_types": []string{"IN_PROCESS"}})
+	authorization := object{"users": users}
 	if f.callout.User != "" {
 		authorization["auth_callout"] = f.callout.settings()
 	}
 	if seconds := f.spec.StaticAuth.AuthCallout.TimeoutSeconds; seconds > 0 {
 		authorization["timeout"] = seconds
 	}
-	if settings["authorization"] = authorization; f.hasToken() {
+
+	settings["authorization"] = authorization
+	if f.hasToken() {
 		settings["authorization"] = object{"token": f.logins.token}
 	}
+
 	for _, user := range render.StaticUsers(f.spec.StaticAuth) {
 		if ptr.Deref(user.Anonymous, false) {
 			settings["no_auth_user"] = user.Name
 		}
 	}
+
 	var text []byte
 	if f.mapsGlobal { // first, so that mappings in spec.extraConfig stay in effect while the combination is refused
 		text = appendSettings(nil, object{"mappings": mappingsOf(f.spec.StaticAuth.Mappings)})
 	}
 	if f.variables {
-		text = append(text, declareVariables(settings["SERVER_METADATA"].(object))...)
+		text = append(text, declareVariables(metadata)...)
 	}
-	return appendSettings(append(text, render.IncludeConfig...), settings)
+
+	text = append(text, render.IncludeConfig...)
+	return appendSettings(text, settings)
 }
 
 func (f file) accounts() object {
@@ -87,6 +96,7 @@ func (f file) accounts() object {
 	for _, account := range f.remoteAccounts {
 		all[account] = f.account(v1beta1.StaticAccount{})
 	}
+
 	for _, account := range f.spec.StaticAuth.Accounts {
 		if string(account.Name) == name {
 			system = f.account(account)
@@ -94,6 +104,7 @@ func (f file) accounts() object {
 			all[string(account.Name)] = f.account(account)
 		}
 	}
+
 	if f.system.Controller != "" {
 		add(system, "users", f.system.Entries(sysapi.Kick("*"))...)
 		for _, account := range f.spec.StaticAuth.Accounts {
@@ -102,10 +113,12 @@ func (f file) accounts() object {
 			}
 		}
 	}
+
 	all[name] = system
 	return all
 }
 
+// add appends values to the list under key.
 func add(to object, key string, values ...any) {
 	list, _ := to[key].([]any)
 	to[key] = append(list, values...)
@@ -129,10 +142,13 @@ func (f file) account(spec v1beta1.StaticAccount) object {
 	}
 	if js := spec.JetStream; js != nil {
 		out["jetstream"] = object{
-			"max_memory": bytesOf(js.MaxMemoryStore), "max_file": bytesOf(js.MaxFileStore),
-			"max_streams": cmp.Or(js.MaxStreams, unlimited), "max_consumers": cmp.Or(js.MaxConsumers, unlimited),
+			"max_memory":    bytesOf(js.MaxMemoryStore),
+			"max_file":      bytesOf(js.MaxFileStore),
+			"max_streams":   cmp.Or(js.MaxStreams, unlimited),
+			"max_consumers": cmp.Or(js.MaxConsumers, unlimited),
 		}
 	}
+
 	for _, export := range spec.Exports {
 		entry := object{strings.ToLower(string(export.Type)): export.Subject}
 		if len(export.Importers) > 0 {
@@ -143,6 +159,7 @@ func (f file) account(spec v1beta1.StaticAccount) object {
 		}
 		add(out, "exports", entry)
 	}
+
 	for _, from := range spec.Imports {
 		add(out, "imports", object{
 			strings.ToLower(string(from.Type)): object{"account": from.Account, "subject": from.Subject},
@@ -172,11 +189,13 @@ func bytesOf(limit *resource.Quantity) int64 {
 	return limit.Value()
 }
 
-// users omits those whose Secret is missing or invalid.
-func (f file) users(specs []v1beta1.StaticUser) (users []any) {
+// users returns the settings of the users. It omits those whose Secret is missing or invalid.
+func (f file) users(specs []v1beta1.StaticUser) []any {
+	var users []any
 	for _, spec := range specs {
 		var user object
-		switch login := f.logins.byUser[spec.Name]; {
+		login := f.logins.byUser[spec.Name]
+		switch {
 		case ptr.Deref(spec.Anonymous, false):
 			user = object{"user": spec.Name, "allowed_connection_types": typesOf(spec)}
 		case spec.Certificate != "":
@@ -188,6 +207,7 @@ func (f file) users(specs []v1beta1.StaticUser) (users []any) {
 		default:
 			user = object{"user": spec.Name, "password": login}
 		}
+
 		if len(spec.ConnectionTypes) > 0 && spec.Certificate == "" {
 			user["allowed_connection_types"] = spec.ConnectionTypes
 		}
@@ -206,12 +226,12 @@ func permissions(spec v1beta1.Permissions) object {
 		if subjects == nil {
 			continue
 		}
-		lists := map[string][]v1beta1.Subject{"allow": subjects.Allow, "deny": subjects.Deny}
 		entry := object{}
-		for name, list := range lists {
-			if len(list) > 0 {
-				entry[name] = list
-			}
+		if len(subjects.Allow) > 0 {
+			entry["allow"] = subjects.Allow
+		}
+		if len(subjects.Deny) > 0 {
+			entry["deny"] = subjects.Deny
 		}
 		out[key] = entry
 	}
@@ -221,22 +241,28 @@ func permissions(spec v1beta1.Permissions) object {
 // appendSettings writes nats-server's own syntax, because its parser does not understand all escapes of JSON.
 func appendSettings(text []byte, settings object) []byte {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		text = append(appendValue(fmt.Appendf(text, "%q: ", key), settings[key]), '\n')
+		text = fmt.Appendf(text, "%q: ", key)
+		text = appendValue(text, settings[key])
+		text = append(text, '\n')
 	}
 	return text
 }
 
 func appendValue(text []byte, value any) []byte {
-	if name, is := value.(variable); is {
+	if name, ok := value.(variable); ok {
 		return append(text, "$"+name...)
 	}
+
 	switch v := reflect.ValueOf(value); v.Kind() {
 	case reflect.Map:
-		return append(appendSettings(append(text, "{\n"...), value.(object)), '}')
+		text = append(text, "{\n"...)
+		text = appendSettings(text, value.(object))
+		return append(text, '}')
 	case reflect.Slice:
 		text = append(text, "[\n"...)
 		for i := range v.Len() {
-			text = append(appendValue(text, v.Index(i).Interface()), '\n')
+			text = appendValue(text, v.Index(i).Interface())
+			text = append(text, '\n')
 		}
 		return append(text, ']')
 	case reflect.String:

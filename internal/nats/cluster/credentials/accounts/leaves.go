@@ -26,6 +26,7 @@ func (l leaves) next(f file, servers observe.Servers) leaves {
 	if f.system.Controller == "" {
 		return leaves{} // each change restarts the servers
 	}
+
 	next := leaves{Users: f.leafUsers(), Stale: map[string][]string{}}
 	var changed []string
 	for user, account := range l.Users {
@@ -33,6 +34,7 @@ func (l leaves) next(f file, servers observe.Servers) leaves {
 			changed = append(changed, account)
 		}
 	}
+
 	for _, server := range servers {
 		if stale := slices.Concat(l.Stale[server.Name], changed); len(stale) > 0 && server.Pod != nil {
 			slices.Sort(stale)
@@ -47,9 +49,11 @@ func (f file) leafUsers() map[string]string {
 	if f.spec.Leafnodes == nil {
 		return nil
 	}
+
 	found := map[string]string{}
 	for _, account := range withGlobal(f.spec.StaticAuth) {
-		for _, user := range f.users(slices.DeleteFunc(slices.Clone(account.Users), cannotBeLeaf)) {
+		candidates := slices.DeleteFunc(slices.Clone(account.Users), cannotBeLeaf)
+		for _, user := range f.users(candidates) {
 			found[digest.Of(user)] = string(account.Name)
 		}
 	}
@@ -70,9 +74,11 @@ func remoteAccounts(servers observe.Servers) []string {
 		if server.ConfigMap == nil || !server.MountsAccounts() {
 			continue
 		}
+
 		var config struct {
 			Leafnodes struct{ Remotes []struct{ Account string } }
 		}
+
 		_ = json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) // invalid JSON has no remotes
 		for _, remote := range config.Leafnodes.Remotes {
 			if remote.Account != "" && remote.Account != render.GlobalAccount {

@@ -31,11 +31,15 @@ func useSecretsOf(wanted, applied *v1beta1.StaticAuth) {
 	if applied.TokenSecretRef.Name != "" && wanted.TokenSecretRef.Name != "" {
 		applied.TokenSecretRef = wanted.TokenSecretRef
 	}
-	byName, stays := usersByName(wanted), map[v1beta1.AccountName]bool{}
-	stays[render.GlobalAccount] = len(wanted.Users) > 0 || len(byName) > 0 && onlyGlobal(wanted) == onlyGlobal(applied)
+
+	byName := usersByName(wanted)
+	stays := map[v1beta1.AccountName]bool{}
+	keepsLayout := len(byName) > 0 && onlyGlobal(wanted) == onlyGlobal(applied)
+	stays[render.GlobalAccount] = len(wanted.Users) > 0 || keepsLayout
 	for _, account := range wanted.Accounts {
 		stays[account.Name] = true
 	}
+
 	for _, account := range withGlobal(applied) {
 		for i, user := range account.Users {
 			if next, kept := byName[user.Name]; kept || stays[account.Name] {
@@ -54,27 +58,35 @@ func onlyGlobal(auth *v1beta1.StaticAuth) bool {
 // followLogin applies a changed login, or revokes the user if next has none. A change to or from a certificate, or
 // from an NKey to a password, depends on the listeners, and one of anonymous needs a restart, so those wait.
 func followLogin(applied *v1beta1.StaticAuth, user *v1beta1.StaticUser, next v1beta1.StaticUser) {
+	isAnonymous := ptr.Deref(user.Anonymous, false) || ptr.Deref(next.Anonymous, false)
+	nkeyToPassword := user.NKeySecretRef.Name != "" && next.PasswordSecretRef.Name != ""
+	if isAnonymous || nkeyToPassword {
+		return
+	}
+
 	switch {
-	case ptr.Deref(user.Anonymous, false), ptr.Deref(next.Anonymous, false):
-	case user.NKeySecretRef.Name != "" && next.PasswordSecretRef.Name != "":
 	case user.Certificate == "" && next.Certificate == "":
-		user.PasswordSecretRef, user.NKeySecretRef = next.PasswordSecretRef, next.NKeySecretRef
+		user.PasswordSecretRef = next.PasswordSecretRef
+		user.NKeySecretRef = next.NKeySecretRef
 	case next.Certificate != user.Certificate && !hasSecret(next) && !hasSecret(*user):
-		if user.Certificate = next.Certificate; validateUsers(render.StaticUsers(applied)) != nil {
-			user.Certificate = ""
+		user.Certificate = next.Certificate
+		if err := validateUsers(render.StaticUsers(applied)); err != nil {
+			user.Certificate = "" // another user has that login, so only revoke the old one
 		}
 	}
 }
 
 // readLogins reads each referenced Secret once.
 func readLogins(ctx context.Context, live client.Reader, cluster *v1beta1.NatsCluster) (logins, error) {
-	auth, secrets := cluster.Spec.StaticAuth, map[string]map[string][]byte{"": nil}
+	auth := cluster.Spec.StaticAuth
 	refs := []v1beta1.SecretKeyReference{auth.TokenSecretRef}
 	for _, user := range render.StaticUsers(auth) {
 		refs = append(refs, user.PasswordSecretRef, user.NKeySecretRef)
 	}
+
+	secrets := map[string]map[string][]byte{}
 	for _, ref := range refs {
-		if _, read := secrets[ref.Name]; read {
+		if _, read := secrets[ref.Name]; read || ref.Name == "" {
 			continue
 		}
 		var secret corev1.Secret
@@ -87,11 +99,13 @@ func readLogins(ctx context.Context, live client.Reader, cluster *v1beta1.NatsCl
 	return loginsOf(auth, secrets), nil
 }
 
+// loginsOf extracts the logins from the data of the Secrets, which is keyed by their names.
 func loginsOf(auth *v1beta1.StaticAuth, secrets map[string]map[string][]byte) logins {
 	l := logins{byUser: map[string]string{}}
 	reject := func(ref v1beta1.SecretKeyReference, of, why string) {
 		l.problems = append(l.problems, fmt.Sprintf("Key %s of Secret %s, for %s, %s", ref.Key, ref.Name, of, why))
 	}
+
 	value := func(ref v1beta1.SecretKeyReference, of string) string {
 		text := strings.TrimRight(string(secrets[ref.Name][ref.Key]), "\r\n")
 		if ref.Name != "" && text == "" {
@@ -99,20 +113,25 @@ func loginsOf(auth *v1beta1.StaticAuth, secrets map[string]map[string][]byte) lo
 		}
 		return text
 	}
+
 	l.token = value(auth.TokenSecretRef, "the token")
 	var keys []string
 	for _, user := range render.StaticUsers(auth) {
 		of := "user " + user.Name
 		l.byUser[user.Name] = value(user.PasswordSecretRef, of)
 		text := value(user.NKeySecretRef, of)
+		if text == "" {
+			continue
+		}
+
 		switch key := publicKey(text); {
-		case text == "":
 		case key == "":
 			reject(user.NKeySecretRef, of, "is not a user's public NKey or seed")
 		case slices.Contains(keys, key):
 			reject(user.NKeySecretRef, of, "is the NKey of another user")
 		default:
-			l.byUser[user.Name], keys = key, append(keys, key)
+			l.byUser[user.Name] = key
+			keys = append(keys, key)
 		}
 	}
 	return l

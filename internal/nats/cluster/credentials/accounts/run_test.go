@@ -130,7 +130,8 @@ func TestRun(t *testing.T) {
 		"limit that the server has gained": {limited(2048) + user("u"), "old", configured(4096), true, ""},
 	} {
 		env, snap := running(t, same, c.password)
-		if snap.Cluster.Spec = specOf(t, "accounts: ["+c.accounts+"]"); c.change != nil {
+		snap.Cluster.Spec = specOf(t, "accounts: ["+c.accounts+"]")
+		if c.change != nil {
 			c.change(&snap)
 		}
 		result, out := Run(t.Context(), env, snap)

@@ -28,45 +28,70 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 	for _, account := range spec.StaticAuth.Accounts {
 		all[account.Name] = account
 	}
+
 	for _, account := range withGlobal(spec.StaticAuth) {
-		if err := cmp.Or(validateJetStream(account, system, spec.JetStream != nil), validateTraffic(account, system),
-			all.validateExports(account), all.validateImports(account)); err != nil {
+		if err := all.validateAccount(account, system, spec.JetStream != nil); err != nil {
 			return fmt.Errorf("account %s %w", account.Name, err)
 		}
 	}
+
 	for _, remote := range spec.LeafRemotes {
 		if _, exists := all[remote.LocalAccount]; remote.LocalAccount != "" && !exists {
 			return fmt.Errorf("account %s is not defined, but spec.leafRemotes uses it", remote.LocalAccount)
 		}
 	}
-	return cmp.Or(validateUsers(render.StaticUsers(spec.StaticAuth)), validateCallout(spec))
+
+	if err := validateUsers(render.StaticUsers(spec.StaticAuth)); err != nil {
+		return err
+	}
+	return validateCallout(spec)
+}
+
+func (all byName) validateAccount(account v1beta1.StaticAccount, system v1beta1.AccountName, jetStream bool) error {
+	if err := validateJetStream(account, system, jetStream); err != nil {
+		return err
+	}
+	if err := validateTraffic(account, system); err != nil {
+		return err
+	}
+	if err := all.validateExports(account); err != nil {
+		return err
+	}
+	return all.validateImports(account)
 }
 
 func validateTraffic(account v1beta1.StaticAccount, system v1beta1.AccountName) error {
 	if account.Name == system && (len(account.Mappings) > 0 || account.MaxConnections > 0) {
 		return errors.New("is the system account, where mappings or maxConnections could cut off the controller")
 	}
+
 	for _, mapping := range account.Mappings {
 		if strconv.Quote(mapping.Source) != `"`+mapping.Source+`"` { // nats-server has no escapes in keys
 			return fmt.Errorf("cannot map %q: it has a quote, a backslash or a control character", mapping.Source)
 		}
 	}
+
 	_, err := claims.Mappings(account.Mappings)
 	return err
 }
 
 func validateUsers(users []v1beta1.StaticUser) error {
-	seen, logins, anonymous := map[string]bool{}, map[string]string{}, ""
+	seen := map[string]bool{}
+	logins := map[string]string{}
+	anonymous := ""
 	for _, user := range users {
 		if seen[user.Name] {
 			return fmt.Errorf("user %s is in two accounts; rename one", user.Name)
 		}
+
 		login := cmp.Or(user.Certificate, user.Name)
 		if other, taken := logins[login]; taken {
 			return fmt.Errorf("users %s and %s both log in as %s; change one", other, user.Name, login)
 		}
+
 		logins[login] = user.Name
-		if seen[user.Name] = true; !ptr.Deref(user.Anonymous, false) {
+		seen[user.Name] = true
+		if !ptr.Deref(user.Anonymous, false) {
 			continue
 		}
 		if anonymous != "" {
@@ -77,14 +102,19 @@ func validateUsers(users []v1beta1.StaticUser) error {
 	return nil
 }
 
+// maxStorageLimit is the highest memory or file limit of an account: 32Pi.
+const maxStorageLimit = 1 << 55
+
 func validateJetStream(account v1beta1.StaticAccount, system v1beta1.AccountName, enabled bool) error {
 	invalid := func(limit *resource.Quantity) bool {
-		return limit != nil && (limit.Sign() < 0 || limit.CmpInt64(1<<55) > 0)
+		return limit != nil && (limit.Sign() < 0 || limit.CmpInt64(maxStorageLimit) > 0)
 	}
+
 	switch js := account.JetStream; {
 	case account.Name == render.DefaultSystemAccount && account.Name != system:
 		return errors.New("can only be the system account; rename it")
 	case js == nil:
+		return nil
 	case account.Name == system:
 		return errors.New("is the system account, which cannot have jetstream")
 	case !enabled:
@@ -102,9 +132,10 @@ func (all byName) validateExports(account v1beta1.StaticAccount) error {
 				return fmt.Errorf("exports %s to the undefined account %s", export.Subject, name)
 			}
 		}
-		if slices.ContainsFunc(account.Exports[:i], func(e v1beta1.StaticExport) bool {
+		overlaps := func(e v1beta1.StaticExport) bool {
 			return e.Type == export.Type && wildcard.Overlap(e.Subject, export.Subject)
-		}) {
+		}
+		if slices.ContainsFunc(account.Exports[:i], overlaps) {
 			return fmt.Errorf("has overlapping exports of %s; combine them", export.Subject)
 		}
 	}
@@ -116,6 +147,7 @@ func (all byName) validateImports(account v1beta1.StaticAccount) error {
 		repeats := func(o v1beta1.StaticImport) bool {
 			return o.Type == from.Type && o.Account == from.Account && (o.Subject == from.Subject || local(o) == local(from))
 		}
+
 		switch {
 		case !all.permits(account.Name, from):
 			return fmt.Errorf("imports %s, but account %s has no such %s export for it", from.Subject, from.Account, from.Type)
@@ -132,9 +164,12 @@ func (all byName) validateImports(account v1beta1.StaticAccount) error {
 
 // permits reports whether another account exports what the importer asks for.
 func (all byName) permits(importer v1beta1.AccountName, from v1beta1.StaticImport) bool {
-	return from.Account != importer && slices.ContainsFunc(all[from.Account].Exports, func(e v1beta1.StaticExport) bool {
-		return e.Type == from.Type && wildcard.Covers(e.Subject, from.Subject) &&
-			(len(e.Importers) == 0 || slices.Contains(e.Importers, importer))
+	if from.Account == importer {
+		return false
+	}
+	return slices.ContainsFunc(all[from.Account].Exports, func(e v1beta1.StaticExport) bool {
+		admits := len(e.Importers) == 0 || slices.Contains(e.Importers, importer)
+		return admits && e.Type == from.Type && wildcard.Covers(e.Subject, from.Subject)
 	})
 }
 
@@ -143,7 +178,7 @@ func (all byName) formsCycle(account v1beta1.AccountName, from v1beta1.StaticImp
 	follow := func(subject v1beta1.Subject) bool {
 		return all.revisits(from.Type, subject, from.Account, map[v1beta1.AccountName]bool{account: true})
 	}
-	return follow(local(from)) || from.Type == v1beta1.ExportStream && follow(from.Subject)
+	return follow(local(from)) || (from.Type == v1beta1.ExportStream && follow(from.Subject))
 }
 
 // revisits follows the imports of the account at that overlap with subject, and reports whether one leads to an account
@@ -164,10 +199,12 @@ func (all byName) revisits(
 	})
 }
 
+// local returns the subject under which the importing account sees the import.
 func local(from v1beta1.StaticImport) v1beta1.Subject { return cmp.Or(from.LocalSubject, from.Subject) }
 
 func tokens(subject v1beta1.Subject) []string { return strings.Split(string(subject), ".") }
 
+// wildcards returns the subject's wildcard tokens in order, such as "**>".
 func wildcards(subject v1beta1.Subject) string {
 	return strings.Join(slices.DeleteFunc(tokens(subject), func(t string) bool { return t != "*" && t != ">" }), "")
 }

@@ -42,12 +42,15 @@ const (
 // Run returns the certificates to mount. A name conflict does not stop the reconcile, because package workload reports
 // all foreign objects together.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Result, outcome.Outcome) {
-	cluster, copies := snap.Cluster, copier{Env: env, snap: snap, create: true}
+	cluster := snap.Cluster
+	copies := copier{Env: env, snap: snap, create: true}
 	if env.DryRun {
 		return preview(ctx, copies)
 	}
+
 	in, certs, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
-	err = errors.Join(err, copies.sync(ctx, in, &certs))
+	syncErr := copies.sync(ctx, in, &certs)
+	err = errors.Join(err, syncErr)
 	if len(apply.Foreign(err)) > 0 {
 		certs.Conflict = err
 		certs.Waiting = append(certs.Waiting, apply.GateNames.Closed(err.Error()))
@@ -62,7 +65,8 @@ func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
 	cluster := copies.snap.Cluster
 	in := readInput(ctx, copies.Applier, cluster)
 	plan := Decide(in, copies.Clock.Now())
-	err := errors.Join(apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign), copies.sync(ctx, in, &plan.Result))
+	syncErr := copies.sync(ctx, in, &plan.Result)
+	err := errors.Join(apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign), syncErr)
 	if len(apply.Foreign(err)) > 0 {
 		return plan.Result, step.Block(step.GateSupported.Closed(err.Error()))
 	}
@@ -78,7 +82,7 @@ func RenewIfStopped(
 	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, out outcome.Outcome,
 ) []wait.Wait {
 	servers := snap.Known()
-	stopped := len(out.Waits)+len(certs.Waiting) > 0
+	stopped := len(out.Waits) > 0 || len(certs.Waiting) > 0
 	if env.DryRun || len(servers.Existing()) == 0 || !stopped {
 		return certs.Rotations
 	}
@@ -88,15 +92,22 @@ func RenewIfStopped(
 		if mounted != render.MountedRoutesSecret(cluster) {
 			cluster.Spec.Routes.TLS.Enabled = new(false) // create no Secret for the blocked spec
 		}
-		in, renewed, err := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
-		if err = errors.Join(err, copier{Env: env, snap: snap}.sync(ctx, in, &renewed)); err != nil {
+
+		in, renewed, ensureErr := ensure(ctx, env.Applier, env.Events, cluster, env.Clock.Now())
+		copies := copier{Env: env, snap: snap}
+		syncErr := copies.sync(ctx, in, &renewed)
+		if err := errors.Join(ensureErr, syncErr); err != nil {
 			log.FromContext(ctx).Error(err, "Cannot renew the certificates")
 		}
 		certs = renewed
 	}
-	reload.Actor{Reloader: env.NATS.Reloader(len(servers))}.Renew(ctx, reload.Input{
-		Rendered: render.Output{ClientTLS: certs.Client, RoutesTLS: certs.Routes, ListenerTLS: certs.Listeners},
-		Servers:  servers, Processes: snap.Settled.Servers, Credentials: true,
+
+	actor := reload.Actor{Reloader: env.NATS.Reloader(len(servers))}
+	actor.Renew(ctx, reload.Input{
+		Rendered:    render.Output{ClientTLS: certs.Client, RoutesTLS: certs.Routes, ListenerTLS: certs.Listeners},
+		Servers:     servers,
+		Processes:   snap.Settled.Servers,
+		Credentials: true,
 	})
 	return certs.Rotations
 }
@@ -112,6 +123,7 @@ func ensure(
 		if err := in.SelfSigned.reclaim(ctx, applier, cluster); err != nil {
 			return in, Result{}, err
 		}
+
 		plan := Decide(in, now)
 		if len(plan.Foreign) > 0 {
 			return in, plan.Result, apply.ForeignErrors("Secret", cluster.Namespace, plan.Foreign)
@@ -123,6 +135,7 @@ func ensure(
 			return in, plan.Result, err
 		}
 	}
+
 	return Input{}, Result{}, fmt.Errorf(
 		"the route certificate of %s did not converge after %d writes: check for another writer of Secret %s",
 		cluster.Name, maxSteps, render.RoutesSecretName(cluster.Name))
@@ -136,6 +149,7 @@ func (s *SelfSigned) reclaim(ctx context.Context, applier *apply.Applier, cluste
 	if secret, _ := s.TLS.Secret.Get(); secret != nil {
 		s.Edited = !applier.Intact(secret, "data", corev1.TLSCertKey)
 	}
+
 	for _, of := range []Reference{s.CA, s.TLS} {
 		if secret, _ := of.Secret.Get(); secret != nil {
 			if _, err := applier.Reclaim(ctx, cluster, secret); err != nil {
@@ -155,6 +169,7 @@ func act(
 	if err != nil {
 		return fmt.Errorf("%s for the routes of %s: %w", action.Kind, cluster.Name, err)
 	}
+
 	secret := render.Secret(cluster, name, data)
 	secret.Type = corev1.SecretTypeTLS
 	var at apply.Precondition // the zero value requires that the Secret does not exist
@@ -163,9 +178,11 @@ func act(
 			at = apply.At(seen)
 		}
 	}
+
 	if err := applier.ApplyAt(ctx, cluster, secret, at); err != nil {
 		return err
 	}
+
 	note := actionNotes[action.Kind] + " in Secret " + name
 	recorder.Action(cluster, secret, "RouteCertificateUpdated", string(action.Kind), note)
 	if mounted, _ := in.SelfSigned.TLS.Secret.Get(); action.Kind == CreateCA && mounted != nil {
@@ -201,11 +218,14 @@ func (in Input) data(random io.Reader, action Action, now time.Time) (name strin
 		tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
 		data = files(tlsSecret, nil)
 	case Issue:
-		if data, err = in.signLeaf(random, ca, now); err != nil {
+		data, err = in.signLeaf(random, ca, now)
+		if err != nil {
 			return "", nil, err
 		}
 	}
-	data[render.KeyCA] = encodeAll(append([]*x509.Certificate{ca.certificate}, action.ExtraCAs...)...)
+
+	trusted := append([]*x509.Certificate{ca.certificate}, action.ExtraCAs...)
+	data[render.KeyCA] = encodeAll(trusted...)
 	return in.SelfSigned.TLS.Name, data, nil
 }
 
@@ -215,6 +235,7 @@ func (in Input) subjectOf(ca authority) []byte {
 	if ca.certificate != nil {
 		return ca.certificate.RawSubject
 	}
+
 	tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
 	if tlsSecret == nil {
 		return nil
@@ -247,6 +268,7 @@ func (in Input) signLeaf(random io.Reader, ca authority, now time.Time) (map[str
 	if err != nil {
 		return nil, err
 	}
+
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: in.Cluster + " routes"},
 		DNSNames:    routeNames(in.RouteDomain),
@@ -264,10 +286,12 @@ func sign(random io.Reader, template, parent *x509.Certificate, key, by *ecdsa.P
 	if err != nil {
 		return nil, err
 	}
+
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err
 	}
+
 	return map[string][]byte{
 		corev1.TLSCertKey:       pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
 		corev1.TLSPrivateKeyKey: pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}),

@@ -21,25 +21,32 @@ import (
 
 // readClientCAs sets result.ClientCAs. It takes only certificates from a Secret, because they go into ConfigMaps.
 func (c copier) readClientCAs(ctx context.Context, result *Result) error {
-	cluster, auths := c.snap.Cluster, render.ClientAuths(c.snap.Cluster.Spec)
+	cluster := c.snap.Cluster
+	auths := render.ClientAuths(c.snap.Cluster.Spec)
 	result.ClientCAs = map[string][]byte{}
 	for _, listener := range slices.Sorted(maps.Keys(auths)) {
-		ref, secret := auths[listener].CASecretRef, &corev1.Secret{}
+		ref := auths[listener].CASecretRef
 		if ref.Name == "" {
 			continue
 		}
+
+		secret := &corev1.Secret{}
 		err := c.Live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: ref.Name}, secret)
 		if client.IgnoreNotFound(err) != nil {
 			return fmt.Errorf("reading Secret %s: %w", ref.Name, err)
 		}
-		if result.ClientCAs[listener] = encodeAll(rootsOf(secret.Data[ref.Key])...); len(result.ClientCAs[listener]) == 0 {
+
+		result.ClientCAs[listener] = encodeAll(rootsOf(secret.Data[ref.Key])...)
+		if len(result.ClientCAs[listener]) == 0 {
 			result.Waiting = append(result.Waiting, gateClientCA.Closedf("Key %s of Secret %s is missing or has no CA for "+
 				"the %s port", ref.Key, ref.Name, listener).With(wait.Do("Create or correct the Secret")))
 		}
 	}
+
 	if len(result.ClientCAs[render.Client]) == 0 || render.NoSystemUser(cluster.Spec) != "" {
 		return nil
 	}
+
 	own, _, err := c.update(ctx, render.ControllerTLSSecretName(cluster.Name), nil, rotation.controller)
 	if own != nil {
 		result.ClientCAs[render.Client] = slices.Concat(result.ClientCAs[render.Client],
@@ -54,6 +61,7 @@ func (r rotation) controller() (map[string][]byte, wait.Wait) {
 	if r.current != nil && r.now.Before(notAfter(r.current)) {
 		return r.current.Data, wait.Wait{}
 	}
+
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "nats-cluster-controller"},
 		NotBefore:   r.now.Add(-backdated),
@@ -61,6 +69,7 @@ func (r rotation) controller() (map[string][]byte, wait.Wait) {
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
+
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)  // rand.Reader does not fail
 	data, _ := sign(rand.Reader, template, template, key, key) // the template is valid
 	return data, wait.Wait{}

@@ -25,16 +25,19 @@ type copier struct {
 	create bool
 }
 
-// A decision is a method of rotation.
+// A decision is a method of rotation that returns the next content of a copy.
 type decision func(rotation) (map[string][]byte, wait.Wait)
 
 // sync updates the copies of the usable certificates, and replaces those in result with them.
 func (c copier) sync(ctx context.Context, in Input, result *Result) error {
-	errs := []error{c.readClientCAs(ctx, result)}
+	var errs []error
+	errs = append(errs, c.readClientCAs(ctx, result))
+
 	update := func(name string, from Reference, decide decision) *render.Certificate {
 		source, _ := from.Secret.Get()
 		secret, w, err := c.update(ctx, name, source, decide)
-		switch errs = append(errs, err); {
+		errs = append(errs, err)
+		switch {
 		case err != nil:
 			return nil
 		case secret == nil: // the spec is blocked
@@ -44,13 +47,16 @@ func (c copier) sync(ctx context.Context, in Input, result *Result) error {
 		}
 		return routesCertificate(secret)
 	}
+
 	cluster := c.snap.Cluster.Name
 	if result.Listeners[render.Gateway] != nil {
 		mounted := update(render.MountedSecretName(cluster, render.Gateway), in.Listeners[render.Gateway], rotation.gateway)
-		if result.Listeners[render.Gateway] = mounted; mounted == nil {
-			delete(result.Listeners, render.Gateway)
+		if mounted != nil {
+			result.Listeners[render.Gateway] = mounted
+		} else {
 		}
 	}
+
 	if in.Routes != nil && result.Routes != nil {
 		result.Routes = update(render.MountedSecretName(cluster, render.Routes), *in.Routes, rotation.routes)
 	}
@@ -66,9 +72,13 @@ func (c copier) update(
 ) (*corev1.Secret, wait.Wait, error) {
 	cluster := c.snap.Cluster
 	current, err := c.read(ctx, name)
-	if err != nil || current == nil && !c.create {
+	if err != nil {
 		return nil, wait.Wait{}, err
 	}
+	if current == nil && !c.create {
+		return nil, wait.Wait{}, nil
+	}
+
 	data, w := decide(rotation{snap: c.snap, source: source, current: current, now: c.Clock.Now()})
 	next := render.Secret(cluster, name, data)
 	if c.DryRun {
@@ -79,9 +89,11 @@ func (c copier) update(
 			return next, w, nil
 		}
 	}
+
 	if err := c.Applier.ApplyAt(ctx, cluster, next, step.AsRead(current)); err != nil {
 		return nil, wait.Wait{}, err
 	}
+
 	c.Events.Action(cluster, next, "ObjectApplied", "Apply", "Applied Secret "+name)
 	return next, w, nil
 }
@@ -99,6 +111,7 @@ func (c copier) read(ctx context.Context, name string) (*corev1.Secret, error) {
 	case secret == nil || c.DryRun:
 		return secret, nil
 	}
+
 	_, err := c.Applier.Reclaim(ctx, cluster, secret)
 	return secret, err
 }

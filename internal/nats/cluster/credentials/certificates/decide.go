@@ -73,6 +73,7 @@ func Decide(in Input, now time.Time) Plan {
 			plan.wait(gateClient, problem)
 		}
 	}
+
 	if in.Routes != nil {
 		secret, problem := in.Routes.usable(now)
 		if problem == "" {
@@ -84,9 +85,11 @@ func Decide(in Input, now time.Time) Plan {
 			plan.wait(gateRoute, problem)
 		}
 	}
+
 	if in.SelfSigned != nil {
 		in.decideSelfSigned(&plan, now)
 	}
+
 	in.decideListeners(&plan, now)
 	return plan
 }
@@ -104,6 +107,7 @@ func (r Reference) usable(now time.Time) (*corev1.Secret, string) {
 	if secret == nil {
 		return nil, fmt.Sprintf("Secret %s does not exist", r.Name)
 	}
+
 	pair, problem := pairOf(secret)
 	if problem == "" {
 		problem = validityProblem(pair.leaf, now)
@@ -140,16 +144,20 @@ func (in Input) decideSelfSigned(plan *Plan, now time.Time) {
 			plan.Foreign = append(plan.Foreign, of.Name)
 		}
 	}
+
 	if len(plan.Foreign) > 0 {
 		return
 	}
+
 	caSecret, _ := in.SelfSigned.CA.Secret.Get()
 	tlsSecret, _ := in.SelfSigned.TLS.Secret.Get()
-	ca, current := authorityOf(caSecret), in.parseBundle(tlsSecret, now)
+	ca := authorityOf(caSecret)
+	current := in.parseBundle(tlsSecret, now)
 	if ca.key == nil && !current.usable {
 		in.bootstrapCA(plan)
 		return
 	}
+
 	plan.Action = in.next(ca, current, now)
 	if plan.Action == nil {
 		plan.Result.Routes = routesCertificate(tlsSecret)
@@ -164,8 +172,11 @@ func (in Input) next(ca authority, current bundle, now time.Time) *Action {
 	if ca.certificate == nil || validityProblem(ca.certificate, now) != "" {
 		return &Action{Kind: RenewCA}
 	}
+
 	switch {
-	case !current.usable, !current.trusts(ca) && in.SelfSigned.Edited && !in.anyServerUses(current):
+	case !current.usable:
+		return ca.issue(current.otherCAs(ca, now), now)
+	case !current.trusts(ca) && in.SelfSigned.Edited && !in.anyServerUses(current):
 		// Replace a user-supplied certificate that no server has loaded: the servers may not trust it.
 		return ca.issue(current.otherCAs(ca, now), now)
 	case !current.trusts(ca):
@@ -207,6 +218,7 @@ func (in Input) bootstrapCA(plan *Plan) {
 			in.SelfSigned.Servers.Why())
 		return
 	}
+
 	for _, server := range servers {
 		if runsWithSecret(server, in.SelfSigned.TLS.Name) {
 			plan.Result.Waiting = append(plan.Result.Waiting, gateCARestored.Closedf(
@@ -224,9 +236,8 @@ func (in Input) bootstrapCA(plan *Plan) {
 // runsWithSecret reports whether the server has started with the Secret mounted.
 func runsWithSecret(server observe.Server, secret string) bool {
 	pod := server.Pod
-	if pod == nil || !slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-		return v.Secret != nil && v.Secret.SecretName == secret
-	}) {
+	isSecret := func(v corev1.Volume) bool { return v.Secret != nil && v.Secret.SecretName == secret }
+	if pod == nil || !slices.ContainsFunc(pod.Spec.Volumes, isSecret) {
 		return false
 	}
 	container := pods.Container(pod, observe.Container)
@@ -240,11 +251,13 @@ func (in Input) allStartedWith(digest string) bool {
 	if !known {
 		return false
 	}
+
 	for _, server := range servers {
 		if server.Pod != nil && server.Pod.Annotations[v1beta1.AnnotationRouteCertificate] != digest {
 			return false
 		}
 	}
+
 	for ordinal := range in.Replicas {
 		if servers.Get(render.ServerName(in.Cluster, ordinal)).Pod == nil {
 			return false
@@ -261,9 +274,12 @@ func (in Input) anyServerUses(current bundle) bool {
 		if server.Pod != nil && server.Pod.Annotations[v1beta1.AnnotationRouteCertificate] == current.digest {
 			return true
 		}
-		return server.ConfigMap != nil &&
-			(server.ConfigMap.Annotations[v1beta1.AnnotationRouteCertificate] == current.digest ||
-				server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] == current.authorities)
+		if server.ConfigMap == nil {
+			return false
+		}
+		reloaded := server.ConfigMap.Annotations[v1beta1.AnnotationRouteCertificate] == current.digest
+		sameCAs := server.ConfigMap.Annotations[v1beta1.AnnotationRouteAuthorities] == current.authorities
+		return reloaded || sameCAs
 	})
 }
 

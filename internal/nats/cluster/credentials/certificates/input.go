@@ -54,11 +54,10 @@ type SelfSigned struct {
 // readInput reads the Secrets from the API server and the servers from the cache.
 func readInput(ctx context.Context, applier *apply.Applier, cluster *v1beta1.NatsCluster) Input {
 	read := func(name string) Reference {
-		return Reference{
-			Name: name, Secret: fact.Object[corev1.Secret](ctx, applier.Reader,
-				client.ObjectKey{Namespace: cluster.Namespace, Name: name}),
-		}
+		key := client.ObjectKey{Namespace: cluster.Namespace, Name: name}
+		return Reference{Name: name, Secret: fact.Object[corev1.Secret](ctx, applier.Reader, key)}
 	}
+
 	spec := cluster.Spec
 	in := Input{
 		Cluster: cluster.Name,
@@ -69,14 +68,17 @@ func readInput(ctx context.Context, applier *apply.Applier, cluster *v1beta1.Nat
 		RouteDomain: render.RouteDomain(cluster),
 		Listeners:   map[string]Reference{},
 	}
+
 	for _, l := range render.Listeners(cluster) {
 		if l.Secret != "" {
 			in.Listeners[l.Name] = read(l.Secret)
 		}
 	}
+
 	if spec.TLS != nil {
 		in.Client = new(read(render.ClientSecret(cluster)))
 	}
+
 	routes := spec.Routes.TLS
 	if spec.Replicas < 2 || !ptr.Deref(routes.Enabled, true) {
 		return in // one server has no routes
@@ -88,6 +90,7 @@ func readInput(ctx context.Context, applier *apply.Applier, cluster *v1beta1.Nat
 		}
 		return in
 	}
+
 	in.SelfSigned = &SelfSigned{
 		CA:      read(render.RoutesCASecretName(cluster.Name)),
 		TLS:     read(render.RoutesSecretName(cluster.Name)),

@@ -50,6 +50,7 @@ func (in Input) decideListeners(plan *Plan, now time.Time) {
 	if len(in.Listeners) > 0 {
 		plan.Result.Listeners = map[string]*render.Certificate{}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(in.Listeners)) {
 		secret, problem := in.Listeners[name].usable(now)
 		switch {

@@ -34,10 +34,12 @@ func pairOf(secret *corev1.Secret) (p pair, problem string) {
 			return pair{}, "has no " + key
 		}
 	}
+
 	read, err := tls.X509KeyPair(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
 	if err != nil {
 		return pair{}, fmt.Sprintf("has a tls.crt and tls.key that cannot be used together (%v)", err)
 	}
+
 	p = pair{leaf: read.Leaf, intermediates: x509.NewCertPool()}
 	for _, der := range read.Certificate[1:] {
 		if above, err := x509.ParseCertificate(der); err == nil {
@@ -63,7 +65,8 @@ func rootsOf(text []byte) []*x509.Certificate {
 	var out []*x509.Certificate
 	for {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			return out
 		}
 		if certificate, err := x509.ParseCertificate(block.Bytes); err == nil {
@@ -85,13 +88,17 @@ func pool(of []*x509.Certificate) *x509.CertPool {
 func (p pair) routeProblem(roots []*x509.Certificate, hosts []string, now time.Time) string {
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		_, err := p.leaf.Verify(x509.VerifyOptions{
-			Roots: pool(roots), Intermediates: p.intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage},
+			Roots:         pool(roots),
+			Intermediates: p.intermediates,
+			CurrentTime:   now,
+			KeyUsages:     []x509.ExtKeyUsage{usage},
 		})
 		if err != nil {
 			return fmt.Sprintf("has a certificate that does not verify against ca.crt for both server and client "+
 				"authentication (%v)", err)
 		}
 	}
+
 	for _, host := range hosts {
 		if p.leaf.VerifyHostname(host) != nil {
 			return fmt.Sprintf("has a certificate that is not valid for %s", host)
@@ -99,6 +106,9 @@ func (p pair) routeProblem(roots []*x509.Certificate, hosts []string, now time.T
 	}
 	return ""
 }
+
+// digestBytes is how much of a SHA-256 sum goes into an annotation.
+const digestBytes = 8
 
 func digestOf(secret *corev1.Secret, keys ...string) string {
 	sum := sha256.New()
@@ -108,7 +118,7 @@ func digestOf(secret *corev1.Secret, keys ...string) string {
 		sum.Write(binary.BigEndian.AppendUint64(nil, uint64(len(data))))
 		sum.Write(data)
 	}
-	return hex.EncodeToString(sum.Sum(nil)[:8])
+	return hex.EncodeToString(sum.Sum(nil)[:digestBytes])
 }
 
 func clientCertificate(secret *corev1.Secret) *render.Certificate {
@@ -150,7 +160,7 @@ func authoritiesOf(secret *corev1.Secret) string {
 	}
 	slices.Sort(each)
 	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(each), "")))
-	return hex.EncodeToString(sum[:8])
+	return hex.EncodeToString(sum[:digestBytes])
 }
 
 func encodeAll(of ...*x509.Certificate) []byte {
@@ -182,15 +192,18 @@ func authorityOf(secret *corev1.Secret) authority {
 	if secret == nil {
 		return authority{}
 	}
+
 	block, _ := pem.Decode(secret.Data[corev1.TLSPrivateKeyKey])
 	if block == nil {
 		return authority{}
 	}
+
 	read, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	key, ok := read.(*ecdsa.PrivateKey)
 	if err != nil || !ok {
 		return authority{}
 	}
+
 	ca := authority{key: key}
 	ca.certificate = lists.FirstOrZero(rootsOf(secret.Data[corev1.TLSCertKey]), func(certificate *x509.Certificate) bool {
 		return certificate.IsCA && allowsMutualTLS(certificate) && ca.matches(certificate)
@@ -222,17 +235,22 @@ func (in Input) parseBundle(secret *corev1.Secret, now time.Time) bundle {
 	if secret == nil {
 		return bundle{}
 	}
+
 	s := bundle{
 		roots: rootsOf(secret.Data[render.KeyCA]), digest: routesDigest(secret), authorities: authoritiesOf(secret),
 	}
+
 	var problem string
-	if s.pair, problem = pairOf(secret); problem != "" {
+	s.pair, problem = pairOf(secret)
+	if problem != "" {
 		return s
 	}
+
 	var hosts []string
 	for _, name := range routeNames(in.RouteDomain) {
 		hosts = append(hosts, strings.Replace(name, "*", "any", 1))
 	}
+
 	s.usable = s.pair.routeProblem(s.roots, hosts, now) == ""
 	return s
 }

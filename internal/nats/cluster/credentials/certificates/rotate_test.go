@@ -62,7 +62,8 @@ func TestRouteCAChangesNeverSplitTheServers(t *testing.T) {
 		servers := []*corev1.Secret{current, current}
 		advance := func(restart int) {
 			data, _ := rotation{snap: startedWith(servers...), source: source, current: current, now: startTime}.routes()
-			if current = secret("copy", data); restart < len(servers) {
+			current = secret("copy", data)
+			if restart < len(servers) {
 				servers[restart] = current
 			}
 			for i, one := range servers {

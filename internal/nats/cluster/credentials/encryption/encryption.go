@@ -52,11 +52,13 @@ func ReadKeys(
 	if js == nil || js.Encryption == nil {
 		return render.Keys{}, wait.Wait{}
 	}
+
 	var keys [2]string
 	for i, ref := range []v1beta1.SecretKeyReference{js.Encryption.KeySecretRef, js.Encryption.PreviousKeySecretRef} {
 		if ref.Name == "" {
 			continue
 		}
+
 		var secret corev1.Secret
 		err := secrets.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: ref.Name}, &secret)
 		if err == nil && len(bytes.TrimSpace(secret.Data[ref.Key])) == 0 {
@@ -80,20 +82,23 @@ func Check(out render.Output, servers observe.Servers, verdict settled.Verdict, 
 		}
 		used := usedKeys(server)
 		if server.StatefulSet != nil && !neverReady {
-			used = with(used, server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationEncryptionKey])
+			used = withKey(used, server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationEncryptionKey])
 		}
-		if problem := problem(out, server, used, verdict); problem.Blocks() {
-			return problem
+		if w := checkServer(out, server, used, verdict); w.Blocks() {
+			return w
 		}
 	}
 	return wait.Wait{}
 }
 
-func problem(out render.Output, server observe.Server, used []string, verdict settled.Verdict) wait.Wait {
+// checkServer blocks if the server cannot go from the keys that it has used to the rendered ones without losing data.
+func checkServer(out render.Output, server observe.Server, used []string, verdict settled.Verdict) wait.Wait {
 	migrate := wait.Do("Restore the key. To change it, create a new NatsCluster and mirror or restore the streams")
-	wanted, name := out.KeyFingerprints, server.Name
+	wanted := out.KeyFingerprints
+	name := server.Name
 	unreadable := slices.ContainsFunc(used, func(k string) bool { return k != wanted.Current && k != wanted.Previous })
-	switch consumers := verdict.Servers[name].StandaloneConsumers; {
+	consumers := verdict.Servers[name].StandaloneConsumers
+	switch {
 	case len(used) == 0, !unreadable && slices.Contains(used, wanted.Current):
 		return wait.Wait{}
 	case wanted.Current == "":
@@ -121,16 +126,19 @@ func problem(out render.Output, server observe.Server, used []string, verdict se
 func usedKeys(server observe.Server) []string {
 	used := strings.Fields(server.PVC.Annotations[v1beta1.AnnotationEncryptionKey])
 	if server.HasRun() {
-		used = with(used, server.Pod.Annotations[v1beta1.AnnotationEncryptionKey])
+		used = withKey(used, server.Pod.Annotations[v1beta1.AnnotationEncryptionKey])
 	}
-	return with(used, render.InlineKeyFingerprint(server.ConfigMap))
+	return withKey(used, render.InlineKeyFingerprint(server.ConfigMap))
 }
 
-func with(keys []string, key string) []string {
+// withKey returns the sorted fingerprints together with key, unless that is empty.
+func withKey(keys []string, key string) []string {
 	if key == "" {
 		return keys
 	}
-	return slices.Compact(slices.Sorted(slices.Values(append(keys, key))))
+	keys = append(slices.Clone(keys), key)
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // Record updates the fingerprints on the PVCs. It forgets an earlier key once the server has converted its data.
@@ -143,16 +151,19 @@ func Record(
 			continue
 		}
 		if record := recordFor(server, verdict); record != server.PVC.Annotations[v1beta1.AnnotationEncryptionKey] {
-			errs = append(errs, apply.Edit(ctx, c, server.PVC, func(pvc *corev1.PersistentVolumeClaim) {
+			err := apply.Edit(ctx, c, server.PVC, func(pvc *corev1.PersistentVolumeClaim) {
 				metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta1.AnnotationEncryptionKey, record)
-			}, client.FieldOwner(owner+"-encryption")))
+			}, client.FieldOwner(owner+"-encryption"))
+			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
 }
 
+// recordFor returns the value of AnnotationEncryptionKey for the server's PVC.
 func recordFor(server observe.Server, verdict settled.Verdict) string {
-	if server.NotReady() == "" && verdict.Settled && verdict.Servers[server.Name].Health.Unlisted == "" {
+	hasLoadedAll := server.NotReady() == "" && verdict.Settled && verdict.Servers[server.Name].Health.Unlisted == ""
+	if hasLoadedAll {
 		if key := server.Pod.Annotations[v1beta1.AnnotationEncryptionKey]; key != "" {
 			return key
 		}

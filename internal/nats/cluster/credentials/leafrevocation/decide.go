@@ -17,7 +17,7 @@ import (
 // cluster unhealthy.
 const patience = 5 * time.Minute
 
-// plan sorts the servers whose ConfigMap is marked.
+// plan groups the servers whose ConfigMap is marked by what they still need.
 type plan struct {
 	// closed no longer have a withdrawn remote, and open may.
 	closed, open observe.Servers
@@ -30,6 +30,7 @@ type plan struct {
 	lost    loss.Loss
 }
 
+// decide finds the marked servers that may still be connected, and chooses at most one of them for a restart.
 func decide(
 	cluster *v1beta1.NatsCluster, servers, marked observe.Servers, verdict settled.Verdict, now time.Time,
 ) plan {
@@ -40,11 +41,13 @@ func decide(
 			p.closed = append(p.closed, server)
 			continue
 		}
+
 		p.open = append(p.open, server)
 		mayReload := hasSystemUser(cluster, server) && now.Sub(since) <= reload.Window
 		if mayReload || server.Stopped() {
 			continue
 		}
+
 		overdue := now.Sub(since) > reload.Window+time.Duration(len(servers))*patience
 		if overdue {
 			p.overdue = &server
@@ -53,7 +56,8 @@ func decide(
 			continue
 		}
 		if lost := restartLoss(cluster, server, verdict); len(lost) > 0 {
-			p.blocked, p.lost = &server, lost
+			p.blocked = &server
+			p.lost = lost
 		} else if server.Pod.DeletionTimestamp == nil {
 			p.restart = &server
 		}
@@ -63,9 +67,11 @@ func decide(
 
 // isClosed reports whether the server has no Pod from before the withdrawal, or has loaded its ConfigMap.
 func isClosed(server observe.Server, verdict settled.Verdict, since time.Time) bool {
+	if server.Pod == nil || server.Pod.CreationTimestamp.After(since) {
+		return true
+	}
 	process, answers := verdict.Servers[server.Name]
-	return server.Pod == nil || server.Pod.CreationTimestamp.After(since) ||
-		answers && process.ConfigRevision == server.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision]
+	return answers && process.ConfigRevision == server.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision]
 }
 
 // recovering reports whether a Pod is being replaced, or was replaced recently and the cluster is not healthy yet. If
@@ -86,8 +92,9 @@ func recovering(servers observe.Servers, verdict settled.Verdict, now time.Time,
 
 // restartLoss returns what deleting the Pod may discard. Replicas in the Pod count unless the others are current.
 func restartLoss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.Verdict) loss.Loss {
-	lost, process := rollout.Loss(cluster, server, verdict, true), verdict.Servers[server.Name]
-	inPod := process.Memory.Used > 0 || server.Ephemeral() && process.File.Used > 0
+	lost := rollout.Loss(cluster, server, verdict, true)
+	process := verdict.Servers[server.Name]
+	inPod := process.Memory.Used > 0 || (server.Ephemeral() && process.File.Used > 0)
 	if len(lost) == 0 && inPod && !verdict.Settled {
 		return loss.Loss{loss.Unknown("server", server.Name, "stream")}
 	}

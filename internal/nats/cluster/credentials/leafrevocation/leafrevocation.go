@@ -86,6 +86,7 @@ func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
 	if !known {
 		return Result{}, errors.New("cannot list the servers' objects")
 	}
+
 	withdrawn := func(connection client.ObjectKey) bool { return s.refusal(ctx, connection) != "" }
 	var errs []error
 	usesSecret := len(s.Cluster.Spec.LeafRemotes) > 0 ||
@@ -93,6 +94,7 @@ func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
 	if usesSecret {
 		errs = append(errs, s.deleteCredentials(ctx))
 	}
+
 	var marked observe.Servers
 	for _, server := range servers {
 		if server.ConfigMap == nil {
@@ -104,6 +106,7 @@ func (s Step) Run(ctx context.Context, now time.Time) (Result, error) {
 			marked = append(marked, server)
 		}
 	}
+
 	result := Result{Denied: s.deniedInSpec(ctx)}
 	if len(marked) > 0 {
 		var err error
@@ -118,18 +121,23 @@ func (s Step) refusal(ctx context.Context, connection client.ObjectKey) string {
 	from := grants.Referrer{
 		Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: s.Cluster.Namespace,
 	}
+
 	to := grants.Referent{
-		Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsConnection,
-		Namespace: connection.Namespace, Name: connection.Name,
+		Group:     natsv1beta1.GroupVersion.Group,
+		Kind:      natsv1beta1.KindNatsConnection,
+		Namespace: connection.Namespace,
+		Name:      connection.Name,
 	}
+
 	if admitted, err := grants.Admitted(ctx, s.Applier.Client, from, to); admitted || err != nil {
 		return ""
 	}
 	return grants.Refusal(from, to)
 }
 
-// deniedInSpec returns Result.Denied.
-func (s Step) deniedInSpec(ctx context.Context) (denied []render.LeafRemote) {
+// deniedInSpec returns the entries of spec.leafRemotes that no grant admits.
+func (s Step) deniedInSpec(ctx context.Context) []render.LeafRemote {
+	var denied []render.LeafRemote
 	for _, remote := range s.Cluster.Spec.LeafRemotes {
 		ref := remote.ConnectionRef
 		key := client.ObjectKey{Namespace: ref.NamespaceFrom(s.Cluster.Namespace), Name: ref.Name}
@@ -147,6 +155,7 @@ func (s Step) deleteCredentials(ctx context.Context) error {
 	if err := s.Applier.Reader.Get(ctx, key, secret); err != nil {
 		return client.IgnoreNotFound(err)
 	}
+
 	for _, file := range slices.Sorted(maps.Keys(secret.Data)) {
 		connection := render.ConnectionOfFile(file)
 		if !render.HoldsLogin(file) || connection.Name == "" || s.refusal(ctx, connection) == "" {
@@ -177,18 +186,22 @@ func (s Step) removeRemotes(
 	if hasSystemUser(s.Cluster, server) {
 		next = reload.ToReload(next, now)
 	}
+
 	_, earlier := parseMark(config)
-	remotes := slices.Compact(slices.Sorted(slices.Values(append(removed, earlier...))))
+	remotes := slices.Concat(removed, earlier)
+	slices.Sort(remotes)
+	remotes = slices.Compact(remotes)
 	err := apply.Edit(ctx, s.Applier.Client, config, func(config *corev1.ConfigMap) {
 		metav1.SetMetaDataAnnotation(&config.ObjectMeta, v1beta1.AnnotationWithdrawn,
 			now.UTC().Format(time.RFC3339)+" "+strings.Join(remotes, " "))
 	}, s.fieldOwner())
-	if err == nil {
-		err = s.Applier.ApplyAt(ctx, s.Cluster, next, apply.At(config))
-	}
 	if err != nil {
 		return s.reportFailure(ctx, msgfmt.Names(removed), err)
 	}
+	if err := s.Applier.ApplyAt(ctx, s.Cluster, next, apply.At(config)); err != nil {
+		return s.reportFailure(ctx, msgfmt.Names(removed), err)
+	}
+
 	config.Annotations[v1beta1.AnnotationConfigRevision] = next.Annotations[v1beta1.AnnotationConfigRevision]
 	s.Events.Action(s.Cluster, config, "RemoteWithdrawn", "Apply",
 		fmt.Sprintf("Removed leaf remote %s from ConfigMap %s, because it has no grant", msgfmt.Names(removed), config.Name))
@@ -203,7 +216,8 @@ func parseMark(config *corev1.ConfigMap) (since time.Time, remotes []string) {
 }
 
 func hasSystemUser(cluster *v1beta1.NatsCluster, server observe.Server) bool {
-	return cluster.Spec.Auth != nil && cluster.Spec.Auth.SystemCredentials != nil || render.SystemUserOf(server.Pod) != ""
+	hasCredentials := cluster.Spec.Auth != nil && cluster.Spec.Auth.SystemCredentials != nil
+	return hasCredentials || render.SystemUserOf(server.Pod) != ""
 }
 
 // closeConnections reloads or restarts the marked servers, and returns Result.Open.
@@ -212,10 +226,12 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 	plan := decide(s.Cluster, servers, marked, verdict, now)
 	var errs []error
 	for _, server := range plan.closed {
-		errs = append(errs, apply.Edit(ctx, s.Applier.Client, server.ConfigMap, func(config *corev1.ConfigMap) {
+		err := apply.Edit(ctx, s.Applier.Client, server.ConfigMap, func(config *corev1.ConfigMap) {
 			delete(config.Annotations, v1beta1.AnnotationWithdrawn)
-		}, s.fieldOwner()))
+		}, s.fieldOwner())
+		errs = append(errs, err)
 	}
+
 	var open []string
 	for _, server := range plan.open {
 		open = append(open, server.Name)
@@ -223,6 +239,7 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 			_ = reloader(ctx, process.ID) // repeated until the server reports the configuration
 		}
 	}
+
 	if plan.overdue != nil && plan.blocked == nil {
 		_, remotes := parseMark(plan.overdue.ConfigMap)
 		errs = append(errs, s.report(ctx, msgfmt.Names(remotes), plan.overdue.Name+" has not closed it in time"))
@@ -230,18 +247,21 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 	if plan.restart != nil {
 		errs = append(errs, s.restart(ctx, *plan.restart))
 	}
+
+	var w wait.Wait
 	switch {
 	case plan.blocked != nil:
 		_, remotes := parseMark(plan.blocked.ConfigMap)
 		why := fmt.Sprintf("%s cannot be reloaded, and a restart would discard %s", plan.blocked.Name, plan.lost.Objects())
+		errs = append(errs, s.report(ctx, msgfmt.Names(remotes), why))
+
 		restart := wait.Do("To close it anyway, delete the Pod", wait.Kubectl("delete", plan.blocked.Pod)...)
-		return gateRestart.Closed("A withdrawn remote is still connected: " + why).With(restart.Discarding(plan.lost...)),
-			errors.Join(append(errs, s.report(ctx, msgfmt.Names(remotes), why))...)
+		w = gateRestart.Closed("A withdrawn remote is still connected: " + why).With(restart.Discarding(plan.lost...))
 	case len(open) > 0:
-		return gateClosed.Closedf("Closing the connections of %s to a withdrawn remote.", msgfmt.Names(open)).On(open...).
-			With(wait.InspectPod(s.Cluster.Namespace, open[0]+"-0")), errors.Join(errs...)
+		w = gateClosed.Closedf("Closing the connections of %s to a withdrawn remote.", msgfmt.Names(open)).On(open...).
+			With(wait.InspectPod(s.Cluster.Namespace, open[0]+"-0"))
 	}
-	return wait.Wait{}, errors.Join(errs...)
+	return w, errors.Join(errs...)
 }
 
 func (s Step) restart(ctx context.Context, server observe.Server) error {
@@ -259,12 +279,19 @@ func (s Step) reportFailure(ctx context.Context, remote string, err error) error
 	if !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) {
 		return err
 	}
-	return errors.Join(err, s.report(ctx, remote, err.Error()))
+	reportErr := s.report(ctx, remote, err.Error())
+	return errors.Join(err, reportErr)
 }
 
+// report records in the operator's namespace that the remote could not be closed.
 func (s Step) report(ctx context.Context, remote, cause string) error {
-	return pendingrevocation.Recorder{Client: s.Applier.Client, Events: s.Events}.Record(ctx, pendingrevocation.Credential{
-		Kind: v1beta1.KindNatsCluster, Namespace: s.Cluster.Namespace, Name: s.Cluster.Name,
-		ID: remote, Server: "the hub of that leaf remote", Cause: cause,
+	recorder := pendingrevocation.Recorder{Client: s.Applier.Client, Events: s.Events}
+	return recorder.Record(ctx, pendingrevocation.Credential{
+		Kind:      v1beta1.KindNatsCluster,
+		Namespace: s.Cluster.Namespace,
+		Name:      s.Cluster.Name,
+		ID:        remote,
+		Server:    "the hub of that leaf remote",
+		Cause:     cause,
 	})
 }

@@ -46,22 +46,27 @@ func CheckKept(snap observe.Snapshot, rendered render.Output) wait.Wait {
 	lacks := func(server observe.Server) bool {
 		return server.StatefulSet.Spec.Template.Annotations[v1beta1.AnnotationSystemUser] == ""
 	}
-	if rendered.NoSystemUser == render.NoSystemUser(snap.Cluster.Spec) || snap.NeverReady() || len(servers) == 0 ||
-		slices.ContainsFunc(servers, lacks) {
+
+	allHaveUser := len(servers) > 0 && !slices.ContainsFunc(servers, lacks)
+	lostToExtraConfig := rendered.NoSystemUser != render.NoSystemUser(snap.Cluster.Spec)
+	if !lostToExtraConfig || !allHaveUser || snap.NeverReady() {
 		return wait.Wait{}
 	}
+
 	return step.GateSupported.Closed("The servers would lose their system user: " + rendered.NoSystemUser).With(
 		wait.EditSpec("To do without reloads, scale-downs and replacements, set spec.systemUser.enabled to false"))
 }
 
 func ensure(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, name string) (string, error) {
 	live := &corev1.Secret{}
-	switch err := env.Live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, live); {
+	err := env.Live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: name}, live)
+	switch {
 	case apierrors.IsNotFound(err):
 		return generate(ctx, env, cluster, name, apply.Precondition{})
 	case err != nil:
 		return "", fmt.Errorf("reading Secret %s: %w", name, err)
 	}
+
 	if err := env.Claim(ctx, cluster, live); err != nil {
 		return "", err
 	}
@@ -78,6 +83,7 @@ func generate(
 	if err != nil {
 		return "", fmt.Errorf("generating the key for Secret %s: %w", name, err)
 	}
+
 	seed, _ := pair.Seed() // a new pair has one
 	if !env.DryRun {
 		secret := render.Secret(cluster, name, map[string][]byte{render.KeySeed: seed})

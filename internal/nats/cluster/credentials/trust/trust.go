@@ -67,12 +67,14 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (*render.Trus
 	if snap.Cluster.Spec.Auth == nil {
 		return nil, outcome.Continue()
 	}
+
 	// Servers that were never ready are recreated with another system account, and their PVCs are checked then.
 	neverReady := snap.NeverReady()
 	servers := slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
 		return neverReady || s.Edited(env.Applier)
 	})
-	plan := Decide(Read(ctx, env.Client, snap.Cluster, fact.Known(servers)), env.Clock.Now())
+	in := Read(ctx, env.Client, snap.Cluster, fact.Known(servers))
+	plan := Decide(in, env.Clock.Now())
 	return plan.Trust, step.Block(plan.Wait)
 }
 
@@ -86,9 +88,12 @@ func Read(
 	in.Running, in.RunningOperators = running(servers)
 	from := grants.Referrer{Group: v1beta1.GroupVersion.Group, Kind: v1beta1.KindNatsCluster, Namespace: cluster.Namespace}
 	to := grants.Referent{
-		Group: natsv1beta1.GroupVersion.Group, Kind: natsv1beta1.KindNatsOperatorTrust,
-		Namespace: key.Namespace, Name: key.Name,
+		Group:     natsv1beta1.GroupVersion.Group,
+		Kind:      natsv1beta1.KindNatsOperatorTrust,
+		Namespace: key.Namespace,
+		Name:      key.Name,
 	}
+
 	admitted, err := grants.Admitted(ctx, reader, from, to)
 	switch {
 	case err != nil:
@@ -98,6 +103,7 @@ func Read(
 		in.Refusal = fact.Known(grants.Refusal(from, to))
 		return in
 	}
+
 	in.Refusal = fact.Known("")
 	in.Trust = fact.Object[natsv1beta1.NatsOperatorTrust](ctx, reader, key)
 	if trust, _ := in.Trust.Get(); trust != nil {
@@ -108,9 +114,11 @@ func Read(
 
 // decode reads the JWTs from the spec, or from the status if the trust references a NatsOperator.
 func (in *Input) decode(trust *natsv1beta1.NatsOperatorTrust) {
-	in.Operator.Token, in.SystemAccount.Token = trust.Spec.OperatorJWT, trust.Spec.SystemAccountJWT
+	in.Operator.Token = trust.Spec.OperatorJWT
+	in.SystemAccount.Token = trust.Spec.SystemAccountJWT
 	if trust.Spec.OperatorRef.Name != "" {
-		in.Operator.Token, in.SystemAccount.Token = trust.Status.OperatorJWT, trust.Status.SystemAccountJWT
+		in.Operator.Token = trust.Status.OperatorJWT
+		in.SystemAccount.Token = trust.Status.SystemAccountJWT
 	}
 	in.Operator.read(jwt.DecodeOperatorClaims)
 	in.SystemAccount.read(jwt.DecodeAccountClaims)
@@ -136,11 +144,14 @@ func running(servers fact.Fact[observe.Servers]) (found map[string]string, opera
 		if server.ConfigMap == nil {
 			continue
 		}
+
 		var config struct {
 			SystemAccount string `json:"system_account"`
 			Operator      string `json:"operator"`
 		}
-		if json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config) == nil && config.SystemAccount != "" {
+
+		err := json.Unmarshal([]byte(server.ConfigMap.Data[render.ConfigKey]), &config)
+		if err == nil && config.SystemAccount != "" {
 			found[server.Name] = config.SystemAccount
 			operators = append(operators, config.Operator)
 		}
@@ -154,9 +165,11 @@ func (in Input) operatorJWT() string {
 	if slices.Contains(in.RunningOperators, in.Operator.Token) {
 		return in.Operator.Token
 	}
+
 	for _, token := range in.RunningOperators {
 		if claims, err := jwt.DecodeOperatorClaims(token); err == nil {
-			claims.ID, claims.IssuedAt = in.Operator.Claims.ID, in.Operator.Claims.IssuedAt
+			claims.ID = in.Operator.Claims.ID
+			claims.IssuedAt = in.Operator.Claims.IssuedAt
 			if reflect.DeepEqual(claims, in.Operator.Claims) {
 				return token
 			}
@@ -194,6 +207,7 @@ func Decide(in Input, now time.Time) Plan {
 	if refusal != "" {
 		return Plan{Wait: step.Denied(refusal)}
 	}
+
 	trust, known := in.Trust.Get()
 	switch {
 	case !known:
@@ -204,14 +218,17 @@ func Decide(in Input, now time.Time) Plan {
 		return block(gateSigned.Closedf("%s waits for NatsOperator %s to sign both JWTs into its status",
 			name, trust.Spec.OperatorRef.Name), "Check the status of both, and that the auth controller runs")
 	}
+
 	if problem := in.validate(now); problem != "" {
 		return block(gateValid.Closedf("%s: %s", name, problem), "Correct its JWTs, or spec.auth.trustRef")
 	}
 	if others := in.otherSystemAccount(); len(others) > 0 {
-		return block(step.GateSupported.Closedf("%s has a different system account than %s, so a rolling restart would "+
-			"partition the cluster", name, msgfmt.Names(others)), "Reference a NatsOperatorTrust with system account "+
-			in.Running[others[0]]+", or create a second NatsCluster and migrate the clients")
+		w := step.GateSupported.Closedf("%s has a different system account than %s, so a rolling restart would "+
+			"partition the cluster", name, msgfmt.Names(others))
+		return block(w, "Reference a NatsOperatorTrust with system account "+in.Running[others[0]]+
+			", or create a second NatsCluster and migrate the clients")
 	}
+
 	return Plan{Trust: &render.Trust{
 		OperatorJWT:      in.operatorJWT(),
 		SystemAccount:    in.SystemAccount.Claims.Subject,
@@ -227,7 +244,9 @@ func (in Input) validate(now time.Time) string {
 	case in.SystemAccount.Claims == nil:
 		return "its systemAccountJWT cannot be read: " + in.SystemAccount.Problem
 	}
-	operator, account := in.Operator.Claims, in.SystemAccount.Claims
+
+	operator := in.Operator.Claims
+	account := in.SystemAccount.Claims
 	expired := func(claims jwt.ClaimsData) bool { return claims.Expires != 0 && claims.Expires <= now.Unix() }
 	switch {
 	case expired(operator.ClaimsData):
