@@ -40,10 +40,11 @@ func run(ctx context.Context, args []string) error {
 	options.BindOwnerID(flags)
 	image := flags.String("agent-image", "", "image of backup-agent, which the Jobs run (required)")
 	pullPolicy := flags.String("agent-pull-policy", string(corev1.PullIfNotPresent), "pull policy of that image")
-	switch err := manager.Parse(flags, args); {
-	case err != nil:
+	if err := manager.Parse(flags, args); err != nil {
 		return err
-	case *image == "":
+	}
+
+	if *image == "" {
 		return errors.New("--agent-image is required")
 	}
 	options.Scheme = runtime.NewScheme()
@@ -53,15 +54,20 @@ func run(ctx context.Context, args []string) error {
 	if err := kinds.AddToScheme(options.Scheme); err != nil {
 		return err
 	}
+
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		cluster, err := owner.ReadCluster(ctx, mgr.GetAPIReader())
 		if err != nil {
 			return err
 		}
+
 		c := &controller.Controller{
-			ClusterID: cluster,
-			Agent:     jobs.Agent{Image: *image, PullPolicy: corev1.PullPolicy(*pullPolicy)},
-			OwnerID:   options.OwnerID, ResyncPeriod: options.ResyncPeriod, Registry: metrics.Registry, Clock: clock.RealClock{},
+			ClusterID:    cluster,
+			Agent:        jobs.Agent{Image: *image, PullPolicy: corev1.PullPolicy(*pullPolicy)},
+			OwnerID:      options.OwnerID,
+			ResyncPeriod: options.ResyncPeriod,
+			Registry:     metrics.Registry,
+			Clock:        clock.RealClock{},
 		}
 		return c.Setup(mgr, options.Controller())
 	})

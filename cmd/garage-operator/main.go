@@ -11,7 +11,7 @@
 //	garage-operator probe-metadata METADATA ID         fail unless the directory has a layout and is writable
 //	garage-operator purge-cluster-layout METADATA ID   rename the layout file, once for each ID
 //
-// Package metadatadir has those that flush a node key and repair a metadata database.
+// The subcommands that flush a node key and repair a metadata database are documented in package metadatadir.
 package main
 
 import (
@@ -25,10 +25,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 )
 
+// gcPercent is half of Go's default. Most of the heap is long-lived cache, so collecting earlier saves much memory
+// for little CPU time.
+const gcPercent = 50
+
 func main() {
-	// Most of the heap is long-lived cache, so collecting earlier saves much memory for little CPU time.
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(50)
+		debug.SetGCPercent(gcPercent)
 	}
 	manager.Main("garage-operator", func(ctx context.Context, args []string) error {
 		return operator.Run(ctx, args, clock.RealClock{})

@@ -19,12 +19,12 @@ func main() {
 	// The libraries also return the errors that they log.
 	log.SetLogger(logr.Discard())
 	klog.SetLogger(logr.Discard())
+
 	args := os.Args[1:]
 	// kubectl completes a plugin's arguments by running a program of this name.
 	if filepath.Base(os.Args[0]) == "kubectl_complete-holdfast" {
 		args = append([]string{cobra.ShellCompRequestCmd}, args...)
 	}
-	os.Exit(cli.Run(context.Background(), args, genericiooptions.IOStreams{
-		In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr,
-	}))
+	streams := genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}
+	os.Exit(cli.Run(context.Background(), args, streams))
 }

@@ -31,20 +31,29 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
-		auth.Registry, auth.Log = metrics.Registry, mgr.GetLogger()
-		auth.ResyncPeriod, auth.OwnerID = options.ResyncPeriod, options.OwnerID
+		auth.Registry = metrics.Registry
+		auth.Log = mgr.GetLogger()
+		auth.ResyncPeriod = options.ResyncPeriod
+		auth.OwnerID = options.OwnerID
+
 		records := pendingrevocation.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsAccount, v1beta1.KindNatsUser)
-		return errors.Join(metrics.Registry.Register(records), controller.Setup(ctx, mgr, options.Controller(), auth))
+		registerErr := metrics.Registry.Register(records)
+		setupErr := controller.Setup(ctx, mgr, options.Controller(), auth)
+		return errors.Join(registerErr, setupErr)
 	})
 }
 
 func parse(args []string) (options manager.Options, auth controller.Options, err error) {
 	connection := &auth.SystemConnection
 	options = manager.Options{
-		Scheme: runtime.NewScheme(), FieldOwner: controller.Owner, Cached: controller.Cached(),
+		Scheme:      runtime.NewScheme(),
+		FieldOwner:  controller.Owner,
+		Cached:      controller.Cached(),
 		AccessProbe: v1beta1.GroupVersion.WithResource("natsusers").GroupResource(),
 	}
+
 	flags := flag.NewFlagSet("nats-auth-controller", flag.ContinueOnError)
 	options.Bind(flags, v1beta1.GroupVersion.Group)
 	options.BindOwnerID(flags)
@@ -62,13 +71,16 @@ func parse(args []string) (options manager.Options, auth controller.Options, err
 	if err := manager.Parse(flags, args); err != nil {
 		return options, auth, err
 	}
+
 	if auth.OrphanGrace <= 0 {
 		return options, auth, errors.New("--orphan-grace must be positive")
 	}
-	if watched := options.WatchNamespaces; connection.Name != "" && len(watched) > 0 &&
-		!slices.Contains(watched, connection.Namespace) {
+	watchesConnection := len(options.WatchNamespaces) == 0 ||
+		slices.Contains(options.WatchNamespaces, connection.Namespace)
+	if connection.Name != "" && !watchesConnection {
 		return options, auth, errors.New("--watch-namespaces must include the namespace of --system-connection")
 	}
-	return options, auth, errors.Join(clientgoscheme.AddToScheme(options.Scheme),
-		v1beta1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme))
+
+	kinds := runtime.NewSchemeBuilder(clientgoscheme.AddToScheme, v1beta1.AddToScheme, natsv1beta1.AddToScheme)
+	return options, auth, kinds.AddToScheme(options.Scheme)
 }

@@ -42,12 +42,19 @@ func run(ctx context.Context, args []string) error {
 	if len(args) == 2 && args[0] == storecheck.Command {
 		return storecheck.Check(ctx, "/", args[1])
 	}
+
 	options := manager.Options{
-		Scheme: runtime.NewScheme(), FieldOwner: clustercontroller.Owner, Cached: clustercontroller.Cached(),
+		Scheme:     runtime.NewScheme(),
+		FieldOwner: clustercontroller.Owner,
+		Cached:     clustercontroller.Cached(),
 	}
+
 	reconciler := &clustercontroller.Reconciler{
-		Monitor: &monitorapi.Client{}, Clock: clock.RealClock{}, Namespace: os.Getenv("POD_NAMESPACE"),
+		Monitor:   &monitorapi.Client{},
+		Clock:     clock.RealClock{},
+		Namespace: os.Getenv("POD_NAMESPACE"),
 	}
+
 	flags := flag.NewFlagSet("nats-cluster-controller", flag.ContinueOnError)
 	options.Bind(flags, v1beta1.GroupVersion.Group)
 	options.BindOwnerID(flags)
@@ -60,19 +67,30 @@ func run(ctx context.Context, args []string) error {
 		"this program's image, which checks a server's volume before it starts (default: no check)")
 	flags.BoolVar(&reconciler.AllowGatewayWithoutTLS, "allow-gateway-without-tls", false,
 		"accept gateways without TLS, which have no authentication")
-	kinds := runtime.NewSchemeBuilder(clientgoscheme.AddToScheme, v1beta1.AddToScheme, natsv1beta1.AddToScheme)
-	if err := errors.Join(manager.Parse(flags, args), kinds.AddToScheme(options.Scheme)); err != nil {
+	if err := manager.Parse(flags, args); err != nil {
 		return err
 	}
+
+	kinds := runtime.NewSchemeBuilder(clientgoscheme.AddToScheme, v1beta1.AddToScheme, natsv1beta1.AddToScheme)
+	if err := kinds.AddToScheme(options.Scheme); err != nil {
+		return err
+	}
+
 	pool := &sysapi.Pool{Clock: clock.RealClock{}, Dial: sysapi.Dial}
 	defer pool.Close()
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
-		reconciler.Client, reconciler.Live = mgr.GetClient(), mgr.GetAPIReader()
-		reconciler.System, reconciler.Disconnect = observe.Pooled(pool), pool.Forget
+		reconciler.Client = mgr.GetClient()
+		reconciler.Live = mgr.GetAPIReader()
+		reconciler.System = observe.Pooled(pool)
+		reconciler.Disconnect = pool.Forget
 		reconciler.Events = events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner), Log: mgr.GetLogger()}
 		reconciler.Metrics = kitmetrics.New(metrics.Registry, "nats_operator")
-		reconciler.ResyncPeriod, reconciler.OwnerID = options.ResyncPeriod, options.OwnerID
+		reconciler.ResyncPeriod = options.ResyncPeriod
+		reconciler.OwnerID = options.OwnerID
+
 		records := pendingrevocation.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsCluster)
-		return errors.Join(metrics.Registry.Register(records), reconciler.Setup(mgr, options.Controller()))
+		registerErr := metrics.Registry.Register(records)
+		setupErr := reconciler.Setup(mgr, options.Controller())
+		return errors.Join(registerErr, setupErr)
 	})
 }

@@ -6,7 +6,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"os"
 	"runtime/debug"
@@ -28,10 +27,13 @@ import (
 
 const program = "nats-jetstream-controller"
 
+// gcPercent is half of Go's default. Most of the heap is long-lived cache, so collecting earlier saves much memory
+// for little CPU time.
+const gcPercent = 50
+
 func main() {
-	// Most of the heap is long-lived cache, so collecting earlier saves much memory for little CPU time.
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(50)
+		debug.SetGCPercent(gcPercent)
 	}
 	manager.Main(program, run)
 }
@@ -45,13 +47,14 @@ func run(ctx context.Context, args []string) error {
 	if err := manager.Parse(flags, args); err != nil {
 		return err
 	}
+
 	options.Scheme = runtime.NewScheme()
-	if err := errors.Join(
-		corev1.AddToScheme(options.Scheme), natsv1beta1.AddToScheme(options.Scheme), v1beta1.AddToScheme(options.Scheme),
-		clusterv1beta1.AddToScheme(options.Scheme),
-	); err != nil {
+	kinds := runtime.NewSchemeBuilder(corev1.AddToScheme, natsv1beta1.AddToScheme, v1beta1.AddToScheme,
+		clusterv1beta1.AddToScheme)
+	if err := kinds.AddToScheme(options.Scheme); err != nil {
 		return err
 	}
+
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		c := &controller.Controller{
 			ResyncPeriod:   options.ResyncPeriod,

@@ -32,15 +32,18 @@ func run(ctx context.Context, args []string) error {
 	if agent.Handles(os.Args) {
 		return agent.Main(ctx, os.Args)
 	}
+
 	options, image, err := parse(args)
 	if err != nil {
 		return err
 	}
+
 	return manager.Run(ctx, options, func(mgr ctrlmanager.Manager) error {
 		exec, err := controller.NewExec(mgr.GetConfig())
 		if err != nil {
 			return err
 		}
+
 		reconciler := &controller.Reconciler{
 			Client:     mgr.GetClient(),
 			Live:       mgr.GetAPIReader(),
@@ -59,15 +62,19 @@ func parse(args []string) (options manager.Options, image string, err error) {
 	options = manager.Options{Scheme: clientgoscheme.Scheme, FieldOwner: controller.Owner, Cached: controller.Cached()}
 	flags := flag.NewFlagSet(controller.Owner, flag.ContinueOnError)
 	options.Bind(flags, "osd.rook.io")
+
 	// An idle cluster is never resynced, so the period applies only during a replacement.
 	resync := flags.Lookup("resync-period")
-	options.ResyncPeriod, resync.DefValue = defaultPollPeriod, defaultPollPeriod.String()
+	options.ResyncPeriod = defaultPollPeriod
+	resync.DefValue = defaultPollPeriod.String()
 	resync.Usage = "interval between checks while an OSD is draining or waiting for a disk"
+
 	flags.StringVar(&image, "agent-image", "", "the controller's own image, which its Jobs also use (required)")
-	switch err = manager.Parse(flags, args); {
-	case err != nil:
-	case image == "":
-		err = errors.New("set --agent-image to the controller's own image")
+	if err := manager.Parse(flags, args); err != nil {
+		return options, image, err
 	}
-	return options, image, err
+	if image == "" {
+		return options, image, errors.New("set --agent-image to the controller's own image")
+	}
+	return options, image, nil
 }
