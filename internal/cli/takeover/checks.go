@@ -34,16 +34,16 @@ type Garage struct {
 // is staged or syncing. Like the operator, it accepts any Garage that answers on version 2 of the Admin API.
 func CheckGarage(ctx context.Context, members map[string]*adminapi.Client) Garage {
 	found := Garage{IDs: map[string]adminapi.NodeID{}}
-	var all []health.Member
-	for _, member := range observe.Concurrently(slices.Sorted(maps.Keys(members)), func(name string) health.Member {
-		return query(ctx, name, members[name])
-	}) {
-		all = append(all, member)
+	names := slices.Sorted(maps.Keys(members))
+	all := observe.Concurrently(names, func(name string) health.Member { return query(ctx, name, members[name]) })
+	for _, member := range all {
 		report, known := member.Report.Get()
 		if !known {
 			continue
 		}
-		found.Layout, found.IDs[member.Name] = report.Layout, member.ID
+
+		found.Layout = report.Layout
+		found.IDs[member.Name] = member.ID
 		if len(report.Layout.Staged) > 0 || report.Layout.StagedRedundancy != nil {
 			found.Problems = append(found.Problems, member.Name+" has staged layout changes. Apply or revert them")
 		}
@@ -55,17 +55,18 @@ func CheckGarage(ctx context.Context, members map[string]*adminapi.Client) Garag
 }
 
 func query(ctx context.Context, name string, api *adminapi.Client) health.Member {
-	var report health.Report
 	info, err := api.GetNodeInfo(ctx)
-	if err == nil {
-		var errs [4]error
-		report.Status, errs[0] = api.GetClusterStatus(ctx)
-		report.Health, errs[1] = api.GetClusterHealth(ctx)
-		report.Layout, errs[2] = api.GetClusterLayout(ctx)
-		report.History, errs[3] = api.GetClusterLayoutHistory(ctx)
-		err = cmp.Or(errs[:]...)
-	}
 	if err != nil {
+		return health.Member{Name: name, Report: fact.Unknown[health.Report](err.Error())}
+	}
+
+	var report health.Report
+	var statusErr, healthErr, layoutErr, historyErr error
+	report.Status, statusErr = api.GetClusterStatus(ctx)
+	report.Health, healthErr = api.GetClusterHealth(ctx)
+	report.Layout, layoutErr = api.GetClusterLayout(ctx)
+	report.History, historyErr = api.GetClusterLayoutHistory(ctx)
+	if err := cmp.Or(statusErr, healthErr, layoutErr, historyErr); err != nil {
 		return health.Member{Name: name, Report: fact.Unknown[health.Report](err.Error())}
 	}
 	return health.Member{Name: name, ID: info.Node, Report: fact.Known(report)}
@@ -86,31 +87,39 @@ func (p *Plan) CheckGitOps(ctx context.Context, c client.Client, changed ...clie
 	return nil
 }
 
-func findGitOps(ctx context.Context, c client.Client, object client.Object) (tool, remedy string, _ error) {
-	for _, flux := range [][3]string{
-		{"helm.toolkit.fluxcd.io", "HelmRelease", "helmrelease"},
-		{"kustomize.toolkit.fluxcd.io", "Kustomization", "kustomization"},
-	} {
-		name, namespace := object.GetLabels()[flux[0]+"/name"], object.GetLabels()[flux[0]+"/namespace"]
-		owners, err := findOwners(ctx, c, schema.GroupKind{Group: flux[0], Kind: flux[1]}, namespace, name)
+var fluxKinds = []schema.GroupKind{
+	{Group: "helm.toolkit.fluxcd.io", Kind: "HelmRelease"},
+	{Group: "kustomize.toolkit.fluxcd.io", Kind: "Kustomization"},
+}
+
+// findGitOps returns the tool that keeps the object in sync and how to stop it, or empty strings.
+func findGitOps(ctx context.Context, c client.Client, object client.Object) (tool, remedy string, err error) {
+	for _, flux := range fluxKinds {
+		name := object.GetLabels()[flux.Group+"/name"]
+		namespace := object.GetLabels()[flux.Group+"/namespace"]
+		owners, err := findOwners(ctx, c, flux, namespace, name)
 		if err != nil {
 			return "", "", err
 		}
+
 		for _, owner := range owners {
 			if suspended, _, _ := unstructured.NestedBool(owner.Object, "spec", "suspend"); !suspended {
 				return "Flux", fmt.Sprintf("Suspend its %s, also in Git: flux suspend %s %s -n %s",
-					flux[1], flux[2], name, namespace), nil
+					flux.Kind, strings.ToLower(flux.Kind), name, namespace), nil
 			}
 		}
 	}
 	return findArgo(ctx, c, object)
 }
 
-func findArgo(ctx context.Context, c client.Client, object client.Object) (tool, remedy string, _ error) {
+func findArgo(ctx context.Context, c client.Client, object client.Object) (tool, remedy string, err error) {
 	name, _, _ := strings.Cut(object.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
 	name = cmp.Or(name, object.GetLabels()["argocd.argoproj.io/instance"],
 		object.GetLabels()["app.kubernetes.io/instance"])
-	name = name[strings.Index(name, "_")+1:] // an Application outside Argo CD's namespace is NAMESPACE_NAME
+	if _, unqualified, found := strings.Cut(name, "_"); found {
+		name = unqualified // an Application outside Argo CD's namespace is NAMESPACE_NAME
+	}
+
 	owners, err := findOwners(ctx, c, schema.GroupKind{Group: "argoproj.io", Kind: "Application"}, "", name)
 	for _, owner := range owners {
 		automated, found, _ := unstructured.NestedMap(owner.Object, "spec", "syncPolicy", "automated")
@@ -129,12 +138,15 @@ func findOwners(
 	if name == "" {
 		return nil, nil
 	}
+
 	mapping, err := c.RESTMapper().RESTMapping(kind)
 	if meta.IsNoMatchError(err) {
 		return nil, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	return kube.List(ctx, c, mapping.GroupVersionKind, client.InNamespace(namespace),
 		client.MatchingFields{"metadata.name": name})
 }

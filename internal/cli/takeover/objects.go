@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -48,9 +49,11 @@ func (b Backup) part(number int) *corev1.Secret {
 
 // Save stores the objects, unless the backup exists.
 func (b Backup) Save(ctx context.Context, objects ...client.Object) error {
-	if first := b.part(0); !apierrors.IsNotFound(b.Client.Get(ctx, client.ObjectKeyFromObject(first), first)) {
+	first := b.part(0)
+	if err := b.Client.Get(ctx, client.ObjectKeyFromObject(first), first); !apierrors.IsNotFound(err) {
 		return b.Client.Get(ctx, client.ObjectKeyFromObject(first), first)
 	}
+
 	data, err := b.encode(objects)
 	if err != nil {
 		return err
@@ -58,10 +61,13 @@ func (b Backup) Save(ctx context.Context, objects ...client.Object) error {
 	if err := b.Delete(ctx); err != nil { // the parts of an interrupted attempt
 		return err
 	}
-	for number := (len(data) - 1) / partSize; number >= 0; number-- {
+
+	parts := slices.Collect(slices.Chunk(data, partSize))
+	for number, content := range slices.Backward(parts) {
 		secret := b.part(number)
-		secret.Labels, secret.Immutable = map[string]string{labelBackup: b.Name}, new(true)
-		secret.Data = map[string][]byte{backupKey: data[number*partSize : min(len(data), (number+1)*partSize)]}
+		secret.Labels = map[string]string{labelBackup: b.Name}
+		secret.Immutable = new(true)
+		secret.Data = map[string][]byte{backupKey: content}
 		if err := b.Client.Create(ctx, secret, FieldOwner); err != nil {
 			return fmt.Errorf("saving the originals: %w", err)
 		}
@@ -80,16 +86,18 @@ func (b Backup) encode(objects []client.Object) ([]byte, error) {
 		item.GetObjectKind().SetGroupVersionKind(kind)
 		items = append(items, item)
 	}
+
 	var data bytes.Buffer
 	zip := gzip.NewWriter(&data)
-	err := cmp.Or(json.NewEncoder(zip).Encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": items}),
-		zip.Close())
-	return data.Bytes(), err
+	encodeErr := json.NewEncoder(zip).Encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": items})
+	closeErr := zip.Close()
+	return data.Bytes(), cmp.Or(encodeErr, closeErr)
 }
 
 // Load returns the saved objects, or nil if there is no backup.
 func (b Backup) Load(ctx context.Context) ([]unstructured.Unstructured, error) {
 	var data []byte
+	// The first part that is missing or not full ends the backup.
 	for number := 0; len(data) == number*partSize; number++ {
 		secret := b.part(number)
 		if err := b.Client.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
@@ -97,6 +105,7 @@ func (b Backup) Load(ctx context.Context) ([]unstructured.Unstructured, error) {
 		}
 		data = append(data, secret.Data[backupKey]...)
 	}
+
 	if len(data) == 0 {
 		return nil, nil
 	}
@@ -115,10 +124,15 @@ func (b Backup) Load(ctx context.Context) ([]unstructured.Unstructured, error) {
 func (b Backup) Delete(ctx context.Context) error {
 	var parts corev1.SecretList
 	err := b.Client.List(ctx, &parts, client.InNamespace(b.Namespace), client.MatchingLabels{labelBackup: b.Name})
-	for i := 0; i < len(parts.Items) && err == nil; i++ { // sorted by name
-		err = client.IgnoreNotFound(b.Client.Delete(ctx, &parts.Items[i]))
+	if err != nil {
+		return err
 	}
-	return err
+	for i := range parts.Items { // sorted by name
+		if err := b.Client.Delete(ctx, &parts.Items[i]); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Edit reads the object by name, calls change, and writes the object if it has changed. It returns a conflict if
@@ -132,8 +146,10 @@ func Edit[T any, P interface {
 	if err := c.Get(ctx, client.ObjectKeyFromObject(object), live); err != nil {
 		return err
 	}
+
 	before := live.DeepCopyObject().(client.Object)
-	if change(live); equality.Semantic.DeepEqual(before, client.Object(live)) {
+	change(live)
+	if equality.Semantic.DeepEqual(before, client.Object(live)) {
 		return nil
 	}
 	return c.Patch(ctx, live, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}), FieldOwner)
@@ -150,14 +166,19 @@ func Orphan(ctx context.Context, c client.Client, object client.Object) error {
 	if live.GetDeletionTimestamp() == nil {
 		err = c.Delete(ctx, live, client.PropagationPolicy(metav1.DeletePropagationOrphan),
 			client.Preconditions{UID: new(live.GetUID())})
+		if client.IgnoreNotFound(err) != nil {
+			return err
+		}
 	}
-	return cmp.Or(client.IgnoreNotFound(err), Waiting("the garbage collector is releasing the Pods of %s", live.GetName()))
+	return Waiting("the garbage collector is releasing the Pods of %s", live.GetName())
 }
 
 // MemberLabels returns the labels with which the operator and its Services find a running storage Pod.
 func MemberLabels(cluster, node string) map[string]string {
 	return map[string]string{
-		v1beta2.LabelCluster: cluster, v1beta2.LabelNode: node, v1beta2.LabelTier: v1beta2.TierStorage,
+		v1beta2.LabelCluster:  cluster,
+		v1beta2.LabelNode:     node,
+		v1beta2.LabelTier:     v1beta2.TierStorage,
 		v1beta2.LabelS3Member: "true",
 	}
 }

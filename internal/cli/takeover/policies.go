@@ -22,31 +22,37 @@ func Matches(selector *metav1.LabelSelector, set map[string]string) bool {
 // peer, with a selector for which lost is true. If it may not read other namespaces, it adds a note to the plan.
 func LostPolicies(
 	ctx context.Context, c client.Reader, plan *Plan, namespace string, lost func(*metav1.LabelSelector) bool,
-) (names []string, _ error) {
+) ([]string, error) {
 	var list networkingv1.NetworkPolicyList
 	var home corev1.Namespace
 	err := c.Get(ctx, client.ObjectKey{Name: namespace}, &home)
 	if err == nil {
 		err = c.List(ctx, &list)
 	}
+
 	if apierrors.IsForbidden(err) {
 		plan.Note("Make sure that no NetworkPolicy in another namespace needs the Pods' old labels. You may not read them")
 		err = c.List(ctx, &list, client.InNamespace(namespace))
 	}
+
+	var names []string
 	for _, policy := range list.Items {
-		if slices.ContainsFunc(peersOf(policy.Spec), func(peer networkingv1.NetworkPolicyPeer) bool {
+		losesPods := func(peer networkingv1.NetworkPolicyPeer) bool {
 			if peer.NamespaceSelector == nil {
 				return policy.Namespace == namespace && lost(peer.PodSelector)
 			}
-			return (home.Name == "" || Matches(peer.NamespaceSelector, home.Labels)) && lost(peer.PodSelector)
-		}) {
+			isHomeUnread := home.Name == ""
+			maySelectHome := isHomeUnread || Matches(peer.NamespaceSelector, home.Labels)
+			return maySelectHome && lost(peer.PodSelector)
+		}
+		if slices.ContainsFunc(peersOf(policy.Spec), losesPods) {
 			names = append(names, policy.Namespace+"/"+policy.Name)
 		}
 	}
 	return names, err
 }
 
-// peersOf includes the policy's own Pods.
+// peersOf returns the peers of all rules, and the policy's own Pods as another peer.
 func peersOf(policy networkingv1.NetworkPolicySpec) []networkingv1.NetworkPolicyPeer {
 	peers := []networkingv1.NetworkPolicyPeer{{PodSelector: &policy.PodSelector}}
 	for _, rule := range policy.Ingress {

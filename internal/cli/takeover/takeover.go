@@ -118,12 +118,12 @@ func Run(ctx context.Context, steps []Step, interval time.Duration, report func(
 		last := &WaitingError{Reason: "the step was interrupted"}
 		err := wait.PollUntilContextCancel(ctx, interval, true, func(ctx context.Context) (bool, error) {
 			err := step.Run(ctx)
-			waiting, is := errors.AsType[*WaitingError](err)
-			if is && waiting.Reason != last.Reason {
+			waiting, isWaiting := errors.AsType[*WaitingError](err)
+			if isWaiting && waiting.Reason != last.Reason {
 				last = waiting
 				report("Waiting", waiting.Reason)
 			}
-			if is || apierrors.IsConflict(err) {
+			if isWaiting || apierrors.IsConflict(err) {
 				return false, nil
 			}
 			return true, err

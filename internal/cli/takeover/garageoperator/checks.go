@@ -29,39 +29,52 @@ import (
 )
 
 // checkObjects reads the objects, and runs every check on them.
-func (s *Source) checkObjects(ctx context.Context, plan *takeover.Plan) (err error) {
-	if s.objects, err = readObjects(ctx, s.Client); err != nil {
+func (s *Source) checkObjects(ctx context.Context, plan *takeover.Plan) error {
+	var err error
+	s.objects, err = readObjects(ctx, s.Client)
+	if err != nil {
 		return err
 	}
+
 	for _, resource := range s.objects.resources() {
 		checkIdle(plan, resource)
 	}
-	if s.convert(ctx, plan); len(plan.Blockers) > 0 {
+	s.convert(ctx, plan)
+	if len(plan.Blockers) > 0 {
 		return nil
 	}
+
 	s.checkWorkloads(plan)
 	for _, c := range s.clusters {
 		s.checkServices(plan, c)
 		s.checkBudgets(plan, c)
-		if err := cmp.Or(s.checkPolicies(ctx, plan, c), s.checkGarage(ctx, plan, c)); err != nil {
+		policiesErr := s.checkPolicies(ctx, plan, c)
+		garageErr := s.checkGarage(ctx, plan, c)
+		if err := cmp.Or(policiesErr, garageErr); err != nil {
 			return err
 		}
 	}
+
 	if len(s.objects.of(v1beta1.KindGarageBucket)) > 0 {
 		plan.Note("Deleting a GarageCluster will delete no GarageBucket. Deleting a GarageBucket will keep the bucket, " +
 			"unless its deletionPolicy is Delete")
 	}
+
 	for _, grant := range s.tenantGrants() {
 		plan.Note("GarageReferenceGrant %s/%s will let namespace %s keep what its statuses name: %v",
 			grant.Namespace, grant.Name, grant.Spec.From[0].Namespace, grant.Spec.To)
 	}
-	plan.Notes, plan.Blockers = slices.Compact(plan.Notes), slices.Compact(plan.Blockers)
+
+	plan.Notes = slices.Compact(plan.Notes)
+	plan.Blockers = slices.Compact(plan.Blockers)
+
 	var pinned []client.Object
 	for _, resource := range s.objects.resources() {
-		if slices.ContainsFunc(plan.Manifests, func(m export.Manifest) bool {
+		hasManifest := slices.ContainsFunc(plan.Manifests, func(m export.Manifest) bool {
 			return m.Kind == resource.GetKind() && m.Metadata["name"] == resource.GetName() &&
 				m.Metadata["namespace"] == resource.GetNamespace()
-		}) {
+		})
+		if hasManifest {
 			pinned = append(pinned, resource)
 		}
 	}
@@ -74,6 +87,7 @@ func checkIdle(plan *takeover.Plan, resource *object) {
 	if resource.GetDeletionTimestamp() != nil {
 		plan.Block("%s is being deleted. %s", describe(resource), wait)
 	}
+
 	for _, request := range []string{"drain", "cycle", "purge-cluster-layout", "skip-dead-nodes", "purge-blocks"} {
 		if value := resource.GetAnnotations()[group+"/"+request]; value != "" && value != "false" {
 			plan.Block("%s has the annotation %s/%s. %s", describe(resource), group, request, wait)
@@ -88,15 +102,18 @@ func checkIdle(plan *takeover.Plan, resource *object) {
 }
 
 func checkReady(plan *takeover.Plan, cluster *object) {
-	status := as[struct {
+	type withStatus struct {
 		Status struct {
 			Conditions []metav1.Condition `json:"conditions"`
 			Observed   int64              `json:"observedGeneration"`
 		} `json:"status"`
-	}](cluster).Status
+	}
+
+	status := as[withStatus](cluster).Status
 	if status.Observed > 0 && status.Observed < cluster.GetGeneration() { // as after a rollback
 		plan.Block("The status of %s is older than its spec. Wait until garage-operator has finished", describe(cluster))
 	}
+
 	ready := v1beta2.ConditionReady
 	if meta.FindStatusCondition(status.Conditions, v1beta2.ConditionManagementHandleReady) != nil {
 		ready = v1beta2.ConditionManagementHandleReady // garage-operator sets no other on a handle
@@ -104,6 +121,7 @@ func checkReady(plan *takeover.Plan, cluster *object) {
 	if !meta.IsStatusConditionTrue(status.Conditions, ready) {
 		plan.Block("%s is not Ready. Follow its conditions, or delete it if it is unused", describe(cluster))
 	}
+
 	for _, condition := range []string{"StorageRolloutReady", "StorageDrainReady", v1beta2.ConditionNodeLocalPoolsReady} {
 		if meta.IsStatusConditionFalse(status.Conditions, condition) {
 			plan.Block("%s of %s is False. Wait until garage-operator has finished", condition, describe(cluster))
@@ -119,6 +137,7 @@ func (s *Source) checkWorkloads(plan *takeover.Plan) {
 			used = append(used, string(m.workload.GetUID()), string(m.pod.UID))
 		}
 	}
+
 	for _, child := range s.objects.of(kindStatefulSet, kindDaemonSet, kindPod) {
 		if !slices.Contains(used, string(child.GetUID())) {
 			plan.Block("%s belongs to no running GarageNode. If it is an edge gateway, which stores no data, delete its "+
@@ -148,8 +167,10 @@ func (c *cluster) blockSelector(plan *takeover.Plan, what string) {
 func (s *Source) checkServices(plan *takeover.Plan, c *cluster) {
 	rendered := c.services()
 	for _, child := range s.objects.of(kindService) {
-		switch service := as[corev1.Service](child); {
+		service := as[corev1.Service](child)
+		switch {
 		case service.Namespace != c.Namespace:
+			continue
 		case rendered[service.Name] != nil:
 			s.checkPorts(plan, service, rendered[service.Name])
 		case c.stopsMatching(&metav1.LabelSelector{MatchLabels: service.Spec.Selector}):
@@ -172,6 +193,7 @@ func (s *Source) checkBudgets(plan *takeover.Plan, c *cluster) {
 		if child.GetNamespace() != c.Namespace || controllerOf(child) == c.UID {
 			continue
 		}
+
 		for _, m := range c.running() {
 			next := c.nextLabels(m)
 			if takeover.Matches(as[policyv1.PodDisruptionBudget](child).Spec.Selector, next) && c.hasBudget(next) {
@@ -185,10 +207,15 @@ func (s *Source) checkBudgets(plan *takeover.Plan, c *cluster) {
 
 // hasBudget reports whether Holdfast renders a PodDisruptionBudget for a Pod with the labels.
 func (c *cluster) hasBudget(labels map[string]string) bool {
-	return slices.ContainsFunc(append(c.plan.Shared(1, true), c.plan.GatewayObjects(0)...), func(o client.Object) bool {
-		budget, is := o.(*policyv1.PodDisruptionBudget)
-		return is && takeover.Matches(budget.Spec.Selector, labels)
+	return slices.ContainsFunc(c.sharedObjects(), func(o client.Object) bool {
+		budget, ok := o.(*policyv1.PodDisruptionBudget)
+		return ok && takeover.Matches(budget.Spec.Selector, labels)
 	})
+}
+
+// sharedObjects returns what Holdfast renders for the cluster as a whole.
+func (c *cluster) sharedObjects() []client.Object {
+	return append(c.plan.Shared(1, true), c.plan.GatewayObjects(0)...)
 }
 
 // services returns the Services that Holdfast renders, by name.
@@ -197,10 +224,12 @@ func (c *cluster) services() map[string]*corev1.Service {
 	if c.IsHandle() {
 		return found
 	}
-	all := append(c.plan.Shared(1, true), c.plan.GatewayObjects(0)...)
+
+	all := c.sharedObjects()
 	for _, m := range c.running() {
 		all = append(all, c.plan.PublicEndpoint(m.node).Service)
 	}
+
 	for _, one := range all {
 		if service, _ := one.(*corev1.Service); service != nil {
 			found[service.Name] = service
@@ -212,10 +241,11 @@ func (c *cluster) services() map[string]*corev1.Service {
 // checkPorts lists the ports that a Service loses, and blocks if a GarageCluster connects to one.
 func (s *Source) checkPorts(plan *takeover.Plan, old, next *corev1.Service) {
 	for _, port := range old.Spec.Ports {
-		if old.Spec.ClusterIP == corev1.ClusterIPNone ||
-			slices.ContainsFunc(next.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == port.Port }) {
+		isKept := slices.ContainsFunc(next.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == port.Port })
+		if old.Spec.ClusterIP == corev1.ClusterIPNone || isKept {
 			continue
 		}
+
 		what := fmt.Sprintf("%d (%s) of Service %s/%s", port.Port, port.Name, old.Namespace, old.Name)
 		plan.Dropped = append(plan.Dropped, "Port "+what+". If clients use it, create a Service of your own first")
 		for _, c := range s.clusters {
@@ -233,18 +263,22 @@ func (c *cluster) connectsTo(service *corev1.Service, port int32) bool {
 	for _, remote := range c.Spec.RemoteClusters {
 		endpoints = append(endpoints, remote.Connection.AdminAPIEndpoint)
 	}
+
 	name := service.Name + "." + service.Namespace
 	hosts := []string{name, service.Spec.ClusterIP}
 	if c.Namespace == service.Namespace {
 		hosts = append(hosts, service.Name)
 	}
+
 	for _, ingress := range service.Status.LoadBalancer.Ingress {
 		hosts = append(hosts, ingress.IP, ingress.Hostname)
 	}
 	return slices.ContainsFunc(endpoints, func(endpoint string) bool {
 		to, err := url.Parse(endpoint)
-		return err == nil && to.Port() == strconv.Itoa(int(port)) &&
-			(slices.Contains(hosts, to.Hostname()) || strings.HasPrefix(to.Hostname(), name+".svc"))
+		if err != nil || to.Port() != strconv.Itoa(int(port)) {
+			return false
+		}
+		return slices.Contains(hosts, to.Hostname()) || strings.HasPrefix(to.Hostname(), name+".svc")
 	})
 }
 
@@ -253,21 +287,26 @@ func (s *Source) checkGarage(ctx context.Context, plan *takeover.Plan, c *cluste
 	if c.IsHandle() { // Holdfast runs no Pods for it, and garage-operator has reported it Ready
 		return nil
 	}
-	clients, blocked := map[string]*adminapi.Client{}, len(plan.Blockers)
+
+	clients := map[string]*adminapi.Client{}
+	earlierBlockers := len(plan.Blockers)
 	for _, m := range c.members {
 		if m.node.Spec.External != nil {
 			continue
 		}
+
 		token, err := s.checkMember(ctx, plan, c, m)
 		if err == nil {
 			port, _ := c.plan.Ports()
-			clients[m.node.Name], err = adminapi.New(observe.Node{Pod: m.pod}.AdminURL(port), token, s.Transport(c.Namespace))
+			address := observe.Node{Pod: m.pod}.AdminURL(port)
+			clients[m.node.Name], err = adminapi.New(address, token, s.Transport(c.Namespace))
 		}
 		if err != nil {
 			plan.Block("%s: %v", describe(m.saved), err)
 		}
 	}
-	if len(plan.Blockers) > blocked {
+
+	if len(plan.Blockers) > earlierBlockers {
 		return nil
 	}
 	garage := takeover.CheckGarage(ctx, clients)
@@ -277,17 +316,22 @@ func (s *Source) checkGarage(ctx context.Context, plan *takeover.Plan, c *cluste
 	if len(garage.Problems) > 0 {
 		return nil
 	}
+
 	s.checkLayout(plan, c, garage)
 	_ = unstructured.SetNestedField(c.saved.Object, int64(garage.Layout.Version), "status", "layoutVersion")
-	return s.noteTokens(ctx, plan, c, clients[slices.Min(slices.Collect(maps.Keys(clients)))])
+	firstMember := slices.Min(slices.Collect(maps.Keys(clients)))
+	return s.noteTokens(ctx, plan, c, clients[firstMember])
 }
 
+// checkLayout blocks if Holdfast would change the layout, or if a Pod has another node ID than its GarageNode.
 func (s *Source) checkLayout(plan *takeover.Plan, c *cluster, garage takeover.Garage) {
-	if zones, maximum := render.ZoneRedundancy(c.GarageCluster); (zones > 0 || maximum) &&
-		uint64(max(zones, 0)) != garage.Layout.Redundancy.AtLeast {
+	zones, maximum := render.ZoneRedundancy(c.GarageCluster)
+	isSpecified := zones > 0 || maximum
+	if isSpecified && uint64(max(zones, 0)) != garage.Layout.Redundancy.AtLeast {
 		plan.Block("The zone redundancy of %s differs from its layout, so partitions would move. Correct "+
 			"spec.replication", describe(c.saved))
 	}
+
 	for _, m := range c.members {
 		if m.pod != nil && string(garage.IDs[m.node.Name]) != m.id() {
 			plan.Block("The Pod of %s has node ID %.16s, but its status has %.16q. Follow its conditions",
@@ -307,14 +351,17 @@ func (s *Source) checkRole(c *cluster, m *member, layout adminapi.Layout) error 
 		host := ptr.Deref(s.objects.get(kindNode, "", m.pod.Spec.NodeName), object{})
 		want.Zone = cmp.Or(host.GetLabels()[label], want.Zone)
 	}
+
 	i := slices.IndexFunc(layout.Roles, func(role adminapi.NodeRole) bool {
 		return strings.EqualFold(string(role.ID), m.id())
 	})
 	if i < 0 {
 		return fmt.Errorf("node %.16s has no layout role. Wait until it has one, or delete the GarageNode", m.id())
 	}
+
 	has := layout.Roles[i]
-	if bytes, _ := has.Capacity.Storage(); has.Zone != want.Zone || bytes != uint64(max(want.Capacity, 0)) {
+	bytes, _ := has.Capacity.Storage()
+	if has.Zone != want.Zone || bytes != uint64(max(want.Capacity, 0)) {
 		return fmt.Errorf("its role has zone %s and %d bytes, but Holdfast would assign zone %s and %d bytes, which "+
 			"moves partitions. Make the spec match the layout", has.Zone, bytes, want.Zone, want.Capacity)
 	}

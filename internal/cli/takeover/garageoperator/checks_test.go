@@ -118,7 +118,8 @@ func TestBlocksOnDroppedPortInUse(t *testing.T) {
 		handle := &cluster{saved: &object{}, GarageCluster: decode[v1beta2.GarageCluster](t,
 			`{metadata: {namespace: app}, spec: {connectTo: {adminApiEndpoint: %q}}}`, endpoint)}
 		s := Source{objects: objects{*service}, clusters: []*cluster{storage, handle}}
-		if s.checkServices(&plan, storage); len(plan.Dropped) != 1 || len(plan.Blockers) > 0 != blocks {
+		s.checkServices(&plan, storage)
+		if len(plan.Dropped) != 1 || len(plan.Blockers) > 0 != blocks {
 			t.Errorf("%s: dropped %v, blocked by %v", endpoint, plan.Dropped, plan.Blockers)
 		}
 	}

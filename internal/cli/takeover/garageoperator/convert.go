@@ -47,11 +47,15 @@ var loadSchemas = sync.OnceValues(func() (schemas, error) {
 	for _, file := range files {
 		one := kindSchema{crd: &apiextensionsv1.CustomResourceDefinition{}}
 		content, err := manifests.GarageCRDs.ReadFile(file)
-		if err := cmp.Or(err, yaml.Unmarshal(content, one.crd)); err != nil {
+		if err != nil {
+			return nil, err
+		}
+		if err := yaml.Unmarshal(content, one.crd); err != nil {
 			return nil, err
 		}
 		one.version = one.crd.Spec.Versions[0].Name
-		if one.rules, err = webhook.CompileSchema(one.crd, one.version); err != nil {
+		one.rules, err = webhook.CompileSchema(one.crd, one.version)
+		if err != nil {
 			return nil, err
 		}
 		found[one.crd.Spec.Names.Kind] = one
@@ -69,6 +73,7 @@ func (s schemas) convert(ctx context.Context, plan *takeover.Plan, resource *obj
 			plan.Dropped = append(plan.Dropped, fmt.Sprintf("%s of %s, which has no effect", path, describe(resource)))
 		}
 	}
+
 	if err := s[out.GetKind()].rules.Validate(ctx, nil, out.Object); err != nil {
 		plan.Block("%s: %s. Correct or remove these fields; see docs/reference/garage-compatibility.md",
 			describe(resource), withoutValues(err))
@@ -82,6 +87,7 @@ func withoutEffect(resource *object) []string {
 	if resource.GetKind() == v1beta1.KindGarageAdminToken {
 		return []string{"spec.name"}
 	}
+
 	paths := []string{
 		"spec.admin.adminTokenSecretRef.optional", "spec.admin.metricsTokenSecretRef.optional",
 		"spec.network.rpcSecretRef.optional", "spec.connectTo.adminTokenSecretRef.optional",
@@ -95,13 +101,13 @@ func withoutEffect(resource *object) []string {
 
 // withoutValues formats validation errors without the invalid values, which can be secret keys.
 func withoutValues(err error) string {
-	all, is := errors.AsType[utilerrors.Aggregate](err)
-	if !is {
+	all, ok := errors.AsType[utilerrors.Aggregate](err)
+	if !ok {
 		return err.Error()
 	}
 	var texts []string
 	for _, one := range all.Errors() {
-		if invalid, is := errors.AsType[*field.Error](one); is {
+		if invalid, ok := errors.AsType[*field.Error](one); ok {
 			texts = append(texts, invalid.Field+": "+cmp.Or(invalid.Detail, invalid.Type.String()))
 		}
 	}
@@ -158,6 +164,7 @@ func (s *Source) convert(ctx context.Context, plan *takeover.Plan) {
 	if len(plan.Blockers) > 0 {
 		return
 	}
+
 	for _, saved := range s.objects.of(v1beta2.KindGarageCluster) {
 		c := &cluster{GarageCluster: as[v1beta2.GarageCluster](converted[saved]), saved: saved, pinned: converted[saved]}
 		for _, node := range s.objects.of(v1beta1.KindGarageNode) {
@@ -183,6 +190,7 @@ func (s *Source) locate(c *cluster, saved, converted *object) *member {
 	if m.workload == nil {
 		return m
 	}
+
 	m.template = as[appsv1.StatefulSet](m.workload).Spec.Template // a DaemonSet has the same field
 	for _, pod := range s.objects.of(kindPod) {
 		if controllerOf(pod) == m.workload.GetUID() && m.runsIn(as[corev1.Pod](pod)) {
@@ -201,34 +209,48 @@ func (m *member) runsIn(pod *corev1.Pod) bool {
 }
 
 // render pins the settings, and renders every member.
-func (c *cluster) render(plan *takeover.Plan) (err error) {
+func (c *cluster) render(plan *takeover.Plan) error {
+	var err error
 	if c.IsHandle() {
 		c.plan, err = render.HandlePlan(c.GarageCluster)
 		return err
 	}
+
 	generated := render.GatewayNames(c.GarageCluster)
 	for ordinal := range int(render.Replicas(c.GarageCluster)) {
 		generated = append(generated, render.NodeName(c.Name, ordinal))
 	}
+
 	for _, m := range c.members {
 		m.generated = m.node.InPool() || slices.Contains(generated, m.node.Name)
 	}
 	c.pinAll(plan)
+
 	secret := render.SecretKey{Name: "any", Key: "any"}
 	c.plan, err = render.NewPlan(render.Input{
-		Cluster: c.GarageCluster, Pools: c.Spec.Storage.NodeLocalPools, RPC: secret, Admin: secret, Metrics: secret,
-		HasMetadata: true, DefaultImage: "unpinned:latest",
+		Cluster:      c.GarageCluster,
+		Pools:        c.Spec.Storage.NodeLocalPools,
+		RPC:          secret,
+		Admin:        secret,
+		Metrics:      secret,
+		HasMetadata:  true,
+		DefaultImage: "unpinned:latest",
 	})
-	if err == nil {
-		err = c.generate()
+	if err != nil {
+		return err
+	}
+
+	if err := c.generate(); err != nil {
+		return err
 	}
 	for _, m := range c.running() {
-		if err == nil {
-			render.KeepNumberedVolumes(m.node, m.pod, nil)
-			m.rendered, err = c.plan.Node(m.node)
+		render.KeepNumberedVolumes(m.node, m.pod, nil)
+		m.rendered, err = c.plan.Node(m.node)
+		if err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 const useManual = "Set spec.layoutPolicy to Manual, which keeps each node as it is"
@@ -239,6 +261,7 @@ func (c *cluster) generate() error {
 	if err != nil {
 		return err
 	}
+
 	wanted = append(wanted, c.plan.Gateways()...)
 	for _, m := range c.members {
 		for _, pool := range c.Spec.Storage.NodeLocalPools {
@@ -247,6 +270,7 @@ func (c *cluster) generate() error {
 			}
 		}
 	}
+
 	for _, want := range wanted {
 		i := slices.IndexFunc(c.members, func(m *member) bool {
 			return m.node.Name == want.Name && controllerOf(m.node) == c.UID
@@ -258,21 +282,25 @@ func (c *cluster) generate() error {
 		case i < 0:
 			return fmt.Errorf("it does not control GarageNode %s, which Holdfast would add. %s", want.Name, useManual)
 		}
-		c.members[i].node.Spec, c.members[i].node.Labels = want.Spec, want.Labels
+		c.members[i].node.Spec = want.Spec
+		c.members[i].node.Labels = want.Labels
 		c.members[i].pinned.Object["spec"] = fieldsOf(&want.Spec)
 	}
 	return nil
 }
 
-// pinAll also lists the manifests of the resources that it changes.
+// pinAll pins the settings of the cluster and its running members, and adds a manifest to the plan for each resource
+// that changes.
 func (c *cluster) pinAll(plan *takeover.Plan) {
 	before := c.pinned.DeepCopy()
 	for _, m := range c.running() {
 		own := m.pinned.DeepCopy()
 		c.pin(m)
-		m.node, c.GarageCluster = as[v1beta1.GarageNode](m.pinned), as[v1beta2.GarageCluster](c.pinned)
+		m.node = as[v1beta1.GarageNode](m.pinned)
+		c.GarageCluster = as[v1beta2.GarageCluster](c.pinned)
 		addManifest(plan, own, m.pinned)
 	}
+
 	if c.Spec.ConnectTo == nil {
 		c.pinDurability(plan)
 	}
@@ -294,24 +322,27 @@ func (c *cluster) pinDurability(plan *takeover.Plan) {
 
 // pin sets the image and the security contexts where Holdfast's defaults would replace those of the running Pod.
 func (c *cluster) pin(m *member) {
-	holder, set := c.holderOf(m)
+	holder, effective := c.holderOf(m)
 	garage := garageContainer(&m.template.Spec)
 	switch {
 	case m.node.Spec.Image != "" && !m.generated:
+		// The GarageNode already names its image.
 	case m.node.Spec.ImageRepository != "" && !m.generated:
 		holder["image"] = garage.Image
 	case c.Spec.Image == "":
 		c.pinned.Object["spec"].(map[string]any)["image"] = garage.Image
 	}
-	isRoot := userOf(&m.template.Spec) == 0
-	if set.SecurityContext == nil {
+
+	isRoot := userOf(&m.template.Spec) == rootUser
+	if effective.SecurityContext == nil {
 		pod := ptr.Deref(m.template.Spec.SecurityContext, corev1.PodSecurityContext{})
 		pod.RunAsUser = new(userOf(&m.template.Spec))
 		holder["securityContext"] = fieldsOf(&pod)
 	}
-	if isRoot && set.ContainerSecurityContext == nil { // root needs its capabilities in the directories of other users
-		holder["containerSecurityContext"] = fieldsOf(cmp.Or(garage.SecurityContext,
-			&corev1.SecurityContext{AllowPrivilegeEscalation: new(false)}))
+	if isRoot && effective.ContainerSecurityContext == nil {
+		// Root needs its capabilities in the directories of other users.
+		unprivileged := &corev1.SecurityContext{AllowPrivilegeEscalation: new(false)}
+		holder["containerSecurityContext"] = fieldsOf(cmp.Or(garage.SecurityContext, unprivileged))
 	}
 }
 
@@ -323,33 +354,47 @@ func (c *cluster) holderOf(m *member) (map[string]any, v1beta2.PodTemplate) {
 		}
 		return parent[name].(map[string]any)
 	}
-	spec, set := child(c.pinned.Object, "spec"), render.InheritedTemplate(c.GarageCluster, m.node)
+
+	spec := child(c.pinned.Object, "spec")
+	effective := render.InheritedTemplate(c.GarageCluster, m.node)
 	for i, pool := range c.Spec.Storage.NodeLocalPools {
 		if pool.Name == m.node.Spec.NodeLocalPoolName {
 			fields := child(spec, "storage")["nodeLocalPools"].([]any)[i].(map[string]any)
 			return child(fields, "podTemplate"), ptr.Deref(pool.PodTemplate, v1beta2.PodTemplate{})
 		}
 	}
-	switch own := m.node.Spec; {
+
+	own := m.node.Spec
+	switch {
 	case !m.generated:
-		set.SecurityContext = cmp.Or(own.SecurityContext, set.SecurityContext)
-		set.ContainerSecurityContext = cmp.Or(own.ContainerSecurityContext, set.ContainerSecurityContext)
-		return child(m.pinned.Object, "spec"), set
+		effective.SecurityContext = cmp.Or(own.SecurityContext, effective.SecurityContext)
+		effective.ContainerSecurityContext = cmp.Or(own.ContainerSecurityContext, effective.ContainerSecurityContext)
+		return child(m.pinned.Object, "spec"), effective
 	case m.node.IsGateway():
-		return child(spec, "gateway"), set
+		return child(spec, "gateway"), effective
 	}
-	return child(spec, "storage"), set
+	return child(spec, "storage"), effective
 }
 
 func garageContainer(pod *corev1.PodSpec) *corev1.Container {
 	named := slices.IndexFunc(pod.Containers, func(c corev1.Container) bool { return c.Name == render.ContainerGarage })
-	return &pod.Containers[max(named, 0)]
+	if named < 0 {
+		return &pod.Containers[0]
+	}
+	return &pod.Containers[named]
 }
+
+const rootUser = 0
 
 // userOf returns the user ID of the Garage process. Garage's image has no user of its own.
 func userOf(pod *corev1.PodSpec) int64 {
-	return ptr.Deref(cmp.Or(ptr.Deref(garageContainer(pod).SecurityContext, corev1.SecurityContext{}).RunAsUser,
-		ptr.Deref(pod.SecurityContext, corev1.PodSecurityContext{}).RunAsUser), 0)
+	if container := garageContainer(pod).SecurityContext; container != nil && container.RunAsUser != nil {
+		return *container.RunAsUser
+	}
+	if pod.SecurityContext != nil && pod.SecurityContext.RunAsUser != nil {
+		return *pod.SecurityContext.RunAsUser
+	}
+	return rootUser
 }
 
 func addManifest(plan *takeover.Plan, before, after *object) {

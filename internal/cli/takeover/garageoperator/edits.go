@@ -38,14 +38,16 @@ func (s *Source) checkUnedited(saved, pinned, live *object) error {
 	if pinned == nil || live.GetUID() != saved.GetUID() || live.GetGeneration() == saved.GetGeneration() {
 		return nil
 	}
-	is := s.schemas.specOf(live)
-	changed := differences("spec", s.schemas.specOf(saved), is)
-	if others := differences("spec", s.schemas.specOf(pinned), is); len(others) < len(changed) {
+
+	current := s.schemas.specOf(live)
+	changed := differences("spec", s.schemas.specOf(saved), current)
+	if others := differences("spec", s.schemas.specOf(pinned), current); len(others) < len(changed) {
 		changed = others
 	}
 	if len(changed) == 0 {
 		return nil
 	}
+
 	return fmt.Errorf("%s was edited after the takeover saved it: %s. Undo the edit until this command asks for "+
 		"Holdfast, or use --rollback, which also undoes it", describe(saved), strings.Join(changed, ", "))
 }
@@ -65,11 +67,13 @@ func differences(path string, a, b any) (paths []string) {
 	if equality.Semantic.DeepEqual(a, b) {
 		return nil
 	}
+
 	left, _ := a.(map[string]any)
 	right, _ := b.(map[string]any)
 	if left == nil || right == nil {
 		return []string{path}
 	}
+
 	for _, key := range sets.List(sets.KeySet(left).Union(sets.KeySet(right))) {
 		paths = append(paths, differences(path+"."+key, left[key], right[key])...)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -32,29 +33,37 @@ func (s *Source) operatorTokens(ctx context.Context, c *cluster) (map[string]*co
 	if err := s.Client.List(ctx, &list, client.InNamespace(c.Namespace)); err != nil {
 		return nil, err
 	}
-	found, users, referenced := map[string]*corev1.Secret{}, []string{}, s.referencedSecrets(c.Namespace)
+
+	found := map[string]*corev1.Secret{}
+	referenced := s.referencedSecrets(c.Namespace)
+	var inUse []string
 	for i, secret := range list.Items {
 		for _, value := range secret.Data {
-			switch match := storedToken.FindStringSubmatch(strings.TrimSpace(string(value))); {
+			match := storedToken.FindStringSubmatch(strings.TrimSpace(string(value)))
+			switch {
 			case match == nil:
+				continue
 			case slices.Contains(referenced, secret.Name):
-				users = append(users, match[1])
+				inUse = append(inUse, match[1])
 			case controllerOf(&secret) == c.UID:
 				found[match[1]] = &list.Items[i]
 			}
 		}
 	}
-	maps.DeleteFunc(found, func(id string, _ *corev1.Secret) bool { return slices.Contains(users, id) })
+
+	maps.DeleteFunc(found, func(id string, _ *corev1.Secret) bool { return slices.Contains(inUse, id) })
 	return found, nil
 }
 
 func (s *Source) referencedSecrets(namespace string) (names []string) {
 	for _, c := range s.clusters {
-		admin, to := ptr.Deref(c.Spec.Admin, v1beta2.AdminSpec{}), ptr.Deref(c.Spec.ConnectTo, v1beta2.ConnectToSpec{})
+		admin := ptr.Deref(c.Spec.Admin, v1beta2.AdminSpec{})
+		to := ptr.Deref(c.Spec.ConnectTo, v1beta2.ConnectToSpec{})
 		refs := []*v1beta2.SecretKeyRef{admin.AdminTokenSecretRef, admin.MetricsTokenSecretRef, to.AdminTokenSecretRef}
 		for _, remote := range c.Spec.RemoteClusters {
 			refs = append(refs, remote.Connection.AdminTokenSecretRef)
 		}
+
 		for _, ref := range refs {
 			if ref != nil && c.Namespace == namespace {
 				names = append(names, ref.Name)
@@ -68,7 +77,7 @@ func (s *Source) referencedSecrets(namespace string) (names []string) {
 // by the cluster's UID in its name.
 func splitTokens(
 	ctx context.Context, c *cluster, api *adminapi.Client, secrets map[string]*corev1.Secret,
-) (own []adminapi.AdminToken, others []string, _ error) {
+) (own []adminapi.AdminToken, others []string, err error) {
 	tokens, err := api.ListAdminTokens(ctx)
 	for _, token := range tokens {
 		if secrets[token.ID] != nil || strings.Contains(token.Name, string(c.UID)) {
@@ -85,6 +94,7 @@ func (s *Source) noteTokens(ctx context.Context, plan *takeover.Plan, c *cluster
 	if err != nil {
 		return err
 	}
+
 	own, others, err := splitTokens(ctx, c, api, secrets)
 	for _, token := range own {
 		plan.Dropped = append(plan.Dropped, "Admin token "+token.Name+" of "+describe(c.saved))
@@ -96,7 +106,8 @@ func (s *Source) noteTokens(ctx context.Context, plan *takeover.Plan, c *cluster
 	return err
 }
 
-// revokeTokens deletes a Secret after its token, which only that Secret may identify.
+// revokeTokens revokes garage-operator's admin tokens. It deletes each Secret after its token, because the Secret
+// may be the only way to identify that token.
 func (s *Source) revokeTokens(ctx context.Context) error {
 	for _, c := range s.clusters {
 		secrets, err := s.operatorTokens(ctx, c)
@@ -106,6 +117,7 @@ func (s *Source) revokeTokens(ctx context.Context) error {
 		if c.IsHandle() && len(secrets) == 0 {
 			continue
 		}
+
 		if err := s.revoke(ctx, c, secrets); err != nil { // the rollout restarts the Pods meanwhile
 			return takeover.Waiting("%s: %v", describe(c.saved), err)
 		}
@@ -123,13 +135,17 @@ func (s *Source) revoke(ctx context.Context, c *cluster, secrets map[string]*cor
 	if err := s.Client.Get(ctx, client.ObjectKeyFromObject(c), &live); err != nil {
 		return client.IgnoreNotFound(err)
 	}
-	api, err := connect.NewPool(s.Client, s.Client, s.Transport(c.Namespace)).Connect(ctx, &live)
+
+	pool := connect.NewPool(s.Client, s.Client, s.Transport(c.Namespace))
+	api, err := pool.Connect(ctx, &live)
 	if err != nil {
 		return err
 	}
+
 	own, _, err := splitTokens(ctx, c, api.Client, secrets)
 	for _, token := range own {
-		err = cmp.Or(err, api.DeleteAdminToken(ctx, token.ID))
+		deleteErr := api.DeleteAdminToken(ctx, token.ID)
+		err = cmp.Or(err, deleteErr)
 	}
 	return err
 }
@@ -139,18 +155,24 @@ func (s *Source) awaitRollout(ctx context.Context) error {
 		pods, err := s.podsOf(ctx, c.Namespace, &metav1.LabelSelector{
 			MatchLabels: map[string]string{v1beta2.LabelCluster: c.Name},
 		})
+
 		var old []string
 		for _, pod := range pods {
 			if pod.Annotations[annotationReplaced] != "" {
 				old = append(old, pod.Name)
 			}
 		}
+
 		var live v1beta2.GarageCluster
-		if err := cmp.Or(err, s.Client.Get(ctx, client.ObjectKeyFromObject(c), &live)); client.IgnoreNotFound(err) != nil {
-			return err
-		} else if err != nil {
+		clusterErr := s.Client.Get(ctx, client.ObjectKeyFromObject(c), &live)
+		err = cmp.Or(err, clusterErr)
+		if apierrors.IsNotFound(err) {
 			continue
 		}
+		if err != nil {
+			return err
+		}
+
 		const details = "For details, run kubectl holdfast status %s -n %s"
 		if len(old) > 0 {
 			return takeover.Waiting("Not replaced yet: %s. "+details, msgfmt.Names(old), c.Name, c.Namespace)
@@ -163,7 +185,8 @@ func (s *Source) awaitRollout(ctx context.Context) error {
 	return nil
 }
 
-// cleanUp deletes the record of the handover last, so that no earlier step can run again.
+// cleanUp removes garage-operator's keys from the Nodes, and deletes the records. That of the handover goes last, so
+// that no earlier step can run again.
 func (s *Source) cleanUp(ctx context.Context) error {
 	var ours []string
 	for _, c := range s.clusters {
@@ -172,21 +195,26 @@ func (s *Source) cleanUp(ctx context.Context) error {
 			ours = append(ours, keys.Activation(pool.Name), keys.Claim(pool.Name), keys.NodeID(pool.Name))
 		}
 	}
+
 	for _, saved := range typed[corev1.Node](s.objects, kindNode) {
 		isObsolete := func(key, _ string) bool {
-			return strings.HasPrefix(key, v1beta2.NodeKeyPrefix) && !slices.Contains(ours, key) &&
-				saved.Labels[key]+saved.Annotations[key] != ""
+			wasSaved := saved.Labels[key] != "" || saved.Annotations[key] != ""
+			return wasSaved && strings.HasPrefix(key, v1beta2.NodeKeyPrefix) && !slices.Contains(ours, key)
 		}
-		if err := takeover.Edit(ctx, s.Client, saved, func(live *corev1.Node) {
+
+		err := takeover.Edit(ctx, s.Client, saved, func(live *corev1.Node) {
 			maps.DeleteFunc(live.Labels, isObsolete)
 			maps.DeleteFunc(live.Annotations, isObsolete)
-		}); client.IgnoreNotFound(err) != nil {
+		})
+		if client.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
-	return inOrder(
-		func() error { return s.record("operator").Delete(ctx) },
-		func() error { return s.record("objects").Delete(ctx) },
-		func() error { return s.record("done").Delete(ctx) },
-	)
+
+	for _, name := range []string{recordOperator, recordObjects, recordDone} {
+		if err := s.record(name).Delete(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }

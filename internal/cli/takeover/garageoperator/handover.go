@@ -60,11 +60,12 @@ func removeOwners(o *object) {
 
 // edit changes the live version of a saved object, unless that has been deleted.
 func (s *Source) edit(ctx context.Context, saved *object, change func(live *object)) error {
-	return client.IgnoreNotFound(takeover.Edit(ctx, s.Client, saved, func(live *object) {
+	err := takeover.Edit(ctx, s.Client, saved, func(live *object) {
 		if live.GetUID() == saved.GetUID() {
 			change(live)
 		}
-	}))
+	})
+	return client.IgnoreNotFound(err)
 }
 
 // setStatus waits if the API server prunes or rejects the status, because it still serves the previous CRD. It must
@@ -72,18 +73,24 @@ func (s *Source) edit(ctx context.Context, saved *object, change func(live *obje
 func (s *Source) setStatus(ctx context.Context, saved *object, status any) error {
 	live := &object{}
 	live.SetGroupVersionKind(saved.GroupVersionKind())
-	if err := s.Client.Get(ctx, client.ObjectKeyFromObject(saved), live); err != nil || live.GetUID() != saved.GetUID() {
+	err := s.Client.Get(ctx, client.ObjectKeyFromObject(saved), live)
+	if err != nil || live.GetUID() != saved.GetUID() {
 		return client.IgnoreNotFound(err)
 	}
 	if equality.Semantic.DeepEqual(live.Object["status"], status) {
 		return nil
 	}
-	if live.Object["status"] = runtime.DeepCopyJSONValue(status); status == nil {
+
+	live.Object["status"] = runtime.DeepCopyJSONValue(status)
+	if status == nil {
 		delete(live.Object, "status")
 	}
-	if err := s.Client.Status().Update(ctx, live, takeover.FieldOwner); apierrors.IsInvalid(err) {
+
+	err = s.Client.Status().Update(ctx, live, takeover.FieldOwner)
+	if apierrors.IsInvalid(err) {
 		return takeover.Waiting("the API server does not accept the status of %s yet: %v", describe(saved), err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	if !equality.Semantic.DeepEqual(live.Object["status"], status) {
@@ -92,45 +99,62 @@ func (s *Source) setStatus(ctx context.Context, saved *object, status any) error
 	return nil
 }
 
-// inOrder runs the functions until one fails.
-func inOrder(steps ...func() error) error {
-	for _, step := range steps {
-		if err := step(); err != nil {
+// handOver prepares the resources and their objects for Holdfast's operator, and then records that they belong to it.
+func (s *Source) handOver(ctx context.Context) error {
+	if err := createGrants(ctx, s.Client, s.tenantGrants()); err != nil {
+		return err
+	}
+
+	for _, saved := range s.objects.resources() {
+		if err := s.setStatus(ctx, saved, s.statusOf(saved)); err != nil {
+			return err
+		}
+		if err := s.handOverResource(ctx, saved); err != nil {
+			return err
+		}
+	}
+	if err := s.handOverChildren(ctx); err != nil {
+		return err
+	}
+
+	for _, c := range s.clusters {
+		if err := s.copyRPCSecret(ctx, c); err != nil {
+			return err
+		}
+		for _, m := range c.running() {
+			if !m.node.InPool() {
+				continue
+			}
+			host := s.objects.get(kindNode, "", m.pod.Spec.NodeName)
+			if err := s.edit(ctx, host, c.hostChange(m)); err != nil {
+				return err
+			}
+		}
+	}
+	return s.record(recordDone).Save(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: recordDone}})
+}
+
+// handOverChildren edits the PVCs, and the objects that a resource controls.
+func (s *Source) handOverChildren(ctx context.Context) error {
+	for _, saved := range s.objects.of(kindPVC) {
+		if err := s.edit(ctx, saved, s.pvcChange(saved)); err != nil {
+			return err
+		}
+	}
+
+	for _, saved := range s.objects.of(kindService, kindBudget, kindConfigMap, v1beta1.KindGarageNode) {
+		owner := metav1.GetControllerOf(saved)
+		if owner == nil || !strings.HasPrefix(owner.APIVersion, group+"/") {
+			continue
+		}
+		if err := s.edit(ctx, saved, s.childChange); err != nil {
+			return err
+		}
+		if err := s.edit(ctx, saved, inheritFields); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func (s *Source) handOver(ctx context.Context) error {
-	steps := []func() error{func() error { return createGrants(ctx, s.Client, s.tenantGrants()) }}
-	add := func(saved *object, change func(*object)) {
-		steps = append(steps, func() error { return s.edit(ctx, saved, change) })
-	}
-	for _, saved := range s.objects.resources() {
-		steps = append(steps, func() error { return s.setStatus(ctx, saved, s.statusOf(saved)) },
-			func() error { return s.handOverResource(ctx, saved) })
-	}
-	for _, saved := range s.objects.of(kindPVC) {
-		add(saved, s.pvcChange(saved))
-	}
-	for _, saved := range s.objects.of(kindService, kindBudget, kindConfigMap, v1beta1.KindGarageNode) {
-		if owner := metav1.GetControllerOf(saved); owner != nil && strings.HasPrefix(owner.APIVersion, group+"/") {
-			add(saved, s.childChange)
-			add(saved, inheritFields)
-		}
-	}
-	for _, c := range s.clusters {
-		steps = append(steps, func() error { return s.copyRPCSecret(ctx, c) })
-		for _, m := range c.running() {
-			if m.node.InPool() {
-				add(s.objects.get(kindNode, "", m.pod.Spec.NodeName), c.hostChange(m))
-			}
-		}
-	}
-	return inOrder(append(steps, func() error {
-		return s.record("done").Save(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "done"}})
-	})...)
 }
 
 // copyRPCSecret creates the operator's copy of a referenced RPC secret. The operator does not while nodes are running.
@@ -138,19 +162,25 @@ func (s *Source) copyRPCSecret(ctx context.Context, c *cluster) error {
 	if c.IsHandle() || c.Spec.Network == nil || c.Spec.Network.RPCSecretRef == nil {
 		return nil
 	}
+
 	value, err := s.nextRPCSecret(ctx, c)
 	if err != nil {
 		return err
 	}
-	return client.IgnoreAlreadyExists(s.Client.Create(ctx, &corev1.Secret{
+
+	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: c.Namespace, Name: credentials.RPCName(c.Name, true), Labels: render.Labels(c.Name),
+			Namespace: c.Namespace,
+			Name:      credentials.RPCName(c.Name, true),
+			Labels:    render.Labels(c.Name),
 			OwnerReferences: []metav1.OwnerReference{
 				*metav1.NewControllerRef(c, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)),
 			},
 		},
-		Immutable: new(true), Data: map[string][]byte{render.KeyRPCSecret: []byte(value)},
-	}, takeover.FieldOwner))
+		Immutable: new(true),
+		Data:      map[string][]byte{render.KeyRPCSecret: []byte(value)},
+	}
+	return client.IgnoreAlreadyExists(s.Client.Create(ctx, secret, takeover.FieldOwner))
 }
 
 // pinnedOf returns the next version and the labels of a GarageCluster or GarageNode, and nil for other kinds.
@@ -168,15 +198,19 @@ func (s *Source) pinnedOf(saved *object) (pinned *object, labels map[string]stri
 	return nil, nil
 }
 
-// handOverResource refuses to overwrite an edit that was made after the plan.
+// handOverResource removes a resource's obsolete metadata and writes its pinned spec. It refuses to overwrite an
+// edit that was made after the plan.
 func (s *Source) handOverResource(ctx context.Context, saved *object) error {
 	pinned, labels := s.pinnedOf(saved)
 	var edited error
 	err := s.edit(ctx, saved, func(live *object) {
-		if edited = s.checkUnedited(saved, pinned, live); edited != nil {
+		edited = s.checkUnedited(saved, pinned, live)
+		if edited != nil {
 			return
 		}
-		if removeFinalizers(live, keptFinalizers...); pinned == nil {
+
+		removeFinalizers(live, keptFinalizers...)
+		if pinned == nil {
 			removeOwners(live)
 			return
 		}
@@ -188,6 +222,7 @@ func (s *Source) handOverResource(ctx context.Context, saved *object) error {
 	return cmp.Or(edited, err)
 }
 
+// statusOf returns the status with which Holdfast starts for a saved resource, or nil if it has none.
 func (s *Source) statusOf(saved *object) any {
 	status := map[string]any{}
 	for _, field := range keptStatus[saved.GetKind()] {
@@ -196,8 +231,11 @@ func (s *Source) statusOf(saved *object) any {
 		}
 	}
 	if status["nodeId"] != nil { // the checks have found its role, whose version is unknown
-		status["inLayout"], status["everInLayout"], status["roleVersion"] = true, true, int64(1)
+		status["inLayout"] = true
+		status["everInLayout"] = true
+		status["roleVersion"] = int64(1)
 	}
+
 	if status["bucketId"] != nil && status["createdAt"] == nil { // keys wait for this field
 		status["createdAt"] = text(saved, "metadata", "creationTimestamp")
 	}
@@ -205,16 +243,19 @@ func (s *Source) statusOf(saved *object) any {
 	if len(status) > 0 { // an empty status is invalid
 		resource["status"] = status
 	}
+
 	s.schemas[saved.GetKind()].rules.Default(resource)
 	return resource["status"]
 }
 
+// pvcChange returns the edit that releases a PVC from garage-operator. It also labels a running member's PVC.
 func (s *Source) pvcChange(saved *object) func(*object) {
 	for _, c := range s.clusters {
 		for _, m := range c.running() {
 			if c.Namespace != saved.GetNamespace() || !slices.Contains(render.ManagedPVCNames(m.node), saved.GetName()) {
 				continue
 			}
+
 			return func(live *object) {
 				removeFinalizers(live, v1beta2.FinalizerClaim)
 				removeOwners(live)
@@ -224,10 +265,15 @@ func (s *Source) pvcChange(saved *object) func(*object) {
 			}
 		}
 	}
-	return func(live *object) { removeFinalizers(live); removeOwners(live) }
+
+	return func(live *object) {
+		removeFinalizers(live)
+		removeOwners(live)
+	}
 }
 
-// childChange also rewrites the record of a pool's disks, which Holdfast reads from the pool's ConfigMaps.
+// childChange removes the obsolete finalizers. It also rewrites the record of a pool's disks, which Holdfast reads
+// from the pool's ConfigMaps.
 func (s *Source) childChange(live *object) {
 	removeFinalizers(live, keptFinalizers...)
 	for _, c := range s.clusters {
@@ -244,37 +290,62 @@ func (s *Source) childChange(live *object) {
 // inheritFields gives the fields of garage-operator and of the takeover to Holdfast's operator, which could otherwise
 // never remove them. garage-operator is the manager that wrote the owner reference.
 func inheritFields(live *object) {
-	owners := fieldpath.NewSet(fieldpath.MakePathOrDie("metadata", "ownerReferences"))
-	inherited, isNew := &fieldpath.Set{}, false
-	others := slices.DeleteFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
-		fields := &fieldpath.Set{}
-		if entry.Subresource != "" || entry.FieldsV1 == nil || fields.FromJSON(entry.FieldsV1.GetRawReader()) != nil {
-			return false
+	inherited := &fieldpath.Set{}
+	isNew := false
+	var others []metav1.ManagedFieldsEntry
+	for _, entry := range live.GetManagedFields() {
+		fields, ok := inheritableFields(entry)
+		if !ok {
+			others = append(others, entry)
+			continue
 		}
-		if entry.Manager != controller.Owner && entry.Manager != string(takeover.FieldOwner) &&
-			fields.RecursiveDifference(owners).Equals(fields) {
-			return false
+		inherited = inherited.Union(fields)
+		if entry.Manager != controller.Owner {
+			isNew = true
 		}
-		inherited, isNew = inherited.Union(fields), isNew || entry.Manager != controller.Owner
-		return true
-	})
-	raw, err := inherited.RecursiveDifference(fieldpath.NewSet(fieldpath.MakePathOrDie("metadata", "finalizers"))).ToJSON()
+	}
+
+	finalizers := fieldpath.NewSet(fieldpath.MakePathOrDie("metadata", "finalizers"))
+	raw, err := inherited.RecursiveDifference(finalizers).ToJSON()
 	if isNew && err == nil {
 		live.SetManagedFields(append(others, metav1.ManagedFieldsEntry{
-			Manager: controller.Owner, Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: live.GetAPIVersion(),
-			FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(string(raw)),
+			Manager:    controller.Owner,
+			Operation:  metav1.ManagedFieldsOperationUpdate,
+			APIVersion: live.GetAPIVersion(),
+			FieldsType: "FieldsV1",
+			FieldsV1:   metav1.NewFieldsV1(string(raw)),
 		}))
 	}
 }
 
+// inheritableFields returns the fields of an entry, and whether Holdfast's operator should manage them.
+func inheritableFields(entry metav1.ManagedFieldsEntry) (*fieldpath.Set, bool) {
+	if entry.Subresource != "" || entry.FieldsV1 == nil {
+		return nil, false
+	}
+	fields := &fieldpath.Set{}
+	if err := fields.FromJSON(entry.FieldsV1.GetRawReader()); err != nil {
+		return nil, false
+	}
+	owners := fieldpath.NewSet(fieldpath.MakePathOrDie("metadata", "ownerReferences"))
+	wroteOwner := !fields.RecursiveDifference(owners).Equals(fields)
+	isOurs := entry.Manager == controller.Owner || entry.Manager == string(takeover.FieldOwner)
+	return fields, isOurs || wroteOwner
+}
+
 // hostMarks returns the labels and annotations of an active pool member's Node.
 func (c *cluster) hostMarks(m *member) (labels, annotations map[string]string) {
-	keys, pool := hostpath.KeysOf(c.GarageCluster), m.node.Spec.NodeLocalPoolName
+	keys := hostpath.KeysOf(c.GarageCluster)
+	pool := m.node.Spec.NodeLocalPoolName
 	claim := hostpath.Claim{
-		Namespace: c.Namespace, Cluster: c.Name, Pool: pool, HostPaths: hostpath.OfPod(new(m.next().Spec)).HostPaths(),
+		Namespace: c.Namespace,
+		Cluster:   c.Name,
+		Pool:      pool,
+		HostPaths: hostpath.OfPod(new(m.next().Spec)).HostPaths(),
 	}
-	return map[string]string{keys.Activation(pool): "true"},
-		map[string]string{keys.Claim(pool): claim.Encode(), keys.NodeID(pool): m.id()}
+	labels = map[string]string{keys.Activation(pool): "true"}
+	annotations = map[string]string{keys.Claim(pool): claim.Encode(), keys.NodeID(pool): m.id()}
+	return labels, annotations
 }
 
 // hostChange replaces garage-operator's claim, which Holdfast would take for that of another pool.
@@ -284,27 +355,35 @@ func (c *cluster) hostChange(m *member) func(*object) {
 		kept := podspec.Overlay(live.GetAnnotations(), nil)
 		maps.DeleteFunc(kept, func(key, value string) bool {
 			claim := hostpath.ParseClaim(value)
-			return hostpath.IsClaim(key) && (claim == nil || claim.Namespace == c.Namespace && claim.Cluster == c.Name)
+			isForeign := claim != nil && (claim.Namespace != c.Namespace || claim.Cluster != c.Name)
+			return hostpath.IsClaim(key) && !isForeign
 		})
 		live.SetAnnotations(podspec.Overlay(kept, annotations))
 		live.SetLabels(podspec.Overlay(live.GetLabels(), labels))
 	}
 }
 
-// restoreObjects restores no owner references. One to a replaced workload would have its PVCs garbage collected.
+// restoreObjects restores the saved objects, but no owner references. A reference to a replaced workload would have
+// its PVCs garbage collected.
 func (s *Source) restoreObjects(ctx context.Context) error {
-	var steps []func() error
-	for _, saved := range append(s.objects.resources(), s.objects.of(kindPVC, kindService, kindBudget, kindConfigMap,
-		kindNode)...) {
+	children := s.objects.of(kindPVC, kindService, kindBudget, kindConfigMap, kindNode)
+	for _, saved := range append(s.objects.resources(), children...) {
 		if saved.GroupVersionKind().Group == group {
-			steps = append(steps, func() error { return s.setStatus(ctx, saved, saved.Object["status"]) })
+			if err := s.setStatus(ctx, saved, saved.Object["status"]); err != nil {
+				return err
+			}
 		}
-		steps = append(steps, func() error { return s.restoreObject(ctx, saved) })
+		if err := s.restoreObject(ctx, saved); err != nil {
+			return err
+		}
 	}
+
 	for _, grant := range s.tenantGrants() {
-		steps = append(steps, func() error { return client.IgnoreNotFound(s.Client.Delete(ctx, grant)) })
+		if err := s.Client.Delete(ctx, grant); client.IgnoreNotFound(err) != nil {
+			return err
+		}
 	}
-	return inOrder(steps...)
+	return nil
 }
 
 // restoreObject repeats the write if the API server has pruned it, because it still serves Holdfast's CRD.
@@ -313,7 +392,8 @@ func (s *Source) restoreObject(ctx context.Context, saved *object) error {
 	var want any
 	err := s.edit(ctx, saved, func(live *object) {
 		restore(live, saved)
-		written, want = live, runtime.DeepCopyJSONValue(live.Object["spec"])
+		written = live
+		want = runtime.DeepCopyJSONValue(live.Object["spec"])
 	})
 	if err == nil && written != nil && !equality.Semantic.DeepEqual(written.Object["spec"], want) {
 		return takeover.Waiting("the API server does not store the spec of %s yet", describe(saved))
@@ -321,37 +401,38 @@ func (s *Source) restoreObject(ctx context.Context, saved *object) error {
 	return err
 }
 
-// restore leaves the metadata of other tools as it is.
+// restore gives live the saved metadata, spec and field managers. It leaves the metadata of other tools as it is.
 func restore(live, saved *object) {
 	for _, field := range []string{"labels", "annotations"} {
 		was, _, _ := unstructured.NestedStringMap(saved.Object, "metadata", field)
 		is, _, _ := unstructured.NestedStringMap(live.Object, "metadata", field)
-		next, written := podspec.Overlay(is, nil), podspec.Overlay(is, was)
+		next := podspec.Overlay(is, nil)
+		written := podspec.Overlay(is, was)
 		maps.DeleteFunc(written, func(key, _ string) bool { return !strings.HasPrefix(key, group+"/") })
 		if next == nil {
 			next = map[string]string{}
 		}
-		if restoreKeys(next, was, written); !maps.Equal(next, is) {
+		restoreKeys(next, was, written)
+		if !maps.Equal(next, is) {
 			_ = unstructured.SetNestedStringMap(live.Object, next, "metadata", field)
 		}
 	}
+
 	for _, finalizer := range saved.GetFinalizers() {
-		if !slices.Contains(live.GetFinalizers(), finalizer) && strings.Contains(finalizer, group+"/") &&
-			live.GetDeletionTimestamp() == nil {
+		wasRemoved := !slices.Contains(live.GetFinalizers(), finalizer) && strings.Contains(finalizer, group+"/")
+		if wasRemoved && live.GetDeletionTimestamp() == nil {
 			live.SetFinalizers(append(live.GetFinalizers(), finalizer))
 		}
 	}
-	restoreSpec(live, saved)
-}
-
-func restoreSpec(live, saved *object) {
 	if kind := saved.GetKind(); kind == v1beta2.KindGarageCluster || kind == v1beta1.KindGarageNode {
 		live.Object["spec"] = runtime.DeepCopyJSONValue(saved.Object["spec"])
 		live.SetLabels(saved.GetLabels())
 	}
-	if controllerOf(saved) != "" && slices.ContainsFunc(live.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+
+	hasInherited := slices.ContainsFunc(live.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
 		return e.Manager == controller.Owner && e.Time == nil // the entry of inheritFields
-	}) {
+	})
+	if controllerOf(saved) != "" && hasInherited {
 		live.SetManagedFields(saved.GetManagedFields())
 	}
 }

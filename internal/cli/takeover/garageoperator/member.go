@@ -30,9 +30,10 @@ type config map[string]any
 
 func parseConfig(content []byte) (config, error) {
 	var tree map[string]any
-	if toml.Unmarshal(content, &tree) != nil { // the error can quote a secret
+	if err := toml.Unmarshal(content, &tree); err != nil { // the error can quote a secret
 		return nil, errors.New("its garage.toml is not valid. Wait for garage-operator")
 	}
+
 	flat := config{"consistency_mode": "consistent", "db_engine": "lmdb"}
 	for key, value := range tree {
 		table, isTable := value.(map[string]any)
@@ -85,16 +86,29 @@ func (s *Source) checkMember(ctx context.Context, plan *takeover.Plan, c *cluste
 	if !(observe.Node{Pod: m.pod}).Ready() {
 		return "", errors.New("it has no ready Pod. Repair it with garage-operator")
 	}
+
 	old, err := s.runningConfig(m)
 	if err != nil {
 		return "", err
 	}
+
 	next, err := parseConfig(m.rendered.Config)
 	if err != nil {
 		return "", err
 	}
+
 	changed, err := compareConfigs(old, next)
-	if err := cmp.Or(err, m.comparePods(c), m.compareVolumes(old, next), s.checkTransition(ctx, m)); err != nil {
+	if err != nil {
+		return "", err
+	}
+	if err := m.comparePods(c); err != nil {
+		return "", err
+	}
+	if err := m.compareVolumes(old, next); err != nil {
+		return "", err
+	}
+
+	if err := s.checkTransition(ctx, m); err != nil {
 		return "", err
 	}
 	if len(changed) > 0 {
@@ -103,21 +117,32 @@ func (s *Source) checkMember(ctx context.Context, plan *takeover.Plan, c *cluste
 	return s.checkCredentials(ctx, c, m, old)
 }
 
+// criticalSettings are the keys of garage.toml on which data or clients depend, apart from ports and directories.
+var criticalSettings = []string{
+	"replication_factor", "consistency_mode", "db_engine", "s3_api.s3_region", "s3_api.root_domain",
+	"s3_web.root_domain",
+}
+
+// portOf returns what follows the last colon of an address, or all of it if it has none.
+func portOf(address string) string { return address[strings.LastIndex(address, ":")+1:] }
+
 // compareConfigs returns an error if a setting changes on which data or clients depend, and otherwise the names of the
 // settings that change.
-func compareConfigs(old, next config) (changed []string, _ error) {
+func compareConfigs(old, next config) ([]string, error) {
+	var changed []string
 	for _, key := range slices.Sorted(maps.Keys(old)) {
-		was, is := fmt.Sprint(old[key]), fmt.Sprint(cmp.Or(next[key], any("unset")))
+		was := fmt.Sprint(old[key])
+		is := fmt.Sprint(cmp.Or(next[key], any("unset")))
 		isAddress := strings.HasSuffix(key, "bind_addr")
 		if isAddress {
-			was, is = was[strings.LastIndex(was, ":")+1:], is[strings.LastIndex(is, ":")+1:]
+			was = portOf(was)
+			is = portOf(is)
 		}
+
 		switch {
 		case was == is, strings.HasSuffix(key, "_dir"), strings.HasSuffix(key, "_file"):
-		case isAddress, slices.Contains([]string{
-			"replication_factor", "consistency_mode", "db_engine", "s3_api.s3_region", "s3_api.root_domain",
-			"s3_web.root_domain",
-		}, key):
+			continue // compareVolumes and checkCredentials check what the paths lead to
+		case isAddress, slices.Contains(criticalSettings, key):
 			return nil, fmt.Errorf("%s would change from %s to %s. Set the running value in the spec", key, was, is)
 		default:
 			changed = append(changed, key)
@@ -126,8 +151,10 @@ func compareConfigs(old, next config) (changed []string, _ error) {
 	return changed, nil
 }
 
+// comparePods returns an error if Holdfast's Pod would change the image, the user or a label, or lose data.
 func (m *member) comparePods(c *cluster) error {
-	old, next := &m.template.Spec, new(m.next().Spec)
+	old := &m.template.Spec
+	next := new(m.next().Spec)
 	switch {
 	case render.Image(*old) != render.Image(*next):
 		return fmt.Errorf("the image of container %s would change from %q to %q. Wait for garage-operator's rollout, or "+
@@ -139,6 +166,7 @@ func (m *member) comparePods(c *cluster) error {
 		return errors.New("replacing its Pod would lose the data in its EmptyDir. Delete the GarageCluster, and create it " +
 			"again after the takeover")
 	}
+
 	for key, value := range m.podLabels(c) {
 		if has := m.pod.Labels[key]; has != value && has != "" && key != v1beta2.LabelKubernetesNode {
 			return fmt.Errorf("its Pod has the label %s=%s, but Holdfast needs %s. Remove it from podLabels", key, has, value)
@@ -149,14 +177,17 @@ func (m *member) comparePods(c *cluster) error {
 
 // compareVolumes checks that each of Garage's directories stays on its volume.
 func (m *member) compareVolumes(old, next config) error {
-	was, is := []string{old.text("metadata_dir")}, []string{next.text("metadata_dir")}
+	was := []string{old.text("metadata_dir")}
+	is := []string{next.text("metadata_dir")}
 	if !m.node.IsGateway() {
 		if !slices.Equal(old.dataDirs(), next.dataDirs()) { // Garage finds blocks by these paths
 			return fmt.Errorf("data_dir would change from %s to %s. Set the running paths in the spec",
 				msgfmt.Names(old.dataDirs()), msgfmt.Names(next.dataDirs()))
 		}
-		was, is = append(was, old.dataDirs()...), append(is, next.dataDirs()...)
+		was = append(was, old.dataDirs()...)
+		is = append(is, next.dataDirs()...)
 	}
+
 	pod := m.next().Spec
 	pod.Volumes = slices.Clone(pod.Volumes)
 	for _, pvc := range m.rendered.PVCs {
@@ -164,8 +195,11 @@ func (m *member) compareVolumes(old, next config) error {
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pvc.Name},
 		}})
 	}
+
 	for i := range was {
-		if from, to := location(&m.pod.Spec, was[i]), location(&pod, is[i]); from != to {
+		from := location(&m.pod.Spec, was[i])
+		to := location(&pod, is[i])
+		if from != to {
 			return fmt.Errorf("%s is on %s, but Holdfast would use %s. %s", was[i], from, to, useManual)
 		}
 	}
@@ -183,11 +217,14 @@ func mounted(pod *corev1.PodSpec, file string) (volume corev1.Volume, relative s
 	if i := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == best.Name }); i >= 0 {
 		volume = pod.Volumes[i]
 	}
-	return volume, strings.Trim(path.Join(best.SubPath, best.SubPathExpr, strings.TrimPrefix(file, best.MountPath)), "/")
+	relative = path.Join(best.SubPath, best.SubPathExpr, strings.TrimPrefix(file, best.MountPath))
+	return volume, strings.Trim(relative, "/")
 }
 
+// location describes where a directory of the Garage container is stored.
 func location(pod *corev1.PodSpec, dir string) string {
-	switch volume, relative := mounted(pod, dir); {
+	volume, relative := mounted(pod, dir)
+	switch {
 	case volume.PersistentVolumeClaim != nil:
 		return "PVC " + path.Join(volume.PersistentVolumeClaim.ClaimName, relative)
 	case volume.HostPath != nil:
@@ -211,10 +248,12 @@ func secretOf(pod *corev1.PodSpec, variable, file string) v1beta2.SecretKeyRef {
 	for _, env := range garageContainer(pod).Env {
 		if env.Name == variable && env.ValueFrom != nil && env.ValueFrom.SecretKeyRef != nil {
 			return v1beta2.SecretKeyRef{Name: env.ValueFrom.SecretKeyRef.Name, Key: env.ValueFrom.SecretKeyRef.Key}
-		} else if env.Name == variable+"_FILE" {
+		}
+		if env.Name == variable+"_FILE" {
 			file = env.Value
 		}
 	}
+
 	volume, key := mounted(pod, file)
 	secret := ptr.Deref(volume.Secret, corev1.SecretVolumeSource{})
 	if i := slices.IndexFunc(secret.Items, func(item corev1.KeyToPath) bool { return item.Path == key }); i >= 0 {
@@ -227,18 +266,25 @@ func secretOf(pod *corev1.PodSpec, variable, file string) v1beta2.SecretKeyRef {
 func (s *Source) checkCredentials(ctx context.Context, c *cluster, m *member, old config) (string, error) {
 	admin := secretOf(&m.pod.Spec, "GARAGE_ADMIN_TOKEN", old.text("admin.admin_token_file"))
 	rpc := secretOf(&m.pod.Spec, "GARAGE_RPC_SECRET", old.text("rpc_secret_file"))
-	if admin.Name == "" || rpc.Name == "" ||
-		admin.Key != render.KeyAdminToken && secretOf(&m.pod.Spec, "GARAGE_ADMIN_TOKEN", "") != admin {
+	isFromEnvironment := secretOf(&m.pod.Spec, "GARAGE_ADMIN_TOKEN", "") == admin
+	canFindToken := admin.Name != "" && (admin.Key == render.KeyAdminToken || isFromEnvironment)
+	if !canFindToken || rpc.Name == "" {
 		return "", errors.New("its Pod does not read the admin token and the RPC secret from Secrets. Set " +
 			"spec.network.rpcSecretRef, and spec.admin.adminTokenSecretRef with the key admin-token")
 	}
+
 	running, err := connect.Token(ctx, s.Client, c.Namespace, rpc)
 	if err != nil {
 		return "", err
 	}
-	if next, err := s.nextRPCSecret(ctx, c); err != nil || !strings.EqualFold(next, running) {
-		return "", cmp.Or(err, fmt.Errorf("the RPC secret would differ from the one in Secret %s. Set "+
-			"spec.network.rpcSecretRef to a Secret with that value", rpc.Name))
+
+	next, err := s.nextRPCSecret(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	if !strings.EqualFold(next, running) {
+		return "", fmt.Errorf("the RPC secret would differ from the one in Secret %s. Set "+
+			"spec.network.rpcSecretRef to a Secret with that value", rpc.Name)
 	}
 	return connect.Token(ctx, s.Client, c.Namespace, admin)
 }
@@ -252,9 +298,14 @@ func (s *Source) nextRPCSecret(ctx context.Context, c *cluster) (string, error) 
 	case err == nil && controllerOf(&own) != c.UID:
 		return "", fmt.Errorf("the name of Secret %s is needed, but the GarageCluster does not control it. Copy it to "+
 			"another name, and set spec.network.rpcSecretRef to the copy", own.Name)
-	case client.IgnoreNotFound(err) != nil || ref == nil || err == nil:
-		return string(own.Data[render.KeyRPCSecret]), client.IgnoreNotFound(err)
+	case err == nil:
+		return string(own.Data[render.KeyRPCSecret]), nil
+	case client.IgnoreNotFound(err) != nil:
+		return "", err
+	case ref == nil:
+		return "", nil
 	}
+
 	return connect.Token(ctx, s.Client, c.Namespace,
 		v1beta2.SecretKeyRef{Name: ref.Name, Key: cmp.Or(ref.Key, render.KeyRPCSecret)})
 }

@@ -114,7 +114,8 @@ func controllerOf(o metav1.Object) types.UID {
 }
 
 // readOperator returns garage-operator's Deployments, webhook configurations and CRDs.
-func readOperator(ctx context.Context, c client.Client) (found objects, _ error) {
+func readOperator(ctx context.Context, c client.Client) (objects, error) {
+	var found objects
 	for _, kind := range []schema.GroupVersionKind{
 		appsv1.SchemeGroupVersion.WithKind(kindDeployment), apiextensionsv1.SchemeGroupVersion.WithKind(kindCRD),
 		admissionv1.SchemeGroupVersion.WithKind("MutatingWebhookConfiguration"),
@@ -135,9 +136,12 @@ func belongsToOperator(o *object) bool {
 		return text(o, "spec", "group") == group
 	case kindDeployment:
 		pod := as[appsv1.Deployment](o).Spec.Template
-		return pod.Labels["control-plane"] == "controller-manager" &&
-			(pod.Labels[labelName] == "garage-operator" || strings.Contains(pod.Spec.Containers[0].Image, "garage-operator"))
+		if pod.Labels["control-plane"] != "controller-manager" {
+			return false
+		}
+		return pod.Labels[labelName] == "garage-operator" || strings.Contains(pod.Spec.Containers[0].Image, "garage-operator")
 	}
+
 	return slices.ContainsFunc(as[admissionv1.ValidatingWebhookConfiguration](o).Webhooks,
 		func(hook admissionv1.ValidatingWebhook) bool {
 			service := hook.ClientConfig.Service
@@ -146,9 +150,9 @@ func belongsToOperator(o *object) bool {
 }
 
 // readObjects returns the resources, and the objects that belong to them or refer to their Pods.
-func readObjects(ctx context.Context, c client.Client) (found objects, _ error) {
-	namespaces := map[string]bool{}
+func readObjects(ctx context.Context, c client.Client) (objects, error) {
 	isOther := func(kind schema.GroupVersionKind) bool { return kind.Group != group }
+	var found objects
 	for _, kind := range slices.DeleteFunc(kube.Kinds(), isOther) {
 		list, err := kube.List(ctx, c, kind)
 		if err != nil {
@@ -156,13 +160,17 @@ func readObjects(ctx context.Context, c client.Client) (found objects, _ error) 
 		}
 		found = append(found, list...)
 	}
+
+	namespaces := map[string]bool{}
 	for _, cluster := range found.of(v1beta2.KindGarageCluster) {
 		namespaces[cluster.GetNamespace()] = true
 	}
+
 	owners := map[types.UID]bool{}
 	for _, parent := range found.of(v1beta2.KindGarageCluster, v1beta1.KindGarageNode) {
 		owners[parent.GetUID()] = true
 	}
+
 	for _, namespace := range slices.Sorted(maps.Keys(namespaces)) {
 		children, err := readChildren(ctx, c, namespace, owners)
 		if err != nil {
@@ -170,10 +178,13 @@ func readObjects(ctx context.Context, c client.Client) (found objects, _ error) 
 		}
 		found = append(found, children...)
 	}
+
 	hosts, err := readHosts(ctx, c, found)
 	return append(found, hosts...), err
 }
 
+// readChildren returns a namespace's PVCs, Services and PodDisruptionBudgets, and the objects that the owners
+// control. It adds the latter to owners, so that the Pods of a workload are found too.
 func readChildren(ctx context.Context, c client.Client, namespace string, owners map[types.UID]bool) (objects, error) {
 	var found objects
 	core := corev1.SchemeGroupVersion
@@ -186,10 +197,12 @@ func readChildren(ctx context.Context, c client.Client, namespace string, owners
 		if err != nil {
 			return nil, err
 		}
+
 		for _, child := range list {
 			owned := owners[controllerOf(&child)]
 			if owned || slices.Contains([]string{kindPVC, kindService, kindBudget}, kind.Kind) {
-				found, owners[child.GetUID()] = append(found, child), owned
+				found = append(found, child)
+				owners[child.GetUID()] = owned
 			}
 		}
 	}
@@ -203,9 +216,10 @@ func readHosts(ctx context.Context, c client.Client, found objects) (objects, er
 	for _, pod := range found.of(kindPod) {
 		used[text(pod, "spec", "nodeName")] = true
 	}
-	return slices.DeleteFunc(hosts, func(host object) bool {
-		delete(host.Object, "status")
-		host.SetManagedFields(nil)
-		return !used[host.GetName()]
-	}), err
+	hosts = lists.Filter(hosts, func(host object) bool { return used[host.GetName()] })
+	for i := range hosts {
+		delete(hosts[i].Object, "status")
+		hosts[i].SetManagedFields(nil)
+	}
+	return hosts, err
 }

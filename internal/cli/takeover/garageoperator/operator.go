@@ -3,6 +3,7 @@ package garageoperator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +27,10 @@ import (
 )
 
 // The supported releases are 0.oldestMinor to 0.newestMinor.
-const oldestMinor, newestMinor = 7, 9
+const (
+	oldestMinor = 7
+	newestMinor = 9
+)
 
 const helmPolicy = "helm.sh/resource-policy"
 
@@ -36,6 +40,7 @@ func (s *Source) checkOperator(ctx context.Context, plan *takeover.Plan) error {
 		plan.Block("Found no Deployment of garage-operator. Check the context, or install the release that ran last")
 		return nil
 	}
+
 	for _, deployment := range deployments {
 		checkRelease(plan, deployment)
 	}
@@ -44,18 +49,23 @@ func (s *Source) checkOperator(ctx context.Context, plan *takeover.Plan) error {
 		plan.Block("Found %d CRDs in %s, but Holdfast has %d. Install a supported release of garage-operator",
 			len(crds), group, len(s.schemas))
 	}
+
 	for _, crd := range crds {
 		s.checkCRD(plan, crd)
 	}
-	return cmp.Or(s.checkUninstall(ctx, plan), s.checkExtraObjects(ctx, plan),
-		plan.CheckGitOps(ctx, s.Client, s.operator.all()...))
+	uninstallErr := s.checkUninstall(ctx, plan)
+	extraErr := s.checkExtraObjects(ctx, plan)
+	gitOpsErr := plan.CheckGitOps(ctx, s.Client, s.operator.all()...)
+	return cmp.Or(uninstallErr, extraErr, gitOpsErr)
 }
 
 func (s *Source) checkUninstall(ctx context.Context, plan *takeover.Plan) error {
 	for _, crd := range s.operator.of(kindCRD) {
-		if deletes, err := helmchart.UninstallDeletes(ctx, s.Client, crd); err != nil {
+		deletes, err := helmchart.UninstallDeletes(ctx, s.Client, crd)
+		if err != nil {
 			return err
-		} else if deletes {
+		}
+		if deletes {
 			plan.Block("Uninstalling Helm release %s would delete CRD %s with all its resources. Upgrade the release with "+
 				"crds.keep=true, because Helm ignores annotations that are added by hand",
 				crd.GetAnnotations()["meta.helm.sh/release-name"], crd.GetName())
@@ -71,9 +81,11 @@ func (s *Source) checkExtraObjects(ctx context.Context, plan *takeover.Plan) err
 		if err != nil {
 			return err
 		}
+
 		for _, one := range all {
-			if one.GroupVersionKind().Group == group || strings.HasSuffix(one.Template, "/extra-objects.yaml") ||
-				one.Template == "" && strings.HasSuffix(one.Kind, "Secret") {
+			isExtra := strings.HasSuffix(one.Template, "/extra-objects.yaml")
+			isUntracedSecret := one.Template == "" && strings.HasSuffix(one.Kind, "Secret")
+			if one.GroupVersionKind().Group == group || isExtra || isUntracedSecret {
 				plan.Block("Uninstalling Helm release %s would delete %s %s. Give it the annotation %s: keep in the "+
 					"release's values or templates, and upgrade the release",
 					deployment.GetAnnotations()["meta.helm.sh/release-name"], one.Kind, one.Name, helmPolicy)
@@ -85,16 +97,20 @@ func (s *Source) checkExtraObjects(ctx context.Context, plan *takeover.Plan) err
 
 func checkRelease(plan *takeover.Plan, deployment *appsv1.Deployment) {
 	manager := deployment.Spec.Template.Spec.Containers[0]
-	tag, _, _ := strings.Cut(manager.Image[strings.LastIndex(manager.Image, "/")+1:], "@")
+	lastElement := manager.Image[strings.LastIndex(manager.Image, "/")+1:]
+	tag, _, _ := strings.Cut(lastElement, "@")
 	version, known := adminapi.ParseVersion(tag).Get()
 	if !strings.Contains(tag, ":") { // only a digest
 		version, known = adminapi.ParseVersion(deployment.Labels["app.kubernetes.io/version"]).Get()
 	}
-	if !known || version.Major != 0 || version.Minor < oldestMinor || version.Minor > newestMinor {
+
+	isSupported := known && version.Major == 0 && version.Minor >= oldestMinor && version.Minor <= newestMinor
+	if !isSupported {
 		plan.Block("Image %s of Deployment %s/%s is an unknown version. Run a release from 0.%d to 0.%d, with its "+
 			"version as the tag", manager.Image, deployment.Namespace, deployment.Name, oldestMinor, newestMinor)
 		return
 	}
+
 	plan.Source = "garage-operator " + version.String()
 	if slices.Contains(manager.Args, "--enable-cosi") || slices.Contains(manager.Args, "--enable-cosi=true") {
 		plan.Block("Holdfast has no COSI driver. Replace the BucketClaims with GarageBuckets, and turn off cosi.enabled")
@@ -108,24 +124,30 @@ func (s *Source) checkCRD(plan *takeover.Plan, crd *apiextensionsv1.CustomResour
 	}
 }
 
-// migrateStorage needs the conversion webhook. The API server refuses a CRD without a version that is still stored.
+// migrateStorage rewrites all resources in the storage version, because the API server refuses a CRD without a
+// version that is still stored. It needs garage-operator's conversion webhook.
 func (s *Source) migrateStorage(ctx context.Context) error {
 	for _, saved := range s.operator.of(kindCRD) {
 		live := saved.DeepCopy()
 		if err := s.Client.Get(ctx, client.ObjectKeyFromObject(saved), live); err != nil {
 			return err
 		}
+
 		crd := as[apiextensionsv1.CustomResourceDefinition](live)
 		kind := schema.GroupVersionKind{Group: group, Kind: crd.Spec.Names.Kind}
-		if kind.Version = s.schemas[kind.Kind].version; slices.Equal(crd.Status.StoredVersions, []string{kind.Version}) {
+		kind.Version = s.schemas[kind.Kind].version
+		if slices.Equal(crd.Status.StoredVersions, []string{kind.Version}) {
 			continue
 		}
+
 		list, err := kube.List(ctx, s.Client, kind)
-		for i := 0; i < len(list) && err == nil; i++ {
-			err = client.IgnoreNotFound(s.Client.Update(ctx, &list[i], takeover.FieldOwner))
-		}
 		if err != nil {
 			return err
+		}
+		for i := range list {
+			if err := s.Client.Update(ctx, &list[i], takeover.FieldOwner); client.IgnoreNotFound(err) != nil {
+				return err
+			}
 		}
 		patch := fmt.Appendf(nil, `{"status":{"storedVersions":[%q]}}`, kind.Version)
 		if err := s.Client.Status().Patch(ctx, live, client.RawPatch(types.MergePatchType, patch)); err != nil {
@@ -151,11 +173,13 @@ func (s *Source) stopOperator(ctx context.Context) error {
 			return err
 		}
 	}
+
 	for _, saved := range typed[appsv1.Deployment](s.operator, kindDeployment) {
 		err := takeover.Edit(ctx, s.Client, saved, func(live *appsv1.Deployment) { live.Spec.Replicas = new(int32(0)) })
 		if client.IgnoreNotFound(err) != nil {
 			return err
 		}
+
 		pods, err := s.podsOf(ctx, saved.Namespace, saved.Spec.Selector)
 		if err != nil {
 			return err
@@ -179,7 +203,9 @@ func (s *Source) whileStopped(run func(context.Context) error) func(context.Cont
 			if client.IgnoreNotFound(err) != nil {
 				return err
 			}
-			if err == nil && belongsToOperator(live) && ptr.Deref(as[appsv1.Deployment](live).Spec.Replicas, 1) > 0 {
+
+			hasReplicas := ptr.Deref(as[appsv1.Deployment](live).Spec.Replicas, 1) > 0
+			if err == nil && belongsToOperator(live) && hasReplicas {
 				return takeover.Waiting("%s runs garage-operator again. Suspend what started it, which may also have "+
 					"restored its CRDs and webhooks. If Holdfast is not installed yet, use --rollback and begin again. "+
 					"Otherwise uninstall garage-operator without its CRDs, and upgrade the holdfast-garage release",
@@ -201,21 +227,23 @@ func (s *Source) podsOf(ctx context.Context, namespace string, of *metav1.LabelS
 }
 
 func (s *Source) startOperator(ctx context.Context) error {
-	if err := s.record("objects").Delete(ctx); err != nil { // they are out of date once the operator runs
+	if err := s.record(recordObjects).Delete(ctx); err != nil { // they are out of date once the operator runs
 		return err
 	}
+
 	for _, saved := range typed[appsv1.Deployment](s.operator, kindDeployment) {
 		err := takeover.Edit(ctx, s.Client, saved, func(live *appsv1.Deployment) { live.Spec.Replicas = saved.Spec.Replicas })
 		if err != nil {
 			return fmt.Errorf("%w; if garage-operator was uninstalled, install it again", err)
 		}
 	}
+
 	for _, saved := range s.webhooks() {
 		if err := s.Client.Create(ctx, forCreation(saved), takeover.FieldOwner); client.IgnoreAlreadyExists(err) != nil {
 			return err
 		}
 	}
-	return s.record("operator").Delete(ctx)
+	return s.record(recordOperator).Delete(ctx)
 }
 
 // forCreation returns a copy without the fields that the API server sets.
@@ -227,7 +255,8 @@ func forCreation(saved *object) *object {
 	return out
 }
 
-// replaceCRDs also removes the labels and annotations by which Flux and Argo CD would prune the CRDs.
+// replaceCRDs gives each CRD Holdfast's spec. It also removes the labels and annotations by which Flux and Argo CD
+// would prune the CRDs.
 func (s *Source) replaceCRDs(ctx context.Context) error {
 	for _, saved := range s.operator.of(kindCRD) {
 		ours := s.schemas[text(saved, "spec", "names", "kind")]
@@ -238,6 +267,7 @@ func (s *Source) replaceCRDs(ctx context.Context) error {
 		if live.GetAnnotations()[annotationReplaced] != "" {
 			continue
 		}
+
 		if err := s.checkLiveResources(ctx, ours); err != nil {
 			return err
 		}
@@ -261,33 +291,40 @@ func (s *Source) checkLiveResources(ctx context.Context, ours kindSchema) error 
 		s.schemas.convert(ctx, &plan, &list[i])
 	}
 	if len(plan.Blockers) > 0 {
-		return fmt.Errorf("%s", strings.Join(plan.Blockers, ". "))
+		return errors.New(strings.Join(plan.Blockers, ". "))
 	}
 	return err
 }
 
 func (s *Source) restoreCRDs(ctx context.Context) error {
-	err := s.record("done").Delete(ctx)
+	if err := s.record(recordDone).Delete(ctx); err != nil {
+		return err
+	}
+
 	for _, saved := range s.operator.of(kindCRD) {
-		if err != nil {
-			break
-		}
-		err = takeover.Edit(ctx, s.Client, saved, func(live *object) {
+		err := takeover.Edit(ctx, s.Client, saved, func(live *object) {
 			if live.GetAnnotations()[annotationReplaced] != "" {
 				live.SetLabels(saved.GetLabels())
 				live.SetAnnotations(saved.GetAnnotations())
 				live.Object["spec"] = runtime.DeepCopyJSONValue(saved.Object["spec"])
 			}
 		})
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func (s *Source) awaitHoldfast(ctx context.Context) error {
-	if holdfast, err := s.holdfast(ctx); holdfast == nil {
-		return cmp.Or(err, takeover.Waiting("Commit the manifests from --manifests. Then install the holdfast-garage chart "+
-			"for all namespaces with GarageClusters, with the Helm flags --take-ownership and, in Helm 4, "+
-			"--force-conflicts. Until then, --rollback returns to garage-operator"))
+	holdfast, err := s.holdfast(ctx)
+	if err != nil {
+		return err
+	}
+	if holdfast == nil {
+		return takeover.Waiting("Commit the manifests from --manifests. Then install the holdfast-garage chart " +
+			"for all namespaces with GarageClusters, with the Helm flags --take-ownership and, in Helm 4, " +
+			"--force-conflicts. Until then, --rollback returns to garage-operator")
 	}
 	return nil
 }

@@ -38,6 +38,13 @@ import (
 // annotationReplaced marks the CRDs, workloads and Pods that the takeover has prepared.
 const annotationReplaced = "holdfast.dev/taken-over"
 
+// The names of the three records, in the order in which they are written.
+const (
+	recordOperator = "operator"
+	recordObjects  = "objects"
+	recordDone     = "done"
+)
+
 // Source is garage-operator with everything that it manages, in all namespaces.
 type Source struct {
 	Client client.Client
@@ -65,6 +72,7 @@ func (s *Source) Plan(ctx context.Context) (takeover.Plan, error) {
 	if err := s.load(ctx); err != nil {
 		return plan, err
 	}
+
 	holdfast, err := s.holdfast(ctx)
 	if err != nil {
 		return plan, err
@@ -77,6 +85,7 @@ func (s *Source) Plan(ctx context.Context) (takeover.Plan, error) {
 		plan.Block("Holdfast was installed too early. Stop it until this command asks for it: "+
 			"kubectl scale deployment %s -n %s --replicas=0", holdfast.Name, holdfast.Namespace)
 	}
+
 	if err := s.inspect(ctx, &plan); err != nil {
 		return plan, err
 	}
@@ -84,41 +93,50 @@ func (s *Source) Plan(ctx context.Context) (takeover.Plan, error) {
 	if s.stopped {
 		plan.Back = s.back()
 	}
+
 	plan.NoReturn, err = s.noReturn(ctx, holdfast)
 	return plan, err
 }
 
+// load reads Holdfast's CRDs, and the records of an earlier run.
 func (s *Source) load(ctx context.Context) error {
-	var errs [4]error
-	var done objects
-	s.schemas, errs[0] = loadSchemas()
-	s.operator, errs[1] = s.record("operator").Load(ctx)
-	s.objects, errs[2] = s.record("objects").Load(ctx)
-	done, errs[3] = s.record("done").Load(ctx)
-	s.stopped, s.saved, s.handedOver = len(s.operator) > 0, len(s.objects) > 0, len(done) > 0
-	return cmp.Or(errs[:]...)
+	var schemasErr, operatorErr, objectsErr error
+	s.schemas, schemasErr = loadSchemas()
+	s.operator, operatorErr = s.record(recordOperator).Load(ctx)
+	s.objects, objectsErr = s.record(recordObjects).Load(ctx)
+	done, doneErr := s.record(recordDone).Load(ctx)
+
+	s.stopped = len(s.operator) > 0
+	s.saved = len(s.objects) > 0
+	s.handedOver = len(done) > 0
+	return cmp.Or(schemasErr, operatorErr, objectsErr, doneErr)
 }
 
 // inspect completes the plan. Once the objects are saved, finishing is safer than waiting, so it checks only that the
 // handover overwrites no edit.
-func (s *Source) inspect(ctx context.Context, plan *takeover.Plan) (err error) {
+func (s *Source) inspect(ctx context.Context, plan *takeover.Plan) error {
 	if s.saved || s.handedOver {
-		if s.convert(ctx, plan); s.handedOver {
+		s.convert(ctx, plan)
+		if s.handedOver {
 			return nil
 		}
 		return s.checkEdits(ctx, plan)
 	}
 	if !s.stopped {
-		if s.operator, err = readOperator(ctx, s.Client); err != nil {
+		var err error
+		s.operator, err = readOperator(ctx, s.Client)
+		if err != nil {
 			return err
 		}
 	}
+
 	if err := s.checkOperator(ctx, plan); err != nil || len(plan.Blockers) > 0 {
 		return err
 	}
 	return s.checkObjects(ctx, plan)
 }
 
+// checkAlone blocks if garage-operator runs beside Holdfast.
 func (s *Source) checkAlone(ctx context.Context, plan *takeover.Plan) error {
 	found, err := readOperator(ctx, s.Client)
 	for _, other := range typed[appsv1.Deployment](found, kindDeployment) {
@@ -142,11 +160,13 @@ func (s *Source) holdfast(ctx context.Context) (*appsv1.Deployment, error) {
 	return nil, err
 }
 
+// noReturn returns why a rollback is impossible, or "".
 func (s *Source) noReturn(ctx context.Context, holdfast *appsv1.Deployment) (string, error) {
 	const why = "Holdfast's operator has been started. Finish the takeover with --apply"
 	if holdfast != nil && s.stopped {
 		return why, nil
 	}
+
 	var services corev1.ServiceList
 	err := s.Client.List(ctx, &services, client.HasLabels{v1beta2.LabelCluster})
 	for _, service := range services.Items {
@@ -167,6 +187,8 @@ func (s *Source) steps() []takeover.Step {
 		{Name: "Replace the StatefulSets and DaemonSets without restarting their Pods", Run: s.replaceWorkloads},
 		{Name: "Pin images and users, remove owner references and finalizers, and label PVCs and Nodes", Run: s.handOver},
 	}
+
+	// None of these steps may run again after the handover.
 	for i, step := range steps {
 		steps[i].Run = func(ctx context.Context) error {
 			if s.handedOver {
@@ -175,6 +197,7 @@ func (s *Source) steps() []takeover.Step {
 			return step.Run(ctx)
 		}
 	}
+
 	for _, step := range []takeover.Step{
 		{Name: "You install Holdfast", Final: true, Run: s.awaitHoldfast},
 		{Name: "Revoke garage-operator's admin tokens", Run: s.revokeTokens},
@@ -197,7 +220,7 @@ func (s *Source) back() []takeover.Step {
 }
 
 func (s *Source) saveOperator(ctx context.Context) error {
-	return s.record("operator").Save(ctx, s.operator.all()...)
+	return s.record(recordOperator).Save(ctx, s.operator.all()...)
 }
 
 func (s *Source) saveObjects(ctx context.Context) error {
@@ -211,5 +234,5 @@ func (s *Source) saveObjects(ctx context.Context) error {
 	if len(plan.Blockers) > 0 {
 		return fmt.Errorf("%s. To start garage-operator again, use --rollback", strings.Join(plan.Blockers, ". "))
 	}
-	return s.record("objects").Save(ctx, s.objects.all()...)
+	return s.record(recordObjects).Save(ctx, s.objects.all()...)
 }

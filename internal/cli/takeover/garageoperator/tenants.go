@@ -22,12 +22,17 @@ func (s *Source) tenantGrants() (grants []*v1beta1.GarageReferenceGrant) {
 	type group struct{ owner, tenant, kind string }
 	targets := map[group][]v1beta1.GrantTo{}
 	for _, saved := range s.objects.of(v1beta1.KindGarageBucket, v1beta1.KindGarageKey) {
-		g := group{text(saved, "spec", "clusterRef", "namespace"), saved.GetNamespace(), saved.GetKind()}
+		g := group{
+			owner:  text(saved, "spec", "clusterRef", "namespace"),
+			tenant: saved.GetNamespace(),
+			kind:   saved.GetKind(),
+		}
 		id := cmp.Or(text(saved, "status", "bucketId"), text(saved, "status", "accessKeyId"))
 		if id != "" && g.owner != "" && g.owner != g.tenant {
 			targets[g] = append(targets[g], v1beta1.GrantTo{Kind: g.kind, Name: id})
 		}
 	}
+
 	for g, all := range targets {
 		for to := range slices.Chunk(all, maxGrantTargets) {
 			grants = append(grants, &v1beta1.GarageReferenceGrant{
@@ -42,9 +47,12 @@ func (s *Source) tenantGrants() (grants []*v1beta1.GarageReferenceGrant) {
 	return grants
 }
 
-func createGrants(ctx context.Context, api client.Writer, grants []*v1beta1.GarageReferenceGrant) (err error) {
+// createGrants tries to create every grant, and returns the first error.
+func createGrants(ctx context.Context, api client.Writer, grants []*v1beta1.GarageReferenceGrant) error {
+	var err error
 	for _, grant := range grants {
-		err = cmp.Or(err, client.IgnoreAlreadyExists(api.Create(ctx, grant, takeover.FieldOwner)))
+		createErr := api.Create(ctx, grant, takeover.FieldOwner)
+		err = cmp.Or(err, client.IgnoreAlreadyExists(createErr))
 	}
 	return err
 }

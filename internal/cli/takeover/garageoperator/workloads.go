@@ -1,7 +1,6 @@
 package garageoperator
 
 import (
-	"cmp"
 	"context"
 	"maps"
 
@@ -35,7 +34,7 @@ func (m *member) templateLabels() map[string]string {
 	return found
 }
 
-// podLabels adds those that the operator sets on a running Pod.
+// podLabels returns the template's labels, and those that the operator sets on a running Pod.
 func (m *member) podLabels(c *cluster) map[string]string {
 	found := podspec.Overlay(takeover.MemberLabels(c.Name, m.node.Name), m.templateLabels())
 	if m.node.InPool() {
@@ -69,12 +68,15 @@ func (s *Source) successor(c *cluster, m *member, siblings []*member) client.Obj
 		set.Annotations[annotationReplaced] = "true"
 		return set
 	}
+
 	set := render.WithPVCTemplatesOf(m.rendered.StatefulSet, as[appsv1.StatefulSet](m.workload))
 	for i := range set.Spec.VolumeClaimTemplates {
 		claim := &set.Spec.VolumeClaimTemplates[i]
 		claim.Labels = podspec.Overlay(claim.Labels, set.Spec.Selector.MatchLabels)
 	}
-	set.Spec.Template, set.Annotations = template, map[string]string{annotationReplaced: "true"}
+
+	set.Spec.Template = template
+	set.Annotations = map[string]string{annotationReplaced: "true"}
 	set.OwnerReferences = []metav1.OwnerReference{
 		*metav1.NewControllerRef(m.node, v1beta1.GroupVersion.WithKind(v1beta1.KindGarageNode)),
 	}
@@ -88,13 +90,17 @@ func onHostsOf(members []*member, template corev1.PodTemplateSpec) corev1.PodTem
 	for _, m := range members {
 		hosts.NodeSelectorTerms = append(hosts.NodeSelectorTerms, corev1.NodeSelectorTerm{
 			MatchFields: []corev1.NodeSelectorRequirement{{
-				Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{m.pod.Spec.NodeName},
+				Key:      metav1.ObjectNameField,
+				Operator: corev1.NodeSelectorOpIn,
+				Values:   []string{m.pod.Spec.NodeName},
 			}},
 		})
 	}
+
 	affinity := ptr.Deref(template.Spec.Affinity, corev1.Affinity{})
 	affinity.NodeAffinity = &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: hosts}
-	template.Spec.NodeSelector, template.Spec.Affinity = nil, &affinity
+	template.Spec.NodeSelector = nil
+	template.Spec.Affinity = &affinity
 	return template
 }
 
@@ -121,43 +127,59 @@ func (s *Source) vacate(ctx context.Context, saved *object, wantReplaced bool) (
 	if err := s.Client.Get(ctx, client.ObjectKeyFromObject(saved), live); err != nil {
 		return apierrors.IsNotFound(err), client.IgnoreNotFound(err)
 	}
-	if isReplaced := live.GetAnnotations()[annotationReplaced] != ""; isReplaced == wantReplaced &&
-		live.GetDeletionTimestamp() == nil {
+
+	isReplaced := live.GetAnnotations()[annotationReplaced] != ""
+	if isReplaced == wantReplaced && live.GetDeletionTimestamp() == nil {
 		return false, nil
 	}
+
 	err := takeover.Edit(ctx, s.Client, live, func(live *object) { removeFinalizers(live) })
 	if err == nil {
 		err = takeover.Orphan(ctx, s.Client, live)
 	}
-	return false, cmp.Or(client.IgnoreNotFound(err), takeover.Waiting("%s is being replaced", describe(saved)))
+	if client.IgnoreNotFound(err) != nil {
+		return false, err
+	}
+	return false, takeover.Waiting("%s is being replaced", describe(saved))
 }
 
 // editPods edits the members' current Pods, which may have been recreated since they were saved.
 func (s *Source) editPods(ctx context.Context, members []*member, change func(*member, *corev1.Pod)) error {
 	workload := members[0].workload
 	pods, err := s.podsOf(ctx, workload.GetNamespace(), as[appsv1.StatefulSet](workload).Spec.Selector)
+	if err != nil {
+		return err
+	}
+
 	for _, pod := range pods {
 		for _, m := range members {
-			if err == nil && m.runsIn(&pod) {
-				err = client.IgnoreNotFound(takeover.Edit(ctx, s.Client, &pod, func(pod *corev1.Pod) { change(m, pod) }))
+			if !m.runsIn(&pod) {
+				continue
+			}
+			err := takeover.Edit(ctx, s.Client, &pod, func(pod *corev1.Pod) { change(m, pod) })
+			if client.IgnoreNotFound(err) != nil {
+				return err
 			}
 		}
 	}
-	return err
+	return nil
 }
 
 // replaceWorkloads creates each successor as the operator's field manager, so that the operator's first update removes
 // every field of the old template.
 func (s *Source) replaceWorkloads(ctx context.Context) error {
 	return s.eachWorkload(func(c *cluster, members []*member) error {
-		if free, err := s.vacate(ctx, members[0].workload, true); !free {
+		free, err := s.vacate(ctx, members[0].workload, true)
+		if err != nil || !free {
 			return err
 		}
-		if err := s.editPods(ctx, members, func(m *member, pod *corev1.Pod) {
+
+		err = s.editPods(ctx, members, func(m *member, pod *corev1.Pod) {
 			removeFinalizers(pod)
 			pod.Labels = podspec.Overlay(pod.Labels, m.podLabels(c))
 			pod.Annotations = podspec.Overlay(pod.Annotations, s.podAnnotations(m))
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		return s.Client.Create(ctx, s.successor(c, members[0], members), client.FieldOwner(controller.Owner))
@@ -166,20 +188,23 @@ func (s *Source) replaceWorkloads(ctx context.Context) error {
 
 func (s *Source) restoreWorkloads(ctx context.Context) error {
 	return s.eachWorkload(func(c *cluster, members []*member) error {
-		if free, err := s.vacate(ctx, members[0].workload, false); !free {
+		free, err := s.vacate(ctx, members[0].workload, false)
+		if err != nil || !free {
 			return err
 		}
-		if err := s.editPods(ctx, members, func(m *member, pod *corev1.Pod) {
+
+		err = s.editPods(ctx, members, func(m *member, pod *corev1.Pod) {
 			restoreKeys(pod.Labels, m.pod.Labels, m.podLabels(c))
 			restoreKeys(pod.Annotations, m.pod.Annotations, s.podAnnotations(m))
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 		return s.Client.Create(ctx, forCreation(members[0].workload), takeover.FieldOwner)
 	})
 }
 
-// restoreKeys undoes the writing of some keys.
+// restoreKeys gives each key of written its saved value in live, or deletes it if it had none.
 func restoreKeys(live, saved, written map[string]string) {
 	for key := range written {
 		if value, had := saved[key]; had && live != nil {

@@ -44,11 +44,13 @@ func (c *conversion) checkRelease() {
 	if image := c.container().Image; beforeV2.MatchString(image) {
 		c.plan.Block("%s is older than Garage 2.0. Upgrade Garage with the chart first", image)
 	}
+
 	records := c.all.where(isRecord)
 	if len(records) == 0 && c.set.Annotations[annotationRelease] != "" {
 		c.plan.Block("Helm manages StatefulSet %s, but no Secret or ConfigMap of release %s is readable, so helm "+
 			"uninstall could not be made safe. Use an account that can list them", c.set.Name, c.release)
 	}
+
 	for _, object := range records {
 		status := object.GetLabels()["status"]
 		if _, err := decodeRecord(&object); err != nil {
@@ -75,7 +77,8 @@ func (r *run) checkUnchanged(ctx context.Context, plan *takeover.Plan) error {
 	err := r.Session.Get(ctx, client.ObjectKeyFromObject(r.set), &live)
 	records, recordsErr := r.findRecords(ctx)
 	same := live.UID == r.set.UID && (live.Generation == r.set.Generation || live.DeletionTimestamp != nil)
-	if err == nil && !same && !isPlaceholder(&live) || slices.ContainsFunc(records, r.isNewRecord) {
+	setChanged := err == nil && !same && !isPlaceholder(&live)
+	if setChanged || slices.ContainsFunc(records, r.isNewRecord) {
 		r.blockAsChanged(plan)
 	}
 	return cmp.Or(client.IgnoreNotFound(err), recordsErr)
@@ -90,14 +93,18 @@ func (r *run) rollbackCommand() string {
 }
 
 // readPods returns the Pods if all are ready and run the StatefulSet's template.
-func (r *run) readPods(ctx context.Context, plan *takeover.Plan) (ready []*corev1.Pod, _ error) {
+func (r *run) readPods(ctx context.Context, plan *takeover.Plan) ([]*corev1.Pod, error) {
 	remedy := "Repair it, or wait"
 	if r.begun {
 		remedy += ". If nothing recreates it, run: " + r.rollbackCommand()
 	}
+
+	var ready []*corev1.Pod
 	for ordinal := range r.replicas() {
-		pod, name := &corev1.Pod{}, r.podName(ordinal)
-		switch err := r.Session.Get(ctx, client.ObjectKey{Namespace: r.namespace, Name: name}, pod); {
+		pod := &corev1.Pod{}
+		name := r.podName(ordinal)
+		err := r.Session.Get(ctx, client.ObjectKey{Namespace: r.namespace, Name: name}, pod)
+		switch {
 		case client.IgnoreNotFound(err) != nil:
 			return nil, err
 		case !pods.Ready(pod) || pod.DeletionTimestamp != nil:
@@ -110,7 +117,9 @@ func (r *run) readPods(ctx context.Context, plan *takeover.Plan) (ready []*corev
 			ready = append(ready, pod)
 		}
 	}
-	if extra := int(r.set.Status.Replicas) - r.replicas(); extra > 0 || r.replicas() == 0 {
+
+	isScalingDown := int(r.set.Status.Replicas) > r.replicas()
+	if isScalingDown || r.replicas() == 0 {
 		plan.Block("StatefulSet %s is scaling down, or has no replicas. Wait until it runs every node", r.set.Name)
 	}
 	return ready, nil
@@ -123,17 +132,22 @@ func (r *run) checkGarage(ctx context.Context, c *conversion, ready []*corev1.Po
 	for _, pod := range ready {
 		members[pod.Name] = r.CLI.admin(pod)
 	}
+
 	garage := takeover.CheckGarage(ctx, members)
-	if c.plan.Blockers = append(c.plan.Blockers, garage.Problems...); len(garage.Problems) > 0 {
+	c.plan.Blockers = append(c.plan.Blockers, garage.Problems...)
+	if len(garage.Problems) > 0 {
 		return garage
 	}
+
 	want := string(render.Engine(c.cluster()))
-	if info, err := members[ready[0].Name].GetNodeInfo(ctx); err != nil {
+	info, err := members[ready[0].Name].GetNodeInfo(ctx)
+	if err != nil {
 		c.plan.Block("%v. Run the command again", err)
 	} else if !strings.Contains(strings.ToLower(info.Value.DBEngine), want) {
 		c.plan.Block("%s has db_engine %s, but Garage runs %s. Correct the ConfigMap", render.ConfigKey, want,
 			info.Value.DBEngine)
 	}
+
 	r.checkRPCSecret(ctx, c, ready[0])
 	return garage
 }
@@ -144,6 +158,7 @@ func (r *run) checkRPCSecret(ctx context.Context, c *conversion, pod *corev1.Pod
 	_, err := r.CLI(ctx, pod, c.valueOf(ref), "--rpc-secret-file", "/dev/stdin", "json-api", "GetClusterHealth", "null")
 	switch {
 	case err == nil:
+		// The stored secret works.
 	case strings.Contains(strings.ToLower(err.Error()), "handshake"):
 		c.plan.Block("Key %s of Secret %s is not the RPC secret that the Pods run with. Restore its value, or delete all "+
 			"Garage Pods together, which is an outage", ref.Key, ref.Name)
@@ -175,18 +190,21 @@ func (r *run) checkSelectors(ctx context.Context, c *conversion) error {
 			return err
 		}
 	}
+
 	for _, service := range services.Items {
 		c.checkService(service)
 	}
 	for _, policy := range policies.Items {
 		c.checkPolicy(policy)
 	}
+
 	for _, budget := range budgets.Items {
 		if takeover.Matches(budget.Spec.Selector, c.newLabels()) { // Kubernetes evicts no Pod that has two budgets
 			c.spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
 			c.plan.Note("PodDisruptionBudget %s stays, so the operator's own is disabled", budget.Name)
 		}
 	}
+
 	lost, err := takeover.LostPolicies(ctx, r.Session, c.plan, r.namespace, c.stopsMatching)
 	for _, name := range lost {
 		c.blockSelector("NetworkPolicy " + name)
@@ -197,15 +215,18 @@ func (r *run) checkSelectors(ctx context.Context, c *conversion) error {
 func (c *conversion) checkService(service corev1.Service) {
 	selector := &metav1.LabelSelector{MatchLabels: service.Spec.Selector}
 	own := c.all.get(kindService, service.Name) != nil
+	losesPortName := slices.ContainsFunc(service.Spec.Ports, func(port corev1.ServicePort) bool {
+		return c.losesName(port.TargetPort)
+	})
+
 	switch {
 	case !own && service.Name == render.HeadlessName(c.set.Name):
 		c.plan.Block("The operator needs the name of Service %s. Rename that Service", service.Name)
 	case len(service.Spec.Selector) == 0 || !takeover.Matches(selector, c.set.Spec.Template.Labels):
+		// The Service does not select the Garage Pods.
 	case !own && c.stopsMatching(selector):
 		c.blockSelector("Service " + service.Name)
-	case service.Name != c.set.Name && slices.ContainsFunc(service.Spec.Ports, func(port corev1.ServicePort) bool {
-		return c.losesName(port.TargetPort)
-	}):
+	case service.Name != c.set.Name && losesPortName:
 		c.plan.Block("Service %s has a targetPort name that the Pods will not have. Use the number", service.Name)
 	}
 }
@@ -215,6 +236,7 @@ func (c *conversion) checkPolicy(policy networkingv1.NetworkPolicy) {
 	for _, rule := range policy.Spec.Ingress {
 		ports = append(ports, rule.Ports...)
 	}
+
 	for _, rule := range policy.Spec.Egress {
 		ports = append(ports, rule.Ports...)
 	}
@@ -238,8 +260,10 @@ func (r *run) checkManifests(ctx context.Context, c *conversion) error {
 	if err := c.validate(); err != nil {
 		c.plan.Block("The operator would reject the converted settings: %v. Change that with helm upgrade", err)
 	}
+
 	for _, object := range r.manifests {
-		switch err := r.Session.Create(ctx, object.DeepCopy(), client.DryRunAll, client.FieldValidation("Strict")); {
+		err := r.Session.Create(ctx, object.DeepCopy(), client.DryRunAll, client.FieldValidation("Strict"))
+		switch {
 		case meta.IsNoMatchError(err): // the missing operator is reported
 		case apierrors.IsAlreadyExists(err):
 			c.plan.Block("%s %s exists already. Delete it, and commit the manifests only after the takeover",
@@ -250,12 +274,14 @@ func (r *run) checkManifests(ctx context.Context, c *conversion) error {
 			return err
 		}
 	}
-	if name := credentials.AdminName(r.set.Name); c.spec.Admin.AdminTokenSecretRef == nil {
-		err := r.Session.Get(ctx, client.ObjectKey{Namespace: r.namespace, Name: name}, &corev1.Secret{})
-		if err == nil {
-			c.plan.Block("The operator needs the name of Secret %s for its admin token. Rename that Secret", name)
-		}
-		return client.IgnoreNotFound(err)
+
+	if c.spec.Admin.AdminTokenSecretRef != nil {
+		return nil
 	}
-	return nil
+	name := credentials.AdminName(r.set.Name)
+	err := r.Session.Get(ctx, client.ObjectKey{Namespace: r.namespace, Name: name}, &corev1.Secret{})
+	if err == nil {
+		c.plan.Block("The operator needs the name of Secret %s for its admin token. Rename that Secret", name)
+	}
+	return client.IgnoreNotFound(err)
 }

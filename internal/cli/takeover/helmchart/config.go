@@ -13,7 +13,6 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -28,41 +27,42 @@ type setting struct {
 }
 
 var settings = map[string]setting{
-	"admin.api_bind_addr":                     {"admin.bindAddress", unless("[::]:3903")},
-	"admin.metrics_require_token":             {"admin.metricsRequireToken", nil},
-	"admin.trace_sink":                        {"admin.traceSink", nil},
-	"allow_punycode":                          {"security.allowPunycode", nil},
-	"allow_world_readable_secrets":            {"security.allowInsecureSecretPermissions", nil},
-	"block_max_concurrent_reads":              {"blocks.maxConcurrentReads", nil},
-	"block_max_concurrent_writes_per_request": {"blocks.maxConcurrentWritesPerRequest", nil},
-	"block_ram_buffer_max":                    {"blocks.ramBufferMax", quantity},
-	"block_size":                              {"blocks.size", quantity},
-	"compression_level":                       {"blocks.compressionLevel", func(v any) any { return fmt.Sprint(v) }},
-	"consistency_mode":                        {"replication.consistencyMode", nil},
-	"data_fsync":                              {"storage.dataFsync", nil},
-	"db_engine":                               {"database.engine", engine},
-	"disable_scrub":                           {"blocks.disableScrub", nil},
-	"fjall_block_cache_size":                  {"database.fjallBlockCacheSize", quantity},
-	"k2v_api.api_bind_addr":                   {"k2vApi.bindAddress", nil},
-	"lmdb_map_size":                           {"database.lmdbMapSize", quantity},
-	"metadata_auto_snapshot_interval":         {"storage.metadataAutoSnapshotInterval", nil},
-	"metadata_fsync":                          {"storage.metadataFsync", nil},
-	"replication_factor":                      {"replication.factor", nil},
-	"rpc_bind_addr":                           {"network.rpcBindAddress", unless("[::]:3901")},
-	"rpc_bind_outgoing":                       {"network.rpcBindOutgoing", nil},
-	"rpc_ping_timeout_msec":                   {"network.rpcPingTimeout", milliseconds},
-	"rpc_public_addr":                         {"network.rpcPublicAddr", nil},
-	"rpc_public_addr_subnet":                  {"network.rpcPublicAddrSubnet", nil},
-	"rpc_timeout_msec":                        {"network.rpcTimeout", milliseconds},
-	"s3_api.api_bind_addr":                    {"s3Api.bindAddress", unless("[::]:3900")},
-	"s3_api.root_domain":                      {"s3Api.rootDomain", nil},
-	"s3_api.s3_region":                        {"s3Api.region", nil},
-	"s3_web.add_host_to_metrics":              {"webApi.addHostToMetrics", nil},
-	"s3_web.bind_addr":                        {"webApi.bindAddress", unless("[::]:3902")},
-	"s3_web.root_domain":                      {"webApi.rootDomain", nil},
-	"use_local_tz":                            {"blocks.useLocalTZ", nil},
+	"admin.api_bind_addr":                     {field: "admin.bindAddress", convert: unless("[::]:3903")},
+	"admin.metrics_require_token":             {field: "admin.metricsRequireToken"},
+	"admin.trace_sink":                        {field: "admin.traceSink"},
+	"allow_punycode":                          {field: "security.allowPunycode"},
+	"allow_world_readable_secrets":            {field: "security.allowInsecureSecretPermissions"},
+	"block_max_concurrent_reads":              {field: "blocks.maxConcurrentReads"},
+	"block_max_concurrent_writes_per_request": {field: "blocks.maxConcurrentWritesPerRequest"},
+	"block_ram_buffer_max":                    {field: "blocks.ramBufferMax", convert: quantity},
+	"block_size":                              {field: "blocks.size", convert: quantity},
+	"compression_level":                       {field: "blocks.compressionLevel", convert: asText},
+	"consistency_mode":                        {field: "replication.consistencyMode"},
+	"data_fsync":                              {field: "storage.dataFsync"},
+	"db_engine":                               {field: "database.engine", convert: engine},
+	"disable_scrub":                           {field: "blocks.disableScrub"},
+	"fjall_block_cache_size":                  {field: "database.fjallBlockCacheSize", convert: quantity},
+	"k2v_api.api_bind_addr":                   {field: "k2vApi.bindAddress"},
+	"lmdb_map_size":                           {field: "database.lmdbMapSize", convert: quantity},
+	"metadata_auto_snapshot_interval":         {field: "storage.metadataAutoSnapshotInterval"},
+	"metadata_fsync":                          {field: "storage.metadataFsync"},
+	"replication_factor":                      {field: "replication.factor"},
+	"rpc_bind_addr":                           {field: "network.rpcBindAddress", convert: unless("[::]:3901")},
+	"rpc_bind_outgoing":                       {field: "network.rpcBindOutgoing"},
+	"rpc_ping_timeout_msec":                   {field: "network.rpcPingTimeout", convert: milliseconds},
+	"rpc_public_addr":                         {field: "network.rpcPublicAddr"},
+	"rpc_public_addr_subnet":                  {field: "network.rpcPublicAddrSubnet"},
+	"rpc_timeout_msec":                        {field: "network.rpcTimeout", convert: milliseconds},
+	"s3_api.api_bind_addr":                    {field: "s3Api.bindAddress", convert: unless("[::]:3900")},
+	"s3_api.root_domain":                      {field: "s3Api.rootDomain"},
+	"s3_api.s3_region":                        {field: "s3Api.region"},
+	"s3_web.add_host_to_metrics":              {field: "webApi.addHostToMetrics"},
+	"s3_web.bind_addr":                        {field: "webApi.bindAddress", convert: unless("[::]:3902")},
+	"s3_web.root_domain":                      {field: "webApi.rootDomain"},
+	"use_local_tz":                            {field: "blocks.useLocalTZ"},
 }
 
+// unless returns a conversion that leaves out the default value.
 func unless(byDefault string) func(any) any {
 	return func(value any) any {
 		if value == byDefault {
@@ -72,11 +72,20 @@ func unless(byDefault string) func(any) any {
 	}
 }
 
+func asText(value any) any { return fmt.Sprint(value) }
+
 func milliseconds(value any) any { return fmt.Sprint(value, "ms") }
 
+// engine converts Garage's aliases of a database engine to its main name.
 func engine(value any) any {
 	name := strings.ToLower(fmt.Sprint(value))
-	return cmp.Or(map[string]string{"heed": "lmdb", "sqlite3": "sqlite", "rusqlite": "sqlite"}[name], name)
+	switch name {
+	case "heed":
+		return "lmdb"
+	case "sqlite3", "rusqlite":
+		return "sqlite"
+	}
+	return name
 }
 
 var byteSize = regexp.MustCompile(`^([0-9.]+) *(?:([KMGTP])(I)?)?B?$`)
@@ -87,18 +96,24 @@ func quantity(value any) any {
 	if parts == nil {
 		return value
 	}
-	size, err := resource.ParseQuantity(parts[1] + strings.Replace(parts[2]+strings.ToLower(parts[3]), "K", "k",
-		len(parts[2])-len(parts[3])))
+
+	number := parts[1]
+	unit := parts[2] + strings.ToLower(parts[3])
+	if unit == "K" { // Kubernetes writes the decimal kilo in lower case
+		unit = "k"
+	}
+
+	size, err := resource.ParseQuantity(number + unit)
 	if err != nil {
 		return value
 	}
-	if size.Value()%1024 == 0 && parts[2] == "" {
+	if size.Value()%1024 == 0 && unit == "" {
 		return resource.NewQuantity(size.Value(), resource.BinarySI).String()
 	}
 	return size.String()
 }
 
-// readConfig flattens garage.toml into c.config.
+// readConfig flattens garage.toml into c.config. If it cannot, it blocks the plan and returns false.
 func (c *conversion) readConfig() bool {
 	var texts []string
 	for _, object := range c.all.ofKind(kindConfigMap) {
@@ -106,12 +121,18 @@ func (c *conversion) readConfig() bool {
 			texts = append(texts, text)
 		}
 	}
+
 	var tables map[string]any
-	if len(texts) != 1 || toml.Unmarshal([]byte(texts[0]), &tables) != nil { // the error can quote a secret
+	var err error
+	if len(texts) == 1 {
+		err = toml.Unmarshal([]byte(texts[0]), &tables)
+	}
+	if len(texts) != 1 || err != nil { // the error can quote a secret
 		c.plan.Block("The Pods do not have exactly one ConfigMap with a valid %s. Use the chart's configuration, or "+
 			"garage.garageTomlString", render.ConfigKey)
 		return false
 	}
+
 	c.config = map[string]any{}
 	for key, value := range tables {
 		table, isTable := value.(map[string]any)
@@ -139,55 +160,68 @@ func (c *conversion) convertSettings() {
 			c.plan.Block("%s does not set %s. Add it with helm upgrade", render.ConfigKey, key)
 		}
 	}
+
 	spec := map[string]any{}
 	if c.config["s3_web.bind_addr"] == nil {
 		spec["webApi"] = map[string]any{"enabled": false}
 	}
+
 	for key, to := range settings {
 		value := c.config[key]
-		if delete(c.config, key); value != nil && to.convert != nil {
+		delete(c.config, key)
+		if value != nil && to.convert != nil {
 			value = to.convert(value)
 		}
 		if value != nil {
 			group, field, _ := strings.Cut(to.field, ".")
-			fields, _, _ := unstructured.NestedFieldNoCopy(spec, group)
-			if fields == nil {
+			fields, exists := spec[group].(map[string]any)
+			if !exists {
 				fields = map[string]any{}
+				spec[group] = fields
 			}
-			fields.(map[string]any)[field], spec[group] = value, fields
+			fields[field] = value
 		}
 	}
+
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(spec, &c.spec); err != nil {
 		c.plan.Block("A value in %s is not understood: %v. Correct it with helm upgrade", render.ConfigKey, err)
 	}
-	c.spec.Network, c.spec.Admin = new(deref(c.spec.Network)), new(deref(c.spec.Admin))
+	c.spec.Network = cmp.Or(c.spec.Network, &v1beta2.NetworkSpec{})
+	c.spec.Admin = cmp.Or(c.spec.Admin, &v1beta2.AdminSpec{})
 }
 
 // convertDirectories finds the volume claim templates that hold the metadata and the data.
 func (c *conversion) convertDirectories() {
-	metadata, data, snapshots := c.take("metadata_dir"), c.take("data_dir"), c.take("metadata_snapshots_dir")
-	c.metadata, c.data = c.claimAt(metadata), c.claimAt(data)
+	metadata := c.take("metadata_dir")
+	data := c.take("data_dir")
+	snapshots := c.take("metadata_snapshots_dir")
+	c.metadata = c.claimAt(metadata)
+	c.data = c.claimAt(data)
 	if c.metadata == "" || c.data == "" || c.metadata == c.data {
 		c.plan.Block("metadata_dir and data_dir are not each the root of one PVC. Only such a release can be taken over. " +
 			"Copy the buckets to a new GarageCluster instead")
 		return
 	}
+
 	for from, to := range map[string]string{metadata: hostpath.MetadataDir, data: hostpath.DataDir} {
 		if rest, found := strings.CutPrefix(snapshots, path.Clean(from)+"/"); found {
 			snapshots = path.Join(to, rest)
 		}
 	}
+
 	c.spec.Storage.MetadataSnapshotsDir = snapshots
 	render.KeepGarageDefaults(&c.spec.Storage)
 	c.plan.NoteRisks(c.set.Name, render.Risks(c.cluster()))
 }
 
+// claimAt returns the volume claim template whose root is mounted at dir, or "". It marks that mount as used.
 func (c *conversion) claimAt(dir string) string {
 	for _, mount := range c.container().VolumeMounts {
-		if path.Clean(dir) == path.Clean(mount.MountPath) && mount.SubPath+mount.SubPathExpr == "" &&
-			slices.ContainsFunc(c.set.Spec.VolumeClaimTemplates, func(claim corev1.PersistentVolumeClaim) bool {
-				return claim.Name == mount.Name
-			}) {
+		isRoot := mount.SubPath == "" && mount.SubPathExpr == ""
+		isPVC := slices.ContainsFunc(c.set.Spec.VolumeClaimTemplates, func(claim corev1.PersistentVolumeClaim) bool {
+			return claim.Name == mount.Name
+		})
+		if path.Clean(dir) == path.Clean(mount.MountPath) && isRoot && isPVC {
 			c.usedMounts[mount.MountPath] = true
 			return mount.Name
 		}
@@ -195,18 +229,20 @@ func (c *conversion) claimAt(dir string) string {
 	return ""
 }
 
-// rejectOtherSettings runs after every key with an equivalent has been taken.
+// rejectOtherSettings blocks on the remaining keys. It runs after every key with an equivalent has been taken.
 func (c *conversion) rejectOtherSettings() {
 	delete(c.config, "s3_web.index") // Garage ignores it
 	if peers, _ := c.config["bootstrap_peers"].([]any); len(peers) > 0 {
 		c.drop("bootstrap_peers, because the operator connects the nodes")
 	}
+
 	delete(c.config, "bootstrap_peers")
 	before := len(c.config)
 	maps.DeleteFunc(c.config, func(key string, _ any) bool { return strings.HasPrefix(key, "kubernetes_discovery.") })
 	if len(c.config) < before {
 		c.drop("Kubernetes discovery, because the operator connects the nodes")
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(c.config)) {
 		c.plan.Block("%s in %s has no GarageCluster field and would be lost. Remove it with helm upgrade", key,
 			render.ConfigKey)
@@ -223,24 +259,34 @@ func (c *conversion) convertSecrets() {
 			}
 		}
 	}
-	network, admin := c.spec.Network, c.spec.Admin
-	network.RPCSecretRef = cmp.Or(c.secret("GARAGE_RPC_SECRET", "rpc_secret", render.KeyRPCSecret), network.RPCSecretRef)
+
+	network := c.spec.Network
+	admin := c.spec.Admin
+	if ref := c.secret("GARAGE_RPC_SECRET", "rpc_secret", render.KeyRPCSecret); ref != nil {
+		network.RPCSecretRef = ref
+	}
+
 	admin.AdminTokenSecretRef = c.secret("GARAGE_ADMIN_TOKEN", "admin.admin_token", render.KeyAdminToken)
 	admin.MetricsTokenSecretRef = c.secret("GARAGE_METRICS_TOKEN", "admin.metrics_token", render.KeyMetricsToken)
 	if network.RPCSecretRef == nil {
 		c.plan.Block("The RPC secret was not found. Set GARAGE_RPC_SECRET from a Secret in the chart value environment")
 	}
+
 	for _, ref := range []*v1beta2.SecretKeyRef{
 		network.RPCSecretRef, admin.AdminTokenSecretRef, admin.MetricsTokenSecretRef,
 	} {
-		if value := c.valueOf(deref(ref)); ref != nil && (value == "" || strings.ContainsAny(value, ". ")) {
+		if ref == nil {
+			continue
+		}
+		if value := c.valueOf(*ref); value == "" || strings.ContainsAny(value, ". ") {
 			c.plan.Block("Key %s of Secret %s is missing, or has a dot or a space. Correct it", ref.Key, ref.Name)
 		}
 	}
 }
 
 func (c *conversion) valueOf(ref v1beta2.SecretKeyRef) string {
-	data := deref(typed[corev1.Secret](c.all.get(kindSecret, ref.Name))).Data
+	secret := typed[corev1.Secret](c.all.get(kindSecret, ref.Name))
+	data := deref(secret).Data
 	if ref.Name == c.literalsName() {
 		data = c.literals
 	}
@@ -249,8 +295,10 @@ func (c *conversion) valueOf(ref v1beta2.SecretKeyRef) string {
 
 // secret resolves one secret in Garage's order of precedence: the environment, and then the configuration.
 func (c *conversion) secret(variable, setting, key string) *v1beta2.SecretKeyRef {
-	value, file := c.take(setting), c.take(setting+"_file")
-	env, fileEnv := c.takeEnv(variable), c.takeEnv(variable+"_FILE")
+	value := c.take(setting)
+	file := c.take(setting + "_file")
+	env := c.takeEnv(variable)
+	fileEnv := c.takeEnv(variable + "_FILE")
 	switch {
 	case env.Name != "":
 		return c.refOf(env, key)
@@ -264,6 +312,7 @@ func (c *conversion) secret(variable, setting, key string) *v1beta2.SecretKeyRef
 	return nil
 }
 
+// refOf returns the Secret key that a variable reads. It stores a literal value under key in c.literals.
 func (c *conversion) refOf(env corev1.EnvVar, key string) *v1beta2.SecretKeyRef {
 	if ref := deref(env.ValueFrom).SecretKeyRef; ref != nil {
 		return &v1beta2.SecretKeyRef{Name: ref.Name, Key: ref.Key}
@@ -272,6 +321,8 @@ func (c *conversion) refOf(env corev1.EnvVar, key string) *v1beta2.SecretKeyRef 
 	return &v1beta2.SecretKeyRef{Name: c.literalsName(), Key: key}
 }
 
+// refOfFile returns the Secret key that is mounted as the file. If there is none, it blocks the plan and returns
+// nil.
 func (c *conversion) refOfFile(file string) *v1beta2.SecretKeyRef {
 	volumes := c.set.Spec.Template.Spec.Volumes
 	for _, mount := range c.container().VolumeMounts {
@@ -280,6 +331,7 @@ func (c *conversion) refOfFile(file string) *v1beta2.SecretKeyRef {
 		if at < 0 || !inside {
 			continue
 		}
+
 		key := path.Join(mount.SubPath, rest)
 		for _, item := range volumes[at].Secret.Items {
 			if item.Path == path.Join(mount.SubPath, rest) {
@@ -289,6 +341,7 @@ func (c *conversion) refOfFile(file string) *v1beta2.SecretKeyRef {
 		c.usedMounts[mount.MountPath] = true
 		return &v1beta2.SecretKeyRef{Name: volumes[at].Secret.SecretName, Key: key}
 	}
+
 	c.plan.Block("The secret file %s does not come from a Secret volume. Mount it from one with helm upgrade",
 		strconv.Quote(file))
 	return nil

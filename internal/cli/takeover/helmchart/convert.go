@@ -43,8 +43,11 @@ type conversion struct {
 // convert does everything that does not depend on the layout.
 func convert(in installation, plan *takeover.Plan) *conversion {
 	c := &conversion{
-		installation: in, plan: plan, env: slices.Clone(in.container().Env),
-		usedMounts: map[string]bool{}, literals: map[string][]byte{},
+		installation: in,
+		plan:         plan,
+		env:          slices.Clone(in.container().Env),
+		usedMounts:   map[string]bool{},
+		literals:     map[string][]byte{},
 	}
 	if c.readConfig() {
 		c.convertSettings()
@@ -60,7 +63,8 @@ func convert(in installation, plan *takeover.Plan) *conversion {
 func (c *conversion) cluster() *v1beta2.GarageCluster {
 	return &v1beta2.GarageCluster{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1beta2.GroupVersion.String(), Kind: v1beta2.KindGarageCluster},
-		ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: c.set.Name}, Spec: c.spec,
+		ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: c.set.Name},
+		Spec:       c.spec,
 	}
 }
 
@@ -68,48 +72,65 @@ func (in installation) literalsName() string { return in.set.Name + "-helm-secre
 
 func (c *conversion) drop(what string) { c.plan.Dropped = append(c.plan.Dropped, what) }
 
-func (c *conversion) takeEnv(name string) (found corev1.EnvVar) {
-	c.env = slices.DeleteFunc(c.env, func(env corev1.EnvVar) bool {
+// takeEnv removes a variable from c.env, and returns its last definition or the zero value.
+func (c *conversion) takeEnv(name string) corev1.EnvVar {
+	var found corev1.EnvVar
+	for _, env := range c.env {
 		if env.Name == name {
 			found = env
 		}
-		return env.Name == name
-	})
+	}
+	c.env = slices.DeleteFunc(c.env, func(env corev1.EnvVar) bool { return env.Name == name })
 	return found
 }
 
 // newLabels returns the labels that every Pod has after the takeover.
 func (in installation) newLabels() map[string]string {
-	return podspec.Overlay(podspec.Overlay(in.set.Spec.Template.Labels, render.Labels(in.set.Name)),
-		render.SelectNodes(in.set.Name))
+	labels := podspec.Overlay(in.set.Spec.Template.Labels, render.Labels(in.set.Name))
+	return podspec.Overlay(labels, render.SelectNodes(in.set.Name))
 }
 
 func (c *conversion) convertPod() {
-	template, garage := c.set.Spec.Template.DeepCopy(), c.container()
-	config := cmp.Or(c.takeEnv("GARAGE_CONFIG_FILE").Value, "/etc/"+render.ConfigKey)
+	template := c.set.Spec.Template.DeepCopy()
+	garage := c.container()
+	configEnv := c.takeEnv("GARAGE_CONFIG_FILE")
+	config := cmp.Or(configEnv.Value, "/etc/"+render.ConfigKey)
 	for _, mount := range garage.VolumeMounts {
 		if !c.usedMounts[mount.MountPath] && mount.MountPath != config && mount.MountPath != path.Dir(config) {
 			c.plan.Block("The mount at %s would be lost. Remove it from extraVolumeMounts", mount.MountPath)
 		}
 	}
-	first := deref(typed[corev1.Pod](c.all.get(kindPod, c.podName(0))))
-	c.spec.Image, c.spec.ImagePullPolicy = pinned(garage.Image, &first), garage.ImagePullPolicy
+
+	saved := c.all.get(kindPod, c.podName(0))
+	first := deref(typed[corev1.Pod](saved))
+	c.spec.Image = pinned(garage.Image, &first)
+	c.spec.ImagePullPolicy = garage.ImagePullPolicy
 	c.spec.ImagePullSecrets = first.Spec.ImagePullSecrets // includes those of the ServiceAccount
 	if account := c.all.get(kindServiceAccount, template.Spec.ServiceAccountName); account != nil && !c.labelled(account) {
 		c.spec.ServiceAccountName = account.GetName()
 	}
+
 	own := render.Labels(c.set.Name)
 	maps.DeleteFunc(template.Labels, func(key, _ string) bool { return own[key] != "" || key == labelChart })
 	delete(template.Annotations, "checksum/config")
 	delete(template.Annotations, "kubectl.kubernetes.io/restartedAt")
+
 	pod := template.Spec
 	c.spec.Storage.PodTemplate = v1beta2.PodTemplate{
-		NodeSelector: pod.NodeSelector, Tolerations: pod.Tolerations, Affinity: pod.Affinity,
-		PodLabels: template.Labels, PodAnnotations: template.Annotations, PriorityClassName: pod.PriorityClassName,
+		NodeSelector:      pod.NodeSelector,
+		Tolerations:       pod.Tolerations,
+		Affinity:          pod.Affinity,
+		PodLabels:         template.Labels,
+		PodAnnotations:    template.Annotations,
+		PriorityClassName: pod.PriorityClassName,
 		// An empty security context is kept, so that the files keep their owner.
-		SecurityContext: new(deref(pod.SecurityContext)), ContainerSecurityContext: new(deref(garage.SecurityContext)),
-		TopologySpreadConstraints: pod.TopologySpreadConstraints, Env: c.env, EnvFrom: garage.EnvFrom,
+		SecurityContext:           new(deref(pod.SecurityContext)),
+		ContainerSecurityContext:  new(deref(garage.SecurityContext)),
+		TopologySpreadConstraints: pod.TopologySpreadConstraints,
+		Env:                       c.env,
+		EnvFrom:                   garage.EnvFrom,
 	}
+
 	if len(garage.Resources.Limits)+len(garage.Resources.Requests) > 0 {
 		c.spec.Storage.Resources = &garage.Resources
 	}
@@ -132,8 +153,9 @@ func pinned(image string, pod *corev1.Pod) string {
 func (c *conversion) followLabels() {
 	var selectors []*metav1.LabelSelector
 	affinity := deref(c.spec.Storage.Affinity)
-	for _, rules := range []corev1.PodAffinity{deref(affinity.PodAffinity), corev1.PodAffinity(
-		deref(affinity.PodAntiAffinity))} {
+	attracting := deref(affinity.PodAffinity)
+	repelling := corev1.PodAffinity(deref(affinity.PodAntiAffinity))
+	for _, rules := range []corev1.PodAffinity{attracting, repelling} {
 		for _, term := range rules.RequiredDuringSchedulingIgnoredDuringExecution {
 			selectors = append(selectors, term.LabelSelector)
 		}
@@ -141,6 +163,7 @@ func (c *conversion) followLabels() {
 			selectors = append(selectors, term.PodAffinityTerm.LabelSelector)
 		}
 	}
+
 	for _, constraint := range c.spec.Storage.TopologySpreadConstraints {
 		selectors = append(selectors, constraint.LabelSelector)
 	}
@@ -151,27 +174,38 @@ func (c *conversion) followLabels() {
 	}
 }
 
+// The fields that the takeover converts or can ignore, in the form that otherFields takes.
+const (
+	knownPodFields = "affinity automountServiceAccountToken containers dnsPolicy=ClusterFirst enableServiceLinks " +
+		"imagePullSecrets initContainers nodeSelector priorityClassName restartPolicy schedulerName=default-scheduler " +
+		"securityContext serviceAccount serviceAccountName terminationGracePeriodSeconds tolerations " +
+		"topologySpreadConstraints volumes"
+	knownContainerFields = "env envFrom image imagePullPolicy livenessProbe name ports readinessProbe resources " +
+		"securityContext startupProbe terminationMessagePath terminationMessagePolicy volumeMounts"
+	knownServiceFields = "allocateLoadBalancerNodePorts=true clusterIP clusterIPs " +
+		"externalTrafficPolicy healthCheckNodePort internalTrafficPolicy=Cluster ipFamilies ipFamilyPolicy loadBalancerIP " +
+		"loadBalancerSourceRanges ports selector sessionAffinity=None type"
+)
+
 // rejectOtherPodFields blocks on each field of the Pod template that is neither converted nor at its default.
 func (c *conversion) rejectOtherPodFields() {
-	pod, garage := c.set.Spec.Template.Spec, c.container()
+	pod := c.set.Spec.Template.Spec
+	garage := c.container()
 	if garage.LivenessProbe != nil || garage.ReadinessProbe != nil || garage.StartupProbe != nil {
 		c.drop("The chart's probes. The operator sets its own")
 	}
-	lost := slices.Concat(
-		otherFields(&pod, "affinity automountServiceAccountToken containers dnsPolicy=ClusterFirst enableServiceLinks "+
-			"imagePullSecrets initContainers nodeSelector priorityClassName restartPolicy schedulerName=default-scheduler "+
-			"securityContext serviceAccount serviceAccountName terminationGracePeriodSeconds tolerations "+
-			"topologySpreadConstraints volumes"),
-		otherFields(&garage, "env envFrom image imagePullPolicy livenessProbe name ports readinessProbe resources "+
-			"securityContext startupProbe terminationMessagePath terminationMessagePolicy volumeMounts"))
+
+	lost := slices.Concat(otherFields(&pod, knownPodFields), otherFields(&garage, knownContainerFields))
 	if slices.ContainsFunc(garage.Ports, func(port corev1.ContainerPort) bool { return port.HostPort != 0 }) {
 		lost = append(lost, "hostPort")
 	}
+
 	for _, container := range slices.Concat(pod.InitContainers, pod.Containers) {
 		if !isGarage(container) && container.Name != "garage-init" {
 			lost = append(lost, "container "+container.Name)
 		}
 	}
+
 	for _, field := range lost {
 		c.plan.Block("The Pod template has %s, which would be lost. Remove it with helm upgrade", field)
 	}
@@ -180,9 +214,10 @@ func (c *conversion) rejectOtherPodFields() {
 // otherFields returns the set fields that known does not list as NAME or NAME=VALUE.
 func otherFields(object any, known string) (names []string) {
 	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(object) // cannot fail for API types
+	allowed := strings.Fields(known)
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if allowed := strings.Fields(known); !slices.Contains(allowed, name) &&
-			!slices.Contains(allowed, fmt.Sprint(name, "=", fields[name])) {
+		withValue := fmt.Sprint(name, "=", fields[name])
+		if !slices.Contains(allowed, name) && !slices.Contains(allowed, withValue) {
 			names = append(names, name)
 		}
 	}
@@ -196,22 +231,26 @@ func (c *conversion) convertService() {
 		c.plan.Block("The release has no Service %s with a cluster IP. Restore it with helm upgrade", c.set.Name)
 		return
 	}
+
 	spec := &v1beta2.ServiceSpec{
-		Type: v1beta2.ServiceType(service.Spec.Type), Annotations: userKeys(service.Annotations),
-		Labels: userKeys(service.Labels), LoadBalancerIP: service.Spec.LoadBalancerIP,
+		Type:                     v1beta2.ServiceType(service.Spec.Type),
+		Annotations:              userKeys(service.Annotations),
+		Labels:                   userKeys(service.Labels),
+		LoadBalancerIP:           service.Spec.LoadBalancerIP,
 		LoadBalancerSourceRanges: service.Spec.LoadBalancerSourceRanges,
 		ExternalTrafficPolicy:    string(service.Spec.ExternalTrafficPolicy),
 	}
 	if deref(service.Spec.IPFamilyPolicy) != corev1.IPFamilyPolicySingleStack {
-		spec.IPFamilyPolicy, spec.IPFamilies = service.Spec.IPFamilyPolicy, service.Spec.IPFamilies
+		spec.IPFamilyPolicy = service.Spec.IPFamilyPolicy
+		spec.IPFamilies = service.Spec.IPFamilies
 	}
-	for _, field := range otherFields(&service.Spec, "allocateLoadBalancerNodePorts=true clusterIP clusterIPs "+
-		"externalTrafficPolicy healthCheckNodePort internalTrafficPolicy=Cluster ipFamilies ipFamilyPolicy loadBalancerIP "+
-		"loadBalancerSourceRanges ports selector sessionAffinity=None type") {
+
+	for _, field := range otherFields(&service.Spec, knownServiceFields) {
 		c.plan.Note("Service %s keeps its %s, but the manifests cannot restore that field", service.Name, field)
 	}
 	maps.DeleteFunc(spec.Labels, func(key, _ string) bool { return strings.HasPrefix(key, "app.kubernetes.io/") })
-	spec.Ports, c.spec.Network.Service = c.convertPorts(service), spec
+	spec.Ports = c.convertPorts(service)
+	c.spec.Network.Service = spec
 }
 
 func (c *conversion) convertPorts(service *corev1.Service) (ports []v1beta2.ServicePort) {
@@ -219,16 +258,20 @@ func (c *conversion) convertPorts(service *corev1.Service) (ports []v1beta2.Serv
 	if err != nil {
 		return nil // validation reports it
 	}
+
 	for _, port := range service.Spec.Ports {
 		listener := listeners.ListenerAt(c.portNumber(port.TargetPort))
+		isCustomized := port.Name != listener || port.Port != c.portNumber(port.TargetPort) || port.NodePort != 0
 		switch {
 		case listener == render.PortS3 || listener == render.PortWeb:
 			ports = append(ports, v1beta2.ServicePort{
-				Listener: v1beta2.Listener(listener), Name: port.Name, Port: port.Port, NodePort: port.NodePort,
+				Listener: v1beta2.Listener(listener),
+				Name:     port.Name,
+				Port:     port.Port,
+				NodePort: port.NodePort,
 			})
 		case listener == "": // nothing listens there
-		case port.Name != listener || port.Port != c.portNumber(port.TargetPort) || port.NodePort != 0 ||
-			listener == render.PortRPC:
+		case isCustomized || listener == render.PortRPC:
 			c.plan.Block("Port %d of Service %s would be lost. Move it to a Service of your own", port.Port, service.Name)
 		}
 	}

@@ -109,7 +109,8 @@ func converted(t *testing.T, from, to string, layout func(*adminapi.Layout)) *co
 		layout(&garage.Layout)
 	}
 	c := convert(newInstallation("s3", all), &takeover.Plan{})
-	if c.checkRelease(); len(c.plan.Blockers) == 0 {
+	c.checkRelease()
+	if len(c.plan.Blockers) == 0 {
 		c.convertLayout(garage)
 	}
 	return c

@@ -68,6 +68,7 @@ func (s Source) Plan(ctx context.Context) (takeover.Plan, error) {
 		err = r.resume(ctx, &plan)
 		return plan, err
 	}
+
 	workload, err := s.findWorkload(ctx)
 	if err != nil {
 		return plan, err
@@ -77,22 +78,31 @@ func (s Source) Plan(ctx context.Context) (takeover.Plan, error) {
 			"new GarageCluster instead")
 		return plan, nil
 	}
+
 	r := &run{Source: s}
-	if r.installation, err = s.collect(ctx, workload); err == nil {
-		err = r.check(ctx, &plan)
+	r.installation, err = s.collect(ctx, workload)
+	if err != nil {
+		return plan, err
 	}
+
+	err = r.check(ctx, &plan)
 	return plan, err
 }
 
 // resume plans from the saved originals.
 func (r *run) resume(ctx context.Context, plan *takeover.Plan) error {
 	saved := r.all.where(isManifest)
-	if handedOver, err := r.isHandedOver(ctx, saved); err != nil || handedOver {
+	handedOver, err := r.isHandedOver(ctx, saved)
+	if err != nil || handedOver {
 		r.manifests = saved
-		return cmp.Or(err, r.planRemainder(ctx, plan))
+		planErr := r.planRemainder(ctx, plan)
+		return cmp.Or(err, planErr)
 	}
+
 	plan.Back = r.rollback()
-	if err := cmp.Or(r.checkUnchanged(ctx, plan), r.check(ctx, plan)); err != nil {
+	unchangedErr := r.checkUnchanged(ctx, plan)
+	checkErr := r.check(ctx, plan)
+	if err := cmp.Or(unchangedErr, checkErr); err != nil {
 		plan.Block("%v", err) // a rollback must stay possible
 	}
 	if len(plan.Blockers) == 0 && !equality.Semantic.DeepEqual(r.manifests, saved) {
@@ -105,23 +115,30 @@ func (r *run) resume(ctx context.Context, plan *takeover.Plan) error {
 func (r *run) isHandedOver(ctx context.Context, manifests objects) (bool, error) {
 	for _, object := range slices.Concat(manifests, r.all.ofKind(kindPVC)) {
 		live := object.DeepCopy()
-		switch err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live); {
-		case apierrors.IsNotFound(err), meta.IsNoMatchError(err):
-		case err != nil:
+		err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live)
+		if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
+			continue
+		}
+		if err != nil {
 			return false, err
-		case live.GetAnnotations()[owner.Annotation] != "" && !isManifest(live),
-			live.GetAnnotations()[annotationCreated] != "":
+		}
+
+		isAdoptedPVC := !isManifest(live) && live.GetAnnotations()[owner.Annotation] != ""
+		isCreated := live.GetAnnotations()[annotationCreated] != ""
+		if isAdoptedPVC || isCreated {
 			return true, nil
 		}
 	}
 	return false, nil
 }
 
+// planRemainder plans the steps that remain after the handover.
 func (r *run) planRemainder(ctx context.Context, plan *takeover.Plan) error {
 	plan.NoReturn = "the operator has taken over the Pods and PVCs. Correct the GarageCluster if its rollout is blocked"
 	if err := r.followEdits(ctx); err != nil {
 		return err
 	}
+
 	plan.Manifests = r.toCommit()
 	secret := r.tokenSecret()
 	err := r.Session.Get(ctx, client.ObjectKeyFromObject(secret), secret)
@@ -129,6 +146,7 @@ func (r *run) planRemainder(ctx context.Context, plan *takeover.Plan) error {
 		plan.Note("The takeover is complete")
 		return nil
 	}
+
 	plan.Steps = append([]takeover.Step{r.tokenStep()}, r.finalSteps()...)
 	return err
 }
@@ -142,7 +160,8 @@ func (r *run) followEdits(ctx context.Context) error {
 		if client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err) {
 			return err
 		}
-		if live.GetGeneration() > 1 {
+		wasEdited := live.GetGeneration() > 1
+		if wasEdited {
 			manifest.Object["spec"] = live.Object["spec"]
 		}
 	}
@@ -160,6 +179,7 @@ func (r *run) check(ctx context.Context, plan *takeover.Plan) error {
 	if err := r.checkSelectors(ctx, c); err != nil {
 		return err
 	}
+
 	plan.Source += fmt.Sprintf(" (chart %s)", r.set.Labels[labelChart])
 	r.literals = c.literals
 	plan.Steps = r.steps()
@@ -170,11 +190,14 @@ func (r *run) check(ctx context.Context, plan *takeover.Plan) error {
 	}
 	if len(plan.Blockers) == 0 {
 		r.setManifests(c)
-		plan.Manifests, err = r.toCommit(), r.checkManifests(ctx, c)
+		plan.Manifests = r.toCommit()
+		err = r.checkManifests(ctx, c)
 		plan.Note("The Pods are renamed from %s to %s, and so are their DNS names", r.podName(0),
 			render.PodName(render.NodeName(r.set.Name, 0)))
 	}
-	return cmp.Or(err, r.checkSurroundings(ctx, plan))
+
+	surroundingsErr := r.checkSurroundings(ctx, plan)
+	return cmp.Or(err, surroundingsErr)
 }
 
 func (r *run) setManifests(c *conversion) {
@@ -198,18 +221,21 @@ func (r *run) toCommit() (manifests []export.Manifest) {
 		if selector := r.newSelector(&object); selector != nil {
 			spec["selector"] = selector
 		}
-		if delete(spec, "clusterIPs"); spec["clusterIP"] != "None" {
+
+		delete(spec, "clusterIPs")
+		if spec["clusterIP"] != "None" {
 			delete(spec, "clusterIP")
 		}
 		manifest := export.Manifest{
-			Metadata: map[string]any{"name": object.GetName(), "namespace": object.GetNamespace()}, Spec: spec,
+			Metadata: map[string]any{"name": object.GetName(), "namespace": object.GetNamespace()},
+			Spec:     spec,
 		}
-		for field, all := range map[string]map[string]string{
-			"labels": userKeys(object.GetLabels()), "annotations": userKeys(object.GetAnnotations()),
-		} {
-			if len(all) > 0 {
-				manifest.Metadata[field] = all
-			}
+		if labels := userKeys(object.GetLabels()); len(labels) > 0 {
+			manifest.Metadata["labels"] = labels
+		}
+
+		if annotations := userKeys(object.GetAnnotations()); len(annotations) > 0 {
+			manifest.Metadata["annotations"] = annotations
 		}
 		manifest.SetGroupVersionKind(object.GroupVersionKind())
 		manifests = append(manifests, manifest)

@@ -37,7 +37,8 @@ func TestKeepsServiceMonitorInAnotherNamespace(t *testing.T) {
   spec: {namespaceSelector: {matchNames: [%s]}}}`
 	r := runWith(t, fmt.Sprintf(monitor, "monitoring", "ns"), fmt.Sprintf(monitor, "other", "other"))
 	var err error
-	if r.installation, err = r.collect(t.Context(), r.all); err != nil {
+	r.installation, err = r.collect(t.Context(), r.all)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if kept := r.toCommit(); len(kept) != 1 || kept[0].Metadata["namespace"] != "monitoring" {

@@ -136,6 +136,12 @@ func isManifest(object *unstructured.Unstructured) bool {
 
 // findWorkload returns the release's StatefulSet.
 func (s Source) findWorkload(ctx context.Context) (objects, error) {
+	runsGarage := func(object *unstructured.Unstructured) bool {
+		pod := typed[appsv1.StatefulSet](object).Spec.Template // a DaemonSet has the same field
+		return pod.Labels[render.LabelInstance] == s.Release && pod.Labels[v1beta2.LabelCluster] == "" &&
+			slices.ContainsFunc(pod.Spec.Containers, isGarage)
+	}
+
 	var found objects
 	for _, kind := range []string{kindStatefulSet, "DaemonSet"} {
 		all, err := kube.List(ctx, s.Session, appsv1.SchemeGroupVersion.WithKind(kind),
@@ -143,12 +149,9 @@ func (s Source) findWorkload(ctx context.Context) (objects, error) {
 		if err != nil {
 			return nil, err
 		}
-		found = append(found, objects(all).where(func(object *unstructured.Unstructured) bool {
-			pod := typed[appsv1.StatefulSet](object).Spec.Template // a DaemonSet has the same field
-			return pod.Labels[render.LabelInstance] == s.Release && pod.Labels[v1beta2.LabelCluster] == "" &&
-				slices.ContainsFunc(pod.Spec.Containers, isGarage)
-		})...)
+		found = append(found, objects(all).where(runsGarage)...)
 	}
+
 	if len(found) == 0 {
 		return nil, fmt.Errorf("release %s has no Garage workload in namespace %s. List the releases: helm list -A",
 			s.Release, s.Session.Namespace)
@@ -170,6 +173,7 @@ func (s Source) collect(ctx context.Context, workload objects) (installation, er
 		}
 		in.all = append(in.all, found...)
 	}
+
 	for _, ref := range in.references() {
 		var object unstructured.Unstructured
 		object.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(ref.kind))
@@ -180,6 +184,7 @@ func (s Source) collect(ctx context.Context, workload objects) (installation, er
 			in.all = append(in.all, object)
 		}
 	}
+
 	records, err := s.findRecords(ctx)
 	in.all = append(in.all, records...)
 	return in, err
@@ -189,7 +194,8 @@ func (s Source) collect(ctx context.Context, workload objects) (installation, er
 func (s Source) findCompanions(ctx context.Context, in installation, kind schema.GroupVersionKind) (objects, error) {
 	selector := client.MatchingLabels(in.set.Spec.Selector.MatchLabels)
 	if kind.Kind == kindServiceMonitor {
-		if found, err := kube.List(ctx, s.Session, kind, selector); !apierrors.IsForbidden(err) {
+		found, err := kube.List(ctx, s.Session, kind, selector)
+		if !apierrors.IsForbidden(err) {
 			return objects(found).where(func(object *unstructured.Unstructured) bool {
 				watched, _, _ := unstructured.NestedStringSlice(object.Object, "spec", "namespaceSelector", "matchNames")
 				return object.GetNamespace() == in.namespace || slices.Equal(watched, []string{in.namespace})
@@ -204,34 +210,47 @@ type reference struct{ kind, name string }
 // references returns the Pods, their PVCs, and the objects that the Pod template names.
 func (in installation) references() []reference {
 	pod := in.set.Spec.Template.Spec
-	refs := map[reference]bool{{kindServiceAccount, pod.ServiceAccountName}: true}
-	for ordinal := range in.replicas() {
-		refs[reference{kindPod, in.podName(ordinal)}] = true
-		for _, template := range in.set.Spec.VolumeClaimTemplates {
-			refs[reference{kindPVC, template.Name + "-" + in.podName(ordinal)}] = true
+	refs := map[reference]bool{}
+	add := func(kind, name string) {
+		if name != "" {
+			refs[reference{kind: kind, name: name}] = true
 		}
 	}
-	for _, volume := range pod.Volumes {
-		refs[reference{kindConfigMap, deref(volume.ConfigMap).Name}] = true
-		refs[reference{kindSecret, deref(volume.Secret).SecretName}] = true
+
+	add(kindServiceAccount, pod.ServiceAccountName)
+	for ordinal := range in.replicas() {
+		add(kindPod, in.podName(ordinal))
+		for _, template := range in.set.Spec.VolumeClaimTemplates {
+			add(kindPVC, template.Name+"-"+in.podName(ordinal))
+		}
 	}
+
+	for _, volume := range pod.Volumes {
+		add(kindConfigMap, deref(volume.ConfigMap).Name)
+		add(kindSecret, deref(volume.Secret).SecretName)
+	}
+
 	for _, secret := range pod.ImagePullSecrets {
-		refs[reference{kindSecret, secret.Name}] = true
+		add(kindSecret, secret.Name)
 	}
 	for _, container := range slices.Concat(pod.InitContainers, pod.Containers) {
 		for _, env := range container.Env {
-			refs[reference{kindSecret, deref(deref(env.ValueFrom).SecretKeyRef).Name}] = true
-			refs[reference{kindConfigMap, deref(deref(env.ValueFrom).ConfigMapKeyRef).Name}] = true
+			add(kindSecret, deref(deref(env.ValueFrom).SecretKeyRef).Name)
+			add(kindConfigMap, deref(deref(env.ValueFrom).ConfigMapKeyRef).Name)
 		}
 		for _, from := range container.EnvFrom {
-			refs[reference{kindSecret, deref(from.SecretRef).Name}] = true
-			refs[reference{kindConfigMap, deref(from.ConfigMapRef).Name}] = true
+			add(kindSecret, deref(from.SecretRef).Name)
+			add(kindConfigMap, deref(from.ConfigMapRef).Name)
 		}
 	}
-	maps.DeleteFunc(refs, func(ref reference, _ bool) bool { return ref.name == "" })
+
 	return slices.SortedFunc(maps.Keys(refs), func(a, b reference) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name))
 	})
 }
 
-func deref[T any](value *T) (zero T) { return ptr.Deref(value, zero) }
+// deref returns what the pointer points to, or the zero value for nil.
+func deref[T any](value *T) T {
+	var zero T
+	return ptr.Deref(value, zero)
+}

@@ -36,13 +36,16 @@ func (s Source) findRecords(ctx context.Context) (objects, error) {
 		for _, kind := range []string{kindSecret, kindConfigMap} {
 			found, err := kube.List(ctx, s.Session, corev1.SchemeGroupVersion.WithKind(kind), client.InNamespace(namespace),
 				client.MatchingLabels{"owner": "helm", "name": s.Release})
-			if err != nil && (namespace != metav1.NamespaceAll || !apierrors.IsForbidden(err)) {
+			isDeniedElsewhere := namespace == metav1.NamespaceAll && apierrors.IsForbidden(err)
+			if err != nil && !isDeniedElsewhere {
 				return nil, fmt.Errorf("listing the records of the Helm release: %w", err)
 			}
-			if found = slices.DeleteFunc(found, func(object unstructured.Unstructured) bool {
+
+			found = slices.DeleteFunc(found, func(object unstructured.Unstructured) bool {
 				release, err := decodeRecord(&object)
 				return err == nil && release.text("namespace") != s.Session.Namespace
-			}); len(found) > 0 {
+			})
+			if len(found) > 0 {
 				return found, nil
 			}
 		}
@@ -50,15 +53,26 @@ func (s Source) findRecords(ctx context.Context) (objects, error) {
 	return nil, nil
 }
 
-func decodeRecord(object *unstructured.Unstructured) (release record, _ error) {
+// decodeRecord returns the record in a Secret or ConfigMap. It hides the decoders' errors, which can quote secrets.
+func decodeRecord(object *unstructured.Unstructured) (record, error) {
+	invalid := fmt.Errorf("%s %s is not a Helm release record", object.GetKind(), object.GetName())
 	text, _, _ := unstructured.NestedString(object.Object, "data", "release")
 	data, err := base64.StdEncoding.DecodeString(text)
 	if err == nil && object.GetKind() == kindSecret {
 		data, err = base64.StdEncoding.DecodeString(string(data))
 	}
-	zip, zipErr := gzip.NewReader(bytes.NewReader(data))
-	if cmp.Or(err, zipErr) != nil || json.NewDecoder(zip).Decode(&release) != nil { // the errors can quote secrets
-		return nil, fmt.Errorf("%s %s is not a Helm release record", object.GetKind(), object.GetName())
+	if err != nil {
+		return nil, invalid
+	}
+
+	zip, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, invalid
+	}
+
+	var release record
+	if err := json.NewDecoder(zip).Decode(&release); err != nil {
+		return nil, invalid
 	}
 	return release, nil
 }
@@ -71,9 +85,12 @@ func (r record) text(field string) (text string) {
 func (r record) storeIn(object *unstructured.Unstructured) error {
 	var data bytes.Buffer
 	zip := gzip.NewWriter(&data)
-	if err := cmp.Or(json.NewEncoder(zip).Encode(r), zip.Close()); err != nil {
+	encodeErr := json.NewEncoder(zip).Encode(r)
+	closeErr := zip.Close()
+	if err := cmp.Or(encodeErr, closeErr); err != nil {
 		return err
 	}
+
 	text := base64.StdEncoding.EncodeToString(data.Bytes())
 	if object.GetKind() == kindSecret {
 		text = base64.StdEncoding.EncodeToString([]byte(text))
@@ -85,10 +102,12 @@ var documentStart = regexp.MustCompile(`(?m)^---[ \t]*\n`)
 
 // without returns a manifest without the documents of the given objects.
 func without(manifest string, kept objects) string {
-	return strings.Join(slices.DeleteFunc(documentStart.Split(manifest, -1), func(document string) bool {
+	documents := slices.DeleteFunc(documentStart.Split(manifest, -1), func(document string) bool {
 		var head metav1.PartialObjectMetadata
-		return yaml.Unmarshal([]byte(document), &head) == nil && kept.get(head.Kind, head.Name) != nil
-	}), "---\n")
+		err := yaml.Unmarshal([]byte(document), &head)
+		return err == nil && kept.get(head.Kind, head.Name) != nil
+	})
+	return strings.Join(documents, "---\n")
 }
 
 // A Document is one object in the manifest of a release.
@@ -102,23 +121,27 @@ var templateComment = regexp.MustCompile(`(?m)^# Source: (.*)$`)
 
 // Uninstalled returns what helm uninstall would delete with the release of the object. If the release has no readable
 // record, that is the object itself, unless its own resource policy keeps it.
-func Uninstalled(ctx context.Context, c client.Client, object *unstructured.Unstructured) (all []Document, _ error) {
+func Uninstalled(ctx context.Context, c client.Client, object *unstructured.Unstructured) ([]Document, error) {
 	marks := object.GetAnnotations()
 	if marks[annotationRelease] == "" {
 		return nil, nil
 	}
+
 	session := &kube.Session{Client: c, Namespace: marks[annotationReleaseNamespace]}
 	records, err := Source{Session: session, Release: marks[annotationRelease]}.findRecords(ctx)
+	var all []Document
 	if len(records) == 0 {
 		if marks[annotationPolicy] != "keep" {
 			all = append(all, Document{PartialObjectMetadata: *typed[metav1.PartialObjectMetadata](object)})
 		}
 		return all, err
 	}
+
 	revision := func(o unstructured.Unstructured) int {
 		number, _ := strconv.Atoi(o.GetLabels()["version"]) // Helm writes a number
 		return number
 	}
+
 	last := slices.MaxFunc(records, func(a, b unstructured.Unstructured) int { return revision(a) - revision(b) })
 	release, err := decodeRecord(&last)
 	for _, text := range documentStart.Split(release.text("manifest"), -1) {
@@ -126,8 +149,10 @@ func Uninstalled(ctx context.Context, c client.Client, object *unstructured.Unst
 		if match := templateComment.FindStringSubmatch(text); match != nil {
 			document.Template = match[1]
 		}
-		if yaml.Unmarshal([]byte(text), &document.PartialObjectMetadata) == nil && document.Kind != "" &&
-			document.Annotations[annotationPolicy] != "keep" {
+		if err := yaml.Unmarshal([]byte(text), &document.PartialObjectMetadata); err != nil {
+			continue
+		}
+		if document.Kind != "" && document.Annotations[annotationPolicy] != "keep" {
 			all = append(all, document)
 		}
 	}
@@ -146,24 +171,38 @@ func UninstallDeletes(ctx context.Context, c client.Client, object *unstructured
 // that helm rollback cannot bring the objects back.
 func (r *run) writeRecords(ctx context.Context, kept objects) error {
 	for _, saved := range r.all.where(isRecord) {
-		original, failure := decodeRecord(&saved)
+		original, err := decodeRecord(&saved)
+		if err != nil {
+			return err
+		}
+
 		manifest := original.text("manifest")
 		if len(kept) > 0 {
 			manifest = without(manifest, kept)
 		}
-		if failure != nil {
-			return failure
-		}
-		err := takeover.Edit(ctx, r.Session, &saved, func(live *unstructured.Unstructured) {
-			var release record
-			if release, failure = decodeRecord(live); failure == nil && release.text("manifest") != manifest {
-				release["manifest"], _ = json.Marshal(manifest) // cannot fail for a string
-				failure = release.storeIn(live)
-			}
+		var changeErr error
+		err = takeover.Edit(ctx, r.Session, &saved, func(live *unstructured.Unstructured) {
+			changeErr = setManifest(live, manifest)
 		})
-		if err := cmp.Or(failure, client.IgnoreNotFound(err)); err != nil {
+		if changeErr != nil {
+			return changeErr
+		}
+		if client.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// setManifest replaces the manifest in the object's record, if it differs.
+func setManifest(object *unstructured.Unstructured, manifest string) error {
+	release, err := decodeRecord(object)
+	if err != nil {
+		return err
+	}
+	if release.text("manifest") == manifest {
+		return nil
+	}
+	release["manifest"], _ = json.Marshal(manifest) // cannot fail for a string
+	return release.storeIn(object)
 }

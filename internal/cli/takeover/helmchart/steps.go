@@ -40,11 +40,12 @@ var protection = map[string]string{
 // isToolKey reports whether a label or annotation ties an object to the tool that applied it.
 func isToolKey(key string) bool {
 	group, _, _ := strings.Cut(key, "/")
+	otherKeys := []string{
+		"app.kubernetes.io/managed-by", "argocd.argoproj.io/tracking-id", "argocd.argoproj.io/instance",
+		corev1.LastAppliedConfigAnnotation,
+	}
 	return strings.HasSuffix(group, "helm.sh") || strings.HasSuffix(group, ".toolkit.fluxcd.io") ||
-		slices.Contains([]string{
-			"app.kubernetes.io/managed-by", "argocd.argoproj.io/tracking-id", "argocd.argoproj.io/instance",
-			corev1.LastAppliedConfigAnnotation,
-		}, key)
+		slices.Contains(otherKeys, key)
 }
 
 // isChangedKey reports whether the takeover sets or removes a label or annotation.
@@ -53,6 +54,7 @@ func isChangedKey(key string) bool {
 		strings.HasPrefix(key, v1beta2.GroupVersion.Group+"/")
 }
 
+// userKeys returns a copy of the labels or annotations without those of Helm, Flux, Argo CD and kubectl.
 func userKeys(all map[string]string) map[string]string {
 	all = maps.Clone(all)
 	maps.DeleteFunc(all, func(key, _ string) bool { return isToolKey(key) })
@@ -64,12 +66,15 @@ func (r *run) steps() []takeover.Step {
 	for _, object := range r.kept() {
 		kept = append(kept, object.GetKind()+" "+object.GetName())
 	}
+
 	steps := []takeover.Step{{Name: "Save the originals in Secret " + r.backup().Name, Run: r.save}, r.tokenStep()}
 	if len(r.literals) > 0 {
 		steps = append(steps, takeover.Step{
-			Name: "Store the secrets from the chart's values in Secret " + r.literalsName(), Run: r.storeLiterals,
+			Name: "Store the secrets from the chart's values in Secret " + r.literalsName(),
+			Run:  r.storeLiterals,
 		})
 	}
+
 	return slices.Concat(steps, []takeover.Step{
 		{Name: "Remove from the release, without deleting them: " + strings.Join(kept, ", "), Run: r.detach},
 		{Name: "Replace StatefulSet " + r.set.Name + " with a placeholder, and leave its Pods running", Run: r.replaceSet},
@@ -97,9 +102,11 @@ func (r *run) save(ctx context.Context) error {
 	return r.backup().Save(ctx, all...)
 }
 
+// created returns the metadata of an object that the takeover creates.
 func (r *run) created(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
-		Namespace: r.namespace, Name: name,
+		Namespace:   r.namespace,
+		Name:        name,
 		Annotations: podspec.Overlay(protection, map[string]string{annotationCreated: r.release}),
 	}
 }
@@ -121,8 +128,11 @@ func (r *run) create(ctx context.Context, object client.Object) error {
 
 // deleteIf reads the object, and deletes it if the condition then holds.
 func (r *run) deleteIf(ctx context.Context, object client.Object, condition func() bool) error {
-	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(object), object); err != nil || !condition() {
+	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(object), object); err != nil {
 		return client.IgnoreNotFound(err)
+	}
+	if !condition() {
+		return nil
 	}
 	return client.IgnoreNotFound(r.Session.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())}))
 }
@@ -151,8 +161,8 @@ func (in installation) keptInPlace() objects {
 	return in.kept().where(func(object *unstructured.Unstructured) bool { return object.GetKind() != kindStatefulSet })
 }
 
-// detach also makes helm upgrade fail before it changes anything, because Helm does not import objects without its
-// labels.
+// detach removes the kept objects from the release, and protects them from pruning. That also makes helm upgrade
+// fail before it changes anything, because Helm does not import objects without its labels.
 func (r *run) detach(ctx context.Context) error {
 	if err := r.writeRecords(ctx, r.kept()); err != nil {
 		return err
@@ -165,17 +175,26 @@ func (r *run) detach(ctx context.Context) error {
 
 func isPlaceholder(set *appsv1.StatefulSet) bool { return set.Annotations[annotationCreated] != "" }
 
+// replaceSet replaces the chart's StatefulSet with a placeholder without replicas, and leaves the Pods running.
 func (r *run) replaceSet(ctx context.Context) error {
 	if err := takeover.Orphan(ctx, r.Session, r.set); err != nil {
 		return err
 	}
+
 	// The rest of the template stays, so that admission policies accept it.
-	pod, garage := r.set.Spec.Template.Spec.DeepCopy(), r.container()
-	garage.VolumeMounts, garage.Env, garage.EnvFrom = nil, nil, nil
-	pod.Containers, pod.InitContainers, pod.Volumes = []corev1.Container{garage}, nil, nil
+	pod := r.set.Spec.Template.Spec.DeepCopy()
+	garage := r.container()
+	garage.VolumeMounts = nil
+	garage.Env = nil
+	garage.EnvFrom = nil
+	pod.Containers = []corev1.Container{garage}
+	pod.InitContainers = nil
+	pod.Volumes = nil
+
 	selector := map[string]string{labelPlaceholder: r.set.Name}
 	return r.create(ctx, &appsv1.StatefulSet{ObjectMeta: r.created(r.set.Name), Spec: appsv1.StatefulSetSpec{
-		Replicas: new(int32(0)), Selector: &metav1.LabelSelector{MatchLabels: selector},
+		Replicas: new(int32(0)),
+		Selector: &metav1.LabelSelector{MatchLabels: selector},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: selector}, Spec: *pod},
 	}})
 }
@@ -196,18 +215,29 @@ func (in installation) newSelector(object *unstructured.Unstructured) map[string
 	return render.SelectNodes(in.set.Name)
 }
 
+// nodeOf returns the name of the GarageNode for a Pod or PVC of the chart, whose name ends in "-ORDINAL".
+func (in installation) nodeOf(name string) string {
+	suffix := name
+	if dash := strings.LastIndex(name, "-"); dash >= 0 {
+		suffix = name[dash:]
+	}
+	return in.set.Name + "-" + v1beta2.TierStorage + suffix
+}
+
 // handOver labels the Pods first, because the Services then select by those labels.
 func (r *run) handOver(ctx context.Context) error {
 	adopt := map[string]string{owner.AnnotationAdopt: v1beta2.KindGarageCluster + "/" + r.set.Name}
 	all := slices.Concat(r.all.ofKind(kindPod), r.all.ofKind(kindPVC), r.kept().ofKind(kindService))
 	return r.edit(ctx, all, func(saved, live *unstructured.Unstructured) {
-		name := saved.GetName()
-		node := r.set.Name + "-" + v1beta2.TierStorage + name[max(strings.LastIndex(name, "-"), 0):]
+		node := r.nodeOf(saved.GetName())
 		var labels, annotations map[string]string
-		switch selector := r.newSelector(saved); {
+		selector := r.newSelector(saved)
+		switch {
 		case saved.GetKind() == kindPod:
-			labels, annotations = takeover.MemberLabels(r.set.Name, node), map[string]string{
-				v1beta2.AnnotationPredecessor: "true", v1beta2.AnnotationAdminTokenSecret: r.tokenSecret().Name,
+			labels = takeover.MemberLabels(r.set.Name, node)
+			annotations = map[string]string{
+				v1beta2.AnnotationPredecessor:      "true",
+				v1beta2.AnnotationAdminTokenSecret: r.tokenSecret().Name,
 			}
 		case saved.GetKind() == kindPVC:
 			labels = map[string]string{v1beta2.LabelCluster: r.set.Name, v1beta2.LabelNode: node}
@@ -218,7 +248,8 @@ func (r *run) handOver(ctx context.Context) error {
 			_ = unstructured.SetNestedStringMap(live.Object, selector, "spec", "selector") // spec is a map
 		}
 		live.SetLabels(podspec.Overlay(live.GetLabels(), labels))
-		live.SetAnnotations(podspec.Overlay(podspec.Overlay(live.GetAnnotations(), protection), annotations))
+		protected := podspec.Overlay(live.GetAnnotations(), protection)
+		live.SetAnnotations(podspec.Overlay(protected, annotations))
 	})
 }
 
@@ -241,21 +272,22 @@ func (r *run) awaitRollout(ctx context.Context) error {
 	var cluster v1beta2.GarageCluster
 	var list corev1.PodList
 	members := client.MatchingLabels(render.SelectNodes(r.set.Name))
-	err := r.Session.List(ctx, &list, client.InNamespace(r.namespace), members)
-	if err == nil {
-		err = r.Session.Get(ctx, client.ObjectKeyFromObject(r.set), &cluster)
-	}
-	if err != nil {
+	if err := r.Session.List(ctx, &list, client.InNamespace(r.namespace), members); err != nil {
 		return err
 	}
+	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(r.set), &cluster); err != nil {
+		return err
+	}
+
 	for _, kind := range []string{
 		v1beta2.ConditionReady, v1beta2.ConditionStorageRolloutReady, v1beta2.ConditionStorageTopologyReady,
 	} {
-		if found := meta.FindStatusCondition(cluster.Status.Conditions, kind); found != nil &&
-			found.Status == metav1.ConditionFalse {
+		found := meta.FindStatusCondition(cluster.Status.Conditions, kind)
+		if found != nil && found.Status == metav1.ConditionFalse {
 			return takeover.Waiting("%s", strings.TrimSuffix(found.Message, "."))
 		}
 	}
+
 	var old []string
 	for _, pod := range list.Items {
 		if pod.Annotations[v1beta2.AnnotationPredecessor] != "" {
@@ -274,15 +306,17 @@ func (r *run) rollback() []takeover.Step {
 		{Name: "Restore StatefulSet " + r.set.Name + ", which adopts the running Pods", Run: r.restoreSet},
 		{Name: "Return the objects to the Helm release", Run: r.attach},
 		{Name: "Revoke the temporary admin token", Run: r.revokeToken},
-		{Name: "Delete the takeover's Secrets", Run: func(ctx context.Context) error {
-			literals := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: r.namespace, Name: r.literalsName()}}
-			isOurs := func() bool { return literals.Annotations[annotationCreated] != "" }
-			if err := r.deleteIf(ctx, literals, isOurs); err != nil {
-				return err
-			}
-			return r.backup().Delete(ctx)
-		}},
+		{Name: "Delete the takeover's Secrets", Run: r.deleteSecrets},
 	}
+}
+
+func (r *run) deleteSecrets(ctx context.Context) error {
+	literals := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: r.namespace, Name: r.literalsName()}}
+	isOurs := func() bool { return literals.Annotations[annotationCreated] != "" }
+	if err := r.deleteIf(ctx, literals, isOurs); err != nil {
+		return err
+	}
+	return r.backup().Delete(ctx)
 }
 
 // restoreMetadata changes the Pods last, because a Service may select them by the new labels.
@@ -295,11 +329,13 @@ func (r *run) restoreMetadata(ctx context.Context) error {
 		}
 		return podspec.Overlay(live, saved)
 	}
+
 	all := slices.Concat(r.keptInPlace(), r.all.ofKind(kindPVC), r.all.ofKind(kindPod))
 	return r.edit(ctx, all, func(saved, live *unstructured.Unstructured) {
 		live.SetLabels(restore(live.GetLabels(), saved.GetLabels()))
 		live.SetAnnotations(restore(live.GetAnnotations(), saved.GetAnnotations()))
-		if selector, _, _ := unstructured.NestedStringMap(saved.Object, "spec", "selector"); r.newSelector(saved) != nil {
+		if r.newSelector(saved) != nil {
+			selector, _, _ := unstructured.NestedStringMap(saved.Object, "spec", "selector")
 			_ = unstructured.SetNestedStringMap(live.Object, selector, "spec", "selector") // spec is a map
 		}
 	})
@@ -310,10 +346,14 @@ func (r *run) restoreSet(ctx context.Context) error {
 	if err := r.deleteIf(ctx, live, func() bool { return isPlaceholder(live) }); err != nil {
 		return err
 	}
+
 	switch {
-	case live.UID == "":
+	case live.UID == "": // no StatefulSet has the name
 		return r.Session.Create(ctx, &appsv1.StatefulSet{Spec: r.set.Spec, ObjectMeta: metav1.ObjectMeta{
-			Namespace: r.namespace, Name: r.set.Name, Labels: r.set.Labels, Annotations: r.set.Annotations,
+			Namespace:       r.namespace,
+			Name:            r.set.Name,
+			Labels:          r.set.Labels,
+			Annotations:     r.set.Annotations,
 			OwnerReferences: r.set.OwnerReferences,
 		}}, takeover.FieldOwner)
 	case isPlaceholder(live) || live.DeletionTimestamp != nil:
@@ -322,15 +362,17 @@ func (r *run) restoreSet(ctx context.Context) error {
 	return nil
 }
 
-// attach also restores the field managers. Server-side apply would otherwise report a conflict with the takeover.
+// attach returns the objects to the release. It also restores the field managers, because server-side apply would
+// otherwise report a conflict with the takeover.
 func (r *run) attach(ctx context.Context) error {
 	if err := r.writeRecords(ctx, nil); err != nil {
 		return err
 	}
 	return r.edit(ctx, r.kept(), func(saved, live *unstructured.Unstructured) {
-		if slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
+		wasEdited := slices.ContainsFunc(live.GetManagedFields(), func(entry metav1.ManagedFieldsEntry) bool {
 			return entry.Manager == string(takeover.FieldOwner)
-		}) {
+		})
+		if wasEdited {
 			live.SetManagedFields(saved.GetManagedFields())
 		}
 	})

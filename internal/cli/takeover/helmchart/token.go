@@ -36,16 +36,19 @@ func (r *run) grantToken(ctx context.Context) error {
 	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(secret), secret); client.IgnoreNotFound(err) != nil {
 		return err
 	}
+
 	id, _, _ := strings.Cut(string(secret.Data[render.KeyAdminToken]), ".")
 	pod, valid, err := r.revokeTokensExcept(ctx, id)
 	if err != nil || valid {
 		return err
 	}
+
 	var token adminToken
 	request := fmt.Sprintf(`{"name":%q,"neverExpires":true,"scope":["*"]}`, tokenName)
 	if err := r.CLI.call(ctx, pod, "CreateAdminToken", request, &token); err != nil {
 		return err
 	}
+
 	secret.Data = map[string][]byte{render.KeyAdminToken: []byte(token.Secret)}
 	if secret.UID != "" {
 		return r.Session.Update(ctx, secret, takeover.FieldOwner)
@@ -61,42 +64,50 @@ func (r *run) revokeToken(ctx context.Context) error {
 	return r.deleteIf(ctx, r.tokenSecret(), func() bool { return true })
 }
 
-// revokeTokensExcept also removes the tokens that an interrupted run created but did not store. It returns the Pod
-// that it used, and whether the token with the given ID exists.
-func (r *run) revokeTokensExcept(ctx context.Context, id string) (pod *corev1.Pod, exists bool, _ error) {
+// revokeTokensExcept revokes the takeover's other tokens, including those that an interrupted run created but did
+// not store. It returns the Pod that it used, and whether the token with the given ID exists.
+func (r *run) revokeTokensExcept(ctx context.Context, id string) (pod *corev1.Pod, exists bool, err error) {
 	var list corev1.PodList
 	if err := r.Session.List(ctx, &list, client.InNamespace(r.namespace)); err != nil {
 		return nil, false, err
 	}
+
 	at := slices.IndexFunc(list.Items, func(pod corev1.Pod) bool {
-		return pods.Ready(&pod) && pod.DeletionTimestamp == nil && render.Image(pod.Spec) != "" && r.mountsPVC(&pod)
+		isRunning := pods.Ready(&pod) && pod.DeletionTimestamp == nil
+		return isRunning && render.Image(pod.Spec) != "" && r.mountsPVC(&pod)
 	})
 	if at < 0 {
 		return nil, false, takeover.Waiting("no Garage Pod is ready")
 	}
+
 	var tokens []adminToken
 	pod = &list.Items[at]
-	err := r.CLI.call(ctx, pod, "ListAdminTokens", "null", &tokens)
-	for i := 0; i < len(tokens) && err == nil; i++ {
-		switch token := tokens[i]; {
-		case token.Name != tokenName:
-		case token.ID == id:
+	if err := r.CLI.call(ctx, pod, "ListAdminTokens", "null", &tokens); err != nil {
+		return pod, false, r.unlessReplaced(ctx, pod, err)
+	}
+
+	for _, token := range tokens {
+		if token.Name != tokenName {
+			continue
+		}
+		if token.ID == id {
 			exists = true
-		default:
-			err = r.CLI.call(ctx, pod, "DeleteAdminToken", fmt.Sprintf(`{"id":%q}`, token.ID), new(any))
+			continue
+		}
+		request := fmt.Sprintf(`{"id":%q}`, token.ID)
+		if err := r.CLI.call(ctx, pod, "DeleteAdminToken", request, new(any)); err != nil {
+			return pod, exists, r.unlessReplaced(ctx, pod, err)
 		}
 	}
-	return pod, exists, r.unlessReplaced(ctx, pod, err)
+	return pod, exists, nil
 }
 
 // unlessReplaced turns the failure of a command into a wait if its Pod has been stopped meanwhile.
 func (r *run) unlessReplaced(ctx context.Context, pod *corev1.Pod, failure error) error {
-	if failure == nil {
-		return nil
-	}
 	var live corev1.Pod
-	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(pod), &live); apierrors.IsNotFound(err) ||
-		err == nil && live.DeletionTimestamp != nil {
+	err := r.Session.Get(ctx, client.ObjectKeyFromObject(pod), &live)
+	isTerminating := err == nil && live.DeletionTimestamp != nil
+	if apierrors.IsNotFound(err) || isTerminating {
 		return takeover.Waiting("Pod %s is being replaced", pod.Name)
 	}
 	return failure
