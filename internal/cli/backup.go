@@ -29,26 +29,36 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// withdrawTimeout bounds the deletion of a withdrawn object, which an interrupt does not cancel.
+const withdrawTimeout = 10 * time.Second
+
 var scheduleNames = namesOf(v1alpha1.GroupVersion.WithKind(v1alpha1.KindSchedule))
 
 func (a *app) backupCommand() *cobra.Command {
 	var job backupJob
 	command := &cobra.Command{
-		Use: "backup SCHEDULE", GroupID: "operate", Args: cobra.ExactArgs(1),
-		Short: "Back up now, and verify the backup",
+		Use:     "backup SCHEDULE",
+		GroupID: "operate",
+		Args:    cobra.ExactArgs(1),
+		Short:   "Back up now, and verify the backup",
 		Long: `Start a backup with the sources and the destination of a HoldfastBackupSchedule, and follow it until it is
 verified. Exits with 2 if it fails, is partial or needs action.`,
-		Example: "  kubectl holdfast backup nightly", ValidArgsFunction: a.complete(scheduleNames),
+		Example:           "  kubectl holdfast backup nightly",
+		ValidArgsFunction: a.complete(scheduleNames),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
 			schedule, err := backups.Schedule(ctx, s, args[0])
 			if err != nil {
 				return err
 			}
+
 			backup := backups.NewBackup(schedule)
-			job.kind, job.object, job.status = v1alpha1.KindBackup, backup, &backup.Status.OperationStatus
+			job.kind = v1alpha1.KindBackup
+			job.object = backup
+			job.status = &backup.Status.OperationStatus
 			return a.submit(ctx, s, job)
 		}),
 	}
+
 	job.addFlags(command)
 	return a.withOutput(command)
 }
@@ -60,8 +70,10 @@ func (a *app) restoreCommand() *cobra.Command {
 		overwrite, accept []string
 	)
 	command := &cobra.Command{
-		Use: "restore (SCHEDULE | -f FILE)", GroupID: "operate", Args: cobra.MaximumNArgs(1),
-		Short: "Restore streams and buckets from a backup",
+		Use:     "restore (SCHEDULE | -f FILE)",
+		GroupID: "operate",
+		Args:    cobra.MaximumNArgs(1),
+		Short:   "Restore streams and buckets from a backup",
 		Long: `Restore the newest verified copy of every stream and bucket, or a selection, and read the result back. Without
 the schedule, use a HoldfastRestore manifest that names the destination. The command asks before it overwrites data, and
 exits with 2 if the result differs from the backup.`,
@@ -73,14 +85,18 @@ exits with 2 if the result differs from the backup.`,
 			if len(overwrite)+len(accept) > 0 && !job.wait {
 				return errors.New("--overwrite and --accept need --wait, because the command answers the controller's report")
 			}
+
 			restore, err := source.build(ctx, s, args, a.In)
 			if err != nil {
 				return err
 			}
-			job.kind, job.object, job.status = v1alpha1.KindRestore, restore, &restore.Status.OperationStatus
+			job.kind = v1alpha1.KindRestore
+			job.object = restore
+			job.status = &restore.Status.OperationStatus
 			job.unblock = func(ctx context.Context) (bool, error) {
 				return a.acknowledge(ctx, s, restore, overwrite, accept)
 			}
+
 			err = a.submit(ctx, s, job)
 			aboutRun := []string{v1alpha1.ReasonRunAmbiguous, v1alpha1.ReasonRunNotFound, v1alpha1.ReasonCorrupt}
 			if slices.Contains(aboutRun, restore.Status.Failure.Reason) {
@@ -93,6 +109,7 @@ exits with 2 if the result differs from the backup.`,
 			return err
 		}),
 	}
+
 	job.addFlags(command)
 	source.addFlags(command)
 	flags := command.Flags()
@@ -108,8 +125,10 @@ exits with 2 if the result differs from the backup.`,
 func (a *app) backupsCommand() *cobra.Command {
 	var source restoreSource
 	command := &cobra.Command{
-		Use: "backups [SCHEDULE | -f FILE]", GroupID: "inspect", Args: cobra.MaximumNArgs(1),
-		Short: "List backups and their contents",
+		Use:     "backups [SCHEDULE | -f FILE]",
+		GroupID: "inspect",
+		Args:    cobra.MaximumNArgs(1),
+		Short:   "List backups and their contents",
 		Long: `Without an argument, list what each schedule saw during its last backup: the runs, the last verified copy of
 each stream and bucket, and the expired copies that are held. With a schedule, or with a
 HoldfastRestore manifest that names a destination, a Job reads the runs there and the contents of one. That changes
@@ -122,6 +141,7 @@ nothing at the destination. If the manifest has no path, the command lists the f
 			if len(args) == 0 && source.file == "" && source.run == "" {
 				return a.listKnownRuns(ctx, s)
 			}
+
 			restore, err := source.build(ctx, s, args, a.In)
 			if err != nil {
 				return err
@@ -129,6 +149,7 @@ nothing at the destination. If the manifest has no path, the command lists the f
 			return a.listDestination(ctx, s, restore)
 		}),
 	}
+
 	source.addFlags(command)
 	return a.withOutput(command)
 }
@@ -140,8 +161,9 @@ func (a *app) listKnownRuns(ctx context.Context, s *kube.Session) error {
 	}
 	if len(schedules.Items) == 0 {
 		fmt.Fprintf(a.ErrOut, "No schedules found in %s. To read a destination, use -f.\n", status.Scope(s.Namespace))
-		a.answer(false, true)
+		a.answerUnknown()
 	}
+
 	all := backups.Listings{}
 	for _, schedule := range schedules.Items {
 		all = append(all, backups.Listing{
@@ -159,35 +181,44 @@ func (a *app) listDestination(ctx context.Context, s *kube.Session, restore *v1a
 		return err
 	}
 	defer a.withdraw(ctx, s, restore)
+
 	job := backupJob{kind: v1alpha1.KindRestore, object: restore, status: &restore.Status.OperationStatus}
 	err := a.followJob(ctx, s, job, view.New(a.ErrOut))
 	if folders := restore.Status.Folders; len(folders) > 0 {
 		return a.print(backups.Folders(folders))
 	}
+
 	found := backups.Listing{
-		Title: "Runs of " + cmp.Or(restore.Spec.ScheduleName, restore.Spec.Path), Runs: restore.Status.Runs,
-		Run: restore.Status.Run, Total: restore.Status.Total, Items: restore.Status.Items, Missing: restore.Status.Missing,
+		Title:   "Runs of " + cmp.Or(restore.Spec.ScheduleName, restore.Spec.Path),
+		Runs:    restore.Status.Runs,
+		Run:     restore.Status.Run,
+		Total:   restore.Status.Total,
+		Items:   restore.Status.Items,
+		Missing: restore.Status.Missing,
 	}
 	if err != nil && len(found.Runs) == 0 { // if no run could be selected, the list helps to choose one
 		return err
 	}
-	err = cmp.Or(a.print(backups.Listings{found}), err)
+
+	printErr := a.print(backups.Listings{found})
+	err = cmp.Or(printErr, err)
 	if len(found.Runs) == 0 {
 		check := "Check spec.path, which is the old schedule's status.path, and the bucket and prefix or the PVC."
 		if restore.Spec.ScheduleName != "" {
 			check = "If the schedule has made backups, check its spec.destination."
 		}
 		fmt.Fprintln(a.ErrOut, "The destination has no run in this folder. "+check)
-		a.answer(false, true)
+		a.answerUnknown()
 	}
 	return err
 }
 
 // withdraw deletes a dry run or a blocked restore, also after an interrupt.
 func (a *app) withdraw(ctx context.Context, s *kube.Session, object client.Object) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
 	defer cancel()
-	if err := s.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())}); client.IgnoreNotFound(err) != nil {
+	err := s.Delete(ctx, object, client.Preconditions{UID: new(object.GetUID())})
+	if client.IgnoreNotFound(err) != nil {
 		a.warn(fmt.Sprintf("cannot delete %s: %v", object.GetName(), err))
 	}
 }
@@ -204,33 +235,50 @@ func (r *restoreSource) addFlags(command *cobra.Command) {
 	command.Flags().StringVar(&r.copies, "copies", "", "For items that vanished or shrank: BeforeLoss or Newest")
 }
 
+// build returns the restore that the flags and the optional schedule name in args describe.
 func (r *restoreSource) build(
 	ctx context.Context, s *kube.Session, args []string, in io.Reader,
-) (restore *v1alpha1.HoldfastRestore, err error) {
-	switch {
-	case (len(args) == 0) == (r.file == ""):
+) (*v1alpha1.HoldfastRestore, error) {
+	hasSchedule := len(args) > 0
+	hasFile := r.file != ""
+	if hasSchedule == hasFile {
 		return nil, errors.New("name either a schedule or, with -f, a HoldfastRestore manifest")
-	case r.file != "":
-		restore, err = r.read(in, s.Namespace)
-	default:
-		var schedule *v1alpha1.HoldfastBackupSchedule
-		if schedule, err = backups.Schedule(ctx, s, args[0]); err == nil {
-			restore, err = backups.NewRestore(schedule, r.streams, r.buckets)
-		}
+	}
+
+	var restore *v1alpha1.HoldfastRestore
+	var err error
+	if hasFile {
+		restore, err = r.fromFile(in, s.Namespace)
+	} else {
+		restore, err = r.fromSchedule(ctx, s, args[0])
 	}
 	if err != nil {
 		return nil, err
 	}
-	restore.Spec.Run, restore.Spec.Copies = cmp.Or(r.run, restore.Spec.Run), cmp.Or(r.copies, restore.Spec.Copies)
+
+	restore.Spec.Run = cmp.Or(r.run, restore.Spec.Run)
+	restore.Spec.Copies = cmp.Or(r.copies, restore.Spec.Copies)
 	return restore, nil
 }
 
-func (r *restoreSource) read(in io.Reader, namespace string) (*v1alpha1.HoldfastRestore, error) {
-	read := func() ([]byte, error) { return os.ReadFile(r.file) }
-	if r.file == "-" {
-		read = func() ([]byte, error) { return io.ReadAll(in) }
+func (r *restoreSource) fromSchedule(
+	ctx context.Context, s *kube.Session, name string,
+) (*v1alpha1.HoldfastRestore, error) {
+	schedule, err := backups.Schedule(ctx, s, name)
+	if err != nil {
+		return nil, err
 	}
-	manifest, err := read()
+	return backups.NewRestore(schedule, r.streams, r.buckets)
+}
+
+func (r *restoreSource) fromFile(in io.Reader, namespace string) (*v1alpha1.HoldfastRestore, error) {
+	var manifest []byte
+	var err error
+	if r.file == "-" {
+		manifest, err = io.ReadAll(in)
+	} else {
+		manifest, err = os.ReadFile(r.file)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -256,25 +304,30 @@ func (j *backupJob) addFlags(command *cobra.Command) {
 }
 
 // submit creates the object, follows it and prints the result.
-func (a *app) submit(ctx context.Context, s *kube.Session, job backupJob) (err error) {
-	if a.output != "" {
+func (a *app) submit(ctx context.Context, s *kube.Session, job backupJob) error {
+	if a.output != defaultFormat {
 		a.printer = view.New(a.ErrOut) // standard output gets only the final object
 	}
 	if err := s.Create(ctx, job.object); err != nil {
 		return err
 	}
+
 	a.printer.Heading(fmt.Sprintf("Created %s %s/%s. It continues if this command exits.",
 		job.kind, job.object.GetNamespace(), job.object.GetName()))
+	var err error
 	if job.wait {
 		err = a.followJob(ctx, s, job, a.printer)
 	}
+
 	job.printResult(a.printer)
-	if a.output == "" {
+	if a.output == defaultFormat {
 		return err
 	}
+
 	job.object.SetManagedFields(nil)
 	job.object.GetObjectKind().SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(job.kind))
-	return cmp.Or(err, a.encode(job.object))
+	encodeErr := a.encode(job.object)
+	return cmp.Or(err, encodeErr)
 }
 
 func (j *backupJob) printResult(p *view.Printer) {
@@ -285,8 +338,8 @@ func (j *backupJob) printResult(p *view.Printer) {
 		}
 	}
 	if j.status.Phase == v1alpha1.PhaseCompleted || j.status.Phase == v1alpha1.PhasePartial {
-		if pruned := meta.FindStatusCondition(j.status.Conditions, v1alpha1.ConditionPruned); pruned != nil &&
-			pruned.Status == metav1.ConditionFalse {
+		pruned := meta.FindStatusCondition(j.status.Conditions, v1alpha1.ConditionPruned)
+		if pruned != nil && pruned.Status == metav1.ConditionFalse {
 			p.Field(view.Yellow, "Warning", pruned.Message)
 		}
 		p.Line("")
@@ -304,6 +357,7 @@ func (a *app) followJob(ctx context.Context, s *kube.Session, job backupJob, p *
 		if err := s.Get(ctx, client.ObjectKeyFromObject(job.object), job.object); err != nil {
 			return false, a.tolerate(err, &outage)
 		}
+
 		switch {
 		case job.status.Phase == v1alpha1.PhaseCompleted:
 			return true, nil
@@ -337,16 +391,20 @@ func (j *backupJob) stalled(ctx context.Context) error {
 func (a *app) acknowledge(
 	ctx context.Context, s *kube.Session, restore *v1alpha1.HoldfastRestore, overwrite, accept []string,
 ) (bool, error) {
-	token, conflicts := restore.Status.OverwriteToken, restore.Status.Conflicts
+	token := restore.Status.OverwriteToken
+	conflicts := restore.Status.Conflicts
 	if backups.Ready(&restore.Status.OperationStatus).Reason != v1alpha1.ReasonWouldOverwrite || token == "" {
 		return false, nil
 	}
-	if (consent.Consent{On: restore, Key: v1alpha1.AnnotationAcceptOverwrite, Token: token}).Given() {
+
+	asked := consent.Consent{On: restore, Key: v1alpha1.AnnotationAcceptOverwrite, Token: token}
+	if asked.Given() {
 		return true, nil // the controller has yet to see it
 	}
+
 	effects := lists.Filter(conflicts, func(item v1alpha1.Item) bool { return item.Effect != "" })
 	conflicts = lists.Filter(conflicts, func(item v1alpha1.Item) bool { return item.Effect == "" })
-	answer, flags := "accept", []string{}
+	answer := "accept"
 	if len(conflicts) > 0 {
 		answer = "overwrite"
 		a.printer.Heading("DATA LOSS: restoring " + restore.Status.Run + " overwrites the following")
@@ -356,25 +414,33 @@ func (a *app) acknowledge(
 			"backup replace those with the same keys, and other objects stay.")
 		backups.PrintUncounted(a.printer, conflicts)
 	}
+
 	backups.PrintProblems(a.printer, "Effect", effects)
 	if restore.Status.Job.Interruptions > 0 {
 		a.printer.Field(view.Yellow, "Warning", "The restore has begun. Cancelling it leaves other targets as they are now.")
 	}
+
+	var missingFlags []string
 	if others := backups.Unaccepted(conflicts, overwrite); len(others) > 0 {
-		flags = append(flags, "--overwrite for each of: "+msgfmt.Names(others))
+		missingFlags = append(missingFlags, "--overwrite for each of: "+msgfmt.Names(others))
 	}
 	if others := backups.Unaccepted(effects, accept); len(others) > 0 {
-		flags = append(flags, "--accept for each of: "+msgfmt.Names(others))
+		missingFlags = append(missingFlags, "--accept for each of: "+msgfmt.Names(others))
 	}
-	if len(flags) > 0 && !a.confirm(answer) {
+
+	confirmed := len(missingFlags) == 0
+	if !confirmed {
+		confirmed = a.confirm(answer)
+	}
+	if !confirmed {
 		a.withdraw(ctx, s, restore)
 		return false, fmt.Errorf("%w: not confirmed, so the restore was cancelled; in a script, add %s", operate.ErrRefused,
-			msgfmt.Clauses(flags))
+			msgfmt.Clauses(missingFlags))
 	}
 	return true, annotate(ctx, s, restore, v1alpha1.AnnotationAcceptOverwrite, token)
 }
 
-// annotate sets an annotation on this incarnation of an object.
+// annotate sets an annotation. The patch has the UID, so that it fails if the object was recreated.
 func annotate(ctx context.Context, s *kube.Session, object client.Object, key, value string) error {
 	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`, object.GetUID(), key, value)
 	return s.Patch(ctx, object, client.RawPatch(types.MergePatchType, patch))

@@ -64,6 +64,7 @@ func Run(ctx context.Context, args []string, streams genericiooptions.IOStreams)
 	if err == nil {
 		return a.exitCode
 	}
+
 	fmt.Fprintln(streams.ErrOut, "error:", view.Printable(explain(err)))
 	if errors.Is(err, operate.ErrRefused) {
 		return ExitNo
@@ -71,10 +72,12 @@ func Run(ctx context.Context, args []string, streams genericiooptions.IOStreams)
 	return cmp.Or(a.exitCode, ExitError)
 }
 
+// explain returns the error's text, with advice for a missing CRD or an unreachable API server.
 func explain(err error) string {
 	if missing, ok := errors.AsType[*meta.NoKindMatchError](err); ok {
+		kind := strings.Join(append([]string{missing.GroupKind.String()}, missing.SearchedVersions...), " ")
 		return fmt.Sprintf("the CRD for %s is not installed: check the kind and the context, or install its operator",
-			strings.Join(append([]string{missing.GroupKind.String()}, missing.SearchedVersions...), " "))
+			kind)
 	}
 	if network, ok := errors.AsType[*net.OpError](err); ok && strings.Contains(err.Error(), "server groups") {
 		return "cannot reach the Kubernetes API server: " + network.Error() + "; check KUBECONFIG and the context"
@@ -84,22 +87,28 @@ func explain(err error) string {
 
 func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
-		Use: "kubectl-holdfast", Short: "Inspect and operate Garage, NATS and Rook Ceph clusters",
-		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl holdfast"},
-		SilenceErrors: true, SilenceUsage: true,
+		Use:               "kubectl-holdfast",
+		Short:             "Inspect and operate Garage, NATS and Rook Ceph clusters",
+		Annotations:       map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl holdfast"},
+		SilenceErrors:     true,
+		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true}, // kubectl's completion calls the plugin
 	}
+
 	flags := root.PersistentFlags()
 	a.kubeFlags.AddFlags(flags)
 	flags.VisitAll(func(flag *pflag.Flag) { // kubectl options lists the others
 		flag.Hidden = !slices.Contains([]string{"namespace", "context", "kubeconfig"}, flag.Name)
 	})
+
 	flags.StringVar(&a.operatorNamespace, "operator-namespace", "", "Namespace of the operators (default: search all)")
 	flags.StringVar((*string)(&a.ownerID), "owner-id", string(owner.DefaultID),
 		"The operators' owner ID, if you may not read their Deployments")
+
 	root.SetUsageTemplate(root.UsageTemplate() + "\nThe connection flags of \"kubectl options\" also apply.\n")
 	root.SetFlagErrorFunc(usageError)
 	_ = root.RegisterFlagCompletionFunc("namespace", a.complete(namesOf(corev1.SchemeGroupVersion.WithKind("Namespace"))))
+
 	root.AddGroup(&cobra.Group{ID: "inspect", Title: "Read-only Commands:"},
 		&cobra.Group{ID: "operate", Title: "Operations:"})
 	root.AddCommand(a.statusCommand(), a.planCommand(), a.checkNodeCommand(), a.exportCommand(), a.reportCommand(),
@@ -127,34 +136,40 @@ type runFunc func(ctx context.Context, s *kube.Session, args []string) error
 func (a *app) connected(run runFunc) func(*cobra.Command, []string) error {
 	return func(command *cobra.Command, args []string) error {
 		config, err := a.kubeFlags.ToRESTConfig()
-		namespace, _, namespaceErr := a.kubeFlags.ToRawKubeConfigLoader().Namespace()
-		if err := cmp.Or(err, namespaceErr); err != nil {
+		if err != nil {
+			return err
+		}
+
+		namespace, _, err := a.kubeFlags.ToRawKubeConfigLoader().Namespace()
+		if err != nil {
 			return err
 		}
 		if a.allNamespaces {
 			namespace = metav1.NamespaceAll
 		}
+
 		config.WarningHandler = rest.NewWarningWriter(a.ErrOut, rest.WarningWriterOptions{Deduplicate: true})
 		s, err := kube.New(config, namespace)
 		if err != nil {
 			return err
 		}
 		defer s.Close()
-		s.OperatorNamespace, s.FallbackOwnerID = a.operatorNamespace, a.ownerID
+		s.OperatorNamespace = a.operatorNamespace
+		s.FallbackOwnerID = a.ownerID
 		return run(command.Context(), s, args)
 	}
 }
 
 func (a *app) warn(message string) { fmt.Fprintln(a.ErrOut, "Warning:", view.Printable(message)) }
 
-// answer sets the exit code. A definite no takes precedence.
-func (a *app) answer(no, unknown bool) {
-	if no {
-		a.exitCode = ExitNo
-	} else if unknown {
-		a.exitCode = cmp.Or(a.exitCode, ExitUnknown)
-	}
-}
+// answerNo sets the exit code to ExitNo.
+func (a *app) answerNo() { a.exitCode = ExitNo }
+
+// answerUnknown sets the exit code to ExitUnknown, unless the command already has an exit code.
+func (a *app) answerUnknown() { a.exitCode = cmp.Or(a.exitCode, ExitUnknown) }
+
+// optionalArg returns the first argument that is not empty, or "" if there is none.
+func optionalArg(args []string) string { return cmp.Or(args...) }
 
 // contextFlags returns the flags that make a suggested command address the same Kubernetes cluster as this one.
 func (a *app) contextFlags() (flags []string) {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -15,18 +14,25 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
+// completionTimeout bounds each request for which the user's shell waits.
+const completionTimeout = "5s"
+
 // A completer returns the candidates for the next argument. It returns none on error.
 type completer func(ctx context.Context, s *kube.Session, args []string) []string
 
+// complete adapts a completer for cobra. It offers the candidates that have the prefix and are not arguments yet.
 func (a *app) complete(candidates completer) cobra.CompletionFunc {
-	return func(command *cobra.Command, args []string, prefix string) (found []string, _ cobra.ShellCompDirective) {
-		*a.kubeFlags.Timeout = "5s"
-		_ = a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
+	return func(command *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		*a.kubeFlags.Timeout = completionTimeout
+
+		var found []string
+		search := a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
 			found = slices.DeleteFunc(candidates(ctx, s, args), func(name string) bool {
 				return !strings.HasPrefix(name, prefix) || slices.Contains(args, name)
 			})
 			return nil
-		})(command, args)
+		})
+		_ = search(command, args) // without a connection, there are no candidates
 		return found, cobra.ShellCompDirectiveNoFileComp
 	}
 }
@@ -58,7 +64,7 @@ func clusterNames(ctx context.Context, s *kube.Session, args []string) []string 
 
 // memberNames completes the members of the cluster in the first argument, or of all clusters.
 func memberNames(ctx context.Context, s *kube.Session, args []string) (names []string) {
-	found, _ := status.Read(ctx, s, cmp.Or(args...))
+	found, _ := status.Read(ctx, s, optionalArg(args))
 	for _, cluster := range found.Clusters {
 		for _, member := range cluster.Members {
 			names = append(names, member.Name)

@@ -27,8 +27,10 @@ func (a *app) copyCommand() *cobra.Command {
 		dryRun          bool
 	)
 	command := &cobra.Command{
-		Use: "copy -f FILE", GroupID: "operate", Args: cobra.NoArgs,
-		Short: "Copy a bucket from another S3 service into a GarageBucket",
+		Use:     "copy -f FILE",
+		GroupID: "operate",
+		Args:    cobra.NoArgs,
+		Short:   "Copy a bucket from another S3 service into a GarageBucket",
 		Long: `Run the HoldfastCopy in a manifest under a new name, and follow it. Each run transfers only what has changed,
 and asks before it overwrites or deletes objects. Exits with 2 unless both buckets are equal afterwards.`,
 		Example: "  kubectl holdfast copy -f uploads.yaml --dry-run\n  kubectl holdfast copy -f uploads.yaml",
@@ -37,19 +39,25 @@ and asks before it overwrites or deletes objects. Exits with 2 unless both bucke
 			if err != nil {
 				return err
 			}
+
 			object.Spec.DryRun = object.Spec.DryRun || dryRun
-			job.kind, job.object, job.status = v1alpha1.KindCopy, object, &object.Status.OperationStatus
+			job.kind = v1alpha1.KindCopy
+			job.object = object
+			job.status = &object.Status.OperationStatus
 			job.unblock = func(ctx context.Context) (bool, error) { return a.acknowledgeCopy(ctx, s, object, overwrite) }
 			err = a.submit(ctx, s, job)
 			if c := object.Status.Comparison; c.Result != "" {
 				a.printer.Field(view.Plain, c.Result, fmt.Sprintf("%d same, %d missing, %d changed, %d only in Garage, "+
 					"%d unreadable", c.Same, c.Missing, c.Changed, c.Extra, c.Unreadable))
 				a.printer.Field(view.Yellow, "Not kept", c.NotKept)
-				a.answer(c.Result != "Equal", false)
+				if c.Result != "Equal" {
+					a.answerNo()
+				}
 			}
 			return err
 		}),
 	}
+
 	job.addFlags(command)
 	flags := command.Flags()
 	flags.StringVarP(&file, "filename", "f", "", "A HoldfastCopy manifest")
@@ -59,11 +67,16 @@ and asks before it overwrites or deletes objects. Exits with 2 unless both bucke
 	return a.withOutput(command)
 }
 
+// readCopy returns a new HoldfastCopy with the manifest's spec and labels, and a generated name.
 func (a *app) readCopy(file, namespace string) (*v1alpha1.HoldfastCopy, error) {
 	manifests, err := a.readManifests(resource.FilenameOptions{Filenames: []string{file}})
-	if err != nil || len(manifests) != 1 || manifests[0].GetKind() != v1alpha1.KindCopy {
-		return nil, cmp.Or(err, errors.New("the file must contain one "+v1alpha1.KindCopy))
+	if err != nil {
+		return nil, err
 	}
+	if len(manifests) != 1 || manifests[0].GetKind() != v1alpha1.KindCopy {
+		return nil, errors.New("the file must contain one " + v1alpha1.KindCopy)
+	}
+
 	var parsed v1alpha1.HoldfastCopy
 	err = runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(manifests[0].Object, &parsed, true)
 	return &v1alpha1.HoldfastCopy{Spec: parsed.Spec, ObjectMeta: metav1.ObjectMeta{
@@ -73,19 +86,26 @@ func (a *app) readCopy(file, namespace string) (*v1alpha1.HoldfastCopy, error) {
 	}}, err
 }
 
-// acknowledgeCopy is like acknowledge.
+// acknowledgeCopy obtains consent to overwrite objects in the bucket, or deletes the HoldfastCopy. It returns false
+// if the copy is blocked by something else.
 func (a *app) acknowledgeCopy(
 	ctx context.Context, s *kube.Session, object *v1alpha1.HoldfastCopy, overwrite string,
 ) (bool, error) {
 	asked := consent.Consent{On: object, Key: v1alpha1.AnnotationAcceptOverwrite, Token: object.Status.OverwriteToken}
 	if wait.Reason(object.Status.Waits) != v1alpha1.ReasonWouldOverwrite {
 		return false, nil
-	} else if asked.Given() {
+	}
+	if asked.Given() {
 		return true, nil
 	}
+
 	a.printer.Heading("DATA LOSS in GarageBucket " + object.Spec.BucketName)
 	backups.PrintProblems(a.printer, "Effect", object.Status.Conflicts)
-	if overwrite != object.Spec.BucketName && !a.confirm("overwrite") {
+	confirmed := overwrite == object.Spec.BucketName
+	if !confirmed {
+		confirmed = a.confirm("overwrite")
+	}
+	if !confirmed {
 		a.withdraw(ctx, s, object)
 		return false, fmt.Errorf("%w: not confirmed, so the copy was cancelled; in a script, add --overwrite %s",
 			operate.ErrRefused, object.Spec.BucketName)

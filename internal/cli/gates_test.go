@@ -99,7 +99,8 @@ func objectsWith(g gomega.Gomega, kind string, waits common.Waits) []client.Obje
 			rookapi.DeploymentName(1), rookapi.LabelOSD, rookapi.AnnotationWaits, encodedWaits)),
 	)).To(gomega.Succeed())
 	i := slices.IndexFunc(kinds, func(k schema.GroupVersionKind) bool { return k.Kind == kind })
-	if object.SetGroupVersionKind(kinds[i]); kinds[i] == rookapi.ClusterKind {
+	object.SetGroupVersionKind(kinds[i])
+	if kinds[i] == rookapi.ClusterKind {
 		return []client.Object{object, osd}
 	}
 	return []client.Object{object}

@@ -22,9 +22,18 @@ import (
 func (a *app) importCommand() *cobra.Command {
 	var files resource.FilenameOptions
 	var options nack.Options
+	fromCluster := a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
+		objects, err := listNACK(ctx, s)
+		if err != nil {
+			return err
+		}
+		return a.importNACK(objects, options)
+	})
+
 	command := &cobra.Command{
-		Use: "import nack [-f FILE]", GroupID: "inspect",
-		Short: "Convert NACK's objects to manifests that adopt their streams",
+		Use:     "import nack [-f FILE]",
+		GroupID: "inspect",
+		Short:   "Convert NACK's objects to manifests that adopt their streams",
 		Long: `Print manifests for NACK's Streams, Consumers, KeyValues, ObjectStores and Accounts, from files or from the
 cluster. Applying them adopts the existing objects with the same settings. Nothing is changed, and no Secret is read.
 
@@ -33,17 +42,13 @@ NACK deletes a stream when you delete its object. Follow the handover order in d
 Exits with 2 if an object or a field was not converted. Standard error lists each one.`,
 		Example: `  kubectl holdfast import nack -A --nats-url nats://nats.nats.svc:4222 > holdfast.yaml
   helm template orders ./chart | kubectl holdfast import nack -f -`,
-		ValidArgs: []string{"nack"}, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
+		ValidArgs: []string{"nack"},
+		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		RunE: func(command *cobra.Command, args []string) error {
 			if len(files.Filenames) == 0 {
-				return a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
-					objects, err := listNACK(ctx, s)
-					if err != nil {
-						return err
-					}
-					return a.importNACK(objects, options)
-				})(command, args)
+				return fromCluster(command, args)
 			}
+
 			objects, err := a.readManifests(files)
 			if err != nil {
 				return withoutContents(err)
@@ -54,6 +59,7 @@ Exits with 2 if an object or a field was not converted. Standard error lists eac
 			return a.importNACK(objects, options)
 		},
 	}
+
 	flags := command.Flags()
 	flags.StringSliceVarP(&files.Filenames, "filename", "f", nil, "File, directory or URL, or - for standard input")
 	flags.BoolVarP(&files.Recursive, "recursive", "R", false, "Read the directories in -f recursively")
@@ -69,29 +75,35 @@ func (a *app) importNACK(objects []*unstructured.Unstructured, options nack.Opti
 	if err != nil {
 		return err
 	}
+
 	for _, warning := range result.Warnings {
 		a.warn(warning)
 	}
 	for _, omitted := range result.Omitted {
 		fmt.Fprintln(a.ErrOut, "Not converted:", view.Printable(omitted))
 	}
-	a.answer(len(result.Omitted) > 0, false)
+	if len(result.Omitted) > 0 {
+		a.answerNo()
+	}
 	return a.printManifests(result.Manifests)
 }
 
 // listNACK reads NACK's objects. Its earlier releases have fewer kinds.
-func listNACK(ctx context.Context, s *kube.Session) (objects []*unstructured.Unstructured, _ error) {
+func listNACK(ctx context.Context, s *kube.Session) ([]*unstructured.Unstructured, error) {
+	var objects []*unstructured.Unstructured
 	for _, kind := range nack.Kinds {
 		found, err := kube.List(ctx, s, nack.GroupVersion.WithKind(kind), client.InNamespace(s.Namespace))
 		if meta.IsNoMatchError(err) {
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 		for i := range found {
 			objects = append(objects, &found[i])
 		}
 	}
+
 	if len(objects) == 0 {
 		return nil, errors.New("found no objects of NACK: check the context and the namespace, or use -A or -f")
 	}

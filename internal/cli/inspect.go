@@ -25,8 +25,10 @@ import (
 
 func (a *app) checkNodeCommand() *cobra.Command {
 	return a.withOutput(&cobra.Command{
-		Use: "check-node NODE", GroupID: "inspect", Args: cobra.ExactArgs(1),
-		Short: "Check whether a Kubernetes Node can be powered off now",
+		Use:     "check-node NODE",
+		GroupID: "inspect",
+		Args:    cobra.ExactArgs(1),
+		Short:   "Check whether a Kubernetes Node can be powered off now",
 		Long: `Query every cluster with a Pod on the Node, in all namespaces, and name the data that would lose quorum or its
 only replica. Members that are down or behind do not count as replicas. The answer is also no while a
 PodDisruptionBudget refuses to evict one of the servers.
@@ -40,7 +42,12 @@ Exits with 0 for yes, 2 for no, and 3 if the answer is unknown.`,
 			if err != nil {
 				return err
 			}
-			a.answer(result.Verdict == nodecheck.Unsafe, result.Verdict != nodecheck.Safe)
+
+			if result.Verdict == nodecheck.Unsafe {
+				a.answerNo()
+			} else if result.Verdict != nodecheck.Safe {
+				a.answerUnknown()
+			}
 			return a.print(&result)
 		}),
 	})
@@ -49,22 +56,29 @@ Exits with 0 for yes, 2 for no, and 3 if the answer is unknown.`,
 func (a *app) auditCommand() *cobra.Command {
 	var skip []string
 	command := &cobra.Command{
-		Use: "audit [[TYPE/]CLUSTER]", GroupID: "inspect", Args: cobra.MaximumNArgs(1),
-		Short: "Check whether an installation is ready for production",
+		Use:     "audit [[TYPE/]CLUSTER]",
+		GroupID: "inspect",
+		Args:    cobra.MaximumNArgs(1),
+		Short:   "Check whether an installation is ready for production",
 		Long: `Check the NATS and Garage clusters and their operators against the production checklist, and print the fix for
 each finding. This lists the streams on the NATS servers, and tries to connect to each without credentials.
 
 Exits with 2 if a check fails, with 3 if one could not be made, and otherwise with 0, possibly with warnings.`,
 		Example: "  kubectl holdfast audit --all-namespaces --skip alerts -o json",
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
-			result, err := audit.Run(ctx, s, cmp.Or(args...), skip)
+			result, err := audit.Run(ctx, s, optionalArg(args), skip)
 			if err != nil {
 				return err
 			}
-			a.answer(result.Count(audit.Failed) > 0, result.Count(audit.Unknown) > 0)
+			if result.Count(audit.Failed) > 0 {
+				a.answerNo()
+			} else if result.Count(audit.Unknown) > 0 {
+				a.answerUnknown()
+			}
 			return a.print(result)
 		}),
 	}
+
 	command.Flags().BoolVarP(&a.allNamespaces, "all-namespaces", "A", false, "Include all namespaces")
 	command.Flags().StringSliceVar(&skip, "skip", nil, "Checks to leave out, such as those that another tool covers")
 	_ = command.RegisterFlagCompletionFunc("skip",
@@ -75,8 +89,10 @@ Exits with 2 if a check fails, with 3 if one could not be made, and otherwise wi
 func (a *app) exportCommand() *cobra.Command {
 	exporter := export.Exporter{Skip: func(what, why string) { a.warn("skipped " + what + ": " + why) }}
 	command := &cobra.Command{
-		Use: "export (natsconnection/NAME | garagecluster/NAME)", GroupID: "inspect", Args: cobra.ExactArgs(1),
-		Short: "Print manifests that adopt existing streams, consumers and buckets",
+		Use:     "export (natsconnection/NAME | garagecluster/NAME)",
+		GroupID: "inspect",
+		Args:    cobra.ExactArgs(1),
+		Short:   "Print manifests that adopt existing streams, consumers and buckets",
 		Long: `Print manifests for the streams, durable consumers, key-value buckets and object stores in the account of a
 NatsConnection, or for the buckets of a GarageCluster. Applying them adopts the objects with their current settings.
 Deleting them keeps the data. With --all, an existing JetStream resource is printed as it is, including its policies.`,
@@ -84,9 +100,11 @@ Deleting them keeps the data. With --all, an existing JetStream resource is prin
   kubectl holdfast export garagecluster/garage | kubectl apply -f -`,
 		ValidArgsFunction: a.complete(namesOf(
 			natsv1beta1.GroupVersion.WithKind("NatsConnection"), v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster))),
-		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) (err error) {
+		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
 			exporter.Session = s
-			switch kind, name := status.SplitRef(args[0]); kind {
+			kind, name := status.SplitRef(args[0])
+			var err error
+			switch kind {
 			case "natsconnection":
 				err = exporter.JetStream(ctx, name)
 			case "garagecluster":
@@ -103,6 +121,7 @@ Deleting them keeps the data. With --all, an existing JetStream resource is prin
 			return a.printManifests(exporter.Manifests)
 		}),
 	}
+
 	command.Flags().BoolVar(&exporter.All, "all", false, "Include objects that a resource already manages")
 	return a.withOutput(command)
 }
@@ -110,8 +129,10 @@ Deleting them keeps the data. With --all, an existing JetStream resource is prin
 func (a *app) reportCommand() *cobra.Command {
 	var serverLogs bool
 	command := &cobra.Command{
-		Use: "report [FILE]", GroupID: "inspect", Args: cobra.MaximumNArgs(1),
-		Short: "Write a support bundle without secrets",
+		Use:     "report [FILE]",
+		GroupID: "inspect",
+		Args:    cobra.MaximumNArgs(1),
+		Short:   "Write a support bundle without secrets",
 		Long: `Write a ZIP archive with the status, the Holdfast resources, their workloads and events, and the operators'
 logs. Secrets and ConfigMaps are never read. Environment values, container arguments, inline configuration and
 credentials are redacted. FILE defaults to holdfast-report-TIME.zip, and must not exist.`,
@@ -121,12 +142,17 @@ credentials are redacted. FILE defaults to holdfast-report-TIME.zip, and must no
 			if err != nil {
 				return err
 			}
-			name := cmp.Or(cmp.Or(args...), "holdfast-report-"+time.Now().UTC().Format("20060102-150405")+".zip")
+
+			defaultName := "holdfast-report-" + time.Now().UTC().Format("20060102-150405") + ".zip"
+			name := cmp.Or(optionalArg(args), defaultName)
 			file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 			if err != nil {
 				return err
 			}
-			if err := cmp.Or(bundle.WriteZip(file), file.Close()); err != nil {
+
+			writeErr := bundle.WriteZip(file)
+			closeErr := file.Close()
+			if err := cmp.Or(writeErr, closeErr); err != nil {
 				return err
 			}
 			if len(bundle.Problems) > 0 {
@@ -136,6 +162,7 @@ credentials are redacted. FILE defaults to holdfast-report-TIME.zip, and must no
 			return nil
 		}),
 	}
+
 	command.Flags().BoolVarP(&a.allNamespaces, "all-namespaces", "A", false, "Include all namespaces")
 	command.Flags().BoolVar(&serverLogs, "server-logs", false,
 		"Include the logs of servers and sidecars, which can contain application data")
@@ -161,8 +188,11 @@ func (a *app) versionCommand() *cobra.Command {
 		found.Operators, err = s.Operators(ctx)
 		return err
 	})
+
 	return a.withOutput(&cobra.Command{
-		Use: "version", Args: cobra.ExactArgs(0), Short: "Print the versions of the plugin and the operators",
+		Use:   "version",
+		Args:  cobra.ExactArgs(0),
+		Short: "Print the versions of the plugin and the operators",
 		RunE: func(command *cobra.Command, args []string) error {
 			if err := readOperators(command, args); err != nil {
 				a.warn(explain(err))

@@ -23,7 +23,8 @@ import (
 
 func (a *app) restartCommand() *cobra.Command {
 	return a.operation(&cobra.Command{
-		Use: "restart [TYPE/]CLUSTER [MEMBER...]", Args: cobra.MinimumNArgs(1),
+		Use:   "restart [TYPE/]CLUSTER [MEMBER...]",
+		Args:  cobra.MinimumNArgs(1),
 		Short: "Restart a Garage or NATS cluster, one member at a time",
 		Long: `Request a rolling restart of a Garage or NATS cluster, or of some of its members, and follow it. The operator
 restarts a member only while the others are healthy.`,
@@ -38,7 +39,8 @@ restarts a member only while the others are healthy.`,
 func (a *app) drainCommand() *cobra.Command {
 	var options operate.Options
 	command := a.operation(&cobra.Command{
-		Use: "drain GARAGENODE", Args: cobra.ExactArgs(1),
+		Use:   "drain GARAGENODE",
+		Args:  cobra.ExactArgs(1),
 		Short: "Move all data off a Garage node",
 		Long: `Check that a Garage node can be drained, request the drain, and follow it until the data is verified to be on
 the other nodes. You can then delete the GarageNode. For a Kubernetes Node, use check-node and kubectl drain.`,
@@ -48,6 +50,7 @@ the other nodes. You can then delete the GarageNode. For a Kubernetes Node, use 
 	}, func(ctx context.Context, s *kube.Session, args []string) (*operate.Request, error) {
 		return operate.Drain(ctx, s, args[0], options)
 	})
+
 	command.Flags().BoolVar(&options.Cancel, "cancel", false, "Cancel the drain and restore the node's role")
 	return command
 }
@@ -55,7 +58,8 @@ the other nodes. You can then delete the GarageNode. For a Kubernetes Node, use 
 func (a *app) replaceCommand() *cobra.Command {
 	var options operate.Options
 	command := a.operation(&cobra.Command{
-		Use: "replace [CLUSTER/]MEMBER", Args: cobra.ExactArgs(1),
+		Use:   "replace [CLUSTER/]MEMBER",
+		Args:  cobra.ExactArgs(1),
 		Short: "Replace the storage of a NATS server, Garage node or Ceph OSD",
 		Long: `Move a member's data away, replace its storage, and follow the progress. For an OSD, the command returns when
 you can swap the disk. A NATS server or Garage node that is down needs --lost. An OSD whose data has nowhere to go, as
@@ -67,6 +71,7 @@ with three replicas on three disks, needs --degraded.`,
 	}, func(ctx context.Context, s *kube.Session, args []string) (*operate.Request, error) {
 		return operate.Replace(ctx, s, args[0], options)
 	})
+
 	command.Flags().BoolVar(&options.Cancel, "cancel", false, "Withdraw the request, if that is still possible")
 	command.Flags().BoolVar(&options.Lost, "lost", false, "Give up the data that exists only on this member")
 	command.Flags().BoolVar(&options.Degraded, "degraded", false,
@@ -89,6 +94,7 @@ its volume and its other data. The damaged files are set aside until the result 
 	}, func(ctx context.Context, s *kube.Session, args []string) (*operate.Request, error) {
 		return operate.Repair(ctx, s, args[0], options)
 	})
+
 	command.Flags().BoolVar(&options.Cancel, "cancel", false, "Cancel the repair")
 	command.Flags().StringSliceVar(&options.Keep, "keep", nil,
 		"If the status asks for a choice, the NATS server whose replicas are kept, or ID:SERVER for one stream")
@@ -106,11 +112,13 @@ func (a *app) operation(
 		"With --yes, the name that the prompt would ask for if the operation discards data")
 	follow := flags.Bool("wait", true, "Follow the operation until it ends")
 	timeout := flags.Duration("timeout", 0, "Stop following after this time and exit with 3; the operation continues")
+
 	command.GroupID = "operate"
 	command.RunE = a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
-		if a.output != "" {
+		if a.output != defaultFormat {
 			a.printer = view.New(a.ErrOut) // standard output gets only the final status
 		}
+
 		request, err := a.obtainConsent(*yes, *acceptLoss, func() (*operate.Request, preview.Steps, error) {
 			request, err := build(ctx, s, args)
 			if err != nil {
@@ -121,6 +129,7 @@ func (a *app) operation(
 		if err != nil {
 			return err
 		}
+
 		if err := request.Submit(ctx, s); err != nil {
 			return err
 		}
@@ -128,11 +137,12 @@ func (a *app) operation(
 		if *follow {
 			err = a.follow(ctx, s, request, *timeout)
 		}
-		if err != nil || a.output == "" {
+		if err != nil || a.output == defaultFormat {
 			return err
 		}
 		final, err := a.readStatus(ctx, s, request.Cluster.Ref())
-		return cmp.Or(err, a.encode(final))
+		encodeErr := a.encode(final)
+		return cmp.Or(err, encodeErr)
 	})
 	return a.withOutput(command)
 }
@@ -142,6 +152,7 @@ func (a *app) predict(ctx context.Context, s *kube.Session, request *operate.Req
 	if request.Preview == nil {
 		return nil
 	}
+
 	planner := plan.Planner{Session: s, Warn: a.warn}
 	steps, err := planner.Preview(ctx, request.Preview)
 	if err == nil && request.Overtakes && steps.Has(preview.Blocked) {
@@ -151,6 +162,7 @@ func (a *app) predict(ctx context.Context, s *kube.Session, request *operate.Req
 		a.warn("cannot check the request in advance, but the operator will: " + err.Error())
 		return nil
 	}
+
 	request.AddLoss(steps.Loss())
 	return steps
 }
@@ -165,8 +177,10 @@ func (a *app) obtainConsent(
 	if err != nil {
 		return nil, err
 	}
+
 	a.describe(request, steps)
-	expected, unaccepted := request.Expected(), len(request.Loss) > 0 && !request.AcceptsLoss
+	expected := request.Expected()
+	unaccepted := len(request.Loss) > 0 && !request.AcceptsLoss
 	switch {
 	case steps.Has(preview.Blocked):
 		return nil, errBlocked
@@ -175,10 +189,13 @@ func (a *app) obtainConsent(
 			"--accept-loss %s", operate.ErrRefused, expected)
 	case yes:
 		return request, nil
-	case !a.confirm(expected):
+	}
+
+	if !a.confirm(expected) {
 		a.exitCode = ExitNo
 		return nil, errors.New("not confirmed, so nothing was changed; in a script, use --yes")
 	}
+
 	// The answer covers only what the prompt showed. A member can fail, or gain data, while the user decides.
 	now, steps, err := build()
 	if err != nil {
@@ -196,38 +213,44 @@ func (a *app) obtainConsent(
 
 // describe prints the consequences of a request. The loss comes last, directly above the prompt.
 func (a *app) describe(request *operate.Request, steps preview.Steps) {
-	c, p := request.Cluster, a.printer
+	c := request.Cluster
+	p := a.printer
 	p.Heading(fmt.Sprintf("%s in %s %s/%s", request.Title, c.Kind, c.Namespace, c.Name))
 	p.Field(view.Plain, string(c.Health), c.Summary)
 	for _, warning := range c.Warnings {
 		p.Field(view.Yellow, "Warning", warning)
 	}
+
 	p.Field(view.Plain, "Effect", request.Effect)
 	p.Field(view.Red, "Warning", request.Danger)
 	plan.PrintSteps(p, steps)
 	if len(request.Loss) > 0 {
 		p.Heading("DATA LOSS: this operation discards the following")
 	}
+
 	for _, phrase := range request.Loss.Phrases() {
 		p.Field(view.Red, "Lost", phrase)
 	}
 }
 
+// confirm prompts the user, and reports whether they typed the expected text.
 func (a *app) confirm(expected string) bool {
 	switch expected {
-	case "":
+	case operate.NoConfirmation:
 		return true
 	case operate.Yes:
 		fmt.Fprint(a.ErrOut, "\nContinue? [y/N] ")
 	default:
 		fmt.Fprintf(a.ErrOut, "\nType %s to continue: ", expected)
 	}
+
 	line, err := bufio.NewReader(a.In).ReadString('\n')
 	if err != nil {
 		fmt.Fprintln(a.ErrOut)
 	}
+
 	reply := strings.ToLower(strings.TrimSpace(line))
-	return reply == expected || expected == operate.Yes && reply == "y"
+	return reply == expected || (expected == operate.Yes && reply == "y")
 }
 
 // follow prints the cluster's operations whenever they change, until the request is done.
@@ -240,19 +263,26 @@ func (a *app) follow(ctx context.Context, s *kube.Session, request *operate.Requ
 			a.exitCode = ExitUnknown
 			return false, fmt.Errorf("the operation has not ended after %s, and continues", timeout)
 		}
+
 		cluster, err := status.One(ctx, s, request.Cluster.Ref())
 		if err != nil {
 			return false, a.tolerate(err, &last)
 		}
-		(&status.Report{Clusters: []status.Cluster{*cluster}}).AddFlags(a.contextFlags()...)
+		report := status.Report{Clusters: []status.Cluster{*cluster}}
+		report.AddFlags(a.contextFlags()...)
+
 		done, err := request.Done(cluster)
 		progress.Print(a.printer, cluster, time.Now())
 		if done {
 			a.printer.Field(view.Green, "Done", request.Outcome)
+			cluster.PrintNext(a.printer)
+			return true, err
 		}
-		if done || last.changed(cluster.Next) && cluster.Blocked() {
+
+		hasNewAdvice := last.changed(cluster.Next)
+		if hasNewAdvice && cluster.Blocked() {
 			cluster.PrintNext(a.printer)
 		}
-		return done, err
+		return false, err
 	})
 }

@@ -14,8 +14,11 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 )
 
-// outputFormat is the value of --output. It is empty for the command's default.
+// outputFormat is the value of --output.
 type outputFormat string
+
+// defaultFormat means that --output is not set. Most commands then print text for people.
+const defaultFormat outputFormat = ""
 
 var outputFormats = []string{"json", "yaml"}
 
@@ -43,7 +46,7 @@ func (a *app) withOutput(command *cobra.Command) *cobra.Command {
 
 // print writes a result in the selected format.
 func (a *app) print(result interface{ Print(p *view.Printer) }) error {
-	if a.output != "" {
+	if a.output != defaultFormat {
 		return a.encode(result)
 	}
 	result.Print(a.printer)
@@ -51,12 +54,14 @@ func (a *app) print(result interface{ Print(p *view.Printer) }) error {
 }
 
 // printManifests writes YAML documents, or one JSON List.
-func (a *app) printManifests(manifests []export.Manifest) (err error) {
+func (a *app) printManifests(manifests []export.Manifest) error {
 	if a.output == "json" {
 		return a.encode(map[string]any{"apiVersion": "v1", "kind": "List", "items": manifests})
 	}
+	var err error
 	for _, manifest := range manifests {
-		err = cmp.Or(err, a.encode(manifest))
+		encodeErr := a.encode(manifest)
+		err = cmp.Or(err, encodeErr)
 	}
 	return err
 }
@@ -69,9 +74,12 @@ func (a *app) encode(value any) error {
 		encoder.SetEscapeHTML(false)
 		return encoder.Encode(value)
 	}
+
 	text, err := yaml.Marshal(value)
-	if err == nil {
-		_, err = fmt.Fprintf(a.Out, "---\n%s", text)
+	if err != nil {
+		return err
 	}
+
+	_, err = fmt.Fprintf(a.Out, "---\n%s", text)
 	return err
 }

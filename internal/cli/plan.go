@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +19,9 @@ func (a *app) planCommand() *cobra.Command {
 	var degraded bool
 	planner := plan.Planner{Warn: a.warn}
 	command := &cobra.Command{
-		Use: "plan (-f FILE | -k DIRECTORY | OSD)", GroupID: "inspect",
-		Short: "Predict what applying a manifest or replacing an OSD would do",
+		Use:     "plan (-f FILE | -k DIRECTORY | OSD)",
+		GroupID: "inspect",
+		Short:   "Predict what applying a manifest or replacing an OSD would do",
 		Long: `Predict what the operators would do if you applied the manifests: nothing, reload, restart, drain, or refuse.
 The API server validates each object in a dry run, and the operators' own code decides on the live state.
 For a Ceph OSD, predict its replacement, which needs the Rook toolbox. Nothing is changed.
@@ -44,13 +44,19 @@ blocked, and with 3 if its effect is unknown.`,
 			if err != nil {
 				return err
 			}
-			a.answer(result.Has(preview.Rejected, preview.Blocked), result.Has(preview.Unknown))
-			if result.Has(preview.Discard) {
+
+			switch {
+			case result.Has(preview.Discard):
 				a.exitCode = ExitLoss
+			case result.Has(preview.Rejected, preview.Blocked):
+				a.answerNo()
+			case result.Has(preview.Unknown):
+				a.answerUnknown()
 			}
 			return a.print(&result)
 		}),
 	}
+
 	flags := command.Flags()
 	flags.StringSliceVarP(&files.Filenames, "filename", "f", nil, "File, directory or URL, or - for standard input")
 	flags.StringVarP(&files.Kustomize, "kustomize", "k", "", "Kustomization directory")
@@ -59,9 +65,12 @@ blocked, and with 3 if its effect is unknown.`,
 	flags.StringVar(&planner.FieldManager, "field-manager", "kubectl", "Field manager for --server-side")
 	flags.BoolVar(&planner.ForceConflicts, "force-conflicts", false, "With --server-side, override other field managers")
 	flags.BoolVar(&degraded, "degraded", false, "For an OSD, predict a degraded replacement")
+
 	command.Args = func(_ *cobra.Command, osd []string) error {
 		hasFiles := len(files.Filenames) > 0 || files.Kustomize != ""
-		if len(osd) > 1 || hasFiles == (len(osd) > 0) || hasFiles && degraded {
+		onlyFiles := hasFiles && len(osd) == 0 && !degraded
+		onlyOSD := !hasFiles && len(osd) == 1
+		if !onlyFiles && !onlyOSD {
 			return errors.New("give either manifests or one OSD, and --degraded only with an OSD")
 		}
 		return nil
@@ -81,14 +90,20 @@ func (a *app) planManifests(
 
 func (a *app) readManifests(files resource.FilenameOptions) ([]*unstructured.Unstructured, error) {
 	infos, err := resource.NewLocalBuilder().Unstructured().FilenameParam(false, &files).Flatten().Do().Infos()
-	if err != nil || len(infos) == 0 {
-		return nil, cmp.Or(err, errors.New("the input contains no objects"))
+	if err != nil {
+		return nil, err
 	}
+	if len(infos) == 0 {
+		return nil, errors.New("the input contains no objects")
+	}
+
 	var manifests []*unstructured.Unstructured
 	for _, info := range infos {
-		if selected := *a.kubeFlags.Namespace; selected != "" && info.Namespace != "" && info.Namespace != selected {
+		selected := *a.kubeFlags.Namespace
+		if selected != "" && info.Namespace != "" && info.Namespace != selected {
 			return nil, fmt.Errorf("%s is in namespace %s, but --namespace is %s", info.Name, info.Namespace, selected)
 		}
+
 		manifest, isObject := info.Object.(*unstructured.Unstructured)
 		if !isObject {
 			return nil, fmt.Errorf("%s contains something other than manifests", info.Source)

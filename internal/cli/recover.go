@@ -28,11 +28,16 @@ applications are applied last. It needs permission to apply the manifests, and t
 
 If it is interrupted, run it again. Exits with 2 if anything is not restored.`,
 		Example: "  kubectl holdfast recover -k clusters/production",
-		RunE: a.connected(func(ctx context.Context, s *kube.Session, _ []string) (err error) {
-			if r.Manifests, err = a.readManifests(files); err != nil {
+		RunE: a.connected(func(ctx context.Context, s *kube.Session, _ []string) error {
+			manifests, err := a.readManifests(files)
+			if err != nil {
 				return err
 			}
-			r.Session, r.Printer, r.Confirm = s, a.printer, a.confirm
+
+			r.Manifests = manifests
+			r.Session = s
+			r.Printer = a.printer
+			r.Confirm = a.confirm
 			r.Follow = func(ctx context.Context, restore *v1alpha1.HoldfastRestore) error {
 				job := backupJob{kind: v1alpha1.KindRestore, object: restore, status: &restore.Status.OperationStatus}
 				job.unblock = func(ctx context.Context) (bool, error) { return a.acknowledge(ctx, s, restore, overwrite, accept) }
@@ -45,6 +50,7 @@ If it is interrupted, run it again. Exits with 2 if anything is not restored.`,
 			return r.Run(ctx)
 		}),
 	}
+
 	flags := command.Flags()
 	flags.StringSliceVarP(&files.Filenames, "filename", "f", nil, "File, directory or URL, or - for standard input")
 	flags.StringVarP(&files.Kustomize, "kustomize", "k", "", "Kustomization directory")

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,8 +19,10 @@ import (
 func (a *app) statusCommand() *cobra.Command {
 	var watch bool
 	command := &cobra.Command{
-		Use: "status [[TYPE/]CLUSTER]", GroupID: "inspect", Args: cobra.MaximumNArgs(1),
-		Short: "Show members, health, running operations and the next step",
+		Use:     "status [[TYPE/]CLUSTER]",
+		GroupID: "inspect",
+		Args:    cobra.MaximumNArgs(1),
+		Short:   "Show members, health, running operations and the next step",
 		Long: `Show each cluster's members and health, the running operation, what it waits for, and the next command to run.
 Also show the last verified backup. Without an argument, count the streams, buckets and other resources.
 With one, show those of the cluster that are not ready.
@@ -32,42 +33,59 @@ cannot be told yet: something is unhealthy but may still recover, its state is u
   kubectl holdfast status natscluster/demo --watch`,
 		ValidArgsFunction: a.complete(clusterNames),
 		RunE: a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
-			found, err := a.readStatus(ctx, s, cmp.Or(args...))
+			found, err := a.readStatus(ctx, s, optionalArg(args))
 			if err != nil {
 				return err
 			}
+
 			if len(found.Clusters)+len(found.Resources)+len(found.Schedules)+len(found.Transfers) == 0 {
 				fmt.Fprintf(a.ErrOut, "No Holdfast resources found in %s.\n", status.Scope(s.Namespace))
-				a.answer(false, !watch) // a mistyped namespace must not look healthy
+				if !watch {
+					a.answerUnknown() // a mistyped namespace must not look healthy
+				}
 			}
 			if watch {
-				return a.watchStatus(ctx, s, cmp.Or(args...))
+				return a.watchStatus(ctx, s, optionalArg(args))
 			}
 			return a.printStatus(&found)
 		}),
 	}
+
 	command.Flags().BoolVarP(&watch, "watch", "w", false, "Print the status again whenever it changes")
 	command.Flags().BoolVarP(&a.allNamespaces, "all-namespaces", "A", false, "Show all namespaces")
 	return a.withOutput(command)
 }
 
 func (a *app) printStatus(found *status.Report) error {
-	a.answer(found.NeedsUser(), found.IsInconclusive())
+	if found.NeedsUser() {
+		a.answerNo()
+	} else if found.IsInconclusive() {
+		a.answerUnknown()
+	}
 	return a.print(found)
 }
 
+// readStatus returns the report for the cluster that ref names, or for everything if ref is empty. After an error,
+// the report has what was read until then.
 func (a *app) readStatus(ctx context.Context, s *kube.Session, ref string) (status.Report, error) {
 	found, err := status.Read(ctx, s, ref)
-	if err == nil && ref == "" {
-		err = found.AddResources(ctx, s)
-	} else if err == nil {
-		err = found.AddProblems(ctx, s)
-	}
 	if err == nil {
-		err = found.AddBackups(ctx, s, ref == "")
+		err = addDetails(ctx, s, &found, ref == "")
 	}
 	found.AddFlags(a.contextFlags()...)
 	return found, err
+}
+
+// addDetails adds the resources and the backups: all of them, or those that concern the report's clusters.
+func addDetails(ctx context.Context, s *kube.Session, found *status.Report, all bool) error {
+	addResources := found.AddProblems
+	if all {
+		addResources = found.AddResources
+	}
+	if err := addResources(ctx, s); err != nil {
+		return err
+	}
+	return found.AddBackups(ctx, s, all)
 }
 
 func (a *app) watchStatus(ctx context.Context, s *kube.Session, ref string) error {
@@ -80,7 +98,8 @@ func (a *app) watchStatus(ctx context.Context, s *kube.Session, ref string) erro
 		if !last.changed(found) {
 			return false, nil
 		}
-		if a.output == "" {
+
+		if a.output == defaultFormat {
 			a.printer.Clear()
 			a.printer.Heading("Last change at " + time.Now().Format(time.TimeOnly))
 		}
@@ -90,20 +109,26 @@ func (a *app) watchStatus(ctx context.Context, s *kube.Session, ref string) erro
 
 // tolerate turns an outage of the API server into a warning, because an operation can take days.
 func (a *app) tolerate(err error, last *changeFilter) error {
-	_, isNetwork := errors.AsType[net.Error](err)
-	if !isNetwork && !apierrors.IsServiceUnavailable(err) && !apierrors.IsInternalError(err) &&
-		!apierrors.IsTimeout(err) && !apierrors.IsTooManyRequests(err) {
+	if !isOutage(err) {
 		return err
 	}
-	if last.changed("outage") && !wait.Interrupted(err) {
+	isNew := last.changed("outage")
+	if isNew && !wait.Interrupted(err) {
 		a.warn("retrying: " + err.Error())
 	}
 	return nil
 }
 
+func isOutage(err error) bool {
+	_, isNetwork := errors.AsType[net.Error](err)
+	return isNetwork || apierrors.IsServiceUnavailable(err) || apierrors.IsInternalError(err) ||
+		apierrors.IsTimeout(err) || apierrors.IsTooManyRequests(err)
+}
+
 // A changeFilter suppresses repeated output.
 type changeFilter struct{ last string }
 
+// changed records the value, and reports whether it differs from the previous one.
 func (f *changeFilter) changed(value any) bool {
 	encoded, _ := json.Marshal(value)
 	previous := f.last

@@ -21,12 +21,20 @@ const takeoverInterval = 500 * time.Millisecond
 
 func (a *app) takeoverCommand() *cobra.Command {
 	command := &cobra.Command{
-		Use: "takeover SOURCE", GroupID: "operate", Args: cobra.NoArgs,
-		Short: "Move a running Garage installation to Holdfast",
-		RunE:  func(command *cobra.Command, _ []string) error { return command.Help() },
+		Use:     "takeover SOURCE",
+		GroupID: "operate",
+		Args:    cobra.NoArgs,
+		Short:   "Move a running Garage installation to Holdfast",
+		RunE:    func(command *cobra.Command, _ []string) error { return command.Help() },
 	}
-	command.AddCommand(a.takeoverSource(&cobra.Command{
-		Use: "garage-operator", Args: cobra.NoArgs,
+	command.AddCommand(a.takeoverOperatorCommand(), a.takeoverHelmCommand())
+	return command
+}
+
+func (a *app) takeoverOperatorCommand() *cobra.Command {
+	return a.takeoverSource(&cobra.Command{
+		Use:   "garage-operator",
+		Args:  cobra.NoArgs,
 		Short: "Take over from garage-operator, in all namespaces",
 		Long: `Stop garage-operator, replace its CRDs in place, and hand its clusters, buckets and keys to Holdfast. Do not
 install Holdfast until the command asks for it. Until then, --rollback returns to garage-operator.`,
@@ -34,16 +42,16 @@ install Holdfast until the command asks for it. Until then, --rollback returns t
   kubectl holdfast takeover garage-operator --apply`,
 	}, func(s *kube.Session, _ []string) takeover.Source {
 		return &garageoperator.Source{
-			Client: s.Client, Transport: func(namespace string) http.RoundTripper { return s.Dialer(namespace).Transport() },
+			Client:    s.Client,
+			Transport: func(namespace string) http.RoundTripper { return s.Dialer(namespace).Transport() },
 		}
-	}))
-	command.AddCommand(a.takeoverHelmCommand())
-	return command
+	})
 }
 
 func (a *app) takeoverHelmCommand() *cobra.Command {
 	return a.takeoverSource(&cobra.Command{
-		Use: "helm RELEASE", Args: cobra.ExactArgs(1),
+		Use:   "helm RELEASE",
+		Args:  cobra.ExactArgs(1),
 		Short: "Take over a release of Garage's Helm chart",
 		Long: `Turn a release of Garage's Helm chart into a GarageCluster with the same nodes, PVCs and Service. The operator
 replaces the Pods one at a time.`,
@@ -75,6 +83,7 @@ is blocked, and with 3 if it stops waiting. Run it again to continue. See docs/h
 		}
 		return a.takeOver(ctx, &plan, options)
 	})
+
 	flags := command.Flags()
 	flags.BoolVar(&options.apply, "apply", false, "Carry out the takeover, or continue it")
 	flags.BoolVar(&options.rollback, "rollback", false, "Undo an unfinished takeover")
@@ -87,7 +96,7 @@ is blocked, and with 3 if it stops waiting. Run it again to continue. See docs/h
 func (a *app) takeOver(ctx context.Context, plan *takeover.Plan, options takeoverOptions) error {
 	switch {
 	case options.rollback && plan.NoReturn != "":
-		a.answer(true, false)
+		a.answerNo()
 		return errors.New("cannot roll back: " + plan.NoReturn)
 	case options.rollback && len(plan.Back) == 0:
 		a.printer.Line("The takeover has not begun, so there is nothing to roll back.")
@@ -98,16 +107,22 @@ func (a *app) takeOver(ctx context.Context, plan *takeover.Plan, options takeove
 		plan.PrintRemarks(a.printer)
 		return a.runSteps(ctx, "Takeover of "+plan.Source, plan.Steps, options.timeout)
 	}
-	a.answer(len(plan.Blockers) > 0, false)
+
+	if len(plan.Blockers) > 0 {
+		a.answerNo()
+	}
 	if options.manifests {
 		for _, blocker := range plan.Blockers {
 			a.warn(blocker)
 		}
 		return a.printManifests(plan.Manifests)
 	}
-	if plan.Print(a.printer); len(plan.Blockers) > 0 || len(plan.Manifests) == 0 {
+
+	plan.Print(a.printer)
+	if len(plan.Blockers) > 0 || len(plan.Manifests) == 0 {
 		return nil
 	}
+
 	a.printer.Heading("Manifests to commit")
 	return a.printManifests(plan.Manifests)
 }
@@ -119,9 +134,13 @@ func (a *app) runSteps(ctx context.Context, title string, steps []takeover.Step,
 	err := takeover.Run(ctx, steps, takeoverInterval, func(label, text string) {
 		a.printer.Field(view.Plain, label, text)
 	})
-	_, waiting := errors.AsType[*takeover.WaitingError](err)
-	if a.answer(false, waiting); err == nil {
-		a.printer.Field(view.Green, "Done", fmt.Sprintf("All %d steps are complete", len(steps)))
+	if _, waiting := errors.AsType[*takeover.WaitingError](err); waiting {
+		a.answerUnknown()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+
+	a.printer.Field(view.Green, "Done", fmt.Sprintf("All %d steps are complete", len(steps)))
+	return nil
 }

@@ -3,7 +3,6 @@
 package audit
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +22,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 )
+
+// minReplicas is the fewest replicas that keep a quorum while one of them restarts.
+const minReplicas = 3
 
 // A Verdict is the result of one check.
 type Verdict string
@@ -80,22 +82,26 @@ func Run(ctx context.Context, s *kube.Session, ref string, skip []string) (*Repo
 			return nil, fmt.Errorf("unknown check %q: choose from %s", name, strings.Join(Checks(), ", "))
 		}
 	}
+
 	found, err := status.Read(ctx, s, ref)
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Report{skip: skip}
 	services := sync.OnceValues(func() ([]corev1.Service, error) {
 		var list corev1.ServiceList
 		err := s.List(ctx, &list)
 		return list.Items, err
 	})
+
 	for _, summary := range found.Clusters {
 		r.addCluster(ctx, cluster{session: s, Cluster: summary, services: services})
 	}
 	if len(r.Results) == 0 {
 		return nil, errors.New("found no NatsCluster or GarageCluster in " + status.Scope(s.Namespace))
 	}
+
 	for _, kind := range found.Denied {
 		r.Results = append(r.Results, Result{Object: kind, Check: "health", Verdict: Unknown, Problem: "Access is denied."})
 	}
@@ -112,14 +118,17 @@ func (r *Report) addCluster(ctx context.Context, c cluster) {
 		run(ctx, r, name, newNATS(ctx, c, object), natsChecks)
 	case *v1beta2.GarageCluster:
 		c.controller = garagecontroller.Owner
-		shared, own := clusterChecks, garageChecks
+		shared := clusterChecks
+		own := garageChecks
 		if object.IsEdge() {
-			shared, own = only(shared, "health", "requests"), only(own, "network")
+			shared = only(shared, "health", "requests")
+			own = only(own, "network")
 		} else if object.Spec.ConnectTo != nil {
-			shared, own = only(shared, "health"), nil
+			shared = only(shared, "health")
+			own = nil
 		}
 		run(ctx, r, name, c, shared)
-		run(ctx, r, name, garageCluster{c, object}, own)
+		run(ctx, r, name, garageCluster{cluster: c, object: object}, own)
 	}
 }
 
@@ -127,18 +136,29 @@ func only[T any](checks []check[T], names ...string) []check[T] {
 	return lists.Filter(checks, func(c check[T]) bool { return slices.Contains(names, c.name) })
 }
 
+// run adds the result of each check of the subject to the report.
 func run[T any](ctx context.Context, r *Report, object string, subject T, checks []check[T]) {
 	for _, c := range checks {
-		result := Result{Object: object, Check: c.name, Verdict: Passed}
-		if slices.Contains(r.skip, c.name) {
-			result.Verdict = Skipped
-		} else if problem, err := c.find(subject, ctx); err != nil {
-			result.Verdict, result.Problem = Unknown, err.Error()
-		} else if problem != "" {
-			result.Verdict, result.Problem, result.Fix = c.verdict, problem, c.fix
+		result := Result{Verdict: Skipped}
+		if !slices.Contains(r.skip, c.name) {
+			result = c.evaluate(ctx, subject)
 		}
+		result.Object = object
+		result.Check = c.name
 		r.Results = append(r.Results, result)
 	}
+}
+
+// evaluate runs the check. An error makes the verdict Unknown, even if the check also returns a problem.
+func (c check[T]) evaluate(ctx context.Context, subject T) Result {
+	problem, err := c.find(subject, ctx)
+	if err != nil {
+		return Result{Verdict: Unknown, Problem: err.Error()}
+	}
+	if problem != "" {
+		return Result{Verdict: c.verdict, Problem: problem, Fix: c.fix}
+	}
+	return Result{Verdict: Passed}
 }
 
 // when returns the problem if it exists.
@@ -170,10 +190,15 @@ func (r *Report) Print(p *view.Printer) {
 			heading = result.Object
 			p.Heading(heading)
 		}
-		color := cmp.Or(map[Verdict]view.Color{Failed: view.Red}[result.Verdict], view.Yellow)
+
+		color := view.Yellow
+		if result.Verdict == Failed {
+			color = view.Red
+		}
 		p.Field(color, string(result.Verdict), result.Check+": "+result.Problem)
 		p.Field(view.Plain, "  Fix", result.Fix)
 	}
+
 	p.Heading(fmt.Sprintf("Passed: %d, failed: %d, unknown: %d, warnings: %d, skipped: %d",
 		r.Count(Passed), r.Count(Failed), r.Count(Unknown), r.Count(Warning), r.Count(Skipped)))
 	p.Line("The production checklist has the items that this command cannot check.")

@@ -40,15 +40,20 @@ func (c cluster) workingSchedules(
 		if !matches(&one) {
 			continue
 		}
-		unwatched, unknown := c.unwatched(ctx, "backup-controller", one.Namespace)
-		err = cmp.Or(err, unknown)
-		broken, unread := brokenReference(ctx, c.session, one)
-		services, unlisted := c.services()
-		if problem := cmp.Or(unwatched, broken, localService(one, services), scheduleProblem(one)); problem != "" {
+
+		unwatched, operatorsErr := c.unwatched(ctx, "backup-controller", one.Namespace)
+		err = cmp.Or(err, operatorsErr)
+		broken, referenceErr := brokenReference(ctx, c.session, one)
+		services, servicesErr := c.services()
+		problem := cmp.Or(unwatched, broken, localService(one, services), scheduleProblem(one))
+		if problem != "" {
 			problems += " " + problem
-		} else {
-			working, err = append(working, one), cmp.Or(err, unread, unlisted)
+			continue
 		}
+
+		// These failed reads matter only if the schedule seems to work.
+		err = cmp.Or(err, referenceErr, servicesErr)
+		working = append(working, one)
 	}
 	return working, strings.TrimSpace(problems), err
 }
@@ -61,11 +66,16 @@ func brokenReference(ctx context.Context, reader client.Reader, one schedule) (s
 		if name == "" {
 			continue
 		}
-		if err := reader.Get(ctx, client.ObjectKey{Namespace: one.Namespace, Name: name}, &corev1.Secret{}); err != nil {
-			return when(apierrors.IsNotFound(err), "Schedule "+one.Name+" needs Secret "+name+", which does not exist."),
-				client.IgnoreNotFound(err)
+
+		err := reader.Get(ctx, client.ObjectKey{Namespace: one.Namespace, Name: name}, &corev1.Secret{})
+		if apierrors.IsNotFound(err) {
+			return "Schedule " + one.Name + " needs Secret " + name + ", which does not exist.", nil
+		}
+		if err != nil {
+			return "", err
 		}
 	}
+
 	for _, source := range one.Status.Sources {
 		if source.Kind != natsv1beta1.KindNatsConnection {
 			continue
@@ -73,9 +83,11 @@ func brokenReference(ctx context.Context, reader client.Reader, one schedule) (s
 		var connection natsv1beta1.NatsConnection
 		key := client.ObjectKey{Namespace: cmp.Or(source.Namespace, one.Namespace), Name: source.Name}
 		err := reader.Get(ctx, key, &connection)
-		if err != nil || meta.IsStatusConditionFalse(connection.Status.Conditions, resource.ConditionReady) {
-			err = client.IgnoreNotFound(err)
-			return when(err == nil, "Schedule "+one.Name+" needs NatsConnection "+key.String()+", which is not Ready."), err
+		if client.IgnoreNotFound(err) != nil {
+			return "", err
+		}
+		if apierrors.IsNotFound(err) || meta.IsStatusConditionFalse(connection.Status.Conditions, resource.ConditionReady) {
+			return "Schedule " + one.Name + " needs NatsConnection " + key.String() + ", which is not Ready.", nil
 		}
 	}
 	return "", nil
@@ -97,28 +109,39 @@ func localService(one schedule, services []corev1.Service) string {
 	return ""
 }
 
+// hasAddress reports whether the endpoint is a DNS name, cluster IP or external address of the Service.
 func hasAddress(s corev1.Service, endpoint *url.URL) bool {
 	host := strings.TrimSuffix(strings.ToLower(endpoint.Hostname()), ".")
 	if strings.HasSuffix("."+host, "."+s.Name+"."+s.Namespace) || slices.Contains(s.Spec.ClusterIPs, host) {
 		return true
 	}
+
 	// Other ports of an external address can lead elsewhere.
 	external := slices.Clone(s.Spec.ExternalIPs)
 	for _, balancer := range s.Status.LoadBalancer.Ingress {
 		external = append(external, balancer.IP, balancer.Hostname)
 	}
-	port := cmp.Or(endpoint.Port(), when(endpoint.Scheme == "http", "80"), "443")
+
+	defaultPort := "443"
+	if endpoint.Scheme == "http" {
+		defaultPort = "80"
+	}
+
+	port := cmp.Or(endpoint.Port(), defaultPort)
 	return slices.Contains(external, host) &&
 		slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return strconv.Itoa(int(p.Port)) == port })
 }
 
+// scheduleProblem returns why the schedule's own spec and status show no usable backup, or "".
 func scheduleProblem(one schedule) string {
-	name, state := "Schedule "+one.Name, one.Status
+	name := "Schedule " + one.Name
+	state := one.Status
 	// The status does not say which sources and destination the last backup had.
 	isLaterEdit := func(entry metav1.ManagedFieldsEntry) bool {
 		return state.LastVerified.StartedAt.Before(entry.Time) &&
 			bytes.Contains(entry.FieldsV1.GetRawBytes(), []byte(`"f:spec"`))
 	}
+
 	switch {
 	case one.Spec.Schedule == "" || one.Spec.Suspend:
 		return name + " starts no backups."
@@ -171,9 +194,15 @@ func (c cluster) uncopied(ctx context.Context, kind task.Kind, names []string) (
 			}
 		}
 	}
-	missing := affecting("No working schedule has a verified copy of", slices.DeleteFunc(names, func(name string) bool {
-		_, found := copiedFrom[name].PopAny()
-		return found
-	}))
+
+	var uncovered []string
+	for _, name := range names {
+		_, hasSource := copiedFrom[name].PopAny() // each source covers one occurrence of the name
+		if !hasSource {
+			uncovered = append(uncovered, name)
+		}
+	}
+
+	missing := affecting("No working schedule has a verified copy of", uncovered)
 	return when(missing != "", strings.TrimSpace(missing+" "+problems)), err
 }

@@ -30,33 +30,62 @@ const (
 
 var clusterChecks = []check[cluster]{
 	{
-		"health", cluster.health, Failed,
-		"Start the controller if none is running. Otherwise follow the remedies that the plugin's status command prints.",
+		name:    "health",
+		find:    cluster.health,
+		verdict: Failed,
+		fix: "Start the controller if none is running. " +
+			"Otherwise follow the remedies that the plugin's status command prints.",
 	},
-	{"durability", cluster.durability, Failed, "Remove these settings from the spec, so that the defaults apply."},
 	{
-		"retain", cluster.retain, Failed,
-		"Set persistentVolumeReclaimPolicy to Retain on each, and use a StorageClass with reclaimPolicy Retain.",
+		name:    "durability",
+		find:    cluster.durability,
+		verdict: Failed,
+		fix:     "Remove these settings from the spec, so that the defaults apply.",
 	},
-	{"expansion", cluster.expansion, Warning, "Set allowVolumeExpansion, if the storage driver supports it."},
 	{
-		"spread",
-		cluster.spread,
-		Failed,
-		"Provide a Node for each member. Add a topology spread constraint with topologyKey: kubernetes.io/hostname, " +
+		name:    "retain",
+		find:    cluster.retain,
+		verdict: Failed,
+		fix:     "Set persistentVolumeReclaimPolicy to Retain on each, and use a StorageClass with reclaimPolicy Retain.",
+	},
+	{
+		name:    "expansion",
+		find:    cluster.expansion,
+		verdict: Warning,
+		fix:     "Set allowVolumeExpansion, if the storage driver supports it.",
+	},
+	{
+		name:    "spread",
+		find:    cluster.spread,
+		verdict: Failed,
+		fix: "Provide a Node for each member. Add a topology spread constraint with topologyKey: kubernetes.io/hostname, " +
 			"maxSkew: 1, whenUnsatisfiable: DoNotSchedule, and a labelSelector that matches these Pods. If members " +
 			"still share a Node, restart one, or replace it if its volumes are local.",
 	},
-	{"requests", cluster.requests, Failed, "Set resources.requests in the cluster's spec."},
 	{
-		"backups", cluster.backups, Failed,
-		correctOr + "give a HoldfastBackupSchedule this source, a schedule, and a destination outside this Kubernetes " +
+		name:    "requests",
+		find:    cluster.requests,
+		verdict: Failed,
+		fix:     "Set resources.requests in the cluster's spec.",
+	},
+	{
+		name:    "backups",
+		find:    cluster.backups,
+		verdict: Failed,
+		fix: correctOr + "give a HoldfastBackupSchedule this source, a schedule, and a destination outside this Kubernetes " +
 			"cluster. Then take a backup.",
 	},
-	{"identities", cluster.identities, Warning, correctOr + "set sources.identities in one, or keep a copy elsewhere."},
 	{
-		"prune", cluster.prune, Warning,
-		"Annotate it with " + fluxPrune + ": disabled, or with " + argoOptions + ": Prune=false,Delete=false.",
+		name:    "identities",
+		find:    cluster.identities,
+		verdict: Warning,
+		fix:     correctOr + "set sources.identities in one, or keep a copy elsewhere.",
+	},
+	{
+		name:    "prune",
+		find:    cluster.prune,
+		verdict: Warning,
+		fix:     "Annotate it with " + fluxPrune + ": disabled, or with " + argoOptions + ": Prune=false,Delete=false.",
 	},
 }
 
@@ -70,11 +99,16 @@ type cluster struct {
 }
 
 func (c cluster) health(ctx context.Context) (string, error) {
-	isHealthy := c.Health == status.Healthy || c.Health == status.Changing
-	state := string(c.Health) + ": " + cmp.Or(c.Summary, "no status yet")
-	problem := cmp.Or(when(!isHealthy, state), when(c.Blocked(), "An operation needs you."))
 	unwatched, err := c.unwatched(ctx, c.controller, c.Namespace)
-	return cmp.Or(unwatched, problem), err
+	switch {
+	case unwatched != "":
+		return unwatched, err
+	case c.Health != status.Healthy && c.Health != status.Changing:
+		return string(c.Health) + ": " + cmp.Or(c.Summary, "no status yet"), err
+	case c.Blocked():
+		return "An operation needs you.", err
+	}
+	return "", err
 }
 
 func (c cluster) durability(context.Context) (string, error) {
@@ -100,7 +134,8 @@ func (c cluster) pods() (found []*corev1.Pod, err error) {
 // podsWith returns the problem with the names of the Pods that have it.
 func (c cluster) podsWith(problem string, has func(*corev1.Pod) bool) (string, error) {
 	pods, err := c.pods()
-	return affecting(problem, lists.Map(lists.Filter(pods, has), (*corev1.Pod).GetName)), err
+	affected := lists.Filter(pods, has)
+	return affecting(problem, lists.Map(affected, (*corev1.Pod).GetName)), err
 }
 
 // server returns the container that runs nats-server or Garage.
@@ -126,37 +161,50 @@ func (c cluster) spread(context.Context) (string, error) {
 	if c.Colocated != "" {
 		return c.Colocated, nil
 	}
-	return c.podsWith("Nothing keeps the replacements of these Pods on separate Nodes", func(pod *corev1.Pod) bool {
-		affinity := ptr.Deref(pod.Spec.Affinity, corev1.Affinity{})
-		terms := ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
-		repels := slices.ContainsFunc(terms, func(t corev1.PodAffinityTerm) bool { return selects(t.LabelSelector, pod) })
-		spreads := slices.ContainsFunc(pod.Spec.TopologySpreadConstraints, func(t corev1.TopologySpreadConstraint) bool {
-			isStrict := t.WhenUnsatisfiable == corev1.DoNotSchedule && t.MaxSkew == 1
-			return isStrict && t.TopologyKey == corev1.LabelHostname && selects(t.LabelSelector, pod)
-		})
-		onePerNode := ptr.Deref(metav1.GetControllerOf(pod), metav1.OwnerReference{}).Kind == "DaemonSet"
-		return !repels && !spreads && !onePerNode
-	})
+	return c.podsWith("Nothing keeps the replacements of these Pods on separate Nodes", canShareNode)
 }
 
-func (c cluster) volumes(ctx context.Context) (found []corev1.PersistentVolume, err error) {
+// canShareNode reports whether the scheduler may put the Pod on the same Node as another member.
+func canShareNode(pod *corev1.Pod) bool {
+	affinity := ptr.Deref(pod.Spec.Affinity, corev1.Affinity{})
+	terms := ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
+	repels := slices.ContainsFunc(terms, func(t corev1.PodAffinityTerm) bool { return selects(t.LabelSelector, pod) })
+	spreads := slices.ContainsFunc(pod.Spec.TopologySpreadConstraints, func(t corev1.TopologySpreadConstraint) bool {
+		isStrict := t.WhenUnsatisfiable == corev1.DoNotSchedule && t.MaxSkew == 1
+		return isStrict && t.TopologyKey == corev1.LabelHostname && selects(t.LabelSelector, pod)
+	})
+	onePerNode := ptr.Deref(metav1.GetControllerOf(pod), metav1.OwnerReference{}).Kind == "DaemonSet"
+	return !repels && !spreads && !onePerNode
+}
+
+// volumes returns the PersistentVolumes of the members' Pods.
+func (c cluster) volumes(ctx context.Context) ([]corev1.PersistentVolume, error) {
 	pods, err := c.pods()
+	if err != nil {
+		return nil, err
+	}
+
+	var found []corev1.PersistentVolume
 	for _, volume := range lists.FlatMap(pods, func(pod *corev1.Pod) []corev1.Volume { return pod.Spec.Volumes }) {
 		if volume.PersistentVolumeClaim == nil {
 			continue
 		}
+
 		var pvc corev1.PersistentVolumeClaim
 		var pv corev1.PersistentVolume
 		key := client.ObjectKey{Namespace: c.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}
-		if err := c.session.Get(ctx, key, &pvc); err != nil || pvc.Spec.VolumeName == "" {
-			return nil, cmp.Or(err, errors.New("PVC "+key.Name+" is not bound"))
+		if err := c.session.Get(ctx, key, &pvc); err != nil {
+			return nil, err
+		}
+		if pvc.Spec.VolumeName == "" {
+			return nil, errors.New("PVC " + key.Name + " is not bound")
 		}
 		if err := c.session.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &pv); err != nil {
 			return nil, err
 		}
 		found = append(found, pv)
 	}
-	return found, err
+	return found, nil
 }
 
 func (c cluster) retain(ctx context.Context) (string, error) {
@@ -176,7 +224,8 @@ func (c cluster) expansion(ctx context.Context) (string, error) {
 	for _, pv := range volumes {
 		var class storagev1.StorageClass
 		if name := pv.Spec.StorageClassName; name != "" {
-			err = cmp.Or(err, client.IgnoreNotFound(c.session.Get(ctx, client.ObjectKey{Name: name}, &class)))
+			getErr := c.session.Get(ctx, client.ObjectKey{Name: name}, &class)
+			err = cmp.Or(err, client.IgnoreNotFound(getErr))
 		}
 		if !ptr.Deref(class.AllowVolumeExpansion, false) {
 			fixed = append(fixed, cmp.Or(pv.Spec.StorageClassName, "none"))

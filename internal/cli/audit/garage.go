@@ -18,18 +18,35 @@ import (
 )
 
 var garageChecks = []check[garageCluster]{
-	{"replicas", garageCluster.replicas, Failed, "Raise spec.replication.factor to 3, which needs downtime."},
-	{"persistence", garageCluster.persistence, Failed, "Create the cluster with PVCs or node-local pools."},
-	{"coverage", garageCluster.coverage, Warning, correctOr + "include them in a schedule."},
 	{
-		"network", garageCluster.network, Failed,
-		"Add a NetworkPolicy that admits only your clients, the other members and the operators.",
+		name:    "replicas",
+		find:    garageCluster.replicas,
+		verdict: Failed,
+		fix:     "Raise spec.replication.factor to 3, which needs downtime.",
 	},
 	{
-		"tcp-retries",
-		garageCluster.tcpRetries,
-		Warning,
-		"Allow the sysctl on the kubelets, and set spec.network.tcpRetries.",
+		name:    "persistence",
+		find:    garageCluster.persistence,
+		verdict: Failed,
+		fix:     "Create the cluster with PVCs or node-local pools.",
+	},
+	{
+		name:    "coverage",
+		find:    garageCluster.coverage,
+		verdict: Warning,
+		fix:     correctOr + "include them in a schedule.",
+	},
+	{
+		name:    "network",
+		find:    garageCluster.network,
+		verdict: Failed,
+		fix:     "Add a NetworkPolicy that admits only your clients, the other members and the operators.",
+	},
+	{
+		name:    "tcp-retries",
+		find:    garageCluster.tcpRetries,
+		verdict: Warning,
+		fix:     "Allow the sysctl on the kubelets, and set spec.network.tcpRetries.",
 	},
 }
 
@@ -39,16 +56,18 @@ type garageCluster struct {
 }
 
 func (c garageCluster) replicas(context.Context) (string, error) {
-	return when(render.Factor(c.object) < 3, "With fewer than three replicas, requests fail during every restart."), nil
+	hasTooFew := render.Factor(c.object) < minReplicas
+	return when(hasTooFew, "With fewer than three replicas, requests fail during every restart."), nil
 }
 
 func (c garageCluster) persistence(context.Context) (string, error) {
+	isEphemeralData := func(v corev1.Volume) bool {
+		holdsData := v.Name == "metadata" || strings.HasPrefix(v.Name, "data")
+		return holdsData && v.EmptyDir != nil
+	}
 	return c.podsWith("These Pods lose their data when they are deleted", func(pod *corev1.Pod) bool {
 		return pod.Labels[v1beta2.LabelTier] != string(v1beta2.TierGateway) &&
-			slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-				holdsData := v.Name == "metadata" || strings.HasPrefix(v.Name, "data")
-				return holdsData && v.EmptyDir != nil
-			})
+			slices.ContainsFunc(pod.Spec.Volumes, isEphemeralData)
 	})
 }
 
@@ -57,10 +76,11 @@ func (c garageCluster) coverage(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return c.uncopied(ctx, task.Bucket, lists.Map(buckets, func(bucket unstructured.Unstructured) string {
+	aliases := lists.Map(buckets, func(bucket unstructured.Unstructured) string {
 		alias, _, _ := unstructured.NestedString(bucket.Object, "status", "globalAlias")
 		return cmp.Or(alias, bucket.GetName())
-	}))
+	})
+	return c.uncopied(ctx, task.Bucket, aliases)
 }
 
 func (c garageCluster) network(ctx context.Context) (string, error) {

@@ -22,21 +22,71 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
+// connectTimeout bounds the attempt to connect to one server without credentials.
+const connectTimeout = 10 * time.Second
+
 var natsChecks = []check[natsCluster]{
-	{"replicas", natsCluster.replicas, Failed, "Run at least three. A single JetStream server needs a new cluster."},
-	{"persistence", natsCluster.persistence, Failed, "Set spec.jetstream.volumeClaimTemplate."},
-	{"memory-limit", natsCluster.memoryLimit, Failed, "Set spec.resources.limits.memory."},
-	{"streams", natsCluster.fragileStreams, Failed, "Set three replicas. Copy a memory stream to a new one with files."},
-	{"headroom", natsCluster.headroom, Failed, "Set spec.jetstream.limits.maxFileStore to half of the PVC size."},
-	{"coverage", natsCluster.coverage, Warning, correctOr + "add a source for each account to a schedule."},
 	{
-		"authentication", natsCluster.authentication, Failed,
-		"Set spec.staticAuth with an anonymous user. Give every client and NatsConnection a login, and then remove " +
+		name:    "replicas",
+		find:    natsCluster.replicas,
+		verdict: Failed,
+		fix:     "Run at least three. A single JetStream server needs a new cluster.",
+	},
+	{
+		name:    "persistence",
+		find:    natsCluster.persistence,
+		verdict: Failed,
+		fix:     "Set spec.jetstream.volumeClaimTemplate.",
+	},
+	{
+		name:    "memory-limit",
+		find:    natsCluster.memoryLimit,
+		verdict: Failed,
+		fix:     "Set spec.resources.limits.memory.",
+	},
+	{
+		name:    "streams",
+		find:    natsCluster.fragileStreams,
+		verdict: Failed,
+		fix:     "Set three replicas. Copy a memory stream to a new one with files.",
+	},
+	{
+		name:    "headroom",
+		find:    natsCluster.headroom,
+		verdict: Failed,
+		fix:     "Set spec.jetstream.limits.maxFileStore to half of the PVC size.",
+	},
+	{
+		name:    "coverage",
+		find:    natsCluster.coverage,
+		verdict: Warning,
+		fix:     correctOr + "add a source for each account to a schedule.",
+	},
+	{
+		name:    "authentication",
+		find:    natsCluster.authentication,
+		verdict: Failed,
+		fix: "Set spec.staticAuth with an anonymous user. Give every client and NatsConnection a login, and then remove " +
 			"the anonymous user.",
 	},
-	{"accounts", natsCluster.accounts, Failed, "Set the chart value auth.systemConnection, and check that it is Ready."},
-	{"tls", natsCluster.encryption, Failed, "Set spec.tls, and tls on each listener. For routes, see the TLS guide."},
-	{"network", natsCluster.network, Failed, "Set spec.clientsFrom and from on each listener, and keep the policy on."},
+	{
+		name:    "accounts",
+		find:    natsCluster.accounts,
+		verdict: Failed,
+		fix:     "Set the chart value auth.systemConnection, and check that it is Ready.",
+	},
+	{
+		name:    "tls",
+		find:    natsCluster.encryption,
+		verdict: Failed,
+		fix:     "Set spec.tls, and tls on each listener. For routes, see the TLS guide.",
+	},
+	{
+		name:    "network",
+		find:    natsCluster.network,
+		verdict: Failed,
+		fix:     "Set spec.clientsFrom and from on each listener, and keep the policy on.",
+	},
 }
 
 type natsCluster struct {
@@ -47,28 +97,39 @@ type natsCluster struct {
 }
 
 func newNATS(ctx context.Context, c cluster, object *v1beta1.NatsCluster) natsCluster {
-	return natsCluster{c, object.Spec, sync.OnceValues(func() (map[string]settled.StoredStream, error) {
-		streams := map[string]settled.StoredStream{}
-		if object.Spec.JetStream == nil {
-			return streams, nil
-		}
-		reconciler, err := c.session.NATSReconciler(ctx, c.session.DryRun(), object)
-		if err != nil {
-			return nil, err
-		}
-		observer := reconciler.Observer(object)
-		observed, err := observer.Groups(ctx, observer.Snapshot(ctx, c.session).Known())
-		if _, known := observed.Streams().Get(); err != nil || !known || len(observed.Servers) == 0 {
-			return nil, cmp.Or(err, errors.New(cmp.Or(observed.Streams().Why(), "no server runs")))
-		}
-		for _, server := range observed.Servers {
-			answer, _ := server.Answer.Get()
-			for _, stream := range answer.Streams {
-				streams[stream.Account+"/"+stream.Name] = stream
-			}
-		}
+	streams := sync.OnceValues(func() (map[string]settled.StoredStream, error) { return readStreams(ctx, c, object) })
+	return natsCluster{cluster: c, spec: object.Spec, streams: streams}
+}
+
+// readStreams queries the servers for their streams, and returns them by ACCOUNT/NAME.
+func readStreams(ctx context.Context, c cluster, object *v1beta1.NatsCluster) (map[string]settled.StoredStream, error) {
+	streams := map[string]settled.StoredStream{}
+	if object.Spec.JetStream == nil {
 		return streams, nil
-	})}
+	}
+
+	reconciler, err := c.session.NATSReconciler(ctx, c.session.DryRun(), object)
+	if err != nil {
+		return nil, err
+	}
+
+	observer := reconciler.Observer(object)
+	snapshot := observer.Snapshot(ctx, c.session)
+	observed, err := observer.Groups(ctx, snapshot.Known())
+	if err != nil {
+		return nil, err
+	}
+	if _, known := observed.Streams().Get(); !known || len(observed.Servers) == 0 {
+		return nil, errors.New(cmp.Or(observed.Streams().Why(), "no server runs"))
+	}
+
+	for _, server := range observed.Servers {
+		answer, _ := server.Answer.Get()
+		for _, stream := range answer.Streams {
+			streams[stream.Account+"/"+stream.Name] = stream
+		}
+	}
+	return streams, nil
 }
 
 func (c natsCluster) streamsWith(problem string, has func(settled.StoredStream) bool) (string, error) {
@@ -83,7 +144,7 @@ func (c natsCluster) streamsWith(problem string, has func(settled.StoredStream) 
 }
 
 func (c natsCluster) replicas(context.Context) (string, error) {
-	return when(c.spec.Replicas < 3, "The cluster has fewer than three servers."), nil
+	return when(c.spec.Replicas < minReplicas, "The cluster has fewer than three servers."), nil
 }
 
 func (c natsCluster) persistence(context.Context) (string, error) {
@@ -100,7 +161,7 @@ func (c natsCluster) memoryLimit(context.Context) (string, error) {
 
 func (c natsCluster) fragileStreams(context.Context) (string, error) {
 	return c.streamsWith("These streams stop during a restart, or are lost in a power cut",
-		func(stream settled.StoredStream) bool { return stream.Replicas < 3 || stream.Memory })
+		func(stream settled.StoredStream) bool { return stream.Replicas < minReplicas || stream.Memory })
 }
 
 func (c natsCluster) headroom(context.Context) (string, error) {
@@ -108,9 +169,11 @@ func (c natsCluster) headroom(context.Context) (string, error) {
 	if store.VolumeClaimTemplate == nil {
 		return "", nil
 	}
+
 	size := store.VolumeClaimTemplate.Spec.Resources.Requests.Storage()
 	limit := cmp.Or(store.Limits.MaxFileStore, size).Value()
-	isTight := limit == 0 || 2*limit > size.Value()
+	const diskPerMessageByte = 2 // a stream with gaps can use twice the size of its messages
+	isTight := limit == 0 || diskPerMessageByte*limit > size.Value()
 	return c.streamsWith("These streams can use twice the size of their messages, and fill the disks",
 		func(stream settled.StoredStream) bool {
 			leavesGaps := stream.Retention != "limits" || strings.HasPrefix(stream.Name, "KV_")
@@ -133,19 +196,25 @@ func (c natsCluster) coverage(ctx context.Context) (string, error) {
 // authentication tries to connect, because extraConfig and an auth callout can also admit or refuse a client.
 func (c natsCluster) authentication(context.Context) (string, error) {
 	options := nats.Options{
-		CustomDialer: c.session.Dialer(c.Namespace), Timeout: 10 * time.Second,
-		TLSConfig: &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // nothing secret is sent
+		CustomDialer: c.session.Dialer(c.Namespace),
+		Timeout:      connectTimeout,
+		TLSConfig:    &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // nothing secret is sent
 	}
+
 	var unclear error
 	problem, err := c.podsWith("A client without credentials can connect to", func(pod *corev1.Pod) bool {
 		options.Url = "nats://" + net.JoinHostPort(pod.Status.PodIP, "4222")
 		conn, err := options.Connect()
 		if err == nil {
 			conn.Close()
-		} else if !errors.Is(err, nats.ErrAuthorization) && !strings.Contains(err.Error(), "certificate required") {
+			return true
+		}
+
+		isRefused := errors.Is(err, nats.ErrAuthorization) || strings.Contains(err.Error(), "certificate required")
+		if !isRefused {
 			unclear = err
 		}
-		return err == nil
+		return false
 	})
 	if problem != "" {
 		return problem, nil
@@ -157,17 +226,21 @@ func (c natsCluster) accounts(ctx context.Context) (string, error) {
 	if c.spec.Auth == nil {
 		return "", nil
 	}
+
 	accounts, err := c.Dependents(ctx, c.session, natsauth.GroupVersion.WithKind(natsauth.KindNatsAccount))
 	var stale []string
 	namespaces := map[string]bool{}
 	for _, object := range accounts {
 		var account natsauth.NatsAccount
-		if kube.Scheme.Convert(&object, &account, nil) != nil || account.Status.JWT == "" {
+		convertErr := kube.Scheme.Convert(&object, &account, nil)
+		if convertErr != nil || account.Status.JWT == "" {
 			continue // it was never signed, so no client depends on it
 		}
+
 		if !namespaces[account.Namespace] {
 			namespaces[account.Namespace] = true
-			if problem, err := c.unwatched(ctx, "nats-auth-controller", account.Namespace); problem != "" {
+			problem, err := c.unwatched(ctx, "nats-auth-controller", account.Namespace)
+			if problem != "" {
 				return problem, err
 			}
 		}
@@ -179,16 +252,19 @@ func (c natsCluster) accounts(ctx context.Context) (string, error) {
 }
 
 func (c natsCluster) encryption(context.Context) (string, error) {
-	spec, none := c.spec, v1beta1.CertificateSource{}
-	var plain []string
-	for name, isPlain := range map[string]bool{
+	spec := c.spec
+	none := v1beta1.CertificateSource{}
+	lacksTLS := map[string]bool{
 		"clients":    spec.TLS == nil,
 		"routes":     !ptr.Deref(spec.Routes.TLS.Enabled, true),
 		"gateways":   spec.Gateway != nil && spec.Gateway.TLS == none,
 		"leaf nodes": spec.Leafnodes != nil && spec.Leafnodes.TLS == none,
 		"WebSocket":  spec.WebSocket != nil && spec.WebSocket.TLS == none,
 		"MQTT":       spec.MQTT != nil && spec.MQTT.TLS == none,
-	} {
+	}
+
+	var plain []string
+	for name, isPlain := range lacksTLS {
 		if isPlain {
 			plain = append(plain, name)
 		}

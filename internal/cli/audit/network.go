@@ -17,7 +17,8 @@ import (
 func (c cluster) openPorts(ctx context.Context, names ...string) (string, error) {
 	var policies networkingv1.NetworkPolicyList
 	pods, err := c.pods()
-	err = cmp.Or(err, c.session.List(ctx, &policies, client.InNamespace(c.Namespace)))
+	listErr := c.session.List(ctx, &policies, client.InNamespace(c.Namespace))
+	err = cmp.Or(err, listErr)
 	var open []string
 	for _, pod := range pods {
 		for _, port := range server(pod).Ports {
@@ -29,6 +30,7 @@ func (c cluster) openPorts(ctx context.Context, names ...string) (string, error)
 	return affecting("Every Pod can connect to these ports", open), err
 }
 
+// isOpen reports whether the policies let every Pod connect to the port.
 func isOpen(pod *corev1.Pod, port corev1.ContainerPort, policies []networkingv1.NetworkPolicy) bool {
 	isolated := false
 	for _, policy := range policies {
@@ -36,6 +38,7 @@ func isOpen(pod *corev1.Pod, port corev1.ContainerPort, policies []networkingv1.
 		if !selects(&spec.PodSelector, pod) || !slices.Contains(spec.PolicyTypes, networkingv1.PolicyTypeIngress) {
 			continue
 		}
+
 		isolated = true
 		for _, rule := range spec.Ingress {
 			if admitsAll(rule.From) && includes(rule.Ports, port) {
@@ -51,10 +54,12 @@ func admitsAll(peers []networkingv1.NetworkPolicyPeer) bool {
 		if peer.IPBlock != nil {
 			return strings.HasSuffix(peer.IPBlock.CIDR, "/0")
 		}
-		return peer.NamespaceSelector != nil && peer.NamespaceSelector.Size()+peer.PodSelector.Size() == 0
+		hasEmptySelectors := peer.NamespaceSelector.Size() == 0 && peer.PodSelector.Size() == 0
+		return peer.NamespaceSelector != nil && hasEmptySelectors
 	})
 }
 
+// includes reports whether the ports of a rule cover the container's port, by number or by name.
 func includes(ports []networkingv1.NetworkPolicyPort, port corev1.ContainerPort) bool {
 	return len(ports) == 0 || slices.ContainsFunc(ports, func(p networkingv1.NetworkPolicyPort) bool {
 		first := ptr.Deref(p.Port, intstr.FromString(port.Name))

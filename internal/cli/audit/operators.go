@@ -22,19 +22,35 @@ import (
 )
 
 var operatorChecks = []check[operator]{
-	{"health", operator.health, Failed, "Check the state and the events of its Pods."},
-	{"policies", operator.policies, Failed, "Use Kubernetes 1.30 or later, and set the chart value policies.install."},
 	{
-		"alerts", operator.alerts, Failed,
-		"Set the chart values metrics.prometheusRule.enabled and metrics.serviceMonitor.enabled.",
+		name:    "health",
+		find:    operator.health,
+		verdict: Failed,
+		fix:     "Check the state and the events of its Pods.",
 	},
 	{
-		"namespaces", operator.namespaces, Warning,
-		"Set the chart value watchNamespaces, unless you use a feature that reads Nodes.",
+		name:    "policies",
+		find:    operator.policies,
+		verdict: Failed,
+		fix:     "Use Kubernetes 1.30 or later, and set the chart value policies.install.",
 	},
 	{
-		"owner-id", operator.ownerID, Warning,
-		"For a new installation, set the chart value ownerID. Do not change it once the installation has data.",
+		name:    "alerts",
+		find:    operator.alerts,
+		verdict: Failed,
+		fix:     "Set the chart values metrics.prometheusRule.enabled and metrics.serviceMonitor.enabled.",
+	},
+	{
+		name:    "namespaces",
+		find:    operator.namespaces,
+		verdict: Warning,
+		fix:     "Set the chart value watchNamespaces, unless you use a feature that reads Nodes.",
+	},
+	{
+		name:    "owner-id",
+		find:    operator.ownerID,
+		verdict: Warning,
+		fix:     "For a new installation, set the chart value ownerID. Do not change it once the installation has data.",
 	},
 }
 
@@ -67,9 +83,11 @@ func (r *Report) addOperators(ctx context.Context, s *kube.Session, clusters []s
 		system, _, _ := strings.Cut(found.Name, "-")
 		isUsed := slices.ContainsFunc(clusters, func(c status.Cluster) bool { return found.Watches(c.Namespace) })
 		if names := guards[system]; names != nil && isUsed {
-			run(ctx, r, "Operator "+found.Namespace+"/"+found.Name, operator{found, s, names}, operatorChecks)
+			subject := operator{Operator: found, reader: s, guards: names}
+			run(ctx, r, "Operator "+found.Namespace+"/"+found.Name, subject, operatorChecks)
 		}
 	}
+
 	if err == nil && len(r.Results) == before {
 		err = errors.New("found no operator for these clusters in " + status.Scope(s.OperatorNamespace) +
 			" (see --operator-namespace)")
@@ -86,12 +104,14 @@ func (o operator) health(context.Context) (string, error) {
 func (o operator) policies(ctx context.Context) (string, error) {
 	var inactive []string
 	for _, name := range o.guards {
+		// The binding stays empty if it or its policy is missing.
 		var binding admissionv1.ValidatingAdmissionPolicyBinding
 		for _, object := range []client.Object{&admissionv1.ValidatingAdmissionPolicy{}, &binding} {
 			err := o.reader.Get(ctx, client.ObjectKey{Name: name}, object)
 			if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
 				break
-			} else if err != nil {
+			}
+			if err != nil {
 				return "", err
 			}
 		}

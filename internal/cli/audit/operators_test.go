@@ -25,7 +25,8 @@ func installedPolicies(g gomega.Gomega, system string) (c client.Client, denying
 		documents := strings.Split(string(text), "\n---\n")
 		g.Expect(yaml.Unmarshal([]byte(documents[len(documents)-2]), policy)).To(gomega.Succeed())
 		g.Expect(yaml.Unmarshal([]byte(documents[len(documents)-1]), binding)).To(gomega.Succeed())
-		if builder.WithObjects(policy, binding); binding.Spec.ValidationActions[0] == admissionv1.Deny {
+		builder.WithObjects(policy, binding)
+		if binding.Spec.ValidationActions[0] == admissionv1.Deny {
 			denying = append(denying, binding)
 		}
 	}

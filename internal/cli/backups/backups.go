@@ -48,19 +48,26 @@ func NewRestore(
 		ObjectMeta: metav1.ObjectMeta{Namespace: schedule.Namespace, GenerateName: schedule.Name + "-"},
 		Spec:       v1alpha1.HoldfastRestoreSpec{ScheduleName: schedule.Name},
 	}
+
 	nats, natsErr := parseTargets(streams)
 	garage, garageErr := parseTargets(buckets)
 	if err := errors.Join(natsErr, garageErr); err != nil {
 		return nil, err
 	}
+
 	for _, t := range nats {
 		restore.Spec.NATS = append(restore.Spec.NATS, v1alpha1.NATSTarget{
-			ConnectionRef: reference(schedule, t.source, false), Streams: t.selection, Rename: t.rename,
+			ConnectionRef: reference(schedule, t.source, false),
+			Streams:       t.selection,
+			Rename:        t.rename,
 		})
 	}
+
 	for _, t := range garage {
 		restore.Spec.Garage = append(restore.Spec.Garage, v1alpha1.GarageTarget{
-			ClusterRef: reference(schedule, t.source, true), Buckets: t.selection, Rename: t.rename,
+			ClusterRef: reference(schedule, t.source, true),
+			Buckets:    t.selection,
+			Rename:     t.rename,
 		})
 	}
 	return restore, nil
@@ -87,13 +94,16 @@ func parseTargets(values []string) (targets []target, err error) {
 	for _, value := range values {
 		source, rest, _ := strings.Cut(value, "/")
 		name, to, renamed := strings.Cut(rest, "=")
-		if source == "" || name == "" || renamed && (to == "" || strings.ContainsAny(name, "*?")) {
+		isInvalidRename := renamed && (to == "" || strings.ContainsAny(name, "*?"))
+		if source == "" || name == "" || isInvalidRename {
 			return nil, fmt.Errorf("%q is neither SOURCE/PATTERN nor SOURCE/NAME=NEW; SOURCE is the name of the "+
 				"NatsConnection or GarageCluster, as in demo/ORDERS", value)
 		}
+
 		i := slices.IndexFunc(targets, func(t target) bool { return t.source == source })
 		if i < 0 {
-			i, targets = len(targets), append(targets, target{source: source})
+			i = len(targets)
+			targets = append(targets, target{source: source})
 		}
 		targets[i].selection.Include = append(targets[i].selection.Include, name)
 		if renamed {
@@ -110,6 +120,7 @@ func ParseRestore(manifest []byte, namespace string) (*v1alpha1.HoldfastRestore,
 	if err := yaml.Unmarshal(manifest, &kind); err != nil || kind.Kind != v1alpha1.KindRestore {
 		return nil, errors.New("the file must start with a " + v1alpha1.KindRestore)
 	}
+
 	var parsed v1alpha1.HoldfastRestore
 	if err := yaml.UnmarshalStrict(manifest, &parsed); err != nil {
 		return nil, err
@@ -117,9 +128,11 @@ func ParseRestore(manifest []byte, namespace string) (*v1alpha1.HoldfastRestore,
 	if parsed.Namespace != "" && parsed.Namespace != namespace {
 		return nil, fmt.Errorf("the manifest is for another namespace: add -n %s", parsed.Namespace)
 	}
+
 	prefix := cmp.Or(parsed.Name, "restore") + "-"
 	return &v1alpha1.HoldfastRestore{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: prefix, Labels: parsed.Labels}, Spec: parsed.Spec,
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: prefix, Labels: parsed.Labels},
+		Spec:       parsed.Spec,
 	}, nil
 }
 

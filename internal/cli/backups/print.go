@@ -37,17 +37,18 @@ type Listing struct {
 
 // With returns the listing with the inventory of a schedule.
 func (l Listing) With(schedule *v1alpha1.HoldfastBackupSchedule) Listing {
-	l.schedule, l.Inventory = schedule, schedule.Status.Inventory
+	l.schedule = schedule
+	l.Inventory = schedule.Status.Inventory
 	return l
 }
 
 func (l Listing) printInventory(p *view.Printer) {
-	copies, held := [][]string{{"KIND", "NAME", "AGE", "OLDEST CHECK", "LACKS"}}, [][]string{{
-		"KIND", "NAME", "RUN", "SIZE", "REASON", "TOKEN",
-	}}
+	copies := [][]string{{"KIND", "NAME", "AGE", "OLDEST CHECK", "LACKS"}}
 	for _, c := range l.Copies {
 		copies = append(copies, []string{c.Kind, ItemName(c.Item), Age(c.StartedAt), Age(c.CheckedAt), count(c.Lacks)})
 	}
+
+	held := [][]string{{"KIND", "NAME", "RUN", "SIZE", "REASON", "TOKEN"}}
 	for _, c := range l.Held {
 		held = append(held, []string{c.Kind, ItemName(c.Item), c.Run, msgfmt.Size(c.Bytes), c.Reason, c.ReleaseToken})
 	}
@@ -58,11 +59,14 @@ func (l Listing) printInventory(p *view.Printer) {
 	if len(l.Held) == 0 {
 		return
 	}
+
 	p.Heading("Expired copies that are held")
-	if p.Table(held); l.Held[0].ReleaseToken != "" {
+	p.Table(held)
+	if l.Held[0].ReleaseToken != "" {
 		release := consent.Consent{On: l.schedule, Key: v1alpha1.AnnotationAcceptCopyLoss, Token: l.Held[0].ReleaseToken}
 		p.Line("  To discard copies at the next backup, list their tokens with commas. For the first:")
-		p.Line("    " + wait.Quote(jobs.Lasting(release.Remedy("")).Command))
+		remedy := jobs.Lasting(release.Remedy(""))
+		p.Line("    " + wait.Quote(remedy.Command))
 	}
 }
 
@@ -117,15 +121,14 @@ func (all Listings) Print(p *view.Printer) {
 	}
 }
 
-// runRows has a column for the schedule's UID only if the runs differ in it.
+// runRows returns the table of runs, newest first. It has a column for the schedule's UID only if the runs differ in
+// it.
 func runRows(runs []v1alpha1.Run) [][]string {
 	rows := [][]string{{"RUN", "AGE", "VERIFIED", "ITEMS", "ENTRIES", "SIZE", "SCHEDULE UID"}}
 	for _, run := range slices.Backward(runs) {
-		verified := map[bool]string{true: "partly", false: "yes"}[run.Partial]
+		age := view.Age(ptr.Deref(run.StartedAt, metav1.Time{}).Time)
 		rows = append(rows, []string{
-			run.Name, view.Age(ptr.Deref(run.StartedAt, metav1.Time{}).Time),
-			map[bool]string{true: verified, false: "no"}[run.Verified],
-			strconv.FormatInt(run.Items, 10), strconv.FormatInt(run.Entries, 10), msgfmt.Size(run.Bytes), run.ScheduleUID,
+			run.Name, age, verifiedCell(run), count(run.Items), count(run.Entries), msgfmt.Size(run.Bytes), run.ScheduleUID,
 		})
 	}
 	if lists.All(runs, func(run v1alpha1.Run) bool { return run.ScheduleUID == runs[0].ScheduleUID }) {
@@ -136,6 +139,16 @@ func runRows(runs []v1alpha1.Run) [][]string {
 	return rows
 }
 
+func verifiedCell(run v1alpha1.Run) string {
+	switch {
+	case !run.Verified:
+		return "no"
+	case run.Partial:
+		return "partly"
+	}
+	return "yes"
+}
+
 // PrintItems writes a table of streams and buckets. total is their number, of which a status lists only the first.
 func PrintItems(p *view.Printer, items []v1alpha1.Item, total int64) {
 	rows := [][]string{{"KIND", "NAME", "ENTRIES", "SIZE"}}
@@ -143,16 +156,23 @@ func PrintItems(p *view.Printer, items []v1alpha1.Item, total int64) {
 	if hasRuns {
 		rows[0] = append(rows[0], "RUN")
 	}
+
 	for _, item := range items {
 		entries := count(item.Entries)
 		if item.Found != nil {
 			entries = count(*item.Found) + " of " + entries
 		}
-		rows = append(rows, []string{item.Kind, ItemName(item), entries, msgfmt.Size(item.Bytes), item.Run}[:len(rows[0])])
+
+		row := []string{item.Kind, ItemName(item), entries, msgfmt.Size(item.Bytes)}
+		if hasRuns {
+			row = append(row, item.Run)
+		}
+		rows = append(rows, row)
 	}
 	if len(items) > 0 {
 		p.Table(rows)
 	}
+
 	if more := total - int64(len(items)); more > 0 {
 		p.Line(fmt.Sprintf("  and %d more", more))
 	}
@@ -207,24 +227,29 @@ type ProgressLog struct {
 // Print writes what has changed since the last call.
 func (l *ProgressLog) Print(p *view.Printer, status *v1alpha1.OperationStatus, now time.Time) {
 	ready := Ready(status)
-	step, message := Step(status), ready.Message
+	step := Step(status)
+	message := ready.Message
 	waiting := ready.Reason == v1alpha1.ReasonSourceNotReady || ready.Reason == v1alpha1.ReasonDestinationNotReady
 	if status.Phase == "" {
 		message = "The backup controller has not responded. Check that it runs and watches this namespace."
 	}
-	switch stamp := now.Format(time.TimeOnly); {
+
+	stamp := now.Format(time.TimeOnly)
+	switch {
 	case step != l.step:
 		p.Field(view.Cyan, stamp, step)
 		*l = ProgressLog{step: step, printed: now}
 	case message != l.message && (waiting || now.Sub(l.printed) >= explainAfter):
 		p.Field(view.Cyan, stamp, message)
-		l.message, l.printed = message, now
+		l.message = message
+		l.printed = now
 	}
 }
 
 // Step returns the phase, with the running Job's progress.
 func Step(status *v1alpha1.OperationStatus) string {
-	switch progress := status.Progress; {
+	progress := status.Progress
+	switch {
 	case status.Phase == "":
 		return string(v1alpha1.PhasePending)
 	case progress.Total == 0 || status.Job.UID == "": // between Jobs, the progress is that of the last one

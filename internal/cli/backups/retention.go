@@ -14,9 +14,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
-// Expiring returns the runs, oldest first, that the next backup prunes by the rules after and may not by the rules
-// before, whether it succeeds or fails. It is an upper bound: only the destination shows which runs are pinned, or have
-// the last copy of an emptied stream or bucket. known is the schedule's status.runs, which can omit the oldest.
+// Expiring returns the runs, oldest first, that a change of the retention rules from before to after lets the next
+// backup prune, whether that backup succeeds or fails. It is an upper bound: only the destination shows which runs
+// are pinned, or have the last copy of an emptied stream or bucket. known is the schedule's status.runs, which can
+// omit the oldest.
 func Expiring(schedule string, known []v1alpha1.Run, before, after task.Retention, now time.Time) (lost loss.Loss) {
 	if !isTighter(before, after) {
 		return nil
@@ -24,17 +25,22 @@ func Expiring(schedule string, known []v1alpha1.Run, before, after task.Retentio
 	if len(known) >= v1alpha1.MaxRuns {
 		lost = append(lost, loss.Unknown("schedule", schedule, "older backup"))
 	}
+
 	// A run that the old rules seem to remove can be from before a stream was emptied. How many of those stay depends on
 	// keepLast, and on the other adopted runs.
-	runs, mayLoseProtection := make([]retention.Copy, 0, len(known)), map[string]bool{}
+	runs := make([]retention.Copy, 0, len(known))
+	mayLoseProtection := map[string]bool{}
 	for _, run := range known {
 		runs = append(runs, retention.Copy{
-			Run: run.Name, Started: ptr.Deref(run.StartedAt, metav1.Time{}).Time, Verified: run.Verified,
-			Writer: run.ScheduleUID,
+			Run:      run.Name,
+			Started:  ptr.Deref(run.StartedAt, metav1.Time{}).Time,
+			Verified: run.Verified,
+			Writer:   run.ScheduleUID,
 		})
-		mayLoseProtection[run.Name] = keepsFewer(before, after) ||
-			after.AdoptUntil > before.AdoptUntil && run.ScheduleUID != after.Writer
+		mayBeAdopted := after.AdoptUntil > before.AdoptUntil && run.ScheduleUID != after.Writer
+		mayLoseProtection[run.Name] = keepsFewer(before, after) || mayBeAdopted
 	}
+
 	newlyExpired := func(runs []retention.Copy) []string {
 		anyway, _ := retention.Expired(runs, before, now)
 		expired, _ := retention.Expired(runs, after, now)
@@ -42,11 +48,13 @@ func Expiring(schedule string, known []v1alpha1.Run, before, after task.Retentio
 			return slices.Contains(anyway, name) && !mayLoseProtection[name]
 		})
 	}
+
 	next := retention.Copy{Run: "~", Started: now, Verified: true, Writer: after.Writer} // the name sorts last
 	names := slices.Concat(newlyExpired(runs), newlyExpired(append(runs, next)))
 	for i, run := range known { // an item that has failed in the partial runs has only the others
 		runs[i].Verified = run.Verified && !run.Partial
 	}
+
 	names = slices.Concat(names, newlyExpired(runs), newlyExpired(append(runs, next)))
 	for _, name := range lists.Unique(names) {
 		lost = append(lost, loss.Whole("backup", name))
@@ -64,10 +72,16 @@ func Released(held []v1alpha1.HeldCopy, policy task.Retention) (lost loss.Loss) 
 	return lost
 }
 
+// isTighter reports whether the rules in after can prune a run that those in before keep.
 func isTighter(before, after task.Retention) bool {
-	return !after.KeepsAll() && (before.KeepsAll() || keepsFewer(before, after) || after.KeepFor < before.KeepFor ||
-		after.AdoptUntil > before.AdoptUntil)
+	if after.KeepsAll() {
+		return false
+	}
+	keepsShorter := after.KeepFor < before.KeepFor
+	adoptsMore := after.AdoptUntil > before.AdoptUntil
+	return before.KeepsAll() || keepsFewer(before, after) || keepsShorter || adoptsMore
 }
 
-// keepsFewer allows for the newest verified run, which always stays.
+// keepsFewer reports whether keepLast is lowered. It counts as at least 1, because the newest verified run always
+// stays.
 func keepsFewer(before, after task.Retention) bool { return max(after.KeepLast, 1) < before.KeepLast }

@@ -47,12 +47,14 @@ var notInNames = regexp.MustCompile(`[^a-z0-9]+`)
 // add records a manifest under a valid, unused name that resembles the server's.
 func (e *Exporter) add(kind schema.GroupVersionKind, serverName string, spec any) {
 	const maxLength = 56
-	base := msgfmt.Truncate(notInNames.ReplaceAllString(strings.ToLower(serverName), "-"), maxLength)
+	dashed := notInNames.ReplaceAllString(strings.ToLower(serverName), "-")
+	base := msgfmt.Truncate(dashed, maxLength)
 	base = cmp.Or(strings.Trim(base, "-"), "unnamed")
 	name := base
 	for i := 2; e.taken[kind.Kind+"/"+name]; i++ {
 		name = fmt.Sprintf("%s-%d", base, i)
 	}
+
 	e.taken[kind.Kind+"/"+name] = true
 	manifest := Manifest{Metadata: map[string]any{"name": name, "namespace": e.Session.Namespace}, Spec: spec}
 	manifest.SetGroupVersionKind(kind)
@@ -63,16 +65,20 @@ func (e *Exporter) add(kind schema.GroupVersionKind, serverName string, spec any
 // policies. kubectl apply would remove labels and annotations that the manifest omits.
 func (e *Exporter) addExisting(object *unstructured.Unstructured) {
 	manifest := Manifest{
-		Metadata: map[string]any{"name": object.GetName(), "namespace": object.GetNamespace()}, Spec: object.Object["spec"],
+		Metadata: map[string]any{"name": object.GetName(), "namespace": object.GetNamespace()},
+		Spec:     object.Object["spec"],
 	}
+
 	annotations := object.GetAnnotations()
 	delete(annotations, corev1.LastAppliedConfigAnnotation)
 	delete(annotations, natsjetstream.AnnotationHadMessages) // the controller maintains it
-	for field, values := range map[string]map[string]string{"labels": object.GetLabels(), "annotations": annotations} {
-		if len(values) > 0 {
-			manifest.Metadata[field] = values
-		}
+	if labels := object.GetLabels(); len(labels) > 0 {
+		manifest.Metadata["labels"] = labels
 	}
+	if len(annotations) > 0 {
+		manifest.Metadata["annotations"] = annotations
+	}
+
 	manifest.SetGroupVersionKind(object.GroupVersionKind())
 	e.Manifests = append(e.Manifests, manifest)
 }

@@ -25,22 +25,24 @@ func (e *Exporter) Garage(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+
 	e.ownerID = e.Session.OwnerID(ctx, garagecontroller.Owner, e.Session.Namespace)
 	managers, err := e.listBucketManagers(ctx)
 	all, listErr := api.ListBuckets(ctx)
 	if err := cmp.Or(err, listErr); err != nil {
 		return err
 	}
+
 	for _, listed := range all {
 		id := listed.ID
 		switch manager := managers[id]; {
 		case manager == nil:
 			observed, err := api.GetBucket(ctx, id)
-			if err = adminapi.IgnoreTooLarge(err); err == nil {
-				observed.Markers = listed.Markers
-				err = e.addBucket(ctx, name, id, observed)
+			if err := adminapi.IgnoreTooLarge(err); err != nil {
+				return err
 			}
-			if err != nil {
+			observed.Markers = listed.Markers
+			if err := e.addBucket(ctx, name, id, observed); err != nil {
 				return err
 			}
 		case manager.GetNamespace() != e.Session.Namespace:
@@ -54,9 +56,11 @@ func (e *Exporter) Garage(ctx context.Context, name string) error {
 	return nil
 }
 
+// addBucket exports a bucket that no GarageBucket manages, or reports why it is skipped.
 func (e *Exporter) addBucket(ctx context.Context, cluster, id string, observed adminapi.Bucket) error {
 	marked := marker.OfBucket(observed)
-	switch spec := bucket.SpecOf(observed); {
+	spec := bucket.SpecOf(observed)
+	switch {
 	case observed.ID == "":
 		e.Skip("bucket "+id, "its settings are too large to read")
 	case marked.Holder != "" && !marked.IsFrom(e.ownerID):
@@ -68,6 +72,8 @@ func (e *Exporter) addBucket(ctx context.Context, cluster, id string, observed a
 	default:
 		spec.ClusterRef.Name = cluster
 		e.add(bucketKind, spec.GlobalAlias, spec)
+
+		// Grants apply by name, so the check needs the name that add has chosen.
 		last := len(e.Manifests) - 1
 		name := client.ObjectKey{Namespace: e.Session.Namespace, Name: e.Manifests[last].Metadata["name"].(string)}
 		grant, err := bucket.SharingGrant(ctx, e.Session, name)
@@ -88,6 +94,7 @@ func (e *Exporter) listBucketManagers(ctx context.Context) (map[string]*unstruct
 	if apierrors.IsForbidden(err) {
 		objects, err = kube.List(ctx, e.Session, bucketKind, client.InNamespace(e.Session.Namespace))
 	}
+
 	managers := map[string]*unstructured.Unstructured{}
 	e.taken = map[string]bool{}
 	for i, object := range objects {

@@ -21,18 +21,22 @@ import (
 
 // JetStream exports the account of a NatsConnection.
 func (e *Exporter) JetStream(ctx context.Context, name string) error {
-	connection, ref := &natsv1beta1.NatsConnection{}, natsv1beta1.ObjectReference{Name: name}
+	connection := &natsv1beta1.NatsConnection{}
+	ref := natsv1beta1.ObjectReference{Name: name}
 	owners, err := e.jetStreamOwners(ctx)
 	key := client.ObjectKey{Namespace: e.Session.Namespace, Name: name}
-	if err := cmp.Or(err, e.Session.Get(ctx, key, connection)); err != nil {
+	getErr := e.Session.Get(ctx, key, connection)
+	if err := cmp.Or(err, getErr); err != nil {
 		return err
 	}
+
 	pool := e.Session.NATSConnections(e.Session)
 	defer pool.Close()
 	conn, err := pool.Get(ctx, connection)
 	if err != nil {
 		return err
 	}
+
 	transport := jsapi.Over(conn).InDomain(connection.Spec.JetStreamDomain)
 	return each(ctx, jsapi.Client{Transport: transport}, func(stream *jsapi.Info) error {
 		if strings.HasPrefix(stream.Name(), "$MQTT_") {
@@ -41,15 +45,19 @@ func (e *Exporter) JetStream(ctx context.Context, name string) error {
 		if !e.addManaged("stream "+stream.Name(), stream, owners) {
 			e.addStream(ref, stream.Name(), stream.Config)
 		}
+
 		consumers := jsapi.Client{Transport: transport, Stream: stream.Name()}
 		return each(ctx, consumers, func(consumer *jsapi.Info) error {
 			what := "consumer " + stream.Name() + "/" + consumer.Name()
-			if consumer.Config.Text("durable_name") == "" {
+			switch {
+			case consumer.Config.Text("durable_name") == "":
 				e.Skip(what, "it is not durable")
-			} else if consumer.Config["sourcing"] == true {
+			case consumer.Config["sourcing"] == true:
 				e.Skip(what, "the server manages it for a mirror or source")
-			} else if !e.addManaged(what, consumer, owners) {
-				e.addConsumer(ref, stream.Name(), consumer.Name(), consumer.Config)
+			default:
+				if !e.addManaged(what, consumer, owners) {
+					e.addConsumer(ref, stream.Name(), consumer.Name(), consumer.Config)
+				}
 			}
 			return nil
 		})
@@ -73,9 +81,11 @@ func (e *Exporter) jetStreamOwners(ctx context.Context) (map[string]*unstructure
 		if err != nil {
 			return nil, err
 		}
+
 		for _, object := range objects {
 			created, _, _ := unstructured.NestedString(object.Object, "status", "server", "created")
-			owners[string(object.GetUID())], owners[created] = &object, &object
+			owners[string(object.GetUID())] = &object
+			owners[created] = &object
 			if object.GetNamespace() == e.Session.Namespace {
 				e.taken[name+"/"+object.GetName()] = true
 			}
@@ -88,7 +98,9 @@ func (e *Exporter) jetStreamOwners(ctx context.Context) (map[string]*unstructure
 // adopts it.
 func (e *Exporter) addManaged(what string, info *jsapi.Info, owners map[string]*unstructured.Unstructured) bool {
 	uid := info.Config.Owner().UID
-	switch owner := owners[cmp.Or(uid, info.Created.UTC().Format(time.RFC3339Nano))]; {
+	created := info.Created.UTC().Format(time.RFC3339Nano)
+	owner := owners[cmp.Or(uid, created)]
+	switch {
 	case owner == nil && (uid == "" || e.All):
 		return false
 	case !e.All:
@@ -115,35 +127,46 @@ func each(ctx context.Context, api jsapi.Client, visit func(*jsapi.Info) error) 
 	return nil
 }
 
+// addStream exports a stream as a key-value bucket, an object store or a plain stream, whichever fits first.
 func (e *Exporter) addStream(connection natsv1beta1.ObjectReference, stream string, current config.Config) {
-	// as exports the stream as the kind, if it has that kind's name and layout.
-	as := func(kind, name string, spec, fields any, lifecycle *natsjetstream.StreamLifecycle) bool {
+	// addAs exports the stream as the kind, if it has that kind's name and layout.
+	addAs := func(kind, name string, spec, fields any, lifecycle *natsjetstream.StreamLifecycle) bool {
 		target := config.Spec{Name: name, Fields: fields}
 		if target.ServerName() != stream || !target.Fits(current) {
 			return false
 		}
+
 		target.Fill(current)
-		lifecycle.Name, lifecycle.ConnectionRef = name, connection
-		lifecycle.AdoptionPolicy, lifecycle.DeletionPolicy = natsjetstream.AdoptionAdopt, natsjetstream.DeletionRetain
+		lifecycle.Name = name
+		lifecycle.ConnectionRef = connection
+		lifecycle.AdoptionPolicy = natsjetstream.AdoptionAdopt
+		lifecycle.DeletionPolicy = natsjetstream.DeletionRetain
 		e.add(natsjetstream.GroupVersion.WithKind(kind), name, spec)
 		return true
 	}
+
 	var (
 		kv    natsjetstream.NatsKeyValueSpec
 		store natsjetstream.NatsObjectStoreSpec
 		plain natsjetstream.NatsStreamSpec
 	)
 	_, bucketName, _ := strings.Cut(stream, "_")
-	if !as(natsjetstream.KindNatsKeyValue, bucketName, &kv, &kv.KeyValueConfig, &kv.StreamLifecycle) &&
-		!as(natsjetstream.KindNatsObjectStore, bucketName, &store, &store.ObjectStoreConfig, &store.StreamLifecycle) {
-		as(natsjetstream.KindNatsStream, stream, &plain, &plain.StreamConfig, &plain.StreamLifecycle)
+	if addAs(natsjetstream.KindNatsKeyValue, bucketName, &kv, &kv.KeyValueConfig, &kv.StreamLifecycle) {
+		return
 	}
+
+	if addAs(natsjetstream.KindNatsObjectStore, bucketName, &store, &store.ObjectStoreConfig, &store.StreamLifecycle) {
+		return
+	}
+	addAs(natsjetstream.KindNatsStream, stream, &plain, &plain.StreamConfig, &plain.StreamLifecycle)
 }
 
 func (e *Exporter) addConsumer(connection natsv1beta1.ObjectReference, stream, name string, current config.Config) {
 	spec := natsjetstream.NatsConsumerSpec{
-		Lifecycle:     natsjetstream.Lifecycle{Name: name, AdoptionPolicy: natsjetstream.AdoptionAdopt},
-		ConnectionRef: connection, Stream: stream, DeletionPolicy: natsjetstream.DeletionRetain,
+		Lifecycle:      natsjetstream.Lifecycle{Name: name, AdoptionPolicy: natsjetstream.AdoptionAdopt},
+		ConnectionRef:  connection,
+		Stream:         stream,
+		DeletionPolicy: natsjetstream.DeletionRetain,
 	}
 	config.Spec{Name: name, Fields: &spec.ConsumerConfig}.Fill(current)
 	e.add(natsjetstream.GroupVersion.WithKind(natsjetstream.KindNatsConsumer), stream+"-"+name, spec)

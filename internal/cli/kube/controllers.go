@@ -45,7 +45,8 @@ type Operator struct {
 
 // Watches reports whether the controller reconciles the objects of a namespace.
 func (o Operator) Watches(namespace string) bool {
-	return slices.Contains(strings.Split(cmp.Or(o.Flags["watch-namespaces"], namespace), ","), namespace)
+	watched := o.Flags["watch-namespaces"]
+	return watched == "" || slices.Contains(strings.Split(watched, ","), namespace)
 }
 
 // Operators returns the installed controllers.
@@ -54,17 +55,23 @@ func (s *Session) Operators(ctx context.Context) ([]Operator, error) {
 	if err := s.List(ctx, &list, client.InNamespace(s.OperatorNamespace), OperatorLabels); err != nil {
 		return nil, fmt.Errorf("cannot find the operators (see --operator-namespace): %w", err)
 	}
+
 	var operators []Operator
 	for _, d := range list.Items {
 		operator := Operator{
-			Name: d.Labels["app.kubernetes.io/name"], Namespace: d.Namespace, Version: d.Labels["app.kubernetes.io/version"],
-			Available: d.Status.AvailableReplicas > 0, Flags: map[string]string{},
+			Name:      d.Labels["app.kubernetes.io/name"],
+			Namespace: d.Namespace,
+			Version:   d.Labels["app.kubernetes.io/version"],
+			Available: d.Status.AvailableReplicas > 0,
+			Flags:     map[string]string{},
 		}
+
 		for _, arg := range d.Spec.Template.Spec.Containers[0].Args {
 			name, value, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-			if operator.Flags[name] = value; !hasValue {
-				operator.Flags[name] = "true"
+			if !hasValue {
+				value = "true"
 			}
+			operator.Flags[name] = value
 		}
 		operators = append(operators, operator)
 	}
@@ -98,11 +105,17 @@ func (s *Session) NATSReconciler(
 			return sysapi.Dial(ctx, options)
 		},
 	}
-	return &natscontroller.Reconciler{
-		Client: c, Live: c, Events: discardEvents, Clock: clock.RealClock{}, System: observe.Pooled(pool),
+
+	reconciler := &natscontroller.Reconciler{
+		Client:  c,
+		Live:    c,
+		Events:  discardEvents,
+		Clock:   clock.RealClock{},
+		System:  observe.Pooled(pool),
 		Monitor: monitorapi.Client{HTTP: &http.Client{Transport: dialer.Transport()}},
 		OwnerID: s.OwnerID(ctx, natscontroller.Owner, cluster.GetNamespace()),
-	}, dialer.Prepare(ctx, natscluster.LabelCluster, cluster.GetName())
+	}
+	return reconciler, dialer.Prepare(ctx, natscluster.LabelCluster, cluster.GetName())
 }
 
 // GarageReconciler returns the Garage operator, wired to c and to port forwarding.
@@ -110,10 +123,16 @@ func (s *Session) GarageReconciler(
 	ctx context.Context, c *DryRun, cluster client.Object,
 ) (*garagecontroller.Reconciler, error) {
 	dialer := s.Dialer(cluster.GetNamespace())
-	return &garagecontroller.Reconciler{
-		Client: c, Live: c, Events: discardEvents, Clock: clock.RealClock{}, Transport: dialer.Transport(),
-		Pools: s.Clientset.Discovery(), OwnerID: s.OwnerID(ctx, garagecontroller.Owner, cluster.GetNamespace()),
-	}, dialer.Prepare(ctx, v1beta2.LabelCluster, cluster.GetName())
+	reconciler := &garagecontroller.Reconciler{
+		Client:    c,
+		Live:      c,
+		Events:    discardEvents,
+		Clock:     clock.RealClock{},
+		Transport: dialer.Transport(),
+		Pools:     s.Clientset.Discovery(),
+		OwnerID:   s.OwnerID(ctx, garagecontroller.Owner, cluster.GetNamespace()),
+	}
+	return reconciler, dialer.Prepare(ctx, v1beta2.LabelCluster, cluster.GetName())
 }
 
 // GarageAdmin returns the Admin API that the operator uses for the buckets and keys of a GarageCluster.
@@ -122,13 +141,15 @@ func (s *Session) GarageAdmin(ctx context.Context, cluster client.ObjectKey) (ga
 	if err != nil {
 		return garageconnect.Connection{}, err
 	}
-	return garageconnect.NewPool(s, s, s.Dialer(cluster.Namespace).Transport()).Connect(ctx, target.Cluster)
+	pool := garageconnect.NewPool(s, s, s.Dialer(cluster.Namespace).Transport())
+	return pool.Connect(ctx, target.Cluster)
 }
 
 // NATSConnections returns a pool that connects as the JetStream controller does. The caller must close it.
 func (s *Session) NATSConnections(secrets client.Reader) *connect.Pool {
 	return &connect.Pool{
-		Preset: jetstreamcontroller.Owner, Secrets: secrets,
-		Dialer: func(namespace string) nats.CustomDialer { return s.Dialer(namespace) },
+		Preset:  jetstreamcontroller.Owner,
+		Secrets: secrets,
+		Dialer:  func(namespace string) nats.CustomDialer { return s.Dialer(namespace) },
 	}
 }

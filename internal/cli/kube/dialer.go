@@ -42,13 +42,16 @@ func (d *Dialer) Prepare(ctx context.Context, label, value string) error {
 	if err != nil {
 		return err
 	}
+
 	var group sync.WaitGroup
 	errs := make([]error, len(running))
 	for i := range running {
 		d.byIP[running[i].Status.PodIP] = &running[i]
 		group.Go(func() { _, errs[i] = d.session.connect(ctx, &running[i]) })
 	}
-	if group.Wait(); slices.Contains(errs, nil) {
+
+	group.Wait()
+	if slices.Contains(errs, nil) {
 		return nil
 	}
 	return cmp.Or(errs...)
@@ -67,9 +70,11 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 	if err != nil {
 		return nil, err
 	}
+
 	pod := d.byIP[host]
 	switch {
 	case pod != nil:
+		// Prepare has found the Pod.
 	case net.ParseIP(host) != nil:
 		pod, err = d.podWithIP(ctx, host)
 	default:
@@ -78,6 +83,7 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 	if err != nil {
 		return nil, err
 	}
+
 	if pod == nil {
 		return (&net.Dialer{}).DialContext(ctx, network, address)
 	}
@@ -90,7 +96,8 @@ func (d *Dialer) runningPods(ctx context.Context, namespace string, filter clien
 	return slices.DeleteFunc(list.Items, func(pod corev1.Pod) bool { return pod.Status.Phase != corev1.PodRunning }), err
 }
 
-// podWithIP never returns nil for a Pod's address, so that a token is not sent to that address on the local network.
+// podWithIP returns the Pod with the address, or nil. It prefers a running Pod, but also returns one that is not
+// running, so that a token is never sent to a Pod's address on the local network.
 func (d *Dialer) podWithIP(ctx context.Context, ip string) (*corev1.Pod, error) {
 	var list corev1.PodList
 	err := d.session.List(ctx, &list, client.InNamespace(d.namespace), client.MatchingFields{"status.podIP": ip})
@@ -98,13 +105,17 @@ func (d *Dialer) podWithIP(ctx context.Context, ip string) (*corev1.Pod, error) 
 		return nil, err
 	}
 	running := slices.IndexFunc(list.Items, func(pod corev1.Pod) bool { return pod.Status.Phase == corev1.PodRunning })
-	return &list.Items[max(running, 0)], nil
+	if running < 0 {
+		return &list.Items[0], nil
+	}
+	return &list.Items[running], nil
 }
 
 // ServiceKey parses name, name.namespace and [pod.]name.namespace.svc[.domain]. Other hosts have an empty key.
 func ServiceKey(host, namespace string) client.ObjectKey {
 	name, _, inCluster := strings.Cut(host+".", ".svc.")
-	switch parts := strings.Split(strings.TrimSuffix(name, "."), "."); {
+	parts := strings.Split(strings.TrimSuffix(name, "."), ".")
+	switch {
 	case len(parts) == 1:
 		return client.ObjectKey{Name: parts[0], Namespace: namespace}
 	case len(parts) == 2 || inCluster:
@@ -116,27 +127,34 @@ func ServiceKey(host, namespace string) client.ObjectKey {
 // podBehind returns a ready Pod of the Service that host names, and its port. The Pod is nil if there is no such
 // Service.
 func (d *Dialer) podBehind(ctx context.Context, host, port string) (*corev1.Pod, string, error) {
-	key, service := ServiceKey(host, d.namespace), &corev1.Service{}
+	key := ServiceKey(host, d.namespace)
+	service := &corev1.Service{}
 	if key.Name == "" {
 		return nil, "", nil
 	}
 	if err := d.session.Get(ctx, key, service); err != nil || len(service.Spec.Selector) == 0 {
 		return nil, "", client.IgnoreNotFound(err)
 	}
+
 	running, err := d.runningPods(ctx, key.Namespace, client.MatchingLabels(service.Spec.Selector))
+	if err != nil {
+		return nil, "", err
+	}
+
 	i := slices.IndexFunc(running, func(pod corev1.Pod) bool { return pod.DeletionTimestamp == nil && pods.Ready(&pod) })
 	if i < 0 {
-		return nil, "", cmp.Or(err, fmt.Errorf("no Pod of Service %s is ready", key))
+		return nil, "", fmt.Errorf("no Pod of Service %s is ready", key)
 	}
 	return &running[i], targetPort(service, &running[i], port), nil
 }
 
+// targetPort returns the number of the Pod's port to which a port of the Service leads.
 func targetPort(service *corev1.Service, pod *corev1.Pod, port string) string {
-	if i := slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool {
-		return fmt.Sprint(p.Port) == port
-	}); i >= 0 {
+	i := slices.IndexFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return fmt.Sprint(p.Port) == port })
+	if i >= 0 {
 		port = service.Spec.Ports[i].TargetPort.String()
 	}
+
 	for _, container := range pod.Spec.Containers {
 		for _, named := range container.Ports {
 			if named.Name == port {

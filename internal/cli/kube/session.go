@@ -31,9 +31,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
+// The client-side rate limit for requests to the API server.
+const (
+	requestsPerSecond = 50
+	requestBurst      = 300
+)
+
 // Scheme has the built-in kinds and Holdfast's.
 var Scheme = func() *runtime.Scheme {
-	scheme, builder := runtime.NewScheme(), runtime.NewSchemeBuilder(clientgoscheme.AddToScheme,
+	scheme := runtime.NewScheme()
+	builder := runtime.NewSchemeBuilder(clientgoscheme.AddToScheme,
 		garagev1beta1.AddToScheme, v1beta2.AddToScheme, backupv1alpha1.AddToScheme,
 		natscluster.AddToScheme, natsjetstream.AddToScheme, natsauth.AddToScheme, natsv1beta1.AddToScheme)
 	utilruntime.Must(builder.AddToScheme(scheme))
@@ -91,7 +98,8 @@ type Session struct {
 // New returns a session. The caller must close it.
 func New(config *rest.Config, namespace string) (*Session, error) {
 	config = rest.CopyConfig(config)
-	config.QPS, config.Burst = 50, 300
+	config.QPS = requestsPerSecond
+	config.Burst = requestBurst
 	c, err := client.New(config, client.Options{Scheme: Scheme, FieldOwner: "kubectl-holdfast"})
 	if err != nil {
 		return nil, err

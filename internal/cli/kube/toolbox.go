@@ -16,10 +16,12 @@ import (
 func (s *Session) Toolbox(ctx context.Context, namespace string) (ceph.Client, error) {
 	var toolboxes corev1.PodList
 	run, err := rookcontroller.NewExec(s.Config)
-	if err := cmp.Or(err, s.List(ctx, &toolboxes, client.InNamespace(namespace),
-		client.MatchingLabels{"app": "rook-ceph-tools"}, client.MatchingFields{"status.phase": "Running"})); err != nil {
+	listErr := s.List(ctx, &toolboxes, client.InNamespace(namespace),
+		client.MatchingLabels{"app": "rook-ceph-tools"}, client.MatchingFields{"status.phase": "Running"})
+	if err := cmp.Or(err, listErr); err != nil {
 		return nil, err
 	}
+
 	return func(ctx context.Context, args ...string) ([]byte, error) {
 		if len(toolboxes.Items) == 0 {
 			return nil, errors.New("the Rook toolbox (rook-ceph-tools) is not running")

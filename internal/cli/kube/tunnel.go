@@ -29,12 +29,14 @@ func (s *Session) connect(ctx context.Context, pod *corev1.Pod) (*tunnel, error)
 	if !exists {
 		go func() { // the upgrade cannot be cancelled
 			t.connection, t.err = s.upgrade(pod)
-			if close(t.ready); t.err == nil {
+			close(t.ready)
+			if t.err == nil {
 				<-t.connection.CloseChan()
 				s.tunnels.Delete(pod.UID)
 			}
 		}()
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	var err error
@@ -58,14 +60,19 @@ func (s *Session) upgrade(pod *corev1.Pod) (httpstream.Connection, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	websocket, err := portforward.NewSPDYOverWebsocketDialerForStreaming(url, s.Config)
 	if err != nil {
 		return nil, err
 	}
+
 	fallback := spdy.NewDialerForStreaming(upgrader, &http.Client{Transport: transport}, http.MethodPost, url)
-	connection, _, err := portforward.NewFallbackDialerForStreaming(websocket, fallback, func(err error) bool {
+	shouldFallBack := func(err error) bool {
 		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
-	}).Dial(portforward.PortForwardProtocolV1Name)
+	}
+
+	dialer := portforward.NewFallbackDialerForStreaming(websocket, fallback, shouldFallBack)
+	connection, _, err := dialer.Dial(portforward.PortForwardProtocolV1Name)
 	return connection, err
 }
 
@@ -75,6 +82,7 @@ func (s *Session) forward(ctx context.Context, pod *corev1.Pod, port string) (ne
 	if err != nil {
 		return nil, err
 	}
+
 	id := fmt.Sprint(t.requests.Add(1))
 	open := func(kind string) (httpstream.Stream, error) {
 		headers := http.Header{}
@@ -83,15 +91,18 @@ func (s *Session) forward(ctx context.Context, pod *corev1.Pod, port string) (ne
 		headers.Set(corev1.PortForwardRequestIDHeader, id)
 		return t.connection.CreateStream(headers)
 	}
+
 	problems, err := open(corev1.StreamTypeError)
 	if err != nil {
 		return nil, err
 	}
+
 	_ = problems.Close() // closes only the sending side
 	data, err := open(corev1.StreamTypeData)
 	if err != nil {
 		return nil, err
 	}
+
 	local, remote := net.Pipe() // provides the deadlines that a stream lacks
 	go func() {
 		if n, _ := io.Copy(io.Discard, problems); n > 0 {
@@ -120,6 +131,7 @@ func (s *Session) Close() {
 				_ = t.connection.Close()
 			}
 		default:
+			// The tunnel is still being opened.
 		}
 	}
 }

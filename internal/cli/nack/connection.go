@@ -1,7 +1,6 @@
 package nack
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -33,6 +32,7 @@ func (c *converter) connectionOf(spec tree) (string, error) {
 	for _, name := range []string{"servers", "creds", "nkey", "tls", "tlsFirst", "jsDomain"} {
 		set(inline, name, spec[name])
 	}
+
 	accountName := get[string](spec, "account")
 	account, isKnown := c.accounts[c.key(accountName)]
 	if accountName != "" && !isKnown {
@@ -42,14 +42,17 @@ func (c *converter) connectionOf(spec tree) (string, error) {
 	if accountName != "" && (!isKnown || len(inline) == 0) {
 		return accountName, nil
 	}
+
 	id := c.key(fmt.Sprintf("%q %q", accountName, inline))
 	if c.connections[id] != "" {
 		return c.connections[id], nil
 	}
+
 	name := c.Connection
 	if len(inline) > 0 {
 		name = strings.ToLower(c.object.GetKind()) + "-" + c.object.GetName()
 	}
+
 	name, err := c.addConnection(name, account, inline)
 	c.connections[id] = name
 	return name, err
@@ -61,82 +64,151 @@ func (c *converter) addConnection(base string, account, inline tree) (name strin
 	for i := 2; c.taken[c.key(name)]; i++ {
 		name = fmt.Sprintf("%s-%d", base, i)
 	}
+
 	c.taken[c.key(name)] = true
 	spec, err := c.secretsOf(account)
 	if err != nil {
 		return "", err
 	}
+
 	servers := get[[]any](inline, "servers")
 	if servers == nil {
 		servers = get[[]any](account, "servers")
 	}
 	if servers == nil && c.URL == "" {
-		report := c.omit
-		if len(spec)+len(inline) == 0 {
-			report = c.warn
+		const message = "it uses the server in NACK's flags. Pass that as --nats-url, or create NatsConnection %s."
+		if len(spec) == 0 && len(inline) == 0 {
+			c.warn(message, name)
+		} else {
+			c.omit(message, name)
 		}
-		report("it uses the server in NACK's flags. Pass that as --nats-url, or create NatsConnection %s.", name)
 		return name, nil
-	} else if servers == nil {
+	}
+
+	if servers == nil {
 		servers = []any{c.URL}
 		c.warn("it uses NACK's flags. If those include a login or TLS files, add them to NatsConnection %s.", name)
 	}
+
 	urls, login, err := splitURLs(servers)
 	if err != nil {
 		return "", err
 	}
+
 	c.referToNewSecret(spec, name+"-nats", inline, login)
 	c.keepOneLogin(spec)
 	spec["servers"] = urls
-	set(spec, "tls.handshakeFirst", cmp.Or(inline["tlsFirst"], account["tlsFirst"]))
+	set(spec, "tls.handshakeFirst", account["tlsFirst"])
+	set(spec, "tls.handshakeFirst", inline["tlsFirst"]) // overrides the Account's value, if it is set
 	set(spec, "jetStreamDomain", inline["jsDomain"])
 	c.add(natsv1beta1.GroupVersion.WithKind("NatsConnection"), name, spec)
 	return name, nil
 }
 
+// secretReferences maps the Secret references of an Account to those of a NatsConnection.
+var secretReferences = []struct {
+	// from is the Account's field, and key is the field in it that names a key of the Secret.
+	from, key string
+	// namePath and keyPath are where a NatsConnection has the Secret's name and that key.
+	namePath, keyPath string
+}{
+	{
+		from:     "creds",
+		key:      "file",
+		namePath: "credentials.secretKeyRef.name",
+		keyPath:  "credentials.secretKeyRef.key",
+	},
+	{
+		from:     "nkey",
+		key:      "seed",
+		namePath: "nkey.secretKeyRef.name",
+		keyPath:  "nkey.secretKeyRef.key",
+	},
+	{
+		from:     "token",
+		key:      "token",
+		namePath: "token.secretKeyRef.name",
+		keyPath:  "token.secretKeyRef.key",
+	},
+	{
+		from:     "user",
+		key:      "password",
+		namePath: "password.secretKeyRef.name",
+		keyPath:  "password.secretKeyRef.key",
+	},
+	{
+		from:     "user",
+		key:      "user",
+		namePath: "password.secretKeyRef.name",
+		keyPath:  "password.usernameKey",
+	},
+	{
+		from:     "tls",
+		key:      "ca",
+		namePath: "tls.ca.secretKeyRef.name",
+		keyPath:  "tls.ca.secretKeyRef.key",
+	},
+	{
+		from:     "tls",
+		key:      "cert",
+		namePath: "tls.clientCertificate.secretName",
+		keyPath:  "tls.clientCertificate.certificateKey",
+	},
+	{
+		from:     "tls",
+		key:      "key",
+		namePath: "tls.clientCertificate.secretName",
+		keyPath:  "tls.clientCertificate.privateKeyKey",
+	},
+}
+
 // secretsOf returns a NatsConnection spec with the references of an Account.
 func (c *converter) secretsOf(account tree) (tree, error) {
 	spec := tree{}
-	for _, ref := range []struct{ from, key, name, to string }{
-		{"creds", "file", "credentials.secretKeyRef.name", "credentials.secretKeyRef.key"},
-		{"nkey", "seed", "nkey.secretKeyRef.name", "nkey.secretKeyRef.key"},
-		{"token", "token", "token.secretKeyRef.name", "token.secretKeyRef.key"},
-		{"user", "password", "password.secretKeyRef.name", "password.secretKeyRef.key"},
-		{"user", "user", "password.secretKeyRef.name", "password.usernameKey"},
-		{"tls", "ca", "tls.ca.secretKeyRef.name", "tls.ca.secretKeyRef.key"},
-		{"tls", "cert", "tls.clientCertificate.secretName", "tls.clientCertificate.certificateKey"},
-		{"tls", "key", "tls.clientCertificate.secretName", "tls.clientCertificate.privateKeyKey"},
-	} {
-		secret, key := get[string](account, ref.from+".secret.name"), get[string](account, ref.from+"."+ref.key)
-		_, notSeed := nkeys.FromSeed([]byte(key))
+	for _, ref := range secretReferences {
+		secret := get[string](account, ref.from+".secret.name")
+		key := get[string](account, ref.from+"."+ref.key)
 		switch {
 		case key == "" && (secret == "" || ref.from == "tls"):
+			// The Account does not use this reference.
 		case secret == "":
 			c.omit("spec.%s.%s names no Secret. Store the value in one, and add it to the NatsConnection.", ref.from, ref.key)
-		case key != "" && (notSeed == nil || len(validation.IsConfigMapKey(key)) > 0):
+		case key != "" && !isKeyName(key):
 			return nil, fmt.Errorf("spec.%s.%s must be the name of a key in the Secret", ref.from, ref.key)
 		default:
-			set(spec, ref.name, secret)
-			set(spec, ref.to, key)
+			set(spec, ref.namePath, secret)
+			set(spec, ref.keyPath, key)
 		}
 	}
 	return spec, nil
+}
+
+// isKeyName reports whether the value can name a key of a Secret, and is not a misplaced NKey seed.
+func isKeyName(value string) bool {
+	_, err := nkeys.FromSeed([]byte(value))
+	isSeed := err == nil
+	return !isSeed && len(validation.IsConfigMapKey(value)) == 0
 }
 
 // referToNewSecret replaces the files in NACK's Pod, and the login in a URL, with a Secret that the user must create.
 func (c *converter) referToNewSecret(spec tree, secret string, inline tree, login string) {
 	var keys []string
 	refer := func(needed bool, path, contents string) {
-		if needed {
-			field, _, _ := strings.Cut(path, ".secret")
-			parent, child, isNested := strings.Cut(field, ".")
-			if delete(spec, field); isNested {
-				delete(get[tree](spec, parent), child)
-			}
-			set(spec, path, secret)
-			keys = append(keys, contents)
+		if !needed {
+			return
 		}
+
+		// The new reference replaces the whole of the Account's.
+		field, _, _ := strings.Cut(path, ".secret")
+		parent, child, isNested := strings.Cut(field, ".")
+		delete(spec, field)
+		if isNested {
+			delete(get[tree](spec, parent), child)
+		}
+		set(spec, path, secret)
+		keys = append(keys, contents)
 	}
+
 	refer(inline["creds"] != nil, "credentials.secretKeyRef.name", "user.creds (from spec.creds)")
 	refer(inline["nkey"] != nil, "nkey.secretKeyRef.name", "seed (from spec.nkey)")
 	refer(login == "token", "token.secretKeyRef.name", "token (from the URL)")
@@ -167,18 +239,26 @@ var (
 // A password can contain commas and any other delimiter, so everything from a scheme to the last @ is removed.
 func splitURLs(servers []any) (urls []any, login string, err error) {
 	entries := lists.Map(servers, func(server any) string { return strings.TrimSpace(server.(string)) })
-	for part := range strings.SplitSeq(nextURL.ReplaceAllString(strings.Join(entries, ","), "\x00$1"), "\x00") {
+	const separator = "\x00" // inserted before each scheme but the first
+	separated := nextURL.ReplaceAllString(strings.Join(entries, ","), separator+"$1")
+	for part := range strings.SplitSeq(separated, separator) {
 		scheme := urlScheme.FindString(part)
 		part = part[len(scheme):]
 		if at := strings.LastIndex(part, "@"); at >= 0 {
-			login = map[bool]string{true: "password", false: "token"}[strings.Contains(part[:at], ":")]
+			login = "token"
+			if strings.Contains(part[:at], ":") {
+				login = "password"
+			}
 			part = part[at+1:]
 		}
+
 		for host := range strings.SplitSeq(part, ",") {
-			if host = strings.TrimSpace(host); !address.MatchString(host) {
+			host = strings.TrimSpace(host)
+			if !address.MatchString(host) {
 				return nil, "", errors.New("a server URL is invalid: use the form nats://host:port")
 			}
-			urls, scheme = append(urls, scheme+host), ""
+			urls = append(urls, scheme+host)
+			scheme = "" // only the first host had it
 		}
 	}
 	return urls, login, nil

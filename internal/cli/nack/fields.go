@@ -36,75 +36,165 @@ func (f fields) with(more ...fields) fields {
 }
 
 var (
-	transform = mapping(fields{"source": {"", text}, "dest": {"destination", text}})
-	origin    = mapping(fields{
-		"name": {"", text}, "optStartSeq": {"", integer}, "optStartTime": {"", timestamp}, "filterSubject": {"", text},
-		"externalApiPrefix": {"external.apiPrefix", text}, "externalDeliverPrefix": {"external.deliverPrefix", text},
-		"subjectTransforms": {"", list(transform)},
+	transform = mapping(fields{
+		"source": {convert: text},
+		"dest":   {to: "destination", convert: text},
 	})
-	secretName = field{"", mapping(fields{"name": {"", text}})}
+	origin = mapping(fields{
+		"name":                  {convert: text},
+		"optStartSeq":           {convert: integer},
+		"optStartTime":          {convert: timestamp},
+		"filterSubject":         {convert: text},
+		"externalApiPrefix":     {to: "external.apiPrefix", convert: text},
+		"externalDeliverPrefix": {to: "external.deliverPrefix", convert: text},
+		"subjectTransforms":     {convert: list(transform)},
+	})
+	secretName = field{convert: mapping(fields{"name": {convert: text}})}
 
 	// commonFields are those of every kind but Account. They describe no setting on the server.
 	commonFields = fields{
-		"account": {"", text}, "servers": {"", list(text)}, "creds": {"", text}, "nkey": {"", text},
-		"tls":      {"", mapping(fields{"clientCert": {"", text}, "clientKey": {"", text}, "rootCas": {"", list(text)}})},
-		"tlsFirst": {"", boolean}, "jsDomain": {"", text}, "preventDelete": {"", boolean}, "preventUpdate": {"", boolean},
+		"account": {convert: text},
+		"servers": {convert: list(text)},
+		"creds":   {convert: text},
+		"nkey":    {convert: text},
+		"tls": {convert: mapping(fields{
+			"clientCert": {convert: text},
+			"clientKey":  {convert: text},
+			"rootCas":    {convert: list(text)},
+		})},
+		"tlsFirst":      {convert: boolean},
+		"jsDomain":      {convert: text},
+		"preventDelete": {convert: boolean},
+		"preventUpdate": {convert: boolean},
 	}
 	storageFields = fields{
-		"description": {"", text}, "maxBytes": {"", integer}, "storage": {"", enum("File", "Memory")},
-		"replicas": {"", integer}, "placement": {"", mapping(fields{"cluster": {"", text}, "tags": {"", list(text)}})},
+		"description": {convert: text},
+		"maxBytes":    {convert: integer},
+		"storage":     {convert: enum("File", "Memory")},
+		"replicas":    {convert: integer},
+		"placement": {convert: mapping(fields{
+			"cluster": {convert: text},
+			"tags":    {convert: list(text)},
+		})},
 	}
 	replicationFields = fields{
-		"mirror": {"", origin}, "sources": {"", list(origin)},
-		"republish": {"", mapping(fields{"source": {"", text}, "destination": {"", text}})},
+		"mirror":  {convert: origin},
+		"sources": {convert: list(origin)},
+		"republish": {convert: mapping(fields{
+			"source":      {convert: text},
+			"destination": {convert: text},
+		})},
 	}
 	bucketFields = storageFields.with(commonFields, fields{
-		"bucket": {"name", text}, "ttl": {"", duration}, "compression": {"", boolean},
+		"bucket":      {to: "name", convert: text},
+		"ttl":         {convert: duration},
+		"compression": {convert: boolean},
 	})
 
-	objectStoreFields = bucketFields.with(fields{"metadata": {"", metadata}})
+	objectStoreFields = bucketFields.with(fields{"metadata": {convert: metadata}})
 	keyValueFields    = bucketFields.with(replicationFields, fields{
-		"maxValueSize": {"", integer}, "history": {"", integer}, "limitMarkerTtl": {"limitMarkerTTL", nanoseconds},
+		"maxValueSize":   {convert: integer},
+		"history":        {convert: integer},
+		"limitMarkerTtl": {to: "limitMarkerTTL", convert: nanoseconds},
 	})
 	streamFields = storageFields.with(commonFields, replicationFields, fields{
-		"name": {"", text}, "subjects": {"", list(text)}, "metadata": {"", metadata},
-		"retention": {"", enum("Limits", "Interest", "WorkQueue")}, "discard": {"", enum("Old", "New")},
-		"compression": {"", enum("None", "S2")}, "persistMode": {"", enum("Default", "Async")},
-		"maxConsumers": {"", integer}, "maxMsgs": {"", integer}, "maxMsgsPerSubject": {"", integer},
-		"maxMsgSize": {"", integer}, "maxAge": {"", duration}, "noAck": {"", boolean}, "sealed": {"", boolean},
-		"denyDelete": {"", boolean}, "denyPurge": {"", boolean}, "allowRollup": {"", boolean},
-		"allowDirect": {"", boolean}, "mirrorDirect": {"", boolean}, "allowMsgCounter": {"", boolean},
-		"allowAtomicPublish": {"", boolean}, "allowMsgSchedules": {"", boolean}, "subjectTransform": {"", transform},
-		"consumerLimits": {"", mapping(fields{"inactiveThreshold": {"", duration}, "maxAckPending": {"", integer}})},
+		"name":               {convert: text},
+		"subjects":           {convert: list(text)},
+		"metadata":           {convert: metadata},
+		"retention":          {convert: enum("Limits", "Interest", "WorkQueue")},
+		"discard":            {convert: enum("Old", "New")},
+		"compression":        {convert: enum("None", "S2")},
+		"persistMode":        {convert: enum("Default", "Async")},
+		"maxConsumers":       {convert: integer},
+		"maxMsgs":            {convert: integer},
+		"maxMsgsPerSubject":  {convert: integer},
+		"maxMsgSize":         {convert: integer},
+		"maxAge":             {convert: duration},
+		"noAck":              {convert: boolean},
+		"sealed":             {convert: boolean},
+		"denyDelete":         {convert: boolean},
+		"denyPurge":          {convert: boolean},
+		"allowRollup":        {convert: boolean},
+		"allowDirect":        {convert: boolean},
+		"mirrorDirect":       {convert: boolean},
+		"allowMsgCounter":    {convert: boolean},
+		"allowAtomicPublish": {convert: boolean},
+		"allowMsgSchedules":  {convert: boolean},
+		"subjectTransform":   {convert: transform},
+		"consumerLimits": {convert: mapping(fields{
+			"inactiveThreshold": {convert: duration},
+			"maxAckPending":     {convert: integer},
+		})},
 
-		"discardPerSubject": {"discardNewPerSubject", boolean}, "duplicateWindow": {"duplicates", duration},
-		"firstSequence": {"firstSeq", integer}, "allowMsgTtl": {"allowMsgTTL", boolean},
-		"subjectDeleteMarkerTtl": {"subjectDeleteMarkerTTL", duration},
+		"discardPerSubject":      {to: "discardNewPerSubject", convert: boolean},
+		"duplicateWindow":        {to: "duplicates", convert: duration},
+		"firstSequence":          {to: "firstSeq", convert: integer},
+		"allowMsgTtl":            {to: "allowMsgTTL", convert: boolean},
+		"subjectDeleteMarkerTtl": {to: "subjectDeleteMarkerTTL", convert: duration},
 	})
 	consumerFields = commonFields.with(fields{
-		"description": {"", text}, "metadata": {"", metadata}, "replicas": {"", integer},
-		"deliverPolicy":  {"", enum("All", "Last", "New", "ByStartSequence", "ByStartTime", "LastPerSubject")},
-		"priorityPolicy": {"", enum("None", "Overflow", "PinnedClient", "Prioritized")},
-		"ackPolicy":      {"", enum("None", "All", "Explicit")}, "replayPolicy": {"", enum("Instant", "Original")},
-		"optStartSeq": {"", integer}, "optStartTime": {"", timestamp}, "deliverSubject": {"", text},
-		"deliverGroup": {"", text}, "ackWait": {"", duration}, "maxDeliver": {"", integer}, "filterSubject": {"", text},
-		"filterSubjects": {"", list(text)}, "maxWaiting": {"", integer}, "maxAckPending": {"", integer},
-		"flowControl": {"", boolean}, "headersOnly": {"", boolean}, "maxRequestBatch": {"", integer},
-		"maxRequestExpires": {"", duration}, "maxRequestMaxBytes": {"", integer}, "inactiveThreshold": {"", duration},
-		"pauseUntil": {"", timestamp}, "priorityGroups": {"", list(text)},
+		"description":        {convert: text},
+		"metadata":           {convert: metadata},
+		"replicas":           {convert: integer},
+		"deliverPolicy":      {convert: enum("All", "Last", "New", "ByStartSequence", "ByStartTime", "LastPerSubject")},
+		"priorityPolicy":     {convert: enum("None", "Overflow", "PinnedClient", "Prioritized")},
+		"ackPolicy":          {convert: enum("None", "All", "Explicit")},
+		"replayPolicy":       {convert: enum("Instant", "Original")},
+		"optStartSeq":        {convert: integer},
+		"optStartTime":       {convert: timestamp},
+		"deliverSubject":     {convert: text},
+		"deliverGroup":       {convert: text},
+		"ackWait":            {convert: duration},
+		"maxDeliver":         {convert: integer},
+		"filterSubject":      {convert: text},
+		"filterSubjects":     {convert: list(text)},
+		"maxWaiting":         {convert: integer},
+		"maxAckPending":      {convert: integer},
+		"flowControl":        {convert: boolean},
+		"headersOnly":        {convert: boolean},
+		"maxRequestBatch":    {convert: integer},
+		"maxRequestExpires":  {convert: duration},
+		"maxRequestMaxBytes": {convert: integer},
+		"inactiveThreshold":  {convert: duration},
+		"pauseUntil":         {convert: timestamp},
+		"priorityGroups":     {convert: list(text)},
 
-		"durableName": {"name", text}, "streamName": {"stream", text}, "backoff": {"backOff", list(duration)},
-		"sampleFreq": {"sampleFrequency", percentage}, "rateLimitBps": {"rateLimit", integer},
-		"heartbeatInterval": {"heartbeat", duration}, "pinnedTtl": {"pinnedTTL", duration},
-		"memStorage": {"memoryStorage", boolean},
+		"durableName":       {to: "name", convert: text},
+		"streamName":        {to: "stream", convert: text},
+		"backoff":           {to: "backOff", convert: list(duration)},
+		"sampleFreq":        {to: "sampleFrequency", convert: percentage},
+		"rateLimitBps":      {to: "rateLimit", convert: integer},
+		"heartbeatInterval": {to: "heartbeat", convert: duration},
+		"pinnedTtl":         {to: "pinnedTTL", convert: duration},
+		"memStorage":        {to: "memoryStorage", convert: boolean},
 	})
 	accountFields = fields{
-		"name": {"", text}, "servers": {"", list(text)}, "tlsFirst": {"", boolean},
-		"creds": {"", mapping(fields{"secret": secretName, "file": {"", text}})},
-		"nkey":  {"", mapping(fields{"secret": secretName, "seed": {"", text}})},
-		"token": {"", mapping(fields{"secret": secretName, "token": {"", text}})},
-		"user":  {"", mapping(fields{"secret": secretName, "user": {"", text}, "password": {"", text}})},
-		"tls":   {"", mapping(fields{"secret": secretName, "ca": {"", text}, "cert": {"", text}, "key": {"", text}})},
+		"name":     {convert: text},
+		"servers":  {convert: list(text)},
+		"tlsFirst": {convert: boolean},
+		"creds": {convert: mapping(fields{
+			"secret": secretName,
+			"file":   {convert: text},
+		})},
+		"nkey": {convert: mapping(fields{
+			"secret": secretName,
+			"seed":   {convert: text},
+		})},
+		"token": {convert: mapping(fields{
+			"secret": secretName,
+			"token":  {convert: text},
+		})},
+		"user": {convert: mapping(fields{
+			"secret":   secretName,
+			"user":     {convert: text},
+			"password": {convert: text},
+		})},
+		"tls": {convert: mapping(fields{
+			"secret": secretName,
+			"ca":     {convert: text},
+			"cert":   {convert: text},
+			"key":    {convert: text},
+		})},
 	}
 )
 
@@ -114,21 +204,25 @@ var fieldName = regexp.MustCompile(`^[A-Za-z][\w-]*$`)
 // A reader collects the paths of the fields that it does not know.
 type reader struct{ unknown []string }
 
+// mapping returns a conversion for a mapping with the known fields. It records other fields in the reader.
 func mapping(known fields) conversion {
 	return func(r *reader, path string, value any) (any, error) {
 		from, valid := value.(tree)
 		if !valid {
 			return nil, fmt.Errorf("%s must be a mapping", path)
 		}
+
 		to := tree{}
 		for _, name := range slices.Sorted(maps.Keys(from)) {
 			f, isKnown := known[name]
 			if !isKnown {
 				r.unknown = append(r.unknown, path+"."+cmp.Or(fieldName.FindString(name), "(invalid name)"))
-			}
-			if !isKnown || from[name] == nil {
 				continue
 			}
+			if from[name] == nil {
+				continue
+			}
+
 			converted, err := f.convert(r, path+"."+name, from[name])
 			if err != nil {
 				return nil, err
@@ -147,6 +241,7 @@ func set(to tree, path string, value any) {
 	if value == nil || value == "" {
 		return
 	}
+
 	name, rest, isNested := strings.Cut(path, ".")
 	if !isNested {
 		to[name] = value
@@ -168,12 +263,14 @@ func get[T any](from tree, path string) T {
 	return value
 }
 
+// list returns a conversion for a list. It leaves out the items that are unset.
 func list(item conversion) conversion {
 	return func(r *reader, path string, value any) (any, error) {
 		from, valid := value.([]any)
 		if !valid {
 			return nil, fmt.Errorf("%s must be a list", path)
 		}
+
 		var to []any
 		for i := range from {
 			converted, err := item(r, fmt.Sprintf("%s[%d]", path, i), from[i])
@@ -197,9 +294,11 @@ func list(item conversion) conversion {
 func scalar[T comparable](expected string, translate func(T) (any, error)) conversion {
 	return func(_ *reader, path string, value any) (any, error) {
 		var zero T
-		if typed, valid := value.(T); valid && typed == zero {
+		typed, valid := value.(T)
+		if valid && typed == zero {
 			return nil, nil
-		} else if valid {
+		}
+		if valid {
 			if converted, err := translate(typed); err == nil {
 				return converted, nil
 			}
@@ -231,7 +330,8 @@ var (
 		return s, err
 	})
 	duration = scalar("a duration, such as 90s or 24h", func(s string) (any, error) {
-		switch d, err := time.ParseDuration(s); {
+		d, err := time.ParseDuration(s)
+		switch {
 		case err != nil || d < 0:
 			return nil, errInvalid
 		case d == 0:
@@ -242,7 +342,8 @@ var (
 		return s, nil
 	})
 	percentage = scalar("a percentage", func(s string) (any, error) {
-		switch match := percent.FindStringSubmatch(s); {
+		match := percent.FindStringSubmatch(s)
+		switch {
 		case match == nil:
 			return nil, errInvalid
 		case match[1] == "":
@@ -256,7 +357,9 @@ var (
 // whole lets a conversion of integers accept numbers such as 1e+06, which Helm prints for large integers.
 func whole(convert conversion) conversion {
 	return func(r *reader, path string, value any) (any, error) {
-		if number, isFloat := value.(float64); isFloat && number == math.Trunc(number) && math.Abs(number) < math.MaxInt64 {
+		number, isFloat := value.(float64)
+		isWhole := isFloat && number == math.Trunc(number) && math.Abs(number) < math.MaxInt64
+		if isWhole {
 			value = int64(number)
 		}
 		return convert(r, path, value)
@@ -284,6 +387,7 @@ func metadata(_ *reader, path string, value any) (any, error) {
 	if !valid {
 		return nil, fmt.Errorf("%s must be a mapping of strings", path)
 	}
+
 	if len(entries) == 0 {
 		return nil, nil
 	}

@@ -30,10 +30,10 @@ var kinds = map[string]struct {
 	complete func(c *converter, spec tree) error
 }{
 	kindAccount:   {fields: accountFields},
-	"Stream":      {streamFields, (*converter).completeStream},
-	"KeyValue":    {keyValueFields, (*converter).completeStorage},
-	"ObjectStore": {objectStoreFields, (*converter).completeStorage},
-	"Consumer":    {consumerFields, (*converter).completeConsumer},
+	"Stream":      {fields: streamFields, complete: (*converter).completeStream},
+	"KeyValue":    {fields: keyValueFields, complete: (*converter).completeStorage},
+	"ObjectStore": {fields: objectStoreFields, complete: (*converter).completeStorage},
+	"Consumer":    {fields: consumerFields, complete: (*converter).completeConsumer},
 }
 
 // Options has what NACK's objects do not specify.
@@ -75,10 +75,15 @@ func Convert(objects []*unstructured.Unstructured, options Options) (Result, err
 	if len(objects) == 0 {
 		return Result{}, errors.New("found no objects of API group " + GroupVersion.Group)
 	}
+
 	slices.SortStableFunc(objects, compare)
 	c := &converter{
-		Options: options, accounts: map[string]tree{}, taken: map[string]bool{}, connections: map[string]string{},
+		Options:     options,
+		accounts:    map[string]tree{},
+		taken:       map[string]bool{},
+		connections: map[string]string{},
 	}
+
 	for i, object := range objects {
 		c.object = object
 		if i > 0 && compare(objects[i-1], object) == 0 {
@@ -88,6 +93,7 @@ func Convert(objects []*unstructured.Unstructured, options Options) (Result, err
 			return Result{}, fmt.Errorf("%s: %w", c.title(), err)
 		}
 	}
+
 	if c.unprotected > 0 {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("preventDelete is not set on %d of NACK's objects. If you delete or "+
 			"prune one while NACK runs, NACK deletes its data. Follow the handover order in the migration guide.",
@@ -126,32 +132,40 @@ func (c *converter) add(kind schema.GroupVersionKind, name string, spec tree) {
 
 func (c *converter) convert() error {
 	kind, isKnown := kinds[c.object.GetKind()]
+	isAccount := c.object.GetKind() == kindAccount
 	switch {
 	case !isKnown:
 		c.omit("Holdfast has no such kind.")
 		return nil
 	case c.object.GetName() == "":
 		return errors.New("metadata.name is required")
-	case c.object.GetDeletionTimestamp() != nil && kind.complete != nil:
+	case c.object.GetDeletionTimestamp() != nil && !isAccount:
 		c.omit("it is being deleted.")
 		return nil
 	}
+
 	var r reader
-	converted, err := mapping(kind.fields)(&r, "spec", c.object.Object["spec"])
+	convertSpec := mapping(kind.fields)
+	converted, err := convertSpec(&r, "spec", c.object.Object["spec"])
 	if err != nil {
 		return err
 	}
+
 	for _, path := range r.unknown {
 		c.omit("%s is not a known field of NACK.", path)
 	}
 	spec, _ := converted.(tree)
-	if kind.complete == nil {
+	if isAccount {
 		return c.addAccount(spec)
 	}
 	if spec["name"] == nil {
 		return errors.New("the spec has no name, bucket or durableName")
 	}
-	return cmp.Or(kind.complete(c, spec), c.addResource(spec))
+
+	if err := kind.complete(c, spec); err != nil {
+		return err
+	}
+	return c.addResource(spec)
 }
 
 func (c *converter) addResource(spec tree) error {
@@ -162,16 +176,19 @@ func (c *converter) addResource(spec tree) error {
 	if spec["preventDelete"] == nil {
 		c.unprotected++
 	}
+
 	adoption := v1beta1.AdoptionAdopt
 	if spec["preventUpdate"] != nil {
 		c.omit("spec.preventUpdate has no equivalent. The adoption blocks if the server differs, and later edits apply.")
 	} else if c.CreateMissing {
 		adoption = v1beta1.AdoptionAdoptOrCreate
 	}
+
 	for name := range commonFields {
 		delete(spec, name)
 	}
-	spec["adoptionPolicy"], spec["deletionPolicy"] = adoption, v1beta1.DeletionRetain
+	spec["adoptionPolicy"] = adoption
+	spec["deletionPolicy"] = v1beta1.DeletionRetain
 	spec["connectionRef"] = tree{"name": connection}
 	c.add(v1beta1.GroupVersion.WithKind("Nats"+c.object.GetKind()), c.object.GetName(), spec)
 	return nil
@@ -191,7 +208,9 @@ func (c *converter) completeStorage(spec tree) error {
 	if spec["storage"] == "Memory" { // it would otherwise stay missing after a restart of its servers
 		spec["recreateOnLoss"] = true
 	}
-	for _, item := range append(slices.Clone(get[[]any](spec, "sources")), spec["mirror"]) {
+
+	origins := slices.Concat(get[[]any](spec, "sources"), []any{spec["mirror"]})
+	for _, item := range origins {
 		origin, _ := item.(tree)
 		if origin != nil && origin["name"] == nil {
 			return errors.New("a mirror or source has no name")
@@ -208,6 +227,7 @@ func (c *converter) completeConsumer(spec tree) error {
 	if spec["stream"] == nil {
 		return errors.New("spec.streamName is required")
 	}
+
 	spec["ackPolicy"] = cmp.Or(spec["ackPolicy"], "None")
 	if _, isSet := get[tree](c.object.Object, "spec")["ackWait"]; !isSet {
 		spec["ackWait"] = "1ns"
@@ -218,10 +238,12 @@ func (c *converter) completeConsumer(spec tree) error {
 	if spec["ackWait"] == "1ns" && spec["ackPolicy"] != "None" {
 		c.warn("ackWait is 1ns, NACK's default, so messages are redelivered at once. Raise it after the adoption.")
 	}
+
 	if filters := get[[]any](spec, "filterSubjects"); len(filters) == 1 && spec["filterSubject"] == nil {
 		spec["filterSubject"] = filters[0]
 		delete(spec, "filterSubjects")
 	}
+
 	c.dropInapplicable(spec)
 	return nil
 }
@@ -236,6 +258,7 @@ func (c *converter) dropInapplicable(spec tree) {
 			}
 		}
 	}
+
 	isPush := spec["deliverSubject"] != nil
 	drop(isPush, "with deliverSubject", "flowControl", "heartbeat", "rateLimit")
 	drop(!isPush, "without deliverSubject", "maxWaiting")

@@ -28,9 +28,12 @@ func (c *Cluster) inspectBudgets(ctx context.Context, reader client.Reader) erro
 		all     corev1.PodList
 	)
 	namespace := client.InNamespace(c.Namespace)
-	if err := cmp.Or(reader.List(ctx, &budgets, namespace), reader.List(ctx, &all, namespace)); err != nil {
+	budgetsErr := reader.List(ctx, &budgets, namespace)
+	podsErr := reader.List(ctx, &all, namespace)
+	if err := cmp.Or(budgetsErr, podsErr); err != nil {
 		return err
 	}
+
 	c.checkBudgets(budgets.Items, all.Items)
 	return nil
 }
@@ -54,6 +57,7 @@ func (c *Cluster) checkBudgets(budgets []policyv1.PodDisruptionBudget, all []cor
 		}
 		c.judgeBudget(budget.Name, int(status.DisruptionsAllowed), counted)
 	}
+
 	for _, pod := range c.Pods {
 		if len(coveredBy[pod]) > 1 {
 			c.add(Unsafe, "Kubernetes cannot evict a Pod with several PodDisruptionBudgets. Delete one of "+
@@ -62,9 +66,12 @@ func (c *Cluster) checkBudgets(budgets []policyv1.PodDisruptionBudget, all []cor
 	}
 }
 
+// judgeBudget adds a finding if the budget does not allow evicting all of the Pods at once.
 func (c *Cluster) judgeBudget(budget string, allowed int, evicted []string) {
+	if len(evicted) <= allowed {
+		return
+	}
 	switch {
-	case len(evicted) <= allowed:
 	case allowed == 0:
 		c.add(Unsafe, fmt.Sprintf("PodDisruptionBudget %s allows no eviction now (see kubectl events -n %s)",
 			budget, c.Namespace), evicted...)
@@ -84,9 +91,11 @@ func ignoresBudgets(pod *corev1.Pod) bool {
 		slices.Contains([]corev1.PodPhase{corev1.PodPending, corev1.PodSucceeded, corev1.PodFailed}, pod.Status.Phase)
 }
 
+// releasesUnhealthyPods reports whether a Pod that is not ready can be evicted without counting against the budget.
 func releasesUnhealthyPods(budget *policyv1.PodDisruptionBudget, status policyv1.PodDisruptionBudgetStatus) bool {
-	return ptr.Deref(budget.Spec.UnhealthyPodEvictionPolicy, "") == policyv1.AlwaysAllow ||
-		status.DesiredHealthy > 0 && status.CurrentHealthy >= status.DesiredHealthy
+	alwaysAllows := ptr.Deref(budget.Spec.UnhealthyPodEvictionPolicy, "") == policyv1.AlwaysAllow
+	isSatisfied := status.DesiredHealthy > 0 && status.CurrentHealthy >= status.DesiredHealthy
+	return alwaysAllows || isSatisfied
 }
 
 // currentStatus returns the budget's status, or an estimate from the Pods if Kubernetes has not seen its latest spec.
@@ -94,17 +103,20 @@ func currentStatus(budget *policyv1.PodDisruptionBudget, selected []corev1.Pod) 
 	if budget.Status.ObservedGeneration >= budget.Generation {
 		return budget.Status
 	}
+
 	var status policyv1.PodDisruptionBudgetStatus
 	for _, pod := range selected {
 		if pod.DeletionTimestamp == nil && pods.Ready(&pod) {
 			status.CurrentHealthy++
 		}
 	}
+
 	limit := cmp.Or(budget.Spec.MaxUnavailable, budget.Spec.MinAvailable)
 	desired, _ := intstr.GetScaledValueFromIntOrPercent(limit, len(selected), true)
 	if budget.Spec.MaxUnavailable != nil {
 		desired = max(0, len(selected)-desired)
 	}
+
 	status.DesiredHealthy = int32(desired)
 	status.DisruptionsAllowed = max(0, status.CurrentHealthy-status.DesiredHealthy)
 	return status

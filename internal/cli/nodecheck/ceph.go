@@ -18,8 +18,11 @@ import (
 // cephDaemons maps the app label of Rook's Pods to the daemon's type and the label with its ID. Both are empty for a
 // daemon without an ok-to-stop check, for which only Rook's PodDisruptionBudget counts.
 var cephDaemons = map[string]struct{ daemon, idLabel string }{
-	"rook-ceph-osd": {"osd", rookapi.LabelOSD}, "rook-ceph-mon": {"mon", "mon"}, "rook-ceph-mds": {"mds", "mds"},
-	"rook-ceph-mgr": {}, "rook-ceph-rgw": {},
+	"rook-ceph-osd": {daemon: "osd", idLabel: rookapi.LabelOSD},
+	"rook-ceph-mon": {daemon: "mon", idLabel: "mon"},
+	"rook-ceph-mds": {daemon: "mds", idLabel: "mds"},
+	"rook-ceph-mgr": {},
+	"rook-ceph-rgw": {},
 }
 
 // inspectCeph runs Ceph's own checks in the Rook toolbox.
@@ -28,10 +31,12 @@ func (c *Cluster) inspectCeph(ctx context.Context, s *kube.Session, onNode []cor
 	if len(clusters) > 0 {
 		c.Name = clusters[0].GetName()
 	}
+
 	toolbox, toolboxErr := s.Toolbox(ctx, c.Namespace)
 	if err := cmp.Or(err, toolboxErr); err != nil {
 		return err
 	}
+
 	c.askCeph(onNode, func(command []string) error {
 		_, err := toolbox(ctx, command[1:]...)
 		return err
@@ -39,6 +44,7 @@ func (c *Cluster) inspectCeph(ctx context.Context, s *kube.Session, onNode []cor
 	return nil
 }
 
+// askCeph runs ok-to-stop once for each type of daemon on the Node, and adds the answers as findings.
 func (c *Cluster) askCeph(onNode []corev1.Pod, run func(command []string) error) {
 	ids := map[string][]string{}
 	for _, pod := range onNode {
@@ -46,9 +52,12 @@ func (c *Cluster) askCeph(onNode []corev1.Pod, run func(command []string) error)
 			ids[kind.daemon] = append(ids[kind.daemon], pod.Labels[kind.idLabel])
 		}
 	}
+
 	for _, daemon := range slices.Sorted(maps.Keys(ids)) {
 		command := append([]string{"ceph", daemon, "ok-to-stop"}, ids[daemon]...)
-		switch err, shown := run(command), strings.Join(command, " "); {
+		err := run(command)
+		shown := strings.Join(command, " ")
+		switch {
 		case err == nil:
 			c.add(Safe, fmt.Sprintf("%q succeeded", shown))
 		case strings.Contains(err.Error(), "EBUSY"):

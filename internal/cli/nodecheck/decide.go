@@ -44,6 +44,7 @@ func locateRemoteMembers(node string, clusters []Cluster) {
 			}
 		}
 	}
+
 	for _, member := range members {
 		if member.Node == "" && member.ID != "" && onNode[member.ID] {
 			member.Node = node
@@ -51,14 +52,20 @@ func locateRemoteMembers(node string, clusters []Cluster) {
 	}
 }
 
+// evaluate adds a finding for what happens to the group without the Node, if it has a member there.
 func (c *Cluster) evaluate(node string, group redundancy.Group) {
+	if !slices.ContainsFunc(group.Members, redundancy.On(node)) {
+		return
+	}
+
 	remaining := group.Remaining(node)
 	count := fmt.Sprintf("%d of %d replicas", remaining, group.Replicas)
-	if down := group.Names(func(m redundancy.Member) bool { return m.Unavailable && m.Node != node }); len(down) > 0 {
+	down := group.Names(func(m redundancy.Member) bool { return m.Unavailable && m.Node != node })
+	if len(down) > 0 {
 		count += " (down or behind: " + msgfmt.Names(down) + ")"
 	}
+
 	switch {
-	case !slices.ContainsFunc(group.Members, redundancy.On(node)):
 	case len(group.Loss) > 0:
 		c.add(Unsafe, "Discards data that is only in the Pod", group.Loss.Phrases()...)
 	case group.Unknown != "":

@@ -58,23 +58,31 @@ type Finding struct {
 // Check queries every cluster that has a Pod on the Node, in all namespaces.
 func Check(ctx context.Context, s *kube.Session, node string) (Result, error) {
 	var list corev1.PodList
-	if err := cmp.Or(s.Get(ctx, client.ObjectKey{Name: node}, &corev1.Node{}), // a misspelled Node has no Pods
-		s.List(ctx, &list, client.MatchingFields{"spec.nodeName": node})); err != nil {
+	nodeErr := s.Get(ctx, client.ObjectKey{Name: node}, &corev1.Node{}) // a misspelled Node has no Pods
+	podsErr := s.List(ctx, &list, client.MatchingFields{"spec.nodeName": node})
+	if err := cmp.Or(nodeErr, podsErr); err != nil {
 		return Result{}, err
 	}
-	clusters, c := clustersOf(list.Items), s.DryRun()
+
+	clusters := clustersOf(list.Items)
+	dryRun := s.DryRun()
 	var group sync.WaitGroup // concurrent, so that all answers describe about the same moment
 	for i := range clusters {
 		group.Go(func() {
-			for _, err := range []error{clusters[i].inspect(ctx, s, c, list.Items), clusters[i].inspectBudgets(ctx, c)} {
-				if err != nil {
-					clusters[i].add(Unknown, err.Error())
-				}
+			cluster := &clusters[i]
+			replicasErr := cluster.inspect(ctx, s, dryRun, list.Items)
+			budgetsErr := cluster.inspectBudgets(ctx, dryRun)
+			if replicasErr != nil {
+				cluster.add(Unknown, replicasErr.Error())
+			}
+			if budgetsErr != nil {
+				cluster.add(Unknown, budgetsErr.Error())
 			}
 		})
 	}
+
 	group.Wait()
-	return decide(node, clusters), c.Denied()
+	return decide(node, clusters), dryRun.Denied()
 }
 
 func clustersOf(all []corev1.Pod) []Cluster {
@@ -84,11 +92,13 @@ func clustersOf(all []corev1.Pod) []Cluster {
 		if kind == "" {
 			continue
 		}
+
 		i := slices.IndexFunc(clusters, func(c Cluster) bool {
 			return c.Kind == kind && c.Namespace == pod.Namespace && c.Name == name
 		})
 		if i < 0 {
-			i, clusters = len(clusters), append(clusters, Cluster{Kind: kind, Namespace: pod.Namespace, Name: name})
+			i = len(clusters)
+			clusters = append(clusters, Cluster{Kind: kind, Namespace: pod.Namespace, Name: name})
 		}
 		clusters[i].Pods = append(clusters[i].Pods, pod.Name)
 	}
@@ -97,8 +107,10 @@ func clustersOf(all []corev1.Pod) []Cluster {
 
 // ownerOf returns the cluster of a server's Pod, and empty strings for other Pods.
 func ownerOf(pod corev1.Pod) (kind, name string) {
-	switch _, isCeph := cephDaemons[pod.Labels["app"]]; {
+	_, isCeph := cephDaemons[pod.Labels["app"]]
+	switch {
 	case pod.Spec.RestartPolicy != corev1.RestartPolicyAlways:
+		return "", "" // a short-lived Pod is not a server
 	case pod.Labels[natscluster.LabelCluster] != "":
 		return natscluster.KindNatsCluster, pod.Labels[natscluster.LabelCluster]
 	case pod.Labels[v1beta2.LabelCluster] != "":
@@ -126,6 +138,7 @@ type inspector[T any] interface {
 	Replicas(ctx context.Context, cluster T) ([]redundancy.Group, error)
 }
 
+// replicas reads a cluster, and returns its replica groups as its operator observes them.
 func replicas[T client.Object, R inspector[T]](
 	ctx context.Context, c *kube.DryRun, key client.ObjectKey, cluster T,
 	connect func(context.Context, *kube.DryRun, client.Object) (R, error),
@@ -154,6 +167,7 @@ func (r *Result) Print(p *view.Printer) {
 			p.Field(colors[finding.Verdict], string(finding.Verdict), msgfmt.Because(finding.Message, affected))
 		}
 	}
+
 	switch {
 	case len(r.Clusters) == 0:
 		p.Heading("Yes: " + r.Node + " runs no Garage, NATS or Ceph servers.")

@@ -21,12 +21,16 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 )
 
+// minUnscrubbedFactor is the lowest replication factor at which a drain does not begin with a scrub.
+const minUnscrubbedFactor = 3
+
 // Drain returns the request that moves all data off a Garage node.
 func Drain(ctx context.Context, s *kube.Session, ref string, o Options) (*Request, error) {
 	cluster, member, err := findMember(ctx, s, ref)
 	if err != nil {
 		return nil, err
 	}
+
 	node, isGarage := member.Object.(*v1beta1.GarageNode)
 	if !isGarage || node.IsGateway() {
 		return nil, fmt.Errorf("%s is not a Garage storage node: drain moves only Garage data", member.Name)
@@ -45,10 +49,12 @@ func drainRequest(
 	ctx context.Context, reader client.Reader, cluster *status.Cluster, node *v1beta1.GarageNode,
 ) *Request {
 	r := &Request{
-		Cluster: cluster, Title: "Drain " + node.Name, Confirmation: Yes,
-		Effect:  drainEffect(cluster.Object.(*v1beta2.GarageCluster), node),
-		Preview: withAnnotation(node, v1beta2.AnnotationDrain),
-		Outcome: "The data of " + node.Name + " is verified to be on the other nodes.",
+		Cluster:      cluster,
+		Title:        "Drain " + node.Name,
+		Confirmation: Yes,
+		Effect:       drainEffect(cluster.Object.(*v1beta2.GarageCluster), node),
+		Preview:      withAnnotation(node, v1beta2.AnnotationDrain),
+		Outcome:      "The data of " + node.Name + " is verified to be on the other nodes.",
 		Done: func(c *status.Cluster) (bool, error) {
 			now := c.Member(node.Name)
 			if now == nil || now.Object.GetUID() != node.UID {
@@ -72,14 +78,17 @@ func checkDrained(ctx context.Context, reader client.Reader, node *v1beta1.Garag
 	if err := reader.List(ctx, &events, client.InNamespace(node.Namespace), ofDrains); err != nil {
 		return fmt.Errorf("%s was deleted, and the result of its drain cannot be read: %w", node.Name, err)
 	}
+
 	var last eventsv1.Event
 	for _, event := range events.Items {
 		// Removing or restoring the role ends the validity of an earlier completion.
 		decides := slices.Contains([]drain.Kind{drain.Remove, drain.Complete, drain.RestoreRole}, drain.Kind(event.Action))
-		if decides && event.Related != nil && event.Related.UID == node.UID && last.EventTime.Before(&event.EventTime) {
+		isAboutNode := event.Related != nil && event.Related.UID == node.UID
+		if decides && isAboutNode && last.EventTime.Before(&event.EventTime) {
 			last = event
 		}
 	}
+
 	if drain.Kind(last.Action) != drain.Complete {
 		return fmt.Errorf("%s was deleted, and no event shows that its drain was complete; run: "+
 			"kubectl describe garagecluster %s -n %s", node.Name, node.Spec.ClusterRef.Name, node.Namespace)
@@ -90,9 +99,10 @@ func checkDrained(ctx context.Context, reader client.Reader, node *v1beta1.Garag
 // drainEffect explains a drain, and what then happens to the GarageNode.
 func drainEffect(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) string {
 	duration := "A drain takes as long as the copy, and at least eleven minutes."
-	if render.Factor(cluster) < 3 {
+	if render.Factor(cluster) < minUnscrubbedFactor {
 		duration += " It first scrubs every node, which reads all data."
 	}
+
 	switch {
 	case observe.IsSurplus(cluster, node):
 		effect := "The spec no longer includes the node, so the operator deletes its GarageNode after the drain. "
@@ -104,6 +114,7 @@ func drainEffect(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) strin
 		return "The node is already being deleted or replaced, so its GarageNode is deleted after the drain. " +
 			duration
 	}
+
 	return "The node leaves the layout, and nothing is deleted until you delete its GarageNode. " + duration +
 		" To undo it, use --cancel."
 }
@@ -124,11 +135,15 @@ func (r *Request) keepNode(node *v1beta1.GarageNode, annotations fields) (*Reque
 		return nil, fmt.Errorf("%w: the spec no longer includes %s; restore spec.storage.replicas or the pool's selector",
 			ErrRefused, node.Name)
 	}
-	annotations[v1beta2.AnnotationAcknowledgeLostSource], annotations[v1beta2.AnnotationRemoveLostRole] = nil, nil
+
+	annotations[v1beta2.AnnotationAcknowledgeLostSource] = nil
+	annotations[v1beta2.AnnotationRemoveLostRole] = nil
 	isSet := func(key string) bool { return metav1.HasAnnotation(node.ObjectMeta, key) }
-	if !slices.ContainsFunc(slices.Collect(maps.Keys(annotations)), isSet) {
+	keys := slices.Collect(maps.Keys(annotations))
+	if !slices.ContainsFunc(keys, isSet) {
 		return nil, nothingToCancel(node.Name)
 	}
+
 	r.Effect = "The node keeps its role in the layout, or gets it back."
 	r.Done = func(c *status.Cluster) (bool, error) { return len(c.Operations) == 0 || c.IdleSince(r.Cluster), nil }
 	return r.annotating(node, annotations), nil
@@ -143,6 +158,7 @@ func (r *Request) replaceGarageNode(node *v1beta1.GarageNode, o Options) (*Reque
 	case !r.Cluster.Member(node.Name).Ready && node.Status.CyclePhase == "":
 		return nil, fmt.Errorf("%w: %s is not ready; if its disks are gone for good, add --lost", ErrRefused, node.Name)
 	}
+
 	r.Effect = "The operator adds a node on new volumes, then drains and deletes this one. Its PVCs are retained."
 	r.Preview = withAnnotation(node, v1beta2.AnnotationCycle)
 	r.Done = func(c *status.Cluster) (bool, error) {
@@ -156,7 +172,9 @@ func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
 	if id == "" || ptr.Deref(node.Status.Connected, false) {
 		return nil, fmt.Errorf("%w: %s is not lost, because it is connected or has never joined", ErrRefused, node.Name)
 	}
-	r.Title, r.Confirmation = "Declare "+node.Name+" lost", node.Name
+
+	r.Title = "Declare " + node.Name + " lost"
+	r.Confirmation = node.Name
 	r.Effect = "The operator stops the node, removes its role, and restores its replicas from the other nodes."
 	r.Danger = "This cannot be undone. Data that exists only on this node is lost, and its disks must never rejoin."
 	r.Outcome = "Delete the GarageNode, then provide empty volumes for its replacement."
@@ -164,9 +182,11 @@ func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
 		entry, lost := observe.Lost(c.Object.(*v1beta2.GarageCluster), id)
 		return lost && entry.Step.AllowsDeletion(), nil
 	}
+
 	annotations := fields{v1beta2.AnnotationLostSourceRefused: nil}
 	for _, part := range observe.LossOf(node, id) {
-		annotations[part.Key], r.Loss = part.Token, append(r.Loss, part.Loss...)
+		annotations[part.Key] = part.Token
+		r.Loss = append(r.Loss, part.Loss...)
 	}
 	return r.annotating(node, annotations), nil
 }

@@ -19,11 +19,14 @@ import (
 func (r *Request) replaceServer(
 	ctx context.Context, reader client.Reader, member *status.Member, o Options,
 ) (*Request, error) {
-	cluster, name := r.Cluster.Object.(*v1beta1.NatsCluster), member.Name
-	volume, annotations := observe.LastSeen(cluster, name).VolumeUID, fields{v1beta1.AnnotationReplaceServer: name}
+	cluster := r.Cluster.Object.(*v1beta1.NatsCluster)
+	name := member.Name
+	volume := observe.LastSeen(cluster, name).VolumeUID
+	annotations := fields{v1beta1.AnnotationReplaceServer: name}
 	r.Effect = "The operator moves the server's streams away, deletes its PVC, and recreates it with an empty volume. " +
 		"This takes at least five minutes."
-	switch why := removal.Unsupported(cluster, name); {
+	why := removal.Unsupported(cluster, name)
+	switch {
 	case o.Cancel:
 		return r.cancelServerReplacement(cluster, name)
 	case why != "" && o.Lost:
@@ -35,10 +38,12 @@ func (r *Request) replaceServer(
 		return nil, fmt.Errorf("%w: %s is not ready, so its streams may not be movable; let its Pod start first, "+
 			"or add --lost to give its data up", ErrRefused, name)
 	case o.Lost:
-		r.Confirmation, r.Loss = name, removal.Loss(cluster, name)
+		r.Confirmation = name
+		r.Loss = removal.Loss(cluster, name)
 		r.Danger = "If the server cannot start, streams that exist only there lose their messages."
 		annotations[v1beta1.AnnotationAcceptDataLoss] = acknowledgement(ctx, reader, cluster, name)
 	}
+
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
 		if isRequested(now, name) || now.Status.SpareServer != "" || !c.IdleSince(r.Cluster) {
@@ -67,6 +72,7 @@ func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name str
 	if !isRequested(cluster, name) {
 		return nil, nothingToCancel(name)
 	}
+
 	r.Effect = "This withdraws all of the cluster's replacement requests that have not begun."
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
@@ -75,10 +81,12 @@ func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name str
 		}
 		return !isRequested(now, name), nil
 	}
+
 	_, err := r.Done(r.Cluster)
 	return r.annotating(cluster, fields{v1beta1.AnnotationReplaceServer: ""}), err
 }
 
+// isRequested reports whether the cluster has an unprocessed replacement request, or a removal of the server.
 func isRequested(cluster *v1beta1.NatsCluster, name string) bool {
 	return metav1.HasAnnotation(cluster.ObjectMeta, v1beta1.AnnotationReplaceServer) ||
 		removal.Find(cluster.Status.Removals, name) != nil

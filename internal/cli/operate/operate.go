@@ -35,7 +35,7 @@ type Request struct {
 	Title, Effect string
 	// Danger, if set, describes an outage or loss.
 	Danger string
-	// Confirmation is what the user must type. It is empty for a cancellation, and a name if data can be lost.
+	// Confirmation is what the user must type: Yes, NoConfirmation, or a name if data can be lost.
 	Confirmation string
 	// Loss is what the operation discards, in addition to what the prediction for Preview reports. If either is not
 	// empty, the user must type a name even if Confirmation is Yes.
@@ -55,15 +55,19 @@ type Request struct {
 	patch   func(target client.Object) fields
 }
 
-// Yes is the confirmation of an operation that keeps all data.
-const Yes = "yes"
+const (
+	// Yes is the confirmation of an operation that keeps all data.
+	Yes = "yes"
+	// NoConfirmation is that of a cancellation, for which the user is not asked.
+	NoConfirmation = ""
+)
 
 // AddLoss adds the objects that the request's loss does not name yet.
 func (r *Request) AddLoss(lost loss.Loss) { r.Loss = append(r.Loss, lost.Without(r.Loss)...) }
 
 // Expected returns what the user must type. An operation that discards data always requires a name.
 func (r *Request) Expected() string {
-	if len(r.Loss) > 0 && (r.Confirmation == Yes || r.Confirmation == "") {
+	if len(r.Loss) > 0 && (r.Confirmation == Yes || r.Confirmation == NoConfirmation) {
 		return r.Cluster.Name
 	}
 	return r.Confirmation
@@ -88,7 +92,8 @@ func (r *Request) Submit(ctx context.Context, c client.Client) error {
 // annotating completes a request with annotations, of which nil values are removed. The patch has the UID, so that it
 // fails if the object is recreated while the user decides.
 func (r *Request) annotating(target client.Object, annotations fields) *Request {
-	r.targets, r.patch = []client.Object{target}, func(client.Object) fields {
+	r.targets = []client.Object{target}
+	r.patch = func(client.Object) fields {
 		return fields{"metadata": fields{"uid": target.GetUID(), "annotations": annotations}}
 	}
 	return r
@@ -108,10 +113,12 @@ type Options struct {
 func findMember(ctx context.Context, s *kube.Session, ref string) (*status.Cluster, *status.Member, error) {
 	cluster, name := path.Split(strings.TrimPrefix(ref, "garagenode/"))
 	report, err := status.Read(ctx, s, strings.TrimSuffix(cluster, "/"))
+	if err != nil {
+		return nil, nil, err
+	}
+
 	found := slices.DeleteFunc(report.Clusters, func(c status.Cluster) bool { return c.Member(name) == nil })
 	switch {
-	case err != nil:
-		return nil, nil, err
 	case len(found) == 0:
 		return nil, nil, fmt.Errorf("member %q not found; to list the members, run: kubectl holdfast status -n %s",
 			name, s.Namespace)
@@ -127,13 +134,20 @@ func Replace(ctx context.Context, s *kube.Session, ref string, o Options) (*Requ
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Request{
-		Cluster: cluster, Title: "Replace " + member.Name, Confirmation: Yes, Outcome: member.Name + " is replaced.",
-		AcceptsLoss: o.Lost,
+		Cluster:      cluster,
+		Title:        "Replace " + member.Name,
+		Confirmation: Yes,
+		Outcome:      member.Name + " is replaced.",
+		AcceptsLoss:  o.Lost,
 	}
 	if o.Cancel {
-		r.Title, r.Confirmation, r.Outcome = "Cancel the replacement of "+member.Name, "", "The replacement is cancelled."
+		r.Title = "Cancel the replacement of " + member.Name
+		r.Confirmation = NoConfirmation
+		r.Outcome = "The replacement is cancelled."
 	}
+
 	if d, isOSD := member.Object.(*appsv1.Deployment); isOSD {
 		return r.replaceOSD(ctx, s, d, o)
 	}

@@ -23,6 +23,7 @@ func Repair(ctx context.Context, s *kube.Session, ref string, o Options) (*Reque
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Request{
 		Cluster:      cluster,
 		Title:        "Repair " + member.Name,
@@ -30,19 +31,23 @@ func Repair(ctx context.Context, s *kube.Session, ref string, o Options) (*Reque
 		Outcome:      member.Name + " is repaired.",
 	}
 	if o.Cancel {
-		r.Title, r.Confirmation, r.Outcome = "Cancel the repair of "+member.Name, "", "The repair is cancelled."
+		r.Title = "Cancel the repair of " + member.Name
+		r.Confirmation = NoConfirmation
+		r.Outcome = "The repair is cancelled."
 	}
-	if nats, is := cluster.Object.(*v1beta1.NatsCluster); is {
+
+	if nats, ok := cluster.Object.(*v1beta1.NatsCluster); ok {
 		return r.repairServer(nats, member.Name, o)
 	}
-	if node, is := member.Object.(*garagev1beta1.GarageNode); is {
+	if node, ok := member.Object.(*garagev1beta1.GarageNode); ok {
 		return r.repairGarageNode(node, o)
 	}
 	return nil, fmt.Errorf("%w: %s cannot be repaired with this command", ErrRefused, member.Name)
 }
 
 func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Options) (*Request, error) {
-	switch active := isRepairing(cluster); {
+	active := isRepairing(cluster)
+	switch {
 	case o.Cancel && !active:
 		return nil, nothingToCancel(name)
 	case o.Cancel:
@@ -52,14 +57,18 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 	case active:
 		return nil, fmt.Errorf("%w: a repair is in progress; wait for it, or cancel it with --cancel", ErrRefused)
 	}
+
 	covered, tokens, err := selectDamage(cluster, name, o.Keep)
 	if err != nil {
 		return nil, err
 	}
+
 	annotated := cluster.DeepCopy()
 	metav1.SetMetaDataAnnotation(&annotated.ObjectMeta, v1beta1.AnnotationRepairServer, name)
 	annotated.Annotations[v1beta1.AnnotationKeepReplica] = tokens
-	r.Preview, r.Loss, r.Overtakes = annotated, damage.ChosenLoss(annotated), true
+	r.Preview = annotated
+	r.Loss = damage.ChosenLoss(annotated)
+	r.Overtakes = true
 	r.Effect = "The operator restarts the server with the damaged files set aside, and it copies a kept replica. " +
 		"When the replicas agree, a second restart deletes those files."
 	r.Done = func(c *status.Cluster) (bool, error) {
@@ -78,24 +87,29 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 // selectDamage returns the groups that a request covers, and the value of keep-replica.
 func selectDamage(
 	cluster *v1beta1.NatsCluster, name string, keep []string,
-) (covered []v1beta1.GroupReference, _ string, _ error) {
+) ([]v1beta1.GroupReference, string, error) {
+	var covered []v1beta1.GroupReference
 	var tokens []string
 	why := "the status reports no damage on " + name
 	for _, d := range cluster.Status.DamagedStreams {
 		all := slices.Concat(d.Damaged, d.Intact)
-		i := slices.IndexFunc(all, func(server string) bool {
+		kept := slices.IndexFunc(all, func(server string) bool {
 			return server != name &&
 				(slices.Contains(keep, server) || slices.Contains(keep, damage.Keep(cluster, d, server).Token))
 		})
-		switch choice := replicas.NeedsChoice(d.Reason) && slices.Contains(all, name); {
-		case choice && i < 0:
+
+		needsChoice := replicas.NeedsChoice(d.Reason) && slices.Contains(all, name)
+		switch {
+		case needsChoice && kept < 0:
 			why = wait.Describe(damage.Wait(cluster, d))
-		case choice:
-			covered, tokens = append(covered, d.GroupReference), append(tokens, damage.Keep(cluster, d, all[i]).Token)
+		case needsChoice:
+			covered = append(covered, d.GroupReference)
+			tokens = append(tokens, damage.Keep(cluster, d, all[kept]).Token)
 		case slices.Contains(d.Damaged, name):
 			covered = append(covered, d.GroupReference)
 		}
 	}
+
 	if len(covered) == 0 {
 		return nil, "", fmt.Errorf("%w: %s", ErrRefused, why)
 	}

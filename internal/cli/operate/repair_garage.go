@@ -2,7 +2,6 @@ package operate
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -10,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/metadatarepair"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // repairGarageNode requests a metadata repair. If that needs a snapshot, the operator's wait names it and the loss.
@@ -17,6 +17,7 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 	if len(o.Keep) > 0 {
 		return nil, fmt.Errorf("%w: --keep applies only to a NATS server", ErrRefused)
 	}
+
 	node := observe.Node{GarageNode: object}
 	request := node.RepairRequest()
 	r.Done = func(c *status.Cluster) (bool, error) {
@@ -28,6 +29,7 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 		ended := !now.Repairing() && consent.Value(now.GarageNode, request.Key) == ""
 		return ended && (o.Cancel || member.Ready), nil
 	}
+
 	if o.Cancel {
 		if consent.Value(object, request.Key) == "" {
 			return nil, nothingToCancel(object.Name)
@@ -38,19 +40,24 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 	if why := metadatarepair.Unsupported(node); why != "" {
 		return nil, fmt.Errorf("%w: %s cannot be repaired, because %s", ErrRefused, object.Name, why)
 	}
+
 	if causesStaleReads(r.Cluster, object.Name) {
-		request, r.Danger = metadatarepair.AllowStaleReads(request), metadatarepair.StaleReadsWarning
+		request = metadatarepair.AllowStaleReads(request)
+		r.Danger = metadatarepair.StaleReadsWarning
 	}
+
 	r.Effect = "The operator stops the node, sets its metadata database aside, and refills it from the other nodes. " +
 		"The node keeps its ID and blocks. Without an intact replica, it stays stopped until you choose a snapshot."
 	return r.annotating(object, fields{request.Key: request.Token}), nil
 }
 
-// causesStaleReads assumes that every storage node that is not ready is damaged too.
+// causesStaleReads reports whether damaged nodes alone could form a read quorum. It assumes that every storage node
+// that is not ready is damaged too.
 func causesStaleReads(cluster *status.Cluster, repaired string) bool {
-	suspects := slices.DeleteFunc(slices.Clone(cluster.Members), func(m status.Member) bool {
-		return m.Name != repaired && (m.Ready || m.Role == v1beta2.TierGateway)
+	suspects := lists.Count(cluster.Members, func(m status.Member) bool {
+		isUnreadyStorage := !m.Ready && m.Role != v1beta2.TierGateway
+		return m.Name == repaired || isUnreadyStorage
 	})
 	quorum := metadatarepair.ReadQuorum(cluster.Object.(*v1beta2.GarageCluster))
-	return quorum > 0 && len(suspects) >= quorum
+	return quorum > 0 && suspects >= quorum
 }

@@ -24,28 +24,37 @@ import (
 
 const restartedAt = "kubectl.kubernetes.io/restartedAt"
 
+// minMembers is the size of the smallest cluster that keeps a quorum while one member restarts.
+const minMembers = 3
+
 // Restart returns the request for a rolling restart of the named members, or of all members.
 func Restart(ctx context.Context, s *kube.Session, ref string, names []string) (*Request, error) {
 	cluster, err := status.One(ctx, s, ref)
 	if err != nil {
 		return nil, err
 	}
+
 	workloads, err := workloadsOf(ctx, s, cluster, names)
 	if err != nil {
 		return nil, err
 	}
+
 	before := map[types.UID]bool{}
 	for _, member := range cluster.Members {
 		if member.Pod != nil && (len(names) == 0 || slices.Contains(names, member.Name)) {
 			before[member.Pod.UID] = true
 		}
 	}
+
 	template := fields{"metadata": fields{"annotations": fields{restartedAt: time.Now().Format(time.RFC3339)}}}
 	return &Request{
-		Cluster: cluster, Title: "Restart " + cmp.Or(strings.Join(names, ", "), "all members"), Confirmation: Yes,
-		Effect: "The operator restarts one Pod at a time, and waits for its replicas to catch up.",
-		Danger: restartDanger(cluster, names), Loss: restartLoss(ctx, s, cluster, names),
-		Outcome: "The restart is complete.",
+		Cluster:      cluster,
+		Title:        "Restart " + cmp.Or(strings.Join(names, ", "), "all members"),
+		Confirmation: Yes,
+		Effect:       "The operator restarts one Pod at a time, and waits for its replicas to catch up.",
+		Danger:       restartDanger(cluster, names),
+		Loss:         restartLoss(ctx, s, cluster, names),
+		Outcome:      "The restart is complete.",
 		Done: func(c *status.Cluster) (bool, error) {
 			isOld := func(m status.Member) bool { return m.Pod != nil && before[m.Pod.UID] }
 			return c.IdleSince(cluster) && !slices.ContainsFunc(c.Members, isOld), nil
@@ -61,16 +70,22 @@ func restartLoss(ctx context.Context, s *kube.Session, cluster *status.Cluster, 
 	if !ok || nats.Spec.JetStream == nil {
 		return nil
 	}
-	if reconciler, err := s.NATSReconciler(ctx, s.DryRun(), nats); err == nil {
-		if snap := reconciler.Observer(nats).Snapshot(ctx, reconciler.Live); snap.Servers.Why() == "" {
-			return rollout.TotalLoss(snap, false, names...)
-		}
+
+	unknown := loss.Loss{loss.Unknown("NATS cluster", nats.Name, "memory stream")}
+	reconciler, err := s.NATSReconciler(ctx, s.DryRun(), nats)
+	if err != nil {
+		return unknown
 	}
-	return loss.Loss{loss.Unknown("NATS cluster", nats.Name, "memory stream")}
+
+	snap := reconciler.Observer(nats).Snapshot(ctx, reconciler.Live)
+	if snap.Servers.Why() != "" {
+		return unknown
+	}
+	return rollout.TotalLoss(snap, false, names...)
 }
 
 func restartDanger(cluster *status.Cluster, names []string) string {
-	if len(cluster.Members) < 3 {
+	if len(cluster.Members) < minMembers {
 		return "With fewer than three members, requests can fail while one restarts."
 	}
 	if nats, ok := cluster.Object.(*natscluster.NatsCluster); ok {
@@ -81,11 +96,15 @@ func restartDanger(cluster *status.Cluster, names []string) string {
 	return ""
 }
 
+// workloadsOf returns the StatefulSets of the named members, or all of the cluster's workloads.
 func workloadsOf(ctx context.Context, s *kube.Session, c *status.Cluster, names []string) ([]client.Object, error) {
-	label, kinds := natscluster.LabelCluster, []string{"StatefulSet"}
+	label := natscluster.LabelCluster
+	kinds := []string{"StatefulSet"}
 	if c.Kind == v1beta2.KindGarageCluster {
-		label, kinds = v1beta2.LabelCluster, append(kinds, "DaemonSet")
+		label = v1beta2.LabelCluster
+		kinds = append(kinds, "DaemonSet")
 	}
+
 	var workloads []client.Object
 	for _, kind := range kinds {
 		objects, err := kube.List(ctx, s, appsv1.SchemeGroupVersion.WithKind(kind), client.InNamespace(c.Namespace),
@@ -97,15 +116,17 @@ func workloadsOf(ctx context.Context, s *kube.Session, c *status.Cluster, names 
 			workloads = append(workloads, &object)
 		}
 	}
+
 	if len(workloads) == 0 || c.Kind == rookapi.ClusterKind.Kind {
 		return nil, fmt.Errorf("%s has no Pods that Holdfast manages", c.Ref())
 	}
 	for _, name := range names {
-		if c.Member(name) == nil ||
-			!slices.ContainsFunc(workloads, func(w client.Object) bool { return w.GetName() == name }) {
+		hasWorkload := slices.ContainsFunc(workloads, func(w client.Object) bool { return w.GetName() == name })
+		if c.Member(name) == nil || !hasWorkload {
 			return nil, fmt.Errorf("%s has no member %q with its own StatefulSet", c.Ref(), name)
 		}
 	}
+
 	return slices.DeleteFunc(workloads, func(w client.Object) bool {
 		return len(names) > 0 && !slices.Contains(names, w.GetName())
 	}), nil

@@ -24,6 +24,7 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 	if o.Lost {
 		return nil, fmt.Errorf("%w: an OSD is destroyed only while other OSDs have its data; omit --lost", ErrRefused)
 	}
+
 	r.Done = func(c *status.Cluster) (bool, error) {
 		member := c.Member(name)
 		if member == nil {
@@ -37,11 +38,15 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 		if done {
 			return nil, nothingToCancel(name)
 		}
+
 		return r.annotating(d, fields{
-			rookapi.AnnotationReplace: nil, rookapi.AnnotationAcceptDegraded: nil, rookapi.AnnotationAcceptNoSpare: nil,
+			rookapi.AnnotationReplace:          nil,
+			rookapi.AnnotationAcceptDegraded:   nil,
+			rookapi.AnnotationAcceptNoSpare:    nil,
 			rookapi.AnnotationForceSmallerDisk: nil,
 		}), err
 	}
+
 	r.Confirmation = name
 	r.Effect = "Ceph moves the data to the other OSDs, which can take days. Do not insert the new disk before that ends."
 	r.Danger = "The OSD is destroyed once Ceph reports that this is safe. You can cancel only until then."
@@ -53,10 +58,12 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 			return nil, err
 		}
 	}
+
 	requested := d.DeepCopy()
 	for key, value := range annotations {
 		metav1.SetMetaDataAnnotation(&requested.ObjectMeta, key, value.(string))
 	}
+
 	r.Preview = requested
 	return r.annotating(d, annotations), nil
 }
@@ -71,6 +78,7 @@ func (r *Request) describeDegraded(ctx context.Context, s *kube.Session, d *apps
 	if rookapi.Describe(d).AllowNoSpare {
 		r.Danger += " The annotation " + rookapi.AnnotationAcceptNoSpare + " is set, so no spare replica need remain."
 	}
+
 	r.Loss = loss.Loss{loss.AtMost("each pool on", ceph.Name(id), 1, "replica")}
 	toolbox, err := s.Toolbox(ctx, d.Namespace)
 	if err != nil {
@@ -95,6 +103,7 @@ func osdOutcome(member *status.Member, cancelled bool) (bool, error) {
 		}
 		return !rookapi.HasRequest(d) && member.Activity != replace.ReasonRestoring, nil
 	}
+
 	switch {
 	case member.Activity == replace.ReasonRejected:
 		return false, fmt.Errorf("%w: the controller rejected the request; withdraw it with --cancel", ErrRefused)

@@ -19,20 +19,23 @@ import (
 
 // changes describes the differences in spec, labels and annotations. It does not show values that can be secret.
 func changes(before, after *unstructured.Unstructured) []string {
-	old, next := flatten(before.Object), flatten(after.Object)
-	shownOld, shownNext := flatten(sanitize.Object(before.Object)), flatten(sanitize.Object(after.Object))
+	old := flatten(before.Object)
+	next := flatten(after.Object)
+	shownOld := flatten(sanitize.Object(before.Object))
+	shownNext := flatten(sanitize.Object(after.Object))
 	show := func(values, shown map[string]string, field string) string {
 		if values[field] == "" {
 			return "(unset)"
 		}
 		return cmp.Or(shown[field], redact.Placeholder)
 	}
+
 	all := maps.Clone(old)
 	maps.Copy(all, next)
 	var found []string
 	for _, field := range slices.Sorted(maps.Keys(all)) {
-		if old[field] != next[field] && declared.MatchString(field) &&
-			!strings.HasSuffix(field, corev1.LastAppliedConfigAnnotation) {
+		isDeclared := declared.MatchString(field) && !strings.HasSuffix(field, corev1.LastAppliedConfigAnnotation)
+		if isDeclared && old[field] != next[field] {
 			found = append(found, fmt.Sprintf("%s: %s -> %s", field, show(old, shownOld, field), show(next, shownNext, field)))
 		}
 	}
@@ -61,6 +64,7 @@ func flatten(object map[string]any) map[string]string {
 		for key, field := range fields {
 			visit(strings.TrimPrefix(at+"."+key, "."), field)
 		}
+
 		items, _ := value.([]any)
 		for i, item := range items {
 			visit(fmt.Sprintf("%s[%d]", at, i), item)
@@ -72,6 +76,7 @@ func flatten(object map[string]any) map[string]string {
 			found[at] = string(encoded)
 		}
 	}
+
 	visit("", object)
 	return found
 }

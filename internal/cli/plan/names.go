@@ -28,20 +28,26 @@ type claims map[claim]string
 // add blocks the object if an earlier manifest asks for the same name.
 func (c claims) add(object *Object, manifest *unstructured.Unstructured) {
 	var wanted claim
-	switch typed, _ := toTyped(manifest); typed := typed.(type) {
+	typed, _ := toTyped(manifest)
+	switch typed := typed.(type) {
 	case *garagev1beta1.GarageBucket:
 		cluster := garagemanaged.Locate(typed, typed.Spec.ClusterRef)
-		wanted = claim{"bucket", cmp.Or(typed.Spec.GlobalAlias, typed.Name), cluster}
+		wanted = claim{noun: "bucket", name: cmp.Or(typed.Spec.GlobalAlias, typed.Name), server: cluster}
 	case *natsjetstream.NatsStream, *natsjetstream.NatsKeyValue, *natsjetstream.NatsObjectStore:
 		view := managed.View(typed)
-		wanted = claim{"stream", view.Spec.ServerName(), client.ObjectKey{
-			Namespace: view.ConnectionRef.NamespaceFrom(object.Namespace), Name: view.ConnectionRef.Name,
-		}}
+		connection := client.ObjectKey{
+			Namespace: view.ConnectionRef.NamespaceFrom(object.Namespace),
+			Name:      view.ConnectionRef.Name,
+		}
+		wanted = claim{noun: "stream", name: view.Spec.ServerName(), server: connection}
 	default:
 		return
 	}
-	switch own := object.Kind + " " + object.Namespace + "/" + object.Name; {
+
+	own := object.Kind + " " + object.Namespace + "/" + object.Name
+	switch {
 	case object.Steps.Has(preview.Blocked, preview.Rejected):
+		// The object will not get the name.
 	case c[wanted] == "" || c[wanted] == own:
 		c[wanted] = own
 	default:
@@ -50,8 +56,8 @@ func (c claims) add(object *Object, manifest *unstructured.Unstructured) {
 	}
 }
 
-// managerOf looks among the other GarageBuckets that the user may list. The result has the name that the input gives
-// it, because buckets can exchange their names in one change.
+// managerOf returns a function that finds another GarageBucket by its bucket ID, among those that the user may list.
+// The result has the alias that the input gives it, because buckets can exchange their aliases in one change.
 func (p Planner) managerOf(ctx context.Context, own *garagev1beta1.GarageBucket) bucket.ManagerOf {
 	return func(id string) *garagev1beta1.GarageBucket {
 		all := p.buckets(ctx, own.Namespace)
@@ -61,10 +67,10 @@ func (p Planner) managerOf(ctx context.Context, own *garagev1beta1.GarageBucket)
 		if i < 0 {
 			return nil
 		}
+
 		other := &all[i]
 		for _, manifest := range p.input {
-			if manifest.GetKind() == garagev1beta1.KindGarageBucket && manifest.GetName() == other.Name &&
-				cmp.Or(manifest.GetNamespace(), p.Session.Namespace) == other.Namespace {
+			if p.declares(manifest, garagev1beta1.KindGarageBucket, client.ObjectKeyFromObject(other)) {
 				other.Spec.GlobalAlias, _, _ = unstructured.NestedString(manifest.Object, "spec", "globalAlias")
 			}
 		}
@@ -72,15 +78,22 @@ func (p Planner) managerOf(ctx context.Context, own *garagev1beta1.GarageBucket)
 	}
 }
 
+// declares reports whether the manifest describes the object with this kind and key.
+func (p Planner) declares(manifest *unstructured.Unstructured, kind string, name client.ObjectKey) bool {
+	namespace := cmp.Or(manifest.GetNamespace(), p.Session.Namespace)
+	return manifest.GetKind() == kind && manifest.GetName() == name.Name && namespace == name.Namespace
+}
+
 // buckets lists the GarageBuckets of all namespaces or, if that is denied, of the given one. It lists them once.
 func (p Planner) buckets(ctx context.Context, namespace string) []garagev1beta1.GarageBucket {
-	all, known := p.listed[namespace]
-	if !known {
-		var list garagev1beta1.GarageBucketList
-		if p.Session.List(ctx, &list) != nil {
-			_ = p.Session.List(ctx, &list, client.InNamespace(namespace))
-		}
-		all, p.listed[namespace] = list.Items, list.Items
+	if all, known := p.listed[namespace]; known {
+		return all
 	}
-	return all
+
+	var list garagev1beta1.GarageBucketList
+	if err := p.Session.List(ctx, &list); err != nil {
+		_ = p.Session.List(ctx, &list, client.InNamespace(namespace))
+	}
+	p.listed[namespace] = list.Items
+	return list.Items
 }

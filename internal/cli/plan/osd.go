@@ -23,15 +23,18 @@ func (p Planner) PlanOSD(ctx context.Context, name string, degraded bool) (Objec
 	if err != nil || name != ceph.Name(id) {
 		return Object{}, fmt.Errorf("%q is not the name of an OSD, such as osd.5; for a manifest, use -f", name)
 	}
+
 	d := &appsv1.Deployment{}
 	key := client.ObjectKey{Namespace: p.Session.Namespace, Name: rookapi.DeploymentName(id)}
 	if err := p.Session.Get(ctx, key, d); err != nil {
 		return Object{}, fmt.Errorf("reading %s in namespace %s: %w", name, key.Namespace, err)
 	}
+
 	metav1.SetMetaDataAnnotation(&d.ObjectMeta, rookapi.AnnotationReplace, rookapi.Confirmation(id))
 	if degraded {
 		d.Annotations[rookapi.AnnotationAcceptDegraded] = rookapi.Consent(d, rookapi.AnnotationAcceptDegraded).Token
 	}
+
 	steps, err := p.Preview(ctx, d)
 	return Object{Kind: "OSD", Namespace: key.Namespace, Name: name, Steps: steps}, err
 }

@@ -65,9 +65,11 @@ type Planner struct {
 }
 
 // Plan returns the predictions for manifests that are applied together.
-func (p Planner) Plan(ctx context.Context, manifests []*unstructured.Unstructured) (objects []Object, _ error) {
-	p.input, p.listed = manifests, map[string][]garagev1beta1.GarageBucket{}
+func (p Planner) Plan(ctx context.Context, manifests []*unstructured.Unstructured) ([]Object, error) {
+	p.input = manifests
+	p.listed = map[string][]garagev1beta1.GarageBucket{}
 	taken := claims{}
+	var objects []Object
 	for _, manifest := range manifests {
 		object, err := p.plan(ctx, manifest)
 		if err != nil {
@@ -85,6 +87,7 @@ func (p Planner) plan(ctx context.Context, manifest *unstructured.Unstructured) 
 		object.Steps = preview.Only(preview.Skipped, "Not a Holdfast resource.")
 		return object, nil
 	}
+
 	object.Namespace = cmp.Or(object.Namespace, p.Session.Namespace)
 	manifest.SetNamespace(object.Namespace)
 	live := &unstructured.Unstructured{}
@@ -92,26 +95,32 @@ func (p Planner) plan(ctx context.Context, manifest *unstructured.Unstructured) 
 	if err := p.Session.Get(ctx, client.ObjectKeyFromObject(manifest), live); client.IgnoreNotFound(err) != nil {
 		return object, err
 	}
+
 	switch err := p.dryRun(ctx, manifest, live); {
 	case isRejection(err):
-		object.Steps = preview.Only(preview.Rejected, hideSecrets(boilerplate.ReplaceAllString(err.Error(), ""), manifest))
+		cause := boilerplate.ReplaceAllString(err.Error(), "")
+		object.Steps = preview.Only(preview.Rejected, hideSecrets(cause, manifest))
 		return object, nil
 	case apierrors.IsNotFound(err): // the namespace, which may be applied together with the object
-		object.Steps, object.Risks = preview.Only(preview.Unknown, err.Error()), risksOf(manifest)
+		object.Steps = preview.Only(preview.Unknown, err.Error())
+		object.Risks = risksOf(manifest)
 		return object, nil
 	case err != nil:
 		return object, err
 	}
-	if live.GetUID() != "" {
+
+	exists := live.GetUID() != ""
+	if exists {
 		object.Changes = changes(live, manifest)
 	}
+
 	typed, err := toTyped(manifest)
 	if err == nil {
 		object.Risks = risksOf(manifest)
 		object.Steps, err = p.Preview(ctx, typed)
 	}
 	if len(object.Steps) == 0 {
-		object.Steps = defaultSteps(live.GetUID() != "", object)
+		object.Steps = defaultSteps(exists, object)
 	}
 	return object, err
 }
@@ -147,16 +156,19 @@ func (p Planner) dryRun(ctx context.Context, manifest, live *unstructured.Unstru
 	case live.GetUID() == "":
 		return c.Create(ctx, manifest)
 	}
+
 	current, err := live.MarshalJSON()
 	if err != nil {
 		return err
 	}
+
 	applied := live.GetAnnotations()[corev1.LastAppliedConfigAnnotation]
 	// kubectl records an empty map of annotations, whose absence here would delete those of other tools.
 	if manifest.GetAnnotations() == nil {
 		manifest.SetAnnotations(map[string]string{})
 		body, _ = manifest.MarshalJSON()
 	}
+
 	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch([]byte(applied), body, current)
 	if err != nil {
 		return err
@@ -166,8 +178,8 @@ func (p Planner) dryRun(ctx context.Context, manifest, live *unstructured.Unstru
 
 // isRejection reports whether validation or admission refused the object, as opposed to RBAC refusing the user.
 func isRejection(err error) bool {
-	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsConflict(err) ||
-		apierrors.IsForbidden(err) && !strings.Contains(err.Error(), "is forbidden: User ")
+	isDeniedByAdmission := apierrors.IsForbidden(err) && !strings.Contains(err.Error(), "is forbidden: User ")
+	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsConflict(err) || isDeniedByAdmission
 }
 
 // boilerplate matches what precedes the cause of a rejection. For a decoding error, that is the whole object.
@@ -175,10 +187,19 @@ var boilerplate = regexp.MustCompile(`^.*strict decoding error: |^\S+ "[^"]*" is
 	`Invalid value: "object": `)
 
 var colors = map[preview.Action]view.Color{
-	preview.Restart: view.Yellow, preview.Drain: view.Yellow, preview.Remove: view.Yellow, preview.Replace: view.Yellow,
-	preview.Rebalance: view.Yellow, preview.Wait: view.Yellow, preview.Unknown: view.Yellow, preview.Skipped: view.Cyan,
-	preview.Keep:    view.Yellow,
-	preview.Migrate: view.Red, preview.Blocked: view.Red, preview.Rejected: view.Red, preview.Discard: view.Red,
+	preview.Restart:   view.Yellow,
+	preview.Drain:     view.Yellow,
+	preview.Remove:    view.Yellow,
+	preview.Replace:   view.Yellow,
+	preview.Rebalance: view.Yellow,
+	preview.Wait:      view.Yellow,
+	preview.Unknown:   view.Yellow,
+	preview.Skipped:   view.Cyan,
+	preview.Keep:      view.Yellow,
+	preview.Migrate:   view.Red,
+	preview.Blocked:   view.Red,
+	preview.Rejected:  view.Red,
+	preview.Discard:   view.Red,
 }
 
 // Print writes the result for people.
@@ -193,6 +214,7 @@ func (r *Result) Print(p *view.Printer) {
 			p.Field(view.Yellow, "Risk", risk+".")
 		}
 	}
+
 	if !r.Has(preview.Discard) {
 		return
 	}

@@ -39,6 +39,7 @@ import (
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
 )
 
+// toTyped converts a manifest to its Go type, and a v1beta1 GarageCluster to the stored version.
 func toTyped(object *unstructured.Unstructured) (client.Object, error) {
 	if object.GroupVersionKind() == garagev1beta1.GroupVersion.WithKind(v1beta2.KindGarageCluster) {
 		stored, err := conversion.ToV1beta2(object)
@@ -47,11 +48,14 @@ func toTyped(object *unstructured.Unstructured) (client.Object, error) {
 		}
 		object = stored
 	}
+
 	typed, err := kube.Scheme.New(object.GroupVersionKind())
 	if err != nil {
 		return nil, fmt.Errorf("this version of the plugin does not know %s %s", object.GetAPIVersion(), object.GetKind())
 	}
-	return typed.(client.Object), runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, typed)
+
+	convertErr := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, typed)
+	return typed.(client.Object), convertErr
 }
 
 // Preview runs the decisions of the object's controller. It returns no steps for kinds that have no preview.
@@ -67,7 +71,8 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		err = c.Get(ctx, client.ObjectKey{Namespace: object.Namespace, Name: object.Spec.ClusterRef.Name}, cluster)
 		if apierrors.IsNotFound(err) {
 			return preview.Only(preview.Unknown, err.Error()), nil
-		} else if err == nil {
+		}
+		if err == nil {
 			steps, err = p.previewGarage(ctx, c, cluster, object)
 		}
 	case *garagev1beta1.GarageBucket:
@@ -93,7 +98,8 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 // PreviewLive returns the steps for the stored version of the object, or none if they cannot be predicted.
 func (p Planner) PreviewLive(ctx context.Context, object client.Object) preview.Steps {
 	live := object.DeepCopyObject().(client.Object)
-	if live.SetAnnotations(nil); p.Session.Get(ctx, client.ObjectKeyFromObject(object), live) != nil {
+	live.SetAnnotations(nil) // decoding would merge the stored annotations with these
+	if err := p.Session.Get(ctx, client.ObjectKeyFromObject(object), live); err != nil {
 		return nil
 	}
 	steps, err := p.Preview(ctx, live)
@@ -103,7 +109,8 @@ func (p Planner) PreviewLive(ctx context.Context, object client.Object) preview.
 	return steps
 }
 
-// site admits every Kubernetes cluster if the user may not read the ID of this one.
+// site identifies this Kubernetes cluster for ownership checks. If the user may not read its ID, the result accepts
+// the markers of every Kubernetes cluster.
 func (p Planner) site(ctx context.Context) owner.Site {
 	cluster, err := owner.ReadCluster(ctx, p.Session)
 	return owner.Site{Cluster: cluster, RunsServers: err != nil}
@@ -133,24 +140,35 @@ func withDistinctTargets(steps preview.Steps) preview.Steps {
 
 // creates reports whether the input has this GarageCluster, and it does not exist yet.
 func (p Planner) creates(ctx context.Context, cluster client.ObjectKey) bool {
-	return slices.ContainsFunc(p.input, func(manifest *unstructured.Unstructured) bool {
-		return manifest.GetKind() == v1beta2.KindGarageCluster && manifest.GetName() == cluster.Name &&
-			cmp.Or(manifest.GetNamespace(), p.Session.Namespace) == cluster.Namespace
-	}) && apierrors.IsNotFound(p.Session.Get(ctx, cluster, &v1beta2.GarageCluster{}))
+	isDeclared := slices.ContainsFunc(p.input, func(manifest *unstructured.Unstructured) bool {
+		return p.declares(manifest, v1beta2.KindGarageCluster, cluster)
+	})
+	if !isDeclared {
+		return false
+	}
+	err := p.Session.Get(ctx, cluster, &v1beta2.GarageCluster{})
+	return apierrors.IsNotFound(err)
 }
 
 func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.GarageBucket) (preview.Steps, error) {
 	cluster := managed.Locate(object, object.Spec.ClusterRef)
-	if object.Status.BucketID == "" && object.Spec.BucketID == "" && p.creates(ctx, cluster) {
-		return nil, nil
+	if object.Status.BucketID == "" && object.Spec.BucketID == "" {
+		if p.creates(ctx, cluster) {
+			return nil, nil
+		}
 	}
+
 	identity := p.Session.OwnerID(ctx, garagecontroller.Owner, object.Namespace).Of(garagev1beta1.KindGarageBucket, object)
-	steps := bucket.Preview(ctx, object, identity, func() (bucket.Reader, error) {
+	connect := func() (bucket.Reader, error) {
 		return p.Session.GarageAdmin(ctx, cluster)
-	}, p.managerOf(ctx, object), p.garageSite(ctx, cluster))
+	}
+
+	site := p.garageSite(ctx, cluster)
+	steps := bucket.Preview(ctx, object, identity, connect, p.managerOf(ctx, object), site)
 	if !steps.Has(preview.Adopt) {
 		return steps, nil
 	}
+
 	grant, err := bucket.SharingGrant(ctx, p.Session, client.ObjectKeyFromObject(object))
 	if grant != "" {
 		steps.Note(preview.Update, "GarageReferenceGrant "+grant+" then shares the bucket with other namespaces.")
@@ -166,35 +184,51 @@ func previewSchedule(
 	if err := c.Get(ctx, client.ObjectKeyFromObject(object), &live); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
-	steps.Discard("the change lets the next backup prune more runs",
-		backups.Expiring(live.Name, live.Status.Runs, jobs.Retention(&live), jobs.Retention(object), time.Now()))
-	steps.Discard("the next backup prunes the released copies", backups.Released(live.Status.Held, jobs.Retention(object)))
+	expiring := backups.Expiring(live.Name, live.Status.Runs, jobs.Retention(&live), jobs.Retention(object), time.Now())
+	steps.Discard("the change lets the next backup prune more runs", expiring)
+	released := backups.Released(live.Status.Held, jobs.Retention(object))
+	steps.Discard("the next backup prunes the released copies", released)
 	return steps, nil
 }
 
 func (p Planner) previewKey(ctx context.Context, object *garagev1beta1.GarageKey) preview.Steps {
 	identity := p.Session.OwnerID(ctx, garagecontroller.Owner, object.Namespace).Of(garagev1beta1.KindGarageKey, object)
 	cluster := managed.Locate(object, object.Spec.ClusterRef)
-	if object.Status.AccessKeyID == "" && !p.creates(ctx, cluster) {
-		if _, err := garageconnect.Resolve(ctx, p.Session, cluster); errors.Is(err, garageconnect.ErrClusterGone) {
+	if object.Status.AccessKeyID == "" {
+		if err := p.findCluster(ctx, cluster); errors.Is(err, garageconnect.ErrClusterGone) {
 			return preview.Only(preview.Unknown, err.Error())
 		}
 	}
-	return key.Preview(object, identity, func() ([]adminapi.Key, error) {
+
+	listKeys := func() ([]adminapi.Key, error) {
 		api, err := p.Session.GarageAdmin(ctx, cluster)
 		if err != nil {
 			return nil, err
 		}
 		return api.ListKeys(ctx)
-	}, p.garageSite(ctx, cluster))
+	}
+	return key.Preview(object, identity, listKeys, p.garageSite(ctx, cluster))
+}
+
+// findCluster returns an error unless the input creates the GarageCluster, or it can be resolved.
+func (p Planner) findCluster(ctx context.Context, cluster client.ObjectKey) error {
+	if p.creates(ctx, cluster) {
+		return nil
+	}
+	_, err := garageconnect.Resolve(ctx, p.Session, cluster)
+	return err
 }
 
 // operator returns the installed controller, whose flags affect what it renders.
 func (p Planner) operator(ctx context.Context, name, namespace string) (kube.Operator, error) {
 	operators, err := p.Session.Operators(ctx)
+	if err != nil {
+		return kube.Operator{}, err
+	}
+
 	operator, found := kube.FindOperator(operators, name, namespace)
 	if !found {
-		return operator, cmp.Or(err, fmt.Errorf("no Deployment of %s watches namespace %s", name, namespace))
+		return operator, fmt.Errorf("no Deployment of %s watches namespace %s", name, namespace)
 	}
 	if own := manager.Version(); own != operator.Version && own != manager.DevelopmentVersion {
 		p.Warn(fmt.Sprintf("%s is version %s and the plugin is %s, so the prediction can be wrong",
@@ -210,15 +244,20 @@ func (p Planner) previewNATS(
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := p.Session.NATSReconciler(ctx, c, cluster)
 	if err != nil {
 		return nil, err
 	}
+
 	flags := operator.Flags
-	r.Namespace, r.AllowGatewayWithoutTLS = operator.Namespace, flags["allow-gateway-without-tls"] == "true"
+	r.Namespace = operator.Namespace
+	r.AllowGatewayWithoutTLS = flags["allow-gateway-without-tls"] == "true"
 	r.StoreCheckImage = flags["store-check-image"]
 	r.Exporter = render.ExporterDefaults{
-		Repository: flags["exporter-repository"], Tag: flags["exporter-tag"], Digest: flags["exporter-digest"],
+		Repository: flags["exporter-repository"],
+		Tag:        flags["exporter-tag"],
+		Digest:     flags["exporter-digest"],
 	}
 	return r.Preview(ctx, cluster), nil
 }
@@ -230,11 +269,14 @@ func (p Planner) previewGarage(
 	if err != nil {
 		return nil, err
 	}
+
 	r, err := p.Session.GarageReconciler(ctx, c, cluster)
 	if err != nil {
 		return nil, err
 	}
-	r.DefaultImage, r.ScanImage = operator.Flags["default-garage-image"], operator.Flags["operator-image"]
+
+	r.DefaultImage = operator.Flags["default-garage-image"]
+	r.ScanImage = operator.Flags["operator-image"]
 	if operator.Flags["node-local-pools"] != "true" {
 		r.Pools = nil
 	}

@@ -28,6 +28,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// pollInterval is how often the resources are read while the servers start.
+const pollInterval = 3 * time.Second
+
 // A stage is a set of manifests that are applied together.
 type stage int
 
@@ -74,12 +77,14 @@ var joining = map[string][]string{
 	},
 }
 
-// checkManifests also sets their namespaces. The client ignores the namespace of a cluster-scoped object.
+// checkManifests rejects encrypted manifests and, in a rehearsal, servers that would join others. It also defaults
+// the namespaces, which the client ignores for cluster-scoped objects.
 func (r *Recovery) checkManifests(context.Context) error {
 	for _, manifest := range r.Manifests {
 		if manifest.Object["sops"] != nil {
 			return fmt.Errorf("%s %s is encrypted with SOPS: decrypt it first", manifest.GetKind(), manifest.GetName())
 		}
+
 		for _, field := range joining[manifest.GetKind()] {
 			_, isSet, _ := unstructured.NestedFieldNoCopy(manifest.Object, strings.Split("spec."+field, ".")...)
 			if isSet && r.Rehearsal {
@@ -94,20 +99,24 @@ func (r *Recovery) checkManifests(context.Context) error {
 
 // createPrerequisites creates a schedule's namespace, Secrets and PVC, if the manifests have them and they are missing.
 func (r *Recovery) createPrerequisites(ctx context.Context, schedule *v1alpha1.HoldfastBackupSchedule) error {
-	to, in := schedule.Spec.Destination, schedule.Namespace
+	to := schedule.Spec.Destination
+	in := schedule.Namespace
 	needed := []string{
 		"Namespace/" + in, "PersistentVolumeClaim/" + to.PersistentVolumeClaim.ClaimName,
 		"Secret/" + to.S3.CredentialsSecretName, "Secret/" + to.S3.CASecretName, "Secret/" + to.Encryption.SecretName,
 	}
+
 	for _, secret := range schedule.Spec.Job.ImagePullSecrets {
 		needed = append(needed, "Secret/"+secret.Name)
 	}
 	for _, name := range needed {
 		for _, m := range r.Manifests {
-			if m.GetKind()+"/"+m.GetName() == name && (m.GetNamespace() == in || stageOf(m) == namespaces) {
-				if err := client.IgnoreAlreadyExists(r.Session.Create(ctx, m.DeepCopy(), manager)); err != nil {
-					return err
-				}
+			isInScope := m.GetNamespace() == in || stageOf(m) == namespaces
+			if m.GetKind()+"/"+m.GetName() != name || !isInScope {
+				continue
+			}
+			if err := r.Session.Create(ctx, m.DeepCopy(), manager); client.IgnoreAlreadyExists(err) != nil {
+				return err
 			}
 		}
 	}
@@ -120,33 +129,43 @@ const manager = client.FieldOwner("kubectl")
 // lasting is a field manager whose edits Flux keeps.
 const lasting = client.FieldOwner("flux-client-side-apply")
 
-// apply applies the manifests of some stages, and gives the consent to those that reach data outside this cluster.
+// apply applies the manifests of the stages, in order.
 func (r *Recovery) apply(ctx context.Context, stages ...stage) error {
-	consenting := []string{v1alpha1.KindSchedule, natsv1beta1.KindNatsConnection, v1beta2.KindGarageCluster}
 	for _, stage := range stages {
 		for _, manifest := range r.Manifests {
 			if stageOf(manifest) != stage {
 				continue
 			}
-			live := manifest.DeepCopy()
-			var err error
-			if stage == finished { // GitOps would otherwise create it, and it would run again
-				live.SetAnnotations(map[string]string{v1alpha1.AnnotationRanAs: r.Previous})
-				err = client.IgnoreAlreadyExists(r.Session.Create(ctx, live, lasting))
-			} else {
-				err = r.Session.Apply(ctx, client.ApplyConfigurationFromUnstructured(live), manager, client.ForceOwnership)
-			}
-			if err == nil && !r.Rehearsal && slices.Contains(consenting, live.GetKind()) {
-				previous := union(r.Previous, consent.Value(live, owner.AnnotationPreviousCluster))
-				patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, owner.AnnotationPreviousCluster, previous)
-				err = r.Session.Patch(ctx, live, client.RawPatch(types.MergePatchType, patch), lasting)
-			}
-			if err != nil {
+			if err := r.applyManifest(ctx, manifest); err != nil {
 				return fmt.Errorf("applying %s %s: %w", manifest.GetKind(), manifest.GetName(), err)
 			}
 		}
 	}
 	return nil
+}
+
+// applyManifest applies one manifest. If the object reaches data outside this Kubernetes cluster, it also gets the
+// consent to take that data over from the previous cluster.
+func (r *Recovery) applyManifest(ctx context.Context, manifest *unstructured.Unstructured) error {
+	live := manifest.DeepCopy()
+	if stageOf(manifest) == finished { // GitOps would otherwise create it, and it would run again
+		live.SetAnnotations(map[string]string{v1alpha1.AnnotationRanAs: r.Previous})
+		return client.IgnoreAlreadyExists(r.Session.Create(ctx, live, lasting))
+	}
+
+	err := r.Session.Apply(ctx, client.ApplyConfigurationFromUnstructured(live), manager, client.ForceOwnership)
+	if err != nil {
+		return err
+	}
+
+	consenting := []string{v1alpha1.KindSchedule, natsv1beta1.KindNatsConnection, v1beta2.KindGarageCluster}
+	if r.Rehearsal || !slices.Contains(consenting, live.GetKind()) {
+		return nil
+	}
+
+	previous := union(r.Previous, consent.Value(live, owner.AnnotationPreviousCluster))
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, owner.AnnotationPreviousCluster, previous)
+	return r.Session.Patch(ctx, live, client.RawPatch(types.MergePatchType, patch), lasting)
 }
 
 // startServers applies the resources, and waits until none makes progress. The restore reports those that it lacks.
@@ -155,8 +174,9 @@ func (r *Recovery) startServers(ctx context.Context) error {
 	if err := r.apply(ctx, namespaces, configuration, servers); err != nil {
 		return err
 	}
+
 	printed := map[string]bool{}
-	return utilwait.PollUntilContextCancel(ctx, 3*time.Second, false, func(ctx context.Context) (bool, error) {
+	return utilwait.PollUntilContextCancel(ctx, pollInterval, false, func(ctx context.Context) (bool, error) {
 		var warnings []string
 		for _, manifest := range r.Manifests {
 			message, isPending, err := r.observe(ctx, manifest)
@@ -165,9 +185,11 @@ func (r *Recovery) startServers(ctx context.Context) error {
 				printed[line] = true
 				r.Printer.Field(view.Cyan, time.Now().Format(time.TimeOnly), line)
 			}
+
 			if isPending || err != nil {
 				return false, err
-			} else if message != "" {
+			}
+			if message != "" {
 				warnings = append(warnings, line)
 			}
 		}
@@ -181,26 +203,36 @@ func (r *Recovery) startServers(ctx context.Context) error {
 // observe returns what a resource has to report, and whether the data must wait for it.
 func (r *Recovery) observe(
 	ctx context.Context, manifest *unstructured.Unstructured,
-) (message string, isPending bool, _ error) {
+) (message string, isPending bool, err error) {
 	if stageOf(manifest) != servers || strings.HasSuffix(manifest.GetKind(), "ReferenceGrant") {
 		return "", false, nil
 	}
+
 	var status struct {
 		Conditions []metav1.Condition
 		Waits      common.Waits
 	}
+
 	live := manifest.DeepCopy()
-	err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live)
-	encoded, _ := json.Marshal(live.Object["status"]) // it was JSON
-	if err := cmp.Or(err, json.Unmarshal(encoded, &status)); err != nil {
+	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil {
 		return "", false, err
 	}
-	switch orphans := meta.FindStatusCondition(status.Conditions, authv1beta1.ConditionOrphanedKeys); {
+
+	encoded, _ := json.Marshal(live.Object["status"]) // it was JSON
+	if err := json.Unmarshal(encoded, &status); err != nil {
+		return "", false, err
+	}
+
+	orphans := meta.FindStatusCondition(status.Conditions, authv1beta1.ConditionOrphanedKeys)
+	switch {
 	case orphans != nil:
 		return "No data is restored while undeclared keys are valid. " + orphans.Message, true, nil
 	case meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReady):
 		lost := meta.FindStatusCondition(status.Conditions, authv1beta1.ConditionHistoryLost)
-		return cmp.Or(lost, &metav1.Condition{}).Message, false, nil
+		if lost != nil {
+			return lost.Message, false, nil
+		}
+		return "", false, nil
 	}
 	return cmp.Or(wait.Message(status.Waits), "It is not Ready yet."), !wait.NeedsUser(status.Waits), nil
 }

@@ -54,9 +54,17 @@ func refuse(format string, args ...any) error {
 
 // Run recovers. Before it has consent, it creates only the namespaces and what the Jobs need to read the backups.
 func (r *Recovery) Run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{
-		r.checkManifests, r.readBackups, r.planIdentities, r.askConsent, r.restoreIdentities, r.startServers, r.restoreData,
-	} {
+	steps := []func(context.Context) error{
+		r.checkManifests,
+		r.readBackups,
+		r.planIdentities,
+		r.askConsent,
+		r.restoreIdentities,
+		r.startServers,
+		r.restoreData,
+	}
+
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -67,6 +75,7 @@ func (r *Recovery) Run(ctx context.Context) error {
 			return err
 		}
 	}
+
 	r.Printer.Field(view.Green, "Done", "The recovery is complete. The status command shows what remains.")
 	return nil
 }
@@ -83,18 +92,22 @@ func (r *Recovery) planIdentities(ctx context.Context) error {
 			newest[nameOf(&secret)] = secret
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(newest)) {
 		if err := r.planSecret(ctx, newest[name]); err != nil {
 			return err
 		}
 	}
+
 	all := slices.Collect(maps.Values(newest))
 	for _, m := range r.Manifests {
 		isSaved := slices.ContainsFunc(all, func(secret corev1.Secret) bool { return identities.Owns(m, &secret) })
-		if !isSaved && slices.Contains(identities.Kinds, m.GroupVersionKind()) && m.GetKind() != authv1beta1.KindNatsUser {
+		needsSavedKeys := slices.Contains(identities.Kinds, m.GroupVersionKind()) && m.GetKind() != authv1beta1.KindNatsUser
+		if !isSaved && needsSavedKeys {
 			r.Printer.Field(view.Red, "Not restored", m.GetKind()+" "+nameOf(m)+" gets new keys, unless you supply them.")
 		}
 	}
+
 	r.Printer.Field(view.Green, "To restore", fmt.Sprintf("%d Secrets", len(r.secrets)))
 	return nil
 }
@@ -104,8 +117,10 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 		r.Printer.Field(view.Yellow, "Left out", "Secret "+nameOf(&secret)+", because "+why+".")
 		return nil
 	}
+
 	var existing corev1.Secret
-	switch err := r.Session.Get(ctx, client.ObjectKeyFromObject(&secret), &existing); {
+	err := r.Session.Get(ctx, client.ObjectKeyFromObject(&secret), &existing)
+	switch {
 	case secret.Type == corev1.SecretTypeServiceAccountToken || secret.Type == corev1.SecretTypeBootstrapToken:
 		return refuse("the backup was tampered with: Secret %s is a Kubernetes token", nameOf(&secret))
 	case apierrors.IsNotFound(err):
@@ -126,18 +141,24 @@ func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
 // attempt that has reached the applications. The previous clusters are then those that the schedule names.
 func (r *Recovery) checkHolder(ctx context.Context, f *folder) error {
 	f.previous = string(owner.ParseCluster(f.found.HeldBy))
-	if own, err := owner.ReadCluster(ctx, r.Session); err != nil || f.previous != string(own) {
+	own, err := owner.ReadCluster(ctx, r.Session)
+	if err != nil {
 		return err
 	}
+	if f.previous != string(own) {
+		return nil
+	}
+
 	if r.Rehearsal {
 		return refuse("this Kubernetes cluster wrote the backups, so rehearse in another")
 	}
 	live := &v1alpha1.HoldfastBackupSchedule{}
-	err := r.Session.Get(ctx, client.ObjectKeyFromObject(f.schedule), live)
+	err = r.Session.Get(ctx, client.ObjectKeyFromObject(f.schedule), live)
 	if err == nil && len(f.found.Items) > 0 {
 		return refuse("schedule %[1]s already backs up this Kubernetes cluster, whose data may be in use. To finish an "+
 			"earlier recovery, add --skip %[1]s. To bring back data, use the restore command", nameOf(live))
 	}
+
 	r.Printer.Field(view.Red, "Warning", "This is the Kubernetes cluster that wrote the backups. Check your context.")
 	f.previous = cmp.Or(consent.Value(live, owner.AnnotationPreviousCluster), f.previous)
 	return client.IgnoreNotFound(err)
@@ -145,28 +166,38 @@ func (r *Recovery) checkHolder(ctx context.Context, f *folder) error {
 
 // union merges two comma-separated lists.
 func union(a, b string) string {
-	return strings.Join(sets.List(sets.New(strings.Fields(strings.ReplaceAll(a+","+b, ",", " "))...)), ",")
+	entries := strings.Fields(strings.ReplaceAll(a+","+b, ",", " "))
+	return strings.Join(sets.List(sets.New(entries...)), ",")
 }
 
+// askConsent requires the ID of the previous Kubernetes cluster, from --previous-cluster or else from a prompt.
 func (r *Recovery) askConsent(context.Context) error {
 	var holders string
 	for _, f := range r.folders {
 		holders = union(holders, f.previous)
 	}
+
 	previous := cmp.Or(holders, r.Previous)
 	if previous == "" {
 		return refuse("no backup was found. To go on, add --previous-cluster with the ID of the lost cluster")
 	}
+
 	r.Printer.Heading("These backups are from Kubernetes cluster " + previous)
 	if !r.Rehearsal {
 		r.Printer.Field(view.Red, "Effect", "This cluster takes over its backup folders, and its objects on external "+
 			"servers. If that cluster is still in use, add --rehearsal.")
 	}
+
 	r.Printer.Field(view.Yellow, "Warning", "A declared user or key gets the credentials that it had at the time of the "+
 		"backup. If you have revoked those since by deleting it or its Secret, do that again afterwards.")
-	if r.Previous != previous && (r.Previous != "" || !r.Confirm(previous)) {
+	confirmed := r.Previous == previous
+	if r.Previous == "" {
+		confirmed = r.Confirm(previous)
+	}
+	if !confirmed {
 		return refuse("not confirmed, so nothing was restored; in a script, add --previous-cluster %s", previous)
 	}
+
 	r.Previous = previous
 	return nil
 }
@@ -181,15 +212,18 @@ func (r *Recovery) restoreIdentities(ctx context.Context) error {
 	return nil
 }
 
-func (r *Recovery) restoreData(ctx context.Context) (failed error) {
+func (r *Recovery) restoreData(ctx context.Context) error {
+	var failed error
 	var incomplete []string
 	for _, f := range r.folders {
 		if len(f.found.Items) == 0 {
 			continue
 		}
+
 		r.Printer.Heading("Restoring the data of " + nameOf(f.schedule))
 		if err := r.restore(ctx, f); err != nil {
-			failed, incomplete = errors.Join(failed, err), append(incomplete, nameOf(f.schedule))
+			failed = errors.Join(failed, err)
+			incomplete = append(incomplete, nameOf(f.schedule))
 		}
 	}
 	if failed != nil {

@@ -38,7 +38,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
 
-const logLines = 5000
+const (
+	// logLines is how many lines are read from the end of each log.
+	logLines = 5000
+	// logTimeout bounds the reading of one log, because the Pod's Node may be down.
+	logTimeout = 30 * time.Second
+)
 
 // A Bundle is a set of files.
 type Bundle struct {
@@ -68,12 +73,14 @@ func Collect(ctx context.Context, s *kube.Session, serverLogs bool) (*Bundle, er
 	if err != nil {
 		return nil, err
 	}
+
 	b := &Bundle{session: s, files: map[string]string{}, collected: map[types.UID]bool{}}
 	b.note(summary.AddResources(ctx, s))
 	b.note(summary.AddBackups(ctx, s, true))
 	var text strings.Builder
 	summary.Print(view.New(&text))
 	b.files["status.txt"] = text.String()
+
 	server, err := s.Clientset.Discovery().ServerVersion()
 	b.note(err)
 	b.files["versions.txt"] = fmt.Sprintf("kubectl-holdfast: %s\nKubernetes: %v\n", manager.Version(), server)
@@ -82,20 +89,26 @@ func Collect(ctx context.Context, s *kube.Session, serverLogs bool) (*Bundle, er
 	for _, kind := range append(kube.Kinds(), rookapi.ClusterKind) {
 		b.addObjects(ctx, kind, here)
 	}
+
 	for _, label := range []string{natscluster.LabelCluster, v1beta2.LabelCluster, rookapi.LabelOSD, jobs.LabelComponent} {
 		for _, kind := range workloadKinds {
 			b.addObjects(ctx, kind, here, client.HasLabels{label})
 		}
-		if servers := b.addObjects(ctx, podKind, here, client.HasLabels{label}); serverLogs {
+		servers := b.addObjects(ctx, podKind, here, client.HasLabels{label})
+		if serverLogs {
 			b.addLogs(ctx, servers)
 		}
 	}
 	b.addBackupJobs(ctx, serverLogs)
-	for _, d := range b.addObjects(ctx, deploymentKind, client.InNamespace(s.OperatorNamespace), kube.OperatorLabels) {
+
+	operators := b.addObjects(ctx, deploymentKind, client.InNamespace(s.OperatorNamespace), kube.OperatorLabels)
+	for _, d := range operators {
 		if selector, found, _ := unstructured.NestedStringMap(d.Object, "spec", "selector", "matchLabels"); found {
-			b.addLogs(ctx, b.addObjects(ctx, podKind, client.InNamespace(d.GetNamespace()), client.MatchingLabels(selector)))
+			pods := b.addObjects(ctx, podKind, client.InNamespace(d.GetNamespace()), client.MatchingLabels(selector))
+			b.addLogs(ctx, pods)
 		}
 	}
+
 	b.addEvents(ctx)
 	return b, nil
 }
@@ -110,6 +123,7 @@ func (b *Bundle) addBackupJobs(ctx context.Context, serverLogs bool) {
 	}
 }
 
+// note records an error as a problem of the bundle. It ignores nil, repeats, and kinds that are not installed.
 func (b *Bundle) note(err error) {
 	if err != nil && !meta.IsNoMatchError(err) && !slices.Contains(b.Problems, err.Error()) {
 		b.Problems = append(b.Problems, err.Error())
@@ -146,11 +160,12 @@ func (b *Bundle) addLogs(ctx context.Context, objects []unstructured.Unstructure
 }
 
 func (b *Bundle) addLog(ctx context.Context, pod *corev1.Pod, file string, options corev1.PodLogOptions) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // the Pod's Node may be down
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
 	options.TailLines = new(int64(logLines))
 	text, err := b.session.Clientset.CoreV1().Pods(pod.Namespace).GetLogs(pod.Name, &options).DoRaw(ctx)
-	if b.note(err); err == nil {
+	b.note(err)
+	if err == nil {
 		b.files[path.Join(pod.Namespace, "logs", pod.Name, file)] = string(text)
 	}
 }
@@ -166,6 +181,7 @@ func (b *Bundle) addEvents(ctx context.Context) {
 				event.Type, about.Kind, about.Namespace, about.Name, event.Reason, event.Message))
 		}
 	}
+
 	slices.Sort(lines)
 	b.files["events.txt"] = strings.Join(lines, "")
 }
@@ -175,7 +191,9 @@ func (b *Bundle) WriteZip(out io.Writer) error {
 	archive := zip.NewWriter(out)
 	for _, name := range slices.Sorted(maps.Keys(b.files)) {
 		file, err := archive.CreateHeader(&zip.FileHeader{
-			Name: "holdfast-report/" + name, Method: zip.Deflate, Modified: time.Now(),
+			Name:     "holdfast-report/" + name,
+			Method:   zip.Deflate,
+			Modified: time.Now(),
 		})
 		if err != nil {
 			return err

@@ -25,33 +25,47 @@ var (
 )
 
 // Object returns a redacted copy of an unstructured object.
-func Object(object map[string]any) map[string]any { return fields("", object) }
+func Object(object map[string]any) map[string]any { return redactFields("", object) }
 
-func fields(parent string, object map[string]any) map[string]any {
+func redactFields(parent string, object map[string]any) map[string]any {
 	out := map[string]any{}
 	for key, field := range object {
 		switch {
 		case key == "managedFields":
-		case slices.Contains(sensitiveFields, key), parent == "env" && key == "value",
-			parent == "terminated" && key == "message", // the end of the container's log
-			strings.HasSuffix(strings.ToLower(parent), "annotations") &&
-				(!knownAnnotation.MatchString(key) || strings.Contains(fmt.Sprint(field), "{")):
+			continue
+		case isSensitive(parent, key, field):
 			out[key] = redact.Placeholder
 		default:
-			out[key] = value(key, field)
+			out[key] = redactValue(key, field)
 		}
 	}
 	return out
 }
 
-func value(key string, field any) any {
+// isSensitive reports whether a whole field must be redacted. parent is the key of the enclosing field.
+func isSensitive(parent, key string, field any) bool {
+	switch {
+	case slices.Contains(sensitiveFields, key):
+		return true
+	case parent == "env":
+		return key == "value"
+	case parent == "terminated":
+		return key == "message" // the end of the container's log
+	case strings.HasSuffix(strings.ToLower(parent), "annotations"):
+		mayBeJSON := strings.Contains(fmt.Sprint(field), "{")
+		return mayBeJSON || !knownAnnotation.MatchString(key)
+	}
+	return false
+}
+
+func redactValue(key string, field any) any {
 	switch field := field.(type) {
 	case map[string]any:
-		return fields(key, field)
+		return redactFields(key, field)
 	case []any:
 		items := make([]any, len(field))
 		for i, item := range field {
-			items[i] = value(key, item)
+			items[i] = redactValue(key, item)
 		}
 		return items
 	case string:

@@ -21,11 +21,13 @@ func nameAccounts(ctx context.Context, reader client.Reader, namespace string, t
 		if err != nil {
 			accounts, _ = kube.List(ctx, reader, natsauth.GroupVersion.WithKind(kind), client.InNamespace(namespace))
 		}
+
 		for _, account := range accounts {
 			key, _, _ := unstructured.NestedString(account.Object, "status", "publicKey")
-			switch _, taken := names[key]; {
+			_, taken := names[key]
+			switch {
 			case taken:
-				names[key] = key
+				names[key] = key // ambiguous, so the key stays
 			case account.GetNamespace() == namespace:
 				names[key] = account.GetName()
 			default:
@@ -33,12 +35,14 @@ func nameAccounts(ctx context.Context, reader client.Reader, namespace string, t
 			}
 		}
 	}
+
 	var pairs []string
 	for key, name := range names {
 		if nkeys.IsValidPublicAccountKey(key) {
 			pairs = append(pairs, key, name)
 		}
 	}
+
 	replacer := strings.NewReplacer(pairs...)
 	for _, text := range texts {
 		*text = replacer.Replace(*text)

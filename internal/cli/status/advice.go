@@ -21,6 +21,9 @@ const (
 	restartPending = "RestartPending"
 )
 
+// provisioningGrace is how long a new Pod may be unschedulable while its volumes are provisioned.
+const provisioningGrace = time.Minute
+
 // NeedsUser reports whether any wait in the report needs the user.
 func (r *Report) NeedsUser() bool {
 	return slices.ContainsFunc(r.waits(), wait.NeedsUser)
@@ -31,11 +34,13 @@ func (r *Report) waits() (all []common.Waits) {
 	for _, c := range r.Clusters {
 		all = append(all, c.Waits)
 	}
+
 	for _, kind := range r.Resources {
 		for _, problem := range kind.Problems {
 			all = append(all, problem.Waits)
 		}
 	}
+
 	for _, schedule := range r.Schedules {
 		all = append(all, schedule.Waits)
 	}
@@ -53,10 +58,12 @@ func (r *Report) IsInconclusive() bool {
 			return true
 		}
 	}
+
 	waits := slices.Concat(r.waits()...)
 	isUnplanned := func(w common.Wait) bool { return w.Operation == wait.Reconcile && w.Deadline != nil }
-	return slices.ContainsFunc(r.Resources, func(kind Resources) bool { return kind.Ready < kind.Total }) ||
-		slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return s.outdated }) ||
+	hasUnreadyResource := slices.ContainsFunc(r.Resources, func(kind Resources) bool { return kind.Ready < kind.Total })
+	hasOutdatedSchedule := slices.ContainsFunc(r.Schedules, func(s Schedule) bool { return s.outdated })
+	return hasUnreadyResource || hasOutdatedSchedule ||
 		slices.ContainsFunc(waits, isUnplanned) || slices.ContainsFunc(waits, isAbandoned)
 }
 
@@ -70,9 +77,10 @@ func (r *Report) AddFlags(flags ...string) {
 	}
 }
 
+// addFlags inserts the flags into each kubectl command, before any "--".
 func addFlags(remedies []common.Remedy, flags []string) {
 	for i, remedy := range remedies {
-		if cmp.Or(remedy.Command...) != "kubectl" {
+		if len(remedy.Command) == 0 || remedy.Command[0] != "kubectl" {
 			continue
 		}
 		end := slices.Index(remedy.Command, "--")
@@ -88,22 +96,26 @@ func isAbandoned(w common.Wait) bool {
 	return !w.NeedsUser && w.Deadline != nil && time.Since(w.Deadline.Time) > wait.Brief
 }
 
-// isStuck reports whether the Pod cannot start. It allows a minute for the volumes of a new Pod to be provisioned.
+// isStuck reports whether the Pod cannot start.
 func isStuck(pod *corev1.Pod) bool {
 	switch {
 	case pod == nil || pod.DeletionTimestamp != nil:
 		return false
 	case pods.Unschedulable(pod):
-		return time.Since(pod.CreationTimestamp.Time) >= time.Minute
+		return time.Since(pod.CreationTimestamp.Time) >= provisioningGrace
 	}
-	return pods.Stuck(pod) || pod.Status.Phase == corev1.PodFailed ||
-		slices.ContainsFunc(slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses), hasCrashed)
+	containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+	return pods.Stuck(pod) || pod.Status.Phase == corev1.PodFailed || slices.ContainsFunc(containers, hasCrashed)
 }
 
-// hasCrashed covers the parts of a crash loop in which the container is not in CrashLoopBackOff.
+// hasCrashed reports whether a container is not ready after a recent failure. That covers the parts of a crash loop
+// in which it is not in CrashLoopBackOff.
 func hasCrashed(container corev1.ContainerStatus) bool {
 	exit := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
-	return !container.Ready && exit != nil && exit.ExitCode != 0 && time.Since(exit.FinishedAt.Time) < wait.Startup
+	if container.Ready || exit == nil {
+		return false
+	}
+	return exit.ExitCode != 0 && time.Since(exit.FinishedAt.Time) < wait.Startup
 }
 
 // hasFailed reports whether the member is not ready, and no operation accounts for that.
@@ -116,12 +128,16 @@ func (m Member) hasFailed() bool {
 	return isStuck(m.Pod) || m.Activity == "" || m.Activity == restartPending
 }
 
-// advise completes Next. Only the operator decides that the user must act. The plugin can merely withhold reassurance.
+// advise completes Next. Only the operator decides that the user must act: if the plugin sees a problem, it suggests
+// how to investigate instead of reporting that no action is needed.
 func (c *Cluster) advise() {
 	c.Next = append(c.Next, wait.Remedies(c.Waits)...)
+	if len(c.Next) > 0 || c.Idle() {
+		return
+	}
+
 	failed := slices.IndexFunc(c.Members, func(m Member) bool { return m.hasFailed() && m.Pod != nil })
 	switch {
-	case len(c.Next) > 0, c.Idle():
 	case c.Blocked():
 		c.suggest("Fix the cause above. For all conditions and events, run", "describe", c.Ref())
 	case failed >= 0:
@@ -144,8 +160,9 @@ func (c *Cluster) progresses() bool {
 	unplanned := wait.Of(c.Waits, wait.Reconcile, wait.Health)
 	isUp := slices.ContainsFunc(c.Members, func(m Member) bool { return m.Ready })
 	unobserved := isUp && c.Health == Unknown
-	return len(c.Waits) > 0 && len(unplanned) == 0 && !c.outdated && !unobserved &&
-		!slices.ContainsFunc(c.Members, Member.hasFailed)
+	hasOnlyPlannedWaits := len(c.Waits) > 0 && len(unplanned) == 0
+	isCurrent := !c.outdated && !unobserved
+	return hasOnlyPlannedWaits && isCurrent && !slices.ContainsFunc(c.Members, Member.hasFailed)
 }
 
 // suggest adds a kubectl command in the cluster's namespace.

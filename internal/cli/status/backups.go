@@ -10,7 +10,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
@@ -53,25 +52,35 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 	if err := r.list(ctx, s, v1alpha1.KindSchedule, &schedules); err != nil {
 		return err
 	}
+
 	for _, schedule := range schedules.Items {
-		if all || slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.SourcesIn(ctx, s, &schedule) != nil }) {
-			r.Schedules = append(r.Schedules, describeSchedule(&schedule))
+		if !all {
+			isSource := func(c Cluster) bool { return c.SourcesIn(ctx, s, &schedule) != nil }
+			if !slices.ContainsFunc(r.Clusters, isSource) {
+				continue
+			}
 		}
+		r.Schedules = append(r.Schedules, describeSchedule(&schedule))
 	}
+
 	if !all {
 		return nil
 	}
 	var started v1alpha1.HoldfastBackupList
 	var restores v1alpha1.HoldfastRestoreList
 	var copies v1alpha1.HoldfastCopyList
-	err := cmp.Or(r.list(ctx, s, v1alpha1.KindBackup, &started), r.list(ctx, s, v1alpha1.KindRestore, &restores),
-		r.list(ctx, s, v1alpha1.KindCopy, &copies))
+	backupsErr := r.list(ctx, s, v1alpha1.KindBackup, &started)
+	restoresErr := r.list(ctx, s, v1alpha1.KindRestore, &restores)
+	copiesErr := r.list(ctx, s, v1alpha1.KindCopy, &copies)
+	err := cmp.Or(backupsErr, restoresErr, copiesErr)
+
 	for _, copied := range copies.Items {
 		r.addTransfer(v1alpha1.KindCopy, &copied, &copied.Status.OperationStatus)
 	}
 	for _, backup := range started.Items {
 		r.addTransfer(v1alpha1.KindBackup, &backup, &backup.Status.OperationStatus)
 	}
+
 	for _, restore := range restores.Items {
 		r.addTransfer(v1alpha1.KindRestore, &restore, &restore.Status.OperationStatus)
 	}
@@ -100,10 +109,11 @@ func (r *Report) addTransfer(kind string, object client.Object, status *v1alpha1
 func (c *Cluster) SourcesIn(
 	ctx context.Context, reader client.Reader, schedule *v1alpha1.HoldfastBackupSchedule,
 ) (names []string) {
-	all := &references{reader: reader, lists: map[target]map[string]*unstructured.Unstructured{}}
+	all := newReferences(reader)
 	for _, source := range schedule.Status.Sources {
 		key := client.ObjectKey{Namespace: cmp.Or(source.Namespace, schedule.Namespace), Name: source.Name}
-		if all.leadsTo(ctx, target{natsv1beta1.GroupVersion.WithKind(source.Kind), key}, c) {
+		root := target{kind: natsv1beta1.GroupVersion.WithKind(source.Kind), ObjectKey: key}
+		if all.leadsTo(ctx, root, c) {
 			names = append(names, source.Name)
 		}
 	}
@@ -113,9 +123,13 @@ func (c *Cluster) SourcesIn(
 func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 	status := schedule.Status
 	s := Schedule{
-		Namespace: schedule.Namespace, Name: schedule.Name, LastVerified: status.LastVerified,
-		NextRun: status.NextScheduleTime, Waits: status.Waits,
+		Namespace:    schedule.Namespace,
+		Name:         schedule.Name,
+		LastVerified: status.LastVerified,
+		NextRun:      status.NextScheduleTime,
+		Waits:        status.Waits,
 	}
+
 	for _, source := range status.Sources {
 		s.Sources = append(s.Sources, strings.ToLower(source.Kind)+"/"+source.Name)
 	}
@@ -126,9 +140,12 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 		s.Warnings = append(s.Warnings,
 			fmt.Sprintf("Expired copies are held. To list them, run: kubectl holdfast backups -n %s", s.Namespace))
 	}
+
 	if status.ObservedGeneration == 0 {
-		s.Warnings, s.outdated = append(s.Warnings, noBackupStatus), true
+		s.Warnings = append(s.Warnings, noBackupStatus)
+		s.outdated = true
 	}
+
 	for _, warning := range []string{v1alpha1.ConditionSourcesMatched, v1alpha1.ConditionDestinationExternal} {
 		if c := condition(status.Conditions, warning); c.Status == metav1.ConditionFalse {
 			s.Warnings = append(s.Warnings, c.Message)
@@ -148,10 +165,12 @@ func (s *Schedule) print(p *view.Printer) {
 	if c := s.OldestCopy; c.Name != "" && c.Run != s.LastVerified.Name {
 		p.Field(view.Yellow, "Oldest copy", c.Kind+" "+backups.ItemName(c.Item)+": "+backups.Age(c.StartedAt))
 	}
+
 	p.Field(view.Plain, "Sources", msgfmt.Names(s.Sources))
 	if s.NextRun != nil {
 		p.Field(view.Plain, "Next run", s.NextRun.UTC().Format("2006-01-02 15:04 MST"))
 	}
+
 	printWaits(p, s.Waits)
 	for _, warning := range s.Warnings {
 		p.Field(view.Yellow, "Warning", warning)

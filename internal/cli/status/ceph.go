@@ -26,11 +26,14 @@ import (
 var cephHealth = map[string]Health{"HEALTH_OK": Healthy, "HEALTH_WARN": Degraded, "HEALTH_ERR": Degraded}
 
 func describeCeph(ctx context.Context, reader client.Reader, object *unstructured.Unstructured, c *Cluster) error {
-	osds, deployments := client.MatchingLabels{"app": "rook-ceph-osd"}, &appsv1.DeploymentList{}
+	osds := client.MatchingLabels{"app": "rook-ceph-osd"}
+	deployments := &appsv1.DeploymentList{}
 	all, err := listPods(ctx, reader, c.Namespace, osds)
-	if err := cmp.Or(err, reader.List(ctx, deployments, client.InNamespace(c.Namespace), osds)); err != nil {
+	deploymentsErr := reader.List(ctx, deployments, client.InNamespace(c.Namespace), osds)
+	if err := cmp.Or(err, deploymentsErr); err != nil {
 		return err
 	}
+
 	c.Summary, _, _ = unstructured.NestedString(object.Object, "status", "ceph", "health")
 	c.Health = cmp.Or(cephHealth[c.Summary], Unknown)
 	checks, _, _ := unstructured.NestedMap(object.Object, "status", "ceph", "details")
@@ -38,11 +41,13 @@ func describeCeph(ctx context.Context, reader client.Reader, object *unstructure
 		message, _, _ := unstructured.NestedString(checks, check, "message")
 		c.Warnings = append(c.Warnings, msgfmt.Because(check, message))
 	}
+
 	for _, d := range deployments.Items {
 		id, isOSD := rookapi.IDOf(&d)
 		if !isOSD {
 			continue
 		}
+
 		member := Member{Name: ceph.Name(id), Object: &d, Ready: true, Version: d.Labels["ceph-version"]}
 		member.setPod(podWithLabel(all, rookapi.LabelOSD, d.Labels[rookapi.LabelOSD]))
 		member.Node = cmp.Or(member.Node, d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname])
@@ -50,7 +55,8 @@ func describeCeph(ctx context.Context, reader client.Reader, object *unstructure
 		if err != nil {
 			return err
 		}
-		member.Activity, c.Waits = wait.Reason(waits), append(c.Waits, waits...)
+		member.Activity = wait.Reason(waits)
+		c.Waits = append(c.Waits, waits...)
 		c.Members = append(c.Members, member)
 	}
 	return nil
@@ -65,16 +71,23 @@ func replacementWaits(ctx context.Context, reader client.Reader, d *appsv1.Deplo
 	if waits := rookapi.Waits(d); len(waits) > 0 || !rookapi.HasRequest(d) {
 		return waits, nil
 	}
+
+	// Publish the wait as of the request, and again as of now, so that it can be overdue.
 	requested := replace.Publish(id, nil, requestTime(d), replace.Requested(d))
 	w := replace.Publish(id, requested, time.Now(), replace.Requested(d))[0]
+
 	var events corev1.EventList
 	err := reader.List(ctx, &events, client.InNamespace(d.Namespace),
 		client.MatchingFields{"involvedObject.uid": string(d.UID)})
 	for _, event := range events.Items {
 		reason, ours := strings.CutPrefix(event.Reason, rookcontroller.EventPrefix)
 		if ours && event.Action != rookcontroller.NoticeAction && event.EventTime.After(w.Since.Time) {
-			w.Gate, w.Reason, w.Cause, w.Since.Time = event.Action, reason, event.Message, event.EventTime.Time
-			w.NeedsUser, w.Deadline = event.Type == corev1.EventTypeWarning, nil
+			w.Gate = event.Action
+			w.Reason = reason
+			w.Cause = event.Message
+			w.Since.Time = event.EventTime.Time
+			w.NeedsUser = event.Type == corev1.EventTypeWarning
+			w.Deadline = nil
 			w.Remedies = []common.Remedy{{Description: "Follow the last event", Command: wait.Kubectl("describe", d)}}
 		}
 	}

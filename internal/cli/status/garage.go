@@ -20,20 +20,27 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 func describeGarage(ctx context.Context, reader client.Reader, object *unstructured.Unstructured, c *Cluster) error {
-	cluster, nodes := &v1beta2.GarageCluster{}, &v1beta1.GarageNodeList{}
+	cluster := &v1beta2.GarageCluster{}
+	nodes := &v1beta1.GarageNodeList{}
 	all, err := listPods(ctx, reader, c.Namespace, client.MatchingLabels{v1beta2.LabelCluster: c.Name})
-	if err := cmp.Or(err, reader.List(ctx, nodes, client.InNamespace(c.Namespace)),
-		runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, cluster)); err != nil {
+	nodesErr := reader.List(ctx, nodes, client.InNamespace(c.Namespace))
+	convertErr := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, cluster)
+	if err := cmp.Or(err, nodesErr, convertErr); err != nil {
 		return err
 	}
-	c.Object, c.Endpoint = cluster, cluster.Status.Endpoints.S3
-	c.Waits, c.Warnings = cluster.Status.Waits, cluster.Status.Warnings
+
+	c.Object = cluster
+	c.Endpoint = cluster.Status.Endpoints.S3
+	c.Waits = cluster.Status.Waits
+	c.Warnings = cluster.Status.Warnings
 	c.Progress = describeProgress(cluster.Status.Progress, time.Now())
 	c.notePending(cluster.Status.ObservedGeneration)
+
 	for _, node := range nodes.Items {
 		if node.Spec.ClusterRef.Name != c.Name {
 			continue
@@ -43,28 +50,33 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 			member.setPod(podWithLabel(all, v1beta2.LabelNode, node.Name))
 		}
 		if member.Activity == "" && !member.Ready && ptr.Deref(node.Status.Joining, false) {
-			member.planned, member.Activity = true, joining
+			member.planned = true
+			member.Activity = joining
 		}
 		c.describeReplicas(&member, node.Status)
 		c.Members = append(c.Members, member)
 	}
+
 	c.setGarageHealth(cluster)
 	if c.Health == Healthy && len(c.Waits) == 0 { // otherwise the cause is already shown
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionFullyReplicated)
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionUnknown, v1beta2.ConditionFullyReplicated)
 	}
+
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionQuorumAtRisk,
 		v1beta2.ConditionPeerUnreachable, v1beta2.ConditionDiskPressure, v1beta2.ConditionReplicasColocated,
 		v1beta2.ConditionGatewayTombstones)
 	if !c.gatewaysAreJoining() {
 		c.warnIf(cluster.Status.Conditions, metav1.ConditionTrue, v1beta2.ConditionGatewayLayoutDegraded)
 	}
+
 	c.warnIf(cluster.Status.Conditions, metav1.ConditionFalse, v1beta2.ConditionGatewayConnected,
 		v1beta2.ConditionRemoteClustersHealthy, v1beta2.ConditionFederationConfigured, v1beta2.ConditionPublicEndpointReady)
 	return nil
 }
 
-// describeProgress omits an end that has passed, which a stopped operator leaves behind.
+// describeProgress returns the remaining work and an outlook, or "" if none remains. It omits an estimated end that
+// has passed, which a stopped operator leaves behind.
 func describeProgress(p v1beta2.Progress, now time.Time) string {
 	outlook := "no estimate"
 	switch {
@@ -92,6 +104,7 @@ func (c *Cluster) describeReplicas(m *Member, node v1beta1.GarageNodeStatus) {
 	case record.Backlog > 0:
 		m.Backlog = fmt.Sprintf("up to %d blocks", record.Backlog)
 	}
+
 	m.Snapshot = view.Age(ptr.Deref(node.LastSnapshotAt, metav1.Time{}).Time)
 	m.Scrubbed = view.Age(ptr.Deref(node.Scrub.CompletedAt, metav1.Time{}).Time)
 	if found := ptr.Deref(node.Scrub.CorruptBlocks, 0); found > 0 {
@@ -102,22 +115,23 @@ func (c *Cluster) describeReplicas(m *Member, node v1beta1.GarageNodeStatus) {
 
 // gatewaysAreJoining reports whether some gateways are not ready, and all of those are new.
 func (c *Cluster) gatewaysAreJoining() bool {
-	unready := slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool {
-		return m.Ready || m.Role != v1beta2.TierGateway
-	})
-	return len(unready) > 0 && !slices.ContainsFunc(unready, func(m Member) bool { return !m.planned })
+	unready := lists.Filter(c.Members, func(m Member) bool { return !m.Ready && m.Role == v1beta2.TierGateway })
+	return len(unready) > 0 && lists.All(unready, func(m Member) bool { return m.planned })
 }
 
 func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
-	health, ready := cluster.Status.Health, condition(cluster.Status.Conditions, v1beta2.ConditionReady)
+	health := cluster.Status.Health
+	ready := condition(cluster.Status.Conditions, v1beta2.ConditionReady)
 	if len(c.Members) == 0 && len(c.Waits) > 0 {
 		c.Summary = "not ready"
 	} else if len(c.Members) == 0 { // otherwise each member has its own explanation
 		c.Summary = ready.Message
 	}
+
+	isUnreadyHandle := cluster.IsHandle() &&
+		!meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionManagementHandleReady)
 	switch {
-	case cluster.IsHandle() && !meta.IsStatusConditionTrue(cluster.Status.Conditions,
-		v1beta2.ConditionManagementHandleReady), health == nil:
+	case isUnreadyHandle, health == nil:
 		return
 	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return m.Ready }):
 		c.Health = Unavailable // status.health is the last one that a node reported
@@ -131,11 +145,7 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 	default:
 		c.Health = Degraded
 	}
-	c.summarizeGarage(cluster)
-}
 
-func (c *Cluster) summarizeGarage(cluster *v1beta2.GarageCluster) {
-	health := cluster.Status.Health
 	c.Summary = fmt.Sprintf("%d of %d partitions have quorum",
 		ptr.Deref(health.PartitionsQuorum, 0), ptr.Deref(health.Partitions, 0))
 	if !cluster.IsHandle() {
@@ -148,9 +158,11 @@ func (c *Cluster) summarizeGarage(cluster *v1beta2.GarageCluster) {
 
 // restartsToDrain reports whether the only node that is down has just begun a drain, which restarts it.
 func (c *Cluster) restartsToDrain(cluster v1beta2.GarageClusterStatus) bool {
-	m, started := c.Member(cluster.StorageDrain.GarageNodeName), cluster.StorageDrain.StartedAt
-	if m == nil || started == nil || time.Since(started.Time) >= wait.Startup ||
-		cluster.StorageDrain.Step != string(drain.PhaseRemovingRole) {
+	m := c.Member(cluster.StorageDrain.GarageNodeName)
+	started := cluster.StorageDrain.StartedAt
+	isRecent := started != nil && time.Since(started.Time) < wait.Startup
+	isRemovingRole := cluster.StorageDrain.Step == string(drain.PhaseRemovingRole)
+	if m == nil || !isRecent || !isRemovingRole {
 		return false
 	}
 	down := ptr.Deref(cluster.Health.StorageNodes, 0) - ptr.Deref(cluster.Health.StorageNodesOK, 0)
@@ -160,10 +172,14 @@ func (c *Cluster) restartsToDrain(cluster v1beta2.GarageClusterStatus) bool {
 func garageMember(cluster v1beta2.GarageClusterStatus, node *v1beta1.GarageNode) Member {
 	ready := condition(node.Status.Conditions, v1beta1.ConditionReady)
 	member := Member{
-		Name: node.Name, Object: node, Ready: ready.Status == metav1.ConditionTrue, Role: v1beta2.TierStorage,
+		Name:    node.Name,
+		Object:  node,
+		Ready:   ready.Status == metav1.ConditionTrue,
+		Role:    v1beta2.TierStorage,
 		Version: cmp.Or(versionNumber.FindString(node.Status.Version), node.Status.Version),
 		Zone:    cmp.Or(node.Status.Zone, node.Spec.Zone),
 	}
+
 	if !member.Ready {
 		member.Problem = ready.Message
 	}
@@ -175,11 +191,14 @@ func garageMember(cluster v1beta2.GarageClusterStatus, node *v1beta1.GarageNode)
 	if used := ptr.Deref(node.Status.DataPartition, v1beta1.Partition{}).UsedPercent; used != nil {
 		member.Used = fmt.Sprintf("%d%%", *used)
 	}
+
 	switch {
 	case meta.IsStatusConditionTrue(node.Status.Conditions, v1beta1.ConditionDrainPrepared):
-		member.Activity, member.planned = Drained, true
+		member.Activity = Drained
+		member.planned = true
 	case cluster.StorageDrain.GarageNodeName == node.Name:
-		member.Activity, member.planned = Draining, true
+		member.Activity = Draining
+		member.planned = true
 	case cluster.StorageRollout.GarageNodeName == node.Name:
 		member.Activity = restarting
 	case ptr.Deref(node.Spec.Maintenance.Suspended, false):

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,17 +15,23 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 )
 
 func describeNATS(ctx context.Context, reader client.Reader, object *unstructured.Unstructured, c *Cluster) error {
 	cluster := &v1beta1.NatsCluster{}
 	all, err := listPods(ctx, reader, c.Namespace, client.MatchingLabels{v1beta1.LabelCluster: c.Name})
-	if err := cmp.Or(err, runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, cluster)); err != nil {
+	if err != nil {
 		return err
 	}
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, cluster); err != nil {
+		return err
+	}
+
 	conditions := cluster.Status.Conditions
-	c.Object, c.Endpoint = cluster, cluster.Status.Endpoints.Client
+	c.Object = cluster
+	c.Endpoint = cluster.Status.Endpoints.Client
 	c.Waits = cluster.Status.Waits
 	for _, server := range natsServers(cluster.Status) {
 		member := natsMember(cluster.Status, server)
@@ -34,11 +39,14 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 		member.markPlannedServer(cluster.Status, server)
 		c.Members = append(c.Members, member)
 	}
+
 	c.setNATSHealth(conditions, natsServers(cluster.Status))
-	if agree := condition(conditions, v1beta1.ConditionReplicasAgree); agree.Status == metav1.ConditionFalse &&
-		c.Health != Unavailable {
-		c.Health, c.Summary = Degraded, agree.Message
+	agree := condition(conditions, v1beta1.ConditionReplicasAgree)
+	if agree.Status == metav1.ConditionFalse && c.Health != Unavailable {
+		c.Health = Degraded
+		c.Summary = agree.Message
 	}
+
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
 		v1beta1.ConditionSettingsIgnored)
@@ -48,7 +56,8 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	return c.warnOfDeletedPVCs(ctx, reader, cluster.Status.Removals)
 }
 
-// natsServers adds the removed servers whose StatefulSet is gone, because Settled names them until their Pod is too.
+// natsServers returns the servers in the status, and the removed ones whose StatefulSet is gone. Settled names those
+// until their Pod is gone too.
 func natsServers(cluster v1beta1.NatsClusterStatus) []v1beta1.ServerStatus {
 	servers := slices.Clone(cluster.Servers)
 	for _, entry := range cluster.Removals {
@@ -60,7 +69,8 @@ func natsServers(cluster v1beta1.NatsClusterStatus) []v1beta1.ServerStatus {
 	return servers
 }
 
-// setNATSHealth requires the members. Settled covers only Raft, so its good news is omitted while a member is missing.
+// setNATSHealth sets the health and the summary. c.Members must be complete. Settled covers only Raft, so the
+// message of a true Settled condition is omitted while a member is missing.
 func (c *Cluster) setNATSHealth(conditions []metav1.Condition, servers []v1beta1.ServerStatus) {
 	settled := condition(conditions, v1beta1.ConditionSettled)
 	c.Summary = settled.Message
@@ -70,11 +80,14 @@ func (c *Cluster) setNATSHealth(conditions []metav1.Condition, servers []v1beta1
 	case settled.Status == metav1.ConditionTrue:
 		c.Health = Healthy
 	case settled.Status != metav1.ConditionFalse:
+		// The condition is missing or Unknown, so the health stays Unknown.
 	case c.concernsOnlyPlanned(servers):
-		c.Health, c.Summary = Changing, "" // not Healthy, because Settled reports only the worst finding
+		c.Health = Changing // not Healthy, because Settled reports only the worst finding
+		c.Summary = ""
 	default:
 		c.Health = Degraded
 	}
+
 	missing := slices.ContainsFunc(c.Members, func(m Member) bool { return !m.Ready && !m.planned })
 	if settled.Status == metav1.ConditionTrue && (missing || c.Health == Unavailable) {
 		c.Summary = ""
@@ -88,6 +101,7 @@ func (c *Cluster) warnOfDeletedPVCs(ctx context.Context, reader client.Reader, r
 	if err != nil && !apierrors.IsForbidden(err) {
 		return err
 	}
+
 	for _, pvc := range pvcs.Items {
 		server := pvc.Labels[v1beta1.LabelServer]
 		if pvc.DeletionTimestamp != nil && c.Member(server) != nil && removal.Find(removals, server) == nil {
@@ -100,17 +114,23 @@ func (c *Cluster) warnOfDeletedPVCs(ctx context.Context, reader client.Reader, r
 
 func natsMember(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) Member {
 	member := Member{
-		Name: server.Name, Ready: ptr.Deref(server.Ready, false), Version: server.Version, Problem: server.Message,
-		Zone: server.Zone,
+		Name:    server.Name,
+		Ready:   ptr.Deref(server.Ready, false),
+		Version: server.Version,
+		Problem: server.Message,
+		Zone:    server.Zone,
 	}
+
 	switch server.Name {
 	case cluster.SpareServer:
 		member.Role = "spare"
 	case ptr.Deref(cluster.JetStream, v1beta1.JetStreamStatus{}).MetaLeader:
 		member.Role = "meta leader"
 	}
+
 	rollout := ptr.Deref(cluster.Rollout, v1beta1.RolloutStatus{})
-	switch entry := removal.Find(cluster.Removals, server.Name); {
+	entry := removal.Find(cluster.Removals, server.Name)
+	switch {
 	case entry != nil:
 		member.Activity = string(entry.Phase)
 	case rollout.Current == server.Name:
@@ -123,24 +143,26 @@ func natsMember(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) 
 
 // markPlannedServer marks a server that has not joined yet, or that is being replaced after its streams have moved.
 func (m *Member) markPlannedServer(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) {
-	switch entry := removal.Find(cluster.Removals, m.Name); {
-	case isStuck(m.Pod):
+	if isStuck(m.Pod) {
+		return
+	}
+
+	entry := removal.Find(cluster.Removals, m.Name)
+	switch {
 	case entry != nil:
-		m.planned = entry.Phase != v1beta1.RemovalRequested && entry.Phase != v1beta1.RemovalEvacuating &&
-			!ptr.Deref(entry.AcceptDataLoss, false)
+		isPastEvacuation := entry.Phase != v1beta1.RemovalRequested && entry.Phase != v1beta1.RemovalEvacuating
+		m.planned = isPastEvacuation && !ptr.Deref(entry.AcceptDataLoss, false)
 	case ptr.Deref(server.Joining, false):
-		m.planned, m.Activity = true, joining
+		m.planned = true
+		m.Activity = joining
 	}
 }
 
 // concernsOnlyPlanned reports whether only servers that are joining or leaving keep the cluster from being settled.
-func (c *Cluster) concernsOnlyPlanned(servers []v1beta1.ServerStatus) (found bool) {
-	for _, server := range servers {
-		if ptr.Deref(server.Unsettled, false) {
-			if found = true; !c.Member(server.Name).planned {
-				return false
-			}
-		}
-	}
-	return found
+func (c *Cluster) concernsOnlyPlanned(servers []v1beta1.ServerStatus) bool {
+	unsettled := lists.Filter(servers, func(server v1beta1.ServerStatus) bool {
+		return ptr.Deref(server.Unsettled, false)
+	})
+	isPlanned := func(server v1beta1.ServerStatus) bool { return c.Member(server.Name).planned }
+	return len(unsettled) > 0 && lists.All(unsettled, isPlanned)
 }

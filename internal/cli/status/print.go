@@ -15,7 +15,11 @@ import (
 const maxProblems = 5
 
 var healthColors = map[Health]view.Color{
-	Healthy: view.Green, Changing: view.Cyan, Degraded: view.Yellow, Unavailable: view.Red, Unknown: view.Yellow,
+	Healthy:     view.Green,
+	Changing:    view.Cyan,
+	Degraded:    view.Yellow,
+	Unavailable: view.Red,
+	Unknown:     view.Yellow,
 }
 
 // Print writes the report for people.
@@ -23,12 +27,14 @@ func (r *Report) Print(p *view.Printer) {
 	for _, cluster := range r.Clusters {
 		cluster.print(p)
 	}
+
 	for _, schedule := range r.Schedules {
 		schedule.print(p)
 	}
 	if len(r.Transfers) > 0 {
 		p.Heading("Backups and restores")
 	}
+
 	for _, transfer := range r.Transfers {
 		transfer.print(p)
 	}
@@ -40,6 +46,7 @@ func (r *Report) Print(p *view.Printer) {
 		}
 		p.Table(rows)
 	}
+
 	for _, kind := range r.Resources {
 		kind.printProblems(p)
 		for _, origin := range kind.Origins[:min(len(kind.Origins), maxProblems)] {
@@ -54,15 +61,18 @@ func (r *Report) Print(p *view.Printer) {
 func (r Resources) printProblems(p *view.Printer) {
 	problems := mergeProblems(r.Problems)
 	for _, problem := range problems[:min(len(problems), maxProblems)] {
-		color, label := view.Yellow, "Not ready"
+		color := view.Yellow
+		label := "Not ready"
 		if wait.NeedsUser(problem.Waits) {
-			color, label = view.Red, "Action needed"
+			color = view.Red
+			label = "Action needed"
 		} else if problem.Ready {
 			label = "Warning"
 		}
 		p.Field(color, label, r.Kind+" "+problem.Name+": "+problem.Message)
 		printRemedies(p, wait.Remedies(problem.Waits))
 	}
+
 	if len(problems) > maxProblems {
 		p.Field(view.Plain, "", fmt.Sprintf("and %d more; -o yaml lists all", len(problems)-maxProblems))
 	}
@@ -75,15 +85,19 @@ func mergeProblems(problems []Problem) []Problem {
 	key := func(p Problem) string {
 		return fmt.Sprint(p.Ready, p.Message, wait.NeedsUser(p.Waits), wait.Remedies(p.Waits))
 	}
+
 	for _, problem := range problems {
-		switch names[key(problem)] = append(names[key(problem)], problem.Name); {
+		names[key(problem)] = append(names[key(problem)], problem.Name)
+		switch {
 		case len(names[key(problem)]) > 1:
+			// An earlier object with the same problem stands for this one.
 		case wait.NeedsUser(problem.Waits):
 			urgent = append(urgent, problem)
 		default:
 			others = append(others, problem)
 		}
 	}
+
 	merged := slices.Concat(urgent, others)
 	for i, problem := range merged {
 		merged[i].Name = msgfmt.Names(names[key(problem)])
@@ -99,22 +113,28 @@ func (c *Cluster) print(p *view.Printer) {
 		operation.print(p)
 	}
 	p.Field(view.Cyan, "Progress", c.Progress)
+
 	rows := [][]string{{
 		"MEMBER", "READY", "ACTIVITY", "ROLE", "VERSION", "ZONE", "CAPACITY", "DISK USED", "NODE", "BACKLOG", "LAST SCRUB",
 		"LAST SNAPSHOT",
 	}}
 	for _, m := range c.Members {
-		ready := map[bool]string{true: "yes", false: "no"}[m.Ready]
+		ready := "no"
+		if m.Ready {
+			ready = "yes"
+		}
 		rows = append(rows, []string{
 			m.Name, ready, m.Activity, m.Role, m.Version, m.Zone, m.Capacity, m.Used, m.Node, m.Backlog, m.Scrubbed, m.Snapshot,
 		})
 	}
+
 	for _, problem := range mergeProblems(c.problems()) {
 		p.Field(view.Yellow, "Not ready", problem.Name+": "+problem.Message)
 	}
 	for _, warning := range c.Warnings {
 		p.Field(view.Yellow, "Warning", warning)
 	}
+
 	c.PrintNext(p)
 	if len(c.Members) > 0 {
 		p.Line("")

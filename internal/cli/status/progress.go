@@ -11,6 +11,9 @@ import (
 // explainAfter is how long a step may take before the log adds what it waits for.
 const explainAfter = time.Minute
 
+// idleKey is the key of the log entry for the time in which no operation runs.
+const idleKey = ""
+
 // A ProgressLog prints one line for each step of a cluster's operations. It adds the causes if a step is
 // slow or blocked. The zero value is ready to use.
 type ProgressLog struct {
@@ -26,23 +29,27 @@ type logEntry struct {
 // Print writes what has changed since the last call.
 func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 	if l.entries == nil {
-		l.entries = map[string]logEntry{"": {printed: now}}
+		l.entries = map[string]logEntry{idleKey: {printed: now}}
 	}
+
 	operations := c.Operations
 	if len(operations) == 0 { // explains a long wait for the operator or for a member
 		operations = []Operation{{Causes: []string{fmt.Sprintf("No operation is running. %s: %s", c.Health, c.Summary)}}}
 	} else {
-		l.entries[""] = logEntry{printed: now}
+		l.entries[idleKey] = logEntry{printed: now}
 	}
+
 	for _, o := range operations {
 		key := o.Name + o.Step
-		last, next := l.entries[key], logEntry{o.title(), strings.Join(o.Causes, "\n"), now}
-		switch stamp := now.Format(time.TimeOnly); {
+		last := l.entries[key]
+		next := logEntry{title: o.title(), message: strings.Join(o.Causes, "\n"), printed: now}
+		stamp := now.Format(time.TimeOnly)
+		switch {
 		case o.Blocked && last.message != next.message:
 			o.print(p)
 		case last.title != next.title:
 			p.Field(view.Cyan, stamp, next.title)
-			next.message = ""
+			next.message = "" // the causes are not printed yet
 		case last.message != next.message && now.Sub(last.printed) >= explainAfter:
 			for _, detail := range o.Causes {
 				p.Field(view.Cyan, stamp, detail)
@@ -52,6 +59,7 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 		}
 		l.entries[key] = next
 	}
+
 	if c.Progress != l.progress {
 		l.progress = c.Progress
 		p.Field(view.Cyan, now.Format(time.TimeOnly), c.Progress)

@@ -25,8 +25,10 @@ func (c *Cluster) serves(group string) bool {
 	case *v1beta2.GarageCluster:
 		return group == v1beta2.GroupVersion.Group
 	case *natscluster.NatsCluster:
-		return group == natsv1beta1.GroupVersion.Group || group == natsjetstream.GroupVersion.Group ||
-			group == natsauth.GroupVersion.Group && cluster.Spec.Auth != nil
+		if group == natsauth.GroupVersion.Group {
+			return cluster.Spec.Auth != nil
+		}
+		return group == natsv1beta1.GroupVersion.Group || group == natsjetstream.GroupVersion.Group
 	}
 	return false
 }
@@ -42,11 +44,11 @@ var parents = []struct {
 	field string
 	kind  schema.GroupVersionKind
 }{
-	{"clusterRef", v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)},
-	{"connectionRef", natsv1beta1.GroupVersion.WithKind(natsv1beta1.KindNatsConnection)},
-	{"streamRef", natsjetstream.GroupVersion.WithKind(natsjetstream.KindNatsStream)},
-	{"accountRef", natsauth.GroupVersion.WithKind(natsauth.KindNatsAccount)},
-	{"operatorRef", natsauth.GroupVersion.WithKind(natsauth.KindNatsOperator)},
+	{field: "clusterRef", kind: v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)},
+	{field: "connectionRef", kind: natsv1beta1.GroupVersion.WithKind(natsv1beta1.KindNatsConnection)},
+	{field: "streamRef", kind: natsjetstream.GroupVersion.WithKind(natsjetstream.KindNatsStream)},
+	{field: "accountRef", kind: natsauth.GroupVersion.WithKind(natsauth.KindNatsAccount)},
+	{field: "operatorRef", kind: natsauth.GroupVersion.WithKind(natsauth.KindNatsOperator)},
 }
 
 // references follows the references between objects. It lists each kind once per namespace.
@@ -55,9 +57,13 @@ type references struct {
 	lists  map[target]map[string]*unstructured.Unstructured
 }
 
+func newReferences(reader client.Reader) *references {
+	return &references{reader: reader, lists: map[target]map[string]*unstructured.Unstructured{}}
+}
+
 // get returns nil if the object is missing or cannot be read.
 func (r *references) get(ctx context.Context, t target) *unstructured.Unstructured {
-	list := target{t.kind, client.ObjectKey{Namespace: t.Namespace}}
+	list := target{kind: t.kind, ObjectKey: client.ObjectKey{Namespace: t.Namespace}}
 	if r.lists[list] == nil {
 		r.lists[list] = map[string]*unstructured.Unstructured{}
 		objects, _ := kube.List(ctx, r.reader, t.kind, client.InNamespace(t.Namespace))
@@ -75,16 +81,17 @@ func (r *references) root(ctx context.Context, object *unstructured.Unstructured
 		if ref["name"] == "" {
 			continue
 		}
+
 		next := target{
-			parent.kind.GroupVersion().WithKind(cmp.Or(ref["kind"], parent.kind.Kind)),
-			client.ObjectKey{Namespace: cmp.Or(ref["namespace"], object.GetNamespace()), Name: ref["name"]},
+			kind:      parent.kind.GroupVersion().WithKind(cmp.Or(ref["kind"], parent.kind.Kind)),
+			ObjectKey: client.ObjectKey{Namespace: cmp.Or(ref["namespace"], object.GetNamespace()), Name: ref["name"]},
 		}
 		if found := r.get(ctx, next); found != nil {
 			return r.root(ctx, found)
 		}
 		return next
 	}
-	return target{object.GroupVersionKind(), client.ObjectKeyFromObject(object)}
+	return target{kind: object.GroupVersionKind(), ObjectKey: client.ObjectKeyFromObject(object)}
 }
 
 // leadsTo reports whether root is the cluster, a connection to its Services, or the NATS operator that it trusts.
@@ -92,18 +99,25 @@ func (r *references) leadsTo(ctx context.Context, root target, c *Cluster) bool 
 	cluster, isNATS := c.Object.(*natscluster.NatsCluster)
 	switch {
 	case !isNATS:
-		return root.kind.Kind == c.Kind && root.Namespace == c.Namespace && slices.Contains(r.handles(ctx, root), c.Name)
+		if root.kind.Kind != c.Kind || root.Namespace != c.Namespace {
+			return false
+		}
+		return slices.Contains(r.handles(ctx, root), c.Name)
 	case root.kind.Kind == natsv1beta1.KindNatsConnection:
 		return connectsTo(r.get(ctx, root), c)
 	case cluster.Spec.Auth == nil:
 		return false
 	}
+
 	ref := cluster.Spec.Auth.TrustRef
 	trust := r.get(ctx, target{
-		natsv1beta1.GroupVersion.WithKind(natsv1beta1.KindNatsOperatorTrust),
-		client.ObjectKey{Namespace: ref.NamespaceFrom(c.Namespace), Name: ref.Name},
+		kind:      natsv1beta1.GroupVersion.WithKind(natsv1beta1.KindNatsOperatorTrust),
+		ObjectKey: client.ObjectKey{Namespace: ref.NamespaceFrom(c.Namespace), Name: ref.Name},
 	})
-	return trust != nil && r.root(ctx, trust) == root
+	if trust == nil {
+		return false
+	}
+	return r.root(ctx, trust) == root
 }
 
 // handles returns the name of a GarageCluster, and those that it reaches through connectTo.
@@ -122,22 +136,25 @@ func (r *references) handles(ctx context.Context, t target) (names []string) {
 func (c *Cluster) Dependents(
 	ctx context.Context, reader client.Reader, kind schema.GroupVersionKind,
 ) ([]unstructured.Unstructured, error) {
-	all := &references{reader: reader, lists: map[target]map[string]*unstructured.Unstructured{}}
+	all := newReferences(reader)
 	objects, err := kube.List(ctx, reader, kind)
 	return slices.DeleteFunc(objects, func(object unstructured.Unstructured) bool {
 		return !all.leadsTo(ctx, all.root(ctx, &object), c)
 	}), err
 }
 
+// connectsTo reports whether a NatsConnection names one of the cluster's Services.
 func connectsTo(connection *unstructured.Unstructured, c *Cluster) bool {
 	if connection == nil {
 		return false
 	}
+
 	servers, _, _ := unstructured.NestedStringSlice(connection.Object, "spec", "servers")
 	return slices.ContainsFunc(servers, func(server string) bool {
 		if !strings.Contains(server, "://") {
 			server = "nats://" + server
 		}
+
 		address, err := url.Parse(server)
 		if err != nil {
 			return false

@@ -68,25 +68,33 @@ func (r *Report) AddProblems(ctx context.Context, s *kube.Session) error {
 	kinds := slices.DeleteFunc(kube.Kinds(), func(kind schema.GroupVersionKind) bool {
 		return !slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return c.serves(kind.Group) })
 	})
-	all := &references{reader: s, lists: map[target]map[string]*unstructured.Unstructured{}}
-	others, trusted := map[*Cluster][]string{}, trustedAccounts(ctx, s)
-	err := r.addResources(ctx, s, kinds, trusted, func(object *unstructured.Unstructured) bool {
+
+	all := newReferences(s)
+	others := map[*Cluster][]string{}
+	trusted := trustedAccounts(ctx, s)
+	skipUnrelated := func(object *unstructured.Unstructured) bool {
 		root := all.root(ctx, object)
 		if slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return all.leadsTo(ctx, root, &c) }) {
 			return false
 		}
+
 		for i, c := range r.Clusters {
-			if c.Namespace == object.GetNamespace() && c.serves(object.GroupVersionKind().Group) &&
-				problem(*object, trusted) != "" {
+			if c.Namespace != object.GetNamespace() || !c.serves(object.GroupVersionKind().Group) {
+				continue
+			}
+			if problem(*object, trusted) != "" {
 				others[&r.Clusters[i]] = append(others[&r.Clusters[i]], object.GetKind()+" "+object.GetName())
 			}
 		}
 		return true
-	})
+	}
+
+	err := r.addResources(ctx, s, kinds, trusted, skipUnrelated)
 	for c, names := range others {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("Not ready, but not known to use this cluster: %s. For the causes, "+
 			"run: kubectl holdfast status -n %s", msgfmt.Names(names), c.Namespace))
 	}
+
 	r.Resources = slices.DeleteFunc(r.Resources, func(kind Resources) bool { return len(kind.Problems) == 0 })
 	return err
 }
@@ -99,11 +107,16 @@ func (r *Report) addResources(
 		if notCounted.MatchString(kind.Kind) {
 			continue
 		}
+
 		objects, err := kube.List(ctx, s, kind, client.InNamespace(s.Namespace))
 		objects = slices.DeleteFunc(objects, func(object unstructured.Unstructured) bool {
 			isSilent := passive.MatchString(kind.Kind) && len(statusIn(object).Waits) == 0
-			return isSilent || skip(&object)
+			if isSilent {
+				return true
+			}
+			return skip(&object)
 		})
+
 		switch {
 		case apierrors.IsForbidden(err):
 			r.Denied = append(r.Denied, kind.Kind)
@@ -119,12 +132,15 @@ func (r *Report) addResources(
 func count(kind string, objects []unstructured.Unstructured, trusted accountSet) Resources {
 	found := Resources{Kind: kind, Total: len(objects), Origins: origins(objects)}
 	for _, object := range objects {
-		why, waits := problem(object, trusted), statusIn(object).Waits
+		why := problem(object, trusted)
+		waits := statusIn(object).Waits
 		if why == "" {
 			found.Ready++
 		}
+
 		causes := lists.FlatMap(operationsOf(waits), func(operation Operation) []string { return operation.Causes })
-		if message := cmp.Or(msgfmt.Clauses(causes), why, warningOf(object)); message != "" {
+		message := cmp.Or(msgfmt.Clauses(causes), why, warningOf(object))
+		if message != "" {
 			found.Problems = append(found.Problems,
 				Problem{Name: client.ObjectKeyFromObject(&object).String(), Ready: why == "", Message: message, Waits: waits})
 		}
@@ -167,9 +183,11 @@ func trustedAccounts(ctx context.Context, s *kube.Session) accountSet {
 	return sync.OnceValue(func() map[client.ObjectKey]bool {
 		var trusts natsv1beta1.NatsAccountTrustList
 		listVisible(ctx, s, &trusts)
-		accounts, preloaded := map[client.ObjectKey]bool{}, preloadedTrusts(ctx, s)
+		accounts := map[client.ObjectKey]bool{}
+		preloaded := preloadedTrusts(ctx, s)
 		for _, trust := range trusts.Items {
-			if ref := trust.Spec.AccountRef; trust.Status.JWT != "" && preloaded[client.ObjectKeyFromObject(&trust)] {
+			ref := trust.Spec.AccountRef
+			if trust.Status.JWT != "" && preloaded[client.ObjectKeyFromObject(&trust)] {
 				accounts[client.ObjectKey{Namespace: ref.NamespaceFrom(trust.Namespace), Name: ref.Name}] = true
 			}
 		}
@@ -196,7 +214,7 @@ func preloadedTrusts(ctx context.Context, s *kube.Session) map[client.ObjectKey]
 
 // listVisible lists all namespaces, or else the session's. The list stays empty if both requests fail.
 func listVisible(ctx context.Context, s *kube.Session, list client.ObjectList) {
-	if s.List(ctx, list) != nil {
+	if err := s.List(ctx, list); err != nil {
 		_ = s.List(ctx, list, client.InNamespace(s.Namespace))
 	}
 }
@@ -212,14 +230,21 @@ func problem(object unstructured.Unstructured, trusted accountSet) string {
 	if observed := statusIn(object).ObservedGeneration; observed < object.GetGeneration() {
 		return "The controller has not processed the latest spec."
 	}
-	if _, sent, _ := unstructured.NestedFieldNoCopy(object.Object, "status", "distribution"); !sent &&
-		object.GetKind() == natsauth.KindNatsAccount && !trusted()[client.ObjectKeyFromObject(&object)] {
+
+	_, sent, _ := unstructured.NestedFieldNoCopy(object.Object, "status", "distribution")
+	if sent || object.GetKind() != natsauth.KindNatsAccount {
+		return ""
+	}
+
+	preloaded := trusted()
+	if !preloaded[client.ObjectKeyFromObject(&object)] {
 		return strings.TrimSpace("The account is signed, but was never distributed to a server. " +
 			conditionIn(object, natsauth.ConditionDistributed).Message)
 	}
 	return ""
 }
 
+// origins describes the lag and the last contact of each mirror and source.
 func origins(objects []unstructured.Unstructured) (found []string) {
 	for _, object := range objects {
 		var server natsjetstream.ServerStatus

@@ -89,13 +89,14 @@ func (c *Cluster) Ref() string { return strings.ToLower(c.Kind) + "/" + c.Name }
 // Idle reports whether the cluster is healthy and no operation is running.
 func (c *Cluster) Idle() bool { return c.Health == Healthy && len(c.Operations) == 0 }
 
-// IdleSince is like Idle, but accepts the waits of the earlier state that need the user.
+// IdleSince is like Idle, but ignores the waits for the user that the earlier state already had.
 func (c *Cluster) IdleSince(earlier *Cluster) bool {
 	isNew := func(w common.Wait) bool {
 		return !slices.ContainsFunc(wait.Of(earlier.Waits, w.Operation), func(old common.Wait) bool {
 			return w.NeedsUser && old.Gate == w.Gate && old.Step == w.Step && slices.Equal(old.Members, w.Members)
 		})
 	}
+
 	isDown := func(m Member) bool { return !m.Ready }
 	isKnown := c.Health == Healthy || c.Health == Degraded
 	asBefore := c.Blocked() && !slices.ContainsFunc(c.Waits, isNew) && !slices.ContainsFunc(c.Members, isDown)
@@ -176,9 +177,17 @@ type system struct {
 }
 
 var systems = []system{
-	{v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster), garagecontroller.Owner, describeGarage},
-	{natscluster.GroupVersion.WithKind(natscluster.KindNatsCluster), natscontroller.Owner, describeNATS},
-	{rookapi.ClusterKind, "", describeCeph}, // Rook reports its health
+	{
+		kind:     v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster),
+		operator: garagecontroller.Owner,
+		describe: describeGarage,
+	},
+	{
+		kind:     natscluster.GroupVersion.WithKind(natscluster.KindNatsCluster),
+		operator: natscontroller.Owner,
+		describe: describeNATS,
+	},
+	{kind: rookapi.ClusterKind, describe: describeCeph}, // Rook reports its health
 }
 
 // SplitRef splits [TYPE/]NAME, and returns the type in lower case and without a plural or API group.
@@ -198,30 +207,38 @@ func SplitRef(ref string) (kind, name string) {
 // installed or not readable, unless that leaves nothing to report.
 func Read(ctx context.Context, s *kube.Session, ref string) (Report, error) {
 	kind, name := SplitRef(ref)
-	report, installed := Report{Clusters: []Cluster{}}, false
+	report := Report{Clusters: []Cluster{}}
+	installed := false
 	var denied, missing error
 	for _, system := range systemsOf(kind) {
-		switch clusters, err := system.read(ctx, s, name); {
+		clusters, err := system.read(ctx, s, name)
+		switch {
 		case meta.IsNoMatchError(err):
 			missing = cmp.Or(missing, err)
 		case apierrors.IsForbidden(err):
-			denied, report.Denied = cmp.Or(denied, err), append(report.Denied, system.kind.Kind)
+			denied = cmp.Or(denied, err)
+			report.Denied = append(report.Denied, system.kind.Kind)
 		case err != nil:
 			return report, err
 		default:
-			report.Clusters, installed = append(report.Clusters, clusters...), true
+			report.Clusters = append(report.Clusters, clusters...)
+			installed = true
 		}
 	}
+
 	switch {
 	case len(report.Clusters) > 0:
 		return report, nil
+	case denied != nil:
+		return report, denied
+	case !installed && missing != nil:
+		return report, missing
 	case !installed:
-		return report, cmp.Or(denied, missing,
-			fmt.Errorf("unknown type %q: use garagecluster, natscluster or cephcluster", kind))
+		return report, fmt.Errorf("unknown type %q: use garagecluster, natscluster or cephcluster", kind)
 	case name != "":
-		return report, cmp.Or(denied, fmt.Errorf("cluster %q not found in %s", ref, Scope(s.Namespace)))
+		return report, fmt.Errorf("cluster %q not found in %s", ref, Scope(s.Namespace))
 	}
-	return report, denied
+	return report, nil
 }
 
 // Scope describes a namespace selection.
@@ -258,28 +275,37 @@ func (sys system) read(ctx context.Context, s *kube.Session, name string) ([]Clu
 	if err != nil || len(objects) == 0 {
 		return nil, err
 	}
+
 	operators, _ := s.Operators(ctx) // optional, because most users cannot read the operators' namespace
 	var clusters []Cluster
 	for _, object := range objects {
 		if name != "" && object.GetName() != name {
 			continue
 		}
+
 		c := Cluster{
-			Kind: sys.kind.Kind, Namespace: object.GetNamespace(), Name: object.GetName(), Object: &object,
-			Health: Unknown, Members: []Member{},
+			Kind:      sys.kind.Kind,
+			Namespace: object.GetNamespace(),
+			Name:      object.GetName(),
+			Object:    &object,
+			Health:    Unknown,
+			Members:   []Member{},
 			Colocated: conditionIn(object, v1beta2.ConditionReplicasColocated).Message,
 		}
+
 		if err := sys.describe(ctx, s, &object, &c); err != nil {
 			return nil, err
 		}
 		if operator, found := kube.FindOperator(operators, sys.operator, c.Namespace); found && !operator.Available {
-			c.Health, c.outdated = Unknown, true
+			c.Health = Unknown
+			c.outdated = true
 			c.Warnings = append(c.Warnings, operator.Name+" is not running, so this status may be out of date.")
 			c.Next = append(c.Next, common.Remedy{
 				Description: "Nothing continues until the operator runs. To check its Pod, run",
 				Command:     []string{"kubectl", "get", "pods", "-n", operator.Namespace},
 			})
 		}
+
 		c.finish()
 		if c.Kind == natscluster.KindNatsCluster && !c.Idle() {
 			nameAccounts(ctx, s, c.Namespace, c.texts())
@@ -296,7 +322,8 @@ func (c *Cluster) finish() {
 	})
 	c.Operations = append(c.Operations, operationsOf(c.Waits)...)
 	if !c.outdated && slices.ContainsFunc(c.Waits, isAbandoned) {
-		c.Health, c.outdated = Unknown, true
+		c.Health = Unknown
+		c.outdated = true
 		c.Warnings = append(c.Warnings, "The operator has stopped updating this status. Check that it is running.")
 	}
 	c.countMembers()
@@ -318,6 +345,7 @@ func (c *Cluster) countMembers() {
 			missing++
 		}
 	}
+
 	if ready+missing > 0 {
 		parts = append(parts, fmt.Sprintf("%d of %d ready", ready, ready+missing))
 	}
@@ -325,8 +353,10 @@ func (c *Cluster) countMembers() {
 		parts = append(parts, fmt.Sprintf("%d %s", planned[activity], strings.ToLower(activity)))
 	}
 	c.Summary = strings.Trim(strings.Join(parts, ", ")+"; "+c.Summary, "; ")
+
 	switch {
 	case c.Health != Healthy && c.Health != Changing:
+		// Counting the members does not change a worse or unknown health.
 	case missing > 0:
 		c.Health = Degraded
 	case slices.ContainsFunc(c.Members, isAbsent):
@@ -357,12 +387,15 @@ func (c *Cluster) warnIf(conditions []metav1.Condition, status metav1.ConditionS
 
 // setPod records the member's Pod, whose readiness is more recent than the operator's status.
 func (m *Member) setPod(pod *corev1.Pod) {
-	m.Pod, m.Node = pod, pods.NodeName(pod)
+	m.Pod = pod
+	m.Node = pods.NodeName(pod)
 	switch {
 	case pod == nil:
-		m.Ready, m.Problem = false, cmp.Or(m.Problem, "the Pod does not exist")
+		m.Ready = false
+		m.Problem = cmp.Or(m.Problem, "the Pod does not exist")
 	case pod.DeletionTimestamp != nil || !pods.Ready(pod):
-		m.Ready, m.Problem = false, cmp.Or(m.Problem, msgfmt.Because("the Pod is not ready", pods.NotReadyReason(pod)))
+		m.Ready = false
+		m.Problem = cmp.Or(m.Problem, msgfmt.Because("the Pod is not ready", pods.NotReadyReason(pod)))
 	}
 }
 
@@ -381,8 +414,9 @@ func listPods(
 // podWithLabel returns the newest server Pod with the label, or nil. It ignores short-lived Pods.
 func podWithLabel(all []corev1.Pod, label, value string) (found *corev1.Pod) {
 	for i, pod := range all {
-		if pod.Labels[label] == value && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways &&
-			(found == nil || found.CreationTimestamp.Before(&pod.CreationTimestamp)) {
+		isServer := pod.Labels[label] == value && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways
+		isNewest := found == nil || found.CreationTimestamp.Before(&pod.CreationTimestamp)
+		if isServer && isNewest {
 			found = &all[i]
 		}
 	}

@@ -147,7 +147,8 @@ func cephIn(state string, waits common.Waits) []client.Object {
 	cluster.SetName("ceph")
 	labels := map[string]string{"app": "rook-ceph-osd", rookapi.LabelOSD: "1"}
 	osd := &appsv1.Deployment{ObjectMeta: named(rookapi.DeploymentName(1), labels)}
-	if encoded, _ := json.Marshal(waits); len(waits) > 0 {
+	encoded, _ := json.Marshal(waits)
+	if len(waits) > 0 {
 		osd.Annotations = map[string]string{rookapi.AnnotationReplace: "any", rookapi.AnnotationWaits: string(encoded)}
 	}
 	return []client.Object{cluster, osd, podIn(state, osd.Name, 0, labels)}

@@ -48,7 +48,9 @@ func New(out io.Writer) *Printer {
 	p := &Printer{out: out, width: maxWidth}
 	if file, ok := out.(*os.File); ok && os.Getenv("TERM") != "dumb" {
 		if width, _, err := term.GetSize(int(file.Fd())); err == nil {
-			p.terminal, p.color, p.width = true, os.Getenv("NO_COLOR") == "", min(cmp.Or(width, maxWidth), maxWidth)
+			p.terminal = true
+			p.color = os.Getenv("NO_COLOR") == ""
+			p.width = min(cmp.Or(width, maxWidth), maxWidth)
 		}
 	}
 	return p
@@ -88,14 +90,20 @@ var words = regexp.MustCompile(`kubectl\s.*?(?:[.;] |$)|\S+`)
 
 // Field writes a label and wrapped text. It writes nothing if the text is empty.
 func (p *Printer) Field(color Color, label, text string) {
-	prefix, line := "  "+p.paint(color, fmt.Sprintf("%-*s", labelWidth-3, label)), ""
+	const indent = "  "
+	const prefixWidth = labelWidth - 1 // each word brings its own leading space
+	prefix := indent + p.paint(color, fmt.Sprintf("%-*s", prefixWidth-len(indent), label))
+
+	line := ""
 	for _, word := range words.FindAllString(Printable(text), -1) {
 		if line != "" && labelWidth+len(line)+len(word) > p.width {
 			p.Line(prefix + line)
-			prefix, line = strings.Repeat(" ", labelWidth-1), ""
+			prefix = strings.Repeat(" ", prefixWidth)
+			line = ""
 		}
 		line += " " + strings.TrimSpace(word)
 	}
+
 	if line != "" {
 		p.Line(prefix + line)
 	}
@@ -114,7 +122,8 @@ func (p *Printer) Table(rows [][]string) {
 	for _, row := range rows {
 		var cells []string
 		for i, cell := range row {
-			if slices.ContainsFunc(rows[1:], func(other []string) bool { return other[i] != "" }) {
+			isColumnUsed := slices.ContainsFunc(rows[1:], func(other []string) bool { return other[i] != "" })
+			if isColumnUsed {
 				cells = append(cells, cmp.Or(Printable(cell), "-"))
 			}
 		}
@@ -125,7 +134,8 @@ func (p *Printer) Table(rows [][]string) {
 
 // Printable returns text on one line and without control characters, which a server could use to control the terminal.
 func Printable(text string) string {
-	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || unicode.IsControl(r) }), " ")
+	isSeparator := func(r rune) bool { return r == ' ' || unicode.IsControl(r) }
+	return strings.Join(strings.FieldsFunc(text, isSeparator), " ")
 }
 
 // Bar returns a progress bar with its numbers. total must be positive.
