@@ -29,7 +29,8 @@ func Gaps(acks []time.Duration, from, to time.Duration) []time.Duration {
 	var gaps []time.Duration
 	for _, at := range acks[first:] {
 		gaps = append(gaps, at-last)
-		if last = at; at >= to {
+		last = at
+		if at >= to {
 			return gaps
 		}
 	}

@@ -225,7 +225,8 @@ func TestUnsupportedFieldsAreAbsentFromCRDs(t *testing.T) {
 				if schema.Items != nil {
 					schema = *schema.Items.Schema
 				}
-				if schema, there = schema.Properties[name]; !there {
+				schema, there = schema.Properties[name]
+				if !there {
 					break
 				}
 			}

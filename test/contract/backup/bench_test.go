@@ -81,7 +81,8 @@ func BenchmarkBackupStream(b *testing.B) {
 	must(accounts[0].CreateStream(b.Context(), jetstream.StreamConfig{Name: "BIG"}))
 	messages, data := scaled(2<<20), make([]byte, 1<<10)
 	for left := messages - 1; left >= 0; left-- {
-		if rand.Read(data[:512]); left%4096 == 0 { // one acknowledgement is enough to pace the others
+		rand.Read(data[:512])
+		if left%4096 == 0 { // one acknowledgement is enough to pace the others
 			must(accounts[0].Publish(b.Context(), "BIG", data))
 		} else {
 			check(accounts[0].Conn().Publish("BIG", data))

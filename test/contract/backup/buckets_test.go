@@ -181,7 +181,8 @@ func (g *garage) killAtWrite(t *testing.T, work task.Task, crash int) (killed bo
 		body, _ := io.ReadAll(r.Body) // it fails only after the kill
 		mutex.Lock()
 		defer mutex.Unlock()
-		if writes++; writes == crash/2+1 {
+		writes++
+		if writes == crash/2+1 {
 			check(cmd.Process.Kill())
 		}
 		if writes <= (crash+1)/2 { // the request outlives its client
@@ -220,7 +221,8 @@ func TestBucketRestoreAndCopySurviveACrashAtEachWrite(t *testing.T) {
 				target.put(key, "target")
 			}
 			work, before := copyTask(source, target), target.contents()
-			if work.Copy.DeleteExtra = true; operation == task.Copy {
+			work.Copy.DeleteExtra = true
+			if operation == task.Copy {
 				work = acknowledged(t, work, "deletes 1")
 			} else {
 				work, want["extra"] = s.restoreBucket(1, target), before["extra"]

@@ -46,7 +46,8 @@ func TestCopyFromAnotherService(t *testing.T) {
 	})
 	work := copyTask(source, target)
 	weed.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
-		if forward(); r.Method != http.MethodGet && r.Method != http.MethodHead {
+		forward()
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			t.Errorf("%s at the source", r.Method)
 		}
 	}, func() {

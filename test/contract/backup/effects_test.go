@@ -142,7 +142,8 @@ func TestStreamRestoreSurvivesACrashAtEachWrite(t *testing.T) {
 		account.Streams[0].Overwrite, account.Streams[1].Overwrite, account.Connection.JetStreamDomain = true, true, "relay"
 		cmd, started, writes := command(t, restore), make(chan struct{}), 0
 		relay := must(a.Conn().Subscribe("$JS.relay.API.>", func(m *nats.Msg) {
-			if <-started; slices.Contains([]string{"DELETE", "RESTORE", "UPDATE"}, strings.Split(m.Subject, ".")[4]) {
+			<-started
+			if slices.Contains([]string{"DELETE", "RESTORE", "UPDATE"}, strings.Split(m.Subject, ".")[4]) {
 				writes++
 			}
 			subject := strings.Replace(m.Subject, ".relay", "", 1)

@@ -165,7 +165,8 @@ func TestKilledBackupNeverLooksComplete(t *testing.T) {
 		cmd, started := command(t, s.task(task.Backup, run)), make(chan struct{})
 		var writes atomic.Int64
 		g.during(func(_ http.ResponseWriter, r *http.Request, forward func()) {
-			if <-started; r.Method == http.MethodPut && writes.Add(1) > write {
+			<-started
+			if r.Method == http.MethodPut && writes.Add(1) > write {
 				_ = cmd.Process.Kill()
 			} else {
 				forward()

@@ -124,7 +124,8 @@ func TestOnlyTheLostItemIsHeld(t *testing.T) {
 func (g *garage) traffic(bucket string, observe func(*http.Request), action func()) (up, down int64) {
 	var mutex sync.Mutex
 	g.during(func(w http.ResponseWriter, r *http.Request, forward func()) {
-		if forward(); strings.HasPrefix(r.URL.Path, "/"+bucket) {
+		forward()
+		if strings.HasPrefix(r.URL.Path, "/"+bucket) {
 			mutex.Lock()
 			defer mutex.Unlock()
 			length, _ := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64)
@@ -142,8 +143,10 @@ func (g *garage) interrupt(tb testing.TB, t task.Task, after int, signal syscall
 	tb.Helper()
 	cmd, started := command(tb, t), make(chan struct{})
 	up, _ := g.traffic(t.Destination.Bucket, func(r *http.Request) {
-		if <-started; strings.Contains(r.URL.Path, "/objects/") {
-			if after--; after == 0 {
+		<-started
+		if strings.Contains(r.URL.Path, "/objects/") {
+			after--
+			if after == 0 {
 				check(cmd.Process.Signal(signal))
 			}
 		}

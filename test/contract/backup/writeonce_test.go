@@ -136,7 +136,8 @@ func TestObjectLock(t *testing.T) {
 	before := time.Now().Add(time.Second)
 	<-time.After(2 * time.Second) // versions have their times in seconds
 	for i, key := range backups.keys() {
-		if backups.put(key, "ransom"); i%2 == 0 {
+		backups.put(key, "ransom")
+		if i%2 == 0 {
 			backups.remove(key)
 		}
 	}

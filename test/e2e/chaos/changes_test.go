@@ -60,7 +60,8 @@ func (r *run) replaceMember(step Step) {
 		r.history.Begin(Change, string(Replace), member)()
 		counts := r.isIntact(r.resources())
 		err := r.kubectl(r.replace(member)...)
-		if r.noteRefusal(err); err == nil && counts && isPermanent.MatchString(member) {
+		r.noteRefusal(err)
+		if err == nil && counts && isPermanent.MatchString(member) {
 			for _, uid := range r.pvcsOf(pod) {
 				r.replaced[uid] = member
 			}
@@ -76,7 +77,8 @@ func (r *run) pvcsOf(pod *corev1.Pod) (uids []types.UID) {
 		if source := volume.PersistentVolumeClaim; source != nil {
 			var pvc corev1.PersistentVolumeClaim
 			key := client.ObjectKey{Namespace: r.Namespace, Name: source.ClaimName}
-			if r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), key, &pvc))); pvc.UID != "" {
+			r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), key, &pvc)))
+			if pvc.UID != "" {
 				uids = append(uids, pvc.UID)
 			}
 		}

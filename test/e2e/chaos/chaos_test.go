@@ -207,7 +207,8 @@ func (r *run) disturb(steps []Step) {
 		r.tend()
 		for len(r.steps) > 0 && r.steps[0].At <= r.history.Elapsed() {
 			step := r.steps[0]
-			if r.steps = r.steps[1:]; slices.Contains(Changes, step.Kind) {
+			r.steps = r.steps[1:]
+			if slices.Contains(Changes, step.Kind) {
 				r.change(step)
 			} else {
 				r.inject(step)

@@ -61,7 +61,8 @@ func (r *run) end(matches func(*disturbance) bool) {
 // returns nil.
 func (r *run) target(step Step) *corev1.Pod {
 	pods, err := r.servers(r.Context())
-	if r.Must(err); len(pods) == 0 {
+	r.Must(err)
+	if len(pods) == 0 {
 		r.postpone(step)
 		return nil
 	}

@@ -77,7 +77,8 @@ func (r *run) problems(resources []resource) (problems []string) {
 		problems = append(problems, r.syncErr.Error())
 	}
 	pods, err := r.servers(r.Context())
-	if r.Must(err); len(pods) != r.spec.Replicas {
+	r.Must(err)
+	if len(pods) != r.spec.Replicas {
 		problems = append(problems, fmt.Sprintf("%d servers exist, want %d", len(pods), r.spec.Replicas))
 	}
 	for _, pod := range pods {
@@ -129,7 +130,8 @@ func (r *run) trackWaits(resources []resource) {
 	for _, one := range resources {
 		for _, w := range one.Status.Waits {
 			key := waitKey{one.ref, w.Operation, w.Step, w.Gate, strings.Join(w.Members, ","), w.NeedsUser}
-			if delete(ended, key); r.waits[key] == nil {
+			delete(ended, key)
+			if r.waits[key] == nil {
 				group, row := Waiting, w.Operation
 				if w.NeedsUser {
 					group, row = NeedsUser, w.Gate

@@ -79,7 +79,8 @@ func (f *Test) ExpectActionNeeded(cluster, patch, revert string) {
 		f.Logf("exit %d:\n%s", step.exitCode, out)
 		stalled, err := f.Kubectl(f.Context(), "get", cluster, "-n", f.Namespace,
 			`--output=jsonpath={.status.conditions[?(@.type=="Stalled")].status}`)
-		if f.Must(err); strings.TrimSpace(stalled) != step.stalled {
+		f.Must(err)
+		if strings.TrimSpace(stalled) != step.stalled {
 			f.Errorf("Stalled is %q, want %q", stalled, step.stalled)
 		}
 	}

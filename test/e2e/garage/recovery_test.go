@@ -66,7 +66,8 @@ func followRecovery(f *garageenv.Test) {
 				continue
 			}
 			_, err := f.Kubectl(f.Context(), remedy.Command[1:]...)
-			if ran[command] = err == nil; err != nil {
+			ran[command] = err == nil
+			if err != nil {
 				f.Log(err)
 			}
 		}

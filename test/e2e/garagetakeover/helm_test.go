@@ -141,7 +141,8 @@ func (r *helmRelease) holdfast(code int, args ...string) []byte {
 		append(args, "-n", r.Namespace, "--kubeconfig", r.Cluster.Kubeconfig())...)
 	command.Stderr = &stderr
 	output, err := command.Output()
-	if r.Logf("$ kubectl holdfast %v\n%s%s", args, output, &stderr); command.ProcessState.ExitCode() != code {
+	r.Logf("$ kubectl holdfast %v\n%s%s", args, output, &stderr)
+	if command.ProcessState.ExitCode() != code {
 		r.Fatalf("want exit code %d, got %v", code, err)
 	}
 	return output
@@ -229,7 +230,8 @@ func (r *helmRelease) measure(load *ledger.Client, name string, change func()) {
 	report, err := load.Report(r.Context())
 	r.Must(err)
 	seen := report.Changes[len(report.Changes)-1]
-	if r.Log(requests(seen)); seen.Errors > 0 {
+	r.Log(requests(seen))
+	if seen.Errors > 0 {
 		r.Errorf("requests failed:\n%s", r.mustKubectl("logs", "-l", "app.kubernetes.io/name=ledger", "--tail=30"))
 	}
 }
@@ -282,7 +284,8 @@ func (r *helmRelease) watchNodes() (mostDown func() int) {
 	watching.Go(func() {
 		for event := range events {
 			if pod, is := event.Object.(*corev1.Pod); is {
-				if down[pod.Labels[v1beta2.LabelNode]] = true; event.Type != watch.Deleted && framework.PodReady(pod) {
+				down[pod.Labels[v1beta2.LabelNode]] = true
+				if event.Type != watch.Deleted && framework.PodReady(pod) {
 					delete(down, pod.Labels[v1beta2.LabelNode])
 				}
 				most = max(most, len(down))

@@ -125,7 +125,8 @@ func (f *operatorTest) verify() {
 	report := f.VerifyLoad(f.load)
 	f.ExpectReadThrough(report, uint64(cmp.Or(f.gateways(), len(f.pods))))
 	for _, change := range report.Changes {
-		if f.Log(requests(change)); change.Errors > 0 {
+		f.Log(requests(change))
+		if change.Errors > 0 {
 			f.Error(f.Kubectl(f.Context(), "logs", "-n", f.Namespace, "deployment/ledger"))
 		}
 	}
@@ -277,7 +278,8 @@ func (f *operatorTest) initialize() {
 				return false, fmt.Sprint(pod.Status)
 			}
 			id, err := f.cli(node, "node", "id", "-q")
-			if ids[node], _, _ = strings.Cut(strings.TrimSpace(id), "@"); err == nil && len(ids) > 1 {
+			ids[node], _, _ = strings.Cut(strings.TrimSpace(id), "@")
+			if err == nil && len(ids) > 1 {
 				_, err = f.cli(f.old.Nodes()[0], "node", "connect", ids[node]+"@"+pod.Status.PodIP+":3901")
 			}
 			return err == nil, fmt.Sprint(err)

@@ -179,7 +179,8 @@ func startCertManager(f *framework.Test) {
 	f.Must(manager.Start("cert-manager", log, program, f.Cluster.Kubeconfig(), f.Namespace))
 	f.Cleanup(func() {
 		_ = manager.Kill()
-		if output, _ := os.ReadFile(log); f.Failed() {
+		output, _ := os.ReadFile(log)
+		if f.Failed() {
 			f.Logf("cert-manager wrote:\n%s", output)
 		}
 	})

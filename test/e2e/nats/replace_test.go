@@ -95,7 +95,8 @@ func (r replacement) expectMessages(name string, want uint64) {
 	}
 	for i := range want {
 		message, err := stream.GetMsg(r.Context(), i+1)
-		if r.Must(err); string(message.Data) != fmt.Sprint(i) {
+		r.Must(err)
+		if string(message.Data) != fmt.Sprint(i) {
 			r.Fatalf("message %d of stream %s is %q", i, name, message.Data)
 		}
 	}
@@ -156,7 +157,8 @@ func (r replacement) untilReplaced(server string, volume types.UID) {
 			done, state := framework.UpToDate(cluster)
 			return done && len(cluster.Status.Removals) == 0 && len(cluster.Status.Servers) == int(cluster.Spec.Replicas), state
 		})
-	if r.Must(err); r.volume(server) == volume {
+	r.Must(err)
+	if r.volume(server) == volume {
 		r.Fatalf("%s kept its PVC", server)
 	}
 }

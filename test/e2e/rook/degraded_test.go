@@ -242,7 +242,8 @@ func (f fixture) waitForStatus(id int, text string) rookapi.OSD {
 	f.must(framework.Until(f.ctx, 5*time.Minute, text, func(ctx context.Context) (bool, string) {
 		d, err := f.env.Deployment(ctx, id)
 		status := d.Annotations[rookapi.AnnotationStatus]
-		if osd = rookapi.Describe(d); strings.Contains(status, text) {
+		osd = rookapi.Describe(d)
+		if strings.Contains(status, text) {
 			f.Log(status)
 			return true, ""
 		}

@@ -99,7 +99,8 @@ func (k *kubelet) run(ctx context.Context, job *batchv1.Job) error {
 	}
 	var log bytes.Buffer
 	exit := &corev1.ContainerStateTerminated{FinishedAt: metav1.Now()}
-	if work.ScratchDir = k.t.TempDir(); decided == killEarly {
+	work.ScratchDir = k.t.TempDir()
+	if decided == killEarly {
 		err = task.Write(&log, task.Report{Progress: &task.Progress{Done: 1, Total: 1}})
 	} else if agent.Run(ctx, work, &log) != nil {
 		exit.ExitCode = 1

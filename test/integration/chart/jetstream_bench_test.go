@@ -171,7 +171,8 @@ func (r *streamBenchmark) timed(done func(watch.Event) bool, workers int, do str
 	finished := map[string]bool{}
 	for event := range events.ResultChan() {
 		if stream, ok := event.Object.(*v1beta1.NatsStream); ok && done(event) {
-			if finished[stream.Name] = true; len(finished) == r.size {
+			finished[stream.Name] = true
+			if len(finished) == r.size {
 				break
 			}
 		}

@@ -72,7 +72,8 @@ func TestAcceptedValuesDecode(t *testing.T) {
 			})
 		}
 	}
-	if t.Logf("%d fields, %d values", visited, len(values)); visited < 3000 {
+	t.Logf("%d fields, %d values", visited, len(values))
+	if visited < 3000 {
 		t.Error("too few fields were visited")
 	}
 }

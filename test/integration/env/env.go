@@ -115,7 +115,8 @@ func Start(tb testing.TB) *Env {
 }
 
 func startShared() {
-	if wrapperDir, errShared = os.MkdirTemp("", "holdfast-assets-"); errShared == nil {
+	wrapperDir, errShared = os.MkdirTemp("", "holdfast-assets-")
+	if errShared == nil {
 		shared, errShared = start(wrapperDir)
 	}
 }
@@ -157,7 +158,8 @@ func start(wrappers string) (*Env, error) {
 	e.plane.ControlPlane.Etcd = &envtest.Etcd{}
 	api := e.plane.ControlPlane.GetAPIServer()
 	for name, path := range map[string]*string{"kube-apiserver": &api.Path, "etcd": &e.plane.ControlPlane.Etcd.Path} {
-		if *path, err = writeWrapper(wrappers, assets, name); err != nil {
+		*path, err = writeWrapper(wrappers, assets, name)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -170,7 +172,8 @@ func start(wrappers string) (*Env, error) {
 	if version, _ := exec.Command(api.Path, "--version").Output(); bytes.Contains(version, []byte("v1.34.")) {
 		api.Configure().Set("feature-gates", "WatchList=false")
 	}
-	if e.Config, err = e.plane.Start(); err != nil {
+	e.Config, err = e.plane.Start()
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("starting the API server: %w", err), e.plane.Stop())
 	}
 	e.APIVersions = storedVersions(e.plane.CRDs)

@@ -27,7 +27,8 @@ func (f *Fixture) AwaitGate(kind, name, gate, patience string) {
 	f.Eventually(func() map[string]string {
 		closed := map[string]string{}
 		for _, w := range f.Waits(kind, name) {
-			if closed[w.Gate] = "unlimited"; w.Deadline != nil {
+			closed[w.Gate] = "unlimited"
+			if w.Deadline != nil {
 				closed[w.Gate] = fmt.Sprint(w.Deadline.Sub(w.Since.Time))
 			}
 		}

@@ -119,7 +119,8 @@ func expectDrainCalls(t *testing.T, r *crashinject.Injector, source string) {
 		},
 	} {
 		for _, wanted := range calls {
-			if wanted.Step = draining + " of " + step; !r.Saw(wanted) {
+			wanted.Step = draining + " of " + step
+			if !r.Saw(wanted) {
 				t.Errorf("crash injection never saw %s", wanted)
 			}
 		}

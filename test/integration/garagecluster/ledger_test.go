@@ -32,7 +32,8 @@ func (l *fixture) endpoints(name string) []*realgarage.Server {
 		return nil
 	}
 	for _, pod := range list.Items {
-		if host := "http://" + pod.Status.PodIP; (observe.Node{Pod: &pod}).Ready() {
+		host := "http://" + pod.Status.PodIP
+		if (observe.Node{Pod: &pod}).Ready() {
 			servers = append(servers, &realgarage.Server{Admin: host + ":3903", S3: host + ":3900"})
 		}
 	}

@@ -94,7 +94,8 @@ func expectLifecycleCalls(t *testing.T, r *crashinject.Injector) {
 		},
 	} {
 		for _, wanted := range calls {
-			if wanted.Step = step; !r.Saw(wanted) {
+			wanted.Step = step
+			if !r.Saw(wanted) {
 				t.Errorf("crash injection never saw %s", wanted)
 			}
 		}

@@ -89,7 +89,8 @@ func TestDrainEstimatesItsEnd(t *testing.T) {
 		status, now := cluster.Status, time.Now()
 		if p := status.Progress; p.RemainingBlocks != last.RemainingBlocks || p.State != last.State {
 			var left time.Duration
-			if last = p; p.EstimatedEnd != nil {
+			last = p
+			if p.EstimatedEnd != nil {
 				estimates, left = append(estimates, reading{p, now}), p.EstimatedEnd.Sub(now)
 			}
 			t.Log(seconds(now.Sub(start)), status.StorageDrain.Step, p.State, p.RemainingBlocks, seconds(left))

@@ -76,7 +76,8 @@ func (l *drainFixture) churn() (kept func() []string) {
 				continue
 			}
 			server, key := servers[i/2%len(servers)], fmt.Sprint("churn-", i)
-			if hash, err := l.putBlock(server, key); i%2 == 0 {
+			hash, err := l.putBlock(server, key)
+			if i%2 == 0 {
 				_ = l.bucket.Delete(ctx, server, key)
 			} else if err == nil {
 				mu.Lock()

@@ -178,7 +178,8 @@ func (f *fixture) bootstrap() {
 func (f *fixture) round() {
 	f.Helper()
 	f.runKubernetes()
-	if f.clock.Step(4 * time.Second); f.cluster.Status.StorageDrain.GarageNodeName != "" {
+	f.clock.Step(4 * time.Second)
+	if f.cluster.Status.StorageDrain.GarageNodeName != "" {
 		f.clock.Step(2 * time.Minute)
 	}
 	key := f.Key(clusterName)
@@ -201,7 +202,8 @@ func (f *fixture) rounds(n int) {
 func (f *fixture) until(what string, done func() bool) {
 	f.Helper()
 	for range maxRounds {
-		if f.round(); done() {
+		f.round()
+		if done() {
 			return
 		}
 	}
@@ -216,7 +218,8 @@ func (f *fixture) untilReady() {
 	f.Helper()
 	streak := 0
 	f.until("Ready", func() bool {
-		if streak++; f.lastError != nil || !steadystate.GarageReached(f.cluster) {
+		streak++
+		if f.lastError != nil || !steadystate.GarageReached(f.cluster) {
 			streak = 0
 		}
 		return streak == 2

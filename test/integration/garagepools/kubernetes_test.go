@@ -46,7 +46,8 @@ func (f *fixture) checkExclusiveMounts() {
 		if other := mounted[node]; other != "" {
 			f.Fatalf("Pods %s and %s can both mount the disks of Node %s", other, pod.Name, node)
 		}
-		if mounted[node] = pod.Name; !strings.Contains(f.marks(slices.Index(f.hosts, node)), "claim") {
+		mounted[node] = pod.Name
+		if !strings.Contains(f.marks(slices.Index(f.hosts, node)), "claim") {
 			f.Fatalf("Pod %s can run on Node %s without a claim", pod.Name, node)
 		}
 	}
@@ -82,7 +83,8 @@ func (f *fixture) runKubernetes() {
 func (f *fixture) advancePod(pod *corev1.Pod, wanted bool) {
 	switch i := slices.Index(f.hosts, steadystate.TargetNode(pod)); {
 	case pod.DeletionTimestamp != nil:
-		if f.terminating[pod.Name]++; f.terminating[pod.Name] >= terminationRounds {
+		f.terminating[pod.Name]++
+		if f.terminating[pod.Name] >= terminationRounds {
 			f.garage.Stop(i)
 			f.Must(f.Client.Delete(f.Context(), pod, client.GracePeriodSeconds(0)))
 		}

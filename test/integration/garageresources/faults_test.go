@@ -265,7 +265,8 @@ func TestCallsAndSteadyState(t *testing.T) {
 		perBucket := calls.Swap(0)
 		f.ready(keyKind, name, "bucketPermissions: [{bucketRef: {name: %s}, read: true}]", name)
 		f.Eventually(func() []v1beta1.BucketKey { return f.bucket(name).Keys }).Should(gomega.HaveLen(1))
-		if perKey := calls.Swap(0); name == "photos" {
+		perKey := calls.Swap(0)
+		if name == "photos" {
 			f.Expect([]int32{perBucket, perKey}).To(gomega.Equal([]int32{1, 2}))
 		}
 	}

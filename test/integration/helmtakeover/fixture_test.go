@@ -131,7 +131,8 @@ func (f *fixture) cli(ctx context.Context, pod *corev1.Pod, stdin string, args .
 	}
 	command := exec.CommandContext(ctx, f.program, args...)
 	command.Env = []string{"GARAGE_RPC_HOST=" + f.idOf(pod.Name) + "@" + f.kubelet.Addr(pod.Name) + ":3901"}
-	if command.Stdin = strings.NewReader(stdin); stdin == "" {
+	command.Stdin = strings.NewReader(stdin)
+	if stdin == "" {
 		command.Env = append(command.Env, "GARAGE_RPC_SECRET="+rpcSecret)
 	}
 	output, err := command.Output()

@@ -166,7 +166,8 @@ var seedPattern = regexp.MustCompile(`\bS[OAU][A-Z2-7]{56}\b`)
 
 // expectNoLeakedSeed scans the logs, events and statuses. It runs at the end of every test.
 func (l *lab) expectNoLeakedSeed() {
-	if text, _ := os.ReadFile(l.logFile); l.Failed() {
+	text, _ := os.ReadFile(l.logFile)
+	if l.Failed() {
 		l.Logf("end of the controller's log:\n%s", text[max(0, len(text)-8000):])
 	}
 	if seed := seedPattern.Find(l.output()); seed != nil {

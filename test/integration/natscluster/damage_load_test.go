@@ -79,7 +79,8 @@ func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
 	stop, before, polls := l.startLoad(js), l.processes(), 0
 	defer stop()
 	l.Consistently(func() []v1beta1.DamagedStream {
-		if polls++; polls == 30 {
+		polls++
+		if polls == 30 {
 			l.change("demo", moreMemory)
 		}
 		return l.cluster("demo").Status.DamagedStreams

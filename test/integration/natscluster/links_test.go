@@ -272,7 +272,8 @@ func TestGatewayGossip(t *testing.T) {
 	for _, name := range []string{"demo", "west", "south", "stranger"} {
 		cluster, data := plain(name, 1), pair(t, ca, l.serviceHost(name+"-gateway"), time.Hour)
 		cluster.Spec.Gateway = l.gateway(name, v1beta1.DiscoveryGossip)
-		if trusted := data[render.KeyCA]; name == "stranger" {
+		trusted := data[render.KeyCA]
+		if name == "stranger" {
 			data = pair(t, newAuthority(t), l.serviceHost(name+"-gateway"), time.Hour)
 			data[render.KeyCA] = trusted
 		}

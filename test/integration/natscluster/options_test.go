@@ -169,7 +169,8 @@ func (l *lab) startCertManager() {
 	l.Expect(manager.Start("cert-manager", dir+"/log", program, dir+"/kubeconfig", l.Namespace)).To(gomega.Succeed())
 	l.Cleanup(func() {
 		_ = manager.Kill()
-		if output, _ := os.ReadFile(dir + "/log"); l.Failed() {
+		output, _ := os.ReadFile(dir + "/log")
+		if l.Failed() {
 			l.Logf("cert-manager wrote:\n%s", output)
 		}
 	})

@@ -58,7 +58,8 @@ func (l *lab) setLogin(key string, value []byte) {
 	l.Helper()
 	secret := env.Get(l, "logins", &corev1.Secret{})
 	l.edit(secret, func(client.Object) {
-		if secret.Data[key] = value; value == nil {
+		secret.Data[key] = value
+		if value == nil {
 			delete(secret.Data, key)
 		}
 	})

@@ -72,7 +72,8 @@ func TestOlderServersStoreOrNameEveryField(t *testing.T) {
 					if !slices.Contains(named[match[3]], match[1]) {
 						named[match[3]] = append(named[match[3]], match[1])
 					}
-					if removal = append(removal, match[2]+": null"); match[2] == "priorityPolicy" {
+					removal = append(removal, match[2]+": null")
+					if match[2] == "priorityPolicy" {
 						removal = append(removal, "priorityGroups: null")
 					}
 				}

@@ -24,7 +24,8 @@ func (f *fixture) setMetadata(stream string, pairs ...string) {
 	f.Helper()
 	config := f.stream(stream).Config
 	for i := 0; i < len(pairs); i += 2 {
-		if config.Metadata[pairs[i]] = pairs[i+1]; pairs[i+1] == "" {
+		config.Metadata[pairs[i]] = pairs[i+1]
+		if pairs[i+1] == "" {
 			delete(config.Metadata, pairs[i])
 		}
 	}

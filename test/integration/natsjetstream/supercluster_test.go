@@ -206,7 +206,8 @@ func (f *supercluster) pileConsumerLeaders(name string) {
 	f.Must(err)
 	f.Eventually(func() (leaders []string) {
 		for info := range stream.ListConsumers(f.Context()).Info() {
-			if leaders = append(leaders, info.Cluster.Leader); info.Cluster.Leader != "east-0" {
+			leaders = append(leaders, info.Cluster.Leader)
+			if info.Cluster.Leader != "east-0" {
 				_ = jsapi.Mover{Transport: jsapi.Over(f.js.Conn())}.StepDown(f.Context(), name, info.Name, "east-0")
 			}
 		}

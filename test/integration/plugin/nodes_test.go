@@ -65,7 +65,8 @@ func (f *fixture) servePortForward(w http.ResponseWriter, r *http.Request) {
 	connection := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, sent <-chan struct{}) error {
 		go func() {
 			defer s.Close()
-			if <-sent; s.Headers().Get(corev1.StreamType) != corev1.StreamTypeData {
+			<-sent
+			if s.Headers().Get(corev1.StreamType) != corev1.StreamTypeData {
 				return
 			}
 			if pod, err := net.Dial("tcp", net.JoinHostPort(address, s.Headers().Get(corev1.PortHeader))); err == nil {

@@ -183,7 +183,8 @@ func (f *fixture) live(like *unstructured.Unstructured) *unstructured.Unstructur
 	object := &unstructured.Unstructured{}
 	object.SetGroupVersionKind(like.GroupVersionKind())
 	err := f.Client.Get(f.Context(), client.ObjectKeyFromObject(like), object)
-	if f.Must(client.IgnoreNotFound(err)); err != nil {
+	f.Must(client.IgnoreNotFound(err))
+	if err != nil {
 		return nil
 	}
 	return object

@@ -115,7 +115,8 @@ func (f *fixture) startNATS() {
 		{"NatsUser", "auth", systemUser + "auth-controller"},
 	} {
 		f.Must(f.create(object[0], object[1], object[2]))
-		if name := object[1]; object[0] == "NatsUser" {
+		name := object[1]
+		if object[0] == "NatsUser" {
 			f.Must(f.create("NatsConnection", name, "servers: [SERVER], credentials: {secretKeyRef: {name: "+name+"-creds}}"))
 		}
 	}

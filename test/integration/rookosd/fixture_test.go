@@ -168,8 +168,11 @@ func (f *fixture) step() time.Duration {
 	result, err := f.reconciler.Reconcile(f.Context(), request)
 	if f.afterReconcile == nil {
 		f.Must(err)
-	} else if f.afterReconcile(); err != nil {
-		result.RequeueAfter = time.Second
+	} else {
+		f.afterReconcile()
+		if err != nil {
+			result.RequeueAfter = time.Second
+		}
 	}
 	f.clock.Step(result.RequeueAfter)
 	return result.RequeueAfter

@@ -155,7 +155,8 @@ func (g *garage) callAdmin(ctx context.Context, call string, body, reply any) er
 	method, content := http.MethodGet, []byte(nil)
 	if body != nil {
 		var err error
-		if content, err = json.Marshal(body); err != nil {
+		content, err = json.Marshal(body)
+		if err != nil {
 			return err
 		}
 		method = http.MethodPost

@@ -108,7 +108,8 @@ func (m *members) refresh(ctx context.Context) error {
 				client: m.load.config.reader(m.load.access, m.url, net.JoinHostPort(address.String(), m.port)),
 			}
 		}
-		if one.name = m.url; len(found) > 1 {
+		one.name = m.url
+		if len(found) > 1 {
 			one.name += " at " + address.String()
 		}
 		known[address], m.order = one, append(m.order, one)

@@ -73,7 +73,8 @@ func awaitWrites(t *testing.T, client ledger.Client, n uint64) ledger.Report {
 	t.Helper()
 	var report ledger.Report
 	eventually(t, 2*time.Minute, "writes to be acknowledged", func(ctx context.Context) (err error) {
-		if report, err = client.Report(ctx); err != nil {
+		report, err = client.Report(ctx)
+		if err != nil {
 			return err
 		}
 		span := report.Whole

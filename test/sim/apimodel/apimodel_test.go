@@ -103,7 +103,8 @@ func TestNoOpApply(t *testing.T) {
 	}
 	apply("other", `{"b":"1"}`)
 	at := s.Revision()
-	if apply("other", `{"b":"1"}`); s.Revision() != at {
+	apply("other", `{"b":"1"}`)
+	if s.Revision() != at {
 		t.Error("an apply that changes nothing was a write")
 	}
 	out, is := apply("other", `{"c":"1"}`).(*corev1.ConfigMap)

@@ -30,7 +30,8 @@ func (s *Server) Create(by, manager string, object client.Object) (client.Object
 	}
 	next := clone(object)
 	next.GetObjectKind().SetGroupVersionKind(key.Kind)
-	if next, err = s.fields.update(key, nil, next, manager); err != nil {
+	next, err = s.fields.update(key, nil, next, manager)
+	if err != nil {
 		return nil, err
 	}
 	return clone(s.commit(Write{Verb: "create", By: by, Key: key, After: next})), nil
@@ -74,7 +75,8 @@ func (s *Server) replace(by, manager string, object client.Object, status bool) 
 		target.Set(reflect.ValueOf(from).Elem().FieldByName("Status"))
 	}
 	if manager != "" {
-		if to, err = s.fields.update(key, live, to, manager); err != nil {
+		to, err = s.fields.update(key, live, to, manager)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -125,7 +127,8 @@ func (s *Server) Patch(by string, key Key, patch Patch) (client.Object, error) {
 	if err := check(key, live, next.GetUID(), next.GetResourceVersion()); err != nil || patch.DryRun {
 		return clone(live), err
 	}
-	if next, err = s.fields.update(key, live, next, patch.Manager); err != nil {
+	next, err = s.fields.update(key, live, next, patch.Manager)
+	if err != nil {
 		return nil, err
 	}
 	return clone(s.commit(Write{Verb: "patch", By: by, Key: key, Before: live, After: next})), nil

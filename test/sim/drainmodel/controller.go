@@ -81,7 +81,8 @@ func (c *controller) reconcile() (drain.Plan, error) {
 	}
 	plan := c.decide(c.observe(record), c.now())
 	c.last = plan
-	if record, err = c.persist(plan, record); err != nil {
+	record, err = c.persist(plan, record)
+	if err != nil {
 		return plan, err
 	}
 	if plan.Action == nil && !record.mayDestroy() {
@@ -115,7 +116,8 @@ func (r Record) mayDestroy() bool {
 // persist writes the journal and the source's Service membership if they changed.
 func (c *controller) persist(plan drain.Plan, record Record) (_ Record, err error) {
 	if !reflect.DeepEqual(plan.Journal, record.Journal) {
-		if record, err = c.write(record.Version, "journal", func(r *Record) { r.Journal = plan.Journal }); err != nil {
+		record, err = c.write(record.Version, "journal", func(r *Record) { r.Journal = plan.Journal })
+		if err != nil {
 			return record, err
 		}
 	}
@@ -261,7 +263,8 @@ func (c *controller) changeLayout(a drain.Action) error {
 		if err := c.callNode(n, "stage", func() error { c.Cluster.stage(n, a.Change.Roles); return nil }); err != nil {
 			return err
 		}
-		if at, err = c.layoutAt(n); err != nil {
+		at, err = c.layoutAt(n)
+		if err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,8 @@ type Edit struct {
 // Edits lists the available edits. Each can be applied repeatedly.
 var Edits = []Edit{
 	{"change the configuration", func(cluster *v1beta2.GarageCluster) {
-		if cluster.Spec.Logging.Level = "debug"; cluster.Generation%2 == 0 {
+		cluster.Spec.Logging.Level = "debug"
+		if cluster.Generation%2 == 0 {
 			cluster.Spec.Logging.Level = "info"
 		}
 	}},

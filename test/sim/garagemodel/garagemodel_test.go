@@ -239,7 +239,8 @@ func (h *runner) fate(call *fault.Call) fault.Fate {
 		fate.Err = fmt.Errorf("no reply: %w", context.DeadlineExceeded)
 		h.seen["lost replies"]++
 	case fault.Refuse:
-		if fate.Err = apierrors.NewInternalError(errors.New("drawn")); call.Class == fault.Write &&
+		fate.Err = apierrors.NewInternalError(errors.New("drawn"))
+		if call.Class == fault.Write &&
 			rapid.Bool().Draw(h.T, "conflict") {
 			fate.Err = apierrors.NewConflict(schema.GroupResource{Resource: call.Kind}, call.Name, errors.New("drawn"))
 		}

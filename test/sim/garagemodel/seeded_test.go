@@ -42,7 +42,8 @@ func lateDelete(ctx context.Context, wrap Wrap) {
 	h.resume(deposed, fault.Fate{Kind: fault.CrashSending})
 	leader := h.Start(ctx)
 	for range 100 {
-		if h.finishReconcile(leader); h.Checker.Replaced == 2 {
+		h.finishReconcile(leader)
+		if h.Checker.Replaced == 2 {
 			h.Arrive(0)
 			h.check()
 			return

@@ -113,7 +113,8 @@ func (w *worker) publishAddress(ctx context.Context) time.Duration {
 
 // crashed counts a restart and returns the backoff before it.
 func (w *worker) crashed(ctx context.Context) time.Duration {
-	if w.restarts++; w.restarts == 1 || w.stopped(ctx) {
+	w.restarts++
+	if w.restarts == 1 || w.stopped(ctx) {
 		return 0
 	}
 	w.waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
@@ -171,7 +172,8 @@ var errInit = errors.New("an init container failed")
 
 // initialize runs the init containers until one fails.
 func (w *worker) initialize() error {
-	if w.inits = nil; w.k.init == nil {
+	w.inits = nil
+	if w.k.init == nil {
 		return nil
 	}
 	for _, container := range w.pod.Spec.InitContainers {

@@ -21,7 +21,8 @@ func (r *Injector) RunOne(
 	stop := start(v)
 	rest(v.Dead)
 	stop()
-	if end, hasEnded = v.Ended(); hasEnded {
+	end, hasEnded = v.Ended()
+	if hasEnded {
 		fmt.Printf("crash %3d: %s\n", r.Fired(Before)+r.Fired(After), end)
 	}
 	return end, hasEnded

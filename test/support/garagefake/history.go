@@ -249,7 +249,8 @@ func (h *history) next(factor int) (*version, string) {
 		v.roles = map[string]role{}
 	}
 	for id, change := range h.staging.roles {
-		if delete(v.roles, id); change.role != nil {
+		delete(v.roles, id)
+		if change.role != nil {
 			v.roles[id] = *change.role
 		}
 	}

@@ -116,13 +116,15 @@ func (n *node) update(body []byte) (any, error) {
 	}
 	roles := map[string]*role{}
 	for _, change := range request.Roles {
-		if roles[change.ID], err = change.wanted(); err != nil {
+		roles[change.ID], err = change.wanted()
+		if err != nil {
 			return nil, err
 		}
 	}
 	var atLeast *int
 	if request.Parameters != nil {
-		if atLeast, err = n.zones(request.Parameters.ZoneRedundancy); err != nil {
+		atLeast, err = n.zones(request.Parameters.ZoneRedundancy)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -66,7 +66,8 @@ func (n NATS) Serve(conn net.Conn) {
 // Converse handles a connection after its INFO.
 func (n NATS) Converse(conn io.ReadWriter) {
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
-		if words := strings.Fields(lines.Text()); lines.Text() == "PING" {
+		words := strings.Fields(lines.Text())
+		if lines.Text() == "PING" {
 			_, _ = io.WriteString(conn, "PONG\r\n"+n.Greeting)
 		} else if len(words) > 3 && strings.HasSuffix(words[0], "PUB") && n.Reply != nil {
 			n.Reply(conn, words[2])

@@ -68,7 +68,8 @@ func start(tb testing.TB, program, workload string, flags []string) *Ledger {
 	l.must(l.process.Start("ledger", logFile, append([]string{program, workload, "--http", address}, flags...)...))
 	tb.Cleanup(func() {
 		_ = l.process.Kill()
-		if output, _ := os.ReadFile(logFile); tb.Failed() {
+		output, _ := os.ReadFile(logFile)
+		if tb.Failed() {
 			tb.Logf("the ledger wrote:\n%s", output)
 		}
 	})

@@ -82,7 +82,8 @@ func (i *Installation) issueCertificate(ctx context.Context) error {
 		return err
 	}
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: i.Namespace, Name: webhookService + "-cert"}}
-	if secret.Data, err = authority.Issue(from, to, webhookService+"."+i.Namespace+".svc"); err != nil {
+	secret.Data, err = authority.Issue(from, to, webhookService+"."+i.Namespace+".svc")
+	if err != nil {
 		return err
 	}
 	manifests, err := i.Helm(ctx, "get", "manifest", Release, "--namespace", i.Namespace)

@@ -10,7 +10,9 @@ func DieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsi
 func Chroot(dir string) *syscall.SysProcAttr {
 	attr := DieWithParent()
 	attr.Chroot, attr.Setpgid = dir, true
-	if uid, gid := syscall.Geteuid(), syscall.Getegid(); uid != 0 {
+	uid := syscall.Geteuid()
+	gid := syscall.Getegid()
+	if uid != 0 {
 		attr.Cloneflags = syscall.CLONE_NEWUSER
 		attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
 		attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}

@@ -66,7 +66,8 @@ func (s *Scenario) Run(ctx context.Context) (reports []ledger.Report, err error)
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	if s.plugin, err = s.BuildPlugin(ctx, dir); err != nil {
+	s.plugin, err = s.BuildPlugin(ctx, dir)
+	if err != nil {
 		return nil, err
 	}
 	for _, step := range []func(context.Context) error{
@@ -76,7 +77,8 @@ func (s *Scenario) Run(ctx context.Context) (reports []ledger.Report, err error)
 			return nil, err
 		}
 	}
-	if reports, err = s.verify(ctx); err != nil {
+	reports, err = s.verify(ctx)
+	if err != nil {
 		return reports, err
 	}
 	s.Logf("restoring again, which must refuse to overwrite the data")
@@ -217,7 +219,8 @@ func (s *Scenario) holdfast(ctx context.Context, code int, text string, args ...
 	cmd := s.plugin(ctx, args...)
 	cmd.Dir, cmd.Stdout = s.Box.Root, io.MultiWriter(s.Out, &output)
 	cmd.Stderr = cmd.Stdout
-	if err := cmd.Run(); cmd.ProcessState.ExitCode() != code || !strings.Contains(output.String(), text) {
+	err := cmd.Run()
+	if cmd.ProcessState.ExitCode() != code || !strings.Contains(output.String(), text) {
 		return errors.Join(fmt.Errorf("%s: want exit code %d and the text %q", line, code, text), err)
 	}
 	return nil

@@ -85,7 +85,8 @@ func awaitAcknowledged(t *testing.T, client ledger.Client, n uint64) ledger.Repo
 	var report ledger.Report
 	eventually(t, time.Minute, "messages acknowledged", func(ctx context.Context) error {
 		var err error
-		if report, err = client.Report(ctx); err != nil {
+		report, err = client.Report(ctx)
+		if err != nil {
 			return err
 		}
 		span := report.Whole
