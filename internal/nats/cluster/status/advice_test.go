@@ -37,7 +37,8 @@ func TestRestartIsSuggestedOnlyIfItKeepsTheData(t *testing.T) {
 		report.Settled.Servers["demo-0"] = settled.ServerFacts{Health: settled.Health{Problem: test.problem}}
 		unready.PVC = test.pvc
 		servers(unready)(&report)
-		if got := fmt.Sprint(serverRemedies(report, []string{"demo-0"})); strings.Contains(got, "delete the Pod") != test.want {
+		got := fmt.Sprint(serverRemedies(report, []string{"demo-0"}))
+		if strings.Contains(got, "delete the Pod") != test.want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
