@@ -18,7 +18,7 @@ var (
 	decisionPackages = regexp.MustCompile(
 		`^internal/(\w+/cluster|nats/(settled|replicas|grants|auth/revocation` +
 			`|jetstream/(config|discard|lifecycle|placement))` +
-			`|rook/(replace|room|degraded|disks|rookapi)|kit/(gates|fact)|backup/(retention|overwrite))/`,
+			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(gates|fact)|backup/(retention|overwrite))/`,
 	)
 	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/repair\.go`) // the latter runs in an init container
 
