@@ -11,6 +11,7 @@
   {{- if include "garage.serves-v1beta1" .root }}
     {{- $version := deepCopy (first .crd.spec.versions) }}
     {{- include "garage.derive-v1beta1" $version }}
+    {{- include "garage.shorten-v1beta2" (first .crd.spec.versions).schema.openAPIV3Schema }}
     {{- $_ = set .crd.spec "versions" (append .crd.spec.versions $version) }}
     {{- if .root.Values.webhook.certManager.enabled }}
       {{- $_ = set .crd.metadata.annotations "cert-manager.io/inject-ca-from" (print $service.namespace "/" $name) }}
@@ -46,4 +47,43 @@
   {{- $_ = unset . "x-kubernetes-validations" }}
   {{- range .properties }}{{ include "garage.strip-schema" . }}{{ end }}
   {{- with .items }}{{ include "garage.strip-schema" . }}{{ end }}
+{{- end }}
+
+{{- /* Makes room for v1beta1 by removing repeated descriptions, and those of status details. See ADR 12. */}}
+{{- define "garage.shorten-v1beta2" }}
+  {{- $spec := .properties.spec.properties }}
+  {{- $storage := $spec.storage.properties }}
+  {{- include "garage.refer-to" (list $storage.nodeLocalPools.items.properties.podTemplate "spec.storage") }}
+  {{- include "garage.refer-to" (list $storage.data.properties.paths.items.properties.volume "spec.storage.data") }}
+  {{- include "garage.refer-to" (list $spec.gateway.properties.metadata "spec.storage.metadata") }}
+
+  {{- $status := .properties.status }}
+  {{- $_ := set $status "description" (print $status.description " The API reference describes the nested fields.") }}
+  {{- range omit $status.properties "waits" }}{{ include "garage.drop-nested-descriptions" . }}{{ end }}
+
+  {{- include "garage.drop-item-descriptions" . }}
+{{- end }}
+
+{{- /* Replaces the descriptions within a field by a reference. Takes the schema, and the path of the same fields. */}}
+{{- define "garage.refer-to" }}
+  {{- $field := first . }}
+  {{- $_ := set $field "description" (printf "%s Its fields are described in %s." $field.description (last .)) }}
+  {{- include "garage.drop-nested-descriptions" $field }}
+{{- end }}
+
+{{- define "garage.drop-nested-descriptions" }}
+  {{- range .properties }}
+    {{- $_ := unset . "description" }}
+    {{- include "garage.drop-nested-descriptions" . }}
+  {{- end }}
+  {{- with .items }}{{ include "garage.drop-nested-descriptions" . }}{{ end }}
+{{- end }}
+
+{{- /* Removes the description of each list's item type. The list and the item's fields keep theirs. */}}
+{{- define "garage.drop-item-descriptions" }}
+  {{- range .properties }}{{ include "garage.drop-item-descriptions" . }}{{ end }}
+  {{- with .items }}
+    {{- $_ := unset . "description" }}
+    {{- include "garage.drop-item-descriptions" . }}
+  {{- end }}
 {{- end }}

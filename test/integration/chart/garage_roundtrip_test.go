@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"testing"
@@ -103,6 +104,19 @@ func randomValue(random *rand.Rand, s schema.Structural) any {
 		return random.Int64() * random.Int64N(2)
 	}
 	return []string{"", "1024Mi", "<\"é\n\\", strconv.Itoa(random.Int())}[random.IntN(4)]
+}
+
+func TestGarageChartRemovesOnlyDescriptionsFromV1beta2(t *testing.T) {
+	g := gomega.NewWithT(t)
+	description := regexp.MustCompile(`"description":"(\\.|[^"\\])*",?`)
+	withoutDescriptions := func(values map[string]any) string {
+		crd := clusterCRDOf(t, garageChart().rendered(t, "default", values))
+		version, err := json.Marshal(crd.Spec.Versions[0])
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		return description.ReplaceAllString(string(version), "")
+	}
+	complete := withoutDescriptions(within("webhook", "conversion", false))
+	g.Expect(withoutDescriptions(nil)).To(gomega.Equal(complete))
 }
 
 func TestGarageChartWithV1beta1(t *testing.T) {

@@ -41,8 +41,8 @@ const (
 // maxSize is the size limit in bytes of the last-applied annotation that kubectl apply writes.
 const maxSize = 262144
 
-// maxGarageClusterSize leaves room for v1beta1, which the chart adds.
-const maxGarageClusterSize = 202_000
+// maxGarageClusterSize leaves room for v1beta1, which the chart adds in place of some descriptions.
+const maxGarageClusterSize = 222_000
 
 const poolPath = ".spec.storage.nodeLocalPools[]"
 
