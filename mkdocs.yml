@@ -130,6 +130,7 @@ nav:
       - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
       - reference/backup-format.md
+      - reference/annotations.md
       - reference/waits.md
       - reference/destructive-actions.md
       - reference/design-differences.md

@@ -53,8 +53,17 @@ func generateCommand(ctx context.Context, r *repo, args []string) error {
 	if err := r.run(ctx, ".", generator, "object", "crd", "paths=./api/...", "output:crd:dir="+crdFolder); err != nil {
 		return err
 	}
-	return errors.Join(r.narrowSchemas(), r.dropForeignDescriptions(), r.copyToCharts(), r.generateAPIReference(ctx),
-		r.run(ctx, ".", "go", "run", "./test/support/gatecatalog/cmd"))
+
+	steps := []func() error{r.narrowSchemas, r.dropForeignDescriptions, r.copyToCharts, r.generateAnnotationReference}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	if err := r.generateAPIReference(ctx); err != nil {
+		return err
+	}
+	return r.run(ctx, ".", "go", "run", "./test/support/gatecatalog/cmd")
 }
 
 // controller-gen's quantity pattern accepts fractional and very long exponents, which the Go parser rejects. One such

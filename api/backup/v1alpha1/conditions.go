@@ -6,17 +6,25 @@ const (
 	LabelOperation = "backup.holdfast.dev/operation"
 	// LabelSchedule is the name of the schedule that created a HoldfastBackup.
 	LabelSchedule = "backup.holdfast.dev/schedule"
-	// AnnotationScheduleUID is the UID of that schedule. A copy of the HoldfastBackup in another cluster does not run.
+	// AnnotationScheduleUID is the UID of the schedule that created a HoldfastBackup. A copy of that object in another
+	// cluster does not run.
 	AnnotationScheduleUID = "backup.holdfast.dev/schedule-uid"
 	// AnnotationRanAs is the UID of a backup or a restore whose first Job has ended. A copy with it does not run.
 	AnnotationRanAs = "backup.holdfast.dev/ran-as"
-	// AnnotationAcceptOverwrite is set by the user on a HoldfastRestore or a HoldfastCopy, to its status.overwriteToken.
+	// AnnotationAcceptOverwrite accepts the overwrites and other effects in status.conflicts.
+	//   - On: HoldfastRestore, HoldfastCopy
+	//   - Value: status.overwriteToken
 	AnnotationAcceptOverwrite = "backup.holdfast.dev/accept-overwrite"
-	// AnnotationAdoptRuns is set by the user on a schedule, to the value in its Pruned condition. Its retention rules
-	// then also remove the runs that other schedules have written to its folder until then.
+	// AnnotationAdoptRuns puts the runs that other schedules have so far written to the folder under this schedule's
+	// retention rules.
+	//   - On: HoldfastBackupSchedule
+	//   - Value: The value in the Pruned condition
+	//   - Cancel: Remove it before the next backup prunes
 	AnnotationAdoptRuns = "backup.holdfast.dev/adopt-runs"
-	// AnnotationAcceptCopyLoss is set by the user on a schedule, to comma-separated tokens from its status.held. The
-	// next backup prunes those copies.
+	// AnnotationAcceptCopyLoss gives up held copies. The next backup prunes them.
+	//   - On: HoldfastBackupSchedule
+	//   - Value: Comma-separated tokens from status.held
+	//   - Cancel: Remove it before the next backup prunes
 	AnnotationAcceptCopyLoss = "backup.holdfast.dev/accept-copy-loss"
 	// Finalizer blocks the deletion of a backup or a restore until its temporary credentials are revoked.
 	Finalizer = "backup.holdfast.dev/credentials"

@@ -3,11 +3,14 @@ package v1beta2
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 const (
-	// AnnotationPurgeClusterLayout on a GarageCluster confirms a change of spec.replication.factor, which stops all
-	// nodes. The value is "factor=N" or "factor=N,force", where N is the new factor.
+	// AnnotationPurgeClusterLayout confirms a change of spec.replication.factor, which stops all nodes.
+	//   - On: GarageCluster
+	//   - Value: `factor=N` or `factor=N,force`, where N is the new factor
+	//   - Cancel: Restore the factor before the Purging phase, or set AnnotationPurgeClusterLayoutAbort
 	AnnotationPurgeClusterLayout = "garage.rajsingh.info/purge-cluster-layout"
-	// AnnotationPurgeClusterLayoutAbort set to "true" cancels a replication factor migration that has not reached the
-	// Purging phase. Set to status.factorMigration.purgeId, it also abandons a migration in a later phase.
+	// AnnotationPurgeClusterLayoutAbort cancels a replication factor migration.
+	//   - On: GarageCluster
+	//   - Value: `true` before the Purging phase. status.factorMigration.purgeId also abandons a later phase
 	AnnotationPurgeClusterLayoutAbort = "garage.rajsingh.info/purge-cluster-layout-abort"
 )
 

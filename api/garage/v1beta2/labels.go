@@ -60,45 +60,60 @@ const (
 	// the status that must survive a recreation. A Kubernetes Node has it with a suffix for each GarageCluster whose
 	// pool stores data there. It is removed when the node is drained.
 	AnnotationDiskSettings = "garage.rajsingh.info/disk-settings"
-	// AnnotationDrain requests a drain when set to "true" on a GarageNode. The node's data moves to the other nodes,
-	// after which it can be deleted. Removing the annotation cancels the drain. On a GarageCluster, it retires the site.
+	// AnnotationDrain moves a node's data to the other nodes, after which it can be deleted. On a GarageCluster, it
+	// retires the site.
+	//   - On: GarageNode, GarageCluster
+	//   - Value: `true`
+	//   - Cancel: Remove it
 	AnnotationDrain = "garage.rajsingh.info/drain"
 	// AnnotationFormerS3Member marks a Pod that was removed from the S3 Service. Clients may still be connected to it.
 	AnnotationFormerS3Member = "garage.rajsingh.info/former-s3-member"
 	// AnnotationPredecessor is "true" on a Pod of another installation that a takeover has handed to the GarageNode in
-	// its LabelNode.
+	// its node label.
 	AnnotationPredecessor = "garage.rajsingh.info/predecessor"
 	// AnnotationListing identifies the scan that a disk-scan Pod performs during a drain.
 	AnnotationListing = "garage.rajsingh.info/listing"
-	// AnnotationRecoverStorageRollout on a GarageCluster recreates the Pod of a stuck rollout. Each request needs a new
-	// value.
+	// AnnotationRecoverStorageRollout recreates the Pod of a stuck rollout.
+	//   - On: GarageCluster
+	//   - Value: A new value for each request
 	AnnotationRecoverStorageRollout = "garage.rajsingh.info/recover-storage-rollout"
 	// AnnotationRolloutFence is written to a Pod whose replacement was cancelled. The write changes the
 	// resourceVersion, so that a delete request still in flight fails.
 	AnnotationRolloutFence = "garage.rajsingh.info/rollout-adoption-fence"
-	// AnnotationForceLayoutApply set to "true" on a GarageCluster applies the first layout with the available nodes,
-	// without waiting for the rest.
+	// AnnotationForceLayoutApply applies the first layout with the available nodes, without waiting for the rest.
+	//   - On: GarageCluster
+	//   - Value: `true`
 	AnnotationForceLayoutApply = "garage.rajsingh.info/force-layout-apply"
-	// AnnotationTriggerRepair on a GarageCluster starts a repair on every node. The value is Tables, Blocks, Versions,
-	// MultipartUploads, BlockRefs, BlockRc, Rebalance or Aliases.
+	// AnnotationTriggerRepair starts a repair on every node.
+	//   - On: GarageCluster
+	//   - Value: Tables, Blocks, Versions, MultipartUploads, BlockRefs, BlockRc, Rebalance or Aliases
 	AnnotationTriggerRepair = "garage.rajsingh.info/trigger-repair"
-	// AnnotationTriggerSnapshot set to "true" on a GarageCluster takes a metadata snapshot on every node.
+	// AnnotationTriggerSnapshot takes a metadata snapshot on every node.
+	//   - On: GarageCluster
+	//   - Value: `true`
 	AnnotationTriggerSnapshot = "garage.rajsingh.info/trigger-snapshot"
-	// AnnotationScrubCommand on a GarageCluster controls the block scrub on every node. The value is start, pause,
-	// resume or cancel.
+	// AnnotationScrubCommand controls the block scrub on every node.
+	//   - On: GarageCluster
+	//   - Value: `start`, `pause`, `resume` or `cancel`
+	//   - Cancel: Set it to `cancel` to stop a running scrub
 	AnnotationScrubCommand = "garage.rajsingh.info/scrub-command"
-	// AnnotationRevertLayout set to "true" on a GarageCluster discards all staged layout changes, including those that
-	// the operator did not make.
+	// AnnotationRevertLayout discards all staged layout changes, including those that the operator did not make.
+	//   - On: GarageCluster
+	//   - Value: `true`
 	AnnotationRevertLayout = "garage.rajsingh.info/revert-layout"
-	// AnnotationConnectNodes on a GarageCluster connects the cluster to a comma-separated list of id@host:port peers.
+	// AnnotationConnectNodes connects the cluster to peers.
+	//   - On: GarageCluster
+	//   - Value: A comma-separated list of `ID@HOST:PORT`
 	AnnotationConnectNodes = "garage.rajsingh.info/connect-nodes"
-	// AnnotationSkipDeadNodes set to "true" on a GarageCluster lets a layout change proceed without nodes that are
-	// permanently down.
+	// AnnotationSkipDeadNodes lets a layout change proceed without nodes that are permanently down.
+	//   - On: GarageCluster
+	//   - Value: `true`
 	AnnotationSkipDeadNodes = "garage.rajsingh.info/skip-dead-nodes"
-	// AnnotationAllowMissingData accepts possible data loss. On a GarageCluster, its value is a layout version, and
-	// skip-dead-nodes then proceeds even if data is not synced or the nodes could return. On a GarageNode, the
-	// node ID allows the deletion of a lost node that has no layout role, and the UIDs of deleted PVCs release them
-	// even if they may have the last replica.
+	// AnnotationAllowMissingData accepts possible data loss. A layout version lets AnnotationSkipDeadNodes proceed even
+	// if data is not synced or the nodes could return. A node ID allows the deletion of a lost node that has no layout
+	// role. The UIDs of deleted PVCs release them even if they may have the last replica.
+	//   - On: GarageCluster, GarageNode
+	//   - Value: On a GarageCluster, a layout version. On a GarageNode, its node ID or PVC UIDs
 	AnnotationAllowMissingData = "garage.rajsingh.info/allow-missing-data"
 )
 

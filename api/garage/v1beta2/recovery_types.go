@@ -2,31 +2,46 @@ package v1beta2
 
 // Annotations and labels for replacing disks and nodes.
 const (
-	// AnnotationAcknowledgeLostSource on a GarageNode, set to its node ID together with AnnotationDrain, declares the
-	// node permanently lost. It cannot be withdrawn once the operator has accepted it.
+	// AnnotationAcknowledgeLostSource declares a node permanently lost. It also needs AnnotationDrain.
+	//   - On: GarageNode
+	//   - Value: The node ID
+	//   - Cancel: Not possible once the operator has accepted it
 	AnnotationAcknowledgeLostSource = "garage.rajsingh.info/acknowledge-lost-source"
 	// AnnotationLostSourceRefused marks a GarageNode that was running after it was declared lost. The operator does not
 	// accept that declaration during a later outage. On a GarageCluster, its value is the node ID of the refused role.
 	AnnotationLostSourceRefused = "garage.rajsingh.info/lost-source-refused"
-	// AnnotationRemoveLostRole on a GarageNode, set to its node ID, lets the operator remove the layout role of a node
-	// that is acknowledged as lost. On a GarageCluster, it declares a role without a GarageNode lost, and removes it.
+	// AnnotationRemoveLostRole lets the operator remove the layout role of a node that is declared lost. On a
+	// GarageCluster, it declares a role without a GarageNode lost, and removes it.
+	//   - On: GarageNode, GarageCluster
+	//   - Value: The node ID
 	AnnotationRemoveLostRole = "garage.rajsingh.info/remove-lost-role"
-	// AnnotationAcceptDataLoss on a GarageNode, set to its node ID, lets the node continue on an empty data
-	// volume. The operator removes it when the blocks are restored.
+	// AnnotationAcceptDataLoss lets a node continue on an empty data volume. The operator removes it when the blocks are
+	// restored.
+	//   - On: GarageNode
+	//   - Value: The node ID
 	AnnotationAcceptDataLoss = "garage.rajsingh.info/accept-data-loss"
-	// AnnotationRepairMetadata on a GarageNode replaces its metadata database. The value is its node ID, a slash, and the
-	// first eight characters of status.observedPodUid. The operator removes it when the repair ends.
+	// AnnotationRepairMetadata replaces a node's metadata database. The operator removes it when the repair ends.
+	//   - On: GarageNode
+	//   - Value: The node ID, a slash, and the first eight characters of status.observedPodUid. Append
+	//     `,accept-stale-reads` if the status asks for it
+	//   - Cancel: Remove it. From the Replacing step on, the old database may already be set aside
 	AnnotationRepairMetadata = "garage.rajsingh.info/repair-metadata"
-	// AnnotationRestoreSnapshot on a GarageNode lets a repair without an intact replica restore a snapshot. The value is
-	// status.repair.id, a slash, and the snapshot's name or "none".
+	// AnnotationRestoreSnapshot lets a repair without an intact replica restore a snapshot.
+	//   - On: GarageNode
+	//   - Value: status.repair.id, a slash, and the snapshot's name or `none`
 	AnnotationRestoreSnapshot = "garage.rajsingh.info/restore-snapshot"
-	// AnnotationAcceptHistoryLoss on a GarageCluster, set to its UID, clears the HistoryLost condition.
+	// AnnotationAcceptHistoryLoss clears the HistoryLost condition.
+	//   - On: GarageCluster
+	//   - Value: The GarageCluster's UID
 	AnnotationAcceptHistoryLoss = "garage.rajsingh.info/accept-history-loss"
 	// AnnotationLostNodeID marks the PVCs of a lost node. The operator starts no node on them.
 	AnnotationLostNodeID = "garage.rajsingh.info/lost-node-id"
 	// AnnotationDiskTask names the subcommand that a short-lived recovery Pod runs.
 	AnnotationDiskTask = "garage.rajsingh.info/disk-task"
-	// AnnotationCycle set to "true" on a healthy GarageNode replaces it with a new node on new volumes.
+	// AnnotationCycle replaces a healthy node with a new node on new volumes.
+	//   - On: GarageNode
+	//   - Value: `true`
+	//   - Cancel: Remove it
 	AnnotationCycle = "garage.rajsingh.info/cycle"
 	// LabelCycleSibling on a GarageNode is the UID of the GarageNode that it was created to replace.
 	LabelCycleSibling = "garage.rajsingh.info/cycle-sibling"

@@ -20,8 +20,10 @@ const (
 	ReasonNodesNotObserved = "NodesNotObserved"
 )
 
-// AnnotationAcceptMetadata on a GarageCluster accepts metadata databases that may be empty or rolled back, so that
-// block files that they do not refer to can be deleted. The FullyReplicated condition shows the value.
+// AnnotationAcceptMetadata accepts metadata databases that may be empty or rolled back, so that block files that
+// they do not refer to can be deleted.
+//   - On: GarageCluster
+//   - Value: The value in the FullyReplicated condition
 const AnnotationAcceptMetadata = "garage.rajsingh.info/accept-metadata"
 
 // ReplicationStatus records the last verification that all data has all of its replicas.

@@ -26,7 +26,7 @@ const (
 	AnnotationPools = "garage.rajsingh.info/v1beta2-node-local-pools"
 	// AnnotationGateway contains spec.gateway as JSON. For edge gateways, it omits the fields that v1beta1 has.
 	AnnotationGateway = "garage.rajsingh.info/v1beta2-gateway-tier"
-	// AnnotationMarker lists the payloads, separated by commas.
+	// AnnotationMarker lists which of AnnotationPools and AnnotationGateway are present, separated by commas.
 	AnnotationMarker = "garage.rajsingh.info/v1beta2-only"
 )
 

@@ -1,5 +1,5 @@
 // Package consent reads the annotations that permit a loss or override a check, and builds the commands that set them.
-// docs/reference/destructive-actions.md lists those annotations.
+// docs/reference/annotations.md lists those annotations.
 package consent
 
 import (

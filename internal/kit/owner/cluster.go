@@ -14,8 +14,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// AnnotationPreviousCluster is set by a user on the object through which resources reach their data. It lists the
-// Kubernetes clusters from which they may take that data, separated by commas.
+// AnnotationPreviousCluster lets resources take their data from other Kubernetes clusters. It is set on the object
+// through which they reach that data.
+//   - On: GarageCluster, NatsConnection, HoldfastBackupSchedule
+//   - Value: The comma-separated IDs of those clusters
 const AnnotationPreviousCluster = "holdfast.dev/previous-cluster"
 
 // ReasonHeldByOtherCluster means that the data belongs to a resource in another Kubernetes cluster.

@@ -18,11 +18,14 @@ import (
 const (
 	// Annotation holds the Identity of the resource that a Kubernetes object belongs to.
 	Annotation = "holdfast.dev/owner"
-	// AnnotationAdopt is set by a user, to KIND/NAME, on a Kubernetes object that the named resource in the same
-	// namespace may take although the object does not carry its identity. The controller removes it.
+	// AnnotationAdopt lets a resource in the same namespace take an object that does not carry its identity. The
+	// controller removes it.
+	//   - On: The object, such as a PVC or a Secret
+	//   - Value: `KIND/NAME` of the resource
 	AnnotationAdopt = "holdfast.dev/adopt"
-	// AnnotationReclaim is set by a user on a displaced resource, to the holder that displaced it. The resource then
-	// takes its server object back from that holder, and from no other.
+	// AnnotationReclaim lets a resource take its server object back from one holder, and from no other.
+	//   - On: A displaced resource
+	//   - Value: The holder that displaced it, from the condition's message
 	AnnotationReclaim = "holdfast.dev/reclaim"
 )
 

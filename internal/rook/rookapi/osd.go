@@ -22,7 +22,10 @@ import (
 
 // The annotations of an OSD's Deployment. The first three have the same meaning in Rook 1.21.
 const (
-	// AnnotationReplace is the user's request. Its value must equal Confirmation.
+	// AnnotationReplace requests the replacement of an OSD's disk.
+	//   - On: OSD Deployment
+	//   - Value: `yes-really-replace-osd-ID`
+	//   - Cancel: Remove it before the OSD is destroyed
 	AnnotationReplace = "osd.rook.io/replace"
 	// AnnotationInProgress marks an accepted request.
 	AnnotationInProgress = "osd.rook.io/replace-in-progress"
@@ -30,13 +33,19 @@ const (
 	AnnotationReadyForSwap = "osd.rook.io/replace-ready-for-swap"
 	// AnnotationStatus holds the current reason and message.
 	AnnotationStatus = "osd.rook.io/replace-status"
-	// AnnotationWaits holds the same as JSON, in the format of status.waits.
+	// AnnotationWaits holds the current reason and message as JSON, in the format of status.waits.
 	AnnotationWaits = "osd.rook.io/replace-waits"
-	// AnnotationForceSmallerDisk accepts a smaller disk if the user sets it to the OSD's name.
+	// AnnotationForceSmallerDisk permits a new disk that is smaller than the old one.
+	//   - On: OSD Deployment
+	//   - Value: `osd.ID`
 	AnnotationForceSmallerDisk = "osd.rook.io/force-smaller-disk"
-	// AnnotationAcceptDegraded permits a replacement without a drain if the user sets it to the OSD's name.
+	// AnnotationAcceptDegraded permits a replacement without a drain.
+	//   - On: OSD Deployment
+	//   - Value: `osd.ID`
 	AnnotationAcceptDegraded = "osd.rook.io/accept-degraded"
-	// AnnotationAcceptNoSpare lets that replacement leave only min_size replicas. Its value is the same.
+	// AnnotationAcceptNoSpare lets a replacement without a drain leave only min_size replicas.
+	//   - On: OSD Deployment
+	//   - Value: `osd.ID`
 	AnnotationAcceptNoSpare = "osd.rook.io/accept-no-spare"
 )
 

@@ -27,13 +27,18 @@ const (
 	AnnotationGeneratedBy = "auth.nats.mikluko.io/generated-by"
 	// AnnotationSecretUID is a records Secret's own UID. A restored copy has another one.
 	AnnotationSecretUID = "auth.nats.mikluko.io/secret-uid"
-	// AnnotationAcceptKeyLoss is set by a user, to the identity of an earlier object of the same name. It allows a
-	// NatsOperator or an account to start with other keys, which invalidates everything that the earlier ones signed.
+	// AnnotationAcceptKeyLoss lets a resource start with other keys, which invalidates everything that the earlier ones
+	// signed.
+	//   - On: NatsOperator, NatsSystemAccount, NatsAccount
+	//   - Value: The identity of the earlier object of the same name
 	AnnotationAcceptKeyLoss = "auth.nats.mikluko.io/accept-key-loss"
-	// AnnotationAcceptHistoryLoss is set by a user, to the value in the message of HistoryLost, and clears it.
+	// AnnotationAcceptHistoryLoss clears the HistoryLost condition.
+	//   - On: The resource that reports HistoryLost
+	//   - Value: The value in the condition's message
 	AnnotationAcceptHistoryLoss = "auth.nats.mikluko.io/accept-history-loss"
-	// AnnotationForceDelete allows the deletion of a NatsAccount that may have streams. The streams stay on the servers.
-	// Its value is the NatsAccount's name.
+	// AnnotationForceDelete allows the deletion of an account that may have streams. The streams stay on the servers.
+	//   - On: NatsAccount
+	//   - Value: The NatsAccount's name
 	AnnotationForceDelete = "auth.nats.mikluko.io/force-delete"
 	// AnnotationDeletionPending is the UID of a NatsAccount whose deletion can be cancelled by applying its manifest.
 	AnnotationDeletionPending = "auth.nats.mikluko.io/deletion-pending"

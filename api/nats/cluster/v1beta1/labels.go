@@ -23,16 +23,19 @@ const (
 	// AnnotationClientCertificate is the hash of the client listener's certificate. On a Pod it identifies the
 	// certificate at startup, and on a ConfigMap the desired one.
 	AnnotationClientCertificate = "cluster.nats.mikluko.io/client-certificate"
-	// AnnotationRouteCertificateEnds and AnnotationClientCertificateEnds record on a ConfigMap when the certificates
-	// expire, in RFC 3339 format. Servers report the expiry time, which shows which certificate they have loaded.
-	AnnotationRouteCertificateEnds  = "cluster.nats.mikluko.io/route-certificate-ends"
+	// AnnotationRouteCertificateEnds records on a ConfigMap when the route certificate expires, in RFC 3339 format.
+	// Servers report the expiry time, which shows which certificate they have loaded.
+	AnnotationRouteCertificateEnds = "cluster.nats.mikluko.io/route-certificate-ends"
+	// AnnotationClientCertificateEnds is like AnnotationRouteCertificateEnds, for the client listener's certificate.
 	AnnotationClientCertificateEnds = "cluster.nats.mikluko.io/client-certificate-ends"
 	// AnnotationRouteAuthorities records on a ConfigMap the hash of the CA keys that the server uses to verify routes.
 	AnnotationRouteAuthorities = "cluster.nats.mikluko.io/route-authorities"
-	// AnnotationRouteTrust records the same hash on a Pod whose route certificate comes from the user or cert-manager.
+	// AnnotationRouteTrust is like AnnotationRouteAuthorities, on a Pod whose route certificate comes from the user or
+	// cert-manager.
 	AnnotationRouteTrust = "cluster.nats.mikluko.io/route-trust"
-	// AnnotationGatewayCA on a NatsCluster advances a change of the gateway CA once the other members are ready for it.
-	// Its value is present:HASH or only:HASH, which the CARotation condition provides.
+	// AnnotationGatewayCA advances a change of the gateway CA once the other members are ready for it.
+	//   - On: NatsCluster
+	//   - Value: `present:HASH` or `only:HASH`, from the CARotation condition
 	AnnotationGatewayCA = "cluster.nats.mikluko.io/gateway-ca"
 	// AnnotationTemplateKeys lists on a PVC the label and annotation keys that come from the spec, as JSON. If it is
 	// absent, they are those of the StatefulSet's template.
@@ -40,41 +43,58 @@ const (
 	// AnnotationRecoveryRestart records on a StatefulSet the UID of a Pod that was deleted because it had not loaded its
 	// streams. It prevents a second restart until the server has been ready.
 	AnnotationRecoveryRestart = "cluster.nats.mikluko.io/recovery-restart"
-	// AnnotationForceStep on a NatsCluster names a server with a pending restart. The controller restarts it
-	// immediately, ignoring the safety gates and spec.rollout.paused, and removes the annotation.
+	// AnnotationForceStep restarts a server immediately, ignoring the safety gates and spec.rollout.paused. The
+	// controller removes the annotation.
+	//   - On: NatsCluster
+	//   - Value: The name of a server with a pending restart
 	AnnotationForceStep = "cluster.nats.mikluko.io/force-step"
-	// AnnotationReplaceServer on a NatsCluster names a server to recreate with a new volume after its streams have moved.
-	// An empty value cancels the requests that have not begun. The controller removes the annotation.
+	// AnnotationReplaceServer recreates a server with a new volume after its streams have moved. The controller moves
+	// the request to the status.
+	//   - On: NatsCluster
+	//   - Value: The server's name
+	//   - Cancel: Set an empty value, which cancels the replacements that have not begun
 	AnnotationReplaceServer = "cluster.nats.mikluko.io/replace-server"
-	// AnnotationRepairServer on a NatsCluster names a server whose damaged replicas are rebuilt. An empty value cancels
-	// the repair. The controller removes the annotation.
+	// AnnotationRepairServer rebuilds a server's damaged replicas. The controller moves the request to the status.
+	//   - On: NatsCluster
+	//   - Value: The server's name
+	//   - Cancel: Set an empty value
 	AnnotationRepairServer = "cluster.nats.mikluko.io/repair-server"
-	// AnnotationKeepReplica accompanies AnnotationRepairServer if each side may have messages that the other lacks. It is
-	// a comma-separated list of ID:SERVER, with IDs from status.damagedStreams. The controller removes both together.
+	// AnnotationKeepReplica chooses a replica for AnnotationRepairServer if each side may have messages that the other
+	// lacks. The controller removes both together.
+	//   - On: NatsCluster
+	//   - Value: A comma-separated list of `ID:SERVER`, with IDs from status.damagedStreams
+	//   - Cancel: Cancel the repair
 	AnnotationKeepReplica = "cluster.nats.mikluko.io/keep-replica"
-	// AnnotationForceKeepLeaders on a NatsCluster is a comma-separated list of PVC UIDs. When one of their servers leaves,
-	// it is not made the leader of its streams, so NATS copies the present leaders. The controller never removes it.
+	// AnnotationForceKeepLeaders skips making a leaving server the leader of its streams, so NATS copies the present
+	// leaders. The controller never removes it.
+	//   - On: NatsCluster
+	//   - Value: A comma-separated list of the servers' PVC UIDs
 	AnnotationForceKeepLeaders = "cluster.nats.mikluko.io/force-keep-leaders"
-	// AnnotationAcceptDataLoss on a NatsCluster gives up the data of a server that does not respond, so that its pending
-	// replacement or removal can proceed. The value is SERVER:UID, with the UID of the server's PVC. Without a PVC, it has
-	// the server's volumeUID from the status, or else the NatsCluster's UID. The controller removes the annotation.
+	// AnnotationAcceptDataLoss gives up the data of a server that does not respond, so that its pending replacement or
+	// removal can proceed. The controller removes the annotation.
+	//   - On: NatsCluster
+	//   - Value: `SERVER:UID`, with the UID of the server's PVC. Without a PVC, use the server's volumeUID from the
+	//     status, or else the NatsCluster's UID
 	AnnotationAcceptDataLoss = "cluster.nats.mikluko.io/accept-data-loss"
 	// AnnotationFence is written to a StatefulSet whose restart was cancelled, so that a write still in flight fails
 	// with a conflict.
 	AnnotationFence = "cluster.nats.mikluko.io/fence"
 	// AnnotationRestartPod records on a StatefulSet the UID of the Pod that the controller has decided to delete.
 	AnnotationRestartPod = "cluster.nats.mikluko.io/restart-pod"
-	// AnnotationForceDelete allows a NatsCluster to be deleted although it still has streams. Any value but
-	// "false" counts.
+	// AnnotationForceDelete allows the deletion of a cluster that still has streams.
+	//   - On: NatsCluster
+	//   - Value: Anything but `false`
 	AnnotationForceDelete = "cluster.nats.mikluko.io/force-delete"
 	// AnnotationDeletionPending is the UID of a NatsCluster whose deletion can be cancelled by applying its manifest.
 	AnnotationDeletionPending = "cluster.nats.mikluko.io/deletion-pending"
 	// AnnotationHistory is a copy of a server's safety records as JSON, which outlives the status. It is on the server's
 	// PVC, or on its StatefulSet if it has none.
 	AnnotationHistory = "cluster.nats.mikluko.io/history"
-	// AnnotationForceMetaGroupChange on a NatsCluster overrides a check that protects the meta group of a supercluster.
-	// Its value is a comma-separated list of join:MEMBER, join:UID, leave:MEMBER and start:UID, which the Progressing
-	// message provides. If two meta groups meet, the streams of one are deleted.
+	// AnnotationForceMetaGroupChange overrides a check that protects the meta group of a supercluster. If two meta
+	// groups meet, the streams of one are deleted.
+	//   - On: NatsCluster
+	//   - Value: A comma-separated list of `join:MEMBER`, `join:UID`, `leave:MEMBER` and `start:UID`, from the
+	//     Progressing message
 	AnnotationForceMetaGroupChange = "cluster.nats.mikluko.io/force-meta-group-change"
 	// AnnotationEncryptionKey is the fingerprint of a Pod's JetStream encryption key. On a PVC, it lists those of the
 	// keys that its data may have. The controller refuses to start a server that lacks one of them.
@@ -92,7 +112,7 @@ const (
 	AnnotationWithdrawn = "cluster.nats.mikluko.io/withdrawn-remotes"
 	// AnnotationPreloads is the hash of the account JWTs that a Pod preloads.
 	AnnotationPreloads = "cluster.nats.mikluko.io/preloads"
-	// AnnotationAuthCallout, on a Pod, describes the auth callout that its server started with. It contains no secrets.
+	// AnnotationAuthCallout describes on a Pod the auth callout that its server started with. It contains no secrets.
 	AnnotationAuthCallout = "cluster.nats.mikluko.io/auth-callout"
 	// AnnotationStaticAuth is the hash of the parts of spec.staticAuth that a Pod's server reads only at startup.
 	AnnotationStaticAuth = "cluster.nats.mikluko.io/static-auth"

@@ -3,11 +3,14 @@ package v1beta1
 const (
 	// Finalizer delays the deletion of a resource until its deletion policy has run. Retain does not need it.
 	Finalizer = "jetstream.nats.mikluko.io/finalizer"
-	// AnnotationAcceptStreamLoss accepts the loss of a stream and requests an empty one. Its value is a time that the
-	// condition's message names, so that it cannot apply to a later loss. The controller removes it.
+	// AnnotationAcceptStreamLoss accepts the loss of a stream and requests an empty one. The controller removes it.
+	//   - On: NatsStream, NatsKeyValue, NatsObjectStore
+	//   - Value: The time in the condition's message, so that it cannot apply to a later loss
 	AnnotationAcceptStreamLoss = "jetstream.nats.mikluko.io/accept-stream-loss"
 	// AnnotationAcceptMessageLoss lets the controller delete or recreate a consumer whose Interest stream then drops
-	// messages, or remove replicas of a stream without checking the leader's. The status gives the value for that case.
+	// messages, or remove replicas of a stream without checking the leader's.
+	//   - On: NatsConsumer, NatsStream, NatsKeyValue, NatsObjectStore
+	//   - Value: The value that the status gives
 	AnnotationAcceptMessageLoss = "jetstream.nats.mikluko.io/accept-message-loss"
 	// AnnotationHadMessages is set by the controller, to status.server.created, once a stream has stored a message. It
 	// keeps loss detection working after a restore that drops the status.

@@ -135,7 +135,7 @@ func (s *subject) remedy() wait.Remedy {
 const (
 	// StaleReadsWarning is what the user accepts with AllowStaleReads.
 	StaleReadsWarning = "Objects can appear missing until the repair ends, so first pause the clients that sync or prune."
-	staleReads        = ",allow-stale-reads"
+	staleReads        = ",accept-stale-reads"
 )
 
 // AllowStaleReads adds that consent to the request for a repair.

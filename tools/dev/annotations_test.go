@@ -1,0 +1,57 @@
+package main
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func declaredKeys(t *testing.T) []keyConstant {
+	t.Helper()
+	keys, err := scanKeys("../..")
+	if err != nil || !slices.ContainsFunc(keys, keyConstant.isSetByUsers) {
+		t.Fatalf("found no annotation that users set: %v", err)
+	}
+	return keys
+}
+
+// A key counts as an annotation unless its constant's name shows that it is something else.
+func TestEveryAnnotationIsInTheReference(t *testing.T) {
+	page, err := os.ReadFile("../../" + annotationPage)
+	if err != nil {
+		t.Fatal(err)
+	}
+	otherKey := regexp.MustCompile(`(?i)label|finalizer|gate|taint|prefix|^metadata|^restor(ing|ed)Key$|^neverReady$`)
+	for _, key := range declaredKeys(t) {
+		if !key.isAnnotation() && otherKey.MatchString(key.constant) {
+			continue
+		}
+		if !strings.Contains(string(page), "\n| `"+key.prefix+"/"+key.name+"` |") {
+			t.Errorf("%s lacks %s of %s: name it Annotation..., and run make generate", annotationPage, key.constant, key.dir)
+		}
+		if key.doc == "" {
+			t.Errorf("%s of %s has no doc comment", key.constant, key.dir)
+		}
+		isConsent := strings.HasPrefix(key.name, "accept-") || strings.HasPrefix(key.name, "force-")
+		if (isConsent || key.isSetByUsers()) && (key.usage["On"] == "" || key.usage["Value"] == "") {
+			t.Errorf("the doc comment of %s in %s must list On and Value", key.constant, key.dir)
+		}
+	}
+}
+
+func TestAnnotationsUseOneVocabulary(t *testing.T) {
+	fromGarageOperator := []string{
+		"acknowledge-lost-source", "allow-missing-data", "purge-cluster-layout-abort", "skip-dead-nodes",
+	}
+	otherVerb := regexp.MustCompile(`\b(abort|ack|acknowledge|allow|approve|bypass|cancel|confirm|discard|ignore|` +
+		`override|permit|skip)\b|\btrust-|-(accept|force)\b`)
+	for _, key := range declaredKeys(t) {
+		isInherited := key.prefix == "garage.rajsingh.info" && slices.Contains(fromGarageOperator, key.name)
+		if key.isAnnotation() && !isInherited && otherVerb.MatchString(key.name) {
+			t.Errorf("%s/%s: start with accept- for a loss or force- to override a check, and cancel by removing the request",
+				key.prefix, key.name)
+		}
+	}
+}
