@@ -15,7 +15,8 @@ var costlyNumber = regexp.MustCompile(`\d{65}|[eE][+-]?\d{4}`)
 // CheckDecodingCost returns an error if the JSON text has too many values, or if decoding it as a T would parse a
 // quantity such as 1e-999999999, which takes gigabytes. Call it before decoding anything that no schema has checked.
 func CheckDecodingCost[T any](text []byte) error {
-	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("{")) > maxValues {
+	values := bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("{"))
+	if values > maxValues {
 		return fmt.Errorf("it has more than %d values", maxValues)
 	}
 	if !costlyNumber.Match(text) {

@@ -1,7 +1,6 @@
 package v1beta2
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -74,7 +73,8 @@ func (c PodExtraContainer) MarshalJSON() ([]byte, error) { return encodeExtra(c.
 
 // UnmarshalJSON accepts invalid containers, because one undecodable object would break the watch on all others.
 func (c *PodExtraContainer) UnmarshalJSON(data []byte) error {
-	c.Name, c.Raw = nameOfExtra(data), slices.Clone(data)
+	c.Name = nameOfExtra(data)
+	c.Raw = slices.Clone(data)
 	return nil
 }
 
@@ -88,7 +88,8 @@ func (v PodExtraVolume) MarshalJSON() ([]byte, error) { return encodeExtra(v.Nam
 
 // UnmarshalJSON accepts invalid volumes, because one undecodable object would break the watch on all others.
 func (v *PodExtraVolume) UnmarshalJSON(data []byte) error {
-	v.Name, v.Raw = nameOfExtra(data), slices.Clone(data)
+	v.Name = nameOfExtra(data)
+	v.Raw = slices.Clone(data)
 	return nil
 }
 
@@ -112,7 +113,10 @@ func nameOfExtra(data []byte) string {
 func resolveExtra[T any](extra json.Marshaler) (T, error) {
 	var resolved T
 	data, err := extra.MarshalJSON()
-	if err := cmp.Or(err, common.CheckDecodingCost[T](data)); err != nil {
+	if err != nil {
+		return resolved, err
+	}
+	if err := common.CheckDecodingCost[T](data); err != nil {
 		return resolved, err
 	}
 	violations, err := strictjson.UnmarshalStrict(data, &resolved)

@@ -53,6 +53,7 @@ func (c *GarageCluster) IsRetiring() bool {
 // site has no default policy, because its volumes store data for the other sites.
 func (c *GarageCluster) MayTearDown() bool {
 	retired := c.Status.SiteRetirement != nil && c.Status.SiteRetirement.CompletedAt != nil
-	protected := c.Spec.DeletionPolicy == DeletionPolicyDrain || c.Spec.DeletionPolicy == "" && c.IsFederated()
+	drainsByDefault := c.Spec.DeletionPolicy == "" && c.IsFederated()
+	protected := c.Spec.DeletionPolicy == DeletionPolicyDrain || drainsByDefault
 	return c.DeletionTimestamp != nil && (!protected || retired)
 }

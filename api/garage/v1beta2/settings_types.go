@@ -216,7 +216,7 @@ type LayoutManagementSpec struct {
 
 // IsReadOnly reports whether the site must not change the layout.
 func (s LayoutManagementSpec) IsReadOnly() bool {
-	return s.SiteRole == SiteRoleFollower || s.ReadOnly != nil && *s.ReadOnly
+	return s.SiteRole == SiteRoleFollower || (s.ReadOnly != nil && *s.ReadOnly)
 }
 
 // SiteRole selects whether a site changes the layout of its federation.

@@ -108,8 +108,8 @@ func (s NatsUserSpec) IsBearer() bool {
 	if s.Bearer != nil {
 		return *s.Bearer
 	}
-	return len(s.ConnectionTypes) > 0 &&
-		!slices.ContainsFunc(s.ConnectionTypes, func(t ConnectionType) bool { return t != "MQTT" && t != "MQTT_WS" })
+	isNotMQTT := func(t ConnectionType) bool { return t != "MQTT" && t != "MQTT_WS" }
+	return len(s.ConnectionTypes) > 0 && !slices.ContainsFunc(s.ConnectionTypes, isNotMQTT)
 }
 
 // Permissions restricts the subjects of a user.
