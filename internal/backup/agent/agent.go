@@ -36,28 +36,40 @@ const (
 
 	progressInterval = 2 * time.Second
 	defaultWorkers   = 4
+
+	// scheduleDepth is the number of levels in the path of a schedule's folder: OWNER/NAMESPACE/NAME.
+	scheduleDepth = 3
+)
+
+// The exit statuses of the agent.
+const (
+	exitSuccess = 0
+	exitFailure = 1
+	exitUsage   = 2
 )
 
 // Main runs the task in the file that args names, and returns the exit status.
 func Main(args []string) int {
 	if len(args) != 1 {
 		fmt.Fprintln(os.Stderr, "usage: backup-agent FILE")
-		return 2
+		return exitUsage
 	}
+
 	tuneRuntime()
 	// rclone takes over the default logger when it is loaded.
 	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, nil)))
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	t, err := task.Load(args[0])
 	if err != nil {
 		slog.Error("Cannot read the task", "error", err)
-		return 2
+		return exitUsage
 	}
-	if Run(ctx, t, os.Stdout) != nil {
-		return 1
+	if err := Run(ctx, t, os.Stdout); err != nil {
+		return exitFailure
 	}
-	return 0
+	return exitSuccess
 }
 
 // tuneRuntime applies the settings that the environment does not have.
@@ -88,15 +100,7 @@ type agent struct {
 // Run runs a task, and writes its progress and its result to out. It returns the error that the result describes.
 func Run(ctx context.Context, t task.Task, out io.Writer) error {
 	a := &agent{Task: t, slots: buckets.NewSlots()}
-	var err error
-	if !t.Expires.IsZero() && time.Now().After(t.Expires) {
-		err = failure.New(task.Interrupted, "the task expired at %s, before its Pod started. If that is in the future, "+
-			"correct the Node's clock", t.Expires.UTC().Format(time.RFC3339))
-	} else if err = a.open(ctx); err == nil {
-		stop := a.reportProgress(out)
-		err = cmp.Or(a.operate(ctx), a.incomplete())
-		stop()
-	}
+	err := a.run(ctx, out)
 	if err != nil {
 		a.result.Failure = &task.Failure{Reason: reasonOf(err), Message: err.Error()}
 		if ctx.Err() != nil {
@@ -104,7 +108,30 @@ func Run(ctx context.Context, t task.Task, out io.Writer) error {
 		}
 		slog.Error("The operation failed", "operation", t.Operation, "error", err)
 	}
-	return errors.Join(err, task.Write(out, task.Report{Result: &a.result}))
+	writeErr := task.Write(out, task.Report{Result: &a.result})
+	return errors.Join(err, writeErr)
+}
+
+func (a *agent) run(ctx context.Context, out io.Writer) error {
+	if !a.Expires.IsZero() && time.Now().After(a.Expires) {
+		return failure.New(task.Interrupted, "the task expired at %s, before its Pod started. If that is in the future, "+
+			"correct the Node's clock", a.Expires.UTC().Format(time.RFC3339))
+	}
+	if err := a.open(ctx); err != nil {
+		return err
+	}
+
+	stop := a.reportProgress(out)
+	defer stop()
+	err := a.operate(ctx)
+	a.sortItems()
+	if err != nil {
+		return err
+	}
+	if a.reason != "" {
+		return failure.New(a.reason, "%s", task.Problems(a.result.Missing))
+	}
+	return nil
 }
 
 // open connects to the destination, and checks that no other Kubernetes cluster holds the folder.
@@ -112,7 +139,8 @@ func (a *agent) open(ctx context.Context) (err error) {
 	if a.Operation == task.Copy {
 		return nil
 	}
-	if a.repo, err = repository.Open(ctx, a.Destination, cmp.Or(a.ScratchDir, os.TempDir())); err != nil {
+	a.repo, err = repository.Open(ctx, a.Destination, cmp.Or(a.ScratchDir, os.TempDir()))
+	if err != nil {
 		return err
 	}
 	if len(a.Clusters) > 0 || a.Operation == task.Inspect {
@@ -140,7 +168,7 @@ func (a *agent) operate(ctx context.Context) (err error) {
 	case task.Restore:
 		return a.restore(ctx)
 	case task.List:
-		a.result.Folders, err = a.repo.Folders(ctx, "", 3)
+		a.result.Folders, err = a.repo.Folders(ctx, "", scheduleDepth)
 		return err
 	case task.Copy:
 		return a.copyIn(ctx)
@@ -170,6 +198,7 @@ func (a *agent) reportProgress(out io.Writer) (stop func()) {
 			}
 		}
 	})
+
 	return func() {
 		close(stopped)
 		reporter.Wait()
@@ -185,7 +214,8 @@ func (a *agent) each(ctx context.Context, items []task.Item, work func(i int) er
 	for i, item := range items {
 		group.Go(func() error {
 			if ctx.Err() == nil {
-				a.fail(item, work(i))
+				err := work(i)
+				a.fail(item, err)
 				a.done.Add(1)
 			}
 			return ctx.Err()
@@ -202,29 +232,28 @@ func (a *agent) fail(item task.Item, err error) {
 	slog.Error("Failed", "item", item, "error", err)
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
-	a.result.Missing, a.reason = append(a.result.Missing, item.Failed("%v", err)), cmp.Or(a.reason, reasonOf(err))
+	a.result.Missing = append(a.result.Missing, item.Failed("%v", err))
+	a.reason = cmp.Or(a.reason, reasonOf(err))
 }
 
 // succeed adds a copy to the result. Only an inspection needs its settings.
 func (a *agent) succeed(item task.Item) {
 	if a.Operation != task.Inspect {
-		item.Settings, item.Problem = nil, ""
+		item.Settings = nil
+		item.Problem = ""
 	}
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
-	a.result.Items, a.result.Run = append(a.result.Items, item), max(a.result.Run, item.Run)
+	a.result.Items = append(a.result.Items, item)
+	a.result.Run = max(a.result.Run, item.Run)
 }
 
-// incomplete orders the result, streams first, and returns an error if any item has failed.
-func (a *agent) incomplete() error {
+// sortItems orders the result, streams first.
+func (a *agent) sortItems() {
 	slices.SortFunc(a.result.Items, func(a, b task.Item) int {
 		return cmp.Or(cmp.Compare(b.Kind, a.Kind), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Name, b.Name))
 	})
-	if a.reason == "" {
-		return nil
-	}
-	return failure.New(a.reason, "%s", task.Problems(a.result.Missing))
 }
 
-// reasonOf allows for errors of the scratch directory, which have no reason and name its path.
+// reasonOf returns the reason of err. Errors of the scratch directory have none, and count as the destination's.
 func reasonOf(err error) task.Reason { return cmp.Or(failure.Reason(err), task.DestinationFailed) }

@@ -19,8 +19,10 @@ func (a *agent) backup(ctx context.Context) error {
 	var items []task.Item
 	var copiers []copier
 	if a.Identities != nil {
-		items, copiers = append(items, *a.Identities), append(copiers, storeIdentities)
+		items = append(items, *a.Identities)
+		copiers = append(copiers, storeIdentities)
 	}
+
 	for _, source := range a.NATS {
 		var names []string
 		client, err := streams.Dial(ctx, source.Connection)
@@ -30,11 +32,15 @@ func (a *agent) backup(ctx context.Context) error {
 			names, err = client.Names(ctx)
 		}
 		a.fail(task.Item{Kind: task.Stream, Source: source.Source, Name: task.Any}, err)
-		for _, name := range slices.DeleteFunc(names, func(name string) bool { return !source.Select.Matches(name) }) {
+		for _, name := range names {
+			if !source.Select.Matches(name) {
+				continue
+			}
 			items = append(items, task.Item{Kind: task.Stream, Source: source.Source, Name: name})
 			copiers = append(copiers, client.Backup)
 		}
 	}
+
 	for _, source := range a.Garage {
 		client := buckets.NewClient(ctx, source.S3)
 		for _, b := range source.Buckets {
@@ -47,40 +53,48 @@ func (a *agent) backup(ctx context.Context) error {
 			})
 		}
 	}
+
 	draft, err := a.repo.Begin(ctx, a.Task, slices.Concat(items, a.result.Missing))
 	if err != nil {
 		return err
 	}
+
 	committed := make([]repository.Summary, len(items))
-	if err := a.each(ctx, items, func(i int) (err error) {
+	err = a.each(ctx, items, func(i int) (err error) {
 		committed[i], err = a.commit(ctx, draft, items[i], copiers[i])
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
-	committed = slices.DeleteFunc(committed, func(item repository.Summary) bool { return item.Kind == "" })
+
+	hasNoCopy := func(item repository.Summary) bool { return item.Kind == "" }
+	committed = slices.DeleteFunc(committed, hasNoCopy)
 	return draft.End(ctx, committed, a.result.Missing)
 }
 
 // commit returns a summary if the run now has a copy of the item, and an error unless that copy is complete.
 func (a *agent) commit(
 	ctx context.Context, draft *repository.Draft, name task.Item, write copier,
-) (none repository.Summary, _ error) {
+) (repository.Summary, error) {
 	name.Run = a.Run
 	blank := repository.Item{Summary: repository.Summary{Item: name}}
 	item, err := write(ctx, draft, blank)
 	if failure.IsFull(err) { // the other items and the next run need room
-		slog.Info("Discarding the unfinished copy", "item", name, "error", draft.Discard(ctx, blank))
+		discardErr := draft.Discard(ctx, blank)
+		slog.Info("Discarding the unfinished copy", "item", name, "error", discardErr)
 	}
 	if err != nil || item == nil {
-		return none, err
+		return repository.Summary{}, err
 	}
+
 	if err := draft.Commit(ctx, *item); err != nil {
-		return none, err
+		return repository.Summary{}, err
 	}
 	slog.Info("Copied", "item", name, "entries", item.Entries, "bytes", item.Bytes)
 	a.succeed(item.Item)
-	if item.Settings = nil; item.Lacks > 0 {
+	item.Settings = nil
+	if item.Lacks > 0 {
 		err = failure.New(task.SourceFailed, "%s", item.Problem)
 	}
 	return item.Summary, err

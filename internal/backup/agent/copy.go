@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
+// copyIn copies the destination's bucket, which is the source of a HoldfastCopy, into the task's one Garage bucket.
 func (a *agent) copyIn(ctx context.Context) error {
 	cluster := a.Garage[0]
 	c := &buckets.Copy{
@@ -15,12 +16,15 @@ func (a *agent) copyIn(ctx context.Context) error {
 		Source: buckets.NewClient(ctx, *a.Destination.S3), From: a.Destination.Bucket,
 		Target: buckets.NewClient(ctx, cluster.S3), To: cluster.Buckets[0].As,
 	}
+
 	survey, err := c.Run(ctx)
 	if survey != nil {
-		survey.NotKept, a.result.Comparison = c.NotKept(ctx), &survey.Comparison
+		survey.NotKept = c.NotKept(ctx)
+		a.result.Comparison = &survey.Comparison
 	}
 	if failure.Reason(err) == task.WouldOverwrite {
-		a.result.Conflicts = []task.Item{task.Item{Kind: task.Bucket, Source: cluster.Source, Name: c.To}.Failed("%v", err)}
+		target := task.Item{Kind: task.Bucket, Source: cluster.Source, Name: c.To}
+		a.result.Conflicts = []task.Item{target.Failed("%v", err)}
 	}
 	return failure.Wrap(task.SourceFailed, err)
 }

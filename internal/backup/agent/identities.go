@@ -2,7 +2,6 @@ package agent
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -19,7 +18,8 @@ import (
 
 const secretsFile = "secrets.json"
 
-// storeIdentities counts a replaced seed as a loss until it returns. Fewer Secrets are none, as after a revocation.
+// storeIdentities writes the Secrets to the run. A replaced seed counts as a loss until the earlier seed returns. A
+// Secret that has disappeared does not, because a revocation has that effect.
 func storeIdentities(ctx context.Context, draft *repository.Draft, item repository.Item) (*repository.Item, error) {
 	var list struct {
 		Items []struct {
@@ -27,26 +27,39 @@ func storeIdentities(ctx context.Context, draft *repository.Draft, item reposito
 			Data     struct{ Seed []byte }
 		}
 	}
+
 	earlier, _ := draft.Earlier(item)
 	base, err := draft.Base(ctx, earlier)
-	if err := cmp.Or(err, json.Unmarshal(item.Settings, &list)); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	item.Seeds, item.Weight = map[string][]string{}, min(item.Entries, 1)
+	if err := json.Unmarshal(item.Settings, &list); err != nil {
+		return nil, err
+	}
+
+	item.Seeds = map[string][]string{}
+	item.Weight = min(item.Entries, 1)
 	maps.Copy(item.Seeds, base.Seeds)
 	for _, secret := range list.Items {
-		if name := secret.Metadata.Name; secret.Data.Seed != nil && strings.HasSuffix(name, "-identity") {
-			hash := fmt.Sprintf("%.8x", sha256.Sum256(secret.Data.Seed))
-			if !slices.Contains(item.Seeds[name], hash) {
-				item.Seeds[name] = append(item.Seeds[name], hash)
-			}
-			if predecessors := slices.Index(item.Seeds[name], hash); predecessors > 0 {
-				item.Gaps, item.Replaced = item.Gaps+predecessors, append(item.Replaced, name)
-			}
+		name := secret.Metadata.Name
+		if secret.Data.Seed == nil || !strings.HasSuffix(name, "-identity") {
+			continue
+		}
+		hash := fmt.Sprintf("%.8x", sha256.Sum256(secret.Data.Seed))
+		if !slices.Contains(item.Seeds[name], hash) {
+			item.Seeds[name] = append(item.Seeds[name], hash)
+		}
+
+		if predecessors := slices.Index(item.Seeds[name], hash); predecessors > 0 {
+			item.Gaps += predecessors
+			item.Replaced = append(item.Replaced, name)
 		}
 	}
+
 	digest, err := draft.PutBytes(ctx, item.Path(draft.Run, secretsFile), item.Settings)
-	item.Settings, item.Bytes, item.Files = nil, digest.Size, map[string]task.Digest{secretsFile: digest}
+	item.Settings = nil
+	item.Bytes = digest.Size
+	item.Files = map[string]task.Digest{secretsFile: digest}
 	return &item, err
 }
 
@@ -63,7 +76,8 @@ func (a *agent) readIdentities(ctx context.Context, name task.Item) ([]byte, err
 	return content.Bytes(), err
 }
 
-// reportIdentities ignores those without encryption, which any writer of the destination could have forged.
+// reportIdentities seals a copy of the Secrets into the result. It ignores an unencrypted copy, which any writer of the
+// destination could have forged.
 func (a *agent) reportIdentities(ctx context.Context, name task.Item) error {
 	if name.IsData() || a.ReportKey == nil || a.Destination.Password == "" {
 		return nil
@@ -73,13 +87,14 @@ func (a *agent) reportIdentities(ctx context.Context, name task.Item) error {
 		return err
 	}
 	content, err := a.readIdentities(ctx, name)
-	if err == nil {
-		a.result.Sealed = cipher.Seal(nil, nil, content, nil)
+	if err != nil {
+		return err
 	}
-	return err
+	a.result.Sealed = cipher.Seal(nil, nil, content, nil)
+	return nil
 }
 
-// explain adds to a doubt about identities which Secrets it concerns.
+// explain returns the problem of a copy: the doubt about it and, for identities, the Secrets that are affected.
 func explain(c *repository.Copy, doubt string) string {
 	if c.IsData() {
 		return doubt
@@ -88,5 +103,7 @@ func explain(c *repository.Copy, doubt string) string {
 	if doubt != "" && len(c.Replaced) > 0 {
 		clauses = append(clauses, "the seed was replaced in "+msgfmt.Names(c.Replaced))
 	}
-	return strings.Join(slices.DeleteFunc(append(clauses, doubt), func(clause string) bool { return clause == "" }), "; ")
+	clauses = append(clauses, doubt)
+	clauses = slices.DeleteFunc(clauses, func(clause string) bool { return clause == "" })
+	return strings.Join(clauses, "; ")
 }

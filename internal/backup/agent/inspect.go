@@ -13,20 +13,24 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// prune also reports the state of the destination after a failure.
-func (a *agent) prune(ctx context.Context) (failed error) {
+// prune applies the retention rules. It reports the remaining runs and copies even if that fails.
+func (a *agent) prune(ctx context.Context) error {
+	var failed error
 	if !a.Retention.KeepsAll() {
 		failed = a.repo.Prune(ctx, a.Task, time.Now(), &a.result)
 	}
+
 	catalog, err := a.listRuns(ctx)
 	if err != nil {
 		return cmp.Or(failed, err)
 	}
+
 	// A rehearsal's copy says nothing about the backups of this schedule.
 	catalog = slices.DeleteFunc(catalog, func(run *repository.Run) bool { return run.Writer != a.Retention.Writer })
 	for _, c := range a.choose(catalog, task.Newest) {
 		var rotation repository.Rotation
-		failed = cmp.Or(failed, a.repo.ReadNote(ctx, c, &rotation, c.Notes(repository.Verified)...))
+		err := a.repo.ReadNote(ctx, c, &rotation, c.Notes(repository.Verified)...)
+		failed = cmp.Or(failed, err)
 		c.Checked = rotation.Oldest
 		a.succeed(c.Item)
 	}
@@ -38,12 +42,16 @@ func (a *agent) inspect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	until := cmp.Or(a.Run, a.Until)
 	catalog = slices.DeleteFunc(catalog, func(run *repository.Run) bool { return until != "" && run.Name > until })
-	var copies []*repository.Copy
 	if a.Run == "" {
-		copies = a.choose(catalog, a.Choice)
-	} else if copies = a.contents(catalog); len(copies) == 0 {
+		chosen := a.choose(catalog, a.Choice)
+		return a.report(ctx, chosen)
+	}
+
+	copies := a.contents(catalog)
+	if len(copies) == 0 {
 		return failure.New(task.RunNotFound, "the destination has no run %s with a copy", a.Run)
 	}
 	return a.report(ctx, copies)
@@ -78,13 +86,17 @@ func (a *agent) choose(catalog repository.Catalog, choice task.Choice) (copies [
 		run, doubt, vanished := retention.Choose(catalog.History(latest.Folder()), choice, own)
 		if run != "" {
 			c := catalog.Find(run).Copy(latest.Folder())
-			c.Problem, c.Vanished, copies = explain(c, doubt), vanished, append(copies, c)
+			c.Problem = explain(c, doubt)
+			c.Vanished = vanished
+			copies = append(copies, c)
 		} else if !vanished {
 			a.result.Missing = append(a.result.Missing, latest.Failed("its copy in run %s is not verified", latest.Run))
 		}
 	}
+
 	for _, run := range slices.Backward(catalog) {
-		if a.addFailures(run, all); run.Ended {
+		a.addFailures(run, all)
+		if run.Ended {
 			break
 		}
 	}
@@ -93,18 +105,22 @@ func (a *agent) choose(catalog repository.Catalog, choice task.Choice) (copies [
 
 // contents returns the copies of the task's run, and adds what that run lacks to the result.
 func (a *agent) contents(catalog repository.Catalog) (copies []*repository.Copy) {
-	run, all := catalog.Find(a.Run), catalog.Latest()
+	run := catalog.Find(a.Run)
+	all := catalog.Latest()
 	if run == nil {
 		return nil
 	}
+
 	expected := map[string]*repository.Summary{}
 	for _, latest := range all {
 		expected[latest.Folder()] = latest.Summary
 	}
+
 	maps.Copy(expected, run.Items)
 	for _, folder := range slices.Sorted(maps.Keys(expected)) {
 		if c := run.Copy(folder); c != nil {
-			c.Problem, copies = explain(c, ""), append(copies, c)
+			c.Problem = explain(c, "")
+			copies = append(copies, c)
 		} else if !run.Omits(folder) {
 			a.result.Missing = append(a.result.Missing, expected[folder].Failed("run %s has no copy of it", run.Name))
 		}
@@ -113,11 +129,12 @@ func (a *agent) contents(catalog repository.Catalog) (copies []*repository.Copy)
 	return copies
 }
 
-// addFailures adds what a run has failed to back up or has not finished, unless one of the copies is of it.
+// addFailures reports the items that a run failed to back up or did not finish, except those among the copies.
 func (a *agent) addFailures(run *repository.Run, copies []*repository.Copy) {
 	for _, missing := range run.Missing {
 		isListed := slices.ContainsFunc(a.result.Missing, missing.Covers)
-		if !isListed && !slices.ContainsFunc(copies, func(c *repository.Copy) bool { return missing.Covers(c.Item) }) {
+		hasCopy := slices.ContainsFunc(copies, func(c *repository.Copy) bool { return missing.Covers(c.Item) })
+		if !isListed && !hasCopy {
 			a.result.Missing = append(a.result.Missing, missing.Failed("it was not backed up: %s", missing.Problem))
 		}
 	}
@@ -129,16 +146,20 @@ func (a *agent) listRuns(ctx context.Context) (repository.Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, run := range catalog {
 		listed := task.Run{Name: run.Name, Started: run.Started, Writer: run.Writer}
 		verified := 0
 		for _, c := range (repository.Catalog{run}).Latest() {
-			listed.Items, listed.Entries, listed.Bytes = listed.Items+1, listed.Entries+c.Entries, listed.Bytes+c.Bytes
+			listed.Items++
+			listed.Entries += c.Entries
+			listed.Bytes += c.Bytes
 			if c.IsVerified() {
 				verified++
 			}
 		}
-		listed.Verified, listed.Partial = verified > 0, !run.Ended || len(run.Missing) > 0 || verified < len(run.Items)
+		listed.Verified = verified > 0
+		listed.Partial = !run.Ended || len(run.Missing) > 0 || verified < len(run.Items)
 		if listed.Items > 0 {
 			a.result.Runs = append(a.result.Runs, listed)
 		}

@@ -20,7 +20,7 @@ import (
 type restorer interface {
 	Conflicts(ctx context.Context) ([]task.Item, error)
 	Apply(ctx context.Context) error
-	ReadBack(ctx context.Context) (found int64, _ error)
+	ReadBack(ctx context.Context) (found int64, err error)
 }
 
 // A step is the restore of one copy.
@@ -37,23 +37,28 @@ type step struct {
 
 func (a *agent) restore(ctx context.Context) error {
 	var steps []*step
-	add := func(r restorer, record *repository.Item, kind task.Kind, source string, target task.Target) {
+	add := func(r restorer, record *repository.Item, kind task.Kind, source string, target task.Target) *step {
 		name := task.Item{Kind: kind, Source: source, Name: target.Name, Run: cmp.Or(target.Run, a.Run)}
-		steps = append(steps, &step{restorer: r, name: name, record: record})
+		added := &step{restorer: r, name: name, record: record}
+		steps = append(steps, added)
+		return added
 	}
+
 	for _, account := range a.NATS {
-		client, err := streams.Dial(ctx, account.Connection)
+		client, dialErr := streams.Dial(ctx, account.Connection)
 		defer client.Close() //nolint:staticcheck // Dial returns a client even if it fails
 		peers := map[string]*streams.Restore{}
 		for _, target := range account.Streams {
-			peers[target.As] = &streams.Restore{
+			r := &streams.Restore{
 				Client: client, Repository: a.repo, Target: target, ID: a.RestoreID, Accepts: a.accepts, Peers: peers,
 				Clusters: account.Clusters,
 			}
-			add(peers[target.As], &peers[target.As].Item, task.Stream, account.Source, target)
-			steps[len(steps)-1].err = err
+			peers[target.As] = r
+			added := add(r, &r.Item, task.Stream, account.Source, target)
+			added.err = dialErr
 		}
 	}
+
 	for _, cluster := range a.Garage {
 		client := buckets.NewClient(ctx, cluster.S3)
 		for _, target := range cluster.Buckets {
@@ -97,20 +102,25 @@ func (a *agent) advance(ctx context.Context, steps []*step, work func(*step) err
 		return nil
 	})
 	for _, s := range steps {
-		if stream, is := s.restorer.(*streams.Restore); is && s.err != nil && !s.isApplied {
+		if stream, ok := s.restorer.(*streams.Restore); ok && s.err != nil && !s.isApplied {
 			delete(stream.Peers, stream.Target.As)
 		}
 	}
 }
 
+// apply checks all targets for conflicts, restores them with origins first, and reads them back.
 func (a *agent) apply(ctx context.Context, steps []*step) error {
 	a.advance(ctx, steps, func(s *step) (err error) {
 		*s.record, err = a.repo.Record(ctx, s.name)
 		return err
 	})
-	if err := cmp.Or(a.checkOtherAccounts(ctx, steps), a.checkConflicts(ctx, steps)); err != nil {
+
+	catalogErr := a.checkOtherAccounts(ctx, steps)
+	conflictErr := a.checkConflicts(ctx, steps)
+	if err := cmp.Or(catalogErr, conflictErr); err != nil {
 		return err
 	}
+
 	ordered, cyclic := waves(steps)
 	for _, wave := range append(ordered, cyclic) {
 		failed := lists.Filter(steps, func(s *step) bool { return s.err != nil })
@@ -121,10 +131,14 @@ func (a *agent) apply(ctx context.Context, steps []*step) error {
 			s.isApplied = true
 			return s.Apply(ctx)
 		})
-		if i := slices.IndexFunc(wave, func(s *step) bool { return failure.Reason(s.err) == task.WouldOverwrite }); i >= 0 {
-			return a.askAgain(ctx, steps, wave[i].err)
+
+		for _, s := range wave {
+			if failure.Reason(s.err) == task.WouldOverwrite {
+				return a.askAgain(ctx, steps, s.err)
+			}
 		}
 	}
+
 	for _, effect := range a.Accepted {
 		if effect.Effect == task.Replication { // it can show only after any read-back
 			a.fail(effect, failure.New(task.Differs, "as accepted, it can repeat or skip messages"))
@@ -142,9 +156,13 @@ func (a *agent) checkOtherAccounts(ctx context.Context, steps []*step) error {
 	catalog, err := a.repo.Catalog(ctx)
 	for _, follower := range catalog.Latest() {
 		for _, s := range steps {
-			origin, is := s.restorer.(*streams.Restore)
-			if is && s.err == nil && slices.Contains(follower.Follows, origin.Target.As) && !s.name.Covers(follower.Item) &&
-				!catalog[len(catalog)-1].Omits(follower.Folder()) {
+			origin, isStream := s.restorer.(*streams.Restore)
+			if !isStream || s.err != nil {
+				continue
+			}
+			followsTarget := slices.Contains(follower.Follows, origin.Target.As) && !s.name.Covers(follower.Item)
+			newestRun := catalog[len(catalog)-1]
+			if followsTarget && !newestRun.Omits(follower.Folder()) {
 				effect := follower.Failed("it follows a stream %s of another account or domain, and can repeat or skip its "+
 					"messages", origin.Target.As)
 				effect.Effect = task.Replication
@@ -155,7 +173,7 @@ func (a *agent) checkOtherAccounts(ctx context.Context, steps []*step) error {
 	return err
 }
 
-// noteOlderCopy names the run that overwrites a target if that is not the newest one, which the consent names.
+// noteOlderCopy adds the run to each overwrite if it is older than the newest restored run, which the user is shown.
 func noteOlderCopy(conflicts []task.Item, run string, steps []*step) {
 	for i, conflict := range conflicts {
 		if conflict.Effect == "" && slices.ContainsFunc(steps, func(s *step) bool { return s.name.Run > run }) {
@@ -166,7 +184,7 @@ func noteOlderCopy(conflicts []task.Item, run string, steps []*step) {
 
 func failedOrigin(s *step, failed []*step) *step {
 	for _, other := range failed {
-		if origin, is := other.restorer.(*streams.Restore); is && slices.Contains(s.origins, origin) {
+		if origin, ok := other.restorer.(*streams.Restore); ok && slices.Contains(s.origins, origin) {
 			return other
 		}
 	}
@@ -177,14 +195,17 @@ func failedOrigin(s *step, failed []*step) *step {
 func (a *agent) askAgain(ctx context.Context, steps []*step, cause error) error {
 	a.result.Begun = true
 	for _, s := range steps {
-		if bucket, is := s.restorer.(*buckets.Restore); is {
+		if bucket, ok := s.restorer.(*buckets.Restore); ok {
 			bucket.Resume = true
 		}
 		if s.isApplied {
 			s.err = nil
 		}
 	}
-	return cmp.Or(a.checkConflicts(ctx, steps), failure.New(task.Interrupted, "%w", cause))
+	if err := a.checkConflicts(ctx, steps); err != nil {
+		return err
+	}
+	return failure.New(task.Interrupted, "%w", cause)
 }
 
 // waves orders the steps so that each stream follows its origins. That is impossible for those in or behind a cycle.
@@ -199,13 +220,15 @@ func waves(steps []*step) (ordered [][]*step, cyclic []*step) {
 				wave = append(wave, s)
 			}
 		}
+
 		if len(wave) == 0 {
 			return ordered, blocked
 		}
 		for _, s := range wave {
 			isDone[s.restorer] = true
 		}
-		ordered, steps = append(ordered, wave), blocked
+		ordered = append(ordered, wave)
+		steps = blocked
 	}
 }
 
@@ -215,10 +238,12 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 	if isUnchanged := s.err != nil && item.Kind == task.Stream; isUnchanged || !s.isApplied {
 		return s.err
 	}
+
 	found, err := s.ReadBack(ctx)
 	if err == nil || failure.Reason(err) == task.Differs {
 		item.Found = &found
 	}
+
 	a.succeed(item)
 	switch {
 	case s.err != nil || err != nil:
@@ -239,14 +264,16 @@ func (a *agent) checkConflicts(ctx context.Context, steps []*step) error {
 		if err == nil {
 			a.addConflicts(conflicts...)
 		}
-		if stream, is := s.restorer.(*streams.Restore); is {
+		if stream, ok := s.restorer.(*streams.Restore); ok {
 			s.origins = stream.Origins()
 		}
 		return err
 	})
+
+	// Each account's followers are listed once. If that fails, so do all of its streams.
 	listed := map[*streams.Client]error{}
 	for _, s := range steps {
-		if stream, is := s.restorer.(*streams.Restore); is && s.err == nil {
+		if stream, ok := s.restorer.(*streams.Restore); ok && s.err == nil {
 			if _, isListed := listed[stream.Client]; !isListed {
 				effects, err := stream.Followers(ctx)
 				a.addConflicts(effects...)
@@ -255,15 +282,19 @@ func (a *agent) checkConflicts(ctx context.Context, steps []*step) error {
 			s.err = listed[stream.Client]
 		}
 	}
+
 	_, cyclic := waves(steps)
 	for _, s := range cyclic {
 		effect := s.name.Failed("its sources form a cycle, so it can take their messages a second time")
 		effect.Effect = task.Replication
 		a.addConflicts(effect)
 	}
-	if a.done.Store(0); len(a.result.Conflicts) == 0 {
+
+	a.done.Store(0)
+	if len(a.result.Conflicts) == 0 {
 		return ctx.Err()
 	}
+
 	slices.SortStableFunc(a.result.Conflicts, func(a, b task.Item) int { return cmp.Compare(a.String(), b.String()) })
 	return failure.New(task.WouldOverwrite, "%d conflicts need an acknowledgement, such as %s", len(a.result.Conflicts),
 		a.result.Conflicts[0])

@@ -15,6 +15,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
+// allShares is the percentage at which a verification reads every file.
+const allShares = 100
+
 type verifier struct {
 	*agent
 	// earlier has the runs before the one to verify.
@@ -24,14 +27,21 @@ type verifier struct {
 
 func (a *agent) verify(ctx context.Context) error {
 	catalog, err := a.repo.Catalog(ctx)
-	run := catalog.Find(a.Run)
-	if err != nil || run == nil {
-		return cmp.Or(err, failure.New(task.RunNotFound, "the destination has no run %s", a.Run))
-	}
-	v := verifier{agent: a, earlier: catalog[:slices.Index(catalog, run)]}
-	if v.exists, err = a.repo.Inventory(ctx); err != nil {
+	if err != nil {
 		return err
 	}
+
+	run := catalog.Find(a.Run)
+	if run == nil {
+		return failure.New(task.RunNotFound, "the destination has no run %s", a.Run)
+	}
+
+	v := verifier{agent: a, earlier: catalog[:slices.Index(catalog, run)]}
+	v.exists, err = a.repo.Inventory(ctx)
+	if err != nil {
+		return err
+	}
+
 	for folder, item := range run.Items {
 		if run.Copy(folder) == nil {
 			a.fail(item.Item, failure.New(task.Corrupt, "its copy.json is missing"))
@@ -42,33 +52,41 @@ func (a *agent) verify(ctx context.Context) error {
 
 func (v verifier) checkAll(ctx context.Context, catalog repository.Catalog, run *repository.Run) error {
 	// An interrupted attempt can have the newest copy of an item that has failed in this one.
-	copies := slices.DeleteFunc(catalog[:len(v.earlier)+1].Latest(), func(c *repository.Copy) bool {
-		isSettled := c.IsVerified() || c.IsDamaged() || catalog.Find(c.Run).Writer != run.Writer || run.Omits(c.Folder())
-		return c.Run != run.Name && isSettled
+	upToRun := catalog[:len(v.earlier)+1]
+	copies := slices.DeleteFunc(upToRun.Latest(), func(c *repository.Copy) bool {
+		if c.Run == run.Name {
+			return false
+		}
+		hasVerdict := c.IsVerified() || c.IsDamaged()
+		hasOtherWriter := catalog.Find(c.Run).Writer != run.Writer
+		return hasVerdict || hasOtherWriter || run.Omits(c.Folder())
 	})
+
 	// Small copies come first, in case the Job runs out of time.
 	slices.SortStableFunc(copies, func(a, b *repository.Copy) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	items := lists.Map(copies, func(c *repository.Copy) task.Item { return c.Item })
-	return v.each(ctx, items, func(i int) (err error) {
+	return v.each(ctx, items, func(i int) error {
 		if !v.Resume || !copies[i].IsVerified() {
-			err = v.check(ctx, copies[i])
+			if err := v.check(ctx, copies[i]); err != nil {
+				return err
+			}
 		}
-		if err == nil {
-			v.succeed(items[i])
-		}
-		return err
+		v.succeed(items[i])
+		return nil
 	})
 }
 
-// check reads what no verification has read, what is not listed with its size, and the shares that are due.
+// check verifies a copy and notes the verdict. It reads the files that were never verified, those that the destination
+// does not list with the right size, and those whose turn it is in the rotation.
 func (v verifier) check(ctx context.Context, c *repository.Copy) error {
 	rotation, err := v.rotation(ctx, c)
 	if err != nil {
 		return err
 	}
+
 	item, err := v.repo.Record(ctx, c.Item)
 	switch {
-	case err != nil:
+	case err != nil: // an unreadable record gets its verdict below
 	case item.Kind == task.Bucket:
 		err = v.checkBucket(ctx, c, item, rotation)
 	case item.Kind == task.Secrets:
@@ -78,6 +96,7 @@ func (v verifier) check(ctx context.Context, c *repository.Copy) error {
 	default:
 		err = v.checkStream(ctx, item, rotation)
 	}
+
 	// An archive that the destination does not deliver must not be inherited either.
 	isUnusable := failure.Reason(err) == task.Corrupt || c.Kind == task.Stream
 	switch {
@@ -86,28 +105,32 @@ func (v verifier) check(ctx context.Context, c *repository.Copy) error {
 	case err == nil:
 		return v.repo.AddNote(ctx, c, repository.Verified, rotation)
 	case isUnusable && !c.IsDamaged():
-		return errors.Join(err, v.repo.AddNote(ctx, c, repository.Damaged, nil))
+		noteErr := v.repo.AddNote(ctx, c, repository.Damaged, nil)
+		return errors.Join(err, noteErr)
 	}
 	return err
 }
 
 // rotation continues that of the item's last verified copy. Without one, all files are as old as the first copy.
 func (v verifier) rotation(ctx context.Context, c *repository.Copy) (*repository.Rotation, error) {
-	rotation, percent := &repository.Rotation{}, v.SamplePercent
+	rotation := &repository.Rotation{}
+	percent := v.SamplePercent
 	if c.IsDamaged() {
-		percent = 100
+		percent = allShares
 	}
+
 	var err error
 	for _, run := range slices.Backward(v.earlier) {
 		previous := run.Copy(c.Folder())
-		if previous != nil && previous.IsVerified() {
-			*rotation = repository.Rotation{}
+		if previous == nil {
+			continue
+		}
+		*rotation = repository.Rotation{}
+		if previous.IsVerified() {
 			err = v.repo.ReadNote(ctx, previous, rotation, previous.Notes(repository.Verified)...)
 			break
-		} else if previous != nil {
-			*rotation = repository.Rotation{}
-			rotation.Advance(100, run.Started)
 		}
+		rotation.Advance(allShares, run.Started)
 	}
 	rotation.Advance(percent, time.Now())
 	return rotation, err
@@ -118,16 +141,21 @@ func (v verifier) checkStream(ctx context.Context, item repository.Item, rotatio
 	for name, digest := range item.Files {
 		isIntact = isIntact && v.exists(item.Path(item.StoredIn, name), digest.Size)
 	}
-	if isIntact && rotation.Skips(item.Folder()) {
-		return nil
+	if isIntact {
+		if rotation.Skips(item.Folder()) {
+			return nil
+		}
 	}
+
 	err := streams.Verify(ctx, v.repo, item)
 	if failure.Reason(err) != task.Corrupt || ctx.Err() != nil {
 		return err
 	}
-	for _, run := range v.earlier { // they have the same files
+
+	for _, run := range v.earlier { // copies that share the archive are damaged too
 		if c := run.Copy(item.Folder()); c != nil && c.StoredIn == item.StoredIn && c.IsVerified() {
-			err = errors.Join(err, v.repo.AddNote(ctx, c, repository.Damaged, nil))
+			noteErr := v.repo.AddNote(ctx, c, repository.Damaged, nil)
+			err = errors.Join(err, noteErr)
 		}
 	}
 	return err
@@ -138,30 +166,38 @@ func (v verifier) checkStream(ctx context.Context, item repository.Item, rotatio
 func (v verifier) checkBucket(
 	ctx context.Context, c *repository.Copy, item repository.Item, rotation *repository.Rotation,
 ) error {
-	checked, hasSkipped := "", false
+	checked := ""
+	hasSkipped := false
 	if v.Resume && !c.IsDamaged() {
 		if err := v.repo.ReadNote(ctx, c, &checked, c.Notes(repository.Checked)...); err != nil {
 			return err
 		}
 	}
+
 	verification := buckets.Verification{
 		Repository: v.repo, Slots: v.slots, Entry: c, Item: item, Corrupt: map[string]string{},
 	}
 	verification.Skips = func(o task.Object) bool {
-		isNotDue := !o.Unchecked && v.exists(item.ObjectPath(o), o.Size) && rotation.Skips(o.Key)
+		isNotDue := false
+		if !o.Unchecked && v.exists(item.ObjectPath(o), o.Size) {
+			isNotDue = rotation.Skips(o.Key)
+		}
 		skips := isNotDue || o.Key <= checked
 		hasSkipped = hasSkipped || skips
 		return skips
 	}
+
 	damaged, cause := verification.Run(ctx)
 	if damaged == nil {
 		return cause
 	}
+
 	err := v.repo.AddNote(ctx, c, repository.Damaged, damaged)
-	if len(damaged) > 0 && hasSkipped {
+	if !isWholeBucket(damaged) && hasSkipped {
 		err = v.findAllDamage(ctx, verification, damaged)
 	}
-	return errors.Join(cause, err, v.markSharing(ctx, item, verification.Corrupt))
+	markErr := v.markSharing(ctx, item, verification.Corrupt)
+	return errors.Join(cause, err, markErr)
 }
 
 // markSharing withdraws the verification of the earlier copies that have one of the damaged files.
@@ -178,10 +214,14 @@ func (v verifier) markSharing(ctx context.Context, item repository.Item, files m
 	return failed
 }
 
+// isWholeBucket reports whether a result of buckets.Verification.Run means that every object counts as damaged.
+func isWholeBucket(damaged []string) bool { return damaged != nil && len(damaged) == 0 }
+
+// findAllDamage reads every object, and notes the damaged keys together with those already known.
 func (v verifier) findAllDamage(ctx context.Context, verification buckets.Verification, known []string) error {
 	verification.Skips = func(task.Object) bool { return false }
 	damaged, _ := verification.Run(ctx) // the first error is the one to report
-	if damaged == nil || len(damaged) > 0 {
+	if !isWholeBucket(damaged) {
 		damaged = lists.Unique(slices.Concat(known, damaged))
 	}
 	return v.repo.AddNote(ctx, verification.Entry, repository.Damaged, damaged)

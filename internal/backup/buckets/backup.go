@@ -20,6 +20,16 @@ import (
 // lookahead is the number of objects by which transfers can overtake a slow one. The index is written in order.
 const lookahead = 1024
 
+// A backup notes its stored objects in batches, so that a killed Job loses about a twentieth of its work.
+const (
+	noteFraction    = 20
+	minNoteBatch    = 10
+	maxNoteBatch    = 500
+	maxNoteInterval = 10 * time.Second
+	// lastNoteTimeout bounds the note after a failure, when the Job may already be stopping.
+	lastNoteTimeout = 15 * time.Second
+)
+
 // A pending delivers one entry of the index. It is closed without one if the object was deleted or is unreadable.
 type pending chan task.Object
 
@@ -46,6 +56,7 @@ func (c *Client) Backup(
 		return item, err
 	}
 	defer index.Close()
+
 	b := &backup{client: c, draft: draft, slots: slots, item: item, entry: draft.Entry(item)}
 	queue := make(chan pending, lookahead)
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -53,24 +64,31 @@ func (c *Client) Backup(
 		defer close(queue)
 		return b.scan(groupCtx, group, queue)
 	})
+
 	group.Go(func() error { return b.record(ctx, queue, index) })
-	if err = group.Wait(); err == nil {
+	err = group.Wait()
+	if err == nil {
 		item, err = index.Upload(ctx)
 	}
 	if err != nil { // also when the Job is being stopped
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 15*time.Second)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastNoteTimeout)
 		defer cancel()
-		return item, cmp.Or(err, b.note(ctx))
+		_ = b.note(ctx) // the first error is the one to report
+		return item, err
 	}
-	if item.Weight, item.Lacks = item.Entries, int64(b.unreadable.count); item.Lacks > 0 {
+
+	item.Weight = item.Entries
+	item.Lacks = int64(b.unreadable.count)
+	if item.Lacks > 0 {
 		item.Problem = item.Failed("%v", b.unreadable.describe("cannot be read")).Problem
 	}
 	return item, nil
 }
 
-// record writes the index. It notes the stored objects so often that a killed Job loses about a twentieth of its work.
+// record writes the queued objects to the index, and notes those that this run has stored.
 func (b *backup) record(ctx context.Context, queue <-chan pending, index *repository.IndexWriter) error {
-	stored, noted := 0, time.Now()
+	stored := 0
+	noted := time.Now()
 	for next := range queue {
 		object, exists := <-next
 		if !exists {
@@ -78,11 +96,15 @@ func (b *backup) record(ctx context.Context, queue <-chan pending, index *reposi
 		}
 		err := index.Add(object)
 		if object.Run == b.draft.Run {
-			b.unnoted, stored = append(b.unnoted, object), stored+1
+			b.unnoted = append(b.unnoted, object)
+			stored++
 		}
-		isDue := len(b.unnoted) >= min(max(stored/20, 10), 500) || time.Since(noted) > 10*time.Second
+
+		batch := min(max(stored/noteFraction, minNoteBatch), maxNoteBatch)
+		isDue := len(b.unnoted) >= batch || time.Since(noted) > maxNoteInterval
 		if err == nil && isDue && ctx.Err() == nil {
-			err, noted = b.note(ctx), time.Now()
+			err = b.note(ctx)
+			noted = time.Now()
 		}
 		if err != nil && ctx.Err() == nil {
 			return err
@@ -91,14 +113,16 @@ func (b *backup) record(ctx context.Context, queue <-chan pending, index *reposi
 	return ctx.Err()
 }
 
-func (b *backup) note(ctx context.Context) (err error) {
-	if len(b.unnoted) > 0 {
-		err = b.draft.AddNote(ctx, b.entry, repository.Stored, b.unnoted)
+// note lists the newly stored objects in the catalog, so that the next attempt need not copy them again.
+func (b *backup) note(ctx context.Context) error {
+	if len(b.unnoted) == 0 {
+		return nil
 	}
-	if err == nil {
-		b.unnoted = nil
+	if err := b.draft.AddNote(ctx, b.entry, repository.Stored, b.unnoted); err != nil {
+		return err
 	}
-	return err
+	b.unnoted = nil
+	return nil
 }
 
 // scan compares the bucket with what is stored, and starts the transfers.
@@ -108,23 +132,29 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 	for _, attempt := range unfinished {
 		cursors = append(cursors, newCursor(b.storedBy(ctx, attempt)))
 	}
+
 	cursors = append(cursors, newCursor(b.inheritable(ctx, base)))
 	for _, c := range cursors {
 		defer c.stop()
 	}
+
 	for listed, listErr := range b.client.list(ctx, b.item.Name) {
 		earlier, err := findStored(cursors, listed)
 		if err := cmp.Or(listErr, err); err != nil {
 			return err
 		}
-		next, isBelowFile := make(pending, 1), b.isBelowFile(listed.Key)
+		next := make(pending, 1)
+		isBelowFile := b.isBelowFile(listed.Key)
 		if isUnchanged(earlier, listed) && !b.draft.MustExtend(earlier.Upkeep) {
 			next <- *earlier
-		} else if err := b.slots.start(ctx, group, listed.Key, func() error {
-			defer close(next)
-			return b.store(ctx, listed, earlier, isBelowFile, next)
-		}); err != nil {
-			return err
+		} else {
+			err := b.slots.start(ctx, group, listed.Key, func() error {
+				defer close(next)
+				return b.store(ctx, listed, earlier, isBelowFile, next)
+			})
+			if err != nil {
+				return err
+			}
 		}
 		select {
 		case queue <- next:
@@ -135,7 +165,7 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 	return nil
 }
 
-// isUnchanged includes the time, because a change of metadata alone keeps the ETag.
+// isUnchanged reports whether the stored version is current. The time counts, because new metadata keeps the ETag.
 func isUnchanged(earlier *task.Object, listed task.Object) bool {
 	return earlier != nil && earlier.Size == listed.Size && earlier.ETag == listed.ETag &&
 		earlier.Modified.Equal(listed.Modified)
@@ -155,14 +185,19 @@ func findStored(cursors []*cursor, listed task.Object) (*task.Object, error) {
 func (b *backup) inheritable(ctx context.Context, base *repository.Copy) iter.Seq2[task.Object, error] {
 	return func(yield func(task.Object, error) bool) {
 		record, damaged, checked, err := b.readBase(ctx, base)
-		if err != nil || record.Run == "" || base.IsDamaged() && len(damaged) == 0 {
+		hasBase := record.Run != ""
+		isAllDamaged := hasBase && base.IsDamaged() && len(damaged) == 0
+		if err != nil || !hasBase || isAllDamaged {
 			yield(task.Object{}, err)
 			return
 		}
 		isVerified := base.IsVerified()
 		for object, err := range b.draft.Objects(ctx, record) {
 			object.Unchecked = object.Unchecked && !isVerified && object.Key > checked
-			if _, skip := slices.BinarySearch(damaged, object.Key); !skip && !yield(object, repository.IgnoreDamage(err)) {
+			if _, isDamaged := slices.BinarySearch(damaged, object.Key); isDamaged {
+				continue
+			}
+			if !yield(object, repository.IgnoreDamage(err)) {
 				return
 			}
 		}
@@ -173,14 +208,15 @@ func (b *backup) inheritable(ctx context.Context, base *repository.Copy) iter.Se
 func (b *backup) readBase(
 	ctx context.Context, base *repository.Copy,
 ) (record repository.Item, damaged []string, checked string, err error) {
-	if record, err = b.draft.Base(ctx, base); record.Run == "" {
+	record, err = b.draft.Base(ctx, base)
+	if record.Run == "" {
 		return record, nil, "", err
 	}
 	if base.IsDamaged() {
 		err = b.draft.ReadNote(ctx, base, &damaged, base.Notes(repository.Damaged)...)
 	}
-	err = cmp.Or(err, b.draft.ReadNote(ctx, base, &checked, base.Notes(repository.Checked)...))
-	return record, damaged, checked, err
+	checkedErr := b.draft.ReadNote(ctx, base, &checked, base.Notes(repository.Checked)...)
+	return record, damaged, checked, cmp.Or(err, checkedErr)
 }
 
 // storedBy yields the objects that an unfinished attempt has noted.
@@ -213,21 +249,26 @@ func (b *backup) store(
 		}
 		return exists, err
 	}
+
 	if isUnchanged(earlier, listed) {
 		if exists, err := inherit(); exists || err != nil {
 			return err
 		}
 	}
+
 	err := b.unreadable.retry(ctx, func() error { return b.transfer(ctx, listed, isBelowFile, result) })
 	if failure.Reason(err) != task.SourceFailed {
 		return err
 	}
+
 	probe := &s3.ListObjectsV2Input{Bucket: &b.item.Name, MaxKeys: new(int32(1))}
 	if _, outage := b.client.s3.ListObjectsV2(ctx, probe); outage != nil {
 		return err
 	}
+
 	slog.Error("Skipping an object", "item", b.item, "key", listed.Key, "error", err)
-	if b.unreadable.record(listed.Key, err); earlier == nil {
+	b.unreadable.record(listed.Key, err)
+	if earlier == nil {
 		return nil
 	}
 	_, err = inherit()
@@ -249,11 +290,16 @@ func (b *backup) transfer(ctx context.Context, listed task.Object, isBelowFile b
 		return err
 	}
 	defer body.Close()
+
 	// If the object has changed since the listing, this time is too old, and the next run copies the object again.
-	object.Run, object.Modified, object.Upkeep = b.draft.Run, listed.Modified, b.draft.Fresh()
+	object.Run = b.draft.Run
+	object.Modified = listed.Modified
+	object.Upkeep = b.draft.Fresh()
 	object.Hashed = isBelowFile || !b.draft.CanStore(b.item.ObjectPath(object))
-	if object.Digest, err = b.draft.Put(ctx, b.item.ObjectPath(object), object.Size, body); err == nil {
-		result <- object
+	object.Digest, err = b.draft.Put(ctx, b.item.ObjectPath(object), object.Size, body)
+	if err != nil {
+		return err
 	}
-	return err
+	result <- object
+	return nil
 }

@@ -44,7 +44,9 @@ func (c *Client) list(ctx context.Context, bucket string) iter.Seq2[task.Object,
 			if err == nil && object.Key <= previous {
 				err = failure.New(task.SourceFailed, "listing the bucket: the key %q is out of order", object.Key)
 			}
-			if previous = object.Key; !yield(object, err) || err != nil {
+			previous = object.Key
+			wantsMore := yield(object, err)
+			if !wantsMore || err != nil {
 				return
 			}
 		}
@@ -80,11 +82,13 @@ func nextPage(ctx context.Context, pages *s3.ListObjectsV2Paginator) ([]task.Obj
 	if err != nil {
 		return nil, err
 	}
+
 	objects := make([]task.Object, len(page.Contents))
 	for i, listed := range page.Contents {
 		key := aws.ToString(listed.Key)
 		if page.EncodingType == types.EncodingTypeUrl {
-			if key, err = url.QueryUnescape(key); err != nil {
+			key, err = url.QueryUnescape(key)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -113,7 +117,8 @@ func (c *Client) head(ctx context.Context, bucket, key string) (*task.Object, er
 	out, err := c.s3.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &bucket, Key: &key})
 	if failure.Status(err) == http.StatusNotFound {
 		return nil, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, failure.Wrap(task.SourceFailed, err)
 	}
 	return new(objectOf(key, out.ContentLength, out.Metadata, out.ResultMetadata)), nil
@@ -197,8 +202,12 @@ func (s Slots) start(ctx context.Context, group *errgroup.Group, key string, tra
 }
 
 const (
+	// partSize is the size above which an object is uploaded in parts, each of which is buffered.
 	partSize = 8 << 20
+	// maxParts is S3's limit for one upload.
 	maxParts = 10_000
+	// abortTimeout bounds the cleanup of a failed upload, which also runs when the Job is stopping.
+	abortTimeout = 10 * time.Second
 )
 
 // put writes an object. It calls check after it has read the body, just before the object becomes visible.
@@ -208,6 +217,7 @@ func (c *Client) put(
 	if object.Size > partSize {
 		return failure.Wrap(task.SourceFailed, c.putParts(ctx, &bucket, object, body, check))
 	}
+
 	content := bytes.NewBuffer(make([]byte, 0, object.Size+bytes.MinRead))
 	if _, err := content.ReadFrom(body); err != nil {
 		return err
@@ -215,6 +225,7 @@ func (c *Client) put(
 	if err := check(); err != nil {
 		return err
 	}
+
 	_, err = c.s3.PutObject(ctx, &s3.PutObjectInput{
 		Bucket: &bucket, Key: &object.Key, Body: bytes.NewReader(content.Bytes()), Metadata: object.Metadata,
 	}, withHeaders(object))
@@ -224,7 +235,8 @@ func (c *Client) put(
 func (c *Client) putParts(
 	ctx context.Context, bucket *string, object task.Object, body io.Reader, check func() error,
 ) (err error) {
-	client, key := c.s3, &object.Key
+	client := c.s3
+	key := &object.Key
 	upload, err := client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{
 		Bucket: bucket, Key: key, Metadata: object.Metadata,
 	}, withHeaders(object))
@@ -233,12 +245,13 @@ func (c *Client) putParts(
 	}
 	defer func() {
 		if err != nil {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 			defer cancel()
 			_, _ = client.AbortMultipartUpload(ctx, // the first error is the one to report
 				&s3.AbortMultipartUploadInput{Bucket: bucket, Key: key, UploadId: upload.UploadId})
 		}
 	}()
+
 	var parts []types.CompletedPart
 	size := max(partSize, object.Size/maxParts+1)
 	content := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
@@ -250,6 +263,7 @@ func (c *Client) putParts(
 		if content.Len() == 0 {
 			break
 		}
+
 		part, err := client.UploadPart(ctx, &s3.UploadPartInput{
 			Bucket: bucket, Key: key, UploadId: upload.UploadId, PartNumber: &number, Body: bytes.NewReader(content.Bytes()),
 		})
@@ -261,6 +275,7 @@ func (c *Client) putParts(
 	if err := check(); err != nil {
 		return err
 	}
+
 	_, err = client.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
 		Bucket: bucket, Key: key, UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
 	})

@@ -25,6 +25,9 @@ import (
 // parts, because the ETags then differ.
 const sourceETag = "holdfast-source-etag"
 
+// featureTimeout bounds the requests of NotKept, whose result is only informative.
+const featureTimeout = time.Minute
+
 // A Copy copies a bucket of any S3 service to a bucket in Garage. Its only state is the target, so it can be repeated.
 type Copy struct {
 	task.CopyOptions
@@ -46,7 +49,7 @@ type pass struct {
 
 // Run compares, copies and compares again. It returns the last comparison, or nil if that has failed.
 func (c *Copy) Run(ctx context.Context) (*overwrite.Survey, error) {
-	before, err := (&pass{Copy: c}).run(ctx)
+	before, err := c.compare(ctx)
 	if err != nil || before.IsEqual() {
 		return before, err
 	}
@@ -56,38 +59,50 @@ func (c *Copy) Run(ctx context.Context) (*overwrite.Survey, error) {
 	if err := before.CheckConsent(); err != nil {
 		return before, err
 	}
+
 	c.Total.Store(before.Missing + before.Changed + before.Deletions())
 	copying := &pass{Copy: c, writes: true}
 	if _, err := copying.run(ctx); err != nil {
 		return nil, err
 	}
-	after, err := (&pass{Copy: c}).run(ctx)
+
+	after, err := c.compare(ctx)
 	switch {
 	case err != nil || after.IsEqual():
 		return after, err
 	case copying.failed.count > 0:
 		return after, failure.New(task.Differs, "%w", copying.failed.describe("were not copied"))
 	}
+
 	return after, failure.New(task.Differs,
 		"the buckets differ: %d objects are missing, %d changed, %d unreadable and %d only in the target",
 		after.Missing, after.Changed, after.Unreadable, after.Extra)
 }
 
+func (c *Copy) compare(ctx context.Context) (*overwrite.Survey, error) {
+	readOnly := &pass{Copy: c}
+	return readOnly.run(ctx)
+}
+
+// run visits the source's keys, and then those that only the target has. It keeps only hashes of keys in memory.
 func (p *pass) run(ctx context.Context) (*overwrite.Survey, error) {
 	p.survey.Options = p.CopyOptions
 	var seen []uint64
 	seed := maphash.MakeSeed()
-	if err := p.visit(ctx, p.Source.listUnordered(ctx, p.From), func(key string) bool {
+	rememberAll := func(key string) bool {
 		seen = append(seen, maphash.String(seed, key))
 		return true
-	}); err != nil {
+	}
+	if err := p.visit(ctx, p.Source.listUnordered(ctx, p.From), rememberAll); err != nil {
 		return nil, fmt.Errorf("bucket %s of the source: %w", p.From, err)
 	}
+
 	slices.Sort(seen)
-	if err := p.visit(ctx, p.Target.list(ctx, p.To), func(key string) bool {
+	isUnseen := func(key string) bool {
 		_, found := slices.BinarySearch(seen, maphash.String(seed, key))
 		return !found
-	}); err != nil {
+	}
+	if err := p.visit(ctx, p.Target.list(ctx, p.To), isUnseen); err != nil {
 		return nil, err
 	}
 	p.survey.Unreadable = int64(p.failed.count)
@@ -107,24 +122,37 @@ func (p *pass) visit(ctx context.Context, listing iter.Seq2[task.Object, error],
 			})
 		}
 		if err != nil {
-			return cmp.Or(group.Wait(), err)
+			_ = group.Wait() // the transfers record their errors in p.failed
+			return err
 		}
 	}
-	return cmp.Or(group.Wait(), ctx.Err())
+	_ = group.Wait() // as above
+	return ctx.Err()
 }
 
+// handle compares one key, and counts or resolves the difference.
 func (p *pass) handle(ctx context.Context, key string) error {
 	source, sourceErr := p.Source.head(ctx, p.From, key)
-	target, err := p.Target.head(ctx, p.To, key)
-	if err = cmp.Or(sourceErr, err); err != nil || source == nil && target == nil { // which proves no equality
-		return cmp.Or(err, failure.New(task.Corrupt, "it is listed, but was not found"))
+	target, targetErr := p.Target.head(ctx, p.To, key)
+	if err := cmp.Or(sourceErr, targetErr); err != nil {
+		return err
 	}
+	if source == nil && target == nil { // this does not prove that both sides are equal
+		return failure.New(task.Corrupt, "it is listed, but was not found")
+	}
+
 	isSame, err := p.isSame(ctx, source, target)
-	if err == nil && !p.writes {
-		p.survey.Count(source, target, isSame)
-	} else if err == nil && !isSame && p.survey.Changes(source) {
-		err = p.resolve(ctx, source, target)
+	if err != nil {
+		return failure.Wrap(task.SourceFailed, err)
 	}
+	if !p.writes {
+		p.survey.Count(source, target, isSame)
+		return nil
+	}
+	if isSame || !p.survey.Changes(source) {
+		return nil
+	}
+	err = p.resolve(ctx, source, target)
 	return failure.Wrap(task.SourceFailed, err)
 }
 
@@ -133,15 +161,20 @@ func (c *Copy) isSame(ctx context.Context, source, target *task.Object) (bool, e
 	if source == nil || target == nil {
 		return false, nil
 	}
-	isKnown := source.ETag != "" && slices.Contains([]string{target.ETag, target.Metadata[sourceETag]}, source.ETag)
+	hasSameETag := source.ETag != "" && (source.ETag == target.ETag || source.ETag == target.Metadata[sourceETag])
 	delete(source.Metadata, sourceETag)
 	delete(target.Metadata, sourceETag)
 	if source.Headers["content-type"] == "" { // the target has a default
 		delete(target.Headers, "content-type")
 	}
-	if isSame := overwrite.HasSameHeaders(*source, *target); !isSame || isKnown && !c.CompareContent {
-		return isSame, nil
+
+	if !overwrite.HasSameHeaders(*source, *target) {
+		return false, nil
 	}
+	if hasSameETag && !c.CompareContent {
+		return true, nil
+	}
+
 	original, sourceErr := c.Source.digest(ctx, c.From, source.Key)
 	copied, err := c.Target.digest(ctx, c.To, target.Key)
 	return original.Digest == copied.Digest, cmp.Or(sourceErr, err)
@@ -149,20 +182,25 @@ func (c *Copy) isSame(ctx context.Context, source, target *task.Object) (bool, e
 
 func (p *pass) resolve(ctx context.Context, source, target *task.Object) error {
 	err := p.survey.CheckReplace(target)
-	if err == nil && source != nil {
+	if err != nil {
+		return err
+	}
+	if source != nil {
 		err = p.transfer(ctx, source.Key)
-	} else if err == nil {
+	} else {
 		err = p.remove(ctx, target.Key)
 	}
-	if err == nil {
-		p.Done.Add(1)
+	if err != nil {
+		return err
 	}
-	return err
+	p.Done.Add(1)
+	return nil
 }
 
-// remove keeps to the acknowledged number, in case the source is emptied during the copy.
+// remove deletes an object of the target. It stops at the accepted number, in case the source is emptied meanwhile.
 func (p *pass) remove(ctx context.Context, key string) error {
-	if !p.survey.MayDelete(p.removed.Add(1)) {
+	count := p.removed.Add(1)
+	if !p.survey.MayDelete(count) {
 		return failure.New(task.WouldOverwrite, "the source has lost more objects than were acknowledged")
 	}
 	_, err := p.Target.s3.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &p.To, Key: &key})
@@ -178,14 +216,21 @@ func (p *pass) transfer(ctx context.Context, key string) error {
 		return err
 	}
 	defer body.Close()
-	if delete(object.Metadata, sourceETag); object.Size > partSize || strings.Contains(object.ETag, "-") {
+
+	delete(object.Metadata, sourceETag)
+	hasParts := object.Size > partSize || strings.Contains(object.ETag, "-")
+	if hasParts {
 		metadata := map[string]string{sourceETag: object.ETag}
 		maps.Copy(metadata, object.Metadata)
 		object.Metadata = metadata
 	}
+
 	err = p.Target.put(ctx, p.To, object, body, func() error { // a client may have written the key meanwhile
 		current, err := p.Target.head(ctx, p.To, key)
-		return cmp.Or(err, p.survey.CheckReplace(current))
+		if err != nil {
+			return err
+		}
+		return p.survey.CheckReplace(current)
 	})
 	if err == nil {
 		p.Bytes.Add(object.Size)
@@ -195,7 +240,7 @@ func (p *pass) transfer(ctx context.Context, key string) error {
 
 // NotKept names what the source has, or may have, beyond the current versions of its objects.
 func (c *Copy) NotKept(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, featureTimeout)
 	defer cancel()
 	var features []string
 	add := func(feature string, has bool, err error) {
@@ -206,6 +251,7 @@ func (c *Copy) NotKept(ctx context.Context) string {
 			features = append(features, "any "+feature)
 		}
 	}
+
 	versioning, err := c.Source.s3.GetBucketVersioning(ctx, &s3.GetBucketVersioningInput{Bucket: &c.From})
 	add("earlier versions", err == nil && versioning.Status != "", err)
 	lock, err := c.Source.s3.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &c.From})

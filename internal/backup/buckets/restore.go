@@ -39,10 +39,12 @@ func (r Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 				return err
 			})
 		})
+
 		if failure.Reason(err) != task.WouldOverwrite {
 			return nil, err
 		}
 	}
+
 	current := task.Item{Kind: task.Bucket, Source: r.Item.Source, Name: r.Target.As}
 	for object, err := range r.Client.list(ctx, r.Target.As) {
 		if err != nil {
@@ -62,7 +64,7 @@ func (r Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 func (r Restore) Apply(ctx context.Context) error {
 	var lost losses
 	err := r.each(ctx, func(ctx context.Context, object task.Object, existing *task.Object) error {
-		return lost.add(ctx, object.Key, failure.Retry(ctx, func() error {
+		err := failure.Retry(ctx, func() error {
 			if needed, err := r.needsUpload(ctx, object, existing); err != nil || !needed {
 				return err
 			}
@@ -70,7 +72,8 @@ func (r Restore) Apply(ctx context.Context) error {
 				return err
 			}
 			return r.checkReplaced(ctx, object)
-		}))
+		})
+		return lost.add(ctx, object.Key, err)
 	})
 	if err != nil || lost.count == 0 {
 		return err
@@ -119,8 +122,10 @@ func (l *losses) add(ctx context.Context, key string, err error) error {
 	if ctx.Err() != nil || !slices.Contains([]task.Reason{task.Corrupt, task.DestinationFailed, task.Differs}, reason) {
 		return err
 	}
-	if reason == task.DestinationFailed && l.unreadable.Add(1) >= maxUnreadable {
-		return err
+	if reason == task.DestinationFailed {
+		if count := l.unreadable.Add(1); count >= maxUnreadable {
+			return err
+		}
 	}
 	l.record(key, err)
 	return nil
@@ -129,13 +134,14 @@ func (l *losses) add(ctx context.Context, key string, err error) error {
 func (l *losses) record(key string, err error) {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
-	if l.count++; l.count <= maxExamples {
+	l.count++
+	if l.count <= maxExamples {
 		l.examples = append(l.examples, key)
 	}
 	l.first = cmp.Or(l.first, err)
 }
 
-// retry is failure.Retry, until the source has failed for so many objects that it would leave no time for the rest.
+// retry is like failure.Retry. After maxUnreadable losses it no longer retries the source, to leave time for the rest.
 func (l *losses) retry(ctx context.Context, attempt func() error) (err error) {
 	_ = failure.Retry(ctx, func() error {
 		err = attempt()
@@ -164,13 +170,14 @@ func (r Restore) each(
 		defer target.stop()
 		for object, indexErr := range r.Repository.Objects(ctx, r.Item) {
 			listed, found, err := target.find(object.Key)
-			existing := &listed
-			if !found {
-				existing = nil
+			if err := cmp.Or(indexErr, err); err != nil {
+				return err
 			}
-			if err = cmp.Or(indexErr, err); err == nil {
-				err = r.Slots.start(ctx, group, object.Key, func() error { return visit(ctx, object, existing) })
+			var existing *task.Object
+			if found {
+				existing = &listed
 			}
+			err = r.Slots.start(ctx, group, object.Key, func() error { return visit(ctx, object, existing) })
 			if err != nil {
 				return err
 			}
@@ -192,9 +199,10 @@ func (r Restore) checkUnwritten(ctx context.Context, object task.Object) error {
 		return nil
 	}
 	existing, err := r.Client.head(ctx, r.Target.As, object.Key)
-	if err == nil {
-		_, err = r.needsUpload(ctx, object, existing)
+	if err != nil {
+		return err
 	}
+	_, err = r.needsUpload(ctx, object, existing)
 	return err
 }
 

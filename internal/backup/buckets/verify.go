@@ -19,8 +19,12 @@ import (
 // The same applies to maxUnreadable objects in a row.
 const maxDamaged = 1000
 
-// A verification notes its progress after this much reading. Each object counts with objectCost more than its size.
-const noteEvery, objectCost = 4 << 30, 4 << 20
+const (
+	// noteEvery is the number of bytes after which a verification notes its progress.
+	noteEvery = 4 << 30
+	// objectCost is added to the size of each object, so that many small ones also lead to a note.
+	objectCost = 4 << 20
+)
 
 // A Verification reads back objects of one copy, and compares their hashes.
 type Verification struct {
@@ -34,7 +38,8 @@ type Verification struct {
 	Corrupt map[string]string
 }
 
-// Run returns, with an error, what the next run must copy again in the form of repository.Damaged, or nil.
+// Run returns the keys that the next run must copy again, with an error that describes them. The list is nil if no
+// object is damaged, and empty but not nil if the whole bucket counts as damaged.
 func (v Verification) Run(ctx context.Context) (damaged []string, err error) {
 	found := findings{files: v.Corrupt}
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -56,25 +61,35 @@ func (v Verification) scan(ctx context.Context, group *errgroup.Group, found *fi
 	var reading sync.WaitGroup
 	var cost int64
 	for object, err := range v.Repository.Objects(ctx, v.Item) {
-		if err == nil && !v.Skips(object) {
-			reading.Add(1)
-			cost += object.Size + objectCost
-			err = v.Slots.start(ctx, group, object.Key, func() error {
-				defer reading.Done()
-				err := failure.Retry(ctx, func() error {
-					return v.Repository.Download(ctx, v.Item.ObjectPath(object), object.Digest, io.Discard)
-				})
-				return found.add(ctx, object, err)
-			})
-		}
-		if err == nil && cost >= noteEvery {
-			reading.Wait()
-			if cost = 0; len(found.keys) == 0 && ctx.Err() == nil {
-				err = v.Repository.AddNote(ctx, v.Entry, repository.Checked, object.Key)
-			}
-		}
 		if err != nil {
 			return err
+		}
+		if v.Skips(object) {
+			continue
+		}
+
+		reading.Add(1)
+		err = v.Slots.start(ctx, group, object.Key, func() error {
+			defer reading.Done()
+			err := failure.Retry(ctx, func() error {
+				return v.Repository.Download(ctx, v.Item.ObjectPath(object), object.Digest, io.Discard)
+			})
+			return found.add(ctx, object, err)
+		})
+		if err != nil {
+			return err
+		}
+
+		cost += object.Size + objectCost
+		if cost < noteEvery {
+			continue
+		}
+		reading.Wait()
+		cost = 0
+		if len(found.keys) == 0 && ctx.Err() == nil {
+			if err := v.Repository.AddNote(ctx, v.Entry, repository.Checked, object.Key); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -99,6 +114,7 @@ func (f *findings) add(ctx context.Context, object task.Object, err error) error
 	}
 	f.mutex.Lock()
 	defer f.mutex.Unlock()
+
 	key := object.Key
 	switch {
 	case err == nil:
@@ -111,7 +127,9 @@ func (f *findings) add(ctx context.Context, object task.Object, err error) error
 		f.inARow++
 		f.unreadable = cmp.Or(f.unreadable, fmt.Errorf("%q: %w", key, err))
 	}
-	if f.keys = append(f.keys, key); len(f.keys) >= maxDamaged || f.inARow >= maxUnreadable {
+
+	f.keys = append(f.keys, key)
+	if len(f.keys) >= maxDamaged || f.inARow >= maxUnreadable {
 		f.gaveUp = true
 		return err
 	}

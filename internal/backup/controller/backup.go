@@ -35,7 +35,7 @@ type backup struct {
 	operation
 	controller *Controller
 	object     *v1alpha1.HoldfastBackup
-	// of is the schedule.
+	// of is the schedule that the backup belongs to.
 	of *v1alpha1.HoldfastBackupSchedule
 }
 
@@ -50,7 +50,7 @@ func (b *backup) summary() string {
 	return fmt.Sprintf("Run %s is complete and verified (%s).", b.Status.Run, describeTotal(b.Status.Total))
 }
 
-// isSuperseded leaves the failure of a scheduled backup to its schedule.
+// isSuperseded is true for a scheduled backup, whose schedule reports the failure, and after a later verified backup.
 func (b *backup) isSuperseded(ctx context.Context) bool {
 	schedule, _ := b.schedule(ctx, b.object.Spec.ScheduleName) // a missing one has verified nothing
 	return b.object.Labels[v1alpha1.LabelSchedule] != "" ||
@@ -67,17 +67,21 @@ func (b *backup) step(ctx context.Context) error {
 	if resource.ReasonOf(err) != "" && b.Status.Phase != v1alpha1.PhasePending {
 		b.abandon(v1alpha1.ReasonScheduleNotFound, "The schedule was deleted during the backup.")
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	b.of = schedule
 	switch b.Status.Phase { //nolint:exhaustive // the others are final, or those of a restore
 	case v1alpha1.PhaseRunning:
 		return b.backUp(ctx)
 	case v1alpha1.PhaseVerifying:
-		return b.endIfStranded(b.verify(ctx))
+		err := b.verify(ctx)
+		return b.endIfStranded(err)
 	case v1alpha1.PhasePruning:
-		return b.endIfStranded(b.prune(ctx))
+		err := b.prune(ctx)
+		return b.endIfStranded(err)
 	}
 	return b.begin(ctx)
 }
@@ -112,19 +116,24 @@ func (b *backup) begin(ctx context.Context) error {
 		b.fail(v1alpha1.ReasonSkipped, "An earlier schedule of this name created this object, so it does not run again.")
 		return nil
 	}
+
 	b.controller.starting.Lock()
 	defer b.controller.starting.Unlock()
 	var list v1alpha1.HoldfastBackupList
 	if err := b.Live.List(ctx, &list, client.InNamespace(b.object.Namespace)); err != nil {
 		return err
 	}
+
 	for _, other := range list.Items {
-		if other.Spec == b.object.Spec && other.UID != b.object.UID && other.DeletionTimestamp == nil &&
-			other.Status.StartedAt != nil && !other.Status.Phase.IsFinal() {
+		isSibling := other.Spec == b.object.Spec && other.UID != b.object.UID
+		isRunning := other.DeletionTimestamp == nil && other.Status.StartedAt != nil && !other.Status.Phase.IsFinal()
+		if isSibling && isRunning {
 			return resource.Blocked(gateQueue.Closed("Waiting for HoldfastBackup " + other.Name)).After(queuePoll)
 		}
 	}
-	b.Status.Phase, b.Status.StartedAt = v1alpha1.PhaseRunning, b.now()
+
+	b.Status.Phase = v1alpha1.PhaseRunning
+	b.Status.StartedAt = b.now()
 	b.object.Status.Path = folderOf(b.OwnerID, b.of)
 	return b.SaveStatus(ctx)
 }
@@ -141,19 +150,28 @@ func (b *backup) backUp(ctx context.Context) error {
 		b.object.Status.Destination = b.of.Spec.Destination
 	}
 	result, err := b.run(ctx, b.job(task.Backup, b.addSources))
-	if result == nil || b.isRefused(result, b.of) {
+	if result == nil {
 		return err
 	}
-	if isPartial := len(result.Items) > 0 && !wasStopped(result); isPartial || result.Failure == nil {
-		b.reportUnmatched(b.Unmatched(ctx, b.of.Spec.Sources, slices.Concat(result.Items, result.Missing)))
+	if refused := b.failIfRefused(result, b.of); refused {
+		return nil
+	}
+
+	isPartial := len(result.Items) > 0 && !wasStopped(result)
+	if isPartial || result.Failure == nil {
+		unmatched := b.Unmatched(ctx, b.of.Spec.Sources, slices.Concat(result.Items, result.Missing))
+		b.reportUnmatched(unmatched)
 	}
 	if b.isEmpty(result) { // as a verified run, it would silence the alerts
 		result.Failure = &task.Failure{Reason: v1alpha1.ReasonNothingSelected, Message: "No stream or bucket was selected"}
 	}
+
 	b.recordFailure(result)
 	// A Job that was stopped may have committed copies without reporting them.
-	if b.Status.Phase = v1alpha1.PhasePruning; len(result.Items) > 0 || wasStopped(result) {
+	if len(result.Items) > 0 || wasStopped(result) {
 		b.Status.Phase = v1alpha1.PhaseVerifying
+	} else {
+		b.Status.Phase = v1alpha1.PhasePruning
 	}
 	return nil
 }
@@ -190,20 +208,29 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 			return err
 		}
 	}
-	// The identities go alone once the next backup is due, which then waits for the data in place of this one.
+
+	// Once the next backup is due, this one saves only the identities, and the next one waits for the data.
 	awaitsData := b.expectsData() && !b.of.Status.NextScheduleTime.Before(b.now())
 	if len(t.NATS)+len(t.Garage) == 0 && (t.Identities == nil || awaitsData) {
 		b.Status.Job.WaitingSince = nil // the first source that returns is usually followed by the others
-		return cmp.Or(cmp.Or(problems...), nothingSelected(b.of))
+		if len(problems) > 0 {
+			return problems[0]
+		}
+		return nothingSelected(b.of)
 	}
+
 	if err := b.awaitRemaining(t); err != nil {
 		return err
 	}
-	b.WarnOfSettings(sources.FitSettings(t))
+	withoutRules := sources.FitSettings(t)
+	b.WarnOfSettings(withoutRules)
+
 	// Each Job writes a run of its own, so that an interrupted one cannot alter it.
 	b.Status.StartedAt = b.now()
 	t.Run = b.Status.StartedAt.UTC().Format("20060102T150405Z") + "-" + digest.Of(b.Status.Job.Name)[:8]
-	b.Status.Run, t.Writer, t.Clusters = t.Run, string(b.of.UID), admitted(owner.Site{Cluster: b.ClusterID, Via: b.of})
+	b.Status.Run = t.Run
+	t.Writer = string(b.of.UID)
+	t.Clusters = admitted(owner.Site{Cluster: b.ClusterID, Via: b.of})
 	return nil
 }
 
@@ -214,32 +241,41 @@ func (b *backup) issueCredentials(ctx context.Context, t *task.Task) (problems [
 	if err := cmp.Or(natsErr, garageErr); err != nil {
 		return []error{err}
 	}
-	works := func(kind task.Kind, source string, err error) bool {
+
+	recordIfFailed := func(kind task.Kind, source string, err error) {
 		if err != nil {
 			all := task.Item{Kind: kind, Source: source, Name: task.Any}
-			problems, t.Unavailable = append(problems, err), append(t.Unavailable, all.Failed("%v", err))
+			problems = append(problems, err)
+			t.Unavailable = append(t.Unavailable, all.Failed("%v", err))
 		}
-		return err == nil
 	}
+
 	for _, account := range accounts {
-		if name := account.Name.Name; works(task.Stream, name, account.Err) {
-			works(task.Stream, name, b.addAccount(ctx, t, account))
+		err := account.Err
+		if err == nil {
+			err = b.addAccount(ctx, t, account)
 		}
+		recordIfFailed(task.Stream, account.Name.Name, err)
 	}
+
 	for i, cluster := range clusters {
-		if name := cluster.Name.Name; works(task.Bucket, name, cluster.Err) {
-			works(task.Bucket, name, addBuckets(ctx, t, cluster, b.of.Spec.Sources.Garage[i]))
+		err := cluster.Err
+		if err == nil {
+			err = addBuckets(ctx, t, cluster, b.of.Spec.Sources.Garage[i])
 		}
+		recordIfFailed(task.Bucket, cluster.Name.Name, err)
 	}
 	if b.of.Spec.Sources.Identities {
-		works(task.Secrets, b.of.Namespace, b.AddIdentities(ctx, t, b.of.Spec.Destination))
+		err := b.AddIdentities(ctx, t, b.of.Spec.Destination)
+		recordIfFailed(task.Secrets, b.of.Namespace, err)
 	}
 	return problems
 }
 
 func (b *backup) addAccount(ctx context.Context, t *task.Task, account sources.Account) (err error) {
 	source := task.NATS{Source: account.Name.Name, Select: account.Select}
-	if source.Connection, err = b.Login(ctx, account, nil); err != nil {
+	source.Connection, err = b.Login(ctx, account, nil)
+	if err != nil {
 		return err
 	}
 	source.Damaged, err = b.DamagedReplicas(ctx, account)
@@ -263,35 +299,45 @@ func addBuckets(ctx context.Context, t *task.Task, cluster *sources.Cluster, sou
 func (b *backup) verify(ctx context.Context) error {
 	percent := int(cmp.Or(b.of.Spec.Verification.SamplePercent, defaultSamplePercent))
 	result, err := b.run(ctx, b.job(task.Verify, func(_ context.Context, t *task.Task) error {
-		t.Run, t.SamplePercent, t.Resume = b.Status.Run, percent, b.Status.Job.Interruptions > 0
+		t.Run = b.Status.Run
+		t.SamplePercent = percent
+		t.Resume = b.Status.Job.Interruptions > 0
 		return nil
 	}))
 	if result == nil {
 		return err
 	}
+
 	b.recordItems(result.Items)
 	b.recordFailure(result)
-	if b.Status.Phase = v1alpha1.PhasePruning; b.Status.Failure.Reason != "" {
+	b.Status.Phase = v1alpha1.PhasePruning
+	if b.Status.Failure.Reason != "" {
 		b.SetCondition(v1alpha1.ConditionVerified, false, b.Status.Failure.Reason, b.Status.Failure.Message)
 		return nil
 	}
+
 	b.SetCondition(v1alpha1.ConditionVerified, true, v1alpha1.ReasonCompleted, fmt.Sprintf(
 		"Everything new and %d%% of the rest was read back and compared.", percent))
 	return nil
 }
 
 func (b *backup) prune(ctx context.Context) error {
-	policy, secret := jobs.Retention(b.of), b.of.Spec.Retention.CredentialsSecretName
+	policy := jobs.Retention(b.of)
+	secret := b.of.Spec.Retention.CredentialsSecretName
 	if b.isMoved() { // the rules are those of the schedule's current destination, and another one keeps its runs
 		policy = task.Retention{Writer: policy.Writer}
 	}
+
 	job := b.job(task.Prune, func(_ context.Context, t *task.Task) error {
-		t.Run, t.Retention, t.Clusters = b.Status.Run, policy, admitted(owner.Site{Cluster: b.ClusterID, Via: b.of})
+		t.Run = b.Status.Run
+		t.Retention = policy
+		t.Clusters = admitted(owner.Site{Cluster: b.ClusterID, Via: b.of})
 		return nil
 	})
 	if secret != "" && !policy.KeepsAll() {
 		job.Destination.S3.CredentialsSecretName = secret
 	}
+
 	result, err := b.run(ctx, job)
 	if secret != "" && resource.ReasonOf(err) == v1alpha1.ReasonDestinationNotReady { // it must not hold later backups
 		result = &task.Result{Failure: &task.Failure{Reason: task.DestinationFailed, Message: err.Error()}}
@@ -302,8 +348,10 @@ func (b *backup) prune(ctx context.Context) error {
 	if len(result.Removed) > 0 {
 		b.Emit("RunsPruned", "Removed expired copies from the runs %s", msgfmt.Names(result.Removed))
 	}
+
 	b.object.Status.Inventory = inventory(result, policy)
-	if b.Status.Runs = convertRuns(result.Runs, v1alpha1.MaxRuns); result.Failure != nil {
+	b.Status.Runs = convertRuns(result.Runs, v1alpha1.MaxRuns)
+	if result.Failure != nil {
 		failure := describe(result.Failure)
 		b.SetCondition(v1alpha1.ConditionPruned, false, failure.Reason, failure.Message)
 	} else if kept := checkOtherRuns(b.of, policy, convertRuns(result.Runs, len(result.Runs))); kept.Blocks() {
@@ -327,10 +375,12 @@ func inventory(result *task.Result, policy task.Retention) (found v1alpha1.Inven
 			Item: convertItem(item), StartedAt: timeOf(runOf(result.Runs, item.Run).Started), CheckedAt: timeOf(item.Checked),
 		})
 	}
+
 	slices.SortStableFunc(result.Held, func(a, b task.Item) int { return cmp.Compare(a.Problem, b.Problem) })
 	for _, item := range result.Held[:min(len(result.Held), v1alpha1.MaxItems)] {
 		held := v1alpha1.HeldCopy{Item: convertItem(item), Reason: item.Problem}
-		if held.Problem = ""; held.Reason != retention.Locked {
+		held.Problem = ""
+		if held.Reason != retention.Locked {
 			held.ReleaseToken = policy.ReleaseToken(item)
 		}
 		found.Held = append(found.Held, held)

@@ -43,9 +43,11 @@ func (c *copyIn) isSuperseded(ctx context.Context) bool {
 	var list v1alpha1.HoldfastCopyList
 	_ = c.Client.List(ctx, &list, client.InNamespace(c.object.Namespace)) // without it, the failure stays reported
 	return slices.ContainsFunc(list.Items, func(other v1alpha1.HoldfastCopy) bool {
-		return other.Spec.BucketName == c.object.Spec.BucketName && other.Spec.Source.Bucket == c.object.Spec.Source.Bucket &&
-			other.Status.Phase == v1alpha1.PhaseCompleted && !other.Spec.DryRun &&
-			!other.Status.StartedAt.Before(c.Status.FinishedAt)
+		hasSameBuckets := other.Spec.BucketName == c.object.Spec.BucketName &&
+			other.Spec.Source.Bucket == c.object.Spec.Source.Bucket
+		hasCopied := other.Status.Phase == v1alpha1.PhaseCompleted && !other.Spec.DryRun
+		isLater := !other.Status.StartedAt.Before(c.Status.FinishedAt)
+		return hasSameBuckets && hasCopied && isLater
 	})
 }
 
@@ -53,23 +55,28 @@ func (c *copyIn) isSuperseded(ctx context.Context) bool {
 func (c *copyIn) consent() consent.Consent {
 	return consent.Consent{
 		On: c.object, Key: v1alpha1.AnnotationAcceptOverwrite,
-		Token: digest.Of([]any{c.object.UID, c.object.Status.Conflicts, c.object.Status.Comparison})[:12],
+		Token: digest.Of([]any{c.object.UID, c.object.Status.Conflicts, c.object.Status.Comparison})[:tokenLength],
 		Loss:  loss.Loss{loss.Whole("the objects that differ from the source in GarageBucket", c.object.Spec.BucketName)},
 	}
 }
 
 func (c *copyIn) step(ctx context.Context) error {
-	spec, status := c.object.Spec, &c.object.Status
-	if overwrite := c.consent(); status.Phase == v1alpha1.PhaseBlocked && len(status.Conflicts) > 0 {
-		if status.OverwriteToken = overwrite.Token; !overwrite.Given() {
+	spec := c.object.Spec
+	status := &c.object.Status
+	if status.Phase == v1alpha1.PhaseBlocked && len(status.Conflicts) > 0 {
+		overwrite := c.consent()
+		status.OverwriteToken = overwrite.Token
+		if !overwrite.Given() {
 			return resource.Blocked(
 				gateOverwrite.Closedf("In GarageBucket %s, %s", spec.BucketName, status.Conflicts[0].Problem).
 					With(c.Deletion("To keep them, delete this copy"), overwrite.Remedy("Otherwise, acknowledge that")),
 			)
 		}
+
 		c.Events.Discard(c.object, nil, "the overwrite was acknowledged", overwrite.Loss)
 	}
-	status.Phase, status.StartedAt = v1alpha1.PhaseRunning, cmp.Or(status.StartedAt, c.now())
+	status.Phase = v1alpha1.PhaseRunning
+	status.StartedAt = cmp.Or(status.StartedAt, c.now())
 	result, err := c.run(ctx, jobs.Spec{
 		Operation: task.Copy, Template: spec.Job, Complete: c.addTarget,
 		Destination: v1alpha1.Destination{S3: v1alpha1.S3Destination{S3Bucket: spec.Source}},
@@ -77,20 +84,26 @@ func (c *copyIn) step(ctx context.Context) error {
 	if result == nil {
 		return err
 	}
-	if status.Comparison = convertComparison(result.Comparison); len(result.Conflicts) > 0 {
-		status.Phase, status.Conflicts = v1alpha1.PhaseBlocked, convertItems(result.Conflicts, 1)
+
+	status.Comparison = convertComparison(result.Comparison)
+	if len(result.Conflicts) > 0 {
+		status.Phase = v1alpha1.PhaseBlocked
+		status.Conflicts = convertItems(result.Conflicts, 1)
 		return nil
 	}
+
 	c.recordFailure(result)
 	c.finish(status.Failure.Reason == v1alpha1.ReasonDiffers)
 	return nil
 }
 
 func (c *copyIn) addTarget(ctx context.Context, t *task.Task) error {
-	spec, shown := c.object.Spec, c.object.Status.Comparison
+	spec := c.object.Spec
+	shown := c.object.Status.Comparison
 	t.Copy = task.CopyOptions{DeleteExtra: spec.DeleteExtra, CompareContent: spec.CompareContent, DryRun: spec.DryRun}
 	if c.consent().Given() {
-		t.Copy.Until, t.Copy.Extra = ptr.Deref(shown.LastWrite, metav1.Time{}).Time, shown.Extra
+		t.Copy.Until = ptr.Deref(shown.LastWrite, metav1.Time{}).Time
+		t.Copy.Extra = shown.Extra
 	}
 	return c.AddCopyTarget(ctx, t, spec.BucketName)
 }
@@ -99,8 +112,12 @@ func convertComparison(c *task.Comparison) v1alpha1.Comparison {
 	if c == nil {
 		return v1alpha1.Comparison{}
 	}
+	result := "Different"
+	if c.IsEqual() {
+		result = "Equal"
+	}
 	return v1alpha1.Comparison{
-		Result: map[bool]string{true: "Equal", false: "Different"}[c.IsEqual()],
+		Result: result,
 		Same:   c.Same, Missing: c.Missing, Changed: c.Changed, Extra: c.Extra, Unreadable: c.Unreadable,
 		LastWrite: timeOf(c.LastWrite), NotKept: msgfmt.Truncate(c.NotKept, maxProblemBytes),
 	}

@@ -22,6 +22,7 @@ func newGauges(registry prometheus.Registerer) gauges {
 		registry.MustRegister(vector)
 		return vector
 	}
+
 	return gauges{
 		verified: gauge("holdfast_backup_last_verified_timestamp_seconds", "When the last verified backup began."),
 		bytes:    gauge("holdfast_backup_last_verified_bytes", "Size of the data in the last verified backup."),
@@ -48,6 +49,7 @@ func (g gauges) record(name client.ObjectKey, status *v1alpha1.HoldfastBackupSch
 		g.verified.DeleteLabelValues(name.Namespace, name.Name)
 		g.bytes.DeleteLabelValues(name.Namespace, name.Name)
 	}
+
 	if overdue.IsZero() {
 		g.overdue.DeleteLabelValues(name.Namespace, name.Name)
 	} else {

@@ -26,9 +26,13 @@ import (
 )
 
 const (
+	// maxInterruptions is the number of interrupted Jobs in a row at which an operation fails.
 	maxInterruptions = 3
-	maxFailureBytes  = 1500
-	maxProblemBytes  = 512
+	// maxFailureBytes and maxProblemBytes bound the texts that a status takes from a Job's log.
+	maxFailureBytes = 1500
+	maxProblemBytes = 512
+	// tokenLength is the number of characters in status.overwriteToken.
+	tokenLength = 12
 )
 
 // An operation is what backups and restores share: a sequence of Jobs that ends in a final phase.
@@ -65,8 +69,10 @@ func (o *operation) handler(name task.Operation, p procedure) resource.Handler {
 				return
 			}
 			problem.Wait.Operation = wait.Operation{Name: string(name), Step: string(o.Status.Phase)}
-			if progress := o.Status.Progress; o.Status.Job.UID != "" {
-				problem.Wait.Operation.Done, problem.Wait.Operation.Total = int(progress.Done), int(progress.Total)
+			progress := o.Status.Progress
+			if o.Status.Job.UID != "" {
+				problem.Wait.Operation.Done = int(progress.Done)
+				problem.Wait.Operation.Total = int(progress.Total)
 			}
 		},
 	}
@@ -87,20 +93,24 @@ func (o *operation) conclude(ctx context.Context, p procedure) error {
 		o.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonCompleted, p.summary())
 		return nil
 	}
+
 	next := advice[failure.Reason]
 	if o.Kind == v1alpha1.KindCopy {
 		next = cmp.Or(copyAdvice[failure.Reason], next)
 	}
+
 	failed := gateFailed.Closed(outcome(o.Status)).With(wait.Do(next))
 	if failure.Reason == v1alpha1.ReasonSkipped || p.isSuperseded(ctx) {
 		o.SetCondition(v1alpha1.ConditionReady, false, failure.Reason, wait.Describe(failed))
 		return nil
 	}
+
 	problem := resource.Blocked(failed.With(o.Deletion("Create another " + o.Kind + ", or delete this one")))
 	problem.Reason = failure.Reason
 	return problem.After(o.RetryPeriod)
 }
 
+// advance calls step, with a cleanup before and a status write after each call, until the operation waits or ends.
 func (o *operation) advance(ctx context.Context, step func(context.Context) error) error {
 	if o.Status.Phase == "" { // a status without this condition would look healthy when the journal is saved
 		o.Status.Phase = v1alpha1.PhasePending
@@ -110,7 +120,34 @@ func (o *operation) advance(ctx context.Context, step func(context.Context) erro
 		o.RequeueAfter(0)
 		return nil
 	}
-	return o.proceed(ctx, step)
+
+	for {
+		unrevoked := o.Cleanup(ctx, false) // an unreachable source must not delay the verification
+		markErr := o.markAsRun(ctx)
+		if err := cmp.Or(resource.IgnoreProblem(unrevoked), markErr); err != nil {
+			return err
+		}
+		if o.Status.Phase.IsFinal() {
+			if unrevoked != nil {
+				return unrevoked
+			}
+			return o.RemoveFinalizer(ctx)
+		}
+
+		if err := o.AddFinalizer(ctx); err != nil {
+			return err
+		}
+		if err := step(ctx); err != nil {
+			return err
+		}
+		if o.Status.Phase.IsFinal() { // the reconciler saves the phase together with its conditions
+			o.RequeueAfter(0)
+			return nil
+		}
+		if err := o.SaveStatus(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // abortIfForbidden fails an operation that has lost a grant, or that is a copy of one that ran. The revocation depends
@@ -120,7 +157,8 @@ func (o *operation) abortIfForbidden(ctx context.Context) bool {
 		return false
 	}
 	uid, hasRun := o.Owner.GetAnnotations()[v1alpha1.AnnotationRanAs]
-	switch withdrawn := o.Recheck(ctx); {
+	withdrawn := o.Recheck(ctx)
+	switch {
 	case withdrawn != nil:
 		o.fail(v1alpha1.ReasonReferenceNotPermitted, "%v", withdrawn)
 	case hasRun && uid != string(o.Owner.GetUID()):
@@ -129,6 +167,7 @@ func (o *operation) abortIfForbidden(ctx context.Context) bool {
 	default:
 		return false
 	}
+
 	if o.Kind == v1alpha1.KindBackup {
 		o.Status.Run = ""
 	}
@@ -150,34 +189,6 @@ func (o *operation) markAsRun(ctx context.Context) error {
 	})
 }
 
-func (o *operation) proceed(ctx context.Context, step func(context.Context) error) error {
-	for {
-		unrevoked := o.Cleanup(ctx, false) // an unreachable source must not delay the verification
-		if err := cmp.Or(resource.IgnoreProblem(unrevoked), o.markAsRun(ctx)); err != nil {
-			return err
-		}
-		if o.Status.Phase.IsFinal() {
-			if unrevoked != nil {
-				return unrevoked
-			}
-			return o.RemoveFinalizer(ctx)
-		}
-		if err := o.AddFinalizer(ctx); err != nil {
-			return err
-		}
-		if err := step(ctx); err != nil {
-			return err
-		}
-		if o.Status.Phase.IsFinal() { // the loop saves the phase together with its conditions
-			o.RequeueAfter(0)
-			return nil
-		}
-		if err := o.SaveStatus(ctx); err != nil {
-			return err
-		}
-	}
-}
-
 // run is like Runner.Run. It returns a nil result if the Job was interrupted and another one should follow.
 func (o *operation) run(ctx context.Context, spec jobs.Spec) (*task.Result, error) {
 	o.Timeout = jobs.Timeout(spec.Template)
@@ -185,8 +196,10 @@ func (o *operation) run(ctx context.Context, spec jobs.Spec) (*task.Result, erro
 	if err != nil {
 		return nil, err
 	}
+
 	state := &o.Status.Job
-	if result.Failure != nil && result.Failure.Reason == task.Interrupted && state.Interruptions+1 < maxInterruptions {
+	wasInterrupted := result.Failure != nil && result.Failure.Reason == task.Interrupted
+	if wasInterrupted && state.Interruptions+1 < maxInterruptions {
 		state.Interruptions++
 		o.Events.Warning(o.Owner, nil, v1alpha1.ReasonInterrupted, string(spec.Operation),
 			describe(result.Failure).Message+" Starting another Job.")
@@ -198,11 +211,14 @@ func (o *operation) run(ctx context.Context, spec jobs.Spec) (*task.Result, erro
 
 // awaitRemaining delays a Job for a while if some of its sources or targets are unavailable.
 func (o *operation) awaitRemaining(t *task.Task) error {
-	if state := &o.Status.Job; len(t.Unavailable) > 0 {
-		if state.WaitingSince = cmp.Or(state.WaitingSince, o.now()); o.Clock.Since(state.WaitingSince.Time) < sourcePatience {
-			return resource.Blocked(gateOtherSources.Closed(task.Problems(t.Unavailable)).
-				With(wait.Do("Otherwise the Job starts without them"))).After(queuePoll)
-		}
+	if len(t.Unavailable) == 0 {
+		return nil
+	}
+	state := &o.Status.Job
+	state.WaitingSince = cmp.Or(state.WaitingSince, o.now())
+	if o.Clock.Since(state.WaitingSince.Time) < sourcePatience {
+		return resource.Blocked(gateOtherSources.Closed(task.Problems(t.Unavailable)).
+			With(wait.Do("Otherwise the Job starts without them"))).After(queuePoll)
 	}
 	return nil
 }
@@ -211,7 +227,8 @@ func (o *operation) now() *metav1.Time { return timeOf(o.Clock.Now()) }
 
 // finish sets the final phase, according to status.failure. hasData is true if something was verified or restored.
 func (o *operation) finish(hasData bool) {
-	switch o.Status.FinishedAt = o.now(); {
+	o.Status.FinishedAt = o.now()
+	switch {
 	case o.Status.Failure.Reason == "":
 		o.Status.Phase = v1alpha1.PhaseCompleted
 	case hasData:
@@ -264,9 +281,11 @@ func describe(failure *task.Failure) v1alpha1.Failure {
 func (o *operation) recordItems(items []task.Item) {
 	total := v1alpha1.Totals{Items: int64(len(items))}
 	for _, item := range items {
-		total.Entries, total.Bytes = max(total.Entries+item.Entries, 0), max(total.Bytes+item.Bytes, 0)
+		total.Entries = max(total.Entries+item.Entries, 0)
+		total.Bytes = max(total.Bytes+item.Bytes, 0)
 	}
-	o.Status.Total, o.Status.Items = total, convertItems(items, v1alpha1.MaxItems)
+	o.Status.Total = total
+	o.Status.Items = convertItems(items, v1alpha1.MaxItems)
 }
 
 func convertItems(items []task.Item, limit int) []v1alpha1.Item {
@@ -289,6 +308,7 @@ func timeOf(t time.Time) *metav1.Time {
 	return new(metav1.NewTime(t).Rfc3339Copy())
 }
 
+// convertRuns returns the newest runs, up to the limit, in the form of the status.
 func convertRuns(runs []task.Run, limit int) (converted []v1alpha1.Run) {
 	for _, run := range runs[max(len(runs)-limit, 0):] {
 		converted = append(converted, v1alpha1.Run{

@@ -29,6 +29,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
+// reportKeyBytes selects AES-256 for task.Task.ReportKey.
+const reportKeyBytes = 32
+
 // A restore is one reconcile of a HoldfastRestore, which passes through Inspecting and Running, and perhaps Blocked.
 type restore struct {
 	operation
@@ -59,9 +62,10 @@ func (r *restore) isSuperseded(ctx context.Context) bool {
 		return digest.Of([]any{spec.ScheduleName, spec.Path, spec.NATS, spec.Garage})
 	}
 	return slices.ContainsFunc(list.Items, func(other v1alpha1.HoldfastRestore) bool {
-		covers := targets(other.Spec) == targets(r.object.Spec)
-		return covers && other.Status.Phase == v1alpha1.PhaseCompleted && !other.Spec.DryRun &&
-			!other.Status.StartedAt.Before(r.Status.FinishedAt)
+		hasSameTargets := targets(other.Spec) == targets(r.object.Spec)
+		hasRestored := other.Status.Phase == v1alpha1.PhaseCompleted && !other.Spec.DryRun
+		isLater := !other.Status.StartedAt.Before(r.Status.FinishedAt)
+		return hasSameTargets && hasRestored && isLater
 	})
 }
 
@@ -74,11 +78,13 @@ func (r *restore) step(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		job.Destination, job.Folder = schedule.Spec.Destination, folderOf(r.OwnerID, schedule)
+		job.Destination = schedule.Spec.Destination
+		job.Folder = folderOf(r.OwnerID, schedule)
 		if digest.Of(spec.Job) == digest.Of(v1alpha1.JobTemplate{}) {
 			job.Template = schedule.Spec.Job
 		}
 	}
+
 	switch r.Status.Phase { //nolint:exhaustive // the others are final, or those of a backup
 	case v1alpha1.PhaseRunning:
 		return r.restore(ctx, job)
@@ -90,36 +96,50 @@ func (r *restore) step(ctx context.Context) error {
 
 // inspect selects the run, and keeps its contents in a Secret, because they can be too large for the status.
 func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
-	r.Status.Phase, r.Status.StartedAt = v1alpha1.PhaseInspecting, cmp.Or(r.Status.StartedAt, r.now())
-	spec, schedule := r.object.Spec, &v1alpha1.HoldfastBackupSchedule{}
+	r.Status.Phase = v1alpha1.PhaseInspecting
+	r.Status.StartedAt = cmp.Or(r.Status.StartedAt, r.now())
+	spec := r.object.Spec
+	schedule := &v1alpha1.HoldfastBackupSchedule{}
 	if spec.ScheduleName != "" {
-		if schedule, err = r.schedule(ctx, spec.ScheduleName); err != nil {
+		schedule, err = r.schedule(ctx, spec.ScheduleName)
+		if err != nil {
 			return err
 		}
 	}
-	job.Operation, job.Complete = task.Inspect, func(_ context.Context, t *task.Task) error {
-		t.Run, t.Until, t.Choice, t.Writer = spec.Run, r.Status.Run, task.Choice(spec.Copies), string(schedule.UID)
+
+	job.Operation = task.Inspect
+	job.Complete = func(_ context.Context, t *task.Task) error {
+		t.Run = spec.Run
+		t.Until = r.Status.Run
+		t.Choice = task.Choice(spec.Copies)
+		t.Writer = string(schedule.UID)
 		switch {
 		case spec.ScheduleName != "": // a path, unlike a schedule's name, says whose backups the user wants
 			t.Clusters = admitted(owner.Site{Cluster: r.ClusterID, Via: schedule})
 		case spec.Path == "":
 			t.Operation = task.List
 		case spec.DryRun:
-			t.ReportKey = make([]byte, 32)
+			t.ReportKey = make([]byte, reportKeyBytes)
 			_, _ = rand.Read(t.ReportKey) // it never fails
 		}
 		return nil
 	}
+
 	before := r.Status.DeepCopy()
 	result, err := r.run(ctx, job)
-	if result == nil || r.isRefused(result, schedule) {
+	if result == nil {
 		return err
 	}
+	if refused := r.failIfRefused(result, schedule); refused {
+		return nil
+	}
+
 	for i, item := range result.Items { // the later phases then no longer depend on the schedule's sources
 		result.Items[i].Namespace = sources.NamespaceOf(item, schedule.Spec.Sources)
 	}
 	r.Status.Phase = v1alpha1.PhaseRunning
-	if r.choose(result); r.Status.Phase != v1alpha1.PhaseFailed {
+	r.choose(result)
+	if r.Status.Phase != v1alpha1.PhaseFailed {
 		err = r.keep(ctx, before.Job.Name, result)
 	}
 	if err != nil {
@@ -140,8 +160,9 @@ func (r *restore) keep(ctx context.Context, job string, result *task.Result) err
 		r.object.Status.Folders = append(r.object.Status.Folders, fmt.Sprintf("%.256s", folder))
 	}
 	r.object.Status.ContentsSecretName = r.Name("run")
-	encoded, err := task.Encode(*result)
-	return cmp.Or(err, r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded))
+	encoded, encodeErr := task.Encode(*result)
+	storeErr := r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded)
+	return cmp.Or(encodeErr, storeErr)
 }
 
 // choose records the selected copies. It finishes the restore if it cannot or need not continue.
@@ -152,7 +173,9 @@ func (r *restore) choose(found *task.Result) {
 		found.Items = slices.DeleteFunc(found.Items, isIdentities)
 		found.Missing = slices.DeleteFunc(found.Missing, isIdentities)
 	}
-	r.Status.Runs, found.Missing = convertRuns(found.Runs, v1alpha1.MaxRuns), lacking(spec, found.Missing)
+
+	r.Status.Runs = convertRuns(found.Runs, v1alpha1.MaxRuns)
+	found.Missing = lacking(spec, found.Missing)
 	r.recordItems(found.Items)
 	r.recordFailure(found)
 	_, selected, invalid := planRestore(spec, r.object.Namespace, found.Items)
@@ -197,11 +220,14 @@ func (r *restore) contents(ctx context.Context) (task.Result, []route, error) {
 func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 	found, routes, err := r.contents(ctx)
 	if apierrors.IsNotFound(err) { // the Secret was deleted, or the status was restored without it
-		r.Status.Phase, r.Status.Job = v1alpha1.PhaseInspecting, v1alpha1.JobStatus{Serial: r.Status.Job.Serial + 1}
+		r.Status.Phase = v1alpha1.PhaseInspecting
+		r.Status.Job = v1alpha1.JobStatus{Serial: r.Status.Job.Serial + 1}
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	job.Operation = task.Restore
 	job.Complete = func(ctx context.Context, t *task.Task) error { return r.addTargets(ctx, t, routes) }
 	before := r.Status.Job
@@ -214,6 +240,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 		if result.Begun {
 			r.Status.Job.Interruptions = max(before.Interruptions, 1)
 		}
+
 		r.block(result.Conflicts)
 		return nil
 	}
@@ -224,6 +251,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 	if result.Failure == nil && len(found.Missing) > 0 {
 		result.Failure = &task.Failure{Reason: task.RunNotFound, Message: task.Problems(found.Missing)}
 	}
+
 	r.recordItems(result.Items)
 	r.recordFailure(result)
 	r.finish(len(result.Items) > 0)
@@ -232,7 +260,7 @@ func (r *restore) restore(ctx context.Context, job jobs.Spec) error {
 
 // token depends on the UID, so that neither a manifest nor a copy of the object can carry an acknowledgement.
 func (r *restore) token() string {
-	return digest.Of([]any{r.object.UID, r.object.Status.Conflicts})[:12]
+	return digest.Of([]any{r.object.UID, r.object.Status.Conflicts})[:tokenLength]
 }
 
 func (r *restore) consent() consent.Consent {
@@ -247,7 +275,8 @@ func (r *restore) block(conflicts []task.Item) {
 		return
 	}
 	status.Conflicts = append(status.Conflicts, convertItems(conflicts, len(conflicts))...)
-	status.Phase, status.OverwriteToken = v1alpha1.PhaseBlocked, r.token()
+	status.Phase = v1alpha1.PhaseBlocked
+	status.OverwriteToken = r.token()
 }
 
 func (r *restore) awaitConsent() error {
@@ -265,16 +294,20 @@ func (r *restore) awaitConsent() error {
 		if item.Kind == string(task.Bucket) {
 			what = "the objects with restored keys in bucket"
 		}
+
 		asked.Loss = append(asked.Loss, loss.Whole(what, item.Name))
 	}
 	if len(names) > 0 {
 		causes = slices.Insert(causes, 0, "The restore would overwrite data in "+msgfmt.Names(names))
 	}
-	if r.object.Status.OverwriteToken = asked.Token; !asked.Given() {
+
+	r.object.Status.OverwriteToken = asked.Token
+	if !asked.Given() {
 		return resource.Blocked(gateOverwrite.Closed(msgfmt.Clauses(causes)).With(
 			r.Deletion("To keep the data, delete this restore and restore under another name"),
 			asked.Remedy("Otherwise, acknowledge status.conflicts")))
 	}
+
 	r.Events.Discard(r.object, nil, "the overwrite was acknowledged", asked.Loss)
 	r.Status.Phase = v1alpha1.PhaseRunning
 	return nil
@@ -282,7 +315,9 @@ func (r *restore) awaitConsent() error {
 
 // addTargets completes the task. Only acknowledged conflicts may be overwritten.
 func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) error {
-	t.Run, t.RestoreID, t.Resume = r.Status.Run, string(r.object.UID), r.Status.Job.Interruptions > 0
+	t.Run = r.Status.Run
+	t.RestoreID = string(r.object.UID)
+	t.Resume = r.Status.Job.Interruptions > 0
 	if r.consent().Given() {
 		for _, c := range r.object.Status.Conflicts {
 			t.Accepted = append(t.Accepted, task.Item{
@@ -290,6 +325,7 @@ func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) 
 			})
 		}
 	}
+
 	for _, route := range routes {
 		for i, target := range route.targets {
 			item := task.Item{Kind: route.kind, Source: route.source, Name: target.As}
@@ -302,27 +338,34 @@ func (r *restore) addTargets(ctx context.Context, t *task.Task, routes []route) 
 // issueCredentials resolves every target before it issues any credential. One that is unavailable delays the others
 // only briefly.
 func (r *restore) issueCredentials(ctx context.Context, t *task.Task, routes []route) error {
-	issue, problems := make([]func() error, len(routes)), make([]error, len(routes))
+	issue := make([]func() error, len(routes))
+	problems := make([]error, len(routes))
 	isFatal := func(err error) bool {
-		passing := []string{v1alpha1.ReasonSourceNotReady, v1alpha1.ReasonJobPending}
-		return err != nil && !slices.Contains(passing, resource.ReasonOf(err))
+		transient := []string{v1alpha1.ReasonSourceNotReady, v1alpha1.ReasonJobPending}
+		return err != nil && !slices.Contains(transient, resource.ReasonOf(err))
 	}
+
 	for i, route := range routes {
-		if issue[i], problems[i] = r.resolve(ctx, t, route); isFatal(problems[i]) {
+		issue[i], problems[i] = r.resolve(ctx, t, route)
+		if isFatal(problems[i]) {
 			return problems[i]
 		}
 	}
+
 	for i, route := range routes {
 		if problems[i] == nil {
 			problems[i] = issue[i]()
 		}
-		if err := problems[i]; isFatal(err) {
+		err := problems[i]
+		if isFatal(err) {
 			return err
-		} else if err != nil {
+		}
+		if err != nil {
 			all := task.Item{Kind: route.kind, Source: route.source, Name: task.Any}
 			t.Unavailable = append(t.Unavailable, all.Failed("%v", err))
 		}
 	}
+
 	if len(t.Unavailable) == len(routes) {
 		r.Status.Job.WaitingSince = nil
 		return cmp.Or(problems...)
@@ -333,29 +376,44 @@ func (r *restore) issueCredentials(ctx context.Context, t *task.Task, routes []r
 // resolve checks that the route is permitted, and returns the function that adds it to the task.
 func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func() error, error) {
 	if route.kind == task.Stream {
-		account, err := r.Account(ctx, route.to)
-		var site owner.Site
-		if err == nil {
-			site, err = sources.SiteOf(ctx, r.Live, account.Name, r.ClusterID)
-		}
-		return func() error {
-			connection, err := r.Login(ctx, account, route.targets)
-			if err == nil {
-				t.NATS = append(t.NATS, task.NATS{
-					Source: route.source, Connection: connection, Streams: route.targets, Clusters: admitted(site),
-				})
-			}
-			return err
-		}, err
+		return r.resolveAccount(ctx, t, route)
 	}
 	cluster, buckets, err := r.buckets(ctx, route)
+	if err != nil {
+		return nil, err
+	}
+
 	return func() error {
 		key, err := cluster.Key(ctx, buckets, true)
-		if err == nil {
-			t.Garage = append(t.Garage, task.Garage{Source: route.source, S3: key, Buckets: sources.Targets(buckets)})
+		if err != nil {
+			return err
 		}
-		return err
-	}, err
+		t.Garage = append(t.Garage, task.Garage{Source: route.source, S3: key, Buckets: sources.Targets(buckets)})
+		return nil
+	}, nil
+}
+
+func (r *restore) resolveAccount(ctx context.Context, t *task.Task, route route) (func() error, error) {
+	account, err := r.Account(ctx, route.to)
+	if err != nil {
+		return nil, err
+	}
+
+	site, err := sources.SiteOf(ctx, r.Live, account.Name, r.ClusterID)
+	if err != nil {
+		return nil, err
+	}
+
+	return func() error {
+		connection, err := r.Login(ctx, account, route.targets)
+		if err != nil {
+			return err
+		}
+		t.NATS = append(t.NATS, task.NATS{
+			Source: route.source, Connection: connection, Streams: route.targets, Clusters: admitted(site),
+		})
+		return nil
+	}, nil
 }
 
 func (r *restore) buckets(ctx context.Context, route route) (*sources.Cluster, []sources.Bucket, error) {
@@ -370,17 +428,20 @@ func (r *restore) buckets(ctx context.Context, route route) (*sources.Cluster, [
 func (r *restore) restoreSettings(ctx context.Context, routes []route, restored []task.Item, runs []task.Run) error {
 	for _, route := range routes {
 		route.targets = slices.DeleteFunc(route.targets, func(target task.Target) bool {
-			return !slices.ContainsFunc(restored, task.Item{Kind: route.kind, Source: route.source, Name: target.Name}.Covers)
+			item := task.Item{Kind: route.kind, Source: route.source, Name: target.Name}
+			return !slices.ContainsFunc(restored, item.Covers)
 		})
 		if route.kind != task.Bucket || len(route.targets) == 0 {
 			continue
 		}
 		cluster, buckets, err := r.buckets(ctx, route)
-		for i := 0; err == nil && i < len(buckets); i++ {
-			err = cluster.RestoreSettings(ctx, buckets[i], runOf(runs, buckets[i].Run).Started)
-		}
 		if err != nil {
 			return err
+		}
+		for _, bucket := range buckets {
+			if err := cluster.RestoreSettings(ctx, bucket, runOf(runs, bucket.Run).Started); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

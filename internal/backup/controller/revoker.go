@@ -23,6 +23,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
+// revokeAgainAfter repeats a revocation, because a reconcile that is still running may yet create the credential.
+const revokeAgainAfter = time.Minute
+
 // A revoker revokes the credentials that a tenant could otherwise keep: by removing the finalizer, or by occupying its
 // namespace's workers while a grant is withdrawn. The only record of a deleted object is its last state, so after a
 // restart of the controller its credentials just expire.
@@ -77,29 +80,35 @@ func holds(object client.Object, credential v1alpha1.Credential) bool {
 func enqueue(queue loanQueue, object, before client.Object, isDeleted bool) {
 	_, journal := journalOf(object)
 	for _, credential := range journal {
-		if isDeleted || credential.Source.Namespace != object.GetNamespace() && !holds(before, credential) {
-			queue.Add(loan{object, credential, isDeleted})
+		needsGrant := credential.Source.Namespace != object.GetNamespace()
+		isNew := !holds(before, credential)
+		if isDeleted || (needsGrant && isNew) {
+			queue.Add(loan{object: object, credential: credential, isDeleted: isDeleted})
 		}
 	}
 }
 
 // Reconcile repeats until the credential has left the journal or, after a deletion, is revoked or has expired.
-func (r revoker) Reconcile(ctx context.Context, l loan) (result reconcile.Result, _ error) {
-	object, name := l.object.DeepCopyObject().(client.Object), client.ObjectKeyFromObject(l.object)
+func (r revoker) Reconcile(ctx context.Context, l loan) (reconcile.Result, error) {
+	object := l.object.DeepCopyObject().(client.Object)
+	name := client.ObjectKeyFromObject(l.object)
 	access := sources.Access{Session: &resource.Session{Env: r.env}, Pool: r.pool, Owner: object}
 	access.Kind, _ = journalOf(object)
 	access.Status = &v1alpha1.OperationStatus{
 		Job: v1alpha1.JobStatus{Name: l.credential.Job}, Credentials: []v1alpha1.Credential{l.credential},
 	}
+
+	var result reconcile.Result
 	if !l.isDeleted {
 		if err := r.env.Client.Get(ctx, name, object); err != nil || !holds(object, l.credential) {
 			return result, client.IgnoreNotFound(err)
 		}
-		if result.RequeueAfter = r.env.RetryPeriod; access.Recheck(ctx) == nil {
-			return result, nil
+		if withdrawn := access.Recheck(ctx); withdrawn == nil {
+			return reconcile.Result{RequeueAfter: r.env.RetryPeriod}, nil
 		}
-		result.RequeueAfter = time.Minute // a reconcile that is still running may yet create the credential
+		result.RequeueAfter = revokeAgainAfter
 	}
+
 	if err := access.Revoke(ctx, ""); err != nil {
 		log.FromContext(ctx).Info("Cannot revoke a credential yet", "object", name, "error", err.Error())
 		result.RequeueAfter = retryPeriod

@@ -32,7 +32,8 @@ func scheduleEvents(_, next []metav1.Condition) events.Rules {
 		if condition.Type == v1alpha1.ConditionStalled {
 			continue
 		}
-		if rules.Types = append(rules.Types, condition.Type); condition.Status == metav1.ConditionFalse {
+		rules.Types = append(rules.Types, condition.Type)
+		if condition.Status == metav1.ConditionFalse {
 			rules.Warnings = append(rules.Warnings, condition.Reason)
 		}
 	}
@@ -52,27 +53,37 @@ func (c *Controller) startSchedule(s *resource.Session, object *v1alpha1.Holdfas
 }
 
 func (s *scheduler) sync(ctx context.Context) error {
-	spec, status := s.object.Spec, &s.object.Status
+	spec := s.object.Spec
+	status := &s.object.Status
 	backups, err := s.backups(ctx)
 	if err != nil {
 		return err
 	}
-	status.Path, status.NextScheduleTime = folderOf(s.OwnerID, s.object), nil
+
+	status.Path = folderOf(s.OwnerID, s.object)
+	status.NextScheduleTime = nil
 	s.summarize(backups)
 	next, invalid := parseSchedule(spec, s.Clock.Now())
 	var overdue time.Time
 	if next != nil && !spec.Suspend && s.object.DeletionTimestamp == nil {
-		overdue = next(next(cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp).Time))
+		lastVerified := cmp.Or(status.LastVerified.StartedAt, &s.object.CreationTimestamp).Time
+		overdue = next(next(lastVerified)) // one missed run is tolerated
 		err = s.trigger(ctx, next, backups)
 	}
+
 	if overdue.After(s.Clock.Now()) {
 		s.RequeueAfter(overdue.Sub(s.Clock.Now()))
 	}
-	s.addWaits(!overdue.IsZero() && !overdue.After(s.Clock.Now()), backups)
+	isOverdue := !overdue.IsZero() && !overdue.After(s.Clock.Now())
+	s.addWaits(isOverdue, backups)
 	s.gauges.record(client.ObjectKeyFromObject(s.object), status, overdue)
-	if err := cmp.Or(invalid, err, s.trimHistory(ctx, backups), s.check(ctx)); err != nil {
+
+	trimErr := s.trimHistory(ctx, backups)
+	checkErr := s.check(ctx)
+	if err := cmp.Or(invalid, err, trimErr, checkErr); err != nil {
 		return err
 	}
+
 	switch {
 	case spec.Suspend:
 		s.SetCondition(v1alpha1.ConditionReady, true, v1alpha1.ReasonSuspended, "Scheduled backups are suspended.")
@@ -102,6 +113,7 @@ func parseSchedule(spec v1alpha1.HoldfastBackupScheduleSpec, now time.Time) (fun
 	if spec.Schedule == "" {
 		return nil, nil //nolint:nilnil // documented above
 	}
+
 	zone, err := time.LoadLocation(spec.TimeZone)
 	if err != nil || spec.TimeZone == "Local" {
 		return nil, sources.Invalid("Use a name such as Europe/Berlin", "spec.timeZone %q is unknown", spec.TimeZone)
@@ -109,6 +121,7 @@ func parseSchedule(spec v1alpha1.HoldfastBackupScheduleSpec, now time.Time) (fun
 	if strings.Contains(spec.Schedule, "TZ=") || strings.Contains(spec.Schedule, "@every") {
 		return nil, sources.Invalid("Use five fields, and spec.timeZone", "spec.schedule supports neither TZ= nor @every")
 	}
+
 	parsed, err := cron.ParseStandard(spec.Schedule)
 	if err != nil {
 		return nil, sources.Invalid("Correct it", "spec.schedule is invalid: %v", err)
@@ -119,19 +132,25 @@ func parseSchedule(spec v1alpha1.HoldfastBackupScheduleSpec, now time.Time) (fun
 	return func(after time.Time) time.Time { return nextRun(parsed, after.In(zone)) }, nil
 }
 
-// nextRun moves a run whose time does not exist, because the clocks go forward, to the moment at which they do.
+// nextRun returns the first run after a time. If the clocks skip that run's time, it runs when they go forward.
 func nextRun(schedule cron.Schedule, after time.Time) time.Time {
 	next := schedule.Next(after)
-	for _, change := after.ZoneBounds(); change.After(after) && change.Before(next); _, change = after.ZoneBounds() {
-		_, before := after.Zone()
-		_, since := change.Zone()
-		unchanged := schedule.Next(change.Add(-time.Second).In(time.FixedZone("", before)))
-		if unchanged.Sub(change) < time.Duration(since-before)*time.Second {
+	for {
+		_, change := after.ZoneBounds()
+		if !change.After(after) || !change.Before(next) {
+			return next
+		}
+
+		_, oldOffset := after.Zone()
+		_, newOffset := change.Zone()
+		skipped := time.Duration(newOffset-oldOffset) * time.Second
+		justBefore := change.Add(-time.Second).In(time.FixedZone("", oldOffset))
+		nextWithoutChange := schedule.Next(justBefore)
+		if nextWithoutChange.Sub(change) < skipped {
 			return change
 		}
 		after = change
 	}
-	return next
 }
 
 // backups returns the schedule's HoldfastBackups, oldest first.
@@ -164,12 +183,15 @@ func (s *scheduler) summarize(backups []v1alpha1.HoldfastBackup) {
 		if !done.Phase.IsFinal() {
 			continue
 		}
-		s.SetCondition(v1alpha1.ConditionLastBackupSucceeded, done.Phase == v1alpha1.PhaseCompleted,
-			cmp.Or(done.Failure.Reason, v1alpha1.ReasonCompleted),
-			fmt.Sprintf("HoldfastBackup %s: %s", backup.Name, cmp.Or(outcome(&done.OperationStatus), "The run is verified.")))
+
+		reason := cmp.Or(done.Failure.Reason, v1alpha1.ReasonCompleted)
+		result := cmp.Or(outcome(&done.OperationStatus), "The run is verified.")
+		s.SetCondition(v1alpha1.ConditionLastBackupSucceeded, done.Phase == v1alpha1.PhaseCompleted, reason,
+			fmt.Sprintf("HoldfastBackup %s: %s", backup.Name, result))
 		s.repeat(done.Conditions, v1alpha1.ConditionPruned, v1alpha1.ConditionSourcesMatched)
 		if len(done.Runs) > 0 {
-			status.Runs, status.Inventory = done.Runs, done.Inventory
+			status.Runs = done.Runs
+			status.Inventory = done.Inventory
 		}
 	}
 }
@@ -187,8 +209,10 @@ func (s *scheduler) repeat(conditions []metav1.Condition, types ...string) {
 func (s *scheduler) trigger(
 	ctx context.Context, next func(time.Time) time.Time, backups []v1alpha1.HoldfastBackup,
 ) error {
-	status, now := &s.object.Status, s.Clock.Now()
+	status := &s.object.Status
+	now := s.Clock.Now()
 	due := next(cmp.Or(status.LastScheduleTime, &s.object.CreationTimestamp).Time)
+
 	// The name follows from the saved status, so a crash or a stale cache creates no second backup.
 	name := fmt.Sprintf("%s-%d", s.object.Name, due.Unix()/60)
 	isBusy := slices.ContainsFunc(backups, func(backup v1alpha1.HoldfastBackup) bool {
@@ -206,14 +230,20 @@ func (s *scheduler) trigger(
 			},
 			Spec: v1alpha1.HoldfastBackupSpec{ScheduleName: s.object.Name},
 		}
-		if err := s.Client.Create(ctx, backup); client.IgnoreAlreadyExists(err) != nil {
+
+		err := s.Client.Create(ctx, backup)
+		if client.IgnoreAlreadyExists(err) != nil {
 			return err
-		} else if err == nil {
+		}
+		if err == nil {
 			s.Emit("BackupCreated", "Created HoldfastBackup %s", name)
 		}
-		status.LastScheduleTime, due = new(metav1.NewTime(now.Truncate(time.Minute))), next(now)
+		status.LastScheduleTime = new(metav1.NewTime(now.Truncate(time.Minute)))
+		due = next(now)
 	}
-	if status.NextScheduleTime = new(metav1.NewTime(due)); due.After(now) {
+
+	status.NextScheduleTime = new(metav1.NewTime(due))
+	if due.After(now) {
 		s.RequeueAfter(due.Sub(now))
 	}
 	return nil
@@ -225,7 +255,8 @@ func (s *scheduler) trimHistory(ctx context.Context, backups []v1alpha1.Holdfast
 		return !backup.Status.Phase.IsFinal() || backup.Labels[v1alpha1.LabelSchedule] != s.object.Name
 	})
 	for i, backup := range finished {
-		if i >= len(finished)-historyLimit && backup.Status.Failure.Reason != v1alpha1.ReasonSkipped {
+		isRecent := i >= len(finished)-historyLimit
+		if isRecent && backup.Status.Failure.Reason != v1alpha1.ReasonSkipped {
 			continue
 		}
 		if err := s.Client.Delete(ctx, &backup, client.Preconditions{UID: &backup.UID}); client.IgnoreNotFound(err) != nil {
@@ -237,7 +268,8 @@ func (s *scheduler) trimHistory(ctx context.Context, backups []v1alpha1.Holdfast
 
 // check reports what would block the next backup, without contacting a server.
 func (s *scheduler) check(ctx context.Context) error {
-	spec, status := s.object.Spec, &s.object.Status
+	spec := s.object.Spec
+	status := &s.object.Status
 	accounts, natsErr := s.Accounts(ctx, spec.Sources.NATS)
 	clusters, garageErr := s.Clusters(ctx, spec.Sources.Garage)
 	if garageErr == nil {
@@ -247,15 +279,18 @@ func (s *scheduler) check(ctx context.Context) error {
 	if err := cmp.Or(natsErr, garageErr); err != nil {
 		return err
 	}
+
 	status.Sources = nil
 	var unavailable error
 	add := func(kind string, name client.ObjectKey, err error) {
-		if unavailable = cmp.Or(unavailable, err); name.Name == task.Any {
+		unavailable = cmp.Or(unavailable, err)
+		if name.Name == task.Any {
 			return
 		}
 		ref := v1alpha1.ObjectReference{Namespace: name.Namespace, Name: name.Name}
 		status.Sources = append(status.Sources, v1alpha1.SourceReference{Kind: kind, ObjectReference: ref})
 	}
+
 	for _, cluster := range clusters {
 		add("GarageCluster", cluster.Name, cluster.Err)
 	}

@@ -30,6 +30,7 @@ func routesOf(spec v1alpha1.HoldfastRestoreSpec, items []task.Item) (routes []ro
 			selection: t.Streams, rename: t.Rename,
 		})
 	}
+
 	for _, t := range spec.Garage {
 		routes = append(routes, route{
 			kind: task.Bucket, source: cmp.Or(t.Source, t.ClusterRef.Name), to: t.ClusterRef,
@@ -39,6 +40,7 @@ func routesOf(spec v1alpha1.HoldfastRestoreSpec, items []task.Item) (routes []ro
 	if len(routes) > 0 {
 		return routes
 	}
+
 	for _, item := range items {
 		if !slices.ContainsFunc(routes, func(r route) bool { return r.kind == item.Kind && r.source == item.Source }) {
 			to := v1alpha1.ObjectReference{Namespace: item.Namespace, Name: item.Source}
@@ -65,8 +67,9 @@ func lacking(spec v1alpha1.HoldfastRestoreSpec, missing []task.Item) []task.Item
 // is an error, because the restore would look complete without the data that the user expects.
 func planRestore(
 	spec v1alpha1.HoldfastRestoreSpec, namespace string, items []task.Item,
-) (routes []route, selected []task.Item, _ error) {
-	routes, taken := routesOf(spec, items), map[string]bool{}
+) (routes []route, selected []task.Item, err error) {
+	routes = routesOf(spec, items)
+	taken := map[string]bool{}
 	for i := range routes {
 		r := &routes[i]
 		for _, item := range items {
@@ -84,10 +87,16 @@ func planRestore(
 				return nil, nil, failure.New(v1alpha1.ReasonInvalidSpec,
 					"%s collides with another target. Rename it, or use two HoldfastRestores.", place)
 			}
-			taken[place], taken[origin] = true, true
-			r.targets, selected = append(r.targets, target), append(selected, item)
+			taken[place] = true
+			taken[origin] = true
+			r.targets = append(r.targets, target)
+			selected = append(selected, item)
 		}
-		if err := cmp.Or(r.checkUsed(), r.checkPrefixes()); err != nil {
+
+		if err := r.checkUsed(); err != nil {
+			return nil, nil, err
+		}
+		if err := r.checkPrefixes(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -106,6 +115,7 @@ func (r *route) nameOf(name string) string {
 	return name
 }
 
+// checkUsed fails if the route, one of its include patterns or one of its renames matches no target.
 func (r *route) checkUsed() error {
 	patterns := append(slices.Clone(r.selection.Include), "*")
 	for _, rename := range r.rename {

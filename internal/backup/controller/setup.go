@@ -79,7 +79,9 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 			return core.Pods(pod.Namespace).GetLogs(pod.Name, options).Stream(ctx)
 		}
 	}
-	c.pool, c.gauges = connect.NewPool(mgr.GetAPIReader(), mgr.GetAPIReader(), nil), newGauges(c.Registry)
+
+	c.pool = connect.NewPool(mgr.GetAPIReader(), mgr.GetAPIReader(), nil)
+	c.gauges = newGauges(c.Registry)
 	env := resource.Env{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: c.Clock, OwnerID: c.OwnerID, ClusterID: c.ClusterID,
 		Events:       events.Recorder{Events: mgr.GetEventRecorder(Owner), Log: mgr.GetLogger()},
@@ -87,33 +89,40 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		ResyncPeriod: c.ResyncPeriod, RetryPeriod: min(c.ResyncPeriod, retryPeriod),
 		FailureReason: v1alpha1.ReasonReconcileFailed,
 	}
+
 	watch := func(kind client.Object) *builder.Builder {
 		options.RateLimiter = manager.RateLimiter()
 		return builder.ControllerManagedBy(mgr).WithOptions(fairqueue.ByNamespace(options)).
 			For(kind, builder.WithPredicates(manager.IgnoreStatusUpdates))
 	}
+
 	schedule := &v1alpha1.HoldfastBackupSchedule{}
-	backup, restore, copied := &v1alpha1.HoldfastBackup{}, &v1alpha1.HoldfastRestore{}, &v1alpha1.HoldfastCopy{}
-	return errors.Join(
-		watch(schedule).Watches(backup, handler.EnqueueRequestsFromMapFunc(scheduleOf)).
-			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastBackupSchedule]{
-				Name: v1alpha1.KindSchedule, Object: schedule, Start: c.startSchedule, Forget: c.gauges.forget,
-				EventRules: scheduleEvents,
-			})),
-		watch(backup).Owns(&batchv1.Job{}).Watches(&corev1.Pod{}, jobs.EnqueueOwner(env.Client, v1alpha1.KindBackup)).
-			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastBackup]{
-				Name: v1alpha1.KindBackup, Object: backup, Start: c.startBackup, Finalizer: v1alpha1.Finalizer,
-			})),
-		watch(restore).Owns(&batchv1.Job{}).Watches(&corev1.Pod{}, jobs.EnqueueOwner(env.Client, v1alpha1.KindRestore)).
-			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastRestore]{
-				Name: v1alpha1.KindRestore, Object: restore, Start: c.startRestore, Finalizer: v1alpha1.Finalizer,
-			})),
-		watch(copied).Owns(&batchv1.Job{}).Watches(&corev1.Pod{}, jobs.EnqueueOwner(env.Client, v1alpha1.KindCopy)).
-			Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastCopy]{
-				Name: v1alpha1.KindCopy, Object: copied, Start: c.startCopy, Finalizer: v1alpha1.Finalizer,
-			})),
-		revoker{env: env, pool: c.pool}.setup(mgr, options),
-	)
+	backup := &v1alpha1.HoldfastBackup{}
+	restore := &v1alpha1.HoldfastRestore{}
+	copied := &v1alpha1.HoldfastCopy{}
+	watchWithJobs := func(object client.Object, kind string) *builder.Builder {
+		return watch(object).Owns(&batchv1.Job{}).Watches(&corev1.Pod{}, jobs.EnqueueOwner(env.Client, kind))
+	}
+
+	scheduleErr := watch(schedule).Watches(backup, handler.EnqueueRequestsFromMapFunc(scheduleOf)).
+		Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastBackupSchedule]{
+			Name: v1alpha1.KindSchedule, Object: schedule, Start: c.startSchedule, Forget: c.gauges.forget,
+			EventRules: scheduleEvents,
+		}))
+	backupErr := watchWithJobs(backup, v1alpha1.KindBackup).
+		Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastBackup]{
+			Name: v1alpha1.KindBackup, Object: backup, Start: c.startBackup, Finalizer: v1alpha1.Finalizer,
+		}))
+	restoreErr := watchWithJobs(restore, v1alpha1.KindRestore).
+		Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastRestore]{
+			Name: v1alpha1.KindRestore, Object: restore, Start: c.startRestore, Finalizer: v1alpha1.Finalizer,
+		}))
+	copyErr := watchWithJobs(copied, v1alpha1.KindCopy).
+		Complete(resource.NewReconciler(env, resource.Kind[*v1alpha1.HoldfastCopy]{
+			Name: v1alpha1.KindCopy, Object: copied, Start: c.startCopy, Finalizer: v1alpha1.Finalizer,
+		}))
+	revokerErr := revoker{env: env, pool: c.pool}.setup(mgr, options)
+	return errors.Join(scheduleErr, backupErr, restoreErr, copyErr, revokerErr)
 }
 
 func scheduleOf(_ context.Context, object client.Object) []reconcile.Request {

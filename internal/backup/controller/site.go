@@ -28,20 +28,22 @@ func admitted(site owner.Site) []string {
 func checkHolder(
 	own owner.Cluster, schedule *v1alpha1.HoldfastBackupSchedule, status *v1alpha1.OperationStatus,
 ) wait.Wait {
-	site, holder := owner.Site{Cluster: own, Via: schedule}, owner.ParseCluster(status.HeldBy)
+	site := owner.Site{Cluster: own, Via: schedule}
+	holder := owner.ParseCluster(status.HeldBy)
 	if status.Failure.Reason != owner.ReasonHeldByOtherCluster || site.Admits(holder) {
 		return wait.Wait{}
 	}
 	return site.Refusal("the schedule's folder at the destination", holder)
 }
 
-// isRefused records the holder, and fails the operation if its Job was refused.
-func (o *operation) isRefused(result *task.Result, schedule *v1alpha1.HoldfastBackupSchedule) bool {
+// failIfRefused records the folder's holder. If that made the Job refuse, it fails the operation and returns true.
+func (o *operation) failIfRefused(result *task.Result, schedule *v1alpha1.HoldfastBackupSchedule) bool {
 	o.Status.HeldBy = string(owner.ParseCluster(result.HeldBy))
 	if result.Failure == nil || result.Failure.Reason != task.HeldByOtherCluster {
 		return false
 	}
-	o.Status.Run, o.Status.Failure = "", describe(result.Failure)
+	o.Status.Run = ""
+	o.Status.Failure = describe(result.Failure)
 	if refusal := checkHolder(o.ClusterID, schedule, o.Status); refusal.Blocks() {
 		o.Status.Failure.Message = msgfmt.Truncate(wait.Describe(refusal), maxFailureBytes)
 	}

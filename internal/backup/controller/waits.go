@@ -83,18 +83,22 @@ func scheduleWaits(
 		case c.Reason == v1alpha1.ReasonOtherRunsKept:
 			return checkOtherRuns(schedule, jobs.Retention(schedule), runsAt(schedule.Spec.Destination, backups))
 		}
+
 		reported = c.Reason
 		return gate.Closed(c.Message).With(wait.Do(advice[c.Reason]), wait.Do("When the cause is fixed, back up again",
 			"kubectl", "holdfast", "backup", schedule.Name, "-n", schedule.Namespace))
 	}
-	waits := wait.Closed(failed(gateLastBackup, v1alpha1.ConditionLastBackupSucceeded),
-		failed(gatePrune, v1alpha1.ConditionPruned))
+
+	backupFailed := failed(gateLastBackup, v1alpha1.ConditionLastBackupSucceeded)
+	pruneFailed := failed(gatePrune, v1alpha1.ConditionPruned)
+	waits := wait.Closed(backupFailed, pruneFailed)
 	if !wait.Has(waits, gateLastBackup) { // otherwise that is the cause
 		waits = append(waits,
 			gateOverdue.If(isOverdue, "No backup was verified for two of the schedule's intervals").With(
 				wait.Do("Check what the unfinished backup waits for", "kubectl", "holdfast", "status", "-n", schedule.Namespace),
 				wait.EditSpec("If backups take longer than the interval, change spec.schedule")))
 	}
+
 	suspended := gateSuspended.If(schedule.Spec.Suspend, "Scheduled backups are suspended").
 		With(wait.EditSpec("Remove spec.suspend. To back up only on demand, also remove spec.schedule"))
 	return wait.Operation{Name: string(task.Backup)}.Waits(append(waits, suspended)...)
@@ -112,13 +116,17 @@ func runsAt(destination v1alpha1.Destination, backups []v1alpha1.HoldfastBackup)
 
 // checkOtherRuns asks for consent to prune the runs that the policy does not cover.
 func checkOtherRuns(schedule *v1alpha1.HoldfastBackupSchedule, policy task.Retention, runs []v1alpha1.Run) wait.Wait {
-	adoption, writers, newest := consent.Consent{On: schedule, Key: v1alpha1.AnnotationAdoptRuns}, map[string]bool{}, ""
+	adoption := consent.Consent{On: schedule, Key: v1alpha1.AnnotationAdoptRuns}
+	writers := map[string]bool{}
+	newest := ""
 	for _, run := range runs {
 		if !policy.Covers(run.Name, run.ScheduleUID) {
-			writers[run.ScheduleUID], newest = true, run.Name
+			writers[run.ScheduleUID] = true
+			newest = run.Name
 			adoption.Loss = append(adoption.Loss, loss.Whole("backup", run.Name))
 		}
 	}
+
 	if newest == "" || policy.KeepsAll() {
 		return wait.Wait{}
 	}
@@ -130,6 +138,7 @@ func checkOtherRuns(schedule *v1alpha1.HoldfastBackupSchedule, policy task.Reten
 	if len(runs) == v1alpha1.MaxRuns { // a status lists no more, and the consent covers all earlier ones
 		adoption.Loss = slices.Insert(adoption.Loss, 0, loss.Whole("any backup before", runs[0].Name))
 	}
+
 	adoption.Token = jobs.Adoption(schedule, newest)
 	adopt := adoption.Remedy("If those schedules are all gone, let the next backups prune the runs")
 	return gateAdoption.Closed(cause).

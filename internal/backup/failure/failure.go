@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -23,7 +24,7 @@ func (e classifiedError) Unwrap() error { return e.error }
 
 // New returns an error with a reason.
 func New(reason task.Reason, format string, args ...any) error {
-	return classifiedError{fmt.Errorf(format, args...), reason}
+	return classifiedError{error: fmt.Errorf(format, args...), reason: reason}
 }
 
 // Wrap gives err a reason, unless it is nil or already has one.
@@ -31,7 +32,7 @@ func Wrap(reason task.Reason, err error) error {
 	if err == nil || Reason(err) != "" {
 		return err
 	}
-	return classifiedError{err, reason}
+	return classifiedError{error: err, reason: reason}
 }
 
 // Reason returns the reason of err, or "" if it has none.
@@ -49,16 +50,19 @@ func Status(err error) int {
 	return 0
 }
 
+var retryDelays = []time.Duration{200 * time.Millisecond, time.Second, 4 * time.Second, 15 * time.Second}
+
 // Retry calls attempt until it succeeds or fails permanently, at most five times within about 20 seconds.
 func Retry(ctx context.Context, attempt func() error) error {
 	err := attempt()
-	for _, delay := range []time.Duration{200 * time.Millisecond, time.Second, 4 * time.Second, 15 * time.Second} {
+	for _, delay := range retryDelays {
 		if err == nil || ctx.Err() != nil || isPermanent(err) {
 			break
 		}
 		slog.Warn("Retrying", "error", err, "delay", delay)
 		select {
 		case <-ctx.Done():
+			return err
 		case <-time.After(delay):
 			err = attempt()
 		}
@@ -79,9 +83,17 @@ func isPermanent(err error) bool {
 	case task.Corrupt, task.RunNotFound, task.WouldOverwrite:
 		return true
 	default:
-		status := Status(err)
-		return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) ||
-			errors.Is(err, syscall.EACCES) || errors.Is(err, syscall.ELOOP) ||
-			status/100 == 4 && status != http.StatusRequestTimeout && status != http.StatusTooManyRequests
+		return isRefusedByVolume(err) || isRefusedByServer(err)
 	}
+}
+
+func isRefusedByVolume(err error) bool {
+	refusals := []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EACCES, syscall.ELOOP}
+	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
+}
+
+func isRefusedByServer(err error) bool {
+	status := Status(err)
+	isClientError := status >= http.StatusBadRequest && status < http.StatusInternalServerError
+	return isClientError && status != http.StatusRequestTimeout && status != http.StatusTooManyRequests
 }

@@ -48,8 +48,8 @@ func OwnerOf(secret *corev1.Secret) owner.Identity {
 // Owns reports whether the Secret was generated for the resource.
 func Owns(resource *unstructured.Unstructured, secret *corev1.Secret) bool {
 	of := OwnerOf(secret)
-	return of.Kind == resource.GetKind() && of.Name == resource.GetName() && secret.Namespace == resource.GetNamespace() &&
-		slices.Contains(Kinds, resource.GroupVersionKind())
+	isNamed := of.Kind == resource.GetKind() && of.Name == resource.GetName()
+	return isNamed && secret.Namespace == resource.GetNamespace() && slices.Contains(Kinds, resource.GroupVersionKind())
 }
 
 func text(resource *unstructured.Unstructured, path ...string) string {
@@ -61,7 +61,7 @@ func text(resource *unstructured.Unstructured, path ...string) string {
 // only gives the names, and the markers on each Secret decide.
 func Collect(
 	ctx context.Context, live client.Reader, namespace string,
-) (secrets []corev1.Secret, missing []string, _ error) {
+) (secrets []corev1.Secret, missing []string, err error) {
 	for _, kind := range Kinds {
 		var list unstructured.UnstructuredList
 		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
@@ -71,7 +71,8 @@ func Collect(
 		for _, resource := range list.Items {
 			for _, name := range secretNames(&resource) {
 				var secret corev1.Secret
-				switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret); {
+				err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, &secret)
+				switch {
 				case client.IgnoreNotFound(err) != nil:
 					return nil, nil, err
 				case Owns(&resource, &secret):
@@ -98,14 +99,15 @@ func secretNames(resource *unstructured.Unstructured) []string {
 	return names
 }
 
-// export drops the owner references, with which Kubernetes would delete a restored Secret at once.
+// export returns the Secret as a backup stores it. With owner references, Kubernetes would delete a restored copy.
 func export(secret corev1.Secret, resource *unstructured.Unstructured) corev1.Secret {
 	// During a rotation, the status has the new key before the Secret does.
 	idKey := cmp.Or(text(resource, "spec", "secretTemplate", "accessKeyIdKey"), "access-key-id")
 	isCurrent := string(secret.Data[idKey]) == text(resource, "status", "accessKeyId")
 	revision := text(resource, "status", "rotationRevision")
 	delete(secret.Annotations, corev1.LastAppliedConfigAnnotation)
-	if delete(secret.Annotations, annotationRevision); revision != "" && isCurrent {
+	delete(secret.Annotations, annotationRevision)
+	if revision != "" && isCurrent {
 		secret.Annotations[annotationRevision] = revision
 	}
 	secret.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}

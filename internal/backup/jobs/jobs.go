@@ -94,17 +94,23 @@ func (r Runner) Run(ctx context.Context, spec Spec) (task.Result, error) {
 	if apierrors.IsNotFound(err) && state.UID == "" {
 		job, err = r.start(ctx, spec)
 	}
-	result := failed(task.Interrupted, "The Job was deleted")
-	if err == nil {
+
+	var result task.Result
+	switch {
+	case err == nil:
 		state.UID = string(job.UID)
 		result, err = r.observe(ctx, job)
-	} else if state.UID != "" {
-		err = client.IgnoreNotFound(err)
+		if err != nil {
+			return task.Result{}, err
+		}
+	case state.UID != "" && apierrors.IsNotFound(err):
+		result = failed(task.Interrupted, "The Job was deleted")
+	default:
+		return task.Result{}, err
 	}
-	if err == nil {
-		*state = v1alpha1.JobStatus{Serial: state.Serial + 1, Interruptions: state.Interruptions}
-	}
-	return result, err
+
+	*state = v1alpha1.JobStatus{Serial: state.Serial + 1, Interruptions: state.Interruptions}
+	return result, nil
 }
 
 // Name returns the name of one of the owner's objects. No other owner, and no copy of this one, has the same.
@@ -131,8 +137,10 @@ func failed(reason task.Reason, message string) task.Result {
 	return task.Result{Failure: &task.Failure{Reason: reason, Message: message}}
 }
 
+// find reads the current Job, from the API server if the cache does not have it yet.
 func (r Runner) find(ctx context.Context) (*batchv1.Job, error) {
-	job, name := &batchv1.Job{}, client.ObjectKey{Namespace: r.Owner.GetNamespace(), Name: r.Status.Job.Name}
+	job := &batchv1.Job{}
+	name := client.ObjectKey{Namespace: r.Owner.GetNamespace(), Name: r.Status.Job.Name}
 	err := r.Client.Get(ctx, name, job)
 	if apierrors.IsNotFound(err) {
 		err = r.Live.Get(ctx, name, job)
@@ -144,6 +152,7 @@ func (r Runner) find(ctx context.Context) (*batchv1.Job, error) {
 	return job, err
 }
 
+// start saves the status, and then creates the Secret with the task and the Job.
 func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
 	if err := Validate(spec.Template); err != nil {
 		return nil, err
@@ -151,15 +160,20 @@ func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
 	if err := r.CheckCurrent(ctx); err != nil { // an old status would repeat a Job that was already deleted
 		return nil, err
 	}
+
 	t := task.Task{
 		Operation: spec.Operation, ScratchDir: scratchDir, Workers: int(cmp.Or(spec.Template.Workers, defaultWorkers)),
 		Expires: r.Clock.Now().Add(Timeout(spec.Template) + sources.ExpiryMargin),
 	}
+
 	var err error
-	if t.Destination, err = r.Destination(ctx, spec.Destination, spec.Folder); err != nil {
+	t.Destination, err = r.Destination(ctx, spec.Destination, spec.Folder)
+	if err != nil {
 		return nil, err
 	}
-	if t.Destination.AsOf = spec.AsOf; t.Destination.S3 == nil {
+
+	t.Destination.AsOf = spec.AsOf
+	if t.Destination.S3 == nil {
 		if !spec.AsOf.IsZero() {
 			return nil, sources.Invalid("Create another restore without it", "spec.asOf needs an S3 destination")
 		}
@@ -168,14 +182,17 @@ func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
 	if err := spec.Complete(ctx, &t); err != nil {
 		return nil, err
 	}
-	encoded, err := task.Encode(t)
+
+	encoded, encodeErr := task.Encode(t)
 	r.Status.Progress = v1alpha1.Progress{}
-	if err := cmp.Or(err, r.SaveStatus(ctx)); err != nil {
+	saveErr := r.SaveStatus(ctx)
+	if err := cmp.Or(encodeErr, saveErr); err != nil {
 		return nil, err
 	}
 	if err := r.Store(ctx, r.Metadata(r.Status.Job.Name, spec.Operation), encoded); err != nil {
 		return nil, err
 	}
+
 	job := r.render(spec)
 	if err := r.Client.Create(ctx, job); err != nil {
 		return nil, fmt.Errorf("creating Job %s: %w", job.Name, err)
@@ -199,7 +216,8 @@ func (r Runner) Unseal(ctx context.Context, job string, result *task.Result) err
 	readErr := r.Live.Get(ctx, client.ObjectKey{Namespace: r.Owner.GetNamespace(), Name: job}, &secret)
 	t, decodeErr := task.Decode[task.Task](ctx, secret.Data[TaskKey])
 	cipher, err := t.Cipher()
-	if err = cmp.Or(readErr, decodeErr, err); err == nil {
+	err = cmp.Or(readErr, decodeErr, err)
+	if err == nil {
 		result.Identities, err = cipher.Open(nil, nil, result.Sealed, nil)
 	}
 	result.Sealed = nil
@@ -215,6 +233,7 @@ func (r Runner) deleteSecret(ctx context.Context, name string) error {
 	return client.IgnoreNotFound(err)
 }
 
+// observe returns the result of a Job that has ended, or a problem that describes what it is doing.
 func (r Runner) observe(ctx context.Context, job *batchv1.Job) (task.Result, error) {
 	ended := endOf(job)
 	pod, err := r.podOf(ctx, job, ended != nil)
@@ -258,7 +277,8 @@ func (r Runner) podOf(ctx context.Context, job *batchv1.Job, hasEnded bool) (*co
 // describe explains what a Job is doing, and records its progress.
 func (r Runner) describe(ctx context.Context, job *batchv1.Job, pod *corev1.Pod) wait.Wait {
 	var why string
-	switch agent := pods.Container(pod, Container); {
+	agent := pods.Container(pod, Container)
+	switch {
 	case pod == nil:
 		why = pods.CreateFailure(ctx, r.Live, job)
 	case agent == nil || agent.State.Running == nil:
@@ -269,6 +289,7 @@ func (r Runner) describe(ctx context.Context, job *batchv1.Job, pod *corev1.Pod)
 		}
 		return gateRunning.Closedf("Job %s is running", job.Name)
 	}
+
 	return gateStart.Closed(msgfmt.Because("The Pod of Job "+job.Name+" has not started", why)).
 		With(wait.Do("If that lasts, check the events", "kubectl", "describe", "job,pod", "-n", job.Namespace,
 			"-l", labelOwner+"="+string(r.Owner.GetUID())))
@@ -296,12 +317,16 @@ func (r Runner) resultOf(ctx context.Context, pod *corev1.Pod) (task.Result, err
 	if agent == nil || agent.State.Terminated == nil {
 		return failed(task.Interrupted, "The Pod ended: "+pods.NotReadyReason(pod)), nil
 	}
+
 	report, err := r.read(ctx, pod, new(int64(resultLines)))
 	if report.Progress != nil {
 		r.recordProgress(*report.Progress)
 	}
-	switch exit := agent.State.Terminated; {
-	case err != nil && r.Clock.Since(exit.FinishedAt.Time) < logPatience && pod.Status.Reason == "":
+
+	exit := agent.State.Terminated
+	logMayReturn := r.Clock.Since(exit.FinishedAt.Time) < logPatience && pod.Status.Reason == ""
+	switch {
+	case err != nil && logMayReturn:
 		return task.Result{}, resource.Blocked(gateResult.Closedf("Waiting for the result: %v", err).
 			With(wait.InspectPod(pod.Namespace, pod.Name))).After(poll)
 	case report.Result != nil && (report.Result.Failure != nil || exit.ExitCode == 0):
@@ -318,15 +343,18 @@ func (r Runner) Cleanup(ctx context.Context, all bool) error {
 	if all {
 		current = ""
 	}
+
 	unrevoked := r.Revoke(ctx, current)
 	var list batchv1.JobList
 	if err := r.Client.List(ctx, &list, client.InNamespace(r.Owner.GetNamespace()),
 		client.MatchingLabels{labelOwner: string(r.Owner.GetUID())}); err != nil {
 		return err
 	}
+
 	for _, job := range list.Items {
 		serial, _ := strconv.Atoi(job.Labels[labelSerial])
-		if !metav1.IsControlledBy(&job, r.Owner) || !all && serial >= int(r.Status.Job.Serial) {
+		isNeeded := !all && serial >= int(r.Status.Job.Serial)
+		if isNeeded || !metav1.IsControlledBy(&job, r.Owner) {
 			continue
 		}
 		err := r.deleteSecret(ctx, job.Name)
@@ -334,7 +362,8 @@ func (r Runner) Cleanup(ctx context.Context, all bool) error {
 			err = r.Client.Delete(ctx, &job, client.PropagationPolicy(metav1.DeletePropagationBackground))
 		}
 		// Deleting a watched namespace removes the controller's Role first. The garbage collector then takes over.
-		if client.IgnoreNotFound(err) != nil && (!all || !apierrors.IsForbidden(err)) {
+		isRoleGone := all && apierrors.IsForbidden(err)
+		if client.IgnoreNotFound(err) != nil && !isRoleGone {
 			return err
 		}
 	}

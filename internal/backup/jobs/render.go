@@ -25,8 +25,11 @@ const (
 	labelOwner  = "backup.holdfast.dev/owner-uid"
 	labelSerial = "backup.holdfast.dev/serial"
 
-	taskDir, scratchDir, volumeDir = "/task", "/scratch", "/destination"
+	taskDir    = "/task"
+	scratchDir = "/scratch"
+	volumeDir  = "/destination"
 
+	// user is the unprivileged UID and GID of the agent.
 	user           = 65532
 	defaultMinutes = 360
 	defaultWorkers = 4
@@ -68,18 +71,22 @@ func (r Runner) Metadata(name string, operation task.Operation) metav1.ObjectMet
 
 // render returns a Job that runs its Pod once. The controller retries with a new Job, which gets new credentials.
 func (r Runner) render(spec Spec) *batchv1.Job {
-	template, metadata := spec.Template, r.Metadata(r.Status.Job.Name, spec.Operation)
+	template := spec.Template
+	metadata := r.Metadata(r.Status.Job.Name, spec.Operation)
+	defaultResources := &corev1.ResourceRequirements{Requests: corev1.ResourceList{
+		corev1.ResourceCPU:    resource.MustParse("100m"),
+		corev1.ResourceMemory: resource.MustParse("256Mi"),
+	}}
 	agent := corev1.Container{
 		Name: Container, Image: r.Image, ImagePullPolicy: r.PullPolicy, Args: []string{taskDir + "/" + TaskKey},
-		Env: []corev1.EnvVar{{Name: "TMPDIR", Value: scratchDir}, {Name: "HOME", Value: scratchDir}},
-		Resources: *cmp.Or(template.Resources, &corev1.ResourceRequirements{Requests: corev1.ResourceList{
-			corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("256Mi"),
-		}}),
+		Env:             []corev1.EnvVar{{Name: "TMPDIR", Value: scratchDir}, {Name: "HOME", Value: scratchDir}},
+		Resources:       *cmp.Or(template.Resources, defaultResources),
 		SecurityContext: podspec.Restricted(), TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: "task", MountPath: taskDir, ReadOnly: true}, {Name: "scratch", MountPath: scratchDir},
 		},
 	}
+
 	pod := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, AutomountServiceAccountToken: new(false), EnableServiceLinks: new(false),
 		SecurityContext: podspec.Unprivileged(user), NodeSelector: template.NodeSelector,
@@ -89,8 +96,11 @@ func (r Runner) render(spec Spec) *batchv1.Job {
 			{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		},
 	}
+
 	if template.AssignedUID {
-		pod.SecurityContext.RunAsUser, pod.SecurityContext.RunAsGroup, pod.SecurityContext.FSGroup = nil, nil, nil
+		pod.SecurityContext.RunAsUser = nil
+		pod.SecurityContext.RunAsGroup = nil
+		pod.SecurityContext.FSGroup = nil
 	}
 	if claim := spec.Destination.PersistentVolumeClaim.ClaimName; claim != "" {
 		agent.VolumeMounts = append(agent.VolumeMounts, corev1.VolumeMount{Name: "destination", MountPath: volumeDir})
@@ -98,6 +108,7 @@ func (r Runner) render(spec Spec) *batchv1.Job {
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim},
 		}})
 	}
+
 	pod.Containers = []corev1.Container{agent}
 	return &batchv1.Job{ObjectMeta: metadata, Spec: batchv1.JobSpec{
 		BackoffLimit: new(int32(0)), ActiveDeadlineSeconds: new(int64(Timeout(template).Seconds())),

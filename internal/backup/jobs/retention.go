@@ -19,7 +19,8 @@ func Retention(schedule *v1alpha1.HoldfastBackupSchedule) task.Retention {
 		KeepLast: int(rules.KeepLast), KeepFor: time.Duration(rules.KeepDays) * 24 * time.Hour, Writer: string(schedule.UID),
 		Released: strings.ReplaceAll(consent.Value(schedule, v1alpha1.AnnotationAcceptCopyLoss), " ", ""),
 	}
-	run, isOwn := strings.CutPrefix(consent.Value(schedule, v1alpha1.AnnotationAdoptRuns), Adoption(schedule, ""))
+	ownPrefix := Adoption(schedule, "")
+	run, isOwn := strings.CutPrefix(consent.Value(schedule, v1alpha1.AnnotationAdoptRuns), ownPrefix)
 	if isOwn && task.IsRunName(run) {
 		policy.AdoptUntil = run
 	}

@@ -36,8 +36,10 @@ func (s Stream) IsUnused() bool {
 // MayReplace allows an acknowledged target, an unused one, and one to which no client has written: a partial restore,
 // or a stream without subjects that has only just taken messages from restored origins.
 func (s Stream) MayReplace(isAcknowledged bool) bool {
-	isUnwritten := s.Partial && !s.Leaderless && (s.Messages == 0 || !s.LastWrite.After(s.Copied))
-	isDerived := s.WasUnused && !s.HasSubjects && len(s.Origins) > 0 && !slices.Contains(s.Origins, false)
+	hasNewMessages := s.Messages > 0 && s.LastWrite.After(s.Copied)
+	isUnwritten := s.Partial && !s.Leaderless && !hasNewMessages
+	hasOnlyRestoredOrigins := len(s.Origins) > 0 && !slices.Contains(s.Origins, false)
+	isDerived := s.WasUnused && !s.HasSubjects && hasOnlyRestoredOrigins
 	return isAcknowledged || s.IsUnused() || isUnwritten || isDerived
 }
 
@@ -47,7 +49,9 @@ func (s Stream) MayPutBack() bool { return s.Partial || s.IsUnused() }
 
 // CheckHolder refuses a stream whose resource is in none of the Kubernetes clusters. Nil admits all.
 func (s Stream) CheckHolder(clusters []string) error {
-	if clusters == nil || s.Partial || s.Restored || s.Holder == "" || slices.Contains(clusters, s.Holder) {
+	isFromThisRestore := s.Partial || s.Restored
+	isAdmitted := clusters == nil || s.Holder == "" || slices.Contains(clusters, s.Holder)
+	if isFromThisRestore || isAdmitted {
 		return nil
 	}
 	return failure.New(task.HeldByOtherCluster, "Kubernetes cluster %.8q holds it. If this cluster replaces that one, "+
@@ -70,7 +74,9 @@ func NeedsUpload(
 		isSame := err == nil && current.Digest == object.Digest
 		if isAcknowledged { // an unreadable object may be the reason for the restore
 			return !isSame || !HasSameHeaders(current, object), nil
-		} else if isSame || err != nil {
+		}
+
+		if isSame || err != nil {
 			return false, err
 		}
 	}
@@ -89,7 +95,8 @@ func HasSameHeaders(a, b task.Object) bool {
 // that it left would remain.
 func Lists(conflicts []task.Item, conflict task.Item) bool {
 	return slices.ContainsFunc(conflicts, func(c task.Item) bool {
-		return c.Covers(conflict) && c.Effect == conflict.Effect && 2*conflict.Entries >= c.Entries
+		keepsAtLeastHalf := 2*conflict.Entries >= c.Entries
+		return c.Covers(conflict) && c.Effect == conflict.Effect && keepsAtLeastHalf
 	})
 }
 

@@ -126,10 +126,15 @@ type Catalog []*Run
 
 // splitPath takes apart a path in runsFolder or catalogFolder. folder is empty for a file of the run itself.
 func splitPath(name string) (run, folder, file string) {
-	switch parts := strings.SplitN(name, "/", 6); len(parts) {
-	case 3:
+	const (
+		runFileParts  = 3 // TOP/RUN/FILE
+		itemFileParts = 6 // TOP/RUN/KIND/SOURCE/NAME/FILE
+	)
+	parts := strings.SplitN(name, "/", itemFileParts)
+	switch len(parts) {
+	case runFileParts:
 		return parts[1], "", parts[2]
-	case 6:
+	case itemFileParts:
 		return parts[1], path.Join(parts[2:5]...), parts[5]
 	}
 	return "", "", ""
@@ -138,16 +143,20 @@ func splitPath(name string) (run, folder, file string) {
 // Catalog reads the catalog. A damaged file affects only its own entry.
 func (r *Repository) Catalog(ctx context.Context) (Catalog, error) {
 	runs := map[string]*Run{}
-	if err := r.walk(ctx, catalogFolder, func(name string, _ int64) {
-		if run, folder, file := splitPath(name); task.IsRunName(run) { // anything else belongs to someone else
-			if runs[run] == nil {
-				runs[run] = &Run{Name: run, Copies: map[string]*Copy{}}
-			}
-			runs[run].add(folder, strings.Clone(file))
+	err := r.walk(ctx, catalogFolder, func(name string, _ int64) {
+		run, folder, file := splitPath(name)
+		if !task.IsRunName(run) { // Holdfast did not write this file
+			return
 		}
-	}); err != nil {
+		if runs[run] == nil {
+			runs[run] = &Run{Name: run, Copies: map[string]*Copy{}}
+		}
+		runs[run].add(folder, strings.Clone(file))
+	})
+	if err != nil {
 		return nil, err
 	}
+
 	var catalog Catalog
 	group, ctx := newGroup(ctx)
 	for _, name := range slices.Sorted(maps.Keys(runs)) {
@@ -161,30 +170,43 @@ func (r *Repository) Catalog(ctx context.Context) (Catalog, error) {
 func (r *Repository) Holder(ctx context.Context) (string, error) {
 	names, err := r.list(ctx, catalogFolder)
 	for _, name := range slices.Backward(names) {
-		if run := (Run{Name: name}); task.IsRunName(name) {
-			if err := r.describe(ctx, &run); err != nil || !run.Started.IsZero() {
-				return run.Cluster, err
-			}
+		if !task.IsRunName(name) {
+			continue
+		}
+		run := Run{Name: name}
+		if err := r.describe(ctx, &run); err != nil || !run.Started.IsZero() {
+			return run.Cluster, err
 		}
 	}
 	return "", err
 }
 
-// Folders returns the folders that are some levels below one. Their names are not encrypted.
-func (r *Repository) Folders(ctx context.Context, below string, levels int) (folders []string, _ error) {
+// Folders returns the folders with a catalog that are the given number of levels below one. Their names are not
+// encrypted.
+func (r *Repository) Folders(ctx context.Context, below string, levels int) ([]string, error) {
 	names, err := r.listStored(ctx, below)
-	if errors.Is(err, syscall.ENOTDIR) || below != "" && errors.Is(err, syscall.EACCES) { // such as lost+found
+	isForeign := below != "" && errors.Is(err, syscall.EACCES) // such as lost+found
+	if isForeign || errors.Is(err, syscall.ENOTDIR) {
 		return nil, nil
 	}
-	if levels == 0 && (slices.Contains(names, catalogFolder) || slices.ContainsFunc(names, encryptedCatalog.MatchString)) {
+
+	hasCatalog := slices.Contains(names, catalogFolder) || slices.ContainsFunc(names, encryptedCatalog.MatchString)
+	if levels == 0 && hasCatalog {
 		return []string{below}, nil
 	}
-	for i := 0; levels > 0 && err == nil && i < len(names); i++ {
-		var found []string
-		found, err = r.Folders(ctx, path.Join(below, names[i]), levels-1)
-		folders = append(folders, found...)
+	if err != nil || levels <= 0 {
+		return nil, err
 	}
-	return folders, err
+
+	var folders []string
+	for _, name := range names {
+		found, err := r.Folders(ctx, path.Join(below, name), levels-1)
+		folders = append(folders, found...)
+		if err != nil {
+			return folders, err
+		}
+	}
+	return folders, nil
 }
 
 func (run *Run) add(folder, file string) {
@@ -193,27 +215,38 @@ func (run *Run) add(folder, file string) {
 		return
 	}
 	c := cmp.Or(run.Copies[folder], &Copy{run: run.Name, folder: folder})
-	if run.Copies[folder] = c; file == recordFile {
+	run.Copies[folder] = c
+	if file == recordFile {
 		c.Committed = true
 	} else if i, found := slices.BinarySearch(c.notes, file); !found {
 		c.notes = slices.Insert(c.notes, i, file)
 	}
 }
 
+// describe loads a run's manifest, or else its start marker, and the summaries of its committed copies.
 func (r *Repository) describe(ctx context.Context, run *Run) error {
 	err := r.load(ctx, path.Join(catalogFolder, run.Name, manifestFile), &run.Manifest)
-	if run.Ended = err == nil; failure.Reason(err) == task.Corrupt {
+	run.Ended = err == nil
+	if failure.Reason(err) == task.Corrupt {
 		err = IgnoreDamage(r.load(ctx, path.Join(catalogFolder, run.Name, startedFile), &run.Manifest))
 	}
+	if err != nil {
+		return err
+	}
+
 	for folder, c := range run.Copies {
-		if err != nil || !c.Committed {
+		if !c.Committed {
 			continue
 		}
-		if c.Summary = run.Items[folder]; c.Summary == nil {
-			err = IgnoreDamage(r.load(ctx, c.file(recordFile), &c.Summary))
+		c.Summary = run.Items[folder]
+		if c.Summary != nil {
+			continue
+		}
+		if err := IgnoreDamage(r.load(ctx, c.file(recordFile), &c.Summary)); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
 // IgnoreDamage returns nil for the error of a file that is missing or damaged, and that the caller can do without.
@@ -269,13 +302,21 @@ func (catalog Catalog) Latest() []*Copy {
 // Omits reports whether the run shows that an item no longer existed, or was not selected.
 func (run *Run) Omits(folder string) bool {
 	// A run that found no stream or bucket may have seen an empty server.
-	isListing := false
+	return run.Ended && run.hasData() && run.Items[folder] == nil && !run.hasFailed(folder)
+}
+
+func (run *Run) hasData() bool {
 	for _, item := range run.Items {
-		if isListing = run.Ended && item.IsData(); isListing {
-			break
+		if item.IsData() {
+			return true
 		}
 	}
-	return isListing && run.Items[folder] == nil && !slices.ContainsFunc(run.Missing, func(missing task.Item) bool {
+	return false
+}
+
+// hasFailed reports whether the run lists an item, or all items of its source, as missing.
+func (run *Run) hasFailed(folder string) bool {
+	return slices.ContainsFunc(run.Missing, func(missing task.Item) bool {
 		failed := Summary{Item: missing}.Folder()
 		isBelow, _ := path.Match(failed, folder) // task.Any is a pattern
 		return failed == folder || isBelow
@@ -287,11 +328,16 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 	for _, run := range catalog {
 		state := retention.Copy{Run: run.Name, Started: run.Started, Writer: run.Writer}
 		if c := run.Copy(folder); c != nil {
-			state.Verified, state.Damaged, state.WasVerified = c.IsVerified(), c.IsDamaged(), len(c.Notes(Verified)) > 0
-			state.Partial, state.Weight, state.Gaps = c.Lacks > 0 || c.HasGap, c.Weight, c.Gaps
+			state.Verified = c.IsVerified()
+			state.Damaged = c.IsDamaged()
+			state.WasVerified = len(c.Notes(Verified)) > 0
+			state.Partial = c.Lacks > 0 || c.HasGap
+			state.Weight = c.Weight
+			state.Gaps = c.Gaps
 			history = append(history, state)
 		} else if run.Omits(folder) {
-			state.Verified, state.Absent = true, true
+			state.Verified = true
+			state.Absent = true
 			history = append(history, state)
 		}
 	}
@@ -326,7 +372,10 @@ func (c *Copy) IsVerified() bool { return c.verdict() == Verified }
 // IsDamaged reports whether the copy has failed its latest verification.
 func (c *Copy) IsDamaged() bool { return c.verdict() == Damaged }
 
-func (c *Copy) verdict() Note { return Note(path.Ext(last(c.Notes(Verified, Damaged)))) }
+func (c *Copy) verdict() Note {
+	latest := last(c.Notes(Verified, Damaged))
+	return Note(path.Ext(latest))
+}
 
 func last(names []string) string {
 	if len(names) == 0 {

@@ -67,18 +67,23 @@ const unknownSize = -1
 // Put writes size bytes to a file, in one attempt. An error of the reader is reported as task.SourceFailed.
 func (r *Repository) Put(ctx context.Context, name string, size int64, from io.Reader) (task.Digest, error) {
 	digester := NewDigester(from)
-	body, storedSize, err := io.Reader(digester), size, error(nil)
+	var body io.Reader = digester
+	var err error
+	storedSize := size
 	if r.cipher != nil {
 		storedSize = r.cipher.EncryptedSize(size)
 		body, err = r.cipher.EncryptData(body)
 	}
 	if r.IsVolume() {
-		body, storedSize = &flusher{from: body, file: path.Join(r.files.Root(), r.stored(name))}, unknownSize
+		body = &flusher{from: body, file: path.Join(r.files.Root(), r.stored(name))}
+		storedSize = unknownSize
 	}
 	if err == nil {
 		err = r.upload(ctx, name, storedSize, body)
 	}
-	switch sourceErr := digester.err.Load(); {
+
+	sourceErr := digester.err.Load()
+	switch {
 	case sourceErr != nil:
 		return task.Digest{}, failure.Wrap(task.SourceFailed, *sourceErr)
 	case err != nil:
@@ -102,11 +107,18 @@ func (r *Repository) upload(ctx context.Context, name string, size int64, body i
 			return err
 		}
 		sums[rclonehash.MD5] = fmt.Sprintf("%x", md5.Sum(content.Bytes())) //nolint:gosec // see the import
-		body, size = content, int64(content.Len())
+		body = content
+		size = int64(content.Len())
 	}
 	_, err := r.files.Put(ctx, body, object.NewStaticObjectInfo(r.stored(name), time.Now(), size, true, sums, nil))
 	return err
 }
+
+const (
+	// writebackBytes is how much a flusher reads between two writebacks.
+	writebackBytes  = 8 << 20
+	pipeBufferBytes = 256 << 10
+)
 
 // A flusher starts writing a large file to disk while it is being copied, so that little is left for the final sync.
 type flusher struct {
@@ -116,7 +128,7 @@ type flusher struct {
 }
 
 func (f *flusher) Read(p []byte) (int, error) {
-	if f.pending >= 8<<20 {
+	if f.pending >= writebackBytes {
 		startWriteback(f.file)
 		f.pending = 0
 	}
@@ -140,9 +152,11 @@ func (r *Repository) Write(ctx context.Context, name string, produce func(io.Wri
 		pipe.Close()
 		produced <- err
 	}()
-	digest, err := r.Put(ctx, name, unknownSize, bufio.NewReaderSize(content, 256<<10))
+
+	digest, err := r.Put(ctx, name, unknownSize, bufio.NewReaderSize(content, pipeBufferBytes))
 	content.Close()
-	if cause := <-produced; errors.Is(err, errAborted) {
+	cause := <-produced
+	if errors.Is(err, errAborted) {
 		return task.Digest{}, cause
 	}
 	return digest, err
@@ -189,6 +203,7 @@ type envelope struct {
 	Content json.RawMessage `json:"content"`
 }
 
+// format is the version of the catalog's files.
 const format = 2
 
 // publish writes a value atomically. A record appears only after everything written before is durable. S3 needs no help
@@ -198,31 +213,40 @@ func (r *Repository) publish(ctx context.Context, name string, value any) error 
 	if err != nil {
 		return err
 	}
+
 	data := fmt.Appendf(nil, "{\"format\":%d,\"sha256\":%q,\"content\":%s}\n", format, hashOf(content), content)
 	if !r.IsVolume() {
 		_, err := r.PutBytes(ctx, name, data)
 		return err
 	}
-	if _, err = r.PutBytes(ctx, name+".partial", data); err == nil && path.Base(name) == recordFile {
-		err = r.sync()
-	}
-	if err != nil {
+
+	partial := name + ".partial"
+	if _, err := r.PutBytes(ctx, partial, data); err != nil {
 		return err
 	}
-	return destinationError("writing", name,
-		os.Rename(path.Join(r.files.Root(), r.stored(name+".partial")), path.Join(r.files.Root(), r.stored(name))))
+	if path.Base(name) == recordFile {
+		if err := r.sync(); err != nil {
+			return err
+		}
+	}
+
+	root := r.files.Root()
+	err = os.Rename(path.Join(root, r.stored(partial)), path.Join(root, r.stored(name)))
+	return destinationError("writing", name, err)
 }
 
 // load is the inverse of publish.
 func (r *Repository) load(ctx context.Context, name string, value any) error {
 	data, err := r.read(ctx, name)
-	var sealed envelope
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case json.Unmarshal(data, &sealed) != nil || hashOf(sealed.Content) != sealed.SHA256:
+	}
+	var sealed envelope
+	err = json.Unmarshal(data, &sealed)
+	if err != nil || hashOf(sealed.Content) != sealed.SHA256 {
 		return failure.New(task.Corrupt, "%s is damaged", name)
-	case sealed.Format != format:
+	}
+	if sealed.Format != format {
 		return failure.New(task.Corrupt, "%s has format %d, which needs a newer Holdfast", name, sealed.Format)
 	}
 	return failure.Wrap(task.Corrupt, json.Unmarshal(sealed.Content, value))
@@ -251,14 +275,17 @@ func (r *Repository) open(ctx context.Context, name string) (io.ReadCloser, erro
 	return body, readError(name, err)
 }
 
+var decryptionErrors = []error{
+	crypt.ErrorEncryptedBadBlock, crypt.ErrorEncryptedBadMagic, crypt.ErrorEncryptedFileBadHeader,
+	crypt.ErrorEncryptedFileTooShort,
+}
+
+// readError classifies the error of a read, which may be nil. A missing or undecryptable file is task.Corrupt.
 func readError(name string, err error) error {
-	is := func(target error) bool { return errors.Is(err, target) }
+	matches := func(target error) bool { return errors.Is(err, target) }
 	if isNotFound(err) {
 		err = failure.Wrap(task.Corrupt, errMissing)
-	} else if slices.ContainsFunc([]error{
-		crypt.ErrorEncryptedBadBlock, crypt.ErrorEncryptedBadMagic, crypt.ErrorEncryptedFileBadHeader,
-		crypt.ErrorEncryptedFileTooShort,
-	}, is) {
+	} else if slices.ContainsFunc(decryptionErrors, matches) {
 		// The key is right, or the file's name would not have been found.
 		err = failure.New(task.Corrupt, "the file is damaged and cannot be decrypted")
 	}
@@ -295,10 +322,11 @@ type checkedFile struct {
 func (f *checkedFile) Read(p []byte) (int, error) {
 	n, err := f.digester.Read(p)
 	f.repository.transferred.Add(int64(n))
-	switch size := f.digester.size; {
+	size := f.digester.size
+	switch {
 	case size > f.expected.Size:
 		err = failure.New(task.Corrupt, "the file has more than its %d bytes", f.expected.Size)
-	case !errors.Is(err, io.EOF):
+	case !errors.Is(err, io.EOF): // the other checks need the whole file
 	case size < f.expected.Size:
 		err = failure.New(task.Corrupt, "the file is truncated to %d of %d bytes", size, f.expected.Size)
 	case f.digester.Digest() != f.expected:
@@ -330,7 +358,8 @@ func (r *Repository) Fetch(ctx context.Context, name string, expected task.Diges
 		return r.Download(ctx, name, expected, io.NewOffsetWriter(file, 0))
 	})
 	if err != nil {
-		return nil, errors.Join(err, file.Close())
+		closeErr := file.Close()
+		return nil, errors.Join(err, closeErr)
 	}
 	return file, nil
 }
@@ -411,7 +440,8 @@ func (r *Repository) walk(ctx context.Context, folder string, visit func(name st
 			visit(name, size)
 		}
 	}
-	return destinationError("listing", folder, failure.Retry(ctx, func() error {
+
+	err := failure.Retry(ctx, func() error {
 		if r.IsVolume() {
 			return walkDirectory(r.files.Root(), r.stored(folder), found)
 		}
@@ -421,18 +451,21 @@ func (r *Repository) walk(ctx context.Context, folder string, visit func(name st
 			}
 			return nil
 		})
-	}))
+	})
+	return destinationError("listing", folder, err)
 }
 
 func walkDirectory(root, folder string, visit func(name string, size int64)) error {
 	names, failed := listDirectory(path.Join(root, folder))
 	for _, name := range names {
-		switch info, err := os.Stat(path.Join(root, folder, name)); {
-		case errors.Is(err, os.ErrNotExist):
+		info, err := os.Stat(path.Join(root, folder, name))
+		switch {
+		case errors.Is(err, os.ErrNotExist): // it was removed after the listing
 		case err != nil:
 			return err
 		case info.IsDir():
-			failed = cmp.Or(failed, walkDirectory(root, folder+"/"+name, visit))
+			err := walkDirectory(root, folder+"/"+name, visit)
+			failed = cmp.Or(failed, err)
 		default:
 			visit(folder+"/"+name, info.Size())
 		}
@@ -441,7 +474,7 @@ func walkDirectory(root, folder string, visit func(name string, size int64)) err
 }
 
 // Inventory lists the data of all runs, and returns a test for whether a file exists with the right size.
-func (r *Repository) Inventory(ctx context.Context) (has func(name string, size int64) bool, _ error) {
+func (r *Repository) Inventory(ctx context.Context) (func(name string, size int64) bool, error) {
 	var hashes []uint64
 	seed := maphash.MakeSeed()
 	err := r.walk(ctx, runsFolder, func(name string, size int64) {

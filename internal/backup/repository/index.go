@@ -31,19 +31,27 @@ func (i Item) ObjectPath(object task.Object) string {
 // stops after an error.
 func (r *Repository) Objects(ctx context.Context, item Item) iter.Seq2[task.Object, error] {
 	return func(yield func(task.Object, error) bool) {
-		var lines io.Reader
 		file, err := r.Fetch(ctx, item.Path(item.Run, indexFile), item.Files[indexFile])
-		if err == nil {
-			defer file.Close()
-			lines, err = gzip.NewReader(file)
-		}
 		if err != nil {
 			yield(task.Object{}, err)
 			return
 		}
-		for decoder := json.NewDecoder(lines); ; {
+		defer file.Close()
+		lines, err := gzip.NewReader(file)
+		if err != nil {
+			yield(task.Object{}, err)
+			return
+		}
+
+		decoder := json.NewDecoder(lines)
+		for {
 			var object task.Object
-			if err := decoder.Decode(&object); errors.Is(err, io.EOF) || !yield(object, err) || err != nil {
+			err := decoder.Decode(&object)
+			if errors.Is(err, io.EOF) {
+				return
+			}
+			wantsMore := yield(object, err)
+			if !wantsMore || err != nil {
 				return
 			}
 		}
@@ -84,7 +92,9 @@ func (w *IndexWriter) Add(object task.Object) error {
 
 // Upload writes both files to the run, and returns the item with its totals.
 func (w *IndexWriter) Upload(ctx context.Context) (Item, error) {
-	err := errors.Join(w.compressor.Close(), w.lines.Flush())
+	indexErr := w.compressor.Close()
+	listErr := w.lines.Flush()
+	err := errors.Join(indexErr, listErr)
 	w.item.Files = map[string]task.Digest{}
 	for name, file := range map[string]*os.File{indexFile: w.index, listFile: w.list} {
 		if err == nil {
@@ -116,8 +126,11 @@ func (r *Repository) Shares(ctx context.Context, c *Copy, files map[string]strin
 		return false, err
 	}
 	for object, err := range r.Objects(ctx, record) {
-		if err != nil || files[object.Key] == object.Run {
-			return err == nil, err
+		if err != nil {
+			return false, err
+		}
+		if files[object.Key] == object.Run {
+			return true, nil
 		}
 	}
 	return false, nil

@@ -55,7 +55,7 @@ func (r *Repository) lockOf(ctx context.Context, name string) (found lock, err e
 	err = failure.Retry(ctx, func() error {
 		out, err := r.locks.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: bucket, Key: key})
 		if err == nil && out.Retention != nil {
-			found = lock{out.Retention.Mode, aws.ToTime(out.Retention.RetainUntilDate)}
+			found = lock{mode: out.Retention.Mode, until: aws.ToTime(out.Retention.RetainUntilDate)}
 		}
 		if isGone(err) {
 			return nil
@@ -65,7 +65,7 @@ func (r *Repository) lockOf(ctx context.Context, name string) (found lock, err e
 	return found, err
 }
 
-// isGone includes the answer for a delete marker.
+// isGone reports whether a file does not exist. For a delete marker, S3 answers "method not allowed".
 func isGone(err error) bool {
 	return isNotFound(err) || failure.Status(err) == http.StatusMethodNotAllowed
 }
@@ -78,11 +78,12 @@ func (d *Draft) MustExtend(upkeep task.Upkeep) bool { return upkeep.Locked.Befor
 
 // Extend locks inherited files for half as long again as this run, so that most runs need no request for them. It
 // returns false if one no longer exists.
-func (d *Draft) Extend(ctx context.Context, upkeep *task.Upkeep, names ...string) (exist bool, _ error) {
+func (d *Draft) Extend(ctx context.Context, upkeep *task.Upkeep, names ...string) (bool, error) {
 	if !d.MustExtend(*upkeep) {
 		return true, nil
 	}
-	until := d.lock.until.Add(time.Until(d.lock.until) / 2).Truncate(time.Second)
+	margin := time.Until(d.lock.until) / 2
+	until := d.lock.until.Add(margin).Truncate(time.Second)
 	for _, name := range names {
 		bucket, key := d.locate(name)
 		err := failure.Retry(ctx, func() error {
@@ -91,9 +92,11 @@ func (d *Draft) Extend(ctx context.Context, upkeep *task.Upkeep, names ...string
 			})
 			return err
 		})
+
 		if isGone(err) {
 			return false, nil
-		} else if err != nil { // a longer lock cannot be shortened
+		}
+		if err != nil { // a longer lock cannot be shortened
 			if current, _ := d.lockOf(ctx, name); current.until.Before(until) {
 				return false, destinationError("extending the retention of", name, err)
 			}
@@ -103,8 +106,8 @@ func (d *Draft) Extend(ctx context.Context, upkeep *task.Upkeep, names ...string
 	return true, nil
 }
 
-// removeUnlocked leaves a locked file. Deleting it would fail, or hide it behind a delete marker.
-func (r *Repository) removeUnlocked(ctx context.Context, name string) (removed bool, _ error) {
+// removeUnlocked removes a file unless it is locked. Deleting that would fail, or hide it behind a delete marker.
+func (r *Repository) removeUnlocked(ctx context.Context, name string) (removed bool, err error) {
 	current, err := r.lockOf(ctx, name)
 	if err != nil || current.until.After(time.Now()) {
 		return false, err

@@ -55,7 +55,8 @@ func (r *Repository) Unpin(ctx context.Context, restoreID string) error {
 	names, err := r.list(ctx, pinsFolder)
 	for _, name := range names {
 		if strings.HasPrefix(name, pinPrefix(restoreID)) {
-			err = cmp.Or(err, r.remove(ctx, pinsFolder+"/"+name))
+			removeErr := r.remove(ctx, pinsFolder+"/"+name)
+			err = cmp.Or(err, removeErr)
 		}
 	}
 	return err
@@ -66,15 +67,19 @@ func (r *Repository) pinned(ctx context.Context, now time.Time) (pins, error) {
 	names, failed := r.list(ctx, pinsFolder)
 	all := pins{}
 	for _, name := range names {
-		var one pins
-		var err error
 		_, stamp, _ := strings.Cut(name, ".")
-		if expiry, invalid := strconv.ParseInt(stamp, 10, 64); invalid == nil && now.UnixNano() < expiry {
+		expiry, err := strconv.ParseInt(stamp, 10, 64)
+		if err != nil { // the file is not a pin
+			continue
+		}
+
+		var one pins
+		if now.UnixNano() < expiry {
 			err = r.load(ctx, pinsFolder+"/"+name, &one)
-		} else if invalid == nil {
+		} else {
 			_, err = r.removeUnlocked(ctx, pinsFolder+"/"+name)
 		}
-		if !errors.Is(err, errMissing) { // its restore has just ended
+		if !errors.Is(err, errMissing) { // a pin is missing if its restore has just ended
 			failed = cmp.Or(failed, err)
 		}
 		for folder, runs := range one {
@@ -94,7 +99,7 @@ type pruner struct {
 // Prune removes expired copies, and the files that nothing needs. It sets the result's Removed and Held. The next prune
 // finishes one that was interrupted.
 func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, result *task.Result) error {
-	p := pruner{r, t, now, result}
+	p := pruner{Repository: r, task: t, now: now, result: result}
 	// A run that starts later is not among these, and one that has started is in the catalog.
 	stored, listErr := r.list(ctx, runsFolder)
 	catalog, catalogErr := r.Catalog(ctx)
@@ -102,11 +107,13 @@ func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, resu
 	if err := cmp.Or(listErr, catalogErr, err); err != nil {
 		return err
 	}
+
 	for _, latest := range catalog.Latest() {
 		if err := p.expire(ctx, catalog, latest, pinned[latest.folder]); err != nil {
 			return err
 		}
 	}
+
 	slices.Sort(result.Removed)
 	result.Removed = slices.Compact(result.Removed)
 	for i, run := range catalog {
@@ -117,32 +124,41 @@ func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, resu
 	if err := r.sync(); err != nil {
 		return err
 	}
-	return p.collect(ctx, catalog, slices.DeleteFunc(stored, func(name string) bool { return !task.IsRunName(name) }))
+	storedRuns := slices.DeleteFunc(stored, func(name string) bool { return !task.IsRunName(name) })
+	return p.collect(ctx, catalog, storedRuns)
 }
 
 // expire removes the expired records of one item.
 func (p pruner) expire(ctx context.Context, catalog Catalog, latest *Copy, pinned []string) error {
-	history, policy, item := catalog.History(latest.folder), p.task.Retention, latest.Item
+	history := catalog.History(latest.folder)
+	policy := p.task.Retention
+	item := latest.Item
 	for i := range history {
 		item.Run = history[i].Run
-		history[i].Pinned, history[i].Released = slices.Contains(pinned, item.Run), policy.Releases(policy.ReleaseToken(item))
+		history[i].Pinned = slices.Contains(pinned, item.Run)
+		history[i].Released = policy.Releases(policy.ReleaseToken(item))
 	}
+
 	expired, held := retention.Expired(history, policy, p.now)
 	for _, run := range expired {
 		c := catalog.Find(run).Copy(latest.folder)
-		switch removed, err := p.removeUnlocked(ctx, c.file(recordFile)); {
+		removed, err := p.removeUnlocked(ctx, c.file(recordFile))
+		switch {
 		case err != nil:
 			return err
 		case removed:
 			slog.Info("Removed an expired copy", "item", item, "run", run)
-			c.Committed, p.result.Removed = false, append(p.result.Removed, run)
+			c.Committed = false
+			p.result.Removed = append(p.result.Removed, run)
 		default:
 			held[run] = retention.Locked
 		}
 	}
+
 	for _, run := range slices.Sorted(maps.Keys(held)) {
 		item := catalog.Find(run).Copy(latest.folder).Item
-		item.Problem, item.Settings = held[run], nil
+		item.Problem = held[run]
+		item.Settings = nil
 		p.result.Held = append(p.result.Held, item)
 	}
 	return nil
@@ -159,14 +175,18 @@ func (p pruner) tidy(ctx context.Context, run *Run, later Catalog) error {
 	if p.mayRun(run) {
 		return nil
 	}
-	isEmpty, isLeftOver := len(later) > 0, map[string]bool{}
+	isEmpty := len(later) > 0
+	isLeftOver := map[string]bool{}
 	for _, c := range run.Copies {
 		notes := c.notes
 		if c.Committed {
-			isEmpty, notes = false, c.Notes(Stored)
+			isEmpty = false
+			notes = c.Notes(Stored)
 		} else if later.canContinue(c) {
-			isEmpty, notes = false, nil
+			isEmpty = false
+			notes = nil
 		}
+
 		for _, name := range notes {
 			isLeftOver[c.file(name)] = true
 		}
@@ -179,6 +199,7 @@ func (p pruner) tidy(ctx context.Context, run *Run, later Catalog) error {
 			return err
 		}
 	}
+
 	for _, name := range run.files {
 		isLeftOver[path.Join(catalogFolder, run.Name, name)] = isEmpty
 	}
@@ -199,12 +220,14 @@ func (p pruner) collect(ctx context.Context, before Catalog, stored []string) er
 	if err := cmp.Or(catalogErr, err); err != nil {
 		return err
 	}
+
 	// A listing is not atomic, so it can lack records of a run that has ended meanwhile.
 	isNew := func(run *Run) bool { return before.Find(run.Name) == nil }
 	if slices.ContainsFunc(before, p.mayRun) || slices.ContainsFunc(catalog, isNew) {
 		slog.Info("Leaving the data to a later prune, because a backup may be running")
 		return nil
 	}
+
 	var unknown error
 	needs := map[string]func(string) bool{}
 	keeps := func(name string) bool {
@@ -214,12 +237,15 @@ func (p pruner) collect(ctx context.Context, before Catalog, stored []string) er
 		}
 		if needs[folder] == nil {
 			test, err := p.inherited(ctx, catalog, folder, pinned[folder])
-			needs[folder], unknown = test, cmp.Or(unknown, err)
+			needs[folder] = test
+			unknown = cmp.Or(unknown, err)
 		}
 		return needs[folder](name)
 	}
+
 	for _, run := range stored {
-		err = cmp.Or(err, p.sweep(ctx, runsFolder+"/"+run, keeps))
+		sweepErr := p.sweep(ctx, runsFolder+"/"+run, keeps)
+		err = cmp.Or(err, sweepErr)
 	}
 	return cmp.Or(err, unknown)
 }
@@ -231,8 +257,8 @@ func (catalog Catalog) entry(name, folder string) *Copy {
 	return nil
 }
 
-// inherited returns a test for the files that the copies of an item need, also with an error. It keeps only their
-// hashes in memory, and a collision merely retains a file.
+// inherited returns a test for the files that the copies of an item need. After an error, the test accepts every file.
+// It keeps only hashes of their names in memory, and a collision merely retains a file.
 func (p pruner) inherited(
 	ctx context.Context, catalog Catalog, folder string, pinned []string,
 ) (func(name string) bool, error) {
@@ -242,7 +268,9 @@ func (p pruner) inherited(
 			return all, nil
 		}
 	}
-	seed, hashes := maphash.MakeSeed(), map[uint64]bool{}
+
+	seed := maphash.MakeSeed()
+	hashes := map[uint64]bool{}
 	for _, run := range catalog {
 		if c := run.Copies[folder]; c != nil && c.Committed {
 			if err := p.eachFile(ctx, c, func(name string) { hashes[maphash.String(seed, name)] = true }); err != nil {
@@ -262,10 +290,12 @@ func (r *Repository) eachFile(ctx context.Context, c *Copy, visit func(name stri
 		}
 		return nil
 	}
+
 	var record Item
 	if err := r.load(ctx, c.file(recordFile), &record); err != nil || record.Kind == task.Secrets {
 		return err
 	}
+
 	for object, err := range r.Objects(ctx, record) {
 		if err != nil {
 			return err
@@ -290,8 +320,14 @@ func (r *Repository) sweep(ctx context.Context, folder string, keep func(name st
 			})
 		}
 	})
-	if err = cmp.Or(group.Wait(), err); err == nil && hasRemoved && r.IsVolume() {
-		err = destinationError("cleaning up", folder, operations.Rmdirs(ctx, r.files, r.stored(folder), false))
+
+	removeErr := group.Wait()
+	if err := cmp.Or(removeErr, err); err != nil {
+		return err
 	}
-	return err
+	if !hasRemoved || !r.IsVolume() {
+		return nil
+	}
+	err = operations.Rmdirs(ctx, r.files, r.stored(folder), false)
+	return destinationError("cleaning up", folder, err)
 }

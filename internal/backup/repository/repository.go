@@ -62,30 +62,47 @@ type Repository struct {
 // Open connects to a destination and checks the encryption key against what it contains. It writes nothing there.
 func Open(ctx context.Context, destination task.Destination, scratch string) (*Repository, error) {
 	r := &Repository{volume: destination.Directory, scratch: scratch}
-	var err error
-	if destination.S3 != nil {
-		if r.files, err = openS3(ctx, destination, scratch); destination.ObjectLock {
-			r.locks = NewS3(ctx, *destination.S3)
-		}
-	} else if _, err = os.Stat(r.volume); err == nil {
-		r.files, err = openBackend(ctx, "local", filepath.Join(r.volume, destination.Path),
-			configmap.Simple{"no_preallocate": "true", "no_check_updated": "true"})
-	}
-	if err == nil && destination.Password != "" {
-		r.cipher, err = newCipher(destination.Password)
-	}
-	if err == nil {
-		err = r.checkKey(ctx)
-	}
-	if err != nil {
+	if err := r.connect(ctx, destination); err != nil {
 		return nil, failure.Wrap(task.DestinationFailed, fmt.Errorf("opening the destination: %w", err))
 	}
 	return r, nil
 }
 
+func (r *Repository) connect(ctx context.Context, destination task.Destination) error {
+	var err error
+	if destination.S3 != nil {
+		r.files, err = openS3(ctx, destination, r.scratch)
+		if destination.ObjectLock {
+			r.locks = NewS3(ctx, *destination.S3)
+		}
+	} else {
+		r.files, err = openVolume(ctx, destination)
+	}
+	if err != nil {
+		return err
+	}
+
+	if destination.Password != "" {
+		r.cipher, err = newCipher(destination.Password)
+		if err != nil {
+			return err
+		}
+	}
+	return r.checkKey(ctx)
+}
+
+func openVolume(ctx context.Context, destination task.Destination) (fs.Fs, error) {
+	if _, err := os.Stat(destination.Directory); err != nil {
+		return nil, err
+	}
+	settings := configmap.Simple{"no_preallocate": "true", "no_check_updated": "true"}
+	return openBackend(ctx, "local", filepath.Join(destination.Directory, destination.Path), settings)
+}
+
 func openS3(ctx context.Context, destination task.Destination, scratch string) (fs.Fs, error) {
 	ctx, config := fs.AddConfig(ctx)
-	config.LowLevelRetries, config.Transfers = 2, Transfers
+	config.LowLevelRetries = 2
+	config.Transfers = Transfers
 	service := destination.S3
 	if service.CA != nil {
 		if !x509.NewCertPool().AppendCertsFromPEM(service.CA) { // rclone would exit
@@ -96,6 +113,7 @@ func openS3(ctx context.Context, destination task.Destination, scratch string) (
 			return nil, err
 		}
 	}
+
 	settings := configmap.Simple{
 		"provider": "Other", "endpoint": service.Endpoint, "region": service.Region,
 		"access_key_id": service.AccessKeyID, "secret_access_key": service.SecretAccessKey,
@@ -166,6 +184,9 @@ const (
 	maxSegment = 143
 	// maxPath is the longest S3 key.
 	maxPath = 1024
+	// Encryption makes a path at most cipherGrowth times as long, plus cipherPadding for each of its segments.
+	cipherGrowth  = 2
+	cipherPadding = 28
 )
 
 // CanStore reports whether S3, a file system and rclone all accept the path unchanged.
@@ -180,14 +201,18 @@ func (r *Repository) CanStore(name string) bool {
 			return false
 		}
 	}
+
 	// An upper bound on the encrypted length saves encrypting most paths twice.
 	room := maxPath - len(r.files.Root()) - 1
-	return 2*len(name)+28*(1+strings.Count(name, "/")) <= room || len(r.stored(name)) <= room
+	segments := 1 + strings.Count(name, "/")
+	upperBound := cipherGrowth*len(name) + cipherPadding*segments
+	return upperBound <= room || len(r.stored(name)) <= room
 }
 
 func isPortable(segment string) bool {
-	return segment != "" && len(segment) <= maxSegment && utf8.ValidString(segment) &&
-		!strings.ContainsFunc(segment, unicode.IsControl) && encoder.Standard.Encode(segment) == segment
+	hasValidLength := segment != "" && len(segment) <= maxSegment
+	isText := utf8.ValidString(segment) && !strings.ContainsFunc(segment, unicode.IsControl)
+	return hasValidLength && isText && encoder.Standard.Encode(segment) == segment
 }
 
 // IsVolume reports whether the destination is a PVC.

@@ -16,19 +16,25 @@ type Rotation struct {
 	now int64
 }
 
+// neverRead is the time of a share that no verification has read.
+const neverRead = 0
+
 // Advance makes the shares due that have waited longest, and any that was never read.
 func (r *Rotation) Advance(percent int, now time.Time) {
-	r.Oldest, r.now = now, now.UnixMicro()
+	r.Oldest = now
+	r.now = now.UnixMicro()
 	for i := range r.Shares {
-		if oldest := slices.Min(r.Shares[:]); i < percent || oldest == 0 {
+		oldest := slices.Min(r.Shares[:])
+		if i < percent || oldest == neverRead {
 			r.Shares[slices.Index(r.Shares[:], oldest)] = r.now
 		}
 	}
 }
 
-// Skips reports whether an inherited file need not be read this time.
+// Skips reports whether an inherited file need not be read this time. It moves Oldest back to that file's last read.
 func (r *Rotation) Skips(name string) bool {
-	read := r.Shares[crc32.ChecksumIEEE([]byte(name))%uint32(len(r.Shares))]
+	share := crc32.ChecksumIEEE([]byte(name)) % uint32(len(r.Shares))
+	read := r.Shares[share]
 	if read < r.Oldest.UnixMicro() {
 		r.Oldest = time.UnixMicro(read)
 	}

@@ -29,27 +29,35 @@ func (r *Repository) Begin(ctx context.Context, t task.Task, planned []task.Item
 	if !isPortable(t.Run) || !task.IsRunName(t.Run) {
 		return nil, fmt.Errorf("%q is not a valid name for a run", t.Run)
 	}
-	if files, err := r.list(ctx, catalogFolder+"/"+t.Run); err != nil || len(files) > 0 {
-		return nil, cmp.Or(err, failure.New(task.Interrupted, "the Job's Pod was started twice"))
+	files, err := r.list(ctx, catalogFolder+"/"+t.Run)
+	if err != nil {
+		return nil, err
 	}
-	now, marker := time.Now().UTC(), path.Join(catalogFolder, t.Run, startedFile)
+	if len(files) > 0 {
+		return nil, failure.New(task.Interrupted, "the Job's Pod was started twice")
+	}
+
+	now := time.Now().UTC()
+	marker := path.Join(catalogFolder, t.Run, startedFile)
 	d := &Draft{Repository: r, Run: t.Run, manifest: Manifest{
 		Writer: t.Writer, Started: now, Deadline: cmp.Or(t.Expires, now.Add(pinLifetime)), Items: map[string]*Summary{},
-		Cluster: cmp.Or(t.Clusters...),
+		Cluster: cmp.Or(t.Clusters...), // the first is the Job's own
 	}}
 	for _, item := range planned {
 		d.manifest.Missing = append(d.manifest.Missing, item.Failed("the run did not end"))
 	}
-	err := r.publish(ctx, marker, d.manifest)
-	if err == nil {
-		d.lock, err = r.lockOf(ctx, marker)
+
+	if err := r.publish(ctx, marker, d.manifest); err != nil {
+		return d, err
 	}
-	if err == nil && r.locks != nil && d.lock.until.IsZero() {
-		err = failure.New(task.DestinationFailed, "objectLock is set, but the bucket has no default retention")
+	d.lock, err = r.lockOf(ctx, marker)
+	if err != nil {
+		return d, err
 	}
-	if err == nil {
-		d.earlier, err = r.Catalog(ctx)
+	if r.locks != nil && d.lock.until.IsZero() {
+		return d, failure.New(task.DestinationFailed, "objectLock is set, but the bucket has no default retention")
 	}
+	d.earlier, err = r.Catalog(ctx)
 	return d, err
 }
 
@@ -57,7 +65,8 @@ func (r *Repository) Begin(ctx context.Context, t task.Task, planned []task.Item
 func (d *Draft) Earlier(item Item) (base *Copy, unfinished []*Copy) {
 	folder := item.Folder()
 	for _, run := range slices.Backward(d.earlier) {
-		if base = run.Copy(folder); base != nil {
+		base = run.Copy(folder)
+		if base != nil {
 			break
 		}
 		if c := run.Copies[folder]; c != nil && run.Writer == d.manifest.Writer { // another's may still be discarded
@@ -67,7 +76,11 @@ func (d *Draft) Earlier(item Item) (base *Copy, unfinished []*Copy) {
 	return base, unfinished
 }
 
-// HasOneArchive reports whether a stream has three or more copies, which the damage of one file would all destroy.
+// maxSharingCopies is the number of copies at which a stream needs a second archive, because the damage of one file
+// would destroy them all.
+const maxSharingCopies = 3
+
+// HasOneArchive reports whether a stream has at least maxSharingCopies copies, and all share one archive.
 func (d *Draft) HasOneArchive(item Item) bool {
 	var archives []string
 	for _, run := range d.earlier {
@@ -75,7 +88,7 @@ func (d *Draft) HasOneArchive(item Item) bool {
 			archives = append(archives, c.StoredIn)
 		}
 	}
-	return len(archives) >= 3 && len(slices.Compact(archives)) == 1
+	return len(archives) >= maxSharingCopies && len(slices.Compact(archives)) == 1
 }
 
 // Base returns the record of a copy from which to inherit. It is zero if there is no copy, or no intact record.
@@ -93,7 +106,8 @@ func (d *Draft) Entry(item Item) *Copy { return &Copy{run: d.Run, folder: item.F
 func (d *Draft) Commit(ctx context.Context, item Item) error {
 	base, _ := d.Earlier(item)
 	isUnused := item.Entries+item.Lacks == 0 && item.LastSequence == 0
-	if isUnused && base != nil && base.Entries > 0 && d.earlier.Find(base.Run).Writer != d.manifest.Writer {
+	hadData := base != nil && base.Entries > 0
+	if isUnused && hadData && d.earlier.Find(base.Run).Writer != d.manifest.Writer {
 		return failure.New(task.NotRestored, "it is empty, but an earlier schedule has backed up %d entries in run %s",
 			base.Entries, base.Run)
 	}
@@ -107,7 +121,9 @@ func (d *Draft) End(ctx context.Context, committed []Summary, missing []task.Ite
 		d.manifest.Items[item.Folder()] = &item
 	}
 	d.manifest.Missing = missing
-	return cmp.Or(d.publish(ctx, path.Join(catalogFolder, d.Run, manifestFile), d.manifest), d.sync())
+	publishErr := d.publish(ctx, path.Join(catalogFolder, d.Run, manifestFile), d.manifest)
+	syncErr := d.sync()
+	return cmp.Or(publishErr, syncErr)
 }
 
 // Discard removes what the run has written of an item that it has not committed.

@@ -7,6 +7,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
+// suspectShrinkage is the factor by which an item must shrink for a restore to ask which copy the user wants.
+const suspectShrinkage = 2
+
 // Choose returns the run with the verified copy to restore, or "". doubt is why the user must confirm that choice, and
 // vanished is true if the item no longer existed in the latest run and nothing else is in doubt. own is the UID of the
 // restore's schedule, if it names one.
@@ -14,9 +17,13 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	copies = newestFirst(copies)
 	vanished = len(copies) > 0 && copies[0].Absent
 	verified := slices.DeleteFunc(onlyVerified(copies), func(c Copy) bool { return c.Absent })
-	if isDeleted := vanished && choice == task.Newest; isDeleted || len(verified) == 0 {
-		return "", "", isDeleted
+	if vanished && choice == task.Newest {
+		return "", "", true
 	}
+	if len(verified) == 0 {
+		return "", "", false
+	}
+
 	chosen := verified[0]
 	earlier, why := beforeLoss(verified, vanished)
 	switch choice {
@@ -25,11 +32,14 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	case task.BeforeLoss:
 		return verified[earlier].Run, "", false
 	}
+
 	doubts := []string{why, checkWriter(verified, own)}
 	if copies[0].Damaged {
 		doubts = append(doubts, "its newer copy in "+copies[0].Run+" is damaged, but may have more")
 	}
-	doubt = strings.Join(slices.DeleteFunc(doubts, func(doubt string) bool { return doubt == "" }), ", and ")
+
+	doubts = slices.DeleteFunc(doubts, func(doubt string) bool { return doubt == "" })
+	doubt = strings.Join(doubts, ", and ")
 	if vanished && doubt == "" {
 		return chosen.Run, "run " + copies[0].Run + " no longer has it", true
 	}
@@ -39,17 +49,21 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 // beforeLoss returns the index of the last copy from before the latest loss, and the sign of that loss. The schedule
 // may have backed up the emptied servers before the user restores.
 func beforeLoss(verified []Copy, vanished bool) (int, string) {
-	newest, factor := verified[0], int64(2)
-	if vanished { // that is the loss, unless it was emptied first
+	newest := verified[0]
+	factor := int64(suspectShrinkage)
+	if vanished { // the disappearance is the loss, unless the item was emptied before
 		factor = collapse
 	}
 	if i := slices.IndexFunc(verified, func(c Copy) bool { return c.Weight > factor*newest.Weight }); i != -1 {
 		return i, "its newest copy has less than half the entries of that in " + verified[i].Run
 	}
-	i := slices.IndexFunc(verified, func(c Copy) bool { return !c.Partial && (newest.Partial || c.Gaps < newest.Gaps) })
+
+	isMoreComplete := func(c Copy) bool { return !c.Partial && (newest.Partial || c.Gaps < newest.Gaps) }
+	i := slices.IndexFunc(verified, isMoreComplete)
 	if i == -1 {
 		return 0, ""
 	}
+
 	why := "its last complete copy is in " + verified[i].Run
 	if verified[i].Weight <= newest.Weight { // going back would lose more than it gains
 		return 0, why

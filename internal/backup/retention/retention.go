@@ -73,26 +73,46 @@ func Expired(copies []Copy, policy task.Retention, now time.Time) (expired []str
 	for _, c := range covered {
 		writers[c.Writer] = true
 	}
+
 	// Adopted copies can be those of a rehearsal, with old data, so they push out only copies of the same writer.
-	kept, reasons, held := map[string]bool{}, map[string]string{}, map[string]string{}
+	kept := map[string]bool{}
+	reasons := map[string]string{}
 	for _, writer := range slices.Sorted(maps.Keys(writers)) {
 		group := slices.DeleteFunc(slices.Clone(covered), func(c Copy) bool {
 			return c.Writer != writer && c.Writer != policy.Writer
 		})
-		if i := slices.IndexFunc(group, func(c Copy) bool { return !c.Absent }); i != -1 { // it came back after these
-			group = append(group[:i], slices.DeleteFunc(group[i:], func(c Copy) bool { return c.Absent })...)
-		}
+		group = withoutEndedAbsences(group)
 		keep(kept, group, policy, now)
 		hold(reasons, group, max(policy.KeepLast, 1))
 	}
+
+	held = map[string]string{}
 	for _, c := range slices.Backward(covered) {
-		if isOver := !kept[c.Run] && !c.Absent; isOver && reasons[c.Run] != "" && !c.Released {
+		if kept[c.Run] || c.Absent {
+			continue
+		}
+		if reasons[c.Run] != "" && !c.Released {
 			held[c.Run] = reasons[c.Run]
-		} else if isOver {
+		} else {
 			expired = append(expired, c.Run)
 		}
 	}
 	return expired, held
+}
+
+// withoutEndedAbsences drops the runs in which the item was absent, if it came back afterwards.
+func withoutEndedAbsences(newestFirst []Copy) []Copy {
+	var copies []Copy
+	cameBack := false
+	for _, c := range newestFirst {
+		if !c.Absent {
+			cameBack = true
+		} else if cameBack {
+			continue
+		}
+		copies = append(copies, c)
+	}
+	return copies
 }
 
 // keep applies the policy without checking which schedule wrote the copies.
@@ -110,18 +130,21 @@ func keep(kept map[string]bool, newestFirst []Copy, policy task.Retention, now t
 	}
 }
 
-// hold includes unverified copies from before a loss: verification may have failed only as long as the data was there.
+// hold adds the reason for each copy that must outlive the policy. That includes unverified copies from before a loss,
+// because verification may have failed only while the data existed.
 func hold(reasons map[string]string, newestFirst []Copy, count int) {
 	usable := slices.DeleteFunc(slices.Clone(newestFirst), func(c Copy) bool { return !c.Verified && !c.WasVerified })
 	if i := slices.IndexFunc(usable, func(c Copy) bool { return !c.Partial }); i != -1 {
 		reasons[usable[i].Run] = LastComplete
 	}
+
 	verified := onlyVerified(newestFirst)
 	holdBeforeGaps(reasons, verified)
 	complete := slices.DeleteFunc(slices.Clone(verified), func(c Copy) bool { return c.Partial })
 	if len(complete) > 0 {
 		reasons[complete[0].Run] = LastComplete
 	}
+
 	holdBeforeCollapse(reasons, complete, count)
 	holdBeforeCollapse(reasons, verified, count)
 	if newest := slices.IndexFunc(newestFirst, func(c Copy) bool { return c.Verified }); newest != -1 {
@@ -163,7 +186,8 @@ func holdBeforeCollapse(reasons map[string]string, newestFirst []Copy, count int
 			ceiling = max(ceiling, c.Weight)
 		}
 		if larger == count {
-			ceiling, larger = peak, 0
+			ceiling = peak
+			larger = 0
 		}
 	}
 }

@@ -66,6 +66,7 @@ func (c *Cluster) resources(ctx context.Context, selector labels.Selector) ([]ga
 		client.MatchingLabelsSelector{Selector: selector}); err != nil {
 		return nil, err
 	}
+
 	var found []garagev1beta1.GarageBucket
 	leadsHere := map[client.ObjectKey]bool{c.Name: true}
 	for _, bucket := range list.Items {
@@ -90,37 +91,45 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 	if err != nil {
 		return nil, c.explain(err)
 	}
+
 	var buckets []Bucket
 	for _, listed := range candidates {
 		bucket := Bucket{id: listed.ID, isUnnamed: len(listed.GlobalAliases) == 0}
-		if bucket.Name = selectedName(listed, task.Selection(source.Buckets)); bucket.Name == "" {
+		bucket.Name = selectedName(listed, task.Selection(source.Buckets))
+		if bucket.Name == "" {
 			continue
 		}
 		// A tenant can make the reply too large. Its objects are then backed up without settings.
 		observed, err := c.garage.GetBucket(ctx, listed.ID)
 		if errors.Is(err, adminapi.ErrNoSuchBucket) || isDestination(observed, to) {
 			continue
-		} else if adminapi.IgnoreTooLarge(err) != nil {
+		}
+
+		if adminapi.IgnoreTooLarge(err) != nil {
 			return nil, c.explain(err)
 		}
 		saved := settings{
 			Website: observed.Website, Quotas: observed.Quotas, Lifecycle: observed.Lifecycle, CORS: observed.CORS,
 		}
-		site, marked := c.Target.Site(c.access.ClusterID), marker.OfBucket(listed)
+		site := c.Target.Site(c.access.ClusterID)
+		marked := marker.OfBucket(listed)
 		if marked.IsFrom(c.access.OwnerID) && !site.Admits(marked.Cluster) {
 			item := task.Item{Kind: task.Bucket, Source: c.Name.Name, Name: bucket.Name}
 			c.Unheld = append(c.Unheld, item.Failed("Kubernetes cluster %s holds it. Exclude it or, if this cluster replaces "+
 				"that one, set %s on the GarageCluster", marked.Cluster, owner.AnnotationPreviousCluster))
 			continue
 		}
+
 		if marked.Identity != "" {
 			saved.Marker = marked.String()
 		}
-		if bucket.Settings, err = json.Marshal(saved); err != nil {
+		bucket.Settings, err = json.Marshal(saved)
+		if err != nil {
 			return nil, err
 		}
+		withoutRules := dropRules(&bucket.Target, maxBucketSettings)
+		c.access.WarnOfSettings(withoutRules)
 		buckets = append(buckets, bucket)
-		c.access.WarnOfSettings(dropRules(&buckets[len(buckets)-1].Target, maxBucketSettings))
 	}
 	return buckets, nil
 }
@@ -136,7 +145,8 @@ func selectedName(bucket adminapi.Bucket, selection task.Selection) string {
 	if i < 0 {
 		return ""
 	}
-	name := cmp.Or(cmp.Or(marker.OfBucket(bucket).Aliases(bucket)...), aliases[i])
+	managedAlias := cmp.Or(marker.OfBucket(bucket).Aliases(bucket)...) // the first, if any
+	name := cmp.Or(managedAlias, aliases[i])
 	if !(task.Selection{Exclude: selection.Exclude}).Matches(name) {
 		return ""
 	}
@@ -145,8 +155,12 @@ func selectedName(bucket adminapi.Bucket, selection task.Selection) string {
 
 // The settings travel in a Secret, which holds 1 MiB, and a tenant chooses the size of its own.
 const (
-	maxBucketSettings, minBucketSettings = 256 << 10, 512
-	maxSettings, maxEncodedTask          = 4 << 20, 896 << 10
+	// FitSettings halves the limit for one bucket from maxBucketSettings down to minBucketSettings.
+	maxBucketSettings = 256 << 10
+	minBucketSettings = 512
+	// maxSettings bounds all settings before compression, and maxEncodedTask the whole task after it.
+	maxSettings    = 4 << 20
+	maxEncodedTask = 896 << 10
 )
 
 // dropRules keeps only the quotas and the marker of settings above the limit, and then returns the bucket's name.
@@ -193,15 +207,19 @@ func (a Access) WarnOfSettings(buckets []string) {
 	}
 }
 
+// candidates returns the buckets that the owner may read and whose GarageBuckets match the selector, if there is one.
 func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) ([]adminapi.Bucket, error) {
 	all, err := c.garage.ListBuckets(ctx)
-	if err != nil || !c.isTenant() && source.BucketSelector == nil {
+	selectsAll := !c.isTenant() && source.BucketSelector == nil
+	if err != nil || selectsAll {
 		return all, err
 	}
+
 	selector, err := parseSelector(source.BucketSelector)
 	if err != nil {
 		return nil, err
 	}
+
 	own, err := c.resources(ctx, selector)
 	ids := map[string]bool{}
 	var unheld error
@@ -216,6 +234,7 @@ func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) 
 		}
 		ids[bucket.Status.BucketID] = true
 	}
+
 	if len(ids) == 0 {
 		return nil, cmp.Or(err, unheld)
 	}
@@ -241,6 +260,7 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 	if err != nil {
 		return nil, err
 	}
+
 	buckets := make([]Bucket, len(targets))
 	for i, target := range targets {
 		observed, err := c.ensureBucket(ctx, target, managerOf(own, target.As))
@@ -249,12 +269,15 @@ func (c *Cluster) Prepare(ctx context.Context, targets []task.Target, renames []
 		}
 		buckets[i] = Bucket{Target: target, id: observed.ID, observed: observed}
 	}
+
 	listed, err := c.garage.ListBuckets(ctx)
 	if adminapi.IgnoreTooLarge(err) != nil {
 		return nil, c.explain(err)
 	}
+
 	for i := range buckets {
-		bucket, manager := &buckets[i], managerOf(own, buckets[i].As)
+		bucket := &buckets[i]
+		manager := managerOf(own, buckets[i].As)
 		bucket.takeMarkers(listed)
 		if err := c.checkReceiver(*bucket, manager, renames); err != nil {
 			return nil, err
@@ -281,19 +304,22 @@ var gateReceiver = wait.Gate{Name: "BucketOfAnotherTenant", Reason: v1alpha1.Rea
 // checkReceiver returns a problem if another tenant could read the restored data. The user can allow this only by
 // renaming the bucket to its own name. A rename to another name is not consent, because it may be a collision.
 func (c *Cluster) checkReceiver(bucket Bucket, manager *garagev1beta1.GarageBucket, renames []v1alpha1.Rename) error {
-	site, marked := c.Target.Site(c.access.ClusterID), marker.OfBucket(bucket.observed)
+	site := c.Target.Site(c.access.ClusterID)
+	marked := marker.OfBucket(bucket.observed)
+	isConfirmed := bucket.As == bucket.Name &&
+		slices.Contains(renames, v1alpha1.Rename{From: bucket.Name, To: bucket.Name})
 	switch {
 	case c.isTenant() && !c.holds(manager, bucket.observed):
 		return c.notOwn(bucket.As)
 	case !site.Admits(marked.Cluster):
 		return resource.Blocked(site.Refusal("bucket "+bucket.As, marked.Cluster))
-	case c.mayReceive(bucket, manager),
-		bucket.As == bucket.Name && slices.Contains(renames, v1alpha1.Rename{From: bucket.Name, To: bucket.Name}):
+	case c.mayReceive(bucket, manager) || isConfirmed:
 		return nil
 	case bucket.isOwnerUnknown:
 		return notReady(wait.Do("Delete unused buckets or aliases, or restore into a GarageBucket of this namespace"),
 			"The owner of bucket %s is unknown, because Garage's list of buckets lacks it or is too large to read", bucket.As)
 	}
+
 	next := "choose another name"
 	if bucket.As == bucket.Name {
 		next = fmt.Sprintf("exclude or rename the bucket, or confirm with rename: [{from: %[1]s, to: %[1]s}]", bucket.As)
@@ -308,9 +334,14 @@ func (c *Cluster) mayReceive(bucket Bucket, manager *garagev1beta1.GarageBucket)
 	if manager != nil && manager.Status.BucketID == bucket.observed.ID {
 		return true
 	}
+	if bucket.isOwnerUnknown {
+		return false
+	}
 	holder := marker.OfBucket(bucket.observed).Identity
-	return !bucket.isOwnerUnknown && (holder == "" || holder == savedMarker(bucket.Target).Identity ||
-		manager != nil && holder == c.markerOf(manager, bucket.As).Identity)
+	if holder == "" || holder == savedMarker(bucket.Target).Identity {
+		return true
+	}
+	return manager != nil && holder == c.markerOf(manager, bucket.As).Identity
 }
 
 func savedMarker(target task.Target) marker.Bucket {
@@ -357,24 +388,31 @@ var creations = managed.NewInventory()
 // createWithinLimits applies the limits of a tenant's grants to a bucket that the operator does not create.
 func (c *Cluster) createWithinLimits(
 	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
-) (created adminapi.Bucket, _ error) {
+) (adminapi.Bucket, error) {
 	if !c.isTenant() {
 		return c.createBucket(ctx, target, manager)
 	}
+
 	s := managed.ForBucket(c.access.Session, creations, c.Target, manager)
 	limits, err := s.Limits(ctx, c.access.Live)
 	if err != nil {
-		return created, err
+		return adminapi.Bucket{}, err
 	}
-	err = s.WithinLimit(limits.Buckets, func(time.Time) (int, error) {
+
+	count := func(time.Time) (int, error) {
 		all, err := c.garage.ListBuckets(ctx)
 		return marker.CountBuckets(all, s.Identity()), err
-	}, func() (err error) {
-		if created, err = c.createBucket(ctx, target, manager); err == nil && limits.HasQuotas() {
+	}
+
+	var created adminapi.Bucket
+	create := func() (err error) {
+		created, err = c.createBucket(ctx, target, manager)
+		if err == nil && limits.HasQuotas() {
 			created, err = c.garage.UpdateBucket(ctx, created.ID, adminapi.BucketUpdate{Quotas: &limits.Quotas})
 		}
 		return err
-	})
+	}
+	err = s.WithinLimit(limits.Buckets, count, create)
 	return created, err
 }
 
@@ -391,10 +429,12 @@ func (c *Cluster) createBucket(
 	} else if target.As == target.Name { // only the cluster's own namespace gets here, so the marker can be trusted
 		marked = savedMarker(target)
 	}
+
 	if marked.Identity == "" {
 		created, err = c.garage.CreateBucket(ctx, target.As)
 	} else {
-		marked.Serial, marked.Cluster = c.access.Clock.Now().Unix(), c.access.ClusterID
+		marked.Serial = c.access.Clock.Now().Unix()
+		marked.Cluster = c.access.ClusterID
 		err = managed.NewInventory().WithMarkerKey(ctx, c.garage, func(key string) (err error) {
 			created, err = c.garage.CreateBucket(ctx, target.As, adminapi.Alias{KeyID: key, Local: marked.String()})
 			return err
@@ -419,15 +459,17 @@ func lastID(manager *garagev1beta1.GarageBucket) string {
 
 // checkLost returns a problem unless the GarageBucket has lost its bucket, and its namespace may create another.
 func (c *Cluster) checkLost(ctx context.Context, manager *garagev1beta1.GarageBucket) error {
-	var err error
 	if id := lastID(manager); id != "" {
-		_, err = c.garage.GetBucket(ctx, id)
+		_, err := c.garage.GetBucket(ctx, id)
+		if errors.Is(err, adminapi.ErrNoSuchBucket) {
+			return c.access.authorizeCluster(ctx, garagev1beta1.KindGarageBucket, c.Name)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	if errors.Is(err, adminapi.ErrNoSuchBucket) {
-		return c.access.authorizeCluster(ctx, garagev1beta1.KindGarageBucket, c.Name)
-	}
-	return cmp.Or(err, notReady(inspect(garagev1beta1.KindGarageBucket, client.ObjectKeyFromObject(manager)),
-		"Waiting for GarageBucket %s to create or rename its bucket", manager.Name))
+	return notReady(inspect(garagev1beta1.KindGarageBucket, client.ObjectKeyFromObject(manager)),
+		"Waiting for GarageBucket %s to create or rename its bucket", manager.Name)
 }
 
 func settingsOf(target task.Target) (saved settings) {
@@ -452,29 +494,33 @@ func (c *Cluster) RestoreSettings(ctx context.Context, bucket Bucket, began time
 // missingSettings returns the saved settings that neither the bucket nor its GarageBucket has. A bucket from before the
 // backup keeps its own. A copy under another name is not published, and its objects do not expire.
 func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) {
-	saved, has := settingsOf(b.Target), b.observed
+	saved := settingsOf(b.Target)
+	has := b.observed
 	if has.Created.Before(began) {
 		return update
 	}
 	if b.As != b.Name {
 		saved = settings{Quotas: saved.Quotas}
 	}
+
 	// The manifests decide whether a bucket is still public, if they did so before.
 	if slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite) {
 		saved.Website = adminapi.Website{}
 	}
-	update.Quotas = ifMissing(saved.Quotas, saved.Quotas != adminapi.Quotas{},
-		b.declared.Quotas != nil || has.Quotas != adminapi.Quotas{})
-	update.Website = ifMissing(saved.Website, saved.Website.Enabled, b.declared.Website != nil || has.Website.Enabled)
-	update.Lifecycle = ifMissing(saved.Lifecycle, len(saved.Lifecycle) > 0,
-		b.declared.Lifecycle != nil || len(has.Lifecycle) > 0)
-	update.CORS = ifMissing(saved.CORS, len(saved.CORS) > 0, b.declared.CORS != nil || len(has.CORS) > 0)
-	return update
-}
 
-func ifMissing[T any](saved T, wasSet, isSet bool) *T {
-	if wasSet && !isSet {
-		return &saved
+	var noQuotas adminapi.Quotas
+	if saved.Quotas != noQuotas && b.declared.Quotas == nil && has.Quotas == noQuotas {
+		update.Quotas = &saved.Quotas
 	}
-	return nil
+	if saved.Website.Enabled && b.declared.Website == nil && !has.Website.Enabled {
+		update.Website = &saved.Website
+	}
+	if len(saved.Lifecycle) > 0 && b.declared.Lifecycle == nil && len(has.Lifecycle) == 0 {
+		update.Lifecycle = &saved.Lifecycle
+	}
+
+	if len(saved.CORS) > 0 && b.declared.CORS == nil && len(has.CORS) == 0 {
+		update.CORS = &saved.CORS
+	}
+	return update
 }

@@ -18,10 +18,12 @@ import (
 
 // AddCopyTarget adds the bucket of a GarageBucket in the owner's namespace to a task, with a key and its limits.
 func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName string) error {
-	name, declared := a.locate(v1alpha1.ObjectReference{Name: bucketName}), &garagev1beta1.GarageBucket{}
+	name := a.locate(v1alpha1.ObjectReference{Name: bucketName})
+	declared := &garagev1beta1.GarageBucket{}
 	if err := a.Live.Get(ctx, name, declared); client.IgnoreNotFound(err) != nil {
 		return explainRead(err, garagev1beta1.KindGarageBucket, name.Namespace)
 	}
+
 	unready := notReady(
 		inspect(garagev1beta1.KindGarageBucket, name),
 		"GarageBucket %s is missing or not Ready",
@@ -30,19 +32,29 @@ func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName stri
 	if !meta.IsStatusConditionTrue(declared.Status.Conditions, resource.ConditionReady) {
 		return unready
 	}
-	ref, alias := managed.Locate(declared, declared.Spec.ClusterRef), cmp.Or(declared.Spec.GlobalAlias, declared.Name)
+
+	ref := managed.Locate(declared, declared.Spec.ClusterRef)
+	alias := cmp.Or(declared.Spec.GlobalAlias, declared.Name)
 	cluster, err := a.Cluster(ctx, v1alpha1.ObjectReference{Namespace: ref.Namespace, Name: ref.Name})
 	if err != nil {
 		return err
 	}
+
 	buckets, err := cluster.Prepare(ctx, []task.Target{{Name: alias, As: alias}}, nil)
-	if err != nil || buckets[0].id != declared.Status.BucketID {
-		return cmp.Or(err, unready)
+	if err != nil {
+		return err
 	}
-	t.Copy.MaxObjects, t.Copy.MaxSize = buckets[0].observed.Quotas.MaxObjects, buckets[0].observed.Quotas.MaxSize
-	if t.Copy.Free, err = cluster.freeSpace(ctx); err != nil {
+	if buckets[0].id != declared.Status.BucketID {
+		return unready
+	}
+
+	t.Copy.MaxObjects = buckets[0].observed.Quotas.MaxObjects
+	t.Copy.MaxSize = buckets[0].observed.Quotas.MaxSize
+	t.Copy.Free, err = cluster.freeSpace(ctx)
+	if err != nil {
 		return cluster.explain(err)
 	}
+
 	key, err := cluster.Key(ctx, buckets, !t.Copy.DryRun)
 	t.Garage = []task.Garage{{Source: ref.Name, S3: key, Buckets: Targets(buckets)}}
 	return err
@@ -50,7 +62,7 @@ func (a Access) AddCopyTarget(ctx context.Context, t *task.Task, bucketName stri
 
 // freeSpace returns how many bytes of objects fill the first of the data volumes whose nodes have reported.
 func (c *Cluster) freeSpace(ctx context.Context) (int64, error) {
-	const partitions = 256
+	const partitions = 256 // of every Garage layout
 	layout, layoutErr := c.garage.GetClusterLayout(ctx)
 	status, err := c.garage.GetClusterStatus(ctx)
 	var limits []int64
@@ -62,6 +74,7 @@ func (c *Cluster) freeSpace(ctx context.Context) (int64, error) {
 			}
 		}
 	}
+
 	if len(limits) == 0 {
 		return 0, cmp.Or(layoutErr, err, errors.New("no storage node reports its free space"))
 	}

@@ -29,6 +29,7 @@ func missing(format string, args ...any) error {
 func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, folder string) (task.Destination, error) {
 	to := task.Destination{Path: path.Join(spec.Prefix, folder), Bucket: spec.S3.Bucket, ObjectLock: spec.S3.ObjectLock}
 	var failure error
+	// read returns the first of the keys that a Secret has. It sets failure, and reads nothing once that is set.
 	// The keys are fixed, so that a spec cannot send another kind of secret to an endpoint of its choice.
 	read := func(name string, keys ...string) string {
 		var secret corev1.Secret
@@ -41,6 +42,7 @@ func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, fold
 				return value
 			}
 		}
+
 		failure = cmp.Or(failure, missing("Secret %s has no key %s", name, strings.Join(keys, " or ")))
 		return ""
 	}
@@ -73,6 +75,7 @@ func Locality(spec v1alpha1.Destination, clusters []*Cluster) (reason, message s
 		return v1alpha1.ReasonInSameCluster,
 			"The destination is a PVC, which can be lost with this Kubernetes cluster." + advice
 	}
+
 	host := hostOf(spec.S3.Endpoint)
 	for _, cluster := range clusters {
 		source := hostOf(cluster.Target.S3)

@@ -25,6 +25,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// The sizes of a Garage key's ID and secret, before they are encoded in hexadecimal.
+const (
+	keyIDBytes     = 12
+	keySecretBytes = 32
+)
+
 // A Cluster is a GarageCluster that the owner may use.
 type Cluster struct {
 	Name   client.ObjectKey
@@ -39,7 +45,8 @@ type Cluster struct {
 }
 
 // Clusters returns the cluster of each of a schedule's sources. It sends no request to Garage.
-func (a Access) Clusters(ctx context.Context, sources []v1alpha1.GarageSource) (clusters []*Cluster, _ error) {
+func (a Access) Clusters(ctx context.Context, sources []v1alpha1.GarageSource) ([]*Cluster, error) {
+	var clusters []*Cluster
 	for i, source := range sources {
 		isNamesake := func(other v1alpha1.GarageSource) bool { return other.ClusterRef.Name == source.ClusterRef.Name }
 		if slices.ContainsFunc(sources[:i], isNamesake) {
@@ -65,7 +72,8 @@ func (a Access) Cluster(ctx context.Context, ref v1alpha1.ObjectReference) (*Clu
 	}
 	c := &Cluster{Name: a.locate(ref), access: a}
 	var err error
-	if c.Target, err = connect.Resolve(ctx, a.Live, c.Name); err == nil {
+	c.Target, err = connect.Resolve(ctx, a.Live, c.Name)
+	if err == nil {
 		c.garage, err = a.Pool.Connect(ctx, c.Target.Cluster)
 	}
 	return c, c.explain(explainRead(err, v1beta2.KindGarageCluster, c.Name.Namespace))
@@ -95,10 +103,12 @@ func (a Access) authorizeCluster(ctx context.Context, fromKind string, cluster c
 	if ref.FromNamespace == ref.ToNamespace {
 		return nil
 	}
+
 	var list garagev1beta1.GarageReferenceGrantList
 	if err := a.Live.List(ctx, &list, client.InNamespace(cluster.Namespace)); err != nil {
 		return explainRead(err, "GarageReferenceGrant", cluster.Namespace)
 	}
+
 	for i := range list.Items {
 		allowed, err := policy.Allows(&list.Items[i], ref, func() (labels.Set, error) {
 			var namespace corev1.Namespace
@@ -109,6 +119,7 @@ func (a Access) authorizeCluster(ctx context.Context, fromKind string, cluster c
 			return err
 		}
 	}
+
 	return resource.Blocked(gateGrant.Closedf("The reference to GarageCluster %s is not permitted", cluster).With(wait.Do(
 		fmt.Sprintf("In namespace %s, create a GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}",
 			ref.ToNamespace, ref.FromKind, ref.FromNamespace, ref.ToKind, ref.ToName))))
@@ -118,26 +129,30 @@ func (a Access) authorizeCluster(ctx context.Context, fromKind string, cluster c
 func (c *Cluster) Key(ctx context.Context, buckets []Bucket, write bool) (task.S3, error) {
 	a := c.access
 	sum := sha256.Sum256(fmt.Append(nil, a.Owner.GetUID(), a.Status.Job.Name, c.Name))
-	id := "GK" + hex.EncodeToString(sum[:12])
+	id := "GK" + hex.EncodeToString(sum[:keyIDBytes])
 	expiry, err := a.journal(ctx, v1alpha1.TemporaryKey, c.Name, id)
 	if err != nil {
 		return task.S3{}, err
 	}
+
 	key, err := c.ensureKey(ctx, id, a.keyName(a.Status.Job.Name))
-	if err == nil && !key.Expiration.Equal(expiry) { // before any permission
-		_, err = c.garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: expiry})
-	}
-	if err == nil {
-		err = c.allow(ctx, key, buckets, adminapi.Permissions{Read: true, Write: write})
-	}
 	if err != nil {
+		return task.S3{}, c.explain(err)
+	}
+	if !key.Expiration.Equal(expiry) { // the key gets its expiry before any permission
+		if _, err := c.garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: expiry}); err != nil {
+			return task.S3{}, c.explain(err)
+		}
+	}
+
+	if err := c.allow(ctx, key, buckets, adminapi.Permissions{Read: true, Write: write}); err != nil {
 		return task.S3{}, c.explain(err)
 	}
 	region, err := a.Pool.Region(ctx, c.Target, c.garage)
 	return task.S3{Endpoint: c.Target.S3, Region: region, AccessKeyID: id, SecretAccessKey: key.Secret}, c.explain(err)
 }
 
-// keyName cannot be the name of a GarageKey's key, which ends with a marker.
+// keyName returns the name of a Job's key. It cannot be that of a GarageKey's key, which ends with a marker.
 func (a Access) keyName(job string) string {
 	return "Holdfast backup Job " + a.Owner.GetNamespace() + "/" + job
 }
@@ -148,24 +163,26 @@ var gateKeyID = wait.Gate{Name: "KeyIDTaken", Reason: v1alpha1.ReasonSourceNotRe
 func (c *Cluster) ensureKey(ctx context.Context, id, name string) (adminapi.Key, error) {
 	key, err := c.garage.GetKey(ctx, id)
 	if errors.Is(err, adminapi.ErrNoSuchKey) {
-		random := make([]byte, 32)
+		random := make([]byte, keySecretBytes)
 		_, _ = rand.Read(random) // it never fails
 		key, err = c.garage.ImportKey(ctx, id, hex.EncodeToString(random), name)
 		key.Secret = hex.EncodeToString(random)
 	}
-	if errors.Is(err, adminapi.ErrKeyExists) || err == nil && key.Name != name {
+	isAnotherKey := err == nil && key.Name != name
+	if isAnotherKey || errors.Is(err, adminapi.ErrKeyExists) {
 		return key, resource.Blocked(gateKeyID.Closedf("The key ID %s is taken or was deleted in GarageCluster %s",
 			id, c.Name).With(c.access.Deletion("Delete this " + c.access.Kind + ", and create another")))
 	}
 	return key, err
 }
 
-// allow skips what an earlier reconcile has granted, so that many buckets need not fit in one.
+// allow grants the key access. It skips earlier grants, so that many buckets can take several reconciles.
 func (c *Cluster) allow(ctx context.Context, key adminapi.Key, buckets []Bucket, want adminapi.Permissions) error {
 	has := map[string]adminapi.KeyBucket{}
 	for _, bucket := range key.Buckets {
 		has[bucket.ID] = bucket
 	}
+
 	for _, bucket := range buckets {
 		var aliasErr, err error
 		if bucket.isUnnamed && len(has[bucket.id].LocalAliases) == 0 {
@@ -186,7 +203,8 @@ func (c *Cluster) allow(ctx context.Context, key adminapi.Key, buckets []Bucket,
 // revokeKey needs no grant. It checks the key's name, because the journal may have been restored or edited.
 func (a Access) revokeKey(ctx context.Context, credential v1alpha1.Credential) (err error) {
 	c := &Cluster{Name: keyOf(credential.Source), access: a}
-	if c.Target, err = connect.Find(ctx, a.Live, c.Name); errors.Is(err, connect.ErrClusterGone) {
+	c.Target, err = connect.Find(ctx, a.Live, c.Name)
+	if errors.Is(err, connect.ErrClusterGone) {
 		return nil // if its servers still run, the key expires
 	}
 	if err == nil {
@@ -195,6 +213,7 @@ func (a Access) revokeKey(ctx context.Context, credential v1alpha1.Credential) (
 	if err != nil {
 		return c.explain(err)
 	}
+
 	key, err := c.garage.GetKey(ctx, credential.ID)
 	if err == nil && key.Name == a.keyName(credential.Job) {
 		err = c.garage.DeleteKey(ctx, key.ID)

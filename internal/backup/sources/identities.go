@@ -26,24 +26,28 @@ func (a Access) AddIdentities(ctx context.Context, t *task.Task, to v1alpha1.Des
 	if err := a.readLocal(ctx, "Secret", to.Encryption.SecretName, &password); err != nil {
 		return err
 	}
+
 	isCurrent := strings.TrimRight(string(password.Data["password"]), "\r\n") == t.Destination.Password
 	if identities.OwnerOf(&password).Kind != "" || !isCurrent {
 		return Invalid("Create another Secret", "The password of identities cannot be in a Secret that Holdfast generates")
 	}
+
 	secrets, lacking, err := identities.Collect(ctx, a.Live, a.Owner.GetNamespace())
 	if err != nil {
 		return err
 	}
+
 	item := task.Item{Kind: task.Secrets, Source: a.Owner.GetNamespace(), Name: "identities"}
 	if len(lacking) > 0 {
 		item = item.Failed("these Secrets are missing, or belong to other resources: %s", msgfmt.Names(lacking))
 		item.Lacks = int64(len(lacking))
 	}
-	if !pack(&item, secrets) {
+	if isSmallEnough := pack(&item, secrets); !isSmallEnough {
 		a.Events.Warning(a.Owner, nil, "SettingsTooLarge", string(task.Backup),
 			"The Secrets of NatsUsers are not backed up. Without jwtTTL, their keys follow from the account's seed.")
 		isUser := func(secret corev1.Secret) bool { return identities.OwnerOf(&secret).Kind == authv1beta1.KindNatsUser }
-		if !pack(&item, slices.DeleteFunc(secrets, isUser)) {
+		secrets = slices.DeleteFunc(secrets, isUser)
+		if isSmallEnough := pack(&item, secrets); !isSmallEnough {
 			return Invalid("Export them with kubectl, and remove spec.sources.identities",
 				"The identities exceed %d KiB after compression", maxEncodedIdentities>>10)
 		}

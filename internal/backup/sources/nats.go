@@ -54,7 +54,8 @@ type Account struct {
 }
 
 // Accounts returns the accounts that a schedule selects.
-func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) (accounts []Account, _ error) {
+func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) ([]Account, error) {
+	var accounts []Account
 	for _, source := range sources {
 		refs, err := a.selectConnections(ctx, source)
 		if resource.ReasonOf(err) == v1alpha1.ReasonSourceNotReady {
@@ -68,7 +69,8 @@ func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) (ac
 					"spec.sources.nats selects two NatsConnections named %s, or one twice", ref.Name)
 			}
 			account, err := a.Account(ctx, ref)
-			account.Select, account.Err = task.Selection(source.Streams), err
+			account.Select = task.Selection(source.Streams)
+			account.Err = err
 			accounts = append(accounts, account)
 		}
 	}
@@ -77,17 +79,20 @@ func (a Access) Accounts(ctx context.Context, sources []v1alpha1.NATSSource) (ac
 
 func (a Access) selectConnections(
 	ctx context.Context, source v1alpha1.NATSSource,
-) (refs []v1alpha1.ObjectReference, _ error) {
+) ([]v1alpha1.ObjectReference, error) {
 	if source.ConnectionSelector == nil {
-		return append(refs, source.ConnectionRef), nil
+		return []v1alpha1.ObjectReference{source.ConnectionRef}, nil
 	}
+
 	selector, err := parseSelector(source.ConnectionSelector)
 	if err != nil {
 		return nil, err
 	}
+
 	var list natsv1beta1.NatsConnectionList
 	namespace := a.Owner.GetNamespace()
 	err = a.Live.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
+	var refs []v1alpha1.ObjectReference
 	for _, connection := range list.Items {
 		refs = append(refs, v1alpha1.ObjectReference{Name: connection.Name})
 	}
@@ -110,24 +115,30 @@ func (a Access) authorizeConnection(ctx context.Context, name client.ObjectKey) 
 
 // Account resolves a reference to a NatsConnection.
 func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Account, error) {
-	account, connection := Account{Name: a.locate(ref)}, &natsv1beta1.NatsConnection{}
+	account := Account{Name: a.locate(ref)}
+	connection := &natsv1beta1.NatsConnection{}
 	if err := a.authorizeConnection(ctx, account.Name); err != nil {
 		return account, err
 	}
+
 	repair := inspect(natsv1beta1.KindNatsConnection, account.Name)
 	if err := a.Live.Get(ctx, account.Name, connection); apierrors.IsNotFound(err) {
 		return account, notReady(repair, "NatsConnection %s does not exist", account.Name)
 	} else if err != nil {
 		return account, explainRead(err, natsv1beta1.KindNatsConnection, account.Name.Namespace)
 	}
+
 	s, err := connect.Resolve(ctx, a.Live, connection)
 	if resource.ReasonOf(err) != "" {
 		return account, notReady(repair, "NatsConnection %s is not usable. %v", account.Name, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return account, err
 	}
+
 	account.settings = task.Connection{Settings: s, JetStreamDomain: connection.Spec.JetStreamDomain}
-	if account.managed, err = a.managedAccount(ctx, connection); err != nil {
+	account.managed, err = a.managedAccount(ctx, connection)
+	if err != nil {
 		return account, err
 	}
 	if account.Name.Namespace != a.Owner.GetNamespace() && account.copiesLogin() {
@@ -141,40 +152,48 @@ func (a Access) Account(ctx context.Context, ref v1alpha1.ObjectReference) (Acco
 // copiesLogin reports whether a Job needs a secret of the NatsConnection itself.
 func (a Account) copiesLogin() bool {
 	s := a.settings
-	return s.PrivateKey != nil || s.Seed != nil || s.Password != "" || s.Token != "" ||
-		s.Credentials != nil && a.managed.Name == ""
+	hasStaticSecret := s.PrivateKey != nil || s.Seed != nil || s.Password != "" || s.Token != ""
+	return hasStaticSecret || (s.Credentials != nil && !a.hasTemporaryUsers())
+}
+
+// hasTemporaryUsers reports whether a Job gets a NatsUser of its own.
+func (a Account) hasTemporaryUsers() bool {
+	return a.managed.Name != ""
 }
 
 // managedAccount returns the account of the NatsUser that the connection logs in with. That user must be unrestricted,
 // so that a temporary user can do nothing that the connection cannot.
 func (a Access) managedAccount(
 	ctx context.Context, connection *natsv1beta1.NatsConnection,
-) (none authv1beta1.AccountReference, _ error) {
+) (authv1beta1.AccountReference, error) {
 	secret := connection.Spec.Credentials.SecretKeyRef.Name
 	if secret == "" {
-		return none, nil
+		return authv1beta1.AccountReference{}, nil
 	}
 	var users authv1beta1.NatsUserList
 	if err := a.Live.List(ctx, &users, client.InNamespace(connection.Namespace)); err != nil && !meta.IsNoMatchError(err) {
-		return none, err
+		return authv1beta1.AccountReference{}, err
 	}
 	return accountOf(users.Items, secret)
 }
 
-// accountOf waits for an unrestricted user that is not Ready. The Job would otherwise get that user's own login.
-func accountOf(users []authv1beta1.NatsUser, secret string) (none authv1beta1.AccountReference, err error) {
+// accountOf returns the account of the unrestricted user that has the Secret, or zero. It returns a problem while that
+// user is not Ready, because the Job would otherwise get the user's own login.
+func accountOf(users []authv1beta1.NatsUser, secret string) (authv1beta1.AccountReference, error) {
+	var problem error
 	for _, user := range users {
-		switch {
-		case cmp.Or(user.Status.SecretName, keys.CredentialsOf(&user).Name) != secret || !isUnrestricted(user.Spec):
-		case isReady(&user):
-			return user.Spec.AccountRef, nil
-		default:
-			name := client.ObjectKeyFromObject(&user)
-			err = notReady(inspect("NatsUser", name),
-				"Waiting for NatsUser %s to become Ready, so that the Job can get a temporary user in its account", name)
+		userSecret := cmp.Or(user.Status.SecretName, keys.CredentialsOf(&user).Name)
+		if userSecret != secret || !isUnrestricted(user.Spec) {
+			continue
 		}
+		if isReady(&user) {
+			return user.Spec.AccountRef, nil
+		}
+		name := client.ObjectKeyFromObject(&user)
+		problem = notReady(inspect("NatsUser", name),
+			"Waiting for NatsUser %s to become Ready, so that the Job can get a temporary user in its account", name)
 	}
-	return none, err
+	return authv1beta1.AccountReference{}, problem
 }
 
 func isUnrestricted(spec authv1beta1.NatsUserSpec) bool {
@@ -188,10 +207,11 @@ func isReady(user *authv1beta1.NatsUser) bool {
 
 // Login returns the settings with which the current Job connects. It may only read, unless restored lists streams.
 func (a Access) Login(ctx context.Context, account Account, restored []task.Target) (task.Connection, error) {
-	if account.managed.Name == "" {
+	if !account.hasTemporaryUsers() {
 		_, err := a.journal(ctx, v1alpha1.ConnectionLogin, account.Name, "")
 		return account.settings, err
 	}
+
 	subjects := allowedSubjects(account.settings.JetStreamDomain, restored)
 	user := &authv1beta1.NatsUser{
 		ObjectMeta: metav1.ObjectMeta{
@@ -210,6 +230,7 @@ func (a Access) Login(ctx context.Context, account Account, restored []task.Targ
 			},
 		},
 	}
+
 	if _, err := a.journal(ctx, v1alpha1.TemporaryUser, account.Name, user.Name); err != nil {
 		return task.Connection{}, err
 	}
@@ -231,10 +252,12 @@ func (a Access) ensureUser(ctx context.Context, user *authv1beta1.NatsUser) ([]b
 	if err != nil {
 		return nil, err
 	}
+
 	if !isReady(user) {
 		return nil, resource.Blocked(gateUser.Closedf("Waiting for the temporary NatsUser %s to become Ready", name).
 			With(wait.Do("If that lasts, check its conditions", wait.Kubectl("describe", user)...))).After(userPoll)
 	}
+
 	var secret corev1.Secret
 	err = a.Live.Get(ctx, client.ObjectKey{Namespace: user.Namespace, Name: user.Status.SecretName}, &secret)
 	return secret.Data[cmp.Or(user.Spec.Credentials.SecretKeyRef.Key, "user.creds")], err
@@ -259,13 +282,19 @@ func (a Access) isGone(ctx context.Context, issuedFor string) bool {
 	if len(parts) != 4 {
 		return false
 	}
+	kind := parts[0]
+	name := client.ObjectKey{Namespace: parts[1], Name: parts[2]}
+	uid := parts[3]
+
 	owner := &metav1.PartialObjectMetadata{}
-	owner.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(parts[0]))
-	err := a.Live.Get(ctx, client.ObjectKey{Namespace: parts[1], Name: parts[2]}, owner)
-	return apierrors.IsNotFound(err) || err == nil && string(owner.UID) != parts[3]
+	owner.SetGroupVersionKind(v1alpha1.GroupVersion.WithKind(kind))
+	if err := a.Live.Get(ctx, name, owner); err != nil {
+		return apierrors.IsNotFound(err)
+	}
+	return string(owner.UID) != uid
 }
 
-// revokeUser leaves the revocation to the NatsUser's own finalizer.
+// revokeUser deletes a temporary NatsUser, whose own finalizer revokes it.
 func (a Access) revokeUser(ctx context.Context, credential v1alpha1.Credential) error {
 	user := &authv1beta1.NatsUser{}
 	err := a.Live.Get(ctx, client.ObjectKey{Namespace: credential.Source.Namespace, Name: credential.ID}, user)

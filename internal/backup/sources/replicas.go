@@ -15,16 +15,20 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
-// DamagedReplicas returns task.NATS.Damaged. An account can query only a stream's leader, so this is the comparison of
-// the NatsClusters in the connection's namespace, and in those that its host names have.
+// DamagedReplicas returns task.NATS.Damaged. An account can query only a stream's leader, so it reads the status of the
+// NatsClusters in the connection's namespace, and in the namespaces that appear in the servers' host names.
 func (a Access) DamagedReplicas(ctx context.Context, account Account) (map[string][]string, error) {
-	damaged, namespaces := map[string][]string{}, sets.New(account.Name.Namespace)
+	damaged := map[string][]string{}
+	namespaces := sets.New(account.Name.Namespace)
 	for _, server := range account.settings.Servers {
-		if labels := strings.Split(strings.TrimSuffix(hostOf(server), ".svc"), "."); len(labels) > 1 {
+		host := strings.TrimSuffix(hostOf(server), ".svc")
+		if labels := strings.Split(host, "."); len(labels) > 1 {
 			namespaces.Insert(labels[len(labels)-1])
 		}
 	}
-	for namespace := range namespaces.Delete("") {
+
+	namespaces.Delete("")
+	for namespace := range namespaces {
 		var list clusterv1beta1.NatsClusterList
 		err := a.Live.List(ctx, &list, client.InNamespace(namespace))
 		if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
@@ -42,7 +46,8 @@ func addDamage(damaged map[string][]string, listed []clusterv1beta1.DamagedStrea
 	for _, stream := range listed {
 		created, _ := time.Parse(time.RFC3339Nano, stream.Created) // or it matches no stream
 		id := task.StreamID(stream.Stream, created)
-		if damaged[id] = stream.Damaged; len(stream.Damaged) == 0 {
+		damaged[id] = stream.Damaged
+		if len(stream.Damaged) == 0 {
 			damaged[id] = []string{task.Any}
 		}
 		if len(listed) == clusterv1beta1.MaxDamagedStreams { // these servers may have more damage than the list shows

@@ -12,7 +12,6 @@ package sources
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -115,11 +114,13 @@ func (a Access) Unmatched(ctx context.Context, sources v1alpha1.Sources, items [
 	for i, source := range sources.NATS {
 		if refs, err := a.selectConnections(ctx, source); err == nil { // a warning is not worth a retry
 			field := fmt.Sprintf("spec.sources.nats[%d]", i)
-			fields = append(fields, unmatched(field, source.Streams.Include, namesOf(items, task.Stream, refs...))...)
+			names := namesOf(items, task.Stream, refs...)
+			fields = append(fields, unmatched(field, source.Streams.Include, names)...)
 		}
 	}
 	for i, source := range sources.Garage {
-		field, names := fmt.Sprintf("spec.sources.garage[%d]", i), namesOf(items, task.Bucket, source.ClusterRef)
+		field := fmt.Sprintf("spec.sources.garage[%d]", i)
+		names := namesOf(items, task.Bucket, source.ClusterRef)
 		fields = append(fields, unmatched(field, source.Buckets.Include, names)...)
 	}
 	return fields
@@ -171,18 +172,22 @@ func (a Access) journal(
 		Type: kind, ID: id, Job: a.Status.Job.Name,
 		Source: v1alpha1.ObjectReference{Namespace: source.Namespace, Name: source.Name},
 	}
+
 	i := slices.IndexFunc(a.Status.Credentials, func(other v1alpha1.Credential) bool {
 		other.ExpiresAt = nil
 		return other == entry
 	})
 	if i < 0 {
-		if i = len(a.Status.Credentials); i == v1alpha1.MaxCredentials {
+		i = len(a.Status.Credentials)
+		if i == v1alpha1.MaxCredentials {
 			return time.Time{}, Invalid("Split them between several schedules",
 				"One Job can use at most %d sources", v1alpha1.MaxCredentials)
 		}
+
 		a.Status.Credentials = append(a.Status.Credentials, entry)
 	}
-	stored, needed := &a.Status.Credentials[i], a.Clock.Now().Add(a.Timeout)
+	stored := &a.Status.Credentials[i]
+	needed := a.Clock.Now().Add(a.Timeout)
 	if kind == v1alpha1.ConnectionLogin {
 		return time.Time{}, nil
 	}
@@ -233,11 +238,13 @@ func (a Access) Revoke(ctx context.Context, except string) error {
 	results := map[v1alpha1.Credential]*error{}
 	var all sync.WaitGroup
 	for _, credential := range a.Status.Credentials {
-		if result := new(error); credential.Job != except {
+		if credential.Job != except {
+			result := new(error)
 			results[credential] = result
 			all.Go(func() { *result = a.revoke(ctx, credential) })
 		}
 	}
+
 	all.Wait()
 	var failures []error
 	a.Status.Credentials = slices.DeleteFunc(a.Status.Credentials, func(credential v1alpha1.Credential) bool {
@@ -245,16 +252,20 @@ func (a Access) Revoke(ctx context.Context, except string) error {
 			return false
 		}
 		err := *results[credential]
-		if err != nil && credential.ExpiresAt != nil && a.Clock.Now().After(credential.ExpiresAt.Time) {
+		hasExpired := credential.ExpiresAt != nil && a.Clock.Now().After(credential.ExpiresAt.Time)
+		if err != nil && hasExpired {
 			a.Events.Warning(a.Owner, nil, "CredentialExpired", "Revoke",
 				"Could not delete "+credential.ID+", which has expired: "+err.Error())
 			return true
 		}
-		failures = append(failures, err)
+		if err != nil {
+			failures = append(failures, err)
+		}
 		return err == nil
 	})
-	if err := errors.Join(failures...); err != nil {
-		return resource.Blocked(gateRevocation.Closedf("A temporary credential is not revoked yet: %v", cmp.Or(failures...)).
+
+	if len(failures) > 0 {
+		return resource.Blocked(gateRevocation.Closedf("A temporary credential is not revoked yet: %v", failures[0]).
 			With(wait.Do("Make the source reachable, or wait for the expiry in status.credentials")))
 	}
 	return nil

@@ -23,15 +23,18 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 	if len(restored) > maxNamedStreams {
 		restored = []task.Target{{As: "*"}}
 	}
+
 	for _, stream := range restored {
 		for _, verb := range []string{"SNAPSHOT", "RESTORE", "DELETE", "UPDATE"} {
 			requests = append(requests, "STREAM."+verb+"."+stream.As)
 		}
 		subjects = append(subjects, "$JS.SNAPSHOT.RESTORE."+stream.As+".>")
 	}
+
 	for _, request := range requests {
 		// A server maps the subjects of its own domain to the general ones before it checks permissions.
-		if subjects = append(subjects, "$JS.API."+request); domain != "" {
+		subjects = append(subjects, "$JS.API."+request)
+		if domain != "" {
 			subjects = append(subjects, "$JS."+domain+".API."+request)
 		}
 	}

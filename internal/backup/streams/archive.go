@@ -27,6 +27,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 )
 
+const (
+	// toEndOfFile is a length that no archive reaches.
+	toEndOfFile      = 1 << 62
+	spoolBufferBytes = 1 << 20
+	// A restore sends chunks of half the server's max_payload, within these bounds.
+	minChunkBytes = 512
+	maxChunkBytes = 256 << 10
+	// unpackBytesPerSecond is the slowest rate at which a server is expected to unpack a stream.
+	unpackBytesPerSecond = 1 << 20
+)
+
 // An archive is the snapshot of a stream.
 type archive struct {
 	description
@@ -51,12 +62,14 @@ func (a *archive) count(message *backup.Message) error {
 	if a.messages > 0 && message.Seq != a.next && len(a.gaps) < maxDetails {
 		a.gaps = append(a.gaps, a.next)
 	}
-	a.messages, a.next = a.messages+1, message.Seq+1
+	a.messages++
+	a.next = message.Seq + 1
 	isKey := strings.HasPrefix(message.Subject, "$KV.") && message.HdrSize > 0 && message.PayloadSize == 0
 	isObject := strings.HasPrefix(message.Subject, "$O.") && strings.Contains(message.Subject, ".M.")
 	if !isKey && !isObject {
 		return nil
 	}
+
 	body, err := io.ReadAll(message.Body)
 	if tombstone.Match(body) {
 		a.tombstones++
@@ -68,7 +81,7 @@ var tombstone = regexp.MustCompile(`\r\n(KV-Operation|Nats-Marker-Reason):|"dele
 
 func (a *archive) close() { a.file.Close() }
 
-func (a *archive) open() io.Reader { return io.NewSectionReader(a.file, 0, 1<<62) }
+func (a *archive) open() io.Reader { return io.NewSectionReader(a.file, 0, toEndOfFile) }
 
 func (a *archive) fileName() string {
 	if a.legacy {
@@ -85,13 +98,15 @@ func isLegacy(item repository.Item) bool {
 // fetch downloads a copy, and checks the hashes of its files.
 func fetch(ctx context.Context, repo *repository.Repository, item repository.Item) (a *archive, err error) {
 	a = &archive{legacy: isLegacy(item)}
-	if a.description, err = fetchDescription(ctx, repo, item); err == nil {
+	a.description, err = fetchDescription(ctx, repo, item)
+	if err == nil {
 		a.file, err = repo.Fetch(ctx, item.Path(item.StoredIn, a.fileName()), item.Files[a.fileName()])
 	}
 	return a, err
 }
 
-func fetchDescription(ctx context.Context, repo *repository.Repository, item repository.Item) (d description, _ error) {
+func fetchDescription(ctx context.Context, repo *repository.Repository, item repository.Item) (description, error) {
+	var d description
 	meta, err := repo.Fetch(ctx, item.Path(item.StoredIn, jsm.SnapshotMetaFile), item.Files[jsm.SnapshotMetaFile])
 	if err != nil {
 		return d, err
@@ -103,7 +118,8 @@ func fetchDescription(ctx context.Context, repo *repository.Repository, item rep
 
 // walk visits the entries of an archive up to its end marker.
 func walk(from io.Reader, visit func(backup.Item) error) error {
-	for decoder := backup.NewDecoder(from); ; {
+	decoder := backup.NewDecoder(from)
+	for {
 		entry, err := decoder.Next()
 		if _, isEnd := entry.(backup.End); err != nil || isEnd {
 			return err
@@ -120,9 +136,11 @@ func (c *Client) snapshot(ctx context.Context, repo *repository.Repository, stre
 	if err != nil {
 		return nil, err
 	}
-	a, spool := &archive{file: file}, bufio.NewWriterSize(file, 1<<20)
-	err = c.record(ctx, stream, a, spool)
-	if err = cmp.Or(spool.Flush(), err); err != nil {
+	a := &archive{file: file}
+	spool := bufio.NewWriterSize(file, spoolBufferBytes)
+	recordErr := c.record(ctx, stream, a, spool)
+	flushErr := spool.Flush()
+	if err := cmp.Or(flushErr, recordErr); err != nil {
 		a.close()
 		return nil, err
 	}
@@ -134,15 +152,17 @@ func (c *Client) record(ctx context.Context, stream string, a *archive, to io.Wr
 	a.description, err = c.receive(ctx, stream, func(chunks io.Reader) error {
 		chunks = io.TeeReader(chunks, to)
 		err := walk(chunks, func(entry backup.Item) error {
-			if message, is := entry.(*backup.Message); is {
+			if message, ok := entry.(*backup.Message); ok {
 				return a.count(message)
 			}
-			if consumer, is := entry.(*backup.Consumer); is {
+			if consumer, ok := entry.(*backup.Consumer); ok {
 				a.consumers = append(a.consumers, fmt.Sprintf("%x", sha256.Sum256(consumer.Data)))
 			}
 			return nil
 		})
-		if a.legacy = errors.Is(err, backup.ErrNotV2Backup); err == nil || a.legacy {
+
+		a.legacy = errors.Is(err, backup.ErrNotV2Backup)
+		if err == nil || a.legacy {
 			_, err = io.Copy(io.Discard, chunks)
 		}
 		return failure.Wrap(task.SourceFailed, err)
@@ -161,11 +181,12 @@ func (c *Client) receive(ctx context.Context, stream string, read func(io.Reader
 	if err := c.call(ctx, "STREAM.SNAPSHOT."+stream, object{"deliver_subject": subscription.Subject}, &d); err != nil {
 		return d, err
 	}
-	return d, read(&chunkReader{next: func() (*nats.Msg, error) {
+	nextChunk := func() (*nats.Msg, error) {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		return subscription.NextMsgWithContext(ctx)
-	}})
+	}
+	return d, read(&chunkReader{next: nextChunk})
 }
 
 // A chunkReader reads a snapshot. It acknowledges a chunk only when it takes it, so the server's window bounds memory.
@@ -230,12 +251,12 @@ func (c *Client) sendChunks(ctx context.Context, subject string, size uint64, wr
 	data, pipe := io.Pipe()
 	defer data.Close()
 	go func() { pipe.CloseWithError(write(pipe)) }()
-	chunk := make([]byte, min(256<<10, max(c.conn.MaxPayload()/2, 512)))
+	chunk := make([]byte, min(maxChunkBytes, max(c.conn.MaxPayload()/2, minChunkBytes)))
 	for {
 		n, err := io.ReadFull(data, chunk)
 		if n == 0 && errors.Is(err, io.EOF) {
 			// An older server unpacks the stream only now.
-			unpacking := time.Duration(size>>20) * time.Second
+			unpacking := time.Duration(size/unpackBytesPerSecond) * time.Second
 			return c.request(ctx, subject, nil, nil, requestTimeout+unpacking)
 		}
 		if err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -269,7 +290,8 @@ func (a *archive) rewrite(to io.Writer, changes edits) error {
 	if err == nil {
 		err = encoder.WriteEnd()
 	}
-	return cmp.Or(err, encoder.Close())
+	closeErr := encoder.Close()
+	return cmp.Or(err, closeErr)
 }
 
 func (e edits) write(encoder *backup.Encoder, entry backup.Item) (err error) {
@@ -283,12 +305,15 @@ func (e edits) write(encoder *backup.Encoder, entry backup.Item) (err error) {
 		if e.consumer != nil {
 			entry.Data, err = editJSON(entry.Data, func(consumer object) { e.consumer(consumer.child("config")) })
 		}
-		return cmp.Or(err, encoder.WriteConsumer(entry.Name, entry.Ts, entry.Data))
+
+		writeErr := encoder.WriteConsumer(entry.Name, entry.Ts, entry.Data)
+		return cmp.Or(err, writeErr)
 	case *backup.Message:
 		if e.message != nil {
 			err = e.message(entry)
 		}
-		return cmp.Or(err, encoder.WriteMessage(entry))
+		writeErr := encoder.WriteMessage(entry)
+		return cmp.Or(err, writeErr)
 	}
 	return nil
 }
@@ -308,28 +333,45 @@ func (a *archive) rewriteLegacy(to io.Writer, edit func(object)) error {
 		_, err := io.Copy(to, a.open())
 		return err
 	}
+
 	compressor := s2.NewWriter(to)
 	defer compressor.Close()
-	reader, writer := tar.NewReader(s2.NewReader(a.open())), tar.NewWriter(compressor)
+	reader := tar.NewReader(s2.NewReader(a.open()))
+	writer := tar.NewWriter(compressor)
 	for {
 		header, err := reader.Next()
 		if errors.Is(err, io.EOF) {
-			return cmp.Or(writer.Close(), compressor.Close())
-		}
-		content := io.Reader(reader)
-		if err == nil && strings.HasPrefix(header.Name, "obs/") && path.Base(header.Name) == "meta.inf" {
-			data, readErr := io.ReadAll(reader)
-			data, err = editJSON(data, edit)
-			content, header.Size, err = bytes.NewReader(data), int64(len(data)), cmp.Or(readErr, err)
+			tarErr := writer.Close()
+			compressErr := compressor.Close()
+			return cmp.Or(tarErr, compressErr)
 		}
 		if err == nil {
-			err = writer.WriteHeader(header)
-		}
-		if err == nil {
-			_, err = io.CopyN(writer, content, header.Size)
+			err = copyLegacyFile(writer, header, reader, edit)
 		}
 		if err != nil {
 			return fmt.Errorf("reading the archive: %v", err) //nolint:errorlint // io.EOF would end the transfer normally
 		}
 	}
+}
+
+// copyLegacyFile copies one file of a legacy archive, and edits it if it is a consumer's configuration.
+func copyLegacyFile(to *tar.Writer, header *tar.Header, content io.Reader, edit func(object)) error {
+	if strings.HasPrefix(header.Name, "obs/") && path.Base(header.Name) == "meta.inf" {
+		data, err := io.ReadAll(content)
+		if err != nil {
+			return err
+		}
+		data, err = editJSON(data, edit)
+		if err != nil {
+			return err
+		}
+		content = bytes.NewReader(data)
+		header.Size = int64(len(data))
+	}
+
+	if err := to.WriteHeader(header); err != nil {
+		return err
+	}
+	_, err := io.CopyN(to, content, header.Size)
+	return err
 }

@@ -35,15 +35,19 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 	if err != nil {
 		return nil, err
 	}
+
 	a, err := c.capture(ctx, draft, &item, base)
 	if a == nil {
 		return nil, err
 	}
 	defer a.close()
+
 	a.summarize(&item)
 	isSame := item.Fingerprint == base.Fingerprint && a.file != nil && !a.legacy
 	if isSame && !entry.IsDamaged() && !draft.HasOneArchive(item) {
-		item.StoredIn, item.Files, item.Upkeep = base.StoredIn, base.Files, base.Upkeep
+		item.StoredIn = base.StoredIn
+		item.Files = base.Files
+		item.Upkeep = base.Upkeep
 		item.Unchecked = base.Unchecked && !entry.IsVerified()
 		exist, err := draft.Extend(ctx, &item.Upkeep,
 			item.Path(item.StoredIn, jsm.SnapshotMetaFile), item.Path(item.StoredIn, a.fileName()))
@@ -55,31 +59,40 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 }
 
 func (a *archive) store(ctx context.Context, draft *repository.Draft, item *repository.Item) error {
-	item.StoredIn, item.Files, item.Upkeep = draft.Run, map[string]task.Digest{}, draft.Fresh()
+	item.StoredIn = draft.Run
+	item.Files = map[string]task.Digest{}
+	item.Upkeep = draft.Fresh()
 	meta, err := json.MarshalIndent(a.description, "", "  ")
 	if err == nil {
 		item.Files[jsm.SnapshotMetaFile], err = draft.PutBytes(ctx, item.Path(draft.Run, jsm.SnapshotMetaFile), meta)
 	}
-	if item.Files[a.fileName()] = a.stored; err == nil && a.file != nil {
+	item.Files[a.fileName()] = a.stored
+	if err == nil && a.file != nil {
 		item.Files[a.fileName()], err = draft.PutFile(ctx, item.Path(draft.Run, a.fileName()), a.file)
 	}
 	return err
 }
 
+// summarize sets the item's totals and fingerprint, and what retention needs to notice a loss.
 func (a *archive) summarize(item *repository.Item) {
 	state := a.State
-	item.Entries, item.Bytes, item.LastSequence = int64(state.Msgs), int64(state.Bytes), state.LastSeq
-	if item.Weight = item.Entries - int64(a.tombstones); drains(a.Config) {
+	item.Entries = int64(state.Msgs)
+	item.Bytes = int64(state.Bytes)
+	item.LastSequence = state.LastSeq
+	item.Weight = item.Entries - int64(a.tombstones)
+	if drains(a.Config) {
 		item.Weight = int64(state.LastSeq) // which falls only if the stream is created again
 	}
 	if !drains(a.Config) && !replacesMessages(a.Config) && a.Config["allow_msg_ttl"] != true {
 		item.Gaps = state.NumDeleted
 	}
+
 	for _, link := range linksOf(a.Config) {
 		if link["external"] != nil && state.LastSeq > 0 {
 			item.Follows = append(item.Follows, link.text("name"))
 		}
 	}
+
 	// Messages never change, so any difference shows in the state.
 	slices.Sort(a.consumers)
 	identity, _ := json.Marshal([]any{a.Config, state, a.consumers, a.legacy}) // they were JSON
@@ -99,13 +112,14 @@ func (c *Client) capture(
 		// A cluster does not answer a snapshot request for a stream that does not exist.
 		current, err := c.describe(ctx, item.Name)
 		switch {
-		case err != nil || current == nil:
+		case err != nil || current == nil: // there is nothing to snapshot; both are handled below
 		case mayBeDirect && !replacesMessages(current.Config) && current.State.LastSeq != base.LastSequence:
 			mayBeDirect = false
 			a, err = c.directSnapshot(ctx, draft, *item)
 		default:
 			a, err = c.completeSnapshot(ctx, draft.Repository, item.Name)
 		}
+
 		if a != nil {
 			if err = c.checkLoss(ctx, a, current, item, base); err != nil {
 				a.close()
@@ -124,6 +138,9 @@ func (c *Client) capture(
 // only together with that list.
 const maxDetails = 500_000
 
+// maxLost is the number of lost sequences that a copy's record keeps.
+const maxLost = 100
+
 // checkLoss records in the item what the server could not read from its disk. A snapshot skips that silently.
 func (c *Client) checkLoss(
 	ctx context.Context, a *archive, before *description, item *repository.Item, base repository.Item,
@@ -136,49 +153,68 @@ func (c *Client) checkLoss(
 	if after.Cluster.text("leader") != before.Cluster.text("leader") {
 		return failure.New(task.SourceFailed, "the stream's leader changed during the snapshot")
 	}
+
 	a.recordLoss(&after, item, base)
 	leader := after.Cluster.text("leader")
 	damaged := slices.Concat(c.damaged[task.StreamID(item.Name, after.Created)], c.damaged[task.Any])
 	isDamaged := slices.Contains(damaged, leader) || slices.Contains(damaged, task.Any)
 	if isDamaged && item.Lacks == 0 && after.Config.number("num_replicas") > 1 {
-		item.Lacks, item.LostBy = 1, leader
+		item.Lacks = 1
+		item.LostBy = leader
 		item.Problem = "its leader " + leader + " may lack messages that other replicas have. See status.damagedStreams " +
 			"of the NatsCluster, and move the leader or repair that server"
 	}
 	return nil
 }
 
+// recordLoss finds lost messages from three signs: the server's report, the previous copy's record, and a snapshot with
+// fewer messages than the server counts.
 func (a *archive) recordLoss(after *description, item *repository.Item, base repository.Item) {
 	var lost []uint64
 	if after.State.Lost != nil {
 		lost = stillMissing(after.State.Lost.Msgs, after.State)
 	}
+
 	// A restart makes the server forget a loss, so each copy passes it on.
-	leader, known := after.Cluster.text("leader"), stillMissing(base.Lost, after.State)
-	item.Lost, item.LostBy, item.HasGap = base.Lost, base.LostBy, len(known) > 0
+	leader := after.Cluster.text("leader")
+	known := stillMissing(base.Lost, after.State)
+	item.Lost = base.Lost
+	item.LostBy = base.LostBy
+	item.HasGap = len(known) > 0
 	switch base.LostBy {
 	case "":
 		item.Lost = known
 	case leader:
-		item.Lost, lost = known, slices.Compact(slices.Sorted(slices.Values(append(lost, known...))))
+		item.Lost = known
+		lost = append(lost, known...)
+		slices.Sort(lost)
+		lost = slices.Compact(lost)
 	}
+
 	// The server may also go on counting a message that it cannot read.
-	if item.Lacks = int64(len(lost)); !a.legacy {
-		item.Lacks = max(item.Lacks, int64(after.State.Msgs)-int64(after.State.LastSeq-a.end)-int64(a.messages))
+	item.Lacks = int64(len(lost))
+	if !a.legacy {
+		addedSince := int64(after.State.LastSeq - a.end)
+		expected := int64(after.State.Msgs) - addedSince
+		item.Lacks = max(item.Lacks, expected-int64(a.messages))
 	}
 	if item.Lacks == 0 {
 		return
 	}
+
 	if len(lost) == 0 {
 		lost = slices.DeleteFunc(append(a.gaps, a.next), func(sequence uint64) bool {
 			_, isDeleted := slices.BinarySearch(after.State.Deleted, sequence)
 			return isDeleted || sequence > a.end
 		})
 	}
-	item.Lost, item.LostBy = lost[max(len(lost)-100, 0):], ""
+
+	item.Lost = lost[max(len(lost)-maxLost, 0):]
+	item.LostBy = ""
 	remedy := "Restore an earlier copy, or this one to accept the loss"
 	if after.Config.number("num_replicas") > 1 {
-		item.LostBy, remedy = leader, "Move the leader away from "+leader+", because other replicas may have them"
+		item.LostBy = leader
+		remedy = "Move the leader away from " + leader + ", because other replicas may have them"
 	}
 	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk. %s", item.Lacks, remedy)
 }
@@ -213,7 +249,8 @@ func (c *Client) directSnapshot(ctx context.Context, draft *repository.Draft, it
 	if err != nil {
 		return nil, err
 	}
-	a.stored, a.State.Msgs = stored, a.messages
+	a.stored = stored
+	a.State.Msgs = a.messages
 	return a, nil
 }
 
@@ -236,15 +273,16 @@ func (c *Client) completeSnapshot(ctx context.Context, repo *repository.Reposito
 	if err != nil {
 		return nil, err
 	}
+
 	var completed *archive
-	switch {
-	case a.legacy && replacesMessages(a.Config):
-		completed, err = c.completeLegacy(ctx, repo, a)
-	case a.legacy:
-	case a.messages < a.State.Msgs && replacesMessages(a.Config):
-		completed, err = c.complete(ctx, repo, a)
-		fallthrough
-	default:
+	if replacesMessages(a.Config) {
+		if a.legacy {
+			completed, err = c.completeLegacy(ctx, repo, a)
+		} else if a.messages < a.State.Msgs {
+			completed, err = c.complete(ctx, repo, a)
+		}
+	}
+	if !a.legacy { // the messages of a legacy archive are not counted
 		a.State.Msgs = a.messages
 	}
 	if err == nil && completed == nil {
@@ -262,8 +300,11 @@ func replacesMessages(config object) bool {
 // completeLegacy returns nil if the archive is complete. A completed archive is in the current format.
 func (c *Client) completeLegacy(ctx context.Context, repo *repository.Repository, a *archive) (*archive, error) {
 	current, err := c.describe(ctx, a.Config.text("name"))
-	if err != nil || current == nil || !current.isLeaderless() && current.State.LastSeq == a.State.LastSeq {
+	if err != nil || current == nil {
 		return nil, err
+	}
+	if !current.isLeaderless() && current.State.LastSeq == a.State.LastSeq { // no message was written meanwhile
+		return nil, nil
 	}
 	converted, err := convert(ctx, repo, a)
 	if err != nil {
@@ -281,20 +322,26 @@ func (c *Client) complete(ctx context.Context, repo *repository.Repository, a *a
 		return nil, err
 	}
 	defer spool.Close()
+
 	t := &tail{client: c, stream: a.Config.text("name"), after: a.State.LastSeq, spool: spool, found: map[uint64]spooled{}}
 	if err := t.collect(ctx, a); err != nil || len(t.found) == 0 {
 		return nil, err
 	}
+
 	slog.Info("Adding messages that replaced others during the snapshot", "stream", t.stream, "messages", len(t.found))
 	sequences := slices.Sorted(maps.Keys(t.found))
 	completed := new(*a)
 	state := &completed.State
-	state.Msgs, state.Bytes = a.messages+uint64(len(sequences)), state.Bytes+uint64(t.size)
-	state.FirstSeq, state.LastSeq = max(state.FirstSeq, 1), sequences[len(sequences)-1]
+	state.Msgs = a.messages + uint64(len(sequences))
+	state.Bytes += uint64(t.size)
+	state.FirstSeq = max(state.FirstSeq, 1)
+	state.LastSeq = sequences[len(sequences)-1]
 	state.LastTime = t.found[state.LastSeq].time
-	if completed.file, err = repo.TempFile(); err != nil {
+	completed.file, err = repo.TempFile()
+	if err != nil {
 		return nil, err
 	}
+
 	out := bufio.NewWriter(completed.file)
 	err = a.rewrite(out, edits{
 		state: func(entry *backup.State) {
@@ -303,17 +350,23 @@ func (c *Client) complete(ctx context.Context, repo *repository.Repository, a *a
 		},
 		extra: func(write func(*backup.Message) error) (err error) {
 			for _, sequence := range sequences {
-				err = cmp.Or(err, write(t.message(sequence)))
+				writeErr := write(t.message(sequence))
+				err = cmp.Or(err, writeErr)
 			}
 			return err
 		},
 	})
-	if err = cmp.Or(err, out.Flush()); err != nil {
+
+	flushErr := out.Flush()
+	if err := cmp.Or(err, flushErr); err != nil {
 		completed.close()
 		return nil, err
 	}
 	return completed, nil
 }
+
+// tailRequests is the number of subjects that a tail fetches at a time.
+const tailRequests = 16
 
 // A tail collects messages that follow a snapshot, in a local file.
 type tail struct {
@@ -338,7 +391,11 @@ func (t *tail) add(message *api.StoredMsg) error {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
 	t.found[message.Sequence] = spooled{
-		message.Subject, message.Time, t.size, int64(len(message.Header)), int64(len(message.Data)),
+		subject: message.Subject,
+		time:    message.Time,
+		offset:  t.size,
+		header:  int64(len(message.Header)),
+		payload: int64(len(message.Data)),
 	}
 	n, err := t.spool.Write(slices.Concat(message.Header, message.Data))
 	t.size += int64(n)
@@ -360,10 +417,11 @@ func (t *tail) collect(ctx context.Context, a *archive) error {
 	if err != nil {
 		return err
 	}
+
 	bucket, isObjectStore := strings.CutPrefix(t.stream, "OBJ_")
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(16)
-	err = eachSorted(ctx, func(offset int) ([]string, int, error) {
+	group.SetLimit(tailRequests)
+	listSubjects := func(offset int) ([]string, int, error) {
 		var page struct {
 			description
 			Total int `json:"total"`
@@ -373,17 +431,20 @@ func (t *tail) collect(ctx context.Context, a *archive) error {
 			err = errNoLeader
 		}
 		return slices.Collect(maps.Keys(page.State.Subjects)), page.Total, err
-	}, func(subject string) error {
+	}
+
+	err = eachSorted(ctx, listSubjects, func(subject string) error {
 		switch {
 		case isObjectStore && strings.HasPrefix(subject, "$O."+bucket+".M."):
 			group.Go(func() error { return t.addObject(ctx, bucket, subject) })
-		case isObjectStore && strings.HasPrefix(subject, "$O."+bucket+".C."), isCurrent(subject):
-		default:
+		case isObjectStore && strings.HasPrefix(subject, "$O."+bucket+".C."): // addObject fetches the chunks
+		case !isCurrent(subject):
 			group.Go(func() error { return t.addLast(ctx, subject) })
 		}
 		return ctx.Err()
 	})
-	return cmp.Or(group.Wait(), err)
+	fetchErr := group.Wait()
+	return cmp.Or(fetchErr, err)
 }
 
 // currentSubjects returns a test for subjects whose last message in the archive was their current one at some time
@@ -394,12 +455,13 @@ func currentSubjects(a *archive) (func(subject string) bool, error) {
 	seed := maphash.MakeSeed()
 	if a.Config.number("max_msgs_per_subject") == 1 {
 		err = walk(a.open(), func(entry backup.Item) error {
-			if message, is := entry.(*backup.Message); is {
+			if message, ok := entry.(*backup.Message); ok {
 				hashes = append(hashes, maphash.String(seed, message.Subject))
 			}
 			return nil
 		})
 	}
+
 	slices.Sort(hashes)
 	return func(subject string) bool {
 		_, found := slices.BinarySearch(hashes, maphash.String(seed, subject))
@@ -413,7 +475,8 @@ func (t *tail) get(ctx context.Context, request object) (*api.StoredMsg, error) 
 		Message *api.StoredMsg `json:"message"`
 	}
 	err := failure.Retry(ctx, func() error { return t.client.call(ctx, "STREAM.MSG.GET."+t.stream, request, &response) })
-	if hasCode(err, codeNoMessage) || response.Message != nil && response.Message.Sequence <= t.after {
+	isInSnapshot := response.Message != nil && response.Message.Sequence <= t.after
+	if isInSnapshot || hasCode(err, codeNoMessage) {
 		return nil, nil
 	}
 	return response.Message, err
@@ -439,11 +502,14 @@ func (t *tail) addObject(ctx context.Context, bucket, subject string) error {
 		var info object
 		_ = json.Unmarshal(meta.Data, &info) // a message that is no description has no chunks
 		var chunks []uint64
-		if chunks, err = t.addChunks(ctx, "$O."+bucket+".C."+info.text("nuid"), meta.Sequence); err != nil {
+		chunks, err = t.addChunks(ctx, "$O."+bucket+".C."+info.text("nuid"), meta.Sequence)
+		if err != nil {
 			return err
 		}
+
 		read := meta
-		if meta, err = t.get(ctx, object{"last_by_subj": subject}); meta != nil && meta.Sequence == read.Sequence {
+		meta, err = t.get(ctx, object{"last_by_subj": subject})
+		if meta != nil && meta.Sequence == read.Sequence {
 			return t.add(meta)
 		}
 		t.mutex.Lock()
@@ -456,13 +522,20 @@ func (t *tail) addObject(ctx context.Context, bucket, subject string) error {
 		"Run the backup when it changes less often, or exclude this object store", subject, attempts))
 }
 
-func (t *tail) addChunks(ctx context.Context, subject string, before uint64) (added []uint64, err error) {
-	for next := t.after + 1; next < before && err == nil; {
-		var chunk *api.StoredMsg
-		if chunk, err = t.get(ctx, object{"seq": next, "next_by_subj": subject}); chunk == nil {
-			break
+// addChunks adds the chunks that follow the snapshot, until it reaches the given sequence, and returns their sequences.
+func (t *tail) addChunks(ctx context.Context, subject string, before uint64) ([]uint64, error) {
+	var added []uint64
+	next := t.after + 1
+	for next < before {
+		chunk, err := t.get(ctx, object{"seq": next, "next_by_subj": subject})
+		if chunk == nil {
+			return added, err
 		}
-		added, next, err = append(added, chunk.Sequence), chunk.Sequence+1, t.add(chunk)
+		added = append(added, chunk.Sequence)
+		if err := t.add(chunk); err != nil {
+			return added, err
+		}
+		next = chunk.Sequence + 1
 	}
-	return added, err
+	return added, nil
 }

@@ -25,7 +25,16 @@ import (
 
 const (
 	requestTimeout = 30 * time.Second
+	dialTimeout    = 10 * time.Second
 
+	// maxPages ends a listing that a server would continue forever.
+	maxPages = 100_000
+	// overlapFraction makes each page of a listing repeat a tenth of the previous one.
+	overlapFraction = 10
+)
+
+// Error codes of the JetStream API.
+const (
 	codeNoPeers        = 10005
 	codeNoMessage      = 10037
 	codeNotAssigned    = 10048
@@ -50,15 +59,18 @@ func Dial(ctx context.Context, config task.Connection) (*Client, error) {
 	if config.JetStreamDomain != "" {
 		c.prefix = "$JS." + config.JetStreamDomain + ".API."
 	}
+
 	options, err := config.Options()
-	if err == nil {
-		options = append(options,
-			nats.Name("holdfast-backup"), nats.CustomInboxPrefix(task.InboxPrefix), nats.Timeout(10*time.Second))
-		err = failure.Retry(ctx, func() (err error) {
-			c.conn, err = nats.Connect(strings.Join(config.Servers, ","), options...)
-			return err
-		})
+	if err != nil {
+		return c, failure.Wrap(task.SourceFailed, err)
 	}
+
+	options = append(options,
+		nats.Name("holdfast-backup"), nats.CustomInboxPrefix(task.InboxPrefix), nats.Timeout(dialTimeout))
+	err = failure.Retry(ctx, func() (err error) {
+		c.conn, err = nats.Connect(strings.Join(config.Servers, ","), options...)
+		return err
+	})
 	return c, failure.Wrap(task.SourceFailed, err)
 }
 
@@ -85,15 +97,16 @@ func (e *apiError) Error() string { return e.Description }
 func (e *apiError) HTTPStatusCode() int { return e.Status }
 
 func hasCode(err error, code int) bool {
-	refused, is := errors.AsType[*apiError](err)
-	return is && refused.Code == code
+	refused, ok := errors.AsType[*apiError](err)
+	return ok && refused.Code == code
 }
 
 // call makes one request of the JetStream API. The request and the response may be nil.
 func (c *Client) call(ctx context.Context, operation string, request, response any) (err error) {
 	var body []byte
 	if request != nil {
-		if body, err = json.Marshal(request); err != nil {
+		body, err = json.Marshal(request)
+		if err != nil {
 			return err
 		}
 	}
@@ -111,10 +124,12 @@ func (c *Client) request(ctx context.Context, subject string, body []byte, respo
 	if len(reply.Data) == 0 {
 		return nil
 	}
+
 	var status struct {
 		Error *apiError `json:"error"`
 	}
-	if err = json.Unmarshal(reply.Data, &status); status.Error != nil {
+	err = json.Unmarshal(reply.Data, &status)
+	if status.Error != nil {
 		err = status.Error
 	}
 	if err == nil && response != nil {
@@ -161,11 +176,12 @@ func (c *Client) describe(ctx context.Context, stream string) (*description, err
 
 // Names returns the names of the account's streams, including those that are offline.
 func (c *Client) Names(ctx context.Context) (names []string, err error) {
-	err = eachSorted(ctx, func(offset int) ([]string, int, error) {
+	listNames := func(offset int) ([]string, int, error) {
 		var page api.JSApiStreamNamesResponse
 		err := c.call(ctx, "STREAM.NAMES", object{"offset": offset}, &page)
 		return page.Streams, page.Total, err
-	}, func(name string) error {
+	}
+	err = eachSorted(ctx, listNames, func(name string) error {
 		names = append(names, name)
 		return nil
 	})
@@ -176,17 +192,21 @@ func (c *Client) Names(ctx context.Context) (names []string, err error) {
 // each page must overlap what was visited, or an entry that existed throughout could be skipped.
 func eachSorted(ctx context.Context, fetch func(offset int) ([]string, int, error), visit func(string) error) error {
 	last := ""
-	for offset, pages := 0, 0; pages < 100_000; pages++ {
+	offset := 0
+	for range maxPages {
 		var page []string
 		var total int
-		if err := failure.Retry(ctx, func() (err error) {
+		err := failure.Retry(ctx, func() (err error) {
 			page, total, err = fetch(offset)
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
+
 		slices.Sort(page)
-		if offset > 0 && (len(page) == 0 || page[0] > last) {
+		overlaps := len(page) > 0 && page[0] <= last
+		if offset > 0 && !overlaps {
 			offset /= 2
 			continue
 		}
@@ -201,7 +221,7 @@ func eachSorted(ctx context.Context, fetch func(offset int) ([]string, int, erro
 		if offset+len(page) >= total {
 			return nil
 		}
-		offset += len(page) - len(page)/10
+		offset += len(page) - len(page)/overlapFraction
 	}
 	return failure.New(task.SourceFailed, "the server's list does not end")
 }

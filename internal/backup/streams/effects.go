@@ -2,7 +2,6 @@ package streams
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -24,18 +23,37 @@ const (
 	sourceHeader = "Nats-Stream-Source"
 )
 
+// The positions of the fields of sourceHeader.
+const (
+	sourceOrigin    = 0
+	sourceSequence  = 1
+	sourceFilter    = 2
+	sourceTransform = 3
+	sourceIdentity  = 5
+)
+
+// headerValue returns the value of one header in a message's header block, or "".
+func headerValue(header []byte, name string) string {
+	_, rest, _ := bytes.Cut(header, []byte("\r\n"+name+":"))
+	value, _, _ := bytes.Cut(rest, []byte("\r\n"))
+	return string(bytes.TrimSpace(value))
+}
+
 // editHeader replaces the value of a header, if the message has it.
 func editHeader(m *backup.Message, name string, edit func(value string) string) error {
 	if m.HdrSize == 0 {
 		return nil
 	}
-	header, start := make([]byte, m.HdrSize), []byte("\r\n"+name+":")
+	header := make([]byte, m.HdrSize)
+	start := []byte("\r\n" + name + ":")
 	_, err := io.ReadFull(m.Body, header)
 	if before, rest, found := bytes.Cut(header, start); found {
 		value, after, _ := bytes.Cut(rest, []byte("\r\n"))
-		header = fmt.Appendf(nil, "%s%s %s\r\n%s", before, start, edit(string(bytes.TrimSpace(value))), after)
+		edited := edit(string(bytes.TrimSpace(value)))
+		header = fmt.Appendf(nil, "%s%s %s\r\n%s", before, start, edited, after)
 	}
-	m.HdrSize, m.Body = int64(len(header)), io.MultiReader(bytes.NewReader(header), m.Body)
+	m.HdrSize = int64(len(header))
+	m.Body = io.MultiReader(bytes.NewReader(header), m.Body)
 	return err
 }
 
@@ -43,12 +61,14 @@ func editHeader(m *backup.Message, name string, edit func(value string) string) 
 // lack messages that this stream has, and will use their sequences again.
 func (r *Restore) relink(value string) string {
 	fields := strings.Split(value, " ")
-	if last, isRestored := r.origins[fields[0]]; isRestored && len(fields) > 1 {
-		sequence, _ := strconv.ParseUint(fields[1], 10, 64) // the server wrote it
-		fields[1] = strconv.FormatUint(min(sequence, last), 10)
-		return strings.Join(fields[:min(len(fields), 5)], " ")
+	last, isRestored := r.origins[fields[sourceOrigin]]
+	if !isRestored || len(fields) <= sourceSequence {
+		return value
 	}
-	return value
+	sequence, _ := strconv.ParseUint(fields[sourceSequence], 10, 64) // the server wrote it
+	fields[sourceSequence] = strconv.FormatUint(min(sequence, last), 10)
+	withoutIdentity := fields[:min(len(fields), sourceIdentity)]
+	return strings.Join(withoutIdentity, " ")
 }
 
 // A survey counts the messages of a copy, or of the stream that was restored from it.
@@ -74,17 +94,22 @@ func (r *Restore) newSurvey(config object) *survey {
 
 func (s *survey) read(from io.Reader) error {
 	return walk(from, func(entry backup.Item) error {
-		m, is := entry.(*backup.Message)
-		if !is {
+		m, ok := entry.(*backup.Message)
+		if !ok {
 			return nil
 		}
 		s.largest = max(s.largest, m.HdrSize+m.PayloadSize)
-		var ttl, source string
-		err := cmp.Or(editHeader(m, ttlHeader, func(value string) string { ttl = value; return value }),
-			editHeader(m, sourceHeader, func(value string) string { source = value; return value }))
-		if m.Seq <= s.last && s.isExpired(s.now.Sub(time.Unix(0, m.Ts)), ttl) {
+		header := make([]byte, m.HdrSize)
+		_, err := io.ReadFull(m.Body, header)
+
+		isFromCopy := m.Seq <= s.last
+		age := s.now.Sub(time.Unix(0, m.Ts))
+		if isFromCopy && s.isExpired(age, headerValue(header, ttlHeader)) {
 			s.expired++
-		} else if s.follow(m.Seq, strings.Split(source, " ")); m.Seq <= s.last {
+			return err
+		}
+		s.follow(m.Seq, strings.Split(headerValue(header, sourceHeader), " "))
+		if isFromCopy {
 			s.alive++
 		}
 		return err
@@ -97,15 +122,17 @@ func (s *survey) isExpired(age time.Duration, ttl string) bool {
 		own, _ = time.ParseDuration(ttl + "s") // or none
 	}
 	exceeds := func(limit time.Duration) bool { return limit > 0 && age >= limit }
-	return !strings.EqualFold(ttl, "never") && slices.ContainsFunc([]time.Duration{own, s.maxAge}, exceeds)
+	return !strings.EqualFold(ttl, "never") && (exceeds(own) || exceeds(s.maxAge))
 }
 
+// follow tracks the position in an origin, given a message's own sequence and the fields of its sourceHeader.
 func (s *survey) follow(own uint64, source []string) {
-	if len(source) < 4 {
+	if len(source) <= sourceTransform {
 		return
 	}
-	origin, filter := source[0], source[2]+" "+source[3]
-	sequence, _ := strconv.ParseUint(source[1], 10, 64) // the server wrote it
+	origin := source[sourceOrigin]
+	filter := source[sourceFilter] + " " + source[sourceTransform]
+	sequence, _ := strconv.ParseUint(source[sourceSequence], 10, 64) // the server wrote it
 	if s.positions[origin] == nil {
 		s.positions[origin] = map[string]uint64{}
 	}
@@ -127,6 +154,7 @@ func (r *Restore) examine(a *archive) (*survey, error) {
 		}
 		return s, nil
 	}
+
 	err := s.read(a.open())
 	if limit := r.Client.conn.MaxPayload(); err == nil && s.largest > limit {
 		err = failure.New(task.SourceFailed, "a message has %d bytes. Raise max_payload, which is %d", s.largest, limit)
@@ -154,7 +182,7 @@ func (r *Restore) expiry(s *survey) task.Item {
 func linksOf(config object) (links []object) {
 	sources, _ := config["sources"].([]any)
 	for _, link := range append([]any{config["mirror"]}, sources...) {
-		if link, is := link.(map[string]any); is {
+		if link, ok := link.(map[string]any); ok {
 			links = append(links, link)
 		}
 	}
@@ -180,11 +208,15 @@ func (r *Restore) Origins() (origins []*Restore) {
 }
 
 // predict returns the effects on this stream. It downloads the archive only if there can be any.
-func (r *Restore) predict(ctx context.Context) (effects []task.Item, _ error) {
-	config, found := r.archived.Config, r.newSurvey(r.archived.Config)
-	if r.origins = map[string]uint64{}; r.isRenamed() {
+func (r *Restore) predict(ctx context.Context) ([]task.Item, error) {
+	var effects []task.Item
+	config := r.archived.Config
+	found := r.newSurvey(r.archived.Config)
+	r.origins = map[string]uint64{}
+	if r.isRenamed() {
 		return nil, nil
 	}
+
 	mayExpire := config["allow_msg_ttl"] == true || found.isExpired(time.Since(r.archived.State.FirstTime), "")
 	if mayExpire || config["sources"] != nil {
 		a, err := r.open(ctx)
@@ -192,17 +224,21 @@ func (r *Restore) predict(ctx context.Context) (effects []task.Item, _ error) {
 			return nil, err
 		}
 		defer a.close()
-		if found, err = r.examine(a); err != nil {
+		found, err = r.examine(a)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	if found.expired > 0 {
 		effects = append(effects, r.expiry(found))
 	}
 	for _, link := range linksOf(config) {
-		if why, err := r.checkLink(ctx, link, found); err != nil {
+		why, err := r.checkLink(ctx, link, found)
+		if err != nil {
 			return nil, err
-		} else if why != "" && !r.facts(&r.archived).IsUnused() {
+		}
+		if why != "" && !r.facts(&r.archived).IsUnused() {
 			effects = append(effects, r.effect(task.Replication, r.Target.As,
 				"it can repeat or skip messages of %s, because %s", link.text("name"), why))
 		}
@@ -212,17 +248,20 @@ func (r *Restore) predict(ctx context.Context) (effects []task.Item, _ error) {
 
 // checkLink returns why the stream may not continue where its copy ends, or "". It adds to r.origins.
 func (r *Restore) checkLink(ctx context.Context, link object, found *survey) (string, error) {
-	name, config := link.text("name"), r.archived.Config
+	name := link.text("name")
+	config := r.archived.Config
 	if link["external"] != nil {
 		return "that is in another account or domain, which the restore cannot check", nil
 	}
 	if origin := r.peer(link); origin != nil {
-		if r.origins[name] = origin.Item.LastSequence; config["mirror"] != nil && r.Item.LastSequence > r.origins[name] {
+		r.origins[name] = origin.Item.LastSequence
+		if config["mirror"] != nil && r.Item.LastSequence > r.origins[name] {
 			return "the mirror's copy is ahead of the origin's", nil
 		}
 	} else if why, err := r.checkLiveOrigin(ctx, name); why != "" || err != nil {
 		return why, err
 	}
+
 	mayHaveForgotten := drains(config) || found.positions[name] == nil
 	if config["sources"] != nil && mayHaveForgotten && uint64(found.alive) < r.Item.LastSequence {
 		return "the copy may no longer have the last message that it took from there", nil
@@ -230,6 +269,7 @@ func (r *Restore) checkLink(ctx context.Context, link object, found *survey) (st
 	return "", nil
 }
 
+// checkLiveOrigin is checkLink for an origin that this restore does not write.
 func (r *Restore) checkLiveOrigin(ctx context.Context, name string) (string, error) {
 	live, err := r.Client.describe(ctx, name)
 	if err != nil || live == nil || !live.Created.After(r.Item.Finished) {
@@ -242,8 +282,9 @@ func (r *Restore) checkLiveOrigin(ctx context.Context, name string) (string, err
 }
 
 // Followers returns the effects of all of the account's restores on the streams that now follow their targets.
-func (r *Restore) Followers(ctx context.Context) (effects []task.Item, _ error) {
-	err := eachSorted(ctx, func(offset int) (names []string, _ int, _ error) {
+func (r *Restore) Followers(ctx context.Context) ([]task.Item, error) {
+	var effects []task.Item
+	checkPage := func(offset int) ([]string, int, error) {
 		var page struct {
 			Streams []description `json:"streams"`
 			Missing []string      `json:"missing"`
@@ -255,23 +296,32 @@ func (r *Restore) Followers(ctx context.Context) (effects []task.Item, _ error) 
 				effects = append(effects, r.effect(task.Replication, name, "it is offline, and may follow a restored stream"))
 			}
 		}
+
+		var names []string
 		for _, live := range page.Streams {
-			names, effects = append(names, live.Config.text("name")), append(effects, r.checkFollower(&live)...)
+			names = append(names, live.Config.text("name"))
+			effects = append(effects, r.checkFollower(&live)...)
 		}
 		return append(names, page.Missing...), page.Total, err
-	}, func(string) error { return nil })
+	}
+	err := eachSorted(ctx, checkPage, func(string) error { return nil })
 	return effects, err
 }
 
+// checkFollower returns the effects on a live stream whose mirror or sources are being restored.
 func (r *Restore) checkFollower(live *description) (effects []task.Item) {
 	for _, link := range linksOf(live.Config) {
-		origin, name := r.peer(link), live.Config.text("name")
+		origin := r.peer(link)
+		name := live.Config.text("name")
+		if origin == nil || r.facts(live).Restored {
+			continue
+		}
+		willBeReplaced := r.Peers[name] != nil
 		switch {
-		case origin == nil || r.facts(live).Restored:
-		case r.Peers[name] != nil && drains(origin.archived.Config):
+		case willBeReplaced && drains(origin.archived.Config):
 			effects = append(effects, r.effect(task.Replication, name,
 				"it can consume restored messages of %s before it is replaced. Delete it first", origin.Target.As))
-		case r.Peers[name] != nil || r.facts(live).IsUnused():
+		case willBeReplaced || r.facts(live).IsUnused(): // it keeps no position in the origin
 		case live.Config["mirror"] == nil:
 			effects = append(effects, r.effect(task.Replication, name,
 				"it can take the messages of %s a second time. Restore both together", origin.Target.As))
@@ -290,11 +340,14 @@ func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
 	if err != nil || current == nil {
 		return 0, err
 	}
+
 	// The server removes expired messages only after a while.
-	found, state := r.newSurvey(current.Config), current.State
-	isStill := state.LastSeq == found.last && !found.isExpired(time.Since(state.FirstTime), "")
-	if isStill || !r.Client.readsArchives() {
-		found.alive = max(int64(state.Msgs)-max(int64(state.LastSeq-found.last), 0), 0)
+	found := r.newSurvey(current.Config)
+	state := current.State
+	isUnchanged := state.LastSeq == found.last && !found.isExpired(time.Since(state.FirstTime), "")
+	if isUnchanged || !r.Client.readsArchives() {
+		addedSince := max(int64(state.LastSeq-found.last), 0)
+		found.alive = max(int64(state.Msgs)-addedSince, 0)
 	} else {
 		err = failure.Retry(ctx, func() error {
 			found = r.newSurvey(current.Config)
@@ -302,6 +355,7 @@ func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
 			return failure.Wrap(task.SourceFailed, err)
 		})
 	}
+
 	if found.repeated > 0 {
 		err = failure.New(task.Differs, "its sources have started again, and repeat at least %d sequences", found.repeated)
 	} else if unconnected != "" {
@@ -312,22 +366,33 @@ func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
 
 // awaitOrigins describes the target once its origins have been connected for a second, or after 30 seconds.
 func (r *Restore) awaitOrigins(ctx context.Context) (current *description, unconnected string, err error) {
-	for poll, connected := 0, 0; poll < 120 && connected < 4; poll++ {
-		if current, err = r.Client.describe(ctx, r.Target.As); err != nil || current == nil {
+	const (
+		interval    = 250 * time.Millisecond
+		stablePolls = int(time.Second / interval)
+		maxPolls    = int(30 * time.Second / interval)
+	)
+	connected := 0
+	for poll := 0; poll < maxPolls && connected < stablePolls; poll++ {
+		current, err = r.Client.describe(ctx, r.Target.As)
+		if err != nil || current == nil {
 			return nil, "", err
 		}
+
 		if len(linksOf(current.Config)) == 0 {
 			break
 		}
-		unconnected, connected = "", connected+1
+		unconnected = ""
+		connected++
 		for _, link := range slices.Concat(current.Sources, []object{current.Mirror}) {
-			if isExpected := r.peer(link) != nil || link["error"] == nil; isExpected && link.number("active") < 0 {
-				unconnected, connected = link.text("name"), 0
+			isExpected := r.peer(link) != nil || link["error"] == nil
+			if isExpected && link.number("active") < 0 {
+				unconnected = link.text("name")
+				connected = 0
 			}
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(250 * time.Millisecond):
+		case <-time.After(interval):
 		}
 	}
 	return current, unconnected, nil

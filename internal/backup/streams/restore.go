@@ -33,6 +33,13 @@ const (
 	clusterKey   = markerPrefix + "kubernetes-cluster"
 )
 
+const (
+	// unlimited is the value of a stream's limit that is not set.
+	unlimited = -1
+	// maxAdaptations bounds the attempts with an adapted configuration, because a cluster can repeat a refusal.
+	maxAdaptations = 8
+)
+
 // A Restore restores one stream of a run.
 type Restore struct {
 	Client     *Client
@@ -82,22 +89,32 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 		return nil, failure.New(task.SourceFailed, "nats-server %s can neither read the archives of 2.15 nor restore "+
 			"under another name. Restore into 2.15 or later", r.Client.conn.ConnectedServerVersion())
 	}
+
 	current, err := r.Client.describe(ctx, r.Target.As)
-	if err = cmp.Or(err, r.facts(current).CheckHolder(r.Clusters)); err == nil {
-		r.archived, err = fetchDescription(ctx, r.Repository, r.Item)
+	if err != nil {
+		return nil, err
 	}
+	if err := r.facts(current).CheckHolder(r.Clusters); err != nil {
+		return nil, err
+	}
+
+	r.archived, err = fetchDescription(ctx, r.Repository, r.Item)
 	if err != nil || r.facts(current).Restored {
 		return nil, err
 	}
+
 	conflicts, err := r.predict(ctx)
 	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
 	if r.Item.Lacks > 0 {
 		target = target.Failed("its copy lacks at least %d messages, which the stream may still have", r.Item.Lacks)
 	}
+
 	_, isUnloaded := r.Client.unloaded.Load(r.Target.As)
 	if current != nil {
-		isUnloaded, r.wasUnused = false, r.wasUnused || r.facts(current).IsUnused()
-		target.Entries, target.Bytes = int64(current.State.Msgs), int64(current.State.Bytes)
+		isUnloaded = false
+		r.wasUnused = r.wasUnused || r.facts(current).IsUnused()
+		target.Entries = int64(current.State.Msgs)
+		target.Bytes = int64(current.State.Bytes)
 	}
 	if isUnloaded || !r.facts(current).MayReplace(r.Target.Overwrite) {
 		conflicts = append(conflicts, target)
@@ -111,11 +128,13 @@ func (r *Restore) Apply(ctx context.Context) error {
 	if err != nil || r.facts(current).Restored {
 		return err
 	}
+
 	a, err := r.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer a.close()
+
 	config := r.config(a.Config, current)
 	found, err := r.examine(a)
 	if err != nil {
@@ -136,12 +155,14 @@ func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config objec
 	var previous *archive
 	var err error
 	if current != nil && !r.facts(current).Partial {
-		if previous, err = r.Client.snapshot(ctx, r.Repository, r.Target.As); err != nil {
+		previous, err = r.Client.snapshot(ctx, r.Repository, r.Target.As)
+		if err != nil {
 			slog.Warn("The existing stream cannot be put back if the restore fails", "stream", r.Target.As, "error", err)
 		} else {
 			defer previous.close()
 		}
 	}
+
 	err = failure.Retry(ctx, func() error { return r.replace(ctx, a, config) })
 	if errors.Is(err, errNameInUse) && !r.Target.Overwrite { // its files may have messages
 		r.Client.unloaded.Store(r.Target.As, true)
@@ -159,12 +180,13 @@ func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) e
 	if err == nil && !r.facts(current).MayPutBack() {
 		return cause
 	}
-	if err = failure.Retry(ctx, func() error {
+	err = failure.Retry(ctx, func() error {
 		if err := r.deleteTarget(ctx); err != nil {
 			return err
 		}
 		return r.Client.send(ctx, previous, previous.Config, edits{})
-	}); err != nil {
+	})
+	if err != nil {
 		return fmt.Errorf("%w. Putting the earlier stream back failed too: %w", cause, err)
 	}
 	return fmt.Errorf("%w. The earlier stream was put back", cause)
@@ -184,18 +206,20 @@ func (r *Restore) open(ctx context.Context) (*archive, error) {
 func (r *Restore) config(archived object, current *description) object {
 	config := maps.Clone(archived)
 	config["name"] = r.Target.As
-	config["max_msg_size"] = -1 // the stream may have messages from before its limit was lowered
+	config["max_msg_size"] = unlimited // the stream may have messages from before its limit was lowered
 	metadata := r.withoutOwner(config)
 	delete(metadata, restoredKey)
 	metadata[restoringKey] = r.ID
 	if r.isRenamed() {
 		r.detach(config)
 	}
+
 	if current == nil {
 		return config
 	}
 	// The existing stream shows what suits this cluster, and which resource manages the name.
-	config["num_replicas"], config["placement"] = current.Config["num_replicas"], current.Config["placement"]
+	config["num_replicas"] = current.Config["num_replicas"]
+	config["placement"] = current.Config["placement"]
 	if marked := current.Config.child("metadata"); marked.text(identityKey) != "" {
 		maps.DeleteFunc(metadata, isMarker)
 		for key, value := range marked {
@@ -239,7 +263,7 @@ var errNameInUse = failure.New(task.SourceFailed, "the server reports that the n
 
 // replace deletes the target and sends the archive. It adapts the configuration if the server refuses it.
 func (r *Restore) replace(ctx context.Context, a *archive, config object) (err error) {
-	for range 8 {
+	for range maxAdaptations {
 		if err = r.deleteTarget(ctx); err != nil {
 			return err
 		}
@@ -247,23 +271,34 @@ func (r *Restore) replace(ctx context.Context, a *archive, config object) (err e
 		if hasCode(err, codeNameInUse) {
 			return errNameInUse
 		}
-		if err == nil || !r.adapt(config, err) {
-			break
+		if err == nil {
+			return nil
+		}
+		if adapted := r.adapt(config, err); !adapted {
+			return err
 		}
 		slog.Info("Restoring again", "stream", r.Target.As, "error", err)
 	}
 	return err
 }
 
+// deleteTarget deletes the stream, after checking once more that it may be replaced.
 func (r *Restore) deleteTarget(ctx context.Context) error {
 	current, err := r.Client.describe(ctx, r.Target.As)
-	if _, begun := r.Client.begun.Load(r.Target.As); err != nil || current == nil && !begun && !r.Target.Overwrite {
+	if err != nil {
 		return err
+	}
+
+	// A cluster can keep the name of a stream that it reports as not found. See Client.begun.
+	_, begun := r.Client.begun.Load(r.Target.As)
+	if current == nil && !begun && !r.Target.Overwrite {
+		return nil
 	}
 	if !r.facts(current).MayReplace(r.Target.Overwrite) {
 		return failure.New(task.WouldOverwrite, "%s has received messages or lost its leader during the restore",
 			r.Target.As)
 	}
+
 	if current != nil {
 		slog.Info("Deleting the existing stream", "stream", r.Target.As, "messages", current.State.Msgs)
 	}
@@ -276,7 +311,8 @@ func (r *Restore) deleteTarget(ctx context.Context) error {
 // adapt changes what ties a configuration to its original cluster, and reports whether that addresses the error. The
 // server wraps some of these errors, so that only their text is left.
 func (r *Restore) adapt(config object, err error) bool {
-	switch text := err.Error(); {
+	text := err.Error()
+	switch {
 	case strings.Contains(text, "not supported in non-clustered mode") && config["num_replicas"] != 1:
 		config["num_replicas"] = 1
 	case hasCode(err, codeNoPeers) && config["placement"] != nil:
@@ -291,6 +327,7 @@ func (r *Restore) adapt(config object, err error) bool {
 	return true
 }
 
+// edits returns the changes that fit the archive's consumers and messages to the target.
 func (r *Restore) edits(a *archive, config object) edits {
 	if a.legacy {
 		return edits{}
@@ -307,7 +344,9 @@ func (r *Restore) edits(a *archive, config object) edits {
 	}}
 	if r.isRenamed() {
 		changes.message = func(m *backup.Message) error {
-			return cmp.Or(editHeader(m, ttlHeader, func(string) string { return "never" }), r.moveMessage(m))
+			ttlErr := editHeader(m, ttlHeader, func(string) string { return "never" })
+			moveErr := r.moveMessage(m)
+			return cmp.Or(ttlErr, moveErr)
 		}
 	} else if len(r.origins) > 0 {
 		changes.message = func(m *backup.Message) error { return editHeader(m, sourceHeader, r.relink) }
@@ -319,8 +358,8 @@ func (r *Restore) edits(a *archive, config object) edits {
 // or object store. Both are empty for any other stream.
 func (r *Restore) newBucket() (kind, bucket string) {
 	for stream, subject := range map[string]string{"KV_": "$KV.", "OBJ_": "$O."} {
-		name, is := strings.CutPrefix(r.Target.As, stream)
-		if is && strings.HasPrefix(r.Item.Name, stream) && r.isRenamed() {
+		name, ok := strings.CutPrefix(r.Target.As, stream)
+		if ok && strings.HasPrefix(r.Item.Name, stream) && r.isRenamed() {
 			return subject, name
 		}
 	}
@@ -331,7 +370,8 @@ func (r *Restore) newBucket() (kind, bucket string) {
 func (r *Restore) move(subject string) string {
 	kind, bucket := r.newBucket()
 	named, isOfKind := strings.CutPrefix(subject, kind)
-	if _, key, hasKey := strings.Cut(named, "."); kind != "" && isOfKind && hasKey {
+	_, key, hasKey := strings.Cut(named, ".")
+	if kind != "" && isOfKind && hasKey {
 		return kind + bucket + "." + key
 	}
 	return subject
@@ -361,18 +401,22 @@ func (r *Restore) moveMessage(message *backup.Message) error {
 	if !strings.HasPrefix(message.Subject, "$O."+bucket+".M.") {
 		return nil
 	}
+
 	body, err := io.ReadAll(message.Body)
 	if err != nil {
 		return err
 	}
-	if payload, invalid := editJSON(body[message.HdrSize:], func(info object) {
+
+	payload, err := editJSON(body[message.HdrSize:], func(info object) {
 		for _, named := range []object{info, info.child("options").child("link")} {
 			if "OBJ_"+named.text("bucket") == r.Item.Name {
 				named["bucket"] = bucket
 			}
 		}
-	}); invalid == nil {
-		body, message.PayloadSize = append(body[:message.HdrSize], payload...), int64(len(payload))
+	})
+	if err == nil { // a message that is no description stays unchanged
+		body = append(body[:message.HdrSize], payload...)
+		message.PayloadSize = int64(len(payload))
 	}
 	message.Body = bytes.NewReader(body)
 	return nil
@@ -388,6 +432,6 @@ func (r *Restore) finish(ctx context.Context, archived object) error {
 	maps.Copy(metadata, current.Config.child("metadata"))
 	delete(metadata, restoringKey)
 	current.Config["metadata"] = metadata
-	current.Config["max_msg_size"] = cmp.Or(archived.number("max_msg_size"), -1)
+	current.Config["max_msg_size"] = cmp.Or(archived.number("max_msg_size"), unlimited)
 	return r.Client.call(ctx, "STREAM.UPDATE."+r.Target.As, current.Config, nil)
 }

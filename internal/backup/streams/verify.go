@@ -27,7 +27,10 @@ import (
 
 // A server needs memory for each subject in each of its blocks, so a long stream is verified in parts. A message counts
 // with the length of its subject and messageCost, which makes a part about 100,000 messages.
-const partCost, messageCost = 12 << 20, 100
+const (
+	partCost    = 12 << 20
+	messageCost = 100
+)
 
 // Verify restores a stream into a throwaway server, reads it back, and compares it with the archive.
 func Verify(ctx context.Context, repo *repository.Repository, item repository.Item) error {
@@ -47,16 +50,23 @@ func Verify(ctx context.Context, repo *repository.Repository, item repository.It
 
 func (a *archive) verify(ctx context.Context, scratch string, partCost int) error {
 	var restored *contents
-	if err := retryThrowaway(ctx, scratch, func() (err error) {
-		restored = newContents()
-		for parts := newSplitter(a.open(), partCost); err == nil && !parts.isDone; {
-			err = inThrowaway(ctx, scratch, a, parts.writeNext, func(c *Client) error {
-				_, err := c.receive(ctx, a.Config.text("name"), restored.add)
-				return err
-			})
-		}
+	readBack := func(c *Client) error {
+		_, err := c.receive(ctx, a.Config.text("name"), restored.add)
 		return err
-	}); err != nil {
+	}
+
+	restoreParts := func() error {
+		restored = newContents()
+		parts := newSplitter(a.open(), partCost)
+		for !parts.isDone {
+			if err := inThrowaway(ctx, scratch, a, parts.writeNext, readBack); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+
+	if err := retryThrowaway(ctx, scratch, restoreParts); err != nil {
 		return err
 	}
 	archived := newContents()
@@ -82,11 +92,13 @@ func newSplitter(from io.Reader, partCost int) *splitter {
 }
 
 func (s *splitter) writeNext(to io.Writer) (err error) {
-	encoder, changes := backup.NewEncoder(to), edits{consumer: inheritReplicas}
+	encoder := backup.NewEncoder(to)
+	changes := edits{consumer: inheritReplicas}
 	if s.state != nil {
 		s.state.State.Consumers = 0
 		err = changes.write(encoder, s.state)
 	}
+
 	for cost := 0; err == nil && cost < s.partCost && !s.isDone; {
 		var entry backup.Item
 		entry, err = s.decoder.Next()
@@ -98,12 +110,15 @@ func (s *splitter) writeNext(to io.Writer) (err error) {
 		case backup.End:
 			s.isDone = true
 		}
-		err = cmp.Or(err, changes.write(encoder, entry))
+
+		writeErr := changes.write(encoder, entry)
+		err = cmp.Or(err, writeErr)
 	}
 	if err == nil {
 		err = encoder.WriteEnd()
 	}
-	return cmp.Or(err, encoder.Close())
+	closeErr := encoder.Close()
+	return cmp.Or(err, closeErr)
 }
 
 // contents summarizes archives, without the messages and consumers that expire by themselves.
@@ -170,11 +185,13 @@ func inThrowaway(
 			defer func() { <-largeThrowaways }()
 		}
 	}
+
 	c, stop, err := startThrowaway(scratch)
 	if err != nil {
 		return err
 	}
 	defer stop()
+
 	config := object{
 		"name": a.Config.text("name"), "subjects": []string{"holdfast.throwaway"}, "storage": "file",
 		"retention": "limits", "compression": cmp.Or(a.Config.text("compression"), "none"),
@@ -191,7 +208,7 @@ func withLegacy(ctx context.Context, scratch string, a *archive, use func(*Clien
 	return retryThrowaway(ctx, scratch, func() error { return inThrowaway(ctx, scratch, a, write, use) })
 }
 
-// retryThrowaway tells a server that refuses an archive from one that cannot run.
+// retryThrowaway retries an attempt. Only a server's refusal makes the archive task.Corrupt, not a failure to run.
 func retryThrowaway(ctx context.Context, scratch string, attempt func() error) error {
 	err := failure.Retry(ctx, attempt)
 	if err == nil {
@@ -210,6 +227,7 @@ func startThrowaway(scratch string) (c *Client, stop func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	const maxPayload = 64 << 20 // the largest that any server accepts
 	throwaway, err := server.NewServer(&server.Options{
 		DontListen: true, NoLog: true, NoSigs: true, MaxPayload: maxPayload, MaxPending: 2 * maxPayload,
@@ -217,8 +235,10 @@ func startThrowaway(scratch string) (c *Client, stop func(), err error) {
 		JetStreamLimits: server.JSLimitOpts{DefaultMaxConsumers: -1},
 	})
 	if err != nil {
-		return nil, nil, errors.Join(err, os.RemoveAll(dir))
+		removeErr := os.RemoveAll(dir)
+		return nil, nil, errors.Join(err, removeErr)
 	}
+
 	throwaway.Start()
 	c = &Client{prefix: "$JS.API."}
 	stop = func() {
@@ -227,8 +247,10 @@ func startThrowaway(scratch string) (c *Client, stop func(), err error) {
 		throwaway.WaitForShutdown()
 		_ = os.RemoveAll(dir) // the scratch directory ends with the Job
 	}
+
 	throwaway.ReadyForConnections(requestTimeout) // otherwise Connect fails
-	if c.conn, err = nats.Connect("", nats.InProcessServer(throwaway), nats.Timeout(requestTimeout)); err != nil {
+	c.conn, err = nats.Connect("", nats.InProcessServer(throwaway), nats.Timeout(requestTimeout))
+	if err != nil {
 		stop()
 		return nil, nil, err
 	}

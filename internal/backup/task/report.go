@@ -57,7 +57,7 @@ type Result struct {
 	Comparison *Comparison `json:"comparison,omitempty"`
 }
 
-// A Comparison is that of a HoldfastCopy's status.
+// A Comparison counts the objects of two buckets. It has the fields of a HoldfastCopy's status.comparison.
 type Comparison struct {
 	Same, Missing, Changed, Extra, Unreadable int64
 	LastWrite                                 time.Time
@@ -178,7 +178,7 @@ type Item struct {
 	// Run has the copy. Lacks counts the messages or objects that its backup could not read.
 	Run   string `json:"run,omitempty"`
 	Lacks int64  `json:"lacks,omitempty"`
-	// Checked is when the file of a verified copy that was read back longest ago was last read.
+	// Checked is a time since which every file of a verified copy has been read back.
 	Checked time.Time `json:"checked,omitzero"`
 	// Found is the number of the copy's entries that a Restore has found in the target afterwards.
 	Found *int64 `json:"found,omitempty"`
@@ -205,9 +205,13 @@ func (i Item) Covers(other Item) bool {
 	return i.Kind == other.Kind && matches(i.Source, other.Source) && matches(i.Name, other.Name)
 }
 
-// Failed returns the item's name with a problem. A Result can have thousands of them, so the text is bounded.
+// maxProblemLength bounds an item's problem, in characters, because a Result can have thousands of them.
+const maxProblemLength = 480
+
+// Failed returns the item's name with a problem.
 func (i Item) Failed(format string, args ...any) Item {
-	return Item{Kind: i.Kind, Source: i.Source, Name: i.Name, Problem: fmt.Sprintf("%.480s", fmt.Sprintf(format, args...))}
+	problem := fmt.Sprintf(format, args...)
+	return Item{Kind: i.Kind, Source: i.Source, Name: i.Name, Problem: fmt.Sprintf("%.*s", maxProblemLength, problem)}
 }
 
 // Problems describes the first few items with their problems.
@@ -237,9 +241,10 @@ const reportPrefix = "holdfast-report "
 // nothing else writes to standard output or standard error.
 func Write(out io.Writer, report Report) error {
 	encoded, err := json.Marshal(report)
-	if err == nil {
-		_, err = fmt.Fprintf(out, "%s%s\n", reportPrefix, encoded)
+	if err != nil {
+		return err
 	}
+	_, err = fmt.Fprintf(out, "%s%s\n", reportPrefix, encoded)
 	return err
 }
 

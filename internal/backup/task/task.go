@@ -206,7 +206,8 @@ func (s Selection) Matches(name string) bool {
 		matched, _ := path.Match(pattern, name) // the API admits only valid patterns
 		return matched
 	}
-	return (len(s.Include) == 0 || slices.ContainsFunc(s.Include, matches)) && !slices.ContainsFunc(s.Exclude, matches)
+	isIncluded := len(s.Include) == 0 || slices.ContainsFunc(s.Include, matches)
+	return isIncluded && !slices.ContainsFunc(s.Exclude, matches)
 }
 
 var runName = regexp.MustCompile(`^\d{8}T\d{6}Z-`)
@@ -251,16 +252,19 @@ const maxDecoded = 16 << 20
 func Encode[T Task | Result](value T) ([]byte, error) {
 	var encoded bytes.Buffer
 	compressor := gzip.NewWriter(&encoded)
-	err := errors.Join(json.NewEncoder(compressor).Encode(value), compressor.Close())
-	return encoded.Bytes(), err
+	encodeErr := json.NewEncoder(compressor).Encode(value)
+	closeErr := compressor.Close()
+	return encoded.Bytes(), errors.Join(encodeErr, closeErr)
 }
 
 // Decode is the inverse of Encode. It charges the context's lease.
 func Decode[T Task | Result](ctx context.Context, encoded []byte) (value T, err error) {
 	decompressor, err := gzip.NewReader(bytes.NewReader(encoded))
-	if err == nil {
-		err = json.NewDecoder(memlimit.Reader(ctx, io.LimitReader(decompressor, maxDecoded))).Decode(&value)
+	if err != nil {
+		return value, err
 	}
+	bounded := memlimit.Reader(ctx, io.LimitReader(decompressor, maxDecoded))
+	err = json.NewDecoder(bounded).Decode(&value)
 	return value, err
 }
 
