@@ -998,7 +998,7 @@ spec:
                 type: integer
               overwriteToken:
                 description: |-
-                  overwriteToken acknowledges these conflicts as the value of the annotation backup.holdfast.dev/accept-overwrite. It is
+                  overwriteToken accepts these conflicts as the value of the annotation backup.holdfast.dev/accept-overwrite. It is
                   valid for this object only, and not for a copy that is applied again.
                 maxLength: 32
                 minLength: 1

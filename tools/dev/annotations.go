@@ -32,7 +32,7 @@ its [wait](waits.md) has the complete command. [Destructive actions](destructive
 const recordIntro = `
 ## Annotations that Holdfast records
 
-Keep these in backups, and change one only if a status message tells you to. For node-local pools, the Garage operator
+Change or remove one of these only if a status message tells you to. For node-local pools, the Garage operator
 also records each member's node ID and HostPath claim on its Kubernetes Node, under keys that start with
 ` + "`garage.rajsingh.info/gc-`.\n"
 
