@@ -19,7 +19,7 @@ const annotationIntro = "<!-- Generated from doc comments by `make generate`. Do
 # Annotations
 
 You set an annotation to request an operation, to accept a loss or to override a check. When an operation needs one,
-its [wait](waits.md) has the complete command. [Destructive actions](destructive-actions.md) lists what each can discard.
+its [wait](waits.md) has the complete command. [Destructive actions](destructive-actions.md) lists the losses.
 
 * A name that starts with **accept** accepts a loss, and one that starts with **force** overrides a check. Two names
   from garage-operator also accept a loss: acknowledge-lost-source and allow-missing-data.

@@ -214,7 +214,8 @@ func (r *repo) copyToCharts() error {
 		r.path(crdFolder, "*.yaml"), r.path(policyFolder, "*.yaml"), r.path(sharedTemplates, "*.tpl"),
 	} {
 		var err error
-		if folders[i], err = filepath.Glob(pattern); err != nil {
+		folders[i], err = filepath.Glob(pattern)
+		if err != nil {
 			return err
 		}
 	}
