@@ -31,7 +31,17 @@ jobs:
         env:
           GITHUB_TOKEN: ${{ github.token }} # ko uses it for ghcr.io
           PLUGIN_PLATFORMS: linux/amd64,linux/arm64,darwin/amd64,darwin/arm64
+          REPO_URL: ${{ github.server_url }}/${{ github.repository }}
         run: make dist PUSH=1 "REGISTRY=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" "VERSION=$GITHUB_REF_NAME"
+      - name: Push the charts as OCI artifacts
+        env:
+          GITHUB_TOKEN: ${{ github.token }}
+        run: |
+          helm="$(go -C tools/toolbox run ./cmd/toolbox helm)/helm"
+          "$helm" registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GITHUB_TOKEN"
+          for chart in out/dist/release/holdfast-*.tgz; do
+            "$helm" push "$chart" "oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
+          done
       - name: Create a draft release
         env:
           GH_TOKEN: ${{ github.token }}

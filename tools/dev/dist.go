@@ -17,16 +17,18 @@ import (
 
 const (
 	releasePlatforms    = "linux/amd64,linux/arm64"
+	schemasArchive      = "schemas.tgz"
 	placeholderRegistry = "registry.example.com/holdfast"
 )
 
-// dist writes each system's packaged chart and plain manifests to out/dist/<system>, and the kubectl plugin to
-// out/dist/plugin. out/dist/release gets everything that a release publishes.
+// dist writes each system's packaged chart and plain manifests to out/dist/<system>, the kubectl plugin to
+// out/dist/plugin and the JSON schemas to out/dist/schemas. out/dist/release gets everything that a release publishes.
 func dist(ctx context.Context, r *repo, args []string) error {
 	set := flag.NewFlagSet("dist", flag.ContinueOnError)
 	push := set.Bool("push", false, "also build and push the images, and pin their digests in the manifests")
 	out := set.String("out", r.path("out", "dist"), "absolute path of the output directory")
 	pluginPlatforms := set.String("plugin-platforms", "", "comma-separated platforms of the kubectl plugin")
+	repositoryURL := set.String("repository-url", "", "GitHub repository from whose releases krew downloads the plugin")
 	o, err := parseRelease(set, args)
 	if err != nil {
 		return err
@@ -38,7 +40,8 @@ func dist(ctx context.Context, r *repo, args []string) error {
 	for _, op := range o.operators {
 		var imageFlags []string
 		if *push {
-			if imageFlags, err = r.publishImages(ctx, op, o); err != nil {
+			imageFlags, err = r.publishImages(ctx, op, o)
+			if err != nil {
 				return err
 			}
 		}
@@ -50,15 +53,27 @@ func dist(ctx context.Context, r *repo, args []string) error {
 		fmt.Fprintf(r.out, "The files refer to images in %s, which this run did not push. "+
 			"To push them: make dist PUSH=1 REGISTRY=<your registry>\n", o.registry)
 	}
-	if err := r.packagePlugin(ctx, filepath.Join(*out, "plugin"), o.version, *pluginPlatforms); err != nil {
+	releasedAt := cmp.Or(*repositoryURL, "https://"+rootModule)
+	if err := r.packagePlugin(ctx, filepath.Join(*out, "plugin"), o.version, *pluginPlatforms, releasedAt); err != nil {
 		return err
 	}
+	if err := r.writeSchemas(filepath.Join(*out, "schemas")); err != nil {
+		return err
+	}
+	if err := r.run(ctx, ".", "tar", "-czf", filepath.Join(*out, schemasArchive), "-C", *out, "schemas"); err != nil {
+		return err
+	}
+	r.printf("Wrote %s", filepath.Join(*out, "schemas"))
 	return collectAssets(*out, r.path("CHANGELOG.md"), o)
 }
 
 // collectAssets copies the files of this release to out/release, under unique names and with their checksums.
 func collectAssets(out, changelog string, o releaseOptions) error {
-	assets := map[string]string{filepath.Base(changelog): changelog}
+	assets := map[string]string{
+		filepath.Base(changelog): changelog,
+		krewManifest:             filepath.Join(out, "plugin", krewManifest),
+		schemasArchive:           filepath.Join(out, schemasArchive),
+	}
 	plugins, _ := filepath.Glob(filepath.Join(out, "plugin", pluginName+"-"+o.version+"-*.tgz"))
 	for _, archive := range plugins {
 		assets[filepath.Base(archive)] = archive

@@ -53,13 +53,15 @@ func (r *repo) buildPlugin(ctx context.Context, dir, version string, env ...stri
 	return nil
 }
 
-// packagePlugin writes one archive per platform to dir. platforms is comma-separated, and defaults to the host's.
-func (r *repo) packagePlugin(ctx context.Context, dir, version, platforms string) error {
+// packagePlugin writes one archive per platform to dir, and their krew manifest. platforms is comma-separated, and
+// defaults to the host's.
+func (r *repo) packagePlugin(ctx context.Context, dir, version, platforms, repositoryURL string) error {
 	staged, err := os.MkdirTemp("", "holdfast-plugin-")
 	defer os.RemoveAll(staged)
 	if err := cmp.Or(err, os.MkdirAll(dir, 0o755)); err != nil {
 		return err
 	}
+	var archives []pluginArchive
 	for platform := range strings.SplitSeq(cmp.Or(platforms, runtime.GOOS+"/"+runtime.GOARCH), ",") {
 		goos, goarch, valid := strings.Cut(platform, "/")
 		if !valid {
@@ -73,6 +75,7 @@ func (r *repo) packagePlugin(ctx context.Context, dir, version, platforms string
 			return err
 		}
 		r.printf("Wrote %s", archive)
+		archives = append(archives, pluginArchive{goos: goos, goarch: goarch, path: archive})
 	}
-	return nil
+	return writeKrewManifest(dir, repositoryURL, version, archives)
 }

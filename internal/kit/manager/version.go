@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"runtime"
+	"runtime/debug"
+	"strings"
 )
 
 // version is set by the linker in release images. See .ko.yaml.
@@ -13,7 +15,17 @@ var version string
 const DevelopmentVersion = "devel"
 
 // Version returns the release version of this binary, or DevelopmentVersion.
-func Version() string { return cmp.Or(version, DevelopmentVersion) }
+func Version() string { return cmp.Or(version, installedVersion(), DevelopmentVersion) }
+
+// installedVersion returns the version in "go install ...@version", without its "v". It returns "" for a build in a
+// checkout, whose module has no checksum.
+func installedVersion() string {
+	build, ok := debug.ReadBuildInfo()
+	if !ok || build.Main.Sum == "" {
+		return ""
+	}
+	return strings.TrimPrefix(build.Main.Version, "v")
+}
 
 // versionLine returns the output of --version.
 func versionLine(program string) string {
