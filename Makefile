@@ -23,7 +23,8 @@ proxies := $(shell go env GOPROXY)
 comma := ,
 export GOPROXY := $(firstword $(subst |, ,$(subst $(comma), ,$(proxies))))|$(proxies)
 dev := go -C tools/dev run .
-test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value SHOW)') $(if $(FULL),-full)
+started := -started $(shell date +%s)
+test_flags = $(started) -garage '$(GARAGE)' -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value SHOW)') $(if $(FULL),-full)
 
 .PHONY: compat help demo up down test verify generate tidy lint bench mutate images deploy undeploy dist clean
 .PHONY: test-unit test-integration test-e2e test-race test-full chaos test-env docs recording plugin
@@ -31,10 +32,9 @@ test_flags = -run '$(value RUN)' -system '$(SYSTEM)' $(if $(SHOW),-show '$(value
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
 
-demo: ## Restart NATS and Garage under load, and cut their power; SYSTEM=nats|garage|rook|backup runs a longer tour (root)
-	@go -C test/cluster run ./cmd/preflight -system '$(SYSTEM)'
-	@echo "Compiling the demo. The first run takes a few minutes."
-	@go -C test/e2e run ./cmd/demo -started $(shell date +%s) -system '$(SYSTEM)'
+demo: ## Restart NATS and Garage under load and, as root, cut their power; SYSTEM=nats|garage|rook|backup runs a longer tour (root)
+	@echo "[1/6 0:00] compiling the launcher"
+	@$(dev) demo $(started) -system '$(SYSTEM)'
 
 up: ## Start a local cluster with the NATS and Garage operators installed; SYSTEM=backup adds backups (root)
 	@go -C test/cluster run ./cmd/preflight
@@ -44,7 +44,8 @@ up: ## Start a local cluster with the NATS and Garage operators installed; SYSTE
 down: ## Remove the local cluster and its data (root)
 	@go -C test/cluster run ./cmd/holdfast-cluster down $(ARGS)
 
-test: ## Run the unit and integration tests (no root)
+test: ## Run the unit and integration tests; GARAGE=source adds those that need a compiled Garage (no root)
+	@echo "[1/3 0:00] compiling the launcher"
 	@$(dev) test $(test_flags)
 
 test-unit: ## Run the unit tests
@@ -61,7 +62,7 @@ test-race: ## Run the controllers' unit and integration tests with the race dete
 
 test-full: ## Run every test, including the slow ones; SYSTEM=nats|garage|rook|backup|shared|qemu selects one part (root)
 	@$(dev) test -tiers unit,integration,e2e -full $(test_flags)
-	@$(if $(RUN)$(filter qemu,$(SYSTEM)),,$(MAKE) test-race)
+	@$(if $(RUN)$(filter qemu,$(SYSTEM)),,$(MAKE) test-race GARAGE=source)
 
 chaos: ## Overlap random changes and faults on a local cluster; SYSTEM=nats|garage, SEED=1, LENGTH=15m (root)
 	@$(if $(filter nats garage,$(SYSTEM)),,$(error choose SYSTEM=nats or SYSTEM=garage))
@@ -73,7 +74,7 @@ compat: ## Install the charts on every supported Kubernetes version; OLDEST=1 ch
 	@$(dev) compat $(if $(OLDEST),-oldest=$(OLDEST))
 
 test-env: ## Print the variables that "go test -tags integration" needs
-	@$(dev) env
+	@$(dev) env -garage '$(GARAGE)'
 
 # The linter's first run analyses every dependency, and would otherwise take 15 GiB.
 verify lint: export GOMEMLIMIT ?= 10GiB
@@ -118,9 +119,9 @@ BINDIR ?= $(or $(shell go env GOBIN),$(shell go env GOPATH)/bin)
 plugin: ## Build "kubectl holdfast" and install it in BINDIR, by default where "go install" does
 	@$(dev) plugin -dir '$(abspath $(BINDIR))' -version '$(VERSION)'
 
-dist: ## Write the charts, install.yaml files and plugin to out/dist; PUSH=1 also pushes the images to REGISTRY
+dist: ## Write the charts, install.yaml files, plugin and JSON schemas to out/dist; PUSH=1 also pushes the images to REGISTRY
 	@$(dev) dist $(release_flags) $(image_flags) $(if $(PUSH),-push=$(PUSH)) $(if $(DIST),-out '$(abspath $(DIST))') \
-		-plugin-platforms '$(PLUGIN_PLATFORMS)'
+		-plugin-platforms '$(PLUGIN_PLATFORMS)' -repository-url '$(REPO_URL)'
 
 clean: ## Remove out/; CLEAN_CACHE=1 also removes the cached tools
 	@$(dev) clean $(if $(CLEAN_CACHE),-cache)

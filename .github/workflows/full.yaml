@@ -47,7 +47,7 @@ jobs:
           FULL: ${{ matrix.tier != 'race' && '1' || '' }}
         run: >-
           sudo --preserve-env env "PATH=$PATH" "HOME=$HOME"
-          make "$TARGET" SYSTEM=${{ matrix.system }} "SEED=$HOLDFAST_SEED"
+          make "$TARGET" GARAGE=source SYSTEM=${{ matrix.system }} "SEED=$HOLDFAST_SEED"
       - name: Make the caches and results readable for upload
         if: always()
         run: sudo chown -R "$USER" out "$HOLDFAST_CACHE" "$(go env GOCACHE)" "$(go env GOMODCACHE)"
@@ -58,3 +58,20 @@ jobs:
           path: |
             out/test
             out/chaos
+
+  # What a new user runs: without root or caches, and on the prebuilt Garage.
+  first-run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: make demo
+      - run: make test

@@ -37,7 +37,8 @@ func TestMain(m *testing.M) {
 	if err == nil && tier.Full() {
 		tool = filepath.Join(dir, "holdfast-cluster")
 		var out []byte
-		if out, err = exec.Command("go", "build", "-o", tool, "./cmd/holdfast-cluster").CombinedOutput(); err != nil {
+		out, err = exec.Command("go", "build", "-o", tool, "./cmd/holdfast-cluster").CombinedOutput()
+		if err != nil {
 			err = fmt.Errorf("building the command: %w\n%s", err, out)
 		}
 	}

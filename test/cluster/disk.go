@@ -85,7 +85,8 @@ func newDisk(options DiskOptions) (*Disk, error) {
 		return nil, err
 	}
 	d.Path = fmt.Sprintf("/dev/loop%d", number)
-	if d.loop, err = os.OpenFile(d.Path, os.O_RDWR, 0); err != nil {
+	d.loop, err = os.OpenFile(d.Path, os.O_RDWR, 0)
+	if err != nil {
 		return nil, err
 	}
 	// This fails if another process has taken the device in the meantime.

@@ -50,7 +50,8 @@ func (c *Cluster) Status(ctx context.Context) ([]NodeStatus, error) {
 			Name: n.Name, Running: states[n.Name].Running, Cut: states[n.Name].Cut, Ready: readyOf(objects.Items, n.Name),
 		}
 		if status.Running {
-			if status.PID, err = hostPID(c.state.HubPID, states[n.Name].PID); err != nil {
+			status.PID, err = hostPID(c.state.HubPID, states[n.Name].PID)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -34,7 +34,8 @@ func (u *upRun) clean(ctx context.Context) error { return clean(ctx, u.state) }
 func (u *upRun) tools(ctx context.Context) (err error) {
 	tools := u.config.Tools
 	if tools == nil {
-		if tools, err = PrepareTools(ctx, u.config.Progress); err != nil {
+		tools, err = PrepareTools(ctx, u.config.Progress)
+		if err != nil {
 			return err
 		}
 	}
@@ -145,7 +146,8 @@ func (u *upRun) startHub(socket *os.File) error {
 	if err := cgroups.Enter(hubCgroup(u.state), cmd.Process.Pid); err != nil {
 		return err
 	}
-	if u.state.HubStart, err = startOf(cmd.Process.Pid); err != nil {
+	u.state.HubStart, err = startOf(cmd.Process.Pid)
+	if err != nil {
 		return fmt.Errorf("the hub exited during startup: %w", err)
 	}
 	u.state.HubPID = cmd.Process.Pid
@@ -223,7 +225,8 @@ func (u *upRun) apiserver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if u.client, err = kubernetes.NewForConfig(config); err != nil {
+	u.client, err = kubernetes.NewForConfig(config)
+	if err != nil {
 		return err
 	}
 	return poll(ctx, "the API server to be ready (see kube-apiserver.log)", func(ctx context.Context) error {

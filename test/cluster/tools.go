@@ -32,7 +32,8 @@ func PrepareTools(ctx context.Context, progress io.Writer) (*Tools, error) {
 	}
 	tools := &Tools{KubernetesVersion: box.KubernetesVersion(), Dirs: map[string]string{}}
 	for _, tool := range preflight.Tools() {
-		if tools.Dirs[tool], err = box.Bin(ctx, tool); err != nil {
+		tools.Dirs[tool], err = box.Bin(ctx, tool)
+		if err != nil {
 			return nil, err
 		}
 	}

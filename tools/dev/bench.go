@@ -144,7 +144,7 @@ func benchCommand(ctx context.Context, r *repo, args []string) error {
 // benchServers returns the servers for the benchmarks that match pattern. Only ImageChange needs an older Garage, and
 // only two benchmarks need the stock backup tools. Both take several minutes to compile.
 func benchServers(pattern string) servers {
-	s := selectServers(true, "")
+	s := sourceServers(true, "")
 	top, _, _ := strings.Cut(pattern, "/")
 	selects := func(name string) bool {
 		matches, _ := regexp.MatchString(top, "Benchmark"+name) // go test reports a bad pattern
@@ -179,7 +179,7 @@ func (r *repo) benchPackages() ([]string, error) {
 // bench runs each benchmark of a directory once; the benchmarks repeat their own measurements. It deletes the reported
 // metrics from left.
 func (r *repo) bench(ctx context.Context, folder, pattern string, env []string, left map[string]float64) error {
-	cmd := goCommand(ctx, r.path(folder), env, "test", "-tags="+allTags, "-run=^$", "-bench="+pattern,
+	cmd := r.goCommand(ctx, r.path(folder), env, "test", "-tags="+allTags, "-run=^$", "-bench="+pattern,
 		"-benchtime=1x", "-vet=off", "-timeout=60m", ".")
 	stream, err := cmd.StdoutPipe()
 	if err != nil {

@@ -22,7 +22,8 @@ func (r *repo) currentContext(ctx context.Context, namespace string) (kubeContex
 	}
 	k := kubeContext{repo: r, namespace: namespace}
 	var err error
-	if k.name, err = k.query(ctx, "kubectl", "config", "current-context"); err != nil {
+	k.name, err = k.query(ctx, "kubectl", "config", "current-context")
+	if err != nil {
 		return k, err
 	}
 	fmt.Fprintf(r.out, "Using context %s, namespace %s.\n", k.name, namespace)
@@ -87,11 +88,13 @@ func deploy(ctx context.Context, r *repo, args []string) error {
 		return err
 	}
 	var env []string
-	if o.registry, env, err = imageDestination(o.registry, k.name); err != nil {
+	o.registry, env, err = imageDestination(o.registry, k.name)
+	if err != nil {
 		return err
 	}
 	if o.platforms == "" {
-		if o.platforms, err = k.nodePlatforms(ctx); err != nil {
+		o.platforms, err = k.nodePlatforms(ctx)
+		if err != nil {
 			return err
 		}
 	}

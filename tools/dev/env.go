@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,17 +21,31 @@ type server struct{ version, tool string }
 // servers are the server builds that integration tests run, oldest first.
 type servers struct {
 	nats, garage []server
+	// testGarage selects the test build of Garage, which is compiled with Rust.
+	testGarage bool
 	// natsTools selects the nats command, cert-manager and older NATS servers, which only the full tier needs.
 	natsTools bool
 	// rclone selects stock rclone, with which the full tier restores a backup, and SeaweedFS as a destination.
 	rclone bool
 }
 
-// selectServers returns every server version for a full run of Garage. Otherwise the only Garage is the test build of
+// selectServers returns the servers of a test run. By default, it avoids compiling Garage if a prebuilt one exists.
+func (r *repo) selectServers(o testOptions) servers {
+	if o.full || o.compileGarage || !r.box.Prebuilt() {
+		return sourceServers(o.full, o.system)
+	}
+	return servers{
+		nats:   natsServers(toolbox.NATSServers),
+		garage: []server{{toolbox.PrebuiltGarage, toolbox.GarageServer(toolbox.PrebuiltGarage)}},
+	}
+}
+
+// sourceServers returns every server version for a full run of Garage. Otherwise the only Garage is the test build of
 // the newest version, so that Garage is compiled once.
-func selectServers(full bool, system string) servers {
+func sourceServers(full bool, system string) servers {
 	needs := func(users ...string) bool { return full && (system == "" || slices.Contains(users, system)) }
 	s := servers{nats: natsServers(toolbox.NATSServers), natsTools: needs("nats", "backup", sharedSystem)}
+	s.testGarage = true
 	s.rclone = needs("backup")
 	for _, version := range toolbox.GarageServers {
 		s.garage = append(s.garage, server{version, toolbox.GarageServer(version)})
@@ -53,7 +68,10 @@ func (r *repo) checkIntegration(ctx context.Context, s servers) error {
 	if runtime.GOOS != "linux" {
 		return errors.New("integration tests need Linux; run `make test-unit` on this system")
 	}
-	tools := []string{toolbox.Kubernetes, toolbox.GarageShortDelay}
+	tools := []string{toolbox.Kubernetes}
+	if s.testGarage {
+		tools = append(tools, toolbox.GarageShortDelay)
+	}
 	for _, garage := range s.garage {
 		tools = append(tools, garage.tool)
 	}
@@ -90,11 +108,15 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 		}
 		return strings.Join(entries, ",")
 	}
+	var testGarage string
+	if s.testGarage {
+		testGarage = program(toolbox.GarageShortDelay, "garage")
+	}
 	env := []string{
 		"HOLDFAST_NATS_SERVERS=" + list(s.nats, "nats-server"),
 		"HOLDFAST_NATS_SERVER=" + program(s.nats[len(s.nats)-1].tool, "nats-server"),
 		"HOLDFAST_GARAGE_SERVERS=" + list(s.garage, "garage"),
-		"HOLDFAST_GARAGE_SHORT_DELAY=" + program(toolbox.GarageShortDelay, "garage"),
+		"HOLDFAST_GARAGE_SHORT_DELAY=" + testGarage,
 	}
 	if r.box.Prebuilt() {
 		env = append(env, "HOLDFAST_GARAGE_PREBUILT="+program(toolbox.GarageServer(toolbox.PrebuiltGarage), "garage"))
@@ -138,8 +160,14 @@ func (r *repo) kubeEnv(ctx context.Context, version string) ([]string, error) {
 }
 
 // printEnv prints the shell commands after which integration tests can be run with plain go test.
-func printEnv(ctx context.Context, r *repo, _ []string) error {
-	env, err := r.integrationEnv(ctx, selectServers(os.Getenv("HOLDFAST_FULL") == "1", ""))
+func printEnv(ctx context.Context, r *repo, args []string) error {
+	o := testOptions{full: os.Getenv("HOLDFAST_FULL") == "1"}
+	set := flag.NewFlagSet("env", flag.ContinueOnError)
+	o.bindGarage(set)
+	if err := parse(set, args); err != nil {
+		return err
+	}
+	env, err := r.integrationEnv(ctx, r.selectServers(o))
 	for _, variable := range env {
 		r.printf("export %q", variable)
 	}

@@ -15,6 +15,9 @@ import (
 // fullOnlyMessage is the skip message of FullOnly in test/support/tier.
 const fullOnlyMessage = "runs only in make test-full"
 
+// testGarageMessage is the skip message of NeedsTestBuild in test/support/realgarage.
+const testGarageMessage = "needs the test build of Garage"
+
 // needsMessage matches the skip message of Needs in test/support/tier.
 var needsMessage = regexp.MustCompile(`not run without .*`)
 
@@ -45,6 +48,8 @@ type tally struct {
 	passed, failed, skipped []testID
 	// fullOnly are the tests that were skipped because they run only in make test-full.
 	fullOnly []testID
+	// needTestGarage are the tests that were skipped because they cannot run on the prebuilt Garage.
+	needTestGarage []testID
 	// messages holds the first line of each message that a failed test logged.
 	messages map[testID][]string
 	// timings has an entry for each top-level test.
@@ -73,7 +78,10 @@ func (t *tally) recordMessages(id testID, output string) {
 		if prefix := messagePrefix.FindString(line); prefix != "" {
 			continued = strings.TrimSpace(line[len(prefix):]) == ""
 			messages = append(messages, strings.TrimSpace(line))
-		} else if continued = continued && strings.HasPrefix(line, " "); continued {
+			continue
+		}
+		continued = continued && strings.HasPrefix(line, " ")
+		if continued {
 			messages[len(messages)-1] += " " + strings.TrimSpace(line)
 		}
 	}
@@ -90,6 +98,7 @@ func (t *tally) subtract(other tally) {
 
 func (t *tally) add(other tally) {
 	t.fullOnly = append(t.fullOnly, other.fullOnly...)
+	t.needTestGarage = append(t.needTestGarage, other.needTestGarage...)
 	t.passed = append(t.passed, other.passed...)
 	t.failed = append(t.failed, other.failed...)
 	t.skipped = append(t.skipped, other.skipped...)
@@ -190,6 +199,8 @@ func (r *reader) skip(id testID) {
 	switch text := r.text(id); {
 	case strings.Contains(text, fullOnlyMessage):
 		r.tally.fullOnly = append(r.tally.fullOnly, id)
+	case strings.Contains(text, testGarageMessage):
+		r.tally.needTestGarage = append(r.tally.needTestGarage, id)
 	case needsMessage.MatchString(text):
 		fmt.Fprintf(r.out, "skip %s: %s\n", id, needsMessage.FindString(text))
 	default:

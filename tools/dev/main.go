@@ -18,6 +18,7 @@ import (
 type command func(ctx context.Context, r *repo, args []string) error
 
 var commands = map[string]command{
+	"demo":      demoCommand,
 	"env":       printEnv,
 	"test":      testCommand,
 	"generate":  generateCommand,
@@ -53,7 +54,7 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return commands[args[0]](ctx, &repo{box: box, out: os.Stdout}, args[1:])
+	return commands[args[0]](ctx, &repo{box: box, out: os.Stdout, log: os.Stderr}, args[1:])
 }
 
 // parse parses a command's flags and rejects positional arguments.

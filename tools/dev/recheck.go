@@ -38,7 +38,8 @@ func (r *repo) recheck(ctx context.Context, mutants []mutant, env []string) erro
 		if !ok {
 			continue // stays alive
 		}
-		if m.status, err = r.tryMutant(ctx, m.file, changed, env); err != nil {
+		m.status, err = r.tryMutant(ctx, m.file, changed, env)
+		if err != nil {
 			return fmt.Errorf("%s:%d:%d: %w", m.file, m.line, m.column, err)
 		}
 	}

@@ -17,7 +17,8 @@ import (
 // repo is the checkout that a command works on.
 type repo struct {
 	box *toolbox.Box
-	out io.Writer
+	// out is read by the user. log receives the messages of the go command.
+	out, log io.Writer
 }
 
 func (r *repo) path(elements ...string) string {

@@ -16,12 +16,16 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/tools/toolbox/progress"
 )
 
 // testOptions select the tests of one run.
 type testOptions struct {
 	// full enables the slow tests.
 	full bool
+	// compileGarage selects the test build of the newest Garage even if a prebuilt one is available.
+	compileGarage bool
 	// race enables the race detector, and selects the packages of racePackages.
 	race bool
 	// pattern is passed to go test -run, and system names one of systems. Empty values select everything.
@@ -71,6 +75,8 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 		o.show, err = regexp.Compile(pattern)
 		return err
 	})
+	o.bindGarage(set)
+	started := startedFlag(set)
 	if err := parse(set, args); err != nil {
 		return err
 	}
@@ -81,17 +87,37 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 	if err := r.checkPrerequisites(ctx, selected, o); err != nil {
 		return err
 	}
+
+	steps := progress.New(r.out, *started, 1, 1+len(selected)) // the first step has compiled this program
+	defer steps.Pause()
+	return r.withLog(ctx, "test", func() error { return r.runTiers(ctx, selected, o, steps) })
+}
+
+// bindGarage defines the flag behind the Makefile's GARAGE.
+func (o *testOptions) bindGarage(set *flag.FlagSet) {
+	set.Func("garage", `"source" compiles the newest Garage instead of using the prebuilt one`, func(value string) error {
+		if value != "" && value != "source" {
+			return errors.New("use GARAGE=source, or leave it unset")
+		}
+		o.compileGarage = value == "source"
+		return nil
+	})
+}
+
+func (r *repo) runTiers(ctx context.Context, selected []tier, o testOptions, steps *progress.Reporter) error {
 	// The servers are prepared beside the unit tests, because parts of either use only one core.
 	ctx, cancel := context.WithCancel(ctx)
 	var preparing sync.WaitGroup
 	defer preparing.Wait()
 	defer cancel()
-	programs := sync.OnceValues(func() ([]string, error) { return r.integrationEnv(ctx, selectServers(o.full, o.system)) })
+	programs := sync.OnceValues(func() ([]string, error) { return r.integrationEnv(ctx, r.selectServers(o)) })
 	if slices.ContainsFunc(selected, func(t tier) bool { return t.name == "integration" }) {
+		r.box.SuggestConda(r.out)
 		preparing.Go(func() { _, _ = programs() }) // runTier reports the error
 	}
 	var results []result
 	for _, t := range selected {
+		steps.Step("compiling and running the " + t.name + " tests")
 		res, err := r.runTier(ctx, t, o, programs)
 		if err != nil {
 			return fmt.Errorf("%s tests: %w", t.name, err)
@@ -115,7 +141,7 @@ func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOp
 	for _, t := range selected {
 		switch {
 		case t.name == "integration":
-			problems = append(problems, r.checkIntegration(ctx, selectServers(o.full, o.system)))
+			problems = append(problems, r.checkIntegration(ctx, r.selectServers(o)))
 		case t.name == "e2e" && (runtime.GOOS != "linux" || os.Geteuid() != 0):
 			problems = append(problems, errors.New("e2e tests start a local Kubernetes cluster, which needs root on "+
 				`Linux: put sudo env "PATH=$PATH" before the command`))
@@ -126,7 +152,6 @@ func (r *repo) checkPrerequisites(ctx context.Context, selected []tier, o testOp
 
 // runTier runs the tests of one tier. programs returns the variables that locate the integration tests' servers.
 func (r *repo) runTier(ctx context.Context, t tier, o testOptions, programs func() ([]string, error)) (result, error) {
-	r.printf("== %s tests", t.name)
 	res := result{tier: t.name}
 	env, flags := o.settings(t)
 	if t.name == "integration" {
@@ -160,11 +185,11 @@ func (r *repo) runTier(ctx context.Context, t tier, o testOptions, programs func
 }
 
 // goCommand returns a go command for tests or benchmarks.
-func goCommand(ctx context.Context, dir string, env []string, args ...string) *exec.Cmd {
+func (r *repo) goCommand(ctx context.Context, dir string, env []string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), env...)
-	cmd.Stderr = os.Stderr
+	cmd.Stderr = r.log
 	// An interrupt must reach the test binaries too, so that they can clean up.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
@@ -185,7 +210,7 @@ func (r *repo) goTest(ctx context.Context, name, module string, env, args []stri
 	}
 	defer saved.Close()
 	// The linter runs vet.
-	cmd := goCommand(ctx, r.path(module), env, append([]string{"test", "-json", "-vet=off"}, args...)...)
+	cmd := r.goCommand(ctx, r.path(module), env, append([]string{"test", "-json", "-vet=off"}, args...)...)
 	stream, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -244,6 +269,10 @@ func (r *repo) report(results []result, filtered bool) error {
 		// Repeat the messages here, because CI systems often show only the end of a log.
 		r.printf("%s:\n  %s", id, strings.Join(all.messages[id], "\n  "))
 		problems = append(problems, fmt.Errorf("failed: %s", id))
+	}
+	if leftOut := len(all.needTestGarage); leftOut > 0 {
+		r.printf("Left out %d tests that need a newer or patched Garage. To compile it and run them: "+
+			"make test GARAGE=source", leftOut)
 	}
 	passed, failed := len(all.passed), len(all.failed)+len(all.skipped)
 	r.printf("%d passed, %d failed", passed, failed)

@@ -36,7 +36,8 @@ func tidyCommand(ctx context.Context, r *repo, args []string) error {
 	languages := make([]string, len(dirs))
 	for i, dir := range dirs {
 		var err error
-		if languages[i], err = r.language(ctx, dir); err != nil {
+		languages[i], err = r.language(ctx, dir)
+		if err != nil {
 			return err
 		}
 	}

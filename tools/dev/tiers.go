@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -110,7 +109,8 @@ func (r *repo) testPackages(ctx context.Context, module string, t tier, system s
 	}
 	var untagged []string
 	if t.tag != "" {
-		if untagged, err = r.listTestFiles(ctx, module, ""); err != nil {
+		untagged, err = r.listTestFiles(ctx, module, "")
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -128,7 +128,8 @@ func (r *repo) testPackages(ctx context.Context, module string, t tier, system s
 func (r *repo) listTestFiles(ctx context.Context, module, tag string) ([]string, error) {
 	const format = `{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.TestGoFiles}} {{.XTestGoFiles}}{{end}}`
 	cmd := exec.CommandContext(ctx, "go", "list", "-e", "-find", "-tags="+tag, "-f", format, "./...")
-	cmd.Dir, cmd.Stderr = r.path(module), os.Stderr
+	cmd.Dir = r.path(module)
+	cmd.Stderr = r.log
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("listing the packages of %s: %w", module, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -59,4 +60,15 @@ func (b *Box) installConda(ctx context.Context, c *Conda, dir string) error {
 			strings.Join(c.Packages, " "), err, tail(out))
 	}
 	return os.Symlink(filepath.Join(prefix, c.Dir), dir)
+}
+
+// SuggestConda tells the user, once, how to avoid the source builds. It prints nothing if a conda client is in use.
+func (b *Box) SuggestConda(out io.Writer) {
+	if b.Prebuilt() {
+		return
+	}
+	b.hint.Do(func() {
+		fmt.Fprintf(out, "Tools are built from source, which can take 30 minutes the first time. "+
+			"To download prebuilt ones instead, install micromamba:\n  %s\n", InstallMicromamba)
+	})
 }

@@ -6,6 +6,7 @@
 //
 //	HOLDFAST_CACHE       cache directory; defaults to "holdfast" in the user's cache directory
 //	HOLDFAST_PREBUILT    set to 0 to build every tool from source
+//	HOLDFAST_CONTAINERD  directory with containerd's binaries; defaults to a build of the pinned version
 //	HOLDFAST_KUBERNETES  Kubernetes version, such as 1.37; defaults to the newest that needs no compilation
 package toolbox
 
@@ -123,6 +124,9 @@ func (b *Box) Check(ctx context.Context, names ...string) error {
 
 // Bin prepares the tool unless it is cached, and returns the directory of its binaries.
 func (b *Box) Bin(ctx context.Context, name string) (string, error) {
+	if dir := os.Getenv(ContainerdVariable); name == "containerd" && dir != "" {
+		return dir, nil
+	}
 	tool, err := b.resolve(name)
 	if err != nil {
 		return "", err
@@ -156,12 +160,7 @@ func (b *Box) prepare(ctx context.Context, tool Tool, dir string) error {
 	if err := EnsureNeeds(ctx, b.Progress, tool.Needs...); err != nil {
 		return err
 	}
-	if !b.Prebuilt() {
-		b.hint.Do(func() {
-			fmt.Fprintf(b.Progress, "Tools are built from source, which can take 30 minutes. "+
-				"To download prebuilt ones instead, install micromamba:\n  %s\n", InstallMicromamba)
-		})
-	}
+	b.SuggestConda(b.Progress)
 	start := time.Now()
 	if tool.Conda != nil {
 		fmt.Fprintf(b.Progress, "installing %s from conda-forge\n", tool.Name)

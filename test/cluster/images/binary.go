@@ -31,12 +31,12 @@ func (s source) binary(ctx context.Context, box *toolbox.Box) (string, error) {
 	// Go skips linking if the output is up to date. A directory per checkout keeps checkouts from overwriting it.
 	checkout := sha256.Sum256([]byte(box.Root))
 	dir := filepath.Join(box.Cache, "images", "bin", hex.EncodeToString(checkout[:8]))
-	unlock, err := lock(dir)
+	target := filepath.Join(dir, filepath.Base(s.pkg)+s.arch) // s.program is not unique
+	unlock, err := lock(target)
 	if err != nil {
 		return "", err
 	}
 	defer unlock()
-	target := filepath.Join(dir, filepath.Base(s.pkg)+s.arch) // s.program is not unique
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", target, "./"+s.pkg)
 	cmd.Dir = module
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off",
@@ -48,12 +48,12 @@ func (s source) binary(ctx context.Context, box *toolbox.Box) (string, error) {
 	return target, nil
 }
 
-// lock creates the directory and acquires an exclusive lock on it.
-func lock(dir string) (func(), error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+// lock creates the directory of a program and acquires the exclusive lock for building it.
+func lock(program string) (func(), error) {
+	if err := os.MkdirAll(filepath.Dir(program), 0o755); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o644)
+	f, err := os.OpenFile(program+".lock", os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return nil, err
 	}

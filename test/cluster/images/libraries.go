@@ -63,7 +63,8 @@ func readObject(file string) (object, error) {
 			o.interpreter = strings.TrimRight(string(name), "\x00")
 		}
 	}
-	if o.needed, err = f.ImportedLibraries(); err != nil {
+	o.needed, err = f.ImportedLibraries()
+	if err != nil {
 		return object{}, fmt.Errorf("%s: %w", file, err)
 	}
 	origin := strings.NewReplacer("$ORIGIN", filepath.Dir(file), "${ORIGIN}", filepath.Dir(file))

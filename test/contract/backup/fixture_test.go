@@ -191,7 +191,7 @@ func startGarage(tb testing.TB) *garage {
 
 func startGarageWith(tb testing.TB, settings map[string]any) *garage {
 	tb.Helper()
-	return behindProxy(tb, realgarage.StartSingle(tb, must(realgarage.ShortDelay()), settings))
+	return behindProxy(tb, realgarage.StartSingle(tb, must(realgarage.Default()), settings))
 }
 
 func behindProxy(tb testing.TB, server *realgarage.Server) *garage {

@@ -110,7 +110,7 @@ func startNATS(b *testing.B, syncInterval string) writer {
 func startGarage(b *testing.B, fsync bool) writer {
 	b.Helper()
 	g := gomega.NewWithT(b)
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	g.Expect(err).To(gomega.Succeed())
 	server := realgarage.StartSingle(b, program, map[string]any{
 		"db_engine": "lmdb", "metadata_fsync": fsync, "data_fsync": fsync,

@@ -55,7 +55,7 @@ func backends(t *testing.T) []backend {
 			},
 		})
 	}
-	short, err := realgarage.ShortDelay()
+	short, err := realgarage.Default()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,6 +63,7 @@ func backends(t *testing.T) []backend {
 		name: "real with a short block delay", version: short.Version, slow: true,
 		make: func(t *testing.T, s setup) cluster {
 			t.Helper()
+			realgarage.NeedsTestBuild(t)
 			return newReal(t, short, s)
 		},
 	})

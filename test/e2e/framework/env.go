@@ -79,6 +79,11 @@ func Up(ctx context.Context, config cluster.Config, systems ...System) (*Env, er
 	return e, e.connect()
 }
 
+// BuildImages builds images in the cache that LoadImages uses, and returns their archives. It needs no cluster.
+func BuildImages(ctx context.Context, box *toolbox.Box, refs ...string) ([]string, error) {
+	return images.Build(ctx, box, filepath.Join(box.Cache, "images"), refs...)
+}
+
 // LoadImages builds the images and loads them into every node. It skips images that it has already loaded.
 func (e *Env) LoadImages(ctx context.Context, refs ...string) error {
 	e.loadMu.Lock()
@@ -88,7 +93,7 @@ func (e *Env) LoadImages(ctx context.Context, refs ...string) error {
 			continue
 		}
 		started := time.Now()
-		archives, err := images.Build(ctx, e.Box, filepath.Join(e.Box.Cache, "images"), ref)
+		archives, err := BuildImages(ctx, e.Box, ref)
 		if err != nil {
 			return err
 		}

@@ -84,6 +84,12 @@ func (s System) With(controller string, values ...string) System {
 	return s
 }
 
+// WithoutExporter returns NATS without the exporter's image. Manifests must set spec.exporter.enabled to false.
+func (s System) WithoutExporter() System {
+	s.sidecars = nil
+	return s
+}
+
 // Garage returns the Garage operator with the newest Garage, which is built from source.
 func Garage() System {
 	return System{

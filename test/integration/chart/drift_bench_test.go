@@ -105,7 +105,7 @@ func (d *driftBenchmark) RoundTrip(request *http.Request) (*http.Response, error
 func startDriftBenchmark(b *testing.B) *driftBenchmark {
 	b.Helper()
 	d := &driftBenchmark{WithT: gomega.NewWithT(b), transport: http.Transport{MaxIdleConnsPerHost: 8}}
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	d.Expect(err).NotTo(gomega.HaveOccurred())
 	handle := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "garage"}}
 	handle.Spec.ConnectTo = &v1beta2.ConnectToSpec{

@@ -55,7 +55,7 @@ func (r *benchmark) expectWithinMemoryLimit(b *testing.B) {
 func BenchmarkHostileGarage(b *testing.B) {
 	r := startBenchmark(b, garageChart(), nil)
 	node := kubelet.Start(b, r.env.Config, kubelet.Options{
-		Namespace: r.namespace, Servers: kubelet.ShortDelayGarageFromEnv(b),
+		Namespace: r.namespace, Servers: kubelet.DefaultGarageFromEnv(b),
 	})
 	f := env.NewFixtureIn(b, wait, r.namespace)
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})

@@ -78,7 +78,7 @@ func TestMistypedStorageClassIsCorrected(t *testing.T) {
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Data.StorageClassName = new("local") })
 	l.Eventually(func() *metav1.Time { return l.pvcs()[data].DeletionTimestamp }).ShouldNot(gomega.BeNil())
 	l.kubelet = kubelet.Start(t, l.Env.Config, kubelet.Options{
-		Namespace: l.Namespace, Servers: kubelet.ShortDelayGarageFromEnv(t),
+		Namespace: l.Namespace, Servers: kubelet.DefaultGarageFromEnv(t),
 	})
 	l.waitReady(cluster)
 	l.Expect(l.pvcs()[data].Spec.StorageClassName).To(gomega.HaveValue(gomega.Equal("local")))

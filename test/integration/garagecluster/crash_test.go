@@ -34,7 +34,7 @@ const (
 func TestKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	l := startServers(t, kubelet.DefaultGarageFromEnv(t))
 	stop := l.startController(controllerOptions{})
 	cluster := l.cluster()
 	l.waitReady(cluster)

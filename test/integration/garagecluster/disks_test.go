@@ -45,7 +45,7 @@ func withDisks(sizes ...string) func(*v1beta2.GarageClusterSpec) {
 func TestAddDiskKilledAtEveryWrite(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	l := startServers(t, kubelet.DefaultGarageFromEnv(t))
 	stop := l.startController(controllerOptions{})
 	cluster := l.cluster(l.withToken())
 	l.waitReady(cluster)

@@ -98,7 +98,7 @@ func (r schedulableNodes) Get(
 func TestDrainRestartsSourceBeforeRemovingRole(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	l := startServers(t, kubelet.DefaultGarageFromEnv(t))
 	l.startController(controllerOptions{api: func(c client.Client, live client.Reader) (client.Client, client.Reader) {
 		return c, schedulableNodes{live}
 	}})

@@ -43,7 +43,8 @@ type drainFixture struct {
 // startDrains returns a drainFixture whose controller runs until stop is called.
 func startDrains(t *testing.T, changes ...func(*v1beta2.GarageCluster)) (l *drainFixture, stop func()) {
 	t.Helper()
-	l = &drainFixture{fixture: startServers(t, kubelet.ShortDelayGarageFromEnv(t)), clock: fastclock.Clock{}}
+	realgarage.NeedsTestBuild(t) // the fast clock matches its delays
+	l = &drainFixture{fixture: startServers(t, kubelet.DefaultGarageFromEnv(t)), clock: fastclock.Clock{}}
 	stop = l.startController(controllerOptions{clock: l.clock})
 	l.cluster, l.objects, l.bucket = l.clusterWithObjects(append(changes, func(cluster *v1beta2.GarageCluster) {
 		// Garage checks a written block after twice this timeout

@@ -32,7 +32,7 @@ func TestExternalNodeIsDrained(t *testing.T) {
 	l.Expect(l.Client.Get(t.Context(), client.ObjectKey{
 		Namespace: l.Namespace, Name: render.RPCSecretName(clusterName),
 	}, &secret)).To(gomega.Succeed())
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	outside := l.startExternalWith(program, map[string]any{
 		"rpc_secret": string(secret.Data[render.KeyRPCSecret]), "bootstrap_peers": []string{}, "rpc_timeout_msec": 10_000,

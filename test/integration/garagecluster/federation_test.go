@@ -33,7 +33,8 @@ type site struct {
 
 func startSite(t *testing.T, zone string) *site {
 	t.Helper()
-	s := &site{drainFixture: drainFixture{fixture: startServers(t, kubelet.ShortDelayGarageFromEnv(t))}}
+	realgarage.NeedsTestBuild(t) // the fast clock matches its delays
+	s := &site{drainFixture: drainFixture{fixture: startServers(t, kubelet.DefaultGarageFromEnv(t))}}
 	ingress := httptest.NewServer(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: s.kubelet.Addr("garage-storage-0-0") + ":3903"})

@@ -61,7 +61,7 @@ type fixture struct {
 // start returns a fixture with real servers and a controller that watches only its namespace.
 func start(tb testing.TB) *fixture {
 	tb.Helper()
-	l := startServers(tb, kubelet.ShortDelayGarageFromEnv(tb))
+	l := startServers(tb, kubelet.DefaultGarageFromEnv(tb))
 	l.startController(controllerOptions{})
 	return l
 }

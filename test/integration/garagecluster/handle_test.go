@@ -20,8 +20,9 @@ import (
 // handleWithExternalNode returns a management handle for the first server, with a GarageNode for the second.
 func (l *fixture) handleWithExternalNode() (handle *v1beta2.GarageCluster, first, second *realgarage.Server) {
 	l.Helper()
+	realgarage.NeedsTestBuild(l.TB) // the fast clock matches its delays
 	l.startController(controllerOptions{clock: fastclock.Clock{}})
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	l.Expect(err).NotTo(gomega.HaveOccurred())
 	settings := map[string]any{"replication_factor": 1, "rpc_timeout_msec": 10_000}
 	first, second = realgarage.StartSingle(l.TB, program, settings), l.startExternalWith(program, settings)

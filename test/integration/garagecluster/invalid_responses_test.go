@@ -29,7 +29,7 @@ func TestInvalidResponsesBlockChanges(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	const another = "docker.io/" + image
-	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	l := startServers(t, kubelet.DefaultGarageFromEnv(t))
 	adminProxy := &proxy{servers: http.Transport{DisableKeepAlives: true}}
 	l.startController(controllerOptions{admin: adminProxy})
 	cluster := l.cluster()

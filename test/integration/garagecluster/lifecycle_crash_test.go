@@ -33,7 +33,7 @@ const (
 func TestLifecycleKilledAtEveryCall(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	l := startServers(t, kubelet.DefaultGarageFromEnv(t))
 	known, r := l.withToken(), newInjector()
 	for round := 0; ; round++ {
 		r.Begin(creating)

@@ -162,7 +162,7 @@ func (l *fixture) rpcSecret() string {
 func TestRunningPodsAreTakenBackWithoutRestart(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	l := startServers(t, kubelet.DefaultGarageFromEnv(t))
 	stop := l.startController(controllerOptions{})
 	cluster := l.cluster(oneNode, l.withToken(), func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Gateway = &v1beta2.GatewaySpec{Replicas: new(int32(1))}

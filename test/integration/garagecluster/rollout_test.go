@@ -203,7 +203,7 @@ func TestMissingImageStopsRollout(t *testing.T) {
 func TestAnOlderImageByItsDigest(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	servers := kubelet.ShortDelayGarageFromEnv(t)
+	servers := kubelet.DefaultGarageFromEnv(t)
 	servers["garage"], servers["garage:edge"] = servers["garage:v2.4.1"], servers["garage:v2.5.0"]
 	l := startServers(t, servers)
 	l.startController(controllerOptions{})

@@ -51,7 +51,7 @@ func TestCrashRunFindsSeededBugs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+			l := startServers(t, kubelet.DefaultGarageFromEnv(t))
 			stop := l.startController(controllerOptions{})
 			cluster := l.cluster()
 			l.waitReady(cluster)

@@ -93,7 +93,7 @@ func TestSlowAPIServerDoesNotStopALargeCluster(t *testing.T) {
 func TestSlowAPIServerDoesNotStopARollout(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l := startServers(t, kubelet.ShortDelayGarageFromEnv(t))
+	l := startServers(t, kubelet.DefaultGarageFromEnv(t))
 	l.startSlowController(100 * time.Millisecond)
 	cluster := l.cluster()
 	l.waitReady(cluster)

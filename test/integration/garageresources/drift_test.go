@@ -83,7 +83,7 @@ func TestDriftChecksUseLists(t *testing.T) {
 func TestMarkersAreSpreadOverKeys(t *testing.T) {
 	t.Parallel()
 	g := gomega.NewWithT(t)
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	g.Expect(err).NotTo(gomega.HaveOccurred())
 	api, err := adminapi.New(realgarage.StartSingle(t, program, nil).Admin, realgarage.Token, nil)
 	g.Expect(err).NotTo(gomega.HaveOccurred())

@@ -70,7 +70,7 @@ func TestRecordOutlastsAClusterWithoutTheKey(t *testing.T) {
 	app := f.s3("app", "photos")
 	f.deleteAndWait(clusterKind, "garage")
 	f.deleteAndWait(keyKind, "app")
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	f.Must(err)
 	f.apply(clusterKind, "garage", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}",
 		realgarage.StartSingle(t, program, nil).Admin)
@@ -118,7 +118,7 @@ func TestMovedKeyIsRevokedInItsFormerCluster(t *testing.T) {
 	f.ready(bucketKind, "photos", "")
 	f.ready(keyKind, "app", readOnly)
 	app := f.s3("app", "photos")
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	f.Must(err)
 	f.apply(clusterKind, "other", "connectTo: {adminApiEndpoint: %q, adminTokenSecretRef: {name: token}}",
 		realgarage.StartSingle(t, program, nil).Admin)

@@ -37,7 +37,7 @@ func TestSecretHasTheServersRegion(t *testing.T) {
 	const condition = v1beta1.ConditionEndpointVerified
 	f, s3 := newFixture(t, 0), ports.Address(t)
 	f.startOperator(nil, nil)
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	f.Must(err)
 	f.useServer(realgarage.StartSingle(t, program, map[string]any{
 		"s3_api": map[string]any{"api_bind_addr": s3, "s3_region": "us-east-1"},

@@ -63,9 +63,10 @@ func install(t *testing.T) *fixture {
 	t.Parallel()
 	f := &fixture{Fixture: env.NewFixture(t, timeout)}
 	f.kubeconfig = env.Kubeconfig(t, f.Env.Config, f.Namespace)
-	program, err := realgarage.ShortDelay()
+	realgarage.NeedsTestBuild(t) // the fast clock matches its delays
+	program, err := realgarage.Default()
 	f.Must(err)
-	servers := kubelet.ShortDelayGarageFromEnv(t)
+	servers := kubelet.DefaultGarageFromEnv(t)
 	maps.DeleteFunc(servers, func(_, path string) bool { return path != program.Path })
 	_, tag, _ := strings.Cut(slices.Max(slices.Collect(maps.Keys(servers))), ":")
 	f.program, f.kubelet = program.Path, kubelet.Start(t, f.Env.Config, kubelet.Options{

@@ -71,7 +71,7 @@ func newFixture(t *testing.T) *fixture {
 	}
 	config := rest.CopyConfig(e.Config)
 	config.Wrap(f.crashing)
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	f.Must(err)
 	if !tier.Full() { // the prebuilt Garage reports a commit instead of a version, but answers slowly
 		program.Path = cmp.Or(os.Getenv("HOLDFAST_GARAGE_PREBUILT"), program.Path)

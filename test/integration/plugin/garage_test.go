@@ -30,7 +30,8 @@ import (
 
 // startGarage creates the GarageCluster garage and returns its manifest.
 func (f *fixture) startGarage(replicas, factor int) string {
-	f.startNodes(kubelet.ShortDelayGarageFromEnv(f.TB))
+	realgarage.NeedsTestBuild(f.TB) // the fast clock matches its delays
+	f.startNodes(kubelet.DefaultGarageFromEnv(f.TB))
 	f.install("holdfast-garage", "operator.image.repository=a,operator.garageImage="+garageImage)
 	garageenv.Run(f.TB, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
 		Clusters:    &garagecontroller.Reconciler{Clock: fastclock.Clock{}, DefaultImage: garageImage, ScanImage: "a"},

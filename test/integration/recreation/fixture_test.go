@@ -37,6 +37,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/sim/fastclock"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 const wait, resync = 3 * time.Minute, 5 * time.Second
@@ -61,7 +62,8 @@ func start(t *testing.T) *fixture {
 		users: map[string]*rest.Config{}, issued: map[string]map[string]map[string][]byte{},
 	}
 	servers := kubelet.ServersFromEnv(t)
-	maps.Copy(servers, kubelet.ShortDelayGarageFromEnv(t))
+	realgarage.NeedsTestBuild(t) // the fast clock matches its delays
+	maps.Copy(servers, kubelet.DefaultGarageFromEnv(t))
 	f.kubelet = kubelet.Start(t, f.Env.Config, kubelet.Options{Namespace: f.Namespace, Servers: servers})
 	f.forwardNATS()
 	f.startControllers()

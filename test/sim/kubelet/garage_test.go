@@ -40,7 +40,7 @@ func startGarage(t *testing.T, change func(server int, set *appsv1.StatefulSet))
 	b := &garageFixture{fixture: &fixture{T: t, WithT: gomega.NewWithT(t), env: e, ns: e.Namespace(t)}}
 	b.SetDefaultEventuallyTimeout(wait)
 	b.SetDefaultEventuallyPollingInterval(50 * time.Millisecond)
-	b.k = Start(t, e.Config, Options{Namespace: b.ns, Servers: GarageFromEnv(t)})
+	b.k = Start(t, e.Config, Options{Namespace: b.ns, Servers: DefaultGarageFromEnv(t)})
 	for _, object := range garageManifests(b.ns) {
 		b.create(object)
 	}

@@ -115,7 +115,7 @@ func TestProgramsFromEnv(t *testing.T) {
 		t.Errorf("programs (-want +got):\n%s", diff)
 	}
 	want = map[string]string{"garage:v2.3.0": "/c", "garage:v2.4.1": "/e"}
-	if diff := cmp.Diff(want, ShortDelayGarageFromEnv(t)); diff != "" {
+	if diff := cmp.Diff(want, DefaultGarageFromEnv(t)); diff != "" {
 		t.Errorf("with a short delay (-want +got):\n%s", diff)
 	}
 }

@@ -42,7 +42,8 @@ type report struct {
 func Build(tb testing.TB) string {
 	tb.Helper()
 	program := filepath.Join(tb.TempDir(), "ledger")
-	build := exec.CommandContext(tb.Context(), "go", "-C", "../../ledger", "build", "-o", program, "./cmd/ledger")
+	build := exec.CommandContext(tb.Context(), "go", "-C", "../../ledger", "build", "-ldflags=-s -w",
+		"-o", program, "./cmd/ledger")
 	if message, err := build.CombinedOutput(); err != nil {
 		tb.Fatalf("%v\n%s", err, message)
 	}
@@ -97,8 +98,9 @@ func (l *Ledger) Log() string {
 	return string(output)
 }
 
-// Finish stops the ledger and fails the test if an acknowledged message was lost or duplicated.
-func (l *Ledger) Finish() {
+// Finish stops the ledger and fails the test if an acknowledged message was lost or duplicated. It returns the
+// numbers of acknowledged and of lost writes.
+func (l *Ledger) Finish() (acknowledged, lost uint64) {
 	l.tb.Helper()
 	var last report
 	l.must(l.request(http.MethodPost, "/finish", &last))
@@ -107,6 +109,7 @@ func (l *Ledger) Finish() {
 	if !last.OK {
 		l.tb.Fatalf("ledger verification failed: %v", last.Reasons)
 	}
+	return last.Acknowledged, last.Faults["lost"]
 }
 
 func (l *Ledger) must(err error) {

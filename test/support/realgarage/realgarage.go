@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/test/support/ports"
@@ -66,12 +67,35 @@ func ShortDelay() (Program, error) {
 	path := os.Getenv(ShortDelayVariable)
 	if path == "" {
 		return Program{}, fmt.Errorf("%s is not set: it must be the path of a Garage with a short block delay, "+
-			"which `make test` builds", ShortDelayVariable)
+			"which `make test GARAGE=source` builds", ShortDelayVariable)
 	}
 	if _, err := os.Stat(path); err != nil {
 		return Program{}, fmt.Errorf("%s: %w", ShortDelayVariable, err)
 	}
 	return Program{Version: "2.5.0", Path: path, BlockDelay: 20 * time.Second}, nil
+}
+
+// HasTestBuild reports whether the build of ShortDelay is available. "make test" compiles it only on request.
+func HasTestBuild() bool { return os.Getenv(ShortDelayVariable) != "" }
+
+// NeedsTestBuild skips a test that depends on the short delays or the version of that build, unless it is available.
+func NeedsTestBuild(tb testing.TB) {
+	tb.Helper()
+	if !HasTestBuild() {
+		tb.Skip("needs the test build of Garage")
+	}
+}
+
+// Default returns the build of ShortDelay if it is available, and otherwise the newest of Programs.
+func Default() (Program, error) {
+	if HasTestBuild() {
+		return ShortDelay()
+	}
+	programs, err := Programs()
+	if err != nil {
+		return Program{}, err
+	}
+	return programs[len(programs)-1], nil
 }
 
 // Ports of each server, at its own address.

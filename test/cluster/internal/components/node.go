@@ -125,17 +125,18 @@ func cniConfig(n layout.Node) object {
 	}
 }
 
-// containerdConfig departs from the defaults for these reasons:
+// containerdConfig has the format that both containerd 1 and 2 read. It departs from the defaults for these reasons:
 //   - Without CAP_SYS_RESOURCE, as in many VMs, runc cannot lower oom_score_adj.
 //   - An AppArmor profile would stay loaded in the host's kernel.
 //   - The opt plugin would create /opt/containerd on the host.
 //   - Collecting container statistics every second wastes CPU.
-const containerdConfig = `version = 3
+const containerdConfig = `version = 2
 root = '/var/lib/containerd'
 state = '/run/containerd'
 disabled_plugins = ['io.containerd.nri.v1.nri', 'io.containerd.snapshotter.v1.btrfs',
  'io.containerd.snapshotter.v1.zfs', 'io.containerd.snapshotter.v1.devmapper',
- 'io.containerd.snapshotter.v1.erofs', 'io.containerd.snapshotter.v1.blockfile']
+ 'io.containerd.snapshotter.v1.erofs', 'io.containerd.snapshotter.v1.blockfile',
+ 'io.containerd.snapshotter.v1.aufs']
 
 [grpc]
   address = '` + ContainerdSocket + `'
@@ -143,22 +144,22 @@ disabled_plugins = ['io.containerd.nri.v1.nri', 'io.containerd.snapshotter.v1.bt
 [plugins.'io.containerd.internal.v1.opt']
   path = '/var/lib/containerd/opt'
 
-[plugins.'io.containerd.cri.v1.images'.pinned_images]
-  sandbox = '` + images.PauseImage + `'
-
-[plugins.'io.containerd.cri.v1.runtime']
+[plugins.'io.containerd.grpc.v1.cri']
+  sandbox_image = '` + images.PauseImage + `'
   restrict_oom_score_adj = true
   disable_apparmor = true
-  stats_collect_period = '1h'
 
-  [plugins.'io.containerd.cri.v1.runtime'.cni]
-    bin_dirs = ['` + Inside + `/tools/cni']
+  [plugins.'io.containerd.grpc.v1.cri'.cni]
+    bin_dir = '` + Inside + `/tools/cni'
     conf_dir = '` + Inside + `/etc/cni'
 
-  [plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc]
+  [plugins.'io.containerd.grpc.v1.cri'.containerd.runtimes.runc]
     runtime_type = 'io.containerd.runc.v2'
 
-    [plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.runc.options]
+    [plugins.'io.containerd.grpc.v1.cri'.containerd.runtimes.runc.options]
       BinaryName = '` + Inside + `/tools/runc/runc'
       SystemdCgroup = false
+
+[plugins.'io.containerd.cri.v1.runtime']
+  stats_collect_period = '1h'
 `

@@ -69,7 +69,8 @@ func NewKey() (private, public []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if private, err = encodeKey(key); err != nil {
+	private, err = encodeKey(key)
+	if err != nil {
 		return nil, nil, err
 	}
 	der, err := x509.MarshalPKIXPublicKey(&key.PublicKey)
@@ -92,7 +93,8 @@ func sign(template *x509.Certificate, by *Authority) (Pair, *ecdsa.PrivateKey, e
 	if err != nil {
 		return Pair{}, nil, err
 	}
-	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)); err != nil {
+	template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
+	if err != nil {
 		return Pair{}, nil, err
 	}
 	parent, signer := template, key

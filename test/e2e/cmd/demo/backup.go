@@ -14,8 +14,8 @@ import (
 
 func tourBackup(ctx context.Context, s *summary) error {
 	var env *framework.Env
-	if err := s.measure("preparing tools and starting Kubernetes", func() (err error) {
-		config := cluster.Config{Name: clusterName, Nodes: 1, Progress: os.Stdout}
+	if err := s.measure("starting Kubernetes", func() (err error) {
+		config := cluster.Config{Name: clusterName, Nodes: 1, Progress: os.Stderr}
 		env, err = framework.Up(ctx, config, framework.NATS(), framework.GarageQuick())
 		return err
 	}); err != nil {

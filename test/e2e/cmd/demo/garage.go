@@ -60,7 +60,8 @@ func runGarage(ctx context.Context, e garageenv.Env, image string, changes []*ga
 	}
 	logf("starting S3 clients that use a GarageKey and record every acknowledged write")
 	load, err := startClients(ctx, e.Env, func() (*ledger.Client, error) {
-		return e.StartLedger(ctx, cluster, "--sdk-defaults")
+		// At a higher rate, the load competes with the catch-up of a restarted node on a host with two cores.
+		return e.StartLedger(ctx, cluster, "--sdk-defaults", "--rate=2")
 	})
 	if err != nil {
 		return ledger.Report{}, err
@@ -117,7 +118,8 @@ func garageTourChanges() []*garageChange {
 
 // apply patches the GarageCluster and watches it until it is Ready.
 func (a *garageChange) apply(ctx context.Context, e garageenv.Env, load *ledger.Client) (err error) {
-	if a.before, err = e.Nodes(ctx, garageNamespace); err != nil {
+	a.before, err = e.Nodes(ctx, garageNamespace)
+	if err != nil {
 		return err
 	}
 	if err := load.Mark(ctx, a.name); err != nil {
@@ -200,9 +202,7 @@ func watchGarage(
 	ctx context.Context, e garageenv.Env, within time.Duration, what string,
 	is func(*v1beta2.GarageCluster) (bool, string),
 ) (*v1beta2.GarageCluster, error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	show, finish := newDisplay(stop)
+	show, finish := newDisplay()
 	defer finish()
 	return e.UntilGarage(ctx, within, garageNamespace, what, func(cluster *v1beta2.GarageCluster) (bool, string) {
 		if nodes, err := e.Nodes(ctx, garageNamespace); err == nil { // otherwise retried on the next poll

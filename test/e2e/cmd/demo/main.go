@@ -18,6 +18,8 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -27,47 +29,49 @@ import (
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/cluster/images"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+	"github.com/holdfast-dev/holdfast/tools/toolbox"
+	"github.com/holdfast-dev/holdfast/tools/toolbox/progress"
 )
 
 const clusterName = "demo"
 
-// part is the demo of one system.
-type part struct {
-	title, namespace string
-	system           framework.System
-	run              func(context.Context, *framework.Env) error
-}
+var errNoCluster = errors.New("starting the local cluster")
 
-var start = time.Now()
+// reporter shows the progress. The output of tools goes to standard error, which "make demo" writes to a log.
+var reporter = progress.New(os.Stdout, time.Now(), progress.DemoBuildSteps, progress.DemoSteps)
 
 func main() {
 	system := flag.String("system", "", "run the long tour of one system: nats, garage, rook or backup")
-	started := flag.Int64("started", 0, "Unix time at which compiling this command began, for the timing summary")
+	started := flag.Int64("started", time.Now().Unix(), "Unix time at which compiling this command began")
 	flag.Parse()
-	var s summary
-	if *started > 0 {
-		start = time.Unix(*started, 0)
-		s.stages = []stage{{"compiling the demo", time.Since(start)}}
+	start := time.Unix(*started, 0)
+	reporter = progress.New(os.Stdout, start, progress.DemoBuildSteps, progress.DemoSteps)
+
+	err := run(*system, &summary{stages: []stage{{"downloading and compiling", time.Since(start)}}})
+	if err == nil {
+		return
 	}
-	if err := run(*system, &s); err != nil {
-		fmt.Fprintln(os.Stderr, "demo:", err)
-		os.Exit(1)
+	fmt.Println("demo:", err)
+	if errors.Is(err, errNoCluster) {
+		os.Exit(progress.DemoExitNoCluster)
 	}
+	os.Exit(1)
+}
+
+// tours has the demo for each value of -system. Each runs three steps.
+var tours = map[string]func(context.Context, *summary) error{
+	"":            shortDemo,
+	images.NATS:   part{"NATS", namespace, natsSystem, tourNATS}.tour,
+	images.Garage: part{"Garage", garageNamespace, framework.Garage(), tourGarage}.tour,
+	images.Rook:   tourRook,
+	images.Backup: tourBackup,
 }
 
 func run(system string, s *summary) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	parts, known := map[string][]part{
-		"": {
-			{"NATS", namespace, framework.NATS().With("jetstream"), s.restartNATS},
-			{"Garage", garageNamespace, framework.GarageQuick(), s.restartGarage},
-		},
-		"nats":   {{"NATS", namespace, framework.NATS().With("jetstream"), tourNATS}},
-		"garage": {{"Garage", garageNamespace, framework.Garage(), tourGarage}},
-	}[system]
-	tour := map[string]func(context.Context, *summary) error{images.Rook: tourRook, images.Backup: tourBackup}[system]
-	if !known && tour == nil {
+	tour, known := tours[system]
+	if !known {
 		return fmt.Errorf("unknown system %q: choose nats, garage, rook or backup", system)
 	}
 	// A second demo would replace this one's cluster. An abstract socket is a lock that leaves no file behind.
@@ -76,53 +80,95 @@ func run(system string, s *summary) error {
 		return errors.New("another demo is running on this host: wait for it or interrupt it")
 	}
 	defer lock.Close()
-	if tour != nil {
-		err = tour(ctx, s)
-	} else {
-		err = runParts(ctx, parts, s)
-	}
+
+	err = tour(ctx, s)
 	downErr := s.measure("removing the cluster", func() error { return framework.Down(clusterName) })
+	if ctx.Err() != nil {
+		return errors.Join(errors.New("interrupted"), downErr)
+	}
+	if errors.Is(err, errNoCluster) {
+		return errors.Join(err, downErr)
+	}
 	return errors.Join(err, downErr, s.write(os.Stdout))
 }
 
-func runParts(ctx context.Context, parts []part, s *summary) error {
-	systems := make([]framework.System, 0, len(parts))
-	for _, p := range parts {
-		systems = append(systems, p.system)
-	}
-	var env *framework.Env
-	if err := s.measure("preparing tools and starting Kubernetes", func() (err error) {
-		config := cluster.Config{Name: clusterName, Nodes: len(serverNodes) + 1, VolumeDisks: true, Progress: os.Stdout}
-		if env, err = framework.Up(ctx, config, systems...); err == nil {
-			_, err = env.Kubectl(ctx, "cordon", clientNode)
-		}
+// part is the demo of one system.
+type part struct {
+	title, namespace string
+	system           framework.System
+	run              func(context.Context, *framework.Env) error
+}
+
+// shortDemo restarts NATS and then Garage. It builds the images in the background, in the order of their use.
+func shortDemo(ctx context.Context, s *summary) error {
+	nats := part{"NATS", namespace, natsSystem, s.restartNATS}
+	garage := part{"Garage", garageNamespace, framework.GarageQuick(), s.restartGarage}
+	box, err := toolbox.New(".", os.Stderr)
+	if err != nil {
 		return err
-	}); err != nil {
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	var building sync.WaitGroup
+	defer building.Wait()
+	defer cancel()
+	building.Go(func() {
+		refs := slices.Concat(nats.system.Images(box), []string{images.Ledger}, garage.system.Images(box))
+		_, _ = framework.BuildImages(ctx, box, refs...) // the step that needs a failed image reports the error
+	})
+
+	env, err := s.startCluster(ctx, nats.system, garage.system)
+	if err != nil {
 		return err
 	}
-	for _, p := range parts {
-		prepare := func() error { return p.prepare(ctx, env) }
-		if err := s.measure(p.title+": building images and installing the operator", prepare); err != nil {
-			return err
-		}
-		if err := s.measure(p.title+": running under load", func() error { return p.run(ctx, env) }); err != nil {
+	for _, p := range []part{nats, garage} {
+		err := s.measure("running "+p.title+" through a restart and a power cut", func() error {
+			logf("building the images and installing the operator")
+			if err := p.prepare(ctx, env); err != nil {
+				return err
+			}
+			return p.run(ctx, env)
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p part) prepare(ctx context.Context, env *framework.Env) error {
-	if err := env.Use(ctx, p.system); err != nil {
+// tour runs the part alone.
+func (p part) tour(ctx context.Context, s *summary) error {
+	env, err := s.startCluster(ctx, p.system)
+	if err != nil {
 		return err
 	}
-	if err := env.LoadImages(ctx, images.Ledger); err != nil {
+	err = s.measure("building the images and installing the operator", func() error { return p.prepare(ctx, env) })
+	if err != nil {
+		return err
+	}
+	return s.measure("changing "+p.title+" under load", func() error { return p.run(ctx, env) })
+}
+
+func (s *summary) startCluster(ctx context.Context, systems ...framework.System) (*framework.Env, error) {
+	config := cluster.Config{Name: clusterName, Nodes: len(serverNodes) + 1, VolumeDisks: true, Progress: os.Stderr}
+	var env *framework.Env
+	err := s.measure("starting Kubernetes", func() (err error) {
+		env, err = framework.Up(ctx, config, systems...)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoCluster, err)
+	}
+	_, err = env.Kubectl(ctx, "cordon", clientNode)
+	return env, err
+}
+
+func (p part) prepare(ctx context.Context, env *framework.Env) error {
+	if err := env.Use(ctx, p.system); err != nil {
 		return err
 	}
 	return env.Client.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: p.namespace}})
 }
 
-// logf prints a line prefixed with the elapsed time.
-func logf(format string, args ...any) {
-	fmt.Printf("%5.0fs  %s\n", time.Since(start).Seconds(), fmt.Sprintf(format, args...))
-}
+// logf reports an event of the current step.
+func logf(format string, args ...any) { reporter.Printf(format, args...) }

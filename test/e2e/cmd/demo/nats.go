@@ -29,6 +29,9 @@ const (
 	minimum = 1000
 )
 
+// natsSystem has no exporter, which the demo does not show.
+var natsSystem = framework.NATS().With("jetstream").WithoutExporter()
+
 // tourNATS changes the memory limit, and then upgrades nats-server while a Kubernetes node loses power.
 func tourNATS(ctx context.Context, e *framework.Env) error {
 	if err := e.LoadImages(ctx, images.NATSServer(oldVersion)); err != nil {
@@ -56,8 +59,9 @@ func tourNATS(ctx context.Context, e *framework.Env) error {
 // createNATS applies the quickstart sample with the given version and starts the load generator.
 func createNATS(ctx context.Context, e *framework.Env, version string) (*ledger.Client, error) {
 	const sample = "config/samples/quickstart.yaml"
-	logf("applying %s with nats-server %s", sample, version)
-	err := e.Apply(ctx, namespace, os.DirFS(e.Box.Root), sample, "version: "+newVersion, "version: "+version)
+	logf("applying %s with nats-server %s and no exporter", sample, version)
+	err := e.Apply(ctx, namespace, os.DirFS(e.Box.Root), sample,
+		"version: "+newVersion, "version: "+version+"\n  exporter: {enabled: false}")
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +123,8 @@ func changeNATS(
 
 // apply patches the NatsCluster and watches it until it is up to date.
 func (a *natsChange) apply(ctx context.Context, e *framework.Env, load *ledger.Client) (err error) {
-	if a.before, err = running(ctx, e); err != nil {
+	a.before, err = running(ctx, e)
+	if err != nil {
 		return err
 	}
 	if err := load.Mark(ctx, a.name); err != nil {
@@ -130,7 +135,8 @@ func (a *natsChange) apply(ctx context.Context, e *framework.Env, load *ledger.C
 		client.FieldOwner(framework.FieldOwner)); err != nil {
 		return err
 	}
-	if a.restarts, err = watch(ctx, e, 8*time.Minute, a.lost); err != nil {
+	a.restarts, err = watch(ctx, e, 8*time.Minute, a.lost)
+	if err != nil {
 		return err
 	}
 	if err := load.EndWithEnough(ctx); err != nil {

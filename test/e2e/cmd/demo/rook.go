@@ -12,7 +12,7 @@ import (
 func tourRook(ctx context.Context, s *summary) error {
 	var env *rookenv.Env
 	if err := s.measure("starting Kubernetes, Ceph and the controller", func() (err error) {
-		env, err = rookenv.Up(ctx, clusterName, os.Stdout)
+		env, err = rookenv.Up(ctx, clusterName, os.Stderr)
 		return err
 	}); err != nil {
 		return err
@@ -21,11 +21,12 @@ func tourRook(ctx context.Context, s *summary) error {
 	if env.RookDir == "" {
 		logf("The Rook operator is not part of this demo. The OSDs run from Deployments that imitate Rook's.")
 	}
-	return s.measure("replacing a disk under load", func() error {
-		finish := env.StartLoad(ctx)
-		if err := replaceFailedDisk(ctx, env, 1); err != nil {
-			return err
-		}
+	finish := env.StartLoad(ctx)
+	err := s.measure("replacing a disk under load", func() error { return replaceFailedDisk(ctx, env, 1) })
+	if err != nil {
+		return err
+	}
+	return s.measure("reading every object back", func() error {
 		objects, err := finish()
 		if err == nil {
 			logf("All %d objects written before and during the replacement are intact.", objects)

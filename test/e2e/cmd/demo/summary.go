@@ -33,7 +33,7 @@ type result struct {
 
 // measure announces a stage, runs it and records its duration.
 func (s *summary) measure(name string, run func() error) error {
-	logf("%s", name)
+	reporter.Step(name)
 	started := time.Now()
 	err := run()
 	s.stages = append(s.stages, stage{name, time.Since(started)})

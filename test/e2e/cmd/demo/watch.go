@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"syscall"
 	"time"
 
 	tea "charm.land/bubbletea/v2"
@@ -41,9 +42,7 @@ func (s steps) observe(cluster *v1beta1.NatsCluster, now time.Time) steps {
 
 // watch displays the NatsCluster until it is up to date, and injects the outage if there is one.
 func watch(ctx context.Context, e *framework.Env, within time.Duration, lost *outage) (steps, error) {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	show, finish := newDisplay(stop)
+	show, finish := newDisplay()
 	var restarts steps
 	var broken error
 	_, err := e.UntilCluster(ctx, within, namespace, name, "up to date",
@@ -62,10 +61,10 @@ func watch(ctx context.Context, e *framework.Env, within time.Duration, lost *ou
 	return restarts, errors.Join(err, broken)
 }
 
-// newDisplay returns a live display on a terminal, and a line printer otherwise. Ctrl-C calls quit.
-func newDisplay(quit func()) (show func(view), finish func()) {
+// newDisplay returns a live display on a terminal, and a line printer otherwise.
+func newDisplay() (show func(view), finish func()) {
 	if term.IsTerminal(int(os.Stdout.Fd())) {
-		return liveScreen(quit)
+		return liveScreen()
 	}
 	return printLines(), func() {}
 }
@@ -85,10 +84,7 @@ func printLines() func(view) {
 	}
 }
 
-type screen struct {
-	view view
-	quit func()
-}
+type screen struct{ view view }
 
 // Init implements tea.Model.
 func (s screen) Init() tea.Cmd { return nil }
@@ -100,7 +96,7 @@ func (s screen) Update(message tea.Msg) (tea.Model, tea.Cmd) {
 		s.view = message
 	case tea.KeyPressMsg:
 		if message.String() == "ctrl+c" {
-			s.quit()
+			_ = syscall.Kill(os.Getpid(), syscall.SIGINT)
 			return s, tea.Quit
 		}
 	}
@@ -108,11 +104,12 @@ func (s screen) Update(message tea.Msg) (tea.Model, tea.Cmd) {
 }
 
 // View implements tea.Model.
-func (s screen) View() tea.View { return tea.NewView(s.view.String()) }
+func (s screen) View() tea.View { return tea.NewView(s.view.String() + reporter.String() + "\n") }
 
 // liveScreen runs the display until finish is called. The last view stays on the terminal.
-func liveScreen(quit func()) (show func(view), finish func()) {
-	program := tea.NewProgram(screen{quit: quit}, tea.WithoutSignalHandler())
+func liveScreen() (show func(view), finish func()) {
+	reporter.Pause() // the display shows the step itself
+	program := tea.NewProgram(screen{}, tea.WithoutSignalHandler())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -123,5 +120,6 @@ func liveScreen(quit func()) (show func(view), finish func()) {
 	return func(p view) { program.Send(p) }, func() {
 		program.Quit()
 		<-done
+		reporter.Resume()
 	}
 }

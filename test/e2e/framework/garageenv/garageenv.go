@@ -167,7 +167,7 @@ func (f *Test) Until(
 	return cluster
 }
 
-// StartLoad starts the S3 load generator at eight writes per second. That is less than in the demo, because tests run
+// StartLoad starts the S3 load generator at eight writes per second. That is below its default, because tests run
 // in parallel and each write costs about 25 ms of CPU time.
 func (f *Test) StartLoad(cluster *v1beta2.GarageCluster, flags ...string) *ledger.Client {
 	f.Helper()

@@ -24,7 +24,7 @@ import (
 // StartServer starts a cluster of one node outside Kubernetes, with additional settings for garage.toml.
 func StartServer(t env.Test, settings map[string]any) *realgarage.Server {
 	t.Helper()
-	program, err := realgarage.ShortDelay()
+	program, err := realgarage.Default()
 	t.Must(err)
 	return realgarage.StartSingle(t.TB, program, settings)
 }
