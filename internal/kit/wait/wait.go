@@ -34,6 +34,9 @@ type Gate struct {
 	Reason string
 }
 
+// NeedsUser reports whether only the user can open the gate.
+func (g Gate) NeedsUser() bool { return g.Patience == 0 }
+
 // GateProgress waits for the operator to take the next step of an operation that nothing blocks.
 var GateProgress = Gate{Name: "NextStep", Patience: Startup}
 
