@@ -54,6 +54,7 @@ func (c copier) sync(ctx context.Context, in Input, result *Result) error {
 		if mounted != nil {
 			result.Listeners[render.Gateway] = mounted
 		} else {
+			delete(result.Listeners, render.Gateway)
 		}
 	}
 
