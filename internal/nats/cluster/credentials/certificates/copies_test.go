@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -47,5 +48,31 @@ func TestGatewayCertificateWhileTheSpecIsBlocked(t *testing.T) {
 	rotations := RenewIfStopped(t.Context(), env, snap, Result{}, step.Block(step.Invalid("blocked")))
 	if len(rotations) != 1 || rotations[0].Gate.Reason != v1beta1.ReasonAwaitingConfirmation {
 		t.Errorf("the CA change is not reported: %+v", rotations)
+	}
+}
+
+// With a gateway certificate in the result, a renewal would reload the servers, which also read the foreign Secret.
+func TestForeignCopyLeavesNoGatewayCertificate(t *testing.T) {
+	b, source := newFixture(t), issued(t)
+	b.cluster.Spec.Replicas, b.cluster.Spec.Gateway = 1, &v1beta1.Gateway{}
+	b.cluster.Spec.Gateway.TLS.SecretRef.Name = source.Name
+	source.Namespace, source.ResourceVersion = b.cluster.Namespace, ""
+	foreign := &corev1.Secret{}
+	foreign.Namespace, foreign.Name = b.cluster.Namespace, render.MountedSecretName(b.cluster.Name, render.Gateway)
+	for _, secret := range []*corev1.Secret{source, foreign} {
+		if err := b.store.Create(t.Context(), secret); err != nil {
+			t.Fatal(err)
+		}
+	}
+	in := readInput(t.Context(), b.applier, b.cluster)
+	certs := Decide(in, startTime).Result
+	if certs.Listeners[render.Gateway] == nil {
+		t.Fatal("the source certificate is not usable")
+	}
+
+	c := copier{Env: step.Env{Live: b.store, Applier: b.applier}, snap: observe.Snapshot{Cluster: b.cluster}}
+	err := c.sync(t.Context(), in, &certs)
+	if got := certs.Listeners[render.Gateway]; err == nil || got != nil {
+		t.Errorf("got %+v and the error %v, want a conflict and no certificate", got, err)
 	}
 }
