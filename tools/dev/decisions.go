@@ -21,6 +21,8 @@ var (
 			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(gates|fact)|backup/(retention|overwrite))/`,
 	)
 	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/repair\.go`) // the latter runs in an init container
+	// inputBuilders matches the files in wiringPackages that derive the inputs of decisions, and so are decision code.
+	inputBuilders = regexp.MustCompile(`/controller/inputs\.go$`)
 
 	// impure matches the functions that read the clock, use randomness, log, or start I/O. A client call needs
 	// a context, so forbidding new contexts forbids client calls.
@@ -47,7 +49,8 @@ func (f decisionFile) containsLine(line int) bool {
 func (r *repo) decisionFiles(dir string) ([]decisionFile, error) {
 	var found []decisionFile
 	err := r.goFiles(func(name string) error {
-		if !decisionPackages.MatchString(name) || wiringPackages.MatchString(name) ||
+		isWiring := wiringPackages.MatchString(name) && !inputBuilders.MatchString(name)
+		if !decisionPackages.MatchString(name) || isWiring ||
 			strings.HasSuffix(name, "_test.go") || dir != "" && path.Dir(name) != dir {
 			return nil
 		}

@@ -18,6 +18,7 @@ func TestPurityCheckCoversEveryFileOfADecisionPackage(t *testing.T) {
 		"client call":             {gates, "func f() { c.Get(context.Background()) }", true},
 		"time as an argument":     {gates, "func f(now time.Time) { now.Add(time.Second) }", false},
 		"function with a context": {gates, "func f(ctx context.Context) { time.Now() }", false},
+		"controller inputs":       {"internal/garage/cluster/controller/inputs.go", "func f() { time.Now() }", true},
 		"controller wiring":       {"internal/garage/cluster/controller/a.go", "func f() { time.Now() }", false},
 	} {
 		t.Run(name, func(t *testing.T) {

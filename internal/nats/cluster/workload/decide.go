@@ -274,7 +274,7 @@ func checkClusterMode(in Input, servers observe.Servers) wait.Wait {
 	var standalone, clustered []string
 	for _, server := range servers {
 		if !planned(in.Rendered, server.Name) {
-			continue
+			continue // a surplus server does not start in the new mode
 		}
 		switch in.storeOf(server) {
 		case storeStandalone:
