@@ -21,10 +21,13 @@ const annotationIntro = "<!-- Generated from doc comments by `make generate`. Do
 You set an annotation to request an operation, to accept a loss or to override a check. When an operation needs one,
 its [wait](waits.md) has the complete command. [Destructive actions](destructive-actions.md) lists the losses.
 
-* A name that starts with **accept** accepts a loss, and one that starts with **force** overrides a check. Two names
-  from garage-operator also accept a loss: acknowledge-lost-source and allow-missing-data.
-* **To cancel, remove the annotation.** That does not undo what has already happened. The NATS operator removes
-  replace-server and repair-server itself when it accepts them, so an empty value cancels those.
+* A name that starts with **accept** accepts a loss. So do keep-replica, which discards the other replicas, removing
+  downgraded-from from a PVC, and two names from garage-operator: acknowledge-lost-source and allow-missing-data.
+* A name that starts with **force** overrides a check, which can also lose data. On a NatsCluster, force-delete needs
+  no value. On a NatsAccount, it needs the account's name.
+* **To cancel, remove the annotation.** If the operator has already removed it and the operation is still pending,
+  **set it to "cancel"**. That applies to replace-server, repair-server and scrub-command. Neither undoes what has
+  happened. A replication factor migration keeps garage-operator's purge-cluster-layout-abort.
 
 ## Annotations that you set
 `

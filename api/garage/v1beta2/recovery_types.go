@@ -26,10 +26,11 @@ const (
 	//     `,accept-stale-reads` if the status asks for it
 	//   - Cancel: Remove it. From the Replacing step on, the old database may already be set aside
 	AnnotationRepairMetadata = "garage.rajsingh.info/repair-metadata"
-	// AnnotationRestoreSnapshot lets a repair without an intact replica restore a snapshot.
+	// AnnotationAcceptMetadataLoss lets a repair without an intact replica restore a snapshot, which loses the node's
+	// later writes and deletions, or start without one.
 	//   - On: GarageNode
 	//   - Value: status.repair.id, a slash, and the snapshot's name or `none`
-	AnnotationRestoreSnapshot = "garage.rajsingh.info/restore-snapshot"
+	AnnotationAcceptMetadataLoss = "garage.rajsingh.info/accept-metadata-loss"
 	// AnnotationAcceptHistoryLoss clears the HistoryLost condition.
 	//   - On: GarageCluster
 	//   - Value: The GarageCluster's UID

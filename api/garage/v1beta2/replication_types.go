@@ -14,17 +14,17 @@ const (
 	ReasonRestoringReplicas = "RestoringReplicas"
 	// ReasonBlockErrors (False) means that a node has failed to fetch or hand over blocks.
 	ReasonBlockErrors = "BlockErrors"
-	// ReasonMetadataUnconfirmed (False) means that the verification needs AnnotationAcceptMetadata.
+	// ReasonMetadataUnconfirmed (False) means that the verification needs AnnotationAcceptBlockLoss.
 	ReasonMetadataUnconfirmed = "MetadataUnconfirmed"
 	// ReasonNodesNotObserved (Unknown) means that a storage node does not respond.
 	ReasonNodesNotObserved = "NodesNotObserved"
 )
 
-// AnnotationAcceptMetadata accepts metadata databases that may be empty or rolled back, so that block files that
+// AnnotationAcceptBlockLoss accepts metadata databases that may be empty or rolled back, so that block files that
 // they do not refer to can be deleted.
 //   - On: GarageCluster
 //   - Value: The value in the FullyReplicated condition
-const AnnotationAcceptMetadata = "garage.rajsingh.info/accept-metadata"
+const AnnotationAcceptBlockLoss = "garage.rajsingh.info/accept-block-loss"
 
 // ReplicationStatus records the last verification that all data has all of its replicas.
 // +kubebuilder:validation:MinProperties=1

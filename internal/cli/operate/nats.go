@@ -83,7 +83,7 @@ func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name str
 	}
 
 	_, err := r.Done(r.Cluster)
-	return r.annotating(cluster, fields{v1beta1.AnnotationReplaceServer: ""}), err
+	return r.annotating(cluster, fields{v1beta1.AnnotationReplaceServer: v1beta1.CancelRequest}), err
 }
 
 // isRequested reports whether the cluster has an unprocessed replacement request, or a removal of the server.

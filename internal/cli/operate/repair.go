@@ -53,7 +53,7 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 	case o.Cancel:
 		r.Effect = "The repair restarts no further server. Files that it has set aside stay on the volume."
 		r.Done = func(c *status.Cluster) (bool, error) { return !isRepairing(c.Object.(*v1beta1.NatsCluster)), nil }
-		return r.annotating(cluster, fields{v1beta1.AnnotationRepairServer: ""}), nil
+		return r.annotating(cluster, fields{v1beta1.AnnotationRepairServer: v1beta1.CancelRequest}), nil
 	case active:
 		return nil, fmt.Errorf("%w: a repair is in progress; wait for it, or cancel it with --cancel", ErrRefused)
 	}

@@ -195,7 +195,7 @@ func TestDamagedBlockIsContainedAndRepaired(t *testing.T) {
 		To(gomega.MatchRegexp(`orders: demo-0 had 1500 messages .* demo-1 had 1[23]\d\d messages`))
 	l.untilGate("Replacement", "ReplicasRepaired")
 	l.Expect(l.cluster("demo").Status.SpareServer).To(gomega.BeEmpty())
-	l.annotate(v1beta1.AnnotationReplaceServer, "")
+	l.annotate(v1beta1.AnnotationReplaceServer, v1beta1.CancelRequest)
 	l.use(func(js jetstream.JetStream) error {
 		l.Eventually(js.Stream).WithArguments(t.Context(), "orders").
 			Should(gomega.HaveField("CachedInfo().Cluster.Leader", "demo-0"))
@@ -352,7 +352,7 @@ func TestDivergedReplicaCanBeGivenUp(t *testing.T) {
 	l.Eventually(func() bool { return l.happened(from, kubelet.Stopping, "demo-2") }).Should(gomega.BeTrue())
 	l.stopControllers()
 	l.Eventually(func() bool { return l.happened(from, kubelet.Started, "demo-2") }).Should(gomega.BeTrue())
-	l.annotate(v1beta1.AnnotationRepairServer, "")
+	l.annotate(v1beta1.AnnotationRepairServer, v1beta1.CancelRequest)
 	l.startController(controllerOptions{storeCheckImage: "controller:1"})
 	l.Eventually(func() bool { return l.readySince(from, "demo-2") }).Should(gomega.BeTrue())
 	l.Expect(l.stops(from)).To(gomega.HaveLen(2))

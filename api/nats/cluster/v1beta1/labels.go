@@ -52,12 +52,12 @@ const (
 	// the request to the status.
 	//   - On: NatsCluster
 	//   - Value: The server's name
-	//   - Cancel: Set an empty value, which cancels the replacements that have not begun
+	//   - Cancel: Set it to `cancel`, which withdraws all replacements that have not begun
 	AnnotationReplaceServer = "cluster.nats.mikluko.io/replace-server"
 	// AnnotationRepairServer rebuilds a server's damaged replicas. The controller moves the request to the status.
 	//   - On: NatsCluster
 	//   - Value: The server's name
-	//   - Cancel: Set an empty value
+	//   - Cancel: Set it to `cancel`
 	AnnotationRepairServer = "cluster.nats.mikluko.io/repair-server"
 	// AnnotationKeepReplica chooses a replica for AnnotationRepairServer if each side may have messages that the other
 	// lacks. The controller removes both together.
@@ -132,3 +132,7 @@ const (
 
 // FinalizerJetStreamData blocks deletion of a NatsCluster while it has JetStream streams.
 const FinalizerJetStreamData = "cluster.nats.mikluko.io/jetstream-data"
+
+// CancelRequest is the value of AnnotationReplaceServer and AnnotationRepairServer that cancels a request which the
+// controller has moved to the status. It cannot be a server's name, which ends in an ordinal.
+const CancelRequest = "cancel"

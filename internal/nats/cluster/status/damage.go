@@ -39,7 +39,7 @@ func agreement(r Report) []metav1.Condition {
 func previewRepair(r Report) (steps preview.Steps) {
 	name := r.Cluster.Annotations[v1beta1.AnnotationRepairServer]
 	journal := r.Cluster.Status.Repair
-	if name == "" {
+	if name == "" || name == v1beta1.CancelRequest {
 		return nil
 	}
 	if journal == nil || journal.Server != name {

@@ -136,7 +136,7 @@ func previewRemoval(r Report) (steps preview.Steps) {
 		return preview.Only(preview.Blocked, wait.Describe(r.Removal.Wait))
 	}
 
-	if name := consent.Value(r.Cluster, v1beta1.AnnotationReplaceServer); name != "" {
+	if name := consent.Value(r.Cluster, v1beta1.AnnotationReplaceServer); name != "" && name != v1beta1.CancelRequest {
 		steps.Add(preview.Replace, "requested by annotation", name)
 	}
 	for _, entry := range r.Removal.Journal {

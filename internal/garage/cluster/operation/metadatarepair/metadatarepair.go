@@ -130,7 +130,8 @@ func (s *subject) record(ctx context.Context, env step.Env, next Next) error {
 		journal.Step = v1beta1.RepairCatchingUp
 	default: // Finish or Abandon
 		journal = v1beta1.MetadataRepair{}
-		err := consent.Spend(ctx, env.Client, object, v1beta2.AnnotationRepairMetadata, v1beta2.AnnotationRestoreSnapshot)
+		err := consent.Spend(ctx, env.Client, object,
+			v1beta2.AnnotationRepairMetadata, v1beta2.AnnotationAcceptMetadataLoss)
 		if err != nil {
 			return err
 		}

@@ -117,7 +117,7 @@ func (s *subject) consentTo(choice string) consent.Consent {
 
 	return consent.Consent{
 		On:    s.node.GarageNode,
-		Key:   v1beta2.AnnotationRestoreSnapshot,
+		Key:   v1beta2.AnnotationAcceptMetadataLoss,
 		Token: s.node.GarageNode.Status.Repair.ID + "/" + choice,
 		Loss:  loss.Loss{lost},
 	}

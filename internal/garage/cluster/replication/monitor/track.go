@@ -246,7 +246,7 @@ func (n *member) accept() {
 
 // acceptance returns the consent to trust the databases that are in doubt. It names their current processes.
 func (m *Memory) acceptance(cluster *v1beta2.GarageCluster) consent.Consent {
-	accept := consent.Consent{On: cluster, Key: v1beta2.AnnotationAcceptMetadata}
+	accept := consent.Consent{On: cluster, Key: v1beta2.AnnotationAcceptBlockLoss}
 	for _, n := range m.members {
 		if n.inDoubt() {
 			accept.Token = fmt.Sprintf("%.6x", sha256.Sum256([]byte(accept.Token+n.Process)))

@@ -227,7 +227,7 @@ func TestDoubtEndsOnlyWithAReferenceToEverySampledBlock(t *testing.T) {
 	f.checkDisks("written since")
 	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
 	f.unhealthy, f.members[1].silent = "b is down", "timeout"
-	g.Expect(f.result(f.snap, f.obstacle(f.snap)).Condition.Message).To(gomega.ContainSubstring("accept-metadata="))
+	g.Expect(f.result(f.snap, f.obstacle(f.snap)).Condition.Message).To(gomega.ContainSubstring("accept-block-loss="))
 	f.unhealthy, f.forgotten = "", ""
 	f.checkDisks("written since")
 	g.Expect(f.obstacle(f.snap)).To(gomega.BeZero())
@@ -274,7 +274,7 @@ func TestAcceptanceDoesNotCoverALaterRestart(t *testing.T) {
 	g, f := gomega.NewWithT(t), newFixture(3)
 	f.restart("abc", 0)
 	f.observe()
-	f.snap.Cluster.Annotations = map[string]string{v1beta2.AnnotationAcceptMetadata: f.acceptance(f.snap.Cluster).Token}
+	f.snap.Cluster.Annotations = map[string]string{v1beta2.AnnotationAcceptBlockLoss: f.acceptance(f.snap.Cluster).Token}
 	g.Expect(f.acceptance(f.snap.Cluster).Given()).To(gomega.BeTrue())
 	f.restart("a", 0)
 	f.observe()

@@ -35,10 +35,12 @@ func ReadRequests(in Input, now metav1.Time) Requests {
 		why := in.cannotRemove(name)
 		exists := in.Servers.Get(name) != observe.Server{Name: name}
 		switch {
-		case name != "" && !exists:
+		case name == v1beta1.CancelRequest:
+			r.Journal = slices.DeleteFunc(r.Journal, hasNotBegun)
+		case !exists:
 			r.Ignored["ReplaceServerIgnored"] = fmt.Sprintf("Ignored and removed %s: server %q does not exist.",
 				v1beta1.AnnotationReplaceServer, name)
-		case name != "" && why != "":
+		case why != "":
 			cancel := consent.Consent{On: in.Cluster, Key: v1beta1.AnnotationReplaceServer}.Withdraw("Or cancel the request")
 			r.Server = name
 			r.Wait = unsupported(why).With(cancel)
@@ -61,12 +63,12 @@ func ReadRequests(in Input, now metav1.Time) Requests {
 	return r
 }
 
-// request returns the journal with a request to replace server. An empty name cancels the requests that have not begun.
+func hasNotBegun(entry v1beta1.RemovalStatus) bool { return entry.Phase == v1beta1.RemovalRequested }
+
+// request returns the journal with a request to replace server.
 func request(journal []v1beta1.RemovalStatus, server string, now metav1.Time) []v1beta1.RemovalStatus {
 	fresh := v1beta1.RemovalStatus{Name: server, Phase: v1beta1.RemovalRequested, Since: now}
 	switch entry := Find(journal, server); {
-	case server == "":
-		return slices.DeleteFunc(journal, func(e v1beta1.RemovalStatus) bool { return e.Phase == v1beta1.RemovalRequested })
 	case entry == nil:
 		return append(journal, fresh)
 	case entry.Phase == v1beta1.RemovalRejoining:

@@ -132,7 +132,7 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 	switch {
 	case !requested:
 		return nil
-	case name == "": // cancels the repair
+	case name == v1beta1.CancelRequest:
 		journal = nil
 	case journal == nil:
 		journal = repairplan.Accept(repairplan.Request{
@@ -158,7 +158,7 @@ const Refusal = "A repair needs damage that status.damagedStreams reports and th
 // announce emits the event that answers a repair request.
 func (a Actor) announce(cluster *v1beta1.NatsCluster, requested string) {
 	switch journal := cluster.Status.Repair; {
-	case requested == "":
+	case requested == v1beta1.CancelRequest:
 		a.Events.Action(cluster, nil, "RepairCancelled", Operation, "Cancelled the repair. Files that were set aside remain")
 	case journal == nil || journal.Server != requested:
 		a.Events.Warning(cluster, nil, "RepairIgnored", Operation, fmt.Sprintf("Did not repair %q. %s", requested, Refusal))
