@@ -25,7 +25,7 @@ func (r *Request) replaceServer(
 	annotations := fields{v1beta1.AnnotationReplaceServer: name}
 	r.Effect = "The operator moves the server's streams away, deletes its PVC, and recreates it with an empty volume. " +
 		"This takes at least five minutes."
-	why := removal.Unsupported(cluster, name)
+	why := removal.WhyUnsupported(cluster, name)
 	switch {
 	case o.Cancel:
 		return r.cancelServerReplacement(cluster, name)

@@ -267,7 +267,7 @@ func (a *Applier) same(want *rendered, live client.Object) (bool, error) {
 	if live.GetAnnotations()[a.DigestAnnotation] != want.digest {
 		return false, nil
 	}
-	set, err := owned(live, a.Owner)
+	set, err := appliedFields(live, a.Owner)
 	if set == nil || err != nil {
 		return false, err
 	}

@@ -16,8 +16,8 @@ import (
 // object is unchanged if we still own every rendered field. Unlike comparing values, this ignores server defaults, list
 // items added by other clients and list order, and still detects a changed false, zero or atomic list.
 
-// owned returns the fields that owner has applied to live, or nil if there are none.
-func owned(live client.Object, owner string) (*fieldpath.Set, error) {
+// appliedFields returns the fields that owner has applied to live, or nil if there are none.
+func appliedFields(live client.Object, owner string) (*fieldpath.Set, error) {
 	for _, entry := range live.GetManagedFields() {
 		if entry.Manager == owner && entry.Operation == metav1.ManagedFieldsOperationApply {
 			return fields(entry)
@@ -112,7 +112,7 @@ func identifies(at fieldpath.PathElement, item any) bool {
 // none. Without it, the Update entry left by Create would keep fields that are no longer rendered. The patch is
 // conditional on live's resourceVersion.
 func conversionPatch(live client.Object, owner string) ([]byte, error) {
-	applied, err := owned(live, owner)
+	applied, err := appliedFields(live, owner)
 	if err != nil {
 		return nil, err
 	}

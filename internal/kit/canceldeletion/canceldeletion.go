@@ -42,9 +42,9 @@ type Canceller struct {
 	Annotation string
 }
 
-// IsRequested reports whether the manifest was applied after the first call for this object, which prepares the object
+// PollRequest reports whether the manifest was applied after the first call for this object, which prepares the object
 // so that an apply can be seen.
-func (c Canceller) IsRequested(ctx context.Context, object client.Object) (bool, error) {
+func (c Canceller) PollRequest(ctx context.Context, object client.Object) (bool, error) {
 	if object.GetAnnotations()[c.Annotation] == string(object.GetUID()) {
 		return !strings.HasSuffix(object.GetAnnotations()[corev1.LastAppliedConfigAnnotation], unapplied), nil
 	}

@@ -64,7 +64,7 @@ func (s *Session) CancelDeletion(ctx context.Context, annotation string, depende
 		Finalizer:  s.finalizer,
 		Annotation: annotation,
 	}
-	if requested, err := canceller.IsRequested(ctx, s.object); !requested {
+	if requested, err := canceller.PollRequest(ctx, s.object); !requested {
 		return err
 	}
 

@@ -63,9 +63,9 @@ func (r *reconciliation) prepareRollout(ctx context.Context) outcome.Outcome {
 		Reread:   r.reread,
 		Journal:  r.journalRollout,
 	}
-	r.restarter.Lockout = r.env.NATS.Lockout(ctx, r.snap, *r.rendered)
+	r.restarter.Lockout = r.env.NATS.CheckLockout(ctx, r.snap, *r.rendered)
 	if !r.env.DryRun {
-		r.restarter.Admitted = r.env.NATS.Admitted(ctx, r.monitored, *r.rendered)
+		r.restarter.Admitted = r.env.NATS.CheckAdmitted(ctx, r.monitored, *r.rendered)
 	}
 	return outcome.Continue()
 }

@@ -159,7 +159,7 @@ type dialConfig struct {
 
 // dialConfigFor returns the addresses, credentials and TLS settings for the servers.
 func (o *Observer) dialConfigFor(ctx context.Context, servers Servers) (dialConfig, error) {
-	certificate, alike := o.listeners(servers)
+	certificate, alike := o.commonCertificate(servers)
 	target, err := o.loadDialConfig(ctx, certificate)
 	next := render.ClientSecret(o.Cluster)
 	renewed := withCertificate(servers, next)
@@ -185,9 +185,9 @@ func (o *Observer) dialConfigFor(ctx context.Context, servers Servers) (dialConf
 	return target, nil
 }
 
-// listeners returns the largest group of servers that share a client certificate, and its Secret name ("" for
+// commonCertificate returns the largest group of servers that share a client certificate, and its Secret name ("" for
 // plaintext). It can differ from the spec during a rollout. Any server in the group can route to all the others.
-func (o *Observer) listeners(servers Servers) (certificate string, alike Servers) {
+func (o *Observer) commonCertificate(servers Servers) (certificate string, alike Servers) {
 	certificate = render.ClientSecret(o.Cluster)
 	alike = withCertificate(servers, certificate)
 	for _, server := range servers {

@@ -24,9 +24,9 @@ type credentialsAPI interface {
 // GateLockout waits for clients to stop sending credentials that servers with a system user would refuse.
 var GateLockout = wait.Gate{Name: "ClientsAdmitted"}
 
-// Lockout blocks if adding the generated system users may lock out a connected client. A server
+// CheckLockout blocks if adding the generated system users may lock out a connected client. A server
 // without any user ignores credentials, and one with users refuses those that it does not know.
-func (o *Observer) Lockout(ctx context.Context, snap Snapshot, rendered render.Output) wait.Wait {
+func (o *Observer) CheckLockout(ctx context.Context, snap Snapshot, rendered render.Output) wait.Wait {
 	api, supported := o.Monitor.(credentialsAPI)
 	if !supported || !rendered.OnlyGeneratedUsers {
 		return wait.Wait{}
@@ -69,9 +69,9 @@ func unreachable(err error) bool {
 	return dialFailed || errors.Is(err, nats.ErrNoServers)
 }
 
-// Admitted logs in to the server that the rollout restarted last, and blocks if that fails, whichever setting is the
+// CheckAdmitted logs in to the server that the rollout restarted last, and blocks if that fails, whichever setting is the
 // cause. It tolerates a closed port or an untrusted certificate unless the next server still admits the controller.
-func (o *Observer) Admitted(ctx context.Context, snap Snapshot, rendered render.Output) wait.Wait {
+func (o *Observer) CheckAdmitted(ctx context.Context, snap Snapshot, rendered render.Output) wait.Wait {
 	journal := ptr.Deref(snap.Cluster.Status.Rollout, v1beta1.RolloutStatus{})
 	server := snap.Known().Get(journal.Current)
 	_, planned := rendered.Server(server.Name)

@@ -326,37 +326,37 @@ func NewerMinor(a, b string) bool {
 	return errA == nil && errB == nil && first.GreaterThan(second)
 }
 
-// NotReady returns why the Pod is not both ready and up to date with its StatefulSet, or "". The text has no times or
+// WhyNotReady returns why the Pod is not both ready and up to date with its StatefulSet, or "". The text has no times or
 // counters, so it changes only when the state does.
-func (s Server) NotReady() string {
+func (s Server) WhyNotReady() string {
 	set := s.StatefulSet
 	pod := s.Pod
 	switch {
 	case set == nil && pod == nil:
 		return s.Name + " does not exist yet"
 	case set == nil:
-		return s.NotServing()
+		return s.WhyNotServing()
 	case set.Status.ObservedGeneration < set.Generation && !s.PodRefused():
 		return "the StatefulSet controller has not observed the template of " + s.Name
 	case pod == nil || pod.DeletionTimestamp != nil:
-		return s.NotServing()
+		return s.WhyNotServing()
 	case !metav1.IsControlledBy(pod, set):
 		return fmt.Sprintf("Pod %s is not controlled by the current StatefulSet", pod.Name)
 	case pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision:
 		return fmt.Sprintf("Pod %s has an outdated template", pod.Name)
 	}
-	return s.NotServing()
+	return s.WhyNotServing()
 }
 
-// Unavailable is like NotReady, but accepts an outdated Pod that keeps running until the rollout reaches it.
-func (s Server) Unavailable() string {
+// WhyUnavailable is like WhyNotReady, but accepts an outdated Pod that keeps running until the rollout reaches it.
+func (s Server) WhyUnavailable() string {
 	switch {
 	case !s.restartsOnDelete():
-		return s.NotReady()
+		return s.WhyNotReady()
 	case s.MarkedForRestart():
 		return fmt.Sprintf("Pod %s is about to restart", s.Pod.Name)
 	}
-	return s.NotServing()
+	return s.WhyNotServing()
 }
 
 // restartsOnDelete reports whether the server has a Pod that its StatefulSet does not replace by itself.
@@ -395,8 +395,8 @@ func (s Server) PVCUnbound() bool {
 	return isPending && !s.HasRun() && !s.History().HasData()
 }
 
-// NotServing returns why the Pod is not ready, or "". Unlike NotReady, it accepts an outdated template.
-func (s Server) NotServing() string {
+// WhyNotServing returns why the Pod is not ready, or "". Unlike WhyNotReady, it accepts an outdated template.
+func (s Server) WhyNotServing() string {
 	switch pod := s.Pod; {
 	case s.PodRefused():
 		return fmt.Sprintf("Pod %s-0 cannot be created: %s", s.Name, s.Cause)

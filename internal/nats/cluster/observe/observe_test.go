@@ -288,7 +288,7 @@ func TestNotReady(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			server := healthy()
 			tc.change(&server)
-			if got := server.NotReady(); got != tc.want {
+			if got := server.WhyNotReady(); got != tc.want {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}
 		})

@@ -42,7 +42,7 @@ func (s Snapshot) Repairing() bool {
 
 // Serving returns the servers whose nats container is ready.
 func (s Snapshot) Serving() []string {
-	return lists.Filter(s.Known(), func(server Server) bool { return server.WithoutSidecars().NotServing() == "" }).Names()
+	return lists.Filter(s.Known(), func(server Server) bool { return server.WithoutSidecars().WhyNotServing() == "" }).Names()
 }
 
 // ExcusingDamage returns the snapshot for the gates of a restart. Reported damage does not count as lag, and a server
@@ -88,7 +88,7 @@ func (s Snapshot) NeverReady() bool {
 	return known && !slices.ContainsFunc(servers.Existing(), func(server Server) bool {
 		process := s.Settled.Servers[server.Name]
 		hasMessages := process.File.Used+process.Memory.Used > 0
-		return server.WithoutSidecars().NotServing() == "" || server.Name == s.Settled.MetaLeader || hasMessages
+		return server.WithoutSidecars().WhyNotServing() == "" || server.Name == s.Settled.MetaLeader || hasMessages
 	})
 }
 
@@ -108,8 +108,8 @@ func (s Snapshot) Surplus() []string {
 	return names
 }
 
-// InPhase returns the server whose removal is in one of the phases, or "".
-func (s Snapshot) InPhase(phases ...v1beta1.RemovalPhase) string {
+// ServerInPhase returns the server whose removal is in one of the phases, or "".
+func (s Snapshot) ServerInPhase(phases ...v1beta1.RemovalPhase) string {
 	for _, entry := range s.Cluster.Status.Removals {
 		if slices.Contains(phases, entry.Phase) {
 			return entry.Name

@@ -25,8 +25,8 @@ var (
 	gateDowngraded = wait.Gate{Name: "DowngradeResolved"}
 )
 
-// Unchecked blocks while a server that is not exempt has not completed its health check.
-func Unchecked(verdict settled.Verdict, exempt func(server string) bool) wait.Wait {
+// CheckHealthKnown blocks while a server that is not exempt has not completed its health check.
+func CheckHealthKnown(verdict settled.Verdict, exempt func(server string) bool) wait.Wait {
 	names := slices.DeleteFunc(slices.Clone(verdict.Unchecked), exempt)
 	if len(names) == 0 {
 		return wait.Wait{}
@@ -41,8 +41,8 @@ func Unchecked(verdict settled.Verdict, exempt func(server string) bool) wait.Wa
 		wait.Do("Check the server's log and load. It must keep up with the meta group, and check its streams in ten seconds"))
 }
 
-// Downgraded blocks if the server may store streams that its version cannot load.
-func (s Server) Downgraded() wait.Wait {
+// CheckDowngrade blocks if the server may store streams that its version cannot load.
+func (s Server) CheckDowngrade() wait.Wait {
 	const key = v1beta1.AnnotationDowngradedFrom
 	if s.PVC == nil || !NewerMinor(s.PVC.Annotations[key], s.ImageTag()) {
 		return wait.Wait{}

@@ -38,7 +38,7 @@ func Ignored(cluster *v1beta1.NatsCluster) []string {
 	add(spec.Replicas == 1, "a single server has no routes", map[string]bool{
 		"routes.tls.secretRef": routes.SecretRef.Name != "", "routes.tls.certManager": routes.CertManager != nil,
 	})
-	add(NoSystemUser(spec) != "", "the controller has no system user",
+	add(WhyNoSystemUser(spec) != "", "the controller has no system user",
 		map[string]bool{"tls.serverName": ptr.Deref(spec.TLS, v1beta1.ListenerTLS{}).ServerName != ""})
 	add(true, "the controller sets it", overridden(cluster))
 	slices.Sort(clauses)

@@ -37,9 +37,9 @@ func SystemUserOf(pod *corev1.Pod) string {
 	return key
 }
 
-// NoSystemUser returns why the controller has no system user and how to provide one, or "". It does not consider
+// WhyNoSystemUser returns why the controller has no system user and how to provide one, or "". It does not consider
 // spec.extraConfig, as Output.NoSystemUser does.
-func NoSystemUser(spec v1beta1.NatsClusterSpec) string {
+func WhyNoSystemUser(spec v1beta1.NatsClusterSpec) string {
 	switch {
 	case spec.Auth != nil && spec.Auth.SystemCredentials == nil:
 		return "create a user in the system account, store its credentials file in a Secret, and name that in " +
@@ -73,7 +73,7 @@ func (u SystemUsers) Entries(extra ...string) []any {
 // planSystemUsers adds the generated users to the system account, wherever the extra configuration has put the
 // accounts. If there is no other account and no authorization, nats-server keeps admitting clients without credentials.
 func (p *plan) planSystemUsers(users SystemUsers, secret object) {
-	p.noSystemUser = NoSystemUser(p.cluster.Spec)
+	p.noSystemUser = WhyNoSystemUser(p.cluster.Spec)
 	if p.noSystemUser != "" || p.cluster.Spec.Auth != nil {
 		return
 	}

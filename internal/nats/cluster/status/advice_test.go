@@ -115,7 +115,7 @@ func TestNoRestartIsAdvisedWhileAnotherServerIsUnchecked(t *testing.T) {
 	servers(stalled, server("demo-1", true), server("demo-2", true))(&report)
 	stall(&report, "demo-0", time.Hour)
 	unchecked(&report)
-	got := fmt.Sprint(unhealthy(report, report.Cluster.Status), diagnose(report, observe.GateSettled.Closed("lag"), now))
+	got := fmt.Sprint(checkHealth(report, report.Cluster.Status), diagnose(report, observe.GateSettled.Closed("lag"), now))
 	if strings.Contains(got, "delete pod") || !strings.Contains(got, "demo-1 did not answer the health check") {
 		t.Error(got)
 	}

@@ -52,11 +52,11 @@ func shareClock(previous common.Waits, waits []wait.Wait) common.Waits {
 // coversHealth reports whether the wait of a change accounts for unhealthy servers. A pause or a refusal does not.
 func coversHealth(w wait.Wait) bool { return w.Gate.Patience > 0 || len(w.Members) > 0 }
 
-// unhealthy blocks unless the cluster is Settled and every server is ready.
-func unhealthy(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
+// checkHealth blocks unless the cluster is Settled and every server is ready.
+func checkHealth(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
 	none := func(string) bool { return false }
 	if len(r.Settled.Unchecked) > 0 && r.Settled.IgnoringDisputes().IgnoringUnchecked().SettledExcept(none) {
-		return observe.Unchecked(r.Settled, none)
+		return observe.CheckHealthKnown(r.Settled, none)
 	}
 	if state := settledCondition(r); state.Status != metav1.ConditionTrue {
 		return observe.GateSettled.Closed(state.Message)
@@ -77,7 +77,7 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 		return w
 	}
 
-	names, causes := affected(r)
+	names, causes := affectedServers(r)
 	all := func(is func(observe.Server) bool) bool {
 		return len(names) > 0 && lists.All(names, func(name string) bool { return is(r.snapshot().Known().Get(name)) })
 	}
@@ -101,11 +101,11 @@ func joinCauses(causes []string) string {
 	return msgfmt.ReasonsWithin(causes, maxBytes)
 }
 
-// affected returns the servers that are not ready and their causes, followed by the others that Settled concerns.
-func affected(r Report) (names, causes []string) {
+// affectedServers returns the servers that are not ready and their causes, followed by the others that Settled concerns.
+func affectedServers(r Report) (names, causes []string) {
 	var others []string
 	for _, server := range r.snapshot().Known().Running() {
-		if server.NotServing() != "" {
+		if server.WhyNotServing() != "" {
 			names = append(names, server.Name)
 			causes = append(causes, whyUnready(r, server))
 		} else if r.Settled.Concerns(server.Name) || r.hasStalled(server) {
@@ -194,7 +194,7 @@ func stallRemedies(r Report, unready []string) (remedies []wait.Remedy) {
 	}
 
 	isIdle := r.Cluster.Status.Repair == nil && len(r.Cluster.Status.Removals) == 0
-	if len(unready) == 1 && isIdle && r.Rendered != nil && removal.CannotReplace(r.Cluster, *r.Rendered) == "" {
+	if len(unready) == 1 && isIdle && r.Rendered != nil && removal.WhyNotReplaceable(r.Cluster, *r.Rendered) == "" {
 		return append(remedies, wait.Do("If it stalls again, copy its streams to a new volume",
 			wait.Kubectl("annotate", r.Cluster, "--overwrite", v1beta1.AnnotationReplaceServer+"="+unready[0])...))
 	}

@@ -35,7 +35,7 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 	case r.Rendered == nil: // the deletion has released the servers
 		steps.Discard(deletion.CauseForced, r.Deletion.Loss)
 	case len(snap.Known().Existing()) == 0:
-		steps.Add(preview.Create, "", planned(r)...)
+		steps.Add(preview.Create, "", plannedNames(r)...)
 	case len(r.Waiting) > 0:
 		steps.Note(preview.Unknown, "A certificate must be issued first. Mounting a new Secret restarts the servers.")
 		steps.Discard("the servers may restart", rollout.TotalLoss(snap, false))
@@ -83,7 +83,7 @@ func previewRollout(r Report) (steps preview.Steps) {
 
 	snap := r.snapshot()
 	var lost loss.Loss
-	for _, name := range planned(r) {
+	for _, name := range plannedNames(r) {
 		reason, restarts := r.Restarts[name]
 		if !restarts {
 			continue

@@ -14,8 +14,8 @@ import (
 // electionTime is how long ready servers may lack a quorum before Ready reports it. An election takes seconds.
 const electionTime = 30 * time.Second
 
-// noQuorum returns why the responding servers have no quorum, or "". Pod readiness does not show a partition.
-func noQuorum(r Report, next v1beta1.NatsClusterStatus) string {
+// whyNoQuorum returns why the responding servers have no quorum, or "". Pod readiness does not show a partition.
+func whyNoQuorum(r Report, next v1beta1.NatsClusterStatus) string {
 	members := countMembers(next)
 	if !r.Settled.Known || members < 2 || next.NeverReady != nil {
 		return ""
@@ -36,7 +36,7 @@ func noQuorum(r Report, next v1beta1.NatsClusterStatus) string {
 	return "no server has routes to a majority"
 }
 
-// mostFollowALeader reports whether most responding servers name a meta leader, which may not respond itself.
+// mostFollowALeader reports whether most responding servers name a meta yieldsTo, which may not respond itself.
 func mostFollowALeader(r Report) bool {
 	followers := 0
 	for _, process := range r.Settled.Servers {
@@ -51,7 +51,7 @@ func isMajority(count, total int) bool { return 2*count > total }
 
 // noQuorumSince returns status.noQuorumSince.
 func noQuorumSince(r Report, next v1beta1.NatsClusterStatus, now time.Time) *metav1.Time {
-	if noQuorum(r, next) == "" {
+	if whyNoQuorum(r, next) == "" {
 		return nil
 	}
 	return cmp.Or(next.NoQuorumSince, new(metav1.NewTime(now.Truncate(time.Second))))
@@ -68,7 +68,7 @@ func withQuorum(ready metav1.Condition, r Report, next v1beta1.NatsClusterStatus
 	if r.Cluster.Spec.Gateway != nil {
 		advice += " In a supercluster, also see GatewaysConnected."
 	}
-	why := msgfmt.Because(noQuorum(r, next), msgfmt.Reasons(r.Settled.MissingRoutes("")))
+	why := msgfmt.Because(whyNoQuorum(r, next), msgfmt.Reasons(r.Settled.MissingRoutes("")))
 	return condition(ready.Type, metav1.ConditionFalse, v1beta1.ReasonQuorumUnavailable,
 		ready.Message+", but "+why+". "+advice)
 }

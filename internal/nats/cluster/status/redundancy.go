@@ -32,7 +32,7 @@ func colocation(r Report, servers observe.Servers) []metav1.Condition {
 
 // withZones keeps a cluster from becoming Ready while NATS places no stream on some of its servers.
 func withZones(ready metav1.Condition, r Report) metav1.Condition {
-	untagged := lists.Filter(planned(r), func(name string) bool {
+	untagged := lists.Filter(plannedNames(r), func(name string) bool {
 		return r.snapshot().Reports(name) && r.Settled.Servers[name].Zone == ""
 	})
 	becomesReady := ready.Status == metav1.ConditionTrue &&

@@ -32,11 +32,11 @@ func removalLeads(r Report) bool {
 
 // isReplacement reports whether the server that is being removed will be created again.
 func isReplacement(r Report) bool {
-	return slices.Contains(planned(r), r.Removal.Server) && r.Removal.Server != r.Cluster.Status.SpareServer
+	return slices.Contains(plannedNames(r), r.Removal.Server) && r.Removal.Server != r.Cluster.Status.SpareServer
 }
 
-// removalWaits returns the wait of a scale-down or replacement. leader is the operation that it yields to, or "".
-func removalWaits(r Report, leader string, now time.Time) []wait.Wait {
+// removalWaits returns the wait of a scale-down or replacement. yieldsTo is the operation that it yields to, or "".
+func removalWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 	if r.Removal == nil || r.Removal.Server == "" {
 		return nil
 	}
@@ -50,7 +50,7 @@ func removalWaits(r Report, leader string, now time.Time) []wait.Wait {
 	}
 
 	w := diagnose(r, r.Removal.Wait, now).With(deferredRestarts(r)...)
-	return operation.Running(queue(w, leader))
+	return operation.Running(queue(w, yieldsTo))
 }
 
 // removing returns the Progressing condition during a scale-down or replacement.

@@ -33,9 +33,9 @@ func rolloutOperation(r Report) wait.Operation {
 	return wait.Operation{Name: opRollingRestart, Step: journal.Current, Done: len(journal.Updated), Total: total}
 }
 
-// rolloutWaits returns the first closed gate, of which the others are usually symptoms. leader is the operation that
+// rolloutWaits returns the first closed gate, of which the others are usually symptoms. yieldsTo is the operation that
 // the rollout yields to, or "".
-func rolloutWaits(r Report, leader string, now time.Time) []wait.Wait {
+func rolloutWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 	var w wait.Wait
 	switch {
 	case !isRolling(r):
@@ -45,7 +45,7 @@ func rolloutWaits(r Report, leader string, now time.Time) []wait.Wait {
 	case r.Rollout.Step == nil:
 		w = diagnose(r, step.First(r.Rollout.Gates...), now).With(forceRemedies(r)...)
 	}
-	return rolloutOperation(r).Running(queue(w, leader))
+	return rolloutOperation(r).Running(queue(w, yieldsTo))
 }
 
 func isPaused(r Report) bool { return r.Rollout.Paused && !stepInProgress(r) }
@@ -82,9 +82,9 @@ func forceRemedies(r Report) []wait.Remedy {
 func soleUnhealthyServer(r Report) string {
 	servers, _ := r.Servers.Get()
 	for _, name := range r.Rollout.Journal.Pending {
-		others := func(server observe.Server) bool { return server.Name != name && server.NotServing() != "" }
+		others := func(server observe.Server) bool { return server.Name != name && server.WhyNotServing() != "" }
 		itself := func(server string) bool { return server == name }
-		unhealthy := !r.Settled.Settled || servers.Get(name).NotServing() != ""
+		unhealthy := !r.Settled.Settled || servers.Get(name).WhyNotServing() != ""
 		if unhealthy && r.Settled.SettledExcept(itself) && !slices.ContainsFunc(servers, others) {
 			return name
 		}
@@ -181,6 +181,6 @@ func describeStep(r Report) string {
 
 func hasRecovered(r Report, server string) bool {
 	servers, _ := r.Servers.Get()
-	return servers.Get(server).NotReady() == "" &&
+	return servers.Get(server).WhyNotReady() == "" &&
 		r.Settled.Servers[server].ConfigRevision == r.Rollout.Journal.TargetRevision
 }

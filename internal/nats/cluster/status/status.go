@@ -186,7 +186,7 @@ func (r Report) snapshot() observe.Snapshot {
 
 // whyUnready returns what Kubernetes and the server report about a server that is not ready, or "".
 func whyUnready(r Report, server observe.Server) string {
-	why := server.Unavailable()
+	why := server.WhyUnavailable()
 	health := r.Settled.Servers[server.Name].Health
 	switch {
 	case health.WriteFailed:
@@ -233,7 +233,7 @@ func EmptiedServers(cluster *v1beta1.NatsCluster, after v1beta1.NatsClusterStatu
 // values, so an empty version means that it was never seen running.
 func serverEntries(r Report, servers observe.Servers) []v1beta1.ServerStatus {
 	names := servers.Existing().Names()
-	for _, server := range planned(r) {
+	for _, server := range plannedNames(r) {
 		if !slices.Contains(names, server) {
 			names = append(names, server)
 		}
@@ -268,7 +268,7 @@ func serverEntry(r Report, name string, server observe.Server) v1beta1.ServerSta
 
 	if r.Cluster.Spec.Replicas > 1 && !slices.Contains(r.Settled.Down, name) {
 		streams := reported.Unreplicated.Names()
-		mayBePartial := reported.Health.Unlisted != "" || server.NotServing() != ""
+		mayBePartial := reported.Health.Unlisted != "" || server.WhyNotServing() != ""
 		if mayBePartial {
 			streams = append(streams, entry.UnreplicatedStreams...)
 		}
@@ -296,8 +296,8 @@ func trueOrNil(value bool) *bool {
 	return &value
 }
 
-// planned returns the desired server names, even if rendering failed.
-func planned(r Report) []string {
+// plannedNames returns the desired server names, even if rendering failed.
+func plannedNames(r Report) []string {
 	return render.ServerNames(r.Cluster)
 }
 
@@ -309,7 +309,7 @@ func countReady(entries []v1beta1.ServerStatus) int {
 func commonVersion(r Report, next v1beta1.NatsClusterStatus) string {
 	common := ""
 	for _, entry := range next.Servers {
-		if !slices.Contains(planned(r), entry.Name) {
+		if !slices.Contains(plannedNames(r), entry.Name) {
 			continue
 		}
 		differs := common != "" && entry.Version != common

@@ -61,12 +61,12 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 		waits = append(waits, of(opReload, r.Zones.Wait)...)
 	}
 	if !wait.Has(changes, removal.GateLeftover) {
-		waits = append(waits, of(opCleanup, removal.Leftover(r.Cluster.Namespace, next.LeftoverPVCs...))...)
+		waits = append(waits, of(opCleanup, removal.CheckLeftoverPVCs(r.Cluster.Namespace, next.LeftoverPVCs...))...)
 	}
 
 	neverCreated := len(r.snapshot().Known().Running()) == 0 && len(waits) > 0
 	if !r.skipped(opHealth) && !neverCreated && !slices.ContainsFunc(changes, coversHealth) {
-		problem := diagnose(r, unhealthy(r, next), now)
+		problem := diagnose(r, checkHealth(r, next), now)
 		waits = append(waits, of(opHealth, problem)...)
 	}
 
@@ -113,12 +113,12 @@ func serverChanges(r Report, next v1beta1.NatsClusterStatus, now time.Time) []wa
 }
 
 // queue reports w as waiting for the leading operation, if there is one and finishing it can open w's gate.
-func queue(w wait.Wait, leader string) wait.Wait {
+func queue(w wait.Wait, yieldsTo string) wait.Wait {
 	canEnd := w.Gate.Patience > 0 || w.Gate == rollout.GateEvacuated // a replacement moves the streams
-	if leader == "" || !canEnd {
+	if yieldsTo == "" || !canEnd {
 		return w
 	}
-	return step.GateQueued.Closed("waiting for " + leader)
+	return step.GateQueued.Closed("waiting for " + yieldsTo)
 }
 
 // gateStarted waits for each new server to start and to answer the controller.
@@ -131,8 +131,8 @@ func creationWaits(r Report, next v1beta1.NatsClusterStatus) []wait.Wait {
 		return nil
 	}
 
-	w := notStarted(r, next)
-	total := len(planned(r))
+	w := checkStarted(r, next)
+	total := len(plannedNames(r))
 	operation := wait.Operation{Name: opCreation, Done: total - len(w.Members), Total: total}
 	if w.Blocks() {
 		operation.Step = w.Members[0]
@@ -140,12 +140,12 @@ func creationWaits(r Report, next v1beta1.NatsClusterStatus) []wait.Wait {
 	return operation.Waits(step.First(r.Workload.Wait(r.Cluster.Namespace), w))
 }
 
-func notStarted(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
+func checkStarted(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
 	var missing, why []string
 	for _, entry := range next.Servers {
-		if entry.Version == "" && slices.Contains(planned(r), entry.Name) {
+		if entry.Version == "" && slices.Contains(plannedNames(r), entry.Name) {
 			missing = append(missing, entry.Name)
-			why = append(why, cmp.Or(r.snapshot().Known().Get(entry.Name).NotReady(), entry.Name+" does not answer yet"))
+			why = append(why, cmp.Or(r.snapshot().Known().Get(entry.Name).WhyNotReady(), entry.Name+" does not answer yet"))
 		}
 	}
 

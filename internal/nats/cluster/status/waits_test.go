@@ -49,7 +49,7 @@ func replay(t *testing.T, polls ...poll) (last v1beta1.NatsClusterStatus) {
 // restarting decides a rollout that has restarted demo-2 and has yet to restart demo-0.
 func restarting(r *Report) {
 	r.Rollout = new(rollout.Decide(rollout.Input{
-		Target: "rev2", Planned: planned(*r), Servers: r.Servers, Settled: r.Settled,
+		Target: "rev2", Planned: plannedNames(*r), Servers: r.Servers, Settled: r.Settled,
 		Restarts: map[string]string{"demo-0": ""}, Journal: &v1beta1.RolloutStatus{Current: "demo-2"},
 	}, metav1.NewTime(now)))
 }
@@ -104,7 +104,7 @@ func TestTerminatingPVCComesToNeedTheUser(t *testing.T) {
 		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: new(metav1.NewTime(now))}}
 		servers(append(r.snapshot().Known(), observe.Server{Name: "demo-3", Ordinal: 3, PVC: pvc})...)(r)
 		r.Cluster.Spec.Replicas = 4
-		for _, name := range planned(*r) {
+		for _, name := range plannedNames(*r) {
 			r.Rendered.Servers = append(r.Rendered.Servers,
 				render.Server{Name: name, StatefulSet: server(name, true).StatefulSet})
 		}

@@ -75,18 +75,18 @@ func Decide(in Input) Plan {
 	if foreign := foreignPVCs(in.Rendered, servers); len(foreign) > 0 && len(servers.Existing()) == 0 {
 		return Plan{ForeignPVCs: foreign} // the checks need all of them
 	}
-	if blocker := findBlocker(in, servers); blocker.Blocks() {
+	if blocker := checkSpecChange(in, servers); blocker.Blocks() {
 		if in.Inherited && blocker.Gate == step.GateSupported {
 			blocker = blocker.With(wait.Do("If the edit is rejected, delete the NatsCluster with --cascade=orphan, which " +
 				"keeps the servers running, and apply the corrected manifest"))
 		}
 		return Plan{Blocker: blocker}
 	}
-	return in.holdBack(in.missing(servers), servers)
+	return in.holdBack(in.planMissing(servers), servers)
 }
 
-// missing returns the plan that creates every server that can be created.
-func (in Input) missing(servers observe.Servers) Plan {
+// planMissing returns the plan that creates every server that can be created.
+func (in Input) planMissing(servers observe.Servers) Plan {
 	plan := Plan{ForeignPVCs: foreignPVCs(in.Rendered, servers)}
 	if in.CertificateMissing {
 		return plan
@@ -110,8 +110,8 @@ func (in Input) missing(servers observe.Servers) Plan {
 	return plan
 }
 
-// findBlocker returns the first check that rejects the spec for the existing servers and volumes.
-func findBlocker(in Input, servers observe.Servers) wait.Wait {
+// checkSpecChange returns the first check that rejects the spec for the existing servers and volumes.
+func checkSpecChange(in Input, servers observe.Servers) wait.Wait {
 	checks := []func(Input, observe.Servers) wait.Wait{checkVersionSkew, checkJetStreamToggle, checkAuthToggle}
 	if in.JetStream {
 		checks = append(checks, checkClusterMode, checkSystemAccount, checkRefusedStores, checkSurplusPVCs, checkScaleDown,
@@ -142,15 +142,15 @@ func checkVersionSkew(in Input, servers observe.Servers) wait.Wait {
 		// A tag such as "latest" counts only if the server has never reported a version.
 		tagCounts := tag != "" && (ran == "" || !unparsable(tag))
 		if tagCounts && !withinOneMinor(tag, wanted) {
-			return versionSkew(wanted, server.Name+" runs "+tag+manualEditHint(ran, wanted))
+			return versionSkewWait(wanted, server.Name+" runs "+tag+manualEditHint(ran, wanted))
 		}
 		if ran != "" && !withinOneMinor(ran, wanted) {
-			return versionSkew(wanted, fmt.Sprintf("%s last ran %s", server.Name, ran))
+			return versionSkewWait(wanted, fmt.Sprintf("%s last ran %s", server.Name, ran))
 		}
 
 		for _, minor := range in.unobservedMinors(server) {
 			if !withinOneMinor(minor, wanted) {
-				return versionSkew(wanted,
+				return versionSkewWait(wanted,
 					fmt.Sprintf("the current rollout restarted a server with %s, which may have written data", minor))
 			}
 		}
@@ -177,7 +177,7 @@ func manualEditHint(ran, wanted string) string {
 	return fmt.Sprintf(" according to its StatefulSet (revert it to %s if it was edited manually)", ran)
 }
 
-func versionSkew(wanted, from string) wait.Wait {
+func versionSkewWait(wanted, from string) wait.Wait {
 	return step.GateSupported.Closedf("spec.version is %s, but %s. Upgrades and downgrades cannot skip a minor version",
 		wanted, from).With(wait.EditSpec("Set spec.version to an intermediate version and wait until every server runs it"))
 }
@@ -319,7 +319,7 @@ func checkMixedVolumes(in Input, standalone, clustered []string) wait.Wait {
 }
 
 // PreservePVCTemplates keeps the parts of an existing StatefulSet's immutable PVC template that need no new volume: a
-// missing system account annotation, and a smaller size and the user's metadata, since the PVC itself is updated.
+// planMissing system account annotation, and a smaller size and the user's metadata, since the PVC itself is updated.
 func PreservePVCTemplates(out render.Output, servers observe.Servers) {
 	for _, wanted := range out.Servers {
 		server := servers.Get(wanted.Name)

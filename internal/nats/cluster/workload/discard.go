@@ -21,7 +21,7 @@ func (in Input) discardable(servers observe.Servers) []client.Object {
 			if server.StatefulSet.DeletionTimestamp == nil && in.needsRecreation(server) {
 				found = append(found, server.StatefulSet)
 			}
-		} else if object := in.leftover(server); object != nil {
+		} else if object := in.staleObject(server); object != nil {
 			found = append(found, object)
 		}
 	}
@@ -45,8 +45,8 @@ func (in Input) needsRecreation(server observe.Server) bool {
 	return in.modeChanged(server) || routesChanged || (neverStarted && skipsMinor)
 }
 
-// leftover returns an object that would pass an old setting on to the server's next StatefulSet, or nil.
-func (in Input) leftover(server observe.Server) client.Object {
+// staleObject returns an object that would pass an old setting on to the server's next StatefulSet, or nil.
+func (in Input) staleObject(server observe.Server) client.Object {
 	hasEmptyPVC := server.PVCUnbound() && !server.PVCTerminating() && !restoresData(server.PVC)
 	switch {
 	case hasEmptyPVC && server.PVC.Labels[v1beta1.LabelServer] == server.Name:

@@ -21,7 +21,7 @@ var gateMembers = wait.Gate{
 //
 // A server with an empty Raft log wins an election with one vote for each of its routes and gateway remotes, from any
 // servers. A member therefore starts with one server, which act keeps from winning. The others follow once that server
-// is ready, which proves that it has a meta leader, or when startBlocker finds that they may found the meta group.
+// is ready, which proves that it has a meta leader, or when checkStart finds that they may found the meta group.
 func (in Input) holdBack(plan Plan, servers observe.Servers) Plan {
 	if !in.awaitsMetaGroup(servers) {
 		return plan
@@ -35,7 +35,7 @@ func (in Input) holdBack(plan Plan, servers observe.Servers) Plan {
 			first = false
 			return false
 		}
-		blocker := in.startBlocker(server)
+		blocker := in.checkStart(server)
 		plan.Held = step.First(plan.Held, blocker)
 		return blocker.Blocks()
 	})
@@ -63,7 +63,7 @@ func (in Input) awaitsMetaGroup(servers observe.Servers) bool {
 
 	joined := func(s observe.Server) bool {
 		// Only the default startup probe waits for a meta leader. A server that has never had one lists only itself.
-		return s.WithoutSidecars().NotServing() == "" &&
+		return s.WithoutSidecars().WhyNotServing() == "" &&
 			(len(in.MetaPeers) > 1 || !render.ReplacesStartupProbe(s.StatefulSet.Spec.Template.Spec))
 	}
 
@@ -71,8 +71,8 @@ func (in Input) awaitsMetaGroup(servers observe.Servers) bool {
 	return !skipped && !slices.ContainsFunc(servers.Existing(), joined)
 }
 
-// startBlocker blocks if the server must not start before there is a meta leader.
-func (in Input) startBlocker(server observe.Server) wait.Wait {
+// checkStart blocks if the server must not start before there is a meta leader.
+func (in Input) checkStart(server observe.Server) wait.Wait {
 	const danger = ", because more servers could elect a second JetStream meta group"
 	s := in.Supercluster
 	gateway := in.wantedMode().Gateway
@@ -91,14 +91,14 @@ func (in Input) startBlocker(server observe.Server) wait.Wait {
 		return wait.Wait{}
 	}
 
-	why := s.foundingBlocker(members, !gateway.RejectUnknown)
+	why := s.whyNotFounder(members, !gateway.RejectUnknown)
 	return gateMembers.If(why != "", "Only one server runs until it has a meta leader"+danger+". "+why).With(
 		wait.Do("Check the status of the other members. If their meta group has no leader, recover its quorum"))
 }
 
-// foundingBlocker returns why this cluster must not found the meta group of the connected members, or "". A server
+// whyNotFounder returns why this cluster must not found the meta group of the connected members, or "". A server
 // that has a log cannot veto an election, so every member must be known to have none. The first by name then founds.
-func (s Supercluster) foundingBlocker(members []string, gossip bool) string {
+func (s Supercluster) whyNotFounder(members []string, gossip bool) string {
 	byState := map[memberState][]string{}
 	for _, name := range members {
 		state := s.stateOf(name)

@@ -72,9 +72,9 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 		JetStream:        cluster.Spec.JetStream != nil,
 		Servers:          snap.Servers,
 		NeverReady:       snap.NeverReady(),
-		Deleting:         snap.InPhase(v1beta1.RemovalDeleting),
-		CannotRemove:     cmp.Or(removal.Unsupported(cluster, ""), removal.NeedsSystemUser(rendered.NoSystemUser)),
-		CannotReplace:    removal.CannotReplace(cluster, rendered),
+		Deleting:         snap.ServerInPhase(v1beta1.RemovalDeleting),
+		CannotRemove:     cmp.Or(removal.WhyUnsupported(cluster, ""), removal.DescribeNoSystemUser(rendered.NoSystemUser)),
+		CannotReplace:    removal.WhyNotReplaceable(cluster, rendered),
 		Routes:           render.MountedRoutesSecret(cluster),
 		Created:          cluster.CreationTimestamp.Time,
 		MetaPeers:        snap.Settled.MetaPeers,
@@ -97,7 +97,7 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 		}
 		if process, answers := snap.Settled.Servers[server.Name]; answers {
 			in.LastVersion[server.Name] = process.Version
-			in.VersionConfirmed[server.Name] = server.NotReady() == "" && server.ImageTag() == process.Version
+			in.VersionConfirmed[server.Name] = server.WhyNotReady() == "" && server.ImageTag() == process.Version
 		}
 	}
 	return in
@@ -153,7 +153,7 @@ func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (
 	in.LeafLogins = slices.ContainsFunc(snap.Known().Existing(), func(server observe.Server) bool {
 		return render.ReadsLeafLogins(server.StatefulSet.Spec.Template.Spec)
 	})
-	in.Cordoned = snap.InPhase(v1beta1.RemovalEvacuating, v1beta1.RemovalRemoved, v1beta1.RemovalDeleting)
+	in.Cordoned = snap.ServerInPhase(v1beta1.RemovalEvacuating, v1beta1.RemovalRemoved, v1beta1.RemovalDeleting)
 	for _, name := range snap.Surplus() {
 		in.Leaving = append(in.Leaving, snap.Known().Get(name).Ordinal)
 	}

@@ -171,8 +171,8 @@ func mapsUsers(servers observe.Servers) bool {
 	})
 }
 
-// unusedCertificates reports users that no server accepts. They block nothing, since they can outlast mapUsers.
-func (f file) unusedCertificates(servers observe.Servers) wait.Wait {
+// checkCertificateUsers reports users that no server accepts. They block nothing, since they can outlast mapUsers.
+func (f file) checkCertificateUsers(servers observe.Servers) wait.Wait {
 	unused := hasCertificateUser(f.spec) && len(render.MappedTypes(f.spec)) == 0 && !mapsUsers(servers)
 	return step.GateSupported.If(unused, "Users with a certificate cannot log in").With(
 		wait.EditSpec("Set tls.clientAuth.mapUsers on a listener, or remove them"))

@@ -90,6 +90,6 @@ func TestBlockedEditStillRemovesUsers(t *testing.T) {
 
 func TestValidateCertificateUsers(t *testing.T) {
 	spec := specOf(t, `users: [`+byPassword+`, {name: c, certificate: u}]`)
-	expect(t, "no listener", file{spec: spec}.unusedCertificates(nil).Cause, "cannot log in")
+	expect(t, "no listener", file{spec: spec}.checkCertificateUsers(nil).Cause, "cannot log in")
 	expect(t, "same login", fmt.Sprint(validate(spec)), "both log in as u")
 }

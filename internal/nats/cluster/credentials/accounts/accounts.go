@@ -128,7 +128,7 @@ func readSecret(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster)
 func readFile(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (file, error) {
 	f := file{spec: cluster.Spec}
 	var errUsers, errLogins error
-	if render.NoSystemUser(cluster.Spec) == "" {
+	if render.WhyNoSystemUser(cluster.Spec) == "" {
 		f.system, errUsers = systemuser.Ensure(ctx, env, cluster)
 	}
 	f.logins, errLogins = readLogins(ctx, env.Live, cluster)
@@ -179,7 +179,7 @@ func update(
 	ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret,
 ) (Result, outcome.Outcome) {
 	inUse := slices.ContainsFunc(snap.Known(), observe.Server.MountsAccounts)
-	result := Result{Revision: string(live.Data[keyRevision]), Problem: f.unusedCertificates(snap.Known())}
+	result := Result{Revision: string(live.Data[keyRevision]), Problem: f.checkCertificateUsers(snap.Known())}
 	if missing := msgfmt.Reasons(f.logins.problems); missing != "" {
 		result.Problem = gateSecrets.Closed(missing).With(wait.Do("Correct the Secret or spec.staticAuth"))
 		// Leaving a user out revokes it. That must not happen to the clients of a cluster that is being migrated, and
@@ -249,7 +249,7 @@ func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot,
 
 	r.reload(ctx, env, snap)
 	r.awaitLeaves(snap, next)
-	r.LockedOut = f.lockedOut(snap.Known())
+	r.LockedOut = f.checkCalloutLogins(snap.Known())
 	return nil
 }
 

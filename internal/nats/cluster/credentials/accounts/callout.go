@@ -136,16 +136,16 @@ func (f file) wantedCallout() string {
 		c.Account = render.StaticSystemAccount(f.spec)
 	}
 
-	exempt := sets.KeySet(f.delegated(c)).Insert(placeholder, f.system.Controller, f.system.Balancer)
+	exempt := sets.KeySet(f.delegatedUsers(c)).Insert(placeholder, f.system.Controller, f.system.Balancer)
 	exempt.Delete("") // there may be no system users
 	c.Exempt = sets.List(exempt)
 	encoded, _ := json.Marshal(c) // only strings
 	return string(encoded)
 }
 
-// delegated returns the users that need an exemption, by login. nats-server delegates leaf nodes, the global account
+// delegatedUsers returns the users that need an exemption, by login. nats-server delegates leaf nodes, the global account
 // and at least one more account.
-func (f file) delegated(c callout) map[string]string {
+func (f file) delegatedUsers(c callout) map[string]string {
 	names := map[string]string{}
 	for _, account := range withGlobal(f.spec.StaticAuth) {
 		wholeAccount := account.Name == render.GlobalAccount || string(account.Name) == c.Account
@@ -185,8 +185,8 @@ func checkRunningCallouts(spec v1beta1.NatsClusterSpec, servers observe.Servers)
 	return wait.Wait{}
 }
 
-// lockedOut reports the logins that work only after a restart. It blocks nothing: a new key revokes the old one.
-func (f file) lockedOut(servers observe.Servers) wait.Wait {
+// checkCalloutLogins reports the logins that work only after a restart. It blocks nothing: a new key revokes the old one.
+func (f file) checkCalloutLogins(servers observe.Servers) wait.Wait {
 	for _, server := range servers {
 		c := runningCallout(server)
 		if c.User == "" {
@@ -194,7 +194,7 @@ func (f file) lockedOut(servers observe.Servers) wait.Wait {
 		}
 
 		names := sets.New[string]()
-		for login, name := range f.delegated(c) {
+		for login, name := range f.delegatedUsers(c) {
 			if !slices.Contains(c.Exempt, login) {
 				names.Insert("user " + name)
 			}

@@ -46,7 +46,7 @@ func TestCalloutVariants(t *testing.T) {
 
 	pod.Annotations = map[string]string{v1beta1.AnnotationAuthCallout: running}
 	servers := observe.Servers{{Pod: pod}}
-	expect(t, "unchanged", f.lockedOut(servers).Cause+checkRunningCallouts(f.spec, servers).Cause, "")
+	expect(t, "unchanged", f.checkCalloutLogins(servers).Cause+checkRunningCallouts(f.spec, servers).Cause, "")
 	f.logins.byUser["app"] = "password"
 	before := f.variants("r", servers)
 	f.spec.StaticAuth.AuthCallout.User = "app"
@@ -58,7 +58,7 @@ func TestCalloutVariants(t *testing.T) {
 	f.spec.LeafRemotes, f.spec.StaticAuth.AuthCallout.XKey = []v1beta1.LeafRemote{{LocalAccount: "A"}}, "X"
 	expect(t, "not encrypted yet", checkRunningCallouts(f.spec, servers).Cause, "could capture")
 	f.logins.byUser["s"] = "UNEW"
-	expect(t, "new key", f.lockedOut(servers).Cause, "all clients")
+	expect(t, "new key", f.checkCalloutLogins(servers).Cause, "all clients")
 	moved := specOf(t, "authCallout: {user: s}, users: [{name: s}]")
 	expect(t, "moved", checkRunningCallouts(moved, servers).Cause, "out of account A")
 	f.spec = specOf(t, "users: [{name: g}]")

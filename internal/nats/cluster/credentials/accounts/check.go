@@ -96,7 +96,7 @@ func checkEdit(snap observe.Snapshot, record []byte, inUse bool) wait.Wait {
 
 	for _, server := range snap.Known().Existing() {
 		_, answers := snap.Settled.Servers[server.Name]
-		reports := answers && server.WithoutSidecars().NotServing() == ""
+		reports := answers && server.WithoutSidecars().WhyNotServing() == ""
 		if !reports && !server.Stuck() {
 			return gateReported.Closedf("spec.staticAuth may take JetStream from streams of %s, which is not ready or does "+
 				"not respond", server.Name).With(

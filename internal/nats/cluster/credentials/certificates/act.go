@@ -71,7 +71,7 @@ func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
 		return plan.Result, step.Block(step.GateSupported.Closed(err.Error()))
 	}
 	if plan.Action != nil {
-		plan.wait(gateRoute, "")
+		plan.addWait(gateRoute, "")
 	}
 	return plan.Result, step.Fail(cluster, err)
 }

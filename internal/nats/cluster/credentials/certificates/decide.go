@@ -66,23 +66,23 @@ type Plan struct {
 func Decide(in Input, now time.Time) Plan {
 	var plan Plan
 	if in.Client != nil {
-		secret, problem := in.Client.usable(now)
+		secret, problem := in.Client.usableSecret(now)
 		if problem == "" {
 			plan.Result.Client = clientCertificate(secret)
 		} else {
-			plan.wait(gateClient, problem)
+			plan.addWait(gateClient, problem)
 		}
 	}
 
 	if in.Routes != nil {
-		secret, problem := in.Routes.usable(now)
+		secret, problem := in.Routes.usableSecret(now)
 		if problem == "" {
 			problem = routesProblem(in.Routes.Name, secret, in.RouteHosts, now)
 		}
 		if problem == "" {
 			plan.Result.Routes = routesCertificate(secret)
 		} else {
-			plan.wait(gateRoute, problem)
+			plan.addWait(gateRoute, problem)
 		}
 	}
 
@@ -94,12 +94,12 @@ func Decide(in Input, now time.Time) Plan {
 	return plan
 }
 
-func (p *Plan) wait(gate wait.Gate, cause string) {
+func (p *Plan) addWait(gate wait.Gate, cause string) {
 	p.Result.Waiting = append(p.Result.Waiting, gate.Closed(cause).With(wait.Do("Create or correct the Secret")))
 }
 
-// usable returns the referenced Secret, or a message explaining why it cannot be used.
-func (r Reference) usable(now time.Time) (*corev1.Secret, string) {
+// usableSecret returns the referenced Secret, or a message explaining why it cannot be used.
+func (r Reference) usableSecret(now time.Time) (*corev1.Secret, string) {
 	secret, known := r.Secret.Get()
 	if !known {
 		return nil, fmt.Sprintf("Secret %s cannot be read: %s", r.Name, r.Secret.Why())
@@ -136,7 +136,7 @@ func (in Input) decideSelfSigned(plan *Plan, now time.Time) {
 	for _, of := range []Reference{in.SelfSigned.CA, in.SelfSigned.TLS} {
 		secret, known := of.Secret.Get()
 		if !known {
-			plan.wait(gateRoute,
+			plan.addWait(gateRoute,
 				fmt.Sprintf("Secret %s cannot be read: %s", of.Name, of.Secret.Why()))
 			return
 		}
@@ -214,7 +214,7 @@ var gateCARestored = wait.Gate{Name: "RouteCARestored", Reason: v1beta1.ReasonRo
 func (in Input) bootstrapCA(plan *Plan) {
 	servers, known := in.SelfSigned.Servers.Get()
 	if !known {
-		plan.wait(gateRoute, "Cannot determine whether running servers use an earlier CA: "+
+		plan.addWait(gateRoute, "Cannot determine whether running servers use an earlier CA: "+
 			in.SelfSigned.Servers.Why())
 		return
 	}

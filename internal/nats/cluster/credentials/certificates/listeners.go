@@ -52,14 +52,14 @@ func (in Input) decideListeners(plan *Plan, now time.Time) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(in.Listeners)) {
-		secret, problem := in.Listeners[name].usable(now)
+		secret, problem := in.Listeners[name].usableSecret(now)
 		switch {
 		case problem != "":
-			plan.wait(gateOf[name], problem)
+			plan.addWait(gateOf[name], problem)
 		case name != render.Gateway:
 			plan.Result.Listeners[name] = clientCertificate(secret)
 		case len(rootsOf(secret.Data[render.KeyCA])) == 0:
-			plan.wait(gateOf[name], "Secret "+secret.Name+" has no certificate in ca.crt, so any publicly trusted "+
+			plan.addWait(gateOf[name], "Secret "+secret.Name+" has no certificate in ca.crt, so any publicly trusted "+
 				"certificate could join the supercluster; use a private CA")
 		default:
 			plan.Result.Listeners[name] = routesCertificate(secret)

@@ -86,7 +86,7 @@ func (r rotation) gateway() (map[string][]byte, wait.Wait) {
 	}
 
 	trusted := rootsOf(r.current.Data[render.KeyCA])
-	replaced := r.missing(anchorsOf(r.current, trusted, r.now))
+	replaced := r.notInSource(anchorsOf(r.current, trusted, r.now))
 	previous := distinct(append(r.previous(keyPreviousCA), replaced...))
 	if len(previous) == 0 {
 		return files(r.source, r.source.Data[render.KeyCA]), wait.Wait{}
@@ -177,11 +177,11 @@ func (r rotation) allPresent(
 
 // previous returns the unexpired CAs under the copy's key that the source lacks.
 func (r rotation) previous(key string) []*x509.Certificate {
-	return r.missing(rootsOf(r.current.Data[key]))
+	return r.notInSource(rootsOf(r.current.Data[key]))
 }
 
-// missing returns the unexpired roots that the source lacks. It modifies roots.
-func (r rotation) missing(roots []*x509.Certificate) []*x509.Certificate {
+// notInSource returns the unexpired roots that the source lacks. It modifies roots.
+func (r rotation) notInSource(roots []*x509.Certificate) []*x509.Certificate {
 	wanted := rootsOf(r.source.Data[render.KeyCA])
 	return slices.DeleteFunc(roots, func(root *x509.Certificate) bool {
 		return r.now.After(root.NotAfter) || slices.ContainsFunc(wanted, func(other *x509.Certificate) bool {

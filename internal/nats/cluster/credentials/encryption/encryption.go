@@ -162,7 +162,7 @@ func Record(
 
 // recordFor returns the value of AnnotationEncryptionKey for the server's PVC.
 func recordFor(server observe.Server, verdict settled.Verdict) string {
-	hasLoadedAll := server.NotReady() == "" && verdict.Settled && verdict.Servers[server.Name].Health.Unlisted == ""
+	hasLoadedAll := server.WhyNotReady() == "" && verdict.Settled && verdict.Servers[server.Name].Health.Unlisted == ""
 	if hasLoadedAll {
 		if key := server.Pod.Annotations[v1beta1.AnnotationEncryptionKey]; key != "" {
 			return key

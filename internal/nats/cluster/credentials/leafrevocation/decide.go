@@ -85,7 +85,7 @@ func recovering(servers observe.Servers, verdict settled.Verdict, now time.Time,
 			return now.Sub(pod.DeletionTimestamp.Time) < patience
 		default:
 			recent := !overdue && now.Sub(pod.CreationTimestamp.Time) < patience
-			return recent && (!verdict.Settled || server.NotServing() != "")
+			return recent && (!verdict.Settled || server.WhyNotServing() != "")
 		}
 	})
 }

@@ -48,7 +48,7 @@ func CheckKept(snap observe.Snapshot, rendered render.Output) wait.Wait {
 	}
 
 	allHaveUser := len(servers) > 0 && !slices.ContainsFunc(servers, lacks)
-	lostToExtraConfig := rendered.NoSystemUser != render.NoSystemUser(snap.Cluster.Spec)
+	lostToExtraConfig := rendered.NoSystemUser != render.WhyNoSystemUser(snap.Cluster.Spec)
 	if !lostToExtraConfig || !allHaveUser || snap.NeverReady() {
 		return wait.Wait{}
 	}

@@ -103,7 +103,7 @@ func budgetMembers(snap observe.Snapshot) []pdb.Member {
 
 func memberState(server observe.Server, verdict settled.Verdict) pdb.State {
 	_, answers := verdict.Servers[server.Name]
-	unready := server.NotServing() != ""
+	unready := server.WhyNotServing() != ""
 	impaired := slices.Concat(verdict.Down, verdict.WriteFailed, verdict.Unchecked, verdict.OutsideMeta)
 	switch {
 	case unready && !answers:
@@ -220,7 +220,7 @@ func (v replicaView) group(placed settled.PlacedGroup) redundancy.Group {
 	var members []redundancy.Member
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(placed.Servers))) {
 		server := v.servers.Get(name)
-		podUnavailable := server.Pod != nil && server.WithoutSidecars().Unavailable() != ""
+		podUnavailable := server.Pod != nil && server.WithoutSidecars().WhyUnavailable() != ""
 		members = append(members, redundancy.Member{
 			Name:        name,
 			ID:          name,

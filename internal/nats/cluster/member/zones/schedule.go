@@ -119,7 +119,7 @@ func vacancy(snap observe.Snapshot, name string) []corev1.NodeSelectorRequiremen
 func zonesBeside(snap observe.Snapshot, name string) []string {
 	var zones []string
 	for _, server := range snap.Known() {
-		zone := recorded(server, v1beta1.AnnotationZone)
+		zone := configAnnotation(server, v1beta1.AnnotationZone)
 		if zone != "" && server.Name != name && server.Ordinal < int(snap.Cluster.Spec.Replicas) {
 			zones = append(zones, zone)
 		}

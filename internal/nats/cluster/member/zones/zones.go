@@ -59,7 +59,7 @@ func Read(ctx context.Context, live client.Reader, snap observe.Snapshot) Result
 	})
 	result := Result{Of: map[string]string{}, Wait: step.First(waits...)}
 	for i, server := range servers {
-		result.Of[server.Name] = cmp.Or(found[i], recorded(server, v1beta1.AnnotationZone))
+		result.Of[server.Name] = cmp.Or(found[i], configAnnotation(server, v1beta1.AnnotationZone))
 	}
 	return result
 }
@@ -75,13 +75,13 @@ func readNode(ctx context.Context, live client.Reader, server observe.Server, la
 		wait.Do("Label the Node with its zone"), wait.EditSpec("Or correct or remove spec.zones"))
 }
 
-// recorded returns an annotation of the server's ConfigMap, or "".
-func recorded(server observe.Server, annotation string) string {
+// configAnnotation returns an annotation of the server's ConfigMap, or "".
+func configAnnotation(server observe.Server, annotation string) string {
 	return ptr.Deref(server.ConfigMap, corev1.ConfigMap{}).Annotations[annotation]
 }
 
 func spreads(server observe.Server) bool {
-	return recorded(server, v1beta1.AnnotationZoneSpread) == render.SpreadOn
+	return configAnnotation(server, v1beta1.AnnotationZoneSpread) == render.SpreadOn
 }
 
 // AwaitsTags reports whether it is too early to spread replicas, because NATS would exclude a running server.
@@ -109,7 +109,7 @@ func Enforced(verdict settled.Verdict) bool {
 // already has, because the cluster must stay manageable after the loss of a zone.
 func (r Result) Check(snap observe.Snapshot) wait.Wait {
 	spec := snap.Cluster.Spec.Zones
-	if spec.NodeLabel == "" || snap.NeverReady() || accepted(snap) {
+	if spec.NodeLabel == "" || snap.NeverReady() || settingsAccepted(snap) {
 		return wait.Wait{}
 	}
 
@@ -130,19 +130,19 @@ func (r Result) Check(snap observe.Snapshot) wait.Wait {
 	return step.First(r.Wait, tooFew)
 }
 
-// accepted reports whether a server has the settings. Until one spreads replicas, they are checked whenever possible.
-func accepted(snap observe.Snapshot) bool {
+// settingsAccepted reports whether a server has the settings. Until one spreads replicas, they are checked whenever possible.
+func settingsAccepted(snap observe.Snapshot) bool {
 	spec := snap.Cluster.Spec.Zones
 	complete := lists.All(snap.Known().Existing().Names(), snap.Reports)
 	return slices.ContainsFunc(snap.Known(), func(s observe.Server) bool {
-		if recorded(s, v1beta1.AnnotationZoneLabel) != spec.NodeLabel {
+		if configAnnotation(s, v1beta1.AnnotationZoneLabel) != spec.NodeLabel {
 			return false
 		}
 		if !spec.Spreads() || spreads(s) {
 			return true
 		}
 		// A pending spread counts only while it cannot be checked again.
-		return !complete && recorded(s, v1beta1.AnnotationZoneSpread) != render.SpreadOff
+		return !complete && configAnnotation(s, v1beta1.AnnotationZoneSpread) != render.SpreadOff
 	})
 }
 

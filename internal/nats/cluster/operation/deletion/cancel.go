@@ -37,7 +37,7 @@ func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) out
 		Annotation: v1beta1.AnnotationDeletionPending,
 	}
 
-	if requested, err := canceller.IsRequested(ctx, cluster); !requested {
+	if requested, err := canceller.PollRequest(ctx, cluster); !requested {
 		return step.Fail(cluster, err)
 	}
 	if err := canceller.Check(ctx, cluster); err != nil {

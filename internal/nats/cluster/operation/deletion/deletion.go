@@ -139,7 +139,7 @@ func (in Input) checkServers() Plan {
 	}
 
 	for _, server := range servers {
-		if w := server.Downgraded(); w.Blocks() {
+		if w := server.CheckDowngrade(); w.Blocks() {
 			return in.notObserved(w.Cause, w.Remedies...)
 		}
 	}

@@ -149,7 +149,7 @@ func (in Input) needWithoutConfigMap(wanted render.Server, server observe.Server
 // drifted reports whether an up-to-date Pod runs a different revision than its ConfigMap has.
 func (in Input) drifted(server observe.Server, state applyState) bool {
 	process, answers := in.Processes[server.Name]
-	return answers && process.ConfigRevision != state.revision && server.NotReady() == ""
+	return answers && process.ConfigRevision != state.revision && server.WhyNotReady() == ""
 }
 
 // podReason returns why the Pod template change needs a restart, or "" if it is unchanged.
@@ -341,7 +341,7 @@ func (in Input) confirm(server observe.Server, state applyState, now time.Time) 
 // unreachable reports whether the Pod is ready but no server responds. One cause is an untrusted certificate that the
 // pending change would replace.
 func (in Input) unreachable(server observe.Server) bool {
-	return len(in.Processes) == 0 && server.NotReady() == ""
+	return len(in.Processes) == 0 && server.WhyNotReady() == ""
 }
 
 // applyState is the reload or restart progress recorded in a ConfigMap's annotations.

@@ -163,7 +163,7 @@ func (a Actor) confirm(ctx context.Context, plan *Plan, now metav1.Time) outcome
 
 	server := in.Servers.Get(plan.Server)
 	if plan.Action == Evacuate {
-		if w := a.lead(ctx, in, server); w.Blocks() {
+		if w := a.moveLeadersTo(ctx, in, server); w.Blocks() {
 			plan.Wait = w
 			return outcome.Continue()
 		}

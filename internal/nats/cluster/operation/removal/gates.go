@@ -45,35 +45,35 @@ var (
 	GateReadmitted = wait.Gate{Name: "ServerReadmitted", Patience: wait.Startup}
 )
 
-// Unsupported returns why the cluster's spec does not allow removing the server, or "".
-func Unsupported(cluster *v1beta1.NatsCluster, server string) string {
+// WhyUnsupported returns why the cluster's spec does not allow removing the server, or "".
+func WhyUnsupported(cluster *v1beta1.NatsCluster, server string) string {
 	switch spec := cluster.Spec; {
 	case spec.JetStream == nil:
 		return "a server without JetStream has no volume to replace; delete its Pod instead"
 	case spec.Replicas == 1:
 		return "a standalone server has no peer to move its streams to; back them up and restore them in a new NatsCluster"
-	case render.NoSystemUser(spec) != "":
-		return NeedsSystemUser(render.NoSystemUser(spec))
+	case render.WhyNoSystemUser(spec) != "":
+		return DescribeNoSystemUser(render.WhyNoSystemUser(spec))
 	case spec.Replicas == 2 && slices.Contains(render.ServerNames(cluster), server):
 		return "a replacement needs at least three servers; raise spec.replicas first"
 	}
 	return ""
 }
 
-// NeedsSystemUser turns render.Output.NoSystemUser into the reason why no server can be removed, or "".
-func NeedsSystemUser(advice string) string {
+// DescribeNoSystemUser turns render.Output.NoSystemUser into the reason why no server can be removed, or "".
+func DescribeNoSystemUser(advice string) string {
 	if advice == "" {
 		return ""
 	}
 	return "moving streams needs a system user; " + advice
 }
 
-// CannotReplace returns why the cluster's servers cannot be replaced, or "".
-func CannotReplace(cluster *v1beta1.NatsCluster, rendered render.Output) string {
-	if why := Unsupported(cluster, render.ServerName(cluster.Name, 0)); why != "" {
+// WhyNotReplaceable returns why the cluster's servers cannot be replaced, or "".
+func WhyNotReplaceable(cluster *v1beta1.NatsCluster, rendered render.Output) string {
+	if why := WhyUnsupported(cluster, render.ServerName(cluster.Name, 0)); why != "" {
 		return why
 	}
-	return NeedsSystemUser(rendered.NoSystemUser)
+	return DescribeNoSystemUser(rendered.NoSystemUser)
 }
 
 // planned reports whether the cluster still needs the server, which makes its removal a replacement.
@@ -155,12 +155,12 @@ func (v *view) needsCordon() bool {
 	return answers && !process.Cordoned && v.server.ConfigMap != nil
 }
 
-func unsupported(why string) wait.Wait {
+func unsupportedWait(why string) wait.Wait {
 	return gateSupported.Closed(why).With(wait.EditSpec("Correct or revert the spec"))
 }
 
-// tooManyReplicas blocks a scale-down while a group has more replicas than spec.replicas.
-func (v *view) tooManyReplicas() wait.Wait {
+// checkEnoughServers blocks a scale-down while a group has more replicas than spec.replicas.
+func (v *view) checkEnoughServers() wait.Wait {
 	size := int(v.Cluster.Spec.Replicas)
 	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Replicas > size })
 	if len(groups) == 0 || v.planned() {
@@ -170,35 +170,35 @@ func (v *view) tooManyReplicas() wait.Wait {
 		wait.EditSpec("Lower the replica count, or restore spec.replicas"))
 }
 
-// cannotStart returns what keeps the server's removal from beginning.
-func (v *view) cannotStart() wait.Wait {
+// checkStart returns what keeps the server's removal from beginning.
+func (v *view) checkStart() wait.Wait {
 	switch {
 	case ptr.Deref(v.Cluster.Spec.Rollout.Paused, false):
 		return step.Paused(v.Cluster)
 	case v.isLost(v.server.Name):
-		return v.unsafe()
+		return v.checkSafe()
 	case v.RestartDue && v.planned():
 		return step.GateQueued.Closed("waiting for the rolling restart")
 	case Find(v.journal, v.server.Name) == nil: // only the user can choose a server that is not ready
-		return step.First(v.unsafe(), v.unavailable(v.server.Name), v.underReplicated())
+		return step.First(v.checkSafe(), v.checkAvailable(v.server.Name), v.checkReplicaCounts())
 	}
-	return step.First(v.unsafe(), v.underReplicated())
+	return step.First(v.checkSafe(), v.checkReplicaCounts())
 }
 
-// unavailable blocks while the named server is not available. It ignores the restart mark of a surplus server, because
+// checkAvailable blocks while the named server is not available. It ignores the restart mark of a surplus server, because
 // the rollout never finishes that restart. A late deletion of its Pod is tolerable: a removal stops no server that is
 // still a member of a group.
-func (v *view) unavailable(name string) wait.Wait {
+func (v *view) checkAvailable(name string) wait.Wait {
 	server := v.Servers.Get(name)
-	why := server.Unavailable()
+	why := server.WhyUnavailable()
 	if server.MarkedForRestart() && slices.Contains(v.Surplus, name) {
-		why = server.NotServing()
+		why = server.WhyNotServing()
 	}
-	return observe.GateReady.If(why != "", why).With(v.postponeRestart(server)...)
+	return observe.GateReady.If(why != "", why).With(v.postponeRemedies(server)...)
 }
 
-// unsafe blocks while damaged replicas or unhealthy servers make it unsafe to take the server out.
-func (v *view) unsafe() wait.Wait { return step.First(v.damaged(), v.unhealthy()) }
+// checkSafe blocks while damaged replicas or unhealthy servers make it unsafe to take the server out.
+func (v *view) checkSafe() wait.Wait { return step.First(v.checkDamage(), v.checkHealth()) }
 
 // verdictForGates returns the verdict for the gates. A stalled catch-up may need a replacement, which would wait for
 // this removal, so it counts only if the removal takes a working replica from its group.
@@ -212,10 +212,10 @@ func (v *view) verdictForGates() settled.Verdict {
 	return *v.Settled.IgnoringDisputes()
 }
 
-// unhealthy blocks unless the server's groups are known and all other servers are healthy.
-func (v *view) unhealthy() wait.Wait {
+// checkHealth blocks unless the server's groups are known and all other servers are healthy.
+func (v *view) checkHealth() wait.Wait {
 	verdict := v.verdictForGates()
-	unchecked := observe.Unchecked(verdict, v.exempt)
+	unchecked := observe.CheckHealthKnown(verdict, v.exempt)
 	verdict = *verdict.IgnoringUnchecked()
 	switch {
 	case v.isLost(v.server.Name):
@@ -226,25 +226,25 @@ func (v *view) unhealthy() wait.Wait {
 		})
 	case unchecked.Blocks() && verdict.SettledExcept(v.exempt):
 		return unchecked
-	case v.unlisted().Blocks():
-		return v.unlisted()
+	case v.checkStreamsListed().Blocks():
+		return v.checkStreamsListed()
 	case !slices.Contains(v.Placement.Complete, v.server.Name):
-		return v.unreachable()
+		return v.unreachableWait()
 	}
 
 	if !verdict.SettledExcept(v.exempt) {
 		return observe.GateSettled.Closed(verdict.Message)
 	}
-	return step.First(v.othersAbsent(), v.losesQuorum())
+	return step.First(v.checkOtherServers(), v.checkQuorum())
 }
 
-// othersAbsent blocks until every server that is not exempt is available and in the meta group.
-func (v *view) othersAbsent() wait.Wait {
+// checkOtherServers blocks until every server that is not exempt is available and in the meta group.
+func (v *view) checkOtherServers() wait.Wait {
 	for _, name := range slices.Concat(render.ServerNames(v.Cluster), v.Surplus) {
 		if v.exempt(name) {
 			continue
 		}
-		if w := v.unavailable(name); w.Blocks() {
+		if w := v.checkAvailable(name); w.Blocks() {
 			return w
 		}
 		if !slices.Contains(v.Placement.Complete, name) || !v.Placement.Meta.Includes(name) {
@@ -254,8 +254,8 @@ func (v *view) othersAbsent() wait.Wait {
 	return wait.Wait{}
 }
 
-// damaged blocks during a repair, and while the server may have messages that the other replicas lack.
-func (v *view) damaged() wait.Wait {
+// checkDamage blocks during a repair, and while the server may have messages that the other replicas lack.
+func (v *view) checkDamage() wait.Wait {
 	switch {
 	case observe.Snapshot{Cluster: v.Cluster}.Repairing():
 		return step.GateQueued.Closed("waiting for the repair")
@@ -265,9 +265,9 @@ func (v *view) damaged() wait.Wait {
 	return damage.CheckRemoval(v.Cluster, v.Settled, v.server.Name)
 }
 
-// postponeRestart names the way out if the server's interrupted restart and the removal of a lost server wait for
+// postponeRemedies names the way out if the server's interrupted restart and the removal of a lost server wait for
 // each other. Finishing the restart instead would take a second server down.
-func (v *view) postponeRestart(server observe.Server) []wait.Remedy {
+func (v *view) postponeRemedies(server observe.Server) []wait.Remedy {
 	if !v.isLost(v.server.Name) || !server.MarkedForRestart() || slices.Contains(v.Surplus, server.Name) {
 		return nil
 	}
@@ -276,8 +276,8 @@ func (v *view) postponeRestart(server observe.Server) []wait.Remedy {
 	return []wait.Remedy{mark.Withdraw(advice)}
 }
 
-// losesQuorum blocks if the meta group of a supercluster would have no majority online after the removal.
-func (v *view) losesQuorum() wait.Wait {
+// checkQuorum blocks if the meta group of a supercluster would have no majority online after the removal.
+func (v *view) checkQuorum() wait.Wait {
 	others, online := v.Settled.MetaPeersExcept(v.server.Name)
 	keepsMajority := 2*online > others
 	if others == 0 || keepsMajority {
@@ -288,11 +288,11 @@ func (v *view) losesQuorum() wait.Wait {
 		wait.Do("Restore the offline servers, or remove them from the meta group: " + msgfmt.Names(v.Settled.MetaOffline)))
 }
 
-// unlisted blocks while a responding server may store streams that it does not report.
-func (v *view) unlisted() wait.Wait {
+// checkStreamsListed blocks while a responding server may store streams that it does not report.
+func (v *view) checkStreamsListed() wait.Wait {
 	why := v.Placement.Unlisted[v.server.Name]
 	if why == "" {
-		return v.server.Downgraded()
+		return v.server.CheckDowngrade()
 	}
 
 	gate := observe.GateListed
@@ -304,8 +304,8 @@ func (v *view) unlisted() wait.Wait {
 		wait.Do(`Follow "Replace a server that has not loaded its streams" in the maintenance guide`))
 }
 
-// unreachable explains how to proceed with a server that cannot be evacuated.
-func (v *view) unreachable() wait.Wait {
+// unreachableWait explains how to proceed with a server that cannot be evacuated.
+func (v *view) unreachableWait() wait.Wait {
 	name := v.server.Name
 	gate := observe.GateListed
 	if v.cannotRun(name) {
@@ -313,7 +313,7 @@ func (v *view) unreachable() wait.Wait {
 	}
 
 	cause := msgfmt.Because("waiting for "+name+" to respond with JetStream up, so that its streams can move",
-		v.server.NotServing())
+		v.server.WhyNotServing())
 	w := gate.Closed(cause).On(name).With(wait.Do("Let its Pod start, for example by uncordoning its Node"))
 
 	if entry := Find(v.journal, name); entry != nil && ptr.Deref(entry.AcceptDataLoss, false) {
@@ -330,8 +330,8 @@ func (v *view) unreachable() wait.Wait {
 
 var checkPlacement = wait.Do("Check placement tags and free storage on the other servers")
 
-// notEvacuated blocks while the server has a group or may be the destination of one, or a group lacks a replica.
-func (v *view) notEvacuated() wait.Wait {
+// checkEvacuated blocks while the server has a group or may be the destination of one, or a group lacks a replica.
+func (v *view) checkEvacuated() wait.Wait {
 	if v.isLost(v.server.Name) {
 		return wait.Wait{}
 	}
@@ -339,11 +339,11 @@ func (v *view) notEvacuated() wait.Wait {
 	if len(moving) > 0 {
 		return GatePlaced.Closed("moving " + msgfmt.Names(moving)).With(checkPlacement)
 	}
-	return v.underReplicated()
+	return v.checkReplicaCounts()
 }
 
-// underReplicated blocks while any group is moving or lacks a replica.
-func (v *view) underReplicated() wait.Wait {
+// checkReplicaCounts blocks while any group is moving or lacks a replica.
+func (v *view) checkReplicaCounts() wait.Wait {
 	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || len(g.Servers) < g.Replicas })
 	w := GatePlaced.If(len(groups) > 0, "waiting for all replicas of "+msgfmt.Names(groups)).With(checkPlacement)
 	if zones.Enforced(v.Settled) { // NATS tries a server when it joins, which can be before it has its zone

@@ -25,9 +25,9 @@ const (
 	maxStepDownCommands = 3
 )
 
-// followed returns the server's non-empty file streams that another server leads. An evacuation would copy the leader
+// followedStreams returns the server's non-empty file streams that another server leads. An evacuation would copy the leader
 // and drop this replica. It leaves out streams that are already moving, and replicas that are known to be damaged.
-func (in Input) followed(server string) []settled.Group {
+func (in Input) followedStreams(server string) []settled.Group {
 	var streams []settled.Group
 	for _, stored := range in.Settled.Servers[server].Streams {
 		id := settled.Group{Account: stored.Account, Stream: stored.Name}
@@ -66,7 +66,7 @@ func (in Input) checkLeaders(server observe.Server, move func(settled.Group) boo
 	}
 
 	var commands []wait.Remedy
-	for _, id := range in.followed(server.Name) {
+	for _, id := range in.followedStreams(server.Name) {
 		group := in.Settled.Replicas[id]
 		moveRequested := false
 		if group.On(server.Name).State == replicas.Current {
@@ -87,8 +87,8 @@ func (in Input) checkLeaders(server observe.Server, move func(settled.Group) boo
 		anyway.Remedy("Or trust the present leaders"))
 }
 
-// otherSource returns the way out of a copy that cannot finish, because the leaving server cannot read a message.
-func (v *view) otherSource() []wait.Remedy {
+// failedCopyRemedies returns the way out of a copy that cannot finish, because the leaving server cannot read a message.
+func (v *view) failedCopyRemedies() []wait.Remedy {
 	for _, g := range v.Settled.Replicas {
 		if g.Moving && g.Leader == v.server.Name && g.Size > 1 {
 			return []wait.Remedy{wait.Do(`If `+g.Leader+` logs "Error loading message for catchup", its replica is `+
@@ -99,8 +99,8 @@ func (v *view) otherSource() []wait.Remedy {
 	return nil
 }
 
-// lead requests the leader moves of checkLeaders.
-func (a Actor) lead(ctx context.Context, in Input, server observe.Server) wait.Wait {
+// moveLeadersTo requests the leader moves of checkLeaders.
+func (a Actor) moveLeadersTo(ctx context.Context, in Input, server observe.Server) wait.Wait {
 	ctx, cancel := context.WithTimeout(ctx, observe.LeadTime)
 	defer cancel()
 	return in.checkLeaders(server, func(id settled.Group) bool { return a.NATS.MoveLeader(ctx, id, server.Name) == nil })

@@ -176,18 +176,18 @@ func (v *view) choose() string {
 	return ""
 }
 
-// cannotRemove returns why the spec or the lack of a system user rules out removing the server, or "".
-func (in Input) cannotRemove(server string) string {
-	if why := Unsupported(in.Cluster, server); why != "" {
+// whyNotRemovable returns why the spec or the lack of a system user rules out removing the server, or "".
+func (in Input) whyNotRemovable(server string) string {
+	if why := WhyUnsupported(in.Cluster, server); why != "" {
 		return why
 	}
-	return NeedsSystemUser(in.NoSystemUser)
+	return DescribeNoSystemUser(in.NoSystemUser)
 }
 
 // step returns the plan for the phase that the server is in.
 func (v *view) step() Plan {
-	if why := v.cannotRemove(v.server.Name); why != "" {
-		return Plan{Wait: unsupported(why)}
+	if why := v.whyNotRemovable(v.server.Name); why != "" {
+		return Plan{Wait: unsupportedWait(why)}
 	}
 	if v.Placement.MetaLeader == "" {
 		return Plan{Wait: observe.GateSettled.Closed("waiting for a meta leader: " + v.Settled.Message)}
@@ -204,7 +204,7 @@ func (v *view) step() Plan {
 	case entry.Phase == v1beta1.RemovalEvacuating:
 		plan := v.evacuate(entry)
 		plan.Cordon = v.needsCordon()
-		plan.Wait = plan.Wait.With(v.otherSource()...)
+		plan.Wait = plan.Wait.With(v.failedCopyRemedies()...)
 		return plan
 	case entry.Phase == v1beta1.RemovalRemoved:
 		return v.remove(entry)
@@ -239,13 +239,13 @@ func (v *view) finish() Plan {
 
 // start enters the Evacuating phase once the gates are open and the server's streams have a destination.
 func (v *view) start() Plan {
-	if w := v.tooManyReplicas(); w.Blocks() {
+	if w := v.checkEnoughServers(); w.Blocks() {
 		return Plan{Wait: w}
 	}
-	if w := v.cannotStart(); w.Blocks() {
+	if w := v.checkStart(); w.Blocks() {
 		return Plan{Wait: w}
 	}
-	if w := v.stranded(); w.Blocks() {
+	if w := v.checkDestinationZones(); w.Blocks() {
 		return v.provideZone(w)
 	}
 	if v.needsSpare() {
@@ -262,20 +262,20 @@ func (v *view) addSpare() Plan {
 // evacuate handles the Evacuating phase, which ends when the server has no group, is not the meta leader and is
 // cordoned.
 func (v *view) evacuate(entry *v1beta1.RemovalStatus) Plan {
-	if w := v.unsafe(); w.Blocks() {
+	if w := v.checkSafe(); w.Blocks() {
 		return Plan{Wait: w}
 	}
 	if v.needsSpare() {
 		return v.addSpare()
 	}
-	if w := v.tooManyReplicas(); w.Blocks() {
+	if w := v.checkEnoughServers(); w.Blocks() {
 		return Plan{Wait: w}
 	}
-	if w := v.stranded(); w.Blocks() {
+	if w := v.checkDestinationZones(); w.Blocks() {
 		return v.provideZone(w)
 	}
 
-	if w := v.notEvacuated(); w.Blocks() {
+	if w := v.checkEvacuated(); w.Blocks() {
 		plan := Plan{Wait: w}
 		// The zone of a spare must have reached the meta leader.
 		early := zones.Enforced(v.Settled) && v.now.Sub(entry.Since.Time) < cordonDelay
@@ -302,10 +302,10 @@ func (v *view) remove(entry *v1beta1.RemovalStatus) Plan {
 	if !v.Placement.Meta.Includes(v.server.Name) {
 		return v.enter(v1beta1.RemovalDeleting)
 	}
-	if w := v.unsafe(); w.Blocks() {
+	if w := v.checkSafe(); w.Blocks() {
 		return Plan{Wait: w}
 	}
-	if v.notEvacuated().Blocks() || v.Placement.MetaLeader == v.server.Name || v.needsCordon() {
+	if v.checkEvacuated().Blocks() || v.Placement.MetaLeader == v.server.Name || v.needsCordon() {
 		return v.enter(v1beta1.RemovalEvacuating)
 	}
 	if v.now.Sub(entry.Since.Time) < cordonDelay {
@@ -334,7 +334,7 @@ func (v *view) deleteObjects() Plan {
 	case server.PVCLabelled(v.Cluster.Name):
 		return Plan{Action: DeletePVC}
 	case server.PVC != nil && v.planned(): // the new server would start on it
-		return Plan{Wait: Leftover(v.Cluster.Namespace, server.PVC.Name)}
+		return Plan{Wait: CheckLeftoverPVCs(v.Cluster.Namespace, server.PVC.Name)}
 	case server.ConfigMap != nil:
 		return Plan{Action: DeleteConfigMap}
 	case v.planned():
@@ -343,8 +343,8 @@ func (v *view) deleteObjects() Plan {
 	return v.finish()
 }
 
-// Leftover returns the wait for the PVCs of removed servers that the controller must not delete, if there are any.
-func Leftover(namespace string, pvcs ...string) wait.Wait {
+// CheckLeftoverPVCs returns the wait for the PVCs of removed servers that the controller must not delete, if there are any.
+func CheckLeftoverPVCs(namespace string, pvcs ...string) wait.Wait {
 	names := msgfmt.Names(pvcs)
 	command := slices.Concat([]string{"kubectl", "delete", "pvc"}, pvcs, []string{"-n", namespace})
 	remedy := wait.Do("Their streams were moved or given up when the server was removed, so delete them", command...).
@@ -360,7 +360,7 @@ func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 	case !v.planned():
 		return v.finish()
 	case v.server.Stopped():
-		return Plan{Wait: observe.GateReady.Closed("waiting for the new server: " + v.server.NotServing())}
+		return Plan{Wait: observe.GateReady.Closed("waiting for the new server: " + v.server.WhyNotServing())}
 	case !v.Placement.Meta.Includes(entry.Name) && entry.RejoinAfter != nil:
 		return Plan{Wait: GateReadmitted.Closed("NATS readmits a removed server after five minutes, at about " +
 			entry.RejoinAfter.UTC().Format(time.RFC3339)).With(wait.InspectPod(v.Cluster.Namespace, entry.Name+"-0"))}
@@ -374,7 +374,7 @@ func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 	if v.Settled.Disputes(entry.Name) || !verdict.SettledExcept(exemptNone) {
 		return Plan{Wait: observe.GateSettled.Closed(v.Settled.Message)}
 	}
-	if w := v.notRestored(); w.Blocks() {
+	if w := v.checkRestored(); w.Blocks() {
 		return Plan{Wait: w}
 	}
 	return v.finish()

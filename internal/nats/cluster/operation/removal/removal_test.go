@@ -417,7 +417,7 @@ func TestPromptWithoutRecordsWarnsOfEveryStream(t *testing.T) {
 	in := given(requested("q-3"), silent("q-3"), stuck(3))
 	in.Cluster.Status.Servers = nil
 	v := view{Input: in, server: in.Servers[3]}
-	if got := wait.Describe(v.unreachable()); !strings.Contains(got, "every stream that has its only replica there") {
+	if got := wait.Describe(v.unreachableWait()); !strings.Contains(got, "every stream that has its only replica there") {
 		t.Error(got)
 	}
 }

@@ -32,7 +32,7 @@ type Requests struct {
 func ReadRequests(in Input, now metav1.Time) Requests {
 	r := Requests{Journal: slices.Clone(in.Cluster.Status.Removals), Ignored: map[string]string{}}
 	if name, requested := in.Cluster.Annotations[v1beta1.AnnotationReplaceServer]; requested {
-		why := in.cannotRemove(name)
+		why := in.whyNotRemovable(name)
 		exists := in.Servers.Get(name) != observe.Server{Name: name}
 		switch {
 		case name == v1beta1.CancelRequest:
@@ -43,7 +43,7 @@ func ReadRequests(in Input, now metav1.Time) Requests {
 		case why != "":
 			cancel := consent.Consent{On: in.Cluster, Key: v1beta1.AnnotationReplaceServer}.Withdraw("Or cancel the request")
 			r.Server = name
-			r.Wait = unsupported(why).With(cancel)
+			r.Wait = unsupportedWait(why).With(cancel)
 			return r
 		default:
 			r.Server = name

@@ -36,8 +36,8 @@ func (v *view) checkZones(from, to []string) wait.Wait {
 		wait.EditSpec("Or raise spec.replicas, so that a server runs in the missing zone"))
 }
 
-// stranded blocks if an evacuation would drop a replica for lack of a zone.
-func (v *view) stranded() wait.Wait {
+// checkDestinationZones blocks if an evacuation would drop a replica for lack of a zone.
+func (v *view) checkDestinationZones() wait.Wait {
 	if !v.planned() {
 		return v.checkZones(v.Surplus, render.ServerNames(v.Cluster)).With(wait.Do(
 			"Or replace a server that shares its zone with another, which moves it to the missing zone"))
@@ -47,9 +47,9 @@ func (v *view) stranded() wait.Wait {
 	return v.checkZones([]string{v.server.Name}, others)
 }
 
-// notRestored blocks while a group lacks a replica, unless only the rollout that stops spreading can bring it back.
-func (v *view) notRestored() wait.Wait {
-	short := v.underReplicated()
+// checkRestored blocks while a group lacks a replica, unless only the rollout that stops spreading can bring it back.
+func (v *view) checkRestored() wait.Wait {
+	short := v.checkReplicaCounts()
 	w := v.checkZones(v.Servers.Names(), v.Servers.Existing().Names())
 	switch {
 	case !short.Blocks() || !w.Blocks():

@@ -108,7 +108,7 @@ func (v view) checkSupported() wait.Wait {
 func (v view) checkServers() wait.Wait {
 	excused := repairplan.Damaged(v.journal, v.Cluster.Status.DamagedStreams)
 	for _, server := range v.Known().Running() {
-		why := server.WithoutSidecars().Unavailable()
+		why := server.WithoutSidecars().WhyUnavailable()
 		runs := !server.Stopped() && server.Pod.DeletionTimestamp == nil && !server.MarkedForRestart()
 		isExcused := runs && slices.Contains(excused, server.Name)
 		if why != "" && !v.isExempt(server.Name) && !isExcused {

@@ -227,7 +227,7 @@ func (a Actor) podToDelete(
 	same, err := a.Applier.Matches(cluster, wanted.StatefulSet, server.StatefulSet)
 	templateOutdated := server.TemplateRevision() != in.Target
 	podOutdated := same && server.AwaitsRestart()
-	processDrifted := in.drifted(server, wanted) && server.NotReady() == ""
+	processDrifted := in.drifted(server, wanted) && server.WhyNotReady() == ""
 	if templateOutdated || podOutdated || processDrifted {
 		return server.Pod, err
 	}

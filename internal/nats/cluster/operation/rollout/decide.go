@@ -68,7 +68,7 @@ func Decide(in Input, now metav1.Time) Plan {
 	}
 
 	plan.AwaitsRemoval = plan.Step == nil && awaitsRemoval(in, servers, plan.Next)
-	plan.Fence = fence(in, servers, plan.Journal)
+	plan.Fence = serverToFence(in, servers, plan.Journal)
 	return plan
 }
 
@@ -168,7 +168,7 @@ func (v view) storageIsEphemeral(server observe.Server) bool {
 func (v view) historyReliable() bool {
 	return !slices.ContainsFunc(v.Planned, func(name string) bool {
 		_, answers := v.Settled.Servers[name]
-		return !answers && v.servers.Get(name).NotServing() == ""
+		return !answers && v.servers.Get(name).WhyNotServing() == ""
 	})
 }
 
@@ -183,9 +183,9 @@ func (v view) otherUpdateUnconfirmed(name string) bool {
 	})
 }
 
-// fence returns the journalled server if next abandons its step or target before its StatefulSet was updated. An
+// serverToFence returns the journalled server if next abandons its step or target before its StatefulSet was updated. An
 // updated StatefulSet needs no fence, because its resourceVersion has already changed.
-func fence(in Input, servers observe.Servers, next *v1beta1.RolloutStatus) string {
+func serverToFence(in Input, servers observe.Servers, next *v1beta1.RolloutStatus) string {
 	if in.current() == "" {
 		return ""
 	}
@@ -315,7 +315,7 @@ var (
 
 // closedGates returns the waits in reporting order.
 func (v view) closedGates() []wait.Wait {
-	return wait.Check(v, notSettled, notReadyOrLocksOut, notReported, losesStreams,
+	return wait.Check(v, checkSettled, checkReadyAndLogins, checkTargetRevision, checkStreamsKept,
 		func(v view) wait.Wait { return v.Damage[v.next] })
 }
 
@@ -338,10 +338,10 @@ func (v view) changesSystemUser() bool {
 	return !v.removes && pod != nil && v.SystemUser != "" && v.SystemUser != pod.Annotations[v1beta1.AnnotationSystemUser]
 }
 
-// losesStreams extends notEvacuated to memory streams if the restart is for the generated system user, because no edit
+// checkStreamsKept extends checkEvacuated to memory streams if the restart is for the generated system user, because no edit
 // of the spec has asked for that.
-func losesStreams(v view) wait.Wait {
-	w := notEvacuated(v)
+func checkStreamsKept(v view) wait.Wait {
+	w := checkEvacuated(v)
 	if !v.changesSystemUser() {
 		return w
 	}
@@ -362,14 +362,14 @@ func protectStreams(names []string) []wait.Remedy {
 	}
 }
 
-// notReadyOrLocksOut extends notReady to the clients that the next server would refuse, and to a controller that the
+// checkReadyAndLogins extends checkReady to the clients that the next server would refuse, and to a controller that the
 // previous one refuses. That server itself can restart again, which is how an edit is reverted.
-func notReadyOrLocksOut(v view) wait.Wait {
+func checkReadyAndLogins(v view) wait.Wait {
 	if v.Repairing {
 		return step.GateQueued.Closed("waiting for the repair")
 	}
 
-	w := notReady(v)
+	w := checkReady(v)
 	if !v.inProgress {
 		w = step.First(w, v.Admitted)
 	}
@@ -379,9 +379,9 @@ func notReadyOrLocksOut(v view) wait.Wait {
 	return v.Lockout
 }
 
-// notEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks for
+// checkEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks for
 // an unresponsive server itself, because other gates exempt a step in progress. Memory streams do not block.
-func notEvacuated(v view) wait.Wait {
+func checkEvacuated(v view) wait.Wait {
 	process, answers := v.Settled.Servers[v.next]
 	server := v.servers.Get(v.next)
 	sole := process.Unreplicated.Names()
@@ -407,9 +407,9 @@ func notEvacuated(v view) wait.Wait {
 		msgfmt.Names(sole), on).With(protectStreams(sole)...)
 }
 
-// notSettled blocks until every Raft group has a leader and every non-exempt member is online and current. A responding
+// checkSettled blocks until every Raft group has a leader and every non-exempt member is online and current. A responding
 // server must also be a member of the meta group.
-func notSettled(v view) wait.Wait {
+func checkSettled(v view) wait.Wait {
 	verdict := v.Settled
 	if !verdict.IgnoringUnchecked().SettledExcept(v.exempt) {
 		return observe.GateSettled.Closed(verdict.Message)
@@ -418,7 +418,7 @@ func notSettled(v view) wait.Wait {
 	if len(outside) > 0 {
 		return observe.GateSettled.Closed(msgfmt.Reasons(outside) + ": not in the meta leader's list of members")
 	}
-	return observe.Unchecked(verdict, v.exempt)
+	return observe.CheckHealthKnown(verdict, v.exempt)
 }
 
 // exempt reports whether the gates ignore the server's own health. A removal exempts all surplus servers, or two failed
@@ -429,13 +429,13 @@ func (v view) exempt(name string) bool {
 	return isOwnStep || (v.removes && isSurplus)
 }
 
-// notReady blocks until every planned Pod is ready, up to date and routed to its peers, and removed Pods are gone. A
+// checkReady blocks until every planned Pod is ready, up to date and routed to its peers, and removed Pods are gone. A
 // pending server's Pod may be outdated. Sidecars are ignored on responding servers that await a restart, because the
 // new template may be what fixes them.
-func notReady(v view) wait.Wait {
+func checkReady(v view) wait.Wait {
 	var why []string
 	for _, name := range v.Planned {
-		reason := v.unready(name)
+		reason := v.whyUnready(name)
 		if !v.exempt(name) && reason != "" {
 			why = append(why, reason)
 		}
@@ -464,7 +464,7 @@ func (v view) blocksRemoval(name string) bool {
 	}
 	server := v.servers.Get(name)
 	canFinishRestart := server.MarkedForRestart() && !v.leavingServerDown()
-	return server.NotServing() != "" || canFinishRestart
+	return server.WhyNotServing() != "" || canFinishRestart
 }
 
 // leavingServerDown reports whether a server that package removal takes out is stopped or stopping. The Ready gate
@@ -475,29 +475,29 @@ func (v view) leavingServerDown() bool {
 	})
 }
 
-// unready returns why the named server blocks the Ready gate, or "".
-func (v view) unready(name string) string {
+// whyUnready returns why the named server blocks the Ready gate, or "".
+func (v view) whyUnready(name string) string {
 	server := v.servers.Get(name)
 	if _, answers := v.Settled.Servers[name]; answers && v.needsRestart(server) {
 		server = server.WithoutSidecars()
 	}
 	if name == v.next {
-		return server.NotServing()
+		return server.WhyNotServing()
 	}
 
-	why := server.NotReady()
+	why := server.WhyNotReady()
 	if v.needsRestart(server) {
-		why = server.Unavailable()
+		why = server.WhyUnavailable()
 	}
 	if why != "" {
 		return why
 	}
-	return v.syncingAccounts(name)
+	return v.whyAccountsUnsynced(name)
 }
 
-// syncingAccounts returns a reason if the server started too recently to have fetched account JWTs from its peers.
+// whyAccountsUnsynced returns a reason if the server started too recently to have fetched account JWTs from its peers.
 // Restarting the next server could then lose them. Other gates cover unresponsive servers.
-func (v view) syncingAccounts(name string) string {
+func (v view) whyAccountsUnsynced(name string) string {
 	if process, answers := v.Settled.Servers[name]; answers && process.Uptime < v.AccountSyncTime {
 		return fmt.Sprintf("%s has run for less than %s and may still be syncing accounts from its peers", name,
 			v.AccountSyncTime)
@@ -505,9 +505,9 @@ func (v view) syncingAccounts(name string) string {
 	return ""
 }
 
-// notReported blocks until every updated server reports the target revision. Only the process can confirm which
+// checkTargetRevision blocks until every updated server reports the target revision. Only the process can confirm which
 // configuration it loaded.
-func notReported(v view) wait.Wait {
+func checkTargetRevision(v view) wait.Wait {
 	var why []string
 	for _, name := range v.Planned {
 		server := v.servers.Get(name)

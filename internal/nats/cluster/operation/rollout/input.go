@@ -81,7 +81,7 @@ func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 		AccountSyncTime: render.AccountSyncTime(cluster),
 		Paused:          ptr.Deref(cluster.Spec.Rollout.Paused, false),
 		Force:           consent.Value(cluster, v1beta1.AnnotationForceStep),
-		Leaving:         append(snap.Surplus(), snap.InPhase(v1beta1.RemovalDeleting)),
+		Leaving:         append(snap.Surplus(), snap.ServerInPhase(v1beta1.RemovalDeleting)),
 		Lockout:         a.Lockout,
 		Admitted:        a.Admitted,
 	}

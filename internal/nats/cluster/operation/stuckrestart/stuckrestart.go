@@ -39,7 +39,7 @@ const startTime = 30 * time.Second
 func Decide(snap observe.Snapshot) string {
 	paused := ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false)
 	repairing := snap.Cluster.Status.Repair != nil
-	removing := snap.InPhase(v1beta1.RemovalRemoved, v1beta1.RemovalDeleting) != ""
+	removing := snap.ServerInPhase(v1beta1.RemovalRemoved, v1beta1.RemovalDeleting) != ""
 	if paused || repairing || removing {
 		return ""
 	}
@@ -89,7 +89,7 @@ func keepsData(snap observe.Snapshot, server observe.Server) bool {
 	return process.Memory.Used == 0 || !peerIsDown
 }
 
-func serves(server observe.Server) bool { return server.WithoutSidecars().NotServing() == "" }
+func serves(server observe.Server) bool { return server.WithoutSidecars().WhyNotServing() == "" }
 
 // Run restarts at most one server, and removes the records of the servers that have recovered.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {

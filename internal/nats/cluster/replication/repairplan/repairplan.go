@@ -214,7 +214,7 @@ func (in Input) checkSource(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 func (in Input) checkQuorum(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
 	for _, step := range Steps(&in.Journal)[:in.Journal.Restarts] {
 		if slices.Contains(g.Rebuild, step.Server) && now.On(step.Server).State != replicas.Current {
-			return copying(now)
+			return copyWait(now)
 		}
 	}
 	hasOtherCandidates := len(g.Keep)+1 < now.Size
@@ -227,7 +227,7 @@ func (in Input) checkQuorum(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 func (in Input) checkResult(g v1beta1.RepairedGroup, now replicas.Group) wait.Wait {
 	switch {
 	case slices.ContainsFunc(g.Rebuild, func(server string) bool { return now.On(server).State != replicas.Current }):
-		return copying(now)
+		return copyWait(now)
 	case g.Messages == nil:
 		return wait.Wait{}
 	case !now.Agrees() || !reaches(now.On(now.Leader), g.Messages):
@@ -240,8 +240,8 @@ func (in Input) checkResult(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 		"messages left "+now.Title+" during the repair, through its limits and clients or through damage to the kept replica")
 }
 
-// copying returns the wait for a rebuilt replica that is not current yet.
-func copying(now replicas.Group) wait.Wait {
+// copyWait returns the wait for a rebuilt replica that is not current yet.
+func copyWait(now replicas.Group) wait.Wait {
 	cannotFollow := now.Reason == v1beta1.ReasonRaftStateCorrupt || now.Reason == v1beta1.ReasonReplicasDiverged
 	if now.Leader == "" || len(now.Replicas) < now.Size || cannotFollow {
 		return gateChecked.Closedf("a replica of %s does not follow a leader", now.Title)

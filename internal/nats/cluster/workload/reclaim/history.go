@@ -159,7 +159,7 @@ func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
 
 	accounts := server.History().Accounts
 	process, answers := snap.Settled.Servers[server.Name]
-	isComplete := answers && process.Health.Unlisted == "" && server.WithoutSidecars().NotServing() == ""
+	isComplete := answers && process.Health.Unlisted == "" && server.WithoutSidecars().WhyNotServing() == ""
 	if isComplete {
 		accounts = nil
 	}
@@ -178,7 +178,7 @@ func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
 // nextMinors returns the minor versions that the server may have run without reporting them.
 func nextMinors(cluster *v1beta1.NatsCluster, server observe.Server, history observe.History) []string {
 	rollout := cluster.Status.Rollout
-	versionConfirmed := server.NotReady() == "" && server.ImageTag() == history.Version
+	versionConfirmed := server.WhyNotReady() == "" && server.ImageTag() == history.Version
 	switch {
 	case history.Version == "" || versionConfirmed:
 		return nil

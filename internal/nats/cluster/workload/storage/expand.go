@@ -74,7 +74,7 @@ func Run(
 
 	cluster := snap.Cluster
 	result := Expansion{Outdated: workload.KeepVolumes(rendered, snap.Known())}
-	canReplace := len(result.Outdated) == 0 && removal.CannotReplace(cluster, rendered) == ""
+	canReplace := len(result.Outdated) == 0 && removal.WhyNotReplaceable(cluster, rendered) == ""
 	keepingVolume := slices.DeleteFunc(snap.Known().Existing(), func(s observe.Server) bool {
 		return slices.Contains(result.Outdated, s.Name)
 	})
