@@ -81,7 +81,7 @@ func restartLoss(ctx context.Context, s *kube.Session, cluster *status.Cluster, 
 	if snap.Servers.Why() != "" {
 		return unknown
 	}
-	return rollout.TotalLoss(snap, false, names...)
+	return rollout.TotalLoss(snap, rollout.Gated, names...)
 }
 
 func restartDanger(cluster *status.Cluster, names []string) string {

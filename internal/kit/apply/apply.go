@@ -171,11 +171,19 @@ func (a *Applier) ApplyAll(
 
 func (a *Applier) deleteIfControlled(ctx context.Context, owner, object client.Object) error {
 	object, err := a.get(ctx, a.Client, object)
-	if object == nil {
+	if err != nil {
 		return err
 	}
-	if controlled, err := a.Reclaim(ctx, owner, object); !controlled || err != nil {
+	if object == nil {
+		return nil
+	}
+
+	controlled, err := a.Reclaim(ctx, owner, object)
+	if err != nil {
 		return err
+	}
+	if !controlled {
+		return nil
 	}
 	return a.Delete(ctx, object, At(object))
 }
@@ -184,8 +192,12 @@ func (a *Applier) deleteIfControlled(ctx context.Context, owner, object client.O
 // foreign object lacks the label that the cache selects on.
 func (a *Applier) read(ctx context.Context, want *rendered) (client.Object, error) {
 	if !uncached(want.object) {
-		if live, err := a.get(ctx, a.Client, want.object); live != nil || err != nil {
-			return live, err
+		live, err := a.get(ctx, a.Client, want.object)
+		if err != nil {
+			return nil, err
+		}
+		if live != nil {
+			return live, nil
 		}
 	}
 	return a.get(ctx, a.Reader, want.object)
@@ -249,8 +261,11 @@ func (a *Applier) update(ctx context.Context, owner client.Object, want *rendere
 	}
 
 	same, err := a.same(want, live)
-	if same || err != nil {
+	if err != nil {
 		return false, err
+	}
+	if same {
+		return false, nil
 	}
 
 	resourceVersion, err := a.convertToApply(ctx, want, live)
@@ -268,8 +283,11 @@ func (a *Applier) same(want *rendered, live client.Object) (bool, error) {
 		return false, nil
 	}
 	set, err := appliedFields(live, a.Owner)
-	if set == nil || err != nil {
+	if err != nil {
 		return false, err
+	}
+	if set == nil {
+		return false, nil
 	}
 	return covers(set, want.tracked()), nil
 }
@@ -277,8 +295,11 @@ func (a *Applier) same(want *rendered, live client.Object) (bool, error) {
 // convertToApply marks the fields set by Create as applied and returns the new resourceVersion.
 func (a *Applier) convertToApply(ctx context.Context, want *rendered, live client.Object) (string, error) {
 	body, err := conversionPatch(live, a.Owner)
-	if body == nil || err != nil {
-		return live.GetResourceVersion(), err
+	if err != nil {
+		return "", err
+	}
+	if body == nil {
+		return live.GetResourceVersion(), nil
 	}
 	converted, err := a.patch(ctx, want, live.GetLabels(), types.JSONPatchType, body)
 	if err != nil {

@@ -26,8 +26,11 @@ func (a *Applier) Check(ctx context.Context, owner, desired client.Object) error
 	}
 
 	live, err := a.get(ctx, a.Reader, want.object)
-	if err != nil || live == nil {
+	if err != nil {
 		return err
+	}
+	if live == nil {
+		return nil
 	}
 	return a.relabel(ctx, owner, want, live)
 }

@@ -33,7 +33,7 @@ func (a *Applier) Reclaim(ctx context.Context, resource, live client.Object) (co
 	identity := a.Identity(resource)
 	relation := identity.Relation(resource, live)
 	switch {
-	case relation == owner.Unrelated, a.controlledFromOtherGroup(resource, live):
+	case relation == owner.Unrelated || a.controlledFromOtherGroup(resource, live):
 		return false, nil
 	case relation == owner.Controlled && identity.IsMarked(live):
 		return true, nil
@@ -98,7 +98,7 @@ func (a *Applier) inheritSpec(object client.Object) {
 	}
 
 	digest := fieldpath.MakePathOrDie("metadata", "annotations", a.DigestAnnotation)
-	others := fieldpath.NewSet(
+	keptByTool := fieldpath.NewSet(
 		fieldpath.MakePathOrDie("metadata"), fieldpath.MakePathOrDie("data"), fieldpath.MakePathOrDie("type"),
 		fieldpath.MakePathOrDie("spec", "template", "metadata", "annotations"),
 	)
@@ -109,7 +109,7 @@ func (a *Applier) inheritSpec(object client.Object) {
 			continue
 		}
 
-		spec := all.RecursiveDifference(others)
+		spec := all.RecursiveDifference(keptByTool)
 		inherited, inheritedErr := asApplied(spec).ToJSON()
 		rest, restErr := all.Difference(spec).ToJSON()
 		if spec.Empty() || inheritedErr != nil || restErr != nil {
@@ -127,8 +127,12 @@ func (a *Applier) inheritSpec(object client.Object) {
 
 // admit reclaims live, and returns a ForeignError unless resource then controls it.
 func (a *Applier) admit(ctx context.Context, resource client.Object, want *rendered, live client.Object) error {
-	if controlled, err := a.Reclaim(ctx, resource, live); controlled || err != nil {
+	controlled, err := a.Reclaim(ctx, resource, live)
+	if err != nil {
 		return err
+	}
+	if controlled {
+		return nil
 	}
 	return &ForeignError{Kind: want.kind, Namespace: live.GetNamespace(), Name: live.GetName()}
 }

@@ -31,8 +31,11 @@ func (a *Applier) Resume(ctx context.Context, resource, desired, live client.Obj
 
 	body := want.at(live.GetUID(), live.GetResourceVersion())
 	next, err := a.serverSideApply(ctx, want, body, client.DryRunAll, client.DisableReadYourWritesConsistency)
-	if err != nil || !sameSpec(live, next) {
+	if err != nil {
 		return err
+	}
+	if !sameSpec(live, next) {
+		return nil
 	}
 
 	next, err = a.serverSideApply(ctx, want, body)

@@ -42,8 +42,8 @@ type Canceller struct {
 	Annotation string
 }
 
-// PollRequest reports whether the manifest was applied after the first call for this object, which prepares the object
-// so that an apply can be seen.
+// PollRequest reports whether the manifest was applied after the first call for this object. The first call writes
+// annotations to the object, so that a later apply can be seen.
 func (c Canceller) PollRequest(ctx context.Context, object client.Object) (bool, error) {
 	if object.GetAnnotations()[c.Annotation] == string(object.GetUID()) {
 		return !strings.HasSuffix(object.GetAnnotations()[corev1.LastAppliedConfigAnnotation], unapplied), nil

@@ -127,7 +127,8 @@ func (q *Queue[T]) Enter(request T, lane Lane) bool {
 	if q == nil {
 		return true
 	}
-	return q.enter(request, lane, 0)
+	const defaultPriority = 0
+	return q.enter(request, lane, defaultPriority)
 }
 
 func (q *Queue[T]) enter(request T, lane Lane, priority int) bool {

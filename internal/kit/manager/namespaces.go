@@ -60,7 +60,8 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 		return len(a.denied) == 0, nil
 	}
 
-	err = wait.PollUntilContextTimeout(ctx, rbacPollInterval, rbacPropagationTimeout, true, reviewDenied)
+	const immediately = true
+	err = wait.PollUntilContextTimeout(ctx, rbacPollInterval, rbacPropagationTimeout, immediately, reviewDenied)
 	switch {
 	case err != nil && !wait.Interrupted(err):
 		return nil, fmt.Errorf("checking RBAC permissions: %w", err)

@@ -88,7 +88,7 @@ func DecodingCost(text []byte, itemBytes int) int {
 			members++
 		case c == '{':
 			objects++
-		case c == ',', c == '[':
+		case c == ',' || c == '[':
 			items++
 		}
 	}

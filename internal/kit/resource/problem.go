@@ -55,7 +55,7 @@ func (p *Problem) With(remedies ...wait.Remedy) *Problem {
 }
 
 // IsStalled reports whether only the user can end the problem.
-func (p *Problem) IsStalled() bool { return p.Wait.Gate.Patience == 0 }
+func (p *Problem) IsStalled() bool { return p.Wait.Gate.NeedsUser() }
 
 // After returns a copy of the problem that is retried after the given delay.
 func (p *Problem) After(delay time.Duration) *Problem {

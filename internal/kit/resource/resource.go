@@ -236,7 +236,11 @@ func (r *reconciler[T]) schedule(s *Session, problem *Problem) (reconcile.Result
 // classify returns the problem to report for err, or nil if there is no error or only a transient one.
 func (r *reconciler[T]) classify(object client.Object, err error) *Problem {
 	key := client.ObjectKeyFromObject(object)
-	if problem, found := errors.AsType[*Problem](err); found || err == nil {
+	if err == nil {
+		r.outages.Forget(key)
+		return nil
+	}
+	if problem, found := errors.AsType[*Problem](err); found {
 		r.outages.Forget(key)
 		return problem
 	}

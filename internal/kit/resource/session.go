@@ -64,12 +64,16 @@ func (s *Session) CancelDeletion(ctx context.Context, annotation string, depende
 		Finalizer:  s.finalizer,
 		Annotation: annotation,
 	}
-	if requested, err := canceller.PollRequest(ctx, s.object); !requested {
+	requested, err := canceller.PollRequest(ctx, s.object)
+	if err != nil {
 		return err
+	}
+	if !requested {
+		return nil
 	}
 
 	live := reflect.New(reflect.TypeOf(s.object).Elem()).Interface().(client.Object) // the cache has no managed fields
-	err := s.Live.Get(ctx, client.ObjectKeyFromObject(s.object), live)
+	err = s.Live.Get(ctx, client.ObjectKeyFromObject(s.object), live)
 	switch {
 	case apierrors.IsForbidden(err): // a watched namespace is being deleted, so there can be no successor
 		return nil
@@ -142,7 +146,7 @@ func (s *Session) SaveStatus(ctx context.Context) error {
 	after := *conditionsOf(s.object)
 	s.Events.Report(s.object, events.Transitions(before, after, s.eventRules(before, after)))
 
-	// A new wait has the event of its condition.
+	// A new wait is already reported by its condition's event, so only earlier waits get an event here.
 	overdue := slices.DeleteFunc(wait.ForUser(*waitsOf(s.object)), func(w common.Wait) bool {
 		return wait.Find(*waitsOf(s.saved), w) == nil
 	})

@@ -109,7 +109,8 @@ func (r *reconciliation) finish(ctx context.Context, out outcome.Outcome) (recon
 
 	// A force-step annotation must not stay until a later rollout if this reconcile did not reach that step.
 	if r.report.Rollout == nil && out.Kind() != outcome.KindFailed {
-		if discarded := rollout.ConsumeForceStep(ctx, r.env, r.cluster, false); discarded.Stops() {
+		const used = false
+		if discarded := rollout.ConsumeForceStep(ctx, r.env, r.cluster, used); discarded.Stops() {
 			return outcome.Result(discarded)
 		}
 	}

@@ -85,16 +85,19 @@ func ConnectionPrefix(cluster client.ObjectKey) string { return cluster.String()
 func (o *Observer) connect(ctx context.Context, servers Servers) (System, error) {
 	key := o.connectionKey()
 	if o.Cluster.Spec.Replicas == 1 {
-		return o.dial(ctx, key, "", servers.Running())
+		return o.dial(ctx, key, singleServer, servers.Running())
 	}
 
 	system, err := o.dial(ctx, key, o.Cluster.Name, servers.Running())
-	if err != nil || o.Cluster.Spec.JetStream != nil {
+	if err != nil {
 		return system, err
+	}
+	if o.Cluster.Spec.JetStream != nil {
+		return system, nil
 	}
 
 	dialServer := func(ctx context.Context, server string) (System, error) {
-		return o.dial(ctx, key+"/"+server, "", Servers{servers.Get(server)})
+		return o.dial(ctx, key+"/"+server, singleServer, Servers{servers.Get(server)})
 	}
 	return perServerSystem{System: system, to: dialServer}, nil
 }
@@ -103,7 +106,10 @@ func (o *Observer) connectionKey() string {
 	return ConnectionPrefix(client.ObjectKeyFromObject(o.Cluster)) + string(o.Cluster.UID)
 }
 
-// dial returns the connection to one of the servers, cached under key. cluster is "" for a single server.
+// singleServer is the cluster name for a connection that queries only the server that it dials.
+const singleServer = ""
+
+// dial returns the connection to one of the servers, cached under key. cluster is a cluster name or singleServer.
 func (o *Observer) dial(ctx context.Context, key, cluster string, to Servers) (System, error) {
 	target, err := o.dialConfigFor(ctx, to)
 	if err != nil {
@@ -213,8 +219,11 @@ func withCertificate(servers Servers, secret string) Servers {
 // loadDialConfig reads the credentials and the CA for the given certificate Secret. It sets no addresses.
 func (o *Observer) loadDialConfig(ctx context.Context, certificate string) (dialConfig, error) {
 	options, err := o.credentials(ctx)
-	if err != nil || certificate == "" {
+	if err != nil {
 		return dialConfig{options: options}, err
+	}
+	if certificate == "" { // plaintext
+		return dialConfig{options: options}, nil
 	}
 	config, ca, err := o.clientTLS(ctx, certificate)
 	options.TLS = config

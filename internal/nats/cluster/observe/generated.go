@@ -32,7 +32,7 @@ func (o *Observer) Connect(ctx context.Context) error {
 
 	cluster := o.Cluster.Name
 	if o.Cluster.Spec.Replicas == 1 {
-		cluster = ""
+		cluster = singleServer
 	}
 
 	system, err := o.dial(ctx, o.connectionKey(), cluster, accepting)
@@ -93,7 +93,8 @@ func (o *Observer) Processes(ctx context.Context, snap Snapshot) map[string]sett
 	ctx, cancel := context.WithTimeout(ctx, varzTime)
 	defer cancel()
 
-	reloadable := settled.Check(ctx, o.Monitor, targetsByAddress(silent), false)
+	const queryJetStream = false
+	reloadable := settled.Check(ctx, o.Monitor, targetsByAddress(silent), queryJetStream)
 	all := map[string]settled.ServerFacts{}
 	maps.Copy(all, reloadable.Servers)
 	maps.Copy(all, snap.Settled.Servers)

@@ -69,8 +69,8 @@ func unreachable(err error) bool {
 	return dialFailed || errors.Is(err, nats.ErrNoServers)
 }
 
-// CheckAdmitted logs in to the server that the rollout restarted last, and blocks if that fails, whichever setting is the
-// cause. It tolerates a closed port or an untrusted certificate unless the next server still admits the controller.
+// CheckAdmitted logs in to the server that the rollout restarted last, and blocks if that fails, whichever setting is
+// the cause. It tolerates a closed port or an untrusted certificate unless the next server still admits the controller.
 func (o *Observer) CheckAdmitted(ctx context.Context, snap Snapshot, rendered render.Output) wait.Wait {
 	journal := ptr.Deref(snap.Cluster.Status.Rollout, v1beta1.RolloutStatus{})
 	server := snap.Known().Get(journal.Current)
@@ -114,7 +114,7 @@ func (s Snapshot) accepts(server Server) bool {
 func (o *Observer) logIn(ctx context.Context, server Server) error {
 	ctx, cancel := WithTimeout(ctx, o.extraQueryTime())
 	defer cancel()
-	system, err := o.dial(ctx, o.connectionKey()+"/login", "", Servers{server})
+	system, err := o.dial(ctx, o.connectionKey()+"/login", singleServer, Servers{server})
 	if closer, ok := system.(interface{ Close() }); ok && err == nil {
 		closer.Close()
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 // Container is the name of the container that runs nats-server.
@@ -152,11 +153,11 @@ func Read(ctx context.Context, reader client.Reader, id owner.ID, cluster *v1bet
 	}
 
 	for i := range pods.Items {
-		serverOf(pods.Items[i].Name, "", "-0").Pod = hideConfigErrors(&pods.Items[i])
+		serverOf(pods.Items[i].Name, "", render.PodSuffix).Pod = hideConfigErrors(&pods.Items[i])
 	}
 
 	for i := range pvcs.Items {
-		serverOf(pvcs.Items[i].Name, "data-", "-0").setPVC(id, cluster, &pvcs.Items[i])
+		serverOf(pvcs.Items[i].Name, render.PVCPrefix, render.PodSuffix).setPVC(id, cluster, &pvcs.Items[i])
 	}
 
 	servers := make(Servers, 0, len(byOrdinal))
@@ -268,7 +269,7 @@ func (s *Server) readNamed(ctx context.Context, reader client.Reader, cluster *v
 	}
 
 	pod := &corev1.Pod{}
-	err = reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: s.Name + "-0"}, pod)
+	err = reader.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: render.PodName(s.Name)}, pod)
 	if client.IgnoreNotFound(err) != nil {
 		return err
 	}
@@ -326,8 +327,14 @@ func NewerMinor(a, b string) bool {
 	return errA == nil && errB == nil && first.GreaterThan(second)
 }
 
-// WhyNotReady returns why the Pod is not both ready and up to date with its StatefulSet, or "". The text has no times or
-// counters, so it changes only when the state does.
+// IsReady reports whether the Pod is ready and up to date with its StatefulSet.
+func (s Server) IsReady() bool { return s.WhyNotReady() == "" }
+
+// IsServing reports whether the Pod is ready, even if its template is outdated.
+func (s Server) IsServing() bool { return s.WhyNotServing() == "" }
+
+// WhyNotReady returns why the Pod is not both ready and up to date with its StatefulSet, or "". The text has no times
+// or counters, so it changes only when the state does.
 func (s Server) WhyNotReady() string {
 	set := s.StatefulSet
 	pod := s.Pod

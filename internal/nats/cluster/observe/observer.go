@@ -103,11 +103,15 @@ func (o *Observer) confirmPods(ctx context.Context, observed fact.Fact[Servers])
 	before, _ := observed.Get()
 	read := Read(ctx, o.Live, o.OwnerID, o.Cluster)
 	now, known := read.Get()
+	if !known {
+		return read
+	}
+
 	now.FindCauses(ctx, o.Live)
 	for _, server := range before {
 		pod := now.Get(server.Name).Pod
 		lostPod := server.Pod != nil && (pod == nil || pod.UID != server.Pod.UID)
-		if known && lostPod {
+		if lostPod {
 			return fact.Unknown[Servers](server.Name + " lost its Pod during the observation")
 		}
 	}

@@ -125,7 +125,7 @@ func FindPVCs(
 
 	found := slices.Clone(servers)
 	for i := range pvcs.Items {
-		if ordinal, ok := ordinalOf(pvcs.Items[i].Name, "data-"+cluster.Name+"-", "-0"); ok {
+		if ordinal, ok := ordinalOf(pvcs.Items[i].Name, render.PVCPrefix+cluster.Name+"-", render.PodSuffix); ok {
 			server := found.Get(render.ServerName(cluster.Name, ordinal))
 			server.Ordinal = ordinal
 			server.setPVC(id, cluster, &pvcs.Items[i])
@@ -147,7 +147,7 @@ func mayLackPVCs(cluster *v1beta1.NatsCluster, servers Servers) bool {
 	}
 
 	existing := servers.Existing()
-	isNew := status.ObservedGeneration == 0 || len(existing) == 0
+	isNew := HasNoStatus(cluster) || len(existing) == 0
 	hasRemovals := len(status.LeftoverPVCs) > 0 || len(status.Removals) > 0
 	existingLacksPVC := slices.ContainsFunc(existing, func(s Server) bool { return s.HistoryHolder() == nil })
 	plannedLacksPVC := js.VolumeClaimTemplate != nil &&

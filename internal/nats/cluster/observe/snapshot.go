@@ -35,14 +35,17 @@ func (s Snapshot) Reports(server string) bool {
 }
 
 // Repairing reports whether a repair has begun to restart servers.
-func (s Snapshot) Repairing() bool {
-	repair := s.Cluster.Status.Repair
+func (s Snapshot) Repairing() bool { return RepairBegun(s.Cluster) }
+
+// RepairBegun reports whether status.repair records a restart that has begun or finished.
+func RepairBegun(cluster *v1beta1.NatsCluster) bool {
+	repair := cluster.Status.Repair
 	return repair != nil && (repair.PodUID != "" || repair.Restarts > 0)
 }
 
 // Serving returns the servers whose nats container is ready.
 func (s Snapshot) Serving() []string {
-	return lists.Filter(s.Known(), func(server Server) bool { return server.WithoutSidecars().WhyNotServing() == "" }).Names()
+	return lists.Filter(s.Known(), func(server Server) bool { return server.WithoutSidecars().IsServing() }).Names()
 }
 
 // ExcusingDamage returns the snapshot for the gates of a restart. Reported damage does not count as lag, and a server
@@ -53,7 +56,7 @@ func (s Snapshot) ExcusingDamage() Snapshot {
 		failed := maps.Clone(s.Settled.Servers[server.Name].Health.Groups)
 		unhealthy := len(failed) > 0
 		for _, d := range s.Cluster.Status.DamagedStreams {
-			if d.Stream != "" && slices.Contains(d.Damaged, server.Name) {
+			if !IsMetaGroup(d.GroupReference) && slices.Contains(d.Damaged, server.Name) {
 				delete(failed, d.GroupReference)
 			}
 		}
@@ -79,7 +82,7 @@ func (s Snapshot) EverUp() map[string]bool {
 
 // NeverReady reports whether no server is or has been ready. A leader or stored messages also prove that one has.
 func (s Snapshot) NeverReady() bool {
-	isNew := s.Cluster.Status.ObservedGeneration == 0
+	isNew := HasNoStatus(s.Cluster)
 	if !ptr.Deref(s.Cluster.Status.NeverReady, isNew) {
 		return false
 	}
@@ -88,7 +91,7 @@ func (s Snapshot) NeverReady() bool {
 	return known && !slices.ContainsFunc(servers.Existing(), func(server Server) bool {
 		process := s.Settled.Servers[server.Name]
 		hasMessages := process.File.Used+process.Memory.Used > 0
-		return server.WithoutSidecars().WhyNotServing() == "" || server.Name == s.Settled.MetaLeader || hasMessages
+		return server.WithoutSidecars().IsServing() || server.Name == s.Settled.MetaLeader || hasMessages
 	})
 }
 
@@ -140,3 +143,9 @@ func (s Server) NeverStarted() bool {
 	retained := s.History().HasData() || hasOlderPVC
 	return (s.Pod != nil || s.PodRefused()) && !s.HasRun() && !retained
 }
+
+// HasNoStatus reports whether no reconcile has reported on the cluster yet, because it is new or was recreated.
+func HasNoStatus(cluster *v1beta1.NatsCluster) bool { return cluster.Status.ObservedGeneration == 0 }
+
+// IsMetaGroup reports whether id refers to the meta group, which has no stream name.
+func IsMetaGroup(id v1beta1.GroupReference) bool { return id.Stream == "" }

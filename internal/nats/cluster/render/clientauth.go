@@ -12,10 +12,25 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 )
 
+// The connection types of nats-server.
+const (
+	ConnectionStandard   = "STANDARD" // a NATS client on the client port
+	ConnectionWebSocket  = "WEBSOCKET"
+	ConnectionLeafnode   = "LEAFNODE"
+	ConnectionLeafnodeWS = "LEAFNODE_WS"
+	ConnectionMQTT       = "MQTT"
+	ConnectionMQTTWS     = "MQTT_WS"
+	ConnectionInProcess  = "IN_PROCESS" // no network connection has this type
+)
+
 // ListenerOf names the listener whose settings decide how each type of connection logs in.
 var ListenerOf = map[v1beta1.ConnectionType]string{
-	"STANDARD": Client, "WEBSOCKET": WebSocket,
-	"LEAFNODE": Leafnodes, "LEAFNODE_WS": Leafnodes, "MQTT": MQTT, "MQTT_WS": MQTT,
+	ConnectionStandard:   Client,
+	ConnectionWebSocket:  WebSocket,
+	ConnectionLeafnode:   Leafnodes,
+	ConnectionLeafnodeWS: Leafnodes,
+	ConnectionMQTT:       MQTT,
+	ConnectionMQTTWS:     MQTT,
 }
 
 // MappedVariable followed by a connection type is a variable that nats.conf sets to that type if its listener maps
@@ -110,7 +125,8 @@ func NewRefusals(current, next *corev1.ConfigMap) []string {
 	before := MappedTypesIn(current)
 	after := MappedTypesIn(next)
 	var clients []string
-	for _, kind := range []v1beta1.ConnectionType{"STANDARD", "LEAFNODE", "MQTT", "WEBSOCKET"} {
+	kinds := []v1beta1.ConnectionType{ConnectionStandard, ConnectionLeafnode, ConnectionMQTT, ConnectionWebSocket}
+	for _, kind := range kinds {
 		port := " on the " + ListenerOf[kind] + " port"
 		ca := dirConfig + "/" + ListenerOf[kind] + "."
 		if strings.Contains(next.Data[ConfigKey], ca) && !strings.Contains(current.Data[ConfigKey], ca) {

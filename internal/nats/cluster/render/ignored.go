@@ -38,9 +38,10 @@ func Ignored(cluster *v1beta1.NatsCluster) []string {
 	add(spec.Replicas == 1, "a single server has no routes", map[string]bool{
 		"routes.tls.secretRef": routes.SecretRef.Name != "", "routes.tls.certManager": routes.CertManager != nil,
 	})
-	add(WhyNoSystemUser(spec) != "", "the controller has no system user",
+	add(!HasSystemUser(spec), "the controller has no system user",
 		map[string]bool{"tls.serverName": ptr.Deref(spec.TLS, v1beta1.ListenerTLS{}).ServerName != ""})
-	add(true, "the controller sets it", overridden(cluster))
+	const always = true
+	add(always, "the controller sets it", overridden(cluster))
 	slices.Sort(clauses)
 	return clauses
 }

@@ -19,8 +19,11 @@ const pathPodSpec = "spec.podTemplate.spec"
 // the server unsafe to run.
 func mergePod(base corev1.PodSpec, patch *runtime.RawExtension) (corev1.PodSpec, error) {
 	raw, fields, err := patchOf(patch)
-	if err != nil || len(fields) == 0 {
+	if err != nil {
 		return base, err
+	}
+	if len(fields) == 0 {
+		return base, nil
 	}
 
 	// A custom affinity replaces the default instead of merging with it.

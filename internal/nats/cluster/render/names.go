@@ -51,6 +51,18 @@ func ServerName(cluster string, ordinal int) string {
 	return cluster + "-" + strconv.Itoa(ordinal)
 }
 
+// A server's StatefulSet has one replica, so Kubernetes names its Pod and PVC with these affixes.
+const (
+	PodSuffix = "-0"
+	PVCPrefix = volumeData + "-"
+)
+
+// PodName returns the name of a server's Pod.
+func PodName(server string) string { return server + PodSuffix }
+
+// PVCName returns the name of a server's PVC.
+func PVCName(server string) string { return PVCPrefix + PodName(server) }
+
 // SpareName returns the name that a spare server has at the current spec.replicas.
 func SpareName(cluster *v1beta1.NatsCluster) string {
 	return ServerName(cluster.Name, int(cluster.Spec.Replicas))
@@ -120,7 +132,7 @@ func RouteDomain(cluster *v1beta1.NatsCluster) string {
 
 // RouteHost returns the host name that peers use to dial a server. The route certificate must cover it.
 func RouteHost(cluster *v1beta1.NatsCluster, ordinal int) string {
-	return fmt.Sprintf("%s-0.%s", ServerName(cluster.Name, ordinal), RouteDomain(cluster))
+	return PodName(ServerName(cluster.Name, ordinal)) + "." + RouteDomain(cluster)
 }
 
 func headlessName(cluster *v1beta1.NatsCluster) string { return cluster.Name + "-headless" }

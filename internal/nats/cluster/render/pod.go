@@ -139,43 +139,50 @@ func volumes(p plan, server string) ([]corev1.Volume, []corev1.VolumeMount) {
 		out    []corev1.Volume
 		mounts []corev1.VolumeMount
 	)
-	add := func(name, dir string, readOnly bool, source corev1.VolumeSource) {
+	const (
+		readOnly = true
+		writable = false
+	)
+	add := func(name, dir string, isReadOnly bool, source corev1.VolumeSource) {
 		out = append(out, corev1.Volume{Name: name, VolumeSource: source})
-		mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: dir, ReadOnly: readOnly})
+		mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: dir, ReadOnly: isReadOnly})
 	}
 
-	add(volumeConfig, dirConfig, true, configVolume(p, server))
-	add(volumePID, dirPID, false, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
+	add(volumeConfig, dirConfig, readOnly, configVolume(p, server))
+	add(volumePID, dirPID, writable, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
 	if p.clientTLS != nil {
-		add(volumeClientTLS, dirClientTLS, true, secretVolume(p.clientTLS, corev1.TLSCertKey, corev1.TLSPrivateKeyKey))
+		source := secretVolume(p.clientTLS.SecretName, corev1.TLSCertKey, corev1.TLSPrivateKeyKey)
+		add(volumeClientTLS, dirClientTLS, readOnly, source)
 	}
 	if p.routesTLS != nil {
-		add(volumeRoutesTLS, dirRoutesTLS, true, secretVolume(p.routesTLS, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, KeyCA))
+		source := secretVolume(p.routesTLS.SecretName, corev1.TLSCertKey, corev1.TLSPrivateKeyKey, KeyCA)
+		add(volumeRoutesTLS, dirRoutesTLS, readOnly, source)
 	}
 
 	for _, l := range p.listeners {
 		if l.Secret != "" {
-			add(l.Name+"-tls", l.dir(), true, secretVolume(p.listenerTLS[l.Name], l.secretKeys()...))
+			source := secretVolume(p.listenerTLS[l.Name].SecretName, l.secretKeys()...)
+			add(l.Name+"-tls", l.dir(), readOnly, source)
 		}
 	}
 
 	if p.cluster.Spec.StaticAuth != nil {
-		source := secretVolume(&Certificate{SecretName: AccountsSecretName(p.cluster.Name)}, AccountsKey)
+		source := secretVolume(AccountsSecretName(p.cluster.Name), AccountsKey)
 		source.Secret.Items[0].Key = AccountsKeyFor(p.callout)
-		add(volumeAccounts, dirAccounts, true, source)
+		add(volumeAccounts, dirAccounts, readOnly, source)
 	}
 
 	if p.extraKey != "" {
-		source := secretVolume(&Certificate{SecretName: ExtraSecretName(p.cluster.Name)}, p.extraKey)
+		source := secretVolume(ExtraSecretName(p.cluster.Name), p.extraKey)
 		source.Secret.Items[0].Path = fileExtra
-		add(volumeExtra, dirExtra, true, source)
+		add(volumeExtra, dirExtra, readOnly, source)
 	}
 
 	switch {
 	case p.pvc() != nil:
 		mounts = append(mounts, corev1.VolumeMount{Name: volumeData, MountPath: dirData})
 	case p.keepsData():
-		add(volumeData, dirData, false, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
+		add(volumeData, dirData, writable, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}})
 	}
 	return out, mounts
 }
@@ -196,10 +203,10 @@ func secretOf(pod corev1.PodSpec, name string) string {
 }
 
 // secretVolume mounts only the keys that the server reads, for its user and group alone.
-func secretVolume(certificate *Certificate, keys ...string) corev1.VolumeSource {
+func secretVolume(secret string, keys ...string) corev1.VolumeSource {
 	items := lists.Map(keys, func(key string) corev1.KeyToPath { return corev1.KeyToPath{Key: key, Path: key} })
 	return corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
-		SecretName:  certificate.SecretName,
+		SecretName:  secret,
 		Items:       items,
 		DefaultMode: ptr.To[int32](0o440),
 	}}

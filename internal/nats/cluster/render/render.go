@@ -38,7 +38,8 @@ type plan struct {
 	preloads map[string]string
 	// sections is merged over each server's config.
 	sections object
-	// secrets have the files of leaf remotes and of the extra configuration. extraKey names the latter, or is "".
+	// secrets have the files of leaf remotes and of the extra configuration. extraKey is the Secret key of the extra
+	// configuration, or "".
 	secrets  []client.Object
 	extraKey string
 	// extraFiles is Input.ExtraFiles.

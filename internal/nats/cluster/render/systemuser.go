@@ -37,6 +37,9 @@ func SystemUserOf(pod *corev1.Pod) string {
 	return key
 }
 
+// HasSystemUser reports whether the spec, apart from spec.extraConfig, gives the controller a system user.
+func HasSystemUser(spec v1beta1.NatsClusterSpec) bool { return WhyNoSystemUser(spec) == "" }
+
 // WhyNoSystemUser returns why the controller has no system user and how to provide one, or "". It does not consider
 // spec.extraConfig, as Output.NoSystemUser does.
 func WhyNoSystemUser(spec v1beta1.NatsClusterSpec) string {
@@ -60,7 +63,7 @@ func (u SystemUsers) Entries(extra ...string) []any {
 		return object{
 			"nkey":                     key,
 			"permissions":              object{"publish": publish, "subscribe": []string{subscribe}},
-			"allowed_connection_types": []string{"STANDARD"},
+			"allowed_connection_types": []string{ConnectionStandard},
 		}
 	}
 

@@ -61,10 +61,10 @@ func settledCondition(r Report) metav1.Condition {
 	switch {
 	case !r.Settled.Known:
 		value = metav1.ConditionUnknown
-	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.Settled.MissingRoutes("")) > 0:
+	case r.Settled.Settled && r.Cluster.Spec.JetStream == nil && len(r.missingRoutes()) > 0:
 		// Without JetStream, no Raft group reveals a partition.
 		return condition(v1beta1.ConditionSettled, value, v1beta1.ReasonMembersOffline,
-			msgfmt.Reasons(r.Settled.MissingRoutes(""))+": messages do not reach clients on the disconnected servers")
+			msgfmt.Reasons(r.missingRoutes())+": messages do not reach clients on the disconnected servers")
 	case r.Settled.Settled:
 		value = metav1.ConditionTrue
 	}

@@ -55,7 +55,7 @@ func previewRepair(r Report) (steps preview.Steps) {
 		steps.Note(preview.Wait, "The repaired streams are unavailable until the last Rebuild step")
 	}
 
-	steps.Discard("the servers restart", rollout.TotalLoss(r.snapshot(), false, servers...))
+	steps.Discard("the servers restart", rollout.TotalLoss(r.snapshot(), rollout.Gated, servers...))
 	steps.Discard("a replica to keep was chosen", damage.ChosenLoss(r.Cluster))
 	return steps
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 var (
@@ -50,7 +51,7 @@ func shareClock(previous common.Waits, waits []wait.Wait) common.Waits {
 }
 
 // coversHealth reports whether the wait of a change accounts for unhealthy servers. A pause or a refusal does not.
-func coversHealth(w wait.Wait) bool { return w.Gate.Patience > 0 || len(w.Members) > 0 }
+func coversHealth(w wait.Wait) bool { return !w.Gate.NeedsUser() || len(w.Members) > 0 }
 
 // checkHealth blocks unless the cluster is Settled and every server is ready.
 func checkHealth(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
@@ -64,7 +65,7 @@ func checkHealth(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
 
 	var causes []string
 	for _, entry := range next.Servers {
-		if entry.Message != "" && entry.Version != "" {
+		if entry.Message != "" && wasSeenRunning(entry) {
 			causes = append(causes, entry.Message)
 		}
 	}
@@ -101,11 +102,12 @@ func joinCauses(causes []string) string {
 	return msgfmt.ReasonsWithin(causes, maxBytes)
 }
 
-// affectedServers returns the servers that are not ready and their causes, followed by the others that Settled concerns.
+// affectedServers returns the servers that are not ready and their causes, followed by the others that Settled
+// concerns.
 func affectedServers(r Report) (names, causes []string) {
 	var others []string
 	for _, server := range r.snapshot().Known().Running() {
-		if server.WhyNotServing() != "" {
+		if !server.IsServing() {
 			names = append(names, server.Name)
 			causes = append(causes, whyUnready(r, server))
 		} else if r.Settled.Concerns(server.Name) || r.hasStalled(server) {
@@ -166,7 +168,7 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 		server = servers.Get(names[stuck])
 	}
 
-	inspect := wait.InspectPod(namespace, server.Name+"-0")
+	inspect := wait.InspectPod(namespace, render.PodName(server.Name))
 	switch {
 	case slices.ContainsFunc(names, func(name string) bool { return r.hasStalled(servers.Get(name)) }):
 		return stallRemedies(r, names)
@@ -254,7 +256,7 @@ func repairWaits(r Report) []wait.Wait {
 }
 
 func deletePod(r Report, server, text string) wait.Remedy {
-	return wait.Do(text, "kubectl", "delete", "pod", server+"-0", "-n", r.Cluster.Namespace).
+	return wait.Do(text, "kubectl", "delete", "pod", render.PodName(server), "-n", r.Cluster.Namespace).
 		Discarding(rollout.Force(r.snapshot(), server).Loss...)
 }
 

@@ -11,8 +11,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
-// optionalStatus sets the status of gateways, leaf remotes and optional objects in next, and returns their conditions.
-func optionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Condition {
+// fillOptionalStatus sets the status of gateways, leaf remotes and optional objects in next, and returns their
+// conditions.
+func fillOptionalStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Condition {
 	var conditions []metav1.Condition
 	var connected metav1.Condition
 	next.Gateways = nil

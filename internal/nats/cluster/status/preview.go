@@ -38,7 +38,7 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 		steps.Add(preview.Create, "", plannedNames(r)...)
 	case len(r.Waiting) > 0:
 		steps.Note(preview.Unknown, "A certificate must be issued first. Mounting a new Secret restarts the servers.")
-		steps.Discard("the servers may restart", rollout.TotalLoss(snap, false))
+		steps.Discard("the servers may restart", rollout.TotalLoss(snap, rollout.Gated))
 		for _, waiting := range r.Waiting {
 			steps.Note(preview.Wait, waiting.Cause)
 		}
@@ -54,7 +54,7 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 
 func previewBlocker(w wait.Wait) preview.Steps {
 	refusals := []string{v1beta1.ReasonNoGrant, v1beta1.ReasonAccountInUse, v1beta1.ReasonEncryptionKeyChanged}
-	if w.Gate.Patience > 0 && !slices.Contains(refusals, w.Gate.Reason) {
+	if !w.Gate.NeedsUser() && !slices.Contains(refusals, w.Gate.Reason) {
 		// A missing object may be applied together with the cluster.
 		return preview.Only(preview.Unknown, wait.Describe(w))
 	}

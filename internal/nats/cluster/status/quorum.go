@@ -36,7 +36,7 @@ func whyNoQuorum(r Report, next v1beta1.NatsClusterStatus) string {
 	return "no server has routes to a majority"
 }
 
-// mostFollowALeader reports whether most responding servers name a meta yieldsTo, which may not respond itself.
+// mostFollowALeader reports whether most responding servers name a meta leader, which may not respond itself.
 func mostFollowALeader(r Report) bool {
 	followers := 0
 	for _, process := range r.Settled.Servers {
@@ -68,7 +68,7 @@ func withQuorum(ready metav1.Condition, r Report, next v1beta1.NatsClusterStatus
 	if r.Cluster.Spec.Gateway != nil {
 		advice += " In a supercluster, also see GatewaysConnected."
 	}
-	why := msgfmt.Because(whyNoQuorum(r, next), msgfmt.Reasons(r.Settled.MissingRoutes("")))
+	why := msgfmt.Because(whyNoQuorum(r, next), msgfmt.Reasons(r.missingRoutes()))
 	return condition(ready.Type, metav1.ConditionFalse, v1beta1.ReasonQuorumUnavailable,
 		ready.Message+", but "+why+". "+advice)
 }
@@ -77,6 +77,6 @@ func withQuorum(ready metav1.Condition, r Report, next v1beta1.NatsClusterStatus
 // cluster do not count until they have started.
 func countMembers(next v1beta1.NatsClusterStatus) int {
 	return lists.Count(next.Servers, func(entry v1beta1.ServerStatus) bool {
-		return entry.Version != "" || next.Version == ""
+		return wasSeenRunning(entry) || next.Version == ""
 	})
 }

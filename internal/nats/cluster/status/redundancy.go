@@ -50,8 +50,8 @@ const (
 	maxAtRiskLength = 512
 )
 
-// zoneStatus sets status.notZoneRedundant, and returns the ZoneRedundant condition if it applies.
-func zoneStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Condition {
+// fillZoneStatus sets status.notZoneRedundant, and returns the ZoneRedundant condition if it applies.
+func fillZoneStatus(r Report, next *v1beta1.NatsClusterStatus) []metav1.Condition {
 	if r.Cluster.Spec.Zones.NodeLabel == "" {
 		next.NotZoneRedundant = nil
 		return nil

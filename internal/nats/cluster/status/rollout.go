@@ -82,10 +82,10 @@ func forceRemedies(r Report) []wait.Remedy {
 func soleUnhealthyServer(r Report) string {
 	servers, _ := r.Servers.Get()
 	for _, name := range r.Rollout.Journal.Pending {
-		others := func(server observe.Server) bool { return server.Name != name && server.WhyNotServing() != "" }
+		isUnreadyPeer := func(server observe.Server) bool { return server.Name != name && !server.IsServing() }
 		itself := func(server string) bool { return server == name }
-		unhealthy := !r.Settled.Settled || servers.Get(name).WhyNotServing() != ""
-		if unhealthy && r.Settled.SettledExcept(itself) && !slices.ContainsFunc(servers, others) {
+		unhealthy := !r.Settled.Settled || !servers.Get(name).IsServing()
+		if unhealthy && r.Settled.SettledExcept(itself) && !slices.ContainsFunc(servers, isUnreadyPeer) {
 			return name
 		}
 	}
@@ -181,6 +181,6 @@ func describeStep(r Report) string {
 
 func hasRecovered(r Report, server string) bool {
 	servers, _ := r.Servers.Get()
-	return servers.Get(server).WhyNotReady() == "" &&
+	return servers.Get(server).IsReady() &&
 		r.Settled.Servers[server].ConfigRevision == r.Rollout.Journal.TargetRevision
 }

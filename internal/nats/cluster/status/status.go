@@ -141,8 +141,8 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 	available = withZones(available, r)
 	wanted := append([]metav1.Condition{available, settledCondition(r), progress},
 		kstatusConditions(progress, next.Waits)...)
-	wanted = append(wanted, optionalStatus(r, &next)...)
-	wanted = append(wanted, zoneStatus(r, &next)...)
+	wanted = append(wanted, fillOptionalStatus(r, &next)...)
+	wanted = append(wanted, fillZoneStatus(r, &next)...)
 	wanted = slices.Concat(wanted, agreement(r), colocation(r, servers), notices(r, next.Waits))
 
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
@@ -183,6 +183,18 @@ func leftoverPVCs(cluster *v1beta1.NatsCluster, servers observe.Servers) (names 
 func (r Report) snapshot() observe.Snapshot {
 	return observe.Snapshot{Cluster: r.Cluster, Servers: r.Servers, Settled: r.Settled}
 }
+
+// serversKnown reports whether the servers' objects could be read.
+func (r Report) serversKnown() bool {
+	_, known := r.Servers.Get()
+	return known
+}
+
+// missingRoutes describes the routes that the servers lack, without exempting any server.
+func (r Report) missingRoutes() []string { return r.Settled.MissingRoutes("") }
+
+// wasSeenRunning reports whether the server has ever reported a version.
+func wasSeenRunning(entry v1beta1.ServerStatus) bool { return entry.Version != "" }
 
 // whyUnready returns what Kubernetes and the server report about a server that is not ready, or "".
 func whyUnready(r Report, server observe.Server) string {
@@ -268,7 +280,7 @@ func serverEntry(r Report, name string, server observe.Server) v1beta1.ServerSta
 
 	if r.Cluster.Spec.Replicas > 1 && !slices.Contains(r.Settled.Down, name) {
 		streams := reported.Unreplicated.Names()
-		mayBePartial := reported.Health.Unlisted != "" || server.WhyNotServing() != ""
+		mayBePartial := reported.Health.Unlisted != "" || !server.IsServing()
 		if mayBePartial {
 			streams = append(streams, entry.UnreplicatedStreams...)
 		}
@@ -279,7 +291,7 @@ func serverEntry(r Report, name string, server observe.Server) v1beta1.ServerSta
 
 // isJoining reports whether the server has yet to become ready and current. entry has the previous version.
 func isJoining(r Report, entry v1beta1.ServerStatus) bool {
-	isNew := entry.Version == "" || entry.Joining != nil
+	isNew := !wasSeenRunning(entry) || entry.Joining != nil
 	_, answers := r.Settled.Servers[entry.Name]
 	lags := slices.ContainsFunc(r.Settled.Groups, func(g settled.Unsettled) bool {
 		return slices.Contains(g.Servers, entry.Name)
@@ -313,7 +325,7 @@ func commonVersion(r Report, next v1beta1.NatsClusterStatus) string {
 			continue
 		}
 		differs := common != "" && entry.Version != common
-		if entry.Version == "" || differs {
+		if !wasSeenRunning(entry) || differs {
 			return r.Cluster.Status.Version
 		}
 		common = entry.Version
@@ -367,6 +379,7 @@ const fastPollWindow = 10 * time.Minute
 
 // NextPoll returns the delay until the next reconcile, once the status is written. resync applies to a healthy cluster.
 func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
+	disconnected := len(r.missingRoutes()) > 0 || linksDown(r.Cluster)
 	switch {
 	case r.busy(now):
 		return step.WhenBusy
@@ -374,7 +387,7 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 		return step.WhenBusy
 	case r.Damage.Suspected:
 		return step.WhenUnsettled
-	case r.Removal != nil, len(r.Cluster.Status.Waits) > 0, len(r.Settled.MissingRoutes("")) > 0, linksDown(r.Cluster):
+	case r.Removal != nil || len(r.Cluster.Status.Waits) > 0 || disconnected:
 		return wait.Poll(r.Cluster.Status.Waits, now, step.WhenUnsettled)
 	}
 	return cmp.Or(resync, step.WhenSettled)
@@ -384,13 +397,13 @@ func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
 func (r Report) busy(now time.Time) bool {
 	recent := func(since metav1.Time) bool { return now.Sub(since.Time) < fastPollWindow }
 	switch {
-	case r.Withdrawal.Open.Blocks(), len(r.Accounts.Pending) > 0:
+	case r.Withdrawal.Open.Blocks() || len(r.Accounts.Pending) > 0:
 		return true
 	case r.Removal != nil:
 		active := removal.Active(r.Removal.Journal)
 		advancing := active != nil && active.Phase != v1beta1.RemovalRejoining && recent(active.Since)
 		return !r.Removal.Wait.Blocks() || advancing
-	case len(r.Workload.Create) > 0, len(r.Reload.Pending()) > 0, r.BudgetStale:
+	case len(r.Workload.Create) > 0 || len(r.Reload.Pending()) > 0 || r.BudgetStale:
 		return true
 	case isRolling(r) && !r.Rollout.Paused:
 		gate := r.Rollout.Journal.Gate

@@ -87,7 +87,7 @@ func (r Report) skipped(operation string) bool {
 		return false
 	}
 
-	failed := r.Failure.Gate == apply.GateRequest || r.Servers.Why() != ""
+	failed := r.Failure.Gate == apply.GateRequest || !r.serversKnown()
 	briefly := failed && !wait.NeedsUser(wait.Of(previous.Waits, wait.Reconcile, opValidation))
 	interrupted := r.Unfinished || briefly
 	return interrupted && r.Rollout == nil
@@ -114,7 +114,7 @@ func serverChanges(r Report, next v1beta1.NatsClusterStatus, now time.Time) []wa
 
 // queue reports w as waiting for the leading operation, if there is one and finishing it can open w's gate.
 func queue(w wait.Wait, yieldsTo string) wait.Wait {
-	canEnd := w.Gate.Patience > 0 || w.Gate == rollout.GateEvacuated // a replacement moves the streams
+	canEnd := !w.Gate.NeedsUser() || w.Gate == rollout.GateEvacuated // a replacement moves the streams
 	if yieldsTo == "" || !canEnd {
 		return w
 	}
@@ -127,7 +127,7 @@ var gateStarted = wait.Gate{Name: "ServersStarted", Patience: wait.Startup, Reas
 // creationWaits blocks while a planned server has never reported a version, or cannot be created.
 func creationWaits(r Report, next v1beta1.NatsClusterStatus) []wait.Wait {
 	stopped := r.Rendered == nil || r.Blocker.Blocks() || r.Failure.Blocks() || len(r.Waiting) > 0
-	if stopped || r.Servers.Why() != "" {
+	if stopped || !r.serversKnown() {
 		return nil
 	}
 
@@ -143,7 +143,7 @@ func creationWaits(r Report, next v1beta1.NatsClusterStatus) []wait.Wait {
 func checkStarted(r Report, next v1beta1.NatsClusterStatus) wait.Wait {
 	var missing, why []string
 	for _, entry := range next.Servers {
-		if entry.Version == "" && slices.Contains(plannedNames(r), entry.Name) {
+		if !wasSeenRunning(entry) && slices.Contains(plannedNames(r), entry.Name) {
 			missing = append(missing, entry.Name)
 			why = append(why, cmp.Or(r.snapshot().Known().Get(entry.Name).WhyNotReady(), entry.Name+" does not answer yet"))
 		}

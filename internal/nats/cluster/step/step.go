@@ -67,8 +67,11 @@ func (e Env) Claim(ctx context.Context, cluster *v1beta1.NatsCluster, live *core
 	if !e.DryRun {
 		owned, err = e.Applier.Reclaim(ctx, cluster, live)
 	}
-	if owned || err != nil {
+	if err != nil {
 		return err
+	}
+	if owned {
+		return nil
 	}
 	return apply.ForeignErrors("Secret", cluster.Namespace, []string{live.Name})
 }

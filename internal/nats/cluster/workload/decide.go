@@ -60,7 +60,7 @@ func (p Plan) Wait(namespace string) wait.Wait {
 	}
 	return gateOldPVC.Closedf("Waiting for the PVC of %s to be deleted", msgfmt.Names(p.Terminating)).
 		On(p.Terminating...).With(wait.Do("Find the Pod that still uses it, and stop that Pod",
-		"kubectl", "describe", "pvc", "data-"+p.Terminating[0]+"-0", "-n", namespace))
+		"kubectl", "describe", "pvc", render.PVCName(p.Terminating[0]), "-n", namespace))
 }
 
 // Decide returns the servers to create, or a Blocker if the spec change is unsafe.
@@ -319,7 +319,7 @@ func checkMixedVolumes(in Input, standalone, clustered []string) wait.Wait {
 }
 
 // PreservePVCTemplates keeps the parts of an existing StatefulSet's immutable PVC template that need no new volume: a
-// planMissing system account annotation, and a smaller size and the user's metadata, since the PVC itself is updated.
+// missing system account annotation, and a smaller size and the user's metadata, since the PVC itself is updated.
 func PreservePVCTemplates(out render.Output, servers observe.Servers) {
 	for _, wanted := range out.Servers {
 		server := servers.Get(wanted.Name)

@@ -63,7 +63,7 @@ func (in Input) awaitsMetaGroup(servers observe.Servers) bool {
 
 	joined := func(s observe.Server) bool {
 		// Only the default startup probe waits for a meta leader. A server that has never had one lists only itself.
-		return s.WithoutSidecars().WhyNotServing() == "" &&
+		return s.WithoutSidecars().IsServing() &&
 			(len(in.MetaPeers) > 1 || !render.ReplacesStartupProbe(s.StatefulSet.Spec.Template.Spec))
 	}
 

@@ -67,13 +67,16 @@ type Input struct {
 // NewInput returns the Input without CertificateMissing and Supercluster.
 func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Output) Input {
 	cluster := snap.Cluster
+	const surplusServer = "" // stands for any server that the spec does not plan
+	cannotRemove := removal.WhyUnsupported(cluster, surplusServer)
+
 	in := Input{
 		Rendered:         rendered,
 		JetStream:        cluster.Spec.JetStream != nil,
 		Servers:          snap.Servers,
 		NeverReady:       snap.NeverReady(),
 		Deleting:         snap.ServerInPhase(v1beta1.RemovalDeleting),
-		CannotRemove:     cmp.Or(removal.WhyUnsupported(cluster, ""), removal.DescribeNoSystemUser(rendered.NoSystemUser)),
+		CannotRemove:     cmp.Or(cannotRemove, removal.DescribeNoSystemUser(rendered.NoSystemUser)),
 		CannotReplace:    removal.WhyNotReplaceable(cluster, rendered),
 		Routes:           render.MountedRoutesSecret(cluster),
 		Created:          cluster.CreationTimestamp.Time,
@@ -97,7 +100,7 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 		}
 		if process, answers := snap.Settled.Servers[server.Name]; answers {
 			in.LastVersion[server.Name] = process.Version
-			in.VersionConfirmed[server.Name] = server.WhyNotReady() == "" && server.ImageTag() == process.Version
+			in.VersionConfirmed[server.Name] = server.IsReady() && server.ImageTag() == process.Version
 		}
 	}
 	return in
@@ -117,12 +120,16 @@ func ReadExtraConfig(ctx context.Context, live client.Reader, cluster *v1beta1.N
 
 	var secret corev1.Secret
 	err := client.IgnoreNotFound(live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: ref.Name}, &secret))
+	if err != nil {
+		return nil, step.Fail(cluster, err)
+	}
+
 	// An empty value is more likely a failed sync than a request to turn off authentication.
-	if err == nil && len(bytes.TrimSpace(secret.Data[ref.Key])) == 0 {
+	if len(bytes.TrimSpace(secret.Data[ref.Key])) == 0 {
 		return nil, step.Block(gateExtraConfig.Closedf("Key %s of Secret %s is missing or empty", ref.Key, ref.Name).With(
 			wait.EditSpec("Create it, or correct spec.extraConfig")))
 	}
-	return secret.Data[ref.Key], step.Fail(cluster, err)
+	return secret.Data[ref.Key], outcome.Continue()
 }
 
 // ReadExtraFiles returns the copies of the secret settings that the servers mount.

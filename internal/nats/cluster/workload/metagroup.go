@@ -111,11 +111,11 @@ func neighborState(cluster *v1beta1.NatsCluster) memberState {
 		return memberUnknown
 	case cluster.Spec.JetStream == nil:
 		return memberCore
-	case cluster.Status.ObservedGeneration == 0:
+	case observe.HasNoStatus(cluster):
 		return memberUnknown
 	case !ptr.Deref(cluster.Status.NeverReady, false):
 		return memberEstablished
-	case ptr.Deref(cluster.Status.RetainedData, false),
+	case ptr.Deref(cluster.Status.RetainedData, false) ||
 		strings.Contains(cluster.Annotations[v1beta1.AnnotationForceMetaGroupChange], "join:"):
 		return memberUnknown // it may be starting on retained PVCs
 	}

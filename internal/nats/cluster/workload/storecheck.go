@@ -63,7 +63,7 @@ func storeCheckFails(server observe.Server) bool {
 func checkRefusedStores(in Input, servers observe.Servers) wait.Wait {
 	for _, server := range servers.Existing() {
 		found := server.RefusedStore()
-		if !in.NeverReady || found == nil || found.SystemAccount == "" {
+		if !in.NeverReady || found == nil || found.IsStandalone() {
 			continue
 		}
 

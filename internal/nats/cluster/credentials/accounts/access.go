@@ -30,7 +30,9 @@ func typesOf(user v1beta1.StaticUser) []v1beta1.ConnectionType {
 	case len(user.ConnectionTypes) > 0:
 		return user.ConnectionTypes
 	case ptr.Deref(user.Anonymous, false):
-		return []v1beta1.ConnectionType{"STANDARD", "WEBSOCKET", "MQTT", "MQTT_WS"}
+		return []v1beta1.ConnectionType{
+			render.ConnectionStandard, render.ConnectionWebSocket, render.ConnectionMQTT, render.ConnectionMQTTWS,
+		}
 	}
 	return slices.Sorted(maps.Keys(render.ListenerOf))
 }
@@ -77,7 +79,7 @@ func checkFirstUsers(spec v1beta1.NatsClusterSpec) wait.Wait {
 		for _, user := range account.Users {
 			isSystem := string(account.Name) == render.StaticSystemAccount(spec)
 			isCalloutService := user.Name == spec.StaticAuth.AuthCallout.User
-			if (!isSystem || isCalloutService) && accepted(user, "STANDARD", mapped) {
+			if (!isSystem || isCalloutService) && accepted(user, render.ConnectionStandard, mapped) {
 				return wait.Wait{}
 			}
 		}
@@ -91,7 +93,7 @@ func checkFirstUsers(spec v1beta1.NatsClusterSpec) wait.Wait {
 // expectedTypes returns how the user is assumed to connect: as it states, or else to the client port.
 func expectedTypes(spec v1beta1.NatsClusterSpec, user v1beta1.StaticUser) []v1beta1.ConnectionType {
 	if len(user.ConnectionTypes) == 0 {
-		return []v1beta1.ConnectionType{"STANDARD"}
+		return []v1beta1.ConnectionType{render.ConnectionStandard}
 	}
 	return lists.Filter(user.ConnectionTypes, func(kind v1beta1.ConnectionType) bool {
 		_, enabled := render.ClientAuths(spec)[render.ListenerOf[kind]]
@@ -109,14 +111,15 @@ func (f file) checkAccount(
 		return !hasSecret(u) || f.logins.byUser[u.Name] != ""
 	})
 	for _, user := range account.Users {
-		others := []v1beta1.StaticUser{user}
+		// Any user of the account can replace this one, unless this one is the callout service.
+		candidates := []v1beta1.StaticUser{user}
 		if user.Name != f.spec.StaticAuth.AuthCallout.User {
-			others = append(others, inFile...)
+			candidates = append(candidates, inFile...)
 		}
 
 		for _, kind := range expectedTypes(f.spec, user) {
 			open := func(mapped []v1beta1.ConnectionType) bool {
-				return slices.ContainsFunc(others, func(u v1beta1.StaticUser) bool { return accepted(u, kind, mapped) })
+				return slices.ContainsFunc(candidates, func(u v1beta1.StaticUser) bool { return accepted(u, kind, mapped) })
 			}
 			if accepted(previous[user.Name], kind, running) && (!open(running) || !open(planned)) {
 				return gateAccessible.Closedf("The %s port would refuse user %s of account %s, and no other user replaces it",
@@ -158,7 +161,7 @@ func declareVariables(metadata object) []byte {
 	defaults := object{}
 	for kind := range render.ListenerOf {
 		name := string(variableOf(kind))
-		defaults[name] = "IN_PROCESS"
+		defaults[name] = render.ConnectionInProcess
 		metadata[name] = variable(name)
 	}
 	return appendSettings(nil, defaults)

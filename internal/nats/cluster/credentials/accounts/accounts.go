@@ -128,7 +128,7 @@ func readSecret(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster)
 func readFile(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) (file, error) {
 	f := file{spec: cluster.Spec}
 	var errUsers, errLogins error
-	if render.WhyNoSystemUser(cluster.Spec) == "" {
+	if render.HasSystemUser(cluster.Spec) {
 		f.system, errUsers = systemuser.Ensure(ctx, env, cluster)
 	}
 	f.logins, errLogins = readLogins(ctx, env.Live, cluster)
@@ -151,8 +151,11 @@ func keepApplied(ctx context.Context, env step.Env, snap observe.Snapshot) Resul
 // writeCredentials writes the spec.staticAuth that was last applied, with the logins that the spec has now.
 func (r *Result) writeCredentials(ctx context.Context, env step.Env, snap observe.Snapshot) error {
 	live, err := readSecret(ctx, env, snap.Cluster)
-	if err != nil || live.Data[keyApplied] == nil {
+	if err != nil {
 		return err
+	}
+	if live.Data[keyApplied] == nil {
+		return nil
 	}
 
 	cluster := snap.Cluster.DeepCopy()
@@ -211,6 +214,7 @@ func update(
 // write updates the Secret if it differs, and brings the servers up to date with it.
 func (r *Result) write(ctx context.Context, env step.Env, snap observe.Snapshot, f file, live *corev1.Secret) error {
 	f.remoteAccounts = remoteAccounts(snap.Known())
+	// This copy of the snapshot also gets the servers that can be reloaded although their JetStream report is missing.
 	snap.Settled.Servers = env.NATS.Processes(ctx, snap)
 	f.variables = f.variables || hasCertificateUser(f.spec) || mapsUsers(snap.Known())
 	f.mapsGlobal = len(f.spec.StaticAuth.Mappings) > 0 ||
@@ -340,5 +344,5 @@ func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
 func restartRemedy(snap observe.Snapshot) wait.Remedy {
 	return wait.Do("Otherwise restart the servers", "kubectl", "rollout", "restart", "statefulset",
 		"-l", v1beta1.LabelCluster+"="+snap.Cluster.Name, "-n", snap.Cluster.Namespace,
-	).Discarding(rollout.TotalLoss(snap, false)...)
+	).Discarding(rollout.TotalLoss(snap, rollout.Gated)...)
 }

@@ -143,8 +143,8 @@ func (f file) wantedCallout() string {
 	return string(encoded)
 }
 
-// delegatedUsers returns the users that need an exemption, by login. nats-server delegates leaf nodes, the global account
-// and at least one more account.
+// delegatedUsers returns the users that need an exemption, by login. nats-server delegates leaf nodes, the global
+// account and at least one more account.
 func (f file) delegatedUsers(c callout) map[string]string {
 	names := map[string]string{}
 	for _, account := range withGlobal(f.spec.StaticAuth) {
@@ -185,7 +185,8 @@ func checkRunningCallouts(spec v1beta1.NatsClusterSpec, servers observe.Servers)
 	return wait.Wait{}
 }
 
-// checkCalloutLogins reports the logins that work only after a restart. It blocks nothing: a new key revokes the old one.
+// checkCalloutLogins reports the logins that work only after a restart. It blocks nothing: a new key revokes the old
+// one.
 func (f file) checkCalloutLogins(servers observe.Servers) wait.Wait {
 	for _, server := range servers {
 		c := runningCallout(server)

@@ -96,11 +96,12 @@ func checkEdit(snap observe.Snapshot, record []byte, inUse bool) wait.Wait {
 
 	for _, server := range snap.Known().Existing() {
 		_, answers := snap.Settled.Servers[server.Name]
-		reports := answers && server.WithoutSidecars().WhyNotServing() == ""
+		reports := answers && server.WithoutSidecars().IsServing()
 		if !reports && !server.Stuck() {
 			return gateReported.Closedf("spec.staticAuth may take JetStream from streams of %s, which is not ready or does "+
 				"not respond", server.Name).With(
-				wait.InspectPod(snap.Cluster.Namespace, server.Name+"-0"), wait.EditSpec("To cancel, revert the change"))
+				wait.InspectPod(snap.Cluster.Namespace, render.PodName(server.Name)),
+				wait.EditSpec("To cancel, revert the change"))
 		}
 	}
 	return wait.Wait{}

@@ -57,7 +57,7 @@ func (f file) encode(revision string) []byte {
 
 	// nats-server admits everyone if it has no user, or only those of the system account and no authorization block.
 	users := f.users(f.spec.StaticAuth.Users)
-	users = append(users, object{"user": placeholder, "allowed_connection_types": []string{"IN_PROCESS"}})
+	users = append(users, object{"user": placeholder, "allowed_connection_types": []string{render.ConnectionInProcess}})
 	authorization := object{"users": users}
 	if f.callout.User != "" {
 		authorization["auth_callout"] = f.callout.settings()

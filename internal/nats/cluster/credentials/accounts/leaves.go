@@ -62,7 +62,7 @@ func (f file) leafUsers() map[string]string {
 
 func cannotBeLeaf(user v1beta1.StaticUser) bool {
 	return !slices.ContainsFunc(typesOf(user), func(t v1beta1.ConnectionType) bool {
-		return strings.HasPrefix(string(t), "LEAFNODE")
+		return strings.HasPrefix(string(t), render.ConnectionLeafnode)
 	})
 }
 

@@ -56,7 +56,8 @@ func onlyGlobal(auth *v1beta1.StaticAuth) bool {
 }
 
 // followLogin applies a changed login, or revokes the user if next has none. A change to or from a certificate, or
-// from an NKey to a password, depends on the listeners, and one of anonymous needs a restart, so those wait.
+// from an NKey to a password, depends on the listeners, and a change to or from the anonymous user needs a restart.
+// Those changes wait until the edit is no longer blocked.
 func followLogin(applied *v1beta1.StaticAuth, user *v1beta1.StaticUser, next v1beta1.StaticUser) {
 	isAnonymous := ptr.Deref(user.Anonymous, false) || ptr.Deref(next.Anonymous, false)
 	nkeyToPassword := user.NKeySecretRef.Name != "" && next.PasswordSecretRef.Name != ""

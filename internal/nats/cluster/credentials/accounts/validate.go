@@ -119,7 +119,7 @@ func validateJetStream(account v1beta1.StaticAccount, system v1beta1.AccountName
 		return errors.New("is the system account, which cannot have jetstream")
 	case !enabled:
 		return errors.New("has jetstream, which needs spec.jetstream")
-	case invalid(js.MaxMemoryStore), invalid(js.MaxFileStore):
+	case invalid(js.MaxMemoryStore) || invalid(js.MaxFileStore):
 		return errors.New("has a storage limit that is not from 0 to 32Pi")
 	}
 	return nil

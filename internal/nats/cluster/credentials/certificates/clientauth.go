@@ -43,7 +43,7 @@ func (c copier) readClientCAs(ctx context.Context, result *Result) error {
 		}
 	}
 
-	if len(result.ClientCAs[render.Client]) == 0 || render.WhyNoSystemUser(cluster.Spec) != "" {
+	if len(result.ClientCAs[render.Client]) == 0 || !render.HasSystemUser(cluster.Spec) {
 		return nil
 	}
 

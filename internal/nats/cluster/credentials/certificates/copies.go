@@ -61,7 +61,7 @@ func (c copier) sync(ctx context.Context, in Input, result *Result) error {
 	if in.Routes != nil && result.Routes != nil {
 		result.Routes = update(render.MountedSecretName(cluster, render.Routes), *in.Routes, rotation.routes)
 	}
-	if result.Client != nil && result.Client.CA && render.WhyNoSystemUser(c.snap.Cluster.Spec) == "" {
+	if result.Client != nil && result.Client.CA && render.HasSystemUser(c.snap.Cluster.Spec) {
 		update(render.ClientCAsSecretName(cluster), *in.Client, rotation.clientCAs)
 	}
 	return errors.Join(errs...)

@@ -45,7 +45,8 @@ func (r rotation) routes() (map[string][]byte, wait.Wait) {
 
 	trusted := rootsOf(r.current.Data[render.KeyCA])
 	previous := r.previous(render.KeyCA)
-	// Every server is known to trust the anchors. There are none if the certificate has expired, so it is not kept.
+	// The anchors are the CAs that every server is known to trust. An expired certificate has no anchors, so
+	// the source replaces it at once.
 	anchors := anchorsOf(r.current, trusted, r.now)
 	if len(anchors) > 0 && r.allTrust() {
 		anchors = trusted
@@ -251,7 +252,8 @@ func (r rotation) expiry() time.Time {
 	return last
 }
 
-// nearlyExpired reports whether at most a tenth of the copy's lifetime remains. No member accepts it afterwards.
+// nearlyExpired reports whether at most a tenth of the copy's lifetime remains. No member of the
+// supercluster accepts an expired certificate.
 func (r rotation) nearlyExpired() bool {
 	pair, problem := pairOf(r.current)
 	if problem != "" {

@@ -98,8 +98,11 @@ func checkServer(out render.Output, server observe.Server, used []string, verdic
 	name := server.Name
 	unreadable := slices.ContainsFunc(used, func(k string) bool { return k != wanted.Current && k != wanted.Previous })
 	consumers := verdict.Servers[name].StandaloneConsumers
+	neverEncrypted := len(used) == 0
+	alreadyUsesKey := !unreadable && slices.Contains(used, wanted.Current)
+
 	switch {
-	case len(used) == 0, !unreadable && slices.Contains(used, wanted.Current):
+	case neverEncrypted || alreadyUsesKey:
 		return wait.Wait{}
 	case wanted.Current == "":
 		return gateReadable.Closedf("The data of %s is encrypted, and nats-server cannot decrypt it", name).With(migrate)
@@ -162,7 +165,7 @@ func Record(
 
 // recordFor returns the value of AnnotationEncryptionKey for the server's PVC.
 func recordFor(server observe.Server, verdict settled.Verdict) string {
-	hasLoadedAll := server.WhyNotReady() == "" && verdict.Settled && verdict.Servers[server.Name].Health.Unlisted == ""
+	hasLoadedAll := server.IsReady() && verdict.Settled && verdict.Servers[server.Name].Health.Unlisted == ""
 	if hasLoadedAll {
 		if key := server.Pod.Annotations[v1beta1.AnnotationEncryptionKey]; key != "" {
 			return key

@@ -85,14 +85,14 @@ func recovering(servers observe.Servers, verdict settled.Verdict, now time.Time,
 			return now.Sub(pod.DeletionTimestamp.Time) < patience
 		default:
 			recent := !overdue && now.Sub(pod.CreationTimestamp.Time) < patience
-			return recent && (!verdict.Settled || server.WhyNotServing() != "")
+			return recent && (!verdict.Settled || !server.IsServing())
 		}
 	})
 }
 
 // restartLoss returns what deleting the Pod may discard. Replicas in the Pod count unless the others are current.
 func restartLoss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.Verdict) loss.Loss {
-	lost := rollout.Loss(cluster, server, verdict, true)
+	lost := rollout.Loss(cluster, server, verdict, rollout.Ungated)
 	process := verdict.Servers[server.Name]
 	inPod := process.Memory.Used > 0 || (server.Ephemeral() && process.File.Used > 0)
 	if len(lost) == 0 && inPod && !verdict.Settled {

@@ -129,7 +129,11 @@ func (s Step) refusal(ctx context.Context, connection client.ObjectKey) string {
 		Name:      connection.Name,
 	}
 
-	if admitted, err := grants.Admitted(ctx, s.Applier.Client, from, to); admitted || err != nil {
+	admitted, err := grants.Admitted(ctx, s.Applier.Client, from, to)
+	if err != nil {
+		return "" // a failed read does not show that the grant was withdrawn
+	}
+	if admitted {
 		return ""
 	}
 	return grants.Refusal(from, to)
@@ -259,7 +263,7 @@ func (s Step) closeConnections(ctx context.Context, servers, marked observe.Serv
 		w = gateRestart.Closed("A withdrawn remote is still connected: " + why).With(restart.Discarding(plan.lost...))
 	case len(open) > 0:
 		w = gateClosed.Closedf("Closing the connections of %s to a withdrawn remote.", msgfmt.Names(open)).On(open...).
-			With(wait.InspectPod(s.Cluster.Namespace, open[0]+"-0"))
+			With(wait.InspectPod(s.Cluster.Namespace, render.PodName(open[0])))
 	}
 	return w, errors.Join(errs...)
 }

@@ -103,13 +103,14 @@ func budgetMembers(snap observe.Snapshot) []pdb.Member {
 
 func memberState(server observe.Server, verdict settled.Verdict) pdb.State {
 	_, answers := verdict.Servers[server.Name]
-	unready := server.WhyNotServing() != ""
+	unready := !server.IsServing()
 	impaired := slices.Concat(verdict.Down, verdict.WriteFailed, verdict.Unchecked, verdict.OutsideMeta)
 	switch {
 	case unready && !answers:
 		return pdb.Down
-	case unready, !answers, // an unready server that responds can still be part of a quorum
-		slices.Contains(impaired, server.Name):
+	case unready: // an unready server that responds can still be part of a quorum
+		return pdb.Impaired
+	case !answers || slices.Contains(impaired, server.Name):
 		return pdb.Impaired
 	}
 
@@ -154,7 +155,8 @@ func Groups(ctx context.Context, nats *observe.Observer) ([]redundancy.Group, er
 	groups := view.raftGroups(observed.Placement())
 	for _, name := range view.all.Servers {
 		// raftGroups reports a silent server as unknown.
-		if lost := rollout.TotalLoss(snap, true, name); len(lost) > 0 && !slices.Contains(snap.Settled.Silent, name) {
+		lost := rollout.TotalLoss(snap, rollout.Ungated, name)
+		if len(lost) > 0 && !slices.Contains(snap.Settled.Silent, name) {
 			volatile := view.group(settled.PlacedGroup{Servers: []string{name}})
 			volatile.Loss = lost
 			groups = append(groups, volatile)

@@ -50,7 +50,8 @@ func preference(c *v1beta1.NatsCluster, server observe.Server, wanted render.Ser
 
 // restarts reports whether the server is about to get another version, or to begin spreading replicas.
 func restarts(server observe.Server, wanted render.Server) bool {
-	begins := server.ConfigMap != nil && !spreads(server) && spreads(observe.Server{ConfigMap: wanted.ConfigMap})
+	willSpread := wanted.ConfigMap != nil && wanted.ConfigMap.Annotations[v1beta1.AnnotationZoneSpread] == render.SpreadOn
+	begins := server.ConfigMap != nil && !spreads(server) && willSpread
 	return server.StatefulSet != nil && (begins || server.ImageTag() != observe.ImageTag(wanted.StatefulSet))
 }
 

@@ -42,7 +42,8 @@ type Result struct {
 	Wait wait.Wait
 }
 
-// Read returns the zones. After spec.zones is removed, servers keep theirs until no possible meta leader needs them.
+// Read returns the zones. After spec.zones is removed, the servers keep their zones for as long as any server
+// would spread replicas as the meta leader.
 func Read(ctx context.Context, live client.Reader, snap observe.Snapshot) Result {
 	label := snap.Cluster.Spec.Zones.NodeLabel
 	servers := snap.Known()
@@ -80,6 +81,7 @@ func configAnnotation(server observe.Server, annotation string) string {
 	return ptr.Deref(server.ConfigMap, corev1.ConfigMap{}).Annotations[annotation]
 }
 
+// spreads reports whether the server's ConfigMap spreads replicas over zones.
 func spreads(server observe.Server) bool {
 	return configAnnotation(server, v1beta1.AnnotationZoneSpread) == render.SpreadOn
 }
@@ -118,7 +120,7 @@ func (r Result) Check(snap observe.Snapshot) wait.Wait {
 	for _, server := range snap.Known().Existing() {
 		if !snap.Reports(server.Name) {
 			return GateKnown.Closedf("spec.zones cannot be checked until %s reports its streams", server.Name).With(
-				wait.InspectPod(snap.Cluster.Namespace, server.Name+"-0"), revert)
+				wait.InspectPod(snap.Cluster.Namespace, render.PodName(server.Name)), revert)
 		}
 		if server.Ordinal < render.Size(snap.Cluster) {
 			zones = append(zones, r.Of[server.Name])
@@ -130,7 +132,8 @@ func (r Result) Check(snap observe.Snapshot) wait.Wait {
 	return step.First(r.Wait, tooFew)
 }
 
-// settingsAccepted reports whether a server has the settings. Until one spreads replicas, they are checked whenever possible.
+// settingsAccepted reports whether a server's ConfigMap already has spec.zones. If the spread of replicas is still
+// pending there, the settings are checked again whenever all servers report their streams.
 func settingsAccepted(snap observe.Snapshot) bool {
 	spec := snap.Cluster.Spec.Zones
 	complete := lists.All(snap.Known().Existing().Names(), snap.Reports)
@@ -164,7 +167,7 @@ func Misfits(verdict settled.Verdict, servers, zones []string, spread bool) []st
 	for _, server := range servers {
 		for _, stream := range verdict.Servers[server].Streams {
 			fits := !spread || stream.Replicas <= distinct
-			if len(stream.ZoneTags) > 0 { // they turn off the spread
+			if len(stream.ZoneTags) > 0 { // NATS does not spread a stream whose tags name a zone
 				fits = stream.Replicas <= lists.Count(zones, stream.AllowsZone)
 			}
 			if !fits {

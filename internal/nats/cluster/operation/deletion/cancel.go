@@ -37,8 +37,12 @@ func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) out
 		Annotation: v1beta1.AnnotationDeletionPending,
 	}
 
-	if requested, err := canceller.PollRequest(ctx, cluster); !requested {
+	requested, err := canceller.PollRequest(ctx, cluster)
+	if err != nil {
 		return step.Fail(cluster, err)
+	}
+	if !requested {
+		return outcome.Continue()
 	}
 	if err := canceller.Check(ctx, cluster); err != nil {
 		return outcome.Continue().With(gateCancelled.Closedf(

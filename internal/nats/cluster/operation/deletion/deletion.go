@@ -115,7 +115,7 @@ func Decide(in Input) Plan {
 		return Plan{Action: RemoveFinalizer}
 	case !in.Deleting || !in.HasFinalizer:
 		return Plan{}
-	case in.Forced, in.Orphaned:
+	case in.Forced || in.Orphaned:
 		return Plan{Action: RemoveFinalizer}
 	}
 	return in.checkServers()
@@ -237,7 +237,7 @@ func (in Input) neverUp(servers observe.Servers) bool {
 
 // forcedLoss returns every stream that is not on a PVC.
 func forcedLoss(snap observe.Snapshot) loss.Loss {
-	lost := rollout.TotalLoss(snap, true)
+	lost := rollout.TotalLoss(snap, rollout.Ungated)
 	servers := snap.Known().Running()
 	switch { // the observation counts only the streams with one replica
 	case len(servers) < 2:

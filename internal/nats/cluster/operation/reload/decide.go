@@ -52,7 +52,7 @@ func (in Input) canRenewEarly(server observe.Server, routeAuthorities string) bo
 	return slices.ContainsFunc(in.listeners(process), func(l listener) bool {
 		isMounted := l.secret == l.mounted(server.Pod)
 		isOutdated := !l.presented.IsZero() && !l.isCurrent()
-		return isMounted && isOutdated && CanReload(in.version(server), l.path, nil, nil)
+		return isMounted && isOutdated && l.reloadableIn(in.version(server))
 	})
 }
 
@@ -96,7 +96,7 @@ func (in Input) need(wanted render.Server, server observe.Server, now time.Time)
 	}
 
 	switch {
-	case state.revision != in.Rendered.Revision, in.edited(changed), in.missedZone(server, state):
+	case state.revision != in.Rendered.Revision || in.edited(changed) || in.missedZone(server, state):
 		return Reload, ""
 	case !in.Configs[server.Name]:
 		return Rewrite, ""
@@ -149,7 +149,7 @@ func (in Input) needWithoutConfigMap(wanted render.Server, server observe.Server
 // drifted reports whether an up-to-date Pod runs a different revision than its ConfigMap has.
 func (in Input) drifted(server observe.Server, state applyState) bool {
 	process, answers := in.Processes[server.Name]
-	return answers && process.ConfigRevision != state.revision && server.WhyNotReady() == ""
+	return answers && process.ConfigRevision != state.revision && server.IsReady()
 }
 
 // podReason returns why the Pod template change needs a restart, or "" if it is unchanged.
@@ -206,7 +206,7 @@ func (in Input) certificateReason(wanted render.Server, server observe.Server) s
 		// If the expiry time has changed, a server that presents the new one has already reloaded.
 		expiryChanged := has[l.expiryAnnotation] != "" && has[l.expiryAnnotation] != next[l.expiryAnnotation]
 		switch {
-		case !CanReload(in.version(server), l.path, nil, nil):
+		case !l.reloadableIn(in.version(server)):
 			return "a certificate is restart-only"
 		case !in.Credentials:
 			return "a certificate is restart-only without a system user"
@@ -229,6 +229,9 @@ type listener struct {
 	// wanted and presented are the expiry times of the desired and the reported certificate.
 	wanted, presented time.Time
 }
+
+// reloadableIn reports whether the server version can reload the certificate. That depends on no old or new value.
+func (l listener) reloadableIn(version string) bool { return CanReload(version, l.path, nil, nil) }
 
 func (l listener) isCurrent() bool { return l.presented.Equal(l.wanted) }
 
@@ -341,7 +344,7 @@ func (in Input) confirm(server observe.Server, state applyState, now time.Time) 
 // unreachable reports whether the Pod is ready but no server responds. One cause is an untrusted certificate that the
 // pending change would replace.
 func (in Input) unreachable(server observe.Server) bool {
-	return len(in.Processes) == 0 && server.WhyNotReady() == ""
+	return len(in.Processes) == 0 && server.IsReady()
 }
 
 // applyState is the reload or restart progress recorded in a ConfigMap's annotations.

@@ -123,7 +123,7 @@ func (p Plan) Wait(namespace string) wait.Wait {
 		return wait.Wait{}
 	}
 	return gateReloaded.Closedf("Waiting for %s to reload the configuration, which the kubelet can take two minutes to "+
-		"update", msgfmt.Names(pending)).On(pending...).With(wait.InspectPod(namespace, pending[0]+"-0"))
+		"update", msgfmt.Names(pending)).On(pending...).With(wait.InspectPod(namespace, render.PodName(pending[0])))
 }
 
 // Requested reports whether the server's ConfigMap marks revision as applied by reload.

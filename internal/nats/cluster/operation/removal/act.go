@@ -82,8 +82,11 @@ func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (
 	if len(requests.Consumed) == 0 {
 		return nil, nil
 	}
-	if err := a.Journal(ctx, plan); err != nil || a.DryRun {
+	if err := a.Journal(ctx, plan); err != nil {
 		return plan, err
+	}
+	if a.DryRun {
+		return plan, nil
 	}
 
 	if err := consent.Spend(ctx, a.Client, in.Cluster, requests.Consumed...); err != nil {
@@ -130,7 +133,8 @@ func (a Actor) cordon(ctx context.Context, snap observe.Snapshot, server observe
 		return err
 	}
 	if config.Data[render.ConfigKey] == server.ConfigMap.Data[render.ConfigKey] {
-		requestReload := a.NATS.Reloader(1)
+		const serversToReload = 1
+		requestReload := a.NATS.Reloader(serversToReload)
 		err = requestReload(ctx, snap.Settled.Servers[server.Name].ID) // repeated until the server reports the tag
 		log.FromContext(ctx).V(1).Info("Sent reload request", "server", server.Name, "error", err)
 		return nil

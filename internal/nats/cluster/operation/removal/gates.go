@@ -52,7 +52,7 @@ func WhyUnsupported(cluster *v1beta1.NatsCluster, server string) string {
 		return "a server without JetStream has no volume to replace; delete its Pod instead"
 	case spec.Replicas == 1:
 		return "a standalone server has no peer to move its streams to; back them up and restore them in a new NatsCluster"
-	case render.WhyNoSystemUser(spec) != "":
+	case !render.HasSystemUser(spec):
 		return DescribeNoSystemUser(render.WhyNoSystemUser(spec))
 	case spec.Replicas == 2 && slices.Contains(render.ServerNames(cluster), server):
 		return "a replacement needs at least three servers; raise spec.replicas first"
@@ -185,9 +185,9 @@ func (v *view) checkStart() wait.Wait {
 	return step.First(v.checkSafe(), v.checkReplicaCounts())
 }
 
-// checkAvailable blocks while the named server is not available. It ignores the restart mark of a surplus server, because
-// the rollout never finishes that restart. A late deletion of its Pod is tolerable: a removal stops no server that is
-// still a member of a group.
+// checkAvailable blocks while the named server is not available. It ignores the restart mark of a surplus server,
+// because the rollout never finishes that restart. A late deletion of its Pod is tolerable: a removal stops no server
+// that is still a member of a group.
 func (v *view) checkAvailable(name string) wait.Wait {
 	server := v.Servers.Get(name)
 	why := server.WhyUnavailable()
@@ -257,7 +257,7 @@ func (v *view) checkOtherServers() wait.Wait {
 // checkDamage blocks during a repair, and while the server may have messages that the other replicas lack.
 func (v *view) checkDamage() wait.Wait {
 	switch {
-	case observe.Snapshot{Cluster: v.Cluster}.Repairing():
+	case observe.RepairBegun(v.Cluster):
 		return step.GateQueued.Closed("waiting for the repair")
 	case v.isLost(v.server.Name):
 		return wait.Wait{}

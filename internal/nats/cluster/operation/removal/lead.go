@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -25,8 +26,9 @@ const (
 	maxStepDownCommands = 3
 )
 
-// followedStreams returns the server's non-empty file streams that another server leads. An evacuation would copy the leader
-// and drop this replica. It leaves out streams that are already moving, and replicas that are known to be damaged.
+// followedStreams returns the server's non-empty file streams that another server leads. An evacuation would copy the
+// leader and drop this replica. It leaves out streams that are already moving, and replicas that are known to be
+// damaged.
 func (in Input) followedStreams(server string) []settled.Group {
 	var streams []settled.Group
 	for _, stored := range in.Settled.Servers[server].Streams {
@@ -87,13 +89,14 @@ func (in Input) checkLeaders(server observe.Server, move func(settled.Group) boo
 		anyway.Remedy("Or trust the present leaders"))
 }
 
-// failedCopyRemedies returns the way out of a copy that cannot finish, because the leaving server cannot read a message.
+// failedCopyRemedies returns the way out of a copy that cannot finish, because the leaving server cannot read a
+// message.
 func (v *view) failedCopyRemedies() []wait.Remedy {
 	for _, g := range v.Settled.Replicas {
 		if g.Moving && g.Leader == v.server.Name && g.Size > 1 {
 			return []wait.Remedy{wait.Do(`If `+g.Leader+` logs "Error loading message for catchup", its replica is `+
 				`damaged, so run "nats stream cluster step-down" for that stream`,
-				"kubectl", "logs", g.Leader+"-0", "-c", observe.Container, "-n", v.Cluster.Namespace)}
+				"kubectl", "logs", render.PodName(g.Leader), "-c", observe.Container, "-n", v.Cluster.Namespace)}
 		}
 	}
 	return nil

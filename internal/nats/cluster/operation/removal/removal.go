@@ -96,7 +96,7 @@ type Plan struct {
 
 // Blocked reports whether only the user can make the removal possible. A pause does not count.
 func (p Plan) Blocked() bool {
-	return p.Wait.Blocks() && p.Wait.Gate.Patience == 0 && p.Wait.Gate != step.GatePaused
+	return p.Wait.Blocks() && p.Wait.Gate.NeedsUser() && p.Wait.Gate != step.GatePaused
 }
 
 // tombstone is how long nats-server keeps a removed peer from rejoining the meta group.
@@ -131,7 +131,7 @@ func Decide(in Input, now metav1.Time) Plan {
 		v.spare = "" // the spare, if any, becomes surplus
 	}
 
-	if withdrawn { // the journal changes
+	if withdrawn { // a plan that changes the journal must have no action
 		plan.Action = ""
 	}
 
@@ -292,7 +292,7 @@ func (v *view) evacuate(entry *v1beta1.RemovalStatus) Plan {
 	if v.needsCordon() {
 		return Plan{Wait: gateCordoned.Closed("waiting for it to reload the tag that excludes it from stream placement").With(
 			wait.Do("Delete its Pod, which has no streams left",
-				"kubectl", "delete", "pod", v.server.Name+"-0", "-n", v.Cluster.Namespace))}
+				"kubectl", "delete", "pod", render.PodName(v.server.Name), "-n", v.Cluster.Namespace))}
 	}
 	return v.enter(v1beta1.RemovalRemoved)
 }
@@ -343,7 +343,8 @@ func (v *view) deleteObjects() Plan {
 	return v.finish()
 }
 
-// CheckLeftoverPVCs returns the wait for the PVCs of removed servers that the controller must not delete, if there are any.
+// CheckLeftoverPVCs returns the wait for the PVCs of removed servers that the controller must not delete, if there are
+// any.
 func CheckLeftoverPVCs(namespace string, pvcs ...string) wait.Wait {
 	names := msgfmt.Names(pvcs)
 	command := slices.Concat([]string{"kubectl", "delete", "pvc"}, pvcs, []string{"-n", namespace})
@@ -363,7 +364,8 @@ func (v *view) rejoin(entry *v1beta1.RemovalStatus) Plan {
 		return Plan{Wait: observe.GateReady.Closed("waiting for the new server: " + v.server.WhyNotServing())}
 	case !v.Placement.Meta.Includes(entry.Name) && entry.RejoinAfter != nil:
 		return Plan{Wait: GateReadmitted.Closed("NATS readmits a removed server after five minutes, at about " +
-			entry.RejoinAfter.UTC().Format(time.RFC3339)).With(wait.InspectPod(v.Cluster.Namespace, entry.Name+"-0"))}
+			entry.RejoinAfter.UTC().Format(time.RFC3339)).
+			With(wait.InspectPod(v.Cluster.Namespace, render.PodName(entry.Name)))}
 	case slices.ContainsFunc(v.journal, func(other v1beta1.RemovalStatus) bool { return v.isLost(other.Name) }):
 		return v.finish() // the groups cannot recover until that server is replaced too
 	}

@@ -14,10 +14,11 @@ import (
 // gateZones waits for every stream to fit into the zones of the servers that stay.
 var gateZones = wait.Gate{Name: "EnoughZones"}
 
-// checkZones blocks unless the streams on the servers from fit on the servers to. It uses the tags that NATS uses.
+// checkZones blocks unless the streams that the servers in from store would fit on the servers in to. It takes the
+// zones from the tags that the servers report, as NATS does.
 func (v *view) checkZones(from, to []string) wait.Wait {
 	tags := lists.Map(to, func(name string) string { return v.Settled.Servers[name].Zone })
-	// A surplus server never gets a new setting, so its own counts only while it is the meta leader.
+	// A surplus server never gets a new setting, so its unique_tag counts only while it is the meta leader.
 	deciding := append(render.ServerNames(v.Cluster), v.Placement.MetaLeader)
 	spread := slices.ContainsFunc(deciding, func(name string) bool {
 		return v.Settled.Servers[name].UniqueTag == monitorapi.TagZone
@@ -29,7 +30,7 @@ func (v *view) checkZones(from, to []string) wait.Wait {
 	}
 	if i := slices.Index(tags, ""); i >= 0 {
 		return zones.GateKnown.Closedf("waiting for %s to report its zone", to[i]).With(
-			wait.InspectPod(v.Cluster.Namespace, to[i]+"-0"))
+			wait.InspectPod(v.Cluster.Namespace, render.PodName(to[i])))
 	}
 
 	return gateZones.Closed(zones.TooFew(tags, misfits)).With(zones.Shrink,

@@ -112,7 +112,7 @@ func (v view) checkServers() wait.Wait {
 		runs := !server.Stopped() && server.Pod.DeletionTimestamp == nil && !server.MarkedForRestart()
 		isExcused := runs && slices.Contains(excused, server.Name)
 		if why != "" && !v.isExempt(server.Name) && !isExcused {
-			return observe.GateReady.Closed(why).With(wait.InspectPod(v.Cluster.Namespace, server.Name+"-0"))
+			return observe.GateReady.Closed(why).With(wait.InspectPod(v.Cluster.Namespace, render.PodName(server.Name)))
 		}
 	}
 	return wait.Wait{}
@@ -148,14 +148,14 @@ func (v view) checkGroups() wait.Wait {
 		return observe.GateSettled.
 			Closedf("waiting for %s to join the meta group, which takes five minutes after a replacement",
 				msgfmt.Names(outside)).
-			With(wait.InspectPod(v.Cluster.Namespace, outside[0]+"-0"))
+			With(wait.InspectPod(v.Cluster.Namespace, render.PodName(outside[0])))
 	}
 	return wait.Wait{}
 }
 
 func (v view) unsettledRemedy() wait.Remedy {
 	damaged := v.Cluster.Status.DamagedStreams
-	metaGroupDamaged := len(damaged) > 0 && damaged[0].Stream == ""
+	metaGroupDamaged := len(damaged) > 0 && observe.IsMetaGroup(damaged[0].GroupReference)
 	if metaGroupDamaged && !v.repairsMetaGroup() {
 		return wait.Do("Cancel this repair, and first repair the meta group on " + damaged[0].Damaged[0])
 	}

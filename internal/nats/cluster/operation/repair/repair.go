@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
@@ -107,7 +108,7 @@ func (v view) result(plan repairplan.Plan) *Result {
 	case w.Gate == repairplan.GateRewound:
 		w = w.With(v.skipping().Remedy("If they have read only the kept side, continue with their positions"))
 	case len(w.Remedies) == 0:
-		w = w.With(wait.InspectPod(cluster.Namespace, v.step.Server+"-0"))
+		w = w.With(wait.InspectPod(cluster.Namespace, render.PodName(v.step.Server)))
 	}
 
 	w = w.With(
@@ -143,8 +144,11 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 		}, metav1.NewTime(a.Clock.Now().Truncate(time.Second)))
 	}
 
-	if err := a.Journal(ctx, journal); err != nil || a.DryRun {
+	if err := a.Journal(ctx, journal); err != nil {
 		return err
+	}
+	if a.DryRun {
+		return nil
 	}
 
 	a.announce(cluster, name)
@@ -203,7 +207,7 @@ func (a Actor) restart(ctx context.Context, v view) error {
 
 	a.Events.Action(v.Cluster, pod, "RepairStep", string(v.step.Action),
 		fmt.Sprintf("Restarting server %s for repair step %s", v.step.Server, v.step.Action))
-	lost := rollout.TotalLoss(v.Snapshot, false, v.step.Server)
+	lost := rollout.TotalLoss(v.Snapshot, rollout.Gated, v.step.Server)
 	a.Events.Discard(v.Cluster, pod, "server "+v.step.Server+" restarts", lost)
 	return nil
 }

@@ -71,8 +71,11 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Pl
 		}
 	}
 
-	if out := ConsumeForceStep(ctx, a.Env, cluster, plan.Forced); out.Stops() || plan.Step == nil {
+	if out := ConsumeForceStep(ctx, a.Env, cluster, plan.Forced); out.Stops() {
 		return result, out
+	}
+	if plan.Step == nil {
+		return result, outcome.Continue()
 	}
 
 	stale, err := a.perform(ctx, in.Journal, *plan.Step)
@@ -227,7 +230,7 @@ func (a Actor) podToDelete(
 	same, err := a.Applier.Matches(cluster, wanted.StatefulSet, server.StatefulSet)
 	templateOutdated := server.TemplateRevision() != in.Target
 	podOutdated := same && server.AwaitsRestart()
-	processDrifted := in.drifted(server, wanted) && server.WhyNotReady() == ""
+	processDrifted := in.drifted(server, wanted) && server.IsReady()
 	if templateOutdated || podOutdated || processDrifted {
 		return server.Pod, err
 	}

@@ -101,8 +101,9 @@ func awaitsRemoval(in Input, servers observe.Servers, step *Step) bool {
 	if in.Removing == "" || step == nil || step.Kind != Restart || step.Server == in.Removing {
 		return false
 	}
-	in.Removing = ""
-	v := view{Input: in, servers: servers, next: step.Server}
+	withoutRemoval := in
+	withoutRemoval.Removing = ""
+	v := view{Input: withoutRemoval, servers: servers, next: step.Server}
 	return !v.storageIsEphemeral(servers.Get(step.Server)) && !v.leavingServerDown() && len(v.closedGates()) == 0
 }
 
@@ -168,7 +169,7 @@ func (v view) storageIsEphemeral(server observe.Server) bool {
 func (v view) historyReliable() bool {
 	return !slices.ContainsFunc(v.Planned, func(name string) bool {
 		_, answers := v.Settled.Servers[name]
-		return !answers && v.servers.Get(name).WhyNotServing() == ""
+		return !answers && v.servers.Get(name).IsServing()
 	})
 }
 
@@ -183,8 +184,8 @@ func (v view) otherUpdateUnconfirmed(name string) bool {
 	})
 }
 
-// serverToFence returns the journalled server if next abandons its step or target before its StatefulSet was updated. An
-// updated StatefulSet needs no fence, because its resourceVersion has already changed.
+// serverToFence returns the journalled server if next abandons its step or target before its StatefulSet was updated.
+// An updated StatefulSet needs no fence, because its resourceVersion has already changed.
 func serverToFence(in Input, servers observe.Servers, next *v1beta1.RolloutStatus) string {
 	if in.current() == "" {
 		return ""
@@ -338,8 +339,8 @@ func (v view) changesSystemUser() bool {
 	return !v.removes && pod != nil && v.SystemUser != "" && v.SystemUser != pod.Annotations[v1beta1.AnnotationSystemUser]
 }
 
-// checkStreamsKept extends checkEvacuated to memory streams if the restart is for the generated system user, because no edit
-// of the spec has asked for that.
+// checkStreamsKept extends checkEvacuated to memory streams if the restart is for the generated system user, because no
+// edit of the spec has asked for that.
 func checkStreamsKept(v view) wait.Wait {
 	w := checkEvacuated(v)
 	if !v.changesSystemUser() {
@@ -379,8 +380,8 @@ func checkReadyAndLogins(v view) wait.Wait {
 	return v.Lockout
 }
 
-// checkEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks for
-// an unresponsive server itself, because other gates exempt a step in progress. Memory streams do not block.
+// checkEvacuated blocks if the next server may have the only replica of a file stream on ephemeral storage. It checks
+// for an unresponsive server itself, because other gates exempt a step in progress. Memory streams do not block.
 func checkEvacuated(v view) wait.Wait {
 	process, answers := v.Settled.Servers[v.next]
 	server := v.servers.Get(v.next)
@@ -407,8 +408,8 @@ func checkEvacuated(v view) wait.Wait {
 		msgfmt.Names(sole), on).With(protectStreams(sole)...)
 }
 
-// checkSettled blocks until every Raft group has a leader and every non-exempt member is online and current. A responding
-// server must also be a member of the meta group.
+// checkSettled blocks until every Raft group has a leader and every non-exempt member is online and current. A
+// responding server must also be a member of the meta group.
 func checkSettled(v view) wait.Wait {
 	verdict := v.Settled
 	if !verdict.IgnoringUnchecked().SettledExcept(v.exempt) {
@@ -464,7 +465,7 @@ func (v view) blocksRemoval(name string) bool {
 	}
 	server := v.servers.Get(name)
 	canFinishRestart := server.MarkedForRestart() && !v.leavingServerDown()
-	return server.WhyNotServing() != "" || canFinishRestart
+	return !server.IsServing() || canFinishRestart
 }
 
 // leavingServerDown reports whether a server that package removal takes out is stopped or stopping. The Ready gate

@@ -11,6 +11,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
+// The values of the argument ungated of Loss and TotalLoss.
+const (
+	// Gated is a restart that waits for the gates.
+	Gated = false
+	// Ungated is a Pod deletion that no gate holds back, such as a forced restart or an eviction.
+	Ungated = true
+)
+
 // Loss returns what deleting the server's Pod discards: the memory streams that have no other replica. If ungated is
 // true, it includes the file streams on ephemeral storage, for which the Evacuated gate would block a restart.
 func Loss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.Verdict, ungated bool) loss.Loss {
@@ -49,6 +57,6 @@ func Force(snap observe.Snapshot, server string) consent.Consent {
 		On:    snap.Cluster,
 		Key:   v1beta1.AnnotationForceStep,
 		Token: server,
-		Loss:  append(TotalLoss(snap, true, server), damage.RestartLoss(snap.Cluster, server)...),
+		Loss:  append(TotalLoss(snap, Ungated, server), damage.RestartLoss(snap.Cluster, server)...),
 	}
 }

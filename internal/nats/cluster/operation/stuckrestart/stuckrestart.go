@@ -89,7 +89,7 @@ func keepsData(snap observe.Snapshot, server observe.Server) bool {
 	return process.Memory.Used == 0 || !peerIsDown
 }
 
-func serves(server observe.Server) bool { return server.WithoutSidecars().WhyNotServing() == "" }
+func serves(server observe.Server) bool { return server.WithoutSidecars().IsServing() }
 
 // Run restarts at most one server, and removes the records of the servers that have recovered.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {

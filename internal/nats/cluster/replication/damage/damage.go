@@ -83,7 +83,7 @@ func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream
 	if d.Reason == g.Reason && slices.Equal(d.Damaged, g.Damaged) && slices.Equal(d.Intact, g.Intact) {
 		return false
 	}
-	if d.Stream == "" { // the meta group
+	if observe.IsMetaGroup(d.GroupReference) {
 		return true
 	}
 	partial := slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unknown })
@@ -120,8 +120,9 @@ func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
 	return found
 }
 
-// hasForked reports whether a server with a diverged stream lags in the group with the title. The writes that its peers
-// lost included other Raft logs, and it never catches up in those either.
+// hasForked reports whether a server with a diverged stream lags in the group with the title. A stream diverges when
+// the server's peers lose writes. The peers can lose the end of other Raft logs at the same time, and the server then
+// never catches up in those groups either.
 func hasForked(snap observe.Snapshot, server, title string) bool {
 	diverged := slices.ContainsFunc(snap.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
 		return d.Reason == v1beta1.ReasonReplicasDiverged && slices.Contains(d.Damaged, server)

@@ -35,8 +35,9 @@ func Keep(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, server string) 
 // Wait describes the damage and its remedies.
 func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 	w := GateRepaired.Closed(d.Message).On(d.Damaged...)
+	consumerNeedsChoice := d.Consumer != "" && replicas.NeedsChoice(d.Reason)
 	switch {
-	case d.Reason == v1beta1.ReasonConsumerAhead, d.Consumer != "" && replicas.NeedsChoice(d.Reason):
+	case d.Reason == v1beta1.ReasonConsumerAhead || consumerNeedsChoice:
 		return w.With(wait.Do("If the stream has lost messages, restore it from a backup"),
 			wait.Do("Or delete the consumer and create it again").Discarding(loss.Whole("consumer", d.Consumer)))
 	case !replicas.NeedsChoice(d.Reason):

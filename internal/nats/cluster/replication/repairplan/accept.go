@@ -16,6 +16,9 @@ import (
 // Groups has the present state of the streams, and of the consumers that are not known to be healthy.
 type Groups = map[v1beta1.GroupReference]replicas.Group
 
+// metaRaftGroup is the name of the meta group's directory.
+const metaRaftGroup = "_meta_"
+
 // A Request asks for the repair of a server.
 type Request struct {
 	Server string
@@ -59,8 +62,9 @@ func (r Request) canLead(d v1beta1.DamagedStream, server string) bool {
 // group returns the repair of one entry. It rebuilds nothing without a replica to keep.
 func (r Request) group(d v1beta1.DamagedStream) v1beta1.RepairedGroup {
 	if d.Stream == "" { // the meta group
-		others := func(server string) bool { return server != r.Server }
-		return v1beta1.RepairedGroup{RaftGroup: "_meta_", Rebuild: slices.DeleteFunc(slices.Clone(d.Damaged), others)}
+		isOtherServer := func(server string) bool { return server != r.Server }
+		rebuild := slices.DeleteFunc(slices.Clone(d.Damaged), isOtherServer)
+		return v1beta1.RepairedGroup{RaftGroup: metaRaftGroup, Rebuild: rebuild}
 	}
 
 	now := r.Groups[d.GroupReference]

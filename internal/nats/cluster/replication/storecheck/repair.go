@@ -137,9 +137,14 @@ func (r Request) run(dir, system string) error {
 	return nil
 }
 
-// setAside moves a directory unless its destination exists, which it always does afterwards.
+// setAside moves a directory unless its destination exists. It creates the destination even if there is nothing to
+// move, so that a repeated request leaves the new files alone.
 func setAside(from, to string) error {
-	if _, err := os.Stat(to); !errors.Is(err, fs.ErrNotExist) {
+	_, err := os.Stat(to)
+	if err == nil {
+		return nil // already set aside
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(to), 0o750); err != nil {

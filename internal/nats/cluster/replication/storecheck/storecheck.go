@@ -32,10 +32,13 @@ type RefusalError struct {
 	SystemAccount string
 }
 
+// IsStandalone reports whether a standalone server wrote the volume.
+func (e *RefusalError) IsStandalone() bool { return e.SystemAccount == "" }
+
 // Error implements error. It ends with the record that Parse reads.
 func (e *RefusalError) Error() string {
 	text := "the volume has another system account; restore it"
-	if e.SystemAccount == "" {
+	if e.IsStandalone() {
 		text = "the volume has the streams of a standalone server; restore spec.replicas"
 	}
 	return text + " or bind another volume [store-account=" + e.SystemAccount + "]"

@@ -20,7 +20,7 @@ import (
 func restoreStatus(ctx context.Context, env step.Env, snap observe.Snapshot, shared []client.Object) error {
 	cluster := snap.Cluster
 	inherited := func(object client.Object) bool {
-		return cluster.Status.ObservedGeneration == 0 || env.Applier.Inherited(cluster, object)
+		return observe.HasNoStatus(cluster) || env.Applier.Inherited(cluster, object)
 	}
 
 	next := restored(cluster, snap.Known(), inherited)
@@ -83,7 +83,7 @@ func restored(
 		if server.StatefulSet != nil && history.Version != "" && inherited(server.StatefulSet) {
 			restoreVersion(&next, server.Name, history.Version)
 		}
-		lost := cluster.Status.ObservedGeneration == 0 || history.Writer != cluster.UID
+		lost := observe.HasNoStatus(cluster) || history.Writer != cluster.UID
 		if lost && history.Spare && next.SpareServer == "" {
 			next.SpareServer = server.Name
 		}
@@ -159,7 +159,7 @@ func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
 
 	accounts := server.History().Accounts
 	process, answers := snap.Settled.Servers[server.Name]
-	isComplete := answers && process.Health.Unlisted == "" && server.WithoutSidecars().WhyNotServing() == ""
+	isComplete := answers && process.Health.Unlisted == "" && server.WithoutSidecars().IsServing()
 	if isComplete {
 		accounts = nil
 	}
@@ -178,7 +178,7 @@ func nextAccounts(snap observe.Snapshot, server observe.Server) []string {
 // nextMinors returns the minor versions that the server may have run without reporting them.
 func nextMinors(cluster *v1beta1.NatsCluster, server observe.Server, history observe.History) []string {
 	rollout := cluster.Status.Rollout
-	versionConfirmed := server.WhyNotReady() == "" && server.ImageTag() == history.Version
+	versionConfirmed := server.IsReady() && server.ImageTag() == history.Version
 	switch {
 	case history.Version == "" || versionConfirmed:
 		return nil

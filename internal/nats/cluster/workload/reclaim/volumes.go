@@ -147,7 +147,7 @@ func describeStore(server observe.Server) map[string]string {
 		return forgetRefusal(server)
 	case found == nil:
 		return nil
-	case found.SystemAccount == "":
+	case found.IsStandalone():
 		return map[string]string{v1beta1.AnnotationStandalone: "true"}
 	case found.SystemAccount == storecheck.DefaultAccount:
 		return map[string]string{v1beta1.AnnotationSystemAccount: ""}

@@ -87,7 +87,7 @@ func Run(
 			switch {
 			case apierrors.IsForbidden(err) || apierrors.IsInvalid(err):
 				result.Refused = append(result.Refused, err.Error())
-				// Unlike a quota, this does not affect a new PVC.
+				// A StorageClass that cannot resize can still provide a larger new PVC. A quota would refuse that too.
 				if canReplace && strings.Contains(err.Error(), "must support resize") {
 					result.Outdated = append(result.Outdated, server.Name)
 				}
