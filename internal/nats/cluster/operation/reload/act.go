@@ -9,14 +9,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -28,46 +26,6 @@ type Actor struct {
 	step.Env
 	// Reloader is nil without system credentials, and no reload is requested then.
 	Reloader observe.Reloader
-}
-
-// Run applies the changes that need no restart. It continues after an error on one server.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output) (Plan, outcome.Outcome) {
-	if err := resume(ctx, env, snap, rendered); err != nil {
-		return Plan{}, step.Fail(snap.Cluster, err)
-	}
-
-	in := NewInput(env, snap, rendered)
-	now := env.Clock.Now()
-	plan := Decide(in, now)
-	if env.DryRun {
-		return plan, outcome.Continue()
-	}
-
-	var errs []error
-	actor := Actor{Env: env, Reloader: env.NATS.Reloader(len(plan.Changes))}
-	timeLeft := step.Budget(ctx)
-	for _, change := range plan.Changes {
-		if writes := change.Need == Reload || change.Need == Rewrite; !writes || timeLeft() {
-			errs = append(errs, actor.applyChange(ctx, snap.Cluster, in, change, now))
-		}
-	}
-	return plan, step.Fail(snap.Cluster, errors.Join(errs...))
-}
-
-// resume keeps the StatefulSets of an earlier NatsCluster from counting as changed if their spec is the rendered one.
-func resume(ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output) error {
-	for _, wanted := range rendered.Servers {
-		set := snap.Known().Get(wanted.Name).StatefulSet
-		if set == nil || !env.Applier.Inherited(snap.Cluster, set) {
-			continue
-		}
-		// The rollout reports a template that the API server rejects.
-		err := env.Applier.Resume(ctx, snap.Cluster, wanted.StatefulSetLike(set), set)
-		if err != nil && !apierrors.IsInvalid(err) {
-			return err
-		}
-	}
-	return nil
 }
 
 // Renew reloads the servers whose mounted certificates were renewed, and writes no object. in.Rendered needs only the

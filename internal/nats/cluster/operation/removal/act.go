@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
-	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -21,105 +19,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
-
-// An Actor advances a scale-down or replacement.
-type Actor struct {
-	step.Env
-	// Outdated, RestartDue and NoSystemUser are those of Input, and Changes is the result of the reload step.
-	Outdated     []string
-	RestartDue   bool
-	NoSystemUser string
-	Changes      reload.Plan
-	// Reread takes a snapshot from the API server.
-	Reread func(context.Context) observe.Snapshot
-	// Journal writes the plan to the cluster's status.
-	Journal func(context.Context, *Plan) error
-}
-
-// Run consumes the user's requests and performs at most one action. The caller journals the plan, which is nil if there
-// is nothing to do.
-func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Plan, outcome.Outcome) {
-	cluster := snap.Cluster
-	now := metav1.NewTime(a.Clock.Now())
-	requested, err := a.consumeRequests(ctx, a.input(snap), now)
-	if err != nil {
-		return requested, outcome.Failed(err)
-	}
-
-	hasCandidates := len(cluster.Status.Removals) > 0 || len(snap.Surplus()) > 0 || len(a.Outdated) > 0
-	if !hasCandidates && cluster.Status.SpareServer == "" {
-		return requested, outcome.Continue()
-	}
-
-	in := a.observe(ctx, snap)
-	in.RestartDue = a.RestartDue
-	plan := Decide(in, now)
-	if a.DryRun {
-		return &plan, outcome.Continue()
-	}
-	if plan.Cordon {
-		if err := a.cordon(ctx, snap, in.Servers.Get(plan.Server)); err != nil {
-			return &plan, step.Fail(cluster, err)
-		}
-	}
-
-	if plan.Action == "" {
-		return &plan, outcome.Continue()
-	}
-
-	out := a.confirm(ctx, &plan, now)
-	return &plan, out
-}
-
-// consumeRequests journals the replace-server and accept-data-loss annotations and then removes them.
-func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (*Plan, error) {
-	requests := ReadRequests(in, now)
-	plan := &Plan{Journal: requests.Journal, Server: requests.Server, Spare: in.Cluster.Status.SpareServer}
-	if requests.Wait.Blocks() {
-		plan.Wait = requests.Wait
-		return plan, nil
-	}
-	if len(requests.Consumed) == 0 {
-		return nil, nil
-	}
-	if err := a.Journal(ctx, plan); err != nil {
-		return plan, err
-	}
-	if a.DryRun {
-		return plan, nil
-	}
-
-	if err := consent.Spend(ctx, a.Client, in.Cluster, requests.Consumed...); err != nil {
-		return plan, err
-	}
-
-	for reason, note := range requests.Ignored {
-		a.Events.Warning(in.Cluster, nil, reason, "Replace", note)
-	}
-	return plan, nil
-}
-
-func (a Actor) input(snap observe.Snapshot) Input {
-	return Input{
-		Cluster:      snap.Cluster,
-		Servers:      slices.Clone(snap.Known()),
-		Surplus:      snap.Surplus(),
-		Outdated:     a.Outdated,
-		Settled:      snap.Settled,
-		NoSystemUser: a.NoSystemUser,
-	}
-}
-
-// observe returns the Input with the current placement of all groups.
-func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
-	in := a.input(snap)
-	observed, _ := a.NATS.Groups(ctx, in.Servers) // after an error there is no meta leader, and the verdict has the cause
-	in.Placement = observed.Placement()
-	if err := a.NATS.Connect(ctx); err != nil {
-		in.NotConnected = err.Error()
-	}
-	return in
-}
 
 // cordon tags the server's current configuration and then reloads it. The reload step does not cover a surplus server,
 // or one that waits for a restart.
