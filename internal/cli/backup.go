@@ -365,7 +365,7 @@ func (a *app) followJob(ctx context.Context, s *kube.Session, job backupJob, p *
 			a.exitCode = ExitNo
 			return false, backups.Failure(job.status)
 		case wait.NeedsUser(job.status.Waits):
-			return false, job.stalled(ctx)
+			return false, job.tryUnblock(ctx)
 		case job.timeout > 0 && time.Since(start) > job.timeout:
 			a.exitCode = ExitUnknown
 			return false, fmt.Errorf("the operation has not ended after %s, and continues", job.timeout)
@@ -375,11 +375,15 @@ func (a *app) followJob(ctx context.Context, s *kube.Session, job backupJob, p *
 	})
 }
 
-// stalled returns nil if the command can go on following a stalled object.
-func (j *backupJob) stalled(ctx context.Context) error {
+// tryUnblock returns nil if the command can go on following a stalled object.
+func (j *backupJob) tryUnblock(ctx context.Context) error {
 	if j.unblock != nil {
-		if handled, err := j.unblock(ctx); handled || err != nil {
+		handled, err := j.unblock(ctx)
+		if err != nil {
 			return err
+		}
+		if handled {
+			return nil
 		}
 	}
 	return fmt.Errorf("%w: %s %s is blocked by %s: %s", operate.ErrRefused, j.kind, j.object.GetName(),
@@ -408,7 +412,7 @@ func (a *app) acknowledge(
 	if len(conflicts) > 0 {
 		answer = "overwrite"
 		a.printer.Heading("DATA LOSS: restoring " + restore.Status.Run + " overwrites the following")
-		backups.PrintItems(a.printer, conflicts, 0)
+		backups.PrintItems(a.printer, conflicts, int64(len(conflicts)))
 		a.printer.Line("")
 		a.printer.Field(view.Red, "Effect", "A stream is replaced, with its consumers. In a bucket, the objects of the "+
 			"backup replace those with the same keys, and other objects stay.")

@@ -137,8 +137,11 @@ func (a *app) operation(
 		if *follow {
 			err = a.follow(ctx, s, request, *timeout)
 		}
-		if err != nil || a.output == defaultFormat {
+		if err != nil {
 			return err
+		}
+		if a.output == defaultFormat {
+			return nil
 		}
 		final, err := a.readStatus(ctx, s, request.Cluster.Ref())
 		encodeErr := a.encode(final)
@@ -279,7 +282,7 @@ func (a *app) follow(ctx context.Context, s *kube.Session, request *operate.Requ
 			return true, err
 		}
 
-		hasNewAdvice := last.changed(cluster.Next)
+		hasNewAdvice := last.recordIfChanged(cluster.Next)
 		if hasNewAdvice && cluster.Blocked() {
 			cluster.PrintNext(a.printer)
 		}

@@ -95,7 +95,7 @@ func (a *app) watchStatus(ctx context.Context, s *kube.Session, ref string) erro
 		if err != nil {
 			return false, a.tolerate(err, &last)
 		}
-		if !last.changed(found) {
+		if !last.recordIfChanged(found) {
 			return false, nil
 		}
 
@@ -112,7 +112,7 @@ func (a *app) tolerate(err error, last *changeFilter) error {
 	if !isOutage(err) {
 		return err
 	}
-	isNew := last.changed("outage")
+	isNew := last.recordIfChanged("outage")
 	if isNew && !wait.Interrupted(err) {
 		a.warn("retrying: " + err.Error())
 	}
@@ -128,8 +128,8 @@ func isOutage(err error) bool {
 // A changeFilter suppresses repeated output.
 type changeFilter struct{ last string }
 
-// changed records the value, and reports whether it differs from the previous one.
-func (f *changeFilter) changed(value any) bool {
+// recordIfChanged records the value, and reports whether it differs from the previous one.
+func (f *changeFilter) recordIfChanged(value any) bool {
 	encoded, _ := json.Marshal(value)
 	previous := f.last
 	f.last = string(encoded)

@@ -28,7 +28,7 @@ func (a *agent) backup(ctx context.Context) error {
 		client, err := streams.Dial(ctx, source.Connection)
 		if err == nil {
 			defer client.Close()
-			client.CheckReplicas(source.Damaged)
+			client.SetDamagedReplicas(source.Damaged)
 			names, err = client.Names(ctx)
 		}
 		a.fail(task.Item{Kind: task.Stream, Source: source.Source, Name: task.Any}, err)
@@ -84,8 +84,11 @@ func (a *agent) commit(
 		discardErr := draft.Discard(ctx, blank)
 		slog.Info("Discarding the unfinished copy", "item", name, "error", discardErr)
 	}
-	if err != nil || item == nil {
+	if err != nil {
 		return repository.Summary{}, err
+	}
+	if item == nil { // it was deleted at the source
+		return repository.Summary{}, nil
 	}
 
 	if err := draft.Commit(ctx, *item); err != nil {

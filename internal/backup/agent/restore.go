@@ -80,7 +80,7 @@ func namesOf(steps []*step) []task.Item {
 }
 
 func (a *agent) accepts(conflict task.Item) bool {
-	return conflict.Effect != "" && overwrite.Lists(a.Accepted, conflict)
+	return !conflict.IsOverwrite() && overwrite.Lists(a.Accepted, conflict)
 }
 
 // unpin leaves the pin in place for the next attempt, if the restore was interrupted or awaits an acknowledgement.
@@ -176,7 +176,7 @@ func (a *agent) checkOtherAccounts(ctx context.Context, steps []*step) error {
 // noteOlderCopy adds the run to each overwrite if it is older than the newest restored run, which the user is shown.
 func noteOlderCopy(conflicts []task.Item, run string, steps []*step) {
 	for i, conflict := range conflicts {
-		if conflict.Effect == "" && slices.ContainsFunc(steps, func(s *step) bool { return s.name.Run > run }) {
+		if conflict.IsOverwrite() && slices.ContainsFunc(steps, func(s *step) bool { return s.name.Run > run }) {
 			conflicts[i].Problem = msgfmt.Because("its copy is from the older run "+run, conflict.Problem)
 		}
 	}
@@ -246,8 +246,10 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 
 	a.succeed(item)
 	switch {
-	case s.err != nil || err != nil:
-		return cmp.Or(s.err, err)
+	case s.err != nil:
+		return s.err
+	case err != nil:
+		return err
 	case found < item.Entries:
 		return failure.New(task.Differs, "the target has %d of the copy's %d entries", found, item.Entries)
 	case item.Lacks > 0:

@@ -111,7 +111,8 @@ func (v verifier) check(ctx context.Context, c *repository.Copy) error {
 	return err
 }
 
-// rotation continues that of the item's last verified copy. Without one, all files are as old as the first copy.
+// rotation continues the rotation of the item's last verified copy. Without a verified copy, all files count as
+// last read when the first copy was taken.
 func (v verifier) rotation(ctx context.Context, c *repository.Copy) (*repository.Rotation, error) {
 	rotation := &repository.Rotation{}
 	percent := v.SamplePercent
@@ -142,7 +143,7 @@ func (v verifier) checkStream(ctx context.Context, item repository.Item, rotatio
 		isIntact = isIntact && v.exists(item.Path(item.StoredIn, name), digest.Size)
 	}
 	if isIntact {
-		if rotation.Skips(item.Folder()) {
+		if rotation.SkipUnlessDue(item.Folder()) {
 			return nil
 		}
 	}
@@ -180,7 +181,7 @@ func (v verifier) checkBucket(
 	verification.Skips = func(o task.Object) bool {
 		isNotDue := false
 		if !o.Unchecked && v.exists(item.ObjectPath(o), o.Size) {
-			isNotDue = rotation.Skips(o.Key)
+			isNotDue = rotation.SkipUnlessDue(o.Key)
 		}
 		skips := isNotDue || o.Key <= checked
 		hasSkipped = hasSkipped || skips

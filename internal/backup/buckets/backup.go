@@ -144,7 +144,7 @@ func (b *backup) scan(ctx context.Context, group *errgroup.Group, queue chan<- p
 			return err
 		}
 		next := make(pending, 1)
-		isBelowFile := b.isBelowFile(listed.Key)
+		isBelowFile := b.trackKey(listed.Key)
 		if isUnchanged(earlier, listed) && !b.draft.MustExtend(earlier.Upkeep) {
 			next <- *earlier
 		} else {
@@ -174,8 +174,12 @@ func isUnchanged(earlier *task.Object, listed task.Object) bool {
 // findStored returns the newest stored version of an object, or nil.
 func findStored(cursors []*cursor, listed task.Object) (*task.Object, error) {
 	for _, c := range cursors {
-		if earlier, found, err := c.find(listed.Key); found || err != nil {
-			return &earlier, err
+		earlier, found, err := c.find(listed.Key)
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			return &earlier, nil
 		}
 	}
 	return nil, nil
@@ -185,10 +189,13 @@ func findStored(cursors []*cursor, listed task.Object) (*task.Object, error) {
 func (b *backup) inheritable(ctx context.Context, base *repository.Copy) iter.Seq2[task.Object, error] {
 	return func(yield func(task.Object, error) bool) {
 		record, damaged, checked, err := b.readBase(ctx, base)
+		if err != nil {
+			yield(task.Object{}, err)
+			return
+		}
 		hasBase := record.Run != ""
 		isAllDamaged := hasBase && base.IsDamaged() && len(damaged) == 0
-		if err != nil || !hasBase || isAllDamaged {
-			yield(task.Object{}, err)
+		if !hasBase || isAllDamaged {
 			return
 		}
 		isVerified := base.IsVerified()
@@ -251,8 +258,12 @@ func (b *backup) store(
 	}
 
 	if isUnchanged(earlier, listed) {
-		if exists, err := inherit(); exists || err != nil {
+		exists, err := inherit()
+		if err != nil {
 			return err
+		}
+		if exists {
+			return nil
 		}
 	}
 
@@ -275,9 +286,9 @@ func (b *backup) store(
 	return err
 }
 
-// isBelowFile reports whether a key needs a folder where an earlier key is a file, as "a/b" does after "a". It must be
-// called for each key in order.
-func (b *backup) isBelowFile(key string) bool {
+// trackKey adds a key to b.parents, and reports whether it needs a folder where an earlier key is a file, as "a/b"
+// does after "a". It must be called for each key in order.
+func (b *backup) trackKey(key string) (isBelowFile bool) {
 	b.parents = slices.DeleteFunc(b.parents, func(parent string) bool { return !strings.HasPrefix(key, parent) })
 	below := slices.ContainsFunc(b.parents, func(parent string) bool { return key[len(parent)] == '/' })
 	b.parents = append(b.parents, key)
@@ -286,8 +297,11 @@ func (b *backup) isBelowFile(key string) bool {
 
 func (b *backup) transfer(ctx context.Context, listed task.Object, isBelowFile bool, result pending) error {
 	object, body, err := b.client.get(ctx, b.item.Name, listed.Key)
-	if body == nil {
+	if err != nil {
 		return err
+	}
+	if body == nil { // deleted since the listing
+		return nil
 	}
 	defer body.Close()
 

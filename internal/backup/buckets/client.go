@@ -145,8 +145,11 @@ func objectOf(key string, size *int64, metadata map[string]string, result middle
 // digest reads an object, and returns it with its hash. It is zero if the object does not exist.
 func (c *Client) digest(ctx context.Context, bucket, key string) (task.Object, error) {
 	object, body, err := c.get(ctx, bucket, key)
-	if body == nil {
+	if err != nil {
 		return object, err
+	}
+	if body == nil {
+		return task.Object{}, nil
 	}
 	defer body.Close()
 	digester := repository.NewDigester(body)
@@ -170,8 +173,11 @@ func newCursor(objects iter.Seq2[task.Object, error]) *cursor {
 func (c *cursor) find(key string) (object task.Object, found bool, err error) {
 	for c.current.Key < key {
 		object, err, more := c.next()
-		if err != nil || !more {
+		if err != nil {
 			return object, false, err
+		}
+		if !more {
+			return object, false, nil
 		}
 		c.current = object
 	}

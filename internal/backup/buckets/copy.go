@@ -50,11 +50,17 @@ type pass struct {
 // Run compares, copies and compares again. It returns the last comparison, or nil if that has failed.
 func (c *Copy) Run(ctx context.Context) (*overwrite.Survey, error) {
 	before, err := c.compare(ctx)
-	if err != nil || before.IsEqual() {
+	if err != nil {
 		return before, err
 	}
-	if err := before.CheckRoom(); err != nil || c.DryRun {
+	if before.IsEqual() {
+		return before, nil
+	}
+	if err := before.CheckRoom(); err != nil {
 		return before, err
+	}
+	if c.DryRun {
+		return before, nil
 	}
 	if err := before.CheckConsent(); err != nil {
 		return before, err
@@ -68,8 +74,10 @@ func (c *Copy) Run(ctx context.Context) (*overwrite.Survey, error) {
 
 	after, err := c.compare(ctx)
 	switch {
-	case err != nil || after.IsEqual():
+	case err != nil:
 		return after, err
+	case after.IsEqual():
+		return after, nil
 	case copying.failed.count > 0:
 		return after, failure.New(task.Differs, "%w", copying.failed.describe("were not copied"))
 	}
@@ -141,7 +149,7 @@ func (p *pass) handle(ctx context.Context, key string) error {
 		return failure.New(task.Corrupt, "it is listed, but was not found")
 	}
 
-	isSame, err := p.isSame(ctx, source, target)
+	isSame, err := p.normalizeAndCompare(ctx, source, target)
 	if err != nil {
 		return failure.Wrap(task.SourceFailed, err)
 	}
@@ -156,8 +164,9 @@ func (p *pass) handle(ctx context.Context, key string) error {
 	return failure.Wrap(task.SourceFailed, err)
 }
 
-// isSame reads the content only if the ETags do not show that it is the same.
-func (c *Copy) isSame(ctx context.Context, source, target *task.Object) (bool, error) {
+// normalizeAndCompare reports whether two objects are the same, after it has removed from both the headers that may
+// differ. It reads the content only if the ETags do not show that it is the same.
+func (c *Copy) normalizeAndCompare(ctx context.Context, source, target *task.Object) (bool, error) {
 	if source == nil || target == nil {
 		return false, nil
 	}
@@ -212,8 +221,11 @@ func (p *pass) remove(ctx context.Context, key string) error {
 
 func (p *pass) transfer(ctx context.Context, key string) error {
 	object, body, err := p.Source.get(ctx, p.From, key)
-	if body == nil {
+	if err != nil {
 		return err
+	}
+	if body == nil { // deleted since the comparison
+		return nil
 	}
 	defer body.Close()
 

@@ -65,18 +65,28 @@ func (r Restore) Apply(ctx context.Context) error {
 	var lost losses
 	err := r.each(ctx, func(ctx context.Context, object task.Object, existing *task.Object) error {
 		err := failure.Retry(ctx, func() error {
-			if needed, err := r.needsUpload(ctx, object, existing); err != nil || !needed {
+			needed, err := r.needsUpload(ctx, object, existing)
+			if err != nil {
 				return err
 			}
-			if err := r.upload(ctx, object); err != nil || existing == nil {
+			if !needed {
+				return nil
+			}
+			if err := r.upload(ctx, object); err != nil {
 				return err
+			}
+			if existing == nil {
+				return nil
 			}
 			return r.checkReplaced(ctx, object)
 		})
 		return lost.add(ctx, object.Key, err)
 	})
-	if err != nil || lost.count == 0 {
+	if err != nil {
 		return err
+	}
+	if lost.count == 0 {
+		return nil
 	}
 	return lost.describe("are not restored")
 }

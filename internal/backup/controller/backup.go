@@ -146,7 +146,7 @@ func (b *backup) job(operation task.Operation, complete func(context.Context, *t
 }
 
 func (b *backup) backUp(ctx context.Context) error {
-	if b.Status.Job.UID == "" { // until a Job exists, the user can still correct the destination
+	if !b.hasJob() { // until a Job exists, the user can still correct the destination
 		b.object.Status.Destination = b.of.Spec.Destination
 	}
 	result, err := b.run(ctx, b.job(task.Backup, b.addSources))
@@ -230,7 +230,7 @@ func (b *backup) addSources(ctx context.Context, t *task.Task) error {
 	t.Run = b.Status.StartedAt.UTC().Format("20060102T150405Z") + "-" + digest.Of(b.Status.Job.Name)[:8]
 	b.Status.Run = t.Run
 	t.Writer = string(b.of.UID)
-	t.Clusters = admitted(owner.Site{Cluster: b.ClusterID, Via: b.of})
+	t.Clusters = admittedClusters(owner.Site{Cluster: b.ClusterID, Via: b.of})
 	return nil
 }
 
@@ -289,7 +289,7 @@ func addBuckets(ctx context.Context, t *task.Task, cluster *sources.Cluster, sou
 	if len(buckets) == 0 {
 		return err
 	}
-	key, err := cluster.Key(ctx, buckets, false)
+	key, err := cluster.Key(ctx, buckets, sources.ReadOnly)
 	if err == nil {
 		t.Garage = append(t.Garage, task.Garage{Source: cluster.Name.Name, S3: key, Buckets: sources.Targets(buckets)})
 	}
@@ -311,7 +311,7 @@ func (b *backup) verify(ctx context.Context) error {
 	b.recordItems(result.Items)
 	b.recordFailure(result)
 	b.Status.Phase = v1alpha1.PhasePruning
-	if b.Status.Failure.Reason != "" {
+	if b.hasFailure() {
 		b.SetCondition(v1alpha1.ConditionVerified, false, b.Status.Failure.Reason, b.Status.Failure.Message)
 		return nil
 	}
@@ -331,7 +331,7 @@ func (b *backup) prune(ctx context.Context) error {
 	job := b.job(task.Prune, func(_ context.Context, t *task.Task) error {
 		t.Run = b.Status.Run
 		t.Retention = policy
-		t.Clusters = admitted(owner.Site{Cluster: b.ClusterID, Via: b.of})
+		t.Clusters = admittedClusters(owner.Site{Cluster: b.ClusterID, Via: b.of})
 		return nil
 	})
 	if secret != "" && !policy.KeepsAll() {

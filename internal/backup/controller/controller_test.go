@@ -190,8 +190,8 @@ func TestADeletedObjectLosesItsCredentials(t *testing.T) {
 		&v1alpha1.HoldfastRestore{Status: v1alpha1.HoldfastRestoreStatus{OperationStatus: status}},
 		&v1alpha1.HoldfastCopy{Status: v1alpha1.HoldfastCopyStatus{OperationStatus: status}},
 	} {
-		enqueue(queue, object, object, false) // an update adds only new credentials
-		enqueue(queue, object, nil, true)
+		enqueueGranted(queue, object, object) // an update adds only new credentials
+		enqueueDeleted(queue, object)
 		g.Expect(queue.Len()).To(gomega.Equal(1))
 		deleted, _ := queue.Get()
 		server := fake.NewClientBuilder().WithScheme(scheme).WithObjects(user.DeepCopy()).Build()

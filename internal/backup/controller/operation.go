@@ -63,14 +63,14 @@ func (o *operation) handler(name task.Operation, p procedure) resource.Handler {
 			}
 			return o.conclude(ctx, p)
 		},
-		Finalize: func(ctx context.Context) error { return o.Cleanup(ctx, true) },
+		Finalize: func(ctx context.Context) error { return o.Cleanup(ctx, jobs.AllJobs) },
 		Report: func(problem *resource.Problem) {
 			if problem == nil {
 				return
 			}
 			problem.Wait.Operation = wait.Operation{Name: string(name), Step: string(o.Status.Phase)}
 			progress := o.Status.Progress
-			if o.Status.Job.UID != "" {
+			if o.hasJob() {
 				problem.Wait.Operation.Done = int(progress.Done)
 				problem.Wait.Operation.Total = int(progress.Total)
 			}
@@ -122,7 +122,7 @@ func (o *operation) advance(ctx context.Context, step func(context.Context) erro
 	}
 
 	for {
-		unrevoked := o.Cleanup(ctx, false) // an unreachable source must not delay the verification
+		unrevoked := o.Cleanup(ctx, jobs.RecordedJobs) // an unreachable source must not delay the verification
 		markErr := o.markAsRun(ctx)
 		if err := cmp.Or(resource.IgnoreProblem(unrevoked), markErr); err != nil {
 			return err
@@ -172,7 +172,7 @@ func (o *operation) abortIfForbidden(ctx context.Context) bool {
 		o.Status.Run = ""
 	}
 	o.Status.Job = v1alpha1.JobStatus{Serial: o.Status.Job.Serial + 1}
-	_ = o.Revoke(ctx, "") // what remains in the journal is retried and reported by the next reconcile
+	_ = o.Revoke(ctx, sources.ExceptNone) // what remains in the journal is retried and reported by the next reconcile
 	return true
 }
 
@@ -223,13 +223,22 @@ func (o *operation) awaitRemaining(t *task.Task) error {
 	return nil
 }
 
+// hasJob reports whether the current Job has been created.
+func (o *operation) hasJob() bool { return o.Status.Job.UID != "" }
+
+// hasFailure reports whether a failure is recorded, even if the operation has not ended.
+func (o *operation) hasFailure() bool { return o.Status.Failure.Reason != "" }
+
 func (o *operation) now() *metav1.Time { return timeOf(o.Clock.Now()) }
+
+// withoutData tells finish that nothing was verified or restored.
+const withoutData = false
 
 // finish sets the final phase, according to status.failure. hasData is true if something was verified or restored.
 func (o *operation) finish(hasData bool) {
 	o.Status.FinishedAt = o.now()
 	switch {
-	case o.Status.Failure.Reason == "":
+	case !o.hasFailure():
 		o.Status.Phase = v1alpha1.PhaseCompleted
 	case hasData:
 		o.Status.Phase = v1alpha1.PhasePartial
@@ -240,7 +249,7 @@ func (o *operation) finish(hasData bool) {
 
 // recordFailure adds what a Job has failed to do. The first failure is the operation's.
 func (o *operation) recordFailure(result *task.Result) {
-	if result.Failure != nil && o.Status.Failure.Reason == "" {
+	if result.Failure != nil && !o.hasFailure() {
 		o.Status.Failure = describe(result.Failure)
 	}
 	for _, item := range convertItems(result.Missing, v1alpha1.MaxItems) {
@@ -253,7 +262,7 @@ func (o *operation) recordFailure(result *task.Result) {
 func (o *operation) fail(reason, format string, args ...any) {
 	message := msgfmt.Truncate(fmt.Sprintf(format, args...), maxFailureBytes)
 	o.Status.Failure = v1alpha1.Failure{Reason: reason, Message: message}
-	o.finish(false)
+	o.finish(withoutData)
 }
 
 // schedule reads the named schedule.

@@ -73,7 +73,7 @@ func (r *restore) step(ctx context.Context) error {
 	spec := r.object.Spec
 	job := jobs.Spec{Template: spec.Job, Destination: spec.Destination, Folder: spec.Path}
 	job.AsOf = ptr.Deref(spec.AsOf, metav1.Time{}).Time
-	if spec.ScheduleName != "" && r.Status.Job.UID == "" {
+	if spec.ScheduleName != "" && !r.hasJob() {
 		schedule, err := r.schedule(ctx, spec.ScheduleName)
 		if err != nil {
 			return err
@@ -115,7 +115,7 @@ func (r *restore) inspect(ctx context.Context, job jobs.Spec) (err error) {
 		t.Writer = string(schedule.UID)
 		switch {
 		case spec.ScheduleName != "": // a path, unlike a schedule's name, says whose backups the user wants
-			t.Clusters = admitted(owner.Site{Cluster: r.ClusterID, Via: schedule})
+			t.Clusters = admittedClusters(owner.Site{Cluster: r.ClusterID, Via: schedule})
 		case spec.Path == "":
 			t.Operation = task.List
 		case spec.DryRun:
@@ -175,17 +175,17 @@ func (r *restore) choose(found *task.Result) {
 	}
 
 	r.Status.Runs = convertRuns(found.Runs, v1alpha1.MaxRuns)
-	found.Missing = lacking(spec, found.Missing)
+	found.Missing = selectedAmong(spec, found.Missing)
 	r.recordItems(found.Items)
 	r.recordFailure(found)
 	_, selected, invalid := planRestore(spec, r.object.Namespace, found.Items)
 	doubted := lists.Filter(selected, func(item task.Item) bool { return item.Problem != "" })
 	switch {
 	case found.Failure != nil:
-		r.finish(false)
+		r.finish(withoutData)
 	case spec.DryRun:
 		r.Status.Run = found.Run
-		r.finish(false)
+		r.finish(withoutData)
 	case invalid != nil && len(found.Missing) > 0:
 		r.fail(v1alpha1.ReasonRunNotFound, "%s.", task.Problems(found.Missing))
 	case found.Run == "":
@@ -384,7 +384,7 @@ func (r *restore) resolve(ctx context.Context, t *task.Task, route route) (func(
 	}
 
 	return func() error {
-		key, err := cluster.Key(ctx, buckets, true)
+		key, err := cluster.Key(ctx, buckets, sources.ReadWrite)
 		if err != nil {
 			return err
 		}
@@ -410,7 +410,7 @@ func (r *restore) resolveAccount(ctx context.Context, t *task.Task, route route)
 			return err
 		}
 		t.NATS = append(t.NATS, task.NATS{
-			Source: route.source, Connection: connection, Streams: route.targets, Clusters: admitted(site),
+			Source: route.source, Connection: connection, Streams: route.targets, Clusters: admittedClusters(site),
 		})
 		return nil
 	}, nil

@@ -45,9 +45,9 @@ type loanQueue = workqueue.TypedRateLimitingInterface[loan]
 
 func (r revoker) setup(mgr ctrlmanager.Manager, options controller.Options) error {
 	changes := handler.TypedFuncs[client.Object, loan]{
-		CreateFunc: func(_ context.Context, e event.CreateEvent, q loanQueue) { enqueue(q, e.Object, nil, false) },
-		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q loanQueue) { enqueue(q, e.ObjectNew, e.ObjectOld, false) },
-		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q loanQueue) { enqueue(q, e.Object, nil, true) },
+		CreateFunc: func(_ context.Context, e event.CreateEvent, q loanQueue) { enqueueGranted(q, e.Object, nil) },
+		UpdateFunc: func(_ context.Context, e event.UpdateEvent, q loanQueue) { enqueueGranted(q, e.ObjectNew, e.ObjectOld) },
+		DeleteFunc: func(_ context.Context, e event.DeleteEvent, q loanQueue) { enqueueDeleted(q, e.Object) },
 	}
 	_, workers := fairqueue.New(controller.TypedOptions[loan]{
 		SkipNameValidation: options.SkipNameValidation, MaxConcurrentReconciles: options.MaxConcurrentReconciles,
@@ -76,14 +76,22 @@ func holds(object client.Object, credential v1alpha1.Credential) bool {
 	return slices.ContainsFunc(journal, func(c v1alpha1.Credential) bool { return reflect.DeepEqual(c, credential) })
 }
 
-// enqueue adds all credentials of a deleted object, and otherwise the new ones that depend on a grant.
-func enqueue(queue loanQueue, object, before client.Object, isDeleted bool) {
+// enqueueDeleted adds all credentials of a deleted object.
+func enqueueDeleted(queue loanQueue, object client.Object) {
+	_, journal := journalOf(object)
+	for _, credential := range journal {
+		queue.Add(loan{object: object, credential: credential, isDeleted: true})
+	}
+}
+
+// enqueueGranted adds the new credentials that depend on a grant. before is nil for a new object.
+func enqueueGranted(queue loanQueue, object, before client.Object) {
 	_, journal := journalOf(object)
 	for _, credential := range journal {
 		needsGrant := credential.Source.Namespace != object.GetNamespace()
 		isNew := !holds(before, credential)
-		if isDeleted || (needsGrant && isNew) {
-			queue.Add(loan{object: object, credential: credential, isDeleted: isDeleted})
+		if needsGrant && isNew {
+			queue.Add(loan{object: object, credential: credential})
 		}
 	}
 }
@@ -100,8 +108,11 @@ func (r revoker) Reconcile(ctx context.Context, l loan) (reconcile.Result, error
 
 	var result reconcile.Result
 	if !l.isDeleted {
-		if err := r.env.Client.Get(ctx, name, object); err != nil || !holds(object, l.credential) {
+		if err := r.env.Client.Get(ctx, name, object); err != nil {
 			return result, client.IgnoreNotFound(err)
+		}
+		if !holds(object, l.credential) {
+			return result, nil
 		}
 		if withdrawn := access.Recheck(ctx); withdrawn == nil {
 			return reconcile.Result{RequeueAfter: r.env.RetryPeriod}, nil
@@ -109,7 +120,7 @@ func (r revoker) Reconcile(ctx context.Context, l loan) (reconcile.Result, error
 		result.RequeueAfter = revokeAgainAfter
 	}
 
-	if err := access.Revoke(ctx, ""); err != nil {
+	if err := access.Revoke(ctx, sources.ExceptNone); err != nil {
 		log.FromContext(ctx).Info("Cannot revoke a credential yet", "object", name, "error", err.Error())
 		result.RequeueAfter = retryPeriod
 	}

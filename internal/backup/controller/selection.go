@@ -55,8 +55,8 @@ func (r *route) selects(item task.Item) bool {
 	return isNamed && item.Covers(task.Item{Kind: r.kind, Source: r.source, Name: item.Name})
 }
 
-// lacking returns the items that the spec selects, among those that have no copy to restore.
-func lacking(spec v1alpha1.HoldfastRestoreSpec, missing []task.Item) []task.Item {
+// selectedAmong returns the items that the spec selects, among those that have no copy to restore.
+func selectedAmong(spec v1alpha1.HoldfastRestoreSpec, missing []task.Item) []task.Item {
 	routes := routesOf(spec, missing)
 	return slices.DeleteFunc(slices.Clone(missing), func(item task.Item) bool {
 		return !slices.ContainsFunc(routes, func(r route) bool { return r.selects(item) })

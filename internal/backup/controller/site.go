@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// admitted lists the Kubernetes clusters that a site admits, its own first, or returns nil for all.
-func admitted(site owner.Site) []string {
+// admittedClusters lists the Kubernetes clusters that a site admits, its own first, or returns nil for all.
+func admittedClusters(site owner.Site) []string {
 	if site.RunsServers {
 		return nil
 	}
@@ -36,7 +36,8 @@ func checkHolder(
 	return site.Refusal("the schedule's folder at the destination", holder)
 }
 
-// failIfRefused records the folder's holder. If that made the Job refuse, it fails the operation and returns true.
+// failIfRefused records the folder's holder. If the Job refused to run because of that holder, it fails the
+// operation and returns true.
 func (o *operation) failIfRefused(result *task.Result, schedule *v1alpha1.HoldfastBackupSchedule) bool {
 	o.Status.HeldBy = string(owner.ParseCluster(result.HeldBy))
 	if result.Failure == nil || result.Failure.Reason != task.HeldByOtherCluster {
@@ -47,6 +48,6 @@ func (o *operation) failIfRefused(result *task.Result, schedule *v1alpha1.Holdfa
 	if refusal := checkHolder(o.ClusterID, schedule, o.Status); refusal.Blocks() {
 		o.Status.Failure.Message = msgfmt.Truncate(wait.Describe(refusal), maxFailureBytes)
 	}
-	o.finish(false)
+	o.finish(withoutData)
 	return true
 }

@@ -117,8 +117,8 @@ func export(secret corev1.Secret, resource *unstructured.Unstructured) corev1.Se
 	return secret
 }
 
-// Withheld returns why a Secret of a backup must not be restored with these manifests, or "".
-func Withheld(secret *corev1.Secret, manifests []*unstructured.Unstructured) string {
+// WhyWithheld returns why a Secret of a backup must not be restored with these manifests, or "".
+func WhyWithheld(secret *corev1.Secret, manifests []*unstructured.Unstructured) string {
 	of := OwnerOf(secret)
 	i := slices.IndexFunc(manifests, func(manifest *unstructured.Unstructured) bool { return Owns(manifest, secret) })
 	if i < 0 {

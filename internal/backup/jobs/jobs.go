@@ -336,12 +336,23 @@ func (r Runner) resultOf(ctx context.Context, pod *corev1.Pod) (task.Result, err
 	return failed(task.Interrupted, "The Pod ended without a result: "+why), nil
 }
 
-// Cleanup deletes the Jobs whose results are recorded, or all Jobs, with their Secrets, and revokes their credentials.
+// A Scope selects the Jobs that Cleanup deletes.
+type Scope int
+
+const (
+	// RecordedJobs are those whose results are in the status.
+	RecordedJobs Scope = iota
+	// AllJobs includes the current one.
+	AllJobs
+)
+
+// Cleanup deletes the Jobs in the scope with their Secrets, and revokes their credentials.
 // The status must be saved. It returns a problem while a credential remains.
-func (r Runner) Cleanup(ctx context.Context, all bool) error {
+func (r Runner) Cleanup(ctx context.Context, scope Scope) error {
+	all := scope == AllJobs
 	current := r.Status.Job.Name
 	if all {
-		current = ""
+		current = sources.ExceptNone
 	}
 
 	unrevoked := r.Revoke(ctx, current)

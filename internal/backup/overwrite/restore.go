@@ -43,8 +43,8 @@ func (s Stream) MayReplace(isAcknowledged bool) bool {
 	return isAcknowledged || s.IsUnused() || isUnwritten || isDerived
 }
 
-// MayPutBack reports whether a failed restore may bring back the earlier stream. It must not if that was not deleted,
-// or if a client uses its successor.
+// MayPutBack reports whether a failed restore may bring back the earlier stream. It must not if the earlier stream
+// was never deleted, or if a client uses the stream that replaced it.
 func (s Stream) MayPutBack() bool { return s.Partial || s.IsUnused() }
 
 // CheckHolder refuses a stream whose resource is in none of the Kubernetes clusters. Nil admits all.
@@ -76,8 +76,11 @@ func NeedsUpload(
 			return !isSame || !HasSameHeaders(current, object), nil
 		}
 
-		if isSame || err != nil {
+		if err != nil {
 			return false, err
+		}
+		if isSame {
+			return false, nil
 		}
 	}
 	if !isAcknowledged {
@@ -102,5 +105,5 @@ func Lists(conflicts []task.Item, conflict task.Item) bool {
 
 // IsAcknowledged reports whether the user has agreed to overwrite a target. Accepting an effect on it is not enough.
 func IsAcknowledged(accepted []task.Item, target task.Item) bool {
-	return slices.ContainsFunc(accepted, func(c task.Item) bool { return c.Effect == "" && target.Covers(c) })
+	return slices.ContainsFunc(accepted, func(c task.Item) bool { return c.IsOverwrite() && target.Covers(c) })
 }

@@ -174,8 +174,11 @@ func (r *Repository) Holder(ctx context.Context) (string, error) {
 			continue
 		}
 		run := Run{Name: name}
-		if err := r.describe(ctx, &run); err != nil || !run.Started.IsZero() {
+		if err := r.describe(ctx, &run); err != nil {
 			return run.Cluster, err
+		}
+		if !run.Started.IsZero() {
+			return run.Cluster, nil
 		}
 	}
 	return "", err
@@ -194,8 +197,11 @@ func (r *Repository) Folders(ctx context.Context, below string, levels int) ([]s
 	if levels == 0 && hasCatalog {
 		return []string{below}, nil
 	}
-	if err != nil || levels <= 0 {
+	if err != nil {
 		return nil, err
+	}
+	if levels <= 0 {
+		return nil, nil
 	}
 
 	var folders []string

@@ -445,7 +445,12 @@ func (r *Repository) walk(ctx context.Context, folder string, visit func(name st
 		if r.IsVolume() {
 			return walkDirectory(r.files.Root(), r.stored(folder), found)
 		}
-		return walk.ListR(ctx, r.files, r.stored(folder), true, -1, walk.ListObjects, func(entries fs.DirEntries) error {
+		const (
+			unfiltered = true
+			anyDepth   = -1
+		)
+		root := r.stored(folder)
+		return walk.ListR(ctx, r.files, root, unfiltered, anyDepth, walk.ListObjects, func(entries fs.DirEntries) error {
 			for _, entry := range entries {
 				found(entry.Remote(), entry.Size())
 			}

@@ -106,11 +106,15 @@ func (d *Draft) Extend(ctx context.Context, upkeep *task.Upkeep, names ...string
 	return true, nil
 }
 
-// removeUnlocked removes a file unless it is locked. Deleting that would fail, or hide it behind a delete marker.
+// removeUnlocked removes a file unless it is locked. Deleting a locked file would fail, or hide the file
+// behind a delete marker.
 func (r *Repository) removeUnlocked(ctx context.Context, name string) (removed bool, err error) {
 	current, err := r.lockOf(ctx, name)
-	if err != nil || current.until.After(time.Now()) {
+	if err != nil {
 		return false, err
+	}
+	if current.until.After(time.Now()) {
+		return false, nil
 	}
 	return true, r.remove(ctx, name)
 }

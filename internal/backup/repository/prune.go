@@ -62,8 +62,8 @@ func (r *Repository) Unpin(ctx context.Context, restoreID string) error {
 	return err
 }
 
-// pinned returns the pins, and removes expired ones.
-func (r *Repository) pinned(ctx context.Context, now time.Time) (pins, error) {
+// loadAndExpirePins returns the pins, and removes expired ones.
+func (r *Repository) loadAndExpirePins(ctx context.Context, now time.Time) (pins, error) {
 	names, failed := r.list(ctx, pinsFolder)
 	all := pins{}
 	for _, name := range names {
@@ -100,10 +100,11 @@ type pruner struct {
 // finishes one that was interrupted.
 func (r *Repository) Prune(ctx context.Context, t task.Task, now time.Time, result *task.Result) error {
 	p := pruner{Repository: r, task: t, now: now, result: result}
-	// A run that starts later is not among these, and one that has started is in the catalog.
+	// The data folders are listed before the catalog is read. A run writes its start marker before any data, so the
+	// catalog then has every listed run that is still being written.
 	stored, listErr := r.list(ctx, runsFolder)
 	catalog, catalogErr := r.Catalog(ctx)
-	pinned, err := r.pinned(ctx, now)
+	pinned, err := r.loadAndExpirePins(ctx, now)
 	if err := cmp.Or(listErr, catalogErr, err); err != nil {
 		return err
 	}
@@ -216,7 +217,7 @@ func (catalog Catalog) canContinue(c *Copy) bool {
 // collect removes the stored data that no entry needs. It keeps all files of an item whose needs are unknown.
 func (p pruner) collect(ctx context.Context, before Catalog, stored []string) error {
 	catalog, catalogErr := p.Catalog(ctx)
-	pinned, err := p.pinned(ctx, p.now)
+	pinned, err := p.loadAndExpirePins(ctx, p.now)
 	if err := cmp.Or(catalogErr, err); err != nil {
 		return err
 	}
@@ -236,7 +237,7 @@ func (p pruner) collect(ctx context.Context, before Catalog, stored []string) er
 			return true
 		}
 		if needs[folder] == nil {
-			test, err := p.inherited(ctx, catalog, folder, pinned[folder])
+			test, err := p.loadNeededFiles(ctx, catalog, folder, pinned[folder])
 			needs[folder] = test
 			unknown = cmp.Or(unknown, err)
 		}
@@ -257,9 +258,9 @@ func (catalog Catalog) entry(name, folder string) *Copy {
 	return nil
 }
 
-// inherited returns a test for the files that the copies of an item need. After an error, the test accepts every file.
-// It keeps only hashes of their names in memory, and a collision merely retains a file.
-func (p pruner) inherited(
+// loadNeededFiles returns a test for the files that the copies of an item need. After an error, the test accepts
+// every file. It keeps only hashes of their names in memory, and a collision merely retains a file.
+func (p pruner) loadNeededFiles(
 	ctx context.Context, catalog Catalog, folder string, pinned []string,
 ) (func(name string) bool, error) {
 	all := func(string) bool { return true }
@@ -292,8 +293,11 @@ func (r *Repository) eachFile(ctx context.Context, c *Copy, visit func(name stri
 	}
 
 	var record Item
-	if err := r.load(ctx, c.file(recordFile), &record); err != nil || record.Kind == task.Secrets {
+	if err := r.load(ctx, c.file(recordFile), &record); err != nil {
 		return err
+	}
+	if record.Kind == task.Secrets {
+		return nil
 	}
 
 	for object, err := range r.Objects(ctx, record) {
@@ -328,6 +332,7 @@ func (r *Repository) sweep(ctx context.Context, folder string, keep func(name st
 	if !hasRemoved || !r.IsVolume() {
 		return nil
 	}
-	err = operations.Rmdirs(ctx, r.files, r.stored(folder), false)
+	const leaveRoot = false
+	err = operations.Rmdirs(ctx, r.files, r.stored(folder), leaveRoot)
 	return destinationError("cleaning up", folder, err)
 }

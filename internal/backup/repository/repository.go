@@ -150,8 +150,10 @@ var encryptedCatalog = regexp.MustCompile(`^[0-9a-v]{26}$`)
 func (r *Repository) checkKey(ctx context.Context) error {
 	names, err := r.listStored(ctx, "")
 	switch {
-	case err != nil || slices.Contains(names, r.stored(catalogFolder)):
+	case err != nil:
 		return err
+	case slices.Contains(names, r.stored(catalogFolder)):
+		return nil
 	case slices.Contains(names, catalogFolder):
 		return failure.New(task.WrongKey, "its backups are not encrypted. Remove the key, or use another path")
 	case !slices.ContainsFunc(names, encryptedCatalog.MatchString):

@@ -31,8 +31,9 @@ func (r *Rotation) Advance(percent int, now time.Time) {
 	}
 }
 
-// Skips reports whether an inherited file need not be read this time. It moves Oldest back to that file's last read.
-func (r *Rotation) Skips(name string) bool {
+// SkipUnlessDue reports whether an inherited file need not be read this time.
+// It moves Oldest back to that file's last read.
+func (r *Rotation) SkipUnlessDue(name string) bool {
 	share := crc32.ChecksumIEEE([]byte(name)) % uint32(len(r.Shares))
 	read := r.Shares[share]
 	if read < r.Oldest.UnixMicro() {

@@ -210,9 +210,12 @@ func (a Access) WarnOfSettings(buckets []string) {
 // candidates returns the buckets that the owner may read and whose GarageBuckets match the selector, if there is one.
 func (c *Cluster) candidates(ctx context.Context, source v1alpha1.GarageSource) ([]adminapi.Bucket, error) {
 	all, err := c.garage.ListBuckets(ctx)
-	selectsAll := !c.isTenant() && source.BucketSelector == nil
-	if err != nil || selectsAll {
+	if err != nil {
 		return all, err
+	}
+	selectsAll := !c.isTenant() && source.BucketSelector == nil
+	if selectsAll {
+		return all, nil
 	}
 
 	selector, err := parseSelector(source.BucketSelector)
@@ -310,7 +313,7 @@ func (c *Cluster) checkReceiver(bucket Bucket, manager *garagev1beta1.GarageBuck
 		slices.Contains(renames, v1alpha1.Rename{From: bucket.Name, To: bucket.Name})
 	switch {
 	case c.isTenant() && !c.holds(manager, bucket.observed):
-		return c.notOwn(bucket.As)
+		return c.refuseForeignBucket(bucket.As)
 	case !site.Admits(marked.Cluster):
 		return resource.Blocked(site.Refusal("bucket "+bucket.As, marked.Cluster))
 	case c.mayReceive(bucket, manager) || isConfirmed:
@@ -358,8 +361,8 @@ func managerOf(own []garagev1beta1.GarageBucket, alias string) (manager *garagev
 	return manager
 }
 
-// notOwn gives the same answer whether or not another tenant has a bucket of that name.
-func (c *Cluster) notOwn(alias string) error {
+// refuseForeignBucket gives the same answer whether or not another tenant has a bucket of that name.
+func (c *Cluster) refuseForeignBucket(alias string) error {
 	return resource.Blocked(gateGrant.Closed("This namespace can restore only into its own buckets").With(wait.Do(
 		fmt.Sprintf("Create a GarageBucket for %s in GarageCluster %s, and wait until it has a bucket", alias, c.Name))))
 }
@@ -368,7 +371,7 @@ func (c *Cluster) ensureBucket(
 	ctx context.Context, target task.Target, manager *garagev1beta1.GarageBucket,
 ) (adminapi.Bucket, error) {
 	if c.isTenant() && (manager == nil || lastID(manager) == "") {
-		return adminapi.Bucket{}, c.notOwn(target.As)
+		return adminapi.Bucket{}, c.refuseForeignBucket(target.As)
 	}
 	observed, err := c.garage.GetBucketByAlias(ctx, target.As)
 	if errors.Is(err, adminapi.ErrNoSuchBucket) {
@@ -503,7 +506,7 @@ func (b Bucket) missingSettings(began time.Time) (update adminapi.BucketUpdate) 
 		saved = settings{Quotas: saved.Quotas}
 	}
 
-	// The manifests decide whether a bucket is still public, if they did so before.
+	// The manifests decide whether a bucket is still public, if its GarageBucket managed the website at the backup.
 	if slices.Contains(savedMarker(b.Target).Settings(), marker.SettingWebsite) {
 		saved.Website = adminapi.Website{}
 	}

@@ -20,6 +20,9 @@ import (
 // gateDestination waits for the Secrets or the PVC of a destination.
 var gateDestination = wait.Gate{Name: v1alpha1.ReasonDestinationNotReady, Patience: resource.Patience}
 
+// defaultRegion applies to an S3 destination that names none.
+const defaultRegion = "us-east-1"
+
 func missing(format string, args ...any) error {
 	return resource.Blocked(gateDestination.Closedf(format, args...).
 		With(wait.Do("Create it, or correct its name in the spec")))
@@ -50,7 +53,7 @@ func (a Access) Destination(ctx context.Context, spec v1alpha1.Destination, fold
 		failure = a.readLocal(ctx, "PVC", claim, &corev1.PersistentVolumeClaim{})
 	} else {
 		to.S3 = &task.S3{
-			Endpoint: spec.S3.Endpoint, Region: cmp.Or(spec.S3.Region, "us-east-1"), VirtualHosted: spec.S3.VirtualHosted,
+			Endpoint: spec.S3.Endpoint, Region: cmp.Or(spec.S3.Region, defaultRegion), VirtualHosted: spec.S3.VirtualHosted,
 			AccessKeyID:     read(spec.S3.CredentialsSecretName, "access-key-id", "AWS_ACCESS_KEY_ID"),
 			SecretAccessKey: read(spec.S3.CredentialsSecretName, "secret-access-key", "AWS_SECRET_ACCESS_KEY"),
 			CA:              []byte(read(spec.S3.CASecretName, "ca.crt")),

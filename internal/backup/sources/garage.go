@@ -115,8 +115,11 @@ func (a Access) authorizeCluster(ctx context.Context, fromKind string, cluster c
 			err := a.Live.Get(ctx, client.ObjectKey{Name: ref.FromNamespace}, &namespace)
 			return namespace.Labels, err
 		})
-		if allowed || err != nil {
+		if err != nil {
 			return err
+		}
+		if allowed {
+			return nil
 		}
 	}
 
@@ -124,6 +127,12 @@ func (a Access) authorizeCluster(ctx context.Context, fromKind string, cluster c
 		fmt.Sprintf("In namespace %s, create a GarageReferenceGrant from {kind: %s, namespace: %s} to {kind: %s, name: %s}",
 			ref.ToNamespace, ref.FromKind, ref.FromNamespace, ref.ToKind, ref.ToName))))
 }
+
+// The values of Key's write parameter.
+const (
+	ReadOnly  = false
+	ReadWrite = true
+)
 
 // Key issues the current Job's key. It can read the buckets and, if write is true, change their objects.
 func (c *Cluster) Key(ctx context.Context, buckets []Bucket, write bool) (task.S3, error) {

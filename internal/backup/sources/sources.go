@@ -233,6 +233,9 @@ func (a Access) revoke(ctx context.Context, credential v1alpha1.Credential) erro
 	return nil
 }
 
+// ExceptNone makes Revoke revoke the credentials of every Job.
+const ExceptNone = ""
+
 // Revoke revokes the credentials of all Jobs but the named one, concurrently. It returns a problem while any remain.
 func (a Access) Revoke(ctx context.Context, except string) error {
 	results := map[v1alpha1.Credential]*error{}

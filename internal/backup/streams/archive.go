@@ -28,6 +28,8 @@ import (
 )
 
 const (
+	// snapshotComplete is the status with which a server ends a successful snapshot.
+	snapshotComplete = "204"
 	// toEndOfFile is a length that no archive reaches.
 	toEndOfFile      = 1 << 62
 	spoolBufferBytes = 1 << 20
@@ -121,8 +123,11 @@ func walk(from io.Reader, visit func(backup.Item) error) error {
 	decoder := backup.NewDecoder(from)
 	for {
 		entry, err := decoder.Next()
-		if _, isEnd := entry.(backup.End); err != nil || isEnd {
+		if err != nil {
 			return err
+		}
+		if _, isEnd := entry.(backup.End); isEnd {
+			return nil
 		}
 		if err := visit(entry); err != nil {
 			return err
@@ -218,7 +223,7 @@ func (r *chunkReader) take() ([]byte, error) {
 	case len(chunk.Data) > 0:
 		return chunk.Data, nil
 	}
-	if status := chunk.Header.Get("Status"); status != "" && status != "204" {
+	if status := chunk.Header.Get("Status"); status != "" && status != snapshotComplete {
 		return nil, fmt.Errorf("the server ended the snapshot: %s %s", status, chunk.Header.Get("Description"))
 	}
 	return nil, io.EOF

@@ -51,8 +51,11 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 		item.Unchecked = base.Unchecked && !entry.IsVerified()
 		exist, err := draft.Extend(ctx, &item.Upkeep,
 			item.Path(item.StoredIn, jsm.SnapshotMetaFile), item.Path(item.StoredIn, a.fileName()))
-		if exist || err != nil {
+		if err != nil {
 			return &item, err
+		}
+		if exist {
+			return &item, nil
 		}
 	}
 	return &item, a.store(ctx, draft, &item)
@@ -102,8 +105,9 @@ func (a *archive) summarize(item *repository.Item) {
 // drains reports whether acknowledgements remove messages.
 func drains(config object) bool { return config.text("retention") != "limits" }
 
-// capture returns a complete snapshot, or nil if the stream was deleted. One that has new messages and needs no second
-// pass goes straight to a volume. Only the first attempt does, because the volume may be too slow for the server.
+// capture returns a complete snapshot, or nil if the stream was deleted. If the stream has new messages and never
+// replaces old ones, the first attempt writes straight to a destination volume. Retries use a local file,
+// because the volume may be too slow for the server.
 func (c *Client) capture(
 	ctx context.Context, draft *repository.Draft, item *repository.Item, base repository.Item,
 ) (a *archive, err error) {
@@ -182,7 +186,7 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 	item.LostBy = base.LostBy
 	item.HasGap = len(known) > 0
 	switch base.LostBy {
-	case "":
+	case "": // no other replica can have the lost messages
 		item.Lost = known
 	case leader:
 		item.Lost = known
@@ -219,8 +223,8 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk. %s", item.Lacks, remedy)
 }
 
-// CheckReplicas makes the copies of some leaders count as incomplete. See task.NATS.Damaged.
-func (c *Client) CheckReplicas(damaged map[string][]string) { c.damaged = damaged }
+// SetDamagedReplicas makes the copies of some leaders count as incomplete. See task.NATS.Damaged.
+func (c *Client) SetDamagedReplicas(damaged map[string][]string) { c.damaged = damaged }
 
 // stillMissing returns the lost sequences that the server has neither received again nor left behind.
 func stillMissing(lost []uint64, state api.StreamState) []uint64 {
@@ -300,8 +304,11 @@ func replacesMessages(config object) bool {
 // completeLegacy returns nil if the archive is complete. A completed archive is in the current format.
 func (c *Client) completeLegacy(ctx context.Context, repo *repository.Repository, a *archive) (*archive, error) {
 	current, err := c.describe(ctx, a.Config.text("name"))
-	if err != nil || current == nil {
+	if err != nil {
 		return nil, err
+	}
+	if current == nil {
+		return nil, nil
 	}
 	if !current.isLeaderless() && current.State.LastSeq == a.State.LastSeq { // no message was written meanwhile
 		return nil, nil
@@ -324,8 +331,11 @@ func (c *Client) complete(ctx context.Context, repo *repository.Repository, a *a
 	defer spool.Close()
 
 	t := &tail{client: c, stream: a.Config.text("name"), after: a.State.LastSeq, spool: spool, found: map[uint64]spooled{}}
-	if err := t.collect(ctx, a); err != nil || len(t.found) == 0 {
+	if err := t.collect(ctx, a); err != nil {
 		return nil, err
+	}
+	if len(t.found) == 0 {
+		return nil, nil
 	}
 
 	slog.Info("Adding messages that replaced others during the snapshot", "stream", t.stream, "messages", len(t.found))

@@ -81,7 +81,10 @@ func (c *Client) Close() { c.conn.Close() }
 func (c *Client) readsArchives() bool {
 	var major, minor int
 	_, err := fmt.Sscanf(c.conn.ConnectedServerVersion(), "%d.%d", &major, &minor)
-	return err != nil || major > 2 || minor >= 15
+	if err != nil { // an unknown version counts as current
+		return true
+	}
+	return major > 2 || minor >= 15
 }
 
 // An apiError is an error response of the JetStream API.

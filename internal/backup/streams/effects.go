@@ -258,8 +258,14 @@ func (r *Restore) checkLink(ctx context.Context, link object, found *survey) (st
 		if config["mirror"] != nil && r.Item.LastSequence > r.origins[name] {
 			return "the mirror's copy is ahead of the origin's", nil
 		}
-	} else if why, err := r.checkLiveOrigin(ctx, name); why != "" || err != nil {
-		return why, err
+	} else {
+		why, err := r.checkLiveOrigin(ctx, name)
+		if err != nil {
+			return "", err
+		}
+		if why != "" {
+			return why, nil
+		}
 	}
 
 	mayHaveForgotten := drains(config) || found.positions[name] == nil
@@ -272,8 +278,11 @@ func (r *Restore) checkLink(ctx context.Context, link object, found *survey) (st
 // checkLiveOrigin is checkLink for an origin that this restore does not write.
 func (r *Restore) checkLiveOrigin(ctx context.Context, name string) (string, error) {
 	live, err := r.Client.describe(ctx, name)
-	if err != nil || live == nil || !live.Created.After(r.Item.Finished) {
+	if err != nil {
 		return "", err
+	}
+	if live == nil || !live.Created.After(r.Item.Finished) {
+		return "", nil
 	}
 	if live.Config.child("metadata")[restoredKey] != nil {
 		r.origins[name] = live.State.LastSeq
@@ -337,8 +346,11 @@ func (r *Restore) checkFollower(live *description) (effects []task.Item) {
 // returns task.Differs for any other difference.
 func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
 	current, unconnected, err := r.awaitOrigins(ctx)
-	if err != nil || current == nil {
+	if err != nil {
 		return 0, err
+	}
+	if current == nil {
+		return 0, nil
 	}
 
 	// The server removes expired messages only after a while.
@@ -374,8 +386,11 @@ func (r *Restore) awaitOrigins(ctx context.Context) (current *description, uncon
 	connected := 0
 	for poll := 0; poll < maxPolls && connected < stablePolls; poll++ {
 		current, err = r.Client.describe(ctx, r.Target.As)
-		if err != nil || current == nil {
+		if err != nil {
 			return nil, "", err
+		}
+		if current == nil {
+			return nil, "", nil
 		}
 
 		if len(linksOf(current.Config)) == 0 {

@@ -34,6 +34,8 @@ const (
 )
 
 const (
+	// pausedForever is a consumer's pause_until for a pause that does not end by itself.
+	pausedForever = "2200-01-01T00:00:00Z"
 	// unlimited is the value of a stream's limit that is not set.
 	unlimited = -1
 	// maxAdaptations bounds the attempts with an adapted configuration, because a cluster can repeat a refusal.
@@ -99,8 +101,11 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	}
 
 	r.archived, err = fetchDescription(ctx, r.Repository, r.Item)
-	if err != nil || r.facts(current).Restored {
+	if err != nil {
 		return nil, err
+	}
+	if r.facts(current).Restored {
+		return nil, nil
 	}
 
 	conflicts, err := r.predict(ctx)
@@ -125,8 +130,11 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 // Apply restores the stream, unless an earlier attempt did. It checks the archive before it deletes the target.
 func (r *Restore) Apply(ctx context.Context) error {
 	current, err := r.Client.describe(ctx, r.Target.As)
-	if err != nil || r.facts(current).Restored {
+	if err != nil {
 		return err
+	}
+	if r.facts(current).Restored {
+		return nil
 	}
 
 	a, err := r.open(ctx)
@@ -168,7 +176,10 @@ func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config objec
 		r.Client.unloaded.Store(r.Target.As, true)
 		err = failure.New(task.WouldOverwrite, "%s exists, but no server has loaded it", r.Target.As)
 	}
-	if err == nil || previous == nil || ctx.Err() != nil {
+	if err == nil {
+		return nil
+	}
+	if previous == nil || ctx.Err() != nil {
 		return err
 	}
 	return r.putBack(ctx, previous, err)
@@ -195,8 +206,11 @@ func (r *Restore) putBack(ctx context.Context, previous *archive, cause error) e
 // open downloads the archive, in the format of the target's server.
 func (r *Restore) open(ctx context.Context) (*archive, error) {
 	a, err := fetch(ctx, r.Repository, r.Item)
-	if err != nil || !a.legacy || !r.Client.readsArchives() {
+	if err != nil {
 		return a, err
+	}
+	if !a.legacy || !r.Client.readsArchives() {
+		return a, nil
 	}
 	defer a.close()
 	return convert(ctx, r.Repository, a)
@@ -207,7 +221,7 @@ func (r *Restore) config(archived object, current *description) object {
 	config := maps.Clone(archived)
 	config["name"] = r.Target.As
 	config["max_msg_size"] = unlimited // the stream may have messages from before its limit was lowered
-	metadata := r.withoutOwner(config)
+	metadata := r.removeOwner(config)
 	delete(metadata, restoredKey)
 	metadata[restoringKey] = r.ID
 	if r.isRenamed() {
@@ -245,9 +259,9 @@ func (r *Restore) detach(config object) {
 
 func isMarker(key string, _ any) bool { return strings.HasPrefix(key, markerPrefix) }
 
-// withoutOwner edits and returns the metadata of a stream or consumer. A resource of the same identity can then take
+// removeOwner edits and returns the metadata of a stream or consumer. A resource of the same identity can then take
 // the object back, whatever its UID. A copy under another name belongs to no resource.
-func (r *Restore) withoutOwner(config object) map[string]any {
+func (r *Restore) removeOwner(config object) map[string]any {
 	metadata := map[string]any{}
 	maps.Copy(metadata, config.child("metadata"))
 	delete(metadata, ownerKey)
@@ -333,13 +347,13 @@ func (r *Restore) edits(a *archive, config object) edits {
 		return edits{}
 	}
 	changes := edits{consumer: func(consumer object) {
-		r.withoutOwner(consumer)
+		r.removeOwner(consumer)
 		if config["num_replicas"] != a.Config["num_replicas"] {
 			inheritReplicas(consumer)
 		}
 		r.moveSubjects(consumer, "filter_subject", "filter_subjects")
 		if r.isRenamed() && consumer.text("deliver_subject") != "" {
-			consumer["pause_until"] = "2200-01-01T00:00:00Z" // its subscribers belong to the original
+			consumer["pause_until"] = pausedForever // its subscribers belong to the original
 		}
 	}}
 	if r.isRenamed() {

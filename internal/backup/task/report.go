@@ -45,7 +45,7 @@ type Result struct {
 	// Conflicts lists the targets of a Restore that have data, by their names on the server, with their current size. It
 	// also lists the streams on which the restore would have an Effect.
 	Conflicts []Item `json:"conflicts,omitempty"`
-	// Begun is true if they arose only after the Restore had begun to write.
+	// Begun is true if the Conflicts arose only after the Restore had begun to write.
 	Begun bool `json:"begun,omitempty"`
 	// HeldBy is the Kubernetes cluster that wrote the newest run.
 	HeldBy string `json:"heldBy,omitempty"`
@@ -199,6 +199,9 @@ func (i Item) String() string { return fmt.Sprintf("%s %s/%s", i.Kind, i.Source,
 // IsData reports whether the item is a stream or a bucket.
 func (i Item) IsData() bool { return i.Kind != Secrets }
 
+// IsOverwrite reports whether a conflict is about a target that has data, as opposed to a predicted Effect.
+func (i Item) IsOverwrite() bool { return i.Effect == "" }
+
 // Covers reports whether the item is the other one, or stands for it.
 func (i Item) Covers(other Item) bool {
 	matches := func(own, name string) bool { return own == name || own == Any }
@@ -220,7 +223,8 @@ func Problems(items []Item) string {
 	return msgfmt.Reasons(clauses)
 }
 
-// A Run summarizes the copies of one run. It is Verified if any is, and Partial unless all exist and are.
+// A Run summarizes the copies of one run. It is Verified if any copy is verified, and Partial if any copy is
+// missing or not verified.
 type Run struct {
 	Name     string    `json:"name"`
 	Started  time.Time `json:"started"`

@@ -41,7 +41,7 @@ func (c cluster) workingSchedules(
 			continue
 		}
 
-		unwatched, operatorsErr := c.unwatched(ctx, "backup-controller", one.Namespace)
+		unwatched, operatorsErr := c.checkWatched(ctx, "backup-controller", one.Namespace)
 		err = cmp.Or(err, operatorsErr)
 		broken, referenceErr := brokenReference(ctx, c.session, one)
 		services, servicesErr := c.services()
@@ -181,9 +181,9 @@ func (c cluster) identities(ctx context.Context) (string, error) {
 	return when(len(working) == 0, cmp.Or(problems, none)), err
 }
 
-// uncopied names the streams or buckets without a verified copy. A stream that is in several accounts needs as many
+// checkCopied names the streams or buckets without a verified copy. A stream that is in several accounts needs as many
 // sources, because a backup knows its connection and not its account.
-func (c cluster) uncopied(ctx context.Context, kind task.Kind, names []string) (string, error) {
+func (c cluster) checkCopied(ctx context.Context, kind task.Kind, names []string) (string, error) {
 	working, problems, err := c.ownSchedules(ctx)
 	copiedFrom := map[string]sets.Set[string]{}
 	for _, one := range working {

@@ -99,7 +99,7 @@ type cluster struct {
 }
 
 func (c cluster) health(ctx context.Context) (string, error) {
-	unwatched, err := c.unwatched(ctx, c.controller, c.Namespace)
+	unwatched, err := c.checkWatched(ctx, c.controller, c.Namespace)
 	switch {
 	case unwatched != "":
 		return unwatched, err
@@ -246,8 +246,8 @@ func (c cluster) list(ctx context.Context, list client.ObjectList) error {
 	return err
 }
 
-// unwatched returns a problem unless the controller runs for the namespace. Without it, a status proves nothing.
-func (c cluster) unwatched(ctx context.Context, controller, namespace string) (string, error) {
+// checkWatched returns a problem unless the controller runs for the namespace. Without it, a status proves nothing.
+func (c cluster) checkWatched(ctx context.Context, controller, namespace string) (string, error) {
 	operators, err := c.session.Operators(ctx)
 	found, _ := kube.FindOperator(operators, controller, namespace)
 	return when(!found.Available, "No running "+controller+" watches namespace "+namespace+"."), err

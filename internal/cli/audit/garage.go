@@ -80,7 +80,7 @@ func (c garageCluster) coverage(ctx context.Context) (string, error) {
 		alias, _, _ := unstructured.NestedString(bucket.Object, "status", "globalAlias")
 		return cmp.Or(alias, bucket.GetName())
 	})
-	return c.uncopied(ctx, task.Bucket, aliases)
+	return c.checkCopied(ctx, task.Bucket, aliases)
 }
 
 func (c garageCluster) network(ctx context.Context) (string, error) {

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -190,7 +191,7 @@ func (c natsCluster) coverage(ctx context.Context) (string, error) {
 	for _, stream := range streams {
 		names = append(names, stream.Name)
 	}
-	return c.uncopied(ctx, task.Stream, names)
+	return c.checkCopied(ctx, task.Stream, names)
 }
 
 // authentication tries to connect, because extraConfig and an auth callout can also admit or refuse a client.
@@ -203,7 +204,7 @@ func (c natsCluster) authentication(context.Context) (string, error) {
 
 	var unclear error
 	problem, err := c.podsWith("A client without credentials can connect to", func(pod *corev1.Pod) bool {
-		options.Url = "nats://" + net.JoinHostPort(pod.Status.PodIP, "4222")
+		options.Url = "nats://" + net.JoinHostPort(pod.Status.PodIP, strconv.Itoa(nats.DefaultPort))
 		conn, err := options.Connect()
 		if err == nil {
 			conn.Close()
@@ -239,7 +240,7 @@ func (c natsCluster) accounts(ctx context.Context) (string, error) {
 
 		if !namespaces[account.Namespace] {
 			namespaces[account.Namespace] = true
-			problem, err := c.unwatched(ctx, "nats-auth-controller", account.Namespace)
+			problem, err := c.checkWatched(ctx, "nats-auth-controller", account.Namespace)
 			if problem != "" {
 				return problem, err
 			}

@@ -57,7 +57,7 @@ func NewRestore(
 
 	for _, t := range nats {
 		restore.Spec.NATS = append(restore.Spec.NATS, v1alpha1.NATSTarget{
-			ConnectionRef: reference(schedule, t.source, false),
+			ConnectionRef: reference(schedule, t.source, natsSource),
 			Streams:       t.selection,
 			Rename:        t.rename,
 		})
@@ -65,13 +65,19 @@ func NewRestore(
 
 	for _, t := range garage {
 		restore.Spec.Garage = append(restore.Spec.Garage, v1alpha1.GarageTarget{
-			ClusterRef: reference(schedule, t.source, true),
+			ClusterRef: reference(schedule, t.source, garageSource),
 			Buckets:    t.selection,
 			Rename:     t.rename,
 		})
 	}
 	return restore, nil
 }
+
+// The values of reference's isGarage parameter.
+const (
+	natsSource   = false
+	garageSource = true
+)
 
 // reference returns the schedule's own reference to a source, which can be in another namespace.
 func reference(schedule *v1alpha1.HoldfastBackupSchedule, name string, isGarage bool) v1alpha1.ObjectReference {

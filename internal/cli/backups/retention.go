@@ -14,6 +14,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 )
 
+// nextRun stands for the run of the next backup. It sorts after the name of every real run.
+const nextRun = "~"
+
 // Expiring returns the runs, oldest first, that a change of the retention rules from before to after lets the next
 // backup prune, whether that backup succeeds or fails. It is an upper bound: only the destination shows which runs
 // are pinned, or have the last copy of an emptied stream or bucket. known is the schedule's status.runs, which can
@@ -49,9 +52,10 @@ func Expiring(schedule string, known []v1alpha1.Run, before, after task.Retentio
 		})
 	}
 
-	next := retention.Copy{Run: "~", Started: now, Verified: true, Writer: after.Writer} // the name sorts last
+	next := retention.Copy{Run: nextRun, Started: now, Verified: true, Writer: after.Writer}
 	names := slices.Concat(newlyExpired(runs), newlyExpired(append(runs, next)))
-	for i, run := range known { // an item that has failed in the partial runs has only the others
+	// Predict again for an item that has failed in every partial run, and so has copies only in the complete ones.
+	for i, run := range known {
 		runs[i].Verified = run.Verified && !run.Partial
 	}
 

@@ -17,6 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 )
 
+// unfinishedAliasPrefix starts the alias of a bucket that the operator has not finished creating.
+const unfinishedAliasPrefix = "garage-rsv-"
+
 var bucketKind = v1beta1.GroupVersion.WithKind(v1beta1.KindGarageBucket)
 
 // Garage exports the buckets of a GarageCluster.
@@ -67,7 +70,7 @@ func (e *Exporter) addBucket(ctx context.Context, cluster, id string, observed a
 		e.Skip("bucket "+cmp.Or(spec.GlobalAlias, id), "an installation with another owner ID manages it")
 	case spec.GlobalAlias == "":
 		e.Skip("bucket "+id, "it has no global alias, and adopting it would add one")
-	case strings.HasPrefix(spec.GlobalAlias, "garage-rsv-"):
+	case strings.HasPrefix(spec.GlobalAlias, unfinishedAliasPrefix):
 		e.Skip("bucket "+id, "the operator has not finished creating it")
 	default:
 		spec.ClusterRef.Name = cluster

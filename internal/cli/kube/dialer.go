@@ -101,8 +101,11 @@ func (d *Dialer) runningPods(ctx context.Context, namespace string, filter clien
 func (d *Dialer) podWithIP(ctx context.Context, ip string) (*corev1.Pod, error) {
 	var list corev1.PodList
 	err := d.session.List(ctx, &list, client.InNamespace(d.namespace), client.MatchingFields{"status.podIP": ip})
-	if err != nil || len(list.Items) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	if len(list.Items) == 0 {
+		return nil, nil
 	}
 	running := slices.IndexFunc(list.Items, func(pod corev1.Pod) bool { return pod.Status.Phase == corev1.PodRunning })
 	if running < 0 {
@@ -132,8 +135,11 @@ func (d *Dialer) podBehind(ctx context.Context, host, port string) (*corev1.Pod,
 	if key.Name == "" {
 		return nil, "", nil
 	}
-	if err := d.session.Get(ctx, key, service); err != nil || len(service.Spec.Selector) == 0 {
+	if err := d.session.Get(ctx, key, service); err != nil {
 		return nil, "", client.IgnoreNotFound(err)
+	}
+	if len(service.Spec.Selector) == 0 {
+		return nil, "", nil
 	}
 
 	running, err := d.runningPods(ctx, key.Namespace, client.MatchingLabels(service.Spec.Selector))

@@ -24,6 +24,9 @@ var Kinds = []string{kindAccount, "Stream", "KeyValue", "ObjectStore", "Consumer
 
 const kindAccount = "Account"
 
+// defaultAckWait is NACK's default for a consumer's ackWait.
+const defaultAckWait = "1ns"
+
 var kinds = map[string]struct {
 	fields fields
 	// complete applies the defaults and rules that are not those of a single field.
@@ -230,12 +233,12 @@ func (c *converter) completeConsumer(spec tree) error {
 
 	spec["ackPolicy"] = cmp.Or(spec["ackPolicy"], "None")
 	if _, isSet := get[tree](c.object.Object, "spec")["ackWait"]; !isSet {
-		spec["ackWait"] = "1ns"
+		spec["ackWait"] = defaultAckWait
 	}
 	if spec["backOff"] != nil { // the server replaces ackWait with the first delay
 		delete(spec, "ackWait")
 	}
-	if spec["ackWait"] == "1ns" && spec["ackPolicy"] != "None" {
+	if spec["ackWait"] == defaultAckWait && spec["ackPolicy"] != "None" {
 		c.warn("ackWait is 1ns, NACK's default, so messages are redelivered at once. Raise it after the adoption.")
 	}
 

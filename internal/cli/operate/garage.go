@@ -67,7 +67,7 @@ func drainRequest(
 			return now.Activity == status.Drained, nil
 		},
 	}
-	return r.annotating(node, fields{v1beta2.AnnotationDrain: "true"})
+	return r.setAnnotationPatch(node, fields{v1beta2.AnnotationDrain: "true"})
 }
 
 // checkDrained returns an error unless the operator reported that a deleted node's drain was complete. It can delete a
@@ -146,7 +146,7 @@ func (r *Request) keepNode(node *v1beta1.GarageNode, annotations fields) (*Reque
 
 	r.Effect = "The node keeps its role in the layout, or gets it back."
 	r.Done = func(c *status.Cluster) (bool, error) { return len(c.Operations) == 0 || c.IdleSince(r.Cluster), nil }
-	return r.annotating(node, annotations), nil
+	return r.setAnnotationPatch(node, annotations), nil
 }
 
 func (r *Request) replaceGarageNode(node *v1beta1.GarageNode, o Options) (*Request, error) {
@@ -164,7 +164,7 @@ func (r *Request) replaceGarageNode(node *v1beta1.GarageNode, o Options) (*Reque
 	r.Done = func(c *status.Cluster) (bool, error) {
 		return c.Member(node.Name) == nil && c.IdleSince(r.Cluster), nil
 	}
-	return r.annotating(node, fields{v1beta2.AnnotationCycle: "true"}), nil
+	return r.setAnnotationPatch(node, fields{v1beta2.AnnotationCycle: "true"}), nil
 }
 
 func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
@@ -188,5 +188,5 @@ func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
 		annotations[part.Key] = part.Token
 		r.Loss = append(r.Loss, part.Loss...)
 	}
-	return r.annotating(node, annotations), nil
+	return r.setAnnotationPatch(node, annotations), nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
 
 func (r *Request) replaceServer(
@@ -54,13 +55,13 @@ func (r *Request) replaceServer(
 		}
 		return true, nil
 	}
-	return r.annotating(cluster, annotations), nil
+	return r.setAnnotationPatch(cluster, annotations), nil
 }
 
 // acknowledgement returns the value that gives up the server's volume. The status supplies the UID if the PVC cannot be
 // read, or lacks the label by which the controller finds it.
 func acknowledgement(ctx context.Context, reader client.Reader, cluster *v1beta1.NatsCluster, name string) string {
-	key := client.ObjectKey{Namespace: cluster.Namespace, Name: "data-" + name + "-0"}
+	key := client.ObjectKey{Namespace: cluster.Namespace, Name: render.PVCName(name)}
 	pvc, _ := fact.Object[corev1.PersistentVolumeClaim](ctx, reader, key).Get()
 	if pvc != nil && pvc.Labels[v1beta1.LabelCluster] != cluster.Name {
 		pvc = nil
@@ -83,7 +84,7 @@ func (r *Request) cancelServerReplacement(cluster *v1beta1.NatsCluster, name str
 	}
 
 	_, err := r.Done(r.Cluster)
-	return r.annotating(cluster, fields{v1beta1.AnnotationReplaceServer: v1beta1.CancelRequest}), err
+	return r.setAnnotationPatch(cluster, fields{v1beta1.AnnotationReplaceServer: v1beta1.CancelRequest}), err
 }
 
 // isRequested reports whether the cluster has an unprocessed replacement request, or a removal of the server.
@@ -92,8 +93,8 @@ func isRequested(cluster *v1beta1.NatsCluster, name string) bool {
 		removal.Find(cluster.Status.Removals, name) != nil
 }
 
-// unreplicated returns the single-replica streams of the named servers, or of all servers.
-func unreplicated(cluster *v1beta1.NatsCluster, names ...string) (streams []string) {
+// unreplicatedStreams returns the single-replica streams of the named servers, or of all servers.
+func unreplicatedStreams(cluster *v1beta1.NatsCluster, names ...string) (streams []string) {
 	for _, server := range cluster.Status.Servers {
 		if len(names) == 0 || slices.Contains(names, server.Name) {
 			streams = append(streams, server.UnreplicatedStreams...)

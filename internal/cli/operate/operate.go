@@ -89,9 +89,9 @@ func (r *Request) Submit(ctx context.Context, c client.Client) error {
 	return nil
 }
 
-// annotating completes a request with annotations, of which nil values are removed. The patch has the UID, so that it
-// fails if the object is recreated while the user decides.
-func (r *Request) annotating(target client.Object, annotations fields) *Request {
+// setAnnotationPatch completes a request with annotations, of which nil values are removed. The patch has the UID,
+// so that it fails if the object is recreated while the user decides.
+func (r *Request) setAnnotationPatch(target client.Object, annotations fields) *Request {
 	r.targets = []client.Object{target}
 	r.patch = func(client.Object) fields {
 		return fields{"metadata": fields{"uid": target.GetUID(), "annotations": annotations}}

@@ -53,7 +53,7 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 	case o.Cancel:
 		r.Effect = "The repair restarts no further server. Files that it has set aside stay on the volume."
 		r.Done = func(c *status.Cluster) (bool, error) { return !isRepairing(c.Object.(*v1beta1.NatsCluster)), nil }
-		return r.annotating(cluster, fields{v1beta1.AnnotationRepairServer: v1beta1.CancelRequest}), nil
+		return r.setAnnotationPatch(cluster, fields{v1beta1.AnnotationRepairServer: v1beta1.CancelRequest}), nil
 	case active:
 		return nil, fmt.Errorf("%w: a repair is in progress; wait for it, or cancel it with --cancel", ErrRefused)
 	}
@@ -81,7 +81,8 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 		starting := slices.ContainsFunc(c.Members, func(m status.Member) bool { return !m.Ready })
 		return !isRepairing(now) && (!starting || len(now.Status.DamagedStreams) > 0), nil
 	}
-	return r.annotating(cluster, fields{v1beta1.AnnotationRepairServer: name, v1beta1.AnnotationKeepReplica: tokens}), nil
+	annotations := fields{v1beta1.AnnotationRepairServer: name, v1beta1.AnnotationKeepReplica: tokens}
+	return r.setAnnotationPatch(cluster, annotations), nil
 }
 
 // selectDamage returns the groups that a request covers, and the value of keep-replica.

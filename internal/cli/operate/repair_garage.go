@@ -35,7 +35,7 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 			return nil, nothingToCancel(object.Name)
 		}
 		r.Effect = "The node starts again. If its database was already set aside, it stays aside."
-		return r.annotating(object, fields{request.Key: nil}), nil
+		return r.setAnnotationPatch(object, fields{request.Key: nil}), nil
 	}
 	if why := metadatarepair.Unsupported(node); why != "" {
 		return nil, fmt.Errorf("%w: %s cannot be repaired, because %s", ErrRefused, object.Name, why)
@@ -48,7 +48,7 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 
 	r.Effect = "The operator stops the node, sets its metadata database aside, and refills it from the other nodes. " +
 		"The node keeps its ID and blocks. Without an intact replica, it stays stopped until you choose a snapshot."
-	return r.annotating(object, fields{request.Key: request.Token}), nil
+	return r.setAnnotationPatch(object, fields{request.Key: request.Token}), nil
 }
 
 // causesStaleReads reports whether damaged nodes alone could form a read quorum. It assumes that every storage node

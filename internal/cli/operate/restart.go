@@ -89,7 +89,7 @@ func restartDanger(cluster *status.Cluster, names []string) string {
 		return "With fewer than three members, requests can fail while one restarts."
 	}
 	if nats, ok := cluster.Object.(*natscluster.NatsCluster); ok {
-		if streams := unreplicated(nats, names...); len(streams) > 0 {
+		if streams := unreplicatedStreams(nats, names...); len(streams) > 0 {
 			return "These streams have one replica and are unavailable while it restarts: " + msgfmt.Names(streams)
 		}
 	}

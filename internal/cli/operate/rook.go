@@ -39,7 +39,7 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 			return nil, nothingToCancel(name)
 		}
 
-		return r.annotating(d, fields{
+		return r.setAnnotationPatch(d, fields{
 			rookapi.AnnotationReplace:          nil,
 			rookapi.AnnotationAcceptDegraded:   nil,
 			rookapi.AnnotationAcceptNoSpare:    nil,
@@ -65,7 +65,7 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 	}
 
 	r.Preview = requested
-	return r.annotating(d, annotations), nil
+	return r.setAnnotationPatch(d, annotations), nil
 }
 
 // describeDegraded adds the loss. It names the pools only if the toolbox can read them, and if they have no room now.

@@ -113,9 +113,11 @@ func (p Planner) PreviewLive(ctx context.Context, object client.Object) preview.
 // the markers of every Kubernetes cluster.
 func (p Planner) site(ctx context.Context) owner.Site {
 	cluster, err := owner.ReadCluster(ctx, p.Session)
-	return owner.Site{Cluster: cluster, RunsServers: err != nil}
+	admitsAll := err != nil // a site that runs the servers accepts every marker
+	return owner.Site{Cluster: cluster, RunsServers: admitsAll}
 }
 
+// garageSite is like site, for a GarageCluster. If that cannot be resolved, the result also accepts every marker.
 func (p Planner) garageSite(ctx context.Context, cluster client.ObjectKey) owner.Site {
 	site := p.site(ctx)
 	target, err := garageconnect.Resolve(ctx, p.Session, cluster)

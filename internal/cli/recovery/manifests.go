@@ -180,14 +180,17 @@ func (r *Recovery) startServers(ctx context.Context) error {
 		var warnings []string
 		for _, manifest := range r.Manifests {
 			message, isPending, err := r.observe(ctx, manifest)
+			if err != nil {
+				return false, err
+			}
 			line := manifest.GetKind() + " " + nameOf(manifest) + ": " + message
 			if isPending && !printed[line] {
 				printed[line] = true
 				r.Printer.Field(view.Cyan, time.Now().Format(time.TimeOnly), line)
 			}
 
-			if isPending || err != nil {
-				return false, err
+			if isPending {
+				return false, nil
 			}
 			if message != "" {
 				warnings = append(warnings, line)

@@ -113,7 +113,7 @@ func (r *Recovery) planIdentities(ctx context.Context) error {
 }
 
 func (r *Recovery) planSecret(ctx context.Context, secret corev1.Secret) error {
-	if why := identities.Withheld(&secret, r.Manifests); why != "" {
+	if why := identities.WhyWithheld(&secret, r.Manifests); why != "" {
 		r.Printer.Field(view.Yellow, "Left out", "Secret "+nameOf(&secret)+", because "+why+".")
 		return nil
 	}

@@ -76,7 +76,8 @@ func Collect(ctx context.Context, s *kube.Session, serverLogs bool) (*Bundle, er
 
 	b := &Bundle{session: s, files: map[string]string{}, collected: map[types.UID]bool{}}
 	b.note(summary.AddResources(ctx, s))
-	b.note(summary.AddBackups(ctx, s, true))
+	const allSchedules = true
+	b.note(summary.AddBackups(ctx, s, allSchedules))
 	var text strings.Builder
 	summary.Print(view.New(&text))
 	b.files["status.txt"] = text.String()

@@ -66,15 +66,15 @@ func describeCeph(ctx context.Context, reader client.Reader, object *unstructure
 // Deployment, and publishes them only as events.
 func replacementWaits(ctx context.Context, reader client.Reader, d *appsv1.Deployment, id int) (common.Waits, error) {
 	if reason, rejected := rookapi.Rejection(d); rejected && !rookapi.Describe(d).InProgress {
-		return replace.Publish(id, nil, requestTime(d), replace.Rejected(d, reason)), nil
+		return replace.Publish(id, nil, requestTime(d), replace.RejectedWait(d, reason)), nil
 	}
 	if waits := rookapi.Waits(d); len(waits) > 0 || !rookapi.HasRequest(d) {
 		return waits, nil
 	}
 
 	// Publish the wait as of the request, and again as of now, so that it can be overdue.
-	requested := replace.Publish(id, nil, requestTime(d), replace.Requested(d))
-	w := replace.Publish(id, requested, time.Now(), replace.Requested(d))[0]
+	requested := replace.Publish(id, nil, requestTime(d), replace.RequestedWait(d))
+	w := replace.Publish(id, requested, time.Now(), replace.RequestedWait(d))[0]
 
 	var events corev1.EventList
 	err := reader.List(ctx, &events, client.InNamespace(d.Namespace),

@@ -131,7 +131,7 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 	isUnreadyHandle := cluster.IsHandle() &&
 		!meta.IsStatusConditionTrue(cluster.Status.Conditions, v1beta2.ConditionManagementHandleReady)
 	switch {
-	case isUnreadyHandle, health == nil:
+	case isUnreadyHandle || health == nil:
 		return
 	case len(c.Members) > 0 && !slices.ContainsFunc(c.Members, func(m Member) bool { return m.Ready }):
 		c.Health = Unavailable // status.health is the last one that a node reported

@@ -102,7 +102,7 @@ func (r *references) leadsTo(ctx context.Context, root target, c *Cluster) bool 
 		if root.kind.Kind != c.Kind || root.Namespace != c.Namespace {
 			return false
 		}
-		return slices.Contains(r.handles(ctx, root), c.Name)
+		return slices.Contains(r.connectToChain(ctx, root), c.Name)
 	case root.kind.Kind == natsv1beta1.KindNatsConnection:
 		return connectsTo(r.get(ctx, root), c)
 	case cluster.Spec.Auth == nil:
@@ -120,8 +120,8 @@ func (r *references) leadsTo(ctx context.Context, root target, c *Cluster) bool 
 	return r.root(ctx, trust) == root
 }
 
-// handles returns the name of a GarageCluster, and those that it reaches through connectTo.
-func (r *references) handles(ctx context.Context, t target) (names []string) {
+// connectToChain returns the name of a GarageCluster, and those that it reaches through connectTo.
+func (r *references) connectToChain(ctx context.Context, t target) (names []string) {
 	t.kind = v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)
 	for t.Name != "" && !slices.Contains(names, t.Name) {
 		names = append(names, t.Name)

@@ -72,7 +72,7 @@ func (r *Report) AddProblems(ctx context.Context, s *kube.Session) error {
 	all := newReferences(s)
 	others := map[*Cluster][]string{}
 	trusted := trustedAccounts(ctx, s)
-	skipUnrelated := func(object *unstructured.Unstructured) bool {
+	recordAndSkipUnrelated := func(object *unstructured.Unstructured) bool {
 		root := all.root(ctx, object)
 		if slices.ContainsFunc(r.Clusters, func(c Cluster) bool { return all.leadsTo(ctx, root, &c) }) {
 			return false
@@ -89,7 +89,7 @@ func (r *Report) AddProblems(ctx context.Context, s *kube.Session) error {
 		return true
 	}
 
-	err := r.addResources(ctx, s, kinds, trusted, skipUnrelated)
+	err := r.addResources(ctx, s, kinds, trusted, recordAndSkipUnrelated)
 	for c, names := range others {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("Not ready, but not known to use this cluster: %s. For the causes, "+
 			"run: kubectl holdfast status -n %s", msgfmt.Names(names), c.Namespace))
@@ -220,8 +220,8 @@ func listVisible(ctx context.Context, s *kube.Session, list client.ObjectList) {
 }
 
 // problem returns why the object cannot be used, or "". A NatsAccount is Ready as soon as it is signed, but servers
-// refuse its users until they have the JWT. They get the system account's from their configuration, and can get
-// those of trusted accounts in the same way.
+// refuse its users until they have the JWT. Servers get the system account's JWT from their configuration, and can
+// get the JWTs of trusted accounts in the same way.
 func problem(object unstructured.Unstructured, trusted accountSet) string {
 	ready := conditionIn(object, "Ready")
 	if ready.Status != metav1.ConditionTrue {

@@ -272,8 +272,11 @@ func systemsOf(kind string) []system {
 
 func (sys system) read(ctx context.Context, s *kube.Session, name string) ([]Cluster, error) {
 	objects, err := kube.List(ctx, s, sys.kind, client.InNamespace(s.Namespace))
-	if err != nil || len(objects) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	if len(objects) == 0 {
+		return nil, nil
 	}
 
 	operators, _ := s.Operators(ctx) // optional, because most users cannot read the operators' namespace

@@ -160,8 +160,11 @@ func Edit[T any, P interface {
 func Orphan(ctx context.Context, c client.Client, object client.Object) error {
 	live := object.DeepCopyObject().(client.Object)
 	err := c.Get(ctx, client.ObjectKeyFromObject(object), live)
-	if err != nil || live.GetUID() != object.GetUID() {
+	if err != nil {
 		return client.IgnoreNotFound(err)
+	}
+	if live.GetUID() != object.GetUID() {
+		return nil
 	}
 	if live.GetDeletionTimestamp() == nil {
 		err = c.Delete(ctx, live, client.PropagationPolicy(metav1.DeletePropagationOrphan),

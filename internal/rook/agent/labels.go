@@ -12,6 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 )
 
+// labelBytes is how much is read to look for a BlueStore label.
+const labelBytes = 4096
+
 // labelBlocks returns the offsets in MiB at which the disk can have a BlueStore label, last first. Since Ceph 19, an
 // OSD keeps copies at 1, 10, 100 and 1000 GiB, which wipefs leaves in place. The data of an LVM OSD starts at 1 MiB.
 func labelBlocks(disk disks.Disk) (blocks []int64) {
@@ -29,8 +32,8 @@ func labelBlocks(disk disks.Disk) (blocks []int64) {
 // probeLabelCopies marks a disk without signatures as unavailable unless it is known to have no BlueStore label.
 func (h host) probeLabelCopies(ctx context.Context, disk *disks.Disk) {
 	for _, block := range labelBlocks(*disk) {
-		data, err := h.run(ctx, "dd", "if="+disk.Path(), "iflag=direct", "bs=4096", "count=1", "status=none",
-			fmt.Sprint("skip=", block*testBlockBytes/4096))
+		data, err := h.run(ctx, "dd", "if="+disk.Path(), "iflag=direct", fmt.Sprint("bs=", labelBytes), "count=1",
+			"status=none", fmt.Sprint("skip=", block*testBlockBytes/labelBytes))
 		if err != nil || len(data) == 0 {
 			disk.Unavailable = "it cannot be read"
 			disk.Leftover = false
@@ -79,7 +82,8 @@ func (h host) wipe(ctx context.Context, args []string) error {
 	return h.erase(ctx, disk)
 }
 
-// erase zeroes every BlueStore label and LVM's label. The first block is last, so that it can be run again.
+// erase zeroes every BlueStore label and LVM's label. It zeroes the first block last, so that the disk
+// can still be identified and erased again after an interruption.
 func (h host) erase(ctx context.Context, disk disks.Disk) error {
 	// The exclusive open fails if the disk is in use, even in another mount namespace.
 	lock, err := os.OpenFile(h.path(disk.Path()), os.O_RDONLY|os.O_EXCL, 0)

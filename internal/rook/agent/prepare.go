@@ -155,7 +155,7 @@ func (r PrepareRequest) commandLine(disk disks.Disk, db string) []string {
 // freeDB checks that the DB volume still belongs to the OSD, closes it and returns its name. With the old dm-crypt
 // mapping open, ceph-volume would write through it and create an OSD that cannot be unlocked after a reboot.
 func (h host) freeDB(ctx context.Context, request PrepareRequest, inventory disks.Inventory) (string, error) {
-	if request.Layout.DB == "" {
+	if !request.Layout.HasDB() {
 		return "", nil
 	}
 
@@ -214,9 +214,9 @@ func (h host) testBlock(ctx context.Context, path, block string, pattern []byte)
 	return nil
 }
 
-// claimed returns the UUID that has claimed the OSD ID and a new inventory. It fails unless the OSD is on the requested
-// disk and has never started.
-func (h host) claimed(ctx context.Context, request PrepareRequest) (string, disks.Inventory, error) {
+// readClaim returns the UUID that has claimed the OSD ID and a new inventory. It fails unless the OSD is on the
+// requested disk and has never started.
+func (h host) readClaim(ctx context.Context, request PrepareRequest) (string, disks.Inventory, error) {
 	osdMap, err := h.ceph().OSDMap(ctx)
 	if err != nil {
 		return "", disks.Inventory{}, err
@@ -240,7 +240,7 @@ var errNotCreated = errors.New("ceph-volume did not create the OSD on the disk")
 // verify checks the new OSD. The exit code of ceph-volume is not enough: it is zero for a skipped disk, and after some
 // cryptsetup errors.
 func (h host) verify(ctx context.Context, request PrepareRequest) (Result, error) {
-	uuid, inventory, err := h.claimed(ctx, request)
+	uuid, inventory, err := h.readClaim(ctx, request)
 	if err != nil {
 		return Result{}, err
 	}
@@ -280,7 +280,7 @@ func (h host) verifyKey(ctx context.Context, uuid string, volumes []disks.Volume
 
 // undo makes the new disk blank again, but only if it holds nothing except the unfinished OSD.
 func (h host) undo(ctx context.Context, request PrepareRequest) error {
-	uuid, inventory, err := h.claimed(ctx, request)
+	uuid, inventory, err := h.readClaim(ctx, request)
 	if errors.Is(err, errNotCreated) {
 		return nil
 	}

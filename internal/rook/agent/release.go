@@ -38,8 +38,11 @@ func (h host) mappings(ctx context.Context) ([]mapping, error) {
 	// Devices are listed by number, because dmsetup fails if it cannot find the name of a removed disk.
 	out, err := h.run(ctx, "dmsetup", "info", "--columns", "--noheadings", "--separator", "|",
 		"--options", "name,uuid,major,minor,devnos_used,open")
-	if err != nil || strings.HasPrefix(string(out), "No devices found") {
+	if err != nil {
 		return nil, err
+	}
+	if strings.HasPrefix(string(out), "No devices found") {
+		return nil, nil
 	}
 
 	const columns = 6 // as in --options

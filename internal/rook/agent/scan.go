@@ -66,7 +66,7 @@ func (h host) scan(ctx context.Context) (disks.Inventory, error) {
 			Links:  links[device.KName],
 		}
 
-		disk.Unavailable = device.unavailable(listing.BlockDevices)
+		disk.Unavailable = device.whyUnavailable(listing.BlockDevices)
 		disk.Unread = disk.Unavailable != "" && device.Size > 0
 		if disk.Unavailable == "" {
 			disk.Unavailable, disk.OSDs = h.probe(ctx, disk.Path())
@@ -101,8 +101,8 @@ func (h host) isDisk(device blockDevice) bool {
 
 func (d blockDevice) hardwareID() string { return strings.Trim(d.Serial+"/"+d.WWN, "/") }
 
-// unavailable returns why lsblk's output rules out the device as a new disk, or "".
-func (d blockDevice) unavailable(all []blockDevice) string {
+// whyUnavailable returns why lsblk's output rules out the device as a new disk, or "".
+func (d blockDevice) whyUnavailable(all []blockDevice) string {
 	isOtherPath := func(other blockDevice) bool { return other.KName != d.KName && other.hardwareID() == d.hardwareID() }
 	switch {
 	case len(d.Children) > 0:
@@ -149,7 +149,7 @@ func (h host) links() map[string][]string {
 // probe returns why a disk is not blank, and the UUID of its raw OSD. It reads the disk, because udev's database can
 // be out of date.
 func (h host) probe(ctx context.Context, path string) (unavailable string, osds []string) {
-	head, err := h.run(ctx, "dd", "if="+path, "iflag=direct", "bs=4096", "count=1", "status=none")
+	head, err := h.run(ctx, "dd", "if="+path, "iflag=direct", fmt.Sprint("bs=", labelBytes), "count=1", "status=none")
 	if err != nil || len(head) == 0 {
 		return "it cannot be read", nil
 	}

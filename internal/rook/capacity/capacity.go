@@ -79,7 +79,7 @@ func Check(p ceph.Placement, id int) Verdict {
 		}
 	}
 
-	overfull := f.overfull()
+	overfull := f.describeOverfull()
 	v.causes = append(v.causes, overfull...)
 	v.Overfull = v.Overfull || len(overfull) > 0
 	return v
@@ -157,8 +157,8 @@ func (f *forecast) addDrain(pool ceph.Pool, r rule) {
 	}
 }
 
-// overfull describes the OSDs that the drain would fill above the backfillfull ratio.
-func (f *forecast) overfull() (causes []string) {
+// describeOverfull describes the OSDs that the drain would fill above the backfillfull ratio.
+func (f *forecast) describeOverfull() (causes []string) {
 	// Compression and allocation units change the size on disk. An OSD that is in shows by how much.
 	scale := 1.0
 	if data := f.OSDs[f.id].Data; data > 0 && f.stored > 0 {

@@ -155,8 +155,8 @@ type inconsistentObject struct {
 	}
 }
 
-// damaged returns the OSDs that the scrub blames, and whether the others agree.
-func (o inconsistentObject) damaged() (osds []int, located bool) {
+// damagedOSDs returns the OSDs that the scrub blames, and whether the others agree.
+func (o inconsistentObject) damagedOSDs() (osds []int, located bool) {
 	versions := map[shardContent]bool{}
 	for _, shard := range o.Shards {
 		if len(shard.Errors) > 0 {
@@ -184,7 +184,7 @@ func (c Client) locate(ctx context.Context, pg PG, damaged []int, allAnswer bool
 
 	scrub.Located = len(list.Inconsistents) > 0 && pg.Scrubbed == pg.DeepScrubbed // a shallow scrub reads no data
 	for _, object := range list.Inconsistents {
-		osds, located := object.damaged()
+		osds, located := object.damagedOSDs()
 		scrub.OSDs = members(append(scrub.OSDs, osds...))
 		scrub.Located = scrub.Located && located
 	}

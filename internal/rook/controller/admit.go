@@ -24,13 +24,13 @@ import (
 // admit validates a request and creates its record. It returns the delay before the next step, as step does.
 func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 	if o.deployment == nil || !rookapi.HasRequest(o.deployment) {
-		return 0, nil
+		return noRequeue, nil
 	}
 	if err := o.readOwner(ctx); err != nil {
 		return 0, err
 	}
 	if declined := o.decline(); declined {
-		return 0, nil
+		return noRequeue, nil
 	}
 
 	record, rejection, err := o.validate(ctx)
@@ -41,10 +41,10 @@ func (o *operation) admit(ctx context.Context) (time.Duration, error) {
 		return nextStep, o.accept(ctx, record)
 	case o.support == rookapi.Native:
 		// A write to the Deployment could make Rook drop the request.
-		w := replace.LeftToRook(o.deployment, rejection)
+		w := replace.LeftToRookWait(o.deployment, rejection)
 		o.report(o.publish(w))
 		if w.Gate.Reason == replace.ReasonRejected {
-			return 0, nil
+			return noRequeue, nil
 		}
 		return nextStep, nil
 	case rookapi.Describe(o.deployment).InProgress:
@@ -61,9 +61,9 @@ func (o *operation) decline() bool {
 	reason, rejected := rookapi.Rejection(o.deployment)
 	switch {
 	case rejected && !rookapi.Describe(o.deployment).InProgress:
-		o.remember(o.publish(replace.Rejected(o.deployment, reason)))
+		o.remember(o.publish(replace.RejectedWait(o.deployment, reason)))
 	case o.support == rookapi.Unknown:
-		o.report(o.publish(replace.UnknownRook(o.deployment)))
+		o.report(o.publish(replace.UnknownRookWait(o.deployment)))
 	default:
 		return o.support == rookapi.Native && wait.Reason(o.reported[o.id].waits) == replace.ReasonLeftToRook
 	}
@@ -91,7 +91,7 @@ func (o *operation) reject(ctx context.Context, reason string) error {
 		return err
 	}
 	delete(o.reported, o.id) // every request gets its own event
-	o.report(o.publish(replace.Rejected(o.deployment, reason)))
+	o.report(o.publish(replace.RejectedWait(o.deployment, reason)))
 	return nil
 }
 

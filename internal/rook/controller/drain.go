@@ -51,8 +51,11 @@ func observeReplicas(
 	ctx context.Context, c ceph.Client, in *replace.Input, keep func(context.Context, ceph.ScrubHistory) error,
 ) (err error) {
 	in.Placement, err = c.Placement(ctx)
-	if err != nil || !in.CannotDrain() {
+	if err != nil {
 		return err
+	}
+	if !in.CannotDrain() {
+		return nil
 	}
 
 	kept, err := c.KeptScrubs(ctx)
@@ -103,8 +106,11 @@ func observeScrubs(ctx context.Context, c ceph.Client, in *replace.Input) (err e
 
 func readDrain(ctx context.Context, c ceph.Client, id int) (drain replace.Drain, err error) {
 	drain.Safe, err = c.SafeToDestroy(ctx, id)
-	if err != nil || drain.Safe {
+	if err != nil {
 		return drain, err
+	}
+	if drain.Safe {
+		return drain, nil
 	}
 
 	usage, err := c.Usage(ctx, id)
@@ -123,12 +129,7 @@ func (o *operation) completeInspection(ctx context.Context, in *replace.Input) e
 		return nil
 	}
 
-	osd := rookapi.OSD{InProgress: true, UUID: in.Record.UUID, Encrypted: in.Record.Layout.Encrypted, Mode: "raw"}
-	if in.Record.Layout.LVM {
-		osd.Mode = "lvm"
-	}
-
-	inspected, rejection, err := o.inspect(ctx, in.Record, osd)
+	inspected, rejection, err := o.inspect(ctx, in.Record, osdFromRecord(in.Record))
 	if _, hung := errors.AsType[hungDiskError](err); hung && !in.Slot.Destroyed {
 		in.Hung = true // Decide advises removing the disk only while its data is not needed
 		return nil
@@ -148,6 +149,15 @@ func (o *operation) completeInspection(ctx context.Context, in *replace.Input) e
 	in.Record.Known = inspected.Known
 	in.Record.Successor = inspected.Successor
 	return nil
+}
+
+// osdFromRecord describes the old OSD from its record, because its Deployment may have changed or be gone.
+func osdFromRecord(record replace.Record) rookapi.OSD {
+	osd := rookapi.OSD{InProgress: true, UUID: record.UUID, Encrypted: record.Layout.Encrypted, Mode: "raw"}
+	if record.Layout.LVM {
+		osd.Mode = "lvm"
+	}
+	return osd
 }
 
 // confirmForce observes and decides again, because Ceph does not check a forced destroy.

@@ -37,12 +37,12 @@ func (s *scope) syncFences(ctx context.Context) error {
 		needed := s.needsFence(&node)
 		switch {
 		case owner == "" && needed:
-			errs = append(errs, s.setFence(ctx, &node, true))
+			errs = append(errs, s.setFence(ctx, &node, needed))
 		case owner == s.namespace && !needed && !s.hasUnrecordedReplacement(&node):
 			if err := s.createTrigger(ctx); err != nil {
 				return err
 			}
-			errs = append(errs, s.setFence(ctx, &node, false))
+			errs = append(errs, s.setFence(ctx, &node, needed))
 		}
 	}
 

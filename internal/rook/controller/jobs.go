@@ -187,7 +187,7 @@ func (o *operation) ceph() ceph.Client {
 type hungDiskError struct{ record replace.Record }
 
 // Error returns the status message.
-func (e hungDiskError) Error() string { return replace.HungDisk(e.record).Cause }
+func (e hungDiskError) Error() string { return replace.HungDiskWait(e.record).Cause }
 
 // timedOut matches the time limit of a command in the agent, and that of the whole exec, which kills the agent.
 var timedOut = regexp.MustCompile(`context deadline exceeded|exit code 137`)

@@ -53,8 +53,11 @@ func loadJournal(ctx context.Context, live client.Reader, writer client.Writer, 
 // save writes the record if it has changed, and reports whether it had.
 func (j *journal) save(ctx context.Context, record replace.Record) (bool, error) {
 	encoded, err := json.Marshal(record)
-	if err != nil || j.object.Data[ceph.Name(record.OSD)] == string(encoded) {
+	if err != nil {
 		return false, err
+	}
+	if j.object.Data[ceph.Name(record.OSD)] == string(encoded) {
+		return false, nil
 	}
 
 	next := j.object.DeepCopy()

@@ -85,8 +85,11 @@ func (o *operation) plan(ctx context.Context, record replace.Record) (replace.Pl
 
 	// The OSD map must be newer than the state of the prepare Job, or a success would look like a failure.
 	osdMap, err := o.ceph().OSDMap(ctx)
-	if err != nil || osdMap.FSID != record.FSID {
+	if err != nil {
 		return end, err
+	}
+	if osdMap.FSID != record.FSID {
+		return end, nil
 	}
 	return o.decide(ctx, in, osdMap)
 }
@@ -117,7 +120,7 @@ func (o *operation) decide(ctx context.Context, in replace.Input, osdMap ceph.OS
 	plan := replace.Decide(in)
 	// A scan that failed for another reason must not be reported as a hung disk.
 	_, hung := errors.AsType[hungDiskError](scanErr)
-	if !hung && plan.Wait.Gate == replace.HungDisk(record).Gate {
+	if !hung && plan.Wait.Gate == replace.HungDiskWait(record).Gate {
 		return plan, scanErr
 	}
 	return plan, nil
@@ -201,7 +204,8 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 	}
 
 	record := in.Record
-	vacancies := []disks.Vacancy{record.Vacancy(true, in.OSD.AllowSmaller)}
+	const acceptsDisk = true
+	vacancies := []disks.Vacancy{record.Vacancy(acceptsDisk, in.OSD.AllowSmaller)}
 	for id, other := range o.journal.records {
 		if id != o.id && other.Node == record.Node {
 			osd := o.cachedOSD(id)
@@ -212,7 +216,7 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 
 	in.Match = disks.Pair(vacancies, inventory.Disks, in.Selector)[o.id]
 	db, _ := inventory.Volume(record.Layout.DB)
-	in.DBMissing = record.Layout.DB != "" && !db.IsDBOf(record.FSID, o.id)
+	in.DBMissing = record.Layout.HasDB() && !db.IsDBOf(record.FSID, o.id)
 	return nil
 }
 

@@ -30,7 +30,7 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 		return preview.Only(preview.None, "The OSD is already being replaced."), nil
 	}
 	if o.support == rookapi.Unknown {
-		return preview.Only(preview.Unknown, replace.UnknownRook(d).Cause), nil
+		return preview.Only(preview.Unknown, replace.UnknownRookWait(d).Cause), nil
 	}
 
 	o.toolbox = toolbox
@@ -59,7 +59,7 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 func (o *operation) previewRejection(record replace.Record, rejection string) preview.Steps {
 	switch {
 	case o.support == rookapi.Native:
-		return preview.Only(preview.Unknown, replace.LeftToRook(o.deployment, rejection).Cause)
+		return preview.Only(preview.Unknown, replace.LeftToRookWait(o.deployment, rejection).Cause)
 	case record.Uninspected && rejection != o.cluster.hazard(record):
 		return preview.Only(preview.Unknown, "Unless a scan of the node contradicts Ceph's metadata, the request is "+
 			"rejected. "+rejection)

@@ -22,6 +22,8 @@ import (
 )
 
 const (
+	// noRequeue is the delay after a step that only a change to the Deployment can follow up.
+	noRequeue time.Duration = 0
 	// nextStep is the delay after a step that changed something.
 	nextStep = 100 * time.Millisecond
 	// shortPoll is the interval between checks while waiting for a Pod or for Rook.
@@ -151,7 +153,7 @@ type operation struct {
 	retract bool
 }
 
-// step returns the delay before the next step, or zero if only a change to the Deployment can lead to one.
+// step returns the delay before the next step, or noRequeue.
 func (o *operation) step(ctx context.Context) (time.Duration, error) {
 	var err error
 	o.deployment, err = o.readDeployment(ctx)
@@ -183,7 +185,7 @@ func (o *operation) step(ctx context.Context) (time.Duration, error) {
 // pollPeriod returns the interval between checks of a wait. It is short only for the waits that should end soon.
 func (o *operation) pollPeriod(w wait.Wait) time.Duration {
 	long := []string{replace.ReasonDraining, replace.ReasonBackfilling, replace.ReasonRetrying, replace.ReasonBlocked}
-	isOpenEnded := w.Gate.Patience == 0 || w.Gate.Patience == wait.Unlimited
+	isOpenEnded := w.Gate.NeedsUser() || w.Gate.Patience == wait.Unlimited
 	if isOpenEnded || slices.Contains(long, w.Gate.Reason) || o.journal.records[o.id].Assisted {
 		return o.PollPeriod
 	}
@@ -207,7 +209,7 @@ func (o *operation) handleError(ctx context.Context, err error) time.Duration {
 			"kubectl", "describe", "-n", o.namespace, "job", pending.name))
 	}
 	if hung, ok := errors.AsType[hungDiskError](err); ok {
-		w = replace.HungDisk(hung.record)
+		w = replace.HungDiskWait(hung.record)
 	}
 
 	if o.journal.records[o.id].Offered {

@@ -8,9 +8,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/rook/capacity"
 )
 
-// kept returns the number of replicas that the pool's PGs keep without the OSD. An OSD that would overfill another
-// stays in, so nothing moves.
-func kept(v capacity.Verdict, pool capacity.Pool) int {
+// keptReplicas returns the number of replicas that the pool's PGs keep without the OSD. An OSD that would overfill
+// another stays in, so its replica is not copied elsewhere.
+func keptReplicas(v capacity.Verdict, pool capacity.Pool) int {
 	if v.Overfull {
 		return min(pool.Places, pool.Size-1)
 	}
@@ -21,9 +21,9 @@ func kept(v capacity.Verdict, pool capacity.Pool) int {
 // "" if there is none.
 func (r Request) Shortfall() string {
 	for _, pool := range r.Room.Pools {
-		if left := kept(r.Room, pool); r.Health != Dead && left < r.required(pool.Pool) {
+		if left := keptReplicas(r.Room, pool); r.Health != Dead && left < r.requiredReplicas(pool.Pool) {
 			return fmt.Sprintf("pool %s would keep %d of %d %ss, and needs %d",
-				pool.Name, left, pool.Size, pool.Unit(), r.required(pool.Pool))
+				pool.Name, left, pool.Size, pool.Unit(), r.requiredReplicas(pool.Pool))
 		}
 	}
 	return ""
@@ -32,7 +32,7 @@ func (r Request) Shortfall() string {
 // Loss returns the replicas that a degraded replacement discards without a new copy.
 func Loss(v capacity.Verdict) (lost loss.Loss) {
 	for _, pool := range v.Pools {
-		if kept(v, pool) < pool.Size {
+		if keptReplicas(v, pool) < pool.Size {
 			lost = append(lost, loss.Exactly("pool", pool.Name, 1, pool.Unit()))
 		}
 	}
@@ -43,7 +43,7 @@ func Loss(v capacity.Verdict) (lost loss.Loss) {
 func (r Request) Damaged() (lost loss.Loss) {
 	for _, pool := range r.Judged() {
 		for _, pg := range pool.PGs {
-			if len(r.Scrubs[pg.ID].OSDs) > 0 && r.countOthers(r.undamaged(pg)) < pool.K {
+			if len(r.Scrubs[pg.ID].OSDs) > 0 && r.countOthers(r.undamagedOSDs(pg)) < pool.K {
 				lost = append(lost, loss.Whole("the damaged objects of PG", pg.ID))
 			}
 		}

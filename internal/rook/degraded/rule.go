@@ -29,8 +29,8 @@ var (
 	}
 )
 
-// Health is the best state in which the OSD has been since the request. Stopping it or pulling its disk does not lower
-// that.
+// Health is the best state in which the OSD has been since the request. Stopping the OSD or pulling its disk does not
+// lower its Health.
 type Health string
 
 // The values of Health. The zero value is the strictest.
@@ -79,8 +79,8 @@ type Verdict struct {
 // spareReplicas is what a PG keeps beyond the K that hold its data, so that one more fault loses nothing.
 const spareReplicas = 1
 
-// required returns the number of replicas or shards that each PG of the pool must keep.
-func (r Request) required(pool ceph.Pool) int {
+// requiredReplicas returns the number of replicas or shards that each PG of the pool must keep.
+func (r Request) requiredReplicas(pool ceph.Pool) int {
 	switch {
 	case r.Health == Dead:
 		return pool.K
@@ -147,7 +147,7 @@ func (r Request) Check() Verdict {
 func (r Request) Forecast() Verdict {
 	r.places = map[string]int{}
 	for _, pool := range r.Room.Pools {
-		r.places[pool.Name] = kept(r.Room, pool)
+		r.places[pool.Name] = keptReplicas(r.Room, pool)
 	}
 	verdict := r.Check()
 	verdict.Allowed = false
@@ -199,7 +199,8 @@ func doubt(pg ceph.PG) string {
 	return ""
 }
 
-// checkReports applies to every pool, because the rule of a pool does not show where its data was earlier.
+// checkReports objects to PGs that have not reported, or whose data may be on an OSD that is down. It applies to
+// every pool, because a pool's current CRUSH rule does not show whether the pool had data on the OSD earlier.
 func checkReports(pool ceph.Pool) (verdicts []Verdict) {
 	if len(pool.PGs) < pool.PGCount {
 		verdicts = append(verdicts, Verdict{Pending: "some PGs of pool " + pool.Name + " have not reported"})
@@ -247,19 +248,19 @@ func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
 		return r.locateErrors(pool, pg)
 	}
 
-	good := r.undamaged(pg)
+	good := r.undamagedOSDs(pg)
 	if r.Health == Dead && r.NoSpare {
 		good = pg.Complete // Ceph cannot repair the PG until the OSD is replaced. Damaged states the loss.
 	}
 
 	arriving := max(0, r.places[pool.Name]-r.countOthers(pg.Acting)) // zero except in a Forecast
 	left := r.countOthers(good) + arriving
-	if left >= r.required(pool) {
+	if left >= r.requiredReplicas(pool) {
 		return Verdict{}
 	}
 
 	verdict.Refusal = fmt.Sprintf("%s would keep %d of %d %ss, and needs %d",
-		nameOf(pool, pg), left, pool.Size, pool.Unit(), r.required(pool))
+		nameOf(pool, pg), left, pool.Size, pool.Unit(), r.requiredReplicas(pool))
 	if r.countOthers(scrub.OSDs) > 0 && r.Health != Dead {
 		verdict.NeedsRepair = true
 		verdict.Remedy = wait.Do("With all its OSDs up, repair its scrub errors", "ceph", "pg", "repair", pg.ID)
@@ -267,8 +268,8 @@ func (r Request) checkReplicas(pool ceph.Pool, pg ceph.PG) (verdict Verdict) {
 	return verdict
 }
 
-// undamaged returns the OSDs that have a complete replica of the PG without a known scrub error.
-func (r Request) undamaged(pg ceph.PG) []int {
+// undamagedOSDs returns the OSDs that have a complete replica of the PG without a known scrub error.
+func (r Request) undamagedOSDs(pg ceph.PG) []int {
 	return slices.DeleteFunc(slices.Clone(pg.Complete), func(id int) bool {
 		return slices.Contains(r.Scrubs[pg.ID].OSDs, id)
 	})

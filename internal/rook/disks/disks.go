@@ -164,3 +164,6 @@ type Layout struct {
 	// DB is the LVM UUID of the OSD's volume on a metadata device, if it has one.
 	DB string `json:"db,omitempty"`
 }
+
+// HasDB reports whether the OSD has a volume on a metadata device.
+func (l Layout) HasDB() bool { return l.DB != "" }

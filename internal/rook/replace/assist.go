@@ -31,10 +31,10 @@ var (
 	gateRookUsedDisk = wait.Gate{Name: "RookUsedDisk", Reason: ReasonProvisionFailed}
 )
 
-// LeftToRook returns the wait of a request that Rook handles itself and the controller cannot follow.
-func LeftToRook(d *appsv1.Deployment, rejection string) wait.Wait {
+// LeftToRookWait returns the wait of a request that Rook handles itself and the controller cannot follow.
+func LeftToRookWait(d *appsv1.Deployment, rejection string) wait.Wait {
 	if osd := rookapi.Describe(d); !osd.Requested && !osd.InProgress {
-		return Rejected(d, rejection)
+		return RejectedWait(d, rejection)
 	}
 	return gateLeftToRook.Closedf("%s Holdfast does not assist, but this version of Rook may act on the request.",
 		rejection).With(readRookLog)
@@ -103,7 +103,7 @@ func (in Input) followDrain() Plan {
 func (in Input) followCancel() Plan {
 	switch {
 	case in.Record.Fenced && in.OSD.Exists && in.OSD.Replicas < in.Record.Replicas:
-		return in.await(Start, in.restoring())
+		return in.await(Start, in.checkOldOSDBack())
 	case in.OSD.InProgress:
 		return in.report(None, gateRookResponded, "Waiting for Rook to cancel the replacement.").with(readRookLog)
 	}
@@ -114,7 +114,7 @@ func (in Input) followCancel() Plan {
 func (in Input) followAcceptance() (Plan, bool) {
 	if in.isMarked() {
 		plan := in.report(None, gateStarted, "Rook is replacing a disk on %s (%s), and marks the OSD out in its next health "+
-			"check. Do not remove the disk yet.%s", in.Record.Node, in.Record.Disk.Details(), in.keptDB())
+			"check. Do not remove the disk yet.%s", in.Record.Node, in.Record.Disk.Details(), in.describeKeptDB())
 		return plan.with(readRookLog, restartRook), in.Slot.In
 	}
 

@@ -244,7 +244,7 @@ func (in Input) cancel() Plan {
 	case in.Record.MarkedOut && !in.Slot.In:
 		return in.do(MarkIn)
 	case in.OSD.InProgress:
-		return in.await(Restore, in.restoring())
+		return in.await(Restore, in.checkOldOSDBack())
 	}
 	return in.cancelled()
 }

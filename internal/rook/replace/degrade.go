@@ -85,20 +85,25 @@ func (in Input) Rule() degraded.Request {
 	}
 }
 
-// noRoom returns the wait of a request that cannot be drained, with the user's options.
-func (in Input) noRoom(rule degraded.Request, allow wait.Remedy) wait.Wait {
+// noRoomWait returns the wait of a request that cannot be drained, with the user's options.
+func (in Input) noRoomWait(rule degraded.Request, allow wait.Remedy) wait.Wait {
 	w := gateRoom.Closed(rule.Room.Problem()).With(makeRoom)
 	if in.Record.Assisted {
 		w.Cause += " Rook does not check this, and its drain does not end."
 	}
 
 	// The consent is offered only if the most lenient rule could hold.
-	rule.NoSpare = true
-	if rule.Shortfall() != "" {
-		w.Cause += " A degraded replacement is not possible: " + rule.Shortfall() + "."
+	if shortfall := withoutSpare(rule).Shortfall(); shortfall != "" {
+		w.Cause += " A degraded replacement is not possible: " + shortfall + "."
 		return w
 	}
 	return w.With(allow.Discarding(lostReplicas(rule)))
+}
+
+// withoutSpare returns the rule as it would be if the user had consented to keeping no spare replica.
+func withoutSpare(rule degraded.Request) degraded.Request {
+	rule.NoSpare = true
+	return rule
 }
 
 // lostReplicas is the loss of a remedy. A status omits counts, so degraded.Loss would read as the loss of whole pools.
@@ -114,8 +119,7 @@ func (in Input) refusal(rule degraded.Request, verdict degraded.Verdict) wait.Wa
 	}
 
 	w = w.With(in.repeatAsDead(rule, verdict))
-	rule.NoSpare = true
-	if !in.OSD.AllowNoSpare && rule.Forecast().Refusal == "" {
+	if !in.OSD.AllowNoSpare && withoutSpare(rule).Forecast().Refusal == "" {
 		text := "Or continue without a spare, so that one more fault loses data"
 		if len(rule.Suspects()) > 0 {
 			text += ". The old disk may also have the only good copy of the objects with scrub errors"
@@ -132,10 +136,10 @@ func (in Input) repeatAsDead(rule degraded.Request, verdict degraded.Verdict) wa
 		return wait.Remedy{}
 	}
 
-	rule.Health = degraded.Dead
-	rule.NoSpare = true
+	asIfDead := withoutSpare(rule)
+	asIfDead.Health = degraded.Dead
 	switch {
-	case rule.Check().Refusal != "":
+	case asIfDead.Check().Refusal != "":
 		return wait.Remedy{}
 	case in.Record.Uninspected:
 		return wait.Do("The scan of the node timed out. If the kernel log shows that the OSD's disk is dead, pull it " +
@@ -154,7 +158,7 @@ func (in Input) degrade(rule degraded.Request) Plan {
 		in.Record.Degraded = false
 		in.Record.KeepIn = false
 		allow := in.allow(runDegraded, rookapi.AnnotationAcceptDegraded)
-		return in.await(in.undoStop(), in.noRoom(rule, allow))
+		return in.await(in.undoStop(), in.noRoomWait(rule, allow))
 	}
 
 	forecast := rule.Forecast()
@@ -185,8 +189,8 @@ func (in Input) degrade(rule degraded.Request) Plan {
 	return plan
 }
 
-// undoStop starts the OSD again, because its replicas may now be needed. It then marks it in, or Ceph would not bring
-// it up to date.
+// undoStop starts the OSD again, because its replicas may now be needed. Once the OSD is up, undoStop marks it in,
+// because Ceph does not update the replicas of an OSD that is out.
 func (in Input) undoStop() Action {
 	isOurs := in.Record.Fenced && in.Record.MarkedOut && !in.Record.Drained && !in.Record.Assisted
 	if isOurs && in.OSD.Replicas > 0 && in.Slot.Up && !in.Slot.In {
@@ -202,7 +206,7 @@ func (in Input) waitForReplicas(cause string) Plan {
 	if in.OSD.Replicas == 0 && in.Record.Health == degraded.Running {
 		gate = gateReplicasVerified
 	}
-	return in.moving(gate, gateReplicasVerified, "The degraded replacement is waiting, because %s.%s",
+	return in.waitForDataMovement(gate, gateReplicasVerified, "The degraded replacement is waiting, because %s.%s",
 		cause, in.obstacles()).with(checkCeph, in.withdraw())
 }
 
@@ -244,7 +248,7 @@ func (in Input) swap() Plan {
 		in.Record.NewDisk = in.Match.Disk
 		plan = in.destroy(TestAndDestroy)
 	case len(in.Match.Refused) > 0:
-		plan = in.refused()
+		plan = in.explainRefusedDisks()
 	}
 
 	plan.mayPull = true
@@ -279,8 +283,9 @@ func WayBack(d *appsv1.Deployment) wait.Remedy {
 	return withdraw(d, "Or, with the old disk in its bay, cancel the replacement")
 }
 
-// restoring keeps the fence after a cancellation until the old disk is back, or Rook could take the new one.
-func (in Input) restoring() wait.Wait {
+// checkOldOSDBack keeps the fence after a cancellation until the old disk is back,
+// because Rook could otherwise take the new disk.
+func (in Input) checkOldOSDBack() wait.Wait {
 	isAwaited := in.Record.Offered && in.Record.Health == degraded.Running && in.Record.Replicas > 0 && in.OSD.Exists
 	cause := fmt.Sprintf("The replacement is cancelled once the OSD is up on its old disk (%s), which must be in %s.",
 		in.Record.Disk.Details(), in.Record.Node)
@@ -308,8 +313,9 @@ func (in Input) backfill() Plan {
 	if degraded.Unfilled(verdict, in.Record.OSD) == 0 {
 		return in.completed()
 	}
-	return in.moving(gateBackfilled, gateBackfillMoving, "The OSD is up and in, and some PGs still lack a replica. "+
-		"Keep the old disk, and do not stop another OSD yet.").with(checkCeph)
+	return in.waitForDataMovement(gateBackfilled, gateBackfillMoving,
+		"The OSD is up and in, and some PGs still lack a replica. "+
+			"Keep the old disk, and do not stop another OSD yet.").with(checkCeph)
 }
 
 // withDegraded adds to any plan what a degraded replacement needs throughout: the removal of its noout flag, and the

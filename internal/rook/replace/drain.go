@@ -141,12 +141,12 @@ func (in Input) drain() Plan {
 
 func (in Input) mark() Plan {
 	return in.report(Mark, gateStarted, "Replacing a disk on %s (%s). Do not remove it yet.%s",
-		in.Record.Node, in.Record.Disk.Details(), in.keptDB())
+		in.Record.Node, in.Record.Disk.Details(), in.describeKeptDB())
 }
 
-// keptDB returns a sentence with a leading space if the OSD has a DB volume.
-func (in Input) keptDB() string {
-	if in.Record.Layout.DB == "" {
+// describeKeptDB returns a sentence with a leading space if the OSD has a DB volume.
+func (in Input) describeKeptDB() string {
+	if !in.Record.Layout.HasDB() {
 		return ""
 	}
 	return " The metadata device (" + in.Record.DBDevice + ") and the DB volume on it are kept, so this does not help " +
@@ -158,8 +158,8 @@ func (in Input) markOut() Plan {
 	return in.report(MarkOut, gateDrained, "The OSD is marked out, and Ceph is moving its data.%s", in.obstacles())
 }
 
-// moving returns a wait at the unlimited gate while Ceph moves data, and otherwise at the finite one.
-func (in Input) moving(unlimited, finite wait.Gate, format string, args ...any) Plan {
+// waitForDataMovement returns a wait at the unlimited gate while Ceph moves data, and otherwise at the finite one.
+func (in Input) waitForDataMovement(unlimited, finite wait.Gate, format string, args ...any) Plan {
 	flags := []string{"nobackfill", "norecover"}
 	if in.isIntact() && in.Slot.Up {
 		flags = append(flags, "norebalance") // it does not affect degraded PGs
@@ -187,7 +187,7 @@ func (in Input) waitForDrain() Plan {
 		state = "PGs remain on the OSD, but none is moving."
 		remedy = wait.Do("If too few OSDs are in, add one, or replace one OSD at a time")
 	}
-	return in.moving(gateDrained, gateDrainMoving, "%s%s", state, in.obstacles()).with(remedy, in.withdraw())
+	return in.waitForDataMovement(gateDrained, gateDrainMoving, "%s%s", state, in.obstacles()).with(remedy, in.withdraw())
 }
 
 // obstacles returns sentences, each with a leading space, about what would delay the steps after the drain.
@@ -203,8 +203,8 @@ func (in Input) obstacles() (text string) {
 	return text
 }
 
-// HungDisk describes a scan of the node's disks that timed out, while nothing is known about the OSD's data.
-func HungDisk(record Record) wait.Wait {
+// HungDiskWait describes a scan of the node's disks that timed out, while nothing is known about the OSD's data.
+func HungDiskWait(record Record) wait.Wait {
 	return gateDisksRespond.Closedf("A disk on %s does not respond.", record.Node).
 		With(wait.Do("Identify it in the kernel log. Remove it, or reboot the node, only if Ceph can spare those OSDs"))
 }

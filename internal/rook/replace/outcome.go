@@ -27,20 +27,20 @@ var (
 	gateRookVersion = wait.Gate{Name: "RookVersion", Reason: ReasonBlocked}
 )
 
-// Requested returns the wait of a request on which the controller has not reported.
-func Requested(d *appsv1.Deployment) wait.Wait {
+// RequestedWait returns the wait of a request on which the controller has not reported.
+func RequestedWait(d *appsv1.Deployment) wait.Wait {
 	return gateValidated.Closed("Waiting for the controller to report on the request.").With(
 		wait.Do("Check that the controller runs and watches the namespace, and read its log"),
 		withdraw(d, "Or withdraw the request"))
 }
 
-// Rejected returns the wait of a rejected request.
-func Rejected(d *appsv1.Deployment, reason string) wait.Wait {
+// RejectedWait returns the wait of a rejected request.
+func RejectedWait(d *appsv1.Deployment, reason string) wait.Wait {
 	return gateValidRequest.Closed(reason).With(withdraw(d, "Withdraw the request, and repeat it if you fix the cause"))
 }
 
-// UnknownRook returns the wait of a request while it is not known whether Rook acts on it.
-func UnknownRook(d *appsv1.Deployment) wait.Wait {
+// UnknownRookWait returns the wait of a request while it is not known whether Rook acts on it.
+func UnknownRookWait(d *appsv1.Deployment) wait.Wait {
 	return gateRookVersion.Closed("The Rook version is unknown, so Holdfast takes no action.").
 		With(wait.Do("Use a Rook image with a version tag"), withdraw(d, "Or withdraw the request"))
 }
@@ -130,7 +130,7 @@ func (in Input) reweight() wait.Remedy {
 }
 
 func (in Input) cancelled() Plan {
-	if w := in.restoring(); w.Blocks() {
+	if w := in.checkOldOSDBack(); w.Blocks() {
 		return in.await(None, w)
 	}
 

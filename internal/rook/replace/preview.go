@@ -25,7 +25,8 @@ func Preview(in Input) (steps preview.Steps) {
 	case rule.Room.Problem() == "":
 		steps.Add(preview.Drain, "It is marked out, and the other OSDs have room for its data.", ceph.Name(id))
 	case !in.OSD.AllowDegraded:
-		return preview.Only(preview.Blocked, wait.Describe(in.noRoom(rule, wait.Do(runDegraded+": add --degraded"))))
+		return preview.Only(preview.Blocked,
+			wait.Describe(in.noRoomWait(rule, wait.Do(runDegraded+": add --degraded"))))
 	case best.Refusal != "":
 		return preview.Only(preview.Blocked, wait.Describe(in.refusal(rule, best)))
 	default:
@@ -48,7 +49,7 @@ func Preview(in Input) (steps preview.Steps) {
 	}
 
 	steps.Add(preview.Replace, fmt.Sprintf("%s destroys it, and creates it again with the same ID and CRUSH weight once "+
-		"you have swapped the disk on %s (%s).%s", actor, in.Record.Node, in.Record.Disk.Details(), in.keptDB()),
+		"you have swapped the disk on %s (%s).%s", actor, in.Record.Node, in.Record.Disk.Details(), in.describeKeptDB()),
 		ceph.Name(id))
 	steps.Note(preview.Wait, SelectorWarning(in.Record.Disk, in.Selector).Note)
 	return steps

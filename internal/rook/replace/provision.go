@@ -102,8 +102,8 @@ func (in Input) wipe(disk *disks.Disk) wait.Remedy {
 	return wait.Do("Or wipe it", command...).Discarding(loss.Whole("the data on", disk.Path()))
 }
 
-// refused explains why the disks that look like replacements were not chosen.
-func (in Input) refused() Plan {
+// explainRefusedDisks explains why the disks that look like replacements were not chosen.
+func (in Input) explainRefusedDisks() Plan {
 	plan := in.report(None, gateSuitableDisk, "No disk on %s can replace the old one (%s): %s.",
 		in.Record.Node, in.Record.Disk.Details(), msgfmt.Reasons(in.Match.Refused)).
 		with(wait.Do("Insert a blank disk that fits"))
@@ -155,7 +155,7 @@ func (in Input) waitForDisk() Plan {
 	case in.DBMissing:
 		return in.missingDB()
 	case len(in.Match.Refused) > 0:
-		return in.refused()
+		return in.explainRefusedDisks()
 	case !in.OSD.Requested && !in.Record.hasFailedUUID(in.OSD.UUID): // an earlier HandBack also removes the request
 		return in.await(None,
 			in.askForSwap(gateCancelRefused, "The OSD is already destroyed, so the replacement continues."))

@@ -17,6 +17,9 @@ import (
 
 const manualProcedure = " Rook's manual procedure can remove the OSD."
 
+// unscannedDB stands for the UUID of a DB volume until the node is scanned, which precedes any use of the volume.
+const unscannedDB = "unknown"
+
 // A Request is what Kubernetes knows about a replacement that has no Record.
 type Request struct {
 	ID  int
@@ -34,9 +37,12 @@ type Request struct {
 
 // Rejection returns why the request is invalid, or "" if Inspect should follow.
 func (r Request) Rejection() string {
-	// A Deployment that is already in progress has lost its record. It must resume, if only to be cancelled.
-	if rejection := r.unsupported(); rejection != "" || r.OSD.InProgress {
+	if rejection := r.whyUnsupported(); rejection != "" {
 		return rejection
+	}
+	// A Deployment that is already in progress has lost its record. It must resume, if only to be cancelled.
+	if r.OSD.InProgress {
+		return ""
 	}
 
 	switch {
@@ -52,7 +58,7 @@ func (r Request) Rejection() string {
 	return r.Cluster.Hazard(disks.Layout{}) // the layout is not known yet
 }
 
-func (r Request) unsupported() string {
+func (r Request) whyUnsupported() string {
 	isSupportedMode := r.OSD.Mode == "lvm" || (r.OSD.Mode == "raw" && !r.OSD.Encrypted)
 	switch {
 	case r.Support < rookapi.Supported:
@@ -134,12 +140,12 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	}
 
 	if h.Unscanned && h.Metadata.DedicatedDB != 0 {
-		record.Layout.DB = "unknown" // until the node is scanned, which precedes any use of the volume
+		record.Layout.DB = unscannedDB
 	}
 
 	record.DBDevice = h.Metadata.DBDisks
 	record.Health = h.health(record)
-	record.Known = h.known()
+	record.Known = h.knownDisks()
 	record.Successor = h.successor(record)
 	if osd.InProgress {
 		// The original state was lost with the record. Assume that the OSD was running.
@@ -152,7 +158,7 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 		record.SetNoOut = keptIn
 		record.Offered = record.Degraded && record.Fenced
 	}
-	if problem := h.unsupported(record); problem != "" {
+	if problem := h.whyUnsupported(record); problem != "" {
 		return record, problem + manualProcedure
 	}
 	return record, ""
@@ -170,8 +176,8 @@ func (h Hardware) health(record Record) degraded.Health {
 	return degraded.Dead
 }
 
-// known returns the value of disks.Vacancy.Known.
-func (h Hardware) known() (known []string) {
+// knownDisks returns the value of disks.Vacancy.Known.
+func (h Hardware) knownDisks() (known []string) {
 	for _, disk := range h.Inventory.Disks {
 		known = append(known, disk.ID)
 		if disk.Owner != "" {
@@ -191,13 +197,13 @@ func (h Hardware) successor(record Record) string {
 	return ""
 }
 
-func (h Hardware) unsupported(record Record) string {
+func (h Hardware) whyUnsupported(record Record) string {
 	switch {
 	case h.Metadata.Bytes == 0:
 		return "Ceph has no record of the OSD's devices."
 	case h.Metadata.DedicatedWAL != 0:
 		return "OSDs with a separate WAL device are not supported."
-	case h.Metadata.DedicatedDB != 0 && record.Layout.DB == "":
+	case h.Metadata.DedicatedDB != 0 && !record.Layout.HasDB():
 		return "The OSD has a separate DB device, but the node has no logical volume for it."
 	case h.isShared(record.Disk):
 		return "The disk is shared with other OSDs. Disks with several OSDs are not supported."

@@ -72,7 +72,8 @@ func (c *Cluster) PodMetadata() (metadata podspec.Metadata) {
 }
 
 // earlySteps are the progress messages at the start of a reconcile, before Rook reads the OSDs' labels and the nodes.
-// The managers' step also precedes that, but Rook can fail to write one message, so the last one proves nothing.
+// The managers' step also precedes that, but is left out: if Rook fails to write the next message, the managers'
+// message stays while Rook already works on the OSDs.
 var earlySteps = []string{"Detecting Ceph version", "Configuring the Ceph cluster", "Configuring Ceph Mons"}
 
 // IsCaughtUp reports whether Rook will read the OSDs' labels and the nodes' taints before it next changes an OSD. That
@@ -117,7 +118,7 @@ func (c *Cluster) commonHazard(layout disks.Layout) string {
 		return "The CephCluster is external. Replace the OSD with the tool that manages that cluster."
 	case c.Spec.RemoveOSDsIfOutAndSafeToRemove:
 		return "Rook would delete the drained OSD's Deployment. Set spec.removeOSDsIfOutAndSafeToRemove to false."
-	case c.Spec.CleanupPolicy.WipeDevicesFromOtherClusters && layout.DB != "":
+	case c.Spec.CleanupPolicy.WipeDevicesFromOtherClusters && layout.HasDB():
 		return "Rook could take the OSD's DB volume for foreign data once the old disk is gone, and wipe disks. " +
 			"Set spec.cleanupPolicy.wipeDevicesFromOtherClusters to false."
 	}

@@ -215,7 +215,13 @@ func (c *cluster) hasBudget(labels map[string]string) bool {
 
 // sharedObjects returns what Holdfast renders for the cluster as a whole.
 func (c *cluster) sharedObjects() []client.Object {
-	return append(c.plan.Shared(1, true), c.plan.GatewayObjects(0)...)
+	// The checks read only selectors and ports, so these need not be the real numbers.
+	const (
+		nodes      = 1
+		gateways   = 0
+		allServeS3 = true
+	)
+	return append(c.plan.Shared(nodes, allServeS3), c.plan.GatewayObjects(gateways)...)
 }
 
 // services returns the Services that Holdfast renders, by name.

@@ -41,8 +41,8 @@ func (s *Source) checkUnedited(saved, pinned, live *object) error {
 
 	current := s.schemas.specOf(live)
 	changed := differences("spec", s.schemas.specOf(saved), current)
-	if others := differences("spec", s.schemas.specOf(pinned), current); len(others) < len(changed) {
-		changed = others
+	if sincePinned := differences("spec", s.schemas.specOf(pinned), current); len(sincePinned) < len(changed) {
+		changed = sincePinned
 	}
 	if len(changed) == 0 {
 		return nil

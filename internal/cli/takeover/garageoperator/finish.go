@@ -185,7 +185,7 @@ func (s *Source) awaitRollout(ctx context.Context) error {
 	return nil
 }
 
-// cleanUp removes garage-operator's keys from the Nodes, and deletes the records. That of the handover goes last, so
+// cleanUp removes garage-operator's keys from the Nodes, and deletes the records. It deletes recordDone last, so
 // that no earlier step can run again.
 func (s *Source) cleanUp(ctx context.Context) error {
 	var ours []string

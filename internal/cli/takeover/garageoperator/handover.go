@@ -74,8 +74,11 @@ func (s *Source) setStatus(ctx context.Context, saved *object, status any) error
 	live := &object{}
 	live.SetGroupVersionKind(saved.GroupVersionKind())
 	err := s.Client.Get(ctx, client.ObjectKeyFromObject(saved), live)
-	if err != nil || live.GetUID() != saved.GetUID() {
+	if err != nil {
 		return client.IgnoreNotFound(err)
+	}
+	if live.GetUID() != saved.GetUID() {
+		return nil
 	}
 	if equality.Semantic.DeepEqual(live.Object["status"], status) {
 		return nil
@@ -157,7 +160,8 @@ func (s *Source) handOverChildren(ctx context.Context) error {
 	return nil
 }
 
-// copyRPCSecret creates the operator's copy of a referenced RPC secret. The operator does not while nodes are running.
+// copyRPCSecret creates the operator's copy of a referenced RPC secret. The operator itself does not create that
+// copy while nodes are running.
 func (s *Source) copyRPCSecret(ctx context.Context, c *cluster) error {
 	if c.IsHandle() || c.Spec.Network == nil || c.Spec.Network.RPCSecretRef == nil {
 		return nil

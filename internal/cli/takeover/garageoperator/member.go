@@ -140,9 +140,11 @@ func compareConfigs(old, next config) ([]string, error) {
 		}
 
 		switch {
-		case was == is, strings.HasSuffix(key, "_dir"), strings.HasSuffix(key, "_file"):
+		case was == is:
+			continue
+		case strings.HasSuffix(key, "_dir") || strings.HasSuffix(key, "_file"):
 			continue // compareVolumes and checkCredentials check what the paths lead to
-		case isAddress, slices.Contains(criticalSettings, key):
+		case isAddress || slices.Contains(criticalSettings, key):
 			return nil, fmt.Errorf("%s would change from %s to %s. Set the running value in the spec", key, was, is)
 		default:
 			changed = append(changed, key)
@@ -206,8 +208,8 @@ func (m *member) compareVolumes(old, next config) error {
 	return nil
 }
 
-// mounted returns the volume that contains a file of the Garage container, and the file's path in that volume.
-func mounted(pod *corev1.PodSpec, file string) (volume corev1.Volume, relative string) {
+// volumeOfFile returns the volume that contains a file of the Garage container, and the file's path in that volume.
+func volumeOfFile(pod *corev1.PodSpec, file string) (volume corev1.Volume, relative string) {
 	var best corev1.VolumeMount
 	for _, mount := range garageContainer(pod).VolumeMounts {
 		if strings.HasPrefix(file+"/", path.Clean(mount.MountPath)+"/") && len(mount.MountPath) > len(best.MountPath) {
@@ -223,7 +225,7 @@ func mounted(pod *corev1.PodSpec, file string) (volume corev1.Volume, relative s
 
 // location describes where a directory of the Garage container is stored.
 func location(pod *corev1.PodSpec, dir string) string {
-	volume, relative := mounted(pod, dir)
+	volume, relative := volumeOfFile(pod, dir)
 	switch {
 	case volume.PersistentVolumeClaim != nil:
 		return "PVC " + path.Join(volume.PersistentVolumeClaim.ClaimName, relative)
@@ -254,7 +256,7 @@ func secretOf(pod *corev1.PodSpec, variable, file string) v1beta2.SecretKeyRef {
 		}
 	}
 
-	volume, key := mounted(pod, file)
+	volume, key := volumeOfFile(pod, file)
 	secret := ptr.Deref(volume.Secret, corev1.SecretVolumeSource{})
 	if i := slices.IndexFunc(secret.Items, func(item corev1.KeyToPath) bool { return item.Path == key }); i >= 0 {
 		key = secret.Items[i].Key

@@ -184,7 +184,7 @@ func readObjects(ctx context.Context, c client.Client) (objects, error) {
 }
 
 // readChildren returns a namespace's PVCs, Services and PodDisruptionBudgets, and the objects that the owners
-// control. It adds the latter to owners, so that the Pods of a workload are found too.
+// control. It adds the controlled objects to owners, so that the Pods of a workload are found too.
 func readChildren(ctx context.Context, c client.Client, namespace string, owners map[types.UID]bool) (objects, error) {
 	var found objects
 	core := corev1.SchemeGroupVersion

@@ -94,7 +94,7 @@ func (s *Source) Plan(ctx context.Context) (takeover.Plan, error) {
 		plan.Back = s.back()
 	}
 
-	plan.NoReturn, err = s.noReturn(ctx, holdfast)
+	plan.NoReturn, err = s.whyNoRollback(ctx, holdfast)
 	return plan, err
 }
 
@@ -130,8 +130,11 @@ func (s *Source) inspect(ctx context.Context, plan *takeover.Plan) error {
 		}
 	}
 
-	if err := s.checkOperator(ctx, plan); err != nil || len(plan.Blockers) > 0 {
+	if err := s.checkOperator(ctx, plan); err != nil {
 		return err
+	}
+	if len(plan.Blockers) > 0 {
+		return nil
 	}
 	return s.checkObjects(ctx, plan)
 }
@@ -160,8 +163,8 @@ func (s *Source) holdfast(ctx context.Context) (*appsv1.Deployment, error) {
 	return nil, err
 }
 
-// noReturn returns why a rollback is impossible, or "".
-func (s *Source) noReturn(ctx context.Context, holdfast *appsv1.Deployment) (string, error) {
+// whyNoRollback returns why a rollback is impossible, or "".
+func (s *Source) whyNoRollback(ctx context.Context, holdfast *appsv1.Deployment) (string, error) {
 	const why = "Holdfast's operator has been started. Finish the takeover with --apply"
 	if holdfast != nil && s.stopped {
 		return why, nil

@@ -120,6 +120,12 @@ func (s *Source) eachWorkload(do func(c *cluster, members []*member) error) erro
 	return nil
 }
 
+// The values of vacate's wantReplaced parameter.
+const (
+	forSuccessor = true
+	forOriginal  = false
+)
+
 // vacate deletes a workload without its Pods, unless it is already the wanted one. It reports whether the name is free.
 func (s *Source) vacate(ctx context.Context, saved *object, wantReplaced bool) (bool, error) {
 	live := &object{}
@@ -169,9 +175,12 @@ func (s *Source) editPods(ctx context.Context, members []*member, change func(*m
 // every field of the old template.
 func (s *Source) replaceWorkloads(ctx context.Context) error {
 	return s.eachWorkload(func(c *cluster, members []*member) error {
-		free, err := s.vacate(ctx, members[0].workload, true)
-		if err != nil || !free {
+		free, err := s.vacate(ctx, members[0].workload, forSuccessor)
+		if err != nil {
 			return err
+		}
+		if !free { // an earlier run has done this
+			return nil
 		}
 
 		err = s.editPods(ctx, members, func(m *member, pod *corev1.Pod) {
@@ -188,9 +197,12 @@ func (s *Source) replaceWorkloads(ctx context.Context) error {
 
 func (s *Source) restoreWorkloads(ctx context.Context) error {
 	return s.eachWorkload(func(c *cluster, members []*member) error {
-		free, err := s.vacate(ctx, members[0].workload, false)
-		if err != nil || !free {
+		free, err := s.vacate(ctx, members[0].workload, forOriginal)
+		if err != nil {
 			return err
+		}
+		if !free { // an earlier run has done this
+			return nil
 		}
 
 		err = s.editPods(ctx, members, func(m *member, pod *corev1.Pod) {

@@ -268,7 +268,7 @@ func (r *run) checkManifests(ctx context.Context, c *conversion) error {
 		case apierrors.IsAlreadyExists(err):
 			c.plan.Block("%s %s exists already. Delete it, and commit the manifests only after the takeover",
 				object.GetKind(), object.GetName())
-		case apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
+		case apierrors.IsInvalid(err) || apierrors.IsBadRequest(err):
 			c.plan.Block("%v. Change that with helm upgrade, or upgrade Holdfast if a field is unknown", err)
 		case err != nil:
 			return err

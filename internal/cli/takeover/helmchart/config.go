@@ -262,12 +262,12 @@ func (c *conversion) convertSecrets() {
 
 	network := c.spec.Network
 	admin := c.spec.Admin
-	if ref := c.secret("GARAGE_RPC_SECRET", "rpc_secret", render.KeyRPCSecret); ref != nil {
+	if ref := c.takeSecret("GARAGE_RPC_SECRET", "rpc_secret", render.KeyRPCSecret); ref != nil {
 		network.RPCSecretRef = ref
 	}
 
-	admin.AdminTokenSecretRef = c.secret("GARAGE_ADMIN_TOKEN", "admin.admin_token", render.KeyAdminToken)
-	admin.MetricsTokenSecretRef = c.secret("GARAGE_METRICS_TOKEN", "admin.metrics_token", render.KeyMetricsToken)
+	admin.AdminTokenSecretRef = c.takeSecret("GARAGE_ADMIN_TOKEN", "admin.admin_token", render.KeyAdminToken)
+	admin.MetricsTokenSecretRef = c.takeSecret("GARAGE_METRICS_TOKEN", "admin.metrics_token", render.KeyMetricsToken)
 	if network.RPCSecretRef == nil {
 		c.plan.Block("The RPC secret was not found. Set GARAGE_RPC_SECRET from a Secret in the chart value environment")
 	}
@@ -293,8 +293,8 @@ func (c *conversion) valueOf(ref v1beta2.SecretKeyRef) string {
 	return strings.TrimSpace(string(data[ref.Key]))
 }
 
-// secret resolves one secret in Garage's order of precedence: the environment, and then the configuration.
-func (c *conversion) secret(variable, setting, key string) *v1beta2.SecretKeyRef {
+// takeSecret consumes one secret in Garage's order of precedence: the environment, and then the configuration.
+func (c *conversion) takeSecret(variable, setting, key string) *v1beta2.SecretKeyRef {
 	value := c.take(setting)
 	file := c.take(setting + "_file")
 	env := c.takeEnv(variable)

@@ -103,7 +103,7 @@ func (c *conversion) convertPod() {
 
 	saved := c.all.get(kindPod, c.podName(0))
 	first := deref(typed[corev1.Pod](saved))
-	c.spec.Image = pinned(garage.Image, &first)
+	c.spec.Image = pinImage(garage.Image, &first)
 	c.spec.ImagePullPolicy = garage.ImagePullPolicy
 	c.spec.ImagePullSecrets = first.Spec.ImagePullSecrets // includes those of the ServiceAccount
 	if account := c.all.get(kindServiceAccount, template.Spec.ServiceAccountName); account != nil && !c.labelled(account) {
@@ -140,8 +140,8 @@ func (c *conversion) convertPod() {
 
 var exactVersion = regexp.MustCompile(`:v?\d+\.\d+\.\d+[^/]*$|@`)
 
-// pinned adds the running digest to an image whose tag can move.
-func pinned(image string, pod *corev1.Pod) string {
+// pinImage adds the running digest to an image whose tag can move.
+func pinImage(image string, pod *corev1.Pod) string {
 	_, digest, found := strings.Cut(deref(pods.Container(pod, render.ContainerGarage)).ImageID, "@")
 	if !found || exactVersion.MatchString(image) {
 		return image

@@ -93,7 +93,8 @@ func (s Source) Plan(ctx context.Context) (takeover.Plan, error) {
 func (r *run) resume(ctx context.Context, plan *takeover.Plan) error {
 	saved := r.all.where(isManifest)
 	handedOver, err := r.isHandedOver(ctx, saved)
-	if err != nil || handedOver {
+	mayBeHandedOver := handedOver || err != nil // if that is unknown, no rollback is offered
+	if mayBeHandedOver {
 		r.manifests = saved
 		planErr := r.planRemainder(ctx, plan)
 		return cmp.Or(err, planErr)

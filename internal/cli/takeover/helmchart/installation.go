@@ -121,7 +121,9 @@ func (in installation) kept() objects {
 	return in.all.where(func(object *unstructured.Unstructured) bool {
 		_, isConfig, _ := unstructured.NestedString(object.Object, "data", render.ConfigKey)
 		switch kind := object.GetKind(); {
-		case isRecord(object), isManifest(object), kind == kindPod, kind == kindPVC, isConfig:
+		case isRecord(object) || isManifest(object) || isConfig:
+			return false
+		case kind == kindPod || kind == kindPVC:
 			return false
 		case kind == kindServiceAccount && in.labelled(object):
 			return false

@@ -102,8 +102,8 @@ func (r *run) save(ctx context.Context) error {
 	return r.backup().Save(ctx, all...)
 }
 
-// created returns the metadata of an object that the takeover creates.
-func (r *run) created(name string) metav1.ObjectMeta {
+// newObjectMeta returns the metadata of an object that the takeover creates.
+func (r *run) newObjectMeta(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Namespace:   r.namespace,
 		Name:        name,
@@ -138,7 +138,7 @@ func (r *run) deleteIf(ctx context.Context, object client.Object, condition func
 }
 
 func (r *run) storeLiterals(ctx context.Context) error {
-	return r.create(ctx, &corev1.Secret{ObjectMeta: r.created(r.literalsName()), Data: r.literals})
+	return r.create(ctx, &corev1.Secret{ObjectMeta: r.newObjectMeta(r.literalsName()), Data: r.literals})
 }
 
 // edit changes each of the objects that still exists.
@@ -192,7 +192,7 @@ func (r *run) replaceSet(ctx context.Context) error {
 	pod.Volumes = nil
 
 	selector := map[string]string{labelPlaceholder: r.set.Name}
-	return r.create(ctx, &appsv1.StatefulSet{ObjectMeta: r.created(r.set.Name), Spec: appsv1.StatefulSetSpec{
+	return r.create(ctx, &appsv1.StatefulSet{ObjectMeta: r.newObjectMeta(r.set.Name), Spec: appsv1.StatefulSetSpec{
 		Replicas: new(int32(0)),
 		Selector: &metav1.LabelSelector{MatchLabels: selector},
 		Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: selector}, Spec: *pod},

@@ -39,8 +39,11 @@ func (r *run) grantToken(ctx context.Context) error {
 
 	id, _, _ := strings.Cut(string(secret.Data[render.KeyAdminToken]), ".")
 	pod, valid, err := r.revokeTokensExcept(ctx, id)
-	if err != nil || valid {
+	if err != nil {
 		return err
+	}
+	if valid {
+		return nil
 	}
 
 	var token adminToken
