@@ -128,7 +128,7 @@ func withAnnotation(node *v1beta1.GarageNode, key string) *v1beta1.GarageNode {
 // keepNode removes the annotations that take a node out of the cluster.
 func (r *Request) keepNode(node *v1beta1.GarageNode, annotations fields) (*Request, error) {
 	cluster := r.Cluster.Object.(*v1beta2.GarageCluster)
-	if _, lost := observe.Lost(cluster, observe.Recorded(node)); lost {
+	if _, lost := observe.LostRecord(cluster, observe.RecordedID(node)); lost {
 		return nil, fmt.Errorf("%w: %s was declared lost, which cannot be undone", ErrRefused, node.Name)
 	}
 	if observe.IsSurplus(cluster, node) {
@@ -168,7 +168,7 @@ func (r *Request) replaceGarageNode(node *v1beta1.GarageNode, o Options) (*Reque
 }
 
 func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
-	id := observe.Recorded(node)
+	id := observe.RecordedID(node)
 	if id == "" || ptr.Deref(node.Status.Connected, false) {
 		return nil, fmt.Errorf("%w: %s is not lost, because it is connected or has never joined", ErrRefused, node.Name)
 	}
@@ -179,7 +179,7 @@ func (r *Request) declareLost(node *v1beta1.GarageNode) (*Request, error) {
 	r.Danger = "This cannot be undone. Data that exists only on this node is lost, and its disks must never rejoin."
 	r.Outcome = "Delete the GarageNode, then provide empty volumes for its replacement."
 	r.Done = func(c *status.Cluster) (bool, error) {
-		entry, lost := observe.Lost(c.Object.(*v1beta2.GarageCluster), id)
+		entry, lost := observe.LostRecord(c.Object.(*v1beta2.GarageCluster), id)
 		return lost && entry.Step.AllowsDeletion(), nil
 	}
 

@@ -37,7 +37,7 @@ func (r *Request) repairGarageNode(object *v1beta1.GarageNode, o Options) (*Requ
 		r.Effect = "The node starts again. If its database was already set aside, it stays aside."
 		return r.setAnnotationPatch(object, fields{request.Key: nil}), nil
 	}
-	if why := metadatarepair.Unsupported(node); why != "" {
+	if why := metadatarepair.WhyUnsupported(node); why != "" {
 		return nil, fmt.Errorf("%w: %s cannot be repaired, because %s", ErrRefused, object.Name, why)
 	}
 

@@ -45,7 +45,7 @@ func earlyRestore() scenario {
 
 func restoreImmediately(w drain.Input, now time.Time) drain.Plan {
 	plan := drain.Decide(w, now)
-	if plan.Step != drain.PhaseCancelling || plan.Action == nil || plan.Action.Kind != drain.Launch {
+	if plan.Phase != drain.PhaseCancelling || plan.Action == nil || plan.Action.Kind != drain.Launch {
 		return plan
 	}
 	back := adminapi.LayoutChange{Roles: []adminapi.RoleChange{adminapi.Assign(plan.Journal.ID, plan.Journal.Role)}}

@@ -164,7 +164,7 @@ func (m *member) comparePods(c *cluster) error {
 	case userOf(old) != userOf(next):
 		return fmt.Errorf("user %d could not read the data of user %d. Set securityContext.runAsUser", userOf(next),
 			userOf(old))
-	case render.Ephemeral(*next) != "" && !m.node.IsGateway():
+	case render.EphemeralVolume(*next) != "" && !m.node.IsGateway():
 		return errors.New("replacing its Pod would lose the data in its EmptyDir. Delete the GarageCluster, and create it " +
 			"again after the takeover")
 	}

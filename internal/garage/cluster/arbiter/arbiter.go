@@ -22,7 +22,7 @@ import (
 // An Operation is a kind of topology change.
 type Operation int
 
-// The operations that BlocksStart knows. Decide covers the others.
+// The operations that WhyCannotStart knows. Decide covers the others.
 const (
 	Recovery Operation = iota
 	Retirement
@@ -33,15 +33,15 @@ const (
 // InProgress returns the state that the persisted journals show. The caller adds what is only pending.
 func InProgress(snap observe.Snapshot) State {
 	return State{
-		Draining:   snap.Draining(),
+		Draining:   snap.DrainingNode(),
 		Restarting: snap.Cluster.Status.StorageRollout.GarageNodeName,
-		Recovering: snap.Recovering(),
+		Recovering: snap.RecoveringNode(),
 		Retiring:   snap.Cluster.IsRetiring(),
 	}
 }
 
-// BlocksStart explains why a retirement, replacement or migration must wait for another operation, or returns "".
-func (s State) BlocksStart(operation Operation) string {
+// WhyCannotStart explains why a retirement, replacement or migration must wait for another operation, or returns "".
+func (s State) WhyCannotStart(operation Operation) string {
 	busy := cmp.Or(s.Draining, s.Recovering, s.Restarting)
 	switch {
 	case operation == Retirement && s.Draining != "":

@@ -73,7 +73,7 @@ func TestBlocksStart(t *testing.T) {
 		"retirement":      {State{Retiring: true}, []Operation{Replacement}},
 	} {
 		for _, operation := range []Operation{Recovery, Retirement, Replacement, Migration} {
-			if why := c.state.BlocksStart(operation); (why != "") != slices.Contains(c.blocked, operation) {
+			if why := c.state.WhyCannotStart(operation); (why != "") != slices.Contains(c.blocked, operation) {
 				t.Errorf("%s: operation %d got %q", name, operation, why)
 			}
 		}

@@ -50,7 +50,7 @@ func (b inputBuilder) Layout(ctx context.Context, snap observe.Snapshot) layout.
 		MayReturn:  map[string]string{},
 	}
 	for _, node := range snap.WithoutGateways().Nodes {
-		constraints.MayReturn[node.Name()] = commands.MayReturn(node, snap.Processes.Of(node.Name()))
+		constraints.MayReturn[node.Name()] = commands.WhyMayReturn(node, snap.Processes.Of(node.Name()))
 	}
 
 	in := layout.BuildInput(snap, constraints)
@@ -74,7 +74,7 @@ func (b inputBuilder) Rollout(
 	incarnations := snap.Processes.Incarnations()
 	in.HealthySince = b.Memory.Health.Observe(incarnations, healthy, b.Env.Clock.Now())
 	round := b.Memory.CatchUp.Observe(incarnations, healthy)
-	in.Missed = tablesync.Missing(round)
+	in.Missed = tablesync.WhyIncomplete(round)
 	if node, exists := snap.Nodes.Get(arbiter.InProgress(snap).Restarting); exists && node.Gateway() {
 		in.Missed = "" // it stores no objects, and Garage syncs buckets and keys every ten seconds
 	}
@@ -95,7 +95,7 @@ func (b inputBuilder) Drain(ctx context.Context, snap observe.Snapshot, layoutPl
 	}
 
 	in.Members = drain.QueryMembers(ctx, b.Env.Admin, snap, in, &b.Memory.Resync.Dangling)
-	in.Unhealthy = fact.Known(health.Unstable(snap, &b.Memory.Health, b.Env.Clock.Now()))
+	in.Unhealthy = fact.Known(health.ObserveStability(snap, &b.Memory.Health, b.Env.Clock.Now()))
 	in.Busy = b.drainVerdict(ctx, snap, layoutPlan)
 	if in.Journal == nil && layoutPlan.PendingResync.Gate == layout.GateErrors {
 		in.Obstacle = layoutPlan.PendingResync
@@ -143,7 +143,7 @@ func (b inputBuilder) demand(snap observe.Snapshot, plan layout.Plan) arbiter.St
 		Foreign:       len(plan.Foreign) > 0,
 		Rejected:      plan.Refused != "" || plan.WaitsForSites(),
 		AwaitsBlocks:  plan.WaitsForBlocks(),
-		MixedVersions: snap.MixedVersions() != "",
+		MixedVersions: snap.VersionMismatch() != "",
 		BlocksMoving:  plan.PendingResync.Cause,
 	}
 	return state

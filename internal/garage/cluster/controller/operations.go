@@ -140,7 +140,7 @@ func (r *reconciliation) rollOut(ctx context.Context) outcome.Outcome {
 
 		// Report the result now, because the next reconcile may wait for a probe before it writes the status.
 		round := r.memory.CatchUp.Observe(r.snap.Processes.Incarnations(), true)
-		plan.WaitingFor = in.CatchUp(plan.Next, tablesync.Missing(round))
+		plan.WaitingFor = in.CheckCaughtUp(plan.Next, tablesync.WhyIncomplete(round))
 		if !plan.WaitingFor.Blocks() {
 			// The node has caught up. Deciding again completes its restart, after observing every node again.
 			return r.rollOut(ctx)

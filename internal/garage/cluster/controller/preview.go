@@ -96,7 +96,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	workload.PreviewDisks(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)
 	if layoutInput.ReadOnly && steps.Has(preview.Create, preview.Rebalance) {
-		steps.Note(preview.Wait, wait.Describe(layout.Writable(true)))
+		steps.Note(preview.Wait, wait.Describe(layout.CheckWritable(true)))
 	}
 
 	if err := previewRollout(ctx, &steps, inputs, snap, layoutPlan); err != nil {
@@ -165,7 +165,7 @@ func dataToMove(
 		}
 	}
 
-	if amount := drain.Stored(ctx, env, snap, ids, uint64(replicas)); amount != "" {
+	if amount := drain.DescribeStored(ctx, env, snap, ids, uint64(replicas)); amount != "" {
 		return " (" + subject + amount + ")"
 	}
 	return ""

@@ -34,10 +34,10 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 
 	// A node without a role is not a member of data, but can have the only replica of a block that has not moved yet.
 	moving := redundancy.Group{Unknown: data.Unknown}
-	if name := snap.Recovering(); name != "" {
+	if name := snap.RecoveringNode(); name != "" {
 		moving.Unknown = "the replicas of " + name + " are being restored"
-	} else if snap.Draining() != "" && cluster.Status.StorageDrain.CompletedAt == nil {
-		moving.Unknown = "the data of " + snap.Draining() + " is moving to other nodes"
+	} else if snap.DrainingNode() != "" && cluster.Status.StorageDrain.CompletedAt == nil {
+		moving.Unknown = "the data of " + snap.DrainingNode() + " is moving to other nodes"
 	} else if cluster.Status.FactorMigration.Running() {
 		moving.Unknown = "the replication factor is changing"
 	}

@@ -29,8 +29,8 @@ var GateHealthy = wait.Gate{Name: "ClusterHealthy", Patience: wait.Startup}
 // GateFit waits for every member to have complete metadata before a drain or a migration, which repair blocks.
 var GateFit = wait.Gate{Name: "MetadataComplete", Patience: wait.Unlimited}
 
-// Wait blocks unless the result of Why or Unstable is empty. A layout that is syncing can take any time, and the layout
-// change reports the nodes that are down meanwhile.
+// Wait blocks unless the result of Why or ObserveStability is empty. A layout that is syncing can take any time, and
+// the layout change reports the nodes that are down meanwhile.
 func Wait(advisor layout.Advisor, why string, syncing bool) wait.Wait {
 	if syncing {
 		return layout.GateSettled.If(why != "", why)

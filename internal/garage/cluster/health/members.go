@@ -27,7 +27,7 @@ func Members(snap observe.Snapshot) []Member {
 
 		member := Member{
 			Name:     node.Name(),
-			ID:       observe.Recorded(node.GarageNode),
+			ID:       observe.RecordedID(node.GarageNode),
 			External: node.Unobserved(),
 			Report:   fact.Unknown[Report](response.Why()),
 		}
@@ -52,9 +52,9 @@ func RemoteMembers(snap observe.Snapshot) []Member {
 	return all
 }
 
-// Unstable records the observation in memory and explains why the cluster is unhealthy, or has not been healthy for
-// long enough. It returns "" if the cluster is stable.
-func Unstable(snap observe.Snapshot, memory *Memory, now time.Time) string {
+// ObserveStability records the observation in memory and explains why the cluster is unhealthy, or has not been
+// healthy for long enough. It returns "" if the cluster is stable.
+func ObserveStability(snap observe.Snapshot, memory *Memory, now time.Time) string {
 	problem := Why(Members(snap), "")
 	since := memory.Observe(snap.Processes.Incarnations(), problem == "", now)
 	if problem == "" && now.Sub(since) < StablePeriod {
@@ -92,5 +92,5 @@ func FailsLocally(snap observe.Snapshot, node observe.Node) bool {
 // failsFirstStart reports whether the node has never reported an ID, and its scheduled Pod cannot start.
 func failsFirstStart(node observe.Node) bool {
 	scheduled := pods.NodeName(node.Pod) != ""
-	return observe.Recorded(node.GarageNode) == "" && scheduled && pods.Stuck(node.Pod)
+	return observe.RecordedID(node.GarageNode) == "" && scheduled && pods.Stuck(node.Pod)
 }

@@ -24,8 +24,8 @@ var (
 	GateStaged = wait.Gate{Name: "SitesStaged", Patience: time.Hour}
 )
 
-// Writable blocks a site that may not change the layout.
-func Writable(readOnly bool) wait.Wait {
+// CheckWritable blocks a site that may not change the layout.
+func CheckWritable(readOnly bool) wait.Wait {
 	return GateWritable.If(readOnly, ReadOnlyReason).
 		With(wait.EditSpec("Unset readOnly and siteRole once no other site is changing the layout"))
 }
@@ -33,13 +33,13 @@ func Writable(readOnly bool) wait.Wait {
 // ReadOnlyReason is the cause of GateWritable.
 const ReadOnlyReason = "spec.layoutManagement.readOnly is true, or siteRole is Follower"
 
-// SitesAgree blocks unless the result of SiteProblem is empty.
-func SitesAgree(problem string) wait.Wait {
+// CheckSitesAgree blocks unless the result of SiteProblem is empty.
+func CheckSitesAgree(problem string) wait.Wait {
 	return GateSites.If(problem != "", problem).
 		With(wait.EditSpec("Restore the site, or correct or remove its entry in spec.remoteClusters or spec.connectTo"))
 }
 
-func writable(v view) wait.Wait { return Writable(v.ReadOnly) }
+func writable(v view) wait.Wait { return CheckWritable(v.ReadOnly) }
 
 // stageChecks are the gates for staging a site's part of the first layout.
 var stageChecks = []func(view) wait.Wait{silent, sitesDisagree, unidentified, differing, writable}
@@ -81,7 +81,7 @@ func (in *Input) addRemoteSites(snap observe.Snapshot) {
 func sharesLayout(snap observe.Snapshot, site observe.Site) bool {
 	seen, known := site.View.Get()
 	waitsToJoin := seen.Layout.Version == 0 && snap.Newest().Layout.Version > 0
-	return known && snap.Incompatible(seen.Layout) == "" && !waitsToJoin
+	return known && snap.WhyIncompatible(seen.Layout) == "" && !waitsToJoin
 }
 
 // SiteProblem explains why a remote site does not confirm the layout of the local nodes, or returns "".
@@ -89,7 +89,7 @@ func SiteProblem(snap observe.Snapshot) string {
 	local := snap.Newest().Layout
 	for _, site := range snap.Sites {
 		seen, _ := site.View.Get()
-		if why := cmp.Or(site.View.Why(), snap.Incompatible(seen.Layout)); why != "" {
+		if why := cmp.Or(site.View.Why(), snap.WhyIncompatible(seen.Layout)); why != "" {
 			return site.Name + ": " + why
 		}
 		if seen.Layout.Version > 0 && seen.Layout.Version != local.Version {
@@ -98,11 +98,11 @@ func SiteProblem(snap observe.Snapshot) string {
 		}
 	}
 
-	return Diverged(snap)
+	return Divergence(snap)
 }
 
-// Diverged describes a remote site that has other roles in the same layout version, or returns "".
-func Diverged(snap observe.Snapshot) string {
+// Divergence describes a remote site that has other roles in the same layout version, or returns "".
+func Divergence(snap observe.Snapshot) string {
 	local := snap.Newest().Layout
 	for _, site := range snap.Sites {
 		seen, _ := site.View.Get()

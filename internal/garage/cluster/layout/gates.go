@@ -276,7 +276,7 @@ func (v view) expected() map[adminapi.NodeID]string {
 // them are up.
 func tooFewHealthy(v view) wait.Wait {
 	nodes := len(v.expected())
-	closed := BelowMinHealthy(nodes, v.MinHealthy)
+	closed := CheckMinHealthy(nodes, v.MinHealthy)
 	if !closed.Blocks() || empty(v.change) {
 		return wait.Wait{}
 	}
@@ -293,8 +293,8 @@ func tooFewHealthy(v view) wait.Wait {
 	return closed
 }
 
-// BelowMinHealthy blocks if a layout with the given number of nodes violates minNodesHealthy.
-func BelowMinHealthy(nodes, minimum int) wait.Wait {
+// CheckMinHealthy blocks if a layout with the given number of nodes violates minNodesHealthy.
+func CheckMinHealthy(nodes, minimum int) wait.Wait {
 	cause := fmt.Sprintf("the layout would have %d nodes, but spec.layoutManagement.minNodesHealthy is %d", nodes, minimum)
 	return GateMinHealthy.If(nodes < minimum, cause).With(wait.EditSpec("Add nodes or lower minNodesHealthy"))
 }

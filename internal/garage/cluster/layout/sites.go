@@ -25,7 +25,7 @@ func (in *Input) addSites(snap observe.Snapshot) {
 
 	for _, site := range snap.Sites {
 		seen, _ := site.View.Get()
-		if problem := cmp.Or(site.View.Why(), snap.Incompatible(seen.Layout)); problem != "" {
+		if problem := cmp.Or(site.View.Why(), snap.WhyIncompatible(seen.Layout)); problem != "" {
 			in.SiteProblem = site.Name + ": " + problem
 			continue
 		}
@@ -42,7 +42,7 @@ func (in *Input) addSites(snap observe.Snapshot) {
 }
 
 // sitesDisagree blocks while a site cannot confirm the layout.
-func sitesDisagree(v view) wait.Wait { return SitesAgree(v.SiteProblem) }
+func sitesDisagree(v view) wait.Wait { return CheckSitesAgree(v.SiteProblem) }
 
 // writerFor returns the client for layout writes. Edge gateways write through their cluster's Admin API, which also
 // works when no gateway runs. A site without roles writes through a remote site.

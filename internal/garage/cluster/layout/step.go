@@ -45,7 +45,7 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 		Redundancy: adminapi.ZoneRedundancy{AtLeast: uint64(atLeast)},
 		Factor:     int(render.Factor(snap.Cluster)),
 		MinHealthy: int(ptr.Deref(snap.Cluster.Spec.LayoutManagement.MinNodesHealthy, 0)),
-		Mixed:      snap.MixedVersions(),
+		Mixed:      snap.VersionMismatch(),
 		Journal:    JournalFromStatus(snap.Cluster.Status.LayoutChange),
 		Drained:    c.Blockers.Draining,
 		Replaced:   c.Blockers.Restarting,
@@ -110,7 +110,7 @@ func buildNode(snap observe.Snapshot, node observe.Node, c Constraints) Node {
 	role, err := DesiredRole(snap, node, c.Shares)
 	built := Node{
 		Name:      name,
-		ID:        observe.Recorded(node.GarageNode),
+		ID:        observe.RecordedID(node.GarageNode),
 		External:  node.Unobserved(),
 		Role:      role,
 		Blocked:   cmp.Or(c.Unverified[name], roleBlocker(snap, node, err)),
@@ -158,11 +158,11 @@ func roleBlocker(snap observe.Snapshot, node observe.Node, roleErr error) string
 		return roleErr.Error()
 	case node.GarageNode.DeletionTimestamp != nil:
 		return "the GarageNode is being deleted"
-	case node.Suspended() != "":
-		return node.Suspended()
+	case node.IsSuspended():
+		return node.WhySuspended()
 	case node.Gateway() && snap.Cluster.IsRetiring():
 		return "the site is retiring"
-	case node.Name() == snap.Draining():
+	case node.Name() == snap.DrainingNode():
 		return "the node is draining"
 	case observe.IsSurplus(snap.Cluster, node.GarageNode):
 		return "spec.storage no longer includes the node"

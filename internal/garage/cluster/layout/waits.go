@@ -159,8 +159,8 @@ func (a Advisor) BlockErrors(found Findings) wait.Wait {
 			"block", "list-errors"))
 }
 
-// Suspended returns the wait for a GarageNode that is suspended, or an open gate if the cause is empty.
-func (a Advisor) Suspended(node, cause string) wait.Wait {
+// CheckSuspended returns the wait for a GarageNode that is suspended, or an open gate if the cause is empty.
+func (a Advisor) CheckSuspended(node, cause string) wait.Wait {
 	return GateSuspended.If(cause != "", cause).On(node).With(wait.Do("Resume GarageNode "+node,
 		"kubectl", "patch", "garagenode", node, "-n", a.Namespace,
 		"--type", "merge", "-p", `{"spec":{"maintenance":{"suspended":false}}}`))

@@ -33,7 +33,7 @@ type Admin struct {
 // Client returns a client for the node's Pod, using the token that the Pod was started with.
 func (a Admin) Client(ctx context.Context, node Node) (*adminapi.Client, error) {
 	if a.Endpoint != nil {
-		return adminapi.Through(a.Endpoint, Recorded(node.GarageNode)), nil
+		return adminapi.Through(a.Endpoint, RecordedID(node.GarageNode)), nil
 	}
 	if node.Pod == nil {
 		return nil, fmt.Errorf("%s has no Pod", node.Name())
@@ -64,7 +64,7 @@ func (a Admin) ByID(ctx context.Context, nodes Nodes, id adminapi.NodeID) (*admi
 		return adminapi.Through(a.Endpoint, id), nil
 	}
 	for _, node := range nodes {
-		if Recorded(node.GarageNode) == id && node.Pod != nil && !node.External() {
+		if RecordedID(node.GarageNode) == id && node.Pod != nil && !node.External() {
 			return a.Client(ctx, node)
 		}
 	}

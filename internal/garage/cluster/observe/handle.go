@@ -54,7 +54,7 @@ func (a Admin) ProbeEndpoint(ctx context.Context) Processes {
 func (a Admin) observeRelayed(ctx context.Context, nodes Nodes, into Processes) {
 	view, _ := into.Of(EndpointName).Get()
 	results := Concurrently(nodes, func(node Node) fact.Fact[Process] {
-		id := Recorded(node.GarageNode)
+		id := RecordedID(node.GarageNode)
 		if !view.SeesUp(id) {
 			return fact.Unknown[Process]("the Admin API endpoint is not connected to the node")
 		}

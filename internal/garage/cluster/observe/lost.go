@@ -19,14 +19,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// Lost returns the persisted record of a lost node ID, and whether there is one.
-func Lost(cluster *v1beta2.GarageCluster, id adminapi.NodeID) (v1beta2.LostNode, bool) {
+// LostRecord returns the persisted record of a lost node ID, and whether there is one.
+func LostRecord(cluster *v1beta2.GarageCluster, id adminapi.NodeID) (v1beta2.LostNode, bool) {
 	return lists.Lookup(cluster.Status.LostNodes, func(lost v1beta2.LostNode) bool { return lost.NodeID == string(id) })
 }
 
 // IsLost reports whether the operator has accepted that the node is permanently lost.
 func (s Snapshot) IsLost(node Node) bool {
-	_, lost := Lost(s.Cluster, Recorded(node.GarageNode))
+	_, lost := LostRecord(s.Cluster, RecordedID(node.GarageNode))
 	return lost
 }
 
@@ -53,8 +53,8 @@ func (s Snapshot) WithoutLost() Snapshot {
 	return s
 }
 
-// ReplacingLost returns the name of a lost node whose replicas are not restored yet, or "".
-func (s Snapshot) ReplacingLost() string {
+// PendingLostNode returns the name of a lost node whose replicas are not restored yet, or "".
+func (s Snapshot) PendingLostNode() string {
 	for _, lost := range s.Cluster.Status.LostNodes {
 		if lost.Step != v1beta2.RecoveryCompleted {
 			return lost.GarageNodeName
@@ -63,8 +63,9 @@ func (s Snapshot) ReplacingLost() string {
 	return ""
 }
 
-// Recovering is like ReplacingLost, but also includes repairs, lost data volumes and losses that are not accepted yet.
-func (s Snapshot) Recovering() string {
+// RecoveringNode is like PendingLostNode, but also includes repairs, lost data volumes and losses that are not
+// accepted yet.
+func (s Snapshot) RecoveringNode() string {
 	for _, node := range s.WithoutLost().WithoutGateways().Nodes {
 		lossAcknowledged := node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) ||
 			node.Confirms(v1beta2.AnnotationAcceptDataLoss)
@@ -72,12 +73,12 @@ func (s Snapshot) Recovering() string {
 			return node.Name()
 		}
 	}
-	return s.ReplacingLost()
+	return s.PendingLostNode()
 }
 
 // Confirms reports whether the GarageNode has the annotation with its own node ID as the value.
 func (n Node) Confirms(annotation string) bool {
-	id := Recorded(n.GarageNode)
+	id := RecordedID(n.GarageNode)
 	return id != "" && strings.EqualFold(consent.Value(n.GarageNode, annotation), string(id))
 }
 

@@ -65,9 +65,12 @@ func (n Node) RecoveryID() string {
 	return n.GarageNode.Annotations[v1beta2.AnnotationRecoveryNodeID]
 }
 
-// Suspended returns an explanation if the user has suspended the node, and "" otherwise.
-func (n Node) Suspended() string {
-	if !ptr.Deref(n.GarageNode.Spec.Maintenance.Suspended, false) {
+// IsSuspended reports whether the user has suspended changes to the node.
+func (n Node) IsSuspended() bool { return ptr.Deref(n.GarageNode.Spec.Maintenance.Suspended, false) }
+
+// WhySuspended returns an explanation if the user has suspended the node, and "" otherwise.
+func (n Node) WhySuspended() string {
+	if !n.IsSuspended() {
 		return ""
 	}
 	return "spec.maintenance.suspended of GarageNode " + n.Name() + " is true"
@@ -107,7 +110,7 @@ func (n Node) Inspect() wait.Remedy {
 
 // Unscheduled reports whether the node has no recorded ID and no scheduled Pod.
 func (n Node) Unscheduled() bool {
-	return Recorded(n.GarageNode) == "" && (n.Pod == nil || n.Pod.Spec.NodeName == "")
+	return RecordedID(n.GarageNode) == "" && (n.Pod == nil || n.Pod.Spec.NodeName == "")
 }
 
 // Address returns the Pod's IP address, or "" if it has none.
@@ -219,7 +222,7 @@ func (n Nodes) Get(name string) (Node, bool) {
 // WithID returns the first node with the given recorded ID and whether one exists.
 func (n Nodes) WithID(id adminapi.NodeID) (Node, bool) {
 	for _, node := range n {
-		if Recorded(node.GarageNode) == id {
+		if RecordedID(node.GarageNode) == id {
 			return node, true
 		}
 	}
@@ -309,9 +312,9 @@ func assemble(
 	return node
 }
 
-// Recorded returns the node's Garage ID: spec.nodeId for an external node, and status.nodeId otherwise. It is empty
+// RecordedID returns the node's Garage ID: spec.nodeId for an external node, and status.nodeId otherwise. It is empty
 // until the ID has been recorded.
-func Recorded(node *v1beta1.GarageNode) adminapi.NodeID {
+func RecordedID(node *v1beta1.GarageNode) adminapi.NodeID {
 	if node.Spec.External != nil {
 		return adminapi.NodeID(strings.ToLower(node.Spec.NodeID))
 	}

@@ -52,7 +52,7 @@ const idMismatch = "the reported node ID does not match status.nodeId"
 // Verified returns the node's response, or unknown if the reported node ID differs from the recorded one.
 func (p Processes) Verified(node Node) fact.Fact[Process] {
 	response := p.Of(node.Name())
-	if process, known := response.Get(); known && process.ID != Recorded(node.GarageNode) {
+	if process, known := response.Get(); known && process.ID != RecordedID(node.GarageNode) {
 		return fact.Unknown[Process](idMismatch)
 	}
 	return response
@@ -181,7 +181,7 @@ func (p Process) SeesUp(id adminapi.NodeID) bool {
 // SeenByPeer reports whether any other responding member considers the node to be up.
 func (p Processes) SeenByPeer(node Node) bool {
 	for name, response := range p {
-		if process, known := response.Get(); known && name != node.Name() && process.SeesUp(Recorded(node.GarageNode)) {
+		if process, known := response.Get(); known && name != node.Name() && process.SeesUp(RecordedID(node.GarageNode)) {
 			return true
 		}
 	}

@@ -33,7 +33,7 @@ func (a Admin) WithRemoteNodes(ctx context.Context, snap Snapshot) Snapshot {
 	defer cancel()
 
 	results := Concurrently(remote, func(node Node) fact.Fact[Process] {
-		api, _, err := a.Relay(ctx, snap.Nodes, snap.Processes, Recorded(node.GarageNode))
+		api, _, err := a.Relay(ctx, snap.Nodes, snap.Processes, RecordedID(node.GarageNode))
 		if err != nil {
 			return fact.Unknown[Process](err.Error())
 		}
@@ -59,7 +59,7 @@ func (a Admin) WithRemoteNodes(ctx context.Context, snap Snapshot) Snapshot {
 func (s Snapshot) SitesCompatible() bool {
 	return !slices.ContainsFunc(s.Sites, func(site Site) bool {
 		view, known := site.View.Get()
-		return !known || s.Incompatible(view.Layout) != ""
+		return !known || s.WhyIncompatible(view.Layout) != ""
 	})
 }
 
@@ -73,7 +73,7 @@ func (s Snapshot) SiteViews() Processes {
 
 	for _, site := range s.Sites {
 		view, _ := site.View.Get()
-		sharesLayout := !s.Bootstrapping() && view.Layout.Version > 0 && s.Incompatible(view.Layout) == ""
+		sharesLayout := !s.Bootstrapping() && view.Layout.Version > 0 && s.WhyIncompatible(view.Layout) == ""
 		if sharesLayout {
 			views[site.Name] = site.View
 		}

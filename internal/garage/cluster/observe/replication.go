@@ -16,9 +16,9 @@ func (n Node) CaughtUp() bool {
 	return record.Process == current.Incarnation() && record.State != v1beta1.ReplicationCatchingUp
 }
 
-// UnfitForBlockRepair explains why no operation may start a block repair on the node, or returns "". That repair
+// WhyUnfitForBlockRepair explains why no operation may start a block repair on the node, or returns "". That repair
 // deletes the files that the node's tables do not refer to.
-func (n Node) UnfitForBlockRepair() string {
+func (n Node) WhyUnfitForBlockRepair() string {
 	record := n.GarageNode.Status.Replication
 	switch {
 	case record.State == "": // the operator does not run the node, or it has no role

@@ -55,9 +55,9 @@ func (s Snapshot) Newest() Process {
 	return newest
 }
 
-// Incompatible explains why the local nodes must not connect to a site with the given layout, or returns "". Garage
+// WhyIncompatible explains why the local nodes must not connect to a site with the given layout, or returns "". Garage
 // stops nodes that meet a higher replication factor, and replaces the older of two unrelated layouts.
-func (s Snapshot) Incompatible(remote adminapi.Layout) string {
+func (s Snapshot) WhyIncompatible(remote adminapi.Layout) string {
 	local := s.Newest().Layout
 	replicas := uint64(0)
 	related := false

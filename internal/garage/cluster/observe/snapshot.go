@@ -48,12 +48,12 @@ type Pools struct {
 	Activated []string
 }
 
-// Draining returns the name of the node in the persisted drain journal, or "" if no drain is in progress.
-func (s Snapshot) Draining() string { return s.Cluster.Status.StorageDrain.GarageNodeName }
+// DrainingNode returns the name of the node in the persisted drain journal, or "" if no drain is in progress.
+func (s Snapshot) DrainingNode() string { return s.Cluster.Status.StorageDrain.GarageNodeName }
 
 // StoresData reports whether the statuses show that a storage node has a role, or a drain that is not complete.
 func (s Snapshot) StoresData(node Node) bool {
-	draining := node.Name() == s.Draining() && s.Cluster.Status.StorageDrain.CompletedAt == nil
+	draining := node.Name() == s.DrainingNode() && s.Cluster.Status.StorageDrain.CompletedAt == nil
 	return draining || ptr.Deref(node.GarageNode.Status.InLayout, false)
 }
 
@@ -95,9 +95,9 @@ func (s Snapshot) Bootstrapping() bool {
 	return s.Cluster.Status.LayoutVersion == nil
 }
 
-// MixedVersions describes a difference in Garage minor versions between the nodes, or an unknown version. It
+// VersionMismatch describes a difference in Garage minor versions between the nodes, or an unknown version. It
 // returns "" if all responding nodes agree.
-func (s Snapshot) MixedVersions() string {
+func (s Snapshot) VersionMismatch() string {
 	var firstNode, firstSeries string
 	for _, node := range s.Nodes {
 		process, known := s.Processes.Of(node.Name()).Get()

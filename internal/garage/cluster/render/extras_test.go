@@ -34,7 +34,7 @@ func TestPodSpecHashCoversResolvedExtras(t *testing.T) {
 
 func TestExtraVolumeIsNotADataVolume(t *testing.T) {
 	node := withExtras(t, `{"extraVolumes":[{"name":"data-cache","emptyDir":{}}]}`)
-	if volume := render.Ephemeral(pod(node)); volume != "" {
+	if volume := render.EphemeralVolume(pod(node)); volume != "" {
 		t.Errorf("volume %s counts as ephemeral Garage storage", volume)
 	}
 }

@@ -165,7 +165,7 @@ func TestVolumes(t *testing.T) {
 	if diff := cmp.Diff(want, alone); diff != "" {
 		t.Errorf("PVCs from the spec alone (-want +got): %v\n%s", err, diff)
 	}
-	if volume := render.Ephemeral(pod(out)); volume != "data-2" {
+	if volume := render.EphemeralVolume(pod(out)); volume != "data-2" {
 		t.Errorf("ephemeral volume = %q, want data-2", volume)
 	}
 	var made, volumes []string
@@ -208,11 +208,11 @@ func TestEphemeral(t *testing.T) {
 		spec := corev1.PodSpec{
 			Volumes: []corev1.Volume{{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 		}
-		if got := render.Ephemeral(spec); got != want {
+		if got := render.EphemeralVolume(spec); got != want {
 			t.Errorf("%s: %q", name, got)
 		}
 		spec.Volumes[0].VolumeSource = corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{}}
-		if got := render.Ephemeral(spec); got != "" {
+		if got := render.EphemeralVolume(spec); got != "" {
 			t.Errorf("%s as a ConfigMap volume: %q", name, got)
 		}
 	}

@@ -284,10 +284,10 @@ func mounts(configMap string, disks volumes) ([]corev1.Volume, []corev1.VolumeMo
 }
 
 // EphemeralMetadata reports whether the node ID and the metadata are lost with the Pod.
-func EphemeralMetadata(spec corev1.PodSpec) bool { return Ephemeral(spec) == volumeMetadata }
+func EphemeralMetadata(spec corev1.PodSpec) bool { return EphemeralVolume(spec) == volumeMetadata }
 
-// Ephemeral returns the name of the first metadata or data volume that is an emptyDir, or "" if there is none.
-func Ephemeral(spec corev1.PodSpec) string {
+// EphemeralVolume returns the name of the first metadata or data volume that is an emptyDir, or "" if there is none.
+func EphemeralVolume(spec corev1.PodSpec) string {
 	for _, volume := range spec.Volumes {
 		if storageVolume.MatchString(volume.Name) && volume.EmptyDir != nil {
 			return volume.Name

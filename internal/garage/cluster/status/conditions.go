@@ -182,7 +182,7 @@ func (r Report) removedNodes() wait.Wait {
 			continue
 		}
 		_, hasGarageNode := r.nodes().WithID(id)
-		_, recorded := observe.Lost(r.Cluster, id)
+		_, recorded := observe.LostRecord(r.Cluster, id)
 		if !recorded && !hasGarageNode { // package lostnode covers the others
 			lost = append(lost, fmt.Sprintf("node %.16s", id))
 		}

@@ -40,10 +40,10 @@ func (r Report) drainReady(reported v1beta2.StorageDrain) metav1.Condition {
 	switch {
 	case r.Drain == nil && before != nil:
 		return *before
-	case r.Drain == nil || r.Drain.Step == "":
+	case r.Drain == nil || r.Drain.Phase == drain.PhaseNone:
 		return condition(v1beta2.ConditionStorageDrainReady, metav1.ConditionTrue, v1beta2.ReasonIdle,
 			"No drain is in progress.")
-	case r.Drain.Step == drain.PhasePreflight:
+	case r.Drain.Phase == drain.PhasePreflight:
 		return notReady(r.preflightReason(),
 			r.drainCaveats()+msgfmt.Because(r.Drain.Source+" cannot start draining", r.message(drain.Operation)))
 	case r.Drain.Journal != nil && !r.Drain.Journal.CompletedAt.IsZero():
@@ -134,7 +134,7 @@ func (r Report) drainWaits() []wait.Wait {
 }
 
 func (d Drain) summary() string {
-	switch d.Step {
+	switch d.Phase {
 	case drain.PhasePreflight:
 		return d.Source + " is waiting to drain"
 	case drain.PhaseCancelling:
@@ -148,14 +148,14 @@ func (d Drain) summary() string {
 
 // isProving reports whether the drain is still working towards the proof that its source is empty.
 func (d Drain) isProving() bool {
-	return d.Step != drain.PhaseCancelling && d.Step != drain.PhaseSourceGone
+	return d.Phase != drain.PhaseCancelling && d.Phase != drain.PhaseSourceGone
 }
 
 // progress describes the drain without the counts of status.progress, so that the message rarely changes.
 func (d Drain) progress(reported v1beta2.StorageDrain) string {
 	message := d.summary()
 	if d.isProving() {
-		message += ", phase " + string(d.Step)
+		message += ", phase " + string(d.Phase)
 	}
 	if files := ptr.Deref(reported.Blocks, 0); files > 0 && d.isProving() {
 		message += fmt.Sprintf(", at most %d blocks on disk", files)
@@ -196,7 +196,7 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 				"The node has never had a layout role and can be deleted.")
 		}
 		return nil
-	case r.Drain.Step == drain.PhasePreflight:
+	case r.Drain.Phase == drain.PhasePreflight:
 		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked,
 			msgfmt.Because("The drain cannot start", r.Drain.causes()))
 	case r.Drain.Journal == nil || r.Drain.Journal.Cancelled:
@@ -206,7 +206,7 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 			"All of the node's data is on other nodes. It can be deleted.")
 	}
 	return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparing,
-		msgfmt.Because("The node is draining, phase "+string(r.Drain.Step), r.Drain.causes()))
+		msgfmt.Because("The node is draining, phase "+string(r.Drain.Phase), r.Drain.causes()))
 }
 
 func (r Report) proof(node observe.Node, id adminapi.NodeID) v1beta1.DrainProof {

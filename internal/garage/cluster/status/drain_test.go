@@ -29,13 +29,13 @@ func TestDrainConditions(t *testing.T) {
 	blocked := []wait.Wait{{Gate: drain.GateEmpty, Cause: "rows"}}
 	proved := func(r *Report) {
 		j := journal()
-		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseFinalCheck, Journal: j, Proved: true}}
+		r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Phase: drain.PhaseFinalCheck, Journal: j, Proved: true}}
 	}
 	refused := func(gate wait.Gate) func(*Report) {
 		return func(r *Report) {
 			r.Drain = &Drain{
 				Source: name(2), Plan: drain.Plan{
-					Step: drain.PhasePreflight, Gates: []wait.Wait{{Gate: health.GateHealthy, Cause: "x"}, {Gate: gate, Cause: "y"}},
+					Phase: drain.PhasePreflight, Gates: []wait.Wait{{Gate: health.GateHealthy, Cause: "x"}, {Gate: gate, Cause: "y"}},
 				},
 			}
 		}
@@ -81,7 +81,7 @@ func TestDrainConditions(t *testing.T) {
 		"in progress": {
 			func(r *Report) {
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
-					Step: drain.PhaseMovingMetadata, Gates: blocked,
+					Phase: drain.PhaseMovingMetadata, Gates: blocked,
 					Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now}, Earliest: now,
 					Progress: drain.Progress{Files: fact.Known(uint64(42))},
 				}}
@@ -95,7 +95,7 @@ func TestDrainConditions(t *testing.T) {
 			func(r *Report) {
 				r.Drain = &Drain{
 					Source: name(2), Plan: drain.Plan{
-						Step: drain.PhaseCancelling, Gates: blocked,
+						Phase: drain.PhaseCancelling, Gates: blocked,
 						Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now, Cancelled: true},
 					},
 				}
@@ -108,7 +108,7 @@ func TestDrainConditions(t *testing.T) {
 				marked := (*r.Nodes)[2].GarageNode
 				marked.Annotations = map[string]string{v1beta2.AnnotationDrain: "true"}
 				r.Drain = &Drain{Source: name(2), Plan: drain.Plan{
-					Step: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now},
+					Phase: drain.PhaseWaitingForBlockGC, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now},
 					Progress: drain.Progress{Files: fact.Known(uint64(0))},
 				}}
 			},
@@ -164,35 +164,35 @@ func TestDrainCaveatsComeFirst(t *testing.T) {
 		want   string
 	}{
 		"factor 2 in preflight": {
-			2, false, drain.Plan{Step: drain.PhasePreflight},
+			2, false, drain.Plan{Phase: drain.PhasePreflight},
 			"With replication factor 2" + bytes + power + name(2) + " cannot start draining",
 		},
 		"factor 1 while draining": {
-			1, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal},
+			1, false, drain.Plan{Phase: drain.PhaseMovingMetadata, Journal: journal},
 			"With replication factor 1" + bytes + power + name(2) + " is draining, phase MovingMetadata",
 		},
 		"factor 1 when complete": {
-			1, false, drain.Plan{Step: drain.PhaseFinalCheck, Journal: &done},
+			1, false, drain.Plan{Phase: drain.PhaseFinalCheck, Journal: &done},
 			"With replication factor 1" + bytes + power + name(2) + " is drained",
 		},
 		"fsync enabled": {
-			2, true, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal},
+			2, true, drain.Plan{Phase: drain.PhaseMovingMetadata, Journal: journal},
 			"With replication factor 2" + bytes + name(2) + " is draining, phase MovingMetadata",
 		},
 		"cancelling": {
-			2, false, drain.Plan{Step: drain.PhaseCancelling, Journal: journal}, name(2) + " is getting its role back",
+			2, false, drain.Plan{Phase: drain.PhaseCancelling, Journal: journal}, name(2) + " is getting its role back",
 		},
 		"source gone": {
-			2, false, drain.Plan{Step: drain.PhaseSourceGone, Journal: journal},
+			2, false, drain.Plan{Phase: drain.PhaseSourceGone, Journal: journal},
 			name(2) + " was deleted before its data was verified on the other nodes",
 		},
 		"external source": {
-			3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal},
+			3, false, drain.Plan{Phase: drain.PhaseMovingMetadata, Journal: journal},
 			name(2) + " is external, so its disks are not scanned " +
 				"and the drain relies on Garage's own counts. " + name(2) + " is draining, phase MovingMetadata",
 		},
 		"factor 3": {
-			3, false, drain.Plan{Step: drain.PhaseMovingMetadata, Journal: journal},
+			3, false, drain.Plan{Phase: drain.PhaseMovingMetadata, Journal: journal},
 			name(2) + " is draining, phase MovingMetadata",
 		},
 	} {
@@ -236,7 +236,7 @@ func TestProofFollowsJournal(t *testing.T) {
 			CompletedAt: new(metav1.NewTime(j.CompletedAt)),
 		}
 		if c.change != nil {
-			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhaseFinalCheck, Journal: j, Proved: true}}
+			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Phase: drain.PhaseFinalCheck, Journal: j, Proved: true}}
 			c.change(r.Drain, j)
 		}
 		if got := r.Node(node, now).DrainProof; got.TransactionID != c.want {
@@ -278,7 +278,7 @@ func TestLostSourceHint(t *testing.T) {
 		}
 		r.Drain = &Drain{
 			Source: name(2), Plan: drain.Plan{
-				Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now},
+				Phase: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(2), ID: id(2), StartedAt: now},
 			},
 		}
 		cluster, _ := r.all()

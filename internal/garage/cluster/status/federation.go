@@ -133,7 +133,7 @@ const oneWriter = "set spec.layoutManagement.readOnly at all sites but one"
 var gateDiverged = wait.Gate{Name: "LayoutsReunited", Reason: v1beta2.ReasonLayoutDiverged}
 
 func (r Report) diverged() wait.Wait {
-	why := layout.Diverged(r.snapshot())
+	why := layout.Divergence(r.snapshot())
 	nextVersion := r.snapshot().Newest().Layout.Version + 1
 	remedy := wait.Do(fmt.Sprintf(
 		"To recover, %s, then run /garage layout apply --version %d in one of its Pods", oneWriter, nextVersion))

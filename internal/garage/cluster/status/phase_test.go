@@ -29,7 +29,7 @@ func TestPhaseSeparatesPlannedChangesFromIncidents(t *testing.T) {
 	}
 	blockDrain := func(gate wait.Gate) func(*Report) {
 		return func(r *Report) {
-			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Step: drain.PhasePreflight, Gates: []wait.Wait{{Gate: gate}}}}
+			r.Drain = &Drain{Source: name(2), Plan: drain.Plan{Phase: drain.PhasePreflight, Gates: []wait.Wait{{Gate: gate}}}}
 		}
 	}
 	const ready, running, degraded = v1beta2.ConditionReady, v1beta2.PhaseRunning, v1beta2.PhaseDegraded

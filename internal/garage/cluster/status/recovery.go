@@ -16,7 +16,7 @@ import (
 
 // recovering returns the name of a node whose acknowledged loss is not repaired yet, or "".
 func (r Report) recovering() string {
-	return observe.Snapshot{Cluster: r.Cluster, Nodes: r.nodes()}.Recovering()
+	return observe.Snapshot{Cluster: r.Cluster, Nodes: r.nodes()}.RecoveringNode()
 }
 
 // recoveryReady builds the StorageRecoveryReady condition, which is present only while False.
@@ -61,8 +61,8 @@ func (r Report) withRecovery(ready metav1.Condition) metav1.Condition {
 
 // lossOf returns the DrainPrepared condition of a node that is acknowledged as lost, or nil.
 func (r Report) lossOf(node observe.Node) []metav1.Condition {
-	id := observe.Recorded(node.GarageNode)
-	_, accepted := observe.Lost(r.Cluster, id)
+	id := observe.RecordedID(node.GarageNode)
+	_, accepted := observe.LostRecord(r.Cluster, id)
 	if !accepted && consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostSource) == "" {
 		return nil
 	}

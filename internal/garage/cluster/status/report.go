@@ -130,7 +130,7 @@ func (r Report) known() map[string]observe.Process {
 	found := make(map[string]observe.Process, len(r.Processes))
 	recorded := make(map[string]adminapi.NodeID, len(r.Processes))
 	for _, node := range r.nodes() {
-		recorded[node.Name()] = observe.Recorded(node.GarageNode)
+		recorded[node.Name()] = observe.RecordedID(node.GarageNode)
 	}
 
 	for name, reported := range r.Processes {
@@ -177,7 +177,7 @@ func (r Report) recorded(name string) adminapi.NodeID {
 	if !exists {
 		return ""
 	}
-	return observe.Recorded(node.GarageNode)
+	return observe.RecordedID(node.GarageNode)
 }
 
 // view returns the process to use where one member's view is enough: the first by name, preferring those with a role.

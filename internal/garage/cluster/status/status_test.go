@@ -497,7 +497,7 @@ func TestConditions(t *testing.T) {
 				}
 				r.Drain = &Drain{
 					Source: name(0), Plan: drain.Plan{
-						Step: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(0), ID: id(0)},
+						Phase: drain.PhaseMovingMetadata, Journal: &drain.Journal{Name: name(0), ID: id(0)},
 					},
 				}
 			},

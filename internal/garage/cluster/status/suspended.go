@@ -43,7 +43,7 @@ func (r Report) suspension() []metav1.Condition {
 // suspensionOf returns a GarageNode's Suspended condition, which is present only while True.
 func (r Report) suspensionOf(node observe.Node) []metav1.Condition {
 	switch {
-	case node.Suspended() != "":
+	case node.IsSuspended():
 		return []metav1.Condition{
 			condition(v1beta1.ConditionSuspended, metav1.ConditionTrue, v1beta1.ReasonMaintenanceSuspended,
 				"The node's Pod, volumes and role are left unchanged until spec.maintenance.suspended is unset."),
@@ -58,7 +58,7 @@ func (r Report) suspensionOf(node observe.Node) []metav1.Condition {
 }
 
 func (r Report) suspendedNodes() string {
-	names := r.nodes().NamesWhere(func(node observe.Node) bool { return node.Suspended() != "" })
+	names := r.nodes().NamesWhere(func(node observe.Node) bool { return node.IsSuspended() })
 	if len(names) == 0 {
 		return ""
 	}

@@ -22,7 +22,7 @@ func (v volume) pendingClass() (class, warning string) {
 	has := v.pvc.Spec.VolumeAttributesClassName
 	modification := v.pvc.Status.ModifyVolumeStatus
 	switch {
-	case want == "" || v.pvc.Status.Phase != corev1.ClaimBound || v.node.Suspended() != "":
+	case want == "" || v.pvc.Status.Phase != corev1.ClaimBound || v.node.IsSuspended():
 		return "", ""
 	case has == nil && v.pvc.Annotations[v1beta2.AnnotationRequestedClass] == want:
 		return "", fmt.Sprintf("Kubernetes ignored the VolumeAttributesClass of PVC %s; upgrade to 1.34, and then "+

@@ -50,7 +50,7 @@ func correctVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) ou
 // discard.
 func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discard []*corev1.PersistentVolumeClaim) {
 	desired := snap.Rendered[node.Name()]
-	if desired.StatefulSet == nil || !neverStarted(snap, node) || node.Suspended() != "" {
+	if desired.StatefulSet == nil || !neverStarted(snap, node) || node.IsSuspended() {
 		return false, nil
 	}
 
@@ -97,7 +97,7 @@ func isOutdated(pvc corev1.PersistentVolumeClaim, templates []corev1.PersistentV
 
 func neverStarted(snap observe.Snapshot, node observe.Node) bool {
 	_, responds := snap.Processes.Of(node.Name()).Get()
-	return !responds && observe.Recorded(node.GarageNode) == "" && observe.NeverInLayout(node.GarageNode.Status)
+	return !responds && observe.RecordedID(node.GarageNode) == "" && observe.NeverInLayout(node.GarageNode.Status)
 }
 
 // neverBound reports whether the PVC has no volume and is not waiting to be restored from a snapshot.

@@ -131,7 +131,7 @@ func isWithdrawn(pvc, template corev1.PersistentVolumeClaim) bool {
 // ownClaims returns the PVCs that the operator creates now: those of added disks and, while the Pod is not scheduled,
 // those in storage.claimNames. The StatefulSet controller does the latter for its templates.
 func ownClaims(snap observe.Snapshot, node observe.Node) []corev1.PersistentVolumeClaim {
-	if node.Suspended() != "" || snap.IsLost(node) {
+	if node.IsSuspended() || snap.IsLost(node) {
 		return nil
 	}
 

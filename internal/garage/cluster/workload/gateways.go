@@ -109,7 +109,7 @@ func releaseGateway(ctx context.Context, env step.Env, cluster *v1beta2.GarageCl
 	switch {
 	case cluster.Spec.LayoutPolicy == v1beta2.LayoutPolicyManual:
 		return eject(ctx, env, cluster, node.GarageNode)
-	case node.Suspended() != "":
+	case node.IsSuspended():
 		return nil
 	}
 

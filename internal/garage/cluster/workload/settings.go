@@ -124,7 +124,7 @@ func (v volume) previousKeys() (keys declaredKeys) {
 func (v volume) desiredMetadata() (next metav1.ObjectMeta, changed bool) {
 	previous := v.previousKeys()
 	declared := keysOf(v.template.ObjectMeta)
-	if v.node.Suspended() != "" || (previous.isEmpty() && declared.isEmpty()) {
+	if v.node.IsSuspended() || (previous.isEmpty() && declared.isEmpty()) {
 		return next, false
 	}
 

@@ -184,7 +184,7 @@ func renderObjects(plan *render.Plan, snap observe.Snapshot) (Objects, error) {
 
 func renderShared(plan *render.Plan, snap observe.Snapshot) []client.Object {
 	managed := int32(0)
-	allServe := snap.Draining() == ""
+	allServe := snap.DrainingNode() == ""
 	for _, node := range snap.Nodes {
 		if !node.External() && !node.Gateway() {
 			managed++
@@ -234,7 +234,7 @@ func Run(
 		InLayout:    nodesInLayout(snap),
 		Manual:      render.Policy(snap.Cluster) == v1beta2.LayoutPolicyManual,
 		Settled:     settled,
-		Recovering:  snap.ReplacingLost() != "",
+		Recovering:  snap.PendingLostNode() != "",
 		Adoptable:   objects.Adoptable,
 		KeepRunning: keepRunning,
 		Rendered:    startable(snap),
@@ -276,7 +276,7 @@ func Run(
 func startable(snap observe.Snapshot) map[string]render.Node {
 	rendered := maps.Clone(snap.Rendered)
 	for _, node := range snap.Nodes {
-		if node.Suspended() != "" || snap.IsLost(node) || node.StoppedForRepair() || len(node.OutdatedPVCs()) > 0 {
+		if node.IsSuspended() || snap.IsLost(node) || node.StoppedForRepair() || len(node.OutdatedPVCs()) > 0 {
 			delete(rendered, node.Name())
 		}
 	}
@@ -291,7 +291,7 @@ func nodesInLayout(snap observe.Snapshot) map[string]bool {
 	for _, node := range snap.Nodes {
 		process, _ := snap.Processes.Of(node.Name()).Get()
 		exists = exists || ptr.Deref(node.GarageNode.Status.InLayout, false) || process.Layout.Version > 0
-		if adminapi.HasRole(process.Layout.Roles, observe.Recorded(node.GarageNode)) {
+		if adminapi.HasRole(process.Layout.Roles, observe.RecordedID(node.GarageNode)) {
 			members[node.Name()] = true
 		}
 	}

@@ -90,7 +90,7 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 		}
 	}
 
-	if name := snap.Recovering(); name != "" && len(unhealthy) == 0 { // its GarageNode may be gone, or look healthy
+	if name := snap.RecoveringNode(); name != "" && len(unhealthy) == 0 { // its GarageNode may be gone, or look healthy
 		unhealthy = append(unhealthy, pdb.Member{Name: name, State: pdb.Down})
 		reasons = append(reasons, name+" has lost data")
 	}

@@ -28,7 +28,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot) (Plan, outcom
 	actor := Actor{Client: env.Client, Live: env.Live, Ask: env.Admin.Connect}
 	for _, record := range plan.Records {
 		node, _ := snap.Nodes.Get(record.Node)
-		previous := observe.Recorded(node.GarageNode)
+		previous := observe.RecordedID(node.GarageNode)
 		if err := actor.Act(ctx, node, record); err != nil {
 			return plan, step.Fail(snap.Cluster, err)
 		}
@@ -58,7 +58,7 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot) Plan {
 			External:    node.External(),
 			InPool:      node.GarageNode.InPool(),
 			Former:      formerClusterTags(node),
-			Recorded:    observe.Recorded(node.GarageNode),
+			Recorded:    observe.RecordedID(node.GarageNode),
 			RecordedPod: node.GarageNode.Status.ObservedPodUID,
 			Report:      fact.Unknown[Report](response.Why()),
 		}

@@ -52,7 +52,7 @@ func Flush(ctx context.Context, env step.Env, snap observe.Snapshot) {
 
 // keyTask returns the task that the node's key needs, or noTask.
 func keyTask(snap observe.Snapshot, node observe.Node, now time.Time) string {
-	if node.Pod == nil || observe.Recorded(node.GarageNode) != "" || render.EphemeralMetadata(node.Pod.Spec) {
+	if node.Pod == nil || observe.RecordedID(node.GarageNode) != "" || render.EphemeralMetadata(node.Pod.Spec) {
 		return noTask
 	}
 

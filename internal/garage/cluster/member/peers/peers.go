@@ -145,7 +145,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 	for _, node := range snap.Nodes {
 		built := Node{
 			Name:    node.Name(),
-			ID:      observe.Recorded(node.GarageNode),
+			ID:      observe.RecordedID(node.GarageNode),
 			Address: RPCAddress(snap, node, identities),
 		}
 		if process, known := snap.Processes.Of(node.Name()).Get(); known {
@@ -215,7 +215,7 @@ func RunThroughEndpoint(
 	view, _ := snap.Processes.Of(observe.EndpointName).Get()
 	request := Request{Node: "the Admin API endpoint"}
 	for _, node := range snap.Nodes {
-		id := observe.Recorded(node.GarageNode)
+		id := observe.RecordedID(node.GarageNode)
 		address := RPCAddress(snap, node, identities)
 		if address != "" && !view.SeesUp(id) {
 			request.To = append(request.To, string(id)+"@"+address)

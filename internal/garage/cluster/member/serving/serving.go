@@ -178,7 +178,7 @@ func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string)
 		name := node.Name()
 		built := Node{
 			Name:             name,
-			ID:               observe.Recorded(node.GarageNode),
+			ID:               observe.RecordedID(node.GarageNode),
 			Serves:           node.Pod.Labels[v1beta2.LabelS3Member] == "true",
 			Source:           isLeaving(snap, node, leaving),
 			IdentityConflict: identities.Conflicts[name] != "",
@@ -188,7 +188,7 @@ func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string)
 			built.Source = true
 		}
 
-		if name != snap.Draining() { // a cancelled drain may have just restored the role in a newer version
+		if name != snap.DrainingNode() { // a cancelled drain may have just restored the role in a newer version
 			built.Since = uint64(max(observe.RoleVersion(snap.Cluster, node), 0))
 		}
 		if process, known := snap.Processes.Of(name).Get(); known {

@@ -104,12 +104,12 @@ func (p *Peers) read(ctx context.Context, pod *corev1.Pod) (stop, error) {
 	at := slices.IndexFunc(nodes, func(n observe.Node) bool {
 		return n.Name() == pod.Labels[v1beta2.LabelNode] || (n.Pod != nil && n.Pod.UID == pod.UID)
 	})
-	if at < 0 || observe.Recorded(nodes[at].GarageNode) == "" {
+	if at < 0 || observe.RecordedID(nodes[at].GarageNode) == "" {
 		return stop{}, nil // the node has left the cluster, or never joined it
 	}
 
 	s := stop{
-		id:        observe.Recorded(nodes[at].GarageNode),
+		id:        observe.RecordedID(nodes[at].GarageNode),
 		unmanaged: cluster.IsFederated() || cluster.IsEdge() || slices.ContainsFunc(nodes, observe.Node.External),
 	}
 	others := slices.Delete(nodes, at, at+1)
@@ -120,7 +120,7 @@ func (p *Peers) read(ctx context.Context, pod *corev1.Pod) (stop, error) {
 func (s *stop) addPeers(ctx context.Context, admin observe.Admin, others observe.Nodes) error {
 	for _, node := range others {
 		if node.Pod != nil {
-			s.managed = append(s.managed, observe.Recorded(node.GarageNode))
+			s.managed = append(s.managed, observe.RecordedID(node.GarageNode))
 		}
 		if !node.Ready() {
 			continue

@@ -86,7 +86,7 @@ func Connect(ctx context.Context, env step.Env, snap observe.Snapshot, identitie
 // mayConnect reports whether connecting to the site is known to be safe for both layouts.
 func mayConnect(snap observe.Snapshot, site observe.Site) bool {
 	view, known := site.View.Get()
-	if !known || snap.Incompatible(view.Layout) != "" {
+	if !known || snap.WhyIncompatible(view.Layout) != "" {
 		return false
 	}
 	if snap.Newest().Layout.Version > 0 {
@@ -150,7 +150,7 @@ func Diagnose(snap observe.Snapshot, site observe.Site) (reason, message string)
 	if !known {
 		return v1beta2.ReasonAdminUnreachable, "The Admin API of " + site.Name + " is unavailable: " + site.View.Why()
 	}
-	if why := snap.Incompatible(view.Layout); why != "" {
+	if why := snap.WhyIncompatible(view.Layout); why != "" {
 		return v1beta2.ReasonIncompatibleCluster, "The operator does not connect to " + site.Name + ": " + why + "."
 	}
 

@@ -90,7 +90,7 @@ func (a *attempt) record(ctx context.Context, env step.Env, node *v1beta1.Garage
 func isDue(snap observe.Snapshot, node observe.Node, now time.Time) bool {
 	status := node.GarageNode.Status
 	process, responds := snap.Processes.Verified(node).Get()
-	if !responds || node.Suspended() != "" || !render.OperatorSnapshots(snap.Cluster, node.GarageNode) {
+	if !responds || node.IsSuspended() || !render.OperatorSnapshots(snap.Cluster, node.GarageNode) {
 		return false
 	}
 

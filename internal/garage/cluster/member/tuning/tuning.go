@@ -146,7 +146,7 @@ func tuneNode(
 ) (warnings []string) {
 	process, known := snap.Processes.Verified(node).Get()
 	wanted := withResets(snap.Cluster, node)
-	if !known || node.Suspended() != "" || len(wanted) == 0 {
+	if !known || node.IsSuspended() || len(wanted) == 0 {
 		return nil
 	}
 	if err := recordTuned(ctx, env, node, wanted); err != nil {
@@ -159,13 +159,13 @@ func tuneNode(
 	}
 
 	current := Member{Name: node.Name(), Has: Read(ctx, api, process.ID, wanted)}
-	plan := Decide(Input{Wanted: wanted, Drained: snap.Draining(), Members: []Member{current}})
+	plan := Decide(Input{Wanted: wanted, Drained: snap.DrainingNode(), Members: []Member{current}})
 	if len(plan.Unknown) > 0 {
 		warnings = append(warnings, plan.Unknown[0])
 	}
 
 	applied, err := Act(ctx, func(string) (API, error) { return api, nil }, plan)
-	resetsDone := err == nil && len(plan.Unknown) == 0 && snap.Draining() == ""
+	resetsDone := err == nil && len(plan.Unknown) == 0 && snap.DrainingNode() == ""
 	if resetsDone {
 		err = recordTuned(ctx, env, node, desired)
 	}
@@ -244,14 +244,14 @@ func desiredVariables(cluster *v1beta2.GarageCluster) map[string]string {
 func Preview(ctx context.Context, env step.Env, snap observe.Snapshot) (steps preview.Steps) {
 	settings := observe.Concurrently(snap.Nodes, func(node observe.Node) []Setting {
 		wanted := withResets(snap.Cluster, node)
-		if len(wanted) == 0 || node.Suspended() != "" {
+		if len(wanted) == 0 || node.IsSuspended() {
 			return nil
 		}
 		api, err := env.Admin.Client(ctx, node)
 		if err != nil {
 			return nil
 		}
-		member := Member{Name: node.Name(), Has: Read(ctx, api, observe.Recorded(node.GarageNode), wanted)}
+		member := Member{Name: node.Name(), Has: Read(ctx, api, observe.RecordedID(node.GarageNode), wanted)}
 		return Decide(Input{Wanted: wanted, Members: []Member{member}}).Set
 	})
 	for _, setting := range slices.Concat(settings...) {

@@ -354,7 +354,7 @@ func TestMayReturn(t *testing.T) {
 			node(func(n *observe.Node) { n.GarageNode.Spec.External = &v1beta1.ExternalNode{} }), gone, "it is an external node",
 		},
 	} {
-		if got := MayReturn(c.node, c.said); got != c.want {
+		if got := WhyMayReturn(c.node, c.said); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

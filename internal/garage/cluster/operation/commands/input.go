@@ -42,13 +42,13 @@ type API interface {
 	ListWorkers(ctx context.Context) (adminapi.Answer[[]adminapi.Worker], error)
 }
 
-// MayReturn returns why a node could come back with its recorded ID, or "" if it cannot.
-func MayReturn(node observe.Node, report fact.Fact[observe.Process]) string {
+// WhyMayReturn returns why a node could come back with its recorded ID, or "" if it cannot.
+func WhyMayReturn(node observe.Node, report fact.Fact[observe.Process]) string {
 	process, answers := report.Get()
 	switch {
 	case node.External():
 		return "it is an external node"
-	case answers && process.ID != observe.Recorded(node.GarageNode):
+	case answers && process.ID != observe.RecordedID(node.GarageNode):
 		return "" // its metadata volume was replaced
 	case node.Pod != nil:
 		return "its Pod still exists"

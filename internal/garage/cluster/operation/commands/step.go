@@ -111,7 +111,7 @@ func buildInput(ctx context.Context, snap observe.Snapshot, build layout.Builder
 		},
 	}
 	for _, node := range snap.WithoutLost().Nodes {
-		if node.DrainRequested() || node.Name() == snap.Draining() {
+		if node.DrainRequested() || node.Name() == snap.DrainingNode() {
 			in.Draining = append(in.Draining, node.Name())
 		}
 		if !node.Unobserved() {
@@ -127,7 +127,7 @@ func consistencyProblem(snap observe.Snapshot) string {
 		return fmt.Sprintf("spec.replication.consistencyMode is %s; set it to %s first",
 			mode, v1beta2.ConsistencyConsistent)
 	}
-	if name := snap.ReplacingLost(); name != "" {
+	if name := snap.PendingLostNode(); name != "" {
 		return "the replicas of lost node " + name + " are not restored yet"
 	}
 

@@ -118,7 +118,7 @@ func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Acti
 			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerClaim)
 			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerStorageRollout) // its journal may be gone
 			if outdated {
-				observe.MarkOutdated(pvc.(*corev1.PersistentVolumeClaim), observe.Recorded(node.GarageNode))
+				observe.MarkOutdated(pvc.(*corev1.PersistentVolumeClaim), observe.RecordedID(node.GarageNode))
 			}
 			if empty {
 				annotations := pvc.GetAnnotations()

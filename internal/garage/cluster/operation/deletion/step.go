@@ -273,7 +273,7 @@ func pendingGatewayRole(snap observe.Snapshot, node observe.Node) string {
 		}
 	}
 
-	id := observe.Recorded(node.GarageNode)
+	id := observe.RecordedID(node.GarageNode)
 	switch {
 	case observe.NeverInLayout(node.GarageNode.Status):
 		return ""
@@ -322,7 +322,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		Name:         object.Name,
 		Namespace:    object.Namespace,
 		External:     node.Unobserved(),
-		ID:           observe.Recorded(object),
+		ID:           observe.RecordedID(object),
 		Guarded:      controllerutil.ContainsFinalizer(object, v1beta2.FinalizerGarageNode),
 		Deleting:     object.DeletionTimestamp != nil,
 		Marked:       object.Status.TeardownSince != nil,
@@ -332,7 +332,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 		Proof:        drain.ProvedNodeID(cluster, object.Status),
 		UserMetadata: object.InPool() || ptr.Deref(object.Spec.Storage, v1beta1.NodeStorage{}).Metadata.ExistingClaim != "",
 		OwnsWorkload: object.Spec.Storage != nil,
-		Ephemeral:    node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "",
+		Ephemeral:    node.Pod != nil && render.EphemeralVolume(node.Pod.Spec) != "",
 		Abandon:      node.Abandon().Remedy("If it is permanently lost, accept the loss of any data stored only there"),
 		LossAccepted: observe.AllowsMissingData(object),
 		Layout:       fact.Unknown[adminapi.Layout](response.Why()),
@@ -345,7 +345,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 	}
 
 	if cluster != nil {
-		lost, _ := observe.Lost(cluster, built.ID)
+		lost, _ := observe.LostRecord(cluster, built.ID)
 		built.Recovery = lost.Step
 		built.Draining = node.DrainRequested() || observe.IsSurplus(cluster, object) || cluster.IsRetiring()
 		scaledDown := isScaledDown(cluster, object, built.Proved())

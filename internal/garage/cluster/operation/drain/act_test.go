@@ -142,7 +142,7 @@ func TestActAbandons(t *testing.T) {
 	d := advanceTo(t, PhaseFlushingSource)
 	d.w.Gone, d.w.Members = true, d.w.Members[:source]
 	d.expect(time.Second, PhaseSourceGone, Abandon)
-	if plan, done, err := d.act(&fakeAPI{}, unchanged); err != nil || !done || plan.Journal != nil || plan.Step != "" {
+	if plan, done, err := d.act(&fakeAPI{}, unchanged); err != nil || !done || plan.Journal != nil || plan.Phase != "" {
 		t.Errorf("done %t, %+v, %v", done, plan, err)
 	}
 	if _, done, _ := d.act(&fakeAPI{}, func(w *Input) { w.Gone = false }); done {
@@ -161,7 +161,7 @@ func TestRunningScanAndDeletedSource(t *testing.T) {
 
 	d = advanceTo(t, end)
 	d.w.Members = d.w.Members[:source]
-	if plan := Decide(d.w, d.now); plan.Journal != nil || plan.Step != "" {
+	if plan := Decide(d.w, d.now); plan.Journal != nil || plan.Phase != "" {
 		t.Errorf("drain did not end: %+v", plan)
 	}
 	d = advanceTo(t, PhaseFinalCheck)

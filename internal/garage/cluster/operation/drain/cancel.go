@@ -61,7 +61,7 @@ func (p *proof) cancel() Plan {
 		return p.closeJournal()
 	}
 
-	plan := Plan{Step: p.exitPhase(), Gates: wait.Check(p, cancelChecks...)}
+	plan := Plan{Phase: p.exitPhase(), Gates: wait.Check(p, cancelChecks...)}
 	roleRemoved := p.needsRoleRestored()
 	if roleRemoved || p.journal.Cancelled {
 		p.markCancelled(roleRemoved)
@@ -122,7 +122,7 @@ func (p *proof) closeJournal() Plan {
 	case result.passed():
 		result.action = &Action{Kind: Abandon}
 	}
-	return p.finish(Plan{Step: p.exitPhase(), Action: result.action, Gates: result.gates})
+	return p.finish(Plan{Phase: p.exitPhase(), Action: result.action, Gates: result.gates})
 }
 
 // copyBeforeRestore adds the gates and the action that get the data to the other nodes before the role returns.
@@ -288,7 +288,7 @@ func restoreLostRole(in Input, now time.Time) Plan {
 	p := startProof(in, *in.Lost, now).forRestoring()
 	p.journal.Cancelled = true
 	plan := Plan{
-		Step:         PhaseCancelling,
+		Phase:        PhaseCancelling,
 		Gates:        wait.Check(p, slices.Concat(cancelChecks, restoreChecks)...),
 		RequeueAfter: pollInterval,
 	}

@@ -53,8 +53,8 @@ type Action struct {
 
 // Plan is the result of Decide: the next action and the gates that block the drain.
 type Plan struct {
-	// Step is the current phase. It is empty if no drain is requested or running.
-	Step Phase
+	// Phase is the current phase, or PhaseNone.
+	Phase Phase
 	// Action is the next action, or nil. It can accompany blocking gates, if it is what unblocks them.
 	Action *Action
 	// Gates are the gates that block the current phase.
@@ -96,6 +96,9 @@ const (
 	// PhaseSourceGone means that the source's GarageNode disappeared before the drain completed.
 	PhaseSourceGone Phase = "SourceGone"
 )
+
+// PhaseNone means that no drain is requested or running.
+const PhaseNone Phase = ""
 
 // A Step pairs a phase with the check that must pass to leave it.
 type Step struct {
@@ -165,14 +168,14 @@ func DecideWithSteps(steps []Step, in Input, now time.Time) Plan {
 
 // prove evaluates the steps in order and stops at the first that does not pass.
 func (p *proof) prove(steps []Step) Plan {
-	plan := Plan{Step: steps[len(steps)-1].Name}
+	plan := Plan{Phase: steps[len(steps)-1].Name}
 	for _, step := range steps {
 		result := step.evaluate(p)
 		if result.passed() {
 			continue
 		}
 
-		plan.Step = step.Name
+		plan.Phase = step.Name
 		plan.Gates = result.gates
 		plan.Action = result.action
 		if step.Name != PhaseFinalCheck && !p.journal.isComplete() {
@@ -346,7 +349,7 @@ func (p *proof) finish(plan Plan) Plan {
 	}
 
 	plan.Journal = p.journal
-	plan.Progress = p.progress(plan.Step)
+	plan.Progress = p.progress(plan.Phase)
 	if end := p.earliest(); end.After(p.now) {
 		plan.Earliest = end
 	}
@@ -356,7 +359,7 @@ func (p *proof) finish(plan Plan) Plan {
 		plan.RequeueAfter = requeueAfterAction
 	case plan.Proved:
 		plan.RequeueAfter = requeueWhenProved
-	case plan.Step == PhaseWaitingForBlockGC: // only a timer is pending, so poll less often
+	case plan.Phase == PhaseWaitingForBlockGC: // only a timer is pending, so poll less often
 		left := p.delayEnd().Sub(p.now)
 		plan.RequeueAfter = min(slowPollInterval, max(pollInterval, left))
 	default:

@@ -128,8 +128,8 @@ func (d *driver) expect(after time.Duration, step Phase, kind Kind, names ...wai
 	for _, gate := range d.plan.Gates {
 		closed = append(closed, gate.Gate)
 	}
-	if d.plan.Step != step || got != kind || !slices.Equal(closed, names) {
-		d.Fatalf("after %s: step %s, action %q, gates %v; want %s, %q, %v", d.now.Sub(start), d.plan.Step, got,
+	if d.plan.Phase != step || got != kind || !slices.Equal(closed, names) {
+		d.Fatalf("after %s: step %s, action %q, gates %v; want %s, %q, %v", d.now.Sub(start), d.plan.Phase, got,
 			d.plan.Gates, step, kind, names)
 	}
 }
@@ -307,7 +307,7 @@ func version(name string) func(*MemberState) {
 func TestIdleWithoutRequest(t *testing.T) {
 	w := newInput()
 	w.Request = nil
-	if got := Decide(w, start); got.Step != "" || got.Action != nil || got.Journal != nil || got.Gates != nil {
+	if got := Decide(w, start); got.Phase != "" || got.Action != nil || got.Journal != nil || got.Gates != nil {
 		t.Errorf("%+v", got)
 	}
 }
@@ -655,9 +655,9 @@ func TestOnlyContradictedEvidenceIsDiscarded(t *testing.T) {
 			if d.plan.Action != nil {
 				kind = d.plan.Action.Kind
 			}
-			if d.plan.Step != c.step || kind != c.kind || !c.kept(*d.plan.Journal) ||
+			if d.plan.Phase != c.step || kind != c.kind || !c.kept(*d.plan.Journal) ||
 				!d.plan.Journal.CompletedAt.IsZero() || d.plan.Proved {
-				t.Errorf("step %s, action %q, proved %t, journal %+v", d.plan.Step, kind, d.plan.Proved, d.plan.Journal)
+				t.Errorf("step %s, action %q, proved %t, journal %+v", d.plan.Phase, kind, d.plan.Proved, d.plan.Journal)
 			}
 		})
 	}

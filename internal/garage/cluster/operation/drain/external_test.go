@@ -91,7 +91,7 @@ func TestBlockedRequestDoesNotBlockOthers(t *testing.T) {
 		}
 		c.change(&w)
 		plan := Decide(w, start)
-		if plan.Journal == nil && (c.begins != "" || plan.Step != PhasePreflight || len(plan.Gates) == 0) ||
+		if plan.Journal == nil && (c.begins != "" || plan.Phase != PhasePreflight || len(plan.Gates) == 0) ||
 			plan.Journal != nil && plan.Journal.Name != c.begins {
 			t.Errorf("%s: %+v", name, plan)
 		}

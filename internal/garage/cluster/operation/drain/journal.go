@@ -54,7 +54,7 @@ func ToStatus(plan *Plan, previous v1beta2.StorageDrain) v1beta2.StorageDrain {
 		Recount:           repairToStatus(j.Recount),
 		Listing:           scanToStatus(j.FirstScan),
 		LastListing:       scanToStatus(j.FinalScan),
-		Step:              string(plan.Step),
+		Step:              string(plan.Phase),
 		Blocks:            roundUpToPowerOfTen(plan.Progress.Files, previous.Blocks),
 		DestinationsLeft:  new(int32(min(plan.Progress.Destinations, math.MaxInt32))),
 		EarliestEnd:       timeToStatus(plan.Earliest),

@@ -44,7 +44,7 @@ func TestJournalRoundTrip(t *testing.T) {
 	open.Copies, open.Checks, open.Unthrottled, open.Source, open.Recount, open.FirstScan, open.FinalScan = nil, nil,
 		nil, nil, nil, nil, nil
 	for label, want := range map[string]*Journal{"none": nil, "all fields": cancelled, "just started": open} {
-		stored := ToStatus(&Plan{Step: PhaseCopyingBlocks, Journal: want}, v1beta2.StorageDrain{})
+		stored := ToStatus(&Plan{Phase: PhaseCopyingBlocks, Journal: want}, v1beta2.StorageDrain{})
 		if diff := cmp.Diff(want, JournalFromStatus(stored),
 			cmp.Comparer(func(a, b adminapi.Capacity) bool { return a == b })); diff != "" {
 			t.Errorf("%s (-written +read):\n%s", label, diff)
@@ -100,8 +100,8 @@ func TestStoredPhaseCannotSkipAhead(t *testing.T) {
 		stored := ToStatus(&want, v1beta2.StorageDrain{})
 		stored.Step = phase
 		d.w.Journal = JournalFromStatus(stored)
-		if got := Decide(d.w, d.now); got.Step != PhaseMovingMetadata || got.Proved {
-			t.Errorf("stored phase %q: resumed in %s, proved %t", phase, got.Step, got.Proved)
+		if got := Decide(d.w, d.now); got.Phase != PhaseMovingMetadata || got.Proved {
+			t.Errorf("stored phase %q: resumed in %s, proved %t", phase, got.Phase, got.Proved)
 		}
 	}
 }

@@ -137,7 +137,7 @@ func TestALostMemberIsLeftOut(t *testing.T) {
 	})
 	unreachable(1)(&d.w)
 	d.decide()
-	if why := d.plan.Gates[0].Cause; d.plan.Step != PhaseRemovingRole ||
+	if why := d.plan.Gates[0].Cause; d.plan.Phase != PhaseRemovingRole ||
 		!strings.HasPrefix(why, "2 storage nodes would be left") {
 		t.Errorf("%+v", d.plan)
 	}

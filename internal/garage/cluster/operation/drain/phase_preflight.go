@@ -45,9 +45,9 @@ var preflightChecks = []func(*proof) wait.Wait{
 	checkSettled, checkBlockErrors, checkHealthy,
 }
 
-func sitesAgree(p *proof) wait.Wait { return layout.SitesAgree(p.SiteProblem) }
+func sitesAgree(p *proof) wait.Wait { return layout.CheckSitesAgree(p.SiteProblem) }
 
-func layoutWritable(p *proof) wait.Wait { return layout.Writable(p.ReadOnly) }
+func layoutWritable(p *proof) wait.Wait { return layout.CheckWritable(p.ReadOnly) }
 
 func checkBusy(p *proof) wait.Wait {
 	closed := blocksUnlessEmpty(GateBusy, p.Busy)
@@ -128,9 +128,9 @@ func begin(in Input, now time.Time) Plan {
 // beginWith runs the preflight checks for one node. The plan has a journal only if they pass.
 func beginWith(in Input, target Request, now time.Time) Plan {
 	p := startProof(in, target, now)
-	plan := Plan{Step: PhasePreflight, Gates: p.preflight(), RequeueAfter: pollInterval}
+	plan := Plan{Phase: PhasePreflight, Gates: p.preflight(), RequeueAfter: pollInterval}
 	if len(plan.Gates) == 0 {
-		plan.Step = PhaseRemovingRole
+		plan.Phase = PhaseRemovingRole
 		plan.Journal = p.journal
 		plan.RequeueAfter = requeueAfterAction
 	}
@@ -318,7 +318,7 @@ func checkMinHealthy(p *proof) wait.Wait {
 		return wait.Wait{}
 	}
 	remaining := len(p.latest.Roles) - len(p.removal().Roles)
-	return p.unlessJoining(layout.BelowMinHealthy(remaining, p.MinHealthy))
+	return p.unlessJoining(layout.CheckMinHealthy(remaining, p.MinHealthy))
 }
 
 // checkForeignStaging blocks while any member has staged something other than the change with this hash.

@@ -30,7 +30,7 @@ func (p *proof) remove() (plan Plan, applied bool) {
 		return Plan{}, true
 	}
 
-	plan.Step = PhaseRemovingRole
+	plan.Phase = PhaseRemovingRole
 	if p.latest.Version >= p.journal.Version || p.journal.sawRemoval() {
 		p.resetEvidence()
 		p.rebase()

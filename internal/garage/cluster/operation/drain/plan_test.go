@@ -22,16 +22,16 @@ func TestRequeueInterval(t *testing.T) {
 			func(d *driver) bool { return len(d.plan.Gates) > 0 && d.plan.Action == nil }, 10 * time.Second,
 		},
 		{
-			PhaseWaitingForBlockGC, idleGrace, func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC },
+			PhaseWaitingForBlockGC, idleGrace, func(d *driver) bool { return d.plan.Phase == PhaseWaitingForBlockGC },
 			30 * time.Second,
 		},
 		{
 			PhaseWaitingForBlockGC, 615 * time.Second,
-			func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 22 * time.Second,
+			func(d *driver) bool { return d.plan.Phase == PhaseWaitingForBlockGC }, 22 * time.Second,
 		},
 		{
 			PhaseWaitingForBlockGC, 635 * time.Second,
-			func(d *driver) bool { return d.plan.Step == PhaseWaitingForBlockGC }, 10 * time.Second,
+			func(d *driver) bool { return d.plan.Phase == PhaseWaitingForBlockGC }, 10 * time.Second,
 		},
 		{end, 0, func(d *driver) bool { return d.plan.Proved }, time.Minute},
 	} {

@@ -26,8 +26,8 @@ import (
 func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in Input) Input {
 	verdict := in.Busy
 	blocker := func(node observe.Node) fact.Fact[string] {
-		if in.Journal == nil && node.Suspended() != "" { // suspension must not leave a drain half done
-			return fact.Known(node.Suspended())
+		if in.Journal == nil && node.IsSuspended() { // suspension must not leave a drain half done
+			return fact.Known(node.WhySuspended())
 		}
 		return verdict
 	}
@@ -57,8 +57,8 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	in.Deleted = node.GarageNode.DeletionTimestamp != nil && in.Journal != nil
 	in.Directories = dataDirectories(ctx, env, snap, node)
 	in.Busy = blocker(node)
-	if in.Journal == nil && node.Suspended() != "" {
-		in.Obstacle = in.Suspended(name, node.Suspended())
+	if in.Journal == nil && node.IsSuspended() {
+		in.Obstacle = in.CheckSuspended(name, node.WhySuspended())
 	}
 
 	leaves := observe.IsSurplus(snap.Cluster, node.GarageNode) || snap.Cluster.IsRetiring()
@@ -92,7 +92,7 @@ func dataDirectories(ctx context.Context, env step.Env, snap observe.Snapshot, n
 	}
 
 	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.PVCs, userPVCs))
-	if err == nil && snap.Draining() == "" {
+	if err == nil && snap.DrainingNode() == "" {
 		err = dryRunScanPod(ctx, env, snap, node)
 	}
 	return fact.Of(paths, err)
@@ -182,7 +182,7 @@ func QueryMembers(
 
 	// Only the disk scan shows that a dangling block is not left on the source, and an external source is not scanned.
 	mayDrainExternal := slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
-		return node.External() && in.MayBeSource(observe.Recorded(node.GarageNode))
+		return node.External() && in.MayBeSource(observe.RecordedID(node.GarageNode))
 	})
 	if !mayDrainExternal {
 		q.dangling = dangling
@@ -191,12 +191,12 @@ func QueryMembers(
 	return observe.Concurrently(snap.Nodes, func(node observe.Node) Member {
 		member := Member{
 			Name:     node.Name(),
-			ID:       observe.Recorded(node.GarageNode),
+			ID:       observe.RecordedID(node.GarageNode),
 			External: node.Unobserved(),
 			Serves:   node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "",
 			Remote:   node.Relayed && snap.Cluster.IsFederated(),
 			Relayed:  node.Relayed,
-			Unfit:    node.UnfitForBlockRepair(),
+			Unfit:    node.WhyUnfitForBlockRepair(),
 		}
 		if !node.Unobserved() && !member.Remote {
 			member.RPCTimeout = snap.Plan.RPCTimeout()
@@ -220,7 +220,7 @@ func QueryMembers(
 
 // needsRelay reports whether the node is external and may have blocks to hand over.
 func needsRelay(node observe.Node, in Input) bool {
-	id := observe.Recorded(node.GarageNode)
+	id := observe.RecordedID(node.GarageNode)
 	externalSource := node.External() && in.MayBeSource(id)
 	formerOwner := node.Unobserved() && slices.Contains(in.Roleless, id)
 	return externalSource || formerOwner
@@ -250,7 +250,7 @@ func (q memberQuery) direct(ctx context.Context, node observe.Node) (MemberState
 
 // relayed queries an external node through a member. The node's own view of the cluster is not available.
 func (q memberQuery) relayed(ctx context.Context, node observe.Node) (MemberState, error) {
-	id := observe.Recorded(node.GarageNode)
+	id := observe.RecordedID(node.GarageNode)
 	api, relayView, err := q.admin.Relay(ctx, q.snap.Nodes, q.snap.Processes, id)
 	if err != nil {
 		return MemberState{}, err

@@ -40,7 +40,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 
 	for i, node := range nodesToDrain(snap, in.Journal) {
 		role, _ := layout.DesiredRole(snap, node, shares) // a drain does not start without a valid role
-		request := Request{Name: node.Name(), ID: observe.Recorded(node.GarageNode), Role: role}
+		request := Request{Name: node.Name(), ID: observe.RecordedID(node.GarageNode), Role: role}
 		if i == 0 {
 			in.Request = &request
 		} else {
@@ -52,7 +52,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 	for _, name := range lostRoles {
 		node, _ := snap.Nodes.Get(name)
 		role, err := layout.DesiredRole(snap, node, shares)
-		if id := observe.Recorded(node.GarageNode); err == nil && id != "" {
+		if id := observe.RecordedID(node.GarageNode); err == nil && id != "" {
 			lost = append(lost, Request{Name: name, ID: id, Role: role})
 		}
 	}
@@ -66,7 +66,7 @@ func Requests(snap observe.Snapshot, lostRoles []string, shares map[string]float
 
 	if snap.Cluster.IsRetiring() {
 		for _, node := range retiringNodes(snap) {
-			in.Retiring = append(in.Retiring, observe.Recorded(node.GarageNode))
+			in.Retiring = append(in.Retiring, observe.RecordedID(node.GarageNode))
 		}
 	}
 
@@ -87,7 +87,7 @@ func nodesToDrain(snap observe.Snapshot, journal *Journal) observe.Nodes {
 	}
 
 	return slices.DeleteFunc(nodes, func(node observe.Node) bool {
-		id := observe.Recorded(node.GarageNode)
+		id := observe.RecordedID(node.GarageNode)
 		anotherIsDraining := journal != nil && journal.ID != id
 		return id == "" || observe.NeverInLayout(node.GarageNode.Status) || anotherIsDraining
 	})
@@ -99,7 +99,7 @@ func rolelessNodes(snap observe.Snapshot) []adminapi.NodeID {
 	var ids []adminapi.NodeID
 	roles := snap.Newest().Layout.Roles
 	for _, node := range snap.Nodes {
-		id := observe.Recorded(node.GarageNode)
+		id := observe.RecordedID(node.GarageNode)
 		status := node.GarageNode.Status
 		if id != "" && !node.Gateway() && !observe.NeverInLayout(status) && !adminapi.HasRole(roles, id) {
 			ids = append(ids, id)
@@ -157,19 +157,19 @@ func isSourceGone(nodes observe.Nodes, journal *Journal) bool {
 		return true
 	}
 
-	id := observe.Recorded(node.GarageNode)
+	id := observe.RecordedID(node.GarageNode)
 	return id != "" && id != journal.ID
 }
 
 // mayDelete reports whether the operator may delete a node for a scale-down. The node must never have had a role,
 // or have a drain proof that is both persisted and confirmed by plan.
 func mayDelete(cluster *v1beta2.GarageCluster, plan Plan, node observe.Node) bool {
-	if !observe.IsSurplus(cluster, node.GarageNode) || node.Suspended() != "" {
+	if !observe.IsSurplus(cluster, node.GarageNode) || node.IsSuspended() {
 		return false
 	}
 
 	recorded := node.GarageNode.Status
-	id := observe.Recorded(node.GarageNode)
+	id := observe.RecordedID(node.GarageNode)
 	if observe.NeverInLayout(recorded) {
 		return recorded.InLayout != nil || id == "" // a node without an ID cannot have been given a role
 	}

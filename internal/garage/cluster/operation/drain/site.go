@@ -13,7 +13,7 @@ func retiringNodes(snap observe.Snapshot) observe.Nodes {
 	var nodes observe.Nodes
 	roles := snap.Newest().Layout.Roles
 	for _, node := range snap.Nodes {
-		if node.Gateway() && snap.Draining() == "" && adminapi.HasRole(roles, observe.Recorded(node.GarageNode)) {
+		if node.Gateway() && snap.DrainingNode() == "" && adminapi.HasRole(roles, observe.RecordedID(node.GarageNode)) {
 			return nil
 		}
 		if slices.Contains(snap.Cluster.Status.SiteRetirement.PendingNodes, node.Name()) {

@@ -73,9 +73,9 @@ func planSource(in Input, plan Plan) string {
 	switch {
 	case plan.Journal != nil:
 		return plan.Journal.Name
-	case plan.Step == PhaseCancelling:
+	case plan.Phase == PhaseCancelling:
 		return in.Lost.Name
-	case plan.Step == PhasePreflight && in.Request != nil:
+	case plan.Phase == PhasePreflight && in.Request != nil:
 		return in.Request.Name
 	}
 	return ""
@@ -137,7 +137,7 @@ func actLocked(
 
 // reportAbandoned warns that data may have been lost.
 func reportAbandoned(env step.Env, cluster *v1beta2.GarageCluster, old v1beta2.StorageDrain) outcome.Outcome {
-	if _, lost := observe.Lost(cluster, adminapi.NodeID(old.GarageNodeID)); lost {
+	if _, lost := observe.LostRecord(cluster, adminapi.NodeID(old.GarageNodeID)); lost {
 		env.Events.Action(cluster, nil, EventReason, string(Abandon),
 			"Ended the drain of "+old.GarageNodeName+", which is now replaced as a lost node")
 		return step.Requeue(step.WhenActed, "the drain's source is lost")
@@ -198,12 +198,12 @@ func eventNote(nodes observe.Nodes, source string, action Action, plan Plan) str
 		target = node.Name()
 	}
 
-	prefix := fmt.Sprintf("Draining %s (%s): ", source, plan.Step)
+	prefix := fmt.Sprintf("Draining %s (%s): ", source, plan.Phase)
 	switch action.Kind {
 	case Remove:
 		return fmt.Sprintf("Removed the role of %s in layout version %d", source, action.Version)
 	case Launch:
-		if plan.Step == PhaseRemovingRole {
+		if plan.Phase == PhaseRemovingRole {
 			return prefix + "ran " + string(action.Repair) + " on " + target
 		}
 		return prefix + "started a repair on " + target

@@ -206,7 +206,7 @@ func TestProvedNodeIsDeletedPromptly(t *testing.T) {
 		node.Status.NodeID, node.Status.InLayout, node.Status.EverInLayout = "id", new(false), new(true)
 		snap := observe.Snapshot{Cluster: cluster}
 		snap.Nodes = observe.Nodes{{GarageNode: node}}
-		plan := Plan{Step: PhaseFinalCheck, Proved: true, RequeueAfter: step.WhenSettled, Journal: &Journal{Name: source}}
+		plan := Plan{Phase: PhaseFinalCheck, Proved: true, RequeueAfter: step.WhenSettled, Journal: &Journal{Name: source}}
 		out := deleteSurplus(t.Context(), step.Env{}, snap, plan, nil)
 		if out.Stops() {
 			t.Fatalf("%s: %v", name, out)
@@ -303,7 +303,7 @@ func TestIsSourceGone(t *testing.T) {
 func TestEventsUseGarageNodeNames(t *testing.T) {
 	const id = adminapi.NodeID("0123456789abcdef0123")
 	var nodes observe.Nodes
-	plan := Plan{Step: PhaseCopyingBlocks, Journal: &Journal{Name: "g-3"}}
+	plan := Plan{Phase: PhaseCopyingBlocks, Journal: &Journal{Name: "g-3"}}
 	launch := Action{Kind: Launch, Node: id}
 	if got, want := eventNote(nodes, "g-3", launch, plan),
 		"Draining g-3 (CopyingBlocks): started a repair on node 0123456789abcdef"; got != want {

@@ -31,7 +31,7 @@ var (
 
 // Waits returns what the drain waits for. It is empty if no drain is requested or running.
 func (p Plan) Waits() []wait.Wait {
-	if p.Step == "" {
+	if p.Phase == PhaseNone {
 		return nil
 	}
 
@@ -46,8 +46,8 @@ func (p Plan) Waits() []wait.Wait {
 
 	waits = layout.Explained(waits, layout.GateSettled, health.GateHealthy)
 	waits = layout.Explained(waits, layout.GateAgrees, health.GateHealthy, layout.GateStaging)
-	operation := wait.Operation{Name: Operation, Step: strings.TrimSpace(p.source + " " + string(p.Step))}
-	if i := slices.IndexFunc(Steps(), func(s Step) bool { return s.Name == p.Step }); i >= 0 {
+	operation := wait.Operation{Name: Operation, Step: strings.TrimSpace(p.source + " " + string(p.Phase))}
+	if i := slices.IndexFunc(Steps(), func(s Step) bool { return s.Name == p.Phase }); i >= 0 {
 		operation.Done = i
 		operation.Total = len(Steps())
 	}
@@ -65,7 +65,7 @@ func (p Plan) Waits() []wait.Wait {
 // the drain waits for without a deadline.
 func (p *proof) explain(plan Plan) Plan {
 	plan.source = p.journal.Name
-	if plan.Step != p.exitPhase() {
+	if plan.Phase != p.exitPhase() {
 		plan.cancel = p.Cancel
 	}
 

@@ -126,7 +126,7 @@ func TestGateGivesTheSameAnswerInEveryPhase(t *testing.T) {
 func TestDrainedNodeNeedsTheUserUnlessTheOperatorDeletesIt(t *testing.T) {
 	for _, manual := range []bool{false, true} {
 		p := &proof{Input: Input{Manual: manual}, journal: &Journal{Name: "g-3"}}
-		waits := wait.Publish(nil, nil, start, p.explain(Plan{Step: PhaseFinalCheck, Proved: true}).Waits(), nil)
+		waits := wait.Publish(nil, nil, start, p.explain(Plan{Phase: PhaseFinalCheck, Proved: true}).Waits(), nil)
 		if wait.NeedsUser(waits) != manual {
 			t.Errorf("manual=%t: %+v", manual, waits)
 		}

@@ -152,13 +152,13 @@ func (d *decision) do(kind Kind, node observe.Node) {
 	d.plan.Actions = append(d.plan.Actions, Action{
 		Kind: kind,
 		Node: node.Name(),
-		ID:   observe.Recorded(node.GarageNode),
+		ID:   observe.RecordedID(node.GarageNode),
 		Host: node.GarageNode.Spec.KubernetesNodeName,
 	})
 }
 
 func (d *decision) report(node observe.Node, w wait.Wait) {
-	d.reportID(observe.Recorded(node.GarageNode), node.Name(), w)
+	d.reportID(observe.RecordedID(node.GarageNode), node.Name(), w)
 }
 
 func (d *decision) reportID(id adminapi.NodeID, name string, w wait.Wait) {
@@ -247,14 +247,14 @@ func isRefused(node observe.Node) bool {
 // invalidRequest explains why the annotation has no effect on the node, or returns "".
 func invalidRequest(node observe.Node, annotation string) string {
 	if !node.Confirms(annotation) {
-		return fmt.Sprintf("%s is not its node ID %q", annotation, observe.Recorded(node.GarageNode))
+		return fmt.Sprintf("%s is not its node ID %q", annotation, observe.RecordedID(node.GarageNode))
 	}
-	return node.Suspended()
+	return node.WhySuspended()
 }
 
 // notProvedDown returns why stopping the node could stop a working member, or "".
 func (d *decision) notProvedDown(node observe.Node) string {
-	id := observe.Recorded(node.GarageNode)
+	id := observe.RecordedID(node.GarageNode)
 	process, responds := d.Processes.Of(node.Name()).Get()
 	switch {
 	case responds && process.ID == id:
@@ -362,7 +362,7 @@ func (d *decision) planDataVolume(node observe.Node) {
 		}
 		d.report(node, restarting(node))
 	default:
-		d.requestVerification(observe.Recorded(node.GarageNode))
+		d.requestVerification(observe.RecordedID(node.GarageNode))
 		if d.isVerified() {
 			d.do(Finish, node)
 		} else {
@@ -374,7 +374,7 @@ func (d *decision) planDataVolume(node observe.Node) {
 // planRelease releases the deleted data PVCs if the other nodes have their blocks, or the user accepts the loss. That
 // consent names the PVC's UID, because the node ID outlives the volume and would also cover the next one.
 func (d *decision) planRelease(node observe.Node, pvcs []string) {
-	if node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "" {
+	if node.Pod != nil && render.EphemeralVolume(node.Pod.Spec) != "" {
 		d.report(node, gateDeclaration.Closedf("Releasing PVC %s would also lose the EmptyDir of Pod %s",
 			msgfmt.Names(pvcs), node.Pod.Name).With(dataConsent(node).Withdraw(withdrawRequest),
 			wait.Do("Then delete the Pod, and replace "+node.Name()+" as a lost node").
@@ -400,8 +400,8 @@ func (d *decision) mayHaveLastReplica(node observe.Node) wait.Wait {
 		return gateLastReplica.Closed("the replication factor is 1")
 	case render.Consistency(d.Cluster) == v1beta2.ConsistencyDangerous:
 		return gateLastReplica.Closed("the consistency mode is dangerous")
-	case d.ReplacingLost() != "":
-		return d.copying().Closed(d.ReplacingLost() + " is lost")
+	case d.PendingLostNode() != "":
+		return d.copying().Closed(d.PendingLostNode() + " is lost")
 	}
 
 	for _, other := range d.WithoutLost().Nodes {

@@ -39,7 +39,7 @@ func Preview(in Input) (steps preview.Steps) {
 		lost, consent := discards(kind, node)
 		steps.Discard(consent, lost)
 		for _, finding := range plan.Findings {
-			if finding.ID != observe.Recorded(node.GarageNode) || finding.Gate.Reason != v1beta2.ReasonRecoveryBlocked {
+			if finding.ID != observe.RecordedID(node.GarageNode) || finding.Gate.Reason != v1beta2.ReasonRecoveryBlocked {
 				continue
 			}
 			if len(lost) > 0 {

@@ -29,7 +29,7 @@ func declaredRole(cluster *v1beta2.GarageCluster) adminapi.NodeID {
 
 // PendingRole returns the node ID that the GarageCluster declares lost, or "" if that loss is already recorded.
 func PendingRole(cluster *v1beta2.GarageCluster) adminapi.NodeID {
-	if _, recorded := observe.Lost(cluster, declaredRole(cluster)); recorded {
+	if _, recorded := observe.LostRecord(cluster, declaredRole(cluster)); recorded {
 		return ""
 	}
 	return declaredRole(cluster)
@@ -66,7 +66,7 @@ func (d *decision) strayRoles() []adminapi.NodeRole {
 	})
 	return slices.DeleteFunc(slices.Clone(newest.Layout.Roles), func(role adminapi.NodeRole) bool {
 		_, stores := role.Capacity.Storage()
-		_, recorded := observe.Lost(d.Cluster, role.ID)
+		_, recorded := observe.LostRecord(d.Cluster, role.ID)
 		remote := d.Cluster.IsFederated() && role.Zone != d.Cluster.Spec.Zone
 		return !stores || recorded || remote || isInUse(d.Snapshot, role.ID)
 	})
@@ -159,7 +159,7 @@ func (d *decision) diagnoseRole(role adminapi.NodeRole) {
 func (d *decision) nameOf(role adminapi.NodeRole) string {
 	name := render.TaggedNode(d.Cluster, role.Tags)
 	node, exists := d.Nodes.Get(name)
-	if exists && d.hasRole(observe.Recorded(node.GarageNode)) {
+	if exists && d.hasRole(observe.RecordedID(node.GarageNode)) {
 		return ""
 	}
 	return name
@@ -172,7 +172,7 @@ func (d *decision) isStarting(name string) bool {
 		return slices.Contains(d.DesiredNodes(), name) || slices.Contains(d.Pools.Expected, name)
 	}
 	_, responds := d.Processes.Of(name).Get()
-	return !responds && observe.Recorded(node.GarageNode) == ""
+	return !responds && observe.RecordedID(node.GarageNode) == ""
 }
 
 // isUnreachable reports whether the node has been down for ten minutes. The other sites count only if no local node has
@@ -219,7 +219,7 @@ func refuseRunningRole(ctx context.Context, env step.Env, snap observe.Snapshot)
 // recordLostPin gives a recreated pool member the ID that it was waiting for, once that ID is recorded as lost. The
 // member is then stopped and replaced like any other lost node.
 func recordLostPin(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node observe.Node) error {
-	_, lost := observe.Lost(cluster, adminapi.NodeID(node.RecoveryID()))
+	_, lost := observe.LostRecord(cluster, adminapi.NodeID(node.RecoveryID()))
 	if !lost || node.GarageNode.Status.NodeID != "" {
 		return nil
 	}
@@ -241,6 +241,6 @@ func copyDeclaration(ctx context.Context, env step.Env, node observe.Node) error
 	}
 	return apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
 		metav1.SetMetaDataAnnotation(&node.ObjectMeta, v1beta2.AnnotationDrain, "true")
-		node.Annotations[v1beta2.AnnotationAcknowledgeLostSource] = string(observe.Recorded(node))
+		node.Annotations[v1beta2.AnnotationAcknowledgeLostSource] = string(observe.RecordedID(node))
 	}, client.FieldOwner(env.Applier.Owner+"-recovery"))
 }

@@ -64,7 +64,7 @@ func Run(
 	}
 
 	out := metadatarepair.Run(ctx, env, snap)
-	out.Incomplete = snap.Recovering() != ""
+	out.Incomplete = snap.RecoveringNode() != ""
 	return &plan, out
 }
 
@@ -119,7 +119,7 @@ func markPVCs(ctx context.Context, env step.Env, node observe.Node) error {
 		err := env.Live.Get(ctx, client.ObjectKey{Namespace: node.GarageNode.Namespace, Name: volume.Name}, pvc)
 		if err == nil && pvc.Annotations[v1beta2.AnnotationLostNodeID] == "" {
 			err = apply.Edit(ctx, env.Client, pvc, func(pvc *corev1.PersistentVolumeClaim) {
-				observe.MarkOutdated(pvc, observe.Recorded(node.GarageNode))
+				observe.MarkOutdated(pvc, observe.RecordedID(node.GarageNode))
 			})
 		}
 		if client.IgnoreNotFound(err) != nil {
@@ -185,7 +185,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, no
 		err = consent.Spend(ctx, env.Client, node.GarageNode, v1beta2.AnnotationLostSourceRefused)
 	case AcceptRole: // has no GarageNode, so the caller reports it
 	case Accept:
-		note = fmt.Sprintf("Recorded node %s as permanently lost", observe.Recorded(node.GarageNode))
+		note = fmt.Sprintf("Recorded node %s as permanently lost", observe.RecordedID(node.GarageNode))
 	case Fence:
 		note = "Stopped the workload of the lost node"
 		err = node.Workload.Stop(ctx, env.Applier)

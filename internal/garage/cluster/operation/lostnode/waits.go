@@ -98,14 +98,14 @@ func dataConsent(node observe.Node) consent.Consent {
 	return consent.Consent{
 		On:    node.GarageNode,
 		Key:   v1beta2.AnnotationAcceptDataLoss,
-		Token: string(observe.Recorded(node.GarageNode)),
+		Token: string(observe.RecordedID(node.GarageNode)),
 		Loss:  loss.Loss{loss.Whole("the blocks of node", node.Name())},
 	}
 }
 
 // diagnose reports a suspected loss, with the command that acknowledges it.
 func (d *decision) diagnose(node observe.Node) {
-	id := observe.Recorded(node.GarageNode)
+	id := observe.RecordedID(node.GarageNode)
 	name := node.Name()
 	if id == "" || observe.NeverInLayout(node.GarageNode.Status) || node.GarageNode.Status.DrainProof.NodeID != "" {
 		return
@@ -138,7 +138,7 @@ func (d *decision) metadataProblem(node observe.Node) string {
 		return "Metadata PVC " + pvc + " was deleted"
 	}
 	if process, responds := d.Processes.Of(node.Name()).Get(); responds &&
-		process.ID != observe.Recorded(node.GarageNode) {
+		process.ID != observe.RecordedID(node.GarageNode) {
 		return node.Name() + " has lost its metadata volume and reports a different node ID"
 	}
 	return ""
@@ -165,7 +165,7 @@ func (d *decision) replace(node observe.Node) wait.Remedy {
 			"stopped, which Garage can take 90 seconds to notice")
 	}
 	return observe.DeclareLost("If its metadata cannot be restored, replace the node, which cannot be undone",
-		d.Cluster.Namespace, node.Name(), observe.Recorded(node.GarageNode))
+		d.Cluster.Namespace, node.Name(), observe.RecordedID(node.GarageNode))
 }
 
 func outdatedPVCs(node observe.Node) wait.Wait {

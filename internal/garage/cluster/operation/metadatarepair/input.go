@@ -48,15 +48,15 @@ func isDamaged(snap observe.Snapshot, node observe.Node) bool {
 	return symptom(node) != "" || reportedByUser
 }
 
-// Unsupported explains why the node's database cannot be repaired, or returns "".
-func Unsupported(node observe.Node) string {
+// WhyUnsupported explains why the node's database cannot be repaired, or returns "".
+func WhyUnsupported(node observe.Node) string {
 	switch {
 	case node.External(), node.Gateway():
 		return "it is not a storage node that the operator runs"
-	case node.Pod != nil && render.Ephemeral(node.Pod.Spec) != "":
+	case node.Pod != nil && render.EphemeralVolume(node.Pod.Spec) != "":
 		return "stopping it would lose its EmptyDir"
 	}
-	return node.Suspended()
+	return node.WhySuspended()
 }
 
 // A subject is a node and the input of its decision.
@@ -73,7 +73,7 @@ func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 	_, responds := snap.Processes.Verified(node).Get()
 	s := subject{node: node, Input: Input{
 		Step:             string(journal.Step),
-		Requested:        node.RepairRequest().Given() && Unsupported(node) == "",
+		Requested:        node.RepairRequest().Given() && WhyUnsupported(node) == "",
 		Lost:             snap.IsLost(node),
 		Crashing:         !responds && node.LastCrash() != nil,
 		Damaged:          isDamaged(snap, node),
@@ -156,7 +156,7 @@ func (s *subject) addLayout(snap observe.Snapshot) {
 		}
 		zones[role.Zone] = true
 		node, declared := snap.Nodes.WithID(role.ID)
-		if _, lost := observe.Lost(snap.Cluster, role.ID); !lost && (!declared || node.External()) {
+		if _, lost := observe.LostRecord(snap.Cluster, role.ID); !lost && (!declared || node.External()) {
 			s.Peers = append(s.Peers, Peer{Name: string(role.ID), Up: view.SeesUp(role.ID)})
 		}
 	}

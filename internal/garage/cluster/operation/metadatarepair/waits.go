@@ -41,7 +41,7 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 		return s.awaitRequest()
 	case AwaitPeers:
 		w := gatePeers.Closedf("The repair of %s needs %s to be up and current", name, msgfmt.Names(s.Awaited()))
-		if peer, exists := snap.Nodes.Get(s.Awaited()[0]); exists && Unsupported(peer) == "" {
+		if peer, exists := snap.Nodes.Get(s.Awaited()[0]); exists && WhyUnsupported(peer) == "" {
 			w = w.With(peer.Inspect(),
 				peer.RepairRequest().Remedy("If the database of "+peer.Name()+" is damaged or gone, repair it too"))
 		}
@@ -70,7 +70,7 @@ func (s *subject) awaitRequest() wait.Wait {
 	request := s.node.RepairRequest()
 	name := s.node.Name()
 	value := consent.Value(request.On, request.Key)
-	unsupported := Unsupported(s.node)
+	unsupported := WhyUnsupported(s.node)
 	switch {
 	case unsupported != "":
 		return gateRequest.If(value != "", name+" cannot be repaired, because "+unsupported).

@@ -159,11 +159,11 @@ func blocker(snap observe.Snapshot, source observe.Node, others arbiter.State) w
 		return gateSource.Closed("the node is being removed")
 	case object.Status.Phase != v1beta2.PhaseReady:
 		return gateSource.Closed("the node is not ready").With(source.Inspect())
-	case others.BlocksStart(arbiter.Replacement) != "":
-		return gateTurn.Closed(others.BlocksStart(arbiter.Replacement))
+	case others.WhyCannotStart(arbiter.Replacement) != "":
+		return gateTurn.Closed(others.WhyCannotStart(arbiter.Replacement))
 	}
 
-	return gateSource.If(source.Suspended() != "", source.Suspended())
+	return gateSource.If(source.IsSuspended(), source.WhySuspended())
 }
 
 func provisioning(sibling string) State {
@@ -177,7 +177,7 @@ func provisioning(sibling string) State {
 // advance returns the state of a cycle whose sibling exists.
 func advance(snap observe.Snapshot, source, sibling observe.Node, settled bool) State {
 	state := provisioning(sibling.Name())
-	state.SiblingID = observe.Recorded(sibling.GarageNode)
+	state.SiblingID = observe.RecordedID(sibling.GarageNode)
 	joined := sibling.GarageNode.Status.Phase == v1beta2.PhaseReady
 	withdrawn := !source.CycleRequested() && !source.DrainRequested()
 	switch {
@@ -205,7 +205,7 @@ func advance(snap observe.Snapshot, source, sibling observe.Node, settled bool) 
 func nextRemovalAction(snap observe.Snapshot, node observe.Node) Kind {
 	recorded := node.GarageNode.Status
 	switch {
-	case node.Suspended() != "":
+	case node.IsSuspended():
 		return noAction
 	case !node.DrainRequested():
 		return Drain

@@ -368,7 +368,7 @@ func (d *decision) repairNodes() {
 
 // repair returns the action that may bring back a node that is not ready or does not respond, or noAction.
 func (in Input) repair(node observe.Node) Kind {
-	mayChange := node.Workload != nil && node.Suspended() == "" && !in.PVCProblems[node.Name()].Blocks()
+	mayChange := node.Workload != nil && !node.IsSuspended() && !in.PVCProblems[node.Name()].Blocks()
 	if isWorking(in.Snapshot, node) || !mayChange {
 		return noAction
 	}
@@ -437,8 +437,8 @@ func (d *decision) unverified() wait.Wait {
 			return ""
 		}
 
-		why := "has not reported its node ID: " + cmp.Or(node.Suspended(), response.Why())
-		needsManualRestart := d.mayServe(node) && d.needsNewPod(node) && node.Suspended() == ""
+		why := "has not reported its node ID: " + cmp.Or(node.WhySuspended(), response.Why())
+		needsManualRestart := d.mayServe(node) && d.needsNewPod(node) && !node.IsSuspended()
 		switch {
 		case d.PVCProblems[node.Name()].Blocks():
 			why += " (" + d.PVCProblems[node.Name()].Cause + ")"
@@ -494,7 +494,7 @@ func AllowsLayout(snap observe.Snapshot, action layout.Action) bool {
 
 	changes := func(node observe.Node) bool {
 		return slices.ContainsFunc(action.Change.Roles, func(change adminapi.RoleChange) bool {
-			return change.Node() == observe.Recorded(node.GarageNode)
+			return change.Node() == observe.RecordedID(node.GarageNode)
 		})
 	}
 

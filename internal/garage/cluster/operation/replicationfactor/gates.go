@@ -143,10 +143,10 @@ func (in Input) cannotRestart(node observe.Node) wait.Wait {
 	case set == nil:
 		return GateSupported.Closed(node.Name()+" is not run by a StatefulSet").
 			With(restoreFactor, wait.Do("Or drain the node first"))
-	case !node.Gateway() && render.Ephemeral(set.Spec.Template.Spec) != "":
+	case !node.Gateway() && render.EphemeralVolume(set.Spec.Template.Spec) != "":
 		return GateSupported.Closed(node.Name() + " would lose the data on its EmptyDir").With(restoreFactor)
-	case node.Suspended() != "":
-		return layout.NewAdvisor(in.Snapshot).Suspended(node.Name(), node.Suspended())
+	case node.IsSuspended():
+		return layout.NewAdvisor(in.Snapshot).CheckSuspended(node.Name(), node.WhySuspended())
 	case node.GarageNode.DeletionTimestamp != nil, node.DrainRequested(), node.CycleRequested(),
 		observe.IsSurplus(in.Cluster, node.GarageNode):
 		return GateBusy.Closed(node.Name() + " is being removed")
@@ -182,14 +182,14 @@ func (in Input) busy() wait.Wait {
 	state := arbiter.InProgress(in.Snapshot)
 	state.Layout.Pending = in.Layout.Wanted
 	state.Layout.Foreign = len(in.Layout.Foreign) > 0
-	if why := state.BlocksStart(arbiter.Migration); why != "" {
+	if why := state.WhyCannotStart(arbiter.Migration); why != "" {
 		return GateBusy.Closed(why)
 	}
 	if closed := in.joining(); closed.Blocks() {
 		return closed
 	}
 
-	closed := forEach(health.GateFit, in.Nodes, observe.Node.UnfitForBlockRepair)
+	closed := forEach(health.GateFit, in.Nodes, observe.Node.WhyUnfitForBlockRepair)
 	if closed.Blocks() {
 		return closed
 	}
@@ -226,7 +226,7 @@ func (in Input) withoutRole(nodes observe.Nodes) wait.Wait {
 	roles := in.Newest().Layout.Roles
 	closed := forEach(GateRoles, nodes, func(node observe.Node) string {
 		switch {
-		case adminapi.HasRole(roles, observe.Recorded(node.GarageNode)):
+		case adminapi.HasRole(roles, observe.RecordedID(node.GarageNode)):
 			return ""
 		case node.DrainRequested():
 			remedy = consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain}.Withdraw("Remove the annotation")

@@ -185,8 +185,8 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 		}
 	case Pending(snap.Cluster):
 		in.Layout = layout.Decide(build(ctx, snap))
-		in.Unhealthy = fact.Known(health.Unstable(snap, m.Health, in.Now))
-		moving := blocksync.Moving(ctx, env, snap, m.Resync, in.Layout)
+		in.Unhealthy = fact.Known(health.ObserveStability(snap, m.Health, in.Now))
+		moving := blocksync.CheckAllMoved(ctx, env, snap, m.Resync, in.Layout)
 		failed := query(ctx, env, snap, m.failedBlocks)
 		in.Unsynced = fact.Known(mostUrgent(moving, failed))
 		in.Snapshots = fact.Known(m.missingSnapshots(snap, in.Now))
@@ -220,7 +220,7 @@ func pvcProblems(ctx context.Context, live client.Reader, snap observe.Snapshot)
 	running := snap.Cluster.Status.FactorMigration.Running()
 	for _, node := range snap.Nodes {
 		if mayStop := !running || !isWorking(snap, node); mayStop && !node.Unscheduled() {
-			problems[node.Name()] = rollout.PVCProblem(ctx, live, snap, node)
+			problems[node.Name()] = rollout.CheckPVCs(ctx, live, snap, node)
 		}
 	}
 	return problems
@@ -255,7 +255,7 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 		}
 	}
 
-	ids := lists.Map(snap.Nodes, func(node observe.Node) adminapi.NodeID { return observe.Recorded(node.GarageNode) })
+	ids := lists.Map(snap.Nodes, func(node observe.Node) adminapi.NodeID { return observe.RecordedID(node.GarageNode) })
 	task := verify.Task{Losses: ids, Parts: blocksync.IgnoreParts, EventReason: eventReason}
 	return verify.Advance(ctx, env, snap, &m.rebuild, task)
 }

@@ -146,7 +146,7 @@ func (in Input) startBlocker() wait.Wait {
 		}
 	}
 
-	busy := in.Others.BlocksStart(arbiter.Retirement)
+	busy := in.Others.WhyCannotStart(arbiter.Retirement)
 	switch {
 	case in.Refusal != "":
 		return gateAllowed.Closed(in.Refusal).With(wait.EditSpec("Resolve this, or remove the drain annotation"))
@@ -246,7 +246,7 @@ func buildInput(snap observe.Snapshot) Input {
 	for _, node := range snap.Nodes {
 		in.Nodes = append(in.Nodes, Node{
 			Name:    node.Name(),
-			ID:      observe.Recorded(node.GarageNode),
+			ID:      observe.RecordedID(node.GarageNode),
 			Gateway: node.Gateway(),
 			HadRole: !observe.NeverInLayout(node.GarageNode.Status) || observe.RoleVersion(cluster, node) > 0,
 		})
@@ -269,7 +269,7 @@ func usesRetainedPVCs(snap observe.Snapshot, name string) bool {
 // refusal returns Input.Refusal.
 func refusal(snap observe.Snapshot) string {
 	for _, node := range snap.Nodes {
-		if why := node.Suspended(); why != "" {
+		if why := node.WhySuspended(); why != "" {
 			return why
 		}
 	}

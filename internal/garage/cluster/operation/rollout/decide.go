@@ -214,7 +214,7 @@ func (in Input) continueStep(plan Plan, now time.Time) Plan {
 	case node.Workload == nil:
 		plan.WaitingFor = in.restarting(node, "its workload does not exist, or has lost its labels")
 	case node.Pod == nil && !node.Workload.Rendered && node.Suspended != "":
-		plan.WaitingFor = in.Suspended(node.Name, node.Suspended)
+		plan.WaitingFor = in.CheckSuspended(node.Name, node.Suspended)
 	case node.Pod == nil && !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Replace, Node: node.Name}
 	case node.Pod == nil:
@@ -275,7 +275,7 @@ func (in Input) planForNewPod(plan Plan, node Node, now time.Time) Plan {
 	plan.WaitingFor = in.waitReason(node, plan.Journal)
 	endsEarly := in.yieldTarget(node) != "" || in.noLayoutReported()
 	if !plan.WaitingFor.Blocks() && !endsEarly {
-		plan.WaitingFor = in.CatchUp(node.Name, in.Missed)
+		plan.WaitingFor = in.CheckCaughtUp(node.Name, in.Missed)
 		plan.CatchingUp = in.Missed != ""
 	}
 	if !plan.WaitingFor.Blocks() {
@@ -321,7 +321,7 @@ func (in Input) waitReason(node Node, journal *v1beta2.StorageRollout) wait.Wait
 	case in.downgrade(node).Blocks():
 		return in.downgrade(node)
 	case !node.Workload.Rendered && node.Suspended != "":
-		return in.Suspended(node.Name, node.Suspended)
+		return in.CheckSuspended(node.Name, node.Suspended)
 	case !node.Workload.Rendered:
 		return in.restarting(node, "its workload differs from the desired state")
 	case in.yieldTarget(node) != "":

@@ -50,8 +50,8 @@ func (p Plan) Waits() []wait.Wait {
 	return wait.Operation{Name: Operation, Step: p.Next, Done: p.Total - left, Total: p.Total}.Running(waits...)
 }
 
-// CatchUp blocks while the restarted node has missed writes.
-func (in Input) CatchUp(node, missed string) wait.Wait {
+// CheckCaughtUp blocks while the restarted node has missed writes.
+func (in Input) CheckCaughtUp(node, missed string) wait.Wait {
 	return in.Inspect(GateCaughtUp.If(missed != "", missed).On(node))
 }
 
@@ -123,7 +123,7 @@ func (v view) noLayoutConfirmed() bool {
 }
 
 // suspended blocks while the user has suspended the node.
-func suspended(v view) wait.Wait { return v.Suspended(v.node.Name, v.node.Suspended) }
+func suspended(v view) wait.Wait { return v.CheckSuspended(v.node.Name, v.node.Suspended) }
 
 // otherOperation blocks while the arbiter gives priority to a drain or a layout change.
 func otherOperation(v view) wait.Wait { return layout.GateSettled.If(v.Blocked != "", v.Blocked) }

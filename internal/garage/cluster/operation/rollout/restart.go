@@ -55,7 +55,7 @@ func hasClientsToMove(snap observe.Snapshot, node observe.Node) bool {
 	}
 	process, responds := snap.Processes.Verified(node).Get()
 	hasRole := responds && adminapi.HasRole(process.Layout.Roles, process.ID)
-	leaving := snap.Draining() == node.Name() && !ptr.Deref(snap.Cluster.Status.StorageDrain.Cancelled, false)
+	leaving := snap.DrainingNode() == node.Name() && !ptr.Deref(snap.Cluster.Status.StorageDrain.Cancelled, false)
 	return leaving && hasRole && serving.MayHaveClients(node.Pod)
 }
 
@@ -78,12 +78,12 @@ func canReschedule(ctx context.Context, live client.Reader, pod *corev1.Pod) boo
 
 // ephemeralProblem blocks if replacing the Pod would lose the data on an EmptyDir.
 func ephemeralProblem(node observe.Node) wait.Wait {
-	if node.Pod == nil || node.Gateway() || render.Ephemeral(node.Pod.Spec) == "" {
+	if node.Pod == nil || node.Gateway() || render.EphemeralVolume(node.Pod.Spec) == "" {
 		return wait.Wait{}
 	}
 
 	problem := GatePVCs.Closedf("volume %s of Pod %s is an EmptyDir, so replacing the Pod would lose its data",
-		render.Ephemeral(node.Pod.Spec), node.Pod.Name).With(wait.EditSpec("Revert the change"))
+		render.EphemeralVolume(node.Pod.Spec), node.Pod.Name).With(wait.EditSpec("Revert the change"))
 	recorded := node.GarageNode.Status
 	switch {
 	case !render.EphemeralMetadata(node.Pod.Spec):

@@ -143,10 +143,10 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 	built := Node{
 		Name:           node.Name(),
 		UID:            node.GarageNode.UID,
-		ID:             observe.Recorded(node.GarageNode),
+		ID:             observe.RecordedID(node.GarageNode),
 		Rendered:       desiredRevision(desired),
 		Reachable:      responds,
-		Suspended:      node.Suspended(),
+		Suspended:      node.WhySuspended(),
 		Seen:           snap.Processes.SeenByPeer(node),
 		Runs:           process.Info.Version,
 		Ran:            adminapi.ParseVersion(node.GarageNode.Status.NewestVersion),
@@ -212,8 +212,8 @@ func pvcTerminating(name string) wait.Wait {
 			"and then bind a new PVC with the same name to it"))
 }
 
-// PVCProblem blocks if one of the node's volumes may not survive its Pod.
-func PVCProblem(ctx context.Context, live client.Reader, snap observe.Snapshot, node observe.Node) wait.Wait {
+// CheckPVCs blocks if one of the node's volumes may not survive its Pod.
+func CheckPVCs(ctx context.Context, live client.Reader, snap observe.Snapshot, node observe.Node) wait.Wait {
 	desired := snap.Rendered[node.Name()]
 	if _, problem := checkVolumes(node, desired); problem.Blocks() {
 		return problem

@@ -201,11 +201,11 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Mem
 	if oneReplicaStays(snap, current.Version) {
 		return wait.Wait{}
 	}
-	return Moving(ctx, env, snap, memory, current)
+	return CheckAllMoved(ctx, env, snap, memory, current)
 }
 
-// Moving is like Check, but passes only if no blocks are moving.
-func Moving(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan) wait.Wait {
+// CheckAllMoved is like Check, but passes only if no blocks are moving.
+func CheckAllMoved(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan) wait.Wait {
 	switch {
 	case current.Version <= layout.FirstVersion: // it moves no data
 		return wait.Wait{}
@@ -282,7 +282,7 @@ func queryMember(
 		err error
 	)
 	member := Member{Name: node.Name()}
-	id := observe.Recorded(node.GarageNode)
+	id := observe.RecordedID(node.GarageNode)
 	response := snap.Processes.Verified(node)
 	process, known := response.Get()
 	switch {

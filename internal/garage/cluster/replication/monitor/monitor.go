@@ -70,7 +70,7 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	m.track(snap)
 	m.unhealthy = health.Why(health.Members(snap), "")
 	round := rounds.Observe(snap.Processes.Incarnations(), m.unhealthy == "")
-	m.missed = tablesync.Missing(round)
+	m.missed = tablesync.WhyIncomplete(round)
 	if m.missed == "" {
 		m.caughtUp()
 	}
@@ -144,12 +144,12 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 func (m *Memory) obstacle(snap observe.Snapshot) wait.Wait {
 	status := snap.Cluster.Status
 	waiting := verify.GateRepairs.Closed
-	busy := cmp.Or(snap.Recovering(), status.StorageRollout.GarageNodeName)
+	busy := cmp.Or(snap.RecoveringNode(), status.StorageRollout.GarageNodeName)
 	if status.StorageDrain.CompletedAt == nil {
-		busy = cmp.Or(busy, snap.Draining())
+		busy = cmp.Or(busy, snap.DrainingNode())
 	}
 
-	suspended := m.names(func(n *member) bool { return n.isBehind() && n.node.Suspended() != "" })
+	suspended := m.names(func(n *member) bool { return n.isBehind() && n.node.IsSuspended() })
 	checking := m.names((*member).isBeingChecked)
 	behind := m.names((*member).isCatchingUp)
 	switch {

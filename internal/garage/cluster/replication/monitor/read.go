@@ -68,7 +68,7 @@ func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, 
 
 	api, err := env.Admin.Client(ctx, n.node)
 	if err == nil {
-		paused := isSuspended(snap) || n.node.Suspended() != ""
+		paused := isSuspended(snap) || n.node.IsSuspended()
 		err = n.readWorkers(ctx, api, dangling, paused)
 	}
 

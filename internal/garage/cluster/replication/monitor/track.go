@@ -38,7 +38,7 @@ type member struct {
 	counted bool
 }
 
-func (n *member) id() adminapi.NodeID { return observe.Recorded(n.node.GarageNode) }
+func (n *member) id() adminapi.NodeID { return observe.RecordedID(n.node.GarageNode) }
 func (n *member) inDoubt() bool       { return n.Database != databaseTrusted }
 func (n *member) hasReadError() bool  { return n.scrub.ReadError != "" }
 func (n *member) isBehind() bool      { return n.State != v1beta1.ReplicationVerified }
@@ -69,7 +69,7 @@ func (m *Memory) load(snap observe.Snapshot) {
 	m.joining = nil
 	for _, node := range snap.WithoutGateways().Nodes {
 		status := node.GarageNode.Status
-		id := observe.Recorded(node.GarageNode)
+		id := observe.RecordedID(node.GarageNode)
 		n := &member{NodeReplication: status.Replication, scrub: status.Scrub}
 		if i := slices.IndexFunc(previous, func(n *member) bool { return n.id() == id }); i >= 0 {
 			n = previous[i]
@@ -131,7 +131,7 @@ func (m *Memory) track(snap observe.Snapshot) {
 	if partitioned {
 		m.progress = verify.Progress{}
 	}
-	if moved || partitioned || snap.Recovering() != "" || m.count((*member).isBehind) > 0 {
+	if moved || partitioned || snap.RecoveringNode() != "" || m.count((*member).isBehind) > 0 {
 		m.cluster.Outdated = new(true)
 	}
 }

@@ -189,7 +189,7 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			node := f.snap.Nodes[0]
 			node.GarageNode.Status.Replication = f.members[0].NodeReplication
 			node.GarageNode.Status.Replication.Process = "pod/0"
-			g.Expect(node.UnfitForBlockRepair() != "").To(gomega.Equal(c.want != ""))
+			g.Expect(node.WhyUnfitForBlockRepair() != "").To(gomega.Equal(c.want != ""))
 			g.Expect(f.members[0].Database).To(gomega.Equal(c.want))
 			g.Expect(*f.members[0].NeedsBlockRepair).To(gomega.Equal(c.factor > 1))
 			obstacle := f.obstacle(f.snap)
@@ -323,8 +323,8 @@ func TestRestartCountsBeforeTheStatusShowsIt(t *testing.T) {
 	data := health.Replicas(f.snap)
 	Discount(f.snap, &data)
 	g.Expect(data.Down()).To(gomega.ConsistOf("a"))
-	g.Expect(f.snap.Nodes[0].UnfitForBlockRepair()).NotTo(gomega.BeEmpty())
-	g.Expect(f.snap.Nodes[1].UnfitForBlockRepair()).To(gomega.BeEmpty())
+	g.Expect(f.snap.Nodes[0].WhyUnfitForBlockRepair()).NotTo(gomega.BeEmpty())
+	g.Expect(f.snap.Nodes[1].WhyUnfitForBlockRepair()).To(gomega.BeEmpty())
 }
 
 func TestBlockErrorsAndSilenceEndTheReassurance(t *testing.T) {

@@ -146,8 +146,8 @@ func (m *Memory) Store(processes string, round Round) {
 	m.processes = processes
 }
 
-// Missing returns why the restarted member may still lack writes, or "" once the round is complete.
-func Missing(round *Round) string {
+// WhyIncomplete returns why the restarted member may still lack writes, or "" once the round is complete.
+func WhyIncomplete(round *Round) string {
 	if round == nil {
 		return "the other nodes have not started syncing missed writes to it"
 	}
@@ -229,7 +229,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	node, _ := snap.Nodes.Get(restarted)
 	process, _ := snap.Processes.Of(restarted).Get()
 	in := Input{
-		Restarted:   Member{Name: restarted, ID: observe.Recorded(node.GarageNode)},
+		Restarted:   Member{Name: restarted, ID: observe.RecordedID(node.GarageNode)},
 		Round:       memory.Observe(incarnations, true),
 		RestartedAt: process.Started,
 		RPCTimeout:  cmp.Or(snap.Plan.RPCTimeout(), adminapi.DefaultRPCTimeout),

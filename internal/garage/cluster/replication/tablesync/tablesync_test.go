@@ -155,12 +155,12 @@ func TestMemory(t *testing.T) {
 			t.Errorf("%s, after restoring the original state: %+v", name, again)
 		}
 		m.Store("1", Round{StartedAt: now})
-		if complete := m.Observe("1", true); Missing(complete) != "" {
+		if complete := m.Observe("1", true); WhyIncomplete(complete) != "" {
 			t.Errorf("%s: complete round = %+v", name, complete)
 		}
 	}
-	if Missing(nil) == "" {
-		t.Error("Missing(nil) reports a complete round")
+	if WhyIncomplete(nil) == "" {
+		t.Error("WhyIncomplete(nil) reports a complete round")
 	}
 }
 

@@ -411,7 +411,7 @@ func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 	if node, exists := c.snap.Nodes.WithID(id); exists {
 		member.Name = node.Name()
 		if c.repair == adminapi.RepairBlocks {
-			member.Unfit = node.UnfitForBlockRepair()
+			member.Unfit = node.WhyUnfitForBlockRepair()
 		}
 	}
 

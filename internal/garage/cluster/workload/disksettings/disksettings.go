@@ -214,7 +214,7 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 		changes[key] = nil
 	}
 
-	_, lost := observe.Lost(cluster, observe.Recorded(h.Node))
+	_, lost := observe.LostRecord(cluster, observe.RecordedID(h.Node))
 	drained := h.Node.Status.DrainProof.NodeID != ""
 	if lost || drained {
 		return changes

@@ -162,7 +162,7 @@ func ordinals(holders []Holder) (count int) {
 // nodes when an earlier GarageCluster was deleted. It is false for a lost node, and for a PVC from an earlier time.
 func WasMember(cluster *v1beta2.GarageCluster, holders []Holder, ordinal int, pvc *corev1.PersistentVolumeClaim) bool {
 	recorded, _ := parse(pvc.Annotations[v1beta2.AnnotationDiskSettings])
-	_, lost := observe.Lost(cluster, adminapi.NodeID(recorded.NodeID))
+	_, lost := observe.LostRecord(cluster, adminapi.NodeID(recorded.NodeID))
 	if recorded.NodeID == "" || lost || recorded.Migration.Running() {
 		return false
 	}
@@ -194,7 +194,7 @@ const maxLostNodes = 128
 // addLost adds the recorded nodes that the cluster's status lacks.
 func addLost(cluster *v1beta2.GarageCluster, recorded []v1beta2.LostNode) {
 	for _, lost := range recorded {
-		_, known := observe.Lost(cluster, adminapi.NodeID(lost.NodeID))
+		_, known := observe.LostRecord(cluster, adminapi.NodeID(lost.NodeID))
 		if !known && len(cluster.Status.LostNodes) < maxLostNodes {
 			cluster.Status.LostNodes = append(cluster.Status.LostNodes, lost)
 		}

@@ -425,7 +425,7 @@ func buildNodes(snap observe.Snapshot) []Node {
 		case node.GarageNode.DeletionTimestamp != nil:
 			built.Blocked = "the GarageNode is being deleted"
 		default:
-			built.Blocked = node.Suspended()
+			built.Blocked = node.WhySuspended()
 		}
 		nodes = append(nodes, built)
 	}

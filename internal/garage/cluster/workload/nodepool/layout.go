@@ -39,7 +39,7 @@ func (s *State) addRoles(roles []adminapi.NodeRole) {
 			pool: render.TagValue(role.Tags, v1beta2.TagNodeLocalPool),
 			node: render.TagValue(role.Tags, v1beta2.TagKubernetesNode),
 		}
-		_, lost := observe.Lost(s.cluster, role.ID) // its replacement may run on the same Node
+		_, lost := observe.LostRecord(s.cluster, role.ID) // its replacement may run on the same Node
 		_, stores := role.Capacity.Storage()
 		taggedAsMember := key.pool != "" && key.node != "" && slices.Contains(role.Tags, render.ClusterTag(s.cluster))
 		if stores && !lost && taggedAsMember {
@@ -54,7 +54,7 @@ func (s *State) addProcesses(snap observe.Snapshot, conflicts map[string]string)
 	names := map[adminapi.NodeID][]string{}
 	idOf := func(node observe.Node) adminapi.NodeID {
 		process, _ := snap.Processes.Of(node.Name()).Get()
-		return cmp.Or(process.ID, observe.Recorded(node.GarageNode))
+		return cmp.Or(process.ID, observe.RecordedID(node.GarageNode))
 	}
 	for _, node := range snap.Nodes {
 		if id := idOf(node); id != "" {
@@ -92,7 +92,7 @@ func (s *State) summarizeLayout(snap observe.Snapshot, view observe.Process, pla
 	summary := membership.Layout{
 		Known:     view.Layout.Version > 0,
 		Factor:    int(render.Factor(snap.Cluster)),
-		Draining:  snap.Draining(),
+		Draining:  snap.DrainingNode(),
 		Roles:     s.countRoles(snap, view.Layout),
 		Survivors: layout.StorageNodesExcept(view.Layout.Roles, ""),
 		Busy:      busy(snap, view),
@@ -107,7 +107,7 @@ func (s *State) summarizeLayout(snap observe.Snapshot, view observe.Process, pla
 			continue
 		}
 		leaving := node.DrainRequested() || observe.IsSurplus(snap.Cluster, node.GarageNode)
-		if leaving && adminapi.HasRole(view.Layout.Roles, observe.Recorded(node.GarageNode)) {
+		if leaving && adminapi.HasRole(view.Layout.Roles, observe.RecordedID(node.GarageNode)) {
 			summary.Survivors--
 		}
 	}
@@ -135,7 +135,7 @@ func (s *State) countRoles(snap observe.Snapshot, current adminapi.Layout) int {
 	}
 	for _, node := range snap.WithoutGateways().Nodes {
 		delete(roles, node.Name())
-		roles[cmp.Or(string(observe.Recorded(node.GarageNode)), node.Name())] = true
+		roles[cmp.Or(string(observe.RecordedID(node.GarageNode)), node.Name())] = true
 	}
 
 	for key, slot := range s.slots {
@@ -153,10 +153,10 @@ func (s *State) countRoles(snap observe.Snapshot, current adminapi.Layout) int {
 // busy explains why no new member may start. A node that is down is no reason, because the member may replace it.
 func busy(snap observe.Snapshot, view observe.Process) string {
 	switch {
-	case snap.ReplacingLost() != "":
+	case snap.PendingLostNode() != "":
 		return "" // the other operations may be waiting for the replacement
-	case snap.Draining() != "":
-		return snap.Draining() + " is draining"
+	case snap.DrainingNode() != "":
+		return snap.DrainingNode() + " is draining"
 	case snap.RolloutJournal() != nil:
 		return "a rollout is in progress"
 	case view.Layout.Version == 0 && ptr.Deref(snap.Cluster.Status.LayoutVersion, 0) > 0:

@@ -214,7 +214,7 @@ func (s *State) addMembers(nodes observe.Nodes) {
 			Retiring:         observe.IsSurplus(s.cluster, object),
 			Lost:             isLost(s.cluster, object),
 			Deleting:         object.DeletionTimestamp != nil,
-			Suspended:        node.Suspended() != "",
+			Suspended:        node.IsSuspended(),
 			StoppedForRepair: node.StoppedForRepair(),
 		}
 	}
@@ -222,7 +222,7 @@ func (s *State) addMembers(nodes observe.Nodes) {
 
 // isLost reports whether the user has accepted that the member leaves without a drain.
 func isLost(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
-	_, lost := observe.Lost(cluster, observe.Recorded(node))
+	_, lost := observe.LostRecord(cluster, observe.RecordedID(node))
 	return lost || (node.DeletionTimestamp != nil && observe.AllowsMissingData(node))
 }
 
@@ -251,7 +251,7 @@ func (s *State) addHosts() {
 				slot.Selected = selected
 				slot.Active = active
 				slot.PinnedID = id
-				_, slot.Lost = observe.Lost(s.cluster, adminapi.NodeID(id))
+				_, slot.Lost = observe.LostRecord(s.cluster, adminapi.NodeID(id))
 			}
 		}
 	}
