@@ -57,6 +57,9 @@ type Quotas struct {
 	MaxObjects *int64 `json:"maxObjects"`
 }
 
+// RuleEnabled is the Status of a LifecycleRule that Garage applies.
+const RuleEnabled = "Enabled"
+
 // LifecycleRule is an S3 lifecycle rule. Its JSON field names are those of the S3 API.
 type LifecycleRule struct {
 	ID, Status string
@@ -146,6 +149,10 @@ func (b *Bucket) addMarker(keyID, alias string) {
 	}
 }
 
+// maxListedBuckets is the fixed limit of ListBuckets before Garage 2.5. Since then, a request without a limit stops at
+// 10,000 without saying so.
+const maxListedBuckets = 1_000_000
+
 // ListBuckets returns the ID, the global aliases and the markers of every bucket, and its local aliases in Keys.
 func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 	type localAlias struct {
@@ -153,8 +160,7 @@ func (c *Client) ListBuckets(ctx context.Context) ([]Bucket, error) {
 		Alias string `json:"alias"`
 	}
 
-	// Garage 2.5 stops at 10,000 by default, without saying so. Older versions always use this limit.
-	op := readCall("ListBuckets", url.Values{"limit": {"1000000"}})
+	op := readCall("ListBuckets", url.Values{"limit": {strconv.Itoa(maxListedBuckets)}})
 	return invoke(ctx, c, op, nil, readEach(func(o *object) Bucket {
 		bucket := Bucket{ID: required[string](o, "id"), GlobalAliases: stringList(o, "globalAliases")}
 		for _, local := range required[[]localAlias](o, "localAliases") {

@@ -33,6 +33,8 @@ import (
 const (
 	// tokenBytes is the number of random bytes in a token.
 	tokenBytes = 32
+	// fingerprintLength is the number of digits in status.tokenId.
+	fingerprintLength = 12
 	// handlePoll is the retry interval while external servers do not accept the token.
 	handlePoll = 10 * time.Second
 )
@@ -80,8 +82,8 @@ func users(
 	return slices.DeleteFunc(clusters.Items, func(c v1beta2.GarageCluster) bool { return !usesToken(&c, token) }), nil
 }
 
-// neededBy returns the name of a cluster that is not being torn down, or "".
-func neededBy(clusters []v1beta2.GarageCluster) (user string) {
+// firstActiveUser returns the name of a cluster that is not being torn down, or "".
+func firstActiveUser(clusters []v1beta2.GarageCluster) (user string) {
 	for _, cluster := range clusters {
 		if !cluster.MayTearDown() && (user == "" || cluster.Name < user) { // the cache lists in random order
 			user = cluster.Name
@@ -105,7 +107,7 @@ func sync(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminTok
 		return err
 	}
 
-	reportUse(s, neededBy(clusters))
+	reportUse(s, firstActiveUser(clusters))
 	name := managed.Locate(token, token.Spec.ClusterRef)
 	if name.Namespace != token.Namespace {
 		return resource.Stalled(v1beta1.ReasonInvalidSpec, "spec.clusterRef must be in the same namespace.").
@@ -172,7 +174,7 @@ func writeSecret(
 	return nil
 }
 
-func fingerprint(token string) string { return digest.Of(token)[:12] }
+func fingerprint(token string) string { return digest.Of(token)[:fingerprintLength] }
 
 func finalize(ctx context.Context, s *managed.Session, token *v1beta1.GarageAdminToken) error {
 	err := release(ctx, s, s.Live, token)
@@ -203,7 +205,7 @@ func release(ctx context.Context, s *managed.Session, reader client.Reader, toke
 	if err != nil {
 		return err
 	}
-	if user := neededBy(clusters); user != "" {
+	if user := firstActiveUser(clusters); user != "" {
 		reportUse(s, user)
 		if err := cancelDeletion(ctx, s, token); err != nil {
 			return err
@@ -212,10 +214,10 @@ func release(ctx context.Context, s *managed.Session, reader client.Reader, toke
 			With(wait.Do("Change or remove its adminTokenSecretRef"), canceldeletion.Remedy)
 	}
 
-	// The token of a cluster with Pods stops working with them.
+	// Where the operator runs the Pods, deleting them ends the token. Only external servers keep accepting it.
 	for _, cluster := range clusters {
 		if cluster.Spec.ConnectTo != nil {
-			return s.RecordUnrevoked(ctx, token.Status.TokenID, "", v1beta1.ObjectReference{Name: cluster.Name},
+			return s.RecordUnrevoked(ctx, token.Status.TokenID, managed.NoHolder, v1beta1.ObjectReference{Name: cluster.Name},
 				"the token is in the configuration of servers that the operator does not run")
 		}
 	}

@@ -36,7 +36,7 @@ func aliasOf(bucket *v1beta1.GarageBucket) string {
 func (s *syncer) alias() string { return aliasOf(s.bucket) }
 
 // syncAliases adds the new alias before it removes the old ones, so that the bucket always has a name. In an exchange,
-// one bucket moves to a temporary name first. That derives from its ID, so it needs no journal.
+// one bucket moves to a temporary name first. That name derives from the bucket's ID, so it needs no journal.
 func (s *syncer) syncAliases(ctx context.Context) error {
 	temporary := fmt.Sprintf("renaming-%.32s", s.observed.ID)
 	journal := s.bucket.Status.ManagedGlobalAliases
@@ -115,11 +115,15 @@ func (s *syncer) passOnName(ctx context.Context) error {
 	}
 
 	id := heir.Status.BucketID
-	if marked, err := s.ReadMarker(ctx, id); err != nil || !marked.Names(s.OwnerID, heir) {
+	marked, err := s.ReadMarker(ctx, id)
+	if err != nil {
 		return adminapi.IgnoreNotFound(err)
 	}
+	if !marked.Names(s.OwnerID, heir) {
+		return nil
+	}
 
-	_, err := s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: name})
+	_, err = s.Garage.AddBucketAlias(ctx, adminapi.Alias{BucketID: id, Global: name})
 	s.Buckets.Forget(s.Target, id)
 	if err == nil {
 		s.Events.Action(heir, s.bucket, "AliasAdded", "Sync", "Added the global alias "+name)
@@ -134,14 +138,15 @@ func (s *syncer) checkReserved(ctx context.Context, name string) error {
 	for _, from := range holders {
 		isLeavingElsewhere := from.Namespace != s.bucket.Namespace && aliasOf(&from) != name
 		if s.IsTenant() && isLeavingElsewhere && s.heirOf(ctx, &from) != nil {
-			return nameTaken(name, "", false)
+			const mayAdopt = false // so the remedy needs no bucket ID
+			return nameTaken(name, "", mayAdopt)
 		}
 	}
 	return err
 }
 
-// leaving returns the GarageBucket that has the alias but declares another, or nil. It prefers the own namespace.
-func (s *syncer) leaving(ctx context.Context, alias string) *v1beta1.GarageBucket {
+// findRenaming returns the GarageBucket that has the alias but declares another, or nil. It prefers the own namespace.
+func (s *syncer) findRenaming(ctx context.Context, alias string) *v1beta1.GarageBucket {
 	holders, _ := s.ListBuckets(ctx, managed.WithAlias(alias))
 	if len(holders) == 0 {
 		return nil
@@ -162,7 +167,7 @@ func (s *syncer) leaving(ctx context.Context, alias string) *v1beta1.GarageBucke
 func (s *syncer) isSwapping(ctx context.Context) bool {
 	next := s.bucket
 	for range maxSwap {
-		next = s.leaving(ctx, aliasOf(next))
+		next = s.findRenaming(ctx, aliasOf(next))
 		if next == nil {
 			return false
 		}
@@ -178,11 +183,12 @@ func (s *syncer) isSwapping(ctx context.Context) bool {
 
 // explainAlias converts the error of a request that gives the bucket its global alias.
 func (s *syncer) explainAlias(ctx context.Context, err error) error {
+	isInvalidRequest := errors.Is(err, adminapi.ErrInvalidRequest)
+	blamesName := isInvalidRequest && strings.Contains(err.Error(), "Invalid bucket name")
 	switch {
-	case errors.Is(err, adminapi.ErrInvalidBucketName),
-		errors.Is(err, adminapi.ErrInvalidRequest) && strings.Contains(err.Error(), "Invalid bucket name"):
+	case errors.Is(err, adminapi.ErrInvalidBucketName) || blamesName:
 		return s.invalidAlias()
-	case errors.Is(err, adminapi.ErrBucketExists), errors.Is(err, adminapi.ErrInvalidRequest):
+	case errors.Is(err, adminapi.ErrBucketExists) || isInvalidRequest:
 		if conflict := s.checkAliasIsFree(ctx); conflict != nil {
 			return conflict
 		}
@@ -197,7 +203,7 @@ func (s *syncer) invalidAlias() error {
 
 // checkAliasIsFree returns a Problem if another bucket has the declared global alias.
 func (s *syncer) checkAliasIsFree(ctx context.Context) error {
-	if other := s.leaving(ctx, s.alias()); other != nil {
+	if other := s.findRenaming(ctx, s.alias()); other != nil {
 		key := client.ObjectKeyFromObject(other)
 		return resource.Blocked(gateReleased.Closedf("Waiting for GarageBucket %s to give up the name %s.", key, s.alias())).
 			With(resource.Inspect("Check its Ready condition", v1beta1.KindGarageBucket, key)).After(aliasPoll)
@@ -208,9 +214,9 @@ func (s *syncer) checkAliasIsFree(ctx context.Context) error {
 		return adminapi.IgnoreNotFound(err)
 	}
 
-	isNew := s.bucket.Status.BucketID == ""
+	isNew := !hasBucket(s.bucket)
 	if isNew && s.hasIdentity(other) { // the list was out of date
-		s.Inventory.NoteMarked(s.Identity(), nil)
+		s.Inventory.Invalidate(s.Identity())
 		return resource.ErrStale
 	}
 	return nameTaken(s.alias(), other.ID, isNew)

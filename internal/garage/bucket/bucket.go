@@ -95,6 +95,9 @@ type syncer struct {
 	isNew bool
 }
 
+// hasBucket reports whether the status names a bucket that the GarageBucket has created, adopted or taken back.
+func hasBucket(bucket *v1beta1.GarageBucket) bool { return bucket.Status.BucketID != "" }
+
 // syncWithRoute updates the website's route even if the bucket has a problem, because a grant may have been withdrawn.
 func syncWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
 	err := sync(ctx, session, bucket)
@@ -105,7 +108,8 @@ func syncWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta
 	return cmp.Or(err, routeErr)
 }
 
-// finalizeWithRoute does the same while a deletion waits. Afterwards, the garbage collector deletes the route.
+// finalizeWithRoute keeps updating the website's route while a deletion waits. Once the GarageBucket is gone, the
+// garbage collector deletes the route.
 func finalizeWithRoute(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
 	err := finalize(ctx, session, bucket)
 	if err == nil || resource.IsSkip(err) || bucket.Status.WebsiteExposure == nil {
@@ -202,7 +206,7 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	bucket := s.bucket
 	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
-		gone := s.ClusterGone(ctx, bucket.Spec.ClusterRef)
+		gone := s.CheckClusterExists(ctx, bucket.Spec.ClusterRef)
 		if gone == nil {
 			return managed.Skippable(err)
 		}
@@ -211,7 +215,7 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 		return nil
 	}
 
-	isHeld, err := s.checkHeld(ctx)
+	isHeld, err := s.observeHeld(ctx)
 	if err != nil {
 		return managed.Skippable(err)
 	}
@@ -230,15 +234,15 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	return s.deleteBucket(ctx, s.observed.ID)
 }
 
-// checkHeld reports whether the GarageBucket holds a bucket, and observes its ID. A GarageBucket that is being deleted
-// takes nothing back.
-func (s *syncer) checkHeld(ctx context.Context) (bool, error) {
+// observeHeld sets s.observed, and reports whether the GarageBucket holds that bucket. A GarageBucket that is being
+// deleted takes nothing back.
+func (s *syncer) observeHeld(ctx context.Context) (bool, error) {
 	if err := s.record(s.readMarkers(ctx)); err != nil {
 		return false, adminapi.IgnoreNotFound(err)
 	}
 
 	verdict, err := s.verdict(ctx)
-	if s.bucket.Status.BucketID == "" {
+	if !hasBucket(s.bucket) {
 		return verdict == owner.Held && s.hasIdentity(s.observed), nil
 	}
 	if verdict != owner.Held && verdict != owner.Unmarked {
@@ -260,7 +264,7 @@ func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
 	switch {
 	case adminapi.IgnoreTooLarge(err) != nil:
 		return adminapi.Bucket{}, err
-	case s.bucket.Status.BucketID != "":
+	case hasBucket(s.bucket):
 		err := s.read(ctx, id)
 		return s.observed, err
 	case adminapi.IsTooLarge(err):
@@ -272,8 +276,11 @@ func (s *syncer) readMarkers(ctx context.Context) (adminapi.Bucket, error) {
 func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 	managers, err := s.ListBuckets(ctx, managed.WithBucketID(id))
 	managers = slices.DeleteFunc(managers, func(other v1beta1.GarageBucket) bool { return !s.isCredible(other) })
-	if err != nil || !policy.DeletesBucket(s.bucket, managers) {
+	if err != nil {
 		return err
+	}
+	if !policy.DeletesBucket(s.bucket, managers) {
+		return nil
 	}
 
 	err = s.Garage.DeleteBucket(ctx, id)

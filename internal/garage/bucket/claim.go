@@ -39,7 +39,8 @@ func (s *syncer) ensureBucket(ctx context.Context) error {
 		return s.create(ctx)
 	}
 
-	surveyed := len(s.bucket.Status.BlockedSettings) == 0 // the object count decides whether those are applied
+	// A Survey ignores changes of the object count, but that count decides whether a blocked setting is applied.
+	surveyed := len(s.bucket.Status.BlockedSettings) == 0
 	if cached, ok := s.Buckets.Get(s.Target, id, s.Version(), surveyed); ok && len(cached.Markers) > 0 {
 		s.observed = cached
 		return s.hold(ctx)
@@ -108,7 +109,8 @@ func (s *syncer) hold(ctx context.Context) error {
 	status := &s.bucket.Status
 	verdict, refusal := s.verdict(ctx)
 	isCurrent := verdict == owner.Held && status.Holder == s.Holder() && status.BucketID == s.observed.ID
-	if refusal != nil || isCurrent || verdict == owner.Unmarked {
+	takesBack := refusal == nil && !isCurrent && verdict != owner.Unmarked
+	if !takesBack {
 		if err := s.dropForeignID(ctx, verdict); err != nil {
 			return err
 		}

@@ -57,9 +57,9 @@ func checkAdoption(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) error
 			"GarageBucket is Ready"))
 }
 
-// allowedSettings returns the declared settings that may be applied, and a Problem for the others. It unblocks the
-// settings that were edited since the bucket was taken back, or that discard nothing.
-func allowedSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (allowed []string, blocked error) {
+// unblockSettings removes from status.blockedSettings the settings that were edited since the bucket was taken back, or
+// that discard nothing. It returns the declared settings that may be applied, and a Problem for the others.
+func unblockSettings(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) (allowed []string, blocked error) {
 	var lost loss.Loss
 	var fields, remaining []string
 	for _, setting := range declaredSettings(bucket.Spec) {
@@ -129,7 +129,7 @@ func Preview(
 func needsPreview(bucket *v1beta1.GarageBucket) bool {
 	isEdited := bucket.Generation != ptr.Deref(bucket.Status.ObservedGeneration, 0)
 	isRenamed := !slices.Contains(bucket.Status.ManagedGlobalAliases, aliasOf(bucket))
-	isNew := bucket.Status.BucketID == ""
+	isNew := !hasBucket(bucket)
 	hasSettings := len(declaredSettings(bucket.Spec)) > 0
 	return isNew || (isEdited && (isRenamed || hasSettings))
 }
@@ -137,8 +137,9 @@ func needsPreview(bucket *v1beta1.GarageBucket) bool {
 // previewUnknown returns the preview for a bucket that cannot be read. It assumes that the bucket has objects.
 func previewUnknown(bucket *v1beta1.GarageBucket, err error) preview.Steps {
 	steps := preview.Only(preview.Unknown, "The bucket cannot be compared with the spec: "+err.Error())
-	expires := len(policy.ExpiryLoss("", adminapi.Bucket{Objects: 1}, lifecycle(bucket.Spec.Lifecycle))) > 0
-	if bucket.Status.BucketID != "" && expires {
+	assumed := adminapi.Bucket{Objects: 1}
+	expires := len(policy.ExpiryLoss(aliasOf(bucket), assumed, lifecycle(bucket.Spec.Lifecycle))) > 0
+	if hasBucket(bucket) && expires {
 		steps.Discard("spec.lifecycle expires objects", loss.Loss{loss.Unknown("bucket", aliasOf(bucket), "object")})
 	}
 	return steps
@@ -155,7 +156,7 @@ func previewName(
 		return nil
 	case err != nil:
 		return preview.Only(preview.Unknown, "The name "+alias+" may be taken: "+err.Error())
-	case bucket.Status.BucketID == "" && marker.OfBucket(named).Identity == identity.Digest():
+	case !hasBucket(bucket) && marker.OfBucket(named).Identity == identity.Digest():
 		return nil // a take-back, although the list was too large to read
 	}
 
@@ -163,7 +164,7 @@ func previewName(
 	if other != nil && aliasOf(other) != alias && slices.Contains(other.Status.ManagedGlobalAliases, alias) {
 		return nil // it is being renamed
 	}
-	mayAdopt := other == nil && bucket.Status.BucketID == "" && bucket.Spec.BucketID == ""
+	mayAdopt := other == nil && !hasBucket(bucket) && bucket.Spec.BucketID == ""
 	return preview.Only(preview.Blocked, nameTaken(alias, named.ID, mayAdopt).Error())
 }
 
@@ -173,7 +174,7 @@ func readForPreview(
 ) (adminapi.Bucket, error) {
 	id := cmp.Or(bucket.Status.BucketID, bucket.Spec.BucketID)
 	var all []adminapi.Bucket
-	if bucket.Status.BucketID == "" {
+	if !hasBucket(bucket) {
 		var err error
 		all, err = garage.ListBuckets(ctx)
 		if adminapi.IgnoreTooLarge(err) != nil {
@@ -207,7 +208,7 @@ func previewChange(
 	confirmed := bucket.Annotations[owner.AnnotationReclaim]
 	adoptionErr := checkAdoption(bucket, observed)
 	switch {
-	case bucket.Status.BucketID != "": // already managed, so there is nothing to adopt
+	case hasBucket(bucket): // already managed, so there is nothing to adopt
 	case marked.Identity == identity.Digest():
 		restoreJournal(bucket, observed)
 		steps.Add(preview.Adopt, "an earlier GarageBucket with this name left its bucket", bucket.Name)
@@ -222,7 +223,7 @@ func previewChange(
 		steps.Add(preview.Adopt, "spec.bucketId names an existing bucket", bucket.Name)
 	}
 
-	allowed, blocked := allowedSettings(bucket, observed)
+	allowed, blocked := unblockSettings(bucket, observed)
 	steps.Discard(updateCause, updateLoss(bucket, observed, allowed))
 	if blocked != nil {
 		steps.Note(preview.Blocked, blocked.Error())

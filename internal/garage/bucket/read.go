@@ -68,7 +68,7 @@ func (s *syncer) hasOnlyCurrentMarker() bool {
 // readNamed returns the bucket that has the GarageBucket's name. It has no markers if they cannot be read.
 func (s *syncer) readNamed(ctx context.Context) (adminapi.Bucket, error) {
 	named, err := s.Garage.GetBucketByAlias(ctx, s.alias())
-	if err == nil && s.bucket.Status.BucketID == "" {
+	if err == nil && !hasBucket(s.bucket) {
 		named.Markers, _ = s.Inventory.Markers(ctx, s.Garage, named, s.Started)
 	}
 	return named, err

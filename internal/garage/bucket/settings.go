@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
@@ -25,7 +26,7 @@ import (
 // configure journals the bucket's ID and what the spec declares, and then applies it.
 func (s *syncer) configure(ctx context.Context) error {
 	status := &s.bucket.Status
-	allowed, blocked := allowedSettings(s.bucket, s.observed)
+	allowed, blocked := unblockSettings(s.bucket, s.observed)
 	lost := updateLoss(s.bucket, s.observed, allowed)
 	existing := slices.DeleteFunc(status.ManagedGlobalAliases, func(alias string) bool {
 		return !slices.Contains(s.observed.GlobalAliases, alias)
@@ -35,7 +36,7 @@ func (s *syncer) configure(ctx context.Context) error {
 	status.Holder = s.Holder()
 	status.GlobalAlias = cmp.Or(status.GlobalAlias, cmp.Or(existing...)) // a bucket that was taken back has its old name
 	status.ManagedGlobalAliases = union(existing, s.alias())
-	status.ManagedSettings = union(status.ManagedSettings, append(allowed, s.imposed()...)...)
+	status.ManagedSettings = union(status.ManagedSettings, append(allowed, s.imposedSettings()...)...)
 	saveErr := s.saveJournal(ctx)
 	clearErr := s.ClearReclaim(ctx)
 	if err := cmp.Or(saveErr, clearErr); err != nil {
@@ -46,7 +47,7 @@ func (s *syncer) configure(ctx context.Context) error {
 		return err
 	}
 
-	wanted := append(declaredSettings(s.bucket.Spec), s.imposed()...)
+	wanted := append(declaredSettings(s.bucket.Spec), s.imposedSettings()...)
 	status.ManagedSettings = slices.DeleteFunc(status.ManagedSettings, func(setting string) bool {
 		return !slices.Contains(wanted, setting)
 	})
@@ -120,8 +121,11 @@ func (s *syncer) pendingUpdate() adminapi.BucketUpdate {
 
 func (s *syncer) applySettings(ctx context.Context, lost loss.Loss) error {
 	update := s.pendingUpdate()
-	if err := s.syncMarker(ctx); err != nil || update == (adminapi.BucketUpdate{}) {
+	if err := s.syncMarker(ctx); err != nil {
 		return err
+	}
+	if update == (adminapi.BucketUpdate{}) {
+		return nil
 	}
 	if err := s.record(s.Garage.UpdateBucket(ctx, s.observed.ID, update)); err != nil {
 		return err
@@ -141,7 +145,8 @@ func fingerprint(spec v1beta1.GarageBucketSpec, setting string) string {
 		marker.SettingWebsite:   spec.Website,
 		marker.SettingCORS:      spec.CORS,
 	}
-	return setting + "=" + digest.Of(values[setting])[:12]
+	const digits = 12
+	return setting + "=" + digest.Of(values[setting])[:digits]
 }
 
 func union(list []string, more ...string) []string {
@@ -202,8 +207,11 @@ func cors(spec *v1beta1.BucketCORS) []adminapi.CORSRule {
 func (s *syncer) enforceLimits(ctx context.Context) (err error) {
 	usage := s.bucket.Status.QuotaUsage
 	s.limits, err = s.Limits(ctx, s.Client)
-	if err != nil || usage == nil {
+	if err != nil {
 		return err
+	}
+	if usage == nil { // the bucket was never observed
+		return nil
 	}
 
 	known := adminapi.Quotas{MaxSize: usage.SizeLimit, MaxObjects: usage.ObjectLimit}
@@ -213,8 +221,11 @@ func (s *syncer) enforceLimits(ctx context.Context) (err error) {
 	}
 
 	listed, err := s.readMarkers(ctx)
-	if err != nil || !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
+	if err != nil {
 		return adminapi.IgnoreNotFound(err)
+	}
+	if !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
+		return nil
 	}
 
 	s.Buckets.Forget(s.Target, listed.ID)
@@ -232,7 +243,7 @@ func (s *syncer) enforceLimits(ctx context.Context) (err error) {
 // evict restricts a bucket whose namespace may no longer use the cluster: it disables the website, and applies the
 // quotas to the keys that still have a grant. denied is the result of Authorize, and is returned unless a step fails.
 func (s *syncer) evict(ctx context.Context, denied error) error {
-	if resource.ReasonOf(denied) == "" || s.bucket.Status.BucketID == "" {
+	if resource.ReasonOf(denied) == "" || !hasBucket(s.bucket) {
 		return denied
 	}
 	if err := s.Connect(ctx, s.bucket.Spec.ClusterRef); err != nil {
@@ -247,7 +258,8 @@ func (s *syncer) evict(ctx context.Context, denied error) error {
 func (s *syncer) disableWebsite(ctx context.Context) error {
 	status := &s.bucket.Status
 	version := s.Version("evicted")
-	if cached, ok := s.Buckets.Get(s.Target, status.BucketID, version, true); ok && !cached.Website.Enabled {
+	cached, ok := s.Buckets.Get(s.Target, status.BucketID, version, managed.TrustSurvey)
+	if ok && !cached.Website.Enabled {
 		return nil
 	}
 
@@ -260,8 +272,11 @@ func (s *syncer) disableWebsite(ctx context.Context) error {
 	}
 
 	listed, err := s.readMarkers(ctx) // the tenant can make the reply above unreadable
-	if err != nil || !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
+	if err != nil {
 		return err
+	}
+	if !marker.OfBucket(listed).Names(s.OwnerID, s.bucket) {
+		return nil
 	}
 
 	_, err = s.Garage.UpdateBucket(ctx, listed.ID, adminapi.BucketUpdate{Website: &adminapi.Website{}})
@@ -273,8 +288,8 @@ func (s *syncer) disableWebsite(ctx context.Context) error {
 	return nil
 }
 
-// imposed returns the settings that the bucket has because of a grant.
-func (s *syncer) imposed() []string {
+// imposedSettings returns the settings that the bucket has because of a grant.
+func (s *syncer) imposedSettings() []string {
 	if s.limits.HasQuotas() {
 		return []string{marker.SettingQuotas}
 	}
@@ -304,7 +319,7 @@ func websiteOf(spec *v1beta1.BucketWebsite) adminapi.Website {
 func lifecycle(spec *v1beta1.BucketLifecycle) []adminapi.LifecycleRule {
 	rules := []adminapi.LifecycleRule{}
 	for _, from := range ptr.Deref(spec, v1beta1.BucketLifecycle{}).Rules {
-		rule := adminapi.LifecycleRule{ID: from.ID, Status: cmp.Or(from.Status, "Enabled")}
+		rule := adminapi.LifecycleRule{ID: from.ID, Status: cmp.Or(from.Status, adminapi.RuleEnabled)}
 		rule.Expiration.Days = int64(from.ExpirationDays)
 		rule.AbortIncompleteMultipartUpload.DaysAfterInitiation = int64(from.AbortIncompleteMultipartUploadDays)
 		if from.ExpirationDate != nil {

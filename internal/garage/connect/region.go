@@ -46,7 +46,8 @@ func (p *Pool) Region(ctx context.Context, target Target, garage Connection) (st
 	reported, known := p.regions.Get(garage.Member)
 	if !known {
 		// Only an error of the Admin API has the region, so this requests a bucket that does not exist.
-		_, err := garage.GetBucket(ctx, strings.Repeat("0", 64))
+		const bucketIDLength = 64
+		_, err := garage.GetBucket(ctx, strings.Repeat("0", bucketIDLength))
 		if adminapi.IgnoreNotFound(err) != nil {
 			return "", err
 		}

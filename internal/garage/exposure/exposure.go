@@ -85,8 +85,9 @@ func (w Writer) Apply(ctx context.Context, route Route) (reason, message string)
 	kind := KindOf(route.Route)
 	live, err := w.apply(ctx, route)
 	_, isForeign := errors.AsType[*apply.ForeignError](err)
+	lacksCRD := meta.IsNoMatchError(err) || (apierrors.IsNotFound(err) && kind == KindHTTPRoute)
 	switch {
-	case meta.IsNoMatchError(err), apierrors.IsNotFound(err) && kind == KindHTTPRoute:
+	case lacksCRD:
 		return v1beta2.ReasonExposureFailed, "The HTTPRoute CRD is not installed. Install the Gateway API, or use an Ingress."
 	case isForeign:
 		return v1beta2.ReasonExposureFailed,
@@ -108,33 +109,43 @@ func (w Writer) apply(ctx context.Context, route Route) (*unstructured.Unstructu
 		w.Events.Action(w.Owner, nil, "RouteApplied", "Apply",
 			fmt.Sprintf("Applied %s %s for %s", live.GetKind(), w.Name, msgfmt.Names(route.Hostnames)))
 	}
-	if err != nil || route.Ingress != nil {
+	if err != nil {
 		return live, err
+	}
+	if route.Ingress != nil { // only an HTTPRoute reports whether it was accepted
+		return live, nil
 	}
 	return live, w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live)
 }
 
-// owned returns the owner's object of the given kind, or nil.
-func (w Writer) owned(ctx context.Context, kind string) (*unstructured.Unstructured, error) {
+// reclaim returns the owner's object of the given kind, or nil. It takes the object back if it is the owner's orphan.
+func (w Writer) reclaim(ctx context.Context, kind string) (*unstructured.Unstructured, error) {
 	live := w.empty(kind)
 	err := w.Applier.Reader.Get(ctx, client.ObjectKeyFromObject(live), live)
 	switch {
-	case meta.IsNoMatchError(err), apierrors.IsNotFound(err):
+	case meta.IsNoMatchError(err) || apierrors.IsNotFound(err):
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("reading %s %s: %w", kind, w.Name, err)
 	}
-	if owned, err := w.Applier.Reclaim(ctx, w.Owner, live); !owned || err != nil {
+	owned, err := w.Applier.Reclaim(ctx, w.Owner, live)
+	if err != nil {
 		return nil, err
+	}
+	if !owned {
+		return nil, nil
 	}
 	return live, nil
 }
 
 // Hostnames returns the hosts that the owner's object of the given kind routes, if it has one.
 func (w Writer) Hostnames(ctx context.Context, kind string) ([]string, error) {
-	live, err := w.owned(ctx, kind)
-	if live == nil {
+	live, err := w.reclaim(ctx, kind)
+	if err != nil {
 		return nil, err
+	}
+	if live == nil {
+		return nil, nil
 	}
 
 	var route struct {
@@ -158,9 +169,12 @@ func (w Writer) Hostnames(ctx context.Context, kind string) ([]string, error) {
 
 // Remove deletes the owner's object of the given kind, if it has one.
 func (w Writer) Remove(ctx context.Context, kind string) error {
-	live, err := w.owned(ctx, kind)
-	if live == nil || live.GetDeletionTimestamp() != nil {
+	live, err := w.reclaim(ctx, kind)
+	if err != nil {
 		return err
+	}
+	if live == nil || live.GetDeletionTimestamp() != nil {
+		return nil
 	}
 	if err := w.Applier.Delete(ctx, live, apply.At(live)); err != nil {
 		return err
@@ -268,7 +282,7 @@ func parentProblem(conditions []metav1.Condition) string {
 		switch {
 		case c.Reason == "RefNotPermitted":
 			return "The backend's namespace needs a Gateway API ReferenceGrant from this namespace's HTTPRoutes."
-		case c.Type == "Accepted", c.Type == "ResolvedRefs":
+		case c.Type == "Accepted" || c.Type == "ResolvedRefs":
 			return "It reports " + c.Reason + ": " + c.Message
 		}
 	}

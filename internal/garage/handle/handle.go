@@ -246,8 +246,11 @@ func (r reconciler) deleteCopy(ctx context.Context, cluster client.ObjectKey) er
 	if r.IsNamespaced && apierrors.IsForbidden(err) { // the copy is deleted with its namespace
 		return nil
 	}
-	if err != nil || !isCopy(secret, cluster.Name) {
+	if err != nil {
 		return client.IgnoreNotFound(err)
+	}
+	if !isCopy(secret, cluster.Name) {
+		return nil
 	}
 
 	err = r.edit(ctx, secret, controllerutil.RemoveFinalizer)

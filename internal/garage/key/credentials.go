@@ -27,9 +27,14 @@ var (
 	gateHandover = wait.Gate{Name: "KeyHandover", Reason: v1beta1.ReasonKeyConflict}
 )
 
-// Garage before 2.3 accepts only credentials in these formats.
-func newAccessKeyID() string { return "GK" + managed.RandomHex(12) }
-func newSecretKey() string   { return managed.RandomHex(32) }
+// The random bytes in generated credentials. Garage before 2.3 accepts no other lengths.
+const (
+	accessKeyIDBytes = 12
+	secretKeyBytes   = 32
+)
+
+func newAccessKeyID() string { return "GK" + managed.RandomHex(accessKeyIDBytes) }
+func newSecretKey() string   { return managed.RandomHex(secretKeyBytes) }
 
 // ensureKey creates, imports or rotates the key, and journals the access that later steps grant.
 func (s *syncer) ensureKey(ctx context.Context) error {
@@ -41,7 +46,7 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 		if err := s.importKey(ctx); err != nil {
 			return err
 		}
-	case status.AccessKeyID == "":
+	case !hasKeyID(s.key):
 		status.RotationRevision = revision
 		if err := s.restoreKey(ctx); err != nil {
 			return err
@@ -87,7 +92,9 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 func (s *syncer) generateKey(ctx context.Context) error {
 	id := s.key.Status.AccessKeyID
 	secret := cmp.Or(s.storedSecretKey(), newSecretKey())
-	if err := s.createKey(ctx, id, secret); err != nil || s.keyExists() {
+	err := s.createKey(ctx, id, secret)
+	wasDeleted := err == nil && !s.keyExists()
+	if !wasDeleted {
 		_, foreign := s.verdict(ctx, s.observed) // the key may have existed
 		return cmp.Or(err, foreign)
 	}
@@ -150,7 +157,7 @@ func (s *syncer) importKey(ctx context.Context) error {
 
 // restoreKey keeps the credentials in a restored Secret whose key has no marker, or is missing from Garage.
 func (s *syncer) restoreKey(ctx context.Context) error {
-	id, secret := s.stored()
+	id, secret := s.storedCredentials()
 	if secret == "" {
 		return nil
 	}
@@ -179,8 +186,11 @@ func (s *syncer) claimKey(ctx context.Context, id, secret string) error {
 	if errors.Is(err, adminapi.ErrInvalidRequest) {
 		return s.rejectCredentials(err.Error())
 	}
-	if err != nil || !s.keyExists() {
+	if err != nil {
 		return err
+	}
+	if !s.keyExists() {
+		return nil
 	}
 
 	hasOwnMarker := s.observed.Name == s.name(marker.OfKey(s.observed).Checked)
@@ -206,8 +216,11 @@ func (s *syncer) claimExisting(ctx context.Context, secret string) error {
 	case !imports && !isOwn && !marked.IsZero():
 		return resource.Stalled(v1beta1.ReasonKeyConflict, "Key %s belongs to another GarageKey.", id)
 	}
-	if err := s.authorizeExisting(ctx, secret); err != nil || marked.IsZero() {
+	if err := s.authorizeExisting(ctx, secret); err != nil {
 		return err
+	}
+	if marked.IsZero() {
+		return nil
 	}
 	return s.takeOver(ctx)
 }
@@ -271,12 +284,12 @@ func (s *syncer) rejectCredentials(cause string) error {
 }
 
 func (s *syncer) checkUnmanaged(ctx context.Context, id string) error {
-	var others v1beta1.GarageKeyList
-	if err := s.Client.List(ctx, &others, managed.WithKeyID(id)); err != nil {
+	var managers v1beta1.GarageKeyList
+	if err := s.Client.List(ctx, &managers, managed.WithKeyID(id)); err != nil {
 		return fmt.Errorf("listing GarageKeys: %w", err)
 	}
 
-	for _, other := range others.Items {
+	for _, other := range managers.Items {
 		if other.UID != s.key.UID && s.InCluster(ctx, &other, other.Spec.ClusterRef) {
 			return resource.Blocked(gateReleased.Closedf("Another GarageKey already manages key %s.", id)).
 				With(wait.Do("Import a different key"))

@@ -29,7 +29,7 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 		return e.retain(ctx)
 	}
 	if err := e.ConnectToRevoke(ctx, key.Spec.ClusterRef); err != nil {
-		if gone := e.ClusterGone(ctx, key.Spec.ClusterRef); gone != nil {
+		if gone := e.CheckClusterExists(ctx, key.Spec.ClusterRef); gone != nil {
 			return e.abandon(ctx, key.Status.Holder, gone.Error())
 		}
 		return managed.Skippable(err)
@@ -37,11 +37,13 @@ func finalize(ctx context.Context, session *managed.Session, key *v1beta1.Garage
 
 	err := e.prepareDeletion(ctx)
 	switch {
-	case resource.ReasonOf(err) == v1beta1.ReasonDisplaced, resource.ReasonOf(err) == owner.ReasonHeldByOtherCluster:
+	case resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.ReasonOf(err) == owner.ReasonHeldByOtherCluster:
 		e.Events.Warning(key, nil, "CleanupSkipped", "Finalize", "Nothing was deleted: another resource manages the key")
 		return nil
-	case err != nil || key.Status.AccessKeyID == "":
+	case err != nil:
 		return managed.Skippable(err)
+	case !hasKeyID(key):
+		return nil
 	case key.Spec.ImportKey != nil:
 		return managed.Skippable(e.suspend(ctx))
 	}
@@ -85,7 +87,7 @@ func (e editor) prepareDeletion(ctx context.Context) error {
 // retain leaves the key valid. It never waits for Garage, because Retain is the way out of a blocked deletion.
 func (e editor) retain(ctx context.Context) error {
 	if e.key.Status.Phase == v1beta1.PhaseDeleting {
-		return e.abandon(ctx, "", "deletionPolicy was set to Retain while the revocation was blocked")
+		return e.abandon(ctx, managed.NoHolder, "deletionPolicy was set to Retain while the revocation was blocked")
 	}
 	if !hasOwnStatus(e.key) {
 		return nil
@@ -241,7 +243,7 @@ func (e editor) suspend(ctx context.Context) error {
 	}
 
 	e.Emit("KeySuspended", "Expired the imported key %s and revoked its permissions. Importing it again restores it", id)
-	accessErr := e.recordWithdrawn(ctx, nil, e.key.Status.ManagedCreateBucket)
+	accessErr := e.recordWithdrawn(ctx, withdrawal{createBucket: e.key.Status.ManagedCreateBucket})
 	keyErr := e.recordRevoked(ctx, revoked.Entry{ID: id, Holder: e.Holder()})
 	return cmp.Or(accessErr, keyErr)
 }

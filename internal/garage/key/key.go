@@ -96,7 +96,7 @@ type syncer struct {
 	isFresh  bool
 	declared declaration
 	region   string
-	// revokedUpTo is the next value of the marker's Checked, or 0.
+	// revokedUpTo is the next value of the marker's Checked, or neverChecked.
 	revokedUpTo int64
 	// checkedAt is when checkpoint last looked for withdrawn access, and isInterrupted is true if it found any.
 	checkedAt     time.Time
@@ -116,7 +116,7 @@ func sync(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey)
 	started := time.Now()
 	s := &syncer{editor: editor{Session: session, key: key}, checkedAt: started}
 	denied := s.Authorize(ctx, v1beta2.KindGarageCluster, key.Spec.ClusterRef)
-	if denied != nil && key.Status.AccessKeyID == "" {
+	if denied != nil && !hasKeyID(key) {
 		return denied
 	}
 	if err := s.Connect(ctx, key.Spec.ClusterRef); err != nil {
@@ -173,7 +173,8 @@ func (s *syncer) observe(ctx context.Context) error {
 	}
 
 	stored := s.storedSecretKey()
-	surveyed := s.key.Spec.AllBuckets == nil || s.IsTenant() // its own drift check looks for new unmanaged buckets
+	// Outside a tenant, allBuckets also covers unmanaged buckets. A Survey of keys would not notice a new one.
+	surveyed := s.key.Spec.AllBuckets == nil || s.IsTenant()
 	if cached, ok := s.Keys.Get(s.Target, s.key.Status.AccessKeyID, s.Version(stored), surveyed); ok {
 		s.observed = cached
 		s.observed.Secret = stored
@@ -194,7 +195,7 @@ func (s *syncer) refresh(ctx context.Context, id string) (err error) {
 // validate delays a new key until its buckets exist, so that a Pod that waits for the Secret can use it at once.
 func (s *syncer) validate(ctx context.Context) error {
 	left := queuePatience - s.Clock.Since(s.key.CreationTimestamp.Time)
-	isNew := s.key.Status.AccessKeyID == ""
+	isNew := !hasKeyID(s.key)
 	if isNew && s.declared.isBucketQueued && left > 0 {
 		return resource.Skip(left, "the operator has not reached the key's GarageBucket yet")
 	}
@@ -220,7 +221,7 @@ func (s *syncer) validate(ctx context.Context) error {
 // checkImportSource preempts the usual advice for a name conflict, which would delete the credentials to import.
 func (s *syncer) checkImportSource() error {
 	spec := s.key.Spec.ImportKey
-	if spec == nil || spec.SecretRef == nil || spec.SecretRef.Name != s.secret.Name || s.key.Status.AccessKeyID != "" {
+	if spec == nil || spec.SecretRef == nil || spec.SecretRef.Name != s.secret.Name || hasKeyID(s.key) {
 		return nil
 	}
 	return resource.Stalled(v1beta1.ReasonInvalidSpec,

@@ -15,10 +15,13 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 )
 
+// hasKeyID reports whether the status names a key. Garage may not have that key yet.
+func hasKeyID(key *v1beta1.GarageKey) bool { return key.Status.AccessKeyID != "" }
+
 // hasOwnStatus reports whether the status names a key and was not restored from another incarnation. A takeover from
 // garage-operator leaves a status without a holder.
 func hasOwnStatus(key *v1beta1.GarageKey) bool {
-	return key.Status.AccessKeyID != "" && (key.Status.Holder == "" || key.Status.Holder == marker.Holder(key))
+	return hasKeyID(key) && (key.Status.Holder == "" || key.Status.Holder == marker.Holder(key))
 }
 
 func (e editor) label() string { return cmp.Or(e.key.Spec.Name, e.key.Name) }
@@ -55,18 +58,17 @@ func (e editor) verdict(ctx context.Context, key adminapi.Key) (owner.Verdict, e
 	switch {
 	case !marked.IsZero() && key.Name != e.label(): // after a takeover, spec.name is the whole name
 		return e.Verdict("key "+key.ID, marked.Identity.Digest(), marked.Holder, marked.Cluster, e.key.Status.Holder)
-	case marked.Holder == e.Holder(),
-		key.ID == "",
-		e.WasHeld(e.key, "key "+key.ID),
-		policy.MayResume(key, e.key.Namespace):
+	case key.ID == "": // Garage does not have the key
+		return owner.Unmarked, nil
+	case marked.Holder == e.Holder() || e.WasHeld(e.key, "key "+key.ID) || policy.MayResume(key, e.key.Namespace):
 		return owner.Unmarked, nil
 	}
 	return owner.Unmarked, e.AuthorizeUnmanaged(ctx, v1beta1.KindGarageKey, key.ID)
 }
 
-// listed returns a key's name and expiry as of after the given time, or the zero value. It prefers the list of keys,
+// lookUpKey returns a key's name and expiry as of after the given time, or the zero value. It prefers the list of keys,
 // because a tenant can make the reply about its own key slow or too large.
-func (e editor) listed(ctx context.Context, id string, after time.Time) (adminapi.Key, error) {
+func (e editor) lookUpKey(ctx context.Context, id string, after time.Time) (adminapi.Key, error) {
 	all, err := e.Inventory.Keys(ctx, e.Garage, after)
 	if i := slices.IndexFunc(all, func(k adminapi.Key) bool { return k.ID == id }); i >= 0 {
 		return all[i], nil
@@ -82,7 +84,7 @@ func (e editor) listed(ctx context.Context, id string, after time.Time) (adminap
 
 // checkHeld returns a Problem if another resource has taken the key.
 func (e editor) checkHeld(ctx context.Context) error {
-	key, err := e.listed(ctx, e.key.Status.AccessKeyID, e.Started)
+	key, err := e.lookUpKey(ctx, e.key.Status.AccessKeyID, e.Started)
 	if adminapi.IgnoreTooLarge(err) == nil {
 		_, err = e.verdict(ctx, key)
 	}
@@ -144,7 +146,7 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 
 	label, marked := marker.SplitKey(key.Name)
 	if marked.Identity != e.Identity() { // the list is out of date
-		e.Inventory.NoteMarked(e.Identity(), nil)
+		e.Inventory.Invalidate(e.Identity())
 		return resource.ErrStale
 	}
 
@@ -204,10 +206,13 @@ func (e editor) previousKey(ctx context.Context, id string) (*v1beta1.PreviousKe
 
 // reclaim takes back the key of a GarageKey whose status is missing or restored.
 func (s *syncer) reclaim(ctx context.Context) error {
-	inSecret, _ := s.stored()
+	inSecret, _ := s.storedCredentials()
 	own, err := s.findOwn(ctx, inSecret, s.Inventory.LastMarked(s.Identity()))
-	if err != nil || own.ID == "" {
+	if err != nil {
 		return err
+	}
+	if own.ID == "" { // there is no key to take back
+		return nil
 	}
 	return s.takeBack(ctx, own.ID)
 }
@@ -215,9 +220,13 @@ func (s *syncer) reclaim(ctx context.Context) error {
 // findSuccessor returns the key with which a copy of the GarageKey has replaced the missing one, or the zero value.
 func (s *syncer) findSuccessor(ctx context.Context) (adminapi.Key, error) {
 	key, err := s.findOwn(ctx, "", s.Started)
-	isOlder := s.key.Status.CreatedAt != nil && key.Created.Before(s.key.Status.CreatedAt.Time)
-	if err != nil || isOlder || slices.Contains(managed.KeyIDs(s.key), key.ID) || marker.OfKey(key).Disabled {
+	if err != nil {
 		return adminapi.Key{}, err
+	}
+
+	isOlder := s.key.Status.CreatedAt != nil && key.Created.Before(s.key.Status.CreatedAt.Time)
+	if isOlder || slices.Contains(managed.KeyIDs(s.key), key.ID) || marker.OfKey(key).Disabled {
+		return adminapi.Key{}, nil
 	}
 	return key, nil
 }
@@ -240,7 +249,7 @@ func (s *syncer) verify(ctx context.Context) error {
 		return err
 	}
 	if verdict == owner.Reclaimable {
-		s.Inventory.NoteMarked(s.Identity(), nil)
+		s.Inventory.Invalidate(s.Identity())
 		if err := s.reclaim(ctx); err != nil {
 			return err
 		}

@@ -139,7 +139,7 @@ const (
 	queuePatience = 30 * time.Second
 	// restorePatience is how long a GarageKey that took back its key waits for the other objects of a restore.
 	restorePatience = 30 * time.Second
-	// backlogPatience is how long it waits for GarageBuckets that exist, but that the operator has not reached yet.
+	// backlogPatience is how long such a GarageKey waits for GarageBuckets that the operator has not reached yet.
 	backlogPatience = 10 * time.Minute
 )
 
@@ -330,7 +330,8 @@ func (r *resolver) authorizeBucketID(ctx context.Context, id string) error {
 	err = r.Authorize(ctx, v1beta1.KindGarageBucket, ref)
 	if err == nil {
 		r.rely(&managers[0])
-	} else if ref.Namespace == r.Target.Cluster.Namespace { // its grant for the ID outlasts an adoption
+	} else if ref.Namespace == r.Target.Cluster.Namespace {
+		// A grant that names the bucket's ID stays valid after a GarageBucket in the cluster's namespace adopts the bucket.
 		if byID := r.AuthorizeUnmanaged(ctx, v1beta1.KindGarageBucket, id); !isDenied(byID) {
 			return byID
 		}

@@ -28,11 +28,11 @@ type editor struct {
 // and read no Secret, bucket or key first, so nothing that a tenant controls can make them fail. The key's own buckets
 // come last, because a tenant can have any number of them.
 var revocations = []func(context.Context, *managed.Session, *v1beta1.GarageKey) error{
-	connected(editor.revokeShared), connected(editor.revokeOwn),
+	withConnection(editor.revokeShared), withConnection(editor.revokeOwn),
 }
 
-// connected returns a revocation that connects to Garage and runs step, unless there is no key to revoke from.
-func connected(
+// withConnection returns a revocation that connects to Garage and runs step, unless there is no key to revoke from.
+func withConnection(
 	step func(editor, context.Context) error,
 ) func(context.Context, *managed.Session, *v1beta1.GarageKey) error {
 	return func(ctx context.Context, session *managed.Session, key *v1beta1.GarageKey) error {
@@ -154,7 +154,7 @@ func (e editor) revokeCreateBucket(ctx context.Context) (failed error) {
 		}
 	}
 
-	recordErr := e.recordWithdrawn(ctx, nil, true)
+	recordErr := e.recordWithdrawn(ctx, withdrawal{createBucket: true})
 	failed = cmp.Or(failed, recordErr)
 	e.key.Status.ManagedCreateBucket = failed != nil // it stays in the journal for a retry
 	return failed
@@ -194,7 +194,7 @@ func (e editor) revoke(ctx context.Context, obsolete policy.Access) (failed erro
 			done[id] = entry
 		}
 	}
-	if err := e.recordWithdrawn(ctx, done, false); err != nil {
+	if err := e.recordWithdrawn(ctx, withdrawal{access: done}); err != nil {
 		return err
 	}
 
@@ -261,7 +261,7 @@ func (e editor) change(
 		return bucket, adminapi.IgnoreTooLarge(err)
 	}
 
-	e.Buckets.Put(e.Target, entry.BucketID, "", bucket, started)
+	e.Buckets.Put(e.Target, entry.BucketID, managed.KeepVersion, bucket, started)
 	return bucket, nil
 }
 

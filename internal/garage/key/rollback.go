@@ -31,18 +31,24 @@ func (e editor) recordRevoked(ctx context.Context, entry revoked.Entry) error {
 	return revoked.Record(ctx, e.Client, e.Events, e.Target.Cluster, entry)
 }
 
+// A withdrawal is a set of permissions that were revoked from a key.
+type withdrawal struct {
+	access       policy.Access
+	createBucket bool
+}
+
 // recordWithdrawn records revoked permissions. It must succeed before they leave the journal.
-func (e editor) recordWithdrawn(ctx context.Context, access policy.Access, createBucket bool) (failed error) {
+func (e editor) recordWithdrawn(ctx context.Context, withdrawn withdrawal) (failed error) {
 	var grants marker.Grants
-	for _, entry := range access.Permissions().List() {
+	for _, entry := range withdrawn.access.Permissions().List() {
 		grants += marker.GrantsOf([]v1beta1.BucketAccess{entry}) + ","
 	}
-	if grants == "" && !createBucket {
+	if grants == "" && !withdrawn.createBucket {
 		return nil
 	}
 
 	for _, id := range managed.KeyIDs(e.key) {
-		err := e.recordRevoked(ctx, revoked.Entry{ID: id, Grants: grants, CreateBucket: createBucket})
+		err := e.recordRevoked(ctx, revoked.Entry{ID: id, Grants: grants, CreateBucket: withdrawn.createBucket})
 		failed = cmp.Or(failed, err)
 	}
 	return failed
@@ -71,8 +77,11 @@ func (s *syncer) applyRecords(ctx context.Context) error {
 	if !s.isFresh && (updates || advances) {
 		return resource.ErrStale // the key may have been rolled back, or taken by a copy
 	}
-	if err != nil || !advances {
+	if err != nil {
 		return err
+	}
+	if !advances {
+		return nil
 	}
 
 	s.revokedUpTo = time.Now().UnixMilli()
@@ -216,11 +225,11 @@ func (a Auditor) revoke(
 		current, err := garage.GetKey(limited, key.ID)
 		isUnreadable := adminapi.IsTooLarge(err) || limited.Err() != nil
 		switch {
-		case err == nil && current.Name != key.Name: // its GarageKey has dealt with it
+		case err == nil && current.Name != key.Name: // the GarageKey has rewritten the marker since the list
 			return nil, nil
 		case err == nil:
 			return revokeReturned(ctx, garage, current, r, cmp.Or(manager, &v1beta1.GarageKey{}))
-		case !a.delaysPod, !isUnreadable:
+		case !a.delaysPod || !isUnreadable:
 			return nil, err
 		}
 	}

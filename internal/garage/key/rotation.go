@@ -26,7 +26,7 @@ const maxInheritedBuckets = 100
 func Preview(
 	key *v1beta1.GarageKey, identity owner.Identity, list func() ([]adminapi.Key, error), site owner.Site,
 ) (steps preview.Steps) {
-	if key.Status.AccessKeyID == "" {
+	if !hasKeyID(key) {
 		all, err := list()
 		if err != nil && key.Spec.Rotation.Revision != "" {
 			steps.Note(preview.Unknown, "A key that is taken back is rotated if it has another revision: "+err.Error())

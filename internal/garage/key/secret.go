@@ -27,8 +27,8 @@ const (
 // secretPoll is the retry interval while another GarageKey is giving up the Secret.
 const secretPoll = 3 * time.Second
 
-// stored returns the credentials in the Secret.
-func (s *syncer) stored() (id, secret string) {
+// storedCredentials returns the credentials in the Secret.
+func (s *syncer) storedCredentials() (id, secret string) {
 	t := s.key.Spec.SecretTemplate
 	data := s.secret.Data
 	id = string(data[cmp.Or(t.AccessKeyIDKey, defaultIDKey)])
@@ -37,7 +37,7 @@ func (s *syncer) stored() (id, secret string) {
 
 // storedSecretKey returns the secret key in the Secret, or "" if the Secret does not have the current access key ID.
 func (s *syncer) storedSecretKey() string {
-	if id, secret := s.stored(); id == s.key.Status.AccessKeyID {
+	if id, secret := s.storedCredentials(); id == s.key.Status.AccessKeyID {
 		return secret
 	}
 	return ""
@@ -115,8 +115,11 @@ func (s *syncer) deleteRenamedSecret(ctx context.Context) error {
 		return nil
 	}
 	old, err := s.ReadSecret(ctx, ref.Name)
-	if err != nil || s.Identity().Relation(s.key, old) == owner.Unrelated {
+	if err != nil {
 		return err
+	}
+	if s.Identity().Relation(s.key, old) == owner.Unrelated {
+		return nil
 	}
 	return s.Applier.Delete(ctx, old, apply.At(old))
 }

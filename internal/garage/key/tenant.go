@@ -27,13 +27,13 @@ func (e editor) dropForeignPrevious(ctx context.Context) error {
 		return nil
 	}
 
-	key, err := e.listed(ctx, e.key.Status.PreviousKey.AccessKeyID, e.Inventory.LastMarked(e.Identity()))
+	key, err := e.lookUpKey(ctx, e.key.Status.PreviousKey.AccessKeyID, e.Inventory.LastMarked(e.Identity()))
 	if adminapi.IgnoreTooLarge(err) != nil {
 		return err
 	}
 
 	marked := marker.OfKey(key)
-	if marked.Identity == e.Identity() && e.CheckSite("", marked.Cluster) == nil {
+	if marked.Identity == e.Identity() && e.Target.Site(e.ClusterID).Admits(marked.Cluster) {
 		return nil
 	}
 
@@ -59,9 +59,10 @@ func (s *syncer) restoreJournal() {
 }
 
 // checkBucket returns a Problem unless the bucket's marker names each GarageBucket whose status led to it. It also
-// refuses a bucket of the same owner ID in another Kubernetes cluster. Sharing on purpose takes different IDs.
+// refuses a bucket of the same owner ID in another Kubernetes cluster. Installations that share a bucket on purpose
+// need different owner IDs.
 func (s *syncer) checkBucket(ctx context.Context, id string, vouchers []*v1beta1.GarageBucket) error {
-	bucket, _ := s.Buckets.Get(s.Target, id, "", true)
+	bucket := s.Buckets.Last(s.Target, id)
 	marked := marker.OfBucket(bucket)
 	isUnconfirmed := func(voucher *v1beta1.GarageBucket) bool {
 		return !isCreated(*voucher) || !marked.Names(s.OwnerID, voucher)
@@ -78,9 +79,12 @@ func (s *syncer) checkBucket(ctx context.Context, id string, vouchers []*v1beta1
 		err = s.CheckSite("bucket "+id, marked.Cluster)
 	}
 
-	i := slices.IndexFunc(vouchers, isUnconfirmed)
-	if err != nil || i < 0 {
+	if err != nil {
 		return err
+	}
+	i := slices.IndexFunc(vouchers, isUnconfirmed)
+	if i < 0 {
+		return nil
 	}
 
 	name := client.ObjectKeyFromObject(vouchers[i])
@@ -106,13 +110,14 @@ func (e editor) reportUnmarked(ctx context.Context, id string) error {
 	if ready != nil && ready.Reason == problem.Reason {
 		return problem
 	}
-	if err := e.RecordUnrevoked(ctx, id, "", e.key.Spec.ClusterRef, problem.Message); err != nil {
+	if err := e.RecordUnrevoked(ctx, id, managed.NoHolder, e.key.Spec.ClusterRef, problem.Message); err != nil {
 		return err
 	}
 	return problem
 }
 
-// isEvicted reports whether the GarageKey has lost the grant for its cluster. A restore has time to create that grant.
+// isEvicted reports whether the GarageKey has lost the grant for its cluster. Just after a take-back, a restore may
+// still create the grant. It then returns false, and schedules a reconcile for the end of restorePatience.
 func (e editor) isEvicted(ctx context.Context) bool {
 	if !isDenied(e.Authorize(ctx, v1beta2.KindGarageCluster, e.key.Spec.ClusterRef)) {
 		return false
@@ -132,7 +137,7 @@ func (e editor) evict(ctx context.Context) error {
 	}
 
 	for _, id := range managed.KeyIDs(e.key) {
-		key, err := e.listed(ctx, id, e.Inventory.LastMarked(e.Identity()))
+		key, err := e.lookUpKey(ctx, id, e.Inventory.LastMarked(e.Identity()))
 		if err == nil && (key.ID == "" || key.Expiration.Equal(policy.LongAgo)) {
 			continue
 		}
@@ -171,7 +176,7 @@ func (e editor) checkCreateBucket(ctx context.Context) error {
 	if !e.key.Spec.Permissions.CreateBucket {
 		return nil
 	}
-	limits, err := e.Limits(ctx, e.Client)
+	limits, err := e.Limits(ctx, e.Client) // a limit that was read before an error still applies
 	if limits.Buckets == nil && !limits.HasQuotas() {
 		return err
 	}

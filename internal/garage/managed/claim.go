@@ -100,7 +100,8 @@ func (s *Session) CheckHandover(gate wait.Gate, what, holder string) error {
 		With(reclaim.Remedy("To take it from there, run"))
 }
 
-// ClearReclaim removes the user's request to take something over. Two copies that both kept one would take turns.
+// ClearReclaim removes the user's request to take something over. If two copies of a resource both kept their
+// requests, they would keep taking the bucket or key from each other.
 func (s *Session) ClearReclaim(ctx context.Context) error {
 	return owner.Reclaim(s.object, "").Spend(ctx, s.Client, s.Events)
 }

@@ -135,9 +135,11 @@ func (i *Inventory) Markers(
 
 	all, err := i.Buckets(ctx, garage, after)
 	markers, found := marker.Listed(all, bucket.ID)
-	err = adminapi.IgnoreTooLarge(err)
-	if err != nil || found || state.showsMarkers.Load() {
+	if adminapi.IgnoreTooLarge(err) != nil {
 		return markers, err
+	}
+	if found || state.showsMarkers.Load() {
+		return markers, nil
 	}
 
 	return nil, fmt.Errorf("the marker of bucket %s is unknown, because Garage's list of buckets lacks the bucket or is "+
@@ -147,8 +149,13 @@ func (i *Inventory) Markers(
 // NoteMarked records the end of a request that writes a marker with the identity, and its error.
 func (i *Inventory) NoteMarked(identity owner.Identity, err error) {
 	if failure, failed := errors.AsType[*adminapi.Error](err); !failed || failure.MayHaveHappened() {
-		i.marked.Set(identity, time.Now(), listingLifetime)
+		i.Invalidate(identity)
 	}
+}
+
+// Invalidate advances LastMarked, so that the next search for the identity's markers takes a new list.
+func (i *Inventory) Invalidate(identity owner.Identity) {
+	i.marked.Set(identity, time.Now(), listingLifetime)
 }
 
 // LastMarked returns the time after which a list has every marker that this process wrote for the identity.
@@ -217,7 +224,8 @@ func (m *memberState) ensureMarkerKey(ctx context.Context, garage connect.Connec
 // prepareMarkerKey creates the key if necessary, discards its secret, and reports whether it takes more markers. Garage
 // 2.2 does not report a key's markers, so its key is never full.
 func prepareMarkerKey(ctx context.Context, garage connect.Connection, id string) (hasRoom bool, err error) {
-	key, err := garage.ImportKey(ctx, id, RandomHex(32), "Holdfast bucket markers (do not delete)")
+	const secretKeyBytes = 32
+	key, err := garage.ImportKey(ctx, id, RandomHex(secretKeyBytes), "Holdfast bucket markers (do not delete)")
 	if err == nil || errors.Is(err, adminapi.ErrKeyExists) {
 		key, err = garage.UpdateKey(ctx, id, adminapi.KeyUpdate{Expiration: policy.LongAgo})
 	}

@@ -28,7 +28,8 @@ func ForBucket(loop *resource.Session, locks *Inventory, target connect.Target, 
 }
 
 // Limits returns the limits of the object's namespace in the connected cluster. A grant for buckets also binds keys,
-// which could otherwise create buckets, and one for a GarageCluster also binds those that lead to it.
+// which could otherwise create buckets, and a grant for a GarageCluster also binds every GarageCluster whose
+// connectTo.clusterRef leads there.
 func (s *Session) Limits(ctx context.Context, reader client.Reader) (policy.Limits, error) {
 	var limits policy.Limits
 	if !s.IsTenant() {
@@ -96,6 +97,6 @@ func (s *Session) WithinLimit(limit *int64, count func(after time.Time) (int, er
 		return s.OverLimit(fmt.Sprintf("This namespace has reached its limit of %d %ss, which includes what deleted ones "+
 			"have retained.", *limit, s.kind), "Use an existing one")
 	}
-	defer s.Inventory.NoteMarked(tenant, nil)
+	defer s.Inventory.Invalidate(tenant)
 	return create()
 }

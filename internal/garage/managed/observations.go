@@ -38,6 +38,13 @@ func keyOf(target connect.Target) clusterKey {
 // discarded is the version of an observation that must not be used.
 const discarded = ""
 
+const (
+	// KeepVersion makes Put keep the version of the stored observation.
+	KeepVersion = ""
+	// TrustSurvey makes Get accept an observation that only a Survey has kept current.
+	TrustSurvey = true
+)
+
 type observation[V any] struct {
 	value V
 	// version is a Session.Version, or discarded.
@@ -68,7 +75,13 @@ func (o *Observations[V]) Get(target connect.Target, id, version string, surveye
 	return entry.value, entry.version == version && time.Since(checked) < o.lifetime
 }
 
-// Put stores the response to a request that was sent after the given time. An empty version keeps the stored one. If
+// Last returns the stored observation, whatever its version and age, or the zero value.
+func (o *Observations[V]) Last(target connect.Target, id string) V {
+	value, _ := o.Get(target, id, discarded, TrustSurvey)
+	return value
+}
+
+// Put stores the response to a request that was sent after the given time. The version may be KeepVersion. If
 // another response was stored in the meantime, either may be older, so neither is used.
 func (o *Observations[V]) Put(target connect.Target, id, version string, value V, requested time.Time) {
 	next := &observation[V]{size: memlimit.SizeOf(&value)}
@@ -97,7 +110,7 @@ func (o *Observations[V]) Put(target connect.Target, id, version string, value V
 // Forget makes the next reconcile query Garage.
 func (o *Observations[V]) Forget(target connect.Target, id string) {
 	var none V
-	o.Put(target, id, "", none, time.Time{}) // Put discards a response that is older than the stored one
+	o.Put(target, id, KeepVersion, none, time.Time{}) // Put discards a response that is older than the stored one
 }
 
 // ForgetIf is Forget for each observation of the cluster that matches.
@@ -105,7 +118,8 @@ func (o *Observations[V]) ForgetIf(target connect.Target, matches func(V) bool) 
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, entry := range o.clusters[keyOf(target)] {
-		if entry.version == discarded || matches(entry.value) { // a running request may be about to replace either
+		// A discarded entry gets a new time too, so that Put rejects the reply to a request that is already running.
+		if entry.version == discarded || matches(entry.value) {
 			entry.version = discarded
 			entry.stored = time.Now()
 		}

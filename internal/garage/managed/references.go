@@ -53,8 +53,12 @@ func (s *Session) Check(ctx context.Context, ref policy.Reference) error {
 	}
 
 	for i := range grants.Items {
-		if allowed, err := s.Allows(ctx, &grants.Items[i], ref); allowed || err != nil {
+		allowed, err := s.Allows(ctx, &grants.Items[i], ref)
+		if err != nil {
 			return err
+		}
+		if allowed {
+			return nil
 		}
 	}
 

@@ -37,8 +37,12 @@ func (s *Session) ClaimSecret(ctx context.Context, live *corev1.Secret) error {
 	if live.UID == "" {
 		return nil
 	}
-	if controlled, err := s.Applier.Reclaim(ctx, s.object, live); controlled || err != nil {
+	controlled, err := s.Applier.Reclaim(ctx, s.object, live)
+	if err != nil {
 		return err
+	}
+	if controlled {
+		return nil
 	}
 	return &apply.ForeignError{Kind: "Secret", Namespace: live.Namespace, Name: live.Name}
 }
@@ -63,8 +67,12 @@ func (s *Session) WriteSecret(
 		Data: data,
 	}
 
-	if same, err := s.Applier.Matches(s.object, desired, live); same || err != nil {
+	same, err := s.Applier.Matches(s.object, desired, live)
+	if err != nil {
 		return err
+	}
+	if same {
+		return nil
 	}
 
 	at := apply.At(live)
@@ -82,7 +90,8 @@ func (s *Session) WriteSecret(
 	if err := s.Applier.ApplyAt(ctx, s.object, desired, at); err != nil {
 		return err
 	}
-	if s.kind != v1beta1.KindGarageKey || s.object.CommonStatus().Phase != "" { // a new key has its own event
+	isNewKey := s.kind == v1beta1.KindGarageKey && s.object.CommonStatus().Phase == ""
+	if !isNewKey { // a new key has its own event
 		s.Emit("SecretWritten", "Wrote Secret %s", live.Name)
 	}
 	return nil

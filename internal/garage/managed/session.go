@@ -84,8 +84,8 @@ func (s *Session) connect(
 	return ClusterNotReady(name, err)
 }
 
-// ClusterGone returns an error if the GarageCluster will not become usable again, so that a deletion must not wait.
-func (s *Session) ClusterGone(ctx context.Context, cluster v1beta1.ObjectReference) error {
+// CheckClusterExists returns an error only if the GarageCluster is gone for good, so that a deletion must not wait.
+func (s *Session) CheckClusterExists(ctx context.Context, cluster v1beta1.ObjectReference) error {
 	_, err := connect.Find(ctx, s.Live, Locate(s.object, cluster))
 	if apierrors.IsForbidden(err) {
 		_, err = connect.Find(ctx, s.Client, Locate(s.object, cluster))
@@ -110,6 +110,9 @@ func (s *Session) CheckCurrent(ctx context.Context) error {
 func Skippable(err error) error {
 	return resource.WithRemedies(explain(err), wait.EditSpec("To skip the cleanup, set spec.deletionPolicy to Retain"))
 }
+
+// NoHolder makes RecordUnrevoked only report a credential, without asking for its deletion.
+const NoHolder = ""
 
 // RecordUnrevoked reports a credential of the object that stays valid. Call it before the finalizer is removed. With a
 // holder, the record also asks for the key's deletion when the cluster returns.

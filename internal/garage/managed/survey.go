@@ -58,7 +58,7 @@ func (s Survey[V]) Start(ctx context.Context) error {
 
 		round, cancel := context.WithTimeout(ctx, interval)
 		var clusters sync.WaitGroup
-		for key, ids := range s.Observations.inUse() {
+		for key, ids := range s.Observations.prune() {
 			clusters.Go(func() {
 				if err := s.run(round, key, ids); err != nil {
 					log.FromContext(ctx).V(1).Info("Drift checks use single requests", "cluster", key.name, "cause", err)
@@ -73,8 +73,11 @@ func (s Survey[V]) Start(ctx context.Context) error {
 
 func (s Survey[V]) run(ctx context.Context, key clusterKey, ids []string) error {
 	target, err := connect.Resolve(ctx, s.Clusters, key.name)
-	if err != nil || keyOf(target) != key { // it was replaced, or now leads to another GarageCluster
+	if err != nil {
 		return err
+	}
+	if keyOf(target) != key { // the GarageCluster was replaced, or now leads to another one
+		return nil
 	}
 	garage, err := s.Pool.Connect(ctx, target.Cluster)
 	if err != nil {
@@ -133,8 +136,8 @@ func (s Survey[V]) renew(key clusterKey, listed V, requested time.Time) {
 	}
 }
 
-// inUse drops the observations that no reconcile needs, and returns the sorted IDs of each cluster that has enough.
-func (o *Observations[V]) inUse() map[clusterKey][]string {
+// prune drops the observations that no reconcile needs, and returns the sorted IDs of each cluster that has enough.
+func (o *Observations[V]) prune() map[clusterKey][]string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all := map[clusterKey][]string{}

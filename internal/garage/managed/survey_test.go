@@ -51,7 +51,7 @@ func newSurveyFixture() *surveyFixture {
 // unconfirmed runs a round, and returns the IDs that a reconcile would then read from Garage.
 func (f *surveyFixture) unconfirmed(t *testing.T) []string {
 	t.Helper()
-	ids := f.Observations.inUse()[keyOf(f.target)]
+	ids := f.Observations.prune()[keyOf(f.target)]
 	_ = f.renewAll(t.Context(), nil, keyOf(f.target), ids)
 	return slices.DeleteFunc(ids, func(id string) bool {
 		_, ok := f.Observations.Get(f.target, id, "v", true)

@@ -126,7 +126,8 @@ func replaceDatabase(metadata, snapshots, id, snapshot string) (err error) {
 		return err
 	}
 
-	// The name sorts before every snapshot, so Garage deletes it once it has written another and has two.
+	// After each new snapshot, Garage keeps only the last two entries of the directory. This name sorts before every
+	// snapshot, so Garage deletes the damaged database once it has two snapshots.
 	moveOut(aside, filepath.Join(snapshots, "0-damaged-"+id))
 	if snapshot == "" {
 		return nil
@@ -179,8 +180,11 @@ func setAside(metadata, aside string) error {
 // moveOut makes room for the next database. The files stay if they are unreadable, or the other volume is full.
 func moveOut(aside, to string) {
 	_ = filepath.WalkDir(aside, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+		if err != nil {
 			return err
+		}
+		if entry.IsDir() {
+			return nil
 		}
 
 		// Garage's cleanup fails on a subdirectory.

@@ -44,9 +44,12 @@ func sampleBlocks(outage string, directories []string) (string, error) {
 		err = errors.Join(err, walkErr)
 	}
 
-	files = newest(files)
-	if len(files) == 0 || err != nil {
+	if err != nil {
 		return "", err
+	}
+	files = newest(files)
+	if len(files) == 0 {
+		return "", nil
 	}
 
 	stopped := max(from, files[0].written)
@@ -67,8 +70,11 @@ func newest(files []blockFile) []blockFile {
 
 func walkBlocks(directory string, visit func(blockFile)) error {
 	return filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || path == directory {
+		if err != nil {
 			return err
+		}
+		if path == directory {
+			return nil
 		}
 
 		hash := strings.TrimSuffix(entry.Name(), ".zst")

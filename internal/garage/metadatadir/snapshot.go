@@ -27,7 +27,10 @@ var formats = []format{
 
 var errIncomplete = errors.New("it is not a complete LMDB or SQLite database")
 
-// completeSnapshots returns the names of the two newest snapshots that pass the check, the newest first.
+// maxSnapshots is the most names that completeSnapshots returns.
+const maxSnapshots = 2
+
+// completeSnapshots returns the names of the newest snapshots that pass the check, the newest first.
 func completeSnapshots(directory string) (names []string, err error) {
 	entries, err := os.ReadDir(directory)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -35,7 +38,10 @@ func completeSnapshots(directory string) (names []string, err error) {
 	}
 
 	for _, entry := range slices.Backward(entries) {
-		if _, err := time.Parse(time.RFC3339, entry.Name()); err != nil || len(names) == 2 {
+		if len(names) == maxSnapshots {
+			break
+		}
+		if _, err := time.Parse(time.RFC3339, entry.Name()); err != nil {
 			continue
 		}
 		_, err := checkSnapshot(filepath.Join(directory, entry.Name()))

@@ -54,16 +54,20 @@ func Recorded(key adminapi.Key, records []revoked.Entry) (r Returned) {
 			continue // the record is about an earlier key with this ID
 		}
 
+		// A key is disabled again only if no other holder can have resumed it through another GarageCluster. That would
+		// have left this GarageCluster's record in place.
+		hasSameHolder := e.Holder == marked.Holder
+		hasNoHolder := marked.IsZero() && !isRevivedByHand(key)
+		isOnlyManagedHere := e.Local && marked.Local
 		switch {
-		case e.Grants != "", e.CreateBucket: // only permissions were revoked
+		case e.IsWithdrawal():
 			if e.At > marked.Checked && !isRevivedByHand(key) {
 				r.Grants += e.Grants
 				r.CreateBucket = r.CreateBucket || e.CreateBucket
 			}
-		case e.Holder == "": // the key was deleted
+		case e.IsDeletion():
 			r.Expire = true
-		// Any other holder may have resumed the key through another GarageCluster, which has its own records.
-		case e.Holder == marked.Holder, marked.IsZero() && !isRevivedByHand(key), e.Local && marked.Local:
+		case hasSameHolder || hasNoHolder || isOnlyManagedHere:
 			r.Disable = true
 		}
 	}

@@ -20,21 +20,21 @@ func ExpiryLoss(name string, bucket adminapi.Bucket, rules []adminapi.LifecycleR
 		return slices.ContainsFunc(rules, func(rule adminapi.LifecycleRule) bool {
 			covers := func(old adminapi.LifecycleRule) bool {
 				applies := old.Filter == adminapi.LifecycleFilter{} || reflect.DeepEqual(old.Filter, rule.Filter)
-				return old.Status == "Enabled" && applies && limit(old) != "" && limit(old) <= limit(rule)
+				return old.Status == adminapi.RuleEnabled && applies && limit(old) != "" && limit(old) <= limit(rule)
 			}
-			return rule.Status == "Enabled" && limit(rule) != "" && !slices.ContainsFunc(bucket.Lifecycle, covers)
+			return rule.Status == adminapi.RuleEnabled && limit(rule) != "" && !slices.ContainsFunc(bucket.Lifecycle, covers)
 		})
 	}
 
 	var lost loss.Loss
-	byAge := tightens(func(rule adminapi.LifecycleRule) string { return sortable(rule.Expiration.Days) })
+	byAge := tightens(func(rule adminapi.LifecycleRule) string { return sortableDays(rule.Expiration.Days) })
 	byDate := tightens(func(rule adminapi.LifecycleRule) string { return rule.Expiration.Date })
 	if bucket.Objects > 0 && (byAge || byDate) {
 		lost = append(lost, loss.AtMost("bucket", name, uint64(bucket.Objects), "object"))
 	}
 
 	abortsEarlier := tightens(func(rule adminapi.LifecycleRule) string {
-		return sortable(rule.AbortIncompleteMultipartUpload.DaysAfterInitiation)
+		return sortableDays(rule.AbortIncompleteMultipartUpload.DaysAfterInitiation)
 	})
 	if bucket.Uploads > 0 && abortsEarlier {
 		lost = append(lost, loss.AtMost("bucket", name, uint64(bucket.Uploads), "incomplete upload"))
@@ -42,8 +42,8 @@ func ExpiryLoss(name string, bucket adminapi.Bucket, rules []adminapi.LifecycleR
 	return lost
 }
 
-// sortable returns a number of days as text that sorts like a date, or "" for none.
-func sortable(days int64) string {
+// sortableDays returns a number of days as text that sorts like a date, or "" for none.
+func sortableDays(days int64) string {
 	if days == 0 {
 		return ""
 	}

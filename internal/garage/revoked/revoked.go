@@ -42,6 +42,12 @@ type Entry struct {
 	At        int64  `json:"at"`
 }
 
+// IsWithdrawal reports whether only permissions were revoked, and the key stayed valid.
+func (e Entry) IsWithdrawal() bool { return e.Grants != "" || e.CreateBucket }
+
+// IsDeletion reports whether the key was deleted.
+func (e Entry) IsDeletion() bool { return !e.IsWithdrawal() && e.Holder == "" }
+
 func configMap(cluster client.Object) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.GetNamespace(), Name: cluster.GetName() + "-revoked-keys"},
@@ -91,7 +97,7 @@ func Record(ctx context.Context, api client.Writer, recorder events.Recorder, cl
 }
 
 // surplus returns the patch for a full record. It removes the oldest tenth of the namespace with the most bytes, so
-// that a tenant displaces only its own.
+// that a tenant displaces only its own entries.
 func surplus(data map[string]string) map[string]any {
 	size := 0
 	for name, value := range data {

@@ -24,6 +24,9 @@ import (
 
 var clusterCRD = client.ObjectKey{Name: "garageclusters.garage.rajsingh.info"}
 
+// isResourceRoot tells the API server's libraries that a schema describes a whole object, with its metadata.
+const isResourceRoot = true
+
 // A storageSchema provides the v1beta2 rules of the installed CRD. It compiles them only after the CRD has changed.
 type storageSchema struct{ compiled atomic.Pointer[SchemaRules] }
 
@@ -74,7 +77,7 @@ func CompileSchema(crd *apiextensionsv1.CustomResourceDefinition, name string) (
 	if err != nil {
 		return nil, err
 	}
-	rules.cel = cel.NewValidator(rules.structure, true, celconfig.PerCallLimit)
+	rules.cel = cel.NewValidator(rules.structure, isResourceRoot, celconfig.PerCallLimit)
 	return rules, nil
 }
 
@@ -82,7 +85,7 @@ func CompileSchema(crd *apiextensionsv1.CustomResourceDefinition, name string) (
 // update may keep a value that is already invalid.
 func (r *SchemaRules) Validate(ctx context.Context, old, object map[string]any) error {
 	options := schema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}
-	if unknown := pruning.PruneWithOptions(object, r.structure, true, options); len(unknown) > 0 {
+	if unknown := pruning.PruneWithOptions(object, r.structure, isResourceRoot, options); len(unknown) > 0 {
 		return fmt.Errorf("unsupported fields: %s", strings.Join(unknown, ", "))
 	}
 	defaulting.Default(object, r.structure)

@@ -64,7 +64,7 @@ func Sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	}}
 	if bucket.Spec.WebsiteExposure == nil {
 		s.RemoveConditions(condition)
-		return s.removeRecorded(ctx, "")
+		return s.removeRecorded(ctx, keepNone)
 	}
 
 	message, err := s.expose(ctx)
@@ -88,7 +88,7 @@ func (s *site) expose(ctx context.Context) (string, error) {
 	kind := exposure.KindOf(s.bucket.Spec.WebsiteExposure.Route)
 	if len(route.Hostnames) == 0 { // a restored route is not in the status
 		declaredErr := s.writer.Remove(ctx, kind)
-		recordedErr := s.removeRecorded(ctx, "")
+		recordedErr := s.removeRecorded(ctx, keepNone)
 		return "", cmp.Or(declaredErr, recordedErr, refused)
 	}
 	if err := s.removeRecorded(ctx, kind); err != nil {
@@ -158,7 +158,7 @@ func (s *site) keepIfPermitted(ctx context.Context, next *v1beta1.WebsiteExposur
 		next.Hostnames = served
 		if problem != nil {
 			s.bucket.Status.WebsiteExposure = next
-			return s.removeRecorded(ctx, "")
+			return s.removeRecorded(ctx, keepNone)
 		}
 	}
 
@@ -169,6 +169,9 @@ func (s *site) keepIfPermitted(ctx context.Context, next *v1beta1.WebsiteExposur
 func (s *site) routedHosts() []string {
 	return ptr.Deref(s.bucket.Status.WebsiteExposure, v1beta1.WebsiteExposureStatus{}).Hostnames
 }
+
+// keepNone makes removeRecorded delete a route of any kind.
+const keepNone = ""
 
 // removeRecorded deletes the route in the status, unless it has the given kind.
 func (s *site) removeRecorded(ctx context.Context, keep string) error {
@@ -191,7 +194,8 @@ func (s *site) plan(ctx context.Context) (route exposure.Route, err error) {
 	}
 
 	s.target, err = connect.Resolve(ctx, s.Client, managed.Locate(s.bucket, s.bucket.Spec.ClusterRef))
-	if err != nil || s.bucket.Status.WebsiteEnabled == nil {
+	wasObserved := s.bucket.Status.WebsiteEnabled != nil
+	if err != nil || !wasObserved {
 		return route, errUndecided
 	}
 
@@ -245,7 +249,10 @@ func (s *site) addHosts(ctx context.Context, route exposure.Route) (exposure.Rou
 func (s *site) isTenant() bool { return s.bucket.Namespace != s.target.Cluster.Namespace }
 
 // aliasOf returns the global alias that Garage looks up for a Host header.
-func (s *site) aliasOf(host string) string { return strings.TrimSuffix(host, s.target.WebsiteHost("")) }
+func (s *site) aliasOf(host string) string {
+	rootDomain := s.target.WebsiteHost("") // with its leading dot
+	return strings.TrimSuffix(host, rootDomain)
+}
 
 func (s *site) checkWebsite() error {
 	status := s.bucket.Status
@@ -311,8 +318,12 @@ func (s *site) authorizeHost(ctx context.Context, host string) error {
 	ref := managed.Reference(v1beta1.KindGarageBucket, s.bucket, v1beta2.KindGarageCluster, s.bucket.Spec.ClusterRef)
 	for i := range grants.Items {
 		if grant := &grants.Items[i]; policy.CoversHost(grant.Spec.WebsiteHostnames, host) {
-			if allowed, err := s.Allows(ctx, grant, ref); allowed || err != nil {
+			allowed, err := s.Allows(ctx, grant, ref)
+			if err != nil {
 				return err
+			}
+			if allowed {
+				return nil
 			}
 		}
 	}
@@ -350,7 +361,8 @@ func (s *site) checkUnused(ctx context.Context, host string) error {
 	return nil
 }
 
-// namedBuckets returns the cluster's GarageBuckets with a global alias. The session may not have connected.
+// namedBuckets returns the cluster's GarageBuckets with a global alias. It sets the session's Target, which
+// ListBuckets needs, because the session may not have connected.
 func (s *site) namedBuckets(ctx context.Context, alias string) ([]v1beta1.GarageBucket, error) {
 	s.Target = s.target
 	return s.ListBuckets(ctx, managed.WithAlias(alias))
