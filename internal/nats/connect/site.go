@@ -29,8 +29,11 @@ func Site(
 
 	connection := &natsv1beta1.NatsConnection{}
 	site.Via = connection
-	if err := cache.Get(ctx, name, connection); err != nil || site.Admits(marked) {
+	if err := cache.Get(ctx, name, connection); err != nil {
 		return site, err
+	}
+	if site.Admits(marked) { // the NatsConnection has the user's consent
+		return site, nil
 	}
 
 	var err error
@@ -52,7 +55,10 @@ func runsAlone(ctx context.Context, live client.Reader, url, domain string) (boo
 
 	cluster := &unstructured.Unstructured{} // the kind may not be installed
 	cluster.SetGroupVersionKind(clusterv1beta1.GroupVersion.WithKind(clusterv1beta1.KindNatsCluster))
-	name := parts[1] + parts[2] // only one of the two groups matches
+	name := parts[1] // from the headless Service
+	if name == "" {
+		name = parts[2]
+	}
 	err := live.Get(ctx, client.ObjectKey{Namespace: parts[3], Name: name}, cluster)
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) || meta.IsNoMatchError(err) {
 		return false, nil

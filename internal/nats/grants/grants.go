@@ -104,8 +104,12 @@ func Check(
 		return err
 	}
 	to := Referent{Group: gvk.Group, Kind: gvk.Kind, Namespace: ref.NamespaceFrom(from.Namespace), Name: ref.Name}
-	if admitted, err := Admitted(ctx, reader, from, to); admitted || err != nil {
+	admitted, err := Admitted(ctx, reader, from, to)
+	if err != nil {
 		return err
+	}
+	if admitted {
+		return nil
 	}
 	return &DeniedError{From: from, To: to}
 }

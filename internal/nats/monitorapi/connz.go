@@ -13,9 +13,12 @@ const (
 
 // IgnoresCredentials reports whether the server at base admits everyone, and has a client that sent credentials anyway.
 func (c Client) IgnoresCredentials(ctx context.Context, base string) (bool, error) {
-	var checks bool
-	if err := c.get(ctx, requestTimeout, base, "/varz", nil, Fields{"auth_required": &checks}); err != nil || checks {
+	var authRequired bool
+	if err := c.get(ctx, requestTimeout, base, "/varz", nil, Fields{"auth_required": &authRequired}); err != nil {
 		return false, err
+	}
+	if authRequired {
+		return false, nil
 	}
 
 	total := 1 // until the first page reports it

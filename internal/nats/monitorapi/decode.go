@@ -170,8 +170,11 @@ func decodeArray[T any](d *decoder, list *[]T) error {
 // each calls next for every member of the object or array that starts with open. It treats null as empty.
 func (d *decoder) each(open json.Delim, next func() error) error {
 	token, err := d.json.Token()
-	if err != nil || token == nil {
+	if err != nil {
 		return err
+	}
+	if token == nil {
+		return nil
 	}
 	if token != open {
 		return fmt.Errorf("expected %s before offset %d", open, d.json.InputOffset())

@@ -117,7 +117,8 @@ type Replica struct {
 }
 
 // hasLeft reports whether the replica has another history than the leader: it is ahead, has other messages, or stands
-// still behind it. The leader of an empty mirror advances alone.
+// still behind it. Standing behind an empty leader does not count, because the leader of an empty mirror advances its
+// sequence without its followers.
 func (r Replica) hasLeft(leader Replica) bool {
 	if leader.State != Current {
 		return false
@@ -187,8 +188,8 @@ var severity = []string{
 	v1beta1.ReasonReplicasDiverged,
 }
 
-// Compare returns the damage that the replicas show. A larger minority is not trusted, because it may have missed
-// deletions.
+// Compare returns the damage that the replicas show. A minority with more messages than the other replicas is not
+// trusted, because it may have missed deletions.
 func (g Group) Compare() (f Finding) {
 	for _, r := range g.Replicas {
 		reason := g.judge(r)

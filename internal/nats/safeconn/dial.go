@@ -153,7 +153,9 @@ func (d dialer) handshake(c *conn) error {
 	}
 
 	switch {
-	case info.TLSRequired, d.settings.Secure && info.TLSAvailable:
+	case info.TLSRequired:
+		return d.startTLS(c)
+	case d.settings.Secure && info.TLSAvailable:
 		return d.startTLS(c)
 	case d.settings.Secure:
 		return nats.ErrSecureConnWanted

@@ -153,7 +153,8 @@ func (c *conn) readMessage(line []byte, header, size int) error {
 			return fmt.Errorf("%w: %w", ErrRejected, err)
 		}
 
-		if allowed := c.spendCredit(size/bytesPerCredit, true); !allowed {
+		const isMessage = true
+		if allowed := c.spendCredit(size/bytesPerCredit, isMessage); !allowed {
 			return fmt.Errorf("%w: %w", ErrRejected, err)
 		}
 		_, err = io.Copy(io.Discard, rest)

@@ -22,7 +22,7 @@ type AccountsAPI interface {
 // Health.Unlisted for an account that was deleted from the resolver. The server keeps that account's streams on disk,
 // but marks it as expired, and its general health checks skip expired accounts.
 func Audit(ctx context.Context, api MonitorAPI, targets []Target) Observation {
-	o := Observe(ctx, api, targets, true)
+	o := Observe(ctx, api, targets, WithJetStream)
 	accounts, ok := api.(AccountsAPI)
 	if !ok {
 		return o

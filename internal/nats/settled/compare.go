@@ -59,7 +59,7 @@ func (v *Verdict) compareGroup(g merged) replicas.Group {
 	group := replicas.Group{Size: g.Replicas, Moving: g.Moving, Replicas: make([]replicas.Replica, len(g.holders))}
 	if g.Replicas == 1 && len(g.holders) == 1 { // a standalone server names no leader
 		group.Leader = g.holders[0].name
-	} else if g.claims == 1 {
+	} else if g.hasOneLeader() {
 		group.Leader = g.leader
 	}
 
@@ -97,7 +97,7 @@ func (v *Verdict) stateOf(g merged, h holder, leader string) replicas.State {
 		return replicas.Current
 	case !h.Raft && g.failedToLoad(problem):
 		return replicas.Unloaded
-	case !followsLeader, server.Health.WriteFailed, strings.HasSuffix(problem, "catching up"):
+	case !followsLeader || server.Health.WriteFailed || strings.HasSuffix(problem, "catching up"):
 		return replicas.Unknown
 	case g.Members[i].Current:
 		return replicas.Current
@@ -106,7 +106,7 @@ func (v *Verdict) stateOf(g merged, h holder, leader string) replicas.State {
 }
 
 // failedToLoad reports whether a failed health check points at the server's Raft state. nats-server does not always
-// keep the cause. If no server runs the group, that is more likely its account.
+// keep the cause. If no server runs the group, the cause is more likely the group's account.
 func (g merged) failedToLoad(problem string) bool {
 	if strings.HasSuffix(problem, " corrupt") || strings.HasSuffix(problem, "corrupt peer state") {
 		return true

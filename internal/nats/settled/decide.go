@@ -81,7 +81,8 @@ var severity = []string{v1beta1.ReasonGroupsLeaderless, v1beta1.ReasonMembersOff
 // Judge evaluates whether the observed cluster is Settled.
 func Judge(o Observation) Verdict {
 	v := Verdict{Servers: make(map[string]ServerFacts, len(o.Servers))}
-	answers := v.collectAnswers(o.Servers)
+	v.recordServers(o.Servers)
+	answers := responding(o.Servers)
 	if len(answers) == 0 {
 		v.Reason = v1beta1.ReasonObservationFailed
 		v.Message = "no server answers" + v.Cause
@@ -96,9 +97,9 @@ func Judge(o Observation) Verdict {
 	}
 
 	// A single target without a meta group is standalone and has no Raft groups.
-	clustered := o.OneAccount || len(o.Servers) > 1 || answers[0].clustered()
+	clustered := o.OneAccount || len(o.Servers) > 1 || answers[0].hasMetaGroup()
 	for _, answer := range answers {
-		recovering := clustered && !answer.clustered() && !o.OneAccount
+		recovering := clustered && !answer.hasMetaGroup() && !o.OneAccount
 		if !answer.JetStreamUp || recovering {
 			v.Down = append(v.Down, answer.name)
 		}
@@ -120,9 +121,19 @@ func Judge(o Observation) Verdict {
 	return v
 }
 
-// collectAnswers fills Servers, Silent and Cause, and returns the servers that responded.
-func (v *Verdict) collectAnswers(servers []Server) []answering {
+// responding returns the servers that responded.
+func responding(servers []Server) []answering {
 	answers := make([]answering, 0, len(servers))
+	for _, server := range servers {
+		if answer, ok := server.Answer.Get(); ok {
+			answers = append(answers, answering{name: server.Name, Answer: answer})
+		}
+	}
+	return answers
+}
+
+// recordServers fills Servers, WriteFailed, Unchecked, Silent and Cause.
+func (v *Verdict) recordServers(servers []Server) {
 	for _, server := range servers {
 		answer, ok := server.Answer.Get()
 		if ok {
@@ -133,7 +144,6 @@ func (v *Verdict) collectAnswers(servers []Server) []answering {
 			if answer.Health.Unknown {
 				v.Unchecked = append(v.Unchecked, server.Name)
 			}
-			answers = append(answers, answering{name: server.Name, Answer: answer})
 			continue
 		}
 		v.Silent = append(v.Silent, server.Name)
@@ -141,7 +151,6 @@ func (v *Verdict) collectAnswers(servers []Server) []answering {
 			v.Cause = "; " + server.Name + ": " + server.Cause
 		}
 	}
-	return answers
 }
 
 // NotObserved returns the unknown verdict for a cluster that could not be queried, with why as its message.
@@ -180,8 +189,8 @@ type answering struct {
 	Answer
 }
 
-// clustered reports whether the server has a meta group, with or without a leader.
-func (a Answer) clustered() bool {
+// hasMetaGroup reports whether the server has a meta group, with or without a leader.
+func (a Answer) hasMetaGroup() bool {
 	return slices.ContainsFunc(a.Reports, Report.isMeta)
 }
 
@@ -367,6 +376,9 @@ type merged struct {
 	fromFollowers bool
 }
 
+// hasOneLeader reports whether exactly one server claims to lead the group.
+func (g merged) hasOneLeader() bool { return g.claims == 1 }
+
 // holder is a server with a replica of the group.
 type holder struct {
 	name string
@@ -469,7 +481,7 @@ func (v *Verdict) judgeGroups(order roster, answers []answering, groups []merged
 
 // readMeta fills MetaLeader, FromFollowers and OutsideMeta, if the meta group has exactly one leader.
 func (v *Verdict) readMeta(meta merged, answers []answering) {
-	if meta.claims != 1 {
+	if !meta.hasOneLeader() {
 		return
 	}
 	v.MetaLeader = meta.leader
@@ -485,7 +497,7 @@ func (v *Verdict) readMeta(meta merged, answers []answering) {
 // judge returns the group's most severe problem and the affected servers, or "". A group with two self-reported leaders
 // counts as leaderless, because an observer cannot tell which is stale.
 func (g merged) judge(answers []answering) (reason string, servers []string) {
-	if g.claims != 1 {
+	if !g.hasOneLeader() {
 		for _, holder := range g.holders {
 			servers = append(servers, holder.name)
 		}

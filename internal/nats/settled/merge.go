@@ -25,7 +25,8 @@ func (o Observation) Merge(earlier Observation) Observation {
 		if !ok || !same(server.Name) {
 			continue
 		}
-		if health := before[server.Name].Health; !health.endedEarly() { // only those checks are sure to run again
+		// Check repeats the health checks only if they ended early, so a complete result must carry over.
+		if health := before[server.Name].Health; !health.endedEarly() {
 			answer.Health = health
 		}
 
@@ -61,7 +62,10 @@ func processes(o Observation) map[string]ServerFacts {
 func reports(o Observation) map[membership]*Report {
 	found := map[membership]*Report{}
 	for _, server := range o.Servers {
-		answer, _ := server.Answer.Get()
+		answer, ok := server.Answer.Get()
+		if !ok {
+			continue
+		}
 		for i, report := range answer.Reports {
 			found[membership{group: report.Group, server: server.Name}] = &answer.Reports[i]
 		}

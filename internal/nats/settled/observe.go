@@ -35,6 +35,9 @@ type MonitorAPI interface {
 	Jsz(ctx context.Context, at string, offset, limit int) (monitorapi.Jsz, error)
 }
 
+// WithJetStream makes Observe and Check read the Raft groups and the health of each server.
+const WithJetStream = true
+
 // Observe queries the targets concurrently, including their Raft groups and health if jetstream is true. A target
 // that cannot be read has an unknown Answer.
 func Observe(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Observation {
@@ -221,7 +224,7 @@ func (a *Answer) addMeta(meta *monitorapi.Meta) {
 }
 
 func (a *Answer) addAccount(account monitorapi.Account) {
-	if !a.clustered() {
+	if !a.hasMetaGroup() {
 		a.Memory.Accounts += max(0, int64(account.MaxMemory))
 		a.File.Accounts += max(0, int64(account.MaxStorage))
 	}
@@ -244,7 +247,7 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 		}
 
 		for _, consumer := range stream.Consumers {
-			if !a.clustered() {
+			if !a.hasMetaGroup() {
 				a.StandaloneConsumers = append(a.StandaloneConsumers,
 					loss.Whole("consumer", account.Name+"/"+stream.Name+"/"+consumer.Name))
 			}
@@ -391,7 +394,7 @@ func (o Observation) Streams() fact.Fact[[]string] {
 			return fact.Unknown[[]string](server.Name + " does not answer")
 		}
 
-		recovered := answer.clustered() || (len(o.Servers) == 1 && server.hasRecovered(answer.Start))
+		recovered := answer.hasMetaGroup() || (len(o.Servers) == 1 && server.hasRecovered(answer.Start))
 		if !answer.JetStreamUp || !recovered {
 			return fact.Unknown[[]string](msgfmt.Because("JetStream is not up on "+server.Name, answer.Health.Unlisted))
 		}

@@ -43,10 +43,9 @@ func (g PlacedGroup) Includes(server string) bool {
 // Placement returns the placement of every group that a responding server knows.
 func (o Observation) Placement() Placement {
 	p := Placement{Unlisted: map[string]string{}}
-	scratch := Verdict{Servers: map[string]ServerFacts{}}
-	answers := scratch.collectAnswers(o.Servers)
+	answers := responding(o.Servers)
 	for _, answer := range answers {
-		if answer.JetStreamUp && answer.clustered() {
+		if answer.JetStreamUp && answer.hasMetaGroup() {
 			p.Complete = append(p.Complete, answer.name)
 		}
 		if why := answer.Health.DescribeUnlisted(answer.name); why != "" {
@@ -71,7 +70,7 @@ func (o Observation) Placement() Placement {
 			placed.Servers = slices.Compact(slices.Sorted(slices.Values(placed.Servers)))
 			p.Groups = append(p.Groups, placed)
 		case group.fromFollowers: // the members are unknown
-		case group.claims == 1: // a server outside the meta group reports it too, so only the leader counts
+		case group.hasOneLeader(): // a server outside the meta group reports it too, so only the leader counts
 			placed.Servers = append(placed.Servers, group.leader)
 			p.MetaLeader = group.leader
 			p.Meta = placed

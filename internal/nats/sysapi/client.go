@@ -102,7 +102,8 @@ func (c *Client) Varz(ctx context.Context, server string) (monitorapi.Varz, erro
 
 // Jsz returns the named server's Raft groups for up to limit accounts starting at offset, sorted by account ID.
 func (c *Client) Jsz(ctx context.Context, server string, offset, limit int) (monitorapi.Jsz, error) {
-	return c.Streams(ctx, server, offset, limit, true)
+	const withConsumers = true
+	return c.Streams(ctx, server, offset, limit, withConsumers)
 }
 
 // Streams is like Jsz, but can omit the consumers.
@@ -204,7 +205,7 @@ func (c *Client) sendCompressed(ctx context.Context, subject string, body []byte
 	switch {
 	case err != nil && strings.Contains(c.Denied(), subject):
 		return nil, c.refused.Load().err
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, nats.ErrNoResponders):
+	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrNoResponders):
 		return nil, errSilent
 	}
 	return answer, err

@@ -15,10 +15,11 @@ func HasReference[S ~string](subject S) bool { return reference.MatchString(stri
 func Covers[S ~string](pattern, subject S) bool {
 	want, patternRest, patternGoesOn := strings.Cut(string(pattern), ".")
 	token, rest, goesOn := strings.Cut(string(subject), ".")
+	tokenMatches := token != ">" && (want == "*" || want == token)
 	switch {
 	case want == ">":
 		return true
-	case token == ">", want != "*" && want != token, goesOn != patternGoesOn:
+	case !tokenMatches || goesOn != patternGoesOn:
 		return false
 	}
 	return !goesOn || Covers(patternRest, rest)
@@ -28,10 +29,11 @@ func Covers[S ~string](pattern, subject S) bool {
 func Overlap[S ~string](a, b S) bool {
 	first, restA, goesOnA := strings.Cut(string(a), ".")
 	second, restB, goesOnB := strings.Cut(string(b), ".")
+	tokensOverlap := first == second || first == "*" || second == "*"
 	switch {
-	case first == ">", second == ">":
+	case first == ">" || second == ">":
 		return true
-	case first != second && first != "*" && second != "*", goesOnA != goesOnB:
+	case !tokensOverlap || goesOnA != goesOnB:
 		return false
 	}
 	return !goesOnA || Overlap(restA, restB)

@@ -114,8 +114,8 @@ func (s *State) Revocations(signingKeys []string) []v1beta1.Revocation {
 	return revocation.Merge(sources)
 }
 
-// Unexpired is like Revocations, without those whose JWTs have all expired. They stay while a server has another JWT,
-// from which they would return as permanent ones.
+// Unexpired is like Revocations, without those whose JWTs have all expired. It drops none while a server has another
+// account JWT. A JWT does not record when a revocation ends, so the next merge would add it again as permanent.
 func (s *State) Unexpired(signingKeys []string, now time.Time) []v1beta1.Revocation {
 	if len(s.Others) > 0 {
 		return s.Revocations(signingKeys)
@@ -254,14 +254,17 @@ func (s *State) ChooseSigner(signers keys.Signers, accepted, listed []string) (k
 func (s *State) Sign(wanted *jwt.AccountClaims, signer keys.Key, mayExtend bool, now time.Time) (string, error) {
 	reusable := s.JWT
 	wasProvisional := claims.IsProvisional(s.JWT)
-	// Once this object has issued an ordinary JWT, its later ones must replace that.
+	// A provisional JWT is backdated, so it would not replace an ordinary one that this object has already issued.
 	provisional := s.IsBlind && (wasProvisional || claims.MarkerOf(s.Current).Holder != s.uid())
 	if wasProvisional && !provisional {
 		reusable = ""
 	}
 	token, err := s.signNewest(wanted, signer, reusable, mayExtend, now)
-	if err != nil || !provisional || token == s.JWT {
+	if err != nil {
 		return token, err
+	}
+	if !provisional || token == s.JWT {
+		return token, nil
 	}
 	return claims.Provisional(*wanted, token, signer)
 }
@@ -298,8 +301,10 @@ func (s *State) signNewest(
 	switch {
 	case len(token) > revocation.MaxJWT:
 		return "", errors.New("the signed JWT is too large to store")
-	case err != nil || token == reusable || wanted.IssuedAt > newest:
+	case err != nil:
 		return token, err
+	case token == reusable || wanted.IssuedAt > newest:
+		return token, nil
 	case wanted.IssuedAt == newest:
 		return "", claims.ErrSameSecond
 	}

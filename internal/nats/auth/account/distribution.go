@@ -16,7 +16,7 @@ import (
 func (s *State) RecordPush(total int, behind []string, needed bool, now time.Time) bool {
 	current := int32(total - len(behind))
 	previous := ptr.Deref(s.Status.Distribution, v1beta1.Distribution{})
-	if current == 0 && s.Status.Distribution == nil {
+	if current == 0 && !s.WasPushed() {
 		return false
 	}
 

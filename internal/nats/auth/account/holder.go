@@ -27,6 +27,9 @@ func (s *State) marker() claims.Marker {
 	}
 }
 
+// hasHeld reports whether a server has accepted a JWT of this object.
+func (s *State) hasHeld() bool { return s.Status.Holder.Since != nil }
+
 // foreignJWT returns the servers' newest JWT that the controller signed for another object, or nil.
 func (s *State) foreignJWT() (newest *jwt.AccountClaims) {
 	for _, other := range s.OnServers {
@@ -65,7 +68,7 @@ func (s *State) WasSignedBefore() bool { return s.foreignJWT() != nil }
 
 // WasDisabled reports whether a NatsOperator has disabled the account on the servers since this object held it.
 func (s *State) WasDisabled() bool {
-	if s.Status.Holder.Since == nil || s.Current == nil || len(s.Others) == 0 {
+	if !s.hasHeld() || s.Current == nil || len(s.Others) == 0 {
 		return false
 	}
 	newest := s.Others[len(s.Others)-1]
@@ -73,7 +76,8 @@ func (s *State) WasDisabled() bool {
 }
 
 // CheckTenant returns a problem if the account names a public key, without having its seed, that another namespace
-// used. recorded is that namespace according to the NatsOperator, if it knows. Its own namespace can take any key.
+// used. recorded is that namespace according to the NatsOperator, if it knows. An account in the
+// NatsOperator's namespace can take any key.
 func (s *State) CheckTenant(key, recorded string) error {
 	own := s.Object.GetNamespace()
 	if s.Spec.PublicKey == "" || own == s.Operator().Namespace {
@@ -87,8 +91,8 @@ func (s *State) CheckTenant(key, recorded string) error {
 	return nil
 }
 
-// CheckHolder returns a problem if a copy of the account or another installation has it on the servers. If the
-// servers did not reply, the previous result stands.
+// CheckHolder updates status.holder, and returns a problem if a copy or another installation has the account on the
+// servers. If the servers did not reply, the previous result stands.
 func (s *State) CheckHolder() error {
 	holder := &s.Status.Holder
 	if holder.UID != s.uid() {
@@ -104,7 +108,7 @@ func (s *State) CheckHolder() error {
 		return nil
 	case holder.Cluster != "" && s.Site.Via != nil:
 		return resource.Blocked(s.Site.Refusal("this account", s.OtherCluster()))
-	case holder.Since == nil:
+	case !s.hasHeld():
 		return resource.Stalled(v1beta1.ReasonDisplaced,
 			"An installation with another owner ID manages this account on the servers, so this one changes and deletes "+
 				"nothing.").With(reclaim.Remedy("To take it over, run"))
@@ -126,7 +130,7 @@ func (s *State) decideHolder(reclaim string) {
 	}
 
 	// A server that was away can have a JWT from before this object took the account.
-	if holder.Since != nil && foreign.IssuedAt <= holder.Since.Unix() {
+	if s.hasHeld() && foreign.IssuedAt <= holder.Since.Unix() {
 		return
 	}
 
@@ -136,7 +140,7 @@ func (s *State) decideHolder(reclaim string) {
 		Holder:         s.uid(),
 		MarkedIdentity: marked.ID,
 		MarkedHolder:   marked.Holder,
-		HasHeld:        holder.Since != nil,
+		HasHeld:        s.hasHeld(),
 		Reclaim:        reclaim,
 		IsElsewhere:    !s.Site.Admits(marked.Cluster),
 	}.Verdict()
@@ -154,7 +158,7 @@ func (s *State) decideHolder(reclaim string) {
 // Hold records that a server has accepted the current JWT, and reports whether that took the account from an earlier
 // incarnation or a copy.
 func (s *State) Hold() (reclaimed bool) {
-	if s.Status.Holder.Since != nil {
+	if s.hasHeld() {
 		return false
 	}
 	s.Status.Holder = v1beta1.Holder{UID: s.uid(), Since: new(metav1.Unix(s.Current.IssuedAt, 0))}

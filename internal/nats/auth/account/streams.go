@@ -24,6 +24,12 @@ import (
 // A Lister returns the account's stream replicas, and an error if there may be more.
 type Lister func(withConsumers bool) ([]claims.Stream, error)
 
+// The arguments of a Lister.
+const (
+	WithConsumers    = true
+	WithoutConsumers = false
+)
+
 // loadTime allows a server that had lost the account to recover its streams after a push.
 const loadTime = 30 * time.Second
 
@@ -62,7 +68,7 @@ func (s *State) CheckEmpty(signed *jwt.AccountClaims, list Lister, now time.Time
 		return nil
 	}
 
-	streams, err := list(false)
+	streams, err := list(WithoutConsumers)
 	names := sets.New[string]()
 	for _, stream := range streams {
 		names.Insert(stream.Name)
@@ -80,7 +86,7 @@ func (s *State) CheckEmpty(signed *jwt.AccountClaims, list Lister, now time.Time
 // stream or consumer. A running server accepts any limits, but cannot load what they reject after its next restart.
 func (s *State) RetainJetStream(wanted *jwt.AccountClaims, list Lister, now time.Time) (err error) {
 	previous := s.Current
-	if len(s.Others) > 0 && (previous == nil || s.Status.Distribution == nil) {
+	if len(s.Others) > 0 && (previous == nil || !s.WasPushed()) {
 		previous = s.Others[len(s.Others)-1]
 	}
 	if previous == nil || !claims.MayRejectStreams(previous, wanted) {
@@ -90,7 +96,7 @@ func (s *State) RetainJetStream(wanted *jwt.AccountClaims, list Lister, now time
 	if !wanted.Limits.IsJSEnabled() {
 		err = s.CheckEmpty(previous, list, now)
 	} else {
-		streams, incomplete := list(true)
+		streams, incomplete := list(WithConsumers)
 		err = s.checkComplete(incomplete, now)
 		if rejected := claims.RejectedStreams(previous, wanted, streams); len(rejected) > 0 {
 			err = resource.Waiting(v1beta1.ReasonJetStreamDataRemains,
@@ -114,7 +120,7 @@ func (s *State) RetainJetStream(wanted *jwt.AccountClaims, list Lister, now time
 // completed must leave the existing account alone.
 func (s *State) OwnsServerAccount() bool {
 	adopting := keys.OwnerOf(s.Object).IsAdopted() && s.Is(v1beta1.ConditionRevocationsUnrecovered)
-	mayBePushed := s.Status.Distribution != nil || (s.JWT != "" && !adopting)
+	mayBePushed := s.WasPushed() || (s.JWT != "" && !adopting)
 	return s.Status.PublicKey != "" && mayBePushed
 }
 

@@ -32,10 +32,16 @@ func MarkerOf(account *jwt.AccountClaims) Marker {
 	}
 	for _, tag := range account.Tags {
 		text, found := strings.CutPrefix(tag, markerTag)
-		parts := strings.Split(text+"/", "/") // the slash gives an earlier marker an empty cluster
-		if found && len(parts) > 3 {
-			return Marker{ID: parts[0], Namespace: parts[1], Holder: parts[2], Cluster: owner.ParseCluster(parts[3])}
+		parts := strings.Split(text, "/")
+		if !found || len(parts) < 3 {
+			continue
 		}
+
+		cluster := "" // an earlier marker has none
+		if len(parts) > 3 {
+			cluster = parts[3]
+		}
+		return Marker{ID: parts[0], Namespace: parts[1], Holder: parts[2], Cluster: owner.ParseCluster(cluster)}
 	}
 	return Marker{}
 }

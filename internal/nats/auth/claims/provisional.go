@@ -10,7 +10,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/keys"
 )
 
-// backdating is subtracted from the time of issue of a provisional JWT, in seconds. As a time, it precedes NATS JWTs.
+// backdating is subtracted from the time of issue of a provisional JWT, in seconds. As a Unix time, it is older than
+// any ordinary NATS JWT, so a time of issue below it marks a JWT as provisional.
 const backdating = 1_500_000_000
 
 // Provisional returns a JWT for the claims that were just signed as token, with a time of issue before that of any

@@ -49,7 +49,7 @@ func (r *shared) startAccount(s *resource.Session, object client.Object) resourc
 	a.Current = claims.DecodeOwn(a.JWT, a.Status.PublicKey)
 	a.Site.Cluster = s.ClusterID
 	return resource.Handler{
-		Sync:     func(ctx context.Context) error { return a.sync(ctx, false) },
+		Sync:     func(ctx context.Context) error { return a.sync(ctx, keepEnabled) },
 		Finalize: a.finalize,
 		Explain:  skipSameSecond(s),
 		Report: func(*resource.Problem) {
@@ -57,6 +57,9 @@ func (r *shared) startAccount(s *resource.Session, object client.Object) resourc
 		},
 	}
 }
+
+// keepEnabled makes sync apply the spec instead of disabling the account.
+const keepEnabled = false
 
 // sync first removes the access that has ended, and then applies the spec, unless the account must be disabled.
 func (a *accountRun) sync(ctx context.Context, disable bool) error {
@@ -102,7 +105,7 @@ func (a *accountRun) checkDistributed(ctx context.Context) wait.Wait {
 	var trusts natsv1beta1.NatsAccountTrustList
 	_ = a.Client.List(ctx, &trusts, refs.To(a.ID())) // the wait stands if this fails
 	mayPreload := a.IsSystem || len(trusts.Items) > 0
-	if mayPreload && a.Status.Distribution == nil {
+	if mayPreload && !a.WasPushed() {
 		return wait.Wait{}
 	}
 
@@ -186,7 +189,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 		return err
 	}
 
-	imports, err := a.resolveImports(ctx, true)
+	imports, err := a.resolveImports(ctx, withActivations)
 	unresolved := a.ResolveCallout(a.users.Items, func() ([]refs.Account, error) {
 		return refs.ListAccounts(ctx, a.Client, refs.To(a.Operator()))
 	})
@@ -297,6 +300,12 @@ func (a *accountRun) clearJWT() {
 	a.RemoveConditions(
 		v1beta1.ConditionDistributed, v1beta1.ConditionRevocationsUnrecovered, v1beta1.ConditionRetiringKeysInUse)
 }
+
+// Whether resolveImports signs the activation tokens of private imports.
+const (
+	withActivations    = true
+	withoutActivations = false
+)
 
 // resolveImports returns the allowed imports, and sets ReferencesResolved. Without activate, it reads no Secrets.
 func (a *accountRun) resolveImports(ctx context.Context, activate bool) (account.Imports, error) {

@@ -29,7 +29,7 @@ import (
 func (a *accountRun) finalize(ctx context.Context) error {
 	a.RequeueAfter(a.RetryPeriod)
 	if hasEmptyStatus(a.Object) {
-		if err := a.sync(ctx, false); err != nil {
+		if err := a.sync(ctx, keepEnabled); err != nil {
 			return err
 		}
 		return resource.Waiting(v1beta1.ReasonPending, "Finding the key to delete.")
@@ -62,7 +62,7 @@ func (a *accountRun) awaitStreams(ctx context.Context, remains error) error {
 	if apierrors.IsForbidden(err) {
 		if readErr := a.CheckCurrent(ctx); apierrors.IsForbidden(readErr) {
 			// The controller's RoleBinding was deleted with the namespace, so it cannot keep the account in service.
-			removeErr := a.remove(ctx, false)
+			removeErr := a.remove(ctx, mayHaveStreams)
 			return cmp.Or(removeErr, err)
 		}
 	}
@@ -106,27 +106,31 @@ func (a *accountRun) forceDelete() consent.Consent {
 // checkDeletion returns a problem if the deletion must wait for streams, and reports whether it found none. An account
 // without its NatsOperator or grant cannot stay in service, so it does not wait. Neither does a displaced one.
 func (a *accountRun) checkDeletion(ctx context.Context) (empty bool, err error) {
-	if a.forceDelete().Given() || a.Status.Distribution == nil {
+	if a.forceDelete().Given() || !a.WasPushed() {
 		return false, nil
 	}
-	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil || a.isRemovalRecorded() {
+	if err := refs.Resolve(ctx, a.Client, a.Object, a.Operator(), &a.operator); err != nil {
 		return false, resource.IgnoreProblem(err)
 	}
-	if a.isDisplaced(ctx) {
+	if a.isRemovalRecorded() {
+		return false, nil
+	}
+	if displaced := a.refreshHolder(ctx); displaced {
 		return false, nil
 	}
 	err = a.CheckDeletion(a.listStreams(ctx), a.Clock.Now())
 	return err == nil, err
 }
 
-// isDisplaced queries the servers, and reports whether another object has the account. The NatsOperator must be loaded.
-func (a *accountRun) isDisplaced(ctx context.Context) bool {
+// refreshHolder updates status.holder from the servers, and reports whether another object has the account.
+// The NatsOperator must be loaded.
+func (a *accountRun) refreshHolder(ctx context.Context) (displaced bool) {
 	err := a.checkHolder(ctx)
 	return resource.ReasonOf(err) == v1beta1.ReasonDisplaced || a.IsDisplaced() || a.CheckNamespace() != nil
 }
 
-// isConnected reports whether a system connection exists, working or not.
-func (r *shared) isConnected(ctx context.Context) bool {
+// hasSystemConnection reports whether a system connection exists, working or not.
+func (r *shared) hasSystemConnection(ctx context.Context) bool {
 	_, err := r.roster.Servers(ctx)
 	return !errors.Is(err, resolver.ErrNotConfigured)
 }
@@ -147,15 +151,19 @@ func (a *accountRun) withdraw(ctx context.Context) error {
 	if err := refs.ConfirmDenial(ctx, a.Live, a.Object, a.Operator()); err != nil {
 		return err
 	}
-	if err := a.remove(ctx, false); err != nil {
+	if err := a.remove(ctx, mayHaveStreams); err != nil {
 		return err
 	}
 	a.clearJWT()
 	return nil
 }
 
+// mayHaveStreams tells remove that the caller has not found the account empty.
+const mayHaveStreams = false
+
 // remove asks the NatsOperator to remove the account from every server, and also sends the first request itself,
-// because the NatsOperator may be about to disappear. If no server gets it, it reports the account as valid.
+// because the NatsOperator may be about to disappear. If no server gets the request, remove records the account as
+// not revoked.
 func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	if !a.OwnsServerAccount() {
 		return a.reportUnadoptedUsers(ctx)
@@ -165,7 +173,7 @@ func (a *accountRun) remove(ctx context.Context, empty bool) error {
 	if err := a.Client.Get(ctx, id.ObjectKey, &a.operator); client.IgnoreNotFound(err) != nil {
 		return err
 	}
-	if a.isDisplaced(ctx) {
+	if displaced := a.refreshHolder(ctx); displaced {
 		return nil
 	}
 
@@ -249,7 +257,7 @@ func (a *accountRun) cancelRemoval(ctx context.Context) error {
 
 // reportValid records that the servers may still accept the account, if it was ever pushed to them.
 func (a *accountRun) reportValid(ctx context.Context, cause string) error {
-	if a.Status.Distribution == nil {
+	if !a.WasPushed() {
 		return nil
 	}
 	return a.unrevoked.record(ctx, a.ID(), v1beta1.RevokedKey{PublicKey: a.Status.PublicKey}, a.Operator(), cause)

@@ -40,7 +40,7 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 		if err := a.checkKey(ctx, a.Status.PublicKey); err != nil {
 			return resource.IgnoreProblem(err) // applySpec reports it
 		}
-		imports, _ := a.resolveImports(ctx, false) // fails only for a system account
+		imports, _ := a.resolveImports(ctx, withoutActivations) // fails only for a system account
 		wanted = claims.WithoutRemovedRoles(claims.Retain(a.Current, imports.Allowed, nil), a.Spec.Roles)
 	}
 
@@ -57,12 +57,12 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 
 	hash := a.Status.JWTHash
 	urgent := disable || a.RemovesAccess(wanted)
-	token, err := a.sign(ctx, wanted, false)
+	token, err := a.sign(ctx, wanted, keepLifetime)
 	if err != nil {
 		return err
 	}
 
-	err = a.store(ctx, token, false)
+	err = a.store(ctx, token, onlyIfNew)
 	mayPush := err == nil
 	if err != nil && urgent {
 		// The account's owner can make the write fail, for example by updating the object continuously.
@@ -101,11 +101,11 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 	if recovering {
 		dropped, err = a.Recover(wanted, !complete && a.link.isConfigured())
 		if err != nil {
-			return nil, a.hold(err)
+			return nil, a.reportHeld(err)
 		}
 	}
 
-	if a.link.isConfigured() || a.Status.Distribution != nil {
+	if a.link.isConfigured() || a.WasPushed() {
 		retained = a.RetainJetStream(wanted, a.listStreams(ctx), a.Clock.Now())
 	}
 
@@ -115,7 +115,7 @@ func (a *accountRun) publish(ctx context.Context, wanted *jwt.AccountClaims) (re
 	defer release()
 
 	retained = cmp.Or(retained, exceeded, capped)
-	token, err := a.sign(ctx, wanted, true)
+	token, err := a.sign(ctx, wanted, mayExtendLifetime)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ func (a *accountRun) checkHolder(ctx context.Context) error {
 		err = a.link.checkHolder(ctx, a.operator.Status.SystemAccount)
 	}
 	if err != nil {
-		return a.hold(err)
+		return a.reportHeld(err)
 	}
 	return unobserved
 }
@@ -172,7 +172,7 @@ func (a *accountRun) observe(ctx context.Context, key string) error {
 		return err
 	}
 
-	a.link = openLink(ctx, a.roster, signers, a.Status.Distribution != nil)
+	a.link = openLink(ctx, a.roster, signers, a.WasPushed())
 	others := a.link.lookup(ctx, key, a.JWT)
 	if a.link.err == nil {
 		a.Observe(others, a.link.stored.Count(a.JWT) > 0)
@@ -190,8 +190,8 @@ func (r *shared) maxSize(ctx context.Context) int {
 	return revocation.MaxJWT
 }
 
-// hold reports that the servers' JWT is left unchanged if err is a problem, and returns err.
-func (a *accountRun) hold(err error) error {
+// reportHeld reports that the servers' JWT is left unchanged if err is a problem, and returns err.
+func (a *accountRun) reportHeld(err error) error {
 	if reason := resource.ReasonOf(err); reason != "" {
 		setUnknown(a.Session, v1beta1.ConditionDistributed, v1beta1.ReasonUnobserved, "See the Ready condition.")
 		if a.Condition(v1beta1.ConditionReady).Reason != reason {
@@ -207,12 +207,18 @@ func (a *accountRun) isBlind() bool {
 	return unread && a.history.mayLackRevocations()
 }
 
+// Whether sign may give a new JWT a longer lifetime than the current one.
+const (
+	mayExtendLifetime = true
+	keepLifetime      = false
+)
+
 // sign returns the JWT for wanted and the revocations from every source, which it also records.
 func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExtend bool) (string, error) {
 	signer, err := a.ChooseSigner(a.link.signers, a.link.accepted, a.operator.Status.SigningKeys)
 	retryIf(a.Session, signer.Retiring)
 	if err != nil {
-		return "", a.hold(err)
+		return "", a.reportHeld(err)
 	}
 
 	a.IsBlind = a.isBlind()
@@ -227,7 +233,7 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 		}
 	}
 	if err != nil {
-		return "", a.hold(err)
+		return "", a.reportHeld(err)
 	}
 
 	a.Events.Discard(a.Object, nil, "its revocation list is full, and the remaining NatsUsers are issued again", lost)
@@ -249,6 +255,9 @@ func (a *accountRun) sign(ctx context.Context, wanted *jwt.AccountClaims, mayExt
 	return token, nil
 }
 
+// onlyIfNew makes store skip the write for an unchanged JWT.
+const onlyIfNew = false
+
 // store makes token the account's JWT, and writes it to the API server if it is new or force is true.
 func (a *accountRun) store(ctx context.Context, token string, force bool) error {
 	changed := token != a.JWT
@@ -263,8 +272,11 @@ func (a *accountRun) store(ctx context.Context, token string, force bool) error 
 	} else if force {
 		err = a.SaveStatus(ctx)
 	}
-	if err != nil || a.link.err != nil { // a removal stays recorded until the JWT can replace it
+	if err != nil {
 		return err
+	}
+	if canPush := a.link.err == nil; !canPush { // a removal stays recorded until the JWT can replace it
+		return nil
 	}
 	return a.cancelRemoval(ctx)
 }
@@ -272,7 +284,7 @@ func (a *accountRun) store(ctx context.Context, token string, force bool) error 
 // storeNew writes a newly signed JWT to the status. That of a system account also goes into its NatsOperator.
 func (a *accountRun) storeNew(ctx context.Context) error {
 	a.signed = true
-	if a.Status.Distribution != nil {
+	if a.WasPushed() {
 		a.Status.Distribution.Current = new(int32(0))
 	}
 	if a.Condition(v1beta1.ConditionDistributed).Status != metav1.ConditionFalse {

@@ -112,7 +112,7 @@ type witness func(ctx context.Context, identity string) ([]string, error)
 
 // ensureKeys reads or generates the owner's keys. For an owner without a status, it generates no seed that replaces a
 // lost one, and it reports whether it discarded the record of another identity.
-func (h *history) ensureKeys(ctx context.Context, owner keys.Owner, others witness) (keys.Set, bool, error) {
+func (h *history) ensureKeys(ctx context.Context, owner keys.Owner, findIdentities witness) (keys.Set, bool, error) {
 	owner.ID = h.session.OwnerID
 	if !h.isNew {
 		set, err := h.store.keys.Ensure(ctx, owner)
@@ -125,7 +125,7 @@ func (h *history) ensureKeys(ctx context.Context, owner keys.Owner, others witne
 	}
 
 	owner.BeforeGenerate = func(ctx context.Context, secret, identity string) error {
-		known, err := others(ctx, identity)
+		known, err := findIdentities(ctx, identity)
 		return cmp.Or(h.checkLost(secret, identity, known), err)
 	}
 

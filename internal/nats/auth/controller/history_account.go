@@ -47,8 +47,11 @@ func (hs *historyStore) archive(
 	ctx context.Context, id refs.ID, update func([]v1beta1.Revocation) []v1beta1.Revocation,
 ) error {
 	stored, err := hs.records.Load(ctx, refs.NamedAccount(id))
-	if err != nil || !stored.HasSecret {
+	if err != nil {
 		return err
+	}
+	if !stored.HasSecret {
+		return nil
 	}
 	next := stored.Record
 	next.Revocations = update(slices.Clone(next.Revocations))
@@ -182,9 +185,9 @@ func (hs *historyStore) hasSigningKeys(ctx context.Context, key string) bool {
 }
 
 // admit returns a problem if a NatsAccount may not have the key, because another tenant had it or its namespace has
-// too many accounts.
+// too many accounts. It also marks the history as missing if the NatsOperator has recorded the key before.
 func (h *history) admit(ctx context.Context, s *account.State, operator *v1beta1.NatsOperator, key string) error {
-	if s.Status.Distribution != nil {
+	if s.WasPushed() {
 		return nil
 	}
 
@@ -193,8 +196,11 @@ func (h *history) admit(ctx context.Context, s *account.State, operator *v1beta1
 	if gap := &h.next.Gap; recorded && h.isNew && gap.Exists() {
 		gap.Reason = cmp.Or(gap.Reason, v1beta1.ReasonRecordsMissing)
 	}
-	if err := cmp.Or(err, s.CheckTenant(key, entry.Namespace())); err != nil || !h.isNew {
+	if err := cmp.Or(err, s.CheckTenant(key, entry.Namespace())); err != nil {
 		return err
+	}
+	if !h.isNew {
+		return nil
 	}
 
 	siblings, err := refs.ListAccounts(ctx, h.session.Client, refs.To(s.Operator()))
@@ -213,8 +219,11 @@ func (h *history) saveAccount(ctx context.Context, s *account.State, operator st
 	next.Operator = cmp.Or(operator, next.Operator)
 	now := h.session.Clock.Now()
 	next.Revocations, _ = revocation.Compact(s.Unexpired(status.SigningKeys, now), revocation.Limit, now)
-	if err := h.save(ctx, status.PublicKey, status.SigningKeys, "users"); err != nil || status.PublicKey == "" {
+	if err := h.save(ctx, status.PublicKey, status.SigningKeys, "users"); err != nil {
 		return err
+	}
+	if status.PublicKey == "" { // nothing was saved
+		return nil
 	}
 
 	if orphaned := h.review.Orphaned; len(orphaned) > 0 {

@@ -36,20 +36,26 @@ type validity struct {
 func newExpiryCollector() *expiryCollector { return &expiryCollector{jwts: map[refs.ID]validity{}} }
 
 // forget removes the series of an account or a user.
-func (c *expiryCollector) forget(id refs.ID) { c.setUser(id, 0, 0) }
+func (c *expiryCollector) forget(id refs.ID) { c.set(id, validity{}) }
 
 // setAccount records the expiry of an account in Unix seconds. Zero removes the series.
-func (c *expiryCollector) setAccount(id refs.ID, expires int64) { c.setUser(id, expires, 0) }
+func (c *expiryCollector) setAccount(id refs.ID, expires int64) {
+	c.set(id, validity{expires: expires})
+}
 
 // setUser is like setAccount, and also records the lifetime of a user's JWT.
 func (c *expiryCollector) setUser(id refs.ID, expires int64, lifetime time.Duration) {
+	c.set(id, validity{expires: expires, lifetime: lifetime})
+}
+
+func (c *expiryCollector) set(id refs.ID, token validity) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if expires == 0 {
+	if token.expires == 0 {
 		delete(c.jwts, id)
 		return
 	}
-	c.jwts[id] = validity{expires: expires, lifetime: lifetime}
+	c.jwts[id] = token
 }
 
 // Describe implements prometheus.Collector.

@@ -94,7 +94,8 @@ func (r *shared) removeAccounts(
 	if err != nil {
 		return err
 	}
-	link := openLink(ctx, r.roster, signers, true)
+	const wasConnected = true // so that servers that reject the keys count as a fault
+	link := openLink(ctx, r.roster, signers, wasConnected)
 	return link.remove(ctx, operator.Status.SystemAccount, entries)
 }
 

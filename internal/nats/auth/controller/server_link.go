@@ -95,7 +95,8 @@ func (l *serverLink) isConfigured() bool {
 	return resource.ReasonOf(l.err) != v1beta1.ReasonNoSystemConnection
 }
 
-// lookup returns the servers' JWTs of an account that differ from token, oldest first.
+// lookup returns the servers' JWTs of an account that differ from token, oldest first. It sets l.stored, and l.err if
+// the request fails.
 func (l *serverLink) lookup(ctx context.Context, account, token string) (others []*jwt.AccountClaims) {
 	if l.err != nil {
 		return nil
@@ -127,8 +128,11 @@ type pushResult struct {
 
 // push sends the JWT of the account that was looked up, unless every server has it.
 func (l *serverLink) push(ctx context.Context, token, issuer string) (r pushResult, err error) {
-	if l.err != nil || !l.trust[issuer].Any {
-		return r, cmp.Or(l.err, errUntrusted)
+	if l.err != nil {
+		return r, l.err
+	}
+	if !l.trust[issuer].Any {
+		return r, errUntrusted
 	}
 
 	confirmed := l.stored.Count(token)
@@ -150,8 +154,11 @@ func (l *serverLink) push(ctx context.Context, token, issuer string) (r pushResu
 // checkHolder returns a problem unless the servers show that no other installation has taken the system account. The
 // NatsSystemAccount cannot tell: it may be deleted, or not have noticed yet.
 func (l *serverLink) checkHolder(ctx context.Context, system v1beta1.SystemAccount) error {
-	if l.err != nil || system.PublicKey == "" {
+	if l.err != nil {
 		return l.err
+	}
+	if system.PublicKey == "" {
+		return nil
 	}
 
 	stored, err := l.servers.Lookup(ctx, system.PublicKey)
@@ -195,8 +202,11 @@ func (l *serverLink) remove(
 	for batch := range slices.Chunk(accounts, deleteBatch) {
 		collect(l.servers.Delete(ctx, signer, batch))
 	}
-	if err != nil || len(failed) == 0 {
+	if err != nil {
 		return err
+	}
+	if len(failed) == 0 {
+		return nil
 	}
 
 	return resource.Waiting(v1beta1.ReasonServersBehind,
@@ -226,8 +236,10 @@ func (l *serverLink) disable(ctx context.Context, signer keys.Key, account strin
 
 	token, err := claims.Sign(wanted, signer, newest)
 	switch {
-	case err != nil || stored.Count(token) >= l.servers.Len():
+	case err != nil:
 		return nil, err
+	case stored.Count(token) >= l.servers.Len(): // every server has disabled the account
+		return nil, nil
 	case token != newest && wanted.IssuedAt <= claims.Header(newest).IssuedAt:
 		return nil, claims.ErrSameSecond
 	}

@@ -178,7 +178,8 @@ func (c *storageChecker) check(
 	total := storage{server.Config.Memory, server.Config.Disk}
 	streams := storage{}.plus(storage{int64(server.Stats.Memory), int64(server.Stats.Disk)})
 	if streams.plus(wanted).exceeds(total) {
-		own, _ := servers.Streams(ctx, s.Status.PublicKey, false) // a server that lacks the account has none
+		// The error is ignored, because a server that lacks the account has none of its streams.
+		own, _ := servers.Streams(ctx, s.Status.PublicKey, account.WithoutConsumers)
 		streams = withoutStreams(streams, own)
 		others[inMemory] = max(others[inMemory], streams[inMemory])
 		others[onDisk] = max(others[onDisk], streams[onDisk])

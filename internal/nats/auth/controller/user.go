@@ -166,7 +166,7 @@ func (u *userRun) selectKey(
 
 	u.RevokeChanged(creds)
 	if u.User.Spec.PublicKey == "" {
-		if kept := u.KeepsKey(creds); !kept {
+		if kept := u.KeepOrRevokeKey(creds); !kept {
 			var err error
 			creds.Key, err = u.NextKey(signers)
 			if err != nil {

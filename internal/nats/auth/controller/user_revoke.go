@@ -168,7 +168,7 @@ func (u *userRun) loadAccount(ctx context.Context) error {
 }
 
 func (u *userRun) phase(ctx context.Context) revocation.Phase {
-	return u.Phase(u.systemConnection.Name != "", u.isConnected(ctx))
+	return u.Phase(u.systemConnection.Name != "", u.hasSystemConnection(ctx))
 }
 
 // pruneJournal clears the journal of a live user when the servers have the revocations, or after reporting that they
@@ -180,8 +180,11 @@ func (u *userRun) pruneJournal(ctx context.Context) error {
 	}
 
 	u.RequeueAfter(u.RetryPeriod)
-	if err := u.loadAccount(ctx); err != nil || u.Account.Object == nil {
+	if err := u.loadAccount(ctx); err != nil {
 		return err
+	}
+	if accountGone := u.Account.Object == nil; accountGone {
+		return nil
 	}
 
 	phase := u.phase(ctx)

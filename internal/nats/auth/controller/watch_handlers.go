@@ -156,5 +156,5 @@ func recordSummary(object client.Object) (parent refs.ID, summary [2]any) {
 		return refs.AccountTarget(user, user.Spec.AccountRef), [2]any{user.Status.PublicKey, user.Status.ObservedGeneration}
 	}
 	view := refs.View(object)
-	return view.Operator(), [2]any{view.Status.PublicKey, view.Status.Distribution != nil}
+	return view.Operator(), [2]any{view.Status.PublicKey, view.WasPushed()}
 }

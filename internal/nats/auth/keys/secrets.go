@@ -81,8 +81,11 @@ func (s *Store) IsClosed(ctx context.Context, namespace string, err error) bool 
 func (s *Store) ReadCredentials(ctx context.Context, id kitowner.ID, user *v1beta1.NatsUser) (Credentials, error) {
 	ref := CredentialsOf(user)
 	secret, err := s.Get(ctx, user.Namespace, ref.Name)
-	if secret == nil {
+	if err != nil {
 		return Credentials{}, err
+	}
+	if secret == nil {
+		return Credentials{}, nil
 	}
 	if !belongsTo(id, user, secret) {
 		err = resource.Stalled(v1beta1.ReasonSecretConflict, "Secret %s does not belong to this NatsUser.", ref.Name).
@@ -178,8 +181,11 @@ func isValidTarget(ref v1beta1.SeedSecretKeySelector) bool {
 // DeleteCredentials deletes the named Secret, if it exists and belongs to the user.
 func (s *Store) DeleteCredentials(ctx context.Context, id kitowner.ID, user *v1beta1.NatsUser, name string) error {
 	secret, err := s.Get(ctx, user.Namespace, name)
-	if secret == nil || !belongsTo(id, user, secret) {
+	if err != nil {
 		return err
+	}
+	if secret == nil || !belongsTo(id, user, secret) {
+		return nil
 	}
 	fence := client.Preconditions{UID: &secret.UID, ResourceVersion: &secret.ResourceVersion}
 	if err := s.writer.Delete(ctx, secret, fence); client.IgnoreNotFound(err) != nil {

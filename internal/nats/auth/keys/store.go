@@ -156,7 +156,7 @@ func (s *Store) Ensure(ctx context.Context, owner Owner) (Set, error) {
 	var signers Signers
 	var err error
 	if len(owner.Keys.Signing) > 0 { // nothing is generated for an invalid spec
-		signers, err = s.signing(ctx, owner, "")
+		signers, err = s.signing(ctx, owner, readOnly)
 		if err != nil {
 			return Set{}, err
 		}
@@ -194,7 +194,7 @@ func (s *Store) Signers(ctx context.Context, owner Owner) (Signers, error) {
 	if signers, ok := cached.(Signers); ok {
 		return signers, nil
 	}
-	signers, err := s.signing(ctx, owner, "")
+	signers, err := s.signing(ctx, owner, readOnly)
 	if err == nil {
 		s.signers.Add(owner.cacheKey(), signers, cacheTTL)
 	}
@@ -227,16 +227,22 @@ func (s *Store) identity(ctx context.Context, owner Owner) (Key, error) {
 	}
 
 	name := owner.Generated().Identity
-	key, found, err := s.generated(ctx, owner, name, true)
+	const claim = true
+	key, found, err := s.generated(ctx, owner, name, claim)
 	switch {
-	case found || err != nil:
+	case err != nil:
 		return key, err
+	case found:
+		return key, nil
 	case owner.Recorded != "":
 		return Key{}, resource.Stalled(v1beta1.ReasonSeedLost, "Secret %s, which contained the seed of %s, is missing.",
 			name, owner.Recorded).With(wait.Do("Restore it from a backup"))
 	}
 	return s.generate(ctx, owner, name, "")
 }
+
+// readOnly replaces the identity in a call to signing that must neither generate nor mark a Secret.
+const readOnly = ""
 
 // signing returns the usable signing keys, and the first problem with the others. It writes a Secret only if it is
 // given the owner's identity.
@@ -263,13 +269,13 @@ func (s *Store) signing(ctx context.Context, owner Owner, identity string) (sign
 // defaultSigning returns the generated signing key of an owner whose spec lists none.
 func (s *Store) defaultSigning(ctx context.Context, owner Owner, identity string) (Signers, error) {
 	name := owner.Generated().Signing[0]
-	key, found, err := s.generated(ctx, owner, name, identity != "")
+	key, found, err := s.generated(ctx, owner, name, identity != readOnly)
 	switch {
 	case err != nil:
 		return nil, err
 	case found:
 		return Signers{key}, nil
-	case identity == "" || owner.KeepSigning:
+	case identity == readOnly || owner.KeepSigning:
 		return nil, resource.Stalled(v1beta1.ReasonSeedLost,
 			"Secret %s, which contained the signing seed, is missing.", name).With(LostSignerRemedies...)
 	}
@@ -285,8 +291,11 @@ func (s *Store) defaultSigning(ctx context.Context, owner Owner, identity string
 // the installation.
 func (s *Store) generated(ctx context.Context, owner Owner, name string, claim bool) (Key, bool, error) {
 	secret, err := s.Get(ctx, owner.GetNamespace(), name)
-	if secret == nil {
+	if err != nil {
 		return Key{}, false, err
+	}
+	if secret == nil {
+		return Key{}, false, nil
 	}
 	if secret.Annotations[v1beta1.AnnotationGeneratedFor] != owner.Marker() {
 		return Key{}, true, resource.Stalled(v1beta1.ReasonSecretConflict,

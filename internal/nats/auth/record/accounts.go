@@ -62,7 +62,7 @@ func ReviewAccounts(
 		case held: // addAccounts has recorded it
 		case entry.Removal != nil && !entry.Restored: // the status has dropped the removal, so the record does too
 		case exists && (claimed == "" || claimed == key):
-			entry.MissingSince = 0
+			entry.MissingSince = notMissing
 			review.Keys[key] = entry
 		case entry.Removal != nil:
 			due = append(due, review.resume(entry, accounts, grace)...)
@@ -92,7 +92,7 @@ func (r *Review) addAccounts(previous map[string]Entry, accounts Accounts) (unsi
 	for _, view := range accounts.Items {
 		key := view.Status.PublicKey
 		owner := AccountOwner(view.Object)
-		distributed := view.Status.Distribution != nil && key != ""
+		distributed := view.WasPushed() && key != ""
 		signedAgain := view.JWT != "" && previous[key].Owner == owner
 		switch {
 		case distributed || signedAgain:

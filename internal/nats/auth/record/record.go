@@ -71,6 +71,9 @@ type Record struct {
 	Gap Gap `json:"gap,omitzero"`
 }
 
+// notMissing is the MissingSince of an entry whose owner exists.
+const notMissing = 0
+
 // An Entry describes one key. Times are in Unix seconds.
 type Entry struct {
 	// Owner stands for the object that has the key. See UserOwner and AccountOwner.

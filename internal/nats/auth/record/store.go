@@ -147,8 +147,11 @@ func (s *Store) seedSecret(ctx context.Context, owner keys.Owner) (*corev1.Secre
 	names := owner.Generated()
 	for _, name := range append([]string{names.Identity}, names.Signing...) {
 		secret, err := s.secrets.Get(ctx, owner.GetNamespace(), name)
-		if err != nil || isGenerated(secret, owner) {
-			return secret, err
+		if err != nil {
+			return nil, err
+		}
+		if isGenerated(secret, owner) {
+			return secret, nil
 		}
 	}
 	return nil, nil
@@ -216,8 +219,11 @@ func (s *Store) write(ctx context.Context, stored Stored, content []byte) error 
 // cannot take it, and is not repeated if a GitOps tool reverts that Secret.
 func (s *Store) saveCopy(ctx context.Context, owner keys.Owner, content []byte) error {
 	seed, err := s.seedSecret(ctx, owner)
-	if seed == nil || len(seed.Data) == 0 || ptr.Deref(seed.Immutable, false) {
+	if err != nil {
 		return err
+	}
+	if seed == nil || len(seed.Data) == 0 || ptr.Deref(seed.Immutable, false) {
+		return nil
 	}
 	err = apply.Edit(ctx, s.writer, seed, func(next *corev1.Secret) { next.Data[dataKey] = content })
 	if apierrors.IsInvalid(err) || apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {

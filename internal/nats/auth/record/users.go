@@ -102,7 +102,7 @@ func ReviewUsers(previous map[string]Entry, users Users, grace Grace) (review Re
 
 		if user := byOwner[entry.Owner]; users.isUnclaimed(user) {
 			if entry.suits(key, user) { // it may still take the key back
-				entry.MissingSince = 0
+				entry.MissingSince = notMissing
 				review.Keys[key] = entry
 				continue
 			}
@@ -139,7 +139,7 @@ func (r *Review) addUsers(previous map[string]Entry, users Users, now int64) map
 			entry = Entry{Owner: owner, Access: access, At: now, External: user.Spec.PublicKey != ""}
 		}
 		entry.At = max(entry.At, users.Revoked[key]+1) // a supplied key can be signed again
-		entry.MissingSince = 0
+		entry.MissingSince = notMissing
 		r.put(key, entry, previous)
 	}
 	return byOwner

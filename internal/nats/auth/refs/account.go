@@ -91,6 +91,9 @@ func (a Account) LacksSystemConnection() bool {
 	return a.Condition(v1beta1.ConditionDistributed).Reason == v1beta1.ReasonNoSystemConnection
 }
 
+// WasPushed reports whether a server has confirmed a JWT of the account, which need not be the current one.
+func (a Account) WasPushed() bool { return a.Status.Distribution != nil }
+
 // IsDisplaced reports whether a copy of the account, or another installation, has it on the servers.
 func (a Account) IsDisplaced() bool {
 	holder := a.Status.Holder

@@ -58,8 +58,12 @@ func Authorize(ctx context.Context, reader client.Reader, from client.Object, to
 		referrer.Group = natsv1beta1.GroupVersion.Group
 	}
 	referent := grants.Referent{Group: v1beta1.GroupVersion.Group, Kind: to.Kind, Namespace: to.Namespace, Name: to.Name}
-	if admitted, err := grants.Admitted(ctx, reader, referrer, referent); err != nil || admitted {
+	admitted, err := grants.Admitted(ctx, reader, referrer, referent)
+	if err != nil {
 		return err
+	}
+	if admitted {
+		return nil
 	}
 	return resource.Waiting(v1beta1.ReasonReferenceNotPermitted,
 		"No NatsReferenceGrant in namespace %s admits %s from namespace %s to %s %s.", to.Namespace, referrer.Kind,
@@ -143,7 +147,8 @@ func IndexValues(object client.Object) (values []string) {
 	case *v1beta1.NatsOperator:
 		add(SystemAccountOf(o))
 	case *v1beta1.NatsAccount, *v1beta1.NatsSystemAccount:
-		account := View(o) // it also revokes the users that the grants of its own namespace do not admit
+		// An account depends on its own namespace's grants too, because it revokes the users that they do not admit.
+		account := View(o)
 		values = []string{WithKey(account.Status.PublicKey)[Index], NeedingGrantIn(o.GetNamespace())[Index]}
 		add(account.Operator())
 		for _, name := range account.Spec.AuthCallout.AllowedAccounts {

@@ -183,8 +183,11 @@ func (s *Servers) findCacheResolvers(ctx context.Context) error {
 	}
 
 	stored, err := s.Lookup(ctx, unused.Public)
-	if err != nil || len(stored.JWTs) >= s.fullResolvers() {
+	if err != nil {
 		return err
+	}
+	if len(stored.JWTs) >= s.fullResolvers() {
+		return nil
 	}
 
 	replies, err := s.gather(ctx, sysapi.ClaimsUpdate, nil)

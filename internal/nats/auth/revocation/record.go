@@ -46,7 +46,7 @@ func Merge(in Sources) []v1beta1.Revocation {
 	}
 
 	for _, token := range in.JWTs {
-		issuers := in.issuers(claims.SigningKeys(token), true)
+		issuers := in.issuers(claims.SigningKeys(token), mayBeExternal)
 		for key, at := range token.Revocations {
 			// A JWT has no ExpiredBy. One that repeats a recorded revocation must not make it permanent.
 			if existing, exists := merged[key]; !exists || at > existing.At.Unix() {
@@ -69,6 +69,9 @@ func Merge(in Sources) []v1beta1.Revocation {
 	})
 }
 
+// mayBeExternal makes issuers treat a user key of unknown origin as one that a client supplied.
+const mayBeExternal = true
+
 // issuers returns the keys that may have signed a user. For an external user key, that includes an adopted identity.
 func (in Sources) issuers(signingKeys []string, external bool) []string {
 	issuers := sets.New(signingKeys...)
@@ -83,7 +86,7 @@ func (in Sources) prune(merged record) {
 	valid := sets.New(in.SigningKeys...).Insert(in.Identity)
 	for key, entry := range merged {
 		if len(entry.Issuers) == 0 { // recorded while the keys were unknown
-			entry.Issuers = in.issuers(in.SigningKeys, true)
+			entry.Issuers = in.issuers(in.SigningKeys, mayBeExternal)
 			merged[key] = entry
 		}
 		if !valid.HasAny(entry.Issuers...) {

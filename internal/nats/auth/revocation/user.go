@@ -21,6 +21,11 @@ func Recorded(status v1beta1.NatsUserStatus, now time.Time) v1beta1.RevokedKey {
 	return Of(status, status.PublicKey, time.Unix(max(now.Unix(), issued), 0))
 }
 
+// upToLastJWT is like Recorded, but ends at the last issued JWT instead of the current time.
+func upToLastJWT(status v1beta1.NatsUserStatus) v1beta1.RevokedKey {
+	return Recorded(status, time.Time{})
+}
+
 // Of returns the revocation of the JWTs that were issued for a key until at. It has an end only for the recorded
 // generated key, because any other key may have JWTs with an unknown lifetime.
 func Of(status v1beta1.NatsUserStatus, key string, at time.Time) v1beta1.RevokedKey {
@@ -40,15 +45,17 @@ func Outdated(
 	token := IssuedJWT(status)
 	external := spec.PublicKey != ""
 
+	suppliesOtherKey := external && spec.PublicKey != status.PublicKey
+	stopsSupplyingKey := !external && status.JWT != ""
 	switch {
 	case status.PublicKey == "":
 		return revoked, ""
-	case external && spec.PublicKey != status.PublicKey, !external && status.JWT != "":
+	case suppliesOtherKey || stopsSupplyingKey:
 		return Recorded(status, now), "spec.publicKey changed"
 	case token == "" || !Narrowed(spec, status.PublicKey, token):
 		return revoked, ""
 	case external: // the key gets a new JWT, which must stay valid
-		now = time.Time{}
+		return upToLastJWT(status), CauseNarrowed
 	}
 	return Recorded(status, now), CauseNarrowed
 }
@@ -82,7 +89,7 @@ func Due(user *v1beta1.NatsUser, denied bool, recorded jwt.RevocationList, now t
 		return requests
 	}
 
-	issued := Recorded(status, time.Time{}) // covers exactly the last JWT
+	issued := upToLastJWT(status)
 	journalled := slices.ContainsFunc(status.ReplacedKeys, func(entry v1beta1.RevokedKey) bool {
 		return entry.PublicKey == key.PublicKey && !entry.At.Before(&issued.At)
 	})

@@ -24,8 +24,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 )
 
-// Of returns the namespace whose share a user counts against, or "" for a user of the account's owner. Tenants can also
-// cause the temporary users of backups.
+// Of returns the namespace whose share a user counts against, or "" for a user of the account's owner. The temporary
+// user of a backup always counts, even in the account's namespace, because a tenant can start backups.
 func Of(user *v1beta1.NatsUser) string {
 	if user.Spec.AccountRef.NamespaceFrom(user.Namespace) == user.Namespace &&
 		!metav1.HasLabel(user.ObjectMeta, backupv1alpha1.LabelOperation) {
@@ -194,9 +194,13 @@ func (u Usage) AdmitUser(user *v1beta1.NatsUser, limits []natsv1beta1.ReferenceG
 		err = cmp.Or(err, checkCount(user, before, limit.MaxUsers, "users in the account"))
 	}
 
-	free := u.Capacity*tenantsPercent/100 - len(u.Revocations) - reserved - max(orphans, 0)
-	if err != nil || own < free {
+	if err != nil {
 		return err
+	}
+
+	free := u.Capacity*tenantsPercent/100 - len(u.Revocations) - reserved - max(orphans, 0)
+	if own < free {
+		return nil
 	}
 
 	return resource.Waiting(v1beta1.ReasonRevocationShareUsed,

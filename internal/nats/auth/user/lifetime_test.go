@@ -41,7 +41,7 @@ func TestJWTIsRenewedAfterHalfOfItsLifetime(t *testing.T) {
 		s, creds := expiring(t)
 		s.Now = s.Now.Add(age)
 		next := sign(t, s, creds, signer)
-		if !s.KeepsKey(creds) || (next.Token != creds.Token) != want ||
+		if !s.KeepOrRevokeKey(creds) || (next.Token != creds.Token) != want ||
 			want && !claims.IsRenewal(s.User.Status.IssuedJWT, next.Token) {
 			t.Errorf("after %s: want a renewal: %t", age, want)
 		}
@@ -74,7 +74,7 @@ func TestRevocationEndsOnlyIfEveryJWTOfTheKeyExpires(t *testing.T) {
 		s, creds := expiring(t)
 		tc.change(s, &creds)
 		s.RevokeOutdated()
-		kept, journal := s.KeepsKey(creds), s.User.Status.ReplacedKeys
+		kept, journal := s.KeepOrRevokeKey(creds), s.User.Status.ReplacedKeys
 		if kept || len(journal) != 1 || (journal[0].ExpiredBy != nil) != tc.ends ||
 			tc.ends && journal[0].ExpiredBy.Sub(journal[0].At.Time) < time.Hour {
 			t.Errorf("%s: kept %t, journal %v", name, kept, journal)
@@ -95,7 +95,7 @@ func TestExpiryIsReportedUntilThereIsANewJWT(t *testing.T) {
 	want := s.User.Status.ExpiresAt.Unix()
 	s.Now = s.Now.Add(time.Hour)
 	for range 2 { // the Secret cannot be written, and the revocation is removed in between
-		kept := s.KeepsKey(creds)
+		kept := s.KeepOrRevokeKey(creds)
 		if expires, lifetime := Validity(s.User); kept || expires != want || lifetime != time.Hour {
 			t.Errorf("kept %t, expiry %d, lifetime %s; want the expiry %d", kept, expires, lifetime, want)
 		}
@@ -138,7 +138,8 @@ func TestRecreatedUserCannotKeepAKeyThatHadOtherAccess(t *testing.T) {
 			key.Public: {Owner: record.UserOwner(s.User), Access: record.Access(tc.before), At: 1},
 		}
 		s.RevokeChanged(tc.secret)
-		if kept := s.KeepsKey(tc.secret); kept == tc.revoked || slices.Contains(s.journalled(), key.Public) != tc.revoked {
+		kept := s.KeepOrRevokeKey(tc.secret)
+		if kept == tc.revoked || slices.Contains(s.journalled(), key.Public) != tc.revoked {
 			t.Errorf("%s: kept %t, journal %v, want revoked=%t", name, kept, s.journalled(), tc.revoked)
 		}
 	}

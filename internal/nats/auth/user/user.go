@@ -158,9 +158,9 @@ func (s *State) RevokeAll(creds keys.Credentials, granted bool) {
 	}
 }
 
-// KeepsKey reports whether the generated key in the Secret stays in use, which it never does after it was revoked by
-// name. It journals a key whose JWT allows more than the spec, which the status does not show after a crash.
-func (s *State) KeepsKey(creds keys.Credentials) bool {
+// KeepOrRevokeKey reports whether the generated key in the Secret stays in use. A key that was revoked by name never
+// stays. It journals a key whose JWT allows more than the spec, which the status does not show after a crash.
+func (s *State) KeepOrRevokeKey(creds keys.Credentials) bool {
 	key := creds.Key.Public
 	status := s.User.Status
 	if key == "" {
@@ -196,7 +196,7 @@ func (s *State) replacementCause(creds keys.Credentials) string {
 		return discard.CauseExpired
 	case creds.Token != "" && claims.Redact(creds.Token) == s.User.Status.IssuedJWT:
 		return ""
-	case revocation.Narrowed(s.User.Spec, creds.Key.Public, creds.Token), !s.isProven(creds):
+	case revocation.Narrowed(s.User.Spec, creds.Key.Public, creds.Token) || !s.isProven(creds):
 		return revocation.CauseNarrowed
 	}
 	return ""
@@ -235,15 +235,18 @@ func (s *State) NextKey(signers keys.Signers) (keys.Key, error) {
 	for i := range maxDerivations {
 		key, err := keys.DeriveUser(signer,
 			fmt.Sprintf("%s/%s/%s/%d/%d", s.Claims.Subject, s.User.Namespace, s.User.Name, s.Claims.Revocations[jwt.All], i))
-		if err != nil || (!retired.Has(key.Public) && !s.IsTaken(key.Public)) {
+		if err != nil {
 			return key, err
+		}
+		if !retired.Has(key.Public) && !s.IsTaken(key.Public) {
+			return key, nil
 		}
 	}
 	return keys.Generate(nkeys.PrefixByteUser)
 }
 
-// RevokeChanged journals the keys that an earlier incarnation had with other permissions. It leaves a key to KeepsKey
-// if the account's own JWT in the Secret shows more precisely whether that key can stay.
+// RevokeChanged journals the keys that an earlier incarnation had with other permissions. It leaves a key to
+// KeepOrRevokeKey if the account's own JWT in the Secret shows more precisely whether that key can stay.
 func (s *State) RevokeChanged(creds keys.Credentials) {
 	if s.User.Status.PublicKey != "" {
 		return
@@ -258,7 +261,7 @@ func (s *State) RevokeChanged(creds keys.Credentials) {
 		}
 
 		if record.MayKeep(s.User.Spec, key, creds) && s.isGenuine(creds) {
-			continue // KeepsKey decides
+			continue // KeepOrRevokeKey decides
 		}
 		if !slices.ContainsFunc(s.User.Status.ReplacedKeys, func(r v1beta1.RevokedKey) bool { return r.PublicKey == key }) {
 			s.discard(key, s.lastIssue(creds.Token), discard.CauseRecreated)
@@ -324,7 +327,8 @@ func (s *State) isRevoked(key string, issued int64) bool {
 }
 
 // mayLockOut reports whether a JWT is the controller's own, restored while the servers' revocations are unknown.
-// It needs a newer one to read them. KeepsKey replaces the key if they include it.
+// The servers may have revoked that JWT, so the controller needs a newer one to connect and read the revocations.
+// KeepOrRevokeKey then replaces the key if it is among them.
 func (s *State) mayLockOut(issued int64) bool {
 	created := s.User.CreationTimestamp.Unix()
 	restored := issued < created && created <= s.Now.Unix()
@@ -391,7 +395,7 @@ func (s *State) Phase(pushes, connected bool) revocation.Phase {
 		Distributed:  a.IsInEffect() && a.Is(v1beta1.ConditionDistributed),
 		// The condition may predate the connection. An account that was never distributed can also have it while the
 		// controller is connected to another NATS operator's servers.
-		NoSystemConnection: a.LacksSystemConnection() && (!connected || a.Status.Distribution == nil),
-		OnServers:          a.Status.Distribution != nil || (stays && !a.LacksSystemConnection()),
+		NoSystemConnection: a.LacksSystemConnection() && (!connected || !a.WasPushed()),
+		OnServers:          a.WasPushed() || (stays && !a.LacksSystemConnection()),
 	}, pending)
 }

@@ -83,7 +83,7 @@ func TestKeyIsReplacedAndRevoked(t *testing.T) {
 		tc.change(s)
 		s.RevokeOutdated()
 		s.RevokeUnless(tc.secret.Key.Public)
-		if keeps := s.KeepsKey(tc.secret); keeps != tc.keeps || slices.Contains(s.journalled(), key) != tc.revoke {
+		if keeps := s.KeepOrRevokeKey(tc.secret); keeps != tc.keeps || slices.Contains(s.journalled(), key) != tc.revoke {
 			t.Errorf("%s: keeps the key: %t, journal: %v", name, keeps, s.journalled())
 		}
 	}
@@ -202,7 +202,7 @@ func TestRevokedKeyIsNeverIssuedAgain(t *testing.T) {
 	}
 	restored := issue(signer)
 	s.Claims.Revoke(jwt.All)
-	if s.KeepsKey(restored) {
+	if s.KeepOrRevokeKey(restored) {
 		t.Error("an unrecorded key with a revoked JWT was kept")
 	}
 }

@@ -27,6 +27,9 @@ var (
 	v214 = release{name: "2.14", level: 4}
 )
 
+// noLevel is the JetStream API level of a server before 2.11, which reports none.
+const noLevel = 0
+
 // A feature is a field, or a part or value of one, that nats-server 2.10 does not have. Up to 2.11, the server drops
 // an unknown field without an error. Later versions reject it under its name in the JetStream API.
 type feature struct {
@@ -94,7 +97,7 @@ func (s Server) Check(ctx context.Context, spec Spec, current, desired Config) e
 		return nil // the Synced condition then names a field that the server drops or rejects
 	case err != nil:
 		return err
-	case level == 0 && lacksMetadata:
+	case level == noLevel && lacksMetadata:
 		return resource.Stalled(v1beta1.ReasonUnsupportedByServer,
 			"nats-server %s has no metadata in which to record the owner. Nothing was changed.", connected).
 			With(wait.Do("Upgrade the servers to 2.10 or later"))

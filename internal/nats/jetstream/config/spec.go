@@ -95,8 +95,11 @@ func (s Spec) Fits(current Config) bool {
 // Declared returns the fields that the spec sets, or an error if a value is out of range.
 func (s Spec) Declared() (Config, error) {
 	declared, err := encodeStruct(reflect.ValueOf(s.Fields).Elem())
-	if err != nil || !s.isBucket() {
+	if err != nil {
 		return declared, err
+	}
+	if !s.isBucket() {
+		return declared, nil
 	}
 	if enabled, set := declared["compression"].(bool); set {
 		declared["compression"] = "none"

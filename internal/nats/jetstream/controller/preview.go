@@ -84,7 +84,7 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 		}
 		steps.Note(preview.Keep, next.Kept)
 		if changed := config.Diff(state.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired); len(changed) > 0 {
-			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed)+promotion(changed))
+			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed)+promotionWarning(changed))
 		}
 	}
 
@@ -92,8 +92,8 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 	return steps, nil
 }
 
-// promotion returns the warning for an update that removes a mirror, or "".
-func promotion(changed []string) string {
+// promotionWarning returns the warning for an update that removes a mirror, or "".
+func promotionWarning(changed []string) string {
 	if slices.Contains(changed, "mirror") {
 		return "; it stops replicating, and cannot become a mirror again"
 	}

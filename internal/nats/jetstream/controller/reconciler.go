@@ -148,7 +148,7 @@ func (s *session) scheduleResync() {
 	s.memo.due = now.Truncate(period).Add(period)
 	s.memos.Store(s.key, s.memo)
 	switch {
-	case s.transfer.To != "":
+	case s.isTransferring():
 		s.RequeueAfter(movePollInterval)
 	case s.drift != "": // keeps DriftCorrected visible
 		s.RequeueAfter(period)

@@ -96,8 +96,9 @@ func streamNotReady(stream *v1beta1.NatsStream) error {
 		With(resource.Inspect("Check its conditions", v1beta1.KindNatsStream, key))
 }
 
-// wasUsable reports whether the last reconcile of a stream found it working. An update that waits does not stop it: an
-// Interest stream drops messages for as long as a consumer is missing, and the update can depend on a consumer's.
+// wasUsable reports whether the last reconcile of a stream found it working. A stream whose update is blocked still
+// counts. Its consumers must not wait, because an Interest stream drops messages while a consumer is missing, and
+// because the stream's update may itself be waiting for the update of a consumer.
 func wasUsable(stream managed.Resource) bool {
 	reason := stream.Ready().Reason
 	waits := reason == v1beta1.ReasonConflict || reason == v1beta1.ReasonUnsupportedByServer
@@ -135,8 +136,12 @@ func (s *session) ownerExists(ctx context.Context, seen observation) (bool, erro
 
 	for _, key := range keys {
 		for _, k := range managed.Kinds {
-			if found, err := s.lookup(ctx, k, key); err != nil || len(found) > 0 {
-				return len(found) > 0, err
+			found, err := s.lookup(ctx, k, key)
+			if err != nil {
+				return false, err
+			}
+			if len(found) > 0 {
+				return true, nil
 			}
 		}
 	}

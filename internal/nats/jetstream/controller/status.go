@@ -122,7 +122,7 @@ func (s *session) reportSynced() {
 		s.reportReady(message)
 	}
 
-	moving := gateTransfer.If(s.transfer.To != "", "The "+s.Title()+" is moving to NATS cluster "+s.transfer.To+".")
+	moving := gateTransfer.If(s.isTransferring(), "The "+s.Title()+" is moving to NATS cluster "+s.transfer.To+".")
 	if moving.Blocks() {
 		s.reportMove(moving)
 	}
@@ -176,7 +176,7 @@ func (s *session) reportOutage(reason string, w wait.Wait) {
 // reportReady sets Ready after a successful sync. A stream that does not receive its origin's messages is not Ready.
 func (s *session) reportReady(message string) {
 	now := s.Clock.Now()
-	causes := mirrorstatus.Disconnected(s.seen.server.Origins)
+	causes := mirrorstatus.DescribeDisconnected(s.seen.server.Origins)
 	if causes == "" {
 		s.memo.disconnected = time.Time{}
 		s.SetCondition(v1beta1.ConditionReady, true, v1beta1.ReasonSynced, message)
@@ -248,7 +248,9 @@ func (s *session) isServerStatusDue(now time.Time, synced bool) bool {
 		return true
 	case !synced:
 		return false
-	case !s.Has(v1beta1.ConditionSynced), isCatchingUp(last) && !isCatchingUp(seen):
+	case !s.Has(v1beta1.ConditionSynced):
+		return true
+	case isCatchingUp(last) && !isCatchingUp(seen):
 		return true
 	}
 	return s.Status.LastSyncedTime == nil || s.Status.LastSyncedTime.Time.Before(now.Truncate(s.ResyncPeriod))
@@ -257,7 +259,8 @@ func (s *session) isServerStatusDue(now time.Time, synced bool) bool {
 func differsBeyondCounters(last, seen v1beta1.ServerStatus) bool {
 	startedOver := last.Created != seen.Created || last.Emptied != nil
 	firstCheckpoint := last.Checkpoint.Sequence == 0 && seen.Checkpoint.Sequence != 0
-	originsChanged := mirrorstatus.Disconnected(last.Origins) != mirrorstatus.Disconnected(seen.Origins)
+	originsChanged := mirrorstatus.DescribeDisconnected(last.Origins) !=
+		mirrorstatus.DescribeDisconnected(seen.Origins)
 	return startedOver || firstCheckpoint || originsChanged || !slices.Equal(last.ImmutableFields, seen.ImmutableFields)
 }
 

@@ -33,7 +33,9 @@ func (s *session) sync(ctx context.Context) error {
 	if err := s.prepare(ctx); err != nil {
 		return err
 	}
-	if !s.isListedUnchanged(ctx) {
+	if listed, unchanged := s.findUnchanged(ctx); unchanged {
+		s.seen = listed
+	} else {
 		info, err := s.converge(ctx)
 		if err != nil {
 			return err
@@ -121,19 +123,18 @@ func holdTerminal(r managed.Resource, now time.Time) error {
 	return nil
 }
 
-// isListedUnchanged reports whether a resync is due and the shared list shows the configuration of the last sync.
-// If so, it sets s.seen from the list.
-func (s *session) isListedUnchanged(ctx context.Context) bool {
+// findUnchanged returns the object from the shared list, if a resync is due and the list shows the configuration of the
+// last sync.
+func (s *session) findUnchanged(ctx context.Context) (observation, bool) {
 	if s.memo.digest == "" || s.Clock.Now().Before(s.memo.due) || !s.Has(v1beta1.ConditionSynced) {
-		return false
+		return observation{}, false
 	}
 	key := listingKey{conn: s.conn, stream: s.api.Stream, due: s.memo.due.UnixNano()}
 	listed := s.listings.get(ctx, key, s.api, s.Spec.ServerName())
 	if listed.digest != s.memo.digest || listed.contents.IsEmptied(s.Status.Server) {
-		return false
+		return observation{}, false
 	}
-	s.seen = listed
-	return true
+	return listed, true
 }
 
 // read returns the state of the server object.

@@ -12,6 +12,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
 
+// isTransferring reports whether this reconcile saw the stream moving to another NATS cluster.
+func (s *session) isTransferring() bool { return s.transfer.To != "" }
+
 // observeTransfer returns the progress of a stream's move to another NATS cluster, or the zero value.
 func (s *session) observeTransfer(ctx context.Context, group jsapi.Cluster) v1beta1.Transfer {
 	desired := group.Desired

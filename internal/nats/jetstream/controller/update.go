@@ -30,7 +30,7 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 	if len(config.Diff(current.Config, request)) == 0 {
 		return current, nil
 	}
-	if current.Cluster.Name != "" {
+	if current.IsClustered() {
 		request = config.NextUpdate(current.Config, request)
 	}
 
@@ -72,14 +72,17 @@ func removesReplicas(current *jsapi.Info, request config.Config) bool {
 }
 
 // checkReplicas blocks an update that adds, moves or removes replicas of a damaged stream. NATS keeps and copies the
-// leader's, whatever it stores.
+// leader's replica, even if that is the damaged one.
 func (s *session) checkReplicas(ctx context.Context, current *jsapi.Info, desired config.Config) error {
 	if config.Same(current.Config, desired, "num_replicas") && config.Same(current.Config, desired, "placement") {
 		return nil
 	}
 	damage, err := s.access.ReadDamage(ctx, s.conn, s.ConnectionRef.NamespaceFrom(s.key.Namespace))
-	if err != nil || !damage.Includes(current.Cluster.Name, current.Name(), current.CreatedAt()) {
+	if err != nil {
 		return err
+	}
+	if !damage.Includes(current.Cluster.Name, current.Name(), current.CreatedAt()) {
+		return nil
 	}
 	return resource.Blocked(access.GateIntact.Closedf("The replicas of %s differ, so changing their number or placement "+
 		"could lose messages.", s.Title())).With(access.AskForRepair)

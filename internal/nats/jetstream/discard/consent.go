@@ -30,6 +30,9 @@ func Record(generation int64, declared, current config.Config) v1beta1.AppliedSp
 	return record
 }
 
+// HasRecord reports whether a sync has succeeded and stored the result of Record.
+func HasRecord(applied v1beta1.AppliedSpec) bool { return applied.Generation != 0 }
+
 func encode(value any) v1beta1.AppliedValue {
 	if text, _ := json.Marshal(value); len(text) <= maxRecorded {
 		return v1beta1.AppliedValue(text)
@@ -44,14 +47,15 @@ func (e Effect) Drifted(applied v1beta1.AppliedSpec, current config.Config) []st
 	return slices.DeleteFunc(slices.Clone(e.Fields), func(field string) bool {
 		last, declared := applied.Limits[field]
 		switch {
-		case applied.Generation == 0:
+		case !HasRecord(applied):
 			return false
 		case !declared || last == encode(current[field]):
 			return true
 		case !slices.Contains(limits, field):
 			return false
 		}
-		// A stricter limit than the recorded one keeps no additional data. An edit whose status write failed leaves one.
+		// A limit on the server that is stricter than the recorded one keeps no additional data, so it is not drift.
+		// The server has such a limit after an edit was applied and its status write failed.
 		return !lowers(field)(current, config.Config{field: json.Number(last)})
 	})
 }

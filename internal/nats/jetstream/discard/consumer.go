@@ -121,7 +121,7 @@ func Unprocessed(consumer, stream *jsapi.Info) loss.Loss {
 		return nil
 	case stream.State.Consumers <= 1: // the server purges the stream, whatever the consumer's filter is
 		return messages(stream, bound{count: stream.State.Messages, exact: true})
-	case stream.Cluster.Name != "" && consumer.Cluster.Leader == "": // a starting consumer reports no counters
+	case stream.IsClustered() && consumer.Cluster.Leader == "": // a starting consumer reports no counters
 		return messages(stream, bound{count: stream.State.Messages})
 	}
 	// Messages that have reached maxDeliver stay in the stream, and count only as redelivered.

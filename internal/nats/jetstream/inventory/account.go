@@ -40,7 +40,7 @@ func Account(ctx context.Context, send jsapi.Transport, cluster string) (*Snapsh
 	}
 
 	s.Account = account.ID
-	s.addAccount("", account)
+	s.addAccount(eachLeader, account)
 	servers := sets.New[string]()
 	for _, g := range s.groups {
 		servers.Insert(g.Members...)

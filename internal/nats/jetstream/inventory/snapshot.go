@@ -40,7 +40,10 @@ type Snapshot struct {
 
 func newSnapshot() *Snapshot { return &Snapshot{groups: map[placement.ID]*placement.Group{}} }
 
-// addAccount records a server's report. server is empty if the leader of each group reported it.
+// eachLeader stands for the reporting server when every group was reported by its own leader.
+const eachLeader = ""
+
+// addAccount records the report of a server, or of eachLeader.
 func (s *Snapshot) addAccount(server string, account monitorapi.Account) {
 	for _, stream := range account.Streams {
 		id := placement.ID{Account: account.ID, Stream: stream.Name}
@@ -108,7 +111,8 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 		if len(g.Members) > 1 {
 			g.Config.ReplicatedGroups++
 		}
-		g.Damaged = s.Account == "" && !verdict.Replicas[settled.Group(g.StreamID())].Agrees()
+		seesEveryReplica := s.Account == "" // an account can only query the leader
+		g.Damaged = seesEveryReplica && !verdict.Replicas[settled.Group(g.StreamID())].Agrees()
 		if g.Moving {
 			s.Unsettled = append(s.Unsettled, fmt.Sprintf("%s is moving", g.StreamID()))
 		}

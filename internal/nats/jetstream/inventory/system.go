@@ -51,7 +51,7 @@ func (s System) Cluster(ctx context.Context, known []string) (*Snapshot, error) 
 			settled.HealthAPI
 			settled.RemoteAPI
 		}{recorder: r, HealthAPI: client, RemoteAPI: client}
-		return settled.Check(ctx, api, targets, true)
+		return settled.Check(ctx, api, targets, settled.WithJetStream)
 	}), nil
 }
 
@@ -63,7 +63,7 @@ func (s System) Supercluster(ctx context.Context) (*Snapshot, error) {
 	}
 	r := &recorder{client: client}
 	return r.snapshot(ctx, connected, func(string) bool { return true }, func(targets []settled.Target) settled.Verdict {
-		return settled.Check(ctx, r, targets, true)
+		return settled.Check(ctx, r, targets, settled.WithJetStream)
 	}), nil
 }
 

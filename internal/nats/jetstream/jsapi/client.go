@@ -118,8 +118,11 @@ func (i *Info) CreatedAt() v1beta1.Timestamp {
 	return v1beta1.Timestamp(i.Created.UTC().Format(time.RFC3339Nano))
 }
 
+// IsClustered reports whether the reply is from a NATS cluster instead of a standalone server.
+func (i *Info) IsClustered() bool { return i.Cluster.Name != "" }
+
 // IsAuthoritative reports whether a leader replied. Without one, a replica that is behind can answer.
-func (i *Info) IsAuthoritative() bool { return i.Cluster.Name == "" || i.Cluster.Leader != "" }
+func (i *Info) IsAuthoritative() bool { return !i.IsClustered() || i.Cluster.Leader != "" }
 
 // Origin describes the replication from a mirrored or sourced stream.
 type Origin struct {
@@ -191,9 +194,11 @@ type Client struct {
 	Stream string
 }
 
+func (c Client) managesConsumers() bool { return c.Stream != "" }
+
 func (c Client) request(ctx context.Context, verb, name string, body any) (*reply, error) {
 	subject := "$JS.API.STREAM." + verb
-	if c.Stream != "" {
+	if c.managesConsumers() {
 		subject = "$JS.API.CONSUMER." + verb + "." + c.Stream
 	}
 	if name != "" {
@@ -266,7 +271,7 @@ func (c Client) requestInfo(ctx context.Context, verb, name string, body any) (*
 // Get returns an object, or nil if the server replies that it does not exist. A consumer's missing stream is an error.
 func (c Client) Get(ctx context.Context, name string) (*Info, error) {
 	info, err := c.requestInfo(ctx, "INFO", name, nil)
-	if hasCode(err, codeConsumerNotFound) || (c.Stream == "" && IsStreamNotFound(err)) {
+	if hasCode(err, codeConsumerNotFound) || (!c.managesConsumers() && IsStreamNotFound(err)) {
 		return nil, nil
 	}
 	return info, err
@@ -298,25 +303,31 @@ func (c Client) List(ctx context.Context, visit func(name string, info *Info)) e
 
 // Create creates an object. It fails if one exists with a different configuration.
 func (c Client) Create(ctx context.Context, name string, desired config.Config) (*Info, error) {
-	if c.Stream != "" {
+	if c.managesConsumers() {
 		return c.putConsumer(ctx, "create", name, desired)
 	}
 	// The server seals only existing streams.
 	info, err := c.requestInfo(ctx, "CREATE", name, desired.With(config.Config{"sealed": nil}))
-	if err != nil || config.Same(info.Config, desired, "sealed") {
-		return info, err
+	if err != nil {
+		return nil, err
+	}
+	if config.Same(info.Config, desired, "sealed") {
+		return info, nil
 	}
 	return c.Update(ctx, name, desired)
 }
 
 // Update replaces the configuration of an existing object.
 func (c Client) Update(ctx context.Context, name string, desired config.Config) (*Info, error) {
-	if c.Stream == "" {
+	if !c.managesConsumers() {
 		return c.requestInfo(ctx, "UPDATE", name, desired)
 	}
 	info, err := c.putConsumer(ctx, "update", name, desired)
-	if err != nil || desired["pause_until"] == nil || config.Same(info.Config, desired, "pause_until") {
-		return info, err
+	if err != nil {
+		return nil, err
+	}
+	if desired["pause_until"] == nil || config.Same(info.Config, desired, "pause_until") {
+		return info, nil
 	}
 	// Updates ignore this field.
 	pause := config.Config{"pause_until": desired["pause_until"]}
@@ -346,8 +357,11 @@ func (c Client) ValidateConsumer(ctx context.Context, desired config.Config) err
 
 	// The server checks the rules of work queues only at creation.
 	stream, err := c.Parent(ctx)
-	if err != nil || stream.Config.Text("retention") != "workqueue" {
+	if err != nil {
 		return err
+	}
+	if stream.Config.Text("retention") != "workqueue" {
+		return nil
 	}
 
 	ack := desired.Text("ack_policy")

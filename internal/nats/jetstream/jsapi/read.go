@@ -108,8 +108,10 @@ func checkDropped(before State, after Info) error {
 	now := after.State
 	added := int64(after.State.LastSeq - before.LastSeq)
 	idle := added == 0 && after.Config.Text("retention") == "limits" && after.Config["allow_msg_ttl"] != true
+	reportsLoss := now.Lost != nil && len(now.Lost.Sequences) > 0
+	hasUnexplainedGaps := idle && now.gaps() > before.gaps()
 	switch {
-	case now.Lost != nil && len(now.Lost.Sequences) > 0, idle && now.gaps() > before.gaps():
+	case reportsLoss || hasUnexplainedGaps:
 		return ErrDamaged
 	case now.Messages < before.Messages+added && max(before.gaps(), now.gaps()) > 0:
 		return ErrInconclusive
@@ -178,8 +180,11 @@ func scan(ctx context.Context, chunks *nats.Subscription, state State) (contents
 	}
 
 	// Receive the rest. The server's own error takes precedence over one of the archive.
-	if _, failure := io.Copy(io.Discard, packed); failure != nil || errors.Is(err, io.EOF) {
-		err = failure
+	if _, failure := io.Copy(io.Discard, packed); failure != nil {
+		return seen, failure
+	}
+	if errors.Is(err, io.EOF) {
+		return seen, nil
 	}
 	return seen, err
 }

@@ -39,7 +39,7 @@ func (s State) explain(in Input, reason string, declared config.Config) *resourc
 			With(wait.Do("Recreate the resource with another name"))
 	case v1beta1.ReasonImmutableField:
 		immutable := config.ImmutableChanges(s.Current.Config, s.Current.Config.With(declared))
-		if s.Status.Applied.Generation == 0 {
+		if !in.wasSynced() {
 			return resource.Stalled(v1beta1.ReasonImmutableField, "The %s existed before this resource, and differs in %s.",
 				s.Title(), s.Spec.Compare(immutable, s.Current.Config)).With(wait.EditSpec("Remove these fields, or set the " +
 				"server's values together with spec.recreateOnImmutableChange. Once the resource is Ready, that setting lets " +

@@ -117,7 +117,7 @@ func decideExisting(in Input, verdict owner.Verdict) Plan {
 	}
 
 	// Until a first sync, the difference is not an edit. A restore can bring back an older spec.
-	if verdict == owner.Held && in.MayRecreate && in.Status.Applied.Generation != 0 {
+	if verdict == owner.Held && in.MayRecreate && in.wasSynced() {
 		return Plan{Action: Recreate}
 	}
 	return Plan{Action: Block, Reason: v1beta1.ReasonImmutableField}
@@ -158,6 +158,9 @@ func (in Input) isMarked() bool {
 }
 
 func (in Input) wasOwner() bool { return in.Status.Ownership.UID == in.UID }
+
+// wasSynced reports whether the resource has had a successful sync.
+func (in Input) wasSynced() bool { return in.Status.Applied.Generation != 0 }
 
 // lostMarker reports whether a client removed the marker from the object that the resource owns. Any update without
 // metadata does that. The creation time distinguishes the object from a replacement.

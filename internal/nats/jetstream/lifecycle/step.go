@@ -156,7 +156,9 @@ func (s State) effectOf(desired config.Config) (discard.Effect, error) {
 		return discard.Effect{}, nil
 	case s.IsConsumer() && s.Parent != nil:
 		return discard.ConsumerUpdate(s.Current, s.Parent, desired), nil
-	case s.IsConsumer(), changesOrigins && s.Origins == nil:
+	case s.IsConsumer():
+		return discard.Effect{}, ErrNeedsStream
+	case changesOrigins && s.Origins == nil:
 		return discard.Effect{}, ErrNeedsStream
 	}
 	return discard.StreamUpdate(s.Current, desired, s.Origins), nil

@@ -148,7 +148,7 @@ func (s State) checkConsent(next Step, effect discard.Effect) error {
 
 	applied := s.Status.Applied
 	cause := "was changed on the server"
-	if next.Reclaims || applied.Generation == 0 {
+	if next.Reclaims || !discard.HasRecord(applied) {
 		applied = v1beta1.AppliedSpec{}
 		cause = "existed before this resource"
 		if len(effect.Fields) == 0 {

@@ -92,8 +92,8 @@ func statusOf(origin jsapi.Origin, now time.Time) v1beta1.OriginStatus {
 	return status
 }
 
-// Disconnected describes the origins that are not connected, or returns "".
-func Disconnected(list []v1beta1.OriginStatus) string {
+// DescribeDisconnected describes the origins that are not connected, or returns "".
+func DescribeDisconnected(list []v1beta1.OriginStatus) string {
 	var causes []string
 	for _, origin := range list {
 		if !ptr.Deref(origin.Connected, false) {

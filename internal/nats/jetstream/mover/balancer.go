@@ -41,10 +41,10 @@ var balance = wait.Operation{Name: "Balance"}
 // A scope contains what differs between the two balancer kinds.
 type scope interface {
 	// observe reads the groups to balance. It returns a problem if the balancer must not run.
-	observe(ctx context.Context, others neighbors) (*inventory.Snapshot, error)
+	observe(ctx context.Context, movers neighbors) (*inventory.Snapshot, error)
 	// assess assigns the groups of a settled snapshot to pools, restricts their moves, and updates the status.
 	// It returns the name of a NatsSystemBalancer whose move is in progress, if any.
-	assess(ctx context.Context, snapshot *inventory.Snapshot, others neighbors) (yieldTo string)
+	assess(ctx context.Context, snapshot *inventory.Snapshot, movers neighbors) (yieldTo string)
 }
 
 // A balancer is one pass of a NatsBalancer or NatsSystemBalancer.
@@ -76,7 +76,7 @@ func (b *balancer) run(ctx context.Context) error {
 		return err
 	}
 
-	others, err := b.listNeighbors(ctx)
+	movers, err := b.listNeighbors(ctx)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (b *balancer) run(ctx context.Context) error {
 	defer cancel()
 
 	cluster := b.conn.ConnectedClusterName()
-	snapshot, err := b.scope.observe(limited, others)
+	snapshot, err := b.scope.observe(limited, movers)
 	if err != nil {
 		return err
 	}
@@ -111,8 +111,8 @@ func (b *balancer) run(ctx context.Context) error {
 		return err
 	}
 
-	b.restrict(snapshot, others.isEvacuating(b.conn.ConnectedServerId()))
-	yieldTo := b.scope.assess(limited, snapshot, others)
+	b.restrict(snapshot, movers.isEvacuating(b.conn.ConnectedServerId()))
+	yieldTo := b.scope.assess(limited, snapshot, movers)
 	return b.advance(ctx, snapshot, yieldTo)
 }
 
@@ -163,7 +163,7 @@ func (b *balancer) restrict(snapshot *inventory.Snapshot, evacuating bool) {
 
 	for _, g := range snapshot.Groups {
 		_, refused := b.refused[g.ID]
-		fixed := refused || g.Damaged || (evacuating && g.Owner.Cluster == "")
+		fixed := refused || g.Damaged || (evacuating && !g.Owner.PinsCluster())
 		g.FixedLeader = fixed
 		g.FixedReplicas = fixed
 		g.Tried = b.tried.Has(g.ID)

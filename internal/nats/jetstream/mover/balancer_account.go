@@ -64,7 +64,7 @@ type accountScope struct {
 	pools pools
 }
 
-func (a *accountScope) observe(ctx context.Context, others neighbors) (snapshot *inventory.Snapshot, err error) {
+func (a *accountScope) observe(ctx context.Context, movers neighbors) (snapshot *inventory.Snapshot, err error) {
 	a.pools, err = parsePools(a.self)
 	if err != nil {
 		return nil, err
@@ -77,16 +77,16 @@ func (a *accountScope) observe(ctx context.Context, others neighbors) (snapshot 
 	}
 
 	a.self.Status.Account = snapshot.Account
-	first := others.accountBalancer(cluster, snapshot.Account, a.key.Namespace)
+	first := movers.accountBalancer(cluster, snapshot.Account, a.key.Namespace)
 	if first != nil && compareAge(first, a.self) < 0 {
 		return nil, a.duplicateOf(first)
 	}
 	return snapshot, nil
 }
 
-func (a *accountScope) assess(_ context.Context, snapshot *inventory.Snapshot, others neighbors) (yieldTo string) {
+func (a *accountScope) assess(_ context.Context, snapshot *inventory.Snapshot, movers neighbors) (yieldTo string) {
 	a.SetConditions(a.assignPools(snapshot))
-	system := others.systemBalancer(a.conn.ConnectedServerId())
+	system := movers.systemBalancer(a.conn.ConnectedServerId())
 	if system == nil || !isActive(system.Status.MoverStatus) || ptr.Deref(system.Spec.DryRun, false) {
 		return ""
 	}
@@ -110,7 +110,7 @@ func (a *accountScope) assignPools(snapshot *inventory.Snapshot) metav1.Conditio
 	for _, g := range snapshot.Groups {
 		names := a.pools.matching(g.Owner)
 		g.Pool = names[0]
-		if g.Consumer != "" {
+		if g.IsConsumer() {
 			continue
 		}
 		streams[g.Pool]++

@@ -32,9 +32,9 @@ type systemScope struct {
 	self *v1beta1.NatsSystemBalancer
 }
 
-func (s *systemScope) observe(ctx context.Context, others neighbors) (*inventory.Snapshot, error) {
+func (s *systemScope) observe(ctx context.Context, movers neighbors) (*inventory.Snapshot, error) {
 	state := &s.self.Status
-	first := others.systemBalancer(s.conn.ConnectedServerId())
+	first := movers.systemBalancer(s.conn.ConnectedServerId())
 	if first != nil && compareAge(first, s.self) < 0 {
 		state.Servers = nil
 		state.Skew = v1beta1.Load{}
@@ -50,7 +50,7 @@ func (s *systemScope) observe(ctx context.Context, others neighbors) (*inventory
 	return s.system().Cluster(ctx, known)
 }
 
-func (s *systemScope) assess(ctx context.Context, snapshot *inventory.Snapshot, others neighbors) string {
+func (s *systemScope) assess(ctx context.Context, snapshot *inventory.Snapshot, movers neighbors) string {
 	state := &s.self.Status
 	leaders, replicas := placement.Count(snapshot.Groups)
 	state.Servers = nil
@@ -69,7 +69,7 @@ func (s *systemScope) assess(ctx context.Context, snapshot *inventory.Snapshot, 
 	for _, g := range snapshot.Groups {
 		if _, seen := accounts[g.Account]; !seen {
 			// The NatsBalancer reports its own invalid selectors.
-			accounts[g.Account], _ = parsePools(others.accountBalancer(state.Cluster, g.Account, s.key.Namespace))
+			accounts[g.Account], _ = parsePools(movers.accountBalancer(state.Cluster, g.Account, s.key.Namespace))
 		}
 		g.Pool = g.Account + "/" + accounts[g.Account].matching(g.Owner)[0]
 	}
@@ -87,10 +87,13 @@ func (s *systemScope) assess(ctx context.Context, snapshot *inventory.Snapshot, 
 
 	for _, g := range snapshot.Groups {
 		g.FixedReplicas = g.FixedReplicas || !*state.Capabilities.Placement
-		g.FixedLeader = g.FixedLeader || s.exports[g.Account].IsZero()
+		g.FixedLeader = g.FixedLeader || !s.hasExport(g.Account)
 	}
 	return ""
 }
+
+// hasExport reports whether a recent probe has found the account's jetstream-stepdown export.
+func (s *systemScope) hasExport(account string) bool { return !s.exports[account].IsZero() }
 
 // probeCapabilities updates s.exports. A successful probe counts as an API error of the account, so its result is
 // reused for one resync period.
@@ -104,7 +107,7 @@ func (s *systemScope) probeCapabilities(ctx context.Context, accounts []string) 
 	maps.DeleteFunc(s.exports, func(_ string, at time.Time) bool { return time.Since(at) > s.ResyncPeriod })
 	found := make([]bool, len(accounts))
 	workqueue.ParallelizeUntil(ctx, parallelProbes, len(accounts), func(i int) {
-		if s.exports[accounts[i]].IsZero() {
+		if !s.hasExport(accounts[i]) {
 			found[i] = s.mover(accounts[i]).CanStepDown(ctx)
 		}
 	})
@@ -113,7 +116,7 @@ func (s *systemScope) probeCapabilities(ctx context.Context, accounts []string) 
 	for i, account := range accounts {
 		if found[i] {
 			s.exports[account] = time.Now()
-		} else if s.exports[account].IsZero() {
+		} else if !s.hasExport(account) {
 			lacking = append(lacking, account)
 		}
 	}

@@ -210,7 +210,7 @@ func (e *evacuation) request(ctx context.Context, streams []placement.ID) error 
 func (e *evacuation) report() metav1.Condition {
 	inFlight := len(e.self.Status.Requested)
 	moved := int(ptr.Deref(e.self.Status.Moved, 0))
-	blocked := e.check()
+	blocked := e.checkComplete()
 	operation := wait.Operation{Name: "Evacuation", Done: moved, Total: moved + int(e.progress.Remaining)}
 	if blocked.Gate == gateMoving { // each move has its own time
 		operation.Step = e.self.Status.Requested[0].Stream
@@ -230,12 +230,12 @@ func (e *evacuation) report() metav1.Condition {
 	}
 
 	progressing := condition(v1beta1.ConditionProgressing, inFlight > 0, reason, ready.Message)
-	e.SetConditions(ready, progressing, e.quorumAtRisk())
+	e.SetConditions(ready, progressing, e.quorumCondition())
 	return ready
 }
 
-// quorumAtRisk warns about the user's next step. Deleted servers remain members of the meta group.
-func (e *evacuation) quorumAtRisk() metav1.Condition {
+// quorumCondition warns about the user's next step. Deleted servers remain members of the meta group.
+func (e *evacuation) quorumCondition() metav1.Condition {
 	if e.progress.NeededForQuorum {
 		return condition(v1beta1.ConditionQuorumAtRisk, true, v1beta1.ReasonSourceNeededForQuorum,
 			"Deleting NATS cluster "+e.self.Spec.From.Cluster+" would stop the JetStream API in the whole supercluster, "+
@@ -245,8 +245,8 @@ func (e *evacuation) quorumAtRisk() metav1.Condition {
 		"The servers outside the source are a majority of the meta group.")
 }
 
-// check returns what keeps the evacuation from being complete.
-func (e *evacuation) check() wait.Wait {
+// checkComplete returns what keeps the evacuation from being complete.
+func (e *evacuation) checkComplete() wait.Wait {
 	p := e.progress
 	from := e.self.Spec.From.Cluster
 	switch {

@@ -47,10 +47,14 @@ func (b *balancer) readLease(ctx context.Context) (lease *coordinationv1.Lease, 
 // acquireLease acquires or renews the move Lease. If another balancer holds it, it returns that balancer.
 func (b *balancer) acquireLease(ctx context.Context) (other string, err error) {
 	lease, holder, err := b.readLease(ctx)
-	if err != nil || (holder != "" && holder != b.identity()) {
+	if err != nil {
 		return holder, err
 	}
-	if holder != "" && time.Since(lease.Spec.RenewTime.Time) < leaseRenewal {
+	isHeld := holder != ""
+	if isHeld && holder != b.identity() {
+		return holder, nil
+	}
+	if isHeld && time.Since(lease.Spec.RenewTime.Time) < leaseRenewal {
 		return "", nil
 	}
 
@@ -72,8 +76,11 @@ func (b *balancer) acquireLease(ctx context.Context) (other string, err error) {
 
 func (b *balancer) releaseLease(ctx context.Context) error {
 	lease, holder, err := b.readLease(ctx)
-	if err != nil || holder != b.identity() {
+	if err != nil {
 		return err
+	}
+	if holder != b.identity() {
+		return nil
 	}
 	lease.Spec = coordinationv1.LeaseSpec{}
 	return b.Client.Update(ctx, lease)

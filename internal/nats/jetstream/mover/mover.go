@@ -407,7 +407,7 @@ func (p *pass) checkLeader(ctx context.Context, groups []*placement.Group, id pl
 	i := slices.IndexFunc(groups, func(g *placement.Group) bool { return g.ID == id })
 	g := groups[i]
 	replicated := len(g.Members) > 1
-	if g.Owner.Name == "" || !replicated || g.Config.InMemory {
+	if !g.HasOwner() || !replicated || g.Config.InMemory {
 		return wait.Wait{}
 	}
 	return p.options.Access.CheckLeader(ctx, p.resources[g.Owner.PinnedObject], g.Leader)

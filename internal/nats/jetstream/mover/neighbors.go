@@ -15,7 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// neighbors are the balancers and evacuations in all watched namespaces. They coordinate through their status.
+// neighbors are the balancers and evacuations in all watched namespaces, including the one being reconciled.
+// They coordinate through their status.
 type neighbors struct {
 	systems     v1beta1.NatsSystemBalancerList
 	accounts    v1beta1.NatsBalancerList

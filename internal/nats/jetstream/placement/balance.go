@@ -125,7 +125,7 @@ func nextReplicaMove(servers []Server, groups []*Group) (best v1beta1.Move) {
 
 	var bestGap int32
 	for _, g := range groups {
-		if g.Consumer != "" || g.FixedReplicas {
+		if g.IsConsumer() || g.FixedReplicas {
 			continue
 		}
 
@@ -149,7 +149,8 @@ func nextReplicaMove(servers []Server, groups []*Group) (best v1beta1.Move) {
 
 // canMove follows the peer selection of nats-server. A move without an eligible server fails or leaves the cluster.
 //
-// The follower of two replicas stays. The new one would copy the leader, including damage that it has not noticed.
+// With two replicas, the follower never moves. Its replacement would copy the leader, including any damage that the
+// leader has not noticed, and no independent copy would remain.
 func (g *Group) canMove(from string, to Server, servers map[string]Server) bool {
 	isOnlyFollower := len(g.Members) == 2 && from != g.Leader
 	if isOnlyFollower || slices.Contains(g.Members, to.Name) {
@@ -267,7 +268,7 @@ func chooseGroup(groups []*Group, h hop) *Group {
 		isStream bool
 	}
 
-	classOf := func(g *Group) class { return class{pool: g.Pool, isStream: g.Consumer == ""} }
+	classOf := func(g *Group) class { return class{pool: g.Pool, isStream: !g.IsConsumer()} }
 	poolGap := map[string]int{}
 	classGap := map[class]int{}
 	var candidates []*Group

@@ -84,13 +84,13 @@ func (p *Progress) add(in Evacuation, g *Group, inSource bool) {
 		if requested {
 			p.Done = append(p.Done, g.ID)
 		}
-		if g.Config.Cluster == in.From && g.Owner.Name == "" {
+		if g.Config.Cluster == in.From && !g.HasOwner() {
 			p.Stale = append(p.Stale, g.ID)
 		}
 		return
 	case g.Owner.Cluster == in.From:
 		p.Pinned = append(p.Pinned, g.Owner.PinnedObject)
-	case g.Owner.Cluster != "" || g.Moving:
+	case g.Owner.PinsCluster() || g.Moving:
 		p.Awaited = append(p.Awaited, g.ID)
 	case g.Damaged:
 		p.Damaged = append(p.Damaged, g.ID)

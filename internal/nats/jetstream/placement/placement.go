@@ -27,6 +27,9 @@ func IDOf(move v1beta1.Move) ID {
 	return ID{Account: move.Account, Stream: move.Stream, Consumer: move.Consumer}
 }
 
+// IsConsumer reports whether the ID is that of a consumer.
+func (id ID) IsConsumer() bool { return id.Consumer != "" }
+
 // StreamID returns the ID of the stream itself.
 func (id ID) StreamID() ID { return ID{Account: id.Account, Stream: id.Stream} }
 
@@ -76,6 +79,9 @@ type Group struct {
 	Zones map[string]string
 }
 
+// HasOwner reports whether a resource manages the stream.
+func (g *Group) HasOwner() bool { return g.Owner.Name != "" }
+
 // Config contains the stream settings that affect moves.
 type Config struct {
 	// Cluster and Tags are the declared placement.
@@ -97,6 +103,9 @@ type Owner struct {
 	// Cluster is spec.placement.cluster.
 	Cluster string
 }
+
+// PinsCluster reports whether the resource declares the NATS cluster of its stream.
+func (o Owner) PinsCluster() bool { return o.Cluster != "" }
 
 // Matches reports whether the server satisfies all placement tags. A tag that starts with ! must be absent.
 func (s Server) Matches(tags []string) bool {
@@ -147,7 +156,7 @@ func Count(groups []*Group) (leaders, replicas Load) {
 	replicas = Load{}
 	for _, g := range groups {
 		leaders[g.Leader]++
-		if g.Consumer == "" {
+		if !g.IsConsumer() {
 			for _, member := range g.Members {
 				replicas[member]++
 			}
