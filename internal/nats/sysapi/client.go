@@ -123,7 +123,7 @@ func (c *Client) Streams(
 // Healthz runs all health checks of the named server. It fails immediately if that was recently denied.
 func (c *Client) Healthz(ctx context.Context, server string) (monitorapi.Healthz, error) {
 	var reply monitorapi.Healthz
-	if strings.Contains(c.Denied(), "HEALTHZ") {
+	if strings.Contains(c.LastDenial(), "HEALTHZ") {
 		return reply, c.refused.Load().err
 	}
 	err := c.query(ctx, monitorapi.GroupsTimeout, server, "HEALTHZ", map[string]any{"details": true}, &reply)
@@ -203,7 +203,7 @@ func (c *Client) sendCompressed(ctx context.Context, subject string, body []byte
 	}
 	answer, err := c.conn.RequestMsgWithContext(ctx, message)
 	switch {
-	case err != nil && strings.Contains(c.Denied(), subject):
+	case err != nil && strings.Contains(c.LastDenial(), subject):
 		return nil, c.refused.Load().err
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrNoResponders):
 		return nil, errSilent
@@ -220,9 +220,9 @@ type violation struct {
 // violationTTL limits how long a violation counts. An account's default permissions can change on an open connection.
 const violationTTL = time.Minute
 
-// Denied returns the last permissions violation that a server has reported within a minute, or "". It explains requests
-// that time out.
-func (c *Client) Denied() string {
+// LastDenial returns the last permissions violation that a server has reported within a minute, or "". It explains
+// requests that time out.
+func (c *Client) LastDenial() string {
 	if last := c.refused.Load(); last != nil && time.Since(last.at) < violationTTL {
 		return last.err.Error()
 	}

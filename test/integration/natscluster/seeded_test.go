@@ -44,7 +44,7 @@ type remembered struct {
 }
 
 func (r remembered) Reload(ctx context.Context, id string) error { return r.system.Reload(ctx, id) }
-func (r remembered) Denied() string                              { return r.system.Denied() }
+func (r remembered) LastDenial() string                          { return r.system.LastDenial() }
 func (r remembered) MarkSuspect()                                { r.system.MarkSuspect() }
 
 // Checks that crash injection detects seeded bugs. Each scenario passes with the real controller and must stop a second

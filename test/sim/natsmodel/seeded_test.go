@@ -150,7 +150,7 @@ type overMemory struct {
 }
 
 func (o overMemory) Reload(ctx context.Context, id string) error { return o.system.Reload(ctx, id) }
-func (o overMemory) Denied() string                              { return o.system.Denied() }
+func (o overMemory) LastDenial() string                          { return o.system.LastDenial() }
 func (o overMemory) MarkSuspect()                                { o.system.MarkSuspect() }
 
 // withRefusedReloads reports every successful reload as refused.

@@ -38,8 +38,8 @@ func (s System) Reload(_ context.Context, id string) error {
 	return s.Instance.Do(call, func() (func(), error) { return nil, s.Model.reload(s.Instance.Name, id) })
 }
 
-// Denied implements observe.System.
-func (s System) Denied() string { return "" }
+// LastDenial implements observe.System.
+func (s System) LastDenial() string { return "" }
 
 // MarkSuspect implements observe.System: there is one connection for all.
 func (s System) MarkSuspect() {}

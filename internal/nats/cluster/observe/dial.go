@@ -35,8 +35,8 @@ type System interface {
 	settled.MonitorAPI
 	// Reload implements Reloader.
 	Reload(ctx context.Context, id string) error
-	// Denied returns the last permissions violation that a server reported, or "".
-	Denied() string
+	// LastDenial returns the last permissions violation that a server reported, or "".
+	LastDenial() string
 	// MarkSuspect requests a new connection, because the connected server may be partitioned from the others.
 	MarkSuspect()
 }

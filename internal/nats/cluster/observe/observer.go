@@ -136,7 +136,7 @@ func (o *Observer) Check(ctx context.Context, servers Servers) settled.Verdict {
 	if mostAreSilent {
 		o.system.MarkSuspect()
 	}
-	if denied := o.system.Denied(); denied != "" && !verdict.Known {
+	if denied := o.system.LastDenial(); denied != "" && !verdict.Known {
 		return settled.NotObserved("the system user lacks permission: " + denied)
 	}
 	return verdict
