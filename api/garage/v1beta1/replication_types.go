@@ -65,6 +65,12 @@ type NodeReplication struct {
 	MinBlockReferences int64 `json:"minBlockReferences,omitempty"` //nolint:kubeapilinter // a count, not a reference
 }
 
+// DatabaseTrusted reports whether the metadata database is not suspected of being empty or rolled back.
+func (r *NodeReplication) DatabaseTrusted() bool { return r.Database == "" }
+
+// HasState reports whether the operator has recorded a state, which it does only for the storage nodes that it runs.
+func (r *NodeReplication) HasState() bool { return r.State != "" }
+
 // NodeScrub describes Garage's check of the contents of a node's blocks, which runs about once a month.
 type NodeScrub struct {
 	// running is true while a scrub is running or paused.

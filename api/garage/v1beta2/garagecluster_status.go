@@ -177,6 +177,9 @@ type GarageClusterStatus struct {
 	LastOperation *LastOperation `json:"lastOperation,omitempty"`
 }
 
+// HasLayout reports whether the operator has recorded a layout version for this GarageCluster.
+func (s *GarageClusterStatus) HasLayout() bool { return s.LayoutVersion != nil }
+
 // Phase is a one-word summary of a resource's status.
 // +kubebuilder:validation:Enum=Pending;Creating;Running;Ready;Degraded;Updating;Deleting;Failed;Unknown
 type Phase string

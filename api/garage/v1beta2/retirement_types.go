@@ -50,10 +50,10 @@ func (c *GarageCluster) IsRetiring() bool {
 }
 
 // MayTearDown reports whether the GarageCluster was deleted and its deletion policy lets the nodes stop. A federated
-// site has no default policy, because its volumes store data for the other sites.
+// site stores data for the other sites, so without an explicit policy it must retire first, as with policy Drain.
 func (c *GarageCluster) MayTearDown() bool {
 	retired := c.Status.SiteRetirement != nil && c.Status.SiteRetirement.CompletedAt != nil
-	drainsByDefault := c.Spec.DeletionPolicy == "" && c.IsFederated()
-	protected := c.Spec.DeletionPolicy == DeletionPolicyDrain || drainsByDefault
-	return c.DeletionTimestamp != nil && (!protected || retired)
+	federatedWithoutPolicy := c.Spec.DeletionPolicy == "" && c.IsFederated()
+	mustRetire := c.Spec.DeletionPolicy == DeletionPolicyDrain || federatedWithoutPolicy
+	return c.DeletionTimestamp != nil && (!mustRetire || retired)
 }

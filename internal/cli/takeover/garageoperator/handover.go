@@ -175,7 +175,7 @@ func (s *Source) copyRPCSecret(ctx context.Context, c *cluster) error {
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: c.Namespace,
-			Name:      credentials.RPCName(c.Name, true),
+			Name:      credentials.RPCCopyName(c.Name),
 			Labels:    render.Labels(c.Name),
 			OwnerReferences: []metav1.OwnerReference{
 				*metav1.NewControllerRef(c, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)),

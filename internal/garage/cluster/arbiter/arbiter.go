@@ -123,8 +123,8 @@ const layoutFirst = "a pending layout change must be applied first"
 func Decide(s State) Verdict {
 	verdict := Verdict{
 		Layout:  Blockers{Draining: s.Draining, Restarting: s.Restarting},
-		Rollout: s.blocksRollout(),
-		Drain:   s.blocksDrain(),
+		Rollout: s.whyRolloutWaits(),
+		Drain:   s.whyDrainWaits(),
 	}
 
 	// A recovery keeps a restart or a drain from starting, but not from finishing.
@@ -138,11 +138,11 @@ func Decide(s State) Verdict {
 	return verdict
 }
 
-func (s State) blocksRollout() string {
+func (s State) whyRolloutWaits() string {
 	switch {
 	case s.Layout.Foreign && s.Draining == "": // a drain stages its own change
 		return "the layout has staged changes that the operator did not make"
-	case s.Restarting != "", s.Rollout.Disconnecting: // the other operations wait for this restart
+	case s.Restarting != "" || s.Rollout.Disconnecting: // the other operations wait for this restart
 		return ""
 	case s.Draining != "":
 		return s.Draining + " is draining"
@@ -152,7 +152,7 @@ func (s State) blocksRollout() string {
 	return ""
 }
 
-func (s State) blocksDrain() string {
+func (s State) whyDrainWaits() string {
 	restarting := cmp.Or(s.Restarting, s.Rollout.Starting)
 	switch {
 	case s.Rollout.Disconnecting:

@@ -24,7 +24,8 @@ var gateEdgeRoles = wait.Gate{Name: "EdgeRolesRemoved", Patience: wait.Startup, 
 // removeEdgeRoles removes the roles of a deleted GarageCluster's edge gateways, which would block every later layout
 // change. It returns what the deletion is waiting for, or nil once the gateways can stop.
 func (r *Reconciler) removeEdgeRoles(ctx context.Context, cluster *v1beta2.GarageCluster) ([]wait.Wait, error) {
-	if cluster.Spec.DeletionPolicy == v1beta2.DeletionPolicyDestroy || cluster.Status.LayoutChange.Version == 0 {
+	neverWroteLayout := cluster.Status.LayoutChange.Version == 0
+	if cluster.Spec.DeletionPolicy == v1beta2.DeletionPolicyDestroy || neverWroteLayout {
 		return nil, nil
 	}
 

@@ -23,7 +23,8 @@ import (
 
 // observeEndpoint queries the Admin API of a management handle, and stops if it does not respond.
 func (r *reconciliation) observeEndpoint(ctx context.Context) outcome.Outcome {
-	hasOperation := r.snap.DrainingNode() != "" || r.snap.PendingLostNode() != "" || lostnode.PendingRole(r.snap.Cluster) != ""
+	hasOperation := r.snap.DrainingNode() != "" || r.snap.PendingLostNode() != "" ||
+		lostnode.PendingRole(r.snap.Cluster) != ""
 	r.managesNodes = len(r.snap.Nodes) > 0 || hasOperation
 
 	reason, err := r.queryEndpoint(ctx)

@@ -70,7 +70,7 @@ func (b inputBuilder) Rollout(
 		return rollout.Input{}, err
 	}
 
-	healthy := health.Why(in.Members, "") == ""
+	healthy := health.WhyUnhealthy(in.Members) == ""
 	incarnations := snap.Processes.Incarnations()
 	in.HealthySince = b.Memory.Health.Observe(incarnations, healthy, b.Env.Clock.Now())
 	round := b.Memory.CatchUp.Observe(incarnations, healthy)

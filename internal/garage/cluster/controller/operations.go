@@ -139,7 +139,8 @@ func (r *reconciliation) rollOut(ctx context.Context) outcome.Outcome {
 		out = tablesync.Run(ctx, r.env, r.snap, &r.memory.CatchUp, plan.Next)
 
 		// Report the result now, because the next reconcile may wait for a probe before it writes the status.
-		round := r.memory.CatchUp.Observe(r.snap.Processes.Incarnations(), true)
+		const healthy = true // a node catches up only in a healthy cluster
+		round := r.memory.CatchUp.Observe(r.snap.Processes.Incarnations(), healthy)
 		plan.WaitingFor = in.CheckCaughtUp(plan.Next, tablesync.WhyIncomplete(round))
 		if !plan.WaitingFor.Blocks() {
 			// The node has caught up. Deciding again completes its restart, after observing every node again.

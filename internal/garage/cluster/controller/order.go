@@ -29,7 +29,7 @@ func (r *reconciliation) runCluster(ctx context.Context) {
 		r.syncS3Exposure,
 		r.reclaimObjects,
 	)
-	if r.out.failed() && r.snap.Cluster.Status.LayoutVersion == nil {
+	if r.out.failed() && !r.snap.Cluster.Status.HasLayout() {
 		return // the Pods may belong to another installation
 	}
 

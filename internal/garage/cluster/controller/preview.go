@@ -39,6 +39,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// assumeSettled makes a preview show what a replacement does once the layout has settled.
+const assumeSettled = true
+
 // Preview returns what reconciling the cluster would do. edited, if not nil, replaces or adds one of its GarageNodes.
 // r.Client must be a dry-run client.
 func (r *Reconciler) Preview(
@@ -96,7 +99,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	workload.PreviewDisks(&steps, snap)
 	previewRoles(&steps, snap, layoutInput)
 	if layoutInput.ReadOnly && steps.Has(preview.Create, preview.Rebalance) {
-		steps.Note(preview.Wait, wait.Describe(layout.CheckWritable(true)))
+		steps.Note(preview.Wait, wait.Describe(layout.CheckWritable(layoutInput.ReadOnly)))
 	}
 
 	if err := previewRollout(ctx, &steps, inputs, snap, layoutPlan); err != nil {
@@ -109,7 +112,7 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		steps.Note(preview.Unknown, err.Error())
 	}
 	if steps.Has(preview.Restart, preview.Drain, preview.Rebalance) {
-		steps.Note(preview.Wait, health.Why(health.Members(snap), ""))
+		steps.Note(preview.Wait, health.WhyUnhealthy(health.Members(snap)))
 	}
 
 	changing := changingStorage(snap, layoutInput, pools)
@@ -248,7 +251,7 @@ func previewMembers(steps *preview.Steps, snap observe.Snapshot) {
 			steps.Add(preview.Create, "", name)
 		}
 	}
-	cycles := replace.Decide(snap, true)
+	cycles := replace.Decide(snap, assumeSettled)
 	for _, node := range snap.Nodes {
 		state := cycles[node.Name()]
 		isManagedGateway := node.Gateway() && metav1.IsControlledBy(node.GarageNode, cluster) &&
@@ -321,8 +324,11 @@ func previewDrain(
 ) error {
 	steps.Note(preview.Blocked, status.ScaleDownMessage(drain.ScaleDownBlocker(snap)))
 	in, err := inputs.Drain(ctx, snap, layoutPlan)
-	if err != nil || in.Request == nil {
+	if err != nil {
 		return err
+	}
+	if in.Request == nil {
+		return nil
 	}
 	node, _ := snap.Nodes.Get(in.Request.Name)
 	if node.GarageNode != nil && node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) {
@@ -341,13 +347,21 @@ func previewDrain(
 			continue // it needs two observations, and a preview makes one
 		case gate.Gate == drain.GateDirectories:
 			continue // it tries the disk-scan Pod, which needs the operator's permissions
-		case gate.Gate.Patience == 0: // only the user can open it
+		case gate.Gate.NeedsUser():
 			steps.Note(preview.Blocked, wait.Describe(gate))
 		default:
 			steps.Note(preview.Wait, gate.Cause)
 		}
 	}
 	return nil
+}
+
+// withDrainRequested returns a copy of the snapshot in which the node at index i has the drain annotation.
+func withDrainRequested(snap observe.Snapshot, i int) observe.Snapshot {
+	snap.Nodes = slices.Clone(snap.Nodes)
+	snap.Nodes[i].GarageNode = snap.Nodes[i].GarageNode.DeepCopy()
+	metav1.SetMetaDataAnnotation(&snap.Nodes[i].GarageNode.ObjectMeta, v1beta2.AnnotationDrain, "true")
+	return snap
 }
 
 // cycleGates are the preconditions of a drain that adding a node does not satisfy.
@@ -360,17 +374,13 @@ var cycleGates = []wait.Gate{
 func previewCycleDrain(
 	ctx context.Context, steps *preview.Steps, inputs inputBuilder, snap observe.Snapshot, layoutPlan layout.Plan,
 ) error {
-	cycles := replace.Decide(snap, true)
+	cycles := replace.Decide(snap, assumeSettled)
 	i := slices.IndexFunc(snap.Nodes, func(node observe.Node) bool { return cycles[node.Name()].Action == replace.Create })
 	if i < 0 {
 		return nil
 	}
 
-	// Request the drain on a copy of the node.
-	snap.Nodes = slices.Clone(snap.Nodes)
-	snap.Nodes[i].GarageNode = snap.Nodes[i].GarageNode.DeepCopy()
-	metav1.SetMetaDataAnnotation(&snap.Nodes[i].GarageNode.ObjectMeta, v1beta2.AnnotationDrain, "true")
-	in, err := inputs.Drain(ctx, snap, layoutPlan)
+	in, err := inputs.Drain(ctx, withDrainRequested(snap, i), layoutPlan)
 	if err != nil {
 		return err
 	}

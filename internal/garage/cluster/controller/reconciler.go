@@ -175,8 +175,11 @@ func (r *Reconciler) tearDown(ctx context.Context, cluster *v1beta2.GarageCluste
 // what it is waiting for.
 func (r *Reconciler) prepareTearDown(ctx context.Context, cluster *v1beta2.GarageCluster) ([]wait.Wait, error) {
 	orphaning, err := deletion.Orphaning(ctx, r.Live, cluster)
-	if err != nil || orphaning {
+	if err != nil {
 		return nil, err
+	}
+	if orphaning {
+		return nil, nil
 	}
 	if cluster.IsEdge() {
 		return r.removeEdgeRoles(ctx, cluster)

@@ -23,7 +23,7 @@ func (r *Reconciler) Replicas(ctx context.Context, cluster *v1beta2.GarageCluste
 	}
 	snap := observe.Snapshot{Cluster: cluster, Nodes: nodes, Processes: env.Admin.Observe(ctx, nodes)}
 	if snap.Newest().Layout.Version == 0 {
-		return nil, errors.New(health.Why(health.Members(snap), ""))
+		return nil, errors.New(health.WhyUnhealthy(health.Members(snap)))
 	}
 
 	data := health.Replicas(snap)

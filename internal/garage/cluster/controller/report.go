@@ -230,7 +230,7 @@ func (r *reporter) finish(ctx context.Context) (reconcile.Result, error) {
 	if result.RequeueAfter == step.WhenUnsettled && r.onlyExtrasAreInvalid() {
 		result.RequeueAfter = step.WhenInvalid
 	}
-	isNew := r.report.Cluster.Status.LayoutVersion == nil && r.report.Cluster.Status.Phase == v1beta2.PhasePending
+	isNew := !r.report.Cluster.Status.HasLayout() && r.report.Cluster.Status.Phase == v1beta2.PhasePending
 	if isNew && result.RequeueAfter == step.WhenActed {
 		result.RequeueAfter = whenNewClusterActed
 	}

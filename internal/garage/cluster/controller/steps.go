@@ -70,7 +70,7 @@ func (r *reconciliation) hasQueriedMembers() bool { return r.snap.Processes != n
 
 // isApplyingFirstLayout reports whether the first layout version is journalled, but not yet reported as current.
 func (r *reconciliation) isApplyingFirstLayout() bool {
-	return r.snap.Cluster.Status.LayoutVersion == nil && r.snap.Cluster.Status.LayoutChange.Version == 1
+	return !r.snap.Cluster.Status.HasLayout() && r.snap.Cluster.Status.LayoutChange.Version == layout.FirstVersion
 }
 
 func (r *reconciliation) syncServiceMonitor(ctx context.Context) outcome.Outcome {
@@ -264,7 +264,7 @@ func (r *reconciliation) expandPVCs(ctx context.Context) outcome.Outcome {
 	if out.Stops() {
 		return out
 	}
-	r.out.record(out) // it applies even if the rendering fails
+	r.out.record(out) // the outcome of the expansion applies even if the rendering fails
 
 	rendered, err := volumes.Rerender(r.snap)
 	if err != nil {

@@ -123,10 +123,13 @@ type Plan struct {
 	Metrics bool
 }
 
-// RPCName returns the name of the operator's RPC Secret. named selects the copy of a user-provided secret.
-func RPCName(cluster string, named bool) string {
-	if named {
-		return cluster + "-rpc-secret-snapshot"
+// RPCCopyName returns the name of the operator's copy of a referenced RPC secret.
+func RPCCopyName(cluster string) string { return cluster + "-rpc-secret-snapshot" }
+
+// RPCName returns the name of the operator's RPC Secret: a copy if the spec references one, or else a generated one.
+func RPCName(cluster string, referenced bool) string {
+	if referenced {
+		return RPCCopyName(cluster)
 	}
 	return render.RPCSecretName(cluster)
 }
@@ -157,7 +160,7 @@ var rpcForm = regexp.MustCompile(`^[0-9a-fA-F]{64}$`)
 
 // planRPC plans the RPC secret and reports whether it is ready.
 func planRPC(in Input, plan *Plan) bool {
-	stored, ok := owned(in, plan, in.OwnRPC, plan.RPC)
+	stored, ok := requireOwned(in, plan, in.OwnRPC, plan.RPC)
 	if !ok {
 		return false
 	}
@@ -213,7 +216,8 @@ func planTokens(in Input, plan *Plan) {
 	plan.Static = StaticName(in.Cluster, data)
 	plan.Token = string(data[render.KeyAdminToken])
 	_, plan.Metrics = data[render.KeyMetricsToken]
-	if stored, ok := owned(in, plan, in.Static(plan.Static), plan.Static); ok && stored == nil {
+	stored, ok := requireOwned(in, plan, in.Static(plan.Static), plan.Static)
+	if ok && stored == nil {
 		plan.Action = &Action{Kind: Publish, Name: plan.Static, Data: data}
 	}
 }
@@ -223,7 +227,7 @@ func tokens(in Input, plan *Plan) (map[string][]byte, bool) {
 	data := map[string][]byte{}
 	admin := in.Admin
 	if admin == nil {
-		stored, ok := owned(in, plan, in.OwnAdmin, AdminName(in.Cluster))
+		stored, ok := requireOwned(in, plan, in.OwnAdmin, AdminName(in.Cluster))
 		if !ok {
 			return nil, false
 		}
@@ -255,9 +259,9 @@ func tokens(in Input, plan *Plan) (map[string][]byte, bool) {
 	return data, true
 }
 
-// owned returns the Secret, or nil if it does not exist. If the Secret is unreadable or not controlled by the
+// requireOwned returns the Secret, or nil if it does not exist. If the Secret is unreadable or not controlled by the
 // GarageCluster, it records that in plan and returns false.
-func owned(in Input, plan *Plan, read fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
+func requireOwned(in Input, plan *Plan, read fact.Fact[*corev1.Secret], name string) (*corev1.Secret, bool) {
 	secret, known := read.Get()
 	switch {
 	case !known:
@@ -355,7 +359,8 @@ func buildInput(
 	return in
 }
 
-// observe reads the Secrets from the API server: they are not cached. It passes the cluster's own to reclaim.
+// observe reads the Secrets from the API server: they are not cached. It calls reclaim for each existing Secret
+// that the operator would have created.
 func observe(
 	ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, reclaim func(*corev1.Secret) error,
 ) Input {
@@ -402,8 +407,8 @@ func rpcSource(ctx context.Context, live client.Reader, cluster *v1beta2.GarageC
 	key := client.ObjectKey{Namespace: cluster.Namespace, Name: cluster.Spec.ConnectTo.ClusterRef.Name}
 	// Only one of the two names exists, so after a failed read the plan at worst waits for the next reconcile.
 	err := live.Get(ctx, key, &storage)
-	named := err == nil && explicitRPC(&storage) != nil
-	return &v1beta2.SecretKeyRef{Name: RPCName(key.Name, named)}
+	referenced := err == nil && explicitRPC(&storage) != nil
+	return &v1beta2.SecretKeyRef{Name: RPCName(key.Name, referenced)}
 }
 
 // explicitRPC returns the RPC Secret that the spec references, or nil.

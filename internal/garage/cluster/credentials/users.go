@@ -40,17 +40,17 @@ func (in *Input) addUsers(ctx context.Context, env step.Env, cluster *v1beta2.Ga
 	}
 
 	mayUseSecret := func(pod corev1.Pod) bool {
-		// A takeover refers to the Secret that the Pods of the other installation use.
+		// Pods from before a takeover read the Secret that the spec references, and not the operator's missing copy.
 		return mayRun(pod) && (explicitRPC(cluster) == nil || pod.Annotations[v1beta2.AnnotationPredecessor] == "")
 	}
-	in.NodesMayRun = cluster.Status.LayoutVersion != nil || slices.ContainsFunc(podList.Items, mayUseSecret)
+	in.NodesMayRun = cluster.Status.HasLayout() || slices.ContainsFunc(podList.Items, mayUseSecret)
 	in.Retained = len(pvcs.Items) > 0
 
 	hasExternal := slices.ContainsFunc(nodes.Items, func(node v1beta1.GarageNode) bool {
 		return node.Spec.ClusterRef.Name == cluster.Name && node.Spec.External != nil
 	})
 
-	// Host directories and the user's own PVCs do not show here whether they have been used.
+	// The lists above do not show whether host directories or the user's own PVCs were used before, so assume it.
 	mayHaveJoined := in.Retained || len(cluster.Spec.Storage.NodeLocalPools) > 0 ||
 		render.Policy(cluster) == v1beta2.LayoutPolicyManual
 	sitesMayUseSecret := cluster.IsFederated() && mayHaveJoined
@@ -70,14 +70,14 @@ func mayRun(pod corev1.Pod) bool {
 
 // edgeCopy returns the Secret into which edge gateways have copied the cluster's RPC secret, or nil.
 func edgeCopy(
-	ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, others []v1beta2.GarageCluster,
+	ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster, all []v1beta2.GarageCluster,
 ) *Reference {
-	for i := range others {
-		edge := &others[i]
+	for i := range all {
+		edge := &all[i]
 		if !edge.IsEdge() || edge.Spec.ConnectTo.ClusterRef.Name != cluster.Name || explicitRPC(edge) != nil {
 			continue
 		}
-		name := RPCName(edge.Name, true)
+		name := RPCCopyName(edge.Name)
 		found := fact.Object[corev1.Secret](ctx, live, client.ObjectKey{Namespace: edge.Namespace, Name: name})
 		if secret, known := found.Get(); !known || secret != nil {
 			return &Reference{Name: name, Key: render.KeyRPCSecret, Secret: found}
@@ -88,15 +88,29 @@ func edgeCopy(
 
 // Existing returns the Secrets with the names that the cluster uses, regardless of their owner.
 func Existing(ctx context.Context, live client.Reader, cluster *v1beta2.GarageCluster) (found []client.Object) {
-	collect := func(secret *corev1.Secret) error {
+	collectAsOwned := func(secret *corev1.Secret) error {
 		found = append(found, secret.DeepCopy())
 		secret.OwnerReferences = []metav1.OwnerReference{controllerRef(cluster)}
 		return nil
 	}
 
-	// Decide reads the token Secret, whose name depends on the others. It gets that far only if they appear to be owned.
-	Decide(observe(ctx, live, cluster, collect))
+	in := observe(ctx, live, cluster, collectAsOwned)
+	readTokenSecret(in)
 	return found
+}
+
+// readTokenSecret calls in.Static for the current token Secret, whose name is a hash of the tokens. It reads nothing
+// unless the RPC secret and the tokens are valid, and the operator's Secrets appear to be owned by the cluster.
+func readTokenSecret(in Input) {
+	var discarded Plan
+	rpcReady := planRPC(in, &discarded)
+	if !rpcReady {
+		return
+	}
+
+	if data, ok := tokens(in, &discarded); ok {
+		in.Static(StaticName(in.Cluster, data))
+	}
 }
 
 func controllerRef(cluster *v1beta2.GarageCluster) metav1.OwnerReference {

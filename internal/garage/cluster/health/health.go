@@ -89,6 +89,12 @@ func Why(members []Member, without string) string {
 	return msgfmt.Reasons(why)
 }
 
+// WhyUnhealthy is Why for all members.
+func WhyUnhealthy(members []Member) string {
+	const noMember = ""
+	return Why(members, noMember)
+}
+
 // Counts reports whether a member affects cluster health, which it does if it responds or may have a role. An
 // unreachable member without a role may be permanently lost and is ignored.
 func Counts(members []Member, one Member) bool {
@@ -122,7 +128,7 @@ func problems(members []Member, member Member, report Report, first Member, with
 			report.Layout.Version))
 	}
 
-	if missing := unseen(members, report, without); len(missing) > 0 {
+	if missing := unseenNodes(members, report, without); len(missing) > 0 {
 		why = append(why, fmt.Sprintf("%s does not see %s", member.Name, msgfmt.Names(missing)))
 	}
 	if without == "" && !healthy(report.Health) {
@@ -139,8 +145,8 @@ func healthy(h adminapi.ClusterHealth) bool {
 	return h.Status == adminapi.Healthy && allNodesUp && allPartitionsAvailable
 }
 
-// unseen returns the display names of the layout's storage nodes that the report does not list as up.
-func unseen(members []Member, report Report, without string) []string {
+// unseenNodes returns the display names of the layout's storage nodes that the report does not list as up.
+func unseenNodes(members []Member, report Report, without string) []string {
 	down := map[adminapi.NodeID]string{}
 	for _, role := range report.Layout.Roles {
 		if _, stores := role.Capacity.Storage(); stores && !report.Status.IsUp(role.ID) {

@@ -55,7 +55,7 @@ func RemoteMembers(snap observe.Snapshot) []Member {
 // ObserveStability records the observation in memory and explains why the cluster is unhealthy, or has not been
 // healthy for long enough. It returns "" if the cluster is stable.
 func ObserveStability(snap observe.Snapshot, memory *Memory, now time.Time) string {
-	problem := Why(Members(snap), "")
+	problem := WhyUnhealthy(Members(snap))
 	since := memory.Observe(snap.Processes.Incarnations(), problem == "", now)
 	if problem == "" && now.Sub(since) < StablePeriod {
 		return fmt.Sprintf("the cluster is healthy and must stay healthy for %s", StablePeriod)

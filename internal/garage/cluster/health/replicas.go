@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -20,7 +21,7 @@ func Replicas(snap observe.Snapshot) redundancy.Group {
 	view := bestView(snap)
 	factor := int(render.Factor(snap.Cluster))
 	group := redundancy.Group{Name: "object data", Replicas: factor, Quorum: factor/2 + 1}
-	if render.Consistency(snap.Cluster) == "dangerous" {
+	if render.Consistency(snap.Cluster) == v1beta2.ConsistencyDangerous {
 		group.Quorum = 1
 	}
 	if !layout.Settled(view.History) {
@@ -77,7 +78,7 @@ func bestView(snap observe.Snapshot) observe.Process {
 // RolesSeenBy is like Roles, with the layout and the connections of one member.
 func RolesSeenBy(snap observe.Snapshot, view observe.Process) redundancy.Group {
 	group := redundancy.Majority("buckets and access keys", membersWithRoles(snap, view, view.Layout.Roles))
-	if render.Consistency(snap.Cluster) == "dangerous" {
+	if render.Consistency(snap.Cluster) == v1beta2.ConsistencyDangerous {
 		group.Quorum = 1
 	}
 	return group

@@ -51,9 +51,10 @@ func OfPool(pool v1beta2.NodeLocalPoolSpec) Disks {
 		}
 	}
 
-	disks := Disks{disk(MetadataDir, pool.Metadata, false)}
+	const writable = false
+	disks := Disks{disk(MetadataDir, pool.Metadata, writable)}
 	if len(pool.DataPaths) == 0 {
-		return append(disks, disk(DataDir, pool.Data, false))
+		return append(disks, disk(DataDir, pool.Data, writable))
 	}
 
 	for _, entry := range pool.DataPaths {

@@ -120,7 +120,7 @@ func applyStaged(ctx context.Context, writer API, current adminapi.Layout, actio
 	if err != nil {
 		return err
 	}
-	if why := unexpected(current, preview.Layout, action); why != "" {
+	if why := previewMismatch(current, preview.Layout, action); why != "" {
 		return fmt.Errorf("the layout preview does not match the requested change: %s", why)
 	}
 
@@ -163,8 +163,8 @@ func within(part, of adminapi.LayoutChange) bool {
 	return !empty(part) && redundancyIncluded
 }
 
-// unexpected describes how the previewed layout differs from the current layout plus the change, or returns "".
-func unexpected(current, next adminapi.Layout, action Action) string {
+// previewMismatch describes how the previewed layout differs from the current layout plus the change, or returns "".
+func previewMismatch(current, next adminapi.Layout, action Action) string {
 	wanted := adminapi.Layout{Redundancy: ptr.Deref(action.Change.Redundancy, current.Redundancy)}
 	changed := map[adminapi.NodeID]bool{}
 	for _, change := range action.Change.Roles {

@@ -108,13 +108,13 @@ type view struct {
 
 // checks are the gates of a layout change, in evaluation order.
 var checks = []func(view) wait.Wait{
-	silent, sitesDisagree, unidentified, differing, disconnected, syncing, foreign, mixedVersions, replaced, draining,
-	lost, full, tooFewHealthy, blocksMoving,
+	checkAnswers, checkSites, checkIdentified, checkSameLayout, checkConnected, checkSynced, checkOwnStaging,
+	checkVersions, checkNoRestart, checkNoDrain, checkRolesKept, checkRoleLimit, checkEnoughHealthy, checkBlocksMoved,
 }
 
 // withdrawChecks are the gates for reverting staged changes. A revert is cluster-wide, so all members must agree on the
 // layout. Nodes that have yet to join do not block it, because the first layout may be waiting for the revert.
-var withdrawChecks = []func(view) wait.Wait{silent, differing}
+var withdrawChecks = []func(view) wait.Wait{checkAnswers, checkSameLayout}
 
 // Decide returns the next layout action, or the gates that block it.
 func Decide(in Input) Plan {
@@ -122,8 +122,8 @@ func Decide(in Input) Plan {
 	v := view{Input: in, writer: in.chooseWriter()}
 	if v.writer == nil {
 		plan.Wanted = true
-		plan.Gates = wait.Check(v, silent, sitesDisagree)
-		if first := unidentified(v); len(plan.Gates) == 0 || first.Gate == GateEnoughNodes {
+		plan.Gates = wait.Check(v, checkAnswers, checkSites)
+		if first := checkIdentified(v); len(plan.Gates) == 0 || first.Gate == GateEnoughNodes {
 			plan.notes = wait.Closed(first)
 		}
 		return plan
@@ -133,7 +133,7 @@ func Decide(in Input) Plan {
 	v.layout = seen.Layout
 	plan.Tombstones = v.tombstones()
 	plan.current = v.layout.Version
-	plan.Syncing = syncing(v).Blocks()
+	plan.Syncing = checkSynced(v).Blocks()
 	plan.notes = v.syncWaits()
 
 	if obsolete := v.obsoleteGateways(); len(obsolete) > 0 {
@@ -143,13 +143,13 @@ func Decide(in Input) Plan {
 		return v.planRecovery(plan)
 	}
 
-	v.change, v.reason = in.next(v.layout)
+	v.change, v.reason = in.nextChange(v.layout)
 	if in.federated() && v.layout.Version == 0 {
 		return v.planJointLayout(plan)
 	}
 
-	v.lost = in.lost(v.layout)
-	plan.Lost = v.restorable()
+	v.lost = in.nodesWithLostRole(v.layout)
+	plan.Lost = v.restorableNodes()
 	plan.Wanted = v.wanted()
 	plan.Version = v.version()
 	plan.Settled = plan.Version > 0 && len(wait.Check(v, checks...)) == 0
@@ -160,7 +160,7 @@ func Decide(in Input) Plan {
 		return plan
 	}
 
-	if staged := v.stagedNow(); v.stale(staged) {
+	if staged := v.stagedNow(); v.isUnwanted(staged) {
 		return v.withdraw(plan, staged)
 	}
 	if !plan.Wanted {
@@ -171,7 +171,7 @@ func Decide(in Input) Plan {
 
 // planApply plans the change, unless a gate blocks it or Garage has already rejected it.
 func (v view) planApply(plan Plan, checks []func(view) wait.Wait) Plan {
-	plan.Gates = wait.Check(v, append(slices.Clip(checks), writable)...)
+	plan.Gates = wait.Check(v, append(slices.Clip(checks), checkNotReadOnly)...)
 	next := v.layout.Version + 1
 	hash := Hash(v.change)
 	if why := v.earlierRejection(hash); why != "" {
@@ -200,12 +200,20 @@ func (p Plan) Idle() bool { return !p.Wanted && p.Settled }
 
 func (v view) wanted() bool { return !empty(v.change) || len(v.lost) > 0 }
 
-// stale reports whether the staged change is unwanted. During a drain, only a revert request makes it so.
-func (v view) stale(staged adminapi.LayoutChange) bool {
+// ignoringDrain returns the view for a change that must not wait for a running drain. What the drain has staged would
+// be applied too, so it then counts as foreign.
+func (v view) ignoringDrain() view {
+	v.Draining = ""
+	return v
+}
+
+// isUnwanted reports whether the staged change is unwanted. During a drain the change may be the drain's own, so
+// it is unwanted only if the user has requested its revert.
+func (v view) isUnwanted(staged adminapi.LayoutChange) bool {
 	if empty(staged) || same(staged, v.change) {
 		return false
 	}
-	return v.Drained == "" || v.requested(RequestRevert, Hash(staged))
+	return v.Draining == "" || v.requested(RequestRevert, Hash(staged))
 }
 
 // withdraw plans a revert if the operator staged the change or the user requested the revert. Otherwise it reports the
@@ -218,6 +226,11 @@ func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 		plan.Gates = wait.Check(v, checks...)
 		return plan
 	}
+	return v.planRevert(plan, hash)
+}
+
+// planRevert plans to revert the staged change with the given hash, whoever has staged it.
+func (v view) planRevert(plan Plan, hash string) Plan {
 
 	plan.Gates = wait.Check(v, withdrawChecks...)
 	if len(plan.Gates) == 0 {
@@ -271,11 +284,11 @@ func (v view) version() uint64 {
 	return v.layout.Version
 }
 
-// next returns the next layout change and its description. The first version assigns all roles. After that, updates to
-// existing roles come before new roles. Each group is batched into one version, so that data moves once. Garage also
-// looks for a block in only five earlier versions and moves blocks ten minutes after a change, so many versions in
-// quick succession could make blocks unreachable.
-func (in Input) next(current adminapi.Layout) (adminapi.LayoutChange, string) {
+// nextChange returns the next layout change and its description. The first version assigns all roles. After that,
+// updates to existing roles come before new roles. Each group is batched into one version, so that data moves once.
+// Garage also looks for a block in only five earlier versions and moves blocks ten minutes after a change, so many
+// versions in quick succession could make blocks unreachable.
+func (in Input) nextChange(current adminapi.Layout) (adminapi.LayoutChange, string) {
 	storage := in.compareStorage(current)
 	gateways := in.compareGateways(current)
 	updates := slices.Concat(storage.updates, gateways.updates)
@@ -304,7 +317,7 @@ func (in Input) next(current adminapi.Layout) (adminapi.LayoutChange, string) {
 		change.Roles = updates
 		return change, reasonForUpdates(updated, change.Redundancy)
 	case len(additions) > 0:
-		change.Roles, added = in.ready(additions, added)
+		change.Roles, added = in.reachableAdditions(additions, added)
 		return change, "new roles for " + msgfmt.Names(added)
 	}
 
@@ -329,8 +342,11 @@ func (in Input) hasEnoughZones(current adminapi.Layout, updates []adminapi.RoleC
 	return len(current.Roles) == 0 || uint64(len(zones)) >= in.Redundancy.AtLeast
 }
 
-// ready filters additions to the reachable nodes. If none is reachable it returns the first, so that a gate reports it.
-func (in Input) ready(additions []adminapi.RoleChange, names []string) (roles []adminapi.RoleChange, ready []string) {
+// reachableAdditions filters additions to the reachable nodes. If none is reachable it returns the first, so that a
+// gate reports it.
+func (in Input) reachableAdditions(
+	additions []adminapi.RoleChange, names []string,
+) (roles []adminapi.RoleChange, ready []string) {
 	for i, role := range additions {
 		if slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.ID == role.Node() && in.reachable(n) }) {
 			roles = append(roles, role)
@@ -386,13 +402,13 @@ func (in Input) compareStorage(current adminapi.Layout) roleChanges {
 
 // mayJoin reports whether this package may give a role to a node that has none.
 func (in Input) mayJoin(current adminapi.Layout, node Node) bool {
-	return node.Undersized == "" && !node.Leaving && !in.hasLost(current, node)
+	return node.Undersized == "" && !node.Leaving && !in.hasLostRole(current, node)
 }
 
-// hasLost reports whether the node had a role and no longer has one. It is false if no managed member remains at any
-// site, because then no node could copy the data first.
-func (in Input) hasLost(current adminapi.Layout, node Node) bool {
-	had := node.Since > 0 && node.Since <= current.Version
+// hasLostRole reports whether the node had a role and no longer has one. It is false if no managed member remains at
+// any site, because then no node could copy the data first.
+func (in Input) hasLostRole(current adminapi.Layout, node Node) bool {
+	had := node.hadRole() && node.Since <= current.Version
 	if !had || node.Leaving || node.Gateway || !node.assignable() || adminapi.HasRole(current.Roles, node.ID) {
 		return false
 	}
@@ -401,20 +417,21 @@ func (in Input) hasLost(current adminapi.Layout, node Node) bool {
 	})
 }
 
-// lost returns the nodes whose role can be restored now. An unreachable node may never return, so it blocks nothing.
-func (in Input) lost(current adminapi.Layout) []string {
+// nodesWithLostRole returns the nodes whose role can be restored now. An unreachable node may never return, so it
+// blocks nothing.
+func (in Input) nodesWithLostRole(current adminapi.Layout) []string {
 	var names []string
 	for _, node := range in.Nodes {
-		if in.reachable(node) && node.Undersized == "" && in.hasLost(current, node) {
+		if in.reachable(node) && node.Undersized == "" && in.hasLostRole(current, node) {
 			names = append(names, node.Name)
 		}
 	}
 	return names
 }
 
-// restorable returns v.lost, unless a storage role is down and has no GarageNode. Another role beside it could leave
-// buckets and keys without a quorum.
-func (v view) restorable() []string {
+// restorableNodes returns v.lost, unless a storage role is down and has no GarageNode. A restored role raises the
+// majority that buckets and keys need, which the nodes that are up might then not reach.
+func (v view) restorableNodes() []string {
 	isStray := func(r adminapi.NodeRole) bool { return !isGateway(r) && v.isTombstone(r.ID) }
 	if slices.ContainsFunc(v.layout.Roles, isStray) {
 		return nil

@@ -34,7 +34,7 @@ func TestDrainBlocksLayoutChanges(t *testing.T) {
 	} {
 		b := settled(4)
 		change(b)
-		b.Drained = "g-storage-0"
+		b.Draining = "g-storage-0"
 		plan := Decide(b.input())
 		if plan.Action != nil || plan.Settled || len(plan.Foreign) > 0 {
 			t.Errorf("%s: %+v, settled %t, foreign %v", name, plan.Action, plan.Settled, plan.Foreign)
@@ -45,7 +45,7 @@ func TestDrainBlocksLayoutChanges(t *testing.T) {
 	}
 	b := settled(4)
 	b.stage(removal)
-	b.Drained, b.Request = "g-storage-0", &Request{Kind: RequestRevert, Hash: Hash(removal)}
+	b.Draining, b.Request = "g-storage-0", &Request{Kind: RequestRevert, Hash: Hash(removal)}
 	if plan := Decide(b.input()); plan.Action == nil || plan.Action.Kind != Withdraw {
 		t.Errorf("with a revert request: %+v, gates %v", plan.Action, plan.Gates)
 	}
@@ -91,7 +91,7 @@ func TestLostRoleBlocksChanges(t *testing.T) {
 
 func TestRoleThatIsHeldBackNamesTheWayOut(t *testing.T) {
 	stray := adminapi.NodeRole{ID: "stray", Role: adminapi.Role{Capacity: adminapi.Bytes(1024)}}
-	closed := lost(view{layout: adminapi.Layout{Roles: []adminapi.NodeRole{stray}}, lost: []string{"new"}})
+	closed := checkRolesKept(view{layout: adminapi.Layout{Roles: []adminapi.NodeRole{stray}}, lost: []string{"new"}})
 	if !closed.Blocks() || !strings.Contains(closed.Cause, "StorageRecoveryReady") {
 		t.Errorf("%+v", closed)
 	}

@@ -39,10 +39,10 @@ func CheckSitesAgree(problem string) wait.Wait {
 		With(wait.EditSpec("Restore the site, or correct or remove its entry in spec.remoteClusters or spec.connectTo"))
 }
 
-func writable(v view) wait.Wait { return CheckWritable(v.ReadOnly) }
+func checkNotReadOnly(v view) wait.Wait { return CheckWritable(v.ReadOnly) }
 
 // stageChecks are the gates for staging a site's part of the first layout.
-var stageChecks = []func(view) wait.Wait{silent, sitesDisagree, unidentified, differing, writable}
+var stageChecks = []func(view) wait.Wait{checkAnswers, checkSites, checkIdentified, checkSameLayout, checkNotReadOnly}
 
 func (in Input) federated() bool { return len(in.RemoteZones) > 0 }
 
@@ -145,8 +145,7 @@ func (v view) planJointLayout(plan Plan) Plan {
 	staged := stagedIn(v.layout)
 	plan.Wanted = true
 	if v.stagedObsolete(staged) || v.requested(RequestRevert, Hash(staged)) {
-		v.Journal = &Journal{Hash: Hash(staged)} // the other sites stage their roles again
-		return v.withdraw(plan, staged)
+		return v.planRevert(plan, Hash(staged)) // the other sites then stage their roles again
 	}
 
 	plan.Gates = wait.Check(v, stageChecks...)
@@ -166,7 +165,7 @@ func (v view) planJointLayout(plan Plan) Plan {
 		return plan
 	}
 
-	plan.Gates = wait.Closed(v.jointLayoutBlocker(staged))
+	plan.Gates = wait.Closed(v.checkJointLayout(staged))
 	if len(plan.Gates) > 0 {
 		return plan
 	}
@@ -183,12 +182,12 @@ func (v view) stagedObsolete(staged adminapi.LayoutChange) bool {
 	}
 	return slices.ContainsFunc(staged.Roles, func(change adminapi.RoleChange) bool {
 		role, _ := change.Role()
-		return v.owns(adminapi.NodeRole{Role: role}) && !v.counts(change.Node())
+		return v.owns(adminapi.NodeRole{Role: role}) && !v.hasOrGetsRole(change.Node())
 	})
 }
 
-// jointLayoutBlocker blocks while this site must not apply the staged first layout.
-func (v view) jointLayoutBlocker(staged adminapi.LayoutChange) wait.Wait {
+// checkJointLayout blocks while this site must not apply the staged first layout.
+func (v view) checkJointLayout(staged adminapi.LayoutChange) wait.Wait {
 	seeSite := wait.Do("Check the status of the GarageCluster at that site")
 	if !v.coordinates() {
 		return GateStaged.Closedf("the site with zone %s applies the first layout", slices.Min(v.RemoteZones)).With(seeSite)
@@ -201,7 +200,7 @@ func (v view) jointLayoutBlocker(staged adminapi.LayoutChange) wait.Wait {
 		byOperator := slices.ContainsFunc(role.Tags, func(tag string) bool {
 			return strings.HasPrefix(tag, v1beta2.TagClusterUID)
 		})
-		ofKnownSite := v.counts(change.Node()) || slices.Contains(v.RemoteZones, role.Zone)
+		ofKnownSite := v.hasOrGetsRole(change.Node()) || slices.Contains(v.RemoteZones, role.Zone)
 		if !byOperator || !ofKnownSite {
 			return GateStaged.Closedf("no site in spec.remoteClusters staged the change to node %.16s", change.Node()).
 				With(wait.EditSpec("Add the site to spec.remoteClusters"), v.Revert())

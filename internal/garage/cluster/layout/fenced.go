@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -17,7 +18,9 @@ var GateFenced = wait.Gate{Name: "LostNodesDown", Patience: wait.Startup}
 
 // recoveryChecks are the gates while a fenced node has a role. The layout cannot settle in that state, and no rollout
 // or drain can finish, so the change does not wait for them.
-var recoveryChecks = []func(view) wait.Wait{fencedNodeUp, silent, differing, disconnected, foreign, full}
+var recoveryChecks = []func(view) wait.Wait{
+	checkFencedNodesDown, checkAnswers, checkSameLayout, checkConnected, checkOwnStaging, checkRoleLimit,
+}
 
 // Fenced is a lost node that has been stopped.
 type Fenced struct {
@@ -48,7 +51,7 @@ func (v view) hasFencedRole() bool {
 // planRecovery adds the new nodes and removes the requested fenced roles in one version. If the cluster has only as
 // many nodes as its replication factor, Garage accepts the removal only together with an addition.
 func (v view) planRecovery(plan Plan) Plan {
-	v.Drained = "" // a drain's staged change would be applied too, so it counts as foreign
+	v = v.ignoringDrain()
 	v.change, v.reason, plan.NeedsReplacement = v.recoveryChange()
 	plan.Wanted = true
 	plan.Version = v.version()
@@ -56,7 +59,7 @@ func (v view) planRecovery(plan Plan) Plan {
 	if plan.Action != nil {
 		return plan
 	}
-	if staged := v.stagedNow(); v.stale(staged) {
+	if staged := v.stagedNow(); v.isUnwanted(staged) {
 		return v.withdraw(plan, staged)
 	}
 
@@ -76,7 +79,7 @@ func (v view) planRecovery(plan Plan) Plan {
 // fourth role would make all three old nodes necessary, including the lost one.
 func (v view) recoveryChange() (change adminapi.LayoutChange, reason string, tooFew bool) {
 	var parts []string
-	limit := StorageNodesExcept(v.layout.Roles, "")
+	limit := StorageNodes(v.layout.Roles)
 	storage := limit
 	for _, role := range v.layout.Roles {
 		if fenced := v.Fenced[role.ID]; fenced.Remove {
@@ -102,20 +105,21 @@ func (v view) recoveryChange() (change adminapi.LayoutChange, reason string, too
 	return change, msgfmt.Names(parts), false
 }
 
-// withNewSuccessors returns the input in which a node with the name of a fenced one never had a role. The PVCs that it
-// has inherited suggest otherwise.
+// withNewSuccessors returns the input in which the successor of each fenced node, which has the same name, never had a
+// role. The PVCs of the lost node would otherwise make the successor look like a member whose role was removed, and
+// this package assigns no role to such a member.
 func (in Input) withNewSuccessors() Input {
 	in.Nodes = slices.Clone(in.Nodes)
 	for _, fenced := range in.Fenced {
 		i := slices.IndexFunc(in.Nodes, func(n Node) bool { return n.Name == fenced.Name })
 		if i >= 0 {
-			in.Nodes[i].Since = 0
+			in.Nodes[i].Since = observe.NoRoleVersion
 		}
 	}
 	return in
 }
 
-func fencedNodeUp(v view) wait.Wait {
+func checkFencedNodesDown(v view) wait.Wait {
 	for _, id := range slices.Sorted(maps.Keys(v.Fenced)) {
 		for _, node := range v.Nodes {
 			if seen, _ := node.View.Get(); sees(seen, id) {
@@ -138,12 +142,18 @@ func (v view) nextSkip() *Action {
 // skipRemoved acknowledges the current version on behalf of fenced nodes and removed gateways. It never marks data as
 // synced. Garage skips every node that is down, so no other node may be down.
 func (v view) skipRemoved() *Action {
-	for id := range v.dead() {
+	for id := range v.deadNodes() {
 		if !v.isFenced(id) && !v.wasGateway(id) {
 			return nil
 		}
 	}
+	return v.withAutomaticSkip().skip()
+}
+
+// withAutomaticSkip returns the view with an accepted skip request of the operator's own, in place of the user's
+// request. It passes through the same safety checks, and never allows missing data.
+func (v view) withAutomaticSkip() view {
 	v.Request = &Request{Kind: RequestSkip}
 	v.Request.Hash = v.skipHash()
-	return v.skip()
+	return v
 }

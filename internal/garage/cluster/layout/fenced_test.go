@@ -28,7 +28,7 @@ func TestFencedRoleIsReplaced(t *testing.T) {
 		want string
 	}{
 		"swap":                    {func(*Input, *View) {}, swap},
-		"during other operations": {func(in *Input, _ *View) { in.Drained, in.Replaced, in.Mixed = "e", "a", "m" }, swap},
+		"during other operations": {func(in *Input, _ *View) { in.Draining, in.Restarting, in.Mixed = "e", "a", "m" }, swap},
 		"replacement on inherited PVCs": {
 			func(in *Input, _ *View) { in.Nodes[2].Name, in.Nodes[2].Since = "c", 1 },
 			"Apply: removed lost node c, new role for c",
@@ -45,7 +45,7 @@ func TestFencedRoleIsReplaced(t *testing.T) {
 		"lost node is up":       {func(_ *Input, v *View) { v.Status.Nodes[2].Up = true }, "[LostNodesDown]"},
 		"another node is down":  {func(_ *Input, v *View) { v.Status.Nodes[1].Up = false }, "[MembersConnected]"},
 		"a drain has staged a removal": {func(in *Input, v *View) {
-			in.Drained, v.Layout.Staged = "b", []adminapi.RoleChange{adminapi.Remove("b")}
+			in.Draining, v.Layout.Staged = "b", []adminapi.RoleChange{adminapi.Remove("b")}
 		}, "[StagingOwn]"},
 		"skip": {swapped, "Skip: continuing without acknowledgement from c"},
 		"skip would include another node": {func(in *Input, v *View) {

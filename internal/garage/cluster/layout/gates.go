@@ -56,11 +56,12 @@ var (
 
 // members returns the managed nodes that have a role or get one in this change. Other nodes do not block it.
 func (v view) members() []Node {
-	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n Node) bool { return n.External || !v.counts(n.ID) })
+	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n Node) bool { return n.External || !v.hasOrGetsRole(n.ID) })
 }
 
-// counts reports whether a node has a role or gets one in this change. Without a writer, every node with an ID counts.
-func (v view) counts(id adminapi.NodeID) bool {
+// hasOrGetsRole reports whether a node has a role or gets one in this change. Without a writer, every node with an ID
+// counts.
+func (v view) hasOrGetsRole(id adminapi.NodeID) bool {
 	if v.writer == nil {
 		return id != ""
 	}
@@ -68,8 +69,8 @@ func (v view) counts(id adminapi.NodeID) bool {
 		slices.ContainsFunc(v.change.Roles, func(c adminapi.RoleChange) bool { return c.Node() == id })
 }
 
-// silent blocks until every member has reported its layout.
-func silent(v view) wait.Wait {
+// checkAnswers blocks until every member has reported its layout.
+func checkAnswers(v view) wait.Wait {
 	var found Findings
 	for _, node := range v.members() {
 		if _, known := node.View.Get(); !known {
@@ -79,18 +80,18 @@ func silent(v view) wait.Wait {
 	return v.Inspect(found.At(GateAnswers))
 }
 
-// unidentified blocks the first layout until it can include every planned node, so that data does not move twice.
+// checkIdentified blocks the first layout until it can include every planned node, so that data does not move twice.
 // Leaving nodes are excluded, because their drain needs a layout to verify against.
-func unidentified(v view) wait.Wait {
+func checkIdentified(v view) wait.Wait {
 	if len(v.layout.Roles) > 0 {
-		return v.Inspect(v.partlyTakenOver())
+		return v.Inspect(v.checkTakeoverComplete())
 	}
 
 	var found Findings
 	storage := 0
 	for _, node := range v.Nodes {
 		switch {
-		case node.Gateway, node.Remote: // not a storage node of this site
+		case node.Gateway || node.Remote: // not a storage node of this site
 		case v.mayHaveNewerLayout(node):
 			found.Add(node.Name, node.Name+" is being removed and may hold a newer layout: "+node.View.Why())
 		case node.Leaving: // gets no role
@@ -105,7 +106,7 @@ func unidentified(v view) wait.Wait {
 		}
 	}
 
-	tooFew := v.tooFewNodes(storage)
+	tooFew := v.checkEnoughNodes(storage)
 	missing := found.At(GateIdentified)
 	forced := v.requested(RequestForce, Hash(v.change)) // the missing nodes join later
 	if forced || !missing.Blocks() || tooFew.Gate == GateEnoughNodes {
@@ -114,9 +115,9 @@ func unidentified(v view) wait.Wait {
 	return v.Inspect(missing)
 }
 
-// partlyTakenOver blocks a change of capacities during a takeover until it includes every storage role. Partitions stay
-// where they are only if the capacities keep their proportions.
-func (v view) partlyTakenOver() wait.Wait {
+// checkTakeoverComplete blocks a change of capacities during a takeover until it includes every storage role.
+// Partitions stay where they are only if the capacities keep their proportions.
+func (v view) checkTakeoverComplete() wait.Wait {
 	var missing []string
 	resizes := false
 	for _, role := range v.layout.Roles {
@@ -136,13 +137,14 @@ func (v view) partlyTakenOver() wait.Wait {
 		"the takeover changes all capacities at once, and no GarageNode is confirmed as "+msgfmt.Names(missing))
 }
 
-// tooFewNodes blocks if the ready storage nodes cannot form a layout. It needs the user if the planned ones cannot.
-func (v view) tooFewNodes(ready int) wait.Wait {
+// checkEnoughNodes blocks if the ready storage nodes cannot form a layout. It needs the user if the planned ones
+// cannot.
+func (v view) checkEnoughNodes(ready int) wait.Wait {
 	var leaving []string
 	planned := 0
 	for _, node := range v.Nodes {
 		switch {
-		case node.Gateway, node.Remote: // not a storage node of this site
+		case node.Gateway || node.Remote: // not a storage node of this site
 		case node.Leaving:
 			leaving = append(leaving, node.Name)
 		default:
@@ -176,11 +178,11 @@ func (in Input) localMinimum() int {
 // mayHaveNewerLayout reports whether a leaving, unreachable node once had a role. If it returned with a newer layout,
 // that layout would replace the initial one.
 func (v view) mayHaveNewerLayout(node Node) bool {
-	return node.Leaving && node.Since > 0 && !v.reachable(node)
+	return node.Leaving && node.hadRole() && !v.reachable(node)
 }
 
-// differing blocks until every member reports the same version and roles.
-func differing(v view) wait.Wait {
+// checkSameLayout blocks until every member reports the same version and roles.
+func checkSameLayout(v view) wait.Wait {
 	var found Findings
 	for _, node := range v.members() {
 		seen, known := node.View.Get()
@@ -213,20 +215,20 @@ func SameRoles(a, b adminapi.Layout) bool {
 	return true
 }
 
-// lost blocks while a role that was removed outside a drain has not been restored.
-func lost(v view) wait.Wait {
+// checkRolesKept blocks while a role that was removed outside a drain has not been restored.
+func checkRolesKept(v view) wait.Wait {
 	cause := " lost its role outside a drain; the role is restored once the other nodes have copied its data"
-	if len(v.restorable()) < len(v.lost) {
+	if len(v.restorableNodes()) < len(v.lost) {
 		cause = " gets no role while another storage role is down and has no GarageNode, " +
 			"which condition StorageRecoveryReady reports within ten minutes"
 	}
 	return GateLost.If(len(v.lost) > 0, msgfmt.Names(v.lost)+cause).On(v.lost...)
 }
 
-// disconnected blocks until every member is connected to every node that has or is getting a role.
-func disconnected(v view) wait.Wait {
+// checkConnected blocks until every member is connected to every node that has or is getting a role.
+func checkConnected(v view) wait.Wait {
 	var found Findings
-	expected := v.expected()
+	expected := v.expectedNodes()
 	for _, node := range v.members() {
 		seen, known := node.View.Get()
 		if !known {
@@ -249,8 +251,8 @@ func disconnected(v view) wait.Wait {
 	return v.Inspect(found.At(GateConnected))
 }
 
-// expected returns the display names of the nodes that must be up: those that have or are getting a role.
-func (v view) expected() map[adminapi.NodeID]string {
+// expectedNodes returns the display names of the nodes that must be up: those that have or are getting a role.
+func (v view) expectedNodes() map[adminapi.NodeID]string {
 	found := map[adminapi.NodeID]string{}
 	for _, role := range v.layout.Roles {
 		if !v.isFenced(role.ID) {
@@ -265,24 +267,24 @@ func (v view) expected() map[adminapi.NodeID]string {
 	}
 
 	for _, node := range v.Nodes {
-		if v.counts(node.ID) {
+		if v.hasOrGetsRole(node.ID) {
 			found[node.ID] = node.Name
 		}
 	}
 	return found
 }
 
-// tooFewHealthy blocks a change whose layout would have fewer nodes than MinHealthy. GateConnected ensures that all of
-// them are up.
-func tooFewHealthy(v view) wait.Wait {
-	nodes := len(v.expected())
+// checkEnoughHealthy blocks a change whose layout would have fewer nodes than MinHealthy. GateConnected ensures that
+// all of them are up.
+func checkEnoughHealthy(v view) wait.Wait {
+	nodes := len(v.expectedNodes())
 	closed := CheckMinHealthy(nodes, v.MinHealthy)
 	if !closed.Blocks() || empty(v.change) {
 		return wait.Wait{}
 	}
 
 	for _, node := range v.Nodes {
-		if !v.counts(node.ID) && !node.Leaving {
+		if !v.hasOrGetsRole(node.ID) && !node.Leaving {
 			nodes++
 		}
 	}
@@ -301,22 +303,22 @@ func CheckMinHealthy(nodes, minimum int) wait.Wait {
 
 // syncWaits reports a version that is still syncing, and the nodes that keep it from finishing.
 func (v view) syncWaits() []wait.Wait {
-	unsettled := syncing(v)
+	unsettled := checkSynced(v)
 	if !unsettled.Blocks() {
 		return nil
 	}
 
-	dead := slices.Sorted(maps.Values(v.dead()))
+	dead := slices.Sorted(maps.Values(v.deadNodes()))
 	down := v.Inspect(GateSyncing.If(len(dead) > 0, "the sync waits for "+msgfmt.Names(dead)+", which is down").
 		On(dead...))
-	if v.Drained != "" { // the drain reports the sync
+	if v.Draining != "" { // the drain reports the sync
 		return wait.Closed(down)
 	}
 	return wait.Closed(unsettled, down)
 }
 
-// syncing blocks until every member has finished syncing the current version.
-func syncing(v view) wait.Wait {
+// checkSynced blocks until every member has finished syncing the current version.
+func checkSynced(v view) wait.Wait {
 	var found Findings
 	for _, node := range v.members() {
 		if seen, known := node.View.Get(); known && !Settled(seen.History) {
@@ -352,10 +354,10 @@ func Settled(history adminapi.LayoutHistory) bool {
 	return len(history.Trackers) > 0
 }
 
-// foreign blocks while any node has a staged change other than the desired one, which could propagate at any moment.
-// During a drain the change may be the drain's, so the drain checks this instead.
-func foreign(v view) wait.Wait {
-	if v.Drained != "" {
+// checkOwnStaging blocks while any node has a staged change other than the desired one, which could propagate at any
+// moment. During a drain the change may be the drain's, so the drain checks this instead.
+func checkOwnStaging(v view) wait.Wait {
+	if v.Draining != "" {
 		return wait.Wait{}
 	}
 
@@ -370,8 +372,8 @@ func foreign(v view) wait.Wait {
 	return v.ForeignStaging(found)
 }
 
-// full blocks a change that would exceed MaxStorageRoles.
-func full(v view) wait.Wait {
+// checkRoleLimit blocks a change that would exceed MaxStorageRoles.
+func checkRoleLimit(v view) wait.Wait {
 	storage := map[adminapi.NodeID]bool{}
 	for _, role := range v.layout.Roles {
 		_, storage[role.ID] = role.Capacity.Storage()
@@ -393,19 +395,19 @@ func full(v view) wait.Wait {
 	return GateRoom.If(n > MaxStorageRoles, cause).With(wait.EditSpec("Use fewer storage nodes"))
 }
 
-func mixedVersions(v view) wait.Wait {
+func checkVersions(v view) wait.Wait {
 	return GateVersions.If(v.Mixed != "", v.Mixed).With(wait.EditSpec("Run the same minor version of Garage on all nodes"))
 }
 
-func replaced(v view) wait.Wait {
-	return GateRollout.If(v.Replaced != "", v.Replaced+" is restarting").On(v.Replaced)
+func checkNoRestart(v view) wait.Wait {
+	return GateRollout.If(v.Restarting != "", v.Restarting+" is restarting").On(v.Restarting)
 }
 
-func draining(v view) wait.Wait {
-	return GateDrain.If(v.Drained != "", v.Drained+" is draining").On(v.Drained)
+func checkNoDrain(v view) wait.Wait {
+	return GateDrain.If(v.Draining != "", v.Draining+" is draining").On(v.Draining)
 }
 
-func blocksMoving(v view) wait.Wait {
+func checkBlocksMoved(v view) wait.Wait {
 	if !v.wanted() {
 		return wait.Wait{}
 	}

@@ -11,7 +11,7 @@ import (
 
 // deadGatewayChecks are the gates for removing gateway roles while a gateway is down. No layout version can settle in
 // that state, so the removal waits for no other operation.
-var deadGatewayChecks = []func(view) wait.Wait{silent, sitesDisagree, differing, foreign}
+var deadGatewayChecks = []func(view) wait.Wait{checkAnswers, checkSites, checkSameLayout, checkOwnStaging}
 
 func isGateway(role adminapi.NodeRole) bool {
 	_, stores := role.Capacity.Storage()
@@ -120,9 +120,9 @@ func (v view) obsoleteGateways() []adminapi.NodeRole {
 	all := slices.DeleteFunc(slices.Clone(v.layout.Roles), func(r adminapi.NodeRole) bool { return !v.isObsolete(r) })
 	dead := slices.DeleteFunc(slices.Clone(all), func(r adminapi.NodeRole) bool { return !v.isDeadGateway(r) })
 	switch {
-	case len(all) == 0, v.Teardown:
+	case len(all) == 0 || v.Teardown:
 		return all
-	case len(dead) > 0, v.hasFencedRole(): // a running gateway must not delay the recovery of a lost node
+	case len(dead) > 0 || v.hasFencedRole(): // a running gateway must not delay the recovery of a lost node
 		return dead
 	}
 	return all[:1]
@@ -148,10 +148,10 @@ func (v view) planGatewayRemoval(plan Plan, roles []adminapi.NodeRole) Plan {
 	if slices.ContainsFunc(roles, v.isDeadGateway) {
 		v.Nodes = slices.DeleteFunc(slices.Clone(v.Nodes), func(n Node) bool { return n.Gateway })
 		required = deadGatewayChecks
-		v.Drained = ""
+		v = v.ignoringDrain()
 	}
 
-	if staged := v.stagedNow(); v.stale(staged) {
+	if staged := v.stagedNow(); v.isUnwanted(staged) {
 		return v.withdraw(plan, staged)
 	}
 
@@ -167,7 +167,7 @@ func (v view) planGatewayRemoval(plan Plan, roles []adminapi.NodeRole) Plan {
 // planStop stops a gateway before it loses its role. It would otherwise drop the access keys and return 403 on its open
 // connections, which SDKs do not retry.
 func (v view) planStop(plan Plan, gateway Node) Plan {
-	plan.Gates = wait.Check(v, append(slices.Clip(checks), writable)...)
+	plan.Gates = wait.Check(v, append(slices.Clip(checks), checkNotReadOnly)...)
 	for _, node := range v.members() {
 		if node.Stopping && len(plan.Gates) == 0 {
 			plan.Gates = wait.Closed(v.Inspect(GateConnected.Closedf("the Pod of %s is stopping", node.Name).On(node.Name)))

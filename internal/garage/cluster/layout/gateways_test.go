@@ -114,7 +114,7 @@ func TestGatewayRemoval(t *testing.T) {
 	const removed = "[removal of node a]"
 	deleted, down := nodeDeleted("a"), nodeDown("a")
 	busy := func(in *Input, _ *View) {
-		in.Drained, in.Replaced, in.PendingResync = "t", "s", GateBlocks.Closed("moving")
+		in.Draining, in.Restarting, in.PendingResync = "t", "s", GateBlocks.Closed("moving")
 	}
 	staged := func(_ *Input, v *View) { v.Layout.Staged = []adminapi.RoleChange{adminapi.Remove("t")} }
 	fenced := func(in *Input, _ *View) { in.Factor, in.Fenced = 1, map[adminapi.NodeID]Fenced{"t": {Remove: true}} }

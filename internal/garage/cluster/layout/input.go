@@ -30,12 +30,12 @@ type Input struct {
 	Expanding bool
 	// Mixed explains why the nodes are not known to run the same Garage minor version. It is empty if they do.
 	Mixed string
-	// Replaced names the node whose Pod a rollout is replacing, if any.
-	Replaced string
+	// Restarting names the node whose Pod a rollout is replacing, if any.
+	Restarting string
 	// PendingResync explains why a layout change must wait for blocks to move between nodes, if it must.
 	PendingResync wait.Wait
-	// Drained names the node being drained, if any. Only the drain may change the layout until it ends.
-	Drained string
+	// Draining names the node being drained, if any. Only the drain may change the layout until it ends.
+	Draining string
 	// Fenced are the lost nodes that have been stopped, by ID. They are not in Nodes, and no change waits for them.
 	Fenced map[adminapi.NodeID]Fenced
 	// OwnerTags mark the roles of this GarageCluster and of its predecessors on the same volumes.
@@ -43,9 +43,9 @@ type Input struct {
 	// NameTag marks the roles of an earlier edge GarageCluster with the same name. It is set only with
 	// connectTo.clusterRef, because edge gateways in different Kubernetes clusters often share a name.
 	NameTag string
-	// RemoveTombstones allows the removal of its gateway roles that are down and have no GarageNode.
+	// RemoveTombstones allows the removal of this GarageCluster's gateway roles that are down and have no GarageNode.
 	RemoveTombstones bool
-	// Teardown requests the removal of all its gateway roles.
+	// Teardown requests the removal of all gateway roles of this GarageCluster.
 	Teardown bool
 	// SiteProblem explains why another part of the cluster cannot confirm the layout, if one cannot.
 	SiteProblem string
@@ -70,8 +70,8 @@ type Node struct {
 	ID adminapi.NodeID
 	// Role is the desired role.
 	Role adminapi.Role
-	// Since is the layout version that gave, or was about to give, the node its role, or 0 if there is none. A role
-	// that is missing from that version or a later one is restored by package drain.
+	// Since is the layout version that gave, or was about to give, the node its role, or observe.NoRoleVersion.
+	// A role that is missing from that version or a later one is restored by package drain.
 	Since uint64
 	// Leaving reports whether the user has requested the node's removal or deleted it. It is not assigned a role.
 	Leaving bool

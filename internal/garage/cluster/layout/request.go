@@ -59,7 +59,7 @@ func Evaluate(in Input) Verdict {
 
 	seen, _ := v.writer.View.Get() // the writer's view is always known
 	v.layout = seen.Layout
-	v.change, v.reason = in.next(v.layout)
+	v.change, v.reason = in.nextChange(v.layout)
 
 	evaluators := map[RequestKind]func(view) Verdict{
 		RequestRevert: evaluateRevert,
@@ -132,38 +132,38 @@ func evaluateSkip(v view) Verdict {
 	allow := v.Request.AllowMissing
 	current := v.layout.Version
 	switch {
-	case allow != 0 && allow != current:
+	case v.Request.allowsMissingData() && allow != current:
 		return Verdict{
 			Refused: fmt.Sprintf("allow-missing-data names version %d, but the current layout version is %d", allow, current),
 		}
-	case len(v.behind()) == 0 && v.Request.isAccepted():
+	case len(v.laggingNodes()) == 0 && v.Request.isAccepted():
 		return Verdict{Done: true}
-	case len(v.behind()) == 0:
+	case len(v.laggingNodes()) == 0:
 		return Verdict{Refused: "the layout is not waiting for any dead node"}
 	}
 
-	if why := v.unskippable(); why != "" {
+	if why := v.whySkipUnsafe(); why != "" {
 		return v.Request.refuseIfNew(why)
 	}
 	return v.Request.bindTo(v.skipHash(), "the set of nodes to skip changed after the request was accepted")
 }
 
-// unskippable returns why skipping is unsafe now, or "".
-func (v view) unskippable() string {
-	dead := v.dead()
-	if why := liveMemberDisagrees(v, dead); why != "" {
+// whySkipUnsafe returns why skipping is unsafe now, or "".
+func (v view) whySkipUnsafe() string {
+	dead := v.deadNodes()
+	if why := liveMemberProblem(v, dead); why != "" {
 		return why
 	}
-	if why := deadNodeAlive(v, dead); why != "" {
+	if why := whyNotDead(v, dead); why != "" {
 		return why
 	}
-	return deadNodeNeeded(v, dead)
+	return whyDeadNodeNeeded(v, dead)
 }
 
-// behind returns the nodes whose trackers the request would advance.
-func (v view) behind() []adminapi.NodeID {
+// laggingNodes returns the nodes whose trackers the request would advance.
+func (v view) laggingNodes() []adminapi.NodeID {
 	seen, _ := v.writer.View.Get() // the writer's view is always known
-	dead := v.dead()
+	dead := v.deadNodes()
 	var found []adminapi.NodeID
 	for id, tracker := range seen.History.Trackers {
 		_, down := dead[id]
@@ -178,8 +178,8 @@ func (v view) behind() []adminapi.NodeID {
 	return found
 }
 
-// dead returns the display names of the nodes in active layout versions that the writer sees as down.
-func (v view) dead() map[adminapi.NodeID]string {
+// deadNodes returns the display names of the nodes in active layout versions that the writer sees as down.
+func (v view) deadNodes() map[adminapi.NodeID]string {
 	seen, _ := v.writer.View.Get() // the writer's view is always known
 	found := map[adminapi.NodeID]string{}
 	for id := range seen.History.Trackers {
@@ -200,9 +200,9 @@ func sees(seen View, id adminapi.NodeID) bool {
 	return seen.Status.IsUp(id)
 }
 
-// liveMemberDisagrees returns a reason if a member that is not dead is unreachable or reports another layout. A node
+// liveMemberProblem returns a reason if a member that is not dead is unreachable or reports another layout. A node
 // that only the writer considers dead may just be partitioned from it.
-func liveMemberDisagrees(v view, dead map[adminapi.NodeID]string) string {
+func liveMemberProblem(v view, dead map[adminapi.NodeID]string) string {
 	for _, node := range v.Nodes {
 		_, down := dead[node.ID]
 		if down || node.External || !adminapi.HasRole(v.layout.Roles, node.ID) {
@@ -221,8 +221,8 @@ func liveMemberDisagrees(v view, dead map[adminapi.NodeID]string) string {
 	return ""
 }
 
-// deadNodeAlive returns a reason if a supposedly dead node responds or is seen by another member.
-func deadNodeAlive(v view, dead map[adminapi.NodeID]string) string {
+// whyNotDead returns a reason if a supposedly dead node responds or is seen by another member.
+func whyNotDead(v view, dead map[adminapi.NodeID]string) string {
 	for _, id := range slices.Sorted(maps.Keys(dead)) {
 		for _, node := range v.Nodes {
 			seen, known := node.View.Get()
@@ -238,8 +238,8 @@ func deadNodeAlive(v view, dead map[adminapi.NodeID]string) string {
 	return ""
 }
 
-// deadNodeNeeded returns a reason if a dead node could return or still has a role in the current layout.
-func deadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
+// whyDeadNodeNeeded returns a reason if a dead node could return or still has a role in the current layout.
+func whyDeadNodeNeeded(v view, dead map[adminapi.NodeID]string) string {
 	if v.Request.allowsMissingData() {
 		return ""
 	}
@@ -272,7 +272,8 @@ func (v view) removeRoleHint(id adminapi.NodeID) string {
 
 // skipHash identifies a skip by its version, its allow-missing-data value and the affected nodes.
 func (v view) skipHash() string {
-	return digest.Of([]any{v.layout.Version, v.Request.AllowMissing, v.behind(), slices.Sorted(maps.Keys(v.dead()))})
+	dead := slices.Sorted(maps.Keys(v.deadNodes()))
+	return digest.Of([]any{v.layout.Version, v.Request.AllowMissing, v.laggingNodes(), dead})
 }
 
 // skip returns the action for an accepted skip request that is safe to run now, or nil.
@@ -282,8 +283,8 @@ func (v view) skip() *Action {
 	}
 
 	hash := v.skipHash()
-	late := v.behind()
-	if !v.requested(RequestSkip, hash) || len(late) == 0 || v.unskippable() != "" {
+	late := v.laggingNodes()
+	if !v.requested(RequestSkip, hash) || len(late) == 0 || v.whySkipUnsafe() != "" {
 		return nil
 	}
 
@@ -314,7 +315,7 @@ func Discards(in Input) (lost loss.Loss, consent string) {
 		}
 		return lost, "the annotation " + v1beta2.AnnotationRevertLayout + " is set"
 	case in.Request.AllowMissing == v.layout.Version:
-		for _, id := range v.behind() {
+		for _, id := range v.laggingNodes() {
 			name := fmt.Sprintf("%.16s", id)
 			if i := slices.IndexFunc(v.Nodes, func(node Node) bool { return node.ID == id }); i >= 0 {
 				name = v.Nodes[i].Name

@@ -14,6 +14,12 @@ func MayHave(shown []adminapi.Layout, id adminapi.NodeID) bool {
 	return none
 }
 
+// StorageNodes counts the storage roles.
+func StorageNodes(roles []adminapi.NodeRole) int {
+	const noNode = ""
+	return StorageNodesExcept(roles, noNode)
+}
+
 // StorageNodesExcept counts the storage roles other than that of id.
 func StorageNodesExcept(roles []adminapi.NodeRole, id adminapi.NodeID) int {
 	storing := 0

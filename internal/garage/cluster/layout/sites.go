@@ -30,7 +30,7 @@ func (in *Input) addSites(snap observe.Snapshot) {
 			continue
 		}
 
-		in.Drained = cmp.Or(in.Drained, site.Draining)
+		in.Draining = cmp.Or(in.Draining, site.Draining)
 		in.Redundancy = seen.Layout.Redundancy
 		in.Nodes = append(in.Nodes, Node{
 			Name:   site.Name,
@@ -41,8 +41,8 @@ func (in *Input) addSites(snap observe.Snapshot) {
 	}
 }
 
-// sitesDisagree blocks while a site cannot confirm the layout.
-func sitesDisagree(v view) wait.Wait { return CheckSitesAgree(v.SiteProblem) }
+// checkSites blocks while a site cannot confirm the layout.
+func checkSites(v view) wait.Wait { return CheckSitesAgree(v.SiteProblem) }
 
 // writerFor returns the client for layout writes. Edge gateways write through their cluster's Admin API, which also
 // works when no gateway runs. A site without roles writes through a remote site.

@@ -47,8 +47,8 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 		MinHealthy: int(ptr.Deref(snap.Cluster.Spec.LayoutManagement.MinNodesHealthy, 0)),
 		Mixed:      snap.VersionMismatch(),
 		Journal:    JournalFromStatus(snap.Cluster.Status.LayoutChange),
-		Drained:    c.Blockers.Draining,
-		Replaced:   c.Blockers.Restarting,
+		Draining:   c.Blockers.Draining,
+		Restarting: c.Blockers.Restarting,
 		Expanding:  c.Expanding,
 		Request:    c.Request,
 		Fenced:     fencedNodes(snap.Cluster),
@@ -84,6 +84,9 @@ func BuildInput(snap observe.Snapshot, c Constraints) Input {
 	in.addSites(snap)
 	return in
 }
+
+// hadRole reports whether a layout version gave, or was about to give, the node a role.
+func (n Node) hadRole() bool { return n.Since != observe.NoRoleVersion }
 
 func isAutoStorage(node observe.Node) bool {
 	_, auto := render.Ordinal(node.GarageNode)

@@ -111,7 +111,7 @@ func (a *Admin) RememberToken(ctx context.Context, pod *corev1.Pod) error {
 func (a Admin) token(ctx context.Context, pod *corev1.Pod) (string, error) {
 	ref := tokenRef(pod)
 	if ref == nil && a.Token != "" && pod.Annotations[v1beta2.AnnotationPredecessor] == "true" {
-		return a.Token, nil // it reads the token from a file, and the takeover has compared the two
+		return a.Token, nil // the Pod reads its token from a file, which the takeover has compared with a.Token
 	}
 	if ref == nil {
 		return "", fmt.Errorf("the admin token is unknown: Pod %s does not set %s from a Secret",

@@ -116,8 +116,8 @@ func (n Node) Release(pvcs ...string) consent.Consent {
 	return release
 }
 
-// SkipDeadNodes returns the remedy that ends a layout sync without the nodes that are down. Unless version is 0, it
-// also does without a quorum in that layout version.
+// SkipDeadNodes returns the remedy that ends a layout sync without the nodes that are down. Unless version is 0, the
+// remedy also allows missing data in that layout version, so that the sync can end without a quorum.
 func SkipDeadNodes(text string, cluster *v1beta2.GarageCluster, version uint64) wait.Remedy {
 	skip := consent.Consent{
 		On:    cluster,

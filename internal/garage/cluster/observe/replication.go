@@ -16,16 +16,16 @@ func (n Node) CaughtUp() bool {
 	return record.Process == current.Incarnation() && record.State != v1beta1.ReplicationCatchingUp
 }
 
-// WhyUnfitForBlockRepair explains why no operation may start a block repair on the node, or returns "". That repair
-// deletes the files that the node's tables do not refer to.
+// WhyUnfitForBlockRepair explains why no operation may start a block repair on the node, or returns "". That
+// repair deletes the files that the node's tables do not refer to.
 func (n Node) WhyUnfitForBlockRepair() string {
 	record := n.GarageNode.Status.Replication
 	switch {
-	case record.State == "": // the operator does not run the node, or it has no role
+	case !record.HasState(): // the operator does not run the node, or it has no role
 		return ""
 	case !n.CaughtUp():
 		return "has not caught up on metadata"
-	case record.Database != "":
+	case !record.DatabaseTrusted():
 		return "may have an empty or rolled-back database (see condition FullyReplicated)"
 	}
 	return ""

@@ -92,7 +92,7 @@ func (s Snapshot) Bootstrapping() bool {
 			return false
 		}
 	}
-	return s.Cluster.Status.LayoutVersion == nil
+	return !s.Cluster.Status.HasLayout()
 }
 
 // VersionMismatch describes a difference in Garage minor versions between the nodes, or an unknown version. It
@@ -136,15 +136,23 @@ func NeverInLayout(recorded v1beta1.GarageNodeStatus) bool {
 	return recorded.EverInLayout == nil && !ptr.Deref(recorded.InLayout, false)
 }
 
+// HadRole reports whether the node's status or its disks show that it was ever assigned a layout role.
+func HadRole(cluster *v1beta2.GarageCluster, node Node) bool {
+	return !NeverInLayout(node.GarageNode.Status) || RoleVersion(cluster, node) > NoRoleVersion
+}
+
+// NoRoleVersion is the role version of a node that has never had a role.
+const NoRoleVersion = 0
+
 // UnknownRoleVersion stands for the layout version of a role that was assigned at an unknown time.
 const UnknownRoleVersion = 1
 
-// RoleVersion returns the layout version in which the node received its role, or 0 if it never had one.
+// RoleVersion returns the layout version in which the node received its role, or NoRoleVersion.
 //
 // If the GarageCluster or GarageNode was recreated without a drain, only the cluster annotation on the PVCs shows
 // that the node had a role. The result is then UnknownRoleVersion, which is enough to detect a lost role.
 func RoleVersion(cluster *v1beta2.GarageCluster, node Node) int64 {
-	if node.RecoveryID() != "" { // a pool member's equivalent of that annotation
+	if node.RecoveryID() != "" { // a pool member's equivalent of the cluster annotation on PVCs
 		return cmp.Or(node.GarageNode.Status.RoleVersion, UnknownRoleVersion)
 	}
 

@@ -87,7 +87,7 @@ func DiskScanPod(
 	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta2.AnnotationListing, token)
 	if node.InPool() {
 		for i, host := range hostDataDisks(pod) {
-			name := fmt.Sprintf("%s-%d", volumeData, i)
+			name := numberedDataVolume(i)
 			addHostVolume(&out.Spec, name, host) // with its marker, so that an unmounted disk cannot appear drained
 			out.Spec.Containers[0].VolumeMounts = append(out.Spec.Containers[0].VolumeMounts,
 				corev1.VolumeMount{Name: name, MountPath: host.Path, ReadOnly: true})

@@ -48,7 +48,8 @@ func ResetDataLayoutPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.
 	out := taskPod(node.Spec.ClusterRef.Name, pod, user, image, TaskResetDataLayout)
 	out.Namespace = node.Namespace
 	out.Name = node.Name + "-" + TaskResetDataLayout
-	passDisks(&out.Spec.Containers[0], false)
+	const readOnlyMetadata = false
+	passDisks(&out.Spec.Containers[0], readOnlyMetadata)
 	return out
 }
 

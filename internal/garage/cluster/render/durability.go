@@ -70,7 +70,7 @@ func SnapshotVolume(
 ) *v1beta1.Partition {
 	d := durabilityOf(cluster, deref(node.Spec.Storage))
 	switch {
-	case node.IsGateway(), d.snapshotInterval == v1beta2.SnapshotsNever:
+	case node.IsGateway() || d.snapshotInterval == v1beta2.SnapshotsNever:
 		return nil
 	case within(d.snapshotsDir, dirMetadata):
 		return status.MetadataPartition

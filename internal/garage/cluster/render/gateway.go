@@ -90,7 +90,8 @@ func (p *Plan) GatewayObjects(gateways int32) []client.Object {
 	}
 
 	if spec := deref(p.cluster.Spec.Gateway).PodDisruptionBudget; trueOrUnset(deref(spec).Enabled) {
-		budget := p.budgetFor(spec, gateways, true)
+		const allServe = true
+		budget := p.budgetFor(spec, gateways, allServe)
 		budget.Name = name
 		budget.Spec.Selector.MatchLabels = inTier(budget.Spec.Selector.MatchLabels, v1beta2.TierGateway)
 		objects = append(objects, budget)

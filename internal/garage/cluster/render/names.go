@@ -54,8 +54,11 @@ func NodeName(cluster string, ordinal int) string {
 	return cluster + "-" + v1beta2.TierStorage + "-" + strconv.Itoa(ordinal)
 }
 
+// podSuffix is the ordinal that a single-replica StatefulSet appends to the name of its Pod.
+const podSuffix = "-0"
+
 // PodName returns the name of a node's Pod.
-func PodName(node string) string { return node + "-0" }
+func PodName(node string) string { return node + podSuffix }
 
 // ServiceName returns the name of the client-facing Service.
 func ServiceName(cluster string) string { return cluster }

@@ -242,7 +242,7 @@ func volumesOfPool(pool v1beta2.NodeLocalPoolSpec) (volumes, error) {
 
 	writable := int64(0)
 	for i, entry := range pool.DataPaths {
-		next := disk{name: fmt.Sprintf("%s-%d", volumeData, i), mount: entry.Path, readOnly: isTrue(entry.ReadOnly)}
+		next := disk{name: numberedDataVolume(i), mount: entry.Path, readOnly: isTrue(entry.ReadOnly)}
 		bytes, hasCapacity := bytesOf(entry.Capacity)
 		next.capacity = bytes
 		if hasCapacity == next.readOnly { // both or neither
@@ -315,8 +315,9 @@ func hostDataDisks(pod *corev1.Pod) hostpath.Disks {
 // useAbsoluteBudget converts a budget to an integer minAvailable, the only form that Kubernetes can evaluate for the
 // Pods of a DaemonSet.
 func useAbsoluteBudget(budget *policyv1.PodDisruptionBudgetSpec, nodes int32) {
-	// The CRD rejects an invalid percentage.
-	count, _ := intstr.GetScaledValueFromIntOrPercent(cmp.Or(budget.MinAvailable, budget.MaxUnavailable), int(nodes), true)
+	const roundUp = true
+	limit := cmp.Or(budget.MinAvailable, budget.MaxUnavailable)
+	count, _ := intstr.GetScaledValueFromIntOrPercent(limit, int(nodes), roundUp) // the CRD rejects an invalid percentage
 	if budget.MinAvailable == nil {
 		count = max(int(nodes)-count, 0)
 	}

@@ -45,12 +45,12 @@ func restoringVolumes(nodes []*v1beta1.GarageNode) map[int][]bool {
 
 // resolveSources puts the ordinal into the data sources of a generated node. It removes them once the cluster has a
 // layout, because old metadata would bring back the ID of a removed node, and objects that have since been deleted.
-// The same applies to the metadata of a recreated cluster that still has that of another member. A volume that is
-// still restoring keeps its source.
+// It also removes the source of the metadata volume if a recreated cluster still has the metadata of any member. A
+// volume that is still restoring keeps its source.
 func (p *Plan) resolveSources(storage *v1beta1.NodeStorage, ordinal int, restoring []bool) {
 	for i, shape := range shapesOf(storage) {
 		isMetadata := shape == &storage.Metadata.NodeVolumeShape
-		outdated := p.cluster.Status.LayoutVersion != nil || (p.hasMetadata && isMetadata)
+		outdated := p.cluster.Status.HasLayout() || (p.hasMetadata && isMetadata)
 		stillRestoring := i < len(restoring) && restoring[i]
 		if outdated && !stillRestoring {
 			shape.DataSourceRef = nil
@@ -62,7 +62,7 @@ func (p *Plan) resolveSources(storage *v1beta1.NodeStorage, ordinal int, restori
 
 // checkSources rejects one volume as the source of several nodes. A populator may choose the content by PVC name.
 func (p *Plan) checkSources(storage *v1beta1.NodeStorage) error {
-	sourcesUnused := p.cluster.Status.LayoutVersion != nil && len(p.restoring) == 0
+	sourcesUnused := p.cluster.Status.HasLayout() && len(p.restoring) == 0
 	if Replicas(p.cluster) <= 1 || sourcesUnused {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (p *Plan) checkGatewaySource() error {
 	const field = "spec.gateway.metadata"
 	source := deref(deref(p.cluster.Spec.Gateway).Metadata).DataSourceRef
 	gateways := len(GatewayNames(p.cluster))
-	if !isOneVolume(source) || gateways == 0 || p.cluster.Status.LayoutVersion != nil {
+	if !isOneVolume(source) || gateways == 0 || p.cluster.Status.HasLayout() {
 		return nil
 	}
 

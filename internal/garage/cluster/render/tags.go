@@ -21,8 +21,11 @@ func isReservedTag(tag string) bool {
 // IgnoredTags returns the user's tags that have a reserved prefix and differ from the operator's own.
 func (p *Plan) IgnoredTags(node *v1beta1.GarageNode) []string {
 	role, err := p.Role(node)
+	if err != nil {
+		return nil
+	}
 	return slices.DeleteFunc(slices.Concat(p.cluster.Spec.DefaultNodeTags, node.Spec.Tags), func(tag string) bool {
-		return err != nil || slices.Contains(role.Tags, tag)
+		return slices.Contains(role.Tags, tag)
 	})
 }
 
@@ -60,7 +63,7 @@ func TaggedNode(cluster *v1beta2.GarageCluster, tags []string) string {
 	}
 
 	for _, tag := range tags {
-		if name, isPod := strings.CutSuffix(tag, PodName("")); isPod && !isReservedTag(tag) {
+		if name, isPod := strings.CutSuffix(tag, podSuffix); isPod && !isReservedTag(tag) {
 			return name
 		}
 	}

@@ -23,6 +23,9 @@ const (
 	volumeData     = "data"
 )
 
+// numberedDataVolume returns the volume name of the data path with the given index.
+func numberedDataVolume(index int) string { return fmt.Sprintf("%s-%d", volumeData, index) }
+
 // storageVolume matches the names of the metadata and data volumes.
 var storageVolume = regexp.MustCompile(`^(metadata|data|data-[0-9]+)$`)
 
@@ -87,7 +90,7 @@ func volumesOf(node *v1beta1.GarageNode) (volumes, error) {
 
 	for i, path := range storage.DataPaths {
 		next := disk{
-			name:     fmt.Sprintf("%s-%d", volumeData, i),
+			name:     numberedDataVolume(i),
 			mount:    path.Path,
 			shape:    path.NodeVolumeShape,
 			readOnly: isTrue(path.ReadOnly),
@@ -120,7 +123,7 @@ func extendsSingleVolume(node *v1beta1.GarageNode) bool {
 // KeepNumberedVolumes annotates a node whose Pod or PVCs show that /data/data is on the volume data-0, as in
 // garage-operator. It reports whether it changed the node. pod may be nil.
 func KeepNumberedVolumes(node *v1beta1.GarageNode, pod *corev1.Pod, pvcs []corev1.PersistentVolumeClaim) bool {
-	const first = volumeData + "-0"
+	first := numberedDataVolume(0)
 	has := func(volume string) bool {
 		return podspec.Volume(deref(pod).Spec, volume).Name != "" ||
 			slices.ContainsFunc(pvcs, func(pvc corev1.PersistentVolumeClaim) bool {
@@ -145,7 +148,7 @@ func disksOfGroup(data *v1beta2.DataVolumeConfig) []disk {
 	for i, path := range data.Paths {
 		bytes, _ := bytesOf(cmp.Or(path.Capacity, path.Volume.Size))
 		out = append(out, disk{
-			name:     fmt.Sprintf("%s-%d", volumeData, i),
+			name:     numberedDataVolume(i),
 			mount:    path.Path,
 			readOnly: isTrue(path.ReadOnly),
 			capacity: bytes,

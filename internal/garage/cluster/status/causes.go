@@ -27,7 +27,7 @@ func (r Report) rootCause(next v1beta2.GarageClusterStatus) string {
 		if problem := r.PodProblems[node.Name()]; problem != "" {
 			return "The Pod of " + node.Name() + " is not running: " + problem
 		}
-		if problem := r.fullDisk(node); problem.Blocks() {
+		if problem := r.checkDiskSpace(node); problem.Blocks() {
 			return wait.Describe(problem)
 		}
 	}
@@ -39,15 +39,15 @@ func (r Report) rootCause(next v1beta2.GarageClusterStatus) string {
 		return "See also conditions StorageTopologyReady and RemoteClustersHealthy."
 	}
 	factor := render.Factor(r.Cluster)
-	if next.LayoutVersion == nil && ptr.Deref(next.Replicas, 0) < factor {
+	if !next.HasLayout() && ptr.Deref(next.Replicas, 0) < factor {
 		return fmt.Sprintf("Replication factor %d needs at least %d nodes. Add nodes or lower spec.replication.factor.",
 			factor, factor)
 	}
 	return ""
 }
 
-// fullDisk is closed if a volume of the node is full.
-func (r Report) fullDisk(node observe.Node) wait.Wait {
+// checkDiskSpace is closed if a volume of the node is full.
+func (r Report) checkDiskSpace(node observe.Node) wait.Wait {
 	process, _ := r.Processes.Of(node.Name()).Get()
 	if volume := process.FullDisk(); volume != "" {
 		return gateDisk.Closedf("The %s volume of %s is full, so writes to it fail", volume, node.Name()).

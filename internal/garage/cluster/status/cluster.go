@@ -60,9 +60,9 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 
 	ready := r.readiness(next, topology, rolloutReady)
 	if ready.Reason == v1beta2.ReasonNotAllReplicasReady {
-		ready.Message = joinSentences(ready.Message, r.unready(nodes), r.rootCause(next))
+		ready.Message = joinSentences(ready.Message, r.describeUnready(nodes), r.rootCause(next))
 	}
-	ready.Message = joinSentences(ready.Message, r.stranded())
+	ready.Message = joinSentences(ready.Message, r.strandedWarning())
 	ready = r.withRecovery(ready)
 	ready = r.withMigration(ready, next)
 	ready = r.withRetirement(ready)
@@ -73,11 +73,11 @@ func (r Report) Build(nodes map[string]v1beta1.GarageNodeStatus, now time.Time) 
 	replicated := r.fillReplication(&next)
 	always := []metav1.Condition{
 		ready, topology, rolloutReady, drainReady, r.scaleDownBlocked(), r.quorum(next.Health),
-		r.unreachable(), r.diskPressure(nodes),
+		r.unreachableCondition(), r.diskPressure(nodes),
 	}
 	optional := slices.Concat(
 		r.colocation(), r.poolsReady(), r.podExtrasValid(), r.recoveryReady(), r.Monitoring, r.suspension(),
-		r.gatewayRoles(next, nodes), r.edgeConditions(), remotes, r.publicEndpointReady(), r.historyLost(),
+		r.gatewayRoles(next, nodes), r.edgeConditions(), remotes, r.publicEndpointReady(), r.historyLostCondition(),
 		r.S3Exposure, replicated,
 	)
 	r.finish(&next, now, slices.Concat(always, optional))
@@ -99,7 +99,7 @@ func (r Report) fillObserved(next *v1beta2.GarageClusterStatus, nodes map[string
 		next.LayoutHistory = history(view.History)
 		next.Health = r.health()
 		next.ClusterID = r.clusterID(next.ClusterID)
-		next.DrainingNodes = new(r.draining(view.Status))
+		next.DrainingNodes = new(r.countDraining(view.Status))
 	}
 }
 
@@ -183,7 +183,7 @@ func (r Report) countStorage(next *v1beta2.GarageClusterStatus, nodes map[string
 func (r Report) clusterID(previous string) string {
 	var all []string
 	for _, node := range r.nodes() {
-		if id := string(r.recorded(node.Name())); id != "" && !node.Gateway() {
+		if id := string(r.recordedID(node.Name())); id != "" && !node.Gateway() {
 			all = append(all, id)
 		}
 	}
@@ -194,8 +194,8 @@ func (r Report) clusterID(previous string) string {
 	return slices.Min(all)
 }
 
-// draining counts the nodes that Garage reports as draining, and the source of the operator's drain.
-func (r Report) draining(status adminapi.ClusterStatus) int32 {
+// countDraining counts the nodes that Garage reports as draining, and the source of the operator's drain.
+func (r Report) countDraining(status adminapi.ClusterStatus) int32 {
 	isRunning := r.Drain != nil && r.Drain.Journal != nil && !r.Drain.Journal.Cancelled
 	n := int32(0)
 	for _, node := range status.Nodes {
@@ -266,8 +266,8 @@ func isWorse(a, b adminapi.ClusterHealth) bool {
 	return slices.Index(worstFirst, a.Status) < slices.Index(worstFirst, b.Status)
 }
 
-// staged returns a short list of the foreign staged changes, for a condition message.
-func (r Report) staged() string {
+// describeStaged returns a short list of the foreign staged changes, for a condition message.
+func (r Report) describeStaged() string {
 	some := msgfmt.Names(r.Layout.Foreign)
 	if isShortened := some != strings.Join(r.Layout.Foreign, ", "); isShortened {
 		some += "; see status.layoutDiagnosis"
@@ -296,9 +296,9 @@ func (r Report) diagnosis(staged string) string {
 	return joinSentences(fmt.Sprintf("Layout version %d matches the spec.", plan.Version), r.suspendedNodes())
 }
 
-// sortedKnown returns the values of known, sorted by node name.
+// sortedKnown returns the values of knownProcesses, sorted by node name.
 func (r Report) sortedKnown() []observe.Process {
-	known := r.known()
+	known := r.knownProcesses()
 	var out []observe.Process
 	for _, node := range r.nodes() {
 		if process, is := known[node.Name()]; is {

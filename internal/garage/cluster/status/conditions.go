@@ -32,7 +32,7 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 		return condition(v1beta2.ConditionReady, metav1.ConditionFalse, reason, message)
 	}
 
-	behind := r.behindSpec(rolloutReady)
+	behind := r.whyBehindSpec(rolloutReady)
 	switch {
 	case r.failure() != "":
 		return notReady(v1beta2.ReasonReconcileFailed, r.failure())
@@ -43,8 +43,8 @@ func (r Report) ready(next v1beta2.GarageClusterStatus, topology, rolloutReady m
 			fmt.Sprintf("%d of %d nodes are ready.", *next.ReadyReplicas, *next.Replicas))
 	case r.ScaleDown != "":
 		return notReady(v1beta2.ReasonStorageScaleDownBlocked, ScaleDownMessage(r.ScaleDown))
-	case r.poolsPending() != "":
-		return notReady(v1beta2.ReasonNodeLocalPoolsNotReady, r.poolsPending())
+	case r.whyPoolsPending() != "":
+		return notReady(v1beta2.ReasonNodeLocalPoolsNotReady, r.whyPoolsPending())
 	case topology.Status != metav1.ConditionTrue:
 		return notReady(v1beta2.ReasonStorageTopologyNotReady, topology.Message)
 	case behind != "":
@@ -61,9 +61,9 @@ func (r Report) readyMessage(replicas int32) string {
 		msgfmt.Clauses(r.Warnings), msgfmt.Clauses(r.Expansion.Stuck))
 }
 
-// behindSpec returns why the nodes may not run the current spec, or "". A condition carried over from an earlier
+// whyBehindSpec returns why the nodes may not run the current spec, or "". A condition carried over from an earlier
 // generation proves nothing about the current one.
-func (r Report) behindSpec(rolloutReady metav1.Condition) string {
+func (r Report) whyBehindSpec(rolloutReady metav1.Condition) string {
 	switch {
 	case rolloutReady.Status != metav1.ConditionTrue:
 		return rolloutReady.Message
@@ -73,8 +73,8 @@ func (r Report) behindSpec(rolloutReady metav1.Condition) string {
 	return ""
 }
 
-// unready names the existing nodes that are not ready, or returns "".
-func (r Report) unready(nodes map[string]v1beta1.GarageNodeStatus) string {
+// describeUnready names the existing nodes that are not ready, or returns "".
+func (r Report) describeUnready(nodes map[string]v1beta1.GarageNodeStatus) string {
 	names := r.nodes().NamesWhere(func(node observe.Node) bool { return nodes[node.Name()].Phase != v1beta2.PhaseReady })
 	if len(names) == 0 {
 		return ""
@@ -83,8 +83,8 @@ func (r Report) unready(nodes map[string]v1beta1.GarageNodeStatus) string {
 		r.Cluster.Namespace)
 }
 
-// stranded warns about unused PVCs of nodes that were never drained, or returns "".
-func (r Report) stranded() string {
+// strandedWarning warns about unused PVCs of nodes that were never drained, or returns "".
+func (r Report) strandedWarning() string {
 	if len(r.Stranded) == 0 {
 		return ""
 	}
@@ -114,7 +114,7 @@ func (r Report) topology() metav1.Condition {
 		return notReady(v1beta2.ReasonWaitingForLayoutSync,
 			"Waiting for volume expansion before increasing layout capacity: "+msgfmt.Clauses(r.Expansion.Growing))
 	case r.layoutPending():
-		return notReady(v1beta2.ReasonWaitingForLayoutSync, r.diagnosis(r.staged()))
+		return notReady(v1beta2.ReasonWaitingForLayoutSync, r.diagnosis(r.describeStaged()))
 	case r.layoutSyncing():
 		return notReady(v1beta2.ReasonWaitingForLayoutSync,
 			joinSentences(fmt.Sprintf("Layout version %d is still syncing.", r.Layout.Version), r.lostNodeHint()))
@@ -155,23 +155,23 @@ func (r Report) layoutWaits() []wait.Wait {
 	if len(waits) > 0 {
 		operation = waits[0].Operation
 	}
-	waits = append(waits, operation.Waits(r.diverged(), r.removedNodes())...)
+	waits = append(waits, operation.Waits(r.checkNotDiverged(), r.checkRemovedNodes())...)
 	waits = layout.Explained(waits, gateDiverged, layout.GateSites)
 	return layout.Explained(waits, gateSkipped, layout.GateSyncing)
 }
 
-func (r Report) lostNodeHint() string { return wait.Describe(r.removedNodes()) }
+func (r Report) lostNodeHint() string { return wait.Describe(r.checkRemovedNodes()) }
 
 // minFaultTolerantFactor is the lowest replication factor at which a partition keeps its quorum without one replica.
 const minFaultTolerantFactor = 3
 
-// removedNodes is closed while unreachable nodes without a role block the layout sync.
-func (r Report) removedNodes() wait.Wait {
+// checkRemovedNodes is closed while unreachable nodes without a role block the layout sync.
+func (r Report) checkRemovedNodes() wait.Wait {
 	view, _ := r.view()
 	if layout.Settled(view.History) {
 		return wait.Wait{}
 	}
-	if gateways := r.deadGateways(view); gateways.Blocks() {
+	if gateways := r.checkDeadGateways(view); gateways.Blocks() {
 		return gateways
 	}
 
@@ -216,7 +216,7 @@ func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
 	case health == nil:
 		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum,
 			"Quorum is unknown: no node has responded yet.")
-	case len(r.Processes) > 0 && len(r.known()) == 0: // health is left over from an earlier reconcile
+	case len(r.Processes) > 0 && len(r.knownProcesses()) == 0: // health is left over from an earlier reconcile
 		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionUnknown, v1beta2.ReasonPartitionsBelowQuorum,
 			"Quorum is unknown: no node is responding.")
 	}
@@ -226,19 +226,20 @@ func (r Report) quorum(health *v1beta2.ClusterHealth) metav1.Condition {
 			fmt.Sprintf("%d of %d partitions have no write quorum. Bring the unavailable nodes back.",
 				*health.Partitions-*health.PartitionsQuorum, *health.Partitions))
 	}
-	if problem := r.missingMajority(); problem != "" {
+	if problem := r.whyNoMajority(); problem != "" {
 		return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionTrue, v1beta2.ReasonRolesBelowQuorum, problem)
 	}
 	return condition(v1beta2.ConditionQuorumAtRisk, metav1.ConditionFalse, v1beta2.ReasonAllPartitionsQuorate,
 		"All partitions have write quorum.")
 }
 
-// unreachable builds the PeerUnreachable condition from the nodes that some member has not seen for ten minutes.
-func (r Report) unreachable() metav1.Condition {
+// unreachableCondition builds the PeerUnreachable condition from the nodes that some member has not seen for ten
+// minutes.
+func (r Report) unreachableCondition() metav1.Condition {
 	var away []string
 	processes := r.sortedKnown()
 	for _, node := range r.nodes() {
-		id := r.recorded(node.Name())
+		id := r.recordedID(node.Name())
 		mayBeConnecting := node.Pod != nil &&
 			r.ObservedAt.Sub(node.Pod.CreationTimestamp.Time) < observe.UnreachableSeconds*time.Second
 		isMissed := slices.ContainsFunc(processes, func(process observe.Process) bool {

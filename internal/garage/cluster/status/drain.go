@@ -86,7 +86,7 @@ func (r Report) drainCaveats() string {
 // sourceMayBeLost reports whether the source has been unreachable for ten minutes and no longer has its role. Without
 // the source, the drain can then neither complete nor be cancelled.
 func (r Report) sourceMayBeLost() bool {
-	id := r.recorded(r.Drain.Source)
+	id := r.recordedID(r.Drain.Source)
 	view, _ := r.view()
 	return view.Layout.Version > 0 && r.Processes.Unreachable(id, r.ObservedAt) && !adminapi.HasRole(view.Layout.Roles, id)
 }
@@ -126,7 +126,7 @@ func (r Report) drainWaits() []wait.Wait {
 		if node.Name() == r.Drain.Source {
 			continue
 		}
-		ignored := ignoredDrainAnnotation(node, node.GarageNode.Status).On(node.Name())
+		ignored := checkDrainAnnotation(node, node.GarageNode.Status).On(node.Name())
 		operation := wait.Operation{Name: drain.Operation, Step: node.Name()}
 		waits = append(waits, operation.Waits(ignored)...)
 	}
@@ -183,7 +183,7 @@ func (r Report) drainOf(node observe.Node, next v1beta1.GarageNodeStatus) []meta
 	}
 
 	isSource := r.Drain != nil && r.Drain.Source == node.Name()
-	if why := ignoredDrainAnnotation(node, next); why.Blocks() && !isSource {
+	if why := checkDrainAnnotation(node, next); why.Blocks() && !isSource {
 		return prepared(metav1.ConditionFalse, v1beta1.ReasonPreparationBlocked, wait.Describe(why))
 	}
 

@@ -10,7 +10,7 @@ import (
 
 // fillFactor records the replication factor once the cluster has a layout. Only a migration changes it afterwards.
 func (r Report) fillFactor(next *v1beta2.GarageClusterStatus) {
-	if next.LayoutVersion == nil || r.Cluster.Spec.ConnectTo != nil {
+	if !next.HasLayout() || r.Cluster.Spec.ConnectTo != nil {
 		return
 	}
 	next.ReplicationFactor = render.Factor(r.Cluster)

@@ -116,12 +116,12 @@ func (r Report) withSiteConflict(topology metav1.Condition) metav1.Condition {
 	if !r.Cluster.IsFederated() || r.Layout == nil {
 		return topology
 	}
-	if w := r.diverged(); w.Blocks() {
+	if w := r.checkNotDiverged(); w.Blocks() {
 		return condition(topology.Type, metav1.ConditionFalse, v1beta2.ReasonLayoutDiverged, wait.Describe(w))
 	}
 	if r.Layout.Wanted && len(r.Layout.Foreign) > 0 {
 		return condition(topology.Type, metav1.ConditionFalse, v1beta2.ReasonConcurrentLayoutWriter, joinSentences(
-			"Another site or user is also changing the layout. Staged: "+r.staged(), "If this persists, "+oneWriter,
+			"Another site or user is also changing the layout. Staged: "+r.describeStaged(), "If this persists, "+oneWriter,
 			layout.NewAdvisor(r.snapshot()).Revert().String()))
 	}
 	return topology
@@ -132,7 +132,7 @@ const oneWriter = "set spec.layoutManagement.readOnly at all sites but one"
 // gateDiverged waits for the user to apply a new layout version after two sites have written different ones.
 var gateDiverged = wait.Gate{Name: "LayoutsReunited", Reason: v1beta2.ReasonLayoutDiverged}
 
-func (r Report) diverged() wait.Wait {
+func (r Report) checkNotDiverged() wait.Wait {
 	why := layout.Divergence(r.snapshot())
 	nextVersion := r.snapshot().Newest().Layout.Version + 1
 	remedy := wait.Do(fmt.Sprintf(

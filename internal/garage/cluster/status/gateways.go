@@ -105,9 +105,9 @@ var gateGateways = wait.Gate{
 	Name: "RemovedGatewaysSkipped", Patience: wait.Brief, Reason: v1beta2.ReasonWaitingForLayoutSync,
 }
 
-// deadGateways is closed if a layout version has lost its majority with removed gateways. Garage syncs buckets and keys
-// only with that majority.
-func (r Report) deadGateways(view observe.Process) wait.Wait {
+// checkDeadGateways is closed if a layout version has lost its majority with removed gateways. Garage syncs buckets and
+// keys only with that majority.
+func (r Report) checkDeadGateways(view observe.Process) wait.Wait {
 	removed := 0
 	for id := range view.History.Trackers {
 		if !view.SeesUp(id) && !adminapi.HasRole(view.Layout.Roles, id) {

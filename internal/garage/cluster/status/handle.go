@@ -25,7 +25,7 @@ func (r Report) finishHandle(next v1beta2.GarageClusterStatus, now time.Time) v1
 	}
 
 	others := append([]metav1.Condition{handle, r.quorum(next.Health)}, r.suspension()...)
-	if len(r.nodes()) == 0 && r.recovering() == "" {
+	if len(r.nodes()) == 0 && r.recoveringNode() == "" {
 		next.LayoutHistory = nil
 		next.LayoutVersion = nil
 		next.DrainingNodes = nil
@@ -34,7 +34,7 @@ func (r Report) finishHandle(next v1beta2.GarageClusterStatus, now time.Time) v1
 		noRollout := metav1.Condition{Status: metav1.ConditionTrue} // a handle has no Pods
 		ready = r.readiness(next, r.topology(), noRollout)
 		ready = r.withRecovery(ready)
-		others = append(others, r.topology(), r.drainReady(next.StorageDrain), r.unreachable())
+		others = append(others, r.topology(), r.drainReady(next.StorageDrain), r.unreachableCondition())
 		others = append(others, r.recoveryReady()...)
 	}
 

@@ -30,7 +30,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	next := *node.GarageNode.Status.DeepCopy()
 	next.ObservedGeneration = node.GarageNode.Generation
 
-	id := r.recorded(node.Name())
+	id := r.recordedID(node.Name())
 	view, seen := r.view()
 	if seen && id != "" {
 		next.Connected = new(r.connected(node.Name(), id))
@@ -38,7 +38,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 		r.fillRole(&next, view.Layout, id, r.Identity.Conflicts[node.Name()] != "")
 		r.fillPeerView(&next, view.Status, id)
 	}
-	if process, known := r.known()[node.Name()]; known {
+	if process, known := r.knownProcesses()[node.Name()]; known {
 		next.Version = msgfmt.Truncate(process.Info.GarageVersion, maxVersionLength)
 		data, metadata := process.Disks()
 		next.DataPartition = space(next.DataPartition, data)
@@ -71,7 +71,7 @@ func (r Report) Node(node observe.Node, now time.Time) v1beta1.GarageNodeStatus 
 	}
 
 	cycling := r.fillCycle(&next, node)
-	conditions := slices.Concat([]metav1.Condition{ready}, r.prepared(node, next), cycling, r.suspensionOf(node))
+	conditions := slices.Concat([]metav1.Condition{ready}, r.preparedCondition(node, next), cycling, r.suspensionOf(node))
 	next.Conditions = kitstatus.Set(node.GarageNode.Status.Conditions, node.GarageNode.Generation, now, conditions...)
 	return next
 }
@@ -89,12 +89,12 @@ func joining(before, next v1beta1.GarageNodeStatus) *bool {
 func (r Report) fillDeletionState(next *v1beta1.GarageNodeStatus, node observe.Node, id adminapi.NodeID) {
 	since := observe.RoleVersion(r.Cluster, node)
 	hasRole := ptr.Deref(next.InLayout, false)
-	if r.assignsRole(id) || hasRole || since > 0 {
+	if r.assignsRole(id) || hasRole || since > observe.NoRoleVersion {
 		next.EverInLayout = new(true)
 	}
 	lackedRole := !ptr.Deref(node.GarageNode.Status.InLayout, true)
 	if hasRole && lackedRole {
-		since = 0 // the role was restored, so the node receives data as of this version
+		since = observe.NoRoleVersion // the role was restored, so the node receives data as of this version
 	}
 	next.RoleVersion = r.roleVersion(since, hasRole, id)
 
@@ -114,7 +114,7 @@ func (r Report) noRoleMessage(node observe.Node, next v1beta1.GarageNodeStatus) 
 	switch {
 	case r.Drain.IsDraining(node.Name()):
 		return "The node is draining and no longer has a layout role. See the GarageCluster's StorageDrainReady condition."
-	case seen && next.RoleVersion > 0 && next.RoleVersion <= toInt64(view.Layout.Version):
+	case seen && next.RoleVersion > observe.NoRoleVersion && next.RoleVersion <= toInt64(view.Layout.Version):
 		return "The node no longer has a layout role."
 	}
 	return "The node has no layout role yet."
@@ -137,7 +137,7 @@ func (r Report) roleVersion(previous int64, inLayout bool, id adminapi.NodeID) i
 	case r.assignsRole(id):
 		return min(next, since)
 	case since == next:
-		return 0
+		return observe.NoRoleVersion
 	}
 	return previous
 }
@@ -175,9 +175,9 @@ func managedPVCs(node observe.Node) []v1beta1.ManagedPVC {
 	return out
 }
 
-// prepared builds the DrainPrepared condition, which shows a drain's progress or why a deletion is blocked. It keeps
-// the previous condition if this reconcile evaluated neither.
-func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []metav1.Condition {
+// preparedCondition builds the DrainPrepared condition, which shows a drain's progress or why a deletion is blocked. It
+// keeps the previous condition if this reconcile evaluated neither.
+func (r Report) preparedCondition(node observe.Node, next v1beta1.GarageNodeStatus) []metav1.Condition {
 	if lost := r.lossOf(node); lost != nil {
 		return lost
 	}
@@ -189,8 +189,7 @@ func (r Report) prepared(node observe.Node, next v1beta1.GarageNodeStatus) []met
 	}
 
 	reported := meta.FindStatusCondition(node.GarageNode.Status.Conditions, v1beta1.ConditionDrainPrepared)
-	deletionEvaluated := r.Deletion.Blocked != nil
-	if !deletionEvaluated && reported != nil {
+	if !r.deletionEvaluated() && reported != nil {
 		return []metav1.Condition{*reported}
 	}
 
@@ -210,8 +209,8 @@ var (
 	gateSourceID = wait.Gate{Name: "DrainSourceIdentified", Patience: wait.Startup}
 )
 
-// ignoredDrainAnnotation is closed if the node's drain annotation cannot start a drain.
-func ignoredDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) wait.Wait {
+// checkDrainAnnotation is closed if the node's drain annotation cannot start a drain.
+func checkDrainAnnotation(node observe.Node, next v1beta1.GarageNodeStatus) wait.Wait {
 	request := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain, Token: consent.True}
 	annotation := consent.Value(request.On, request.Key)
 	switch {
@@ -273,7 +272,7 @@ func (r Report) fillPeerView(next *v1beta1.GarageNodeStatus, seen adminapi.Clust
 // connected reports whether every other responding member is connected to the node. With no such member, it reports
 // whether the node itself responds.
 func (r Report) connected(name string, id adminapi.NodeID) bool {
-	_, answers := r.known()[name]
+	_, answers := r.knownProcesses()[name]
 	others := 0
 	for other, process := range r.members() {
 		if other == name || other == r.Cluster.Status.StorageRollout.GarageNodeName { // a new Pod has no peers at first
@@ -297,12 +296,12 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 	switch {
 	case blocked != "":
 		return notReady(v1beta1.ReasonReconcileFailed, blocked)
-	case r.recorded(node.Name()) == "":
+	case r.recordedID(node.Name()) == "":
 		return notReady(v1beta1.ReasonNodeDisconnected, "The node has not reported its node ID: "+why)
-	case r.fullDisk(node).Blocks():
-		return notReady(v1beta1.ReasonDiskFull, wait.Describe(r.fullDisk(node)))
+	case r.checkDiskSpace(node).Blocks():
+		return notReady(v1beta1.ReasonDiskFull, wait.Describe(r.checkDiskSpace(node)))
 	case !ptr.Deref(next.Connected, false):
-		return notReady(v1beta1.ReasonNodeDisconnected, disconnected(node, why))
+		return notReady(v1beta1.ReasonNodeDisconnected, disconnectedMessage(node, why))
 	case next.InLayout == nil || !*next.InLayout:
 		return notReady(v1beta1.ReasonNotInLayout, r.noRoleMessage(node, next))
 	case !node.External() && !r.Identity.Current[node.Name()]:
@@ -312,7 +311,7 @@ func (r Report) nodeReady(node observe.Node, next v1beta1.GarageNodeStatus) meta
 		"The node is connected and has its layout role.")
 }
 
-func disconnected(node observe.Node, why string) string {
+func disconnectedMessage(node observe.Node, why string) string {
 	if node.External() || why == "" {
 		return "At least one peer is not connected to this node."
 	}

@@ -28,8 +28,9 @@ func (r Report) phase(next v1beta2.GarageClusterStatus, nodes map[string]v1beta1
 		return v1beta2.PhaseFailed
 	case ptr.Deref(next.ReadyReplicas, 0) == 0 && !r.Cluster.IsRetiring():
 		return v1beta2.PhasePending
-	case slices.ContainsFunc(r.nodes(), unhealthy), r.recovering() != "", next.FactorMigration.Offline(),
-		r.quorum(next.Health).Status == metav1.ConditionTrue:
+	case slices.ContainsFunc(r.nodes(), unhealthy) || r.recoveringNode() != "":
+		return v1beta2.PhaseDegraded
+	case next.FactorMigration.Offline() || r.quorum(next.Health).Status == metav1.ConditionTrue:
 		return v1beta2.PhaseDegraded
 	}
 	return v1beta2.PhaseRunning
@@ -48,7 +49,7 @@ func (r Report) isPlanned(node observe.Node, reported v1beta1.GarageNodeStatus) 
 	name := node.Name()
 	hasRole := ptr.Deref(reported.InLayout, false)
 	switch {
-	case r.Identity.Conflicts[name] != "" || r.fullDisk(node).Blocks():
+	case r.Identity.Conflicts[name] != "" || r.checkDiskSpace(node).Blocks():
 		return false
 	case observe.NeverInLayout(reported):
 		return true

@@ -24,10 +24,10 @@ func (r Report) poolsReady() []metav1.Condition {
 		fmt.Sprintf("All %d selected Nodes are in the layout.", r.Pools.Selected))}
 }
 
-// poolsPending returns why the pools may not match the spec, or "".
-func (r Report) poolsPending() string {
+// whyPoolsPending returns why the pools may not match the spec, or "".
+func (r Report) whyPoolsPending() string {
 	if ready := r.poolsReady(); len(ready) > 0 && !r.suspended() {
-		return r.behindSpec(ready[0])
+		return r.whyBehindSpec(ready[0])
 	}
 	return ""
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// recovering returns the name of a node whose acknowledged loss is not repaired yet, or "".
-func (r Report) recovering() string {
+// recoveringNode returns the name of a node whose acknowledged loss is not repaired yet, or "".
+func (r Report) recoveringNode() string {
 	return observe.Snapshot{Cluster: r.Cluster, Nodes: r.nodes()}.RecoveringNode()
 }
 
@@ -31,8 +31,8 @@ func (r Report) recoveryReady() []metav1.Condition {
 		r.Recovery.Findings[0].Gate.Reason, r.message(lostnode.Operation))}
 }
 
-// historyLost builds the HistoryLost condition, which is present only while True.
-func (r Report) historyLost() []metav1.Condition {
+// historyLostCondition builds the HistoryLost condition, which is present only while True.
+func (r Report) historyLostCondition() []metav1.Condition {
 	if r.HistoryLost == nil {
 		return previousCondition(r.Cluster.Status.Conditions, v1beta2.ConditionHistoryLost)
 	}
@@ -45,7 +45,7 @@ func (r Report) historyLost() []metav1.Condition {
 
 // withRecovery adds the state of a loss to the Ready condition. It never lets a command be truncated.
 func (r Report) withRecovery(ready metav1.Condition) metav1.Condition {
-	if name := r.recovering(); name != "" && r.failure() == "" {
+	if name := r.recoveringNode(); name != "" && r.failure() == "" {
 		ready = condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonRecovering,
 			"Recovering from a loss on "+name+".")
 	}

@@ -26,9 +26,9 @@ func (r Report) colocation() []metav1.Condition {
 	}
 }
 
-// missingMajority explains why no member can change buckets and keys, or returns "". Garage's own health ignores that
+// whyNoMajority explains why no member can change buckets and keys, or returns "". Garage's own health ignores that
 // quorum, and the gateways that count towards it.
-func (r Report) missingMajority() (problem string) {
+func (r Report) whyNoMajority() (problem string) {
 	snap := observe.Snapshot{Cluster: r.Cluster, Nodes: r.nodes()}
 	members := r.members()
 	for _, name := range slices.Sorted(maps.Keys(members)) {

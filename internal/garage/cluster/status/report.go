@@ -116,13 +116,13 @@ type Report struct {
 
 // Indexed returns a report that has computed what the statuses of all nodes share. Its fields must not change.
 func (r Report) Indexed() Report {
-	r.knownByName = r.known()
+	r.knownByName = r.knownProcesses()
 	r.membersByName = r.members()
 	return r
 }
 
-// known returns, by node name, the processes that responded with their recorded node ID.
-func (r Report) known() map[string]observe.Process {
+// knownProcesses returns, by node name, the processes that responded with their recorded node ID.
+func (r Report) knownProcesses() map[string]observe.Process {
 	if r.knownByName != nil {
 		return r.knownByName
 	}
@@ -149,7 +149,7 @@ func (r Report) members() map[string]observe.Process {
 		return r.membersByName
 	}
 
-	known := r.known()
+	known := r.knownProcesses()
 	found := map[string]observe.Process{}
 	for _, node := range r.nodes() {
 		if process := known[node.Name()]; r.isMember(node, process) {
@@ -167,12 +167,18 @@ func (r Report) isMember(node observe.Node, process observe.Process) bool {
 	return adminapi.HasRole(process.Layout.Roles, process.ID) && (!node.Gateway() || r.Cluster.IsEdge())
 }
 
+// deletionEvaluated reports whether the reconcile reached the deletion step, whose plan always has this map.
+func (r Report) deletionEvaluated() bool { return r.Deletion.Blocked != nil }
+
+// expansionEvaluated reports whether the reconcile reached the expansion step, whose plan always has this map.
+func (r Report) expansionEvaluated() bool { return r.Expansion.Undersized != nil }
+
 func (r Report) nodes() observe.Nodes {
 	return ptr.Deref(r.Nodes, nil)
 }
 
-// recorded returns the node ID from the status or, for an external node, from the spec.
-func (r Report) recorded(name string) adminapi.NodeID {
+// recordedID returns the node ID from the status or, for an external node, from the spec.
+func (r Report) recordedID(name string) adminapi.NodeID {
 	node, exists := r.nodes().Get(name)
 	if !exists {
 		return ""
@@ -182,7 +188,7 @@ func (r Report) recorded(name string) adminapi.NodeID {
 
 // view returns the process to use where one member's view is enough: the first by name, preferring those with a role.
 func (r Report) view() (observe.Process, bool) {
-	known := r.known()
+	known := r.knownProcesses()
 	var first *observe.Process
 	for _, node := range r.nodes() {
 		process, is := known[node.Name()]

@@ -40,7 +40,7 @@ func (r Report) withRetirement(ready metav1.Condition) metav1.Condition {
 	switch {
 	case r.Cluster.DeletionTimestamp != nil && (!r.Cluster.IsRetiring() || r.failure() != ""):
 		return condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonDeleting,
-			joinSentences(wait.Describe(r.mustRetire()), r.failure()))
+			joinSentences(wait.Describe(r.awaitRetirement()), r.failure()))
 	case r.Cluster.IsRetiring() && r.failure() == "":
 		return condition(ready.Type, metav1.ConditionFalse, v1beta2.ReasonSiteRetiring,
 			"The site is leaving the federation. See condition StorageDrainReady.")
@@ -55,7 +55,7 @@ var (
 	gateSiteDeleted = wait.Gate{Name: "RetiredSiteDeleted", Reason: v1beta2.ReasonSiteRetiring}
 )
 
-func (r Report) mustRetire() wait.Wait {
+func (r Report) awaitRetirement() wait.Wait {
 	request := consent.Consent{On: r.Cluster, Key: v1beta2.AnnotationDrain, Token: consent.True}
 	return gateRetired.Closed("The deletion waits until the site is retired, or spec.deletionPolicy is Destroy").With(
 		request.Remedy("Set the policy to Drain, and retire the site"),
@@ -69,7 +69,7 @@ func (r Report) retirementWaits() []wait.Wait {
 	plan := r.Retirement
 	switch {
 	case deleted && !r.Cluster.RetirementRequested():
-		return operation.Waits(r.mustRetire())
+		return operation.Waits(r.awaitRetirement())
 	case plan == nil:
 		return nil
 	case plan.Record != nil && plan.Record.CompletedAt != nil:

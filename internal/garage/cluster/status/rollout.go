@@ -34,7 +34,7 @@ func (r Report) rolloutReady(
 	case plan.Journal != nil:
 		return notReady(v1beta2.ReasonRollingOut, r.restartMessage())
 	case len(plan.Behind) > 0:
-		return notReady(v1beta2.ReasonWaiting, msgfmt.Because(r.behind(), r.message(rollout.Operation)))
+		return notReady(v1beta2.ReasonWaiting, msgfmt.Because(r.behindMessage(), r.message(rollout.Operation)))
 	case r.Drain != nil && r.Drain.Journal != nil:
 		return notReady(v1beta2.ReasonWaiting, r.Drain.summary()+". Rollouts wait until the drain ends.")
 	case r.hasUnreadyMember(next, nodes):
@@ -50,7 +50,7 @@ func (r Report) hasUnreadyMember(next v1beta2.GarageClusterStatus, nodes map[str
 	if next.Replicas == nil || next.ReadyReplicas == nil {
 		return true
 	}
-	if next.LayoutVersion == nil {
+	if !next.HasLayout() {
 		return *next.ReadyReplicas < *next.Replicas
 	}
 
@@ -105,7 +105,7 @@ func (r Report) images(name string) string {
 	return ""
 }
 
-func (r Report) behind() string {
+func (r Report) behindMessage() string {
 	message := fmt.Sprintf("Waiting to replace %d of %d nodes", len(r.Rollout.Behind), len(r.nodes()))
 	if next := r.Rollout.Next; slices.Contains(r.Rollout.Behind, next) { // Next may name the node that was just replaced
 		message += ", " + next + " first"

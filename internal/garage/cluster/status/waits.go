@@ -90,7 +90,7 @@ func (r Report) operationWaits() map[string][]wait.Wait {
 	if r.Pools != nil {
 		found[membership.Operation] = r.Pools.Changes()
 	}
-	if r.Deletion.Blocked != nil {
+	if r.deletionEvaluated() {
 		found[deletion.Operation] = r.Deletion.Waits(r.Cluster.Namespace)
 	}
 	return found
@@ -101,7 +101,7 @@ func (r Report) publish(now time.Time, problems ...wait.Wait) common.Waits {
 	found := r.operationWaits()
 	previous := r.Cluster.Status.Waits
 	found[operationMaintenance] = r.maintenanceWaits()
-	if r.Expansion.Undersized != nil {
+	if r.expansionEvaluated() {
 		found[expansion.Operation] = r.Expansion.Waits
 	}
 	if waits := r.retirementWaits(); r.Retirement != nil || len(waits) > 0 {
@@ -162,7 +162,7 @@ func (r Report) warnings(ready metav1.Condition) (warnings []string) {
 		maxLength   = 2048
 	)
 	nodes := lists.Map(r.nodes(), func(node observe.Node) *v1beta1.GarageNode { return node.GarageNode })
-	all := slices.Concat([]string{r.stranded()}, render.Risks(r.Cluster, nodes...), r.Warnings)
+	all := slices.Concat([]string{r.strandedWarning()}, render.Risks(r.Cluster, nodes...), r.Warnings)
 	if ready.Status == metav1.ConditionTrue && len(r.Expansion.Waits) == 0 { // such as a PVC that is too large
 		all = append(all, msgfmt.Clauses(r.Expansion.Stuck))
 	}
@@ -225,13 +225,13 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 	}
 
 	var waits, down []wait.Wait
-	if len(r.historyLost()) > 0 {
+	if len(r.historyLostCondition()) > 0 {
 		waits = append(waits, disksettings.AwaitAcknowledgement(r.Cluster))
 	}
 	for _, node := range r.nodes() {
 		name := node.Name()
 		ready := meta.FindStatusCondition(nodes[name].Conditions, v1beta1.ConditionReady)
-		if full := r.fullDisk(node); full.Blocks() {
+		if full := r.checkDiskSpace(node); full.Blocks() {
 			waits = append(waits, full)
 		} else if ready != nil && !next.FactorMigration.Running() && r.isUnexplained(node, *ready) {
 			down = append(down, gateNodes.Closed(name+": "+strings.TrimSuffix(ready.Message, ".")).On(name))
@@ -239,7 +239,7 @@ func (r Report) healthWaits(next v1beta2.GarageClusterStatus, nodes map[string]v
 	}
 
 	if len(down) == 0 {
-		return wait.Operation{Name: operationHealth}.Waits(append(waits, r.unhealthy(next))...)
+		return wait.Operation{Name: operationHealth}.Waits(append(waits, r.checkHealthy(next))...)
 	}
 
 	// Naming the node as the wait's step gives each node its own deadline while Kubernetes restarts one after another.
@@ -262,9 +262,9 @@ func (r Report) isUnexplained(node observe.Node, ready metav1.Condition) bool {
 	})
 }
 
-// unhealthy returns the wait for members without a GarageNode, such as those of another site.
-func (r Report) unhealthy(next v1beta2.GarageClusterStatus) wait.Wait {
-	explained := next.FactorMigration.Running() || r.recovering() != "" ||
+// checkHealthy returns the wait for members without a GarageNode, such as those of another site.
+func (r Report) checkHealthy(next v1beta2.GarageClusterStatus) wait.Wait {
+	explained := next.FactorMigration.Running() || r.recoveringNode() != "" ||
 		slices.ContainsFunc(r.waits, func(w common.Wait) bool { return w.Deadline != nil })
 	if explained || next.Health == nil || ptr.Deref(next.Health.StorageNodes, 0) == 0 {
 		return wait.Wait{}

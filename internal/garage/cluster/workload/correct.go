@@ -61,7 +61,8 @@ func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discar
 			return true, nil
 		}
 		mustBeRecreated := func(pvc corev1.PersistentVolumeClaim) bool {
-			return deletedUnbound(pvc, templates) || (len(desired.NamedClaims) > 0 && isOutdated(pvc, templates, false))
+			const unused = false // while the StatefulSet exists, every bound PVC counts as used
+			return deletedUnbound(pvc, templates) || (len(desired.NamedClaims) > 0 && isOutdated(pvc, templates, unused))
 		}
 		return slices.ContainsFunc(node.PVCs, mustBeRecreated), nil
 	}
@@ -102,8 +103,11 @@ func neverStarted(snap observe.Snapshot, node observe.Node) bool {
 
 // neverBound reports whether the PVC has no volume and is not waiting to be restored from a snapshot.
 func neverBound(pvc corev1.PersistentVolumeClaim) bool {
-	return pvc.Status.Phase == corev1.ClaimPending && pvc.Spec.VolumeName == "" &&
-		pvc.Spec.DataSource == nil && pvc.Spec.DataSourceRef == nil
+	return lacksVolume(pvc) && pvc.Spec.DataSource == nil && pvc.Spec.DataSourceRef == nil
+}
+
+func lacksVolume(pvc corev1.PersistentVolumeClaim) bool {
+	return pvc.Status.Phase == corev1.ClaimPending && pvc.Spec.VolumeName == ""
 }
 
 // deletedUnbound reports whether the operator's finalizer blocks the deletion of a PVC that never bound. A PVC that is
@@ -112,11 +116,8 @@ func deletedUnbound(pvc corev1.PersistentVolumeClaim, templates []corev1.Persist
 	successorHasSource := slices.ContainsFunc(templates, func(template corev1.PersistentVolumeClaim) bool {
 		return template.Name == pvc.Name && template.Spec.DataSourceRef != nil
 	})
-	if successorHasSource { // pvc is a copy, so this only hides its source from neverBound
-		pvc.Spec.DataSource = nil
-		pvc.Spec.DataSourceRef = nil
-	}
-	return neverBound(pvc) && pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
+	replaceable := neverBound(pvc) || (lacksVolume(pvc) && successorHasSource)
+	return replaceable && pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, v1beta2.FinalizerClaim)
 }
 
 // sameRequest reports whether two PVCs request the same volume. It ignores a missing VolumeAttributesClass, because an

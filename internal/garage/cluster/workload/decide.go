@@ -52,12 +52,12 @@ type Plan struct {
 // Decide returns which GarageNodes and workloads are missing, and which of them may be created now.
 func Decide(in Input) Plan {
 	var plan Plan
-	plan.Add, plan.Later = in.missing()
+	plan.Add, plan.Later = in.missingNodes()
 	for _, node := range in.Nodes {
 		switch {
 		case node.GarageNode.InPool(): // package nodepool manages it
 			continue
-		case !controlled(node), node.Gateway(): // spec.storage.replicas does not cover it
+		case !controlled(node) || node.Gateway(): // spec.storage.replicas does not cover it
 		case in.Manual:
 			plan.Eject = append(plan.Eject, node.Name())
 		case in.surplus(node):
@@ -74,8 +74,8 @@ func Decide(in Input) Plan {
 	return plan
 }
 
-// missing divides the wanted nodes that do not exist into those to create now and those that must wait.
-func (in Input) missing() (now, later []string) {
+// missingNodes divides the wanted nodes that do not exist into those to create now and those that must wait.
+func (in Input) missingNodes() (now, later []string) {
 	var absent []string
 	for _, name := range in.Wanted {
 		if _, exists := in.Nodes.Get(name); !exists {
@@ -85,7 +85,7 @@ func (in Input) missing() (now, later []string) {
 
 	beforeFirstLayout := in.InLayout == nil
 	switch {
-	case beforeFirstLayout, in.Recovering:
+	case beforeFirstLayout || in.Recovering:
 		return absent, nil
 	case slices.ContainsFunc(absent, in.adoptable): // the layout may be waiting for these nodes
 		now = lists.Filter(absent, in.adoptable)

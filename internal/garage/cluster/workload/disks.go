@@ -129,7 +129,8 @@ func isWithdrawn(pvc, template corev1.PersistentVolumeClaim) bool {
 }
 
 // ownClaims returns the PVCs that the operator creates now: those of added disks and, while the Pod is not scheduled,
-// those in storage.claimNames. The StatefulSet controller does the latter for its templates.
+// those in storage.claimNames. The StatefulSet controller likewise creates the missing PVCs of a pending Pod, but only
+// from its claim templates, which do not include the named PVCs.
 func ownClaims(snap observe.Snapshot, node observe.Node) []corev1.PersistentVolumeClaim {
 	if node.IsSuspended() || snap.IsLost(node) {
 		return nil

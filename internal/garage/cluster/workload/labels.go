@@ -74,8 +74,11 @@ func keepVolumeNames(ctx context.Context, env step.Env, node observe.Node) error
 // restorePodLabels restores the operator's labels, by which workloads, Services and budgets select the node's Pod.
 func restorePodLabels(ctx context.Context, env step.Env, node observe.Node) error {
 	pod, err := confirmedPod(ctx, env.Live, node)
-	if pod == nil || pod.DeletionTimestamp != nil {
+	if err != nil {
 		return err
+	}
+	if pod == nil || pod.DeletionTimestamp != nil {
+		return nil
 	}
 
 	missing := maps.Clone(node.Workload.Template().Labels)

@@ -51,9 +51,9 @@ func rejectForeignPVCs(ctx context.Context, live client.Reader, node observe.Nod
 // Garage does not detect a second process on its database, and ReadWriteOnce allows two Pods on one Kubernetes node.
 func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.Node, claims []render.PVC) error {
 	var (
-		others  v1beta1.GarageNodeList
-		podList corev1.PodList
-		errs    []error
+		nodeList v1beta1.GarageNodeList
+		podList  corev1.PodList
+		errs     []error
 	)
 	claims = slices.DeleteFunc(slices.Clone(claims), func(claim render.PVC) bool {
 		return !claim.Existing && claim.Name == render.PVCName(claim.Volume, node.Name())
@@ -62,14 +62,14 @@ func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.No
 		return nil
 	}
 
-	for _, list := range []client.ObjectList{&others, &podList} {
+	for _, list := range []client.ObjectList{&nodeList, &podList} {
 		if err := reader.List(ctx, list, client.InNamespace(node.GarageNode.Namespace)); err != nil {
 			return fmt.Errorf("listing other users of the PVCs of %s: %w", node.Name(), err)
 		}
 	}
 
 	for _, claim := range claims {
-		if user := userOf(claim.Name, node, others.Items, podList.Items); user != "" {
+		if user := userOf(claim.Name, node, nodeList.Items, podList.Items); user != "" {
 			errs = append(errs, fmt.Errorf("PVC %s of GarageNode %s is also used by %s: two processes would "+
 				"corrupt its data; choose another PVC, or delete the other user first", claim.Name, node.Name(), user))
 		}
@@ -78,18 +78,18 @@ func rejectSharedPVCs(ctx context.Context, reader client.Reader, node observe.No
 }
 
 // userOf returns the kind and name of another user of the PVC, or "".
-func userOf(claim string, node observe.Node, others []v1beta1.GarageNode, all []corev1.Pod) string {
-	for i := range others {
+func userOf(claim string, node observe.Node, allNodes []v1beta1.GarageNode, allPods []corev1.Pod) string {
+	for i := range allNodes {
 		// A node that has run takes precedence over one that has not.
-		takesPrecedence := node.GarageNode.Status.NodeID != "" && others[i].Status.NodeID == ""
-		if usesPVC(&others[i], claim) && others[i].Name != node.Name() && !takesPrecedence {
-			return "GarageNode " + others[i].Name
+		takesPrecedence := node.GarageNode.Status.NodeID != "" && allNodes[i].Status.NodeID == ""
+		if usesPVC(&allNodes[i], claim) && allNodes[i].Name != node.Name() && !takesPrecedence {
+			return "GarageNode " + allNodes[i].Name
 		}
 	}
 
-	for i := range all {
-		if all[i].Labels[v1beta2.LabelNode] != node.Name() && mayWrite(&all[i], claim) {
-			return "Pod " + all[i].Name
+	for i := range allPods {
+		if allPods[i].Labels[v1beta2.LabelNode] != node.Name() && mayWrite(&allPods[i], claim) {
+			return "Pod " + allPods[i].Name
 		}
 	}
 	return ""

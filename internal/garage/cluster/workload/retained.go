@@ -33,7 +33,7 @@ func CheckRetained(
 	cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes,
 	marked []corev1.PersistentVolumeClaim,
 ) wait.Wait {
-	if left := ejected(cluster, wanted, nodes); len(left) > 0 {
+	if left := ejectedNodes(cluster, wanted, nodes); len(left) > 0 {
 		var objects []client.Object
 		for _, name := range left {
 			objects = append(objects, consent.Object(v1beta1.KindGarageNode, cluster.Namespace, name, nil))
@@ -61,7 +61,7 @@ func CheckRetained(
 
 	marked = slices.DeleteFunc(marked, isUnusedRequest)
 	remedy := wait.EditSpec("Restore the previous settings in the spec. To start an empty cluster, use another name")
-	if left := unmounted(specs, marked); len(left) > 0 {
+	if left := unmountedPVCs(specs, marked); len(left) > 0 {
 		return disksettings.GateMatch.Closedf("Retained PVCs %s may contain data, but spec.storage would not mount them",
 			msgfmt.Names(left)).With(remedy)
 	}
@@ -176,9 +176,9 @@ func neverUsed(cluster *v1beta2.GarageCluster, node observe.Node, pvc corev1.Per
 		!pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
 }
 
-// ejected returns the desired nodes that already exist without an owner. It returns nil if the cluster owns any desired
-// node: the cluster was then not just recreated, and a name collision blocks only that node.
-func ejected(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes) []string {
+// ejectedNodes returns the desired nodes that already exist without an owner. It returns nil if the cluster owns any
+// desired node: the cluster was then not just recreated, and a name collision blocks only that node.
+func ejectedNodes(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes observe.Nodes) []string {
 	var found []string
 	for _, node := range wanted {
 		existing, exists := nodes.Get(node.Name)
@@ -194,8 +194,8 @@ func ejected(cluster *v1beta2.GarageCluster, wanted []*v1beta1.GarageNode, nodes
 	return found
 }
 
-// unmounted returns the names of the marked PVCs that none of the nodes would mount.
-func unmounted(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVolumeClaim) []string {
+// unmountedPVCs returns the names of the marked PVCs that none of the nodes would mount.
+func unmountedPVCs(specs map[string]*v1beta1.GarageNode, marked []corev1.PersistentVolumeClaim) []string {
 	mounted := map[string]bool{}
 	for _, node := range specs {
 		claims, _ := render.PVCs(node) // Render reports invalid volumes

@@ -203,7 +203,8 @@ func renderShared(plan *render.Plan, snap observe.Snapshot) []client.Object {
 
 // hasOtherPortNames reports whether the node's Pod was started by an installation that names its ports differently.
 func hasOtherPortNames(node observe.Node) bool {
-	return node.Pod != nil && node.Port(render.PortS3, 0) == 0
+	const noPort = 0
+	return node.Pod != nil && node.Port(render.PortS3, noPort) == noPort
 }
 
 // Budget returns the PodDisruptionBudget for a healthy cluster, or nil if the spec disables it.
@@ -237,7 +238,7 @@ func Run(
 		Recovering:  snap.PendingLostNode() != "",
 		Adoptable:   objects.Adoptable,
 		KeepRunning: keepRunning,
-		Rendered:    startable(snap),
+		Rendered:    startableNodes(snap),
 	})
 	if result := correctVolumes(ctx, env, snap); result.Stops() {
 		return plan, result
@@ -271,9 +272,9 @@ func Run(
 	}
 }
 
-// startable returns snap.Rendered without the suspended nodes, which the user may have stopped deliberately, and
+// startableNodes returns snap.Rendered without the suspended nodes, which the user may have stopped deliberately, and
 // without those that would run on the volumes of a lost node or during a repair.
-func startable(snap observe.Snapshot) map[string]render.Node {
+func startableNodes(snap observe.Snapshot) map[string]render.Node {
 	rendered := maps.Clone(snap.Rendered)
 	for _, node := range snap.Nodes {
 		if node.IsSuspended() || snap.IsLost(node) || node.StoppedForRepair() || len(node.OutdatedPVCs()) > 0 {

@@ -21,7 +21,7 @@ func TestSuspendedNodeIsNotStarted(t *testing.T) {
 	snap.Cluster = &v1beta2.GarageCluster{}
 	for _, suspended := range []bool{false, true} {
 		node.Spec.Maintenance.Suspended = &suspended
-		if _, starts := startable(snap)["n"]; starts == suspended {
+		if _, starts := startableNodes(snap)["n"]; starts == suspended {
 			t.Errorf("suspended %t: startable is %t", suspended, starts)
 		}
 	}

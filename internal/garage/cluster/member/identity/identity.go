@@ -208,13 +208,13 @@ func (in Input) conflict(
 	if why := in.joinConflict(node, report, ours); why != "" {
 		return why
 	}
-	if why := node.unprovedRole(report, ours); why != "" {
+	if why := node.whyRoleUnproved(report, ours); why != "" {
 		return why
 	}
 	if adminapi.HasRole(report.Roles, id) {
-		return in.foreign(node, id, report.Roles)
+		return in.whyForeign(node, id, report.Roles)
 	}
-	return in.foreign(node, id, ours().roles)
+	return in.whyForeign(node, id, ours().roles)
 }
 
 func (n Node) pinMismatch(id adminapi.NodeID) string {
@@ -225,9 +225,9 @@ func (n Node) pinMismatch(id adminapi.NodeID) string {
 	return fmt.Sprintf("it reports node ID %.16s, but spec.nodeId is %.16s", id, n.Pinned)
 }
 
-// unprovedRole returns why the committed layout does not confirm a recreated pool member, or "". A layout of this
+// whyRoleUnproved returns why the committed layout does not confirm a recreated pool member, or "". A layout of this
 // cluster that lacks the role confirms it too, because an interrupted drain leaves that state and restores the role.
-func (n Node) unprovedRole(report Report, ours func() referenceLayout) string {
+func (n Node) whyRoleUnproved(report Report, ours func() referenceLayout) string {
 	if n.Recorded != "" || len(n.PinnedTags) == 0 {
 		return ""
 	}
@@ -344,8 +344,8 @@ func (in Input) countWithRole(roles []adminapi.NodeRole) (count int) {
 	return count
 }
 
-// foreign returns a reason if every reported role for id belongs to another GarageCluster.
-func (in Input) foreign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole) (why string) {
+// whyForeign returns a reason if every reported role for id belongs to another GarageCluster.
+func (in Input) whyForeign(node Node, id adminapi.NodeID, roles []adminapi.NodeRole) (why string) {
 	for _, role := range roles {
 		if role.ID != id {
 			continue
@@ -368,7 +368,7 @@ func (in Input) ownerConflict(role adminapi.NodeRole, node Node, roles []adminap
 		if !in.ownerDeleted(role, tag) {
 			return from + ": use an empty volume or one from this cluster"
 		}
-		if here, had := in.inherited(tag, roles); lessThanHalf(here, had) {
+		if here, had := in.countInherited(tag, roles); lessThanHalf(here, had) {
 			return fmt.Sprintf("%s, which was deleted; %d of its %d nodes run here, and at least half are required "+
 				"to adopt its layout", from, here, had)
 		}
@@ -385,9 +385,9 @@ func (in Input) ownerDeleted(role adminapi.NodeRole, tag string) bool {
 	return known && !exists
 }
 
-// inherited counts the nodes with the given tag that run in this cluster, and their total. This GarageCluster may be a
-// replacement on volumes that do not record their previous owner.
-func (in Input) inherited(tag string, roles []adminapi.NodeRole) (here, all int) {
+// countInherited counts the nodes with the given tag that run in this cluster, and their total. This GarageCluster may
+// be a replacement on volumes that do not record their previous owner.
+func (in Input) countInherited(tag string, roles []adminapi.NodeRole) (here, all int) {
 	had := map[adminapi.NodeID]bool{}
 	for _, role := range roles {
 		if slices.Contains(role.Tags, tag) {
@@ -423,7 +423,8 @@ func (a *Actor) Act(ctx context.Context, node observe.Node, record Record) error
 
 	written := node.GarageNode.DeepCopy()
 	if node.Gateway() && written.Status.NodeID != string(record.ID) {
-		written.Status.RoleVersion = 0 // the new ID has no access keys until its own role has synced
+		// The new ID has no access keys until its own role has synced.
+		written.Status.RoleVersion = observe.NoRoleVersion
 	}
 
 	written.Status.NodeID = string(record.ID)

@@ -164,8 +164,9 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, identities id
 
 	clientFor := func(name string) (API, error) { return env.Admin.ByName(ctx, snap.Nodes, name) }
 	if err := Act(ctx, clientFor, requests); err != nil {
-		in.Static = nil // a bootstrap peer may be gone permanently, so it does not justify fast retries
-		return outcome.Outcome{Warnings: []string{err.Error()}, Incomplete: len(Decide(in)) > 0}
+		// A bootstrap peer may be gone permanently, so only the members justify fast retries.
+		betweenMembers := Decide(Input{Nodes: in.Nodes})
+		return outcome.Outcome{Warnings: []string{err.Error()}, Incomplete: len(betweenMembers) > 0}
 	}
 
 	names := lists.Map(requests, func(request Request) string { return request.Node })

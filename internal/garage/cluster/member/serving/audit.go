@@ -49,7 +49,7 @@ func (a *Audit) run(
 	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
 	defer cancel()
 
-	due := a.due(snap, joining)
+	due := a.trackProcesses(snap, joining)
 	errs := observe.Concurrently(due, func(node observe.Node) error {
 		process, _ := snap.Processes.Verified(node).Get()
 		state := a.processes[process.Incarnation()]
@@ -79,7 +79,12 @@ func (a *Audit) run(
 		if i < 0 {
 			continue
 		}
-		if a.awaitsPeers(node, process, env.Clock.Now()) {
+		now := env.Clock.Now()
+		state := a.processes[process.Incarnation()]
+		if state.since.IsZero() {
+			state.since = now
+		}
+		if state.awaitsPeers(node, process, now) {
 			joining = slices.Delete(joining, i, i+1)
 			out.Incomplete = true
 		}
@@ -90,23 +95,18 @@ func (a *Audit) run(
 // awaitsPeers reports whether a restarted storage node may lack its peers' revocations. Revoke cannot see that: the
 // Admin API merges the rows of several nodes, while S3 uses the node's own. The catch-up needs every node to be up, so
 // the wait also ends with the peers' periodic sync.
-func (a *Audit) awaitsPeers(node observe.Node, process observe.Process, now time.Time) bool {
-	state := a.processes[process.Incarnation()]
-	if state.since.IsZero() {
-		state.since = now
-	}
-
+func (p *progress) awaitsPeers(node observe.Node, process observe.Process, now time.Time) bool {
 	takenOver := node.Pod.Annotations[v1beta2.AnnotationPredecessor] != ""
 	if takenOver || node.Gateway() || node.CaughtUp() {
 		return false
 	}
 
 	hasPeers := process.Health.StorageNodesUp > 1
-	return hasPeers && now.Sub(state.since) < keySync
+	return hasPeers && now.Sub(p.since) < keySync
 }
 
-// due returns the nodes to check, and forgets the processes that have ended.
-func (a *Audit) due(snap observe.Snapshot, joining []string) (due observe.Nodes) {
+// trackProcesses returns the nodes to check, and forgets the processes that have ended.
+func (a *Audit) trackProcesses(snap observe.Snapshot, joining []string) (due observe.Nodes) {
 	previous := a.processes
 	a.processes = map[string]*progress{}
 	for _, node := range snap.Nodes {
@@ -129,7 +129,7 @@ func (a *Audit) due(snap observe.Snapshot, joining []string) (due observe.Nodes)
 // mayServeUnchecked reports whether Garage cannot list keys, and nothing suggests a rollback.
 func mayServeUnchecked(node observe.Node, process observe.Process, now time.Time) bool {
 	record := node.GarageNode.Status.Replication
-	databaseChecked := record.Process == process.Incarnation() && record.Database == ""
+	databaseChecked := record.Process == process.Incarnation() && record.DatabaseTrusted()
 	trusted := node.Gateway() || databaseChecked
 	return trusted && !process.CanListKeys() && now.Sub(process.Started) >= connectTime
 }

@@ -41,8 +41,8 @@ type Node struct {
 	ID adminapi.NodeID
 	// Serves reports whether the Pod has the S3 membership label.
 	Serves bool
-	// Source reports whether a drain of this node is requested or in progress, or its metadata is under repair.
-	Source bool
+	// Leaving reports whether a drain of this node is requested or in progress, or its metadata is under repair.
+	Leaving bool
 	// IdentityConflict reports whether the node failed the identity check, for example with a changed or duplicate ID.
 	IdentityConflict bool
 	// Current reports whether the current Pod has confirmed the recorded node ID.
@@ -86,7 +86,7 @@ func Decide(nodes []Node) Plan {
 func (n Node) mustLeave() bool {
 	report, known := n.Report.Get()
 	lostRole := known && n.Current && !n.hasRole(report)
-	return n.Source || n.IdentityConflict || lostRole
+	return n.Leaving || n.IdentityConflict || lostRole
 }
 
 // canServe reports whether the node can answer S3 requests. A new node may lack the key and bucket tables until the
@@ -97,12 +97,13 @@ func (n Node) canServe() bool {
 	if !known || !n.Current || n.mustLeave() {
 		return false
 	}
-	roleHasSynced := n.Since > 0 && n.Since <= oldest(report.History)
+	roleVersionKnown := n.Since > 0
+	roleHasSynced := roleVersionKnown && n.Since <= oldestActiveVersion(report.History)
 	return layout.Settled(report.History) || roleHasSynced
 }
 
-// oldest returns the oldest layout version still in use. Every node has synced the earlier ones.
-func oldest(history adminapi.LayoutHistory) uint64 {
+// oldestActiveVersion returns the oldest layout version still in use. Every node has synced the earlier ones.
+func oldestActiveVersion(history adminapi.LayoutHistory) uint64 {
 	first := history.CurrentVersion
 	for _, version := range history.Versions {
 		if version.Status != adminapi.Historical {
@@ -120,6 +121,12 @@ func (n Node) hasRole(report Report) bool {
 func MayHaveClients(pod *corev1.Pod) bool {
 	return pod.Labels[v1beta2.LabelS3Member] != "" || pod.Annotations[v1beta2.AnnotationFormerS3Member] != ""
 }
+
+// The values of the last argument of Act.
+const (
+	Join  = true
+	Leave = false
+)
 
 // Act adds or removes the Pod's membership label. It returns a conflict error if the Pod changed since it was read.
 func Act(ctx context.Context, c client.Client, pod *corev1.Pod, serves bool) error {
@@ -159,9 +166,9 @@ func Run(
 	}
 
 	plan := Decide(buildInput(snap, identities, leaving))
-	update(plan.Out, false, "Remove", "Removed Pod %s from the S3 Service")
+	update(plan.Out, Leave, "Remove", "Removed Pod %s from the S3 Service")
 	admitted, out := audit.run(ctx, env, snap, plan.In)
-	update(admitted, true, "Add", "Added Pod %s to the S3 Service")
+	update(admitted, Join, "Add", "Added Pod %s to the S3 Service")
 	if err := errors.Join(errs...); err != nil {
 		return step.Fail(snap.Cluster, err)
 	}
@@ -180,12 +187,12 @@ func buildInput(snap observe.Snapshot, identities identity.Plan, leaving string)
 			Name:             name,
 			ID:               observe.RecordedID(node.GarageNode),
 			Serves:           node.Pod.Labels[v1beta2.LabelS3Member] == "true",
-			Source:           isLeaving(snap, node, leaving),
+			Leaving:          isLeaving(snap, node, leaving),
 			IdentityConflict: identities.Conflicts[name] != "",
 			Current:          identities.Current[name],
 		}
 		if node.Gateway() && node.GarageNode.DeletionTimestamp != nil {
-			built.Source = true
+			built.Leaving = true
 		}
 
 		if name != snap.DrainingNode() { // a cancelled drain may have just restored the role in a newer version

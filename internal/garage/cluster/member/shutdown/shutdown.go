@@ -72,9 +72,9 @@ func (d *Delayer) Start(ctx context.Context) error {
 	}
 
 	_, err = informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
-		AddFunc:    func(object any) { d.observe(ctx, object, false) },
-		UpdateFunc: func(_, object any) { d.observe(ctx, object, false) },
-		DeleteFunc: func(object any) { d.observe(ctx, object, true) },
+		AddFunc:    func(object any) { d.observe(ctx, object, podExists) },
+		UpdateFunc: func(_, object any) { d.observe(ctx, object, podExists) },
+		DeleteFunc: func(object any) { d.observe(ctx, object, podDeleted) },
 	})
 	if err != nil {
 		return err
@@ -83,6 +83,12 @@ func (d *Delayer) Start(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
+
+// The values of the last argument of observe.
+const (
+	podExists  = false
+	podDeleted = true
+)
 
 // observe starts or ends the hold on a Pod. A Pod that becomes unready keeps its hold, because it may be stopping.
 func (d *Delayer) observe(ctx context.Context, object any, deleted bool) {
@@ -99,7 +105,7 @@ func (d *Delayer) observe(ctx context.Context, object any, deleted bool) {
 	if held, found := d.held[pod.UID]; found {
 		forced := pod.DeletionGracePeriodSeconds != nil && *pod.DeletionGracePeriodSeconds == 0
 		switch {
-		case deleted, forced:
+		case deleted || forced:
 			held.stopping <- forcedDelay
 		case stopping:
 			held.stopping <- maxDelay
@@ -118,11 +124,12 @@ func (d *Delayer) observe(ctx context.Context, object any, deleted bool) {
 
 // adminAddress returns the host:port of the Pod's Admin API, or "" if the Pod does not run Garage.
 func adminAddress(pod *corev1.Pod) string {
+	const noPort = 0
 	node := observe.Node{Pod: pod}
-	if pod.Status.Phase != corev1.PodRunning || node.Port(render.PortAdmin, 0) == 0 {
+	if pod.Status.Phase != corev1.PodRunning || node.Port(render.PortAdmin, noPort) == noPort {
 		return ""
 	}
-	return strings.TrimPrefix(node.AdminURL(0), "http://")
+	return strings.TrimPrefix(node.AdminURL(noPort), "http://")
 }
 
 // begin starts the goroutine that keeps a connection to the Pod, and reconnects until the Pod terminates.

@@ -49,7 +49,7 @@ func remoteClient(
 // mayJoin reports whether local nodes without a layout may connect to a remote site. They connect to only one site that
 // has a layout, and only if no local member could return with one. They could otherwise bridge two unrelated clusters.
 func mayJoin(snap observe.Snapshot, site observe.Site) bool {
-	hadRole := func(node observe.Node) bool { return node.GarageNode.Status.RoleVersion > 0 }
+	hadRole := func(node observe.Node) bool { return node.GarageNode.Status.RoleVersion > observe.NoRoleVersion }
 	mayReturnWithLayout := !snap.Bootstrapping() && slices.ContainsFunc(snap.Nodes, hadRole)
 	if mayReturnWithLayout || !snap.SitesCompatible() {
 		return false

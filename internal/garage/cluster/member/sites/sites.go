@@ -116,7 +116,7 @@ func missingConnections(snap observe.Snapshot, site observe.Site, identities ide
 		}
 
 		outbound := peers.Request{Node: node.Name()}
-		for _, remote := range unseen(snap, view, process) {
+		for _, remote := range unseenMembers(snap, view, process) {
 			if address := addressOf(snap.Cluster, view.Layout, remote); address != "" {
 				outbound.To = append(outbound.To, string(remote.ID)+"@"+address)
 			}
@@ -131,8 +131,8 @@ func missingConnections(snap observe.Snapshot, site observe.Site, identities ide
 	return slices.DeleteFunc(requests, func(request peers.Request) bool { return len(request.To) == 0 })
 }
 
-// unseen returns the running members of a site to which a local process is not connected.
-func unseen(snap observe.Snapshot, view, local observe.Process) []adminapi.NodeStatus {
+// unseenMembers returns the running members of a site to which a local process is not connected.
+func unseenMembers(snap observe.Snapshot, view, local observe.Process) []adminapi.NodeStatus {
 	return slices.DeleteFunc(slices.Clone(view.Status.Nodes), func(remote adminapi.NodeStatus) bool {
 		_, isLocal := snap.Nodes.WithID(remote.ID)
 		outsideLayout := remote.Role == nil && view.Layout.Version > 0
@@ -162,7 +162,7 @@ func Diagnose(snap observe.Snapshot, site observe.Site) (reason, message string)
 			continue
 		}
 		running++
-		if len(unseen(snap, view, process)) > 0 {
+		if len(unseenMembers(snap, view, process)) > 0 {
 			failures = append(failures, "from "+node.Name()+" to "+site.Name)
 		}
 		if !view.SeesUp(process.ID) {

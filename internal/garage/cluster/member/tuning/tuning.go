@@ -46,8 +46,8 @@ type Input struct {
 	Wanted map[string]string
 	// Members are the nodes with a confirmed node ID, sorted by name.
 	Members []Member
-	// Drained is the name of the node being drained, if any.
-	Drained string
+	// Draining is the name of the node being drained, if any.
+	Draining string
 }
 
 // Member holds the worker settings of one node.
@@ -88,7 +88,7 @@ func Decide(in Input) Plan {
 			case !known:
 				plan.Unknown = append(plan.Unknown,
 					fmt.Sprintf("%s of %s is not known: %s", variable, member.Name, member.Has[variable].Why()))
-			case value != in.Wanted[variable] && in.Drained == "":
+			case value != in.Wanted[variable] && in.Draining == "":
 				plan.Set = append(plan.Set, Setting{Node: member.Name, Variable: variable, Value: in.Wanted[variable], Was: value})
 			}
 		}
@@ -159,7 +159,7 @@ func tuneNode(
 	}
 
 	current := Member{Name: node.Name(), Has: Read(ctx, api, process.ID, wanted)}
-	plan := Decide(Input{Wanted: wanted, Drained: snap.DrainingNode(), Members: []Member{current}})
+	plan := Decide(Input{Wanted: wanted, Draining: snap.DrainingNode(), Members: []Member{current}})
 	if len(plan.Unknown) > 0 {
 		warnings = append(warnings, plan.Unknown[0])
 	}

@@ -38,7 +38,7 @@ func TestDecide(t *testing.T) {
 			Plan{Set: []Setting{{"a", "count", "4", "1"}}, Unknown: []string{"rest of a is not known: no such thing"}},
 		},
 		"drain in progress": {
-			Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}}, Drained: "b"}, Plan{},
+			Input{Wanted: wanted, Members: []Member{{Name: "a", Has: has("1", "0")}}, Draining: "b"}, Plan{},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

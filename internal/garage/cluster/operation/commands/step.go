@@ -68,9 +68,13 @@ func Run(
 func Preview(annotations map[string]string, in layout.Input) (steps preview.Steps) {
 	for _, kind := range kinds {
 		value, given := annotations[kind.annotation]
+		if !given {
+			continue
+		}
+
 		request := kind.read(value, annotations)
 		in.Request = request.Layout
-		if !given || in.Request == nil {
+		if in.Request == nil {
 			continue
 		}
 

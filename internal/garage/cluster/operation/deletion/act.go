@@ -112,7 +112,7 @@ func (a *Actor) take(ctx context.Context, in Input, objects Objects, action Acti
 		pvc := node.PVC(action.PVC)
 		return a.Applier.Delete(ctx, pvc, apply.At(pvc))
 	case FinalizePVC:
-		empty := in.empty(action)
+		empty := in.isExpendable(action.Node, action.PVC)
 		outdated := slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.Name == action.Node && in.leavesAsLost(n) })
 		return a.patch(ctx, node.PVC(action.PVC), func(pvc client.Object) {
 			controllerutil.RemoveFinalizer(pvc, v1beta2.FinalizerClaim)

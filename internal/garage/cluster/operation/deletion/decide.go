@@ -113,7 +113,7 @@ func releaseGatewayPVC(node Node) *Action {
 
 // planRemoval adds to the plan what blocks the node's removal, or its next action if the plan has none yet.
 func (in Input) planRemoval(node Node, plan *Plan) {
-	if why := in.blocker(node); why.Blocks() {
+	if why := in.checkDeletable(node); why.Blocks() {
 		plan.Blocked[node.Name] = why
 		if in.mustRun(node) {
 			plan.Guards = append(plan.Guards, in.guards(node)...) // it keeps running and may have new PVCs
@@ -143,7 +143,7 @@ func (in Input) KeepRunning() map[string]bool {
 // may already have been stopped.
 func (in Input) mustRun(node Node) bool {
 	role, unknown := in.role(node)
-	return in.blocker(node).Blocks() && !node.Proved() && (role || node.EverInLayout || len(unknown) == 0)
+	return in.checkDeletable(node).Blocks() && !node.Proved() && (role || node.EverInLayout || len(unknown) == 0)
 }
 
 func (in Input) clusterDeleted(node Node) bool {
@@ -223,7 +223,7 @@ func (in Input) stop(node Node) (kind Kind, pvc string) {
 
 	for _, pvc := range node.PVCs {
 		switch {
-		case !pvc.Guarded, in.staysGuarded(node, pvc):
+		case !pvc.Guarded || in.staysGuarded(node, pvc):
 			continue
 		case node.DeletePVCs && pvc.Recorded && !pvc.Deleting && !in.mustRetain(node, pvc):
 			return DeletePVC, pvc.Name
@@ -239,7 +239,7 @@ func (in Input) stop(node Node) (kind Kind, pvc string) {
 // The next restart of the orphaned Pod would otherwise release the volume.
 func (in Input) staysGuarded(node Node, pvc PVC) bool {
 	return node.Orphaning && slices.Contains(node.Unconfirmed, pvc.Name) &&
-		!in.empty(Action{Node: node.Name, PVC: pvc.Name})
+		!in.isExpendable(node.Name, pvc.Name)
 }
 
 // mustRetain reports whether a PVC is retained regardless of the retention policy. The policy does not cover an orphan
@@ -260,15 +260,15 @@ func (in Input) mayBeForeign(pvc PVC) bool {
 	return pvc.Older || (pvc.ClusterUID != "" && !in.ours(pvc))
 }
 
-// empty reports whether the action's PVC contains no needed data: its node was drained, or started empty and never had
+// isExpendable reports whether the PVC contains no needed data: its node was drained, or started empty and never had
 // a role.
-func (in Input) empty(action Action) bool {
+func (in Input) isExpendable(nodeName, pvcName string) bool {
 	return slices.ContainsFunc(in.Nodes, func(node Node) bool {
-		if node.Name != action.Node {
+		if node.Name != nodeName {
 			return false
 		}
 		startedEmpty := slices.ContainsFunc(node.PVCs, func(pvc PVC) bool {
-			return pvc.Name == action.PVC && !in.mayBeForeign(pvc)
+			return pvc.Name == pvcName && !in.mayBeForeign(pvc)
 		})
 		return node.Gateway || node.Proved() || (startedEmpty && !node.EverInLayout)
 	})
@@ -277,7 +277,7 @@ func (in Input) empty(action Action) bool {
 // Discards returns the data that the action gives up without a drain, and the user's consent to that.
 func (in Input) Discards(action Action) (lost loss.Loss, because string) {
 	i := slices.IndexFunc(in.Nodes, func(node Node) bool { return node.Name == action.Node })
-	if i < 0 || in.empty(action) {
+	if i < 0 || in.isExpendable(action.Node, action.PVC) {
 		return nil, ""
 	}
 
@@ -290,7 +290,7 @@ func (in Input) Discards(action Action) (lost loss.Loss, because string) {
 		return loss.Loss{loss.Unknown("PVC", action.PVC, "object replica")}, "the PVC or its namespace was deleted"
 	case action.Kind == Stop && node.Ephemeral && node.EverInLayout:
 		return observe.ReplicasOf(node.Name), "the node was deleted, and stores them on an EmptyDir"
-	case action.Kind == FinalizeNode && node.Recovery == "" && in.leavesAsLost(node):
+	case action.Kind == FinalizeNode && !node.recordedAsLost() && in.leavesAsLost(node):
 		return observe.ReplicasOf(node.Name), "the annotation " + v1beta2.AnnotationAllowMissingData + " names the node"
 	}
 
@@ -317,34 +317,34 @@ func (in Input) teardownComplete() bool {
 	})
 }
 
-// blocker explains why a deleted node cannot be finalized. It is open if that loses no data.
-func (in Input) blocker(node Node) wait.Wait {
+// checkDeletable explains why a deleted node cannot be finalized. It is open if that loses no data.
+func (in Input) checkDeletable(node Node) wait.Wait {
 	if !node.Guarded || node.Recovery.AllowsDeletion() {
 		return wait.Wait{}
 	}
 
 	if in.clusterDeleted(node) {
-		if w := in.orphanBlocker(node); w.Blocks() {
+		if w := in.checkOrphanDeletion(node); w.Blocks() {
 			return w
 		}
-		return in.pvcBlocker(node)
+		return in.checkDeletedPVCs(node)
 	}
 
 	if node.Gateway {
 		return gateLeft.If(node.RolePending != "", node.RolePending)
 	}
-	if node.Recovery != "" {
+	if node.recordedAsLost() {
 		return gateLeft.Closed("the node is lost, and its replicas are not restored yet")
 	}
 	if node.Orphaning && !node.LossAccepted {
 		return wait.Wait{} // it keeps running, and a GarageNode with the same name takes it back
 	}
-	return in.dataBlocker(node)
+	return in.checkNoNeededData(node)
 }
 
-// orphanBlocker explains why an orphan deletion of the GarageCluster must not complete the earlier deletion of a node
-// that still runs with its data.
-func (in Input) orphanBlocker(node Node) wait.Wait {
+// checkOrphanDeletion explains why an orphan deletion of the GarageCluster must not complete the earlier deletion of a
+// node that still runs with its data.
+func (in Input) checkOrphanDeletion(node Node) wait.Wait {
 	stops := node.Deleting && !node.Orphaning && node.OwnsWorkload && node.HasWorkload
 	hasData := !node.Gateway && node.EverInLayout && !node.Proved() && !node.LossAccepted
 	if in.Cluster == nil || !in.Cluster.Orphaning || !stops || !hasData {
@@ -354,40 +354,42 @@ func (in Input) orphanBlocker(node Node) wait.Wait {
 		wait.Do("Keep it running", wait.Kubectl("delete", node.object(), "--cascade=orphan")...))
 }
 
-// pvcBlocker explains why the deletion of the GarageCluster must not complete an earlier deletion of the node's PVCs.
-// Only the finalizer still keeps their data, and a retention policy of Retain promises to keep it.
-func (in Input) pvcBlocker(node Node) wait.Wait {
-	lossAccepted := len(node.Unconfirmed) == 0 || node.DeletePVCs || node.Recovery != ""
+// checkDeletedPVCs explains why the deletion of the GarageCluster must not complete an earlier deletion of the node's
+// PVCs. Only the finalizer still keeps their data, and a retention policy of Retain promises to keep it.
+func (in Input) checkDeletedPVCs(node Node) wait.Wait {
+	lossAccepted := len(node.Unconfirmed) == 0 || node.DeletePVCs || node.recordedAsLost()
 	if lossAccepted {
 		return wait.Wait{}
 	}
 
 	keepsRunning := node.Orphaning || (in.Cluster.Orphaning && !node.Deleting)
-	if keepsRunning || in.empty(Action{Node: node.Name, PVC: node.Unconfirmed[0]}) {
+	if keepsRunning || in.isExpendable(node.Name, node.Unconfirmed[0]) {
 		return wait.Wait{}
 	}
 	return gateRelease.Closedf("PVC %s was deleted earlier, and its volume would be released now",
 		msgfmt.Names(node.Unconfirmed)).With(node.Release)
 }
 
-// dataBlocker explains why the node may still store needed data.
-func (in Input) dataBlocker(node Node) wait.Wait {
+// checkNoNeededData explains why the node may still store needed data.
+func (in Input) checkNoNeededData(node Node) wait.Wait {
 	role, unknown := in.role(node)
 	switch {
 	case role:
-		return node.undrained("the node has a layout role and may store the only replica of some data")
+		return node.awaitDrain("the node has a layout role and may store the only replica of some data")
 	case len(unknown) > 0:
 		return gateRoleKnown.Closed("cannot determine whether the node has a layout role: " + msgfmt.Reasons(unknown)).
 			With(wait.Do("Bring the unavailable nodes back"))
 	case node.ID == "" && in.mayOwnRole(node):
 		return gateRoleKnown.Closed("the node uses an existing disk and has not reported its ID, so it may own a layout " +
 			"role that matches no GarageNode").With(wait.Do("Get its Pod to run, or remove that role"))
-	case node.Proved(), node.lost() && node.LossAccepted:
+	case node.Proved():
 		return wait.Wait{}
-	case node.EverInLayout && node.lost():
+	case node.seemsLost() && node.LossAccepted:
+		return wait.Wait{}
+	case node.EverInLayout && node.seemsLost():
 		return gateDrain.Closed("the node had a layout role, is unreachable, and was not drained").With(node.Abandon)
 	case node.EverInLayout:
-		return node.undrained("the node had a layout role, and its data is not verified on the other nodes")
+		return node.awaitDrain("the node had a layout role, and its data is not verified on the other nodes")
 	}
 
 	return wait.Wait{}

@@ -417,7 +417,7 @@ func TestEmpty(t *testing.T) {
 		},
 	} {
 		in := twoMembers(func(in *Input) { c.change(in, &in.Nodes[1]) })
-		if got := in.empty(Action{Kind: FinalizePVC, Node: "b", PVC: "data-b"}); got != c.want {
+		if got := in.isExpendable("b", "data-b"); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
 		}
 	}

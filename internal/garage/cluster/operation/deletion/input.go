@@ -60,8 +60,8 @@ type Node struct {
 	Draining bool
 	// Abandon gives the consent to delete the node without a drain.
 	Abandon wait.Remedy
-	// LossAccepted is true if the user has given it. Unreachable is true if no member has seen the node for ten
-	// minutes.
+	// LossAccepted is true if the user has given that consent. Unreachable is true if no member has seen the node for
+	// ten minutes.
 	LossAccepted, Unreachable bool
 	// Recovery is the persisted progress if the node was accepted as lost, and empty otherwise.
 	Recovery v1beta2.RecoveryPhase
@@ -78,7 +78,7 @@ type Node struct {
 	// PVCs are the operator-created PVCs, sorted by name.
 	PVCs []PVC
 	// Unconfirmed names the PVCs that the user deleted before the GarageCluster or an orphan deletion, without accepting
-	// the loss of their data. Release does so.
+	// the loss of their data. Release is the remedy that accepts that loss.
 	Unconfirmed []string
 	Release     wait.Remedy
 	// DeletePVCs is true if the retention policy deletes the PVCs with the node.
@@ -98,8 +98,8 @@ func (n Node) object() client.Object {
 	return consent.Object(v1beta1.KindGarageNode, n.Namespace, n.Name, nil)
 }
 
-// undrained returns the wait of a deleted node that keeps running until it is drained.
-func (n Node) undrained(cause string) wait.Wait {
+// awaitDrain returns the wait of a deleted node that keeps running until it is drained.
+func (n Node) awaitDrain(cause string) wait.Wait {
 	if n.Draining {
 		return gateLeft.Closed(cause)
 	}
@@ -114,11 +114,14 @@ func (n Node) undrained(cause string) wait.Wait {
 	return w.With(drain.Remedy("It keeps running until you drain it"))
 }
 
+// recordedAsLost reports whether the node is in status.lostNodes.
+func (n Node) recordedAsLost() bool { return n.Recovery != "" }
+
 // abandoned reports whether the user has allowed the deletion of a node that was not drained.
 func (n Node) abandoned() bool { return n.LossAccepted && !n.Proved() }
 
-// lost reports whether a managed node does not respond, and has been unreachable for long or never had an ID.
-func (n Node) lost() bool {
+// seemsLost reports whether a managed node does not respond, and has been unreachable for long or never had an ID.
+func (n Node) seemsLost() bool {
 	_, answers := n.Layout.Get()
 	return !answers && (n.Unreachable || n.ID == "") && !n.External
 }

@@ -14,7 +14,7 @@ func TestLostNodeIsReleasedOnlyWhenRecoveryAllows(t *testing.T) {
 		v1beta2.RecoveryWaitingForReplacement: true, v1beta2.RecoveryCompleted: true,
 	} {
 		node := Node{Name: "n", ID: "a", Guarded: true, LossAccepted: true, Recovery: phase}
-		if why := (Input{Cluster: &Cluster{}}).blocker(node).Cause; (why == "") != released {
+		if why := (Input{Cluster: &Cluster{}}).checkDeletable(node).Cause; (why == "") != released {
 			t.Errorf("%s: blocker %q", phase, why)
 		}
 	}

@@ -144,8 +144,12 @@ func newActor(applier *apply.Applier, now time.Time, read func(context.Context) 
 
 func actAndEmit(ctx context.Context, env step.Env, actor *Actor, seen observed, action Action) error {
 	objects := seen.objects
-	if done, err := actor.Act(ctx, action); err != nil || !done {
+	done, err := actor.Act(ctx, action)
+	if err != nil {
 		return err
+	}
+	if !done {
+		return nil
 	}
 
 	if action.Kind == FinalizeCluster {
@@ -257,8 +261,11 @@ func unconfirmedPVCs(ctx context.Context, live client.Reader, node observe.Node,
 
 	var namespace corev1.Namespace
 	err := live.Get(ctx, client.ObjectKey{Name: node.GarageNode.Namespace}, &namespace)
-	if err != nil || namespace.DeletionTimestamp != nil {
+	if err != nil {
 		return nil, err
+	}
+	if namespace.DeletionTimestamp != nil {
+		return nil, nil
 	}
 	return names, nil
 }
@@ -374,7 +381,7 @@ func buildNode(cluster *v1beta2.GarageCluster, node observe.Node, response fact.
 
 // alwaysRetains reports whether the node was lost or cycled, in which case the retention policy does not apply.
 func alwaysRetains(cluster *v1beta2.GarageCluster, node observe.Node, built Node) bool {
-	lost := built.Recovery != "" || built.abandoned()
+	lost := built.recordedAsLost() || built.abandoned()
 	cycled := node.CycleRequested() && cluster.DeletionTimestamp == nil
 	return lost || cycled
 }

@@ -17,13 +17,13 @@ import (
 var GateOwnersUp = wait.Gate{Name: "FormerOwnersUp", Patience: wait.Startup}
 
 // cancelChecks must pass before a cancellation changes the layout.
-var cancelChecks = []func(*proof) wait.Wait{checkReachable, sitesAgree, checkSettled}
+var cancelChecks = []func(*proof) wait.Wait{checkReachable, checkSites, checkSettled}
 
 // restoreChecks must also pass before the operator starts restoring a role that no drain removed. Once the journal
 // exists, it blocks all ordinary layout changes.
 var restoreChecks = []func(*proof) wait.Wait{
-	func(p *proof) wait.Wait { return checkForeignStaging(p, p.ownChange(true)) },
-	layoutWritable,
+	func(p *proof) wait.Wait { return checkForeignStaging(p, layout.Hash(p.restoration())) },
+	checkWritable,
 	checkBlockErrors,
 }
 
@@ -98,7 +98,7 @@ func (p *proof) cancel() Plan {
 
 // nothingToUndo reports whether the removal is not staged and the source either has its role or no longer exists.
 func (p *proof) nothingToUndo() bool {
-	return p.latest.Version > 0 && (p.hasRole() || p.Gone) && !p.removalIsStaged()
+	return p.latest.Version > 0 && (p.sourceHasRole() || p.Gone) && !p.removalIsStaged()
 }
 
 func (p *proof) needsRoleRestored() bool {
@@ -127,7 +127,7 @@ func (p *proof) closeJournal() Plan {
 
 // copyBeforeRestore adds the gates and the action that get the data to the other nodes before the role returns.
 func (p *proof) copyBeforeRestore(plan *Plan) {
-	plan.Gates = append(plan.Gates, wait.Check(p, layoutWritable, checkAccepted)...)
+	plan.Gates = append(plan.Gates, wait.Check(p, checkWritable, checkAccepted)...)
 	unverified := p.restoresAllOwners() && p.hasUnverifiedDestination()
 	if unverified {
 		plan.Gates = append(plan.Gates, p.awaitFormerOwners()...)
@@ -228,8 +228,8 @@ func (p *proof) hasHandedOver(state MemberState) bool {
 
 func isCounted(state MemberState) bool { return !predatesCounts(state) && hasExactCounts(state) }
 
-// formerOwners returns the members that regain their roles, and the others that lost theirs. The latter matter because
-// their blocks can be assigned to a returning node, which declines a block until it has the reference.
+// formerOwners returns the members that regain their roles, and all other members that have lost a role. A block of
+// such a member can be assigned to a returning node, which declines the block until it has the reference.
 func (p *proof) formerOwners() []*Member {
 	var found []*Member
 	roles := p.restoration().Roles

@@ -158,7 +158,7 @@ func DecideWithSteps(steps []Step, in Input, now time.Time) Plan {
 		return p.forRestoring().cancel()
 	}
 
-	if !p.journal.sawRemoval() || p.hasRole() {
+	if !p.journal.sawRemoval() || p.sourceHasRole() {
 		if plan, applied := p.remove(); !applied {
 			return plan
 		}
@@ -350,7 +350,7 @@ func (p *proof) finish(plan Plan) Plan {
 
 	plan.Journal = p.journal
 	plan.Progress = p.progress(plan.Phase)
-	if end := p.earliest(); end.After(p.now) {
+	if end := p.earliestEnd(); end.After(p.now) {
 		plan.Earliest = end
 	}
 
@@ -369,8 +369,8 @@ func (p *proof) finish(plan Plan) Plan {
 	return p.explain(plan)
 }
 
-// earliest returns a lower bound for the completion time, based on the running and pending delays.
-func (p *proof) earliest() time.Time {
+// earliestEnd returns a lower bound for the completion time, based on the running and pending delays.
+func (p *proof) earliestEnd() time.Time {
 	if p.journal.Cancelled {
 		return time.Time{}
 	}

@@ -84,8 +84,11 @@ func spaceOf(status adminapi.ClusterStatus, id adminapi.NodeID) (adminapi.Space,
 	return adminapi.Space{}, false
 }
 
-// DescribeStored describes the most data that the nodes store together, divided by replicas. It returns "" if they are empty.
-func DescribeStored(ctx context.Context, env step.Env, snap observe.Snapshot, ids []adminapi.NodeID, replicas uint64) string {
+// DescribeStored describes the most data that the nodes store together, divided by replicas. It returns "" if they are
+// empty.
+func DescribeStored(
+	ctx context.Context, env step.Env, snap observe.Snapshot, ids []adminapi.NodeID, replicas uint64,
+) string {
 	var bytes, blocks uint64
 	for _, id := range ids {
 		var statistics adminapi.Answer[adminapi.NodeStatistics]

@@ -206,6 +206,9 @@ type Repair struct {
 	Idle []uint64
 }
 
+// hasWorker reports whether the repair's worker has appeared.
+func (r *Repair) hasWorker() bool { return r.Worker != 0 }
+
 // UnthrottledNode is a node whose resync-tranquility the drain has set to 0, or is about to.
 type UnthrottledNode struct {
 	Node adminapi.NodeID

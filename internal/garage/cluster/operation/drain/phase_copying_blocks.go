@@ -49,7 +49,7 @@ func (p *proof) repairAll(gate wait.Gate, records *[]Repair, deferReason func(*M
 			*records = append(*records, Repair{Node: m.ID})
 		}
 
-		reason, launch := p.trackRepair(&(*records)[i], m, adminapi.RepairBlocks, true)
+		reason, launch := p.trackRepair(&(*records)[i], m, adminapi.RepairBlocks, untilResyncIdle)
 		if !launch && reason == "" {
 			continue
 		}
@@ -72,6 +72,12 @@ func (p *proof) repairAll(gate wait.Gate, records *[]Repair, deferReason func(*M
 	return result
 }
 
+// The values of needIdle, which say when a repair counts as finished.
+const (
+	untilRepairDone = false
+	untilResyncIdle = true
+)
+
 // trackRepair updates a repair record from the member's workers. It returns what the repair is waiting for and whether
 // to launch it. The record is persisted before the launch, so any repair worker with an ID above the baseline started
 // later. It does not matter who launched it, or how many times.
@@ -85,9 +91,9 @@ func (p *proof) trackRepair(r *Repair, m *Member, repair adminapi.Repair, needId
 		return m.Name + " needs a repair", true
 	}
 
-	worker := adopt(r, state.Workers, repair)
+	worker := adoptWorker(r, state.Workers, repair)
 	switch {
-	case worker == nil && r.Worker == 0:
+	case worker == nil && !r.hasWorker():
 		return m.Name + " needs a repair", true
 	case worker == nil:
 		p.restartRepair(r, m, state)
@@ -123,8 +129,9 @@ func (p *proof) afterRepair(r *Repair, name string, state MemberState, needIdle 
 	return ""
 }
 
-// adopt returns the repair worker that started after the baseline and records its ID. It returns nil if there is none.
-func adopt(r *Repair, workers []adminapi.Worker, repair adminapi.Repair) *adminapi.Worker {
+// adoptWorker returns the repair worker that started after the baseline and records its ID. It returns nil if there is
+// none.
+func adoptWorker(r *Repair, workers []adminapi.Worker, repair adminapi.Repair) *adminapi.Worker {
 	name, _ := repair.Worker()
 	var found *adminapi.Worker
 	for i := range workers {
@@ -133,7 +140,7 @@ func adopt(r *Repair, workers []adminapi.Worker, repair adminapi.Repair) *admina
 		case w.Name != name || w.ID <= r.Baseline: // another kind of worker, or an earlier repair
 		case r.Worker == w.ID:
 			return w
-		case r.Worker == 0 && (found == nil || w.ID < found.ID):
+		case !r.hasWorker() && (found == nil || w.ID < found.ID):
 			found = w
 		}
 	}
@@ -193,7 +200,7 @@ func blockErrors(name string, state MemberState) []string {
 	switch {
 	case !known && !predatesCounts(state): // older versions still list the errors, which is enough to restore a role
 		why = append(why, name+": "+state.Statistics.Blocks.Why())
-	case max(int(blocks.ResyncErrors), len(state.BlockErrors)) > state.Dangling,
+	case max(int(blocks.ResyncErrors), len(state.BlockErrors)) > state.Dangling ||
 		adminapi.AwaitsRetry(state.Workers, state.Dangling):
 		why = append(why, name+" has blocks that failed to resync")
 	}

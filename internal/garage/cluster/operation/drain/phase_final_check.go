@@ -32,11 +32,11 @@ func finalCheck(p *proof) stepResult {
 		result.gates = append(result.gates, GateListedAgain.Closed("new block files appeared on "+p.journal.Name))
 	}
 
-	result.gates = append(result.gates, wait.Closed(p.missingDisks(), checkHealthy(p))...)
+	result.gates = append(result.gates, wait.Closed(p.checkDisksPresent(), checkHealthy(p))...)
 	return result
 }
 
-func (p *proof) missingDisks() wait.Wait {
+func (p *proof) checkDisksPresent() wait.Wait {
 	var found layout.Findings
 	for _, m := range p.members() {
 		state, _ := m.State.Get()

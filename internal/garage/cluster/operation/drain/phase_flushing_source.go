@@ -14,7 +14,7 @@ func flushSource(p *proof) stepResult {
 	blockOn := func(why string) stepResult { return blocked(GateQueue.Closed(why).On(p.journal.Name)) }
 	state, responded := p.sourceState()
 	if !responded {
-		return blockOn(p.sourceUnknown())
+		return blockOn(p.whySourceUnknown())
 	}
 	if p.journal.Source == nil || p.journal.Source.Incarnation != p.source.Incarnation {
 		p.resetSource()
@@ -22,7 +22,7 @@ func flushSource(p *proof) stepResult {
 	}
 
 	record := *p.journal.Source
-	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlocks, false)
+	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlocks, untilRepairDone)
 	p.journal.Source = &record
 	if launch {
 		p.resetScans()

@@ -20,7 +20,7 @@ var GateEmpty = wait.Gate{Name: "TablesEmpty", Patience: wait.Unlimited}
 // resets that time and all later evidence. A failed read resets nothing.
 func verifyTablesEmpty(p *proof) stepResult {
 	if p.source == nil {
-		return blocked(p.Inspect(layout.GateAnswers.Closed(p.sourceUnknown())))
+		return blocked(p.Inspect(layout.GateAnswers.Closed(p.whySourceUnknown())))
 	}
 	return p.awaitEmptyTables([]*Member{p.source})
 }
@@ -98,7 +98,7 @@ func (p *proof) sourceState() (MemberState, bool) {
 	return p.source.State.Get()
 }
 
-func (p *proof) sourceUnknown() string {
+func (p *proof) whySourceUnknown() string {
 	if p.source == nil {
 		return "cannot find node " + p.journal.Name
 	}

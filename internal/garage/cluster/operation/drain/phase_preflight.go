@@ -39,25 +39,25 @@ var (
 
 // preflightChecks must pass before a drain starts, and again before the removal is applied.
 var preflightChecks = []func(*proof) wait.Wait{
-	checkReachable, sitesAgree, layoutWritable, checkMode, checkPeers, checkBusy, checkVersions, checkEngine,
+	checkReachable, checkSites, checkWritable, checkMode, checkPeers, checkBusy, checkVersions, checkEngine,
 	checkSurvivors, checkMinHealthy, checkFreeSpace, checkDirectories, checkScrubEnabled, checkFit,
 	func(p *proof) wait.Wait { return checkForeignStaging(p, layout.Hash(p.removal())) },
 	checkSettled, checkBlockErrors, checkHealthy,
 }
 
-func sitesAgree(p *proof) wait.Wait { return layout.CheckSitesAgree(p.SiteProblem) }
+func checkSites(p *proof) wait.Wait { return layout.CheckSitesAgree(p.SiteProblem) }
 
-func layoutWritable(p *proof) wait.Wait { return layout.CheckWritable(p.ReadOnly) }
+func checkWritable(p *proof) wait.Wait { return layout.CheckWritable(p.ReadOnly) }
 
 func checkBusy(p *proof) wait.Wait {
-	closed := blocksUnlessEmpty(GateBusy, p.Busy)
+	closed := checkNoProblem(GateBusy, p.Busy)
 	if closed.Blocks() && p.Obstacle.Blocks() {
 		return p.Obstacle
 	}
 	return closed
 }
 
-// checkFit blocks while a member's tables may lack rows. Its block repair would delete the files that they refer to.
+// checkFit blocks while a member's tables may lack rows. Its block repair would delete the files of the missing rows.
 func checkFit(p *proof) wait.Wait {
 	var found layout.Findings
 	for _, m := range p.members() {
@@ -177,14 +177,14 @@ func checkReachable(p *proof) wait.Wait {
 	}
 
 	if closed := found.At(layout.GateAnswers); closed.Blocks() {
-		return p.unreachable(closed)
+		return p.withLossRemedies(closed)
 	}
 	return p.Inspect(layout.GateAnswers.If(p.writer == "", "no other member has a role"))
 }
 
-// unreachable adds the remedies for members that may be lost. A drain that has changed nothing can be cancelled
+// withLossRemedies adds the remedies for members that may be lost. A drain that has changed nothing can be cancelled
 // without them.
-func (p *proof) unreachable(closed wait.Wait) wait.Wait {
+func (p *proof) withLossRemedies(closed wait.Wait) wait.Wait {
 	closed = p.Inspect(closed)
 	lost := "If " + msgfmt.Names(closed.Members) + " is permanently lost, "
 	writer := slices.IndexFunc(p.Members, func(m Member) bool { return m.ID == p.writer })
@@ -201,7 +201,7 @@ func (p *proof) unreachable(closed wait.Wait) wait.Wait {
 
 func checkMode(p *proof) wait.Wait {
 	cause := fmt.Sprintf(`the consistency mode is %q, but a drain can only be verified in mode "consistent"`, p.Mode)
-	return GateMode.If(p.Mode != "consistent", cause).
+	return GateMode.If(p.Mode != string(v1beta2.ConsistencyConsistent), cause).
 		With(wait.EditSpec("Set spec.replication.consistencyMode to consistent"))
 }
 
@@ -370,11 +370,11 @@ func checkBlockErrors(p *proof) wait.Wait {
 }
 
 func checkHealthy(p *proof) wait.Wait {
-	return p.Inspect(blocksUnlessEmpty(health.GateHealthy, p.Unhealthy))
+	return p.Inspect(checkNoProblem(health.GateHealthy, p.Unhealthy))
 }
 
-// blocksUnlessEmpty blocks if a fact is unknown or contains a reason to block.
-func blocksUnlessEmpty(gate wait.Gate, problem fact.Fact[string]) wait.Wait {
+// checkNoProblem blocks if a fact is unknown or contains a reason to block.
+func checkNoProblem(gate wait.Gate, problem fact.Fact[string]) wait.Wait {
 	if why, known := problem.Get(); known {
 		return gate.If(why != "", why)
 	}

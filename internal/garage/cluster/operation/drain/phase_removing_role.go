@@ -17,16 +17,16 @@ var (
 	GateShown = wait.Gate{Name: "RemovalShown", Patience: wait.Startup}
 )
 
-// hasRole reports whether the source has a role in the newest layout. It ignores layouts no newer than the journalled
-// one, which come from members that lag behind.
-func (p *proof) hasRole() bool {
+// sourceHasRole reports whether the source has a role in the newest layout. It ignores layouts no newer than the
+// journalled one, which come from members that lag behind.
+func (p *proof) sourceHasRole() bool {
 	return p.latest.Version > p.journal.Seen && adminapi.HasRole(p.latest.Roles, p.journal.ID)
 }
 
 // remove plans the removal of the source's role, or reports that it is already applied. The preflight checks apply
 // until then. If the source regained a role in a later version, the drain starts over.
 func (p *proof) remove() (plan Plan, applied bool) {
-	if p.latest.Version > 0 && !p.hasRole() && p.latest.Version >= p.journal.Version {
+	if p.latest.Version > 0 && !p.sourceHasRole() && p.latest.Version >= p.journal.Version {
 		return Plan{}, true
 	}
 
@@ -69,7 +69,7 @@ func checkOutOfService(p *proof) wait.Wait {
 func checkAccepted(p *proof) wait.Wait { return layout.Rejection(GateRefused, p.journal.Refused) }
 
 // ongoingChecks are the preflight checks that a user can invalidate during a drain.
-var ongoingChecks = []func(*proof) wait.Wait{sitesAgree, checkMode, checkPeers}
+var ongoingChecks = []func(*proof) wait.Wait{checkSites, checkMode, checkPeers}
 
 // verifyRoleRemoved passes when every member reports the same layout, without the source and with nothing staged.
 func verifyRoleRemoved(p *proof) stepResult {

@@ -40,12 +40,12 @@ func verifySourceEmpty(p *proof) stepResult {
 		if p.now.Sub(p.journal.FirstScan.At) >= rescanInterval {
 			p.journal.FirstScan = nil // rescan on the next reconcile, in case the user has moved the files
 		}
-		return blocked(p.unreferencedFiles())
+		return blocked(p.awaitFileRemoval())
 	}
 	return p.recount()
 }
 
-func (p *proof) unreferencedFiles() wait.Wait {
+func (p *proof) awaitFileRemoval() wait.Wait {
 	directories, _ := p.Directories.Get()
 	where := cmp.Or(msgfmt.Names(directories), "its data directories")
 	return GateFiles.Closedf("%s has unreferenced block files in %s", p.journal.Name, where).On(p.journal.Name).With(
@@ -61,7 +61,7 @@ func (p *proof) scan(gate wait.Gate, record **ScanRecord) (ScanResult, stepResul
 	}
 
 	if _, responded := p.sourceState(); !responded {
-		return ScanResult{}, blockOn(p.sourceUnknown())
+		return ScanResult{}, blockOn(p.whySourceUnknown())
 	}
 	if *record == nil || (*record).Incarnation != p.source.Incarnation {
 		*record = p.newScanRecord()
@@ -103,7 +103,7 @@ func (p *proof) newScanRecord() *ScanRecord {
 // recount runs a blockRc repair on the source, which recalculates its block reference counts.
 func (p *proof) recount() stepResult {
 	record := ptr.Deref(p.journal.Recount, Repair{})
-	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlockRC, false)
+	why, launch := p.trackRepair(&record, p.source, adminapi.RepairBlockRC, untilRepairDone)
 	p.journal.Recount = &record
 	result := blocked(GateRecounted.Closed(why).On(p.journal.Name))
 	switch {

@@ -30,7 +30,7 @@ func (p *proof) work(phase Phase) progress.Work {
 	case p.journal.Cancelled:
 		nodes = append(nodes, source...)
 		tables = nil
-	case !p.journal.sawRemoval(), p.journal.isComplete():
+	case !p.journal.sawRemoval() || p.journal.isComplete():
 		return w
 	case phase == PhaseFlushingSource:
 		nodes = append(nodes, source...)

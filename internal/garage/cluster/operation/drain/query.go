@@ -69,7 +69,8 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	return in
 }
 
-// isInCycle reports whether a cycle deletes the node after its drain. If both of its nodes drain, that is the sibling.
+// isInCycle reports whether a cycle deletes the node after its drain. If the source and its sibling both have a drain
+// request, the cycle deletes only the sibling.
 func isInCycle(nodes observe.Nodes, name string) bool {
 	return slices.ContainsFunc(nodes, func(sibling observe.Node) bool {
 		source, paired := sibling.CycleSource(nodes)
@@ -105,7 +106,8 @@ func scanPod(env step.Env, snap observe.Snapshot, node observe.Node, token strin
 
 // dryRunScanPod detects a quota or policy that rejects the disk-scan Pod, before the drain removes the node's role.
 func dryRunScanPod(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
-	pod, err := scanPod(env, snap, node, "try")
+	const dryRunToken = "try"
+	pod, err := scanPod(env, snap, node, dryRunToken)
 	if err != nil {
 		return err
 	}

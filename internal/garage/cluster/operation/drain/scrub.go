@@ -52,7 +52,10 @@ func checkScrubEnabled(p *proof) wait.Wait {
 // scrub passes once every storage node has completed a scrub during this drain. Garage replaces a corrupt block from
 // another replica, or else reports a block error. The preflight checks must have passed.
 func (p *proof) scrub() stepResult {
-	if p.journal.ScrubAfter == 0 { // by Garage's clocks, which may differ from the operator's
+	// The baseline is the end of the last scrub and not the current time, because Garage's clocks may differ from the
+	// operator's.
+	hasBaseline := p.journal.ScrubAfter != 0
+	if !hasBaseline {
 		for _, m := range p.toScrub() {
 			state, _ := m.State.Get()
 			// At least 1, because 0 means that the time is not recorded.

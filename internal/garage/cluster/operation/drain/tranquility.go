@@ -83,7 +83,7 @@ func (p *proof) restoreTranquility() stepResult {
 	}
 
 	p.journal.Unthrottled = open
-	return blocked(p.unreachable(found.At(GateTranquility)))
+	return blocked(p.withLossRemedies(found.At(GateTranquility)))
 }
 
 // tranquilityOf returns a node's name and resync-tranquility, and a reason to block if an expected value is unknown.

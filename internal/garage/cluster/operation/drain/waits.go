@@ -76,8 +76,8 @@ func (p *proof) explain(plan Plan) Plan {
 
 	hadFiles := slices.ContainsFunc(p.Reported, func(w common.Wait) bool { return w.Gate == GateFiles.Name })
 	switch {
-	case hadFiles && wait.Has(plan.Gates, GateListed): // they are there until the next scan shows otherwise
-		plan.notes = wait.Closed(p.unreferencedFiles())
+	case hadFiles && wait.Has(plan.Gates, GateListed): // the files count until the next scan shows otherwise
+		plan.notes = wait.Closed(p.awaitFileRemoval())
 	case plan.Proved:
 		gate := GateDeleted
 		if p.Manual {
@@ -86,21 +86,21 @@ func (p *proof) explain(plan Plan) Plan {
 		plan.notes = wait.Closed(gate.Closed(p.journal.Name + " is drained and can be deleted").On(p.journal.Name).With(
 			wait.Do("Delete the drained GarageNode", "kubectl", "delete", "garagenode", p.journal.Name, "-n", p.Namespace)))
 	case wait.Has(plan.Gates, GateCopied, GateChecked):
-		plan.notes = wait.Closed(p.failedBlockWork(p.destinations(), adminapi.RepairBlocks))
+		plan.notes = wait.Closed(p.checkBlockWork(p.destinations(), adminapi.RepairBlocks))
 	case wait.Has(plan.Gates, GateQueue):
-		plan.notes = wait.Closed(p.failedBlockWork(senders, adminapi.RepairBlocks))
+		plan.notes = wait.Closed(p.checkBlockWork(senders, adminapi.RepairBlocks))
 	case wait.Has(plan.Gates, GateRecounted):
-		plan.notes = wait.Closed(p.failedBlockWork(senders, adminapi.RepairBlockRC))
+		plan.notes = wait.Closed(p.checkBlockWork(senders, adminapi.RepairBlockRC))
 	case wait.Has(plan.Gates, GateEmpty):
-		plan.notes = wait.Closed(p.failedOffload(senders))
+		plan.notes = wait.Closed(p.checkOffload(senders))
 	}
 
 	return plan
 }
 
-// failedBlockWork reports block errors and failed repairs. A repair counts as failed until a later one has succeeded,
+// checkBlockWork reports block errors and failed repairs. A repair counts as failed until a later one has succeeded,
 // so that a retry does not restart the wait.
-func (p *proof) failedBlockWork(members []*Member, repair adminapi.Repair) wait.Wait {
+func (p *proof) checkBlockWork(members []*Member, repair adminapi.Repair) wait.Wait {
 	var found layout.Findings
 	name, _ := repair.Worker()
 	for _, m := range members {
@@ -126,7 +126,7 @@ func (p *proof) failedBlockWork(members []*Member, repair adminapi.Repair) wait.
 	return p.BlockErrors(found)
 }
 
-func (p *proof) failedOffload(members []*Member) wait.Wait {
+func (p *proof) checkOffload(members []*Member) wait.Wait {
 	fails := func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
 	for _, m := range members {
 		state, _ := m.State.Get()

@@ -122,7 +122,7 @@ func Decide(in Input) Plan {
 	for _, node := range live {
 		switch {
 		case len(node.OutdatedPVCs()) > 0:
-			d.report(node, outdatedPVCs(node))
+			d.report(node, awaitPVCDeletion(node))
 		case consent.Value(node.GarageNode, v1beta2.AnnotationAcknowledgeLostSource) != "":
 			d.planAcceptance(node)
 		case isRefused(node):
@@ -197,8 +197,8 @@ func (d *decision) planAcceptance(node observe.Node) {
 	var w wait.Wait
 	drain := consent.Consent{On: node.GarageNode, Key: v1beta2.AnnotationDrain, Token: consent.True}
 	lost := observe.ReplicasOf(node.Name())
-	invalid := invalidRequest(node, v1beta2.AnnotationAcknowledgeLostSource)
-	up := d.notProvedDown(node)
+	invalid := whyRequestInvalid(node, v1beta2.AnnotationAcknowledgeLostSource)
+	up := d.whyNotProvedDown(node)
 	switch {
 	case invalid != "":
 		w = gateDeclaration.Closed(invalid)
@@ -244,16 +244,16 @@ func isRefused(node observe.Node) bool {
 	return metav1.HasAnnotation(node.GarageNode.ObjectMeta, v1beta2.AnnotationLostSourceRefused)
 }
 
-// invalidRequest explains why the annotation has no effect on the node, or returns "".
-func invalidRequest(node observe.Node, annotation string) string {
+// whyRequestInvalid explains why the annotation has no effect on the node, or returns "".
+func whyRequestInvalid(node observe.Node, annotation string) string {
 	if !node.Confirms(annotation) {
 		return fmt.Sprintf("%s is not its node ID %q", annotation, observe.RecordedID(node.GarageNode))
 	}
 	return node.WhySuspended()
 }
 
-// notProvedDown returns why stopping the node could stop a working member, or "".
-func (d *decision) notProvedDown(node observe.Node) string {
+// whyNotProvedDown returns why stopping the node could stop a working member, or "".
+func (d *decision) whyNotProvedDown(node observe.Node) string {
 	id := observe.RecordedID(node.GarageNode)
 	process, responds := d.Processes.Of(node.Name()).Get()
 	switch {
@@ -303,7 +303,7 @@ func (d *decision) advance(lost v1beta2.LostNode) v1beta2.LostNode {
 		lost.Step = phase
 	}
 	if exists || phase != v1beta2.RecoveryCompleted {
-		d.reportID(id, lost.GarageNodeName, d.progress(lost, phase, node))
+		d.reportID(id, lost.GarageNodeName, d.awaitPhase(lost, phase, node))
 	}
 	return lost
 }
@@ -344,7 +344,7 @@ func (d *decision) isVerified() bool {
 func (d *decision) planDataVolume(node observe.Node) {
 	_, responds := d.Processes.Verified(node).Get()
 	_, deleted := deletedPVCs(node)
-	why := invalidRequest(node, v1beta2.AnnotationAcceptDataLoss)
+	why := whyRequestInvalid(node, v1beta2.AnnotationAcceptDataLoss)
 	switch {
 	case why != "":
 		d.report(node, gateDeclaration.Closed("The data volume of "+node.Name()+" is not replaced: "+why).With(
@@ -360,13 +360,13 @@ func (d *decision) planDataVolume(node observe.Node) {
 		if len(node.TaskPods) == 0 && node.LastCrash() != nil {
 			d.do(ResetDataLayout, node)
 		}
-		d.report(node, restarting(node))
+		d.report(node, awaitRestart(node))
 	default:
 		d.requestVerification(observe.RecordedID(node.GarageNode))
 		if d.isVerified() {
 			d.do(Finish, node)
 		} else {
-			d.report(node, d.resyncing(node.Name()))
+			d.report(node, d.awaitResync(node.Name()))
 		}
 	}
 }
@@ -382,7 +382,7 @@ func (d *decision) planRelease(node observe.Node, pvcs []string) {
 		return
 	}
 
-	w := d.mayHaveLastReplica(node)
+	w := d.checkOtherReplicas(node)
 	release := node.Release(pvcs...)
 	if !w.Blocks() || release.Given() {
 		d.do(ReleasePVCs, node)
@@ -393,35 +393,35 @@ func (d *decision) planRelease(node observe.Node, pvcs []string) {
 		msgfmt.Names(pvcs), w.Cause).With(release.Remedy("If that cannot be resolved, accept the loss")))
 }
 
-// mayHaveLastReplica returns why the other nodes are not known to have all of the node's blocks.
-func (d *decision) mayHaveLastReplica(node observe.Node) wait.Wait {
+// checkOtherReplicas returns why the other nodes are not known to have all of the node's blocks.
+func (d *decision) checkOtherReplicas(node observe.Node) wait.Wait {
 	switch {
 	case render.Factor(d.Cluster) == 1:
 		return gateLastReplica.Closed("the replication factor is 1")
 	case render.Consistency(d.Cluster) == v1beta2.ConsistencyDangerous:
 		return gateLastReplica.Closed("the consistency mode is dangerous")
 	case d.PendingLostNode() != "":
-		return d.copying().Closed(d.PendingLostNode() + " is lost")
+		return d.copyingGate().Closed(d.PendingLostNode() + " is lost")
 	}
 
 	for _, other := range d.WithoutLost().Nodes {
 		_, kept := deletedPVCs(other)
 		if len(kept) == 0 && (other.Confirms(v1beta2.AnnotationAcceptDataLoss) || other.Repairing()) {
-			return d.copying().Closed(other.Name() + " is still restoring its blocks")
+			return d.copyingGate().Closed(other.Name() + " is still restoring its blocks")
 		}
 	}
 
 	members := append(health.Members(d.WithoutLost()), health.RemoteMembers(d.Snapshot)...)
 	why := cmp.Or(health.Why(members, node.Name()), d.Layout.PendingResync.Cause)
 	if d.Layout.PendingResync.Gate.Patience == wait.Unlimited {
-		return d.copying().If(why != "", why)
+		return d.copyingGate().If(why != "", why)
 	}
 	return gateOtherReplicas.If(why != "", why)
 }
 
-// copying returns the gate at which a deleted PVC waits for other nodes to copy data. The user is offered to give up
-// the PVC only if that work needs the user, and not because it takes long.
-func (d *decision) copying() wait.Gate {
+// copyingGate returns the gate at which a deleted PVC waits for other nodes to copy data. The user is offered to give
+// up the PVC only if that work needs the user, and not because it takes long.
+func (d *decision) copyingGate() wait.Gate {
 	for _, w := range wait.ForUser(d.Cluster.Status.Waits) {
 		if w.Gate != gateOtherReplicas.Name {
 			return gateOtherReplicas

@@ -87,7 +87,7 @@ func priority(finding Finding) int {
 	switch {
 	case finding.Gate.Reason == v1beta2.ReasonRecoveryBlocked:
 		return 0
-	case finding.Gate.Patience == 0:
+	case finding.Gate.NeedsUser():
 		return 1
 	}
 	return 2
@@ -120,7 +120,7 @@ func (d *decision) diagnose(node observe.Node) {
 			wait.Do("Back up the data unless the other nodes have a replica. Then delete Pod "+node.Pod.Name+
 				" to replace it as a lost node", wait.Kubectl("delete", node.Pod)...).Discarding(observe.ReplicasOf(name)...)))
 	case metadata != "":
-		d.report(node, gateMetadata.Closed(metadata).With(d.replace(node)))
+		d.report(node, gateMetadata.Closed(metadata).With(d.replaceRemedy(node)))
 	case data != "":
 		d.report(node, gateData.Closed(data).With(dataConsent(node).Remedy(
 			"If the data is lost, the node can keep its identity and copy the blocks from the other replicas")))
@@ -129,7 +129,7 @@ func (d *decision) diagnose(node observe.Node) {
 		if node.LastCrash() != nil {
 			w = w.With(node.RepairRequest().Remedy("If its metadata database is damaged, repair it"))
 		}
-		d.report(node, w.With(d.replace(node)))
+		d.report(node, w.With(d.replaceRemedy(node)))
 	}
 }
 
@@ -155,8 +155,8 @@ func dataProblem(node observe.Node) string {
 	return ""
 }
 
-// replace returns the remedy of declaring the node lost, or explains why that is not possible now.
-func (d *decision) replace(node observe.Node) wait.Remedy {
+// replaceRemedy returns the remedy of declaring the node lost, or explains why that is not possible now.
+func (d *decision) replaceRemedy(node observe.Node) wait.Remedy {
 	if len(d.witnesses) == 0 {
 		return wait.Do("No other member is running. Restore the volumes, or restore a backup into a new GarageCluster")
 	}
@@ -168,7 +168,7 @@ func (d *decision) replace(node observe.Node) wait.Remedy {
 		d.Cluster.Namespace, node.Name(), observe.RecordedID(node.GarageNode))
 }
 
-func outdatedPVCs(node observe.Node) wait.Wait {
+func awaitPVCDeletion(node observe.Node) wait.Wait {
 	pvcs := node.OutdatedPVCs()
 	command := slices.Concat([]string{"kubectl", "delete", "pvc"}, pvcs, []string{"-n", node.GarageNode.Namespace})
 	release := wait.Do("They may have the only replica of some data, so set persistentVolumeReclaimPolicy of their "+
@@ -177,12 +177,12 @@ func outdatedPVCs(node observe.Node) wait.Wait {
 		"%s does not start on the volumes of a lost node, because deleted objects would reappear", node.Name()).With(release)
 }
 
-// progress returns what a lost node's phase waits for. node is the zero value if its GarageNode no longer exists.
-func (d *decision) progress(lost v1beta2.LostNode, phase v1beta2.RecoveryPhase, node observe.Node) wait.Wait {
+// awaitPhase returns what a lost node's phase waits for. node is the zero value if its GarageNode no longer exists.
+func (d *decision) awaitPhase(lost v1beta2.LostNode, phase v1beta2.RecoveryPhase, node observe.Node) wait.Wait {
 	name := "lost node " + lost.GarageNodeName
 	switch phase {
 	case v1beta2.RecoveryFencing:
-		return d.fencing(name, node)
+		return d.awaitFencing(name, node)
 	case v1beta2.RecoveryWaitingForRoleRemoval:
 		const text = "Replace it with the Garage CLI, or request its removal"
 		w := gateRoleConsent.Closed("The layout still has a role for " + name + ", so no node can join")
@@ -196,21 +196,21 @@ func (d *decision) progress(lost v1beta2.LostNode, phase v1beta2.RecoveryPhase, 
 			Loss:  observe.ReplicasOf(node.Name()),
 		}.Remedy(text))
 	case v1beta2.RecoveryWaitingForReplacement:
-		return d.replacement(name, node)
+		return d.awaitReplacement(name, node)
 	case v1beta2.RecoveryRemovingRole:
 		return gateRole.Closed("Removing the role of " + name)
 	case v1beta2.RecoverySettlingLayout:
-		return d.settling(name)
+		return d.awaitLayoutSync(name)
 	case v1beta2.RecoveryResyncing:
-		return d.resyncing(name)
+		return d.awaitResync(name)
 	default:
 		return gateDeleted.Closed("The replicas of " + name + " are restored, except for any data that only it stored").
 			With(wait.Do("Delete it", wait.Kubectl("delete", node.GarageNode)...))
 	}
 }
 
-// replacement returns the wait for the new node without which Garage cannot remove the lost one.
-func (d *decision) replacement(name string, node observe.Node) wait.Wait {
+// awaitReplacement returns the wait for the new node without which Garage cannot remove the lost one.
+func (d *decision) awaitReplacement(name string, node observe.Node) wait.Wait {
 	cause := "Garage needs a replacement before it can remove " + name
 	joining := slices.ContainsFunc(d.WithoutLost().WithoutGateways().Nodes, func(other observe.Node) bool {
 		return observe.NeverInLayout(other.GarageNode.Status)
@@ -239,8 +239,8 @@ func isOverdue(pod *corev1.Pod, now time.Time) bool {
 	return hasGracePeriod && now.After(pod.DeletionTimestamp.Time)
 }
 
-// fencing returns the wait for the process of a lost node to stop.
-func (d *decision) fencing(name string, node observe.Node) wait.Wait {
+// awaitFencing returns the wait for the process of a lost node to stop.
+func (d *decision) awaitFencing(name string, node observe.Node) wait.Wait {
 	pod := node.Pod
 	switch {
 	case isOverdue(pod, d.Now):
@@ -262,8 +262,8 @@ func (d *decision) fencing(name string, node observe.Node) wait.Wait {
 			Discarding(loss.Whole("the disks of", name)))
 }
 
-// settling offers to end a layout transition that may never reach quorum.
-func (d *decision) settling(name string) wait.Wait {
+// awaitLayoutSync offers to end a layout transition that may never reach quorum.
+func (d *decision) awaitLayoutSync(name string) wait.Wait {
 	cause := "Waiting for the layout to sync without " + name
 	missing := int32(0)
 	for _, lost := range d.Cluster.Status.LostNodes {
@@ -302,14 +302,14 @@ func lacksBucketQuorum(history adminapi.LayoutHistory, missing uint64) bool {
 	return smallestOld < missing+quorum
 }
 
-func (d *decision) resyncing(name string) wait.Wait {
+func (d *decision) awaitResync(name string) wait.Wait {
 	w, _ := d.Rebuild.Get()
 	w.Gate = cmp.Or(w.Gate, verify.GateRepairs)
 	w.Cause = msgfmt.Because("Restoring the replicas of "+name, w.Cause)
 	return w
 }
 
-func restarting(node observe.Node) wait.Wait {
+func awaitRestart(node observe.Node) wait.Wait {
 	for i := range node.TaskPods {
 		pod := &node.TaskPods[i]
 		if problem := pods.TaskProblem(pod, render.TaskResetDataLayout); problem != "" {

@@ -155,7 +155,9 @@ func (in Input) prepare() Next {
 // replace treats a cancellation like a success, because a task that failed may have set the database aside.
 func (in Input) replace() Next {
 	switch {
-	case in.Task == TaskSucceeded, in.Task == TaskAbsent && !in.Requested:
+	case in.Task == TaskSucceeded:
+		return Restart
+	case in.Task == TaskAbsent && !in.Requested:
 		return Restart
 	case in.Task == TaskIdle && !in.Requested:
 		return DeleteTask

@@ -51,7 +51,7 @@ func isDamaged(snap observe.Snapshot, node observe.Node) bool {
 // WhyUnsupported explains why the node's database cannot be repaired, or returns "".
 func WhyUnsupported(node observe.Node) string {
 	switch {
-	case node.External(), node.Gateway():
+	case node.External() || node.Gateway():
 		return "it is not a storage node that the operator runs"
 	case node.Pod != nil && render.EphemeralVolume(node.Pod.Spec) != "":
 		return "stopping it would lose its EmptyDir"

@@ -53,7 +53,7 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 	case AwaitTask:
 		return s.awaitTask().With(cancel)
 	case AwaitCatchUp:
-		if why := health.Why(health.Members(snap.WithoutLost()), ""); why != "" {
+		if why := health.WhyUnhealthy(health.Members(snap.WithoutLost())); why != "" {
 			return gatePods.Closed(name + " stays out of the S3 Service until it can catch up: " + why).With(node.Inspect())
 		}
 		if hasUncheckedKeys(snap, node) {
@@ -138,7 +138,7 @@ const (
 	staleReads        = ",accept-stale-reads"
 )
 
-// AllowStaleReads adds that consent to the request for a repair.
+// AllowStaleReads adds the consent to stale reads to the request for a repair.
 func AllowStaleReads(request consent.Consent) consent.Consent {
 	request.Token += staleReads
 	return request
@@ -147,8 +147,11 @@ func AllowStaleReads(request consent.Consent) consent.Consent {
 // ReadQuorum returns the number of replicas that answer a read, or 0 if there is only one replica.
 func ReadQuorum(cluster *v1beta2.GarageCluster) int {
 	factor := int(render.Factor(cluster))
-	if factor > 1 && render.Consistency(cluster) == v1beta2.ConsistencyConsistent {
+	if factor == 1 {
+		return 0
+	}
+	if render.Consistency(cluster) == v1beta2.ConsistencyConsistent {
 		return (factor + 1) / 2 // half, rounded up
 	}
-	return min(factor-1, 1)
+	return 1
 }

@@ -82,7 +82,7 @@ type Plan map[string]State
 func (p Plan) Waits() (waits []wait.Wait) {
 	for _, name := range slices.Sorted(maps.Keys(p)) {
 		operation := wait.Operation{Name: Operation}
-		if p[name].Sibling != "" { // those that have not started share an entry
+		if p[name].Sibling != "" { // the cycles that have not started share an entry
 			operation.Step = name
 		}
 		waits = append(waits, operation.Waits(p[name].Wait.On(name))...)
@@ -115,7 +115,7 @@ func Decide(snap observe.Snapshot, settled bool) Plan {
 			continue
 		}
 
-		if w := blocker(snap, source, others); w.Blocks() {
+		if w := checkCanStart(snap, source, others); w.Blocks() {
 			request := consent.Consent{On: source.GarageNode, Key: v1beta2.AnnotationCycle}
 			w.Cause = "The cycle cannot start: " + w.Cause
 			plan[source.Name()] = State{Wait: w.With(request.Withdraw("To cancel it, remove the annotation"))}
@@ -132,8 +132,8 @@ func Decide(snap observe.Snapshot, settled bool) Plan {
 	return plan
 }
 
-// unsupported explains why the node cannot be cycled at all, or returns "".
-func unsupported(snap observe.Snapshot, source observe.Node) string {
+// whyUnsupported explains why the node cannot be cycled at all, or returns "".
+func whyUnsupported(snap observe.Snapshot, source observe.Node) string {
 	if source.Gateway() {
 		return "a gateway stores no objects, so delete its GarageNode instead"
 	}
@@ -148,10 +148,10 @@ func unsupported(snap observe.Snapshot, source observe.Node) string {
 	return ""
 }
 
-// blocker returns what keeps a requested cycle from starting.
-func blocker(snap observe.Snapshot, source observe.Node, others arbiter.State) wait.Wait {
+// checkCanStart returns what keeps a requested cycle from starting.
+func checkCanStart(snap observe.Snapshot, source observe.Node, others arbiter.State) wait.Wait {
 	object := source.GarageNode
-	why := unsupported(snap, source)
+	why := whyUnsupported(snap, source)
 	switch {
 	case why != "":
 		return gateSupported.Closed(why)
@@ -179,6 +179,7 @@ func advance(snap observe.Snapshot, source, sibling observe.Node, settled bool) 
 	state := provisioning(sibling.Name())
 	state.SiblingID = observe.RecordedID(sibling.GarageNode)
 	joined := sibling.GarageNode.Status.Phase == v1beta2.PhaseReady
+	siblingSynced := joined && settled
 	withdrawn := !source.CycleRequested() && !source.DrainRequested()
 	switch {
 	case sibling.DrainRequested() || withdrawn:
@@ -187,7 +188,7 @@ func advance(snap observe.Snapshot, source, sibling observe.Node, settled bool) 
 			"The cycle was cancelled. Its replacement, " + sibling.Name() + ", is drained and then deleted")
 		state.Action = nextRemovalAction(snap, sibling)
 		state.Target = sibling.Name()
-	case source.DrainRequested(), joined && settled:
+	case source.DrainRequested() || siblingSynced:
 		state.Phase = v1beta1.CycleDraining
 		state.Wait = gateDrained.Closed(
 			"The node is drained and then deleted. To cancel, remove its cycle and drain annotations")

@@ -142,7 +142,7 @@ func Decide(in Input) Plan {
 		d.validate()
 	case phase == v1beta2.FactorScalingDown:
 		d.scaleDown()
-	case d.abort().Given():
+	case d.abortConsent().Given():
 		d.finish(v1beta2.FactorFailed)
 		d.Record.Message = "the migration was abandoned, and the replicas are not verified"
 	case phase == v1beta2.FactorPurging:
@@ -174,19 +174,20 @@ func (d *decision) finish(phase v1beta2.FactorMigrationPhase) {
 	d.Record.CompletedAt = d.Record.PhaseStartedAt
 }
 
-// waitFor records the closed gates and reports whether there are any.
-func (d *decision) waitFor(waits ...wait.Wait) bool {
+// setGates replaces the plan's gates and the record's message with those of the waits that block.
+func (d *decision) setGates(waits ...wait.Wait) {
 	d.Gates = wait.Closed(waits...)
 	shown := slices.Clone(d.Gates)
 	for i := range shown {
-		if shown[i].Gate.Patience > 0 { // status.waits has the remedies, for when the wait is overdue
+		if !shown[i].Gate.NeedsUser() { // status.waits has the remedies, for when the wait is overdue
 			shown[i].Remedies = nil
 		}
 	}
 
 	d.Record.Message = msgfmt.Truncate(wait.Describe(shown...), maxMessage)
-	return len(d.Gates) > 0
 }
+
+func (d *decision) isBlocked() bool { return len(d.Gates) > 0 }
 
 // problem returns the fact's value, or an explanation if it is unknown.
 func problem(f fact.Fact[string]) string {
@@ -211,11 +212,13 @@ func (d *decision) validate() {
 	}
 
 	closed := wait.Check(d.Input, slices.Concat(specChecks, liveChecks)...)
-	if d.waitFor(closed...) {
+	d.setGates(closed...)
+	if d.isBlocked() {
 		return
 	}
 
-	d.TakeSnapshots = d.waitFor(d.orUnknown(d.Snapshots))
+	d.setGates(d.orUnknown(d.Snapshots))
+	d.TakeSnapshots = d.isBlocked()
 	if !d.TakeSnapshots {
 		d.enter(v1beta2.FactorScalingDown)
 		d.Record.StartedAt = d.Record.PhaseStartedAt
@@ -240,11 +243,13 @@ func (d *decision) scaleDown() {
 // stopAndRun plans to stop all nodes, and then to run the task on their volumes. It reports whether both are done.
 func (d *decision) stopAndRun(task string) bool {
 	stopping := d.stopNodes()
-	if d.waitFor(stopping) {
+	d.setGates(stopping)
+	if d.isBlocked() {
 		return false
 	}
 	running := d.runTask(task)
-	return !d.waitFor(running)
+	d.setGates(running)
+	return !d.isBlocked()
 }
 
 // stopNodes plans to stop every workload, and blocks until the Pods are gone.
@@ -324,7 +329,8 @@ func (d *decision) restore() {
 
 	d.repairNodes()
 
-	if d.waitFor(d.unverified()) {
+	d.setGates(d.checkAnswers())
+	if d.isBlocked() {
 		return
 	}
 
@@ -333,10 +339,12 @@ func (d *decision) restore() {
 		return
 	}
 
-	if d.waitFor(d.unassigned()) {
+	d.setGates(d.checkRolesAssigned())
+	if d.isBlocked() {
 		return
 	}
-	if d.waitFor(d.unhealthy()) {
+	d.setGates(d.checkHealthy())
+	if d.isBlocked() {
 		return
 	}
 
@@ -353,7 +361,7 @@ func (d *decision) restore() {
 func (d *decision) repairNodes() {
 	stopping := false
 	for _, node := range d.Nodes {
-		kind := d.repair(node)
+		kind := d.repairAction(node)
 		if kind == Stop && d.mayServePeers(node) {
 			if stopping || !d.othersAvailable(node) {
 				continue
@@ -366,8 +374,8 @@ func (d *decision) repairNodes() {
 	}
 }
 
-// repair returns the action that may bring back a node that is not ready or does not respond, or noAction.
-func (in Input) repair(node observe.Node) Kind {
+// repairAction returns the action that may bring back a node that is not ready or does not respond, or noAction.
+func (in Input) repairAction(node observe.Node) Kind {
 	mayChange := node.Workload != nil && !node.IsSuspended() && !in.PVCProblems[node.Name()].Blocks()
 	if isWorking(in.Snapshot, node) || !mayChange {
 		return noAction
@@ -427,9 +435,9 @@ func (in Input) isOutdated(node observe.Node, annotations map[string]string) boo
 		annotations[v1beta2.AnnotationPodSpecHash] != desired.PodSpecHash
 }
 
-// unverified names the storage nodes that do not respond. It advises at most one restart, because the cause may affect
-// every node.
-func (d *decision) unverified() wait.Wait {
+// checkAnswers names the storage nodes that do not respond. It advises at most one restart, because the cause may
+// affect every node.
+func (d *decision) checkAnswers() wait.Wait {
 	var restart wait.Remedy
 	closed := forEach(layout.GateAnswers, storageNodes(d.Snapshot), func(node observe.Node) string {
 		response := d.Processes.Verified(node)
@@ -451,8 +459,8 @@ func (d *decision) unverified() wait.Wait {
 	return d.inspect(closed).With(restart)
 }
 
-// unassigned blocks while a storage node has no role. The layout change reports why it assigns none.
-func (d *decision) unassigned() wait.Wait { return d.withoutRole(storageNodes(d.Snapshot)) }
+// checkRolesAssigned blocks while a storage node has no role. The layout change reports why it assigns none.
+func (d *decision) checkRolesAssigned() wait.Wait { return d.checkHaveRoles(storageNodes(d.Snapshot)) }
 
 // converge resumes S3 once the objects are readable, and completes the migration once every replica is verified.
 func (d *decision) converge() {
@@ -462,7 +470,8 @@ func (d *decision) converge() {
 	if d.Record.ResumedAt == nil && readable {
 		d.Record.ResumedAt = new(metav1.NewTime(d.Now))
 	}
-	if !d.waitFor(d.orUnknown(d.Rebuild)) {
+	d.setGates(d.orUnknown(d.Rebuild))
+	if !d.isBlocked() {
 		d.finish(v1beta2.FactorCompleted)
 	}
 }

@@ -456,7 +456,7 @@ func TestOnlyKnownEmptyQueuesPass(t *testing.T) {
 		"queued row":   {statistics(0, 1), true, false},
 	} {
 		memory := Memory{Resync: &blocksync.Memory{}}
-		blocks, rows := memory.failedBlocks(t.Context(), api, c.in), queuedRows(t.Context(), api, c.in)
+		blocks, rows := memory.checkBlockErrors(t.Context(), api, c.in), checkRowsIndexed(t.Context(), api, c.in)
 		if !blocks.Blocks() != c.blocksPass || !rows.Blocks() != c.rowsPass ||
 			strings.Contains(blocks.Cause, "did not report") {
 			t.Errorf("%s: got %v and %v", name, blocks, rows)
@@ -559,7 +559,7 @@ func TestNodesKeepRunningIfATaskPodWouldBeRejected(t *testing.T) {
 		errors.New("image is not allowed"): v1beta2.FactorValidating,
 	} {
 		in := inputIn(v1beta2.FactorValidating)
-		in.Rejected = rejectedTask(in, func(observe.Node, *corev1.Pod) error { return answer })
+		in.Rejected = whyTaskRejected(in, func(observe.Node, *corev1.Pod) error { return answer })
 		if got := Decide(in).Record; got.Phase != want {
 			t.Errorf("%v: got %+v, want %s", answer, got, want)
 		}

@@ -52,11 +52,12 @@ var (
 const forceSuffix = ",force"
 
 // specChecks need no running node, and are repeated until the purge begins.
-var specChecks = []func(Input) wait.Wait{Input.unconfirmed, Input.unsupported, Input.tooFewNodes}
+var specChecks = []func(Input) wait.Wait{Input.checkConfirmed, Input.checkSupported, Input.checkEnoughNodes}
 
 // liveChecks need the running nodes, and must pass before those stop.
 var liveChecks = []func(Input) wait.Wait{
-	Input.unhealthy, Input.busy, Input.foreignNodes, Input.tooLittleSpace, Input.volumesAtRisk, Input.rejected,
+	Input.checkHealthy, Input.checkIdle, Input.checkNoForeignNodes, Input.checkFreeSpace,
+	Input.checkPVCs, Input.checkTasksAdmitted,
 	func(in Input) wait.Wait { return in.orUnknown(in.Unsynced) },
 }
 
@@ -74,11 +75,11 @@ func (in Input) orUnknown(f fact.Fact[wait.Wait]) wait.Wait {
 	return in.inspect(layout.GateAnswers.Closed(cmp.Or(f.Why(), "the state is unknown")))
 }
 
-func (in Input) unhealthy() wait.Wait {
+func (in Input) checkHealthy() wait.Wait {
 	return health.Wait(layout.NewAdvisor(in.Snapshot), problem(in.Unhealthy), in.Layout.Syncing)
 }
 
-func (in Input) rejected() wait.Wait {
+func (in Input) checkTasksAdmitted() wait.Wait {
 	return GateAdmitted.If(in.Rejected != "", in.Rejected).
 		With(wait.Do("Allow the Pod in the admission policy"), restoreFactor)
 }
@@ -95,8 +96,8 @@ func (in Input) confirmation(suffix string) consent.Consent {
 	}
 }
 
-// abort is the consent to abandon the running migration.
-func (in Input) abort() consent.Consent {
+// abortConsent is the consent to abandon the running migration.
+func (in Input) abortConsent() consent.Consent {
 	return consent.Consent{
 		On:    in.Cluster,
 		Key:   v1beta2.AnnotationPurgeClusterLayoutAbort,
@@ -106,12 +107,12 @@ func (in Input) abort() consent.Consent {
 
 func (in Input) forced() bool { return in.confirmation(forceSuffix).Given() }
 
-func (in Input) force() wait.Remedy {
+func (in Input) forceRemedy() wait.Remedy {
 	return in.confirmation(forceSuffix).Remedy("Or migrate regardless")
 }
 
-func (in Input) unconfirmed() wait.Wait {
-	if abort := in.abort(); consent.Value(in.Cluster, abort.Key) != "" {
+func (in Input) checkConfirmed() wait.Wait {
+	if abort := in.abortConsent(); consent.Value(in.Cluster, abort.Key) != "" {
 		return GateConfirmed.Closed("the annotation "+abort.Key+" is set").
 			With(restoreFactor, abort.Withdraw("Or remove the annotation"))
 	}
@@ -120,7 +121,7 @@ func (in Input) unconfirmed() wait.Wait {
 		With(restoreFactor, in.confirmation("").Remedy("Or accept the downtime"))
 }
 
-func (in Input) unsupported() wait.Wait {
+func (in Input) checkSupported() wait.Wait {
 	switch {
 	case len(in.Pools.Specs) > 0:
 		return GateSupported.Closed("clusters with node-local pools cannot be migrated").With(restoreFactor)
@@ -131,13 +132,13 @@ func (in Input) unsupported() wait.Wait {
 	case in.Cluster.Spec.Replication.ConsistencyMode == v1beta2.ConsistencyDangerous && !in.forced():
 		return GateSupported.Closed("consistencyMode dangerous acknowledges writes on one node").With(
 			wait.EditSpec("Change spec.replication.consistencyMode"),
-			in.force().Discarding(loss.Unknown("cluster", in.Cluster.Name, "unreplicated write")))
+			in.forceRemedy().Discarding(loss.Unknown("cluster", in.Cluster.Name, "unreplicated write")))
 	}
 
-	return firstOf(in.Nodes, in.cannotRestart)
+	return firstOf(in.Nodes, in.checkRestartable)
 }
 
-func (in Input) cannotRestart(node observe.Node) wait.Wait {
+func (in Input) checkRestartable(node observe.Node) wait.Wait {
 	set := in.Rendered[node.Name()].StatefulSet
 	switch {
 	case set == nil:
@@ -147,7 +148,7 @@ func (in Input) cannotRestart(node observe.Node) wait.Wait {
 		return GateSupported.Closed(node.Name() + " would lose the data on its EmptyDir").With(restoreFactor)
 	case node.IsSuspended():
 		return layout.NewAdvisor(in.Snapshot).CheckSuspended(node.Name(), node.WhySuspended())
-	case node.GarageNode.DeletionTimestamp != nil, node.DrainRequested(), node.CycleRequested(),
+	case node.GarageNode.DeletionTimestamp != nil || node.DrainRequested() || node.CycleRequested() ||
 		observe.IsSurplus(in.Cluster, node.GarageNode):
 		return GateBusy.Closed(node.Name() + " is being removed")
 	}
@@ -155,8 +156,8 @@ func (in Input) cannotRestart(node observe.Node) wait.Wait {
 	return wait.Wait{}
 }
 
-// tooFewNodes anticipates Garage's own checks, which would reject the new layout only after the old one is gone.
-func (in Input) tooFewNodes() wait.Wait {
+// checkEnoughNodes anticipates Garage's own checks, which would reject the new layout only after the old one is gone.
+func (in Input) checkEnoughNodes() wait.Wait {
 	nodes := storageNodes(in.Snapshot)
 	zones := map[string]bool{}
 	for _, node := range nodes {
@@ -164,7 +165,7 @@ func (in Input) tooFewNodes() wait.Wait {
 	}
 
 	gate := layout.GateEnoughNodes
-	if in.Layout.Wanted || in.joining().Blocks() {
+	if in.Layout.Wanted || in.checkAllJoined().Blocks() {
 		gate = GateRoles
 	}
 	if factor := int(render.DesiredFactor(in.Cluster)); len(nodes) < factor {
@@ -177,15 +178,15 @@ func (in Input) tooFewNodes() wait.Wait {
 		With(wait.EditSpec("Lower zoneRedundancyMinZones or add nodes"))
 }
 
-// busy blocks while another operation runs, or a node has yet to join, catch up or restart with the current spec.
-func (in Input) busy() wait.Wait {
+// checkIdle blocks while another operation runs, or a node has yet to join, catch up or restart with the current spec.
+func (in Input) checkIdle() wait.Wait {
 	state := arbiter.InProgress(in.Snapshot)
 	state.Layout.Pending = in.Layout.Wanted
 	state.Layout.Foreign = len(in.Layout.Foreign) > 0
 	if why := state.WhyCannotStart(arbiter.Migration); why != "" {
 		return GateBusy.Closed(why)
 	}
-	if closed := in.joining(); closed.Blocks() {
+	if closed := in.checkAllJoined(); closed.Blocks() {
 		return closed
 	}
 
@@ -195,7 +196,7 @@ func (in Input) busy() wait.Wait {
 	}
 
 	gate := rollout.GatePods
-	if len(wait.Of(in.Cluster.Status.Waits, rollout.Operation)) > 0 { // it reports the Pods that do not become ready
+	if len(wait.Of(in.Cluster.Status.Waits, rollout.Operation)) > 0 { // the rollout reports unready Pods itself
 		gate = GateBusy
 	}
 
@@ -207,21 +208,21 @@ func (in Input) busy() wait.Wait {
 	})
 }
 
-func (in Input) joining() wait.Wait {
+func (in Input) checkAllJoined() wait.Wait {
 	for _, name := range in.DesiredNodes() {
 		if _, exists := in.Nodes.Get(name); !exists {
 			return in.inspect(GateRoles.Closed(name + " must join first").On(name))
 		}
 	}
-	return in.withoutRole(in.Nodes)
+	return in.checkHaveRoles(in.Nodes)
 }
 
-func (in Input) volumesAtRisk() wait.Wait {
+func (in Input) checkPVCs() wait.Wait {
 	return firstOf(in.Nodes, func(node observe.Node) wait.Wait { return in.PVCProblems[node.Name()] }).
 		With(restoreFactor)
 }
 
-func (in Input) withoutRole(nodes observe.Nodes) wait.Wait {
+func (in Input) checkHaveRoles(nodes observe.Nodes) wait.Wait {
 	var remedy wait.Remedy
 	roles := in.Newest().Layout.Roles
 	closed := forEach(GateRoles, nodes, func(node observe.Node) string {
@@ -237,8 +238,9 @@ func (in Input) withoutRole(nodes observe.Nodes) wait.Wait {
 	return in.inspect(closed.With(remedy))
 }
 
-// foreignNodes reports the nodes that would keep the old factor. Garage exits when it meets a peer with a higher one.
-func (in Input) foreignNodes() wait.Wait {
+// checkNoForeignNodes reports the nodes that would keep the old factor. Garage exits when it meets a peer with a higher
+// one.
+func (in Input) checkNoForeignNodes() wait.Wait {
 	found := map[string]bool{}
 	note := func(id adminapi.NodeID, counts bool) {
 		if _, managed := in.Nodes.WithID(id); counts && !managed {
@@ -261,7 +263,7 @@ func (in Input) foreignNodes() wait.Wait {
 			With(restoreFactor, wait.Do("Or remove the edge gateways and other nodes that it does not manage"))
 	case len(in.Layout.Tombstones) > 0 && !in.forced():
 		return GateForeign.Closed("the layout has the roles in status.pendingGatewayTombstones").
-			With(wait.EditSpec("Set spec.layoutManagement.autoApply to remove them"), in.force())
+			With(wait.EditSpec("Set spec.layoutManagement.autoApply to remove them"), in.forceRemedy())
 	}
 	return wait.Wait{}
 }
@@ -269,9 +271,9 @@ func (in Input) foreignNodes() wait.Wait {
 // sharedDiskRatio is how many times a node's capacity a file system may hold before it counts as shared.
 const sharedDiskRatio = 2
 
-// tooLittleSpace scales each data volume's usage by the ratio of the factors. It skips a file system that is much
+// checkFreeSpace scales each data volume's usage by the ratio of the factors. It skips a file system that is much
 // larger than the node's capacity, because other workloads probably share it.
-func (in Input) tooLittleSpace() wait.Wait {
+func (in Input) checkFreeSpace() wait.Wait {
 	growth := float64(render.DesiredFactor(in.Cluster))/float64(render.Factor(in.Cluster)) - 1
 	capacities := map[adminapi.NodeID]uint64{}
 	for _, role := range in.Newest().Layout.Roles {
@@ -289,5 +291,5 @@ func (in Input) tooLittleSpace() wait.Wait {
 			return ""
 		}
 		return "has too little free space"
-	}).With(wait.EditSpec("Expand the volumes"), in.force())
+	}).With(wait.EditSpec("Expand the volumes"), in.forceRemedy())
 }

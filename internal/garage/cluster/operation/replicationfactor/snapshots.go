@@ -43,7 +43,7 @@ func (s *snapshot) state(now time.Time) (why string, due bool) {
 	return "", false
 }
 
-func (m *Memory) missingSnapshots(snap observe.Snapshot, now time.Time) wait.Wait {
+func (m *Memory) checkSnapshots(snap observe.Snapshot, now time.Time) wait.Wait {
 	return forEach(GateSnapshots, storageNodes(snap), func(node observe.Node) string {
 		why, _ := m.snapshots[node.Name()].state(now)
 		return why

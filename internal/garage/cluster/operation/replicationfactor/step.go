@@ -67,7 +67,7 @@ func Run(
 		}
 	}
 
-	confirmed := Pending(snap.Cluster) && !Input{Snapshot: snap}.unconfirmed().Blocks()
+	confirmed := Pending(snap.Cluster) && !Input{Snapshot: snap}.checkConfirmed().Blocks()
 	return &plan, outcome.Outcome{Incomplete: confirmed || before.Running()}
 }
 
@@ -178,7 +178,7 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 		in.Drifted = driftedNodes(env.Applier, snap)
 		in.PVCProblems = pvcProblems(ctx, env.Live, snap)
 		snap.Nodes = storageNodes(snap)
-		in.Unhealthy = fact.Known(health.Why(health.Members(snap), ""))
+		in.Unhealthy = fact.Known(health.WhyUnhealthy(health.Members(snap)))
 		if record.Phase == v1beta2.FactorConverging {
 			in.Rebuild = fact.Known(m.verify(ctx, env, snap))
 			in.TablesSynced, in.BlocksFetched = m.rebuild.Copied()
@@ -187,12 +187,12 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 		in.Layout = layout.Decide(build(ctx, snap))
 		in.Unhealthy = fact.Known(health.ObserveStability(snap, m.Health, in.Now))
 		moving := blocksync.CheckAllMoved(ctx, env, snap, m.Resync, in.Layout)
-		failed := query(ctx, env, snap, m.failedBlocks)
+		failed := query(ctx, env, snap, m.checkBlockErrors)
 		in.Unsynced = fact.Known(mostUrgent(moving, failed))
-		in.Snapshots = fact.Known(m.missingSnapshots(snap, in.Now))
+		in.Snapshots = fact.Known(m.checkSnapshots(snap, in.Now))
 		if len(wait.Check(in, specChecks...)) == 0 {
 			in.PVCProblems = pvcProblems(ctx, env.Live, snap)
-			in.Rejected = rejectedTask(in, func(node observe.Node, pod *corev1.Pod) error {
+			in.Rejected = whyTaskRejected(in, func(node observe.Node, pod *corev1.Pod) error {
 				return env.Applier.Try(ctx, node.GarageNode, pod)
 			})
 		}
@@ -226,11 +226,12 @@ func pvcProblems(ctx context.Context, live client.Reader, snap observe.Snapshot)
 	return problems
 }
 
-// rejectedTask finds a policy that rejects a task Pod, before the nodes stop. It ignores quotas, because the task Pods
-// run instead of the Garage Pods. The specChecks must have passed.
-func rejectedTask(in Input, dryRun func(observe.Node, *corev1.Pod) error) string {
+// whyTaskRejected finds a policy that rejects a task Pod, before the nodes stop. It ignores quotas, because the task
+// Pods run instead of the Garage Pods. The specChecks must have passed.
+func whyTaskRejected(in Input, dryRun func(observe.Node, *corev1.Pod) error) string {
+	const dryRunPurgeID = "try" // the name of a task Pod needs an ID, which the migration gets only when it starts
 	cluster := in.Cluster.DeepCopy()
-	cluster.Status.FactorMigration.PurgeID = "try"
+	cluster.Status.FactorMigration.PurgeID = dryRunPurgeID
 	rejections := observe.Concurrently(members(in.Nodes), func(node observe.Node) string {
 		rendered := in.Rendered[node.Name()]
 		if render.EphemeralMetadata(rendered.StatefulSet.Spec.Template.Spec) {
@@ -249,7 +250,7 @@ func rejectedTask(in Input, dryRun func(observe.Node, *corev1.Pod) error) string
 func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
 	synced, _ := m.rebuild.Copied()
 	if !synced && snap.Cluster.Status.FactorMigration.Offline() {
-		if closed := query(ctx, env, snap, queuedRows); closed.Blocks() {
+		if closed := query(ctx, env, snap, checkRowsIndexed); closed.Blocks() {
 			m.rebuild = verify.Progress{}
 			return closed
 		}
@@ -303,8 +304,10 @@ func query(
 var noStatistics = GateStatistics.Closed("reports no statistics, which need Garage 2.3 or later").
 	With(wait.EditSpec("Set spec.image to Garage 2.3 or later"))
 
-// failedBlocks reports resync errors, which would keep the migration from completing.
-func (m *Memory) failedBlocks(ctx context.Context, api *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
+// checkBlockErrors reports resync errors, which would keep the migration from completing.
+func (m *Memory) checkBlockErrors(
+	ctx context.Context, api *adminapi.Client, statistics adminapi.NodeStatistics,
+) wait.Wait {
 	blocks, known := statistics.Blocks.Get()
 	switch {
 	case !known:
@@ -328,8 +331,8 @@ func (m *Memory) failedBlocks(ctx context.Context, api *adminapi.Client, statist
 	return wait.Wait{}
 }
 
-// queuedRows reports rows that a table sync would miss, such as the last writes before the node stopped.
-func queuedRows(_ context.Context, _ *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
+// checkRowsIndexed reports rows that a table sync would miss, such as the last writes before the node stopped.
+func checkRowsIndexed(_ context.Context, _ *adminapi.Client, statistics adminapi.NodeStatistics) wait.Wait {
 	tables, known := statistics.Tables.Get()
 	if !known {
 		return noStatistics

@@ -105,14 +105,14 @@ func Decide(in Input, now time.Time) Plan {
 		return Plan{Record: in.Record, Waiting: gateLayout.Closed("no local node reports the current layout").With(
 			wait.Do("Bring a node back"), Destroy("If the site never joined, set spec.deletionPolicy to Destroy"))}
 	case in.Record == nil:
-		if why := in.startBlocker(); why.Blocks() {
+		if why := in.checkCanStart(); why.Blocks() {
 			return Plan{Waiting: why}
 		}
 		in.Record = &v1beta2.SiteRetirement{StartedAt: stamp}
 	}
 
 	plan := in.recordDrains()
-	plan.Waiting = in.remaining(plan)
+	plan.Waiting = in.checkComplete(plan)
 	if plan.Waiting.Blocks() {
 		plan.Record.CompletedAt = nil
 	} else if plan.Record.CompletedAt == nil {
@@ -138,7 +138,7 @@ func (in Input) isLocal(role adminapi.NodeRole) bool {
 		slices.ContainsFunc(in.Nodes, func(node Node) bool { return node.ID == role.ID })
 }
 
-func (in Input) startBlocker() wait.Wait {
+func (in Input) checkCanStart() wait.Wait {
 	survivors := 0
 	for _, role := range in.Layout.Roles {
 		if _, stores := role.Capacity.Storage(); stores && !in.isLocal(role) {
@@ -168,8 +168,9 @@ func (in Input) recordDrains() Plan {
 	}}
 	for _, node := range in.Nodes {
 		hasRole := adminapi.HasRole(in.Layout.Roles, node.ID)
+		neverHadRole := !node.HadRole && !hasRole
 		switch {
-		case node.Gateway, !node.HadRole && !hasRole: // has no data to drain
+		case node.Gateway || neverHadRole: // has no data to drain
 		case !hasRole && (in.justDrained(node) || in.drainedEarlier(node)):
 			plan.Record.DrainedNodeIDs = append(plan.Record.DrainedNodeIDs, string(node.ID))
 			plan.CloseDrain = plan.CloseDrain || in.justDrained(node)
@@ -192,8 +193,8 @@ func (in Input) drainedEarlier(node Node) bool {
 	return slices.Contains(in.Record.DrainedNodeIDs, string(node.ID)) && in.version() <= in.Record.LayoutVersion+1
 }
 
-// remaining explains why the retirement is not complete.
-func (in Input) remaining(plan Plan) wait.Wait {
+// checkComplete explains why the retirement is not complete.
+func (in Input) checkComplete(plan Plan) wait.Wait {
 	if pending := plan.Record.PendingNodes; len(pending) > 0 {
 		return gateDrains.Closed("not drained yet: " + msgfmt.Names(pending)).On(pending...)
 	}
@@ -248,7 +249,7 @@ func buildInput(snap observe.Snapshot) Input {
 			Name:    node.Name(),
 			ID:      observe.RecordedID(node.GarageNode),
 			Gateway: node.Gateway(),
-			HadRole: !observe.NeverInLayout(node.GarageNode.Status) || observe.RoleVersion(cluster, node) > 0,
+			HadRole: observe.HadRole(cluster, node),
 		})
 	}
 

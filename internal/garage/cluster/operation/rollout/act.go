@@ -55,10 +55,10 @@ func (a *Actor) Act(
 		out, err = a.replace(ctx, cluster, node, rendered, plan)
 	case Cancel:
 		if err = a.fence(ctx, cluster, node.Pod); err == nil {
-			err = a.setPVCFinalizer(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, false)
+			err = a.setPVCFinalizer(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, removeFinalizer)
 		}
 	case Release:
-		err = a.setPVCFinalizer(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, false)
+		err = a.setPVCFinalizer(ctx, cluster.Namespace, plan.Journal.PersistentVolumeClaims, removeFinalizer)
 	}
 
 	switch {
@@ -83,12 +83,15 @@ func (a *Actor) decideAgain(ctx context.Context, action Action) (observe.Node, b
 func (a *Actor) replace(
 	ctx context.Context, cluster *v1beta2.GarageCluster, node observe.Node, rendered render.Node, plan Plan,
 ) (outcome.Outcome, error) {
-	if err := a.prepare(ctx, cluster, node, rendered, plan.Journal); err != nil || node.Pod == nil {
+	if err := a.prepare(ctx, cluster, node, rendered, plan.Journal); err != nil {
 		return outcome.Continue(), err
+	}
+	if node.Pod == nil {
+		return outcome.Continue(), nil
 	}
 
 	if serving.MayHaveClients(node.Pod) {
-		if err := serving.Act(ctx, a.Applier.Client, node.Pod, false); err != nil {
+		if err := serving.Act(ctx, a.Applier.Client, node.Pod, serving.Leave); err != nil {
 			return outcome.Continue(), err
 		}
 		if err := a.Pause(ctx, EndpointRemovalDelay); err != nil {
@@ -123,7 +126,7 @@ func (a *Actor) prepare(
 	}
 
 	if journal != nil {
-		if err := a.setPVCFinalizer(ctx, cluster.Namespace, journal.PersistentVolumeClaims, true); err != nil {
+		if err := a.setPVCFinalizer(ctx, cluster.Namespace, journal.PersistentVolumeClaims, addFinalizer); err != nil {
 			return err
 		}
 	}
@@ -140,6 +143,12 @@ func (a *Actor) fence(ctx context.Context, cluster *v1beta2.GarageCluster, pod *
 	}, client.FieldOwner(a.Applier.Owner+"-fence"))
 	return err
 }
+
+// The values of the last argument of setPVCFinalizer.
+const (
+	addFinalizer    = true
+	removeFinalizer = false
+)
 
 // setPVCFinalizer adds or removes the rollout finalizer. It never modifies a PVC that was recreated under the same
 // name.

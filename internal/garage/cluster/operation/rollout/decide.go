@@ -130,7 +130,7 @@ func (in Input) candidate() (Node, bool) {
 		waiting = free
 	}
 
-	older := func(node Node) bool { return in.downgrade(node).Blocks() }
+	older := func(node Node) bool { return in.checkNoDowngrade(node).Blocks() }
 	draining := func(node Node) bool { return node.Disconnect }
 	full := func(node Node) bool { return node.Full }
 	for _, preferred := range []func(Node) bool{Node.fresh, Node.down, Node.unready, full, draining, older} {
@@ -173,7 +173,7 @@ const NoPod = "none"
 // replace plans the replacement of the node's Pod, unless a gate blocks it.
 func (in Input) replace(plan Plan, node Node, journal *v1beta2.StorageRollout, now time.Time) Plan {
 	if node.Workload == nil {
-		plan.WaitingFor = in.restarting(node, "its workload does not exist yet, or has lost its labels")
+		plan.WaitingFor = in.awaitRestart(node, "its workload does not exist yet, or has lost its labels")
 		return plan
 	}
 
@@ -204,23 +204,23 @@ func (in Input) continueStep(plan Plan, now time.Time) Plan {
 	node := in.Nodes[at]
 	journal.DesiredConfigHash = node.Rendered.Config
 	journal.DesiredPodSpecHash = node.Rendered.PodSpec
-	if why := retire(journal, node); why != "" {
+	if why := recordRecreatedWorkload(journal, node); why != "" {
 		plan.Journal = in.Journal
-		plan.WaitingFor = in.restarting(node, why)
+		plan.WaitingFor = in.awaitRestart(node, why)
 		return plan
 	}
 
 	switch {
 	case node.Workload == nil:
-		plan.WaitingFor = in.restarting(node, "its workload does not exist, or has lost its labels")
+		plan.WaitingFor = in.awaitRestart(node, "its workload does not exist, or has lost its labels")
 	case node.Pod == nil && !node.Workload.Rendered && node.Suspended != "":
 		plan.WaitingFor = in.CheckSuspended(node.Name, node.Suspended)
 	case node.Pod == nil && !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Replace, Node: node.Name}
 	case node.Pod == nil:
-		plan.WaitingFor = in.restarting(node, "its new Pod has not been created yet")
+		plan.WaitingFor = in.awaitRestart(node, "its new Pod has not been created yet")
 	case node.Pod.Terminating:
-		plan.WaitingFor = in.restarting(node, "its Pod is stopping")
+		plan.WaitingFor = in.awaitRestart(node, "its Pod is stopping")
 	case node.Pod.UID == journal.PreviousPodUID:
 		return in.planForOldPod(plan, node, now)
 	default:
@@ -230,8 +230,9 @@ func (in Input) continueStep(plan Plan, now time.Time) Plan {
 	return plan
 }
 
-// retire journals the UID of a workload that was recreated. It returns a reason if the journal is full.
-func retire(journal *v1beta2.StorageRollout, node Node) string {
+// recordRecreatedWorkload journals the UID of a workload that was recreated. It returns a reason if the journal is
+// full.
+func recordRecreatedWorkload(journal *v1beta2.StorageRollout, node Node) string {
 	if node.Workload == nil || node.Workload.UID == journal.WorkloadUID {
 		return ""
 	}
@@ -251,7 +252,7 @@ func (in Input) planForOldPod(plan Plan, node Node, now time.Time) Plan {
 	case node.Suspended != "": // keep the Pod and let the other nodes proceed
 		plan.Action = &Action{Kind: Cancel, Node: node.Name}
 		plan.EndsStep = true
-	case node.behind(), node.down(): // replacing a down Pod is harmless, and the user may have requested it
+	case node.behind() || node.down(): // replacing a down Pod is harmless, and the user may have requested it
 		return in.yieldIfBlocked(in.replace(plan, node, plan.Journal, now), node, Cancel)
 	case !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Correct, Node: node.Name}
@@ -272,7 +273,7 @@ func (in Input) planForNewPod(plan Plan, node Node, now time.Time) Plan {
 		return in.yieldIfBlocked(in.replace(plan, node, journal, now), node, Release)
 	}
 
-	plan.WaitingFor = in.waitReason(node, plan.Journal)
+	plan.WaitingFor = in.checkNewPod(node, plan.Journal)
 	endsEarly := in.yieldTarget(node) != "" || in.noLayoutReported()
 	if !plan.WaitingFor.Blocks() && !endsEarly {
 		plan.WaitingFor = in.CheckCaughtUp(node.Name, in.Missed)
@@ -306,33 +307,33 @@ func (in Input) recoveryRequested(node Node) bool {
 	return in.Recover != "" && in.Recover != in.Journal.RecoveryRequest && node.down()
 }
 
-// waitReason blocks until the new Pod completes the step.
-func (in Input) waitReason(node Node, journal *v1beta2.StorageRollout) wait.Wait {
+// checkNewPod blocks until the new Pod completes the step.
+func (in Input) checkNewPod(node Node, journal *v1beta2.StorageRollout) wait.Wait {
 	pod := node.Pod
 	switch {
 	case slices.Contains(journal.RetiredWorkloadUIDs, string(pod.Owner)):
-		return in.restarting(node, "its Pod belongs to a deleted workload")
+		return in.awaitRestart(node, "its Pod belongs to a deleted workload")
 	case node.IdentityConflict != "":
-		return in.restarting(node, node.IdentityConflict)
+		return in.awaitRestart(node, node.IdentityConflict)
 	case !pod.Ready:
-		return in.restarting(node, msgfmt.Because("its new Pod is not ready", pod.Why))
-	case !node.Reachable, !node.Current:
-		return in.restarting(node, "its new Pod has not reported its node ID")
-	case in.downgrade(node).Blocks():
-		return in.downgrade(node)
+		return in.awaitRestart(node, msgfmt.Because("its new Pod is not ready", pod.Why))
+	case !node.Reachable || !node.Current:
+		return in.awaitRestart(node, "its new Pod has not reported its node ID")
+	case in.checkNoDowngrade(node).Blocks():
+		return in.checkNoDowngrade(node)
 	case !node.Workload.Rendered && node.Suspended != "":
 		return in.CheckSuspended(node.Name, node.Suspended)
 	case !node.Workload.Rendered:
-		return in.restarting(node, "its workload differs from the desired state")
+		return in.awaitRestart(node, "its workload differs from the desired state")
 	case in.yieldTarget(node) != "":
 		return wait.Wait{} // the cluster cannot become healthy until that node has had its step
 	case in.noLayoutReported():
 		return wait.Wait{} // the first layout waits for the end of the step
 	case in.Syncing:
-		return health.Wait(in.Advisor, health.Why(in.Members, ""), true)
+		return health.Wait(in.Advisor, health.WhyUnhealthy(in.Members), in.Syncing)
 	}
 
-	return in.restarting(node, health.Why(in.Members, ""))
+	return in.awaitRestart(node, health.WhyUnhealthy(in.Members))
 }
 
 // noLayoutReported reports whether at least one member responds and none of them has a layout.

@@ -570,11 +570,12 @@ func TestDowngradeReason(t *testing.T) {
 	} {
 		in := three()
 		in.runs(c.now, c.record)
-		if got := wait.Describe(in.downgrade(in.Nodes[0])); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
+		got := wait.Describe(in.checkNoDowngrade(in.Nodes[0]))
+		if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 		in.Nodes[0].Reachable = false
-		if got := wait.Describe(in.downgrade(in.Nodes[0])); got != "" {
+		if got := wait.Describe(in.checkNoDowngrade(in.Nodes[0])); got != "" {
 			t.Errorf("%s, node unreachable: got %q, want no reason", name, got)
 		}
 	}

@@ -55,9 +55,9 @@ func (in Input) CheckCaughtUp(node, missed string) wait.Wait {
 	return in.Inspect(GateCaughtUp.If(missed != "", missed).On(node))
 }
 
-// restarting returns the wait for a node that is not back. One gate covers all states, between which a crash loop
+// awaitRestart returns the wait for a node that is not back. One gate covers all states, between which a crash loop
 // alternates.
-func (in Input) restarting(node Node, why string) wait.Wait {
+func (in Input) awaitRestart(node Node, why string) wait.Wait {
 	closed := in.Inspect(GateRestarted.If(why != "", why).On(node.Name))
 	if node.AddsDisk {
 		return closed.With(workload.CorrectDisk)
@@ -85,7 +85,7 @@ type view struct {
 }
 
 func (in Input) viewFor(node Node, now time.Time) view {
-	v := view{Input: in, node: node, now: now, unhealthy: health.Why(in.Members, "")}
+	v := view{Input: in, node: node, now: now, unhealthy: health.WhyUnhealthy(in.Members)}
 	unhealthyDuringStep := in.Journal != nil && v.unhealthy != ""
 	if node.unready() || unhealthyDuringStep {
 		v.without = node.Name
@@ -97,15 +97,17 @@ func (in Input) viewFor(node Node, now time.Time) view {
 // an ID. If the node is down or no layout exists, only its PVCs are checked in addition. That includes during a drain,
 // which would otherwise deadlock with the rollout. In all other cases every gate applies.
 func (v view) checks() []func(view) wait.Wait {
+	storesNothing := v.noLayoutConfirmed() && !v.node.Predecessor
 	switch {
 	case v.node.fresh():
-		return []func(view) wait.Wait{suspended}
-	case v.node.down(), v.noLayoutConfirmed() && !v.node.Predecessor:
-		return []func(view) wait.Wait{suspended, pvcsRetained}
+		return []func(view) wait.Wait{checkNotSuspended}
+	case v.node.down() || storesNothing:
+		return []func(view) wait.Wait{checkNotSuspended, checkPVCsRetained}
 	}
 
 	return []func(view) wait.Wait{
-		suspended, otherOperation, pvcsRetained, limitsFit, identified, podsReady, peersWritable, healthyTwice,
+		checkNotSuspended, checkNoOtherOperation, checkPVCsRetained, checkLimitsFit,
+		checkIdentified, checkPodsReady, checkPeersWritable, checkHealthyTwice,
 	}
 }
 
@@ -122,25 +124,27 @@ func (v view) noLayoutConfirmed() bool {
 	return len(v.Members) > 0
 }
 
-// suspended blocks while the user has suspended the node.
-func suspended(v view) wait.Wait { return v.CheckSuspended(v.node.Name, v.node.Suspended) }
+// checkNotSuspended blocks while the user has suspended the node.
+func checkNotSuspended(v view) wait.Wait { return v.CheckSuspended(v.node.Name, v.node.Suspended) }
 
-// otherOperation blocks while the arbiter gives priority to a drain or a layout change.
-func otherOperation(v view) wait.Wait { return layout.GateSettled.If(v.Blocked != "", v.Blocked) }
+// checkNoOtherOperation blocks while the arbiter gives priority to a drain or a layout change.
+func checkNoOtherOperation(v view) wait.Wait {
+	return layout.GateSettled.If(v.Blocked != "", v.Blocked)
+}
 
-// pvcsRetained blocks if the node's PVCs would not outlive its Pod.
-func pvcsRetained(v view) wait.Wait { return v.node.PVCProblem.On(v.node.Name) }
+// checkPVCsRetained blocks if the node's PVCs would not outlive its Pod.
+func checkPVCsRetained(v view) wait.Wait { return v.node.PVCProblem.On(v.node.Name) }
 
-func limitsFit(v view) wait.Wait { return v.node.LimitProblem.On(v.node.Name) }
+func checkLimitsFit(v view) wait.Wait { return v.node.LimitProblem.On(v.node.Name) }
 
-// identified blocks while any node has an identity conflict or has not confirmed its node ID.
-func identified(v view) wait.Wait {
+// checkIdentified blocks while any node has an identity conflict or has not confirmed its node ID.
+func checkIdentified(v view) wait.Wait {
 	var found layout.Findings
 	for _, node := range v.Nodes {
 		switch {
 		case node.IdentityConflict != "":
 			found.Add(node.Name, node.Name+": "+node.IdentityConflict)
-		case node.Name == v.without, node.Ignored: // need not confirm its ID
+		case node.Name == v.without || node.Ignored: // need not confirm its ID
 		case !node.Current:
 			found.Add(node.Name, node.Name+": its current Pod has not confirmed the recorded node ID")
 		}
@@ -148,12 +152,12 @@ func identified(v view) wait.Wait {
 	return v.Inspect(found.At(layout.GateIdentified))
 }
 
-// podsReady blocks while any Pod is missing, terminating or unready.
-func podsReady(v view) wait.Wait {
+// checkPodsReady blocks while any Pod is missing, terminating or unready.
+func checkPodsReady(v view) wait.Wait {
 	var found layout.Findings
 	for _, node := range v.Nodes {
 		switch {
-		case node.Name == v.without, node.Ignored: // need not be ready
+		case node.Name == v.without || node.Ignored: // need not be ready
 		case node.Pod == nil:
 			found.Add(node.Name, node.Name+" has no Pod")
 		case node.Pod.Terminating:
@@ -166,10 +170,10 @@ func podsReady(v view) wait.Wait {
 	return v.Inspect(found.At(GatePods))
 }
 
-// peersWritable blocks the restart of a storage node that accepts writes while another one does not, which Garage
+// checkPeersWritable blocks the restart of a storage node that accepts writes while another one does not, which Garage
 // reports as healthy. A full node may restart, because the change may be what gives it room. A step or a drain that has
 // begun continues, because it would otherwise block the changes that make room.
-func peersWritable(v view) wait.Wait {
+func checkPeersWritable(v view) wait.Wait {
 	hasBegun := v.node.Disconnect || v.Journal != nil
 	acceptsWrites := !v.node.Full && !v.node.Gateway && v.without == ""
 	if hasBegun || !acceptsWrites {
@@ -186,9 +190,10 @@ func peersWritable(v view) wait.Wait {
 		wait.EditSpec("To drain or replace that node instead, first revert the change that needs a restart"))
 }
 
-// healthyTwice blocks until two observations a few seconds apart have found the cluster healthy. If the node itself is
-// already unavailable, one observation of the others is enough, because replacing it removes no working replica.
-func healthyTwice(v view) wait.Wait {
+// checkHealthyTwice blocks until two observations a few seconds apart have found the cluster healthy. If the node
+// itself is already unavailable, one observation of the others is enough, because replacing it removes no working
+// replica.
+func checkHealthyTwice(v view) wait.Wait {
 	why := v.unhealthy
 	if v.without != "" {
 		why = health.Why(v.Members, v.without)

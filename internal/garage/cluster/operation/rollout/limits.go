@@ -14,8 +14,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// limitProblem blocks if a limit in the spec does not fit the node's memory or current usage.
-func limitProblem(snap observe.Snapshot, node observe.Node) wait.Wait {
+// checkLimits blocks if a limit in the spec does not fit the node's memory or current usage.
+func checkLimits(snap observe.Snapshot, node observe.Node) wait.Wait {
 	spec := snap.Cluster.Spec
 	database := ptr.Deref(spec.Database, v1beta2.DatabaseSpec{})
 	var buffers resource.Quantity

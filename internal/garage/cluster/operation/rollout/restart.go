@@ -34,9 +34,9 @@ func withRestartState(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	}
 
 	built.Predecessor = node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
-	built.Ephemeral = ephemeralProblem(node).Blocks()
+	built.Ephemeral = checkNoEmptyDir(node).Blocks()
 	if built.Pod.Revision != built.Rendered {
-		built.LimitProblem = limitProblem(snap, node)
+		built.LimitProblem = checkLimits(snap, node)
 	}
 	if !built.PVCProblem.Blocks() && (snap.RolloutJournal() != nil || built.behind()) {
 		built.PVCProblem = checkUserPVCs(ctx, env.Live, snap.Cluster.Namespace, snap.Rendered[node.Name()])
@@ -67,8 +67,11 @@ func canReschedule(ctx context.Context, live client.Reader, pod *corev1.Pod) boo
 		return false
 	}
 
+	const comparisonOperators = false // tolerations with Lt or Gt do not count
 	for _, taint := range host.Spec.Taints {
-		tolerates := func(t corev1.Toleration) bool { return t.ToleratesTaint(log.FromContext(ctx), &taint, false) }
+		tolerates := func(t corev1.Toleration) bool {
+			return t.ToleratesTaint(log.FromContext(ctx), &taint, comparisonOperators)
+		}
 		if taint.Effect != corev1.TaintEffectPreferNoSchedule && !slices.ContainsFunc(pod.Spec.Tolerations, tolerates) {
 			return false
 		}
@@ -76,8 +79,8 @@ func canReschedule(ctx context.Context, live client.Reader, pod *corev1.Pod) boo
 	return labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(host.Labels))
 }
 
-// ephemeralProblem blocks if replacing the Pod would lose the data on an EmptyDir.
-func ephemeralProblem(node observe.Node) wait.Wait {
+// checkNoEmptyDir blocks if replacing the Pod would lose the data on an EmptyDir.
+func checkNoEmptyDir(node observe.Node) wait.Wait {
 	if node.Pod == nil || node.Gateway() || render.EphemeralVolume(node.Pod.Spec) == "" {
 		return wait.Wait{}
 	}

@@ -130,7 +130,7 @@ func TestLimitsAreComparedWithTheRunningNode(t *testing.T) {
 		if c.fileSystem != "" {
 			node.GarageNode.Status.MetadataPartition = &v1beta1.Partition{Total: size(c.fileSystem), Available: size("1Gi")}
 		}
-		got := wait.Describe(limitProblem(observe.Snapshot{Cluster: cluster}, node))
+		got := wait.Describe(checkLimits(observe.Snapshot{Cluster: cluster}, node))
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -155,7 +155,7 @@ func buildNode(ctx context.Context, env step.Env, snap observe.Snapshot, node ob
 	}
 
 	_, auto := render.Ordinal(node.GarageNode)
-	built.Recreatable = auto && snap.Cluster.Status.LayoutVersion != nil && observe.NeverInLayout(node.GarageNode.Status)
+	built.Recreatable = auto && snap.Cluster.Status.HasLayout() && observe.NeverInLayout(node.GarageNode.Status)
 	built.AddsDisk = node.AddsDisk()
 	built.Gateway = node.Gateway()
 	built.Full = !built.Gateway && adminapi.HasRole(process.Layout.Roles, built.ID) && process.FullDisk() != ""
@@ -205,7 +205,7 @@ func annotatedRevision(annotations map[string]string) Revision {
 	}
 }
 
-func pvcTerminating(name string) wait.Wait {
+func terminatingPVCWait(name string) wait.Wait {
 	return GatePVCs.Closedf("PVC %s is being deleted, so replacing the Pod would lose its data", name).With(
 		wait.EditSpec("Revert the change that restarts the Pod"),
 		wait.Do("To keep the data, set the reclaim policy of the PersistentVolume to Retain before the Pod stops, "+
@@ -234,7 +234,7 @@ func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptCl
 			problem = GatePVCsFound.Closedf("PVC %s is missing or has lost its labels, so a new Pod could get an empty one",
 				volume.Name).With(wait.Do("Restore the PVC or its labels, or replace the node as a lost one"))
 		case pvc.DeletionTimestamp != nil:
-			problem = pvcTerminating(volume.Name)
+			problem = terminatingPVCWait(volume.Name)
 		case volume.IsAdditional() && pvc.Status.Phase == corev1.ClaimPending:
 		// It gets no finalizer, because it may have to be recreated.
 		default:
@@ -242,7 +242,7 @@ func checkVolumes(node observe.Node, desired render.Node) (pvcs []v1beta2.KeptCl
 		}
 	}
 
-	if ephemeral := ephemeralProblem(node); ephemeral.Blocks() {
+	if ephemeral := checkNoEmptyDir(node); ephemeral.Blocks() {
 		return pvcs, ephemeral
 	}
 	return pvcs, problem
@@ -263,7 +263,7 @@ func checkUserPVCs(ctx context.Context, live client.Reader, namespace string, de
 			return GatePVCsFound.Closedf("cannot check whether PVC %s is being deleted: %v", volume.Name, err).
 				With(wait.Do("Check that the operator may read PVCs in namespace " + namespace))
 		case pvc.DeletionTimestamp != nil:
-			return pvcTerminating(volume.Name)
+			return terminatingPVCWait(volume.Name)
 		}
 	}
 

@@ -8,10 +8,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// downgrade blocks if the node reports an earlier Garage minor version than it ran before or, without a
+// checkNoDowngrade blocks if the node reports an earlier Garage minor version than it ran before or, without a
 // record, than another node runs. It uses the reported version, because an image tag may not contain one. A node that
 // has simply not been upgraded yet does not count.
-func (in Input) downgrade(node Node) wait.Wait {
+func (in Input) checkNoDowngrade(node Node) wait.Wait {
 	if !node.Reachable {
 		return wait.Wait{} // other checks report an unreachable node
 	}

@@ -87,13 +87,13 @@ func (t Template) AddTo(pod *corev1.PodSpec) error {
 	}
 
 	for i, extra := range t.InitContainers {
-		if err := b.addContainer(fmt.Sprintf(".initContainers[%d]", i), extra, true); err != nil {
+		if err := b.addContainer(fmt.Sprintf(".initContainers[%d]", i), extra, asInitContainer); err != nil {
 			return err
 		}
 	}
 
 	for i, extra := range t.ExtraContainers {
-		if err := b.addContainer(fmt.Sprintf(".extraContainers[%d]", i), extra, false); err != nil {
+		if err := b.addContainer(fmt.Sprintf(".extraContainers[%d]", i), extra, asRegularContainer); err != nil {
 			return err
 		}
 	}
@@ -140,6 +140,12 @@ func (b builder) addVolume(at string, extra v1beta2.PodExtraVolume) error {
 	b.result.Volumes = append(b.result.Volumes, volume)
 	return nil
 }
+
+// The values of isInit.
+const (
+	asInitContainer    = true
+	asRegularContainer = false
+)
 
 func (b builder) addContainer(at string, extra v1beta2.PodExtraContainer, isInit bool) error {
 	container, err := extra.Resolve()

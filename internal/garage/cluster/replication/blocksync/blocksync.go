@@ -73,7 +73,7 @@ func (r Progress) Due(m Member, now time.Time) bool {
 	if s == nil || s.incarnation != m.Incarnation || s.offloadedAt.IsZero() {
 		return false
 	}
-	return !now.Before(s.offloadedAt.Add(m.due()))
+	return !now.Before(s.offloadedAt.Add(m.resyncDelay()))
 }
 
 const (
@@ -113,7 +113,7 @@ func Decide(advisor layout.Advisor, members []Member, progress Progress, now tim
 			progress[member.Name] = s
 		}
 
-		pending, failed := member.pendingWork(s, now)
+		pending, failed := member.trackPendingWork(s, now)
 		s.done = pending == ""
 		if failed {
 			failing.Add(member.Name, member.Name+" "+pending)
@@ -128,20 +128,20 @@ func Decide(advisor layout.Advisor, members []Member, progress Progress, now tim
 	return moving.At(layout.GateBlocks)
 }
 
-// due returns the delay after which every block affected by the moved rows is due for resync.
-func (m Member) due() time.Duration {
+// resyncDelay returns the delay after which every block affected by the moved rows is due for resync.
+func (m Member) resyncDelay() time.Duration {
 	return max(DeletionDelay, WriteCheckDelay(m.RPCTimeout)) + Margin
 }
 
-// pendingWork updates s. It returns why the member may have blocks to move, or "", and whether that is a failure.
-func (m Member) pendingWork(s *memberProgress, now time.Time) (why string, failed bool) {
+// trackPendingWork updates s. It returns why the member may have blocks to move, or "", and whether that is a failure.
+func (m Member) trackPendingWork(s *memberProgress, now time.Time) (why string, failed bool) {
 	state, _ := m.State.Get() // the caller has checked that it is known
 	if s.offloadedAt.IsZero() && !adminapi.TableSyncPending(state.Workers) && now.Sub(s.since) >= startupGrace {
 		s.offloadedAt = now
 	}
 
 	workers := adminapi.ResyncWorkers(state.Workers)
-	end := s.offloadedAt.Add(m.due())
+	end := s.offloadedAt.Add(m.resyncDelay())
 	switch {
 	case s.offloadedAt.IsZero():
 		return "is offloading metadata or has just started", false
@@ -205,9 +205,11 @@ func Check(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Mem
 }
 
 // CheckAllMoved is like Check, but passes only if no blocks are moving.
-func CheckAllMoved(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan) wait.Wait {
+func CheckAllMoved(
+	ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, current layout.Plan,
+) wait.Wait {
 	switch {
-	case current.Version <= layout.FirstVersion: // it moves no data
+	case current.Version <= layout.FirstVersion: // the first layout moves no data
 		return wait.Wait{}
 	case !current.SingleVersion:
 		return layout.GateBlocks.Closedf("layout version %d is still syncing", current.Version)
@@ -232,7 +234,8 @@ func dataHolders(snap observe.Snapshot) observe.Nodes {
 	members := health.Members(snap)
 	for _, member := range members {
 		node, _ := snap.Nodes.Get(member.Name)
-		hadRole := observe.RoleVersion(snap.Cluster, node) > 0 || ptr.Deref(node.GarageNode.Status.InLayout, false)
+		hadRole := observe.RoleVersion(snap.Cluster, node) > observe.NoRoleVersion ||
+			ptr.Deref(node.GarageNode.Status.InLayout, false)
 		if hadRole && health.Counts(members, member) {
 			holders = append(holders, node)
 		}

@@ -80,8 +80,11 @@ func (d *Dangling) Count(
 // has not completed, or to be an ignored part.
 func isNeeded(ctx context.Context, api BlockReader, hash string, parts Parts) (bool, error) {
 	refs, err := api.GetBlockInfo(ctx, hash)
-	if err != nil || len(refs.Value) == 0 || len(refs.Value) >= adminapi.MaxBlockReferences {
+	if err != nil {
 		return true, err
+	}
+	if len(refs.Value) == 0 || len(refs.Value) >= adminapi.MaxBlockReferences {
+		return true, nil
 	}
 
 	for _, ref := range refs.Value {
@@ -94,8 +97,11 @@ func isNeeded(ctx context.Context, api BlockReader, hash string, parts Parts) (b
 		}
 
 		versions, err := api.InspectObject(ctx, ref.BucketID, ref.Key)
-		if err != nil || !slices.Contains(versions, adminapi.ObjectVersion{UUID: ref.Version, Incomplete: true}) {
+		if err != nil {
 			return true, err
+		}
+		if !slices.Contains(versions, adminapi.ObjectVersion{UUID: ref.Version, Incomplete: true}) {
+			return true, nil
 		}
 	}
 

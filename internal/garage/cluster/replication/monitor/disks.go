@@ -54,7 +54,8 @@ func (n *member) failedCheck() bool {
 }
 
 // needsSample reports whether the database must be compared with its block files, instead of waiting for the peers to
-// refill it. A check that has begun continues, because peers that have passed theirs only agree with their own disks.
+// refill it. A comparison that has begun continues even if enough peers become trusted meanwhile. Those peers have
+// only shown that their databases match their own block files, and may still lack the rows for this node's files.
 func (n *member) needsSample(snap observe.Snapshot, canRefill bool, now time.Time) bool {
 	process, responds := snap.Processes.Verified(n.node).Get()
 	hasWaited := !process.Started.IsZero() && now.Sub(process.Started) > peerPatience
@@ -105,12 +106,13 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 	pod := &node.SamplePods[i]
 	task := metadatadir.TaskSampleBlocks
 	container := ptr.Deref(pods.Container(pod, task), corev1.ContainerStatus{}).State
+	startOverdue := container.Running == nil && time.Since(pod.CreationTimestamp.Time) > samplePatience
 	switch {
 	case container.Terminated != nil && container.Terminated.ExitCode == 0:
 		s.taken = true
 		s.hashes = strings.Fields(container.Terminated.Message)
 		s.failure = nil
-	case pods.TaskEnded(pod, task), container.Running == nil && time.Since(pod.CreationTimestamp.Time) > samplePatience:
+	case pods.TaskEnded(pod, task) || startOverdue:
 		s.failedAt = time.Now()
 		s.failure = errors.New(msgfmt.Because("Pod "+pod.Name+" failed", pods.TaskProblem(pod, task)))
 	default:
@@ -150,11 +152,15 @@ func (n *member) recordLookup(hash string, found bool) {
 // because later writes would hide it from the sample of the next process.
 func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
 	n.sample.failure = nil
-	hashes := slices.Concat(strings.Fields(n.UnknownBlock), n.sample.hashes) // UnknownBlock first, if there is one
+	var hashes []string
+	if n.UnknownBlock != "" {
+		hashes = append(hashes, n.UnknownBlock)
+	}
+	hashes = append(hashes, n.sample.hashes...)
 	for i, hash := range hashes {
 		found, err := isReferenced(hash)
 		if err != nil {
-			if i == 0 { // otherwise the time may just have run out
+			if i == 0 { // after a successful lookup, an error may only mean that readTimeout has passed
 				n.sample.failure = err
 			}
 			return

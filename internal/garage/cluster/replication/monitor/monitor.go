@@ -3,7 +3,7 @@
 //
 // # Guarantees
 //
-// A node that missed writes first receives the tables of its peers (package catchup). Once no other operation runs,
+// A node that missed writes first receives the tables of its peers (package tablesync). Once no other operation runs,
 // package verify verifies all nodes, with one block repair on each that restarted. No operation waits for that.
 //
 // A block repair deletes the files that the node's tables do not refer to. None starts unasked while any database may
@@ -68,11 +68,11 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	m.load(snap)
 	observe.ForEach(len(m.members), func(i int) { m.members[i].read(ctx, env, snap, &m.dangling) })
 	m.track(snap)
-	m.unhealthy = health.Why(health.Members(snap), "")
+	m.unhealthy = health.WhyUnhealthy(health.Members(snap))
 	round := rounds.Observe(snap.Processes.Incarnations(), m.unhealthy == "")
 	m.missed = tablesync.WhyIncomplete(round)
 	if m.missed == "" {
-		m.caughtUp()
+		m.recordCatchUp()
 	}
 
 	m.checkDisks(ctx, env, snap)
@@ -113,7 +113,7 @@ func (m *Memory) Restore(
 func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
 	now := env.Clock.Now()
 	current := snap.Newest().Layout
-	if obstacle := m.obstacle(snap); obstacle.Blocks() {
+	if obstacle := m.checkCanVerify(snap); obstacle.Blocks() {
 		m.busyAt = now
 		m.progress.Interrupt()
 		return obstacle
@@ -140,8 +140,8 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 	return wait.Wait{}
 }
 
-// obstacle returns what the verification must wait for.
-func (m *Memory) obstacle(snap observe.Snapshot) wait.Wait {
+// checkCanVerify returns what the verification must wait for.
+func (m *Memory) checkCanVerify(snap observe.Snapshot) wait.Wait {
 	status := snap.Cluster.Status
 	waiting := verify.GateRepairs.Closed
 	busy := cmp.Or(snap.RecoveringNode(), status.StorageRollout.GarageNodeName)
@@ -163,7 +163,7 @@ func (m *Memory) obstacle(snap observe.Snapshot) wait.Wait {
 		return waiting("the recovery, restart or drain of " + busy + " must finish first")
 	case status.FactorMigration.Running():
 		return waiting("the replication factor is changing")
-	case len(suspended) > 0, isSuspended(snap):
+	case len(suspended) > 0 || isSuspended(snap):
 		return waiting("spec.maintenance.suspended is true for " + cmp.Or(msgfmt.Names(suspended), "the cluster"))
 	case len(checking) > 0:
 		return waiting("the block files of " + msgfmt.Names(checking) + " are being compared with the metadata")
@@ -179,7 +179,7 @@ func isSuspended(snap observe.Snapshot) bool {
 // isNew reports whether every storage node has been up since before the first layout, and so before the first write.
 func (m *Memory) isNew(current adminapi.Layout) bool {
 	joined := m.names(func(n *member) bool { return n.State == v1beta1.ReplicationJoining })
-	return current.Version == layout.FirstVersion && len(joined) == layout.StorageNodesExcept(current.Roles, "")
+	return current.Version == layout.FirstVersion && len(joined) == layout.StorageNodes(current.Roles)
 }
 
 // repair advances the verification, with a block repair on each member that needs one, and returns what it waits for.

@@ -40,9 +40,9 @@ type reading struct {
 
 // A scrubWatch is what the operator has seen of the current process's scrubs.
 type scrubWatch struct {
-	// unreadable is true once one has failed to read a block, or if none can try again.
+	// unreadable is true once a scrub has failed to read a block, or if scrubs are disabled after such a failure.
 	unreadable bool
-	// rescrubbing is true once the one that can clear scrub.ReadError has started.
+	// rescrubbing is true once the scrub that can clear scrub.ReadError has started.
 	rescrubbing bool
 }
 
@@ -85,7 +85,7 @@ func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		return
 	}
 
-	statistics, _ := api.GetNodeStatistics(ctx) // the block files show a rollback without it
+	statistics, _ := api.GetNodeStatistics(ctx) // the block files show a rollback even without the statistics
 	n.nextCount = start.Add(countPause * env.Clock.Since(start))
 	if tables, known := statistics.Value.Tables.Get(); known && statistics.Node == n.id() {
 		n.references = fact.Known(int64(tables["block_ref"].Items))

@@ -137,7 +137,7 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 			"Every storage node has its metadata and blocks.")
 	case pending.Gate.Reason == gateAccepted.Reason:
 		reason = v1beta2.ReasonMetadataUnconfirmed
-	case pending.Gate == layout.GateErrors, pending.Gate == gateDisks:
+	case pending.Gate == layout.GateErrors || pending.Gate == gateDisks:
 		reason = v1beta2.ReasonBlockErrors
 	}
 

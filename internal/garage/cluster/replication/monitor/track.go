@@ -39,7 +39,7 @@ type member struct {
 }
 
 func (n *member) id() adminapi.NodeID { return observe.RecordedID(n.node.GarageNode) }
-func (n *member) inDoubt() bool       { return n.Database != databaseTrusted }
+func (n *member) inDoubt() bool       { return !n.DatabaseTrusted() }
 func (n *member) hasReadError() bool  { return n.scrub.ReadError != "" }
 func (n *member) isBehind() bool      { return n.State != v1beta1.ReplicationVerified }
 func (n *member) isCatchingUp() bool  { return n.State == v1beta1.ReplicationCatchingUp }
@@ -81,9 +81,9 @@ func (m *Memory) load(snap observe.Snapshot) {
 		}
 
 		switch {
-		case adminapi.HasRole(roles, id), snap.StoresData(node):
+		case adminapi.HasRole(roles, id) || snap.StoresData(node):
 			m.add(n)
-		case observe.NeverInLayout(status), ptr.Deref(status.Joining, false):
+		case observe.NeverInLayout(status) || ptr.Deref(status.Joining, false):
 			if process, responds := snap.Processes.Verified(node).Get(); responds {
 				n.State = v1beta1.ReplicationJoining
 				n.Process = process.Incarnation()
@@ -118,8 +118,7 @@ func (m *Memory) track(snap observe.Snapshot) {
 			n.State = v1beta1.ReplicationResyncing
 		}
 
-		hasNoRecord := n.State == ""
-		if hasNoRecord || slices.Contains(down, n.node.Name()) {
+		if !n.HasState() || slices.Contains(down, n.node.Name()) {
 			n.State = v1beta1.ReplicationCatchingUp
 		}
 		if process, responds := snap.Processes.Verified(n.node).Get(); responds {
@@ -193,12 +192,12 @@ func isAboutHalf(minimum, count int64) bool {
 // replicas, must include one.
 func (m *Memory) canRefill(snap observe.Snapshot) bool {
 	// The database of a node that the operator does not run is no more known to be intact than a lost one.
-	others := slices.DeleteFunc(health.Replicas(snap).Members, func(holder redundancy.Member) bool {
+	unmanaged := slices.DeleteFunc(health.Replicas(snap).Members, func(holder redundancy.Member) bool {
 		return slices.ContainsFunc(m.members, func(n *member) bool { return string(n.id()) == holder.ID })
 	})
 	factor := int(render.Factor(snap.Cluster))
 
-	lost := len(others)
+	lost := len(unmanaged)
 	for _, node := range snap.Cluster.Status.LostNodes {
 		if node.Step != v1beta2.RecoveryCompleted {
 			lost++
@@ -212,8 +211,8 @@ func (m *Memory) canRefill(snap observe.Snapshot) bool {
 	return !migrating && (everyQuorumHasIntactMember || everyRowHasVerifiedReplica)
 }
 
-// caughtUp records that the members have pushed their tables to each other.
-func (m *Memory) caughtUp() {
+// recordCatchUp records that the members have pushed their tables to each other.
+func (m *Memory) recordCatchUp() {
 	for _, n := range m.members {
 		if n.isCatchingUp() {
 			n.State = v1beta1.ReplicationResyncing

@@ -173,7 +173,7 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			g, f := gomega.NewWithT(t), newFixture(c.factor)
 			c.change(f)
 			f.observe()
-			g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("may lack metadata"))
+			g.Expect(f.checkCanVerify(f.snap).Cause).To(gomega.ContainSubstring("may lack metadata"))
 			f.newLeader()
 			f.observe()
 			f.checkDisks("newest")
@@ -181,7 +181,7 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 				f.rows["a"] = 100
 				f.checkDisks("newest")
 			}
-			f.caughtUp()
+			f.recordCatchUp()
 			f.trustRefilled(f.snap)
 			if c.want != "" { // the peers are asked now
 				f.checkDisks("newest")
@@ -192,7 +192,7 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			g.Expect(node.WhyUnfitForBlockRepair() != "").To(gomega.Equal(c.want != ""))
 			g.Expect(f.members[0].Database).To(gomega.Equal(c.want))
 			g.Expect(*f.members[0].NeedsBlockRepair).To(gomega.Equal(c.factor > 1))
-			obstacle := f.obstacle(f.snap)
+			obstacle := f.checkCanVerify(f.snap)
 			g.Expect(obstacle.Gate.Reason == v1beta2.ReasonMetadataUnconfirmed).To(gomega.Equal(c.want != ""))
 			hasEvidence := c.want == incomplete || f.names(func(n *member) bool { return n.UnknownBlock != "" }) != nil
 			g.Expect(obstacle.Gate == gateAccepted).To(gomega.Equal(hasEvidence), "a failed check alone needs no user yet")
@@ -205,32 +205,33 @@ func TestDoubtEndsOnlyWithAReferenceToEverySampledBlock(t *testing.T) {
 	g, f := gomega.NewWithT(t), newFixture(1)
 	f.rollBack("a", 100)
 	f.observe()
-	f.caughtUp()
+	f.recordCatchUp()
 	f.trustRefilled(f.snap)
-	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
+	g.Expect(f.checkCanVerify(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
 	f.members[0].sample.hashes = []string{"newest"}
 	f.members[0].lookUpSample(func(string) (bool, error) { return false, errors.New("timeout") })
-	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("cannot be checked: timeout"))
+	g.Expect(f.checkCanVerify(f.snap).Cause).To(gomega.ContainSubstring("cannot be checked: timeout"))
 	f.checkDisks("newest")
 	f.observe()
 
 	f.newLeader()
 	f.restart("a", 200)
 	f.observe()
-	f.caughtUp()
+	f.recordCatchUp()
 	f.trustRefilled(f.snap)
 	f.checkDisks("written since")
-	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
+	g.Expect(f.checkCanVerify(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
 	f.recreate(50, 200)
 	f.observe()
-	f.caughtUp()
+	f.recordCatchUp()
 	f.checkDisks("written since")
-	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
+	g.Expect(f.checkCanVerify(f.snap).Cause).To(gomega.ContainSubstring("file of block newest"))
 	f.unhealthy, f.members[1].silent = "b is down", "timeout"
-	g.Expect(f.result(f.snap, f.obstacle(f.snap)).Condition.Message).To(gomega.ContainSubstring("accept-block-loss="))
+	g.Expect(f.result(f.snap, f.checkCanVerify(f.snap)).Condition.Message).
+		To(gomega.ContainSubstring("accept-block-loss="))
 	f.unhealthy, f.forgotten = "", ""
 	f.checkDisks("written since")
-	g.Expect(f.obstacle(f.snap)).To(gomega.BeZero())
+	g.Expect(f.checkCanVerify(f.snap)).To(gomega.BeZero())
 }
 
 func TestNodeIsSampledIfItsPeersStayDown(t *testing.T) {
@@ -386,13 +387,13 @@ func TestBlockIsReportedOnlyAfterThePeersWereAsked(t *testing.T) {
 			gomega.ContainSubstring("block newest"), gomega.ContainSubstring("put the newer databases back")))
 	}
 	expectRestoreAdvice()
-	f.caughtUp()
-	g.Expect(f.obstacle(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
+	f.recordCatchUp()
+	g.Expect(f.checkCanVerify(f.snap).Cause).To(gomega.ContainSubstring("are being compared"))
 	f.members[0].lookUpSample(func(string) (bool, error) { return false, errors.New("timeout") })
-	g.Expect(f.obstacle(f.snap).Gate).To(gomega.Equal(gateSampled))
+	g.Expect(f.checkCanVerify(f.snap).Gate).To(gomega.Equal(gateSampled))
 	expectRestoreAdvice()
 	f.checkDisks("newest")
-	g.Expect(f.obstacle(f.snap).Gate).To(gomega.Equal(gateAccepted))
+	g.Expect(f.checkCanVerify(f.snap).Gate).To(gomega.Equal(gateAccepted))
 
 	f.observe()
 	f.newLeader()

@@ -149,7 +149,7 @@ func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1be
 	switch {
 	case next.RemainingBlocks+next.RemainingRows == 0:
 		return v1beta2.Progress{}
-	case states[v1beta2.ProgressUnknown], work.Rows > 0: // the rows bring further blocks
+	case states[v1beta2.ProgressUnknown] || work.Rows > 0: // the rows bring further blocks
 		next.State = v1beta2.ProgressUnknown
 	case states[v1beta2.ProgressNone]:
 		next.State = v1beta2.ProgressNone
@@ -165,7 +165,8 @@ func (m *Meter) result(work Work, previous v1beta2.Progress, now time.Time) v1be
 	return next
 }
 
-// observe updates the queues. After a restart of the operator, the status tells which share of them are checks.
+// observe updates the queues. After a restart of the operator, the status tells which share of their entries a
+// block repair has added.
 func (m *Meter) observe(work Work, previous v1beta2.Progress) {
 	known := m.queues
 	total := int64(0)
@@ -245,15 +246,16 @@ func (q *queue) estimate(node Node, now time.Time) (v1beta2.ProgressState, time.
 	left := float64(now.Sub(first.at)) * float64(remaining) / float64(first.remaining-remaining)
 
 	failed, _ := resync[0].PersistentErrors.Get()
+	growsWithTableSync := remaining > first.remaining && adminapi.TableSyncPending(node.Workers)
 	mostlyFailed := 2*int64(failed) > q.length
 	switch {
 	case node.Failing && mostlyFailed:
 		return v1beta2.ProgressNone, 0
-	case q.idle, remaining == 0:
+	case q.idle || remaining == 0:
 		return v1beta2.ProgressDelayed, 0
 	case remaining < first.remaining && left < float64(horizon):
 		return v1beta2.ProgressProgressing, time.Duration(left)
-	case len(q.samples) == 1, remaining > first.remaining && adminapi.TableSyncPending(node.Workers):
+	case len(q.samples) == 1 || growsWithTableSync:
 		q.samples = q.samples[len(q.samples)-1:]
 		return v1beta2.ProgressUnknown, 0
 	}

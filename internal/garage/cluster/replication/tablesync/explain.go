@@ -29,8 +29,8 @@ type progress struct {
 	since time.Time
 }
 
-// busy returns why the member has not finished syncing, or "". It records the member's progress in round.
-func (in Input) busy(m Member, round *Round, now time.Time) string {
+// trackMember returns why the member has not finished syncing, or "". It records the member's progress in round.
+func (in Input) trackMember(m Member, round *Round, now time.Time) string {
 	workers, known := m.Workers.Get()
 	if !known {
 		return "did not report its table sync progress: " + m.Workers.Why()
@@ -49,14 +49,14 @@ func (in Input) busy(m Member, round *Round, now time.Time) string {
 			why = cmp.Or(why, fmt.Sprintf("failed to sync table %s and retries within %s: %s",
 				name, backoff(table.ConsecutiveErrors), table.LastError.Message))
 		case table.Syncing():
-			why = cmp.Or(why, syncing(name, table))
+			why = cmp.Or(why, describeSync(name, table))
 		default:
 			continue
 		}
 
 		since := round.track(in.Round, workerKey{member: m.Name, worker: table.Name}, table, now)
 		if table.State == adminapi.WorkerBusy && now.Sub(since) >= stallPeriod {
-			stalled = cmp.Or(stalled, in.stalled(name, now))
+			stalled = cmp.Or(stalled, in.describeStall(name, now))
 		}
 	}
 
@@ -89,7 +89,7 @@ func backoff(errors uint64) time.Duration {
 	return time.Duration(math.Ceil(seconds)) * time.Second
 }
 
-func syncing(name string, worker adminapi.Worker) string {
+func describeSync(name string, worker adminapi.Worker) string {
 	queue, _ := worker.QueueLength.Get()
 	if queue <= 1 { // the tables of buckets and keys have one partition
 		return "is syncing table " + name
@@ -98,9 +98,9 @@ func syncing(name string, worker adminapi.Worker) string {
 	return fmt.Sprintf("is syncing table %s, with at most %d partitions left", name, roundedUp)
 }
 
-// stalled explains a sync that makes no progress, or returns "" once no request to the previous Pod can be pending.
-// Such a request was usually sent just after that Pod stopped, and never after the round began.
-func (in Input) stalled(table string, now time.Time) string {
+// describeStall explains a sync that makes no progress, or returns "" once no request to the previous Pod can be
+// pending. Such a request was usually sent just after that Pod stopped, and never after the round began.
+func (in Input) describeStall(table string, now time.Time) string {
 	for _, sent := range []time.Time{in.RestartedAt.Add(fullSyncInterval), in.Round.StartedAt} {
 		if end := sent.Add(in.RPCTimeout); !now.After(end) {
 			return fmt.Sprintf("makes no progress on table %s, probably because of a request to the previous Pod of %s, "+
@@ -110,8 +110,8 @@ func (in Input) stalled(table string, now time.Time) string {
 	return ""
 }
 
-// unanswered explains a probe of the restarted member that timed out.
-func (in Input) unanswered(now time.Time) string {
+// describeTimeout explains a probe of the restarted member that timed out.
+func (in Input) describeTimeout(now time.Time) string {
 	why := "gets no reply from " + in.Restarted.Name
 	end := in.RestartedAt.Add(max(fullSyncInterval+in.RPCTimeout, pingFailurePeriod))
 	if !now.After(end) {

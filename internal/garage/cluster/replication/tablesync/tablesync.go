@@ -108,7 +108,7 @@ func Decide(in Input, now time.Time) Plan {
 			continue
 		}
 
-		busy := in.busy(member, &round, now)
+		busy := in.trackMember(member, &round, now)
 		switch {
 		case busy != "":
 			why = append(why, member.Name+" "+busy)
@@ -195,7 +195,7 @@ func reach(ctx context.Context, clientFor ClientFunc, in Input, now time.Time) e
 	unreached := observe.Concurrently(in.Members, func(member Member) string {
 		err := probe(ctx, clientFor, member, in.Restarted)
 		if errors.Is(err, context.DeadlineExceeded) {
-			return member.Name + " " + in.unanswered(now)
+			return member.Name + " " + in.describeTimeout(now)
 		}
 		if err != nil {
 			return fmt.Sprintf("%s cannot reach %s: %v", member.Name, in.Restarted.Name, err)
@@ -225,12 +225,13 @@ func probe(ctx context.Context, clientFor ClientFunc, member, restarted Member) 
 
 // Run starts or tracks the table sync that sends the restarted node the writes it missed. The cluster must be healthy.
 func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memory, restarted string) outcome.Outcome {
+	const healthy = true
 	incarnations := snap.Processes.Incarnations()
 	node, _ := snap.Nodes.Get(restarted)
 	process, _ := snap.Processes.Of(restarted).Get()
 	in := Input{
 		Restarted:   Member{Name: restarted, ID: observe.RecordedID(node.GarageNode)},
-		Round:       memory.Observe(incarnations, true),
+		Round:       memory.Observe(incarnations, healthy),
 		RestartedAt: process.Started,
 		RPCTimeout:  cmp.Or(snap.Plan.RPCTimeout(), adminapi.DefaultRPCTimeout),
 	}

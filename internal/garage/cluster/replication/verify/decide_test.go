@@ -57,7 +57,7 @@ func TestRoundEndsOnlyAfterACleanRepair(t *testing.T) {
 		},
 	} {
 		p, after := Progress{round: c.round}, finished()
-		p.launched(Member{Workers: fact.Known(after[:2])}, start)
+		p.recordLaunch(Member{Workers: fact.Known(after[:2])}, start)
 		member := Member{Workers: fact.Known(after)}
 		c.change(&member, after)
 		p.observe([]Member{member}, start.Add(time.Hour))
@@ -71,7 +71,7 @@ func TestRoundEndsOnlyAfterACleanRepair(t *testing.T) {
 func TestSuccessfulRetryEndsAFailure(t *testing.T) {
 	p, workers := Progress{round: 1}, finished()
 	for range 2 {
-		p.launched(Member{Workers: fact.Known(workers[:2])}, start)
+		p.recordLaunch(Member{Workers: fact.Known(workers[:2])}, start)
 	}
 	workers[1].State = adminapi.WorkerBusy
 	_, waiting, failing := p.observe([]Member{{Workers: fact.Known(workers)}}, start.Add(time.Hour))
@@ -87,7 +87,7 @@ func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
 		began := now
 		for ; p.round == round && now.Sub(began) < time.Hour; now = now.Add(time.Second) {
 			if launch, _, _ := p.observe([]Member{{Workers: fact.Known(finished())}}, now); len(launch) > 0 {
-				p.launched(Member{}, now)
+				p.recordLaunch(Member{}, now)
 			}
 		}
 		if got := now.Sub(began) - time.Second; got != want {
@@ -102,7 +102,7 @@ func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
 func TestDisconnectionRepeatsOnlyTableRounds(t *testing.T) {
 	for round, kept := range []int{0, 1, 0, 1, 1} {
 		p := Progress{round: round}
-		p.launched(Member{}, start)
+		p.recordLaunch(Member{}, start)
 		p.Interrupt()
 		if len(p.repairs) != kept {
 			t.Errorf("round %d keeps %d repairs, want %d", round, len(p.repairs), kept)
@@ -117,7 +117,7 @@ func TestBlocksCountAsCopiedAfterTheRepairThatReachesThem(t *testing.T) {
 		p, now := Progress{rpcTimeout: time.Hour}, start
 		for copied := false; !copied && p.round < len(rounds); now = now.Add(startDelay) {
 			if launch, _, _ := p.observe([]Member{{Workers: fact.Known(workers)}}, now); len(launch) > 0 {
-				p.launched(Member{}, now)
+				p.recordLaunch(Member{}, now)
 			}
 			_, copied = p.Copied()
 		}
@@ -131,7 +131,7 @@ func TestBlocksCountAsCopiedAfterTheRepairThatReachesThem(t *testing.T) {
 func TestFailedRepairStaysAFailureWhileItIsRepeated(t *testing.T) {
 	p, member := Progress{round: 1}, Member{Workers: fact.Known(finished())}
 	for launches := range 2 {
-		p.launched(member, start)
+		p.recordLaunch(member, start)
 		_, waiting, failing := p.observe([]Member{member}, start)
 		if len(waiting) != 1 || failing.At(gateErrors).Blocks() != (launches > 0) {
 			t.Errorf("after %d earlier launches: waiting for %q, failing %q", launches, waiting, failing)

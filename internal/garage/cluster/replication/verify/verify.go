@@ -121,8 +121,8 @@ type repair struct {
 	idle map[uint64]bool
 }
 
-// launched records that the member has accepted the current round's repair.
-func (p *Progress) launched(m Member, now time.Time) {
+// recordLaunch records that the member has accepted the current round's repair.
+func (p *Progress) recordLaunch(m Member, now time.Time) {
 	r := &repair{startedAt: now, idle: map[uint64]bool{}}
 	workers, _ := m.Workers.Get()
 	for _, worker := range workers {
@@ -230,7 +230,7 @@ func (p *Progress) runsRepair(w adminapi.Worker) bool {
 // checkQueue returns why the member may not have processed the blocks that were queued before the quiet period.
 func (p *Progress) checkQueue(m Member, workers []adminapi.Worker, now time.Time) string {
 	if p.repairs[m.ID] == nil {
-		p.launched(m, now)
+		p.recordLaunch(m, now)
 		p.repairs[m.ID].doneAt = now
 	}
 	if now.Before(p.notBefore) && adminapi.ResyncQueue(workers) > uint64(m.FailedBlocks) {
@@ -294,7 +294,7 @@ func (r *repair) recordIdle(workers []adminapi.Worker, busy func(adminapi.Worker
 // Advance continues a verification. It returns what that waits for, or the zero Wait once it has passed. The snapshot
 // must not include lost nodes or gateways.
 func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progress, task Task) wait.Wait {
-	if why := health.Why(health.Members(snap), ""); why != "" {
+	if why := health.WhyUnhealthy(health.Members(snap)); why != "" {
 		p.Interrupt()
 		if newest := snap.Newest(); newest.Layout.Version > 0 && !layout.Settled(newest.History) {
 			return GateRepairs.Closed(why) // the layout change reports the nodes that are down meanwhile
@@ -321,7 +321,7 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 				failing.Add(launch[i].Name, fmt.Sprintf("%s cannot start a repair: %v", launch[i].Name, err))
 				continue
 			}
-			p.launched(launch[i], env.Clock.Now())
+			p.recordLaunch(launch[i], env.Clock.Now())
 			env.Events.Action(snap.Cluster, nil, task.EventReason, "Repair",
 				fmt.Sprintf("Started a %s repair on %s", c.repair, launch[i].Name))
 		}

@@ -102,8 +102,8 @@ func (s Settings) mismatch(next Settings) string {
 	return ""
 }
 
-// downgrade explains why the image is too old for disks that were written with s, or returns "".
-func (s Settings) downgrade(image string) string {
+// whyImageTooOld explains why the image is too old for disks that were written with s, or returns "".
+func (s Settings) whyImageTooOld(image string) string {
 	if ran, known := adminapi.ParseVersion(s.Version).Get(); known && render.IsOlder(image, ran) {
 		return fmt.Sprintf("was written by Garage %d.%d, and the image %s is older", ran.Major, ran.Minor, image)
 	}
@@ -179,7 +179,7 @@ func (h Holder) mismatch() (key, why string) {
 		if why := recorded.mismatch(h.Next); why != "" {
 			return key, why
 		}
-		if why := recorded.downgrade(h.Image); why != "" {
+		if why := recorded.whyImageTooOld(h.Image); why != "" {
 			return key, why
 		}
 	}

@@ -48,8 +48,12 @@ func syncHandle(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluste
 
 	isOwn := env.Applier.Identity(cluster).Relation(cluster, record) != owner.Unrelated
 	if isOwn && record.Data[keyClusterUID] != string(cluster.UID) {
-		if restored, err := restoreHandle(ctx, env, cluster, record); restored || err != nil {
-			return restored, err
+		restored, err := restoreHandle(ctx, env, cluster, record)
+		if err != nil {
+			return false, err
+		}
+		if restored {
+			return true, nil
 		}
 	}
 

@@ -170,7 +170,8 @@ func WasMember(cluster *v1beta2.GarageCluster, holders []Holder, ordinal int, pv
 }
 
 // latestMigration returns the record with the most advanced phase of a migration, or the zero value unless all records
-// have that migration. The operator does not act while they differ, so it has then not begun, or has already ended.
+// have that migration. The operator does not act until all records are written, so a migration that some records lack
+// has either not begun or already ended.
 func latestMigration(holders []Holder) (latest Settings) {
 	for i, h := range holders {
 		recorded := h.own()

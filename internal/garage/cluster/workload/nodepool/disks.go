@@ -46,7 +46,7 @@ func (s *State) chooseDisks(pool *poolState, others neighbours) {
 
 	pool.Disks = hostpath.OfPool(*pool.spec)
 	for _, slot := range pool.Slots {
-		slot.Conflict = s.conflict(pool.Name, slot, pool.Disks, others)
+		slot.Conflict = s.checkHostPaths(pool.Name, slot, pool.Disks, others)
 	}
 }
 
@@ -78,7 +78,7 @@ func (s *State) checkDisks(pool *poolState, disks hostpath.Disks, others neighbo
 	// A rollout must not stop a member that could not start with an additional disk.
 	for _, slot := range pool.Slots {
 		if slot.Active && !slot.Claim.Covers(disks) {
-			if conflict := wait.Describe(s.conflict(pool.Name, slot, disks, others)); conflict != "" {
+			if conflict := wait.Describe(s.checkHostPaths(pool.Name, slot, disks, others)); conflict != "" {
 				return fmt.Errorf("on Node %s, %s", slot.Node, conflict)
 			}
 		}
@@ -128,8 +128,8 @@ func (p *poolState) objects() []client.Object {
 	return objects
 }
 
-// conflict explains why a pool cannot use the disks on one Node, if it cannot.
-func (s *State) conflict(pool string, slot *membership.Slot, disks hostpath.Disks, others neighbours) wait.Wait {
+// checkHostPaths explains why a pool cannot use the disks on one Node, if it cannot.
+func (s *State) checkHostPaths(pool string, slot *membership.Slot, disks hostpath.Disks, others neighbours) wait.Wait {
 	host := s.hosts[slot.Node]
 	if host == nil {
 		return wait.Wait{}

@@ -94,8 +94,8 @@ func (s *State) summarizeLayout(snap observe.Snapshot, view observe.Process, pla
 		Factor:    int(render.Factor(snap.Cluster)),
 		Draining:  snap.DrainingNode(),
 		Roles:     s.countRoles(snap, view.Layout),
-		Survivors: layout.StorageNodesExcept(view.Layout.Roles, ""),
-		Busy:      busy(snap, view),
+		Survivors: layout.StorageNodes(view.Layout.Roles),
+		Busy:      whyNoMemberMayStart(snap, view),
 	}
 	if !plan.Idle() {
 		summary.Unsettled = cmp.Or(summary.Busy, "a change is pending or a node is down; see condition StorageTopologyReady")
@@ -150,8 +150,9 @@ func (s *State) countRoles(snap observe.Snapshot, current adminapi.Layout) int {
 	return len(roles)
 }
 
-// busy explains why no new member may start. A node that is down is no reason, because the member may replace it.
-func busy(snap observe.Snapshot, view observe.Process) string {
+// whyNoMemberMayStart explains why no new member may start. A node that is down is no reason, because the member may
+// replace it.
+func whyNoMemberMayStart(snap observe.Snapshot, view observe.Process) string {
 	switch {
 	case snap.PendingLostNode() != "":
 		return "" // the other operations may be waiting for the replacement

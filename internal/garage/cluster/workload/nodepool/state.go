@@ -210,7 +210,7 @@ func (s *State) addMembers(nodes observe.Nodes) {
 		s.slot(slotOfMember(object)).Member = &membership.Member{
 			Name:             object.Name,
 			ID:               object.Status.NodeID,
-			HadRole:          !observe.NeverInLayout(object.Status) || observe.RoleVersion(s.cluster, node) > 0,
+			HadRole:          observe.HadRole(s.cluster, node),
 			Retiring:         observe.IsSurplus(s.cluster, object),
 			Lost:             isLost(s.cluster, object),
 			Deleting:         object.DeletionTimestamp != nil,

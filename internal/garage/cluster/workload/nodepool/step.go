@@ -62,7 +62,7 @@ func (s *State) AdmitPods(ctx context.Context, env step.Env) outcome.Outcome {
 
 	live, err := readLive(ctx, env, s.cluster)
 	if err == nil {
-		actions := confirmed(planned, membership.AdmitPods(live.input()))
+		actions := confirmedActions(planned, membership.AdmitPods(live.input()))
 		err = actor{State: live, env: env}.takeAll(ctx, actions)
 	}
 	if err != nil { // the other steps can still run
@@ -71,8 +71,8 @@ func (s *State) AdmitPods(ctx context.Context, env step.Env) outcome.Outcome {
 	return outcome.Outcome{Incomplete: true}
 }
 
-// confirmed returns the actions that both the cached and the live state call for.
-func confirmed(planned, live []membership.Action) []membership.Action {
+// confirmedActions returns the actions that both the cached and the live state call for.
+func confirmedActions(planned, live []membership.Action) []membership.Action {
 	return slices.DeleteFunc(live, func(action membership.Action) bool { return !slices.Contains(planned, action) })
 }
 
@@ -184,7 +184,7 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, others Others
 	if err != nil {
 		return err
 	}
-	return actor{State: live, env: env, plan: snap.Plan}.takeAll(ctx, confirmed(planned, plan.Actions))
+	return actor{State: live, env: env, plan: snap.Plan}.takeAll(ctx, confirmedActions(planned, plan.Actions))
 }
 
 func needsGates(action membership.Action) bool {

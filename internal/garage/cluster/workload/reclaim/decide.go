@@ -99,7 +99,7 @@ func Decide(in Input) Plan {
 func (in Input) planNodes(plan *Plan) {
 	restored := len(plan.Foreign) > 0
 	for _, node := range in.Nodes {
-		// Without a marker, it looks like a node that was handed over to the user.
+		// A node without a marker looks like one that was handed over to the user.
 		unclaimed := metav1.HasAnnotation(node.ObjectMeta, owner.Annotation) || (restored && in.isGenerated(node))
 		related := plan.take(in.identity(), in.Cluster, node)
 		if !related && in.isNew() && isAbandoned(node) && unclaimed {
@@ -113,7 +113,7 @@ func (in Input) identity() owner.Identity {
 }
 
 // isNew reports whether this GarageCluster has not seen a layout. Afterwards, a name conflict blocks only its own node.
-func (in Input) isNew() bool { return in.Cluster.Status.LayoutVersion == nil }
+func (in Input) isNew() bool { return !in.Cluster.Status.HasLayout() }
 
 func (in Input) isHandedOver(object client.Object) bool {
 	return consent.Value(object, owner.AnnotationAdopt) == v1beta2.KindGarageCluster+"/"+in.Cluster.Name

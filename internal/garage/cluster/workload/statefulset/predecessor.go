@@ -31,12 +31,15 @@ func isPredecessor(node *v1beta1.GarageNode, pod *corev1.Pod) bool {
 func rejectPredecessor(ctx context.Context, live client.Reader, node *v1beta1.GarageNode) error {
 	var list corev1.PodList
 	err := live.List(ctx, &list, client.InNamespace(node.Namespace), client.MatchingLabels{v1beta2.LabelNode: node.Name})
+	if err != nil {
+		return err
+	}
 	for i := range list.Items {
 		if isPredecessor(node, &list.Items[i]) {
 			return fmt.Errorf("the volumes of %s are still used by Pod %s", node.Name, list.Items[i].Name)
 		}
 	}
-	return err
+	return nil
 }
 
 // UID implements backing.Workload.

@@ -61,12 +61,12 @@ type Probe struct {
 func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time.Time) wait.Wait {
 	info, err := p.Version.ServerVersion()
 	if err != nil {
-		return inconclusive(err)
+		return inconclusiveWait(err)
 	}
 
 	version, err := utilversion.ParseGeneric(info.GitVersion)
 	if err != nil {
-		return inconclusive(err)
+		return inconclusiveWait(err)
 	}
 	if !version.AtLeast(minKubernetes) {
 		return gateVersion.Closed("Node-local pools need Kubernetes 1.27 or later, but the API server runs " +
@@ -83,11 +83,11 @@ func (p Probe) Run(ctx context.Context, cluster *v1beta2.GarageCluster, now time
 		},
 	}}
 	if err := p.Client.Create(ctx, set, client.DryRunAll); err != nil {
-		return inconclusive(err)
+		return inconclusiveWait(err)
 	}
 
 	if len(set.Spec.Template.Spec.SchedulingGates) == 0 {
-		return unavailable("The API server dropped the scheduling gate from a DaemonSet")
+		return unavailableWait("The API server dropped the scheduling gate from a DaemonSet")
 	}
 	return p.runPod(ctx, cluster, pod, now)
 }
@@ -101,31 +101,31 @@ func (p Probe) runPod(ctx context.Context, cluster *v1beta2.GarageCluster, pod *
 		expired = now.Sub(pod.CreationTimestamp.Time) > MaxAge
 	}
 	if err != nil {
-		return inconclusive(err)
+		return inconclusiveWait(err)
 	}
 
 	if !metav1.IsControlledBy(pod, cluster) {
-		return inconclusive(fmt.Errorf("an unrelated Pod is named %s; delete it", pod.Name))
+		return inconclusiveWait(fmt.Errorf("an unrelated Pod is named %s; delete it", pod.Name))
 	}
 
-	failure := judge(pod)
+	failure := checkGated(pod)
 	switch {
 	case expired:
-		failure = inconclusive(fmt.Errorf("no verdict on Pod %s within %s; check kube-scheduler", pod.Name, MaxAge))
+		failure = inconclusiveWait(fmt.Errorf("no verdict on Pod %s within %s; check kube-scheduler", pod.Name, MaxAge))
 	case failure.Gate == GatePending:
 		return failure
 	}
 
 	if err := p.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); client.IgnoreNotFound(err) != nil {
-		return inconclusive(err)
+		return inconclusiveWait(err)
 	}
 	return failure
 }
 
-// judge returns the zero Wait if the probe Pod is reported as held back by its gate.
-func judge(pod *corev1.Pod) wait.Wait {
+// checkGated returns the zero Wait if the probe Pod is reported as held back by its gate.
+func checkGated(pod *corev1.Pod) wait.Wait {
 	if len(pod.Spec.SchedulingGates) == 0 {
-		return unavailable("The scheduling gate was removed from the probe Pod")
+		return unavailableWait("The scheduling gate was removed from the probe Pod")
 	}
 
 	for _, c := range pod.Status.Conditions {
@@ -135,19 +135,19 @@ func judge(pod *corev1.Pod) wait.Wait {
 		if c.Status == corev1.ConditionFalse && c.Reason == corev1.PodReasonSchedulingGated {
 			return wait.Wait{}
 		}
-		return unavailable("The scheduler ignored the scheduling gate of the probe Pod")
+		return unavailableWait("The scheduler ignored the scheduling gate of the probe Pod")
 	}
 
 	return GatePending.Closed("Waiting for Pod " + pod.Name + " to be reported as SchedulingGated").With(
 		wait.InspectPod(pod.Namespace, pod.Name))
 }
 
-func inconclusive(err error) wait.Wait {
+func inconclusiveWait(err error) wait.Wait {
 	return gateInconclusive.Closed("Cannot test scheduling gates: " + err.Error()).With(
 		wait.Do("Check that the namespace admits Pods with hostPath volumes"))
 }
 
-func unavailable(what string) wait.Wait {
+func unavailableWait(what string) wait.Wait {
 	return gateAvailable.Closed(what).With(
 		wait.Do("Enable the PodSchedulingReadiness feature gate, and check mutating webhooks"))
 }

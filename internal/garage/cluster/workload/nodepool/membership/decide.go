@@ -60,7 +60,7 @@ type decision struct {
 	selected, room int
 	// noRoom is the set of slots that cannot join until another member has left.
 	noRoom map[*Slot]bool
-	// full is the gate at which they wait.
+	// full is the gate at which the slots in noRoom wait.
 	full wait.Gate
 
 	actions []Action
@@ -114,7 +114,10 @@ func (d *decision) report(w wait.Wait, remedies ...wait.Remedy) {
 	d.waits = append(d.waits, w.With(remedies...))
 }
 
-func (d *decision) do(p placement, kind Kind, id string) {
+func (d *decision) do(p placement, kind Kind) { d.actions = append(d.actions, p.action(kind)) }
+
+// doWithID plans an action that records the member's node ID, if that is known.
+func (d *decision) doWithID(p placement, kind Kind, id string) {
 	d.actions = append(d.actions, Action{Kind: kind, Pool: p.pool.Name, Node: p.Node, ID: id})
 }
 
@@ -132,10 +135,11 @@ func (d *decision) planSlot(p placement) {
 		}
 	}
 
+	unwanted := !p.Selected && !d.mayHaveRole(p)
 	switch {
 	case p.Member != nil:
 		d.planMember(p)
-	case p.stopped(), p.Lost, !p.Selected && !d.mayHaveRole(p):
+	case p.stopped() || p.Lost || unwanted:
 		d.planCleanup(p)
 	default:
 		if id, active := d.ensureActive(p); active {
@@ -167,10 +171,10 @@ func (d *decision) planMember(p placement) {
 			wait.Do("Restore it, or follow the status of GarageNode "+m.Name+" to remove it as lost"))
 		return
 	case p.hasUnrecordedLoss():
-		d.do(p, Deactivate, "")
+		d.do(p, Deactivate)
 	case p.keepsRunning():
 		if _, active := d.ensureActive(p); active && m.Ready && p.PinnedID == "" {
-			d.do(p, Pin, m.ID)
+			d.doWithID(p, Pin, m.ID)
 		}
 	}
 
@@ -219,7 +223,8 @@ func (d *decision) ensureActive(p placement) (id string, active bool) {
 	if p.isActivated(id) {
 		return id, true
 	}
-	if !d.checkVacant(p) {
+	if occupied := d.checkVacant(p); occupied.Blocks() {
+		d.report(occupied)
 		return id, false
 	}
 
@@ -229,7 +234,7 @@ func (d *decision) ensureActive(p placement) (id string, active bool) {
 		admitted = d.reserveRole(p)
 	}
 	if admitted {
-		d.do(p, Activate, id)
+		d.doWithID(p, Activate, id)
 		d.report(gateJoined.Closedf("Node %s is being activated", p.Node))
 	}
 	return id, false
@@ -242,27 +247,26 @@ func (p placement) isActivated(id string) bool {
 	return p.Active && claimed && idRecorded
 }
 
-// checkVacant reports whether no other pool uses the Node, and adds a wait otherwise. Different host paths could be the
-// same physical directory.
-func (d *decision) checkVacant(p placement) bool {
+// checkVacant blocks while another pool uses the Node. Different host paths could be the same physical directory.
+func (d *decision) checkVacant(p placement) wait.Wait {
 	o, found := d.other(p, placement.occupied)
 	switch {
 	case !found:
-		return true
+		return wait.Wait{}
 	case o.Member != nil:
-		d.report(gateMove.Closedf("Node %s cannot join pool %s while it is a member of pool %s", p.Node, p.pool.Name,
-			o.pool.Name), wait.Do("Unselect it from both, and wait until GarageNode "+o.Member.Name+" is deleted"))
+		return gateMove.Closedf("Node %s cannot join pool %s while it is a member of pool %s", p.Node, p.pool.Name,
+			o.pool.Name).
+			With(wait.Do("Unselect it from both, and wait until GarageNode " + o.Member.Name + " is deleted"))
 	default:
-		d.report(gatePreviousPod.Closedf(
-			"Node %s joins pool %s once the Pod of pool %s is gone", p.Node, p.pool.Name, o.pool.Name))
+		return gatePreviousPod.Closedf(
+			"Node %s joins pool %s once the Pod of pool %s is gone", p.Node, p.pool.Name, o.pool.Name)
 	}
-	return false
 }
 
 // reserveRole reports whether the cluster can accept one more member now, and reserves a role for it.
 func (d *decision) reserveRole(p placement) bool {
 	switch {
-	case d.selected > MaxMembers, p.pool.Rejected != "": // reported once for all Nodes
+	case d.selected > MaxMembers || p.pool.Rejected != "": // reported once for all Nodes
 	case d.room <= 0:
 		d.noRoom[p.Slot] = true
 		d.report(d.full.Closedf("Node %s cannot join: Garage supports 256 storage nodes, "+
@@ -279,7 +283,7 @@ func (d *decision) reserveRole(p placement) bool {
 // planEnrollment creates the GarageNode only for a scheduled Pod, so that an unschedulable Node gets no role.
 func (d *decision) planEnrollment(p placement, id string) {
 	if slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Current && pod.Scheduled && !pod.Terminating }) {
-		d.do(p, Enroll, id)
+		d.doWithID(p, Enroll, id)
 	}
 	d.report(gateJoined.Closed(msgfmt.Because("Node "+p.Node+" is joining", p.podProblem())),
 		wait.Do("If this persists, check the pool's Pods and the Nodes' taints"))
@@ -302,7 +306,7 @@ func (p placement) podProblem() string {
 func (d *decision) planCleanup(p placement) {
 	switch {
 	case p.Active:
-		d.do(p, Deactivate, "")
+		d.do(p, Deactivate)
 		d.report(gatePreviousPod.Closedf("Node %s is being deactivated", p.Node))
 	case len(p.Pods) > 0:
 		d.reportPreviousPod(p.Node, p.Pods[0])
@@ -313,7 +317,7 @@ func (d *decision) planCleanup(p placement) {
 			gateRepaired.Closedf("The member on Node %s was lost, and its old data would bring deleted objects back", p.Node),
 			remedy.Discarding(loss.Whole("the old data on", p.Node)))
 	case p.Claim != nil || p.PinnedID != "":
-		d.do(p, Release, "")
+		d.do(p, Release)
 		d.report(gateJoined.Closedf("Node %s is being released", p.Node))
 	case len(p.RoleIDs) > 0:
 		d.report(gateNodes.Closedf("The layout has role %.16s for Node %s, which pool %s does not select",

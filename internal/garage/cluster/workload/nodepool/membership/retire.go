@@ -13,13 +13,13 @@ func (d *decision) planRetirement() {
 	for _, p := range d.all {
 		m := p.Member
 		switch {
-		case m == nil, m.Lost: // the user removes a lost member
+		case m == nil || m.Lost: // the user removes a lost member
 		case m.Retiring:
 			d.planLeaving(p)
 			leaving = leaving || m.HadRole
 		case p.Selected: // it stays
 		case !m.HadRole: // it stores no data, so it need not wait
-			d.do(p, Retire, "")
+			d.do(p, Retire)
 		case p.NodeExists:
 			unselected = append(unselected, p)
 		}
@@ -30,8 +30,9 @@ func (d *decision) planRetirement() {
 	}
 
 	for _, p := range unselected {
-		if d.mayRetire(p) {
-			d.do(p, Retire, "")
+		blocked := d.reportRetirementBlocker(p)
+		if !blocked {
+			d.do(p, Retire)
 			d.planLeaving(p)
 			return
 		}
@@ -44,7 +45,7 @@ func (d *decision) planLeaving(p placement) {
 	wanted := p.Selected || (m.HadRole && p.pool.isEmpty())
 	switch {
 	case wanted && !m.Deleting:
-		d.do(p, Reinstate, "")
+		d.do(p, Reinstate)
 		d.report(gateReady.Closedf("The drain of Node %s is being cancelled", p.Node))
 	case m.Name == d.Draining || !m.HadRole:
 		d.report(gateDrained.Closedf("Node %s is leaving pool %s. See condition StorageDrainReady", p.Node, p.pool.Name))
@@ -53,8 +54,9 @@ func (d *decision) planLeaving(p placement) {
 	}
 }
 
-// mayRetire reports whether the drain of an unselected member may be requested now, and adds a wait otherwise.
-func (d *decision) mayRetire(p placement) bool {
+// reportRetirementBlocker adds the wait that keeps an unselected member from draining. It returns false if the drain
+// may be requested now.
+func (d *decision) reportRetirementBlocker(p placement) (blocked bool) {
 	_, moved := d.other(p, placement.selected)
 	replacement := slices.IndexFunc(p.pool.Slots, func(s *Slot) bool { return s.Selected && !s.ready() && !d.noRoom[s] })
 	joining := slices.IndexFunc(d.all, d.isJoining)
@@ -73,9 +75,9 @@ func (d *decision) mayRetire(p placement) bool {
 		d.report(gateSurvivors.Closedf("Draining Node %s would leave %d nodes, fewer than the replication factor of %d",
 			p.Node, d.Survivors-1, d.Factor), wait.Do("Add a node, or select this one again"))
 	default:
-		return true
+		return false
 	}
-	return false
+	return true
 }
 
 // isJoining reports whether a slot could get its role at any moment.
