@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -51,7 +52,7 @@ func demoCommand(ctx context.Context, r *repo, args []string) error {
 	r.box.SuggestConda(r.out)
 
 	d := &demo{repo: r, system: *system, started: *started}
-	return r.withLog(ctx, "demo", func() error {
+	return r.withLog(ctx, d.file("tools.log"), func() error {
 		err := d.runOnCluster(ctx)
 		if !errors.Is(err, errNoCluster) || d.system != "" || ctx.Err() != nil {
 			return err
@@ -60,6 +61,9 @@ func demoCommand(ctx context.Context, r *repo, args []string) error {
 		return d.runSimulated(ctx)
 	})
 }
+
+// file returns the path of a file of the demo. It is outside the checkout, which must stay writable after sudo.
+func (d *demo) file(name string) string { return filepath.Join(d.box.Cache, "demo", name) }
 
 // beginBuild announces the second step. The Makefile has announced the first.
 func (d *demo) beginBuild() {
@@ -75,7 +79,7 @@ func (d *demo) runOnCluster(ctx context.Context) error {
 	d.beginBuild()
 	defer d.steps.Pause()
 
-	program := d.path("out", "demo", "cluster")
+	program := d.file("cluster")
 	var containerd string
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return d.downloadImports(groupCtx, "test/e2e", "./cmd/demo") })
@@ -94,8 +98,19 @@ func (d *demo) runOnCluster(ctx context.Context) error {
 	}
 
 	d.steps.Pause() // the demo reports the remaining steps
+	if containerd != "" {
+		err := d.runProgram(ctx, program, toolbox.ContainerdVariable+"="+containerd)
+		if !errors.Is(err, errNoCluster) {
+			return err
+		}
+		d.printf("Trying again with containerd compiled from source.")
+	}
+	return d.runProgram(ctx, program)
+}
+
+func (d *demo) runProgram(ctx context.Context, program string, env ...string) error {
 	cmd := d.command(ctx, program, "-system", d.system, "-started", fmt.Sprint(d.started.Unix()))
-	cmd.Env = append(cmd.Environ(), toolbox.ContainerdVariable+"="+containerd)
+	cmd.Env = append(cmd.Environ(), env...)
 	cmd.Stdin = os.Stdin
 	cmd.Stdout = d.out
 	err := cmd.Run()
@@ -107,7 +122,7 @@ func (d *demo) runOnCluster(ctx context.Context) error {
 
 // checkHost returns errNoCluster, with the cause, if the host lacks a prerequisite of the local cluster.
 func (d *demo) checkHost(ctx context.Context) error {
-	program := d.path("out", "demo", "preflight")
+	program := d.file("preflight")
 	if err := d.runGo(ctx, "test/cluster", "build", stripSymbols, "-o", program, "./cmd/preflight"); err != nil {
 		return err
 	}
@@ -121,9 +136,12 @@ func (d *demo) checkHost(ctx context.Context) error {
 	return nil
 }
 
-// findPackagedContainerd returns the directory of the distribution's containerd, or "" to compile the pinned one.
+// findPackagedContainerd returns the directory of the distribution's containerd, or "" to use that of the tests.
 func (d *demo) findPackagedContainerd(ctx context.Context) string {
 	if d.system != "" { // the tours are tested only with the pinned version
+		return ""
+	}
+	if os.Getenv(toolbox.ContainerdVariable) != "" {
 		return ""
 	}
 	dir, err := d.box.PackagedContainerd(ctx)
@@ -145,7 +163,7 @@ func (d *demo) runSimulated(ctx context.Context) error {
 	if err := d.checkIntegration(ctx, wanted); err != nil {
 		return err
 	}
-	program := d.path("out", "demo", "simulated")
+	program := d.file("simulated")
 	var env []string
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() (err error) {

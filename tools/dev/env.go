@@ -138,7 +138,7 @@ func (r *repo) integrationEnv(ctx context.Context, s servers) ([]string, error) 
 
 // kubeEnv prepares etcd, Helm and one version of Kubernetes, and returns the variables that locate them.
 func (r *repo) kubeEnv(ctx context.Context, version string) ([]string, error) {
-	dir := r.path("out", "assets", version)
+	dir := filepath.Join(r.box.Cache, "assets", version)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -152,6 +152,9 @@ func (r *repo) kubeEnv(ctx context.Context, version string) ([]string, error) {
 			return nil, err
 		}
 		link := filepath.Join(dir, name)
+		if current, _ := os.Readlink(link); current == target {
+			continue // another run may be using it
+		}
 		if err := errors.Join(os.RemoveAll(link), os.Symlink(target, link)); err != nil {
 			return nil, err
 		}

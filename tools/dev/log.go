@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -14,13 +15,12 @@ import (
 // logTailLines is how much of the log a failure shows, because a CI system may not keep the file.
 const logTailLines = 15
 
-// withLog sends the output of compilers and package managers to out/logs/<name>.log while run runs. If run fails, the
+// withLog sends the output of compilers and package managers to the file at path while run runs. If run fails, the
 // error names that file.
-func (r *repo) withLog(ctx context.Context, name string, run func() error) error {
-	if err := os.MkdirAll(r.path("out", "logs"), 0o755); err != nil {
+func (r *repo) withLog(ctx context.Context, path string, run func() error) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	path := r.path("out", "logs", name+".log")
 	log, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
 		return err

@@ -90,7 +90,8 @@ func testCommand(ctx context.Context, r *repo, args []string) error {
 
 	steps := progress.New(r.out, *started, 1, 1+len(selected)) // the first step has compiled this program
 	defer steps.Pause()
-	return r.withLog(ctx, "test", func() error { return r.runTiers(ctx, selected, o, steps) })
+	log := r.path("out", "test", "tools.log")
+	return r.withLog(ctx, log, func() error { return r.runTiers(ctx, selected, o, steps) })
 }
 
 // bindGarage defines the flag behind the Makefile's GARAGE.
@@ -121,6 +122,9 @@ func (r *repo) runTiers(ctx context.Context, selected []tier, o testOptions, ste
 		res, err := r.runTier(ctx, t, o, programs)
 		if err != nil {
 			return fmt.Errorf("%s tests: %w", t.name, err)
+		}
+		if r.selectServers(o).testGarage { // no test has a reason to be left out
+			res.tally.skipped = append(res.tally.skipped, res.tally.needTestGarage...)
 		}
 		// A package with tests in two tiers runs its unit tests again. Count them once.
 		for _, earlier := range results {

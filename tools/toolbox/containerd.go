@@ -34,13 +34,15 @@ func (b *Box) PackagedContainerd(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(work)
+	// The kubelet needs version 1 of the CRI, which containerd has from 1.6.
 	const script = `
 		apt-get download containerd || { apt-get update -q && apt-get download containerd; }
+		dpkg --compare-versions "$(dpkg-deb --field containerd_*.deb Version)" ge 1.6
 		dpkg-deb --extract containerd_*.deb .
 		usr/bin/containerd --version
 		usr/bin/containerd-shim-runc-v2 -v
 		usr/bin/ctr --version`
-	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
+	cmd := exec.CommandContext(ctx, "sh", "-exc", script)
 	cmd.Dir = work
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("unpacking the containerd package: %w\n%s", err, tail(out))

@@ -38,7 +38,7 @@ const (
 const introduction = `
 Real:      the Kubernetes API server, both operators, three NATS and three Garage servers, their data and clients.
 Simulated: the scheduler, the StatefulSet controller, kubelets, Services and volumes. Pods are local processes.
-Left out:  the power cut, which needs root.
+Left out:  the power cut, which needs the local cluster.
 `
 
 func TestMain(m *testing.M) { env.Main(m) }
@@ -186,7 +186,7 @@ func (d *demo) startOperator(chart, name string, flags ...string) {
 	d.Cleanup(func() {
 		d.Must(operator.Kill())
 		output, _ := os.ReadFile(log)
-		d.Logf("%s wrote:\n%s", name, output)
+		fmt.Fprintf(os.Stderr, "%s wrote:\n%s", name, output) // so that a failure is at the end of the log
 	})
 }
 

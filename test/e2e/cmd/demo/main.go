@@ -87,7 +87,11 @@ func run(system string, s *summary) error {
 		return errors.Join(errors.New("interrupted"), downErr)
 	}
 	if errors.Is(err, errNoCluster) {
-		return errors.Join(err, downErr)
+		if downErr == nil {
+			return err
+		}
+		logf("%v", err)
+		return downErr // no other demo may start on what is left
 	}
 	return errors.Join(err, downErr, s.write(os.Stdout))
 }

@@ -96,7 +96,7 @@ func (s screen) Update(message tea.Msg) (tea.Model, tea.Cmd) {
 		s.view = message
 	case tea.KeyPressMsg:
 		if message.String() == "ctrl+c" {
-			_ = syscall.Kill(os.Getpid(), syscall.SIGINT)
+			_ = syscall.Kill(-syscall.Getpgrp(), syscall.SIGINT) // as the terminal would
 			return s, tea.Quit
 		}
 	}
