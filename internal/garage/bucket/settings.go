@@ -240,8 +240,9 @@ func (s *syncer) enforceLimits(ctx context.Context) (err error) {
 	return nil
 }
 
-// evict restricts a bucket whose namespace may no longer use the cluster: it disables the website, and applies the
-// quotas to the keys that still have a grant. denied is the result of Authorize, and is returned unless a step fails.
+// evict restricts a bucket whose namespace may no longer use the cluster: it disables the website, and caps the
+// quotas, because keys with their own grant can still write.
+// denied is the result of Authorize, and is returned unless a step fails.
 func (s *syncer) evict(ctx context.Context, denied error) error {
 	if resource.ReasonOf(denied) == "" || !hasBucket(s.bucket) {
 		return denied

@@ -102,7 +102,7 @@ func (r Report) fillCycle(next *v1beta1.GarageNodeStatus, node observe.Node) []m
 	}
 
 	value := metav1.ConditionTrue
-	if state.Phase == "" { // the replacement is requested, but has not started
+	if state.Phase == "" { // the replacement has not started, or was cancelled
 		value = metav1.ConditionFalse
 	}
 	return []metav1.Condition{
