@@ -63,7 +63,6 @@ func backends(t *testing.T) []backend {
 		name: "real with a short block delay", version: short.Version, slow: true,
 		make: func(t *testing.T, s setup) cluster {
 			t.Helper()
-			realgarage.NeedsTestBuild(t)
 			return newReal(t, short, s)
 		},
 	})
@@ -118,6 +117,7 @@ const rpcTimeout = 5 * time.Second
 
 func newReal(t *testing.T, program realgarage.Program, s setup) cluster {
 	t.Helper()
+	realgarage.NeedsTestBuild(t) // the contract depends on the version, which the prebuilt Garage does not report
 	settings := map[string]any{"rpc_timeout_msec": rpcTimeout.Milliseconds(), "disable_scrub": s.noScrub}
 	if s.degraded {
 		settings["consistency_mode"] = "degraded"

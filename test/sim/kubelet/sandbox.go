@@ -115,7 +115,7 @@ func (s *sandbox) command(ctx context.Context, words []string, output io.Writer)
 		words[0] = program
 	}
 	s.mu.Lock()
-	env := s.env
+	env := append([]string{"LD_LIBRARY_PATH=" + libraryDir}, s.env...)
 	s.mu.Unlock()
 	cmd := exec.CommandContext(ctx, words[0], words[1:]...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = "/", env, output, output

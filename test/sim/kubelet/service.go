@@ -145,6 +145,10 @@ func (e noProgramError) Error() string {
 	return "no " + e.program + " program was given for " + e.image
 }
 
+// libraryDir receives the libraries of a conda build. The loader cannot find them relative to the binary, as it does
+// on the host, because the sandbox has no /proc.
+const libraryDir = "/usr/local/lib"
+
 // install puts the image's binary and its shared libraries under root.
 func install(servers map[string]string, s service, image, root string) error {
 	source, ok := servers[imageName(image)]
@@ -159,8 +163,13 @@ func install(servers map[string]string, s service, image, root string) error {
 	if err != nil {
 		return err
 	}
+	condaLibraries := filepath.Join(filepath.Dir(source), "..", "lib")
 	for _, library := range needed {
-		if err := linkOrCopy(library, filepath.Join(root, library)); err != nil {
+		path := library
+		if filepath.Dir(library) == condaLibraries {
+			path = filepath.Join(libraryDir, filepath.Base(library))
+		}
+		if err := linkOrCopy(library, filepath.Join(root, path)); err != nil {
 			return err
 		}
 	}
