@@ -127,7 +127,7 @@ func TestKeyRecordsSurviveTheStatus(t *testing.T) {
 		rotation = "rotation: {revision: a}, "
 	)
 	var denials atomic.Int32
-	f := newFixture(t, 0)
+	f := newFixtureOnAnyGarage(t, 0)
 	transport := roundTripper(func(request *http.Request) (*http.Response, error) {
 		if endpointOf(request) == "DenyBucketKey" {
 			denials.Add(1)
@@ -438,7 +438,7 @@ func TestUnconfirmedTakeBackIsRepeated(t *testing.T) {
 
 func TestLeftoversDoNotDisplace(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, 0)
+	f := newFixtureOnAnyGarage(t, 0)
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	oldKey, err := f.admin.ImportKey(t.Context(), "GK"+managed.RandomHex(12), managed.RandomHex(32), "old")
@@ -472,7 +472,7 @@ func TestLeftoversDoNotDisplace(t *testing.T) {
 
 func TestRecreatedHandleRemembersLostNodes(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, 0)
+	f := newFixtureOnAnyGarage(t, 0)
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	stop()

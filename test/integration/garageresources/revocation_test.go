@@ -195,7 +195,7 @@ func TestOwnRevocationsComeLast(t *testing.T) {
 func TestLeakedKeyCannotOutliveItsRotation(t *testing.T) {
 	t.Parallel()
 	var huge, failing atomic.Value
-	f := newFixture(t, 0)
+	f := newFixtureOnAnyGarage(t, 0)
 	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
 		if failing.Load() == endpointOf(request) {
 			return nil, http.ErrHandlerTimeout
@@ -269,7 +269,7 @@ func TestBusyWorkersDelayNoRevocation(t *testing.T) {
 func TestNamespaceDeletionRevokesKeys(t *testing.T) {
 	t.Parallel()
 	const tokenKind = v1beta1.KindGarageAdminToken
-	f := newFixture(t, 0)
+	f := newFixtureOnAnyGarage(t, 0)
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	f.apply(clusterKind, "alias", "connectTo: {clusterRef: {name: garage}}")
