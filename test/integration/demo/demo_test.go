@@ -108,7 +108,8 @@ func startBuilds(t *testing.T) builds {
 // demo is the namespace of one system.
 type demo struct {
 	env.Fixture
-	builds builds
+	builds         builds
+	operatorExited chan struct{}
 }
 
 func (d *demo) program(name string) string {
@@ -147,7 +148,8 @@ func (d *demo) restartGarage() *ledgerproc.Ledger {
 	servers := kubelet.GarageFromEnv(d.TB)
 	image := slices.Max(slices.Collect(maps.Keys(servers)))
 	nodes := kubelet.Start(d.TB, d.Env.Config, kubelet.Options{Namespace: d.Namespace, Servers: servers})
-	d.startOperator("holdfast-garage", "garage-operator", "--default-garage-image="+image)
+	d.startOperator("holdfast-garage", "garage-operator", "--default-garage-image="+image,
+		"--unsafe-allow-no-leader-election") // there is only this process
 	await := func() {
 		d.watch(kind, name, v1beta2.ConditionReady, func() bool {
 			return steadystate.GarageReached(env.Get(d, name, &v1beta2.GarageCluster{}))
@@ -164,7 +166,7 @@ func (d *demo) restartGarage() *ledgerproc.Ledger {
 		d.Must(os.WriteFile(filepath.Join(credentials, key), value, 0o600))
 	}
 	load := ledgerproc.StartS3(d.TB, d.program("ledger"), "--url", "http://"+nodes.ProxyService(name, s3Port),
-		"--access", credentials, "--bucket", "data", "--sdk-defaults")
+		"--access", credentials, "--bucket", "data", "--sdk-defaults", "--rate=2")
 	show("event", "changing the compression level to 3")
 	d.expectRestart(load, func() {
 		d.Patch(d.Object(kind, name), `{"spec":{"blocks":{"compressionLevel":"3"}}}`)
@@ -173,21 +175,22 @@ func (d *demo) restartGarage() *ledgerproc.Ledger {
 	return load
 }
 
-// startOperator runs an operator's binary with the RBAC permissions of its chart.
+// startOperator runs an operator's binary with the RBAC permissions of its chart. It logs to standard error.
 func (d *demo) startOperator(chart, name string, flags ...string) {
-	d.Setenv("KUBECONFIG", env.Kubeconfig(d.TB, d.ChartUser(chart, ""), d.Namespace))
-	d.Setenv("POD_NAMESPACE", d.Namespace)
-	command := []string{
-		d.program(name), "--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=0",
-	}
-	log := filepath.Join(d.TempDir(), "log")
-	var operator process.Process
-	d.Must(operator.Start(name, log, append(command, flags...)...))
-	d.Cleanup(func() {
-		d.Must(operator.Kill())
-		output, _ := os.ReadFile(log)
-		fmt.Fprintf(os.Stderr, "%s wrote:\n%s", name, output) // so that a failure is at the end of the log
-	})
+	flags = append(flags, "--leader-elect=false", "--metrics-bind-address=0", "--health-probe-bind-address=0")
+	kubeconfig := env.Kubeconfig(d.TB, d.ChartUser(chart, ""), d.Namespace)
+	operator := exec.CommandContext(d.Context(), d.program(name), flags...)
+	operator.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "POD_NAMESPACE="+d.Namespace)
+	operator.Stderr = os.Stderr
+	operator.SysProcAttr = process.DieWithParent()
+	d.Must(operator.Start())
+
+	d.operatorExited = make(chan struct{})
+	go func() {
+		_ = operator.Wait() // its log has the cause
+		close(d.operatorExited)
+	}()
+	d.Cleanup(func() { <-d.operatorExited })
 }
 
 func (d *demo) apply(sample string) {
@@ -201,6 +204,7 @@ func (d *demo) apply(sample string) {
 func (d *demo) watch(kind, name, conditionType string, isDone func() bool) {
 	var shown string
 	d.Eventually(func() bool {
+		d.Expect(d.operatorExited).NotTo(gomega.BeClosed(), "the operator has exited")
 		condition := d.Condition(kind, name, conditionType)
 		sentence, _, _ := strings.Cut(condition.Message, ". ")
 		headline, _, _ := strings.Cut(sentence, "; ")
