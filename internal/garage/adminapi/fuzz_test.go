@@ -80,7 +80,8 @@ func TestKeysAreListedInPages(t *testing.T) {
 func TestAnEndlessListOfKeysIsTooLarge(t *testing.T) {
 	pages := 0
 	c := client(t, "http://member:3903", transport(func(r *http.Request) (*http.Response, error) {
-		if pages++; pages > 2*maxKeyPages {
+		pages++
+		if pages > 2*maxKeyPages {
 			return nil, errors.New("the client does not stop")
 		}
 		page := strings.Repeat(fmt.Sprintf(`,{"id":"%05d","name":""}`, pages), keysPerPage)

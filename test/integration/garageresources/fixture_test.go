@@ -72,7 +72,7 @@ func (c *shiftedClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) 
 func newFixture(t *testing.T, tenants int, moreClusterWide ...rbacv1.PolicyRule) *fixture {
 	t.Helper()
 	realgarage.NeedsTestBuild(t)
-	return newFixtureOnAnyGarage(t, tenants)
+	return newFixtureOnAnyGarage(t, tenants, moreClusterWide...)
 }
 
 // newFixtureOnAnyGarage is for the tests that also pass on Garage 2.2. That version does not report markers, and its

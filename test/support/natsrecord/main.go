@@ -54,8 +54,6 @@ func run(ctx context.Context, into string) error {
 }
 
 // states drives the servers through each recorded state.
-//
-//nolint:gocyclo // a linear script with an error check after each step
 func (r *recorder) states(ctx context.Context) error {
 	last := r.servers[2:]
 	for _, step := range []struct {

@@ -190,7 +190,8 @@ func parts(t *testing.T, spec any) any {
 func replaced(document any, nth int, value any) (changed any, path string) {
 	var walk func(at string, part any) any
 	walk = func(at string, part any) any {
-		if nth--; nth == -1 {
+		nth--
+		if nth == -1 {
 			path = at
 			return value
 		}

@@ -145,7 +145,6 @@ func formatCondition(list []metav1.Condition, kind string) string {
 	return fmt.Sprintf("%s %s: %s", c.Status, c.Reason, c.Message)
 }
 
-//nolint:gocyclo // the closures of the table count too
 func TestConditions(t *testing.T) {
 	const (
 		ready    = v1beta2.ConditionReady

@@ -51,8 +51,8 @@ func (a *accountRun) restrict(ctx context.Context, disable bool) error {
 		return err
 	}
 
-	if ofOtherNamespace := a.CheckNamespace() != nil; ofOtherNamespace {
-		return nil // applySpec decides about it
+	if a.CheckNamespace() != nil {
+		return nil //nolint:nilerr // applySpec reports an account of another namespace
 	}
 
 	hash := a.Status.JWTHash

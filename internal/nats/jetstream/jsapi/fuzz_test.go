@@ -16,7 +16,8 @@ func FuzzReplies(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		requests := 0
 		c := Client{Transport: func(context.Context, string, []byte) ([]byte, error) {
-			if requests++; requests > 4 {
+			requests++
+			if requests > 4 {
 				return nil, io.EOF
 			}
 			return data, nil
