@@ -103,8 +103,6 @@ func (f *Test) UntilUnresponsive(server string) {
 
 // UntilBlockedBy waits until the rollout is blocked by the unavailable server away. It checks that the server that was
 // restarting is ready on the target revision. before is the NatsCluster at the time of the fault.
-//
-//nolint:gocyclo // one independent assertion after another
 func (f *Test) UntilBlockedBy(before *v1beta1.NatsCluster, away string) {
 	f.Helper()
 	was := before.Status.Rollout
