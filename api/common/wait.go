@@ -1,4 +1,4 @@
-// Package common defines the status types that all of Holdfast's API groups share.
+// Package common defines the types that all of Holdfast's API groups share.
 // +kubebuilder:object:generate=true
 package common
 

@@ -66,7 +66,10 @@ func Run(ctx context.Context, args []string, streams genericiooptions.IOStreams)
 	}
 
 	fmt.Fprintln(streams.ErrOut, "error:", view.Printable(explain(err)))
-	if errors.Is(err, operate.ErrRefused) {
+	if errors.Is(err, operate.ErrUnverified) {
+		return ExitUnknown
+	}
+	if errors.Is(err, operate.ErrRefused) || errors.Is(err, operate.ErrDamaged) {
 		return ExitNo
 	}
 	return cmp.Or(a.exitCode, ExitError)
@@ -113,7 +116,7 @@ func (a *app) rootCommand() *cobra.Command {
 		&cobra.Group{ID: "operate", Title: "Operations:"})
 	root.AddCommand(a.statusCommand(), a.planCommand(), a.checkNodeCommand(), a.exportCommand(), a.reportCommand(),
 		a.importCommand(), a.restartCommand(), a.drainCommand(), a.replaceCommand(), a.repairCommand(),
-		a.takeoverCommand(), a.auditCommand(),
+		a.takeoverCommand(), a.auditCommand(), a.verifyCommand(),
 		a.backupCommand(), a.backupsCommand(), a.restoreCommand(),
 		a.recoverCommand(), a.copyCommand(), a.versionCommand())
 	for _, command := range root.Commands() {

@@ -102,6 +102,31 @@ its volume and its other data. The damaged files are set aside until the result 
 	return command
 }
 
+func (a *app) verifyCommand() *cobra.Command {
+	var options operate.Options
+	command := a.operation(&cobra.Command{
+		Use:   "verify [TYPE/]CLUSTER",
+		Args:  cobra.ExactArgs(1),
+		Short: "Verify the stored data of a cluster, one member at a time",
+		Long: `Request a verification of every member's data, and follow it. A member that is unavailable is skipped, and
+verified when it returns.
+
+Exits with 0 if every member is intact, with 2 if data is damaged, and with 3 if a member could not be verified.`,
+		Example: `  kubectl holdfast verify demo
+  kubectl holdfast verify demo --cancel`,
+		ValidArgsFunction: a.complete(clusterNames),
+	}, func(ctx context.Context, s *kube.Session, args []string) (*operate.Request, error) {
+		cluster, err := status.One(ctx, s, args[0])
+		if err != nil {
+			return nil, err
+		}
+		return operate.Verify(cluster, options)
+	})
+
+	command.Flags().BoolVar(&options.Cancel, "cancel", false, "Withdraw the request")
+	return command
+}
+
 // operation completes a command that describes a request, asks for confirmation, submits it and follows it.
 func (a *app) operation(
 	command *cobra.Command, build func(context.Context, *kube.Session, []string) (*operate.Request, error),
@@ -275,6 +300,9 @@ func (a *app) follow(ctx context.Context, s *kube.Session, request *operate.Requ
 		report.AddFlags(a.contextFlags()...)
 
 		done, err := request.Done(cluster)
+		if request.Progress != nil {
+			cluster.Operations = append(cluster.Operations, request.Progress(cluster)...)
+		}
 		progress.Print(a.printer, cluster, time.Now())
 		if done {
 			a.printer.Field(view.Green, "Done", request.Outcome)

@@ -38,7 +38,8 @@ func (r *repo) generateAPIReference(ctx context.Context) error {
 func tidyReference(page string) string {
 	page = strings.NewReplacer(
 		`Optional: \{\}`, "Optional", `Required: \{\}`, "Required", `\{`, "{", `\}`, "}",
-		"(#waits)", "(waits.md#fields)", // the type belongs to no API group
+		// These types belong to no API group.
+		"(#waits)", "(waits.md#fields)", "(#verificationstatus)", "(kubectl-holdfast.md#verification-status)",
 		// Keep the breaks between validation rules, and drop those that come from wrapped comments.
 		" <br />", "<br />", "<br />", " ",
 	).Replace(page)

@@ -43,6 +43,12 @@ var clusterChecks = []check[cluster]{
 		fix:     "Remove these settings from the spec, so that the defaults apply.",
 	},
 	{
+		name:    "verification",
+		find:    cluster.verified,
+		verdict: Failed,
+		fix:     "Repair any damage, and run the plugin's verify command. If spec.verification.interval is 0, remove it.",
+	},
+	{
 		name:    "retain",
 		find:    cluster.retain,
 		verdict: Failed,

@@ -50,6 +50,8 @@ type Request struct {
 	// Done reports whether the operation has ended or needs the user's next step. Outcome describes that state.
 	Done    func(*status.Cluster) (bool, error)
 	Outcome string
+	// Progress, if set, returns the steps of work that has no entry in status.waits.
+	Progress func(*status.Cluster) []status.Operation
 
 	targets []client.Object
 	patch   func(target client.Object) fields

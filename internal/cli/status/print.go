@@ -113,6 +113,9 @@ func (c *Cluster) print(p *view.Printer) {
 		operation.print(p)
 	}
 	p.Field(view.Cyan, "Progress", c.Progress)
+	if c.Verification != nil {
+		c.Verification.print(p)
+	}
 
 	rows := [][]string{{
 		"MEMBER", "READY", "ACTIVITY", "ROLE", "VERSION", "ZONE", "CAPACITY", "DISK USED", "NODE", "BACKLOG", "LAST SCRUB",

@@ -72,6 +72,8 @@ type Cluster struct {
 	Warnings   []string     `json:"warnings,omitempty"`
 	// Progress describes the data that has yet to move.
 	Progress string `json:"progress,omitempty"`
+	// Verification is nil if the cluster stores no data that its operator verifies.
+	Verification *Verification `json:"verification,omitempty"`
 	// Next lists what to do next, in order.
 	Next []common.Remedy `json:"next,omitempty"`
 

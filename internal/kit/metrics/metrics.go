@@ -18,6 +18,7 @@ import (
 // never leaves a stale series.
 type Recorder struct {
 	condition, pending, wait, remaining, end *prometheus.Desc
+	verificationResult, verifiedAt           *prometheus.Desc
 
 	mu      sync.Mutex
 	objects map[object]*state
@@ -35,11 +36,12 @@ type waitLabels struct{ operation, gate, needsUser string }
 type state struct {
 	waits map[waitLabels]bool
 	// conditions has one entry per type, because a duplicate series would fail the scrape.
-	conditions []conditionLabels
-	rollout    bool
-	pending    int
-	remaining  int64
-	end        *metav1.Time
+	conditions    []conditionLabels
+	rollout       bool
+	pending       int
+	remaining     int64
+	end           *metav1.Time
+	verifications []common.MemberVerification
 }
 
 // New registers and returns a Recorder whose metric names start with prefix. It panics if they are already registered.
@@ -55,7 +57,10 @@ func New(registry prometheus.Registerer, prefix string) *Recorder {
 			"Entries of status.waits. The value is always 1.", "operation", "gate", "needs_user"),
 		remaining: describe("progress_remaining_blocks", "Number of blocks that an operation has yet to copy or check."),
 		end:       describe("progress_estimated_end_timestamp_seconds", "When those blocks are done at the measured rate."),
-		objects:   map[object]*state{},
+		verificationResult: describe("verification_result",
+			"Result of each member's last verification. The value is always 1.", "member", "result"),
+		verifiedAt: describe("verification_timestamp_seconds", "When each member's last verification ended.", "member"),
+		objects:    map[object]*state{},
 	}
 
 	registry.MustRegister(r)
@@ -97,6 +102,11 @@ func (r *Recorder) Progress(kind string, key types.NamespacedName, remaining int
 	})
 }
 
+// Verification replaces the verification results of an object's members. A member without a result has no series.
+func (r *Recorder) Verification(kind string, key types.NamespacedName, status common.VerificationStatus) {
+	r.change(kind, key, func(s *state) { s.verifications = status.DeepCopy().Members })
+}
+
 // Forget removes all state and series of a deleted object.
 func (r *Recorder) Forget(kind string, key types.NamespacedName) {
 	r.mu.Lock()
@@ -121,6 +131,8 @@ func (r *Recorder) Describe(descriptions chan<- *prometheus.Desc) {
 	descriptions <- r.wait
 	descriptions <- r.remaining
 	descriptions <- r.end
+	descriptions <- r.verificationResult
+	descriptions <- r.verifiedAt
 }
 
 // Collect implements prometheus.Collector.
@@ -145,6 +157,13 @@ func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 		}
 		if s.end != nil {
 			gauge(r.end, float64(s.end.Unix()))
+		}
+
+		for _, member := range s.verifications {
+			if member.VerifiedAt != nil {
+				gauge(r.verificationResult, 1, member.Name, string(member.Result))
+				gauge(r.verifiedAt, float64(member.VerifiedAt.Unix()), member.Name)
+			}
 		}
 
 		if s.rollout {

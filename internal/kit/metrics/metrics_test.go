@@ -28,6 +28,9 @@ func expectSeries(t *testing.T, registry *prometheus.Registry, series ...string)
 
 		"x_progress_remaining_blocks":                "Number of blocks that an operation has yet to copy or check.",
 		"x_progress_estimated_end_timestamp_seconds": "When those blocks are done at the measured rate.",
+
+		"x_verification_result":            "Result of each member's last verification. The value is always 1.",
+		"x_verification_timestamp_seconds": "When each member's last verification ended.",
 	}
 	var want strings.Builder
 	for _, line := range series {
@@ -111,4 +114,14 @@ func TestProgress(t *testing.T) {
 		`x_progress_remaining_blocks{kind="K",name="a",namespace="one"} 7`)
 	recorder.Progress("K", a, 0, nil)
 	expectSeries(t, registry)
+}
+
+func TestVerificationExportsOnlyMembersWithAResult(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	metrics.New(registry, "x").Verification("K", a, common.VerificationStatus{Members: []common.MemberVerification{
+		{Name: "m", Result: common.Damaged, VerifiedAt: new(metav1.Unix(7, 0))}, {Name: "new"},
+	}})
+	expectSeries(t, registry,
+		`x_verification_result{kind="K",member="m",name="a",namespace="one",result="Damaged"} 1`,
+		`x_verification_timestamp_seconds{kind="K",member="m",name="a",namespace="one"} 7`)
 }

@@ -1,0 +1,38 @@
+package audit
+
+import (
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+)
+
+func TestVerificationMustBeScheduledRecentAndIntact(t *testing.T) {
+	type member = common.MemberVerification
+	now := metav1.Now()
+	old := metav1.NewTime(now.Add(-2 * time.Hour))
+	for name, test := range map[string]struct {
+		interval time.Duration
+		member   member
+		passes   bool
+	}{
+		"young":        {time.Hour, member{CreatedAt: now}, true},
+		"recent":       {time.Hour, member{CreatedAt: old, VerifiedAt: &now}, true},
+		"never":        {time.Hour, member{CreatedAt: old}, false},
+		"overdue":      {time.Hour, member{CreatedAt: old, VerifiedAt: &old}, false},
+		"inconclusive": {time.Hour, member{CreatedAt: old, VerifiedAt: &now, RetryAt: &now}, false},
+		"disabled":     {0, member{CreatedAt: now}, false},
+		"damaged":      {time.Hour, member{CreatedAt: now, VerifiedAt: &now, Result: common.Damaged}, false},
+	} {
+		v := &status.Verification{Interval: test.interval}
+		v.Result = test.member.Result
+		v.Members = []member{test.member}
+		problem, err := cluster{Cluster: status.Cluster{Verification: v}}.verified(t.Context())
+		if err != nil || (problem == "") != test.passes {
+			t.Errorf("%s: got %q and %v", name, problem, err)
+		}
+	}
+}

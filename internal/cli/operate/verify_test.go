@@ -1,0 +1,40 @@
+package operate
+
+import (
+	"errors"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
+)
+
+func TestVerifySucceedsOnlyWithNewEvidence(t *testing.T) {
+	type member = common.MemberVerification
+	finished := member{StartedAt: new(metav1.Unix(2, 0))}
+	for name, test := range map[string]struct {
+		annotation, accepted string
+		member               member
+		result               common.VerificationResult
+		done                 bool
+		err                  error
+	}{
+		"verified":     {"new", "new", finished, common.Verified, true, nil},
+		"not accepted": {"new", "old", finished, common.Verified, false, nil},
+		"pending":      {"new", "new", member{}, common.Verified, false, nil},
+		"unavailable":  {"new", "new", member{Unavailable: "down"}, common.Verified, false, ErrUnverified},
+		"damaged":      {"new", "new", finished, common.Damaged, false, ErrDamaged},
+		"inconclusive": {"new", "new", finished, common.Unverified, false, ErrUnverified},
+		"cancelled":    {"", "", finished, common.Verified, false, ErrUnverified},
+	} {
+		c := &status.Cluster{Object: &metav1.PartialObjectMetadata{}, Verification: &status.Verification{}}
+		c.Object.SetAnnotations(map[string]string{common.AnnotationVerify: test.annotation})
+		c.Verification.VerificationStatus = common.VerificationStatus{
+			Request: test.accepted, RequestedAt: new(metav1.Unix(1, 0)), Result: test.result, Members: []member{test.member},
+		}
+		if done, err := isVerified(c, "new"); done != test.done || !errors.Is(err, test.err) {
+			t.Errorf("%s: got %t and %v, want %t and %v", name, done, err, test.done, test.err)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/verification"
+)
+
+// Verification is the evidence about a cluster's stored data. It is not an Operation, because it blocks nothing.
+type Verification struct {
+	common.VerificationStatus `json:",inline"`
+	// Interval is zero if the cluster is verified only on request.
+	Interval time.Duration `json:"-"`
+}
+
+func (c *Cluster) setVerification(spec common.VerificationSpec, s common.VerificationStatus, byDefault time.Duration) {
+	c.Verification = &Verification{VerificationStatus: s, Interval: verification.Interval(spec, byDefault)}
+}
+
+// Summary returns the result and its age, for each member if the results differ, and the progress.
+func (v *Verification) Summary() string {
+	var parts []string
+	if v.Current != nil {
+		parts = append(parts, fmt.Sprintf("verifying %s (%d%%)", v.Current.Member, v.Current.Percent))
+	}
+
+	switch {
+	case len(v.Members) == 0:
+		return ""
+	case v.Result == common.Verified && v.VerifiedAt != nil:
+		parts = append(parts, "Verified "+view.Age(v.VerifiedAt.Time)+" ago")
+	case len(v.with("")) == len(v.Members):
+		parts = append(parts, "no result yet")
+	default:
+		worstFirst := []common.VerificationResult{common.Damaged, common.Unverified, "", common.Verified}
+		parts = append(parts, lists.Map(lists.FlatMap(worstFirst, v.with), describeVerification)...)
+	}
+	return msgfmt.Clauses(parts)
+}
+
+func (v *Verification) with(result common.VerificationResult) []common.MemberVerification {
+	return lists.Filter(v.Members, func(m common.MemberVerification) bool { return m.Result == result })
+}
+
+func describeVerification(m common.MemberVerification) string {
+	if m.VerifiedAt == nil {
+		return m.Name + " has no result yet"
+	}
+	return msgfmt.Because(fmt.Sprintf("%s %s %s ago", m.Name, m.Result, view.Age(m.VerifiedAt.Time)), m.Message)
+}
+
+func (v *Verification) print(p *view.Printer) {
+	color := view.Plain
+	if v.Result == common.Damaged {
+		color = view.Red
+	}
+	p.Field(color, "Verification", v.Summary())
+}

@@ -1,0 +1,104 @@
+package verification
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+)
+
+// A Reason is why a member is verified.
+type Reason int
+
+// Values of Reason, with the most urgent first.
+const (
+	Requested Reason = iota + 1
+	Needed
+	Scheduled
+)
+
+// A Turn is the next verification of a member. The zero value means that there is none.
+type Turn struct {
+	Member string
+	Reason Reason
+	Due    time.Time
+}
+
+func (t Turn) isDue(now time.Time) bool { return t.Member != "" && !t.Due.After(now) }
+
+// Next returns the verification to start now. It returns false if one is running, or no available member is due.
+func Next(s Status, in Input) (Turn, bool) {
+	due := lists.Filter(turns(s, in), func(t Turn) bool { return t.isDue(in.Now) })
+	if len(due) == 0 {
+		return Turn{}, false
+	}
+	return slices.MinFunc(due, func(a, b Turn) int {
+		return cmp.Or(cmp.Compare(a.Reason, b.Reason), a.Due.Compare(b.Due), cmp.Compare(a.Member, b.Member))
+	}), true
+}
+
+// NextDue returns the time from which Next returns a member, which can be in the past. It returns false if waiting
+// alone does not lead to one.
+func NextDue(s Status, in Input) (time.Time, bool) {
+	times := lists.Map(turns(s, in), func(t Turn) time.Time { return t.Due })
+	if len(times) == 0 {
+		return time.Time{}, false
+	}
+	return slices.MinFunc(times, time.Time.Compare), true
+}
+
+func turns(s Status, in Input) (all []Turn) {
+	if s.Current != nil {
+		return nil
+	}
+	for _, m := range in.Members {
+		if turn := turnOf(s, m, in.Interval); turn.Member != "" && m.Unavailable == "" {
+			all = append(all, turn)
+		}
+	}
+	return all
+}
+
+func turnOf(s Status, m Member, interval time.Duration) Turn {
+	record := Of(s, m.Name)
+	isNeeded := !m.NeededAfter.IsZero()
+	switch {
+	case isRequested(s, record):
+		return Turn{Member: m.Name, Reason: Requested, Due: nextSecond(s.RequestedAt.Time)}
+	case isNeeded && !startedAfter(record, m.NeededAfter):
+		return Turn{Member: m.Name, Reason: Needed, Due: nextSecond(m.NeededAfter)}
+	case isNeeded && record.RetryAt != nil:
+		return Turn{Member: m.Name, Reason: Needed, Due: record.RetryAt.Time}
+	case interval == 0:
+		return Turn{}
+	case record.RetryAt != nil:
+		return Turn{Member: m.Name, Reason: Scheduled, Due: record.RetryAt.Time}
+	}
+	return Turn{Member: m.Name, Reason: Scheduled, Due: UncheckedSince(record).Add(interval)}
+}
+
+// nextSecond returns the earliest start that counts as after the event.
+func nextSecond(event time.Time) time.Time { return stamp(event).Add(time.Second) }
+
+// UncheckedSince returns the end of a member's last verification if that was conclusive, and otherwise its creation.
+func UncheckedSince(m common.MemberVerification) time.Time {
+	if isConclusive(m) {
+		return m.VerifiedAt.Time
+	}
+	return m.CreatedAt.Time
+}
+
+// Pending returns the members for which the request has no result yet.
+func Pending(s Status) []common.MemberVerification {
+	return lists.Filter(s.Members, func(m common.MemberVerification) bool { return isRequested(s, m) })
+}
+
+// RequestComplete reports whether there is a request, and it has some result for every member.
+func RequestComplete(s Status) bool { return s.Request != "" && len(Pending(s)) == 0 }
+
+// isRequested leaves out members that are newer than the request, because the annotation can stay for years.
+func isRequested(s Status, m common.MemberVerification) bool {
+	return s.RequestedAt != nil && !m.CreatedAt.After(s.RequestedAt.Time) && !startedAfter(m, s.RequestedAt.Time)
+}

@@ -1,0 +1,171 @@
+package verification
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+)
+
+const day = 24 * time.Hour
+
+var created = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+type cluster struct {
+	Input
+	status Status
+}
+
+func newCluster() *cluster {
+	c := &cluster{Input: Input{
+		Interval: day,
+		Members:  []Member{{Name: "a", Created: created}, {Name: "b", Created: created}},
+		Now:      created.Add(time.Millisecond),
+	}}
+	return c.pass(time.Minute)
+}
+
+func (c *cluster) pass(d time.Duration) *cluster {
+	c.status = Sync(c.status, c.Input)
+	c.Now = c.Now.Add(d)
+	return c
+}
+
+func (c *cluster) request(token string) *cluster {
+	c.Request = token
+	return c.pass(time.Second)
+}
+
+func (c *cluster) needB() *cluster {
+	c.Members[1].NeededAfter = c.Now
+	return c.pass(time.Second)
+}
+
+func (c *cluster) unschedule() *cluster {
+	c.Interval = 0
+	return c
+}
+
+func (c *cluster) start(member string) *cluster {
+	c.status = Start(c.status, member, c.Now)
+	return c
+}
+
+func (c *cluster) finish(result common.VerificationResult) *cluster {
+	c.status = Finish(c.status, result, "", c.Now)
+	return c
+}
+
+func (c *cluster) verify(member string) *cluster { return c.start(member).finish(common.Verified) }
+
+func (c *cluster) fail(member string) *cluster { return c.start(member).finish(common.Unverified) }
+
+func TestNext(t *testing.T) {
+	for name, test := range map[string]struct {
+		*cluster
+		member string
+		reason Reason
+	}{
+		"young":                   {newCluster(), "", 0},
+		"due since creation":      {newCluster().pass(day), "a", Scheduled},
+		"oldest first":            {newCluster().verify("a").pass(day), "b", Scheduled},
+		"on request only":         {newCluster().unschedule().fail("a").pass(day), "", 0},
+		"one at a time":           {newCluster().pass(day).start("a"), "", 0},
+		"needed before scheduled": {newCluster().pass(day).needB(), "b", Needed},
+		"requested before needed": {newCluster().request("1").verify("b").needB(), "a", Requested},
+		"need met":                {newCluster().needB().verify("b"), "", 0},
+		"started before the need": {newCluster().start("b").needB().finish(common.Verified), "b", Needed},
+		"token stays":             {newCluster().request("1").verify("a").verify("b").request("1"), "", 0},
+		"new token":               {newCluster().request("1").verify("a").request("2"), "a", Requested},
+		"cancelled":               {newCluster().request("1").request(""), "", 0},
+		"failure moves on":        {newCluster().request("1").fail("a"), "b", Requested},
+		"failure is delayed":      {newCluster().needB().fail("b").pass(time.Minute), "", 0},
+		"failure is retried":      {newCluster().fail("b").pass(time.Hour), "b", Scheduled},
+		"need is retried":         {newCluster().unschedule().needB().fail("b").pass(time.Hour), "b", Needed},
+		"slow failure":            {newCluster().start("a").pass(time.Hour).finish(common.Unverified).pass(time.Hour), "", 0},
+	} {
+		turn, found := Next(test.status, test.Input)
+		if turn.Member != test.member || turn.Reason != test.reason || found != (test.member != "") {
+			t.Errorf("%s: got %+v, want %q for reason %d", name, turn, test.member, test.reason)
+		}
+	}
+}
+
+func TestRequestSkipsAnUnavailableMemberUntilItReturns(t *testing.T) {
+	g := gomega.NewWithT(t)
+	c := newCluster()
+	c.Members[0].Unavailable = "down"
+	c.request("1")
+	turn, _ := Next(c.status, c.Input)
+	g.Expect(turn.Member).To(gomega.Equal("b"))
+	g.Expect(Pending(c.verify("b").status)).To(gomega.ConsistOf(gomega.HaveField("Unavailable", "down")))
+	g.Expect(RequestComplete(c.status)).To(gomega.BeFalse())
+
+	c.Members = append(c.Members, Member{Name: "new", Created: c.Now})
+	g.Expect(RequestComplete(c.pass(0).verify("a").status)).To(gomega.BeTrue())
+}
+
+func TestCancellingStopsOnlyRequestedWork(t *testing.T) {
+	g := gomega.NewWithT(t)
+	g.Expect(newCluster().request("1").start("b").request("").status.Current).To(gomega.BeNil())
+	g.Expect(newCluster().needB().request("1").start("b").request("").status.Current).NotTo(gomega.BeNil())
+}
+
+func TestEvidenceEndsWithItsStorage(t *testing.T) {
+	g := gomega.NewWithT(t)
+	c := newCluster().verify("a").verify("b").start("a").pass(time.Minute)
+	g.Expect(VerifiedAfter(Abandon(c.status), "a", created)).To(gomega.BeTrue())
+
+	c.Members = []Member{{Name: "a", Created: c.Now}}
+	g.Expect(c.pass(0).status.Members).To(gomega.HaveLen(1))
+	g.Expect(c.status.Current).To(gomega.BeNil())
+	g.Expect(VerifiedAfter(c.status, "a", created)).To(gomega.BeFalse())
+}
+
+func TestOverallResult(t *testing.T) {
+	for want, c := range map[common.VerificationResult]*cluster{
+		common.Unverified: newCluster().verify("a"),
+		common.Damaged:    newCluster().verify("b").start("a").finish(common.Damaged).fail("a"),
+		common.Verified:   newCluster().verify("b").start("a").finish(common.Damaged).verify("a"),
+	} {
+		if c.status.Result != want || (c.status.VerifiedAt != nil) != (want == common.Verified) {
+			t.Errorf("got %+v, want %s", c.status, want)
+		}
+	}
+}
+
+func TestStoredStatusStaysUnchangedWhileIdle(t *testing.T) {
+	g := gomega.NewWithT(t)
+	c := newCluster().request(strings.Repeat("x", 100)).verify("b").pass(time.Hour).verify("a").pass(time.Hour)
+	stored, err := json.Marshal(c.status)
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	var read Status
+	g.Expect(json.Unmarshal(stored, &read)).To(gomega.Succeed())
+
+	c.Members[0] = Member{Name: "a", Unavailable: "down"}
+	g.Expect(json.Marshal(Sync(read, c.Input))).To(gomega.MatchJSON(stored))
+	g.Expect(read.Request).To(gomega.HaveLen(maxToken))
+	due, _ := NextDue(read, c.Input)
+	g.Expect(due).To(gomega.BeTemporally("==", read.VerifiedAt.Add(day)))
+}
+
+func TestProgressRisesInSteps(t *testing.T) {
+	s := Progress(newCluster().start("a").status, 20, 100)
+	for done, want := range map[int64]int32{5: 20, 29: 20, 30: 30, 250: 100} {
+		if got := Progress(s, done, 100).Current.Percent; got != want {
+			t.Errorf("%d of 100: got %d, want %d", done, got, want)
+		}
+	}
+}
+
+func TestInterval(t *testing.T) {
+	for text, want := range map[string]time.Duration{"": day, "0": 0, "60m": time.Hour} {
+		if got := Interval(common.VerificationSpec{Interval: text}, day); got != want {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}
