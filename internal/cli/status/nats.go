@@ -33,6 +33,11 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	c.Object = cluster
 	c.Endpoint = cluster.Status.Endpoints.Client
 	c.Waits = cluster.Status.Waits
+	if cluster.Spec.JetStream != nil {
+		c.setVerification(cluster.Spec.Verification.VerificationSpec, cluster.Status.Verification,
+			v1beta1.DefaultVerificationInterval)
+	}
+
 	for _, server := range natsServers(cluster.Status) {
 		member := natsMember(cluster.Status, server)
 		member.setPod(podWithLabel(all, v1beta1.LabelServer, server.Name))

@@ -124,6 +124,9 @@ type NatsClusterStatus struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=128
 	Inventory []string `json:"inventory,omitempty"`
+	// verification reports the checks of all stored data.
+	// +optional
+	Verification common.VerificationStatus `json:"verification,omitzero"`
 }
 
 // Endpoints are the addresses of a NATS cluster.

@@ -204,6 +204,10 @@ type NatsClusterSpec struct {
 	// stops at the first server that does not start.
 	// +optional
 	ExtraConfig ExtraConfig `json:"extraConfig,omitzero"`
+
+	// verification schedules checks of all stored data. The interval defaults to 168h.
+	// +optional
+	Verification VerificationSpec `json:"verification,omitzero"`
 }
 
 // SystemUser configures the generated system account users.
