@@ -175,6 +175,9 @@ type GarageClusterStatus struct {
 	// lastOperation is the most recent operation requested by annotation, with its result.
 	// +optional
 	LastOperation *LastOperation `json:"lastOperation,omitempty"`
+	// verification reports the checks of all stored data.
+	// +optional
+	Verification common.VerificationStatus `json:"verification,omitzero"`
 }
 
 // HasLayout reports whether the operator has recorded a layout version for this GarageCluster.

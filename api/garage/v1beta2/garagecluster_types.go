@@ -244,6 +244,10 @@ type GarageClusterSpec struct {
 	// annotation. A federated site must set one of the two before it is deleted. Mutable.
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
+
+	// verification schedules checks of all stored data. The interval defaults to 720h.
+	// +optional
+	Verification VerificationSpec `json:"verification,omitzero"`
 }
 
 // DeletionPolicy selects what happens to the nodes when a GarageCluster is deleted.

@@ -40,6 +40,10 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	c.Warnings = cluster.Status.Warnings
 	c.Progress = describeProgress(cluster.Status.Progress, time.Now())
 	c.notePending(cluster.Status.ObservedGeneration)
+	if cluster.Spec.ConnectTo == nil {
+		c.setVerification(cluster.Spec.Verification.VerificationSpec, cluster.Status.Verification,
+			v1beta2.DefaultVerificationInterval)
+	}
 
 	for _, node := range nodes.Items {
 		if node.Spec.ClusterRef.Name != c.Name {
