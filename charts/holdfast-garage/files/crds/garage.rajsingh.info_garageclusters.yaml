@@ -5508,6 +5508,21 @@ spec:
                   rule: '!has(self.initContainers) || !has(self.extraContainers) ||
                     self.initContainers.all(i, self.extraContainers.all(e, e.name
                     != i.name))'
+              verification:
+                description: verification schedules checks of all stored data. The
+                  interval defaults to 720h.
+                properties:
+                  interval:
+                    description: 'interval is the time between verifications of a
+                      member: at least 1h, or "0" for on request only.'
+                    maxLength: 32
+                    minLength: 1
+                    pattern: ^(0|([0-9]{1,5}(\.[0-9]{1,3})?[hms]){1,3})$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be 0 or at least 1h
+                      rule: self == '0' || duration(self) >= duration('1h')
+                type: object
               webApi:
                 description: |-
                   webApi configures static website hosting from buckets. Enabled by default. Changing it restarts the nodes one at
@@ -7032,6 +7047,124 @@ spec:
                 - garageNodeUid
                 - previousPodUid
                 - workloadUid
+                type: object
+              verification:
+                description: verification reports the checks of all stored data.
+                properties:
+                  current:
+                    description: current is the running verification.
+                    properties:
+                      member:
+                        description: member is being verified.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      percent:
+                        description: percent is the progress, in steps of 10.
+                        format: int32
+                        maximum: 100
+                        minimum: 1
+                        type: integer
+                      startedAt:
+                        description: startedAt is when it began.
+                        format: date-time
+                        pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                        maxItems: 0
+                        minItems: 1
+                        type: string
+                    required:
+                    - member
+                    - startedAt
+                    type: object
+                  members:
+                    description: members has each member's last finished verification.
+                    items:
+                      description: MemberVerification is a member's last verification.
+                      properties:
+                        createdAt:
+                          description: createdAt is when its storage was created.
+                          format: date-time
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
+                          type: string
+                        message:
+                          description: message explains the result.
+                          maxLength: 256
+                          type: string
+                        name:
+                          description: name identifies the member.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        result:
+                          description: result is absent before the first verification.
+                          enum:
+                          - Verified
+                          - Damaged
+                          - Unverified
+                          type: string
+                        retryAt:
+                          description: retryAt is the earliest retry, if it was inconclusive.
+                          format: date-time
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
+                          type: string
+                        startedAt:
+                          description: startedAt is when the verification began.
+                          format: date-time
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
+                          type: string
+                        unavailable:
+                          description: unavailable is why a request skips the member.
+                          maxLength: 96
+                          type: string
+                        verifiedAt:
+                          description: verifiedAt is when it ended.
+                          format: date-time
+                          pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                          maxItems: 0
+                          minItems: 1
+                          type: string
+                      required:
+                      - createdAt
+                      - name
+                      type: object
+                    maxItems: 320
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  request:
+                    description: request is the accepted holdfast.dev/verify token,
+                      or the hash of a long one.
+                    maxLength: 64
+                    type: string
+                  requestedAt:
+                    description: requestedAt is when it was accepted.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
+                  result:
+                    description: result is the worst result of any member.
+                    enum:
+                    - Verified
+                    - Damaged
+                    - Unverified
+                    type: string
+                  verifiedAt:
+                    description: verifiedAt is the time of the oldest evidence, if
+                      every member has some.
+                    format: date-time
+                    pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
+                    maxItems: 0
+                    minItems: 1
+                    type: string
                 type: object
               waits:
                 description: waits lists what the resource is waiting for, and whether
