@@ -91,6 +91,7 @@ nav:
           - how-to/nats-scale.md
           - how-to/nats-upgrade.md
           - how-to/nats-maintenance.md
+          - how-to/nats-verification.md
           - how-to/nats-repair.md
           - how-to/nats-backup.md
           - how-to/migrate-from-nats-helm.md

@@ -39,6 +39,8 @@ cluster:
   # Run this image as an init container of clustered servers, so that none starts on a volume whose streams it would
   # delete. If the image needs a pull Secret, add that to each NatsCluster's podTemplate.
   storeCheck: true
+  # Run this image as a sidecar of servers with a PVC, to verify their files. It needs the same pull Secret.
+  scrub: true
   # Default image of the Prometheus exporter sidecar. To pin it, set the digest that your registry reports.
   exporter:
     image:

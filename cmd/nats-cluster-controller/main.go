@@ -3,6 +3,8 @@
 //	nats-cluster-controller [flags]            run the controller
 //	nats-cluster-controller check URL          request URL once and exit 0 if it returns HTTP 200
 //	nats-cluster-controller check-store FILE   exit 0 if a server with this configuration can start on its volume
+//	nats-cluster-controller scrub-store        serve the controller's requests to scan a server's files
+//	nats-cluster-controller scan-store         run one such scan
 package main
 
 import (
@@ -27,6 +29,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 )
 
@@ -39,10 +42,18 @@ const (
 func main() { manager.Main("nats-cluster-controller", run) }
 
 func run(ctx context.Context, args []string) error {
-	if len(args) == 2 && args[0] == storecheck.Command {
+	switch {
+	case len(args) == 2 && args[0] == storecheck.Command:
 		return storecheck.Check(ctx, "/", args[1])
+	case len(args) == 1 && args[0] == agent.Command:
+		return agent.Serve(ctx)
+	case len(args) == 1 && args[0] == agent.ScanCommand:
+		return agent.ScanOnce(ctx)
 	}
+	return runController(ctx, args)
+}
 
+func runController(ctx context.Context, args []string) error {
 	options := manager.Options{
 		Scheme:     runtime.NewScheme(),
 		FieldOwner: clustercontroller.Owner,
@@ -65,6 +76,8 @@ func run(ctx context.Context, args []string) error {
 		"digest of the Prometheus exporter's image (default none)")
 	flags.StringVar(&reconciler.StoreCheckImage, "store-check-image", "",
 		"this program's image, which checks a server's volume before it starts (default: no check)")
+	flags.StringVar(&reconciler.ScrubImage, "scrub-image", "",
+		"this program's image, which verifies a server's files in a sidecar (default: no sidecar)")
 	flags.BoolVar(&reconciler.AllowGatewayWithoutTLS, "allow-gateway-without-tls", false,
 		"accept gateways without TLS, which have no authentication")
 	if err := manager.Parse(flags, args); err != nil {

@@ -3187,6 +3187,11 @@ spec:
                 description: verification schedules checks of all stored data. The
                   interval defaults to 168h.
                 properties:
+                  enabled:
+                    description: |-
+                      enabled adds the sidecar that reads the files to each server with a PVC, at its next restart. Defaults to true.
+                      Setting it to false restarts the servers one at a time.
+                    type: boolean
                   interval:
                     description: 'interval is the time between verifications of a
                       member: at least 1h, or "0" for on request only.'
@@ -3197,6 +3202,76 @@ spec:
                     x-kubernetes-validations:
                     - message: must be 0 or at least 1h
                       rule: self == '0' || duration(self) >= duration('1h')
+                  mebibytesPerSecond:
+                    description: mebibytesPerSecond limits the reads of a scan. Defaults
+                      to 32. A change applies to the next scan.
+                    format: int32
+                    maximum: 10000
+                    minimum: 1
+                    type: integer
+                  resources:
+                    description: |-
+                      resources replaces the sidecar's default requests (10m CPU, 32Mi memory) and limits (250m CPU, 256Mi memory). In a
+                      Guaranteed Pod, the default requests equal those limits. Changing it restarts the servers one at a time.
+                    properties:
+                      claims:
+                        description: |-
+                          Claims lists the names of resources, defined in spec.resourceClaims,
+                          that are used by this container.
+
+                          This field depends on the
+                          DynamicResourceAllocation feature gate.
+
+                          This field is immutable. It can only be set for containers.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: |-
+                                Name must match the name of one entry in pod.spec.resourceClaims of
+                                the Pod where this field is used. It makes that resource available
+                                inside a container.
+                              type: string
+                            request:
+                              description: |-
+                                Request is the name chosen for a request in the referenced claim.
+                                If empty, everything from the claim is made available, otherwise
+                                only the result of this request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      limits:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                          maxLength: 64
+                        description: |-
+                          Limits describes the maximum amount of compute resources allowed.
+                          More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                        type: object
+                      requests:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?[0-9]{1,3}))?$
+                          x-kubernetes-int-or-string: true
+                          maxLength: 64
+                        description: |-
+                          Requests describes the minimum amount of compute resources required.
+                          If Requests is omitted for a container, it defaults to Limits if that is explicitly specified,
+                          otherwise to an implementation-defined value. Requests cannot exceed Limits.
+                          More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/
+                        type: object
+                    type: object
                 type: object
               version:
                 description: |-
@@ -3665,6 +3740,12 @@ spec:
                       maxLength: 255
                       minLength: 1
                       type: string
+                    comparison:
+                      description: comparison identifies the difference between the
+                        message counts that the entry accounts for.
+                      maxLength: 16
+                      minLength: 1
+                      type: string
                     consumer:
                       description: consumer is the name of the consumer.
                       maxLength: 255
@@ -3686,6 +3767,12 @@ spec:
                       maxItems: 128
                       type: array
                       x-kubernetes-list-type: atomic
+                    examination:
+                      description: examination identifies the Pods and requests for
+                        which all replicas were last scanned.
+                      maxLength: 16
+                      minLength: 1
+                      type: string
                     id:
                       description: id identifies this occurrence in the keep-replica
                         annotation.
@@ -3709,11 +3796,45 @@ spec:
                       minLength: 1
                       type: string
                     reason:
-                      description: reason is MessagesMissing, ReplicasDiffer, ReplicasDiverged,
-                        RaftStateCorrupt or ConsumerAhead.
+                      description: reason is MessagesMissing, FilesDamaged, ReplicasDiffer,
+                        ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
                       maxLength: 32
                       minLength: 1
                       type: string
+                    scans:
+                      description: scans has what reading the files of each replica
+                        has shown.
+                      items:
+                        description: ReplicaScan is the result of reading the files
+                          of one replica.
+                        properties:
+                          corrupt:
+                            description: corrupt is true if the server cannot read
+                              some of its data. A repair cannot keep such a replica.
+                            type: boolean
+                          damage:
+                            description: damage describes its corrupt or missing data.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          discards:
+                            description: discards is the most messages that keeping
+                              only this replica would lose. It is absent if that is
+                              unknown.
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          server:
+                            description: server has the replica.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                        required:
+                        - server
+                        type: object
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: atomic
                     stream:
                       description: stream is the name of the stream.
                       maxLength: 255
@@ -4007,11 +4128,24 @@ spec:
                           maxLength: 255
                           minLength: 1
                           type: string
+                        choice:
+                          description: choice is the id of the entry in status.damagedStreams
+                            for which the user chose a replica.
+                          maxLength: 16
+                          minLength: 1
+                          type: string
                         consumer:
                           description: consumer is the name of the consumer.
                           maxLength: 255
                           minLength: 1
                           type: string
+                        discards:
+                          description: discards is the most messages that the user
+                            agreed to lose with that choice. It is absent if that
+                            was unknown.
+                          format: int64
+                          minimum: 0
+                          type: integer
                         keep:
                           description: keep lists the servers whose replica may be
                             copied. It is absent for the meta group.

@@ -97,7 +97,7 @@ its volume and its other data. The damaged files are set aside until the result 
 
 	command.Flags().BoolVar(&options.Cancel, "cancel", false, "Cancel the repair")
 	command.Flags().StringSliceVar(&options.Keep, "keep", nil,
-		"If the status asks for a choice, the NATS server whose replicas are kept, or ID:SERVER for one stream")
+		"If the status asks for a choice, the NATS server whose replica is kept, or ID:SERVER for each stream")
 	command.MarkFlagsMutuallyExclusive("cancel", "keep")
 	return command
 }

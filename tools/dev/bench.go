@@ -102,6 +102,10 @@ var goals = map[string]float64{
 	"BackupBucket/large backup-MiB":          256,
 	"BackupBucket/large verify-MiB":          256,
 	"BackupBucket/large restore-MiB":         256,
+
+	"NATSScrub time/read":      2,
+	"NATSScrub heap-MiB":       64,
+	"NATSScrub publish-loss-%": 10,
 }
 
 // onKubelets is the name prefix of the benchmarks in test/e2e, which start a local Kubernetes cluster.

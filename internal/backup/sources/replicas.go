@@ -13,6 +13,8 @@ import (
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 // DamagedReplicas returns task.NATS.Damaged. An account can query only a stream's leader, so it reads the status of the
@@ -46,8 +48,9 @@ func addDamage(damaged map[string][]string, listed []clusterv1beta1.DamagedStrea
 	for _, stream := range listed {
 		created, _ := time.Parse(time.RFC3339Nano, stream.Created) // or it matches no stream
 		id := task.StreamID(stream.Stream, created)
-		damaged[id] = stream.Damaged
-		if len(stream.Damaged) == 0 {
+		damaged[id] = lists.Unique(slices.Concat(stream.Damaged, replicas.Faulty(stream)))
+		noneIntact := stream.Reason == clusterv1beta1.ReasonFilesDamaged && len(stream.Intact) == 0
+		if len(stream.Damaged) == 0 || noneIntact {
 			damaged[id] = []string{task.Any}
 		}
 		if len(listed) == clusterv1beta1.MaxDamagedStreams { // these servers may have more damage than the list shows

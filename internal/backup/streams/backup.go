@@ -161,8 +161,13 @@ func (c *Client) checkLoss(
 	a.recordLoss(&after, item, base)
 	leader := after.Cluster.text("leader")
 	damaged := slices.Concat(c.damaged[task.StreamID(item.Name, after.Created)], c.damaged[task.Any])
-	isDamaged := slices.Contains(damaged, leader) || slices.Contains(damaged, task.Any)
-	if isDamaged && item.Lacks == 0 && after.Config.number("num_replicas") > 1 {
+	isReplicated := after.Config.number("num_replicas") > 1
+	switch {
+	case item.Lacks > 0:
+	case !isReplicated && slices.Contains(damaged, task.Any):
+		item.Lacks = 1
+		item.Problem = "its only replica is damaged. See status.damagedStreams of the NatsCluster"
+	case isReplicated && (slices.Contains(damaged, leader) || slices.Contains(damaged, task.Any)):
 		item.Lacks = 1
 		item.LostBy = leader
 		item.Problem = "its leader " + leader + " may lack messages that other replicas have. See status.damagedStreams " +

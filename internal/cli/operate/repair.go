@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/status"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
@@ -95,7 +96,7 @@ func selectDamage(
 	for _, d := range cluster.Status.DamagedStreams {
 		all := slices.Concat(d.Damaged, d.Intact)
 		kept := slices.IndexFunc(all, func(server string) bool {
-			return server != name &&
+			return server != name && !replicas.IsCorrupt(d, server) &&
 				(slices.Contains(keep, server) || slices.Contains(keep, damage.Keep(cluster, d, server).Token))
 		})
 
@@ -111,6 +112,11 @@ func selectDamage(
 		}
 	}
 
+	implied := lists.Filter(tokens, func(token string) bool { return !slices.Contains(keep, token) })
+	if len(implied) > 1 {
+		return nil, "", fmt.Errorf("%w: %d streams need a choice; pass --keep ID:SERVER for each, as the status shows",
+			ErrRefused, len(implied))
+	}
 	if len(covered) == 0 {
 		return nil, "", fmt.Errorf("%w: %s", ErrRefused, why)
 	}

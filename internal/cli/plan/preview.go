@@ -256,6 +256,7 @@ func (p Planner) previewNATS(
 	r.Namespace = operator.Namespace
 	r.AllowGatewayWithoutTLS = flags["allow-gateway-without-tls"] == "true"
 	r.StoreCheckImage = flags["store-check-image"]
+	r.ScrubImage = flags["scrub-image"]
 	r.Exporter = render.ExporterDefaults{
 		Repository: flags["exporter-repository"],
 		Tag:        flags["exporter-tag"],

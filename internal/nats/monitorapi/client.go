@@ -11,6 +11,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -85,6 +86,17 @@ func (c Client) Jsz(ctx context.Context, base string, offset, limit int) (Jsz, e
 			"nats-server", base)
 	}
 	return reply, nil
+}
+
+// Streams is like Jsz for all accounts, without consumers.
+func (c Client) Streams(ctx context.Context, base string) (Jsz, error) {
+	query := url.Values{
+		"accounts": {"true"}, "streams": {"true"}, "config": {"true"}, "limit": {strconv.Itoa(math.MaxInt32)},
+	}
+
+	var reply Jsz
+	err := c.get(ctx, GroupsTimeout, base, "/jsz", query, &reply)
+	return reply, err
 }
 
 const pathHealthz = "/healthz"

@@ -136,8 +136,10 @@ type Group struct {
 	// Size is the configured number of replicas, and Replicas has those of the responding servers.
 	Size     int
 	Replicas []Replica
-	// Consumers maps the consumers of a stream that does not match to their leaders, which read their own replica.
+	// Consumers maps the consumers of a stream to their leaders, which read their own replica.
 	Consumers map[string]string
+	// Positions maps the consumers of a stream to their Passed.
+	Positions map[string]uint64
 	// Position is the stream sequence of a consumer's last delivery. Passed also covers the messages that it skipped.
 	Position, Passed uint64
 	// Moving is true while the members change.
@@ -242,7 +244,8 @@ func (g Group) judge(r Replica) (reason string) {
 
 // NeedsChoice reports whether a finding with the reason leaves it to the user which replica to keep.
 func NeedsChoice(reason string) bool {
-	return reason == v1beta1.ReasonReplicasDiffer || reason == v1beta1.ReasonReplicasDiverged
+	return reason == v1beta1.ReasonReplicasDiffer || reason == v1beta1.ReasonReplicasDiverged ||
+		reason == v1beta1.ReasonFilesDamaged
 }
 
 // IsSole reports whether the server may have messages that no other server has.
@@ -251,7 +254,9 @@ func IsSole(d v1beta1.DamagedStream, server string) bool {
 		return false
 	}
 	if slices.Contains(d.Damaged, server) {
-		return d.Reason == v1beta1.ReasonReplicasDiverged || (d.Reason == v1beta1.ReasonReplicasDiffer && len(d.Intact) == 0)
+		isUnreplicated := d.Reason == v1beta1.ReasonFilesDamaged && len(d.Damaged) == 1 // it cannot copy another's gaps
+		noneIntact := NeedsChoice(d.Reason) && len(d.Intact) == 0
+		return d.Reason == v1beta1.ReasonReplicasDiverged || (noneIntact && !isUnreplicated)
 	}
 	return slices.Equal(d.Intact, []string{server})
 }

@@ -40,6 +40,7 @@ func (v *Verdict) compare(groups []merged) {
 			stream := v.Replicas[Group{Account: g.Group.Account, Stream: g.Group.Stream}]
 			if stream.Consumers != nil {
 				stream.Consumers[g.Group.Consumer] = group.Leader
+				stream.Positions[g.Group.Consumer] = group.Passed
 			}
 			if group.Reason == "" && stream.Agrees() && g.Position > stream.On(stream.Leader).Last.Max {
 				group.Reason = v1beta1.ReasonConsumerAhead
@@ -79,7 +80,8 @@ func (v *Verdict) compareGroup(g merged) replicas.Group {
 	}
 
 	group.Finding = group.Compare()
-	if !group.Matches() {
+	if g.Group.Consumer == "" {
+		group.Positions = map[string]uint64{}
 		group.Consumers = map[string]string{}
 	}
 	return group

@@ -48,7 +48,8 @@ func (e *Env) CutAndRestore(ctx context.Context, system System, namespace string
 		err := e.Client.List(ctx, &pods, client.InNamespace(namespace), client.HasLabels{system.server})
 		for _, pod := range pods.Items {
 			if !slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
-				return c.State.Running != nil && c.State.Running.StartedAt.After(cutAt)
+				isServer := c.Name == pod.Spec.Containers[0].Name
+				return isServer && c.State.Running != nil && c.State.Running.StartedAt.After(cutAt)
 			}) {
 				return false, fmt.Sprintf("%s has not restarted: %+v", pod.Name, pod.Status.ContainerStatuses)
 			}

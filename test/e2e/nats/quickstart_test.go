@@ -16,7 +16,7 @@ import (
 )
 
 // TestQuickstartBecomesReady creates three servers from one manifest. It checks the endpoints, the derived JetStream
-// limits (75% of memory, 95% of disk), each server's revision and both containers. A stream with three replicas works,
+// limits (75% of memory, 95% of disk), each server's revision and all containers. A stream with three replicas works,
 // and the controller then writes nothing.
 func TestQuickstartBecomesReady(t *testing.T) {
 	tier.FullOnly(t)
@@ -57,8 +57,8 @@ func checkPods(f *framework.Test) {
 	}
 	for _, pod := range pods {
 		if ready := slices.DeleteFunc(pod.Status.ContainerStatuses,
-			func(c corev1.ContainerStatus) bool { return !c.Ready }); len(ready) != 2 {
-			f.Errorf("%s has %d ready containers, want 2", pod.Name, len(ready))
+			func(c corev1.ContainerStatus) bool { return !c.Ready }); len(ready) != 3 {
+			f.Errorf("%s has %d ready containers, want 3", pod.Name, len(ready))
 		}
 	}
 }

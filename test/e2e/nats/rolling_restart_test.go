@@ -8,12 +8,14 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 )
 
 // TestRollingRestartLosesNoMessages raises the memory limit under load. Servers restart one at a time, the JetStream
-// memory limit follows, and no acknowledged message is lost or duplicated. This is the NATS test that runs in CI.
+// memory limit follows, and no acknowledged message is lost or duplicated. The sidecars then verify the files.
+// This is the NATS test that runs in CI.
 func TestRollingRestartLosesNoMessages(t *testing.T) {
 	f := changes.Start(t, framework.NATS().With("jetstream"))
 	ctx := f.Context()
@@ -36,10 +38,12 @@ func TestRollingRestartLosesNoMessages(t *testing.T) {
 	checkOrder(f, seen)
 	checkRaisedMemory(f, after.Status)
 	f.ExpectRestarted(processes, "demo-0", "demo-1", "demo-2")
+	verify(f, common.Verified)
 	f.VerifyLoad(load)
 	checkStreamIsManaged(f)
 	stopWatching()
 	f.ExpectActionNeeded("natscluster/demo", `{"spec":{"replicas":2}}`, `{"spec":{"replicas":3}}`)
+	checkDamageIsFound(f)
 }
 
 // checkStreamIsManaged edits the NatsStream, which shows that the JetStream controller has reconnected.

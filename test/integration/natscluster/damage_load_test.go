@@ -14,6 +14,7 @@ import (
 	"github.com/onsi/gomega"
 	k8swait "k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 )
 
@@ -71,21 +72,31 @@ func (l *disks) startLoad(js jetstream.JetStream) (stop func()) {
 }
 
 func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
-	l := startDisks(t, 1)
-	l.stopControllers()
-	l.startController(controllerOptions{storeCheckImage: "controller:1", resync: 5 * time.Second})
+	options := scrubbing
+	options.resync = 5 * time.Second
+	l := startDisksUnder(t, 1, "", options)
 	js, end := connect(t, l.clientURL(trio...))
 	defer end()
 	stop, before, polls := l.startLoad(js), l.processes(), 0
 	defer stop()
+	rounds := 0
 	l.Consistently(func() []v1beta1.DamagedStream {
 		polls++
 		if polls == 30 {
 			l.change("demo", moreMemory)
 		}
-		return l.cluster("demo").Status.DamagedStreams
+		status := l.cluster("demo").Status
+		l.Expect(status.Verification.Result).NotTo(gomega.Equal(common.Damaged), "%+v", status.Verification)
+		if rounds == 0 || hasVerified(strconv.Itoa(rounds))(l.cluster("demo")) {
+			rounds++
+			l.annotate(common.AnnotationVerify, strconv.Itoa(rounds))
+		}
+		return status.DamagedStreams
 	}).WithTimeout(10 * time.Minute).WithPolling(4 * time.Second).Should(gomega.BeEmpty())
 	l.checkAllRestarted(before)
+	t.Logf("%d verifications of all servers", rounds)
+	l.Expect(rounds).To(gomega.BeNumerically(">", 5))
+	l.Expect(l.cluster("demo").Status.Verification.Result).To(gomega.Equal(common.Verified))
 	l.until("demo", "compared", isRepaired)
 	for _, config := range append(busyStreams, jetstream.StreamConfig{Name: "KV_busy"}) {
 		stream, err := js.Stream(t.Context(), config.Name)

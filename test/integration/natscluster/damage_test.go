@@ -56,6 +56,11 @@ func startDisks(t *testing.T, count int) *disks {
 // startDisksWith takes a spec.staticAuth with appUser, or "".
 func startDisksWith(t *testing.T, count int, auth string) *disks {
 	t.Helper()
+	return startDisksUnder(t, count, auth, controllerOptions{storeCheckImage: "controller:1"})
+}
+
+func startDisksUnder(t *testing.T, count int, auth string, controller controllerOptions) *disks {
+	t.Helper()
 	tier.FullOnly(t)
 	t.Parallel()
 	l := &disks{newLab(t), t, map[string]string{}, ""}
@@ -65,7 +70,7 @@ func startDisksWith(t *testing.T, count int, auth string) *disks {
 			return cmp.Or(os.MkdirAll(filepath.Join(root, "dev"), 0o700), storecheck.Check(t.Context(), root, container.Args[1]))
 		},
 	})
-	l.stopControllers = l.startController(controllerOptions{storeCheckImage: "controller:1"})
+	l.stopControllers = l.startController(controller)
 	cluster := withJetStream("demo", 3)
 	if auth != "" {
 		cluster.Spec.StaticAuth, l.login = l.staticAuth(auth), url.UserPassword("app", oldPassword).String()+"@"

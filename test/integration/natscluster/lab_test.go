@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -59,6 +60,8 @@ type lab struct {
 	kubelet  *kubelet.Kubelet
 	versions *versions
 	log      eventLog
+	// agents maps the UID of each Pod to the http.Handler of its sidecar.
+	agents sync.Map
 	// stopControllers stops the controller that start launched.
 	stopControllers func()
 }
@@ -92,6 +95,8 @@ type controllerOptions struct {
 	ownerID owner.ID
 	// storeCheckImage enables the check of volumes.
 	storeCheckImage string
+	// scrubImage enables the sidecars that verify files.
+	scrubImage string
 	// resync replaces the default period.
 	resync time.Duration
 	// also is an additional namespace to watch.
@@ -151,6 +156,7 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 		Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
 		Namespace: controllerNamespace,
 		Exporter:  exporter, StoreCheckImage: o.storeCheckImage, ResyncPeriod: o.resync,
+		ScrubImage: o.scrubImage, ScrubTransport: sidecars{l},
 	}
 	if o.system == nil {
 		o.system = wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, l} })

@@ -60,7 +60,10 @@ func ReadReplicas(ctx context.Context, js jetstream.JetStream, name string, coun
 }
 
 // FlipBit changes one bit in the middle of each file that matches the pattern.
-func FlipBit(pattern string) error {
+func FlipBit(pattern string) error { return FlipBitAfterMiddle(pattern, 0) }
+
+// FlipBitAfterMiddle is like FlipBit, at a distance in bytes. The middle of a full block is the length of a record.
+func FlipBitAfterMiddle(pattern string, distance int) error {
 	files, _ := filepath.Glob(pattern)
 	if len(files) == 0 {
 		return fmt.Errorf("no file matches %s", pattern)
@@ -70,7 +73,7 @@ func FlipBit(pattern string) error {
 		if err != nil {
 			return err
 		}
-		data[len(data)/2] ^= 1
+		data[len(data)/2+distance] ^= 1
 		if err := os.WriteFile(file, data, 0o600); err != nil {
 			return err
 		}

@@ -55,8 +55,10 @@ const (
 	ReasonCountsMatch = "CountsMatch"
 	// ReasonNotCompared (Unknown) means that some replicas are unavailable, or that a difference is not confirmed yet.
 	ReasonNotCompared = "NotCompared"
-	// ReasonMessagesMissing (False) means that a majority has every message of the damaged replicas, and more.
+	// ReasonMessagesMissing (False) means that the intact replicas have every message of the damaged ones.
 	ReasonMessagesMissing = "MessagesMissing"
+	// ReasonFilesDamaged (False) means that a scan found damage, and no other replica is known to have every message.
+	ReasonFilesDamaged = "FilesDamaged"
 	// ReasonReplicasDiffer (False) means that the counts differ, but do not prove which replica is right.
 	ReasonReplicasDiffer = "ReplicasDiffer"
 	// ReasonReplicasDiverged (False) means that a replica does not follow the others, and may have other messages.

@@ -44,7 +44,7 @@ type DamagedStream struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=40
 	Created string `json:"created,omitempty"`
-	// reason is MessagesMissing, ReplicasDiffer, ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
+	// reason is MessagesMissing, FilesDamaged, ReplicasDiffer, ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
 	// +required
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=32
@@ -62,6 +62,42 @@ type DamagedStream struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
 	Message string `json:"message,omitempty"`
+	// scans has what reading the files of each replica has shown.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	Scans []ReplicaScan `json:"scans,omitempty"`
+	// comparison identifies the difference between the message counts that the entry accounts for.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=16
+	Comparison string `json:"comparison,omitempty"`
+	// examination identifies the Pods and requests for which all replicas were last scanned.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=16
+	Examination string `json:"examination,omitempty"`
+}
+
+// ReplicaScan is the result of reading the files of one replica.
+type ReplicaScan struct {
+	// server has the replica.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=63
+	Server string `json:"server,omitempty"`
+	// damage describes its corrupt or missing data.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=256
+	Damage string `json:"damage,omitempty"`
+	// corrupt is true if the server cannot read some of its data. A repair cannot keep such a replica.
+	// +optional
+	Corrupt *bool `json:"corrupt,omitempty"`
+	// discards is the most messages that keeping only this replica would lose. It is absent if that is unknown.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Discards *int64 `json:"discards,omitempty"`
 }
 
 // RepairStatus records a repair. The controller writes it before each restart.
@@ -103,6 +139,15 @@ type RepairedGroup struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	RaftGroup string `json:"raftGroup,omitempty"`
+	// choice is the id of the entry in status.damagedStreams for which the user chose a replica.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=16
+	Choice string `json:"choice,omitempty"`
+	// discards is the most messages that the user agreed to lose with that choice. It is absent if that was unknown.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	Discards *int64 `json:"discards,omitempty"`
 	// keep lists the servers whose replica may be copied. It is absent for the meta group.
 	// +optional
 	// +listType=atomic

@@ -39,6 +39,7 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 		r.syncAccounts, // it revokes access
 		r.moveLeaders,
 		r.repairReplicas,
+		r.verifyFiles,
 
 		// Read the references, and reject an unsupported change before any object, even a certificate, is written.
 		r.observeLinks,

@@ -4,6 +4,7 @@ package controller
 
 import (
 	"context"
+	"net/http"
 	"sync"
 	"time"
 
@@ -51,12 +52,17 @@ type Reconciler struct {
 	Exporter render.ExporterDefaults
 	// StoreCheckImage is the controller's own image. If it is empty, new servers do not check their volumes.
 	StoreCheckImage string
+	// ScrubImage is that image too. If it is empty, servers get no sidecar that verifies their files.
+	ScrubImage string
+	// ScrubTransport, if set, carries the requests to those sidecars.
+	ScrubTransport http.RoundTripper
 	// AllowGatewayWithoutTLS permits unauthenticated gateways.
 	AllowGatewayWithoutTLS bool
 
-	// debouncers maps each cluster's key to its *pdb.Debouncer, and trackers to its *damage.Tracker.
-	debouncers, trackers sync.Map
-	outages              apply.Outages
+	// debouncers maps each cluster's key to its *pdb.Debouncer, trackers to its *damage.Tracker, and scans to its
+	// *verify.Memory.
+	debouncers, trackers, scans sync.Map
+	outages                     apply.Outages
 }
 
 // The time of a reconcile is divided into equal shares, so that slow servers cannot prevent the status write. With a

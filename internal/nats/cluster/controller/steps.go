@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
@@ -46,6 +47,7 @@ type reconciliation struct {
 
 	// The results of the steps, each with the step that sets it.
 	snap           observe.Snapshot      // observeServers
+	damage         damage.Result         // observeServers
 	zones          zones.Result          // observeServers
 	budget         evictions.Budget      // syncBudget
 	accounts       accounts.Result       // syncAccounts
@@ -95,7 +97,8 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 	r.report.Settled = r.snap.Settled
 
 	tracker, _ := r.trackers.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &damage.Tracker{})
-	r.report.Damage = tracker.(*damage.Tracker).Observe(r.snap, r.Clock.Now())
+	r.damage = tracker.(*damage.Tracker).Observe(r.snap, r.Clock.Now())
+	r.report.Damage = r.damage
 
 	r.zones = zones.Read(ctx, r.Live, r.snap)
 	r.report.Zones = r.zones
@@ -141,6 +144,22 @@ func (r *reconciliation) syncAccounts(ctx context.Context) outcome.Outcome {
 	return out
 }
 
+// verifyFiles advances the scans of the servers' files, and adds their findings to the damage.
+func (r *reconciliation) verifyFiles(ctx context.Context) outcome.Outcome {
+	if _, known := r.snap.Servers.Get(); !known || r.env.DryRun {
+		return outcome.Continue()
+	}
+
+	memory, _ := r.scans.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &verify.Memory{})
+	verifier := verify.Actor{
+		Env: r.env, Memory: memory.(*verify.Memory), Transport: r.ScrubTransport, Installed: r.ScrubImage != "",
+	}
+	result := verifier.Run(ctx, r.snap, r.damage.Streams)
+	r.report.Verification = &result
+	r.report.Damage.Streams = result.Damage
+	return outcome.Continue()
+}
+
 func (r *reconciliation) observeLinks(ctx context.Context) outcome.Outcome {
 	r.connections = links.Observe(ctx, r.env, r.snap)
 	r.report.Links = r.connections
@@ -153,6 +172,7 @@ func (r *reconciliation) prepareRenderInput(context.Context) outcome.Outcome {
 		ControllerNamespace: r.Namespace,
 		Exporter:            r.Exporter,
 		StoreCheckImage:     r.StoreCheckImage,
+		ScrubImage:          r.ScrubImage,
 		Expanding:           storage.SmallestUndersized(r.cluster, r.snap.Known()),
 		AccountsRevision:    r.accounts.Revision,
 		Zones:               r.zones.Of,

@@ -23,6 +23,8 @@ type Input struct {
 	Exporter ExporterDefaults
 	// StoreCheckImage is the image for AddStoreCheck, or "" if volumes are not checked.
 	StoreCheckImage string
+	// ScrubImage is the image for SetScrub, or "" if the installation adds no sidecars.
+	ScrubImage string
 	// ClientTLS is the certificate for spec.tls, or nil if TLS is off or the certificate is not ready. In the latter
 	// case the revision is incomplete, and the servers' objects must not be written.
 	ClientTLS *Certificate
@@ -100,6 +102,8 @@ type Output struct {
 	Shared []client.Object
 	// Servers has one entry per planned server, lowest ordinal first.
 	Servers []Server
+	// ScrubImage is that of Input, or "" if the spec has no use for it.
+	ScrubImage string
 	// Limits are the JetStream limits per server. A nil limit uses the nats-server default.
 	Limits v1beta1.JetStreamEffectiveLimits
 	// Endpoints are the addresses of the NATS cluster.

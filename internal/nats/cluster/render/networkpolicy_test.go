@@ -108,6 +108,12 @@ func TestNetworkPolicyAdmits(t *testing.T) {
 			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) { spec.Monitor.From = scrape[:1] },
 			map[int32]string{client: all, route: "---y--", monitor: "-yy---", metrics: "--y---", other: none},
 		},
+		"scrub": {
+			func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+				in.ScrubImage, spec.Monitor.From = "controller:1", scrape
+			},
+			map[int32]string{7778: "--y---"},
+		},
 		"clientsFrom": {
 			func(_ *render.Input, spec *v1beta1.NatsClusterSpec) {
 				spec.ClientsFrom, spec.WebSocket = scrape[:1], &v1beta1.AdvertisedListener{}

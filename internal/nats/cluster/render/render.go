@@ -25,6 +25,8 @@ type plan struct {
 	limits              limits
 	// clientTLS and routesTLS are the certificates to mount, nil where the listener has none.
 	clientTLS, routesTLS *Certificate
+	// scrubs is true if servers get the sidecar of SetScrub.
+	scrubs bool
 	// trust is nil if authentication is disabled.
 	trust *Trust
 	// leaving is Input.Leaving.
@@ -137,6 +139,7 @@ func Render(in Input) (Output, error) {
 		Revision:    revision,
 		Shared:      shared,
 		Servers:     servers,
+		ScrubImage:  in.scrubImage(),
 		Limits:      p.limits.effective(),
 		Endpoints:   endpoints(p),
 		ClientTLS:   p.clientTLS,
@@ -159,6 +162,12 @@ func planOf(in Input) (plan, error) {
 		return plan{}, err
 	}
 
+	if resources := spec.Verification.Resources; resources != nil {
+		if err := checkResources("spec.verification.resources", *resources); err != nil {
+			return plan{}, err
+		}
+	}
+
 	limits, err := limitsOf(spec)
 	if err != nil {
 		return plan{}, err
@@ -175,6 +184,7 @@ func planOf(in Input) (plan, error) {
 		exporter:            exporter,
 		limits:              limits.whileExpanding(in),
 		trust:               in.Trust,
+		scrubs:              in.ScrubImage != "" && VerifiesFiles(in.Cluster),
 		leaving:             in.Leaving,
 		spread:              in.spread(),
 		listeners:           Listeners(in.Cluster),

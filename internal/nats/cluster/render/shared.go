@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
 // clientService exposes only the client port, because the monitoring port is unauthenticated.
@@ -104,6 +105,10 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 	scrapers := append(slices.Clip(controller), p.cluster.Spec.Exporter.From...)
 	if p.exporter.enabled && len(scrapers) > 0 {
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(portMetrics), From: scrapers})
+	}
+
+	if p.scrubs && len(controller) > 0 {
+		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: policyPort(agent.Port), From: controller})
 	}
 
 	return &networkingv1.NetworkPolicy{

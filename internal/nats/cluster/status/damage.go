@@ -15,6 +15,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 )
 
+// fillReplicaStatus sets the damage, the repair and the verification.
+func fillReplicaStatus(r Report, next *v1beta1.NatsClusterStatus) {
+	next.DamagedStreams = r.Damage.Streams
+	if r.Repair != nil {
+		next.Repair = r.Repair.Journal
+	}
+	if r.Verification != nil {
+		next.Verification = r.Verification.Status
+	}
+}
+
 // agreement returns the ReplicasAgree condition of a JetStream cluster. Brief lag and unconfirmed findings are normal
 // under load, so they keep it from becoming True, but not from staying so.
 func agreement(r Report) []metav1.Condition {

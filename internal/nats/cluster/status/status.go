@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
@@ -65,6 +66,8 @@ type Report struct {
 	// Damage lists the damaged replicas, and Repair is the result of the repair step. nil preserves status.repair.
 	Damage damage.Result
 	Repair *repair.Result
+	// Verification is the state of the scans. nil preserves status.verification.
+	Verification *verify.Result
 	// Reload lists the update that each server needs.
 	Reload reload.Plan
 	// Accounts is the state of spec.staticAuth.
@@ -116,10 +119,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		next.Removals = r.Removal.Journal
 		next.SpareServer = r.Removal.Spare
 	}
-	next.DamagedStreams = r.Damage.Streams
-	if r.Repair != nil {
-		next.Repair = r.Repair.Journal
-	}
+	fillReplicaStatus(r, &next)
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal
 	}
@@ -379,6 +379,14 @@ const fastPollWindow = 10 * time.Minute
 
 // NextPoll returns the delay until the next reconcile, once the status is written. resync applies to a healthy cluster.
 func NextPoll(r Report, resync time.Duration, now time.Time) time.Duration {
+	poll := r.operationsPoll(resync, now)
+	if r.Verification != nil && r.Verification.Poll > 0 {
+		return min(poll, r.Verification.Poll)
+	}
+	return poll
+}
+
+func (r Report) operationsPoll(resync time.Duration, now time.Time) time.Duration {
 	disconnected := len(r.missingRoutes()) > 0 || linksDown(r.Cluster)
 	switch {
 	case r.busy(now):

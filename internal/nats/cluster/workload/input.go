@@ -175,6 +175,9 @@ func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (
 
 	PreservePVCTemplates(out, snap.Known())
 	addStoreChecks(out, snap.Known(), in.StoreCheckImage)
+	for _, wanted := range out.Servers {
+		render.SetScrub(wanted.StatefulSet, snap.Cluster, snap.Known().Get(wanted.Name).NextScrubImage(out.ScrubImage))
+	}
 	zones.Schedule(out, snap)
 	return &out, outcome.Continue()
 }

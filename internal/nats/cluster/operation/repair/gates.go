@@ -77,7 +77,8 @@ func (v view) next() repairplan.Plan {
 		Up:       v.Reports(server.Name),
 		Damage:   v.Cluster.Status.DamagedStreams,
 		MaySkip:  v.skipping().Given(),
-		Unsafe:   step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkOtherDamage()),
+		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(),
+			damage.CheckEvidence(v.Snapshot, v.journal), v.checkOtherDamage()),
 	}
 
 	if server.Pod != nil && server.Pod.DeletionTimestamp == nil {

@@ -25,16 +25,22 @@ func (a Actor) restart(ctx context.Context, cluster *v1beta1.NatsCluster, in Inp
 		return fmt.Errorf("%s is not rendered", server.Name)
 	}
 
+	// The template was rendered from the cache, which may not show the sidecar of the last restart yet.
+	wanted.StatefulSet = wanted.StatefulSet.DeepCopy()
+	render.SetScrub(wanted.StatefulSet, cluster, server.NextScrubImage(a.Rendered.ScrubImage))
+	pod, err := a.podToDelete(cluster, in, server, wanted)
+	if err != nil {
+		return err
+	}
+	if pod != nil && !server.ScrubFails() { // the server restarts anyway
+		render.SetScrub(wanted.StatefulSet, cluster, a.Rendered.ScrubImage)
+	}
+
 	// Dry-run the template first. If it is rejected, a server that crashes must still find its old configuration.
 	if err := a.Applier.Try(ctx, cluster, wanted.StatefulSet); err != nil {
 		return err
 	}
 	if err := markDowngrade(ctx, a.Applier, cluster, server); err != nil {
-		return err
-	}
-
-	pod, err := a.podToDelete(cluster, in, server, wanted)
-	if err != nil {
 		return err
 	}
 

@@ -49,8 +49,11 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	entries := map[settled.Group]v1beta1.DamagedStream{}
 	for _, d := range snap.Cluster.Status.DamagedStreams {
 		g, persists := found[d.GroupReference]
+		d.Scans = remainingScans(snap, d)
 		if persists || !isResolved(snap, d) {
 			entries[d.GroupReference] = d
+		} else if len(replicas.Faulty(d)) > 0 {
+			entries[d.GroupReference] = withEqualCounts(d, snap.Settled.Replicas[d.GroupReference])
 		}
 		if !supersedes(snap, g, d) {
 			delete(found, d.GroupReference)
@@ -62,7 +65,7 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 		key := fingerprint(id, g)
 		since[key] = cmp.Or(t.since[key], now)
 		if now.Sub(since[key]) >= confirmTime {
-			entries[id] = entry(id, g, since[key])
+			entries[id] = inherit(entry(id, g, since[key]), entries[id], g)
 		}
 	}
 
@@ -72,15 +75,20 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	}
 	t.since = since
 
-	all := slices.SortedFunc(maps.Values(entries), func(a, b v1beta1.DamagedStream) int { // consumers last
+	return Result{Streams: listed(slices.Collect(maps.Values(entries))), Suspected: len(since) > 0}
+}
+
+// listed sorts the entries, and returns those that fit in the status.
+func listed(all []v1beta1.DamagedStream) []v1beta1.DamagedStream {
+	slices.SortFunc(all, func(a, b v1beta1.DamagedStream) int { // consumers last
 		return cmp.Or(cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream))
 	})
-	return Result{Streams: all[:min(len(all), v1beta1.MaxDamagedStreams)], Suspected: len(since) > 0}
+	return all[:min(len(all), v1beta1.MaxDamagedStreams)]
 }
 
 // supersedes reports whether a finding differs from the entry, and does not rest on fewer replicas.
 func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream) bool {
-	if d.Reason == g.Reason && slices.Equal(d.Damaged, g.Damaged) && slices.Equal(d.Intact, g.Intact) {
+	if g.Equals(replicas.FindingOf(d)) || d.Comparison == g.Digest() {
 		return false
 	}
 	if observe.IsMetaGroup(d.GroupReference) {
@@ -185,6 +193,7 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 		Reason:         g.Reason,
 		Damaged:        g.Damaged,
 		Intact:         g.Intact,
+		Comparison:     g.Digest(),
 	}
 
 	anyUnloaded := slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unloaded })
@@ -199,16 +208,21 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state"}
 	default:
 		for _, r := range g.Replicas {
-			parts = append(parts, fmt.Sprintf("%s had %d messages (sequences %d to %d)",
-				r.Server, r.Messages.Max, r.First.Max, r.Last.Max))
+			parts = append(parts, describeCounts(r))
 		}
 	}
 
 	if id.Stream != "" && id.Consumer == "" {
 		source := cmp.Or(g.Leader, g.Damaged[0])
-		d.Created = g.On(source).Created.UTC().Format(time.RFC3339Nano)
+		d.Created = timestamp(g.On(source).Created)
 	}
 
 	d.Message = msgfmt.Truncate(g.Title+": "+strings.Join(parts, ", "), maxMessage)
 	return d
 }
+
+func describeCounts(r replicas.Replica) string {
+	return fmt.Sprintf("%s had %d messages (sequences %d to %d)", r.Server, r.Messages.Max, r.First.Max, r.Last.Max)
+}
+
+func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }

@@ -23,13 +23,22 @@ var (
 
 // Keep returns the consent to rebuild the replicas that differ from the server's.
 func Keep(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, server string) consent.Consent {
+	lost := unknownLoss(d)
+	if discards := replicas.ScanOf(d, server).Discards; discards != nil {
+		lost = loss.AtMost(lost.Kind, lost.Name, uint64(*discards), lost.Unit)
+	}
+
 	return consent.Consent{
 		On:    cluster,
 		Key:   v1beta1.AnnotationKeepReplica,
 		Token: d.ID + ":" + server,
 		List:  true,
-		Loss:  loss.Loss{loss.Unknown("stream", d.Account+"/"+d.Stream, "message")},
+		Loss:  loss.Loss{lost},
 	}
+}
+
+func unknownLoss(d v1beta1.DamagedStream) loss.Item {
+	return loss.Unknown("stream", d.Account+"/"+d.Stream, "message")
 }
 
 // Wait describes the damage and its remedies.
@@ -43,6 +52,8 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 	case !replicas.NeedsChoice(d.Reason):
 		return w.With(wait.Do("Rebuild it from an intact replica",
 			"kubectl", "holdfast", "repair", cluster.Name+"/"+d.Damaged[0], "-n", cluster.Namespace))
+	case d.Reason == v1beta1.ReasonFilesDamaged && d.Examination == "":
+		w.Cause += "; a choice may not be needed once all replicas are available and have been scanned"
 	case len(d.Intact) == 0:
 		w.Cause += "; no replica is known to be intact"
 	case d.Reason == v1beta1.ReasonReplicasDiverged:
@@ -51,9 +62,13 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 		w.Cause += "; each side may have messages or deletions that the other lacks"
 	}
 
+	if slices.ContainsFunc(d.Scans, func(s v1beta1.ReplicaScan) bool { return s.Discards == nil && s.Corrupt == nil }) {
+		w = w.With(wait.Do("If a replica could not be scanned, fix the cause and scan again",
+			"kubectl", "holdfast", "verify", cluster.Name, "-n", cluster.Namespace))
+	}
+
 	all := slices.Concat(d.Damaged, d.Intact)
-	oneIntact := d.Intact[:min(len(d.Intact), 1)] // choosing it keeps all intact replicas
-	for _, keep := range slices.Concat(oneIntact, d.Damaged) {
+	for _, keep := range choices(d) {
 		if i := slices.IndexFunc(all, func(server string) bool { return server != keep }); i >= 0 {
 			choice := Keep(cluster, d, keep)
 			w = w.With(wait.Do("To keep the replica on "+keep+", rebuild those that differ from it",
@@ -61,7 +76,14 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 				"--keep", choice.Token).Discarding(choice.Loss...))
 		}
 	}
-	return w.With(wait.Do("If no replica has all messages, restore the stream from a backup"))
+	return w.With(wait.Do("If no replica has all messages, back up what is readable, delete the stream, and restore it " +
+		"from the best backup").Discarding(unknownLoss(d)))
+}
+
+// choices returns the servers whose replica the user can keep. One intact replica stands for all of them.
+func choices(d v1beta1.DamagedStream) []string {
+	intact := replicas.Copyable(d, d.Intact)
+	return slices.Concat(intact[:min(len(intact), 1)], replicas.Copyable(d, d.Damaged))
 }
 
 // Operation is the name of unrepaired damage in status.waits.
@@ -81,15 +103,16 @@ func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus
 		}
 
 		w := Wait(cluster, d)
+		sources := replicas.Copyable(d, d.Intact)
 		misled := slices.DeleteFunc(slices.Clone(r.Misled), func(id settled.Group) bool {
-			return id.Account != d.Account || id.Stream != d.Stream || len(d.Intact) == 0
+			return id.Account != d.Account || id.Stream != d.Stream || len(sources) == 0
 		})
 		if len(misled) > 0 {
-			w.Cause += "; consumers can skip messages, because the controller cannot move a leader off a smaller replica"
+			w.Cause += "; consumers can skip messages, because the controller cannot move a leader off a damaged replica"
 		}
 
 		for _, id := range misled {
-			w = w.With(StepDown(id, d.Intact[0]))
+			w = w.With(StepDown(id, sources[0]))
 		}
 		waits = append(waits, wait.Operation{Name: Operation, Step: d.ID}.Waits(w)...)
 	}
@@ -126,7 +149,7 @@ func RestartLoss(cluster *v1beta1.NatsCluster, server string) loss.Loss {
 	var lost loss.Loss
 	for _, d := range cluster.Status.DamagedStreams {
 		if replicas.IsSole(d, server) {
-			lost = append(lost, Keep(cluster, d, server).Loss[0])
+			lost = append(lost, unknownLoss(d))
 		}
 	}
 	return lost
@@ -138,8 +161,18 @@ func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server 
 	var givenUp []string
 	for _, d := range cluster.Status.DamagedStreams {
 		now := verdict.Replicas[d.GroupReference]
-		finding := replicas.Finding{Reason: d.Reason, Damaged: d.Damaged, Intact: d.Intact}
+		finding := replicas.FindingOf(d)
+		if replicas.IsCorrupt(d, now.Leader) {
+			now.Leader = "" // it cannot be copied
+		}
 		if !finding.BlocksRemoval(server, now.Leader) {
+			continue
+		}
+
+		if now.Size == 1 {
+			if keep := Keep(cluster, d, server); !keep.Given() {
+				return Wait(cluster, d).With(keep.Remedy("Or move it as it is. If that does not finish, delete the stream"))
+			}
 			continue
 		}
 
@@ -147,7 +180,7 @@ func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server 
 		if !canGiveUp {
 			return Wait(cluster, d)
 		}
-		if keep := Keep(cluster, d, d.Intact[0]); !keep.Given() {
+		if keep := Keep(cluster, d, choices(d)[0]); !keep.Given() {
 			return Wait(cluster, d).With(keep.Remedy("Or give up the replica on " + server))
 		}
 		if !slices.Contains(now.Damaged, now.Leader) {
@@ -187,7 +220,20 @@ func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
 		d := v1beta1.DamagedStream{GroupReference: id, Reason: g.Reason, Damaged: g.Damaged, Intact: g.Intact}
 		return replicas.IsSole(d, server.Name) && !idle(d)
 	})
-	return step.First(reported, last, unconfirmed)
+	return step.First(reported, last, unconfirmed, checkLeader(snap, server.Name))
+}
+
+// checkLeader blocks the restart of an intact follower of a damaged leader, whose gaps it could copy as it catches up.
+func checkLeader(snap observe.Snapshot, server string) wait.Wait {
+	for _, d := range snap.Cluster.Status.DamagedStreams {
+		leader := snap.Settled.Replicas[d.GroupReference].Leader
+		if replicas.LacksMessages(d.Reason) && slices.Contains(d.Damaged, leader) && slices.Contains(d.Intact, server) {
+			w := Wait(snap.Cluster, d)
+			w.Cause = server + " could copy the damaged leader of " + w.Cause
+			return w.With(StepDown(d.GroupReference, server))
+		}
+	}
+	return wait.Wait{}
 }
 
 // checkFindings blocks if blocks is true for any group in the latest observation.

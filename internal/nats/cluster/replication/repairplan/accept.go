@@ -74,6 +74,11 @@ func (r Request) group(d v1beta1.DamagedStream) v1beta1.RepairedGroup {
 		return v1beta1.RepairedGroup{}
 	}
 
+	if replicas.NeedsChoice(d.Reason) {
+		g.Choice = d.ID
+		g.Discards = replicas.ScanOf(d, g.Keep[0]).Discards
+	}
+
 	kept := now.On(g.Keep[0])
 	if kept.Server == "" || kept.State == replicas.Unloaded {
 		return v1beta1.RepairedGroup{}
@@ -94,13 +99,18 @@ func stillApplies(d v1beta1.DamagedStream, now replicas.Group) bool {
 	if d.Consumer != "" && now.Reason == "" { // a forked log shows only as lag
 		return !now.Agrees()
 	}
+	if len(d.Scans) > 0 && replicas.LacksMessages(d.Reason) { // the repair scans the replicas again
+		return now.Reason == "" || replicas.LacksMessages(now.Reason)
+	}
+
+	sameCounts := d.Comparison != "" && d.Comparison == now.Digest()
 	sameDamage := now.Reason == d.Reason && slices.Equal(now.Damaged, d.Damaged)
 	inconclusive := now.Agrees() && !now.Matches()
-	return sameDamage || inconclusive
+	return sameCounts || sameDamage || inconclusive
 }
 
 // sides returns the replicas to keep and to rebuild. Both are empty if the damage needs a choice, and the user has not
-// chosen exactly one replica.
+// chosen exactly one replica that can be copied.
 func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
 	if !replicas.NeedsChoice(d.Reason) {
 		return d.Intact, slices.Clone(d.Damaged)
@@ -109,19 +119,21 @@ func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
 	all := slices.Concat(d.Damaged, d.Intact)
 	chosen := slices.DeleteFunc(slices.Clone(all), func(server string) bool { return !r.Keeps(d, server) })
 	switch {
-	case len(chosen) != 1:
+	case len(chosen) != 1 || replicas.IsCorrupt(d, chosen[0]):
 		return nil, nil
 	case !slices.Contains(d.Intact, chosen[0]):
 		return chosen, slices.DeleteFunc(all, func(server string) bool { return server == chosen[0] })
 	}
-	return d.Intact, slices.Clone(d.Damaged)
+	return replicas.Copyable(d, d.Intact), slices.Clone(d.Damaged)
 }
 
 // LeaderMoves returns the consumers whose leader should move to a server. An empty name stands for the stream.
-// There is no such server if the larger replicas are a minority that the user has not chosen.
+// There is no such server unless the scans, the counts of a majority or the user have chosen it.
 func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairStatus) (to string, consumers []string) {
 	good := d.Intact
-	trusted := 2*len(d.Intact) > now.Size // a majority
+	isProven := d.Reason == v1beta1.ReasonMessagesMissing && len(d.Scans) > 0
+	isMajority := d.Reason != v1beta1.ReasonFilesDamaged && 2*len(d.Intact) > now.Size
+	trusted := isProven || isMajority
 	for _, g := range ptr.Deref(j, v1beta1.RepairStatus{}).Groups {
 		if g.GroupReference == d.GroupReference {
 			good = g.Keep
@@ -129,8 +141,11 @@ func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairS
 		}
 	}
 
+	good = replicas.Copyable(d, good)
 	i := slices.IndexFunc(good, func(server string) bool { return now.On(server).State == replicas.Current })
-	if i < 0 || now.Matches() || d.Consumer != "" {
+	isOver := now.Matches() && len(replicas.Faulty(d)) == 0
+	awaitsScans := !trusted && d.Reason == v1beta1.ReasonFilesDamaged && d.Examination == ""
+	if i < 0 || isOver || awaitsScans || d.Consumer != "" {
 		return "", nil
 	}
 

@@ -185,6 +185,11 @@ func (in Input) checkGroups() wait.Wait {
 	return w
 }
 
+// faulty returns the servers on which a scan has found the group damaged.
+func (in Input) faulty(g v1beta1.RepairedGroup) []string {
+	return replicas.Faulty(replicas.EntryOf(in.Damage, g.GroupReference))
+}
+
 // reaches reports whether a replica ends no earlier than the kept one did.
 func reaches(r replicas.Replica, kept *v1beta1.KeptMessages) bool {
 	return kept == nil || r.Last.Max >= uint64(kept.LastSequence)
@@ -197,7 +202,7 @@ func (in Input) checkSource(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 		r := now.On(server)
 		isLoaded := r.Server != "" && r.State != replicas.Unloaded
 		takesPart := r.State == replicas.Current || (offline && isLoaded)
-		newlyDamaged := len(g.Keep) > 1 && slices.Contains(now.Damaged, server)
+		newlyDamaged := len(g.Keep) > 1 && slices.Contains(now.Ignoring(in.faulty(g)).Damaged, server)
 		if !takesPart || !reaches(r, g.Messages) || newlyDamaged {
 			return gateSource.Closedf("the kept replica of %s on %s is not current, or has lost messages", now.Title, server)
 		}

@@ -1,0 +1,53 @@
+package observe
+
+import (
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+)
+
+// HasScrub reports whether the Pod has the sidecar that scans its files.
+func (s Server) HasScrub() bool { return s.Pod != nil && render.ScrubImage(s.Pod.Spec) != "" }
+
+// ScrubURL returns the address of that sidecar, or "" if the Pod has none yet.
+func (s Server) ScrubURL() string { return address(s, "http", agent.Port) }
+
+// ScrubOutOfMemory returns when the sidecar was last killed for its memory, or the zero time.
+func (s Server) ScrubOutOfMemory() time.Time {
+	if status := pods.Container(s.Pod, agent.Command); status != nil {
+		if exit := status.LastTerminationState.Terminated; exit != nil && exit.Reason == "OOMKilled" {
+			return exit.FinishedAt.Time
+		}
+	}
+	return time.Time{}
+}
+
+// NextScrubImage keeps the sidecar's image, or the lack of one, so that an upgrade of the controller restarts nothing.
+// A new server gets the current image. One that has run before loses a sidecar that may keep it out of service.
+func (s Server) NextScrubImage(current string) string {
+	var own string
+	switch {
+	case s.StatefulSet != nil:
+		own = render.ScrubImage(s.StatefulSet.Spec.Template.Spec)
+	case s.Pod != nil && s.Pod.DeletionTimestamp == nil:
+		own = render.ScrubImage(s.Pod.Spec)
+	default:
+		return current
+	}
+
+	switch {
+	case own == "" || !s.ScrubFails():
+		return own
+	case s.History().Version != "":
+		return ""
+	}
+	return current
+}
+
+// ScrubFails reports whether the sidecar cannot start, or may be why the Pod is refused.
+func (s Server) ScrubFails() bool {
+	status := pods.Container(s.Pod, agent.Command)
+	return s.PodRefused() || (status != nil && pods.CannotStart(*status))
+}

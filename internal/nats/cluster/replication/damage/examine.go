@@ -1,0 +1,208 @@
+package damage
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+)
+
+// An examination scans all replicas of a damaged stream, to find out which of them can be copied without a loss.
+
+var (
+	// gateExamined waits for all replicas of the streams in a repair to be scanned after its request.
+	gateExamined = wait.Gate{Name: "ReplicasExamined", Patience: wait.Unlimited}
+	// gateExaminable waits for all replicas of those streams to respond, and for the kept ones to be current.
+	gateExaminable = wait.Gate{Name: "ReplicasExaminable", Patience: wait.Startup}
+	// gateConfirmed waits for the user to cancel a repair that the scans after its request contradict.
+	gateConfirmed = wait.Gate{Name: "RepairConfirmed"}
+)
+
+// Occasion identifies the Pods and the requests that an examination holds for.
+func Occasion(snap observe.Snapshot, d v1beta1.DamagedStream) string {
+	parts := []any{snap.Cluster.Status.Verification.Request}
+	if repair := snap.Cluster.Status.Repair; repairOf(repair, d).Messages != nil {
+		parts = append(parts, repair.Since.Unix())
+	}
+	for _, server := range snap.Known() {
+		if server.Pod != nil {
+			parts = append(parts, server.Pod.UID)
+		}
+	}
+	return digest.Of(parts)[:idLength]
+}
+
+// Examinees returns the servers with a replica of the entry's stream.
+func Examinees(snap observe.Snapshot, d v1beta1.DamagedStream) []string {
+	return lists.Unique(slices.Concat(d.Damaged, d.Intact, holders(snap.Settled.Replicas[d.GroupReference])))
+}
+
+// usesScans reports whether scans judge the entry. Otherwise the counts do.
+func usesScans(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
+	hasSidecar := func(server string) bool { return snap.Known().Get(server).HasScrub() }
+	return replicas.LacksMessages(d.Reason) && (len(d.Scans) > 0 || slices.ContainsFunc(Examinees(snap, d), hasSidecar))
+}
+
+// NeedsExamination reports whether the entry lacks an examination for the present Occasion.
+func NeedsExamination(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
+	return usesScans(snap, d) && d.Examination != Occasion(snap, d) && !snap.Repairing()
+}
+
+// CanConclude reports whether the replicas are in a state in which their scans can be compared.
+func CanConclude(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
+	g, exists := snap.Settled.Replicas[d.GroupReference]
+	sharesHistory := g.Reason == "" || replicas.LacksMessages(g.Reason)
+	allTakePart := lists.All(g.Replicas, func(r replicas.Replica) bool {
+		return r.State == replicas.Current || slices.Contains(d.Damaged, r.Server)
+	})
+	return exists && len(g.Replicas) >= g.Size && sharesHistory && allTakePart
+}
+
+// Conclude returns the entry after an examination, and false if no damage remains. It requires CanConclude, in a
+// snapshot from after the scans. scans has a result for each of the Examinees.
+func Conclude(
+	snap observe.Snapshot, d v1beta1.DamagedStream, scans map[string]scrub.Stream,
+) (v1beta1.DamagedStream, bool) {
+	g := snap.Settled.Replicas[d.GroupReference]
+	evidence := replicas.Evidence{Group: g, Scans: scans}
+	previous := d
+	d.Scans = scanResults(d, evidence)
+	d.Examination = Occasion(snap, d)
+	d.Comparison = cmp.Or(g.Digest(), d.Comparison)
+
+	f := g.Finding
+	switch {
+	case len(replicas.Faulty(d)) > 0:
+		f = sides(d, g)
+	case d.Comparison == "":
+		return d, false
+	case f.Reason == "": // load can hide the reported difference
+		f.Reason = v1beta1.ReasonReplicasDiffer
+		f.Intact = except(holders(g), d.Damaged)
+		f.Damaged = except(holders(g), f.Intact)
+	case evidence.IsComplete(): // the counts decide only without it
+		f.Reason = v1beta1.ReasonReplicasDiffer
+	}
+	if evidence.IsComplete() && evidence.Proves(f) {
+		f.Reason = v1beta1.ReasonMessagesMissing
+	}
+
+	d = withFinding(d, f)
+	isChosen := repairOf(snap.Cluster.Status.Repair, d).Discards != nil // choiceHolds then compares the kept replica
+	if hasNewDamage(previous, d) && !isChosen {
+		d.ID = digest.Of([]any{d.ID, d.Examination})[:idLength]
+	}
+	d.Message = msgfmt.Truncate(describe(d, g)+describeUnverified(evidence), maxMessage)
+	return d, len(d.Damaged) > 0
+}
+
+// hasNewDamage reports whether a replica is worse than when the user may have chosen it.
+func hasNewDamage(previous, d v1beta1.DamagedStream) bool {
+	return slices.ContainsFunc(d.Scans, func(now v1beta1.ReplicaScan) bool {
+		before := replicas.ScanOf(previous, now.Server)
+		discardsMore := before.Discards != nil && (now.Discards == nil || *now.Discards > *before.Discards)
+		turnedCorrupt := now.Corrupt != nil && before.Corrupt == nil
+		return turnedCorrupt || discardsMore
+	})
+}
+
+// scanResults returns the new scans of an entry. Without enough evidence, known damage stays.
+func scanResults(d v1beta1.DamagedStream, e replicas.Evidence) []v1beta1.ReplicaScan {
+	counted := leftToCounts(d, e)
+	return lists.Map(e.Group.Replicas, func(r replicas.Replica) v1beta1.ReplicaScan {
+		found := e.Scans[r.Server]
+		before := replicas.ScanOf(d, r.Server)
+		wasCorrupt := replicas.IsCorrupt(d, r.Server)
+		result := v1beta1.ReplicaScan{Server: r.Server}
+		switch {
+		case found.Damage != "":
+			return corruptScan(r.Server, found, e.Group)
+		case wasCorrupt && !found.IsIntact():
+			return before
+		case e.IsComplete():
+			result.Discards = new(int64(min(e.Discards(r.Server), math.MaxInt64)))
+			if !slices.Contains(counted, r.Server) {
+				result.Damage = describeMissing(e, r, before.Damage)
+			}
+		default:
+			result.Damage = before.Damage
+		}
+		return result
+	})
+}
+
+// leftToCounts returns the replicas that the counts show as damaged, unless the scans fault their other side too.
+func leftToCounts(d v1beta1.DamagedStream, e replicas.Evidence) []string {
+	corrupt := lists.Filter(holders(e.Group), func(server string) bool { return e.Scans[server].Damage != "" })
+	counts := e.Group.Ignoring(corrupt)
+	hasHole := func(server string) bool {
+		return describeMissing(e, e.Group.On(server), replicas.ScanOf(d, server).Damage) != ""
+	}
+	if e.IsComplete() && slices.ContainsFunc(counts.Intact, hasHole) {
+		return nil
+	}
+	return counts.Damaged
+}
+
+// describeMissing returns the damage of a replica whose files are valid, but lack messages that another has, or "".
+// Load can hide a missing file from a scan, so known damage stays while the replica may lack a message.
+func describeMissing(e replicas.Evidence, r replicas.Replica, known string) string {
+	if e.Discards(r.Server) == 0 {
+		return ""
+	}
+
+	missing := e.Missing(r.Server)
+	if len(missing) == 0 || r.State != replicas.Current {
+		return known
+	}
+	return describeScan(scrub.Stream{Damage: "lost sequence " + missing.String(), FirstLost: missing[0].First}, e.Group)
+}
+
+// describeUnverified returns a suffix for a message that names the first replica without a result, or "".
+func describeUnverified(e replicas.Evidence) string {
+	for _, server := range holders(e.Group) {
+		if why := e.Scans[server].Unverified; why != "" {
+			return "; " + server + " is unverified: " + why
+		}
+	}
+	return ""
+}
+
+// CheckEvidence blocks the first step of a repair until scans from after its request support it.
+func CheckEvidence(snap observe.Snapshot, repair *v1beta1.RepairStatus) wait.Wait {
+	for _, d := range snap.Cluster.Status.DamagedStreams {
+		g := repairOf(repair, d)
+		if repair.Restarts > 0 || g.Messages == nil || !usesScans(snap, d) {
+			continue
+		}
+
+		isExamined := d.Examination == Occasion(snap, d)
+		isProven := !replicas.NeedsChoice(d.Reason) && len(except(g.Keep, d.Intact)) == 0
+		switch {
+		case !isExamined && !CanConclude(snap, d):
+			return gateExaminable.Closedf("a replica of stream %s does not respond, or is not current", d.Stream)
+		case !isExamined:
+			return gateExamined.Closedf("scanning the replicas of stream %s", d.Stream)
+		case !isProven && !choiceHolds(g, d):
+			return gateConfirmed.Closed("the findings have changed since the request: " + d.Message)
+		}
+	}
+	return wait.Wait{}
+}
+
+// choiceHolds reports whether the user's choice was for this entry, and discards no more than it did then.
+func choiceHolds(g v1beta1.RepairedGroup, d v1beta1.DamagedStream) bool {
+	const unknown = math.MaxInt64
+	discards := ptr.Deref(replicas.ScanOf(d, g.Keep[0]).Discards, unknown)
+	return g.Choice == d.ID && discards <= ptr.Deref(g.Discards, unknown)
+}

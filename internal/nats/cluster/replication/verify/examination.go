@@ -1,0 +1,147 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+)
+
+// An examination has one scan on each server with a replica of some damaged streams.
+type examination struct {
+	started time.Time
+	// subjects has the subjectOf each entry at the start.
+	subjects []string
+	scans    []serverScan
+}
+
+type serverScan struct {
+	server  string
+	streams []scrub.StreamID
+	state   agent.State
+}
+
+// subjectOf changes when an entry needs newer scans.
+func subjectOf(snap observe.Snapshot, d v1beta1.DamagedStream) string {
+	return d.ID + "/" + damage.Occasion(snap, d)
+}
+
+func streamOf(d v1beta1.DamagedStream) scrub.StreamID {
+	return scrub.StreamID{Account: d.Account, Name: d.Stream}
+}
+
+// examine advances the examination of the entries that need one. It concludes one reconcile after the scans have
+// ended, so that the snapshot is newer than they are.
+func (a Actor) examine(ctx context.Context, snap observe.Snapshot, r *Result) {
+	now := a.Clock.Now()
+	e := a.Memory.examination
+	if e != nil && !slices.ContainsFunc(r.Damage, e.covers(snap)) {
+		observe.Concurrently(ctx, len(e.scans), func(i int) {
+			a.stop(ctx, snap.Known().Get(e.scans[i].server), agent.Examination)
+		})
+		e = nil
+	}
+	if e == nil || e.isOvertaken(snap, r.Damage) {
+		e = newExamination(snap, r.Damage, now)
+	}
+	a.Memory.examination = e
+	if e == nil {
+		return
+	}
+
+	r.follow(now.Sub(e.started))
+	if e.hasEnded() {
+		r.Damage = e.conclude(snap, r.Damage)
+		return
+	}
+
+	observe.Concurrently(ctx, len(e.scans), func(i int) {
+		if scan := &e.scans[i]; !scan.state.HasEnded() {
+			request := scrub.Request{ID: e.started.Format(time.RFC3339Nano), Streams: scan.streams}
+			scan.state = a.ensure(ctx, snap, scan.server, agent.Examination, request)
+		}
+	})
+}
+
+// due returns the entries that need an examination, and whose replicas are available for it.
+func due(snap observe.Snapshot, entries []v1beta1.DamagedStream) []v1beta1.DamagedStream {
+	return lists.Filter(entries, func(d v1beta1.DamagedStream) bool {
+		return damage.NeedsExamination(snap, d) && damage.CanConclude(snap, d)
+	})
+}
+
+// newExamination returns the examination of the entries that are due, or nil.
+func newExamination(snap observe.Snapshot, entries []v1beta1.DamagedStream, now time.Time) *examination {
+	e := &examination{started: now}
+	streams := map[string][]scrub.StreamID{}
+	for _, d := range due(snap, entries) {
+		e.subjects = append(e.subjects, subjectOf(snap, d))
+		for _, server := range damage.Examinees(snap, d) {
+			streams[server] = append(streams[server], streamOf(d))
+		}
+	}
+	if len(streams) == 0 {
+		return nil
+	}
+
+	for server, ids := range streams {
+		e.scans = append(e.scans, serverScan{server: server, streams: ids})
+	}
+	return e
+}
+
+// covers returns a function that reports whether an entry waits for this examination.
+func (e *examination) covers(snap observe.Snapshot) func(v1beta1.DamagedStream) bool {
+	return func(d v1beta1.DamagedStream) bool {
+		return damage.NeedsExamination(snap, d) && slices.Contains(e.subjects, subjectOf(snap, d))
+	}
+}
+
+func (e *examination) hasEnded() bool {
+	return lists.All(e.scans, func(scan serverScan) bool { return scan.state.HasEnded() })
+}
+
+// isOvertaken reports whether the examination only waits for unavailable replicas, while other entries are due.
+func (e *examination) isOvertaken(snap observe.Snapshot, entries []v1beta1.DamagedStream) bool {
+	waiting := due(snap, entries)
+	return e.hasEnded() && len(waiting) > 0 && !slices.ContainsFunc(waiting, e.covers(snap))
+}
+
+// conclude returns the entries with the results.
+func (e *examination) conclude(snap observe.Snapshot, entries []v1beta1.DamagedStream) (next []v1beta1.DamagedStream) {
+	isCovered := e.covers(snap)
+	for _, d := range entries {
+		remains := true
+		if isCovered(d) && damage.CanConclude(snap, d) {
+			d, remains = damage.Conclude(snap, d, e.results(streamOf(d), damage.Examinees(snap, d)))
+		}
+		if remains {
+			next = append(next, d)
+		}
+	}
+	return next
+}
+
+// results returns the result for a stream on each of the servers.
+func (e *examination) results(id scrub.StreamID, servers []string) map[string]scrub.Stream {
+	results := map[string]scrub.Stream{}
+	for _, server := range servers {
+		state := lists.FirstOrZero(e.scans, func(scan serverScan) bool { return scan.server == server }).state
+		results[server] = scrub.Stream{Unverified: cmp.Or(state.Failure, "it was not scanned")}
+		if state.Report == nil {
+			continue
+		}
+		found, exists := lists.Lookup(state.Report.Streams, func(s scrub.Stream) bool { return s.StreamID == id })
+		if exists {
+			results[server] = found
+		}
+	}
+	return results
+}

@@ -1,0 +1,118 @@
+// Package verify has the servers' sidecars scan their files. A verification reads all streams of one server at a time.
+// An examination reads the damaged streams on all their servers.
+//
+// Scans change nothing. The ID of a verification derives from the status, so a controller that restarts finds it still
+// running in the sidecar.
+package verify
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/verification"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+)
+
+const (
+	// patience is how long a sidecar may be unreachable before its scan has failed.
+	patience = time.Minute
+	// coolDown is how long a sidecar that ran out of memory gets no scan, because each exit makes its Pod unready.
+	coolDown = 30 * time.Minute
+	// shortScan is how long a scan is polled rapidly.
+	shortScan = time.Minute
+	mebibyte  = 1 << 20
+)
+
+// Memory is kept between the reconciles of a cluster. Losing it only delays a result.
+type Memory struct {
+	// unreachable maps each attempt that fails to the time of its first failure.
+	unreachable sync.Map
+	// examination is the one in progress, or nil.
+	examination *examination
+}
+
+type attempt struct{ server, scan string }
+
+// An Actor advances the scans.
+type Actor struct {
+	step.Env
+	Memory *Memory
+	// Transport is that of agent.Client.
+	Transport http.RoundTripper
+	// Installed is true if the controller gives servers the sidecar.
+	Installed bool
+}
+
+// Result has the next status.verification and status.damagedStreams.
+type Result struct {
+	Status verification.Status
+	Damage []v1beta1.DamagedStream
+	// Poll is the longest delay until the next reconcile, or 0.
+	Poll time.Duration
+}
+
+func (r *Result) pollWithin(delay time.Duration) { r.Poll = min(cmp.Or(r.Poll, delay), delay) }
+
+// follow asks for the next poll of a scan of the given age.
+func (r *Result) follow(age time.Duration) {
+	if age < shortScan {
+		r.pollWithin(step.WhenBusy)
+	}
+	r.pollWithin(step.WhenUnsettled)
+}
+
+// Run starts and follows scans. damage has the entries that the counts lead to.
+func (a Actor) Run(ctx context.Context, snap observe.Snapshot, damage []v1beta1.DamagedStream) Result {
+	result := Result{Damage: damage}
+	if snap.Cluster.Spec.JetStream != nil {
+		a.verify(ctx, snap, &result)
+		a.examine(ctx, snap, &result)
+	}
+	return result
+}
+
+// ensure starts a scan unless it has been started, and returns its state.
+func (a Actor) ensure(
+	ctx context.Context, snap observe.Snapshot, name string, slot agent.Slot, request scrub.Request,
+) agent.State {
+	server := snap.Known().Get(name)
+	if why := a.whyNoSidecar(snap.Cluster, server); why != "" {
+		return agent.State{Failure: why}
+	}
+	if a.Clock.Since(server.ScrubOutOfMemory()) < coolDown {
+		return agent.State{Failure: "its sidecar ran out of memory; raise the limit in spec.verification.resources"}
+	}
+
+	rate := cmp.Or(snap.Cluster.Spec.Verification.MebibytesPerSecond, v1beta1.DefaultVerificationRate)
+	request.BytesPerSecond = int64(rate) * mebibyte
+	state, err := a.client(server).Ensure(ctx, slot, request)
+
+	key := attempt{server: name, scan: request.ID}
+	if err != nil {
+		since, _ := a.Memory.unreachable.LoadOrStore(key, a.Clock.Now())
+		if a.Clock.Since(since.(time.Time)) < patience {
+			return agent.State{}
+		}
+		state = agent.State{Failure: err.Error()}
+	}
+	a.Memory.unreachable.Delete(key)
+	return state
+}
+
+// stop ends a scan that is no longer needed. If that fails, the scan runs to its end.
+func (a Actor) stop(ctx context.Context, server observe.Server, slot agent.Slot) {
+	if server.HasScrub() {
+		_ = a.client(server).Stop(ctx, slot)
+	}
+}
+
+func (a Actor) client(server observe.Server) agent.Client {
+	return agent.Client{Transport: a.Transport, URL: server.ScrubURL(), Token: string(server.Pod.UID)}
+}

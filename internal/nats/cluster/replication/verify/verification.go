@@ -1,0 +1,185 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/verification"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+)
+
+// verify follows the running verification, or records the start of the next. Its scan begins in the next reconcile.
+func (a Actor) verify(ctx context.Context, snap observe.Snapshot, r *Result) {
+	in := a.input(snap, r.Damage, a.Clock.Now())
+	running := snap.Cluster.Status.Verification.Current
+	r.Status = verification.Sync(snap.Cluster.Status.Verification, in)
+
+	if running == nil {
+		if due, exists := verification.NextDue(r.Status, in); exists {
+			r.pollWithin(max(due.Sub(in.Now), step.WhenBusy))
+		}
+		if turn, isDue := verification.Next(r.Status, in); isDue {
+			r.Status = verification.Start(r.Status, turn.Member, in.Now)
+		}
+		return
+	}
+
+	r.follow(in.Now.Sub(running.StartedAt.Time))
+	server := snap.Known().Get(running.Member)
+	if r.Status.Current == nil || a.whyUnavailable(snap.Cluster, server) != "" {
+		r.Status = verification.Abandon(r.Status)
+		a.stop(ctx, server, agent.Verification)
+		return
+	}
+
+	request := scrub.Request{ID: running.StartedAt.UTC().Format(time.RFC3339)}
+	state := a.ensure(ctx, snap, server.Name, agent.Verification, request)
+	r.Status = verification.Progress(r.Status, state.Done, state.Total)
+	hasFindings := state.Report != nil && len(state.Report.Streams) > 0
+	if state.HasEnded() && (!hasFindings || snap.Reports(server.Name)) { // an entry needs the stream's replicas
+		a.finish(snap, r, state, in.Now)
+	}
+}
+
+// finish records the result of the running verification.
+func (a Actor) finish(snap observe.Snapshot, r *Result, state agent.State, now time.Time) {
+	server := r.Status.Current.Member
+	if state.Report != nil {
+		r.Damage = damage.AddReport(snap, r.Damage, server, *state.Report, now)
+	}
+	result, message := summarize(state, damagedOn(r.Damage, server))
+	r.Status = verification.Finish(r.Status, result, message, now)
+
+	// A scan that ran to its end replaces earlier damage that is no longer listed. Repeating it soon would show the same.
+	if result == common.Unverified && state.Report != nil {
+		record := lists.Find(r.Status.Members, func(m common.MemberVerification) bool { return m.Name == server })
+		record.Result = result
+		record.Message = msgfmt.Truncate(message, maxMessage)
+		record.RetryAt.Time = record.VerifiedAt.Add(cmp.Or(interval(snap.Cluster), v1beta1.DefaultVerificationInterval))
+	}
+
+	emit := a.Events.Warning
+	if result == common.Verified {
+		emit = a.Events.Action
+	}
+	note := msgfmt.Truncate(fmt.Sprintf("%s is %s: %s", server, result, message), maxMessage)
+	emit(snap.Cluster, nil, "VerificationFinished", "Verify", note)
+}
+
+// maxMessage is the schema's limit on the message of a result.
+const maxMessage = 256
+
+// summarize returns the result of a scan that has ended. reported has the server's streams with known damage, since
+// valid checksums do not show the messages that a server has already dropped.
+func summarize(state agent.State, reported []string) (common.VerificationResult, string) {
+	if state.Report == nil {
+		return common.Unverified, state.Failure
+	}
+
+	var damaged, unverified []string
+	for _, stream := range state.Report.Streams {
+		if stream.Damage != "" {
+			damaged = append(damaged, fmt.Sprintf("stream %s has %s", stream.StreamID, stream.Damage))
+		} else {
+			unverified = append(unverified, fmt.Sprintf("stream %s: %s", stream.StreamID, stream.Unverified))
+		}
+	}
+
+	switch {
+	case len(damaged) > 0:
+		return common.Damaged, msgfmt.Reasons(damaged)
+	case len(reported) > 0:
+		return common.Damaged, "status.damagedStreams lists its replica of " + msgfmt.Names(reported)
+	case len(unverified) > 0:
+		return common.Unverified, msgfmt.Reasons(unverified)
+	}
+	return common.Verified, fmt.Sprintf("intact file streams: %d", state.Report.Intact)
+}
+
+func interval(cluster *v1beta1.NatsCluster) time.Duration {
+	return verification.Interval(cluster.Spec.Verification.VerificationSpec, v1beta1.DefaultVerificationInterval)
+}
+
+// damagedOn returns the streams that may lack messages on the server.
+func damagedOn(entries []v1beta1.DamagedStream, server string) (streams []string) {
+	for _, d := range entries {
+		differs := slices.Contains(d.Damaged, server) && d.Consumer == "" && d.Reason != v1beta1.ReasonRaftStateCorrupt
+		if differs || slices.Contains(replicas.Faulty(d), server) {
+			streams = append(streams, d.Stream)
+		}
+	}
+	return streams
+}
+
+func (a Actor) input(snap observe.Snapshot, entries []v1beta1.DamagedStream, now time.Time) verification.Input {
+	cluster := snap.Cluster
+	in := verification.Input{
+		Request:  cluster.Annotations[common.AnnotationVerify],
+		Interval: interval(cluster),
+		Now:      now,
+	}
+
+	for _, server := range snap.Known().Running() {
+		member := verification.Member{Name: server.Name, Unavailable: a.whyUnavailable(cluster, server)}
+		if server.PVC != nil {
+			member.Created = server.PVC.CreationTimestamp.Time
+		}
+		if snap.Reports(server.Name) { // or its findings could not be listed
+			member.NeededAfter = recheckAfter(verification.Of(cluster.Status.Verification, server.Name), entries)
+		}
+		in.Members = append(in.Members, member)
+	}
+	return in
+}
+
+// recheckAfter has a damaged server verified again once none of its streams is listed. That clears its result, or finds
+// the damage that did not fit in the list.
+func recheckAfter(record common.MemberVerification, entries []v1beta1.DamagedStream) time.Time {
+	isFull := len(entries) == v1beta1.MaxDamagedStreams
+	switch {
+	case record.Result != common.Damaged || isFull || len(damagedOn(entries, record.Name)) > 0:
+		return time.Time{}
+	case record.RetryAt != nil: // any time before that attempt leaves the next one to RetryAt
+		return record.CreatedAt.Time
+	}
+	return record.VerifiedAt.Time
+}
+
+// whyUnavailable returns why the server cannot be verified now, or "".
+func (a Actor) whyUnavailable(cluster *v1beta1.NatsCluster, server observe.Server) string {
+	switch {
+	case cluster.Status.Repair != nil:
+		return "a repair is in progress"
+	case !server.WithoutSidecars().IsServing():
+		return "its Pod is not ready"
+	}
+	return a.whyNoSidecar(cluster, server)
+}
+
+// whyNoSidecar returns why the server has no sidecar to query, or "".
+func (a Actor) whyNoSidecar(cluster *v1beta1.NatsCluster, server observe.Server) string {
+	switch {
+	case server.HasScrub():
+		return ""
+	case !a.Installed:
+		return "the operator runs without --scrub-image; set the chart value cluster.scrub"
+	case !render.VerifiesFiles(cluster):
+		return "spec.verification.enabled is false"
+	case server.Ephemeral():
+		return "it has no PVC"
+	}
+	return "it gets the sidecar at its next restart; run kubectl holdfast restart"
+}

@@ -1,0 +1,174 @@
+package replicas
+
+import (
+	"math"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
+)
+
+// Evidence compares the replicas of a stream sequence by sequence.
+type Evidence struct {
+	// Group must have been observed after the scans ended.
+	Group Group
+	// Scans has the result for each server that has one.
+	Scans map[string]scrub.Stream
+}
+
+// IsComplete reports whether the sequences of every replica are known. The other methods require that.
+func (e Evidence) IsComplete() bool {
+	return len(e.Group.Replicas) >= e.Group.Size &&
+		lists.All(e.Group.Replicas, func(r Replica) bool { return e.Scans[r.Server].Sequences != nil })
+}
+
+// readable returns the scanned messages that a replica may still have.
+func (e Evidence) readable(r Replica) seqset.Set {
+	return e.Scans[r.Server].Sequences.Readable.Within(r.First.Max, math.MaxInt64)
+}
+
+// isExact reports whether the replica's counters show that none of its readable messages has been deleted.
+func (e Evidence) isExact(r Replica) bool {
+	newer := r.Last.Max - e.Scans[r.Server].Sequences.Last
+	addsUp := e.readable(r).Count()+newer == r.Messages.Min
+	return r.State == Current && (r.Gaps.Max == 0 || addsUp)
+}
+
+// lacking returns the messages that other can read, and that kept neither holds nor has provably deleted.
+func (e Evidence) lacking(kept, other Replica) seqset.Set {
+	files := e.Scans[kept.Server].Sequences
+	wanted := e.readable(other)
+	if kept.State == Current { // it has stored these since its scan began
+		wanted = wanted.Without(seqset.Between(files.Last+1, kept.Last.Max))
+	}
+	if kept.Expiring && other.Expiring {
+		wanted = wanted.Within(kept.First.Max, math.MaxInt64)
+	}
+
+	// A deletion that a current replica does not share proves nothing, because NATS copies a leader's holes as deletions.
+	if e.isExact(other) {
+		return wanted.Without(files.Readable)
+	}
+	return wanted.Without(files.Held).Without(files.Deleted)
+}
+
+// Missing returns the messages that the server's replica lacks, and that another certainly has.
+func (e Evidence) Missing(server string) (missing seqset.Set) {
+	for _, other := range lists.Filter(e.Group.Replicas, e.isExact) {
+		missing = missing.Union(e.lacking(e.Group.On(server), other))
+	}
+	return missing
+}
+
+// Discards returns the most messages that are lost if all replicas copy the server's.
+func (e Evidence) Discards(server string) uint64 {
+	kept := e.Group.On(server)
+	var lost seqset.Set
+	for _, other := range e.Group.Replicas {
+		lost = lost.Union(e.lacking(kept, other))
+		if e.hasUnexplainedDeletions(kept, other) {
+			lost = lost.Union(e.readable(other).Without(e.readable(kept)))
+		}
+	}
+	return lost.Count()
+}
+
+// hasUnexplainedDeletions reports whether kept counts fewer messages than other, and the scans cannot name them.
+func (e Evidence) hasUnexplainedDeletions(kept, other Replica) bool {
+	return kept.lacks(other.Contents) && !e.isExact(other)
+}
+
+// Proves reports whether each damaged replica can copy any intact one without losing a message or a deletion.
+func (e Evidence) Proves(f Finding) bool {
+	for _, source := range lists.Map(f.Intact, e.Group.On) {
+		if source.State != Current || !e.Scans[source.Server].IsIntact() {
+			return false
+		}
+
+		// A majority must agree on which messages exist.
+		agreeing := len(f.Intact)
+		for _, rebuilt := range lists.Map(f.Damaged, e.Group.On) {
+			if len(e.lacking(source, rebuilt)) > 0 || e.hasUnexplainedDeletions(source, rebuilt) {
+				return false
+			}
+			if !e.mayHaveMissedDeletions(source, rebuilt) {
+				agreeing++
+			}
+		}
+		if 2*agreeing <= e.Group.Size {
+			return false
+		}
+	}
+	return len(f.Intact) > 0
+}
+
+// mayHaveMissedDeletions reports whether other no longer counts some messages of source. Many deletions leave no
+// record, so its files cannot show that it has lost them.
+func (e Evidence) mayHaveMissedDeletions(source, other Replica) bool {
+	return e.Scans[other.Server].Damage == "" || other.lacks(source.Contents)
+}
+
+// Ignoring compares the counts without those of the given servers. A server counts messages that it cannot read.
+func (g Group) Ignoring(servers []string) Finding {
+	if len(servers) == 0 {
+		return g.Finding
+	}
+	g.Replicas = lists.Filter(g.Replicas, func(r Replica) bool { return !slices.Contains(servers, r.Server) })
+	return g.Compare()
+}
+
+// Equals reports whether both findings have the same reason and sides.
+func (f Finding) Equals(other Finding) bool {
+	return f.Reason == other.Reason && slices.Equal(f.Damaged, other.Damaged) && slices.Equal(f.Intact, other.Intact)
+}
+
+// Digest identifies the finding. It is empty if there is no damage.
+func (f Finding) Digest() string {
+	const length = 8
+	if f.Reason == "" {
+		return ""
+	}
+	return digest.Of(f)[:length]
+}
+
+// LacksMessages reports whether the reason is about holes in replicas that share one history.
+func LacksMessages(reason string) bool {
+	return reason == v1beta1.ReasonMessagesMissing || reason == v1beta1.ReasonReplicasDiffer ||
+		reason == v1beta1.ReasonFilesDamaged
+}
+
+// EntryOf returns the entry of a group, or the zero value.
+func EntryOf(damage []v1beta1.DamagedStream, id v1beta1.GroupReference) v1beta1.DamagedStream {
+	return lists.FirstOrZero(damage, func(d v1beta1.DamagedStream) bool { return d.GroupReference == id })
+}
+
+// FindingOf returns the reason and the sides of an entry.
+func FindingOf(d v1beta1.DamagedStream) Finding {
+	return Finding{Reason: d.Reason, Damaged: d.Damaged, Intact: d.Intact}
+}
+
+// ScanOf returns the scan of the server's replica, or the zero value.
+func ScanOf(d v1beta1.DamagedStream, server string) v1beta1.ReplicaScan {
+	return lists.FirstOrZero(d.Scans, func(scan v1beta1.ReplicaScan) bool { return scan.Server == server })
+}
+
+// IsCorrupt reports whether the server counts messages that it cannot read. A copy of its replica may never finish.
+func IsCorrupt(d v1beta1.DamagedStream, server string) bool { return ScanOf(d, server).Corrupt != nil }
+
+// Copyable returns those of the servers whose replica is not corrupt.
+func Copyable(d v1beta1.DamagedStream, servers []string) []string {
+	return lists.Filter(servers, func(server string) bool { return !IsCorrupt(d, server) })
+}
+
+// Faulty returns the servers on which a scan has found damage.
+func Faulty(d v1beta1.DamagedStream) (servers []string) {
+	for _, scan := range d.Scans {
+		if scan.Damage != "" {
+			servers = append(servers, scan.Server)
+		}
+	}
+	return servers
+}

@@ -1,0 +1,46 @@
+package agent
+
+import (
+	"context"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+)
+
+func serve(t *testing.T, scan ScanFunc) Client {
+	t.Helper()
+	server := httptest.NewServer(Handler(t.Context(), "uid", scan))
+	t.Cleanup(server.Close)
+	return Client{URL: server.URL, Token: "uid"}
+}
+
+func TestSidecarOutlivesAKilledScan(t *testing.T) {
+	g := gomega.NewWithT(t)
+	client := serve(t, inChild("sh", "-c", `grep -q doomed && kill -9 $$; echo '{"done":1} {"report":{"intact":2}}'`))
+	g.Eventually(client.Ensure, "30s").WithArguments(t.Context(), Verification, scrub.Request{ID: "doomed"}).
+		Should(gomega.HaveField("Failure", gomega.ContainSubstring("killed")))
+	g.Eventually(client.Ensure, "30s").WithArguments(t.Context(), Verification, scrub.Request{ID: "next"}).
+		Should(gomega.Equal(State{Report: &scrub.Report{Intact: 2}}))
+}
+
+func TestOnlyAnAuthorizedNewRequestStartsAScan(t *testing.T) {
+	g := gomega.NewWithT(t)
+	var started, ended atomic.Int32
+	client := serve(t, func(ctx context.Context, _ scrub.Request, _ func(scrub.Progress)) (scrub.Report, error) {
+		started.Add(1)
+		<-ctx.Done()
+		ended.Add(1)
+		return scrub.Report{}, ctx.Err()
+	})
+	g.Expect(Client{URL: client.URL}.Ensure(t.Context(), Examination, scrub.Request{})).Error().To(gomega.HaveOccurred())
+	for _, id := range []string{"1", "1", "2", "2"} {
+		g.Expect(client.Ensure(t.Context(), Verification, scrub.Request{ID: id})).To(gomega.BeZero())
+	}
+	g.Expect(client.Stop(t.Context(), Verification)).To(gomega.Succeed())
+	g.Eventually(ended.Load, "30s").Should(gomega.BeEquivalentTo(2))
+	g.Expect(started.Load()).To(gomega.BeEquivalentTo(2))
+}

@@ -1,0 +1,38 @@
+package scrub
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"testing"
+)
+
+func encode(sequence uint64, payload []byte) []byte {
+	data := binary.LittleEndian.AppendUint32(nil, uint32(subjectOffset+len(payload)+checksumSize))
+	data = binary.LittleEndian.AppendUint64(data, sequence)
+	data = append(data, make([]byte, subjectOffset-len(data))...)
+	checksum := newChecksum("S-1")
+	checksum.Write(data[sequenceOffset:subjectLengthOffset])
+	checksum.Write(payload)
+	return checksum.Sum(append(data, payload...))
+}
+
+// FuzzBlock checks that no input crashes the reader, and that it finds the messages on both sides of any garbage.
+func FuzzBlock(f *testing.F) {
+	f.Add([]byte("cmp\x01\x05\xff\x06\x00\x00S2sTwO12345678"))
+	f.Add([]byte(indexMarker + "\x01\x01\x01\x01\x01\x01\x01\x01a\x01\x01\x01\x01\x01\x01\x01\x01\x01\x01\x00\x00\x00"))
+	f.Add(encode(2|flagTombstone, nil))
+	f.Add(bytes.Repeat([]byte{40, 0, 0, 0x80, 0, 0}, 20))
+	var p parser
+	f.Fuzz(func(t *testing.T, data []byte) {
+		p.parse(data, newChecksum("S-1"))
+		parseIndex(data)
+		unseal([][]byte{[]byte("key")}, "S", data)
+
+		records := p.parse(slices.Concat(encode(1, data), data, encode(9, nil)), newChecksum("S-1"))
+		last := records[len(records)-1]
+		if records[0].sequence != 1 || (last.sequence != 9 && last.kind != unsearched) {
+			t.Errorf("got %+v", records)
+		}
+	})
+}

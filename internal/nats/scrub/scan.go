@@ -1,0 +1,240 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
+)
+
+const (
+	// knownVersions is the prefix of the nats-server versions whose format was tested. Valid checksums prove as much in
+	// any other version, but a finding may be a change of the format.
+	knownVersions = "2.15."
+	// batchTime is how long streams are read before the server is queried again. A query lists all its streams.
+	batchTime = 15 * time.Second
+	// maxReportedRanges limits the sequences in a report to a few megabytes.
+	maxReportedRanges = 100_000
+)
+
+// A Store is the file store of a running server.
+type Store struct {
+	// Dir has a directory for each account.
+	Dir string
+	// Keys are the server's encryption keys.
+	Keys [][]byte
+	// Query returns the server's present state.
+	Query func(context.Context) (Server, error)
+	// Settle is the time within which the server finishes a write.
+	Settle time.Duration
+}
+
+// Server is the state of a nats-server process.
+type Server struct {
+	ID, Version string
+	// Streams has its file streams.
+	Streams map[StreamID]monitorapi.Stream
+}
+
+// Query reads a Server from the monitoring port at base.
+func Query(ctx context.Context, base string) (Server, error) {
+	varz, err := monitorapi.Client{}.Varz(ctx, base)
+	if err != nil {
+		return Server{}, err
+	}
+	jsz, err := monitorapi.Client{}.Streams(ctx, base)
+	if err != nil {
+		return Server{}, err
+	}
+	if jsz.Disabled {
+		return Server{}, errors.New("the server does not run JetStream")
+	}
+
+	server := Server{ID: jsz.ServerID, Version: varz.Version, Streams: map[StreamID]monitorapi.Stream{}}
+	for _, account := range jsz.Accounts {
+		for _, stream := range account.Streams {
+			if stream.Config != nil && stream.Config.Storage == "file" {
+				id := StreamID{Account: account.ID, Name: stream.Name}
+				server.Streams[id] = monitorapi.Stream{Created: stream.Created, State: stream.State}
+			}
+		}
+	}
+	return server, nil
+}
+
+// A scan is the state of one call of Scan.
+type scan struct {
+	Store
+	request Request
+	// server is the result of the latest query.
+	server Server
+
+	progress   Progress
+	onProgress func(Progress)
+	lastRead   time.Time
+
+	parser parser
+	buffer []byte
+
+	report         Report
+	reportedRanges int
+}
+
+// Scan checks the requested streams, and calls onProgress after each file.
+func (s Store) Scan(ctx context.Context, request Request, onProgress func(Progress)) (Report, error) {
+	run := &scan{Store: s, request: request, onProgress: onProgress}
+	if err := run.refresh(ctx); err != nil {
+		return Report{}, err
+	}
+
+	queue := slices.Clone(request.Streams)
+	if len(queue) == 0 {
+		queue = s.allStreams(run.server)
+	}
+	for _, id := range queue {
+		_, size, _ := s.blocks(id) // reading the stream reports the error
+		run.progress.Total += size
+	}
+
+	repeated := map[StreamID]bool{}
+	for len(queue) > 0 {
+		batch := run.readBatch(ctx, queue)
+		queue = queue[len(batch):]
+		if err := run.refresh(ctx); err != nil {
+			return Report{}, err
+		}
+
+		for _, r := range batch {
+			result := run.judge(r)
+			isConfirmed := result.IsIntact() || len(r.corruptBlocks) > 0 || repeated[r.id]
+			if isConfirmed {
+				run.add(result)
+				continue
+			}
+			repeated[r.id] = true
+			queue = append(queue, r.id)
+		}
+	}
+	return run.report, nil
+}
+
+// allStreams returns the streams that the server lists or that have a directory, in order.
+func (s Store) allStreams(server Server) []StreamID {
+	ids := slices.Collect(maps.Keys(server.Streams))
+	dirs, _ := fs.Glob(os.DirFS(s.Dir), "*/streams/[^.]*") // the server hides a directory before it deletes it
+	ids = append(ids, lists.Map(dirs, func(dir string) StreamID {
+		account, name, _ := strings.Cut(dir, "/streams/")
+		return StreamID{Account: account, Name: name}
+	})...)
+
+	slices.SortFunc(ids, func(a, b StreamID) int { return strings.Compare(a.String(), b.String()) })
+	return slices.Compact(ids)
+}
+
+// refresh queries the server. It tries several times, so that one slow reply does not discard hours of work.
+func (s *scan) refresh(ctx context.Context) error {
+	const attempts = 10
+	server, err := s.Query(ctx)
+	for attempt := 1; err != nil && attempt < attempts; attempt++ {
+		sleep(ctx, s.Settle)
+		server, err = s.Query(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	if s.server.ID != "" && s.server.ID != server.ID {
+		return errors.New("the server restarted during the scan")
+	}
+	s.server = server
+	return ctx.Err()
+}
+
+// readBatch reads at least one stream from the start of the queue.
+func (s *scan) readBatch(ctx context.Context, queue []StreamID) (batch []*replica) {
+	sleep(ctx, s.Settle) // the server can count a message before it has written it
+	start := time.Now()
+	ranges := 0
+	for _, id := range queue {
+		before, isLoaded := s.server.Streams[id]
+		r := &replica{id: id, before: before}
+		batch = append(batch, r)
+		if !isLoaded {
+			continue
+		}
+
+		if err := s.readReplica(ctx, r); err != nil {
+			r.unverified = err.Error()
+			r.isPartial = true
+		}
+		ranges += cap(r.held.Set()) + cap(r.deleted.Set()) + cap(r.index.absent)
+		if time.Since(start) > batchTime || ranges > seqset.MaxRanges {
+			break
+		}
+	}
+	return batch
+}
+
+// judge compares a replica's files with the server's state before and after they were read.
+func (s *scan) judge(r *replica) Stream {
+	after, isLoaded := s.server.Streams[r.id]
+	if !isLoaded {
+		if _, size, _ := s.blocks(r.id); size > 0 {
+			return Stream{StreamID: r.id, Unverified: "the server has not loaded it"}
+		}
+		return Stream{StreamID: r.id} // it has been deleted
+	}
+	if !after.Created.Equal(r.before.Created) || after.State.LastSeq < r.before.State.LastSeq {
+		return Stream{StreamID: r.id, Unverified: "it was replaced during the scan"}
+	}
+
+	result := r.result(after.State)
+	if result.Damage != "" && !strings.HasPrefix(s.server.Version, knownVersions) {
+		return Stream{StreamID: r.id, Unverified: "the format of nats-server " + s.server.Version + " is unknown"}
+	}
+	return result
+}
+
+func (s *scan) add(result Stream) {
+	isSelected := len(s.request.Streams) > 0
+	fits := result.Sequences != nil && s.reportedRanges+result.Sequences.ranges() <= maxReportedRanges
+	if isSelected && fits {
+		s.reportedRanges += result.Sequences.ranges()
+	} else {
+		result.Sequences = nil
+	}
+
+	if result.IsIntact() {
+		s.report.Intact++
+	}
+	if isSelected || !result.IsIntact() {
+		s.report.Streams = append(s.report.Streams, result)
+	}
+}
+
+// advance reports a read, and waits for the rest of the time that the rate gives it.
+func (s *scan) advance(ctx context.Context, size int64) {
+	s.progress.Done += size
+	s.onProgress(s.progress)
+
+	if rate := s.request.BytesPerSecond; rate > 0 {
+		share := time.Duration(size * int64(time.Second) / rate)
+		sleep(ctx, share-time.Since(s.lastRead))
+		s.lastRead = time.Now()
+	}
+}
+
+func sleep(ctx context.Context, duration time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(duration):
+	}
+}

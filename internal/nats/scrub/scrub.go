@@ -1,0 +1,77 @@
+// Package scrub checks the message blocks of a running nats-server, and only reads them.
+//
+// Three checks complement each other. Each record has a checksum. The stream's index file counts the messages of each
+// subject, which covers the subject length that the checksum omits. The server's message count shows missing and
+// truncated files. The server writes meanwhile, so a finding counts only if a second read has it too.
+//
+// The format is private to nats-server: see server/filestore.go there. A report has positions, never contents.
+package scrub
+
+import (
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
+)
+
+// A StreamID identifies a stream on one server.
+type StreamID struct {
+	Account string `json:"account"`
+	Name    string `json:"name"`
+}
+
+// String implements fmt.Stringer.
+func (id StreamID) String() string { return id.Account + "/" + id.Name }
+
+// A Request describes a scan. The controller that sends it can be newer than the reader.
+type Request struct {
+	// ID distinguishes the scan from earlier ones.
+	ID string `json:"id"`
+	// BytesPerSecond limits the reads. Zero means no limit.
+	BytesPerSecond int64 `json:"bytesPerSecond,omitempty"`
+	// Streams selects the streams to read, and asks for their sequences. If it is empty, all streams are read.
+	Streams []StreamID `json:"streams,omitempty"`
+}
+
+// Progress counts the bytes of a scan. Done can exceed Total, because streams grow and findings are read twice.
+type Progress struct {
+	Done  int64 `json:"done"`
+	Total int64 `json:"total"`
+}
+
+// A Report is the result of a scan.
+type Report struct {
+	// Intact counts the streams without a finding.
+	Intact int `json:"intact"`
+	// Streams has the selected streams or, without a selection, those that are not intact.
+	Streams []Stream `json:"streams,omitempty"`
+}
+
+// A Stream is the result for one replica.
+type Stream struct {
+	StreamID
+
+	Created time.Time `json:"created"`
+	// Damage describes corrupt or missing data. FirstLost is the first sequence that it affects, or 0 if unknown.
+	Damage    string `json:"damage,omitempty"`
+	FirstLost uint64 `json:"firstLost,omitempty"`
+	// Unverified explains why some data could not be judged.
+	Unverified string `json:"unverified,omitempty"`
+	// Sequences is nil unless it was requested, is complete, and fits in the report.
+	Sequences *Sequences `json:"sequences,omitempty"`
+}
+
+// IsIntact reports whether all data was checked, without a finding.
+func (s Stream) IsIntact() bool { return s.Damage == "" && s.Unverified == "" }
+
+// Sequences describes the files of a replica.
+type Sequences struct {
+	// Last was the stream's last sequence before the files were read.
+	Last uint64 `json:"last"`
+	// Held has the valid records, including those of deleted messages. Deleted has the recorded deletions.
+	Held    seqset.Set `json:"held"`
+	Deleted seqset.Set `json:"deleted"`
+	// Readable is the part of Held that is not known to be deleted. A limit deletes messages without a record.
+	Readable seqset.Set `json:"readable"`
+}
+
+func (s Sequences) ranges() int { return len(s.Held) + len(s.Deleted) + len(s.Readable) }

@@ -1,0 +1,315 @@
+//go:build linux && integration
+
+package scrub
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+)
+
+// A lab is a standalone server.
+type lab struct {
+	*gomega.WithT
+	tb     testing.TB
+	server *realnats.Server
+	js     jetstream.JetStream
+	store  Store
+}
+
+// start runs a server, with encryption unless cipher is "".
+func start(tb testing.TB, program, cipher string) *lab {
+	tb.Helper()
+	l := &lab{WithT: gomega.NewWithT(tb), tb: tb}
+	servers, err := realnats.Make(program, tb.TempDir(), 1, func(dir string) map[string]any {
+		l.store.Dir = filepath.Join(dir, "jetstream")
+		settings := map[string]any{"store_dir": dir, "sync_interval": "1s"}
+		if cipher != "" {
+			settings["key"], settings["cipher"] = "secret", cipher
+			l.store.Keys = [][]byte{[]byte("another"), []byte("secret")}
+		}
+		return map[string]any{"jetstream": settings}
+	})
+	l.ok(nil, err)
+	l.server = servers[0]
+	l.ok(nil, l.server.Start())
+	tb.Cleanup(func() { _ = l.server.Kill() })
+
+	var conn *nats.Conn
+	l.Eventually(func() (err error) {
+		conn, err = nats.Connect(l.server.Client)
+		return err
+	}, time.Minute).Should(gomega.Succeed())
+	tb.Cleanup(conn.Close)
+	l.js, err = jetstream.New(conn)
+	l.ok(nil, err)
+	l.store.Query = func(ctx context.Context) (Server, error) { return Query(ctx, l.server.URL) }
+	return l
+}
+
+func (l *lab) ok(_ any, err error) {
+	l.tb.Helper()
+	l.Expect(err).NotTo(gomega.HaveOccurred())
+}
+
+func (l *lab) scan(request Request) Report {
+	report, err := l.store.Scan(l.tb.Context(), request, func(Progress) {})
+	l.ok(nil, err)
+	return report
+}
+
+// create adds a stream with the smallest blocks, of 32 kB.
+func (l *lab) create(config jetstream.StreamConfig) jetstream.Stream {
+	config.Subjects, config.MaxBytes = []string{config.Name + ".>"}, 120_000
+	stream, err := l.js.CreateStream(l.tb.Context(), config)
+	l.ok(nil, err)
+	return stream
+}
+
+// publish sends a small message, which has headers if the key is odd.
+func (l *lab) publish(stream string, key int) uint64 {
+	m := &nats.Msg{Subject: fmt.Sprint(stream, ".", key), Data: fmt.Appendf(nil, "%d%100d", rand.Int64(), key)}
+	if key%2 == 1 {
+		m.Header = nats.Header{"Key": {"value"}}
+	}
+	ack, err := l.js.PublishMsg(l.tb.Context(), m)
+	l.ok(nil, err)
+	return ack.Sequence
+}
+
+// stop ends the server, and makes scans use its last state. It returns the blocks of the stream S.
+func (l *lab) stop() (*Server, []string) {
+	state, err := l.store.Query(l.tb.Context())
+	l.ok(nil, err)
+	l.ok(nil, l.server.Stop())
+	l.store.Query = func(context.Context) (Server, error) { return state, nil }
+	l.Expect(l.scan(Request{})).To(gomega.Equal(Report{Intact: 1}))
+	blocks, _ := filepath.Glob(l.store.Dir + "/$G/streams/S/msgs/*.blk")
+	l.Expect(len(blocks)).To(gomega.BeNumerically(">", 2))
+	return &state, blocks
+}
+
+func (l *lab) read(path string) []byte {
+	data, err := os.ReadFile(path)
+	l.ok(nil, err)
+	return data
+}
+
+// decoded returns the records of the stream S as the server would see them, and how many blocks were compressed.
+func (l *lab) decoded() (all []byte, compressed int) {
+	s, id := scan{Store: l.store, onProgress: func(Progress) {}}, StreamID{Account: "$G", Name: "S"}
+	numbers, _, _ := s.blocks(id)
+	for _, number := range numbers {
+		data, err := s.readPlaintext(l.tb.Context(), id, number)
+		l.ok(nil, err)
+		if bytes.HasPrefix(data, []byte("cmp")) {
+			compressed++
+		}
+		data, err = s.parser.decompress(data)
+		l.ok(nil, err)
+		all = append(all, data...)
+	}
+	return all, compressed
+}
+
+func TestEveryFlippedBitIsReportedOrHarmless(t *testing.T) {
+	for entry := range strings.SplitSeq(os.Getenv("HOLDFAST_NATS_SERVERS"), ",") {
+		version, program, _ := strings.Cut(entry, "=")
+		for _, cipher := range []string{"", "chacha", "aes"} {
+			for _, compression := range []jetstream.StoreCompression{jetstream.NoCompression, jetstream.S2Compression} {
+				t.Run(fmt.Sprint(version, " ", cipher, " ", compression), func(t *testing.T) {
+					t.Parallel()
+					start(t, program, cipher).flipBits(compression)
+				})
+			}
+		}
+	}
+}
+
+func (l *lab) flipBits(compression jetstream.StoreCompression) {
+	l.create(jetstream.StreamConfig{Name: "S", Compression: compression})
+	for i := range 420 {
+		l.publish("S", i%150)
+	}
+	_, blocks := l.stop()
+	original, compressed := l.decoded()
+	l.Expect(compressed > 0).To(gomega.Equal(compression == jetstream.S2Compression))
+
+	var ends []int
+	total := 0
+	for _, block := range blocks {
+		total += len(l.read(block))
+		ends = append(ends, total)
+	}
+
+	outcomes := map[string]int{}
+	for range 1000 {
+		at, bit := rand.N(total), byte(1)<<rand.N(8)
+		i, _ := slices.BinarySearch(ends, at+1)
+		l.flip(blocks[i], ends[i]-at, bit)
+		switch found := l.scan(Request{}).Streams; {
+		case len(found) == 0:
+			now, _ := l.decoded()
+			l.Expect(bytes.Equal(now, original)).To(gomega.BeTrue(), "bit %d at %d of %v", bit, at, ends)
+			outcomes["harmless"]++
+		case found[0].Damage != "":
+			outcomes["damaged"]++
+		default:
+			l.Expect(found[0].Unverified).To(gomega.ContainSubstring("header length"))
+			outcomes["unverified"]++
+		}
+		l.flip(blocks[i], ends[i]-at, bit)
+	}
+	l.Expect(l.scan(Request{}).Streams).To(gomega.BeEmpty())
+	l.tb.Log(outcomes)
+}
+
+func (l *lab) flip(path string, fromEnd int, bit byte) {
+	data := l.read(path)
+	at := len(data) - fromEnd
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	l.ok(nil, err)
+	l.ok(file.WriteAt([]byte{data[at] ^ bit}, int64(at)))
+	l.ok(nil, file.Close())
+}
+
+func TestLostFilesAreReported(t *testing.T) {
+	l := start(t, os.Getenv(realnats.ProgramVariable), "chacha")
+	stream := l.create(jetstream.StreamConfig{Name: "S", MaxMsgsPerSubject: 1})
+	for i := range 300 {
+		l.publish("S", i)
+		l.publish("S", 0)
+	}
+	l.ok(nil, stream.DeleteMsg(t.Context(), 5))
+	l.ok(nil, stream.SecureDeleteMsg(t.Context(), 7))
+	l.publish("S", 0) // so that the last block has more than deletions
+	state, blocks := l.stop()
+	found := l.scan(Request{Streams: []StreamID{{Account: "$G", Name: "S"}}}).Streams[0]
+	l.Expect(found.Sequences.Readable.Count()).To(gomega.BeEquivalentTo(298))
+
+	isDamaged := gomega.HaveExactElements(gomega.HaveField("Damage", gomega.Not(gomega.BeEmpty())))
+	for _, path := range append(blocks, strings.TrimSuffix(blocks[0], "blk")+"key") {
+		data := l.read(path)
+		for _, size := range []int{len(data) - 1, 0} {
+			l.ok(nil, os.Truncate(path, int64(size)))
+			l.Expect(l.scan(Request{}).Streams).To(isDamaged, "%s with %d of %d bytes", path, size, len(data))
+		}
+		l.ok(nil, os.Remove(path))
+		l.Expect(l.scan(Request{}).Streams).To(isDamaged, path)
+		l.ok(nil, os.WriteFile(path, data, 0o600))
+	}
+
+	t.Log("What the reader cannot judge is unverified.")
+	expectUnverified := func(why string) {
+		l.Expect(l.scan(Request{}).Streams).To(gomega.HaveExactElements(gomega.And(
+			gomega.HaveField("Damage", ""), gomega.HaveField("Unverified", gomega.ContainSubstring(why)))))
+	}
+	l.flip(blocks[0], 1, 1)
+	state.Version = "2.99.0"
+	expectUnverified("format")
+	l.store.Keys = nil
+	expectUnverified("encryption key")
+	state.Streams = nil
+	expectUnverified("not loaded")
+}
+
+func TestWritesCauseNoFinding(t *testing.T) {
+	l := start(t, os.Getenv(realnats.ProgramVariable), "aes")
+	l.store.Settle = 50 * time.Millisecond
+	configs := []jetstream.StreamConfig{
+		{Name: "size", Compression: jetstream.S2Compression},
+		{Name: "bucket", MaxMsgsPerSubject: 2},
+		{Name: "age", MaxAge: 100 * time.Millisecond},
+		{Name: "interest", Retention: jetstream.InterestPolicy},
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer cancel()
+	for _, config := range configs {
+		stream := l.create(config)
+		writers.Go(func() {
+			for ctx.Err() == nil { // a deletion fails if a limit came first
+				switch sequence := l.publish(config.Name, rand.N(200)); {
+				case sequence%3000 == 0:
+					_ = stream.Purge(ctx, jetstream.WithPurgeKeep(rand.Uint64N(2)))
+				case sequence%500 == 0:
+					_ = stream.SecureDeleteMsg(ctx, sequence-rand.Uint64N(300))
+				case sequence%7 == 0:
+					_ = stream.DeleteMsg(ctx, sequence-rand.Uint64N(7))
+				}
+			}
+		})
+	}
+	for ctx.Err() == nil {
+		l.Expect(l.scan(Request{})).To(gomega.Equal(Report{Intact: len(configs)}))
+	}
+}
+
+// BenchmarkNATSScrub scans 2 GB that are not in the page cache, and then publishes beside a scan at the default rate.
+func BenchmarkNATSScrub(b *testing.B) {
+	l := start(b, os.Getenv(realnats.ProgramVariable), "")
+	l.ok(l.js.CreateStream(b.Context(), jetstream.StreamConfig{Name: "S"}))
+	l.ok(nil, realnats.Publish(b.Context(), l.js, "S", 1, 100_000))
+	blocks, _ := filepath.Glob(l.store.Dir + "/$G/streams/S/msgs/*.blk")
+	each := func(do func(*os.File)) {
+		for _, block := range blocks {
+			file, err := os.Open(block)
+			l.ok(nil, err)
+			do(file)
+			l.ok(nil, file.Close())
+		}
+	}
+	cold := func(do func()) float64 {
+		each(func(file *os.File) {
+			l.ok(nil, file.Sync())
+			l.ok(nil, unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED))
+		})
+		begin := time.Now()
+		do()
+		return time.Since(begin).Seconds()
+	}
+
+	scanning := cold(func() { l.Expect(l.scan(Request{}).Intact).To(gomega.Equal(1)) })
+	var memory runtime.MemStats
+	runtime.ReadMemStats(&memory)
+	buffer := make([]byte, 8<<20)
+	reading := cold(func() { each(func(file *os.File) { l.ok(file.Read(buffer)) }) })
+	b.ReportMetric(scanning, "scan-s")
+	b.ReportMetric(scanning/reading, "time/read")
+	b.ReportMetric(float64(memory.HeapSys>>20), "heap-MiB")
+
+	l.create(jetstream.StreamConfig{Name: "load"})
+	var alone, beside float64
+	for range 8 {
+		cold(func() { alone += l.publishFor(time.Second) })
+		ctx, cancel := context.WithCancel(b.Context())
+		go func() { _, _ = l.store.Scan(ctx, Request{BytesPerSecond: 32 << 20}, func(Progress) {}) }()
+		beside += l.publishFor(time.Second)
+		cancel()
+	}
+	b.ReportMetric(100*(1-beside/alone), "publish-loss-%")
+}
+
+func (l *lab) publishFor(duration time.Duration) (count float64) {
+	for begin := time.Now(); time.Since(begin) < duration; count++ {
+		l.publish("load", 0)
+	}
+	return count
+}

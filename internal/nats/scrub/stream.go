@@ -1,0 +1,264 @@
+package scrub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
+)
+
+// A replica collects what the files of one stream contain.
+type replica struct {
+	id     StreamID
+	before monitorapi.Stream
+	index  index
+
+	held, deleted seqset.Builder
+	// latest is the highest sequence of a message so far. inHole is true if corrupt bytes have followed it.
+	latest uint64
+	inHole bool
+	// holes has the sequences between the messages on both sides of corrupt bytes.
+	holes         seqset.Builder
+	corruptBlocks []string
+	// misfiled has the messages whose subject contradicts the index.
+	misfiled seqset.Builder
+	// isPartial is true if some messages may not have been seen.
+	isPartial  bool
+	unverified string
+}
+
+func blockName(number int) string { return strconv.Itoa(number) + ".blk" }
+
+func (s Store) streamFile(id StreamID, name string) string {
+	return filepath.Join(s.Dir, id.Account, "streams", id.Name, name)
+}
+
+// blocks returns the ascending numbers of a stream's blocks, and their total size.
+func (s Store) blocks(id StreamID) (numbers []int, size int64, err error) {
+	entries, err := os.ReadDir(s.streamFile(id, "msgs"))
+	if errors.Is(err, fs.ErrNotExist) { // the server's message count shows whether that is a loss
+		return nil, 0, nil
+	}
+
+	for _, entry := range entries {
+		number, _ := strconv.Atoi(strings.TrimSuffix(entry.Name(), ".blk"))
+		if entry.Name() != blockName(number) {
+			continue
+		}
+		numbers = append(numbers, number)
+		if info, err := entry.Info(); err == nil {
+			size += info.Size()
+		}
+	}
+	slices.Sort(numbers)
+	return numbers, size, err
+}
+
+// readReplica adds the stream's files to r.
+func (s *scan) readReplica(ctx context.Context, r *replica) error {
+	key, err := s.readKey(r.id, "meta.key", r.id.Name)
+	if err != nil {
+		return err
+	}
+	if data, err := s.readFile(ctx, s.streamFile(r.id, "msgs/index.db"), maxIndex); err == nil {
+		r.index = openIndex(data, r.id.Name, key)
+	}
+	defer func() { r.index.subjects = nil }() // to free its memory
+
+	numbers, _, err := s.blocks(r.id)
+	if err != nil {
+		return err
+	}
+	for _, number := range numbers {
+		records, err := s.readConfirmed(ctx, r.id, number)
+		if err != nil {
+			return err
+		}
+		r.addBlock(number, records)
+	}
+	return nil
+}
+
+var errWrongKey = errors.New("no encryption key opens its key file")
+
+// readKey returns the key in a file, or nil if there is no such file.
+func (s Store) readKey(id StreamID, name, purpose string) (key *fileKey, err error) {
+	sealed, err := os.ReadFile(s.streamFile(id, name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return key, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	key = unseal(s.Keys, id.Account+purpose, sealed)
+	if key == nil {
+		return nil, errWrongKey
+	}
+	return key, nil
+}
+
+// readConfirmed returns the records of a block. A record that is being appended looks corrupt, so it leaves out corrupt
+// bytes at the end of the block unless two reads have them at the same offset.
+func (s *scan) readConfirmed(ctx context.Context, id StreamID, number int) ([]record, error) {
+	records, err := s.readBlock(ctx, id, number)
+	suspects := lists.Filter(records, func(r record) bool { return r.kind == corrupt })
+	if err != nil || len(suspects) == 0 {
+		return records, err
+	}
+
+	sleep(ctx, s.Settle)
+	records, err = s.readBlock(ctx, id, number)
+	last := len(records) - 1
+	if last >= 0 && records[last].kind == corrupt && !slices.Contains(suspects, records[last]) {
+		records = records[:last]
+	}
+	return records, err
+}
+
+// readBlock returns the records of a block, or none if it has been removed.
+func (s *scan) readBlock(ctx context.Context, id StreamID, number int) ([]record, error) {
+	data, err := s.readPlaintext(ctx, id, number)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case errors.Is(err, syscall.EIO), errors.Is(err, errWrongKey): // the same server key has opened meta.key
+		return []record{{kind: corrupt}}, nil
+	case err != nil:
+		return nil, err
+	}
+	return s.parser.parse(data, newChecksum(fmt.Sprintf("%s-%d", id.Name, number))), nil
+}
+
+func (s *scan) readPlaintext(ctx context.Context, id StreamID, number int) ([]byte, error) {
+	key, err := s.readKey(id, fmt.Sprintf("msgs/%d.key", number), fmt.Sprintf("%s:%d", id.Name, number))
+	if err != nil {
+		return nil, err
+	}
+
+	data, err := s.readFile(ctx, s.streamFile(id, "msgs/"+blockName(number)), maxBlock)
+	if key != nil {
+		key.decryptBlock(data)
+	}
+	return data, err
+}
+
+// readFile reads a file at the scan's rate. The result is valid until the next call.
+func (s *scan) readFile(ctx context.Context, path string, limit int64) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if info.Size() > limit {
+		return nil, errTooLarge
+	}
+
+	s.buffer = slices.Grow(s.buffer[:0], int(info.Size()))
+	size, err := file.ReadAt(s.buffer[:info.Size()], 0)
+	s.advance(ctx, info.Size())
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return s.buffer[:size], ctx.Err()
+}
+
+func (r *replica) addBlock(number int, records []record) {
+	isCorrupt := false
+	for _, found := range records {
+		switch found.kind {
+		case corrupt:
+			isCorrupt = true
+			r.inHole = true
+		case unsearched:
+			r.isPartial = true
+		case erased: // no proof of a deletion, because the copy of a hole has it too
+		case tombstone:
+			r.deleted.Add(found.sequence, found.sequence)
+		case oddMessage:
+			r.unverified = fmt.Sprintf("sequence %d has a damaged header length, or was published so", found.sequence)
+			r.addMessage(found)
+		case message:
+			r.addMessage(found)
+		}
+	}
+
+	if isCorrupt {
+		r.corruptBlocks = append(r.corruptBlocks, blockName(number))
+	}
+}
+
+func (r *replica) addMessage(m record) {
+	r.held.Add(m.sequence, m.sequence)
+	if m.sequence <= r.latest { // the server tolerates a repeated sequence
+		return
+	}
+
+	if !r.index.countOff(m) {
+		r.misfiled.Add(m.sequence, m.sequence)
+	}
+	if r.inHole {
+		r.holes.Add(r.latest+1, m.sequence-1)
+	}
+	r.inHole = false
+	r.latest = m.sequence
+}
+
+// result judges the replica. after is the server's state once the files have been read.
+func (r *replica) result(after monitorapi.StreamState) Stream {
+	first := max(after.FirstSeq, 1)
+	last := r.before.State.LastSeq
+	if r.inHole {
+		r.holes.Add(r.latest+1, last)
+	}
+
+	found := Sequences{Last: last, Held: r.held.Set(), Deleted: r.deleted.Set()}
+	gone := found.Deleted.Union(r.index.absent)
+	found.Readable = found.Held.Within(first, last).Without(gone)
+
+	// These messages existed both before and after the read, so the files must have had them.
+	lasting := after.Messages - min(after.Messages, after.LastSeq-last)
+	lost := r.holes.Set().Within(first, last).Without(gone)
+	explained := found.Readable.Count() + r.held.Dropped + lost.Count()
+
+	var problems []string
+	if len(r.corruptBlocks) > 0 {
+		problems = append(problems, "corrupt data in "+msgfmt.Names(r.corruptBlocks))
+	}
+	if explained < lasting && !r.isPartial {
+		problems = append(problems, fmt.Sprintf("no record of %d messages", lasting-explained))
+		lost = seqset.Between(first, last).Without(gone).Without(found.Held)
+	}
+	if misfiled := r.misfiled.Set(); len(misfiled) > 0 {
+		problems = append(problems, "a changed subject")
+		lost = lost.Union(misfiled)
+	}
+
+	out := Stream{StreamID: r.id, Created: r.before.Created, Unverified: r.unverified}
+	out.Damage = strings.Join(problems, " and ")
+	if len(lost) > 0 {
+		out.Damage += " (sequence " + lost.String() + ")"
+		out.FirstLost = lost[0].First
+	}
+	if !r.isPartial && r.held.Dropped == 0 {
+		out.Sequences = &found
+	}
+	return out
+}

@@ -1,0 +1,151 @@
+// Package seqset stores sets of stream sequences as ranges.
+package seqset
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sort"
+	"strconv"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+)
+
+// A Range has the sequences from First to Last, including both.
+type Range struct {
+	First uint64 `json:"f"`
+	Last  uint64 `json:"l"`
+}
+
+// String implements fmt.Stringer.
+func (r Range) String() string {
+	if r.First == r.Last {
+		return strconv.FormatUint(r.First, 10)
+	}
+	return fmt.Sprintf("%d-%d", r.First, r.Last)
+}
+
+// A Set has ascending ranges that do not touch. No method modifies it.
+type Set []Range
+
+// Between returns the sequences from first to last. It is empty if last is lower.
+func Between(first, last uint64) Set {
+	if first > last {
+		return nil
+	}
+	return Set{{First: first, Last: last}}
+}
+
+// String lists the first few ranges.
+func (s Set) String() string { return msgfmt.Names(lists.Map(s, Range.String)) }
+
+// Count returns the number of sequences.
+func (s Set) Count() (count uint64) {
+	for _, r := range s {
+		count += r.Last - r.First + 1
+	}
+	return count
+}
+
+// Has reports whether the sequence is in the set.
+func (s Set) Has(sequence uint64) bool {
+	rest := s.from(sequence)
+	return len(rest) > 0 && rest[0].First <= sequence
+}
+
+// from returns the ranges that do not end before the sequence.
+func (s Set) from(sequence uint64) Set {
+	return s[sort.Search(len(s), func(i int) bool { return s[i].Last >= sequence }):]
+}
+
+// Within returns the part of the set from first to last.
+func (s Set) Within(first, last uint64) (part Set) {
+	for _, r := range s {
+		part = append(part, Between(max(r.First, first), min(r.Last, last))...)
+	}
+	return part
+}
+
+// Union returns the sequences that are in either set.
+func (s Set) Union(other Set) Set { return merge(slices.Concat(s, other)) }
+
+// Without returns the sequences that are not in other.
+func (s Set) Without(other Set) (rest Set) {
+	for _, r := range s {
+		for _, cut := range other.from(r.First) {
+			if cut.First > r.Last {
+				break
+			}
+			if cut.First > r.First {
+				rest = append(rest, Range{First: r.First, Last: cut.First - 1})
+			}
+			r.First = cut.Last + 1
+		}
+		rest = append(rest, Between(r.First, r.Last)...)
+	}
+	return rest
+}
+
+// merge sorts and joins the ranges in place.
+func merge(ranges []Range) Set {
+	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Compare(a.First, b.First) })
+	merged := ranges[:0]
+	for _, r := range ranges {
+		if !extend(merged, r) {
+			merged = append(merged, r)
+		}
+	}
+	return merged
+}
+
+// extend adds r to the last range, and reports false if r does not begin in it or directly after it.
+func extend(ranges []Range, r Range) bool {
+	if len(ranges) == 0 {
+		return false
+	}
+
+	last := &ranges[len(ranges)-1]
+	if r.First < last.First || r.First > last.Last+1 {
+		return false
+	}
+	last.Last = max(last.Last, r.Last)
+	return true
+}
+
+// MaxRanges limits a Builder to 4 MiB.
+const MaxRanges = 1 << 18
+
+// A Builder collects sequences in any order.
+type Builder struct {
+	ranges []Range
+	// Dropped counts the sequences that were added after the builder was full.
+	Dropped uint64
+}
+
+// Add adds the sequences from first to last, if there are any.
+func (b *Builder) Add(first, last uint64) {
+	if first > last {
+		return
+	}
+	if b.Dropped == 0 && len(b.ranges) == MaxRanges {
+		b.ranges = merge(b.ranges)
+		if len(b.ranges) > MaxRanges/2 { // merging again and again would gain little
+			b.Dropped = last - first + 1
+			return
+		}
+	}
+
+	r := Range{First: first, Last: last}
+	if b.Dropped > 0 {
+		b.Dropped += last - first + 1
+	} else if !extend(b.ranges, r) {
+		b.ranges = append(b.ranges, r)
+	}
+}
+
+// Set returns the sequences that were not dropped. It is valid until the next call of Add.
+func (b *Builder) Set() Set {
+	b.ranges = merge(b.ranges)
+	return b.ranges
+}

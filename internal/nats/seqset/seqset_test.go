@@ -1,0 +1,46 @@
+package seqset
+
+import (
+	"math/bits"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func fromBits(mask uint64) Set {
+	var b Builder
+	for _, i := range rand.Perm(64) {
+		if mask>>i&1 == 1 {
+			b.Add(uint64(i), uint64(i))
+		}
+	}
+	return b.Set()
+}
+
+func TestSetsBehaveLikeBitMasks(t *testing.T) {
+	for range 1000 {
+		x, y := rand.Uint64()|rand.Uint64(), rand.Uint64()
+		a, b := fromBits(x), fromBits(y)
+		for name, holds := range map[string]bool{
+			"Union":   slices.Equal(a.Union(b), fromBits(x|y)),
+			"Without": slices.Equal(a.Without(b), fromBits(x&^y)),
+			"Within":  slices.Equal(a.Within(8, 15), fromBits(x&0xff00)),
+			"Count":   a.Count() == uint64(bits.OnesCount64(x)),
+			"Has":     a.Has(4) == (x&16 != 0),
+		} {
+			if !holds {
+				t.Fatalf("%s is wrong for %b and %b", name, x, y)
+			}
+		}
+	}
+}
+
+func TestFullBuilderCountsWhatItDrops(t *testing.T) {
+	var b Builder
+	for i := range uint64(MaxRanges + 5) {
+		b.Add(2*i, 2*i)
+	}
+	if len(b.Set()) != MaxRanges || b.Dropped != 5 {
+		t.Errorf("kept %d and dropped %d", len(b.Set()), b.Dropped)
+	}
+}
