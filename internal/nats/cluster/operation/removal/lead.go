@@ -8,16 +8,21 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
 // gateLeads waits for a server that leaves to lead its streams, so that NATS copies the replicas that it removes.
 var gateLeads = wait.Gate{Name: "LeavingServerLeads", Patience: wait.Brief}
+
+// gateVerified waits for a verification of the servers that have replicas of the leaving server's streams.
+var gateVerified = wait.Gate{Name: "ReplicasVerified", Patience: wait.Unlimited}
 
 const (
 	// replicasToCompare is the size from which a stream has a replica besides the leader and the leaving one.
@@ -47,7 +52,9 @@ func (in Input) followedStreams(server string) []settled.Group {
 	return streams
 }
 
-// checkLeaders blocks the evacuation until the server leads its streams. A server notices a damaged block only when it
+// checkLeaders blocks the evacuation until the replicas of the server's streams have been verified.
+//
+// Unless all of them were found intact, the server must also lead them. A server notices a damaged block only when it
 // reads it, so the copy of another replica can lack messages that this one has. If move cannot give it the leadership,
 // a third replica must stay, which then shows the difference. With three replicas, the leadership is not enough,
 // because NATS can pass it on before the copy begins.
@@ -67,9 +74,20 @@ func (in Input) checkLeaders(server observe.Server, move func(settled.Group) boo
 		anyway.Token = others + "," + anyway.Token
 	}
 
+	need := verify.BeforeRemoval(in.Cluster, in.Settled)
+	if pending := need.Pending(in.Servers); len(pending) > 0 {
+		return gateVerified.Closed("verifying the files of "+msgfmt.Names(pending)).With(
+			wait.EditSpec("To speed up the next scans, raise spec.verification.mebibytesPerSecond"),
+			anyway.Remedy("Or trust the present leaders"))
+	}
+
 	var commands []wait.Remedy
 	for _, id := range in.followedStreams(server.Name) {
 		group := in.Settled.Replicas[id]
+		if need.IsMet() && group.On(server.Name).Gaps.Max == 0 { // deletions can hide a missing file from a scan
+			continue
+		}
+
 		moveRequested := false
 		if group.On(server.Name).State == replicas.Current {
 			moveRequested = move(id)

@@ -4,7 +4,12 @@ import (
 	"slices"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -57,5 +62,44 @@ func TestTrustingTheLeadersKeepsOtherServersInTheList(t *testing.T) {
 	remedies := in.checkLeaders(in.Servers[3], func(settled.Group) bool { return false }).Remedies
 	if got := remedies[len(remedies)-1].Command; !slices.Contains(got, v1beta1.AnnotationForceKeepLeaders+"=other,vol") {
 		t.Errorf("the command is %q", got)
+	}
+}
+
+func TestReplicasAreVerifiedAfterTheRemovalBegins(t *testing.T) {
+	for name, tc := range map[string]struct {
+		result         common.VerificationResult
+		started        int64
+		image, trusted string
+		want           wait.Gate
+	}{
+		"verified":   {common.Verified, 11, "i", "", wait.Gate{}},
+		"too early":  {common.Verified, 10, "i", "", gateVerified},
+		"overridden": {common.Verified, 10, "i", "vol", wait.Gate{}},
+		"no sidecar": {common.Verified, 10, "", "", gateLeads},
+		"unverified": {common.Unverified, 11, "i", "", gateLeads},
+		"damaged":    {common.Damaged, 11, "i", "", gateVerified},
+	} {
+		in := given()
+		annotated(v1beta1.AnnotationForceKeepLeaders, tc.trusted)(&in)
+		in.Servers[0].Pod.Spec.Containers = []corev1.Container{{Name: "scrub-store", Image: tc.image}}
+		in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Name: "S"}}}
+		in.Settled.Replicas = map[settled.Group]replicas.Group{{Stream: "S"}: {
+			Leader: "q-0", Replicas: []replicas.Replica{{Server: "q-3", Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"}},
+		}}
+		status := &in.Cluster.Status
+		status.Removals = []v1beta1.RemovalStatus{{Name: "q-3", Phase: v1beta1.RemovalEvacuating, Since: metav1.Unix(10, 0)}}
+		status.Verification.Members = []common.MemberVerification{
+			{Name: "q-0", Result: tc.result, StartedAt: new(metav1.Unix(tc.started, 0))},
+			{Name: "q-3", Result: common.Verified, StartedAt: new(metav1.Unix(11, 0))},
+		}
+		if got := in.checkLeaders(in.Servers[3], func(settled.Group) bool { return false }); got.Gate != tc.want {
+			t.Errorf("%s: got %+v", name, got)
+		}
+
+		in.Settled.Replicas[settled.Group{Stream: "S"}].Replicas[0].Contents = replicas.Sample(1, 3, 2)
+		got := in.checkLeaders(in.Servers[3], func(settled.Group) bool { return false })
+		if got.Blocks() != (tc.trusted == "") {
+			t.Errorf("%s, with gaps: got %+v", name, got)
+		}
 	}
 }

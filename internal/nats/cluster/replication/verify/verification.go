@@ -132,6 +132,7 @@ func (a Actor) input(snap observe.Snapshot, entries []v1beta1.DamagedStream, now
 		Now:      now,
 	}
 
+	need := BeforeRemoval(cluster, snap.Settled)
 	for _, server := range snap.Known().Running() {
 		member := verification.Member{Name: server.Name, Unavailable: a.whyUnavailable(cluster, server)}
 		if server.PVC != nil {
@@ -139,6 +140,9 @@ func (a Actor) input(snap observe.Snapshot, entries []v1beta1.DamagedStream, now
 		}
 		if snap.Reports(server.Name) { // or its findings could not be listed
 			member.NeededAfter = recheckAfter(verification.Of(cluster.Status.Verification, server.Name), entries)
+		}
+		if need.lacksResult(server.Name) {
+			member.NeededAfter = need.After
 		}
 		in.Members = append(in.Members, member)
 	}
