@@ -56,11 +56,11 @@ func (e editor) name(checked int64) string {
 func (e editor) verdict(ctx context.Context, key adminapi.Key) (owner.Verdict, error) {
 	marked := marker.OfKey(key)
 	switch {
-	case !marked.IsZero() && key.Name != e.label(): // after a takeover, spec.name is the whole name
+	case !marked.IsZero():
 		return e.Verdict("key "+key.ID, marked.Identity.Digest(), marked.Holder, marked.Cluster, e.key.Status.Holder)
 	case key.ID == "": // Garage does not have the key
 		return owner.Unmarked, nil
-	case marked.Holder == e.Holder() || e.WasHeld(e.key, "key "+key.ID) || policy.MayResume(key, e.key.Namespace):
+	case e.WasHeld(e.key, "key "+key.ID) || policy.MayResume(key, e.key.Namespace):
 		return owner.Unmarked, nil
 	}
 	return owner.Unmarked, e.AuthorizeUnmanaged(ctx, v1beta1.KindGarageKey, key.ID)

@@ -75,8 +75,9 @@ func TestForgedStatusGrantsNothing(t *testing.T) {
 	f.Expect(f.observed("legacy")).To(gomega.And(
 		gomega.HaveField("Markers", gomega.BeEmpty()), gomega.HaveField("Keys", gomega.HaveLen(1))))
 
-	for i, target := range []struct{ id, reason string }{
-		{victim.AccessKey, v1beta1.ReasonDisplaced}, {legacy.AccessKey, denied},
+	for i, target := range []struct{ id, reason, afterEdit string }{
+		{victim.AccessKey, v1beta1.ReasonDisplaced, v1beta1.ReasonDisplaced},
+		{legacy.AccessKey, denied, v1beta1.ReasonKeyConflict},
 	} {
 		name := fmt.Sprint("thief", i)
 		eve.ready(keyKind, name, "")
@@ -89,10 +90,34 @@ func TestForgedStatusGrantsNothing(t *testing.T) {
 		eve.forge(keyKind, name, `"accessKeyId":%q`, target.id)
 		eve.await(keyKind, name, target.reason)
 		eve.apply(keyKind, name, `name: %q, expiresAt: "2020-01-01T00:00:00Z"`, f.garageKey(target.id).Name)
-		eve.await(keyKind, name, v1beta1.ReasonKeyConflict)
+		eve.await(keyKind, name, target.afterEdit)
 		f.Expect(eve.secret(name)).To(gomega.Equal(secret))
 	}
 	f.Must(errors.Join(victim.write(), s3Client{legacy, f}.write()))
+}
+
+func TestCopiedKeyNameRevealsNoSecret(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 2)
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	alice, eve := f.startTenants()
+	alice.ready(keyKind, "app", readWrite)
+	victim := f.garageKey(alice.key("app").AccessKeyID)
+	eve.ready(keyKind, "thief", "")
+	secret := eve.secret("thief")
+
+	stop()
+	f.apply(grantKind, "leftover", "from: [{kind: GarageKey, namespace: %s}], to: [{kind: GarageKey, name: %s}]",
+		eve.Namespace, victim.ID)
+	eve.apply(keyKind, "thief", "name: %q", victim.Name)
+	eve.forge(keyKind, "thief", `"accessKeyId":%q`, victim.ID)
+	f.startOperator(nil, nil)
+
+	eve.await(keyKind, "thief", v1beta1.ReasonDisplaced)
+	f.Expect(eve.secret("thief")).To(gomega.Equal(secret))
+	eve.deleteAndWait(keyKind, "thief")
+	f.Must(alice.s3("app", "photos").write())
 }
 
 func TestWithdrawnClusterGrantEndsAccessAndKeepsData(t *testing.T) {

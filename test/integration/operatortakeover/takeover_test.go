@@ -148,6 +148,7 @@ func (f *fixture) checkBlockers() {
 		expect(want)
 	}
 	blocks("Deployment", "garage-operator", "replace", "/spec/template/spec/containers/0/image", `"a:v0.6.29"`, "unknown")
+	blocks("GarageKey", "ledger", "add", "/spec/name", `"a [holdfast default/GarageKey/a/b 00000000]"`, "ownership marker")
 	blocks("GarageCluster", "garage", "add", "/spec/security", `{"tls":{"enabled":true}}`, "spec.security.tls")
 	blocks("GarageCluster", "garage", "add", "/spec/s3Api", `{"region":"other"}`, "s3_region would change")
 	blocks("GarageCluster", "garage", "replace", "/spec/storage/replicas", `4`, "which Holdfast would add")

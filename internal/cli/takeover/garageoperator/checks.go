@@ -39,6 +39,7 @@ func (s *Source) checkObjects(ctx context.Context, plan *takeover.Plan) error {
 	for _, resource := range s.objects.resources() {
 		checkIdle(plan, resource)
 	}
+	s.checkKeyNames(plan)
 	s.convert(ctx, plan)
 	if len(plan.Blockers) > 0 {
 		return nil

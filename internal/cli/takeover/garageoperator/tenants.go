@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 )
 
@@ -55,4 +56,14 @@ func createGrants(ctx context.Context, api client.Writer, grants []*v1beta1.Gara
 		err = cmp.Or(err, client.IgnoreAlreadyExists(createErr))
 	}
 	return err
+}
+
+// checkKeyNames blocks on a name that imitates a marker. garage-operator stores spec.name unchanged, so the key would
+// seem to belong to another GarageKey.
+func (s *Source) checkKeyNames(plan *takeover.Plan) {
+	for _, key := range s.objects.of(v1beta1.KindGarageKey) {
+		if _, marked := marker.SplitKey(text(key, "spec", "name")); !marked.IsZero() {
+			plan.Block("spec.name of %s ends like an ownership marker. Remove the part in brackets", describe(key))
+		}
+	}
 }
