@@ -159,10 +159,13 @@ func (r *restore) keep(ctx context.Context, job string, result *task.Result) err
 	for _, folder := range result.Folders[:min(len(result.Folders), v1alpha1.MaxItems)] {
 		r.object.Status.Folders = append(r.object.Status.Folders, fmt.Sprintf("%.256s", folder))
 	}
+
+	encoded, err := task.Encode(*result)
+	if err != nil {
+		return err
+	}
 	r.object.Status.ContentsSecretName = r.Name("run")
-	encoded, encodeErr := task.Encode(*result)
-	storeErr := r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded)
-	return cmp.Or(encodeErr, storeErr)
+	return r.Store(ctx, r.Metadata(r.Name("run"), task.Inspect), encoded)
 }
 
 // choose records the selected copies. It finishes the restore if it cannot or need not continue.

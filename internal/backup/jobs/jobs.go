@@ -183,10 +183,13 @@ func (r Runner) start(ctx context.Context, spec Spec) (*batchv1.Job, error) {
 		return nil, err
 	}
 
-	encoded, encodeErr := task.Encode(t)
+	encoded, err := task.Encode(t)
+	if err != nil {
+		return nil, err
+	}
+
 	r.Status.Progress = v1alpha1.Progress{}
-	saveErr := r.SaveStatus(ctx)
-	if err := cmp.Or(encodeErr, saveErr); err != nil {
+	if err := r.SaveStatus(ctx); err != nil {
 		return nil, err
 	}
 	if err := r.Store(ctx, r.Metadata(r.Status.Job.Name, spec.Operation), encoded); err != nil {

@@ -267,10 +267,12 @@ func (r *Recovery) restore(ctx context.Context, f folder) error {
 	} else if phase.IsFinal() {
 		err = r.Session.Delete(ctx, earlier)
 	}
+	if client.IgnoreNotFound(err) != nil {
+		return err
+	}
 
 	restore := &v1alpha1.HoldfastRestore{ObjectMeta: name, Spec: spec}
-	createErr := r.Session.Create(ctx, restore)
-	if err := cmp.Or(client.IgnoreNotFound(err), client.IgnoreAlreadyExists(createErr)); err != nil {
+	if err := r.Session.Create(ctx, restore); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}
 

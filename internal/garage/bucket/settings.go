@@ -37,9 +37,10 @@ func (s *syncer) configure(ctx context.Context) error {
 	status.GlobalAlias = cmp.Or(status.GlobalAlias, cmp.Or(existing...)) // a bucket that was taken back has its old name
 	status.ManagedGlobalAliases = union(existing, s.alias())
 	status.ManagedSettings = union(status.ManagedSettings, append(allowed, s.imposedSettings()...)...)
-	saveErr := s.saveJournal(ctx)
-	clearErr := s.ClearReclaim(ctx)
-	if err := cmp.Or(saveErr, clearErr); err != nil {
+	if err := s.saveJournal(ctx); err != nil {
+		return err
+	}
+	if err := s.ClearReclaim(ctx); err != nil {
 		return err
 	}
 

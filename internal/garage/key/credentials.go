@@ -76,9 +76,10 @@ func (s *syncer) ensureKey(ctx context.Context) error {
 	status.Holder = s.Holder()
 	status.ManagedGrants = journal
 	status.ManagedCreateBucket = s.key.Spec.Permissions.CreateBucket
-	saveErr := s.SaveStatus(ctx)
-	clearErr := s.ClearReclaim(ctx)
-	if err := cmp.Or(saveErr, clearErr); err != nil {
+	if err := s.SaveStatus(ctx); err != nil {
+		return err
+	}
+	if err := s.ClearReclaim(ctx); err != nil {
 		return err
 	}
 	if s.keyExists() {

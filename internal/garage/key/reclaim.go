@@ -133,9 +133,10 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 	}
 	defer unlock()
 
-	staleErr := e.CheckCurrent(ctx)
-	finalizerErr := e.AddFinalizer(ctx)
-	if err := cmp.Or(staleErr, finalizerErr); err != nil {
+	if err := e.CheckCurrent(ctx); err != nil {
+		return err
+	}
+	if err := e.AddFinalizer(ctx); err != nil {
 		return err
 	}
 
@@ -179,9 +180,13 @@ func (e editor) takeBack(ctx context.Context, id string) error {
 	e.key.Status.SharedBucketIDs = e.sharedBuckets(ctx, journal)
 	e.key.Status.ManagedGrants = journal
 
-	saveErr := e.SaveStatus(ctx)
-	clearErr := e.ClearReclaim(ctx)
-	return cmp.Or(saveErr, clearErr, resource.ErrStale)
+	if err := e.SaveStatus(ctx); err != nil {
+		return err
+	}
+	if err := e.ClearReclaim(ctx); err != nil {
+		return err
+	}
+	return resource.ErrStale
 }
 
 func (e editor) rename(ctx context.Context, id, name string) error {

@@ -3,6 +3,7 @@
 package garageresources
 
 import (
+	"errors"
 	"net/http"
 	"path"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
@@ -316,4 +318,39 @@ func TestBucketsAndKeysReconcileDuringDisruptions(t *testing.T) {
 	f.annotate(v1beta1.KindGarageNode, "garage-storage-1", v1beta2.AnnotationDrain, "true")
 	f.await(v1beta1.KindGarageNode, "garage-storage-1", v1beta1.ReasonNotInLayout)
 	provision("drain")
+}
+
+func TestReclaimConsentOutlastsAFailedStatusWrite(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{keyKind, bucketKind} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, 0)
+			stop := f.startOperator(nil, nil)
+			f.startServer()
+			f.ready(kind, "app", "deletionPolicy: Retain")
+			f.deleteAndWait(kind, "app")
+			stop()
+
+			f.apply(kind, "app", "")
+			f.annotate(kind, "app", owner.AnnotationReclaim, "00000000")
+			var refused atomic.Int32
+			stop = f.startOperator(func(next http.RoundTripper) http.RoundTripper {
+				return roundTripper(func(request *http.Request) (*http.Response, error) {
+					if strings.HasSuffix(request.URL.Path, "/app/status") {
+						refused.Add(1)
+						return nil, errors.New("refused")
+					}
+					return next.RoundTrip(request)
+				})
+			}, nil)
+			annotations := func() map[string]string { return env.Get(f, "app", f.Object(kind, "app")).GetAnnotations() }
+			f.Eventually(refused.Load).Should(gomega.BeNumerically(">", 2))
+			f.Expect(annotations()).To(gomega.HaveKey(owner.AnnotationReclaim))
+
+			stop()
+			f.startOperator(nil, nil)
+			f.Eventually(annotations).ShouldNot(gomega.HaveKey(owner.AnnotationReclaim))
+		})
+	}
 }

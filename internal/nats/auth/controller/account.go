@@ -258,8 +258,10 @@ func (a *accountRun) claimKey(ctx context.Context, key string, hasSeed bool) err
 		return err
 	}
 
-	finalizerErr := a.AddFinalizer(ctx)
-	if err := cmp.Or(err, unobserved, finalizerErr); err != nil {
+	if err := cmp.Or(err, unobserved); err != nil {
+		return err
+	}
+	if err := a.AddFinalizer(ctx); err != nil {
 		return err
 	}
 
