@@ -8,6 +8,8 @@ spec:
   authCallout:
     users: [login-service]
     allowedAccounts: [portal]
+    # Add your service's public curve key. Until then, the callout admits no client.
+    # xkey: X...
 ---
 apiVersion: auth.nats.mikluko.io/v1beta1
 kind: NatsUser

@@ -33,6 +33,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -83,7 +84,10 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		steps, err = previewSchedule(ctx, c, object)
 	case *garagev1beta1.GarageKey:
 		steps = p.previewKey(ctx, object)
-	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsAccount, *natsauth.NatsUser:
+	case *natsauth.NatsAccount:
+		steps, err = discard.Preview(ctx, c, object)
+		steps = append(steps, account.PreviewCallout(object)...)
+	case *natsauth.NatsOperator, *natsauth.NatsSystemAccount, *natsauth.NatsUser:
 		steps, err = discard.Preview(ctx, c, object)
 	case *natsjetstream.NatsStream, *natsjetstream.NatsConsumer, *natsjetstream.NatsKeyValue,
 		*natsjetstream.NatsObjectStore:

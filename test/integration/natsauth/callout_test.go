@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/discard"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -27,16 +28,42 @@ func (l *lab) signingKey(account string) nkeys.KeyPair {
 	return pair
 }
 
+// requireXKey checks the account login while its new callout has no xkey, and then gives it one.
+func (l *lab) requireXKey() nkeys.KeyPair {
+	l.AwaitGate(accountKind, "login", "CalloutXKey", "0s")
+	l.Expect(account.PreviewCallout(env.Get(l, "login", &v1beta1.NatsAccount{}))).To(gomega.HaveLen(1))
+	listener := l.connect(0, l.credentials("login-service"))
+	requests, err := listener.SubscribeSync(callout.Subject)
+	l.Must(err)
+	l.Must(callout.Service{}.Serve(listener))
+	l.Expect(dial(l.servers[0], l.credentials("sentinel"))).Error().To(gomega.HaveOccurred())
+	captured, err := requests.NextMsg(timeout)
+	l.Must(err)
+	l.Expect(string(captured.Data)).To(gomega.HavePrefix(nkeys.XKeyVersionV1))
+
+	l.addUser("leaver", "login")
+	l.removeAndWait(userKind, "leaver") // waits until the servers have the revocation
+	listener.Close()
+
+	pair, err := nkeys.CreateCurveKeys()
+	l.Must(err)
+	public, err := pair.PublicKey()
+	l.Must(err)
+	l.edit(accountKind, "login", "authCallout: {xkey: "+public+"}")
+	l.awaitDistributed("login")
+	return pair
+}
+
 func TestCalloutAndMappings(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l := runningLab(t, 1, 1)
 	l.applySample("auth-callout.yaml")
-	l.awaitDistributed("login")
+	xkey := l.requireXKey()
 	l.awaitDistributed("portal")
 	l.serve(l.connect(0, l.addUser("backend", "portal")), "orders.*")
 	service := callout.Service{
-		Issuer: l.signingKey("login"), Account: l.account("portal").PublicKey, Signer: l.signingKey("portal"),
+		Issuer: l.signingKey("login"), Account: l.account("portal").PublicKey, Signer: l.signingKey("portal"), XKey: xkey,
 	}
 	l.Must(service.Serve(l.connect(0, l.credentials("login-service"))))
 	sentinel := l.credentials("sentinel")
@@ -47,6 +74,11 @@ func TestCalloutAndMappings(t *testing.T) {
 	l.edit(accountKind, "portal", `mappings: [{source: "a.*", destinations: [{subject: "orders.{{partition(3, 1)}}"}]}]`)
 	l.awaitReply(app, "a.b", "served")
 	l.Expect(request(app, "legacy.a")).NotTo(gomega.ContainSubstring("served"))
+
+	l.edit(accountKind, "login", "authCallout: {xkey: null}")
+	l.Expect(l.Await(accountKind, "login", v1beta1.ConditionReady, v1beta1.ReasonInvalidJWT)).
+		To(gomega.ContainSubstring("keeps its last key"))
+	l.connect(0, sentinel, nats.Token(callout.Token))
 
 	// While the rest of the spec is invalid, the callout follows its users, and stays on without any.
 	l.edit(accountKind, "login", `mappings: [{source: a, destinations: [{subject: "b.>"}]}]`)
@@ -61,6 +93,9 @@ func TestCalloutAndMappings(t *testing.T) {
 	l.edit(accountKind, "login", "mappings: null, authCallout: {users: [typo]}")
 	l.awaitReady(accountKind, "login", v1beta1.ReasonReferenceNotFound)
 	l.Expect(dial(l.servers[0], sentinel)).Error().To(gomega.HaveOccurred())
+	l.Patch(l.Object(accountKind, "login"),
+		`{"metadata":{"annotations":{"`+v1beta1.AnnotationForceUnencryptedCallout+`":"login"}}}`)
+	l.Await(accountKind, "login", v1beta1.ConditionCalloutEncrypted, v1beta1.ReasonLoginsExposed)
 	l.edit(accountKind, "login", "authCallout: null")
 	l.connect(0, sentinel)
 }
@@ -88,9 +123,24 @@ func TestAdoptionKeepsCalloutAndMappings(t *testing.T) {
 	l.edit(accountKind, "legacy", `mappings: [{source: old, destinations: [{subject: new}]}], limits: {leafNodes: 2}, `+
 		`authCallout: {allowedAccounts: ["*"], users: [`+user.Public+`]}`)
 	l.awaitDistributed("legacy")
+	l.Await(accountKind, "legacy", v1beta1.ConditionCalloutEncrypted, v1beta1.ReasonLoginsExposed)
 	l.Expect(claims.DecodeAccount(storedJWT(l.servers[0], identity.Public), identity.Public).Authorization).
 		To(gomega.Equal(existing.Authorization))
 	sentinel := l.addUser("sentinel", "legacy")
 	l.awaitReply(l.connect(0, sentinel, nats.Token(callout.Token)), "old", "served")
 	l.Must(l.checkRejected(sentinel))
+
+	// Only the record then knows of the callout, as after the loss of the status and the servers.
+	l.edit(accountKind, "legacy", "authCallout: null")
+	l.awaitDistributed("legacy")
+	l.stop()
+	l.start()
+	l.edit(accountKind, "legacy", "authCallout: {users: ["+user.Public+"]}")
+	l.Await(accountKind, "legacy", v1beta1.ConditionCalloutEncrypted, v1beta1.ReasonLoginsExposed)
+	l.awaitDistributed("legacy")
+
+	l.edit(accountKind, "legacy", "authCallout: null")
+	l.awaitDistributed("legacy")
+	l.edit(accountKind, "legacy", "authCallout: {users: [sentinel]}")
+	l.AwaitGate(accountKind, "legacy", "CalloutXKey", "0s")
 }

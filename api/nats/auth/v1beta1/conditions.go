@@ -18,6 +18,8 @@ const (
 	ConditionHistoryLost = "HistoryLost"
 	// ConditionOrphanedKeys is True while recorded users or accounts wait for their objects to be restored.
 	ConditionOrphanedKeys = "OrphanedKeys"
+	// ConditionCalloutEncrypted is False while an auth callout's requests expose the clients' credentials.
+	ConditionCalloutEncrypted = "CalloutEncrypted"
 )
 
 // Reasons of Ready.
@@ -110,6 +112,14 @@ const (
 	ReasonUntrustedSigner = "UntrustedSigner"
 	// ReasonUnobserved means that the JWT has not been compared with the servers yet.
 	ReasonUnobserved = "Unobserved"
+)
+
+// Reasons of CalloutEncrypted.
+const (
+	// ReasonEncrypted means that the account JWT has an xkey.
+	ReasonEncrypted = "Encrypted"
+	// ReasonLoginsExposed means that other clients and the streams of the account can capture logins.
+	ReasonLoginsExposed = "LoginsExposed"
 )
 
 // Reasons of RetiringKeysInUse.

@@ -40,6 +40,11 @@ const (
 	//   - On: NatsAccount
 	//   - Value: The NatsAccount's name
 	AnnotationForceDelete = "auth.nats.mikluko.io/force-delete"
+	// AnnotationForceUnencryptedCallout allows an auth callout without an xkey, whose requests other clients and the
+	// streams of the account can capture.
+	//   - On: NatsAccount
+	//   - Value: The NatsAccount's name
+	AnnotationForceUnencryptedCallout = "auth.nats.mikluko.io/force-unencrypted-callout"
 	// AnnotationDeletionPending is the UID of a NatsAccount whose deletion can be cancelled by applying its manifest.
 	AnnotationDeletionPending = "auth.nats.mikluko.io/deletion-pending"
 	// FinalizerDelete keeps a NatsAccount until its NatsOperator records the deletion.

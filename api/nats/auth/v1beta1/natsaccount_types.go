@@ -105,7 +105,8 @@ type AuthCallout struct {
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=256
 	AllowedAccounts []NameOrKey `json:"allowedAccounts,omitempty"`
-	// xkey is the service's public curve key, to which servers encrypt their requests. By default, they do not encrypt.
+	// xkey is the service's public curve key, to which servers encrypt their requests. A new callout admits no
+	// client without it. If you remove it, the last key stays in use.
 	// +optional
 	// +kubebuilder:validation:MinLength=56
 	// +kubebuilder:validation:MaxLength=56

@@ -100,8 +100,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   xkey:
-                    description: xkey is the service's public curve key, to which
-                      servers encrypt their requests. By default, they do not encrypt.
+                    description: |-
+                      xkey is the service's public curve key, to which servers encrypt their requests. A new callout admits no
+                      client without it. If you remove it, the last key stays in use.
                     maxLength: 56
                     minLength: 56
                     type: string

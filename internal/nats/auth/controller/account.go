@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/account"
@@ -190,6 +191,7 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	}
 
 	imports, err := a.resolveImports(ctx, withActivations)
+	a.HadUnencryptedCallout = a.history.next.UnencryptedCallout == a.calloutDigest()
 	unresolved := a.ResolveCallout(a.users.Items, func() ([]refs.Account, error) {
 		return refs.ListAccounts(ctx, a.Client, refs.To(a.Operator()))
 	})
@@ -219,7 +221,13 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 	}
 
 	retained, err := a.publish(ctx, wanted)
-	if err := cmp.Or(err, retained, invalid, imports.Omitted, unresolved); err != nil {
+	if err != nil {
+		return err
+	}
+
+	a.recordCallout(wanted.Authorization)
+	setCalloutEncrypted(a.Session, wanted.Authorization)
+	if err := cmp.Or(retained, invalid, imports.Omitted, unresolved); err != nil {
 		return err
 	}
 
@@ -230,6 +238,18 @@ func (a *accountRun) applySpec(ctx context.Context) error {
 
 	a.SetCondition(v1beta1.ConditionReady, true, reason, message)
 	return nil
+}
+
+// calloutDigest tells a callout that is restored or put back from a new one.
+func (a *accountRun) calloutDigest() string { return digest.Of(a.Spec.AuthCallout.Users) }
+
+// recordCallout remembers an unencrypted callout until an encrypted one is signed.
+func (a *accountRun) recordCallout(signed jwt.ExternalAuthorization) {
+	if signed.XKey != "" {
+		a.history.next.UnencryptedCallout = ""
+	} else if signed.IsEnabled() {
+		a.history.next.UnencryptedCallout = a.calloutDigest()
+	}
 }
 
 // claimKey records the account's public key, unless another account of the NATS operator has it.

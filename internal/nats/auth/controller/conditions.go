@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nats-io/jwt/v2"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -91,6 +92,20 @@ func setRetiring(s *resource.Session, dependents []string) {
 	retryIf(s, len(dependents) > 0)
 }
 
+// setCalloutEncrypted sets CalloutEncrypted from the callout that was signed.
+func setCalloutEncrypted(s *resource.Session, callout jwt.ExternalAuthorization) {
+	const condition = v1beta1.ConditionCalloutEncrypted
+	switch {
+	case !callout.IsEnabled():
+		s.RemoveConditions(condition)
+	case callout.XKey == "":
+		s.SetCondition(condition, false, v1beta1.ReasonLoginsExposed, "Other clients and the streams of this account can "+
+			"capture logins. Give the callout service a curve key, and set spec.authCallout.xkey.")
+	default:
+		s.SetCondition(condition, true, v1beta1.ReasonEncrypted, "The account JWT has an xkey.")
+	}
+}
+
 // findCondition returns the condition of the given type, or the zero value.
 func findCondition(conditions []metav1.Condition, conditionType string) metav1.Condition {
 	return ptr.Deref(meta.FindStatusCondition(conditions, conditionType), metav1.Condition{})
@@ -107,6 +122,7 @@ func eventRules(previous, next []metav1.Condition) (rules events.Rules) {
 	for _, abnormal := range []metav1.Condition{
 		{Type: v1beta1.ConditionReady, Status: metav1.ConditionFalse},
 		{Type: v1beta1.ConditionDistributed, Status: metav1.ConditionFalse},
+		{Type: v1beta1.ConditionCalloutEncrypted, Status: metav1.ConditionFalse},
 		{Type: v1beta1.ConditionRetiringKeysInUse, Status: metav1.ConditionTrue},
 	} {
 		after := findCondition(next, abnormal.Type)

@@ -67,6 +67,8 @@ type Record struct {
 	Revocations []v1beta1.Revocation `json:"revocations,omitempty"`
 	// Keys are an account's users, or a NATS operator's accounts, by public key.
 	Keys map[string]Entry `json:"keys,omitempty"`
+	// UnencryptedCallout is a digest of the users of an account's last auth callout, if that had no xkey.
+	UnencryptedCallout string `json:"unencryptedCallout,omitempty"`
 	// Gap is set while the record may be incomplete.
 	Gap Gap `json:"gap,omitzero"`
 }
