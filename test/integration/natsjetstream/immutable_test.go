@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -107,4 +108,38 @@ func TestRemovingAMirrorPromotesIt(t *testing.T) {
 	f.ok(promoted.Get(t.Context(), "old"))
 	f.ok(promoted.Put(t.Context(), "new", nil))
 	f.expectMessages("KV_a", 1)
+}
+
+func TestPromotionWaitsForTheMirror(t *testing.T) {
+	f := start(t)
+	stream := f.createSynced("Stream", "copy", "mirror: {name: late}")
+	f.edit(stream, "mirror: null, subjects: [copy]", "WouldDiscard", "accept-mirror-lag=late")
+	f.Expect(f.stream("copy").Config.Mirror).NotTo(gomega.BeNil())
+
+	// The origin gets its messages while the promotion is withdrawn. The mirror connects only at its next attempt.
+	f.edit(stream, "mirror: {name: late}, subjects: null", synced)
+	f.createSynced("Stream", "late", "retention: Limits")
+	f.publish("late", 3)
+	f.patch(stream, "spec: {mirror: null, subjects: [copy]}")
+	f.await(stream, synced, "Ready=True")
+	f.publish("copy", 1)
+	f.expectMessages("copy", 4)
+
+	// The origin's name does not cover an origin that is known to be ahead.
+	f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "both", Subjects: []string{"both", "other"}}))
+	part := f.createSynced("Stream", "part", "mirror: {name: both, filterSubject: other}")
+	f.Eventually(f.stream).WithArguments("part").Should(gomega.HaveField("Mirror.Active", gomega.BeNumerically(">", 0)))
+	f.publish("both", 1)
+	f.annotate(part, v1beta1.AnnotationAcceptMirrorLag, "both")
+	status := f.edit(part, "mirror: null, subjects: [part]", "WouldDiscard", "is behind")
+	f.Must(f.js.DeleteStream(t.Context(), "both"))
+	f.await(part, "WouldDiscard", "cannot compare")
+	f.annotate(part, v1beta1.AnnotationAcceptMirrorLag, "both/"+string(status.Server.Created))
+	f.await(part, synced, "Ready=True")
+
+	standby := f.createSynced("Stream", "standby", "mirror: {name: far, external: {apiPrefix: $JS.down.API}}")
+	f.patch(standby, "metadata: {annotations: {"+v1beta1.AnnotationAcceptMirrorLag+": far}}\n"+
+		"spec: {mirror: null, subjects: [standby]}")
+	f.await(standby, synced, "Ready=True")
+	f.publish("standby", 1)
 }

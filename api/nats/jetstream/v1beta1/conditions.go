@@ -12,6 +12,11 @@ const (
 	//   - On: NatsConsumer, NatsStream, NatsKeyValue, NatsObjectStore
 	//   - Value: The value that the status gives
 	AnnotationAcceptMessageLoss = "jetstream.nats.mikluko.io/accept-message-loss"
+	// AnnotationAcceptMirrorLag lets the controller promote a mirror that is behind or cannot reach its origin. The
+	// stream never receives the missing messages.
+	//   - On: NatsStream, NatsKeyValue
+	//   - Value: The value that the status gives, or in the same edit the name of an unreachable or external origin
+	AnnotationAcceptMirrorLag = "jetstream.nats.mikluko.io/accept-mirror-lag"
 	// AnnotationHadMessages is set by the controller, to status.server.created, once a stream has stored a message. It
 	// keeps loss detection working after a restore that drops the status.
 	AnnotationHadMessages = "jetstream.nats.mikluko.io/had-messages"

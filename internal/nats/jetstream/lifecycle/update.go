@@ -4,13 +4,24 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/discard"
 )
+
+// gateMirror waits for a mirror to catch up with its origin before it is promoted.
+var gateMirror = wait.Gate{Name: "MirrorCaughtUp", Patience: resource.Patience, Reason: v1beta1.ReasonWouldDiscard}
+
+// mirrorPoll is the interval while a promotion waits.
+const mirrorPoll = 5 * time.Second
 
 // update completes the step for an existing object. It returns a problem if the step would discard something that no
 // edit of the spec asks for.
@@ -46,13 +57,22 @@ func (s State) update(next Step) (Step, error) {
 		next.Desired = s.Current.Config
 		return next, nil
 	}
-	if err := s.checkConsent(next, effect); err != nil {
+
+	unmirrored, behind := s.checkCaughtUp(next.Desired)
+	if len(unmirrored) > 0 { // the annotation covers the origin's messages, also for a stream that is taken back
+		effect.Fields = slices.DeleteFunc(effect.Fields, func(field string) bool { return field == "mirror" })
+	}
+	if err := cmp.Or(behind, s.checkConsent(next, effect)); err != nil {
 		if !next.Adopts {
 			next.Repair = s.repair(current)
 		}
 		return next, err
 	}
 
+	if len(unmirrored) > 0 {
+		effect.Fields = append(effect.Fields, "mirror")
+		effect.Loss = append(effect.Loss.Without(unmirrored), unmirrored...)
+	}
 	next.Loss = effect.Loss
 	next.Cause = "the spec changes " + s.Spec.FieldNames(effect.Fields)
 	return next, nil
@@ -113,7 +133,7 @@ func (s State) desired(current, declared config.Config) (desired config.Config, 
 }
 
 // checkPromotion returns a problem if removing a mirror is known to endanger messages. An origin that is remote or down
-// must not prevent a failover, so its messages are only reported as a possible loss.
+// must not prevent a failover, so checkCaughtUp asks for consent instead.
 func (s State) checkPromotion(effect discard.Effect) error {
 	for name, origin := range s.Origins {
 		if slices.Contains(effect.Fields, "mirror") && origin != nil && origin.IsAuthoritative() {
@@ -122,6 +142,42 @@ func (s State) checkPromotion(effect discard.Effect) error {
 		}
 	}
 	return nil
+}
+
+// checkCaughtUp returns the messages that a promotion gives up with the user's consent, or a problem without it.
+func (s State) checkCaughtUp(desired config.Config) (loss.Loss, error) {
+	if s.Current.Config["mirror"] == nil || desired["mirror"] != nil {
+		return nil, nil
+	}
+	missing := discard.Unmirrored(s.Current, s.Origins)
+	if len(missing) == 0 {
+		return nil, nil
+	}
+
+	// The origin's name is known in advance, so one edit can both request and permit a failover. It may stay in the
+	// manifest, so it covers neither an origin that is known to be ahead nor a promotion that already waits.
+	origin := missing[0]
+	isNewEdit := ptr.Deref(s.Status.ObservedGeneration, 0) != s.Object.GetGeneration()
+	if isNewEdit && origin.Count == nil && consent.Value(s.Object, v1beta1.AnnotationAcceptMirrorLag) == origin.Name {
+		return missing, nil
+	}
+
+	cause := "the controller cannot compare it with"
+	check := "Compare their last sequences yourself, or revert the edit"
+	if origin.Count != nil {
+		cause = "its last sequence is behind that of"
+		check = "Stop the origin's publishers and check status.server.origins, or revert the edit"
+		origin.Count = nil // the count of a busy stream would rewrite the status
+	}
+
+	token := origin.Name + "/" + string(s.Current.CreatedAt())
+	accept := consent.Consent{On: s.Object, Key: v1beta1.AnnotationAcceptMirrorLag, Token: token, Loss: loss.Loss{origin}}
+	if accept.Given() {
+		return missing, nil
+	}
+
+	behind := gateMirror.Closedf("The %s stays a mirror, because %s stream %s.", s.Title(), cause, origin.Name)
+	return nil, resource.Blocked(behind).After(mirrorPoll).With(wait.Do(check), accept.Remedy("To promote it now, run"))
 }
 
 // resettable returns the declared fields that are reset when they are removed. A backup of an adopting resource has the

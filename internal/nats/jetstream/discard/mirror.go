@@ -1,0 +1,28 @@
+package discard
+
+import (
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+)
+
+// Unmirrored returns the messages of its origin that a mirror may lack, as one item, or nil if it has caught up. known
+// is the origins argument of StreamUpdate.
+//
+// It compares sequences, which a mirror keeps. The lag that the server reports is no evidence: it is zero until the
+// first delivery.
+func Unmirrored(stream *jsapi.Info, known map[string]*jsapi.Info) loss.Loss {
+	const kind, unit = "origin stream", "message"
+	mirror, _ := stream.Config["mirror"].(map[string]any)
+	name := config.Config(mirror).Text("name")
+	origin := known[name]
+	isComparable := mirror["external"] == nil && origin != nil && origin.IsAuthoritative() && stream.IsAuthoritative()
+
+	switch {
+	case !isComparable || origin.State.LastSeq < stream.State.LastSeq: // or the origin was created again
+		return loss.Loss{loss.Unknown(kind, name, unit)}
+	case origin.State.LastSeq == stream.State.LastSeq || origin.State.Messages == 0:
+		return nil
+	}
+	return loss.Loss{loss.AtMost(kind, name, origin.State.LastSeq-stream.State.LastSeq, unit)}
+}
