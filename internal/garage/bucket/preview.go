@@ -46,9 +46,15 @@ func withoutCounts(lost loss.Loss) loss.Loss {
 	return lost
 }
 
-// checkAdoption blocks an adoption that would discard anything. Adopting a bucket is no consent to that.
+// checkAdoption blocks an adoption that would discard anything. Adopting a bucket is no consent to that. Turning
+// a website off ends public access, so it does not wait.
 func checkAdoption(bucket *v1beta1.GarageBucket, observed adminapi.Bucket) error {
-	lost := withoutCounts(updateLoss(bucket, observed, declaredSettings(bucket.Spec)))
+	settings := declaredSettings(bucket.Spec)
+	if update := pendingUpdate(bucket.Spec, settings, observed); update.Website != nil && !update.Website.Enabled {
+		settings = slices.DeleteFunc(settings, func(setting string) bool { return setting == marker.SettingWebsite })
+	}
+
+	lost := withoutCounts(updateLoss(bucket, observed, settings))
 	if len(lost) == 0 {
 		return nil
 	}

@@ -166,6 +166,30 @@ func TestDeletingAKeyPublishesNoWebsite(t *testing.T) {
 		gomega.HaveField("GlobalAliases", gomega.HaveLen(1)), gomega.HaveField("Website.Enabled", false)))
 }
 
+func TestOwnerTakesALeftoverWebsiteOffline(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 2)
+	alice, _ := f.startTenants()
+	alice.ready(bucketKind, "photos", "website: {enabled: true}")
+	alice.ready(keyKind, "app", readWrite)
+	f.Must(alice.s3("app", "photos").write())
+	alice.deleteAndWait(bucketKind, "photos")
+	f.Delete(grantKind, "tenants")
+	alice.await(keyKind, "app", v1beta1.ReasonReferenceNotPermitted)
+	left := f.observed("photos")
+	f.Expect(left.Website.Enabled).To(gomega.BeTrue())
+
+	// The tenant cannot prevent it by claiming the bucket again.
+	alice.apply(bucketKind, "photos", "website: {enabled: true}")
+	alice.await(bucketKind, "photos", v1beta1.ReasonReferenceNotPermitted)
+	alice.forge(bucketKind, "photos", `"bucketId":%q`, left.ID)
+
+	f.ready(bucketKind, "photos", "bucketId: %q, website: {enabled: false}", left.ID)
+	f.Expect(f.observed("photos").Website.Enabled).To(gomega.BeFalse())
+	f.ready(keyKind, "reader", readOnly)
+	f.Expect(f.s3("reader", "photos").List(t.Context(), f.server)).To(gomega.HaveLen(1))
+}
+
 func TestGrantLimitsATenant(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
