@@ -742,6 +742,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -822,6 +826,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255

@@ -468,6 +468,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -629,6 +633,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -738,6 +746,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255

@@ -674,6 +674,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -852,6 +856,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -961,6 +969,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255

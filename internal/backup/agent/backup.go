@@ -97,7 +97,7 @@ func (a *agent) commit(
 	slog.Info("Copied", "item", name, "entries", item.Entries, "bytes", item.Bytes)
 	a.succeed(item.Item)
 	item.Settings = nil
-	if item.Lacks > 0 {
+	if item.IsIncomplete() {
 		err = failure.New(task.SourceFailed, "%s", item.Problem)
 	}
 	return item.Summary, err

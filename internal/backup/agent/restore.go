@@ -252,7 +252,7 @@ func (a *agent) readBack(ctx context.Context, s *step) error {
 		return err
 	case found < item.Entries:
 		return failure.New(task.Differs, "the target has %d of the copy's %d entries", found, item.Entries)
-	case item.Lacks > 0:
+	case s.record.IsIncomplete():
 		return failure.New(task.Differs, "the copy is incomplete: %s", item.Problem)
 	}
 	return nil

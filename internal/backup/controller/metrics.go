@@ -39,7 +39,8 @@ func (g gauges) record(name client.ObjectKey, status *v1alpha1.HoldfastBackupSch
 	g.item.DeletePartialMatch(prometheus.Labels{"namespace": name.Namespace, "name": name.Name})
 	for _, c := range status.Copies {
 		started := ptr.Deref(c.StartedAt, metav1.Unix(0, 0))
-		g.item.WithLabelValues(name.Namespace, name.Name, c.Kind, c.Source, c.Name, strconv.FormatBool(c.Lacks > 0)).
+		isPartial := c.Lacks > 0 || c.LacksConsumers
+		g.item.WithLabelValues(name.Namespace, name.Name, c.Kind, c.Source, c.Name, strconv.FormatBool(isPartial)).
 			Set(float64(started.Unix()))
 	}
 	if last := status.LastVerified; last.StartedAt != nil {

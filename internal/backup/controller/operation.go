@@ -304,7 +304,8 @@ func convertItems(items []task.Item, limit int) []v1alpha1.Item {
 func convertItem(item task.Item) v1alpha1.Item {
 	return v1alpha1.Item{
 		Kind: string(item.Kind), Source: item.Source, Name: item.Name, Entries: item.Entries, Bytes: item.Bytes,
-		Run: item.Run, Lacks: item.Lacks, Found: item.Found, Effect: string(item.Effect),
+		Run: item.Run, Lacks: item.Lacks, LacksConsumers: item.LacksConsumers,
+		Found: item.Found, Effect: string(item.Effect),
 		Problem: msgfmt.Truncate(redact.Text(item.Problem), maxProblemBytes),
 	}
 }

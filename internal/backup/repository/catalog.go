@@ -46,6 +46,9 @@ type Summary struct {
 	StoredIn string `json:"storedIn,omitempty"`
 }
 
+// IsIncomplete reports whether the backup could not read a part of the item. Problem says which.
+func (s Summary) IsIncomplete() bool { return s.Lacks > 0 || s.LacksConsumers }
+
 // An Item is the record of a copy.
 type Item struct {
 	Summary
@@ -337,7 +340,7 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 			state.Verified = c.IsVerified()
 			state.Damaged = c.IsDamaged()
 			state.WasVerified = len(c.Notes(Verified)) > 0
-			state.Partial = c.Lacks > 0 || c.HasGap
+			state.Partial = c.IsIncomplete() || c.HasGap
 			state.Weight = c.Weight
 			state.Gaps = c.Gaps
 			history = append(history, state)

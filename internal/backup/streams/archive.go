@@ -135,15 +135,21 @@ func walk(from io.Reader, visit func(backup.Item) error) error {
 	}
 }
 
-// snapshot takes a snapshot of a stream and its consumers.
-func (c *Client) snapshot(ctx context.Context, repo *repository.Repository, stream string) (*archive, error) {
+// A scope selects the contents of a snapshot.
+type scope struct {
+	stream         string
+	omitsConsumers bool
+}
+
+// snapshot takes a snapshot into a local file.
+func (c *Client) snapshot(ctx context.Context, repo *repository.Repository, of scope) (*archive, error) {
 	file, err := repo.TempFile()
 	if err != nil {
 		return nil, err
 	}
 	a := &archive{file: file}
 	spool := bufio.NewWriterSize(file, spoolBufferBytes)
-	recordErr := c.record(ctx, stream, a, spool)
+	recordErr := c.record(ctx, of, a, spool)
 	flushErr := spool.Flush()
 	if err := cmp.Or(flushErr, recordErr); err != nil {
 		a.close()
@@ -153,8 +159,8 @@ func (c *Client) snapshot(ctx context.Context, repo *repository.Repository, stre
 }
 
 // record writes a snapshot, and describes it in a. It fails if an archive in the current format is truncated.
-func (c *Client) record(ctx context.Context, stream string, a *archive, to io.Writer) (err error) {
-	a.description, err = c.receive(ctx, stream, func(chunks io.Reader) error {
+func (c *Client) record(ctx context.Context, of scope, a *archive, to io.Writer) (err error) {
+	a.description, err = c.receive(ctx, of, func(chunks io.Reader) error {
 		chunks = io.TeeReader(chunks, to)
 		err := walk(chunks, func(entry backup.Item) error {
 			if message, ok := entry.(*backup.Message); ok {
@@ -177,13 +183,15 @@ func (c *Client) record(ctx context.Context, stream string, a *archive, to io.Wr
 }
 
 // receive requests a snapshot, and passes its data to read.
-func (c *Client) receive(ctx context.Context, stream string, read func(io.Reader) error) (d description, err error) {
+func (c *Client) receive(ctx context.Context, of scope, read func(io.Reader) error) (d description, err error) {
 	subscription, err := c.conn.SubscribeSync(c.conn.NewInbox())
 	if err != nil {
 		return d, failure.Wrap(task.SourceFailed, err)
 	}
 	defer func() { _ = subscription.Unsubscribe() }() // fails only on a closed connection
-	if err := c.call(ctx, "STREAM.SNAPSHOT."+stream, object{"deliver_subject": subscription.Subject}, &d); err != nil {
+
+	request := object{"deliver_subject": subscription.Subject, "no_consumers": of.omitsConsumers}
+	if err := c.call(ctx, "STREAM.SNAPSHOT."+of.stream, request, &d); err != nil {
 		return d, err
 	}
 	nextChunk := func() (*nats.Msg, error) {
@@ -191,7 +199,13 @@ func (c *Client) receive(ctx context.Context, stream string, read func(io.Reader
 		defer cancel()
 		return subscription.NextMsgWithContext(ctx)
 	}
-	return d, read(&chunkReader{next: nextChunk})
+
+	chunks := &chunkReader{next: nextChunk}
+	err = read(chunks)
+	if err != nil && chunks.err != nil && !errors.Is(chunks.err, io.EOF) && !errors.Is(err, chunks.err) {
+		return d, fmt.Errorf("%w: %w", err, chunks.err) // the decoder drops the server's reason
+	}
+	return d, err
 }
 
 // A chunkReader reads a snapshot. It acknowledges a chunk only when it takes it, so the server's window bounds memory.

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -37,6 +38,12 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 	}
 
 	a, err := c.capture(ctx, draft, &item, base)
+	if consumer := unavailableConsumer(err); consumer != "" && c.outlivesConsumers(ctx, item.Name) {
+		item.LacksConsumers = true // a snapshot has either all consumers or none
+		a, err = c.capture(ctx, draft, &item, base)
+		lacking := "the copy has the state of no consumer, because consumer " + consumer + " did not answer"
+		item.Problem = strings.TrimSuffix(lacking+"; "+item.Problem, "; ")
+	}
 	if a == nil {
 		return nil, err
 	}
@@ -59,6 +66,27 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 		}
 	}
 	return &item, a.store(ctx, draft, &item)
+}
+
+// consumerFailure matches the text with which a server ends a snapshot. That error has no code.
+var consumerFailure = regexp.MustCompile(`failed to get consumer state for '\S+ > (\S{1,255})'`)
+
+// unavailableConsumer returns the name of the consumer that made a snapshot fail, or "".
+func unavailableConsumer(err error) string {
+	if match := consumerFailure.FindStringSubmatch(fmt.Sprint(err)); match != nil {
+		return match[1]
+	}
+	return ""
+}
+
+// outlivesConsumers reports whether a stream is known to keep its messages when it is restored without consumers.
+func (c *Client) outlivesConsumers(ctx context.Context, stream string) bool {
+	current, err := c.describe(ctx, stream)
+	return err == nil && current != nil && current.Config.text("retention") != "interest"
+}
+
+func scopeOf(item repository.Item) scope {
+	return scope{stream: item.Name, omitsConsumers: item.LacksConsumers}
 }
 
 func (a *archive) store(ctx context.Context, draft *repository.Draft, item *repository.Item) error {
@@ -121,7 +149,7 @@ func (c *Client) capture(
 			mayBeDirect = false
 			a, err = c.directSnapshot(ctx, draft, *item)
 		default:
-			a, err = c.completeSnapshot(ctx, draft.Repository, item.Name)
+			a, err = c.completeSnapshot(ctx, draft.Repository, scopeOf(*item))
 		}
 
 		if a != nil {
@@ -249,7 +277,7 @@ func stillMissing(lost []uint64, state api.StreamState) []uint64 {
 func (c *Client) directSnapshot(ctx context.Context, draft *repository.Draft, item repository.Item) (*archive, error) {
 	a := &archive{}
 	stored, err := draft.Write(ctx, item.Path(draft.Run, jsm.SnapshotDataFile), func(to io.Writer) error {
-		err := c.record(ctx, item.Name, a, to)
+		err := c.record(ctx, scopeOf(item), a, to)
 		if err == nil && (a.legacy || replacesMessages(a.Config)) {
 			return failure.New(task.SourceFailed, "the stream has just been changed, or its leader is an older server")
 		}
@@ -277,8 +305,8 @@ func (c *Client) checkDeleted(ctx context.Context, stream string) error {
 //
 // The server fixes the last sequence and then reads the live stream. If a key is overwritten before the server reaches
 // it, the old message is gone and the new one is out of range. The snapshot is then completed with the current values.
-func (c *Client) completeSnapshot(ctx context.Context, repo *repository.Repository, stream string) (*archive, error) {
-	a, err := c.snapshot(ctx, repo, stream)
+func (c *Client) completeSnapshot(ctx context.Context, repo *repository.Repository, of scope) (*archive, error) {
+	a, err := c.snapshot(ctx, repo, of)
 	if err != nil {
 		return nil, err
 	}

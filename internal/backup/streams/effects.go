@@ -363,7 +363,7 @@ func (r *Restore) ReadBack(ctx context.Context) (int64, error) {
 	} else {
 		err = failure.Retry(ctx, func() error {
 			found = r.newSurvey(current.Config)
-			_, err := r.Client.receive(ctx, r.Target.As, found.read)
+			_, err := r.Client.receive(ctx, scope{stream: r.Target.As}, found.read)
 			return failure.Wrap(task.SourceFailed, err)
 		})
 	}

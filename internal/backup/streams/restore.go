@@ -112,6 +112,8 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	target := task.Item{Kind: task.Stream, Source: r.Item.Source, Name: r.Target.As}
 	if r.Item.Lacks > 0 {
 		target = target.Failed("its copy lacks at least %d messages, which the stream may still have", r.Item.Lacks)
+	} else if r.Item.LacksConsumers {
+		target = target.Failed("its copy has no consumers, which the stream may still have")
 	}
 
 	_, isUnloaded := r.Client.unloaded.Load(r.Target.As)
@@ -163,7 +165,7 @@ func (r *Restore) replaceOrPutBack(ctx context.Context, a *archive, config objec
 	var previous *archive
 	var err error
 	if current != nil && !r.facts(current).Partial {
-		previous, err = r.Client.snapshot(ctx, r.Repository, r.Target.As)
+		previous, err = r.Client.snapshot(ctx, r.Repository, scope{stream: r.Target.As})
 		if err != nil {
 			slog.Warn("The existing stream cannot be put back if the restore fails", "stream", r.Target.As, "error", err)
 		} else {

@@ -41,7 +41,7 @@ func Verify(ctx context.Context, repo *repository.Repository, item repository.It
 	defer a.close()
 	if a.legacy { // only a server can read it, and it checks each message's checksum
 		return withLegacy(ctx, repo.ScratchDir(), a, func(c *Client) error {
-			_, err := c.receive(ctx, item.Name, newContents().add)
+			_, err := c.receive(ctx, scope{stream: item.Name}, newContents().add)
 			return err
 		})
 	}
@@ -51,7 +51,7 @@ func Verify(ctx context.Context, repo *repository.Repository, item repository.It
 func (a *archive) verify(ctx context.Context, scratch string, partCost int) error {
 	var restored *contents
 	readBack := func(c *Client) error {
-		_, err := c.receive(ctx, a.Config.text("name"), restored.add)
+		_, err := c.receive(ctx, scope{stream: a.Config.text("name")}, restored.add)
 		return err
 	}
 
@@ -260,7 +260,7 @@ func startThrowaway(scratch string) (c *Client, stop func(), err error) {
 // convert returns a legacy archive in the current format.
 func convert(ctx context.Context, repo *repository.Repository, legacy *archive) (converted *archive, err error) {
 	err = withLegacy(ctx, repo.ScratchDir(), legacy, func(c *Client) error {
-		converted, err = c.snapshot(ctx, repo, legacy.Config.text("name"))
+		converted, err = c.snapshot(ctx, repo, scope{stream: legacy.Config.text("name")})
 		return err
 	})
 	if err == nil {

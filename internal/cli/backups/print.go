@@ -45,7 +45,11 @@ func (l Listing) With(schedule *v1alpha1.HoldfastBackupSchedule) Listing {
 func (l Listing) printInventory(p *view.Printer) {
 	copies := [][]string{{"KIND", "NAME", "AGE", "OLDEST CHECK", "LACKS"}}
 	for _, c := range l.Copies {
-		copies = append(copies, []string{c.Kind, ItemName(c.Item), Age(c.StartedAt), Age(c.CheckedAt), count(c.Lacks)})
+		lacks := count(c.Lacks)
+		if c.LacksConsumers && c.Lacks == 0 {
+			lacks = "consumers"
+		}
+		copies = append(copies, []string{c.Kind, ItemName(c.Item), Age(c.StartedAt), Age(c.CheckedAt), lacks})
 	}
 
 	held := [][]string{{"KIND", "NAME", "RUN", "SIZE", "REASON", "TOKEN"}}

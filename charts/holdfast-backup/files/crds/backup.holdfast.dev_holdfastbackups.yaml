@@ -196,6 +196,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -452,6 +456,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -546,6 +554,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255
@@ -655,6 +667,10 @@ spec:
                       format: int64
                       minimum: 0
                       type: integer
+                    lacksConsumers:
+                      description: lacksConsumers is true if a stream was copied without
+                        its consumers.
+                      type: boolean
                     name:
                       description: name is its name.
                       maxLength: 255

@@ -1,0 +1,46 @@
+//go:build integration
+
+package backup
+
+import (
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+func TestUnavailableConsumerDoesNotPreventABackup(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	a := startNATS(t, "", 3)[0]
+	stream := a.fill(jetstream.StreamConfig{Name: "A", Replicas: 3}, 0)
+
+	// The server chooses where a consumer runs. The test needs one that is not on its own server.
+	var host string
+	gomega.NewWithT(t).Eventually(func() string {
+		_ = stream.DeleteConsumer(t.Context(), "lonely") // it does not exist at first
+		config := jetstream.ConsumerConfig{Name: "lonely", Replicas: 1, InactiveThreshold: time.Hour}
+		host = must(stream.CreateConsumer(t.Context(), config)).CachedInfo().Cluster.Leader
+		return host
+	}, time.Minute).ShouldNot(gomega.BeElementOf(a.servers[0].Name, a.info("A").Cluster.Leader))
+	a.add("A", 5)
+	want := a.messages("A")
+	for _, server := range a.servers {
+		if server.Name == host {
+			check(server.Kill())
+		}
+	}
+
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	result := fail(t, s.task(task.Backup, 1), task.SourceFailed, "consumer lonely")
+	equal(t, "copies", len(result.Items), 1)
+	succeed(t, s.task(task.Verify, 1))
+
+	target := startNATS(t, "", 3)[0]
+	fail(t, s.restoreStreams(1, target, "A"), task.Differs, "consumer lonely")
+	equal(t, "messages", target.messages("A"), want)
+}
