@@ -3,6 +3,7 @@ package buckets
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -63,6 +64,7 @@ func (r Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 // object, because other runs share its file and would fail at the same place.
 func (r Restore) Apply(ctx context.Context) error {
 	var lost losses
+	var hasKept atomic.Bool
 	err := r.each(ctx, func(ctx context.Context, object task.Object, existing *task.Object) error {
 		err := failure.Retry(ctx, func() error {
 			needed, err := r.needsUpload(ctx, object, existing)
@@ -70,6 +72,7 @@ func (r Restore) Apply(ctx context.Context) error {
 				return err
 			}
 			if !needed {
+				hasKept.Store(true)
 				return nil
 			}
 			if err := r.upload(ctx, object); err != nil {
@@ -82,6 +85,14 @@ func (r Restore) Apply(ctx context.Context) error {
 		})
 		return lost.add(ctx, object.Key, err)
 	})
+
+	// This comes last, so that damaged objects do not delay the missing ones.
+	if err == nil && hasKept.Load() && !r.Target.Overwrite {
+		err = r.each(ctx, func(ctx context.Context, object task.Object, existing *task.Object) error {
+			err := failure.Retry(ctx, func() error { return r.checkKept(ctx, object, existing) })
+			return lost.add(ctx, object.Key, err)
+		})
+	}
 	if err != nil {
 		return err
 	}
@@ -89,6 +100,26 @@ func (r Restore) Apply(ctx context.Context) error {
 		return nil
 	}
 	return lost.describe("are not restored")
+}
+
+// errKeptUnreadable can also mean an outage, so it counts towards maxUnreadable.
+var errKeptUnreadable = errors.New("the target has it, but cannot read it")
+
+// checkKept reads an object that needsUpload has judged only by its ETag.
+func (r Restore) checkKept(ctx context.Context, object task.Object, existing *task.Object) error {
+	if existing == nil || existing.ETag != object.ETag {
+		return nil
+	}
+
+	const remedy = "restore again and acknowledge the overwrite"
+	current, err := r.Client.digest(ctx, r.Target.As, object.Key)
+	if err != nil {
+		return failure.New(task.Differs, "%w. If the cluster is healthy, %s: %w", errKeptUnreadable, remedy, err)
+	}
+	if current.Digest != object.Digest {
+		return failure.New(task.Differs, "the target returns other content for it, so %s", remedy)
+	}
+	return nil
 }
 
 // checkReplaced reads an object that has replaced another. Garage keeps a block that it has, even a damaged one.
@@ -132,7 +163,7 @@ func (l *losses) add(ctx context.Context, key string, err error) error {
 	if ctx.Err() != nil || !slices.Contains([]task.Reason{task.Corrupt, task.DestinationFailed, task.Differs}, reason) {
 		return err
 	}
-	if reason == task.DestinationFailed {
+	if reason == task.DestinationFailed || errors.Is(err, errKeptUnreadable) {
 		if count := l.unreadable.Add(1); count >= maxUnreadable {
 			return err
 		}

@@ -242,6 +242,23 @@ func TestBucketRestoreAndCopySurviveACrashAtEachWrite(t *testing.T) {
 	}
 }
 
+func TestRestoreReportsAnUnreadableObjectThatItKeeps(t *testing.T) {
+	t.Parallel()
+	g := startGarage(t)
+	source := g.bucket("source")
+	source.put("key", string(random(128<<10)))
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	succeed(t, s.task(task.Backup, 1))
+	restore := s.restoreBucket(1, source)
+	restore.Resume = true
+	succeed(t, restore)
+
+	for _, file := range must(filepath.Glob(g.DataDir + "/*/*/*")) {
+		check(os.WriteFile(file, flip(must(os.ReadFile(file))), 0o600))
+	}
+	fail(t, restore, task.Differs, "acknowledge the overwrite")
+}
+
 func TestAcknowledgedRestoreReplacesAnUnreadableObject(t *testing.T) {
 	t.Parallel()
 	g := startGarage(t)
