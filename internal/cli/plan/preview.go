@@ -287,5 +287,7 @@ func (p Planner) previewGarage(
 	if operator.Flags["node-local-pools"] != "true" {
 		r.Pools = nil
 	}
-	return r.Preview(ctx, cluster, edited), nil
+
+	clients, err := key.PreviewRegion(ctx, p.Session, cluster)
+	return append(r.Preview(ctx, cluster, edited), clients...), err
 }

@@ -33,9 +33,12 @@ func (p *Pool) RegionAt(ctx context.Context, garage Connection, endpoint string)
 	return probed.(string)
 }
 
+// ConfiguredRegion returns the declared region, or the default.
+func (t Target) ConfiguredRegion() string { return cmp.Or(t.DeclaredRegion(), defaultRegion) }
+
 // Region returns the region that S3 clients must sign for. External servers are asked for it.
 func (p *Pool) Region(ctx context.Context, target Target, garage Connection) (string, error) {
-	declared := cmp.Or(target.DeclaredRegion(), defaultRegion)
+	declared := target.ConfiguredRegion()
 	if !target.IsExternal() {
 		return declared, nil
 	}

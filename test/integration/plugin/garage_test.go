@@ -85,6 +85,20 @@ func TestInspectsAndExportsGarage(t *testing.T) {
 	f.expect("export garage/garage", 0, "skipped bucket www.example")
 }
 
+func TestPlanNamesTheSecretsOfANewRegion(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	current := f.startGarage(1, 1)
+	f.Must(f.apply(manifest("GarageKey", "app", "clusterRef: {name: garage}, secretTemplate: {name: s3}") +
+		manifest("GarageKey", "plain", "clusterRef: {name: garage}, secretTemplate: {includeRegion: false}")))
+	f.await("status", 0, "GarageKey 2/2")
+
+	steps := f.plan(strings.Replace(current, "spec: {", "spec: {s3Api: {region: eu}, ", 1), "Restart Update Update")
+	f.Expect(steps).To(gomega.ContainElements(
+		gomega.HaveField("Reason", gomega.ContainSubstring("breaks S3 clients")),
+		gomega.HaveField("Targets", gomega.ConsistOf(f.Namespace+"/s3"))))
+}
+
 func TestPlansAndExportsManagedBuckets(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
