@@ -32,6 +32,11 @@ func Preview(ctx context.Context, c client.Reader, toolbox ceph.Client, d *appsv
 	if o.support == rookapi.Unknown {
 		return preview.Only(preview.Unknown, replace.UnknownRookWait(d).Cause), nil
 	}
+	if o.support == rookapi.Native && o.cluster != nil {
+		if hazard := o.cluster.hazard(replace.Record{Assisted: true}); hazard != "" { // known without a toolbox
+			return preview.Only(preview.Blocked, hazard), nil
+		}
+	}
 
 	o.toolbox = toolbox
 	in := replace.Input{Namespace: d.Namespace, OSD: rookapi.Describe(d)}

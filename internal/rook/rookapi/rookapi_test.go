@@ -69,6 +69,13 @@ func TestNativeFlowNeedsTheHealthCheckButNoTaint(t *testing.T) {
 	}
 }
 
+func TestDeviceSetsStopOnlyTheNativeFlow(t *testing.T) {
+	g := gomega.NewWithT(t)
+	c := cluster(t, "storage: {storageClassDeviceSets: [{name: a, count: 1}]}")
+	g.Expect(c.NativeHazard(disks.Layout{})).To(gomega.ContainSubstring("spec.storage.storageClassDeviceSets"))
+	g.Expect(c.Hazard(disks.Layout{})).To(gomega.BeEmpty())
+}
+
 func TestSelectorNamesTheSettingThatApplies(t *testing.T) {
 	for storage, want := range map[string]string{
 		"devices: [{name: x}], nodes: [{name: a, deviceFilter: z}]":                   "devices",
