@@ -66,7 +66,7 @@ type RunningVerification struct {
 	// member is being verified.
 	// +required
 	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:MaxLength=63
 	Member string `json:"member,omitempty"`
 	// startedAt is when it began.
 	// +required
@@ -83,7 +83,7 @@ type MemberVerification struct {
 	// name identifies the member.
 	// +required
 	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:MaxLength=63
 	Name string `json:"name,omitempty"`
 	// createdAt is when its storage was created.
 	// +required

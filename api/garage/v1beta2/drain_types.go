@@ -149,7 +149,7 @@ type DrainRepair struct {
 	// life identifies the Garage process by Pod UID and restart count. The repair is repeated if it changes.
 	// +required
 	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=128
+	// +kubebuilder:validation:MaxLength=64
 	Life string `json:"life,omitempty"`
 	// startedAt is when the operator decided to launch the repair.
 	// +required
@@ -165,10 +165,10 @@ type DrainRepair struct {
 	// doneAt is when the repair was first seen finished without errors.
 	// +optional
 	DoneAt *metav1.Time `json:"doneAt,omitempty"`
-	// idle lists the IDs of the resync workers seen idle since doneAt.
+	// idle lists the IDs of the resync workers seen idle since doneAt. Garage has eight.
 	// +optional
 	// +listType=set
-	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:MaxItems=8
 	// +kubebuilder:validation:items:Minimum=0
 	Idle []int64 `json:"idle,omitempty"`
 }
@@ -183,7 +183,7 @@ type DrainListing struct {
 	// life identifies the Garage process by Pod UID and restart count. The scan is repeated if it changes.
 	// +required
 	// +kubebuilder:validation:MinLength=1
-	// +kubebuilder:validation:MaxLength=128
+	// +kubebuilder:validation:MaxLength=64
 	Life string `json:"life,omitempty"`
 	// orderedAt is when the operator requested the scan.
 	// +required

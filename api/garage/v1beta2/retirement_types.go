@@ -23,7 +23,7 @@ type SiteRetirement struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=512
 	// +kubebuilder:validation:items:MinLength=1
-	// +kubebuilder:validation:items:MaxLength=253
+	// +kubebuilder:validation:items:MaxLength=63
 	PendingNodes []string `json:"pendingNodes,omitempty"`
 	// drainedNodeIds are the nodes whose drain has completed, and that have had no role since.
 	// +optional
