@@ -5510,7 +5510,7 @@ spec:
                     != i.name))'
               verification:
                 description: verification schedules checks of all stored data. The
-                  interval defaults to 720h.
+                  interval defaults to 720h, or 0 with one replica.
                 properties:
                   interval:
                     description: 'interval is the time between verifications of a
@@ -6420,7 +6420,7 @@ spec:
                     description: pendingNodes names the storage nodes that may still
                       have data.
                     items:
-                      maxLength: 253
+                      maxLength: 63
                       minLength: 1
                       type: string
                     maxItems: 512
@@ -6472,18 +6472,18 @@ spec:
                           type: string
                         idle:
                           description: idle lists the IDs of the resync workers seen
-                            idle since doneAt.
+                            idle since doneAt. Garage has eight.
                           items:
                             format: int64
                             minimum: 0
                             type: integer
-                          maxItems: 16
+                          maxItems: 8
                           type: array
                           x-kubernetes-list-type: set
                         life:
                           description: life identifies the Garage process by Pod UID
                             and restart count. The repair is repeated if it changes.
-                          maxLength: 128
+                          maxLength: 64
                           minLength: 1
                           type: string
                         nodeId:
@@ -6547,18 +6547,18 @@ spec:
                           type: string
                         idle:
                           description: idle lists the IDs of the resync workers seen
-                            idle since doneAt.
+                            idle since doneAt. Garage has eight.
                           items:
                             format: int64
                             minimum: 0
                             type: integer
-                          maxItems: 16
+                          maxItems: 8
                           type: array
                           x-kubernetes-list-type: set
                         life:
                           description: life identifies the Garage process by Pod UID
                             and restart count. The repair is repeated if it changes.
-                          maxLength: 128
+                          maxLength: 64
                           minLength: 1
                           type: string
                         nodeId:
@@ -6631,7 +6631,7 @@ spec:
                       life:
                         description: life identifies the Garage process by Pod UID
                           and restart count. The scan is repeated if it changes.
-                        maxLength: 128
+                        maxLength: 64
                         minLength: 1
                         type: string
                       orderedAt:
@@ -6669,7 +6669,7 @@ spec:
                       life:
                         description: life identifies the Garage process by Pod UID
                           and restart count. The scan is repeated if it changes.
-                        maxLength: 128
+                        maxLength: 64
                         minLength: 1
                         type: string
                       orderedAt:
@@ -6747,18 +6747,18 @@ spec:
                         type: string
                       idle:
                         description: idle lists the IDs of the resync workers seen
-                          idle since doneAt.
+                          idle since doneAt. Garage has eight.
                         items:
                           format: int64
                           minimum: 0
                           type: integer
-                        maxItems: 16
+                        maxItems: 8
                         type: array
                         x-kubernetes-list-type: set
                       life:
                         description: life identifies the Garage process by Pod UID
                           and restart count. The repair is repeated if it changes.
-                        maxLength: 128
+                        maxLength: 64
                         minLength: 1
                         type: string
                       nodeId:
@@ -6869,18 +6869,18 @@ spec:
                         type: string
                       idle:
                         description: idle lists the IDs of the resync workers seen
-                          idle since doneAt.
+                          idle since doneAt. Garage has eight.
                         items:
                           format: int64
                           minimum: 0
                           type: integer
-                        maxItems: 16
+                        maxItems: 8
                         type: array
                         x-kubernetes-list-type: set
                       life:
                         description: life identifies the Garage process by Pod UID
                           and restart count. The repair is repeated if it changes.
-                        maxLength: 128
+                        maxLength: 64
                         minLength: 1
                         type: string
                       nodeId:
@@ -7056,7 +7056,7 @@ spec:
                     properties:
                       member:
                         description: member is being verified.
-                        maxLength: 253
+                        maxLength: 63
                         minLength: 1
                         type: string
                       percent:
@@ -7094,7 +7094,7 @@ spec:
                           type: string
                         name:
                           description: name identifies the member.
-                          maxLength: 253
+                          maxLength: 63
                           minLength: 1
                           type: string
                         result:

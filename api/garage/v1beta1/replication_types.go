@@ -3,7 +3,7 @@ package v1beta1
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // ReplicationState says how much of its data a storage node is known to have.
-// +kubebuilder:validation:Enum=Joining;CatchingUp;Resyncing;Verified
+// +kubebuilder:validation:Enum=Joining;CatchingUp;Resyncing;Verifying;Verified
 type ReplicationState string
 
 const (
@@ -13,6 +13,8 @@ const (
 	ReplicationCatchingUp ReplicationState = "CatchingUp"
 	// ReplicationResyncing means that the node may still lack blocks.
 	ReplicationResyncing ReplicationState = "Resyncing"
+	// ReplicationVerifying means that the node has fetched its queued blocks, but may have lost or forgotten others.
+	ReplicationVerifying ReplicationState = "Verifying"
 	// ReplicationVerified means that the node has its metadata and blocks, except for any blockErrors.
 	ReplicationVerified ReplicationState = "Verified"
 )
@@ -48,7 +50,13 @@ type NodeReplication struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	BlockErrors int64 `json:"blockErrors,omitempty"`
-	// needsBlockRepair is true from a restart until a block repair has checked all of the node's blocks.
+	// fetching is true from when the process can receive writes that it missed until it has fetched their blocks.
+	// +optional
+	Fetching *bool `json:"fetching,omitempty"`
+	// unflushed is true if the process may run with dataFsync off.
+	// +optional
+	Unflushed *bool `json:"unflushed,omitempty"`
+	// needsBlockRepair is true from an event that can lose blocks until a verification has checked all of them.
 	// +optional
 	NeedsBlockRepair *bool `json:"needsBlockRepair,omitempty"`
 	// database is set while the metadata database may be empty or rolled back.

@@ -245,7 +245,7 @@ type GarageClusterSpec struct {
 	// +optional
 	DeletionPolicy DeletionPolicy `json:"deletionPolicy,omitempty"`
 
-	// verification schedules checks of all stored data. The interval defaults to 720h.
+	// verification schedules checks of all stored data. The interval defaults to 720h, or 0 with one replica.
 	// +optional
 	Verification VerificationSpec `json:"verification,omitzero"`
 }

@@ -8,7 +8,7 @@ const ConditionFullyReplicated = "FullyReplicated"
 
 // Reasons for the FullyReplicated condition.
 const (
-	// ReasonReplicasVerified (True) means that no outage, layout change or block error has followed the verification.
+	// ReasonReplicasVerified (True) means that every node has caught up since the last outage or layout change.
 	ReasonReplicasVerified = "ReplicasVerified"
 	// ReasonRestoringReplicas (False) means that the replicas are not verified since an outage or a layout change.
 	ReasonRestoringReplicas = "RestoringReplicas"
@@ -26,7 +26,7 @@ const (
 //   - Value: The value in the FullyReplicated condition
 const AnnotationAcceptBlockLoss = "garage.rajsingh.info/accept-block-loss"
 
-// ReplicationStatus records the last verification that all data has all of its replicas.
+// ReplicationStatus records when all nodes last caught up.
 // +kubebuilder:validation:MinProperties=1
 type ReplicationStatus struct {
 	// verifiedAt is when the check ended.

@@ -16,7 +16,7 @@ func (c cluster) verified(context.Context) (string, error) {
 	case v.Result == common.Damaged:
 		return "Data is damaged: " + v.Summary(), nil
 	case v.Interval == 0:
-		return "Scheduled verification is disabled.", nil
+		return when(!v.Optional, "Scheduled verification is disabled."), nil
 	case len(v.Members) == 0:
 		return when(time.Since(c.Object.GetCreationTimestamp().Time) > v.Interval, "The data was never verified."), nil
 	}

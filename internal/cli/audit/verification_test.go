@@ -36,3 +36,10 @@ func TestVerificationMustBeScheduledRecentAndIntact(t *testing.T) {
 		}
 	}
 }
+
+func TestClusterWithoutADefaultScheduleNeedsNone(t *testing.T) {
+	c := cluster{Cluster: status.Cluster{Verification: &status.Verification{Optional: true}}}
+	if problem, err := c.verified(t.Context()); problem != "" || err != nil {
+		t.Errorf("got %q and %v", problem, err)
+	}
+}

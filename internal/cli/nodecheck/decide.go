@@ -72,6 +72,8 @@ func (c *Cluster) evaluate(node string, group redundancy.Group) {
 		c.add(Unknown, group.Unknown)
 	case remaining >= group.Quorum:
 		c.add(Safe, "Stays available with "+count, group.Name)
+	case group.KeepsQuorum(node):
+		c.add(Unsafe, "Keeps the quorum that a disruption budget protects, but some data may be left with "+count, group.Name)
 	case group.Replicas == 1:
 		c.add(Unsafe, "The only replica is on this Node", group.Name)
 	case len(group.Members) > group.Replicas:

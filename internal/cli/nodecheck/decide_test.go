@@ -93,3 +93,12 @@ func TestCephChecksAllOSDsOfTheNodeTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestMemberThatOnlyLacksDataKeepsTheQuorum(t *testing.T) {
+	var c Cluster
+	members := []redundancy.Member{{Node: "n"}, {Name: "b", Unavailable: true, Serving: true}, {}}
+	c.evaluate("n", redundancy.Majority("data", members))
+	if got := c.Findings[0]; got.Verdict != Unsafe || !strings.HasPrefix(got.Message, "Keeps the quorum") {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -38,6 +38,9 @@ func Verify(cluster *status.Cluster, o Options) (*Request, error) {
 		Done:         func(c *status.Cluster) (bool, error) { return isVerified(c, token) },
 		Progress:     verificationProgress,
 	}
+	if effect := cluster.Verification.SideEffect; effect != "" {
+		r.Effect += " " + effect
+	}
 	return r.setAnnotationPatch(cluster.Object, fields{common.AnnotationVerify: token}), nil
 }
 

@@ -42,7 +42,8 @@ func describeGarage(ctx context.Context, reader client.Reader, object *unstructu
 	c.notePending(cluster.Status.ObservedGeneration)
 	if cluster.Spec.ConnectTo == nil {
 		c.setVerification(cluster.Spec.Verification.VerificationSpec, cluster.Status.Verification,
-			v1beta2.DefaultVerificationInterval)
+			v1beta2.DefaultVerificationInterval(cluster.Spec.Replication.Factor))
+		c.Verification.SideEffect = "Garage deletes the block files that its metadata does not refer to."
 	}
 
 	for _, node := range nodes.Items {

@@ -16,10 +16,15 @@ type Verification struct {
 	common.VerificationStatus `json:",inline"`
 	// Interval is zero if the cluster is verified only on request.
 	Interval time.Duration `json:"-"`
+	// Optional is true if the cluster has no schedule by default.
+	Optional bool `json:"-"`
+	// SideEffect is a sentence about what a verification changes, or "".
+	SideEffect string `json:"-"`
 }
 
 func (c *Cluster) setVerification(spec common.VerificationSpec, s common.VerificationStatus, byDefault time.Duration) {
 	c.Verification = &Verification{VerificationStatus: s, Interval: verification.Interval(spec, byDefault)}
+	c.Verification.Optional = byDefault == 0
 }
 
 // Summary returns the result and its age, for each member if the results differ, and the progress.

@@ -140,6 +140,18 @@ func SyncWorkers(workers []Worker) []Worker {
 	return lists.Filter(workers, func(w Worker) bool { return strings.HasSuffix(w.Name, SyncWorker) })
 }
 
+// UnindexedRows returns the longest queue of rows that wait to enter a table or its Merkle tree. A table sync skips
+// those. Unlike GetNodeStatistics, the workers report it without counting the tables.
+func UnindexedRows(workers []Worker) (rows uint64) {
+	for _, w := range workers {
+		if strings.HasSuffix(w.Name, " Merkle") || strings.HasSuffix(w.Name, " queue") {
+			queued, _ := w.QueueLength.Get()
+			rows = max(rows, queued)
+		}
+	}
+	return rows
+}
+
 // Syncing reports whether a table sync worker is active or has queued work.
 func (w Worker) Syncing() bool {
 	queue, _ := w.QueueLength.Get()

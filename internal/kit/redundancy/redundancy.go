@@ -22,6 +22,8 @@ type Member struct {
 	Zone string
 	// Unavailable is true if the member is down or behind, so that it cannot stand in for another.
 	Unavailable bool
+	// Serving is true if the member counts towards a quorum even while it is Unavailable, because it only lacks data.
+	Serving bool
 }
 
 // A Group is data whose items each have a replica on Replicas of the Members. If there are more members than that, the
@@ -68,6 +70,12 @@ func On(node string) func(Member) bool {
 // Remaining returns the fewest available replicas that any item has without the Node.
 func (g Group) Remaining(node string) int {
 	return g.Replicas - g.mostReplicas(func(member Member) bool { return member.Node == node || member.Unavailable })
+}
+
+// KeepsQuorum reports whether every item has a quorum without the Node, including members that may lack some data.
+func (g Group) KeepsQuorum(node string) bool {
+	absent := func(member Member) bool { return member.Node == node || (member.Unavailable && !member.Serving) }
+	return g.Replicas-g.mostReplicas(absent) >= g.Quorum
 }
 
 // mostReplicas returns the most replicas of one item that the matching members can have.

@@ -106,7 +106,9 @@ type run struct {
 	undisturbed    atomic.Pointer[time.Time]
 	waits          map[waitKey]*openWait
 	waitsChangedAt time.Time
-	lastPods       []corev1.Pod
+	// verifying is the member whose verification began last.
+	verifying string
+	lastPods  []corev1.Pod
 }
 
 func TestChaos(t *testing.T) {

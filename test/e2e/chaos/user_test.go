@@ -32,7 +32,7 @@ const (
 	giveUpAfter = 12 * time.Minute
 	// longestWait does the same if none needs the user. The clusters have only megabytes of data.
 	longestWait = 45 * time.Minute
-	// silentLimit does the same if the status has no wait. Verifying Garage's replicas takes twelve minutes without one.
+	// silentLimit does the same if the status has no wait. A catch-up, or verifying a node, takes twelve minutes.
 	silentLimit = 20 * time.Minute
 )
 
@@ -40,8 +40,9 @@ const (
 type resource struct {
 	metav1.ObjectMeta `json:"metadata"`
 	Status            struct {
-		Conditions []metav1.Condition `json:"conditions"`
-		Waits      common.Waits       `json:"waits"`
+		Conditions   []metav1.Condition        `json:"conditions"`
+		Waits        common.Waits              `json:"waits"`
+		Verification common.VerificationStatus `json:"verification"`
 	} `json:"status"`
 
 	ref       string
@@ -124,10 +125,14 @@ type openWait struct {
 	end             func()
 }
 
-// trackWaits records the waits that have begun or ended.
+// trackWaits records the waits that have begun or ended. The next member's verification also counts as a change.
 func (r *run) trackWaits(resources []resource) {
 	ended := maps.Clone(r.waits)
 	for _, one := range resources {
+		if current := one.Status.Verification.Current; current != nil && current.Member != r.verifying {
+			r.verifying = current.Member
+			r.waitsChangedAt = time.Now()
+		}
 		for _, w := range one.Status.Waits {
 			key := waitKey{one.ref, w.Operation, w.Step, w.Gate, strings.Join(w.Members, ","), w.NeedsUser}
 			delete(ended, key)
@@ -218,7 +223,7 @@ func acceptable(remedies []common.Remedy) (found []common.Remedy) {
 
 var (
 	changesSomething = regexp.MustCompile(
-		`^kubectl (annotate|label|patch|delete|exec|rollout|holdfast (repair|replace|restart|drain)) `)
+		`^kubectl (annotate|label|patch|delete|exec|rollout|holdfast (repair|replace|restart|drain|verify)) `)
 	declaresLoss = regexp.MustCompile(`accept-data-loss|remove-lost-role|acknowledge-lost-source|allow-missing-data`)
 	acceptLoss   = regexp.MustCompile(`--accept-loss \S+`)
 )

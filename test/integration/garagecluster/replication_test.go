@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
@@ -155,28 +156,33 @@ func TestFullyReplicatedAgreesWithTheDisks(t *testing.T) {
 	})
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
 	kept := l.churn()
-	expectAllBlocks := func(after string) {
+	expectAllBlocks := func(after string, await func()) {
 		t.Helper()
 		hashes := kept()
 		before := l.countBlocks(3, hashes)
-		l.awaitReplication(v1beta2.ReasonReplicasVerified)
+		await()
 		l.Expect(l.countBlocks(3, hashes)).To(gomega.HaveEach(len(hashes)), after)
-		t.Logf("after %s: %v of %d blocks when Ready, and all when FullyReplicated", after, before, len(hashes))
+		t.Logf("after %s: %v of %d blocks when Ready, and then all", after, before, len(hashes))
 	}
 
 	l.missWrites(kept)
 	stop() // the statuses must be enough for a new leader
 	l.startController(controllerOptions{clock: l.clock})
 	l.Expect(l.behind()).To(gomega.ConsistOf(firstNode))
-	expectAllBlocks("an outage")
+	expectAllBlocks("an outage", func() { l.awaitReplication(v1beta2.ReasonReplicasVerified) })
 	l.Expect(l.behind()).To(gomega.BeEmpty())
 
 	// No queue has this block any more, like one that a stopping Garage has forgotten to fetch.
 	l.Must(os.Remove(l.blockFiles(1, kept()[0])[0]))
 	l.edit(l.cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Logging.Level = "warn" })
 	l.waitReady(l.cluster)
-	l.Expect(l.blockFiles(1, kept()[0])).To(gomega.BeEmpty(), "the rollout has waited for a block repair")
-	expectAllBlocks("a rollout")
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.Expect(l.blockRepairs(3)).To(gomega.HaveEach(0))
+	l.Expect(l.blockFiles(1, kept()[0])).To(gomega.BeEmpty())
+	expectAllBlocks("a rollout and a verification", func() {
+		l.requestVerification()
+		l.awaitVerification(common.Verified)
+	})
 
 	l.scale(l.cluster, 4)
 	l.waitReady(l.cluster)
@@ -213,6 +219,7 @@ func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
 	}
 	l.awaitReplication(v1beta2.ReasonRestoringReplicas)
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.Expect(l.blockRepairs(3)).To(gomega.HaveEach(0))
 
 	files := l.blocksOf(firstNode)
 	for _, pod := range threePods {
@@ -284,6 +291,7 @@ func TestRollbackOfAllReplicasKeepsTheNewerFiles(t *testing.T) {
 	}
 	l.startController(controllerOptions{clock: l.clock, durable: true})
 	l.awaitReplication(v1beta2.ReasonMetadataUnconfirmed)
+	l.requestVerification()
 	l.Consistently(files, 45*time.Second, time.Second).Should(gomega.HaveEach(1))
 	l.Expect(l.fullyReplicated(l).Message).To(gomega.ContainSubstring(hash[:16]))
 

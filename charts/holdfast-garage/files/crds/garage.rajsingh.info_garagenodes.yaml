@@ -2377,6 +2377,10 @@ spec:
                     - Unconfirmed
                     - Incomplete
                     type: string
+                  fetching:
+                    description: fetching is true from when the process can receive
+                      writes that it missed until it has fetched their blocks.
+                    type: boolean
                   minBlockReferences:
                     description: minBlockReferences is about half the number of rows
                       in the block_ref table, while the database is not in doubt.
@@ -2384,8 +2388,8 @@ spec:
                     minimum: 1
                     type: integer
                   needsBlockRepair:
-                    description: needsBlockRepair is true from a restart until a block
-                      repair has checked all of the node's blocks.
+                    description: needsBlockRepair is true from an event that can lose
+                      blocks until a verification has checked all of them.
                     type: boolean
                   process:
                     description: process identifies, by Pod UID and restart count,
@@ -2400,8 +2404,13 @@ spec:
                     - Joining
                     - CatchingUp
                     - Resyncing
+                    - Verifying
                     - Verified
                     type: string
+                  unflushed:
+                    description: unflushed is true if the process may run with dataFsync
+                      off.
+                    type: boolean
                   unknownBlock:
                     description: unknownBlock is the hash of a block file that no
                       database refers to, as after a rollback of all replicas.

@@ -4411,7 +4411,7 @@ spec:
                     properties:
                       member:
                         description: member is being verified.
-                        maxLength: 253
+                        maxLength: 63
                         minLength: 1
                         type: string
                       percent:
@@ -4449,7 +4449,7 @@ spec:
                           type: string
                         name:
                           description: name identifies the member.
-                          maxLength: 253
+                          maxLength: 63
                           minLength: 1
                           type: string
                         result:

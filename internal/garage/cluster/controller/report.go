@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
@@ -294,6 +295,7 @@ func (r *reporter) recordMetrics() {
 	key := client.ObjectKeyFromObject(r.report.Cluster)
 	r.recorder.Conditions(kind, key, r.report.Cluster.Status.Conditions)
 	r.recorder.Waits(kind, key, r.report.Cluster.Status.Waits)
+	r.recorder.Verification(kind, key, r.report.Cluster.Status.Verification)
 	work := r.report.Cluster.Status.Progress
 	r.recorder.Progress(kind, key, work.RemainingBlocks, work.EstimatedEnd)
 	if plan := r.report.Rollout; plan != nil {
@@ -324,6 +326,7 @@ func (r *reporter) requeueWithoutDrain() time.Duration {
 	poll := max(step.WhenBusy, min(step.WhenUnsettled, queryTimesPerPoll*r.queryTime))
 	layoutPlan := ptr.Deref(r.report.Layout, layout.Plan{})
 	rolloutPlan := ptr.Deref(r.report.Rollout, rollout.Plan{})
+	replicas := ptr.Deref(r.report.Replication, monitor.Result{})
 	switch {
 	case r.total.Acted:
 		return step.WhenActed
@@ -333,7 +336,7 @@ func (r *reporter) requeueWithoutDrain() time.Duration {
 		return rolloutPlan.Wake
 	case rolloutPlan.Journal != nil:
 		return poll
-	case r.report.Replication != nil && r.report.Replication.Condition.Reason == v1beta2.ReasonRestoringReplicas:
+	case replicas.Verifying || replicas.Condition.Reason == v1beta2.ReasonRestoringReplicas:
 		return step.WhenUnsettled
 	case r.report.Cluster.Status.Phase == v1beta2.PhaseRunning &&
 		ptr.Equal(r.report.Cluster.Status.ReadyReplicas, r.report.Cluster.Status.Replicas):

@@ -83,6 +83,11 @@ func OperatorSnapshots(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode)
 	return !node.IsGateway() && durabilityOf(cluster, deref(node.Spec.Storage)).snapshotInterval == ""
 }
 
+// FlushesBlocks reports whether the node is configured to keep its block files in a power cut.
+func FlushesBlocks(cluster *v1beta2.GarageCluster, node *v1beta1.GarageNode) bool {
+	return durabilityOf(cluster, deref(node.Spec.Storage)).dataFsync
+}
+
 // risks returns a sentence for each way in which the settings can lose data.
 func (d durability) risks() (found []string) {
 	switch {

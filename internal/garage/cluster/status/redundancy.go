@@ -51,6 +51,7 @@ func (r Report) fillReplication(next *v1beta2.GarageClusterStatus) []metav1.Cond
 		return nil
 	case r.Replication != nil:
 		next.Replication = r.Replication.Cluster
+		next.Verification = r.Replication.Verification
 		return []metav1.Condition{r.Replication.Condition}
 	case r.Complete && previous != nil:
 		return []metav1.Condition{monitor.Unobserved("the reconcile stopped before it queried the nodes")}

@@ -4,16 +4,19 @@
 // # Guarantees
 //
 // A node that missed writes first receives the tables of its peers (package tablesync). Once no other operation runs,
-// package verify verifies all nodes, with one block repair on each that restarted. No operation waits for that.
+// package verify waits until all nodes have fetched the blocks that they missed. No operation waits for that.
 //
-// A block repair deletes the files that the node's tables do not refer to. None starts unasked while any database may
+// A verification checks all blocks of one node, with a block repair. It runs on a schedule, on request, and after a
+// restart that can have lost blocks. FullyReplicated waits only for the last kind.
+//
+// A block repair deletes the files that the node's tables do not refer to. None starts while any database may
 // be empty or rolled back. That doubt begins with every restart. It ends when intact peers have refilled the database,
 // when the database refers to the newest block files on the node's disks, or with the user's consent.
 //
 // # Crash safety
 //
 // The statuses record the processes and the layout that were verified, so a new leader notices the restarts and layout
-// changes that it did not see. It repeats an unfinished verification, except for the block repairs that had ended.
+// changes that it did not see. It repeats an unfinished catch-up, and continues a verification that shows progress.
 package monitor
 
 import (
@@ -37,6 +40,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -56,6 +60,9 @@ type Memory struct {
 	members, joining []*member
 	progress         verify.Progress
 	dangling         blocksync.Dangling
+	verification     verification.Status
+	// run is nil unless a member is being verified.
+	run *run
 	// busyAt is when the verification last had to wait for something else.
 	busyAt time.Time
 	// unhealthy is why the cluster is not healthy, and missed why no table sync has completed. Either can be "".
@@ -102,18 +109,32 @@ func (m *Memory) Restore(
 	}
 
 	var pending wait.Wait
-	neverVerified := m.cluster.VerifiedAt == nil
-	if len(m.members) > 0 && ptr.Deref(m.cluster.Outdated, neverVerified) {
-		pending = m.verify(ctx, env, snap)
+	obstacle := m.checkCanVerify(snap)
+	if len(m.members) > 0 && m.isOutdated() {
+		pending = m.fetchMissed(ctx, env, snap, obstacle)
 	}
-	return m.result(snap, pending), out
+
+	verifying := m.verifyNodes(ctx, env, snap, obstacle)
+	if !pending.Blocks() {
+		pending = m.awaitVerification(snap.Cluster, obstacle)
+	}
+
+	result := m.result(snap, pending)
+	result.Verifying = verifying
+	return result, out
 }
 
-// verify returns what the verification waits for. If that is nothing, it records the success.
-func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
+// isOutdated reports whether a member may have missed writes since all last caught up.
+func (m *Memory) isOutdated() bool {
+	neverCaughtUp := m.cluster.VerifiedAt == nil
+	return ptr.Deref(m.cluster.Outdated, neverCaughtUp)
+}
+
+// fetchMissed waits until the members have the blocks that they missed, and then records that.
+func (m *Memory) fetchMissed(ctx context.Context, env step.Env, snap observe.Snapshot, obstacle wait.Wait) wait.Wait {
 	now := env.Clock.Now()
 	current := snap.Newest().Layout
-	if obstacle := m.checkCanVerify(snap); obstacle.Blocks() {
+	if obstacle.Blocks() {
 		m.busyAt = now
 		m.progress.Interrupt()
 		return obstacle
@@ -121,15 +142,21 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 
 	if !m.isNew(current) {
 		if now.Sub(m.busyAt) < calmPeriod {
-			return verify.GateRepairs.Closed("the verification is about to start")
+			return verify.GateRepairs.Closed("the check for missed blocks is about to start")
 		}
-		if pending := m.repair(ctx, env, snap); pending.Blocks() {
+		task := verify.Task{Parts: blocksync.IgnoreParts, EventReason: "VerifyingReplicas"}
+		if pending := verify.Advance(ctx, env, snap.WithoutGateways(), &m.progress, task); pending.Blocks() {
+			for _, n := range m.members {
+				if m.progress.Fetched(n.id()) {
+					n.recordFetched()
+				}
+			}
 			return pending
 		}
 	}
 
 	for _, n := range m.members {
-		n.State = v1beta1.ReplicationVerified
+		n.recordFetched()
 	}
 
 	m.progress = verify.Progress{}
@@ -144,12 +171,8 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 func (m *Memory) checkCanVerify(snap observe.Snapshot) wait.Wait {
 	status := snap.Cluster.Status
 	waiting := verify.GateRepairs.Closed
-	busy := cmp.Or(snap.RecoveringNode(), status.StorageRollout.GarageNodeName)
-	if status.StorageDrain.CompletedAt == nil {
-		busy = cmp.Or(busy, snap.DrainingNode())
-	}
-
-	suspended := m.names(func(n *member) bool { return n.isBehind() && n.node.IsSuspended() })
+	busy := busyNode(snap)
+	suspended := m.names((*member).isSuspendedBehind)
 	checking := m.names((*member).isBeingChecked)
 	behind := m.names((*member).isCatchingUp)
 	switch {
@@ -172,6 +195,15 @@ func (m *Memory) checkCanVerify(snap observe.Snapshot) wait.Wait {
 	return wait.Wait{}
 }
 
+// busyNode returns the node that is being recovered, restarted or drained, or "".
+func busyNode(snap observe.Snapshot) string {
+	busy := cmp.Or(snap.RecoveringNode(), snap.Cluster.Status.StorageRollout.GarageNodeName)
+	if snap.Cluster.Status.StorageDrain.CompletedAt == nil {
+		return cmp.Or(busy, snap.DrainingNode())
+	}
+	return busy
+}
+
 func isSuspended(snap observe.Snapshot) bool {
 	return ptr.Deref(snap.Cluster.Spec.Maintenance.Suspended, false)
 }
@@ -180,23 +212,4 @@ func isSuspended(snap observe.Snapshot) bool {
 func (m *Memory) isNew(current adminapi.Layout) bool {
 	joined := m.names(func(n *member) bool { return n.State == v1beta1.ReplicationJoining })
 	return current.Version == layout.FirstVersion && len(joined) == layout.StorageNodes(current.Roles)
-}
-
-// repair advances the verification, with a block repair on each member that needs one, and returns what it waits for.
-func (m *Memory) repair(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
-	var restarted []adminapi.NodeID
-	for _, n := range m.members {
-		if ptr.Deref(n.NeedsBlockRepair, false) {
-			restarted = append(restarted, n.id())
-		}
-	}
-
-	task := verify.Task{Restarted: restarted, Parts: blocksync.IgnoreParts, EventReason: "VerifyingReplicas"}
-	pending := verify.Advance(ctx, env, snap.WithoutGateways(), &m.progress, task)
-	if m.progress.Scanned() {
-		for _, n := range m.members {
-			n.NeedsBlockRepair = nil
-		}
-	}
-	return pending
 }

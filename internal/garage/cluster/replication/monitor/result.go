@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
@@ -36,8 +37,11 @@ var gateDisks = wait.Gate{Name: "DisksReadable", Reason: v1beta2.ReasonBlockErro
 
 // Result is what the statuses report.
 type Result struct {
-	Condition metav1.Condition
-	Cluster   v1beta2.ReplicationStatus
+	Condition    metav1.Condition
+	Cluster      v1beta2.ReplicationStatus
+	Verification common.VerificationStatus
+	// Verifying is true while a verification runs or is about to start.
+	Verifying bool
 	// Nodes and Scrubs are keyed by GarageNode name.
 	Nodes  map[string]v1beta1.NodeReplication
 	Scrubs map[string]v1beta1.NodeScrub
@@ -59,10 +63,12 @@ func condition(status metav1.ConditionStatus, reason, message string) metav1.Con
 // result builds the statuses from the records. pending is what the verification waits for.
 func (m *Memory) result(snap observe.Snapshot, pending wait.Wait) Result {
 	r := Result{Cluster: *m.cluster, Nodes: map[string]v1beta1.NodeReplication{}, Scrubs: map[string]v1beta1.NodeScrub{}}
+	r.Verification = *m.verification.DeepCopy()
+
 	var failing layout.Findings
 	for _, n := range slices.Concat(m.members, m.joining) {
 		name := n.node.Name()
-		if !n.isBehind() {
+		if n.State == v1beta1.ReplicationVerified {
 			n.Backlog = 0
 		}
 		r.Nodes[name] = n.NodeReplication
@@ -134,7 +140,8 @@ func (m *Memory) condition(pending wait.Wait) metav1.Condition {
 		return Unobserved("no response from " + msgfmt.Names(silent))
 	case !pending.Blocks():
 		return condition(metav1.ConditionTrue, v1beta2.ReasonReplicasVerified,
-			"Every storage node has its metadata and blocks.")
+			"Every storage node has synced its metadata and fetched the blocks that it missed. "+
+				"status.verification shows when all of its block files were last checked.")
 	case pending.Gate.Reason == gateAccepted.Reason:
 		reason = v1beta2.ReasonMetadataUnconfirmed
 	case pending.Gate == layout.GateErrors || pending.Gate == gateDisks:
@@ -188,6 +195,7 @@ func Discount(snap observe.Snapshot, data *redundancy.Group) {
 			record := node.GarageNode.Status.Replication
 			behind := !node.CaughtUp() || record.State != v1beta1.ReplicationVerified || record.BlockErrors > 0
 			hasReadError := node.GarageNode.Status.Scrub.ReadError != ""
+			data.Members[i].Serving = !member.Unavailable && node.CaughtUp()
 			data.Members[i].Unavailable = member.Unavailable || behind || hasReadError
 		}
 	}

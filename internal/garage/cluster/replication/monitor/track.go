@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"time"
 
 	"k8s.io/utils/ptr"
 
@@ -36,13 +37,42 @@ type member struct {
 	lastCount int64
 	// counted is true once the current process has reported that number.
 	counted bool
+	// neededSince is when this leader saw the latest reason for NeedsBlockRepair, or zero.
+	neededSince time.Time
+	// crashedRuns counts the crashes and evictions during verifications since the last conclusive one.
+	crashedRuns int
 }
 
 func (n *member) id() adminapi.NodeID { return observe.RecordedID(n.node.GarageNode) }
 func (n *member) inDoubt() bool       { return !n.DatabaseTrusted() }
 func (n *member) hasReadError() bool  { return n.scrub.ReadError != "" }
-func (n *member) isBehind() bool      { return n.State != v1beta1.ReplicationVerified }
 func (n *member) isCatchingUp() bool  { return n.State == v1beta1.ReplicationCatchingUp }
+
+// isBehind reports whether the member has yet to receive writes that it missed.
+func (n *member) isBehind() bool {
+	return n.State != v1beta1.ReplicationVerified && n.State != v1beta1.ReplicationVerifying
+}
+
+func (n *member) isSuspendedBehind() bool {
+	return n.node.IsSuspended() && n.State != v1beta1.ReplicationVerified
+}
+
+func (n *member) needsVerification() bool { return ptr.Deref(n.NeedsBlockRepair, false) }
+
+// requireVerification demands a verification that starts after now.
+func (n *member) requireVerification() {
+	n.NeedsBlockRepair = new(true)
+	n.neededSince = time.Time{}
+}
+
+// recordFetched records that the member has fetched the blocks in its resync queue.
+func (n *member) recordFetched() {
+	n.Fetching = nil
+	n.State = v1beta1.ReplicationVerified
+	if n.needsVerification() {
+		n.State = v1beta1.ReplicationVerifying
+	}
+}
 
 // names returns the names of the members that match.
 func (m *Memory) names(matches func(*member) bool) (names []string) {
@@ -61,6 +91,7 @@ func (m *Memory) count(matches func(*member) bool) int { return len(m.names(matc
 func (m *Memory) load(snap observe.Snapshot) {
 	if m.cluster == nil {
 		m.cluster = snap.Cluster.Status.Replication.DeepCopy()
+		m.verification = *snap.Cluster.Status.Verification.DeepCopy()
 	}
 
 	previous := slices.Concat(m.members, m.joining)
@@ -114,16 +145,17 @@ func (m *Memory) track(snap observe.Snapshot) {
 	moved := current.Version > 0 && placement(current) != m.cluster.LayoutHash
 	partitioned := len(down) > 0
 	for _, n := range m.members {
-		if (moved || n.BlockErrors > 0) && !n.isBehind() {
-			n.State = v1beta1.ReplicationResyncing
+		n.trackState(moved, slices.Contains(down, n.node.Name()))
+
+		process, responds := snap.Processes.Verified(n.node).Get()
+		if !responds {
+			continue
 		}
 
-		if !n.HasState() || slices.Contains(down, n.node.Name()) {
-			n.State = v1beta1.ReplicationCatchingUp
-		}
-		if process, responds := snap.Processes.Verified(n.node).Get(); responds {
-			partitioned = partitioned || process.Health.StorageNodesUp < process.Health.StorageNodes
-			n.trackProcess(snap.Cluster, process)
+		partitioned = partitioned || process.Health.StorageNodesUp < process.Health.StorageNodes
+		n.trackProcess(snap.Cluster, process)
+		if n.isBehind() || isCutOff(snap.Cluster, process) {
+			n.Fetching = new(true)
 		}
 	}
 
@@ -135,21 +167,34 @@ func (m *Memory) track(snap observe.Snapshot) {
 	}
 }
 
+// isCutOff reports whether the nodes that a process cannot reach, such as other sites, are enough to accept writes.
+func isCutOff(cluster *v1beta2.GarageCluster, process observe.Process) bool {
+	unreached := int(process.Health.StorageNodes) - int(process.Health.StorageNodesUp)
+	return unreached > int(render.Factor(cluster))/2
+}
+
+// trackState records what the member may have missed.
+func (n *member) trackState(layoutChanged, isDown bool) {
+	switch {
+	case !n.HasState() || isDown:
+		n.State = v1beta1.ReplicationCatchingUp
+	case !n.isBehind() && (layoutChanged || n.BlockErrors > 0):
+		n.State = v1beta1.ReplicationResyncing
+	}
+}
+
 // trackProcess records a restart, which puts the database in doubt, and then the number of block references.
 func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Process) {
-	replicated := render.Factor(cluster) > 1
 	migrating := cluster.Status.FactorMigration.Running()
 	purging := migrating && cluster.Status.FactorMigration.Phase != v1beta2.FactorConverging
 	if n.Process != process.Incarnation() {
 		if n.inDoubt() || !purging {
 			n.Database = v1beta1.DatabaseUnconfirmed
 		}
-		n.State = v1beta1.ReplicationCatchingUp
-		n.Process = process.Incarnation()
-		n.sample = sample{}
-		n.counted = false
-		// An only replica has no peer to fetch from, and a migration repairs every node itself.
-		n.NeedsBlockRepair = new(replicated && !migrating)
+		n.trackRestart(cluster, process)
+	}
+	if !render.FlushesBlocks(cluster, n.node.GarageNode) {
+		n.Unflushed = new(true)
 	}
 
 	hasNoRole := process.Layout.Version > 0 && !adminapi.HasRole(process.Layout.Roles, process.ID)
@@ -159,6 +204,43 @@ func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Pr
 	} else if count, known := n.references.Get(); known {
 		n.trackReferences(count)
 	}
+}
+
+// trackRestart records a new process, and whether it needs a verification.
+func (n *member) trackRestart(cluster *v1beta2.GarageCluster, process observe.Process) {
+	switch {
+	case render.Factor(cluster) == 1 || cluster.Status.FactorMigration.Running():
+		// An only replica has no peer to fetch from, and a migration repairs every node itself.
+		n.NeedsBlockRepair = nil
+	case n.mayHaveForgottenBlocks(process) || n.mayHaveLostFiles(cluster, process):
+		n.requireVerification()
+	}
+
+	if process.Restarts == 0 { // only a new Pod has new settings
+		n.Unflushed = nil
+	}
+	n.State = v1beta1.ReplicationCatchingUp
+	n.Process = process.Incarnation()
+	n.Fetching = new(true)
+	n.sample = sample{}
+	n.counted = false
+}
+
+// mayHaveForgottenBlocks reports whether a process before this new one may have stopped during its catch-up. Garage
+// stores a reference before it queues the block, and never queues that block again.
+func (n *member) mayHaveForgottenBlocks(process observe.Process) bool {
+	previous := observe.Process{PodUID: process.PodUID, Restarts: process.Restarts - 1}
+	missedAProcess := process.Restarts > 0 && n.Process != previous.Incarnation()
+	hasNoHistory := n.Process == ""
+	return ptr.Deref(n.Fetching, false) || missedAProcess || hasNoHistory
+}
+
+// mayHaveLostFiles reports whether a restart may have left the member's files and database in disagreement. After a
+// read error, the user may have deleted files.
+func (n *member) mayHaveLostFiles(cluster *v1beta2.GarageCluster, process observe.Process) bool {
+	isPlanned := cluster.Status.StorageRollout.GarageNodeName == n.node.Name() && process.Restarts == 0
+	lostUnflushed := ptr.Deref(n.Unflushed, false) && !isPlanned
+	return lostUnflushed || n.hasReadError() || n.node.Repairing()
 }
 
 // trackReferences marks the database as incomplete if a new process starts with too few block references. Only its
@@ -225,18 +307,23 @@ func (m *Memory) trustRefilled(snap observe.Snapshot) {
 	refilled := m.missed == "" && m.canRefill(snap)
 	for _, n := range m.members {
 		if refilled && !n.sample.pending && n.UnknownBlock == "" {
-			n.Database = databaseTrusted
+			n.trust()
 		}
 	}
 }
 
-// accept trusts the database, with the user's consent. If it has block files that it does not refer to, a block repair
-// deletes them, even on an only replica. They would otherwise put the database in doubt again after each restart.
-func (n *member) accept() {
-	if n.UnknownBlock != "" {
-		n.NeedsBlockRepair = new(true)
+// trust ends the doubt. A database that has lost rows can leave block files without a reference, which a verification
+// deletes, even on an only replica. They would otherwise put the database in doubt again after each restart.
+func (n *member) trust() {
+	if n.UnknownBlock != "" || n.Database == v1beta1.DatabaseIncomplete {
+		n.requireVerification()
 	}
 	n.Database = databaseTrusted
+}
+
+// accept trusts the database, with the user's consent.
+func (n *member) accept() {
+	n.trust()
 	n.UnknownBlock = ""
 	n.MinBlockReferences = 0
 	n.lastCount = 0

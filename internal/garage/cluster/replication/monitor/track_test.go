@@ -191,7 +191,6 @@ func TestBlockRepairWaitsWhileADatabaseIsInDoubt(t *testing.T) {
 			node.GarageNode.Status.Replication.Process = "pod/0"
 			g.Expect(node.WhyUnfitForBlockRepair() != "").To(gomega.Equal(c.want != ""))
 			g.Expect(f.members[0].Database).To(gomega.Equal(c.want))
-			g.Expect(*f.members[0].NeedsBlockRepair).To(gomega.Equal(c.factor > 1))
 			obstacle := f.checkCanVerify(f.snap)
 			g.Expect(obstacle.Gate.Reason == v1beta2.ReasonMetadataUnconfirmed).To(gomega.Equal(c.want != ""))
 			hasEvidence := c.want == incomplete || f.names(func(n *member) bool { return n.UnknownBlock != "" }) != nil

@@ -202,3 +202,15 @@ func TestRepairWaitsForAFitNode(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeFinishesDespiteTheLostBlockOfAnother(t *testing.T) {
+	p := Progress{round: lastRound, lossless: true}
+	workers := fact.Known(finished())
+	members := []Member{{ID: "a", Workers: workers, FailedBlocks: 1}, {ID: "b", Workers: workers}}
+	for _, after := range []time.Duration{0, startDelay} {
+		p.observe(members, start.Add(after))
+		if p.Fetched("a") || p.Fetched("b") != (after > 0) {
+			t.Errorf("after %s: %q have finished", after, p.fetched)
+		}
+	}
+}

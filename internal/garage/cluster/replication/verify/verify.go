@@ -6,8 +6,8 @@
 // current. A quiet period follows the last row, because since Garage 2.5 a repair skips the blocks whose metadata has
 // just arrived. It also covers resync workers that missed a wake-up. Then the blocks are repaired again.
 //
-// If nothing was lost, only the nodes that restarted get a block repair, and only the first one. Every other missing
-// block is in a resync queue, so the last round waits for each queue to be empty, or idle after the quiet period.
+// If nothing was lost, no node gets a block repair. The blocks that a node missed are in its resync queue, so the last
+// round waits for each queue to be empty, or idle after the quiet period. A NodeCheck finds those that are in no queue.
 //
 // Progress is kept in memory, because repeating a repair is harmless. It is discarded when a process restarts or the
 // layout changes. A member whose state is unknown has not finished.
@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -63,9 +64,7 @@ const (
 // A Task says what to verify.
 type Task struct {
 	// Losses are the nodes that have lost data.
-	Losses []adminapi.NodeID
-	// Restarted are the nodes that may have forgotten to fetch a block. They count only without Losses.
-	Restarted   []adminapi.NodeID
+	Losses      []adminapi.NodeID
 	Parts       blocksync.Parts
 	EventReason string
 }
@@ -79,6 +78,8 @@ type Member struct {
 	FailedBlocks int
 	// DanglingBlocks counts those of them that no complete object needs.
 	DanglingBlocks int
+	// MissingBlocks counts the others that the node is known to refer to.
+	MissingBlocks int
 	// Unfit explains why the current round's repair must not start on the node yet, or is "".
 	Unfit string
 }
@@ -96,17 +97,19 @@ type Progress struct {
 	postponed bool
 	// lossless means that the task has no Losses.
 	lossless bool
+	// fetched has the members that had finished the last round when they were last observed.
+	fetched  []adminapi.NodeID
 	dangling blocksync.Dangling
 }
 
-// Scanned reports whether the first block repair has ended on every node that needed one.
-func (p *Progress) Scanned() bool { return p.round >= secondPass }
+// Fetched reports whether a member has finished, even if others have not.
+func (p *Progress) Fetched(id adminapi.NodeID) bool { return slices.Contains(p.fetched, id) }
 
 // Copied reports whether every member has received the tables, and whether it has fetched their blocks.
 func (p *Progress) Copied() (tables, blocks bool) {
 	tables = p.round > 0
 	finished := p.round == len(rounds)
-	firstRepairSufficed := p.Scanned() && !p.postponed
+	firstRepairSufficed := p.round >= secondPass && !p.postponed
 	return tables, finished || firstRepairSufficed
 }
 
@@ -121,14 +124,23 @@ type repair struct {
 	idle map[uint64]bool
 }
 
-// recordLaunch records that the member has accepted the current round's repair.
-func (p *Progress) recordLaunch(m Member, now time.Time) {
+func newRepair(m Member, now time.Time) *repair {
 	r := &repair{startedAt: now, idle: map[uint64]bool{}}
 	workers, _ := m.Workers.Get()
 	for _, worker := range workers {
 		r.baseline = max(r.baseline, worker.ID)
 	}
+	return r
+}
 
+// quietPeriod returns the time after which every entry of a resync queue is due, unless it has failed.
+func quietPeriod(rpcTimeout time.Duration) time.Duration {
+	return max(blocksync.DeletionDelay, blocksync.WriteCheckDelay(rpcTimeout)) + blocksync.Margin
+}
+
+// recordLaunch records that the member has accepted the current round's repair.
+func (p *Progress) recordLaunch(m Member, now time.Time) {
+	r := newRepair(m, now)
 	if p.repairs == nil {
 		p.repairs = map[adminapi.NodeID]*repair{}
 	}
@@ -149,10 +161,13 @@ func (p *Progress) Interrupt() {
 func (p *Progress) observe(members []Member, now time.Time) (
 	launch []Member, waiting []string, failing layout.Findings,
 ) {
+	p.fetched = nil
 	for _, m := range members {
 		why, start := p.check(m, now)
 		if why != "" {
 			waiting = append(waiting, m.Name+" "+why)
+		} else if p.round == lastRound {
+			p.fetched = append(p.fetched, m.ID)
 		}
 
 		if _, known := m.Workers.Get(); !known {
@@ -170,8 +185,7 @@ func (p *Progress) observe(members []Member, now time.Time) (
 		p.round++
 		p.repairs = nil
 		if p.round == lastRound {
-			quietPeriod := max(blocksync.DeletionDelay, blocksync.WriteCheckDelay(p.rpcTimeout)) + blocksync.Margin
-			p.notBefore = now.Add(quietPeriod)
+			p.notBefore = now.Add(quietPeriod(p.rpcTimeout))
 		}
 	}
 	return launch, waiting, failing
@@ -181,18 +195,19 @@ func (p *Progress) observe(members []Member, now time.Time) (
 // blocks, and they do not hinder a table sync.
 func (p *Progress) isFailing(m Member) bool {
 	workers, _ := m.Workers.Get()
-	erring := func(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
 	repairFailed := p.repairs[m.ID] != nil && p.repairs[m.ID].failed
-	if repairFailed || slices.ContainsFunc(adminapi.SyncWorkers(workers), erring) {
+	if repairFailed || slices.ContainsFunc(adminapi.SyncWorkers(workers), isErring) {
 		return true
 	}
-	if rounds[p.round] != adminapi.RepairBlocks {
-		return false
-	}
+	return rounds[p.round] == adminapi.RepairBlocks && m.failsToResync(workers)
+}
 
+func isErring(w adminapi.Worker) bool { return w.ConsecutiveErrors > 0 }
+
+func (m Member) failsToResync(workers []adminapi.Worker) bool {
 	return m.FailedBlocks > m.DanglingBlocks ||
 		adminapi.AwaitsRetry(workers, m.FailedBlocks) ||
-		slices.ContainsFunc(adminapi.ResyncWorkers(workers), erring)
+		slices.ContainsFunc(adminapi.ResyncWorkers(workers), isErring)
 }
 
 // check returns why the member has not finished the current round, or "", and whether to launch its repair.
@@ -207,10 +222,10 @@ func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
 		return p.checkQueue(m, workers, now), false
 	case m.Unfit != "":
 		return m.Unfit, false
-	case r == nil && slices.ContainsFunc(workers, p.runsRepair):
-		return "is finishing an earlier blocks repair", false
-	case r == nil || now.Sub(r.startedAt) < startDelay:
-		return "is starting a " + string(rounds[p.round]) + " repair", r == nil
+	case r == nil:
+		return p.checkStart(workers)
+	case now.Sub(r.startedAt) < startDelay:
+		return p.starting(), false
 	case rounds[p.round] == adminapi.RepairBlocks:
 		return r.checkBlocks(m, workers, now)
 	}
@@ -222,9 +237,22 @@ func (p *Progress) check(m Member, now time.Time) (why string, launch bool) {
 	return "", false
 }
 
-func (p *Progress) runsRepair(w adminapi.Worker) bool {
-	name, hasWorker := rounds[p.round].Worker()
-	return hasWorker && w.Name == name && w.State != adminapi.WorkerDone
+// checkStart is check for a member whose repair has not been launched.
+func (p *Progress) checkStart(workers []adminapi.Worker) (why string, launch bool) {
+	switch {
+	case rounds[p.round] == adminapi.RepairBlocks && slices.ContainsFunc(workers, isRepairingBlocks):
+		return "is finishing an earlier blocks repair", false
+	case p.round == secondPass && adminapi.UnindexedRows(workers) > maxQueuedRows:
+		return "has rows that are not in its Merkle trees yet", false
+	}
+	return p.starting(), true
+}
+
+func (p *Progress) starting() string { return "is starting a " + string(rounds[p.round]) + " repair" }
+
+func isRepairingBlocks(w adminapi.Worker) bool {
+	name, _ := adminapi.RepairBlocks.Worker()
+	return w.Name == name && w.State != adminapi.WorkerDone
 }
 
 // checkQueue returns why the member may not have processed the blocks that were queued before the quiet period.
@@ -242,12 +270,11 @@ func (p *Progress) checkQueue(m Member, workers []adminapi.Worker, now time.Time
 
 // checkBlocks is Progress.check for a blocks repair that has had time to start.
 func (r *repair) checkBlocks(m Member, workers []adminapi.Worker, now time.Time) (why string, launch bool) {
-	name, _ := adminapi.RepairBlocks.Worker()
-	at := slices.IndexFunc(workers, func(w adminapi.Worker) bool { return w.Name == name && w.ID > r.baseline })
+	_, state := blocksync.FindRepair(workers, adminapi.RepairBlocks, r.baseline)
 	switch {
-	case at >= 0 && workers[at].State != adminapi.WorkerDone:
+	case state == blocksync.RepairRunning:
 		return "is running a blocks repair", false
-	case at < 0 || workers[at].Errors > 0:
+	case state != blocksync.RepairDone:
 		return "failed its blocks repair", true
 	case r.doneAt.IsZero():
 		r.doneAt = now
@@ -310,7 +337,7 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 				"the first repair is complete, and the second starts at " + p.notBefore.UTC().Format("15:04 MST"))
 		}
 
-		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], parts: task.Parts, progress: p}
+		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], parts: task.Parts, dangling: &p.dangling}
 		participants := task.participants(snap.Newest().Layout, p.round)
 		members := observe.Concurrently(participants, func(id adminapi.NodeID) Member { return c.query(ctx, id) })
 		launch, waiting, failing := p.observe(members, now)
@@ -383,7 +410,7 @@ func (t Task) participants(current adminapi.Layout, round int) []adminapi.NodeID
 			return t.Losses
 		}
 		if round < lastRound {
-			return slices.DeleteFunc(slices.Clone(t.Restarted), removed)
+			return nil
 		}
 	}
 
@@ -402,7 +429,7 @@ type caller struct {
 	snap     observe.Snapshot
 	repair   adminapi.Repair
 	parts    blocksync.Parts
-	progress *Progress
+	dangling *blocksync.Dangling
 }
 
 // query reads what the round needs to know about one node. After any error, the member's Workers are unknown.
@@ -433,28 +460,15 @@ func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 	if err == nil && c.repair == adminapi.RepairBlocks {
 		failed, err = api.ListBlockErrors(counted)
 	}
-	if err == nil && c.progress.round == secondPass && c.progress.repairs[id] == nil {
-		member.Unfit, err = merkleBacklog(ctx, api)
-	}
 
 	member.Workers = observe.WorkersOf(id, workers, err)
 	member.FailedBlocks = len(failed.Value)
 	if member.FailedBlocks > 0 {
-		member.DanglingBlocks = c.progress.dangling.Count(ctx, api, failed, c.parts)
+		member.DanglingBlocks = c.dangling.Count(ctx, api, failed, c.parts)
+		referenced := lists.Count(failed.Value, func(block adminapi.BlockError) bool { return block.References > 0 })
+		member.MissingBlocks = referenced - member.DanglingBlocks
 	}
 	return member
-}
-
-// merkleBacklog explains why a table sync would skip some of the node's rows, or returns "".
-func merkleBacklog(ctx context.Context, api *adminapi.Client) (string, error) {
-	statistics, err := api.GetNodeStatistics(ctx)
-	tables, _ := statistics.Value.Tables.Get() // unknown before Garage 2.3
-	for _, table := range tables {
-		if table.Queued() > maxQueuedRows {
-			return "has rows that are not in its Merkle trees yet", nil
-		}
-	}
-	return "", err
 }
 
 func (c caller) launch(ctx context.Context, m Member) error {

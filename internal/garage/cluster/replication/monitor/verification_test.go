@@ -1,0 +1,188 @@
+package monitor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	k8sevents "k8s.io/client-go/tools/events"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// catchUp ends the catch-up of all members.
+func (f *fixture) catchUp() {
+	f.observe()
+	f.recordCatchUp()
+	f.trustRefilled(f.snap)
+	for _, n := range f.members {
+		n.recordFetched()
+	}
+	f.cluster.Outdated = nil
+	f.observe()
+}
+
+func TestOnlyARestartThatCanLoseBlocksNeedsAVerification(t *testing.T) {
+	connect := func(up bool) func(*fixture) {
+		return func(f *fixture) { f.edit("abc", func(p *observe.Process) { p.Status.Nodes[0].Up = up }) }
+	}
+	steps := map[string]func(*fixture){
+		"observe": (*fixture).observe, "leader": (*fixture).newLeader, "catchUp": (*fixture).catchUp,
+		"replace": (*fixture).replacePods, "down": connect(false), "up": connect(true),
+		"outage": func(f *fixture) {
+			connect(false)(f)
+			process := f.snap.Processes["a"]
+			delete(f.snap.Processes, "a")
+			f.observe()
+			f.snap.Processes["a"] = process
+		},
+		"losePeer":  func(f *fixture) { f.edit("a", func(p *observe.Process) { p.Health.StorageNodes++ }) },
+		"crash":     func(f *fixture) { f.restart("a", 100) },
+		"empty":     func(f *fixture) { f.restart("a", 0) },
+		"powerCut":  func(f *fixture) { f.restart("abc", 100) },
+		"recreate":  func(f *fixture) { f.recreate(50, 100) },
+		"single":    func(f *fixture) { f.snap.Cluster.Spec.Replication.Factor = 1 },
+		"unflushed": func(f *fixture) { f.snap.Cluster.Spec.Storage.DataFsync = new(false); f.observe() },
+		"flushed":   func(f *fixture) { f.snap.Cluster.Spec.Storage.DataFsync = nil },
+		"rollout":   func(f *fixture) { f.snap.Cluster.Status.StorageRollout.GarageNodeName = "a" },
+		"readError": func(f *fixture) { f.members[0].scrub.ReadError = "IO error" },
+		"rezone":    func(f *fixture) { f.edit("abc", func(p *observe.Process) { p.Layout.Roles[0].Zone = "y" }) },
+	}
+	for history, want := range map[string]string{
+		"crash":                                           "",
+		"replace":                                         "",
+		"leader powerCut":                                 "",
+		"outage crash up":                                 "",
+		"losePeer observe crash":                          "",
+		"losePeer losePeer observe crash":                 "a",
+		"down observe crash up":                           "a",
+		"crash catchUp crash":                             "",
+		"single crash observe crash":                      "",
+		"crash observe leader crash":                      "a",
+		"down crash observe crash up":                     "a",
+		"outage up observe crash":                         "a",
+		"rezone observe crash":                            "a",
+		"crash crash":                                     "a",
+		"replace crash":                                   "a",
+		"crash crash catchUp crash":                       "a",
+		"unflushed crash":                                 "a",
+		"unflushed rollout replace":                       "bc",
+		"unflushed rollout crash":                         "a",
+		"unflushed flushed observe leader crash":          "a",
+		"unflushed flushed rollout replace catchUp crash": "bc",
+		"readError crash":                                 "a",
+		"empty catchUp":                                   "a",
+		"recreate":                                        "abc",
+	} {
+		f := newFixture(3)
+		for name := range strings.FieldsSeq(history) {
+			steps[name](f)
+		}
+		f.observe()
+		if got := strings.Join(f.names((*member).needsVerification), ""); got != want {
+			t.Errorf("%s: verifies %q, want %q", history, got, want)
+		}
+	}
+}
+
+// A schedule runs the verifications of a fixture. Its nodes answer no request, so the test gives the verdicts.
+type schedule struct {
+	*fixture
+
+	clock *clocktesting.FakeClock
+	env   step.Env
+}
+
+func newSchedule() schedule {
+	s := schedule{fixture: newFixture(3), clock: clocktesting.NewFakeClock(time.Unix(1e9, 0))}
+	s.env = step.Env{Clock: s.clock, Events: events.Recorder{Events: &k8sevents.FakeRecorder{}}}
+	return s
+}
+
+// after reconciles before and after a delay, and returns the member that is then being verified, or "".
+func (s schedule) after(t *testing.T, delay time.Duration) string {
+	t.Helper()
+	for _, passed := range []time.Duration{0, delay} {
+		s.clock.Step(passed)
+		s.observe()
+		s.verifyNodes(t.Context(), s.env, s.snap, s.checkCanVerify(s.snap))
+	}
+
+	s.snap.Cluster.Status.Verification = s.verification
+	if s.verification.Current == nil {
+		return ""
+	}
+	return s.verification.Current.Member
+}
+
+func (s schedule) finish(result common.VerificationResult) {
+	s.finishRun(s.env, s.snap, verify.Verdict{Result: result})
+}
+
+func TestScheduleKeepsFinishedNodesAndYields(t *testing.T) {
+	g, s := gomega.NewWithT(t), newSchedule()
+	g.Expect(s.after(t, v1beta2.DefaultVerificationInterval(3)-time.Second)).To(gomega.BeEmpty())
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("a"))
+	g.Expect(s.awaitVerification(s.snap.Cluster, wait.Wait{})).To(gomega.BeZero())
+	s.finish(common.Verified)
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("b"))
+
+	s.newLeader()
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("b"))
+
+	for _, next := range []string{"b", "c"} { // after its second crash it must wait, although it needs a verification
+		s.restart("bb", 100)
+		g.Expect(s.after(t, time.Second)).To(gomega.BeEmpty())
+		s.catchUp()
+		g.Expect(s.after(t, time.Second)).To(gomega.Equal(next))
+	}
+}
+
+func TestOnlyReplicaHasNoDefaultSchedule(t *testing.T) {
+	g, s := gomega.NewWithT(t), newSchedule()
+	s.snap.Cluster.Spec.Replication.Factor = 1
+	g.Expect(s.after(t, 9000*time.Hour)).To(gomega.BeEmpty())
+	s.snap.Cluster.Spec.Verification.Interval = "720h"
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("a"))
+}
+
+func TestRequestWaitsWhileADatabaseIsInDoubt(t *testing.T) {
+	g, s := gomega.NewWithT(t), newSchedule()
+	s.snap.Cluster.Annotations = map[string]string{common.AnnotationVerify: "now"}
+	s.members[2].Database = v1beta1.DatabaseIncomplete
+	g.Expect(s.after(t, time.Second)).To(gomega.BeEmpty())
+	g.Expect(s.verification.Members[0].Unavailable).To(gomega.ContainSubstring("in doubt"))
+
+	s.members[2].accept()
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("c"))
+	s.finish(common.Verified)
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("a"))
+	s.snap.Cluster.Annotations = nil
+	g.Expect(s.after(t, time.Second)).To(gomega.BeEmpty())
+}
+
+func TestInconclusiveVerificationLeavesTheNodeUnverified(t *testing.T) {
+	g, s := gomega.NewWithT(t), newSchedule()
+	s.snap.Cluster.Spec.Verification.Interval = "0"
+	s.restart("bb", 100)
+	s.catchUp()
+	g.Expect(s.after(t, time.Second)).To(gomega.Equal("b"))
+	s.finish(common.Unverified)
+	g.Expect(s.after(t, time.Minute)).To(gomega.BeEmpty())
+	g.Expect(s.members[1].State).To(gomega.Equal(v1beta1.ReplicationVerifying))
+	g.Expect(s.awaitVerification(s.snap.Cluster, wait.Wait{}).Gate).To(gomega.Equal(gateVerified))
+
+	g.Expect(s.after(t, time.Hour)).To(gomega.Equal("b"))
+	s.finish(common.Verified)
+	g.Expect(s.members[1].State).To(gomega.Equal(v1beta1.ReplicationVerified))
+	g.Expect(s.awaitVerification(s.snap.Cluster, wait.Wait{})).To(gomega.BeZero())
+}

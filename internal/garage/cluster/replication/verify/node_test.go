@@ -1,0 +1,111 @@
+package verify
+
+import (
+	"testing"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+)
+
+func TestNodeCheckEndsWithEvidenceOrLastingErrors(t *testing.T) {
+	const never = 48 * time.Hour
+	for name, c := range map[string]struct {
+		queued, repairErrors           uint64
+		failed, dangling, missing      int
+		busy, scanning, paused, silent bool
+		want                           common.VerificationResult
+		after                          time.Duration
+	}{
+		"empty queue":          {want: common.Verified, after: startDelay},
+		"postponed blocks":     {queued: 9, want: common.Verified, after: quietPeriod(0)},
+		"interrupted upload":   {queued: 1, failed: 1, dangling: 1, want: common.Verified, after: startDelay},
+		"long scan":            {scanning: true, after: never},
+		"long queue":           {queued: 9, busy: true, after: never},
+		"loss in a long queue": {queued: 9, failed: 1, missing: 1, busy: true, after: never},
+		"loss":                 {queued: 9, failed: 1, missing: 1, want: common.Damaged, after: errorPatience},
+		"only retries":         {queued: 9, failed: 9, missing: 9, busy: true, want: common.Damaged, after: errorPatience},
+		"peer was away": {
+			queued: 1, failed: 1, missing: 1, paused: true, want: common.Damaged, after: longestBackoff + errorPatience,
+		},
+		"failed deletion": {queued: 1, failed: 1, want: common.Unverified, after: errorPatience},
+		"failed scan":     {repairErrors: 1, want: common.Unverified},
+		"failing scan":    {repairErrors: 1, scanning: true, want: common.Unverified, after: errorPatience},
+		"silent":          {silent: true, want: common.Unverified, after: errorPatience},
+	} {
+		workers := finished()
+		workers[1].QueueLength = fact.Known(c.queued)
+		workers[2].Errors, workers[2].ConsecutiveErrors = c.repairErrors, c.repairErrors
+		if c.busy {
+			workers[1].State = adminapi.WorkerThrottled
+		}
+		if c.scanning {
+			workers[2].State = adminapi.WorkerBusy
+		}
+		member := Member{FailedBlocks: c.failed, DanglingBlocks: c.dangling, MissingBlocks: c.missing}
+		if !c.silent {
+			member.Workers = fact.Known(workers)
+		}
+		check := NodeCheck{repair: newRepair(Member{}, start)}
+		if c.paused {
+			check.Pause(start)
+		}
+
+		var after time.Duration
+		got := check.observe(member, start)
+		for got.Result == "" && after < never {
+			after += 10 * time.Second
+			got = check.observe(member, start.Add(after))
+		}
+		if got.Result != c.want || after != c.after {
+			t.Errorf("%s: %+v after %s, want %q after %s", name, got, after, c.want, c.after)
+		}
+	}
+}
+
+func TestNodeCheckWaitsForAFitNode(t *testing.T) {
+	var check NodeCheck
+	for unfit, want := range map[string]bool{"": true, "is rolled back": false} {
+		if check.canLaunch(Member{Workers: fact.Known(finished()), Unfit: unfit}) != want {
+			t.Errorf("%q: got the opposite", unfit)
+		}
+	}
+}
+
+func TestSecondTableSyncWaitsForTheMerkleTrees(t *testing.T) {
+	for name, want := range map[string]bool{"block_ref Merkle": false, "version queue": false, "object GC": true} {
+		p := Progress{round: secondPass}
+		_, launch := p.checkStart([]adminapi.Worker{{Name: name, QueueLength: fact.Known[uint64](maxQueuedRows + 1)}})
+		if launch != want {
+			t.Errorf("%s: got the opposite", name)
+		}
+	}
+}
+
+func TestNewLeaderAdoptsOnlyARepairOfThisCheck(t *testing.T) {
+	newest := adminapi.Worker{ID: 7, Name: "Block repair worker", State: adminapi.WorkerDone}
+	repaired := Member{Workers: fact.Known(append([]adminapi.Worker{newest}, finished()...))}
+	restarted := Member{Workers: fact.Known(finished()[:2])}
+	for name, c := range map[string]struct {
+		percent int64
+		member  Member
+		adopts  bool
+	}{"launched": {10, repaired, true}, "not launched": {0, repaired, false}, "restarted": {10, restarted, false}} {
+		check := NodeCheck{Percent: c.percent}
+		check.resume(c.member, start)
+		if check.canLaunch(c.member) == c.adopts || c.adopts && check.repair.baseline != newest.ID-1 {
+			t.Errorf("%s: adopted %+v", name, check.repair)
+		}
+	}
+}
+
+func TestDecliningErrorsAreNoDamage(t *testing.T) {
+	check := NodeCheck{repair: newRepair(Member{}, start)}
+	for hour := range 3 {
+		member := Member{Workers: fact.Known(finished()), FailedBlocks: 9 - hour, MissingBlocks: 9 - hour}
+		if got := check.observe(member, start.Add(time.Duration(hour)*time.Hour)); got.Result != "" {
+			t.Errorf("after %d hours: %+v", hour, got)
+		}
+	}
+}

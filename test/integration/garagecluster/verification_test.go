@@ -1,0 +1,171 @@
+//go:build integration
+
+package garagecluster
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/onsi/gomega"
+	"golang.org/x/crypto/blake2b"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/verification"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// startReplicated returns a FullyReplicated cluster with a replica on each node. Its controller runs as in production.
+func startReplicated(t *testing.T, nodes int32) (l *drainFixture, stop func()) {
+	t.Helper()
+	l, stop = startRecoveries(t, nodes, nodes)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	stop()
+	return l, l.startController(controllerOptions{clock: l.clock, durable: true})
+}
+
+// putBlocks writes objects of ten blocks each through a node, and returns the hashes of the blocks.
+func (l *drainFixture) putBlocks(ordinal, blocks int) (hashes []string) {
+	l.Helper()
+	size := int(l.cluster.Spec.Blocks.Size.Value())
+	for len(hashes) < blocks {
+		content := make([]byte, 10*size)
+		for block := range slices.Chunk(content, size) {
+			copy(block, rand.Text())
+			hashes = append(hashes, fmt.Sprintf("%.32x", blake2b.Sum512(block)))
+		}
+		l.Must(l.bucket.Put(l.Context(), l.server(ordinal), rand.Text(), content))
+	}
+	return hashes
+}
+
+func (l *fixture) workers(ordinal int) []adminapi.Worker {
+	l.Helper()
+	api, err := adminapi.New(l.server(ordinal).Admin, realgarage.Token, nil)
+	l.Must(err)
+	workers, err := api.ListWorkers(l.Context())
+	l.Must(err)
+	return workers.Value
+}
+
+// blockRepairs returns how many block repairs the current process of each node has started.
+func (l *fixture) blockRepairs(nodes int) (counts []int) {
+	l.Helper()
+	name, _ := adminapi.RepairBlocks.Worker()
+	for ordinal := range nodes {
+		counts = append(counts, lists.Count(l.workers(ordinal), func(w adminapi.Worker) bool { return w.Name == name }))
+	}
+	return counts
+}
+
+func (l *drainFixture) verification(g gomega.Gomega) common.VerificationStatus {
+	return l.getCluster(g).Status.Verification
+}
+
+func (l *drainFixture) requestVerification() {
+	l.Helper()
+	token := rand.Text()
+	l.Must(l.annotate(&v1beta2.GarageCluster{}, clusterName, common.AnnotationVerify+"="+token))
+	l.Eventually(l.verification).Should(gomega.HaveField("Request", token))
+}
+
+func (l *drainFixture) awaitVerification(want common.VerificationResult) {
+	l.Helper()
+	l.Eventually(l.verification, drainTimeout).Should(gomega.Satisfy(verification.RequestComplete))
+	l.Expect(l.verification(l)).To(gomega.HaveField("Result", want))
+}
+
+// missBlocks stops the first node while 1,000 blocks are written, and starts it again.
+func (l *drainFixture) missBlocks() (hashes []string) {
+	l.Helper()
+	l.stopForGood(firstNode)
+	l.awaitReplication(v1beta2.ReasonNodesNotObserved)
+	hashes = l.putBlocks(1, 1000)
+	l.kubelet.MarkSchedulable(threePods[0])
+	l.awaitReplication(v1beta2.ReasonRestoringReplicas)
+	return hashes
+}
+
+func TestRestartFetchesOnlyTheMissedBlocks(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startReplicated(t, 3)
+	hashes := l.missBlocks()
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.Expect(l.countBlocks(3, hashes)).To(gomega.HaveEach(len(hashes)))
+	l.Expect(l.blockRepairs(3)).To(gomega.HaveEach(0))
+}
+
+func TestSecondRestartDuringCatchUpVerifiesThatNode(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startReplicated(t, 3)
+	forgotten := l.putBlocks(0, 10)
+	l.Eventually(l.countBlocks).WithArguments(3, forgotten).Should(gomega.HaveEach(len(forgotten)))
+	l.Eventually(func() uint64 { return adminapi.ResyncQueue(l.workers(0)) }, wait, "2s").Should(gomega.BeZero())
+
+	hashes := l.missBlocks()
+	l.Eventually(func() v1beta1.ReplicationState { return l.nodes()[firstNode].Status.Replication.State }).
+		Should(gomega.Equal(v1beta1.ReplicationResyncing))
+	l.Expect(len(l.blockFiles(0, hashes...))).To(gomega.BeNumerically("<", len(hashes)))
+	for _, file := range l.blockFiles(0, forgotten...) { // whether the kill drops queue entries depends on its timing
+		l.Must(os.Remove(file))
+	}
+	l.kubelet.Kill(threePods[0])
+
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	hashes = append(hashes, forgotten...)
+	l.Expect(l.countBlocks(3, hashes)).To(gomega.HaveEach(len(hashes)))
+	l.Expect(l.blockRepairs(3)).To(gomega.Equal([]int{1, 0, 0}))
+}
+
+func TestVerificationRefillsOneNodeAtATime(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, stop := startReplicated(t, 2)
+	replicated := l.fullyReplicated(l)
+	hashes := l.putBlocks(0, 200)
+	l.Eventually(func() uint64 { return adminapi.ResyncQueue(l.workers(0)) }, wait, "2s").Should(gomega.BeZero())
+	for _, file := range l.blockFiles(0, hashes...) {
+		l.Must(os.Remove(file))
+	}
+
+	l.requestVerification()
+	l.Eventually(l.verification).Should(gomega.HaveField("Current", gomega.Not(gomega.BeNil())))
+	l.Expect(l.blockRepairs(2)[1]).To(gomega.BeZero())
+	l.Eventually(func(g gomega.Gomega) common.VerificationResult {
+		return verification.Of(l.verification(g), firstNode).Result
+	}).Should(gomega.Equal(common.Verified))
+	l.Expect(l.countBlocks(2, hashes)).To(gomega.HaveEach(len(hashes)))
+
+	stop()
+	l.startController(controllerOptions{clock: l.clock, durable: true})
+	l.awaitVerification(common.Verified)
+	l.Expect(l.blockRepairs(2)[0]).To(gomega.Equal(1), "a finished node was verified again")
+	l.Expect(l.fullyReplicated(l)).To(gomega.Equal(replicated))
+}
+
+func TestVerificationReportsALostBlock(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startReplicated(t, 1)
+	file := l.blockFiles(0, l.putBlocks(0, 10)...)[0]
+	content, err := os.ReadFile(file)
+	l.Must(err)
+	l.Must(os.Remove(file))
+	l.requestVerification()
+	l.awaitVerification(common.Damaged)
+	l.awaitReplication(v1beta2.ReasonBlockErrors)
+
+	l.Must(os.WriteFile(file, content, 0o600))
+	l.requestVerification()
+	l.awaitVerification(common.Verified)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+}
