@@ -21,8 +21,11 @@ const (
 	// quickTimeout applies to calls served from memory. Garage hashes the token on every request, which takes about 100
 	// ms of CPU time and much longer on a busy node.
 	quickTimeout = 30 * time.Second
-	// slowTimeout applies to calls that compute a layout, count rows or repair synchronously.
+	// slowTimeout applies to calls that compute a layout or repair synchronously.
 	slowTimeout = 60 * time.Second
+	// countTimeout applies to GetNodeStatistics, for which SQLite reads every row. Two such calls, before and after a
+	// decision, fit in the longest reconcile.
+	countTimeout = 6 * time.Minute
 	// connectNodesTimeout applies to ConnectClusterNodes. Garage abandons an unreachable address after 10 s, but waits
 	// much longer for a peer that accepts the connection and then hangs. Healthy peers connect well before that.
 	connectNodesTimeout = 15 * time.Second
@@ -31,7 +34,7 @@ const (
 	// dialTimeout can be short because the kernel accepts connections even when Garage is busy. It is needed because
 	// packets to a deleted Pod are dropped, not refused.
 	dialTimeout = 3 * time.Second
-	// maxReply limits the size of a response in bytes. It is enough for 20,000 block errors.
+	// maxReply limits the size of a response in bytes. It is enough for maxListedErrors.
 	maxReply = 10 << 20
 	// itemBytes allows for the largest struct in a list, and for the growth of that list.
 	itemBytes = 320

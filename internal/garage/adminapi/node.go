@@ -74,8 +74,7 @@ type BlockStatistics struct {
 
 // GetNodeStatistics returns the node's table and block counts.
 func (c *Client) GetNodeStatistics(ctx context.Context) (Answer[NodeStatistics], error) {
-	// On SQLite Garage counts every row for this.
-	op := readCall("GetNodeStatistics", nil).within(slowTimeout)
+	op := readCall("GetNodeStatistics", nil).within(countTimeout)
 	return invokeNode(ctx, c, op, nil, func(o *object) NodeStatistics {
 		required[string](o, "freeform") // the only field in all versions; rejects unrelated responses
 		statistics := NodeStatistics{Blocks: maybeNested(o, "blockManagerStats", func(o *object) BlockStatistics {

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"context"
 	"encoding/json"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -104,6 +105,23 @@ func MayHaveBlockErrors(workers []Worker) bool {
 		count, known := w.PersistentErrors.Get()
 		return !known || count > 0
 	})
+}
+
+// maxListedErrors is the number of block errors that fit in a reply. Garage cannot list only some of them.
+const maxListedErrors = 20_000
+
+// ExcessBlockErrors returns the workers' count of failed blocks if that is too high for ListBlockErrors, or else 0.
+func ExcessBlockErrors(workers []Worker) int {
+	var failed uint64
+	for _, worker := range ResyncWorkers(workers) {
+		count, _ := worker.PersistentErrors.Get()
+		failed = max(failed, count)
+	}
+
+	if failed <= maxListedErrors {
+		return 0
+	}
+	return int(min(failed, math.MaxInt32))
 }
 
 // BufferedBlocks returns how many blocks the ResyncBuffer has yet to add to the resync queue.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +14,8 @@ import (
 const (
 	// sampleDepth is the number of seconds with writes that a sample is taken from.
 	sampleDepth = 1 << 14
+	// sampleBatch is the number of files that a sample examines, unless that leaves its newest file in doubt.
+	sampleBatch = 100_000
 	// inFlight is the number of milliseconds by which a block's file may reach the disk before its reference.
 	inFlight = 2000
 	// A block's file is named after its hash, in directories that are named after one byte of it, in hexadecimal.
@@ -30,35 +33,107 @@ type blockFile struct {
 // are those of interrupted uploads.
 func sampleBlocks(outage string, directories []string) (string, error) {
 	var from, to int64
-	_, err := fmt.Sscanf(outage, "%d-%d", &from, &to)
-	var files []blockFile
-	for _, directory := range directories {
-		walkErr := walkBlocks(directory, func(file blockFile) {
-			if file.written <= to {
-				files = append(files, file)
-			}
-			if len(files) == 2*sampleDepth {
-				files = newest(files)
-			}
-		})
-		err = errors.Join(err, walkErr)
+	if _, err := fmt.Sscanf(outage, "%d-%d", &from, &to); err != nil {
+		return "", err
 	}
 
+	leaves, err := leafDirectories(directories)
 	if err != nil {
 		return "", err
 	}
-	files = newest(files)
-	if len(files) == 0 {
-		return "", nil
+	files, err := newestBefore(from, to, leaves, sampleBatch)
+	if err != nil {
+		return "", err
 	}
 
-	stopped := max(from, files[0].written)
-	files = slices.DeleteFunc(files, func(file blockFile) bool { return file.written >= stopped-inFlight })
 	var hashes []string
 	for rank := 1; rank <= len(files); rank += max(rank/4, 1) {
 		hashes = append(hashes, files[rank-1].hash)
 	}
 	return strings.Join(hashes, " "), nil
+}
+
+// A leaf is one of the up to 65,536 directories of a disk that contain block files.
+type leaf struct {
+	path string
+	// changed is in Unix milliseconds. No file is newer, because Garage renames each one after writing it.
+	changed int64
+}
+
+// leafDirectories returns the leaves of the disks, the most recently changed first. It does not list their files.
+func leafDirectories(disks []string) (leaves []leaf, err error) {
+	for _, disk := range disks {
+		parents, err := hashDirectories(disk)
+		if err != nil {
+			return nil, err
+		}
+		for _, parent := range parents {
+			children, err := hashDirectories(parent.path)
+			if err != nil {
+				return nil, err
+			}
+			leaves = append(leaves, children...)
+		}
+	}
+
+	slices.SortFunc(leaves, func(a, b leaf) int { return cmp.Compare(b.changed, a.changed) })
+	return leaves, nil
+}
+
+// hashDirectories returns the subdirectories that are named after a byte of a hash.
+func hashDirectories(parent string) (found []leaf, err error) {
+	entries, err := os.ReadDir(parent)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, entry := range entries {
+		if !entry.IsDir() || len(entry.Name()) != directoryNameLength {
+			continue
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, leaf{path: filepath.Join(parent, entry.Name()), changed: info.ModTime().UnixMilli()})
+	}
+	return found, nil
+}
+
+// newestBefore returns the files from before an outage to choose from, the newest first. It examines them in batches,
+// until no remaining leaf can have a newer file than the first.
+func newestBefore(from, to int64, leaves []leaf, batch int) ([]blockFile, error) {
+	var files []blockFile
+	examined := 0
+	for _, next := range leaves {
+		if examined >= batch {
+			examined = 0
+			files = newest(files)
+			if found := withoutInterrupted(files, from); len(found) > 0 && next.changed < found[0].written {
+				return found, nil
+			}
+		}
+
+		err := walkBlocks(next.path, func(file blockFile) {
+			examined++
+			if file.written <= to {
+				files = append(files, file)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return withoutInterrupted(newest(files), from), nil
+}
+
+// withoutInterrupted drops the files from just before the node stopped. The newest file must be first.
+func withoutInterrupted(files []blockFile, from int64) []blockFile {
+	if len(files) == 0 {
+		return nil
+	}
+	stopped := max(from, files[0].written)
+	return slices.DeleteFunc(slices.Clone(files), func(file blockFile) bool { return file.written >= stopped-inFlight })
 }
 
 // newest returns the last file of each of the latest sampleDepth seconds with writes, the newest first.

@@ -34,3 +34,25 @@ func TestSampleHasTheNewestFilesFromBeforeTheOutage(t *testing.T) {
 	}
 	g.Expect(Run([]string{TaskSampleBlocks, "", "0-1", disks[0] + "/missing"})).Error().To(gomega.HaveOccurred())
 }
+
+func TestSampleStopsOnceItHasTheNewestFile(t *testing.T) {
+	const files, batch, outage = 50, 5, 1_000_000
+	for deletions, examined := range map[int64]int{0: batch, 12: 3 * batch} {
+		g, disk := gomega.NewWithT(t), t.TempDir()
+		for i := range int64(files) {
+			path := filepath.Join(disk, fmt.Sprintf("00/%02x/%064d", i, i))
+			g.Expect(os.MkdirAll(filepath.Dir(path), 0o700)).To(gomega.Succeed())
+			g.Expect(os.WriteFile(path, nil, 0o600)).To(gomega.Succeed())
+			g.Expect(os.Chtimes(path, time.Time{}, time.Unix(i+1, 0))).To(gomega.Succeed())
+			if i >= deletions { // the directories of the oldest files have changed since
+				g.Expect(os.Chtimes(filepath.Dir(path), time.Time{}, time.Unix(i+1, 0))).To(gomega.Succeed())
+			}
+		}
+
+		leaves, err := leafDirectories([]string{disk})
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		found, err := newestBefore(outage, outage, leaves, batch)
+		g.Expect(found, err).To(gomega.HaveLen(examined))
+		g.Expect(found[0].written).To(gomega.BeEquivalentTo(files * 1000))
+	}
+}

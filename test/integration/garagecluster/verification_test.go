@@ -3,9 +3,14 @@
 package garagecluster
 
 import (
+	"bytes"
 	"crypto/rand"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
+	"path"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -168,4 +173,39 @@ func TestVerificationReportsALostBlock(t *testing.T) {
 	l.requestVerification()
 	l.awaitVerification(common.Verified)
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+}
+
+// manyErrors makes each node report a million block errors, in a list that is too large to read.
+type manyErrors struct{}
+
+func (manyErrors) RoundTrip(request *http.Request) (*http.Response, error) {
+	request = request.Clone(request.Context())
+	request.Close = true
+	return rewriteBody(func(body []byte) io.Reader {
+		if path.Base(request.URL.Path) == "ListBlockErrors" {
+			return bytes.NewReader(make([]byte, 11<<20))
+		}
+		return bytes.NewReader(noErrors.ReplaceAll(body, []byte(`"persistentErrors":1000000`)))
+	})(request, new(http.Transport).RoundTrip, nil)
+}
+
+var noErrors = regexp.MustCompile(`"persistentErrors":\s*0`)
+
+func TestNodeWithTooManyErrorsToListCatchesUp(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, stop := startReplicated(t, 2)
+	record := func() v1beta1.NodeReplication { return l.nodes()[firstNode].Status.Replication }
+	stop()
+	before := record().Process
+	l.kubelet.Kill(threePods[0])
+	l.startController(controllerOptions{clock: l.clock, durable: true, admin: manyErrors{}})
+	l.Eventually(record).Should(gomega.And(
+		gomega.HaveField("Process", gomega.Not(gomega.Equal(before))),
+		gomega.HaveField("State", v1beta1.ReplicationResyncing),
+		gomega.HaveField("BlockErrors", int64(1_000_000))))
+	l.awaitReplication(v1beta2.ReasonBlockErrors)
+
+	l.requestVerification()
+	l.Eventually(l.verification).Should(gomega.HaveField("Result", common.Damaged))
 }

@@ -22,8 +22,8 @@ const containerDiskScan = "listing"
 // inherited labels.
 const neverReady = "garage.rajsingh.info/helper-pod-serves-nothing"
 
-// diskScanDeadline is the time limit of a disk scan, in seconds.
-const diskScanDeadline = 900
+// taskDeadline is the time limit, in seconds, of a helper Pod whose work does not grow with the data.
+const taskDeadline = 900
 
 // DataDirectories returns the directories that hold a node's blocks. Data paths cannot be removed or moved, so these
 // are all that it has ever used. It returns an error if a disk-scan Pod could not mount one of them.
@@ -84,6 +84,7 @@ func DiskScanPod(
 	out := helperPod(cluster, pod, user, image, append([]string{"blocks"}, directories...))
 	out.Namespace = node.Namespace
 	out.Name = node.Name + "-listing-" + token
+	out.Spec.ActiveDeadlineSeconds = nil
 	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta2.AnnotationListing, token)
 	if node.InPool() {
 		for i, host := range hostDataDisks(pod) {
@@ -120,7 +121,7 @@ func helperPod(cluster string, pod *corev1.Pod, user podspec.Metadata, image str
 			Tolerations:                   pod.Spec.Tolerations,
 			PriorityClassName:             pod.Spec.PriorityClassName,
 			RestartPolicy:                 corev1.RestartPolicyNever,
-			ActiveDeadlineSeconds:         ptr.To[int64](diskScanDeadline),
+			ActiveDeadlineSeconds:         ptr.To[int64](taskDeadline),
 			TerminationGracePeriodSeconds: ptr.To[int64](1),
 			ServiceAccountName:            pod.Spec.ServiceAccountName,
 			AutomountServiceAccountToken:  new(false),

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -15,9 +16,9 @@ import (
 func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	for _, c := range []struct {
-		cluster, node string
-		later         time.Duration
-		want          bool
+		cluster, node  string
+		later          time.Duration
+		sampling, want bool
 	}{
 		{want: true},
 		{later: time.Second},
@@ -27,6 +28,8 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 		{node: "status: {dataPartition: {total: 100, available: 9}}"},
 		{node: "status: {replication: {database: Incomplete}}"},
 		{node: "status: {replication: {database: Unconfirmed, unknownBlock: ab}}"},
+		{node: "status: {replication: {database: Unconfirmed}}", sampling: true},
+		{node: "status: {replication: {database: Unconfirmed}}", want: true}, // no Pod can take a sample
 		{node: "status: {repair: {step: CatchingUp}}"},
 		{node: "spec: {gateway: true}"},
 		{cluster: `status: {factorMigration: {startedAt: "2026-01-01T00:00:00Z"}}`},
@@ -43,6 +46,9 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 			if err := yaml.UnmarshalStrict([]byte("{"+text+"}"), into); err != nil {
 				t.Fatal(err)
 			}
+		}
+		if c.sampling {
+			node.SamplePods = []corev1.Pod{{}}
 		}
 		if isDue(snap, node, now) != c.want {
 			t.Errorf("%+v: got the opposite", c)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/bits"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
@@ -89,6 +90,9 @@ func spaceOf(status adminapi.ClusterStatus, id adminapi.NodeID) (adminapi.Space,
 func DescribeStored(
 	ctx context.Context, env step.Env, snap observe.Snapshot, ids []adminapi.NodeID, replicas uint64,
 ) string {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute) // a user is waiting for this estimate
+	defer cancel()
+
 	var bytes, blocks uint64
 	for _, id := range ids {
 		var statistics adminapi.Answer[adminapi.NodeStatistics]

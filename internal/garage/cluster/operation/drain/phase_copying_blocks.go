@@ -197,11 +197,11 @@ func hasBlockErrors(state MemberState) bool { return len(blockErrors("", state))
 func blockErrors(name string, state MemberState) []string {
 	var why []string
 	blocks, known := state.Statistics.Blocks.Get()
+	failed := max(int(blocks.ResyncErrors), len(state.BlockErrors), adminapi.ExcessBlockErrors(state.Workers))
 	switch {
 	case !known && !predatesCounts(state): // older versions still list the errors, which is enough to restore a role
 		why = append(why, name+": "+state.Statistics.Blocks.Why())
-	case max(int(blocks.ResyncErrors), len(state.BlockErrors)) > state.Dangling ||
-		adminapi.AwaitsRetry(state.Workers, state.Dangling):
+	case failed > state.Dangling || adminapi.AwaitsRetry(state.Workers, state.Dangling):
 		why = append(why, name+" has blocks that failed to resync")
 	}
 

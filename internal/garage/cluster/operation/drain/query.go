@@ -280,7 +280,10 @@ func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observ
 		return MemberState{}, err
 	}
 
-	blocks, err := api.ListBlockErrors(ctx)
+	blocks := adminapi.Answer[[]adminapi.BlockError]{Node: p.ID}
+	if adminapi.ExcessBlockErrors(workers.Value) == 0 {
+		blocks, err = api.ListBlockErrors(ctx)
+	}
 	if err := checkResponder(p.ID, blocks.Node, err); err != nil {
 		return MemberState{}, err
 	}

@@ -277,7 +277,6 @@ metadata:
   name: demo-node-local-multi-worker-a-listing-t
   namespace: objects
 spec:
-  activeDeadlineSeconds: 900
   automountServiceAccountToken: false
   containers:
   - args:

@@ -328,6 +328,11 @@ func queryWorkers(
 		return fact.Known(report)
 	}
 
+	if excess := adminapi.ExcessBlockErrors(workers); excess > 0 {
+		report.Untransferred = excess // any of them can be a failed handover
+		return fact.Known(report)
+	}
+
 	counted, lease := memlimit.Open(ctx) // the list is not kept
 	defer lease.Release()
 

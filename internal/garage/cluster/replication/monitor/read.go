@@ -103,6 +103,30 @@ func (n *member) readWorkers(
 		return errors.New(response.Why())
 	}
 
+	if err := n.readBlockErrors(ctx, api, workers, dangling); err != nil {
+		return err
+	}
+
+	n.Backlog = observe.Magnitude(adminapi.ResyncQueue(workers))
+	n.workers = workers
+
+	needsScrub := n.trackScrub(adminapi.ScrubOf(workers))
+	if needsScrub && !paused {
+		_, err = api.LaunchRepairOperation(ctx, adminapi.ScrubStart)
+		n.rescrubbing = err == nil
+	}
+	return err
+}
+
+// readBlockErrors updates the member's block errors. If they are too many to list, all of them count.
+func (n *member) readBlockErrors(
+	ctx context.Context, api *adminapi.Client, workers []adminapi.Worker, dangling *blocksync.Dangling,
+) (err error) {
+	if excess := adminapi.ExcessBlockErrors(workers); excess > 0 {
+		n.BlockErrors = observe.Magnitude(uint64(excess))
+		return nil
+	}
+
 	counted, lease := memlimit.Open(ctx) // the list is not kept
 	defer lease.Release()
 
@@ -122,16 +146,7 @@ func (n *member) readWorkers(
 	if count > 0 || !retrying {
 		n.BlockErrors = observe.Magnitude(uint64(count))
 	}
-
-	n.Backlog = observe.Magnitude(adminapi.ResyncQueue(workers))
-	n.workers = workers
-
-	needsScrub := n.trackScrub(adminapi.ScrubOf(workers))
-	if needsScrub && !paused {
-		_, err = api.LaunchRepairOperation(ctx, adminapi.ScrubStart)
-		n.rescrubbing = err == nil
-	}
-	return err
+	return nil
 }
 
 // trackScrub records the state of the scrub, and reports whether one must start. A restart forgets a read error, and a

@@ -176,7 +176,7 @@ func (n *NodeCheck) judgeErrors(m Member, workers []adminapi.Worker, now time.Ti
 	case verdict.Result == "", now.Before(n.retriedBy), isWorking && !mostlyFailed:
 		return Verdict{}
 	case m.MissingBlocks > 0:
-		return Verdict{Result: common.Damaged, Message: fmt.Sprintf("The node cannot fetch %d of its blocks. "+
+		return Verdict{Result: common.Damaged, Message: fmt.Sprintf("The node cannot resync %d of its blocks. "+
 			"Follow the runbook of GarageBlockResyncErrors, and verify again", m.MissingBlocks)}
 	}
 	return verdict

@@ -78,7 +78,7 @@ type Member struct {
 	FailedBlocks int
 	// DanglingBlocks counts those of them that no complete object needs.
 	DanglingBlocks int
-	// MissingBlocks counts the others that the node is known to refer to.
+	// MissingBlocks counts the others that the node refers to, or all if they are too many to list.
 	MissingBlocks int
 	// Unfit explains why the current round's repair must not start on the node yet, or is "".
 	Unfit string
@@ -457,13 +457,15 @@ func (c caller) query(ctx context.Context, id adminapi.NodeID) Member {
 	counted, lease := memlimit.Open(ctx) // the list is not kept
 	defer lease.Release()
 
-	if err == nil && c.repair == adminapi.RepairBlocks {
+	excess := adminapi.ExcessBlockErrors(workers.Value)
+	if err == nil && c.repair == adminapi.RepairBlocks && excess == 0 {
 		failed, err = api.ListBlockErrors(counted)
 	}
 
 	member.Workers = observe.WorkersOf(id, workers, err)
-	member.FailedBlocks = len(failed.Value)
-	if member.FailedBlocks > 0 {
+	member.FailedBlocks = max(len(failed.Value), excess)
+	member.MissingBlocks = excess
+	if len(failed.Value) > 0 {
 		member.DanglingBlocks = c.dangling.Count(ctx, api, failed, c.parts)
 		referenced := lists.Count(failed.Value, func(block adminapi.BlockError) bool { return block.References > 0 })
 		member.MissingBlocks = referenced - member.DanglingBlocks
