@@ -878,3 +878,5 @@ func TestIdleSourceGetsTablesRepair(t *testing.T) {
 		t.Errorf("%q, want %q", d.plan.Gates[0].Cause, want)
 	}
 }
+
+const idleGrace = blocksync.IdleGrace

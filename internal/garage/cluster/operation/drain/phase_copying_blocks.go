@@ -7,6 +7,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -14,12 +16,8 @@ import (
 // GateCopied waits for every remaining node to fetch its blocks in a first repair.
 var GateCopied = wait.Gate{Name: "DestinationsCopied", Patience: wait.Unlimited}
 
-const (
-	// idleGrace is how long after a repair an idle resync worker is ignored: it may not have noticed its new work yet.
-	idleGrace = 5 * time.Second
-	// retryDelay is the minimum time between the start of a failed repair or scan and the next attempt.
-	retryDelay = time.Minute
-)
+// retryDelay is the minimum time between the start of a failed repair or scan and the next attempt.
+const retryDelay = time.Minute
 
 // copyBlocks makes every destination fetch its missing blocks while the source still has them.
 func copyBlocks(p *proof) stepResult {
@@ -91,16 +89,16 @@ func (p *proof) trackRepair(r *Repair, m *Member, repair adminapi.Repair, needId
 		return m.Name + " needs a repair", true
 	}
 
-	worker := adoptWorker(r, state.Workers, repair)
+	found := adoptWorker(r, state.Workers, repair)
 	switch {
-	case worker == nil && !r.hasWorker():
+	case found == blocksync.RepairAbsent && !r.hasWorker():
 		return m.Name + " needs a repair", true
-	case worker == nil:
+	case found == blocksync.RepairAbsent:
 		p.restartRepair(r, m, state)
 		return m.Name + " no longer lists its repair worker", true
-	case worker.State != adminapi.WorkerDone:
+	case found == blocksync.RepairRunning:
 		return m.Name + " is running a repair", false
-	case worker.Errors > 0 || worker.LastError != nil:
+	case found == blocksync.RepairFailed:
 		if p.now.Sub(r.At) < retryDelay {
 			return m.Name + " reported errors during its repair", false
 		}
@@ -129,26 +127,17 @@ func (p *proof) afterRepair(r *Repair, name string, state MemberState, needIdle 
 	return ""
 }
 
-// adoptWorker returns the repair worker that started after the baseline and records its ID. It returns nil if there is
-// none.
-func adoptWorker(r *Repair, workers []adminapi.Worker, repair adminapi.Repair) *adminapi.Worker {
-	name, _ := repair.Worker()
-	var found *adminapi.Worker
-	for i := range workers {
-		w := &workers[i]
-		switch {
-		case w.Name != name || w.ID <= r.Baseline: // another kind of worker, or an earlier repair
-		case r.Worker == w.ID:
-			return w
-		case !r.hasWorker() && (found == nil || w.ID < found.ID):
-			found = w
-		}
+// adoptWorker returns the state of the repair. It records the ID of its worker, and from then on accepts no other.
+func adoptWorker(r *Repair, workers []adminapi.Worker, repair adminapi.Repair) blocksync.RepairState {
+	if r.hasWorker() {
+		workers = lists.Filter(workers, func(w adminapi.Worker) bool { return w.ID == r.Worker })
 	}
 
-	if found != nil {
-		r.Worker = found.ID
+	worker, state := blocksync.FindRepair(workers, repair, r.Baseline)
+	if state != blocksync.RepairAbsent {
+		r.Worker = worker.ID
 	}
-	return found
+	return state
 }
 
 func highestWorkerID(workers []adminapi.Worker) (id uint64) {
@@ -163,7 +152,7 @@ func highestWorkerID(workers []adminapi.Worker) (id uint64) {
 func (p *proof) awaitIdle(r *Repair, name string, state MemberState) string {
 	allSeenIdle := true
 	for _, w := range adminapi.ResyncWorkers(state.Workers) {
-		if w.State == adminapi.WorkerIdle && p.now.Sub(r.DoneAt) >= idleGrace && !slices.Contains(r.Idle, w.ID) {
+		if w.State == adminapi.WorkerIdle && p.now.Sub(r.DoneAt) >= blocksync.IdleGrace && !slices.Contains(r.Idle, w.ID) {
 			r.Idle = append(r.Idle, w.ID)
 		}
 		if !slices.Contains(r.Idle, w.ID) {

@@ -3,10 +3,15 @@ package blocksync
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
+
+// IdleGrace is how long after a repair an idle resync worker proves nothing. Garage buffers the queued blocks for two
+// seconds, and a worker that misses the wake-up sleeps for ten. The rest allows for a slow disk.
+const IdleGrace = 30 * time.Second
 
 // A RepairState is the state of a repair that has its own worker.
 type RepairState int
@@ -31,11 +36,11 @@ func FindRepair(workers []adminapi.Worker, repair adminapi.Repair, baseline uint
 	}
 
 	first := slices.MinFunc(later, func(a, b adminapi.Worker) int { return cmp.Compare(a.ID, b.ID) })
-	return first, StateOf(first)
+	return first, stateOf(first)
 }
 
-// StateOf returns the state of a repair's worker.
-func StateOf(worker adminapi.Worker) RepairState {
+// stateOf returns the state of a repair's worker.
+func stateOf(worker adminapi.Worker) RepairState {
 	switch {
 	case worker.State != adminapi.WorkerDone:
 		return RepairRunning

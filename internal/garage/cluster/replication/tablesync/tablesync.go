@@ -81,7 +81,8 @@ type API interface {
 	LaunchRepairOperation(ctx context.Context, repair adminapi.Repair) (adminapi.NodeID, error)
 }
 
-// startDelay is how long after a sync request an idle worker may simply not have started yet.
+// startDelay is how long after a sync request an idle worker may simply not have started yet. It is far shorter than
+// blocksync.IdleGrace, because a sync request is neither buffered nor can its wake-up be missed.
 const startDelay = 2 * time.Second
 
 // firstProbeTimeout limits the first attempt to reach the restarted member. Later attempts allow for slow members.

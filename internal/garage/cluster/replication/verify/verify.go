@@ -58,7 +58,7 @@ const (
 	// maxQueuedRows is the longest queue of a Merkle tree that still keeps up. Under load, it is rarely empty.
 	maxQueuedRows = 100
 	// startDelay is how long an idle or absent worker may simply not have started yet.
-	startDelay = 30 * time.Second
+	startDelay = blocksync.IdleGrace
 )
 
 // A Task says what to verify.
