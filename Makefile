@@ -33,7 +33,7 @@ help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' Makefile
 
 demo: ## Restart NATS and Garage under load and, as root, cut their power; SYSTEM=nats|garage|rook|backup runs a longer tour (root)
-	@echo "[1/6 0:00] compiling the launcher"
+	@tools/dev/compile.sh 6
 	@$(dev) demo $(started) -system '$(SYSTEM)'
 
 up: ## Start a local cluster with the NATS and Garage operators installed; SYSTEM=backup adds backups (root)
@@ -45,7 +45,7 @@ down: ## Remove the local cluster and its data (root)
 	@go -C test/cluster run ./cmd/holdfast-cluster down $(ARGS)
 
 test: ## Run the unit and integration tests; GARAGE=source adds those that need a compiled Garage (no root)
-	@echo "[1/3 0:00] compiling the launcher"
+	@tools/dev/compile.sh 3
 	@$(dev) test $(test_flags)
 
 test-unit: ## Run the unit tests
