@@ -47,7 +47,7 @@ type Summary struct {
 }
 
 // IsIncomplete reports whether the backup could not read a part of the item. Problem says which.
-func (s Summary) IsIncomplete() bool { return s.Lacks > 0 || s.LacksConsumers }
+func (i Summary) IsIncomplete() bool { return i.Lacks > 0 || i.LacksConsumers }
 
 // An Item is the record of a copy.
 type Item struct {

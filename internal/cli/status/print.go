@@ -114,7 +114,7 @@ func (c *Cluster) print(p *view.Printer) {
 	}
 	p.Field(view.Cyan, "Progress", c.Progress)
 	if c.Verification != nil {
-		c.Verification.print(p)
+		c.Verification.printRows(p)
 	}
 
 	rows := [][]string{{

@@ -59,7 +59,7 @@ func describeVerification(m common.MemberVerification) string {
 	return msgfmt.Because(fmt.Sprintf("%s %s %s ago", m.Name, m.Result, view.Age(m.VerifiedAt.Time)), m.Message)
 }
 
-func (v *Verification) print(p *view.Printer) {
+func (v *Verification) printRows(p *view.Printer) {
 	color := view.Plain
 	if v.Result == common.Damaged {
 		color = view.Red

@@ -93,6 +93,7 @@ func TestPlanNamesTheSecretsOfANewRegion(t *testing.T) {
 		manifest("GarageKey", "plain", "clusterRef: {name: garage}, secretTemplate: {includeRegion: false}")))
 	f.await("status", 0, "GarageKey 2/2")
 
+	//nolint:dupword // one step for each Secret
 	steps := f.plan(strings.Replace(current, "spec: {", "spec: {s3Api: {region: eu}, ", 1), "Restart Update Update")
 	f.Expect(steps).To(gomega.ContainElements(
 		gomega.HaveField("Reason", gomega.ContainSubstring("breaks S3 clients")),

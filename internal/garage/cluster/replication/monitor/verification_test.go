@@ -57,6 +57,7 @@ func TestOnlyARestartThatCanLoseBlocksNeedsAVerification(t *testing.T) {
 		"readError": func(f *fixture) { f.members[0].scrub.ReadError = "IO error" },
 		"rezone":    func(f *fixture) { f.edit("abc", func(p *observe.Process) { p.Layout.Roles[0].Zone = "y" }) },
 	}
+	//nolint:dupword // an event can repeat
 	for history, want := range map[string]string{
 		"crash":                                           "",
 		"replace":                                         "",
