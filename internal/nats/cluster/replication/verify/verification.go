@@ -185,5 +185,5 @@ func (a Actor) whyNoSidecar(cluster *v1beta1.NatsCluster, server observe.Server)
 	case server.Ephemeral():
 		return "it has no PVC"
 	}
-	return "it gets the sidecar at its next restart; run kubectl holdfast restart"
+	return "it gets the sidecar at its next rolling restart"
 }
