@@ -37,7 +37,7 @@ func (m *Memory) verifyNodes(ctx context.Context, env step.Env, snap observe.Sna
 	in := m.syncVerification(snap, now)
 	m.resumeRun()
 	if verdict := m.checkRun(snap.Cluster); verdict.Result != "" {
-		m.finishRun(env, snap, verdict)
+		m.finishRun(env, snap, verdict, env.Clock.Now())
 	}
 	if !obstacle.Blocks() && m.hasSyncedTables() {
 		m.startRun(in)
@@ -58,7 +58,7 @@ func (m *Memory) verifyNodes(ctx context.Context, env step.Env, snap observe.Sna
 	verdict := m.run.Advance(ctx, env, snap, m.run.member.id())
 	m.verification = verification.Progress(m.verification, m.run.Percent, 100)
 	if verdict.Result != "" {
-		m.finishRun(env, snap, verdict)
+		m.finishRun(env, snap, verdict, env.Clock.Now())
 	}
 	return true
 }
@@ -178,7 +178,7 @@ func (m *Memory) startRun(in verification.Input) {
 }
 
 // finishRun records the verdict. After any but Unverified, each block that the member lacks is in its resync queue.
-func (m *Memory) finishRun(env step.Env, snap observe.Snapshot, verdict verify.Verdict) {
+func (m *Memory) finishRun(env step.Env, snap observe.Snapshot, verdict verify.Verdict, now time.Time) {
 	n := m.run.member
 	m.run = nil
 	if verdict.Result != common.Unverified {
@@ -192,7 +192,7 @@ func (m *Memory) finishRun(env step.Env, snap observe.Snapshot, verdict verify.V
 	if verdict.Result == common.Verified && n.unreadable {
 		verdict = verify.Verdict{Result: common.Damaged, Message: "A scrub could not read a block: " + n.scrub.ReadError}
 	}
-	m.verification = verification.Finish(m.verification, verdict.Result, verdict.Message, env.Clock.Now())
+	m.verification = verification.Finish(m.verification, verdict.Result, verdict.Message, now)
 
 	note := n.node.Name() + " is " + string(verdict.Result) + ". " + verdict.Message
 	if verdict.Result == common.Verified {

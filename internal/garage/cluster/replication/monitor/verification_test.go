@@ -126,7 +126,7 @@ func (s schedule) after(t *testing.T, delay time.Duration) string {
 }
 
 func (s schedule) finish(result common.VerificationResult) {
-	s.finishRun(s.env, s.snap, verify.Verdict{Result: result})
+	s.finishRun(s.env, s.snap, verify.Verdict{Result: result}, s.env.Clock.Now())
 }
 
 func TestScheduleKeepsFinishedNodesAndYields(t *testing.T) {
