@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -77,7 +78,11 @@ func TestCreate(t *testing.T) {
 			},
 		},
 	}
-	if diff := cmp.Diff(want, cluster.Status,
+	want.Verification = common.VerificationStatus{
+		Result:  common.Unverified, // the first verification is due after a week
+		Members: []common.MemberVerification{{Name: "demo-0"}, {Name: "demo-1"}, {Name: "demo-2"}},
+	}
+	if diff := cmp.Diff(want, cluster.Status, cmpopts.IgnoreFields(common.MemberVerification{}, "CreatedAt"),
 		cmpopts.IgnoreFields(v1beta1.NatsClusterStatus{}, "Conditions")); diff != "" {
 		t.Error(diff)
 	}
