@@ -54,7 +54,7 @@ var embedded = map[string][]string{
 	clusterFile: {
 		".spec.resources.", ".spec.exporter.resources.", ".spec.exporter.from[]", ".spec.monitor.from[]",
 		".spec.clientsFrom[]", ".spec.gateway.from[]", ".spec.leafnodes.from[]",
-		".spec.mqtt.from[]", ".spec.websocket.from[]",
+		".spec.mqtt.from[]", ".spec.websocket.from[]", ".spec.verification.resources.",
 		".spec.jetstream.volumeClaimTemplate.spec.", ".spec.podTemplate.spec",
 	},
 	garageFile: append(slices.Concat(
