@@ -291,9 +291,14 @@ func checkCRDs(t *testing.T, c chart) {
 			t.Errorf("%s would be deleted on uninstall", object.GetName())
 		}
 		unstructured.RemoveNestedField(object.Object, "metadata", "annotations", "helm.sh/resource-policy")
-		if object.GetName() == garageClusterCRD { // the chart adds v1beta1
+		if object.GetName() == garageClusterCRD {
+			// With v1beta1, v1beta2 is shorter. TestGarageChartRemovesOnlyDescriptionsFromV1beta2 compares the two forms.
 			spec := object.Object["spec"].(map[string]any)
-			spec["versions"] = spec["versions"].([]any)[:1]
+			for _, complete := range c.rendered(t, "default", within("webhook", "conversion", false)) {
+				if complete.GetName() == garageClusterCRD && complete.GetKind() == object.GetKind() {
+					spec["versions"] = complete.Object["spec"].(map[string]any)["versions"]
+				}
+			}
 			delete(spec, "conversion")
 		}
 		plural, group, _ := strings.Cut(object.GetName(), ".")
