@@ -81,6 +81,7 @@ func TestDriftChecksUseLists(t *testing.T) {
 }
 
 func TestMarkersAreSpreadOverKeys(t *testing.T) {
+	realgarage.NeedsTestBuild(t) // Garage 2.2 does not report the markers of a key
 	t.Parallel()
 	g := gomega.NewWithT(t)
 	program, err := realgarage.Default()
