@@ -126,7 +126,7 @@ func (e editor) markRetained(ctx context.Context) error {
 	return nil
 }
 
-// isManagedElsewhere reports whether the Ready condition says that another resource manages the key.
+// isManagedElsewhere reports whether another resource manages the key, according to the Ready condition.
 func isManagedElsewhere(key *v1beta1.GarageKey) bool {
 	ready := meta.FindStatusCondition(key.Status.Conditions, v1beta1.ConditionReady)
 	if ready == nil {

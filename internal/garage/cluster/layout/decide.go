@@ -229,7 +229,7 @@ func (v view) withdraw(plan Plan, staged adminapi.LayoutChange) Plan {
 	return v.planRevert(plan, hash)
 }
 
-// planRevert plans to revert the staged change with the given hash, whoever has staged it.
+// planRevert plans to revert the staged change with the given hash, even if the operator did not stage it.
 func (v view) planRevert(plan Plan, hash string) Plan {
 
 	plan.Gates = wait.Check(v, withdrawChecks...)

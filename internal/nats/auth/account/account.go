@@ -38,7 +38,7 @@ type State struct {
 	OnServers []*jwt.AccountClaims
 	// Archived are the revocations in the account's record.
 	Archived []v1beta1.Revocation
-	// HadUnencryptedCallout is true if the account's record says that the auth callout with these users had no xkey.
+	// HadUnencryptedCallout is true if the account's record has an auth callout with these users and no xkey.
 	HadUnencryptedCallout bool
 	// callout is the result of ResolveCallout.
 	callout jwt.ExternalAuthorization
