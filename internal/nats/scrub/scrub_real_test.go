@@ -57,7 +57,7 @@ func start(tb testing.TB, program, cipher string) *lab {
 		return err
 	}, time.Minute).Should(gomega.Succeed())
 	tb.Cleanup(conn.Close)
-	l.js, err = jetstream.New(conn)
+	l.js, err = jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
 	l.ok(nil, err)
 	l.store.Query = func(ctx context.Context) (Server, error) { return Query(ctx, l.server.URL) }
 	return l
@@ -231,14 +231,14 @@ func TestLostFilesAreReported(t *testing.T) {
 
 func TestWritesCauseNoFinding(t *testing.T) {
 	l := start(t, os.Getenv(realnats.ProgramVariable), "aes")
-	l.store.Settle = 50 * time.Millisecond
+	l.store.Settle = time.Second // as in the sidecar, because a loaded machine can pause the server within a write
 	configs := []jetstream.StreamConfig{
 		{Name: "size", Compression: jetstream.S2Compression},
 		{Name: "bucket", MaxMsgsPerSubject: 2},
 		{Name: "age", MaxAge: 100 * time.Millisecond},
 		{Name: "interest", Retention: jetstream.InterestPolicy},
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second)
+	ctx, cancel := context.WithCancel(t.Context())
 	var writers sync.WaitGroup
 	defer writers.Wait()
 	defer cancel()
@@ -249,6 +249,7 @@ func TestWritesCauseNoFinding(t *testing.T) {
 				switch sequence := l.publish(config.Name, rand.N(200)); {
 				case sequence%3000 == 0:
 					_ = stream.Purge(ctx, jetstream.WithPurgeKeep(rand.Uint64N(2)))
+				case config.MaxMsgsPerSubject > 0: // a deletion by sequence can hang the server: see docs/guarantees.md
 				case sequence%500 == 0:
 					_ = stream.SecureDeleteMsg(ctx, sequence-rand.Uint64N(300))
 				case sequence%7 == 0:
@@ -257,9 +258,13 @@ func TestWritesCauseNoFinding(t *testing.T) {
 			}
 		})
 	}
-	for ctx.Err() == nil {
-		l.Expect(l.scan(Request{})).To(gomega.Equal(Report{Intact: len(configs)}))
+
+	var scans sync.WaitGroup
+	for range 100 {
+		scans.Go(func() { l.Expect(l.scan(Request{})).To(gomega.Equal(Report{Intact: len(configs)})) })
+		time.Sleep(50 * time.Millisecond)
 	}
+	scans.Wait()
 }
 
 // BenchmarkNATSScrub scans 2 GB that are not in the page cache, and then publishes beside a scan at the default rate.
