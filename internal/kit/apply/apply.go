@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -127,6 +128,7 @@ func (a *Applier) Matches(owner, desired, live client.Object) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	want.omitRefusedOwner(live)
 	return a.same(want, live)
 }
 
@@ -247,6 +249,10 @@ func (a *Applier) empty(like client.Object) (client.Object, error) {
 // create uses a plain Create, which fails if another client created the object first. Server-side apply would merge
 // into that object.
 func (a *Applier) create(ctx context.Context, want *rendered) error {
+	if set, isStatefulSet := want.object.(*appsv1.StatefulSet); isStatefulSet {
+		recordClaims(set)
+	}
+
 	if err := a.Client.Create(ctx, want.object, client.FieldOwner(a.Owner)); err != nil {
 		return fmt.Errorf("creating %s %s: %w", want.kind, want.object.GetName(), err)
 	}
@@ -260,6 +266,7 @@ func (a *Applier) update(ctx context.Context, owner client.Object, want *rendere
 		return false, err
 	}
 
+	want.omitRefusedOwner(live)
 	same, err := a.same(want, live)
 	if err != nil {
 		return false, err
@@ -268,6 +275,9 @@ func (a *Applier) update(ctx context.Context, owner client.Object, want *rendere
 		return false, nil
 	}
 
+	if err := want.keepClaimsOf(live); err != nil {
+		return false, err
+	}
 	resourceVersion, err := a.convertToApply(ctx, want, live)
 	if err != nil {
 		return false, err

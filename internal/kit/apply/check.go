@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -41,6 +42,17 @@ func (a *Applier) Try(ctx context.Context, owner, desired client.Object) error {
 	if err != nil {
 		return err
 	}
+
+	if _, hasClaims := desired.(*appsv1.StatefulSet); hasClaims {
+		live, err := a.read(ctx, want)
+		if err != nil {
+			return err
+		}
+		if err := want.keepClaimsOf(live); err != nil {
+			return err
+		}
+	}
+
 	_, err = a.serverSideApply(ctx, want, want.fields, client.DryRunAll, client.DisableReadYourWritesConsistency)
 	return err
 }

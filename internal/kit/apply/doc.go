@@ -6,7 +6,7 @@
 //     owner's identity and has no living controller (see Reclaim). A name alone is never enough.
 //   - Fields that are no longer rendered are removed, fields added by other clients are kept, and changes to rendered
 //     fields are reverted.
-//   - An up-to-date object is read once and not written.
+//   - An up-to-date object is read once and not written, whatever mutating admission has changed in it.
 //   - Every update carries the UID and resourceVersion of the object that was compared.
 //
 // A stale cache is safe: a miss is confirmed with the API server, and a stale resourceVersion causes a conflict.

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -26,6 +28,8 @@ func (a *Applier) Identity(resource client.Object) owner.Identity {
 // Reclaim makes resource the controller of live if live is its orphan, and records resource's identity on live if it
 // is missing. It changes only metadata, updates live, and reports whether resource controls live afterwards. It sends
 // no request if live is unrelated, or controlled and marked.
+//
+// If the controller may not change the owner of a Secret, resource holds it without an owner reference.
 //
 // A resource that is being deleted takes nothing back, because an orphan deletion is what removed the reference.
 // Reclaim returns a Conflict error if live changed after it was read, or if resource has been replaced.
@@ -57,12 +61,23 @@ func (a *Applier) Reclaim(ctx context.Context, resource, live client.Object) (co
 		identity.Take(next, *metav1.NewControllerRef(resource, gvk))
 		a.inheritSpec(next)
 	}
-	if err := a.editMetadata(ctx, live, take); err != nil {
+	err = a.editMetadata(ctx, live, take)
+	_, isSecret := live.(*corev1.Secret)
+	if IsOwnerChangeRefused(err) && isSecret && metav1.GetControllerOfNoCopy(live) == nil {
+		err = a.editMetadata(ctx, live, func(next client.Object) { identity.Hold(next, resource.GetUID()) })
+	}
+	if err != nil {
 		return false, err
 	}
 
 	log.FromContext(ctx).Info("Reclaimed an object", "object", live.GetName(), "type", fmt.Sprintf("%T", live))
 	return true, nil
+}
+
+// IsOwnerChangeRefused reports whether the admission plugin OwnerReferencesPermissionEnforcement refused a write. It
+// lets a client change the owner references of an object only if the client may delete that object.
+func IsOwnerChangeRefused(err error) bool {
+	return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "cannot set an ownerRef")
 }
 
 // controlledFromOtherGroup reports whether live's controller is in another API group than resource. Other operators

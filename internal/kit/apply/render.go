@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -48,11 +49,14 @@ func (a *Applier) render(owner, desired client.Object) (*rendered, error) {
 	sum := sha256.Sum256(raw)
 	r.digest = hex.EncodeToString(sum[:8])
 
-	// The identity is neither in the digest nor tracked, so that adding it to an existing object is never seen as a
-	// change that needs a restart. Reclaim keeps it up to date.
+	// The identity and the request are neither in the digest nor tracked, so that adding them to an existing object is
+	// never seen as a change that needs a restart. Reclaim keeps the identity up to date.
 	a.Identity(owner).Mark(r.object)
 	annotations := r.object.GetAnnotations()
 	annotations[a.DigestAnnotation] = r.digest
+	if pod, isWorkload := podSpecOf(r.object); isWorkload {
+		annotations[AnnotationRequested] = encodeRequest(pod)
+	}
 	r.object.SetAnnotations(annotations)
 	return r, unstructured.SetNestedStringMap(r.fields, annotations, "metadata", "annotations")
 }
@@ -80,6 +84,13 @@ func toFields(object client.Object) (map[string]any, error) {
 	return fields, err
 }
 
+// omitRefusedOwner leaves out the owner reference if live belongs to its resource without one.
+func (r *rendered) omitRefusedOwner(live client.Object) {
+	if kitowner.IsHeldBy(live, metav1.GetControllerOfNoCopy(r.object).UID) {
+		delete(r.metadata(), "ownerReferences")
+	}
+}
+
 // tracked returns the fields that appear in managedFields, which excludes the object's type and name.
 func (r *rendered) tracked() map[string]any {
 	tracked := maps.Clone(r.fields)
@@ -91,6 +102,7 @@ func (r *rendered) tracked() map[string]any {
 	annotations, _ := metadata["annotations"].(map[string]any)
 	annotations = maps.Clone(annotations)
 	delete(annotations, kitowner.Annotation)
+	delete(annotations, AnnotationRequested)
 	metadata["annotations"] = annotations
 	tracked["metadata"] = metadata
 	return tracked

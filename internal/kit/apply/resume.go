@@ -29,6 +29,10 @@ func (a *Applier) Resume(ctx context.Context, resource, desired, live client.Obj
 		return err
 	}
 
+	if err := want.keepClaimsOf(live); err != nil {
+		return err
+	}
+
 	body := want.at(live.GetUID(), live.GetResourceVersion())
 	next, err := a.serverSideApply(ctx, want, body, client.DryRunAll, client.DisableReadYourWritesConsistency)
 	if err != nil {

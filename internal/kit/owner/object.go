@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 )
@@ -16,7 +17,7 @@ type Relation int
 const (
 	// Unrelated objects belong to something else, or do not show whom they belong to.
 	Unrelated Relation = iota
-	// Controlled objects have a controller reference with the resource's UID.
+	// Controlled objects have a controller reference with the resource's UID, or are held by it. See Hold.
 	Controlled
 	// Orphaned objects carry the resource's identity, or a user's request to adopt them, and have no living controller.
 	Orphaned
@@ -32,6 +33,8 @@ func (i Identity) Relation(resource, object metav1.Object) Relation {
 	marker, marked := object.GetAnnotations()[Annotation]
 	switch {
 	case controller != nil && controller.UID == resource.GetUID():
+		return Controlled
+	case marker == i.String() && IsHeldBy(object, resource.GetUID()):
 		return Controlled
 	case controller != nil && !i.isNamedBy(*controller):
 		return Unrelated
@@ -66,6 +69,21 @@ func (i Identity) Mark(object metav1.Object) {
 	annotations[Annotation] = i.String()
 	delete(annotations, AnnotationAdopt)
 	object.SetAnnotations(annotations)
+}
+
+// Hold is like Take, but records the resource's UID in an annotation instead of an owner reference. The object then
+// outlives the resource, as a PVC does.
+func (i Identity) Hold(object metav1.Object, resource types.UID) {
+	i.Mark(object)
+	annotations := object.GetAnnotations()
+	annotations[AnnotationUID] = string(resource)
+	object.SetAnnotations(annotations)
+}
+
+// IsHeldBy reports whether object has no controller, and Hold has given it to the resource with this UID.
+func IsHeldBy(object metav1.Object, resource types.UID) bool {
+	holder, isHeld := object.GetAnnotations()[AnnotationUID]
+	return isHeld && holder == string(resource) && metav1.GetControllerOfNoCopy(object) == nil
 }
 
 // Take marks object and makes controller its controller reference, in memory. It removes the references to earlier

@@ -18,6 +18,9 @@ import (
 const (
 	// Annotation holds the Identity of the resource that a Kubernetes object belongs to.
 	Annotation = "holdfast.dev/owner"
+	// AnnotationUID holds the UID of the resource that took a Secret back, if the API server refused the owner
+	// reference.
+	AnnotationUID = "holdfast.dev/owner-uid"
 	// AnnotationAdopt lets a resource in the same namespace take an object that does not carry its identity. The
 	// controller removes it.
 	//   - On: The object, such as a PVC or a Secret

@@ -165,12 +165,15 @@ func start(wrappers string) (*Env, error) {
 	}
 	// envtest turns the ServiceAccount plugin off; a real cluster has it on.
 	api.Configure().Disable("disable-admission-plugins")
+	// OpenShift enables this plugin.
+	api.Configure().Set("enable-admission-plugins", "OwnerReferencesPermissionEnforcement")
 	// The default range allows only 254 Services.
 	api.Configure().Set("service-cluster-ip-range", "10.0.0.0/16")
 	// WatchList needs progress notifications, which the prebuilt etcd lacks. With it enabled, a watch without a
 	// resourceVersion fails with "Too large resource version".
 	if version, _ := exec.Command(api.Path, "--version").Output(); bytes.Contains(version, []byte("v1.34.")) {
-		api.Configure().Set("feature-gates", "WatchList=false")
+		api.Configure().Set("feature-gates", "WatchList=false,MutatingAdmissionPolicy=true")
+		api.Configure().Set("runtime-config", "admissionregistration.k8s.io/v1beta1=true")
 	}
 	e.Config, err = e.plane.Start()
 	if err != nil {

@@ -63,7 +63,9 @@ func (l *lab) untilTakenBack(processes map[string]int) {
 	l.Helper()
 	cluster := l.untilSteady("demo")
 	for _, child := range l.children() {
-		l.Expect(metav1.IsControlledBy(child, cluster)).To(gomega.BeTrue(), "%T %s", child, child.GetName())
+		_, isSecret := child.(*corev1.Secret) // the API server does not let the controller change its owner
+		isHeld := isSecret && owner.IsHeldBy(child, cluster.UID)
+		l.Expect(isHeld || metav1.IsControlledBy(child, cluster)).To(gomega.BeTrue(), "%T %s", child, child.GetName())
 	}
 	l.Expect(cluster.Status.Config.RestartReason).To(gomega.BeEmpty())
 	l.Expect(l.processes()).To(gomega.Equal(processes))

@@ -1,8 +1,9 @@
 # RBAC rules for the watched namespaces. The integration tests run with exactly these rules.
 # Kubernetes cannot cancel a deletion, so the controller creates a NatsCluster again if it is applied while it waits.
+# delete only repeats such a deletion with --cascade=orphan, where the controller may not release the Secrets itself.
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters]
-  verbs: [get, list, watch, create, patch]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters/status]
   verbs: [update]
@@ -29,9 +30,10 @@
 - apiGroups: [monitoring.coreos.com]
   resources: [podmonitors]
   verbs: [get, create, patch, delete]
+# OwnerReferencesPermissionEnforcement requires delete to take back the budget of a recreated cluster.
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
-  verbs: [get, list, watch, create, patch]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]

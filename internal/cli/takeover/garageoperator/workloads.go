@@ -69,7 +69,7 @@ func (s *Source) successor(c *cluster, m *member, siblings []*member) client.Obj
 		return set
 	}
 
-	set := render.WithPVCTemplatesOf(m.rendered.StatefulSet, as[appsv1.StatefulSet](m.workload))
+	set := render.WithPVCTemplates(m.rendered.StatefulSet, as[appsv1.StatefulSet](m.workload).Spec.VolumeClaimTemplates)
 	for i := range set.Spec.VolumeClaimTemplates {
 		claim := &set.Spec.VolumeClaimTemplates[i]
 		claim.Labels = podspec.Overlay(claim.Labels, set.Spec.Selector.MatchLabels)

@@ -44,6 +44,8 @@ type Workload interface {
 	UID() types.UID
 	// Template returns the template of the node's next Pod. The caller must not modify it.
 	Template() *corev1.PodTemplateSpec
+	// RequestedPodSpec returns the template's spec with its images and resources as they were before admission.
+	RequestedPodSpec() corev1.PodSpec
 	// Matches reports whether Update would change nothing. It makes no API calls.
 	Matches(applier *apply.Applier, desired render.Node) (bool, error)
 	// Outdated reports whether the template is known to have changed since it created pod, including changes by other

@@ -190,20 +190,20 @@ func (p *Plan) stamp(set *metav1.ObjectMeta, template *corev1.PodTemplateSpec, c
 	return podSpecHash
 }
 
-// WithPVCTemplatesOf returns a copy of rendered with the volume claim templates of live. The templates are immutable;
+// WithPVCTemplates returns a copy of rendered with the existing volume claim templates. The templates are immutable;
 // expansion resizes the PVCs directly, and the Pod template names the PVC of an added disk.
-func WithPVCTemplatesOf(rendered, live *appsv1.StatefulSet) *appsv1.StatefulSet {
+func WithPVCTemplates(rendered *appsv1.StatefulSet, existing []corev1.PersistentVolumeClaim) *appsv1.StatefulSet {
 	out := rendered.DeepCopy()
 	out.Spec.VolumeClaimTemplates = nil
 	for _, claim := range rendered.Spec.VolumeClaimTemplates {
 		same := func(other corev1.PersistentVolumeClaim) bool { return other.Name == claim.Name }
-		if !slices.ContainsFunc(live.Spec.VolumeClaimTemplates, same) {
+		if !slices.ContainsFunc(existing, same) {
 			pod := &out.Spec.Template.Spec
 			pod.Volumes = append(pod.Volumes, pvcVolume(claim.Name, PVCName(claim.Name, out.Name)))
 		}
 	}
 
-	for _, claim := range live.Spec.VolumeClaimTemplates {
+	for _, claim := range existing {
 		claim = *claim.DeepCopy()
 		out.Spec.VolumeClaimTemplates = append(out.Spec.VolumeClaimTemplates, corev1.PersistentVolumeClaim{
 			ObjectMeta: metav1.ObjectMeta{Name: claim.Name, Labels: claim.Labels, Annotations: claim.Annotations},

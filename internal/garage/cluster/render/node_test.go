@@ -226,7 +226,7 @@ func TestPVCTemplatesArePreserved(t *testing.T) {
 	})).StatefulSet
 	live := before.DeepCopy()
 	live.Spec.VolumeClaimTemplates[0].Status.Phase = corev1.ClaimPending
-	got := render.WithPVCTemplatesOf(after, live)
+	got := render.WithPVCTemplates(after, live.Spec.VolumeClaimTemplates)
 	if diff := cmp.Diff(before.Spec.VolumeClaimTemplates, got.Spec.VolumeClaimTemplates); diff != "" {
 		t.Errorf("claim templates (-live +got):\n%s", diff)
 	}

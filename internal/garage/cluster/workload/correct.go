@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 )
@@ -57,7 +58,7 @@ func planCorrection(snap observe.Snapshot, node observe.Node) (stop bool, discar
 	templates := desired.ManagedClaims()
 	if live, exists := node.Workload.(statefulset.Workload); exists {
 		same := func(a, b corev1.PersistentVolumeClaim) bool { return a.Name == b.Name && sameRequest(b.Spec, a.Spec) }
-		if !slices.EqualFunc(live.Set.Spec.VolumeClaimTemplates, desired.StatefulSet.Spec.VolumeClaimTemplates, same) {
+		if !slices.EqualFunc(apply.RequestedClaims(live.Set), desired.StatefulSet.Spec.VolumeClaimTemplates, same) {
 			return true, nil
 		}
 		mustBeRecreated := func(pvc corev1.PersistentVolumeClaim) bool {
@@ -93,7 +94,12 @@ func isOutdated(pvc corev1.PersistentVolumeClaim, templates []corev1.PersistentV
 	case !neverBound(pvc):
 		return !hasTemplate && unused
 	}
-	return !hasTemplate || !sameRequest(template.Spec, pvc.Spec)
+
+	// The operator records its request on the PVCs that it creates, because admission may change them.
+	if requested, found := pvc.Annotations[v1beta2.AnnotationVolumeRequest]; found {
+		return !hasTemplate || requested != digest.Of(template.Spec)
+	}
+	return !hasTemplate || !sameRequest(template.Spec, apply.RequestedClaim(pvc).Spec)
 }
 
 func neverStarted(snap observe.Snapshot, node observe.Node) bool {

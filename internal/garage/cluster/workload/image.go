@@ -19,7 +19,7 @@ func defaultImage(snap observe.Snapshot, operator string) string {
 		if image != "" || node.Workload == nil || !hasStarted(node) {
 			continue
 		}
-		image = render.Image(node.Workload.Template().Spec)
+		image = render.Image(node.Workload.RequestedPodSpec())
 		if repository != "" {
 			image = render.WithTagOf(operator, image)
 		}

@@ -59,6 +59,7 @@ func existingVolumes(snap observe.Snapshot) (volumes []volume) {
 // immutableWarnings reports the PVCs that keep a setting other than the one in the spec, because it is immutable.
 func immutableWarnings(snap observe.Snapshot) (warnings []string) {
 	stale := map[string][]string{}
+	var overridden []string
 	for _, v := range existingVolumes(snap) {
 		want := v.template.Spec
 		has := v.pvc.Spec
@@ -68,6 +69,13 @@ func immutableWarnings(snap observe.Snapshot) (warnings []string) {
 			"selector":     want.Selector != nil && !equality.Semantic.DeepEqual(want.Selector, has.Selector),
 			"data source":  want.DataSourceRef != nil && want.DataSourceRef.Name != dataSourceName(has),
 		}
+
+		requestedClass := apply.RequestedClaim(*v.pvc).Spec.StorageClassName
+		if differences["StorageClass"] && ptr.Equal(want.StorageClassName, requestedClass) {
+			overridden = append(overridden, v.pvc.Name)
+			delete(differences, "StorageClass")
+		}
+
 		for setting, differs := range differences {
 			if differs {
 				stale[setting] = append(stale[setting], v.pvc.Name)
@@ -78,6 +86,9 @@ func immutableWarnings(snap observe.Snapshot) (warnings []string) {
 	for _, setting := range slices.Sorted(maps.Keys(stale)) {
 		warnings = append(warnings,
 			"The new "+setting+" applies only to new nodes, not to PVC "+msgfmt.Names(stale[setting]))
+	}
+	if len(overridden) > 0 {
+		warnings = append(warnings, "Admission has overridden the StorageClass of PVC "+msgfmt.Names(overridden))
 	}
 	return warnings
 }
@@ -110,7 +121,7 @@ func (v volume) previousKeys() (keys declaredKeys) {
 		return keys
 	}
 	if live, exists := v.node.Workload.(statefulset.Workload); exists {
-		for _, template := range live.Set.Spec.VolumeClaimTemplates {
+		for _, template := range apply.RequestedClaims(live.Set) {
 			if render.PVCName(template.Name, v.node.Name()) == v.pvc.Name {
 				return keysOf(template.ObjectMeta)
 			}
@@ -155,6 +166,7 @@ func syncPVCMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) (
 			continue
 		}
 
+		before := v.pvc.ResourceVersion
 		err := apply.Edit(ctx, env.Client, v.pvc, func(pvc *corev1.PersistentVolumeClaim) {
 			pvc.Labels = next.Labels
 			pvc.Annotations = next.Annotations
@@ -164,7 +176,7 @@ func syncPVCMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) (
 			warnings = append(warnings, "Cannot update the labels and annotations of PVC "+v.pvc.Name+": "+err.Error())
 		case err != nil:
 			return nil, fmt.Errorf("updating the labels and annotations of PVC %s: %w", v.pvc.Name, err)
-		default:
+		case v.pvc.ResourceVersion != before: // otherwise admission keeps its own value
 			env.Events.Action(v.node.GarageNode, v.pvc, "PVCMetadataUpdated", "Update",
 				"Applied the declared labels and annotations to PVC "+v.pvc.Name)
 		}

@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -304,9 +305,17 @@ func (s Server) ImageTag() string {
 	return ImageTag(s.StatefulSet)
 }
 
-// ImageTag returns the image tag of the nats container, or "" if the image has no tag.
+// ImageTag returns the image tag of the nats container, or "" if the image has no tag. If admission has replaced the
+// tag with a digest, it returns the requested one.
 func ImageTag(set *appsv1.StatefulSet) string {
-	image, _, _ := strings.Cut(podspec.Container(set.Spec.Template.Spec.Containers, Container).Image, "@")
+	if tag := imageTagOf(set.Spec.Template.Spec); tag != "" {
+		return tag
+	}
+	return imageTagOf(apply.RequestedPodSpec(set))
+}
+
+func imageTagOf(pod corev1.PodSpec) string {
+	image, _, _ := strings.Cut(podspec.Container(pod.Containers, Container).Image, "@")
 	_, tag, _ := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
 	return tag
 }

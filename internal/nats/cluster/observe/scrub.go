@@ -3,6 +3,7 @@ package observe
 import (
 	"time"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
@@ -30,7 +31,7 @@ func (s Server) NextScrubImage(current string) string {
 	var own string
 	switch {
 	case s.StatefulSet != nil:
-		own = render.ScrubImage(s.StatefulSet.Spec.Template.Spec)
+		own = render.ScrubImage(apply.RequestedPodSpec(s.StatefulSet))
 	case s.Pod != nil && s.Pod.DeletionTimestamp == nil:
 		own = render.ScrubImage(s.Pod.Spec)
 	default:

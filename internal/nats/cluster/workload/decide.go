@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -328,21 +329,25 @@ func PreservePVCTemplates(out render.Output, servers observe.Servers) {
 			continue
 		}
 
-		size := live.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage()
-		requests := wanted.StatefulSet.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests
+		has := apply.RequestedClaims(live)[0]
+		wants := &wanted.StatefulSet.Spec.VolumeClaimTemplates[0]
+		if ptr.Equal(wants.Spec.StorageClassName, live.Spec.VolumeClaimTemplates[0].Spec.StorageClassName) {
+			wants.Spec.StorageClassName = has.Spec.StorageClassName // the spec may name the class that admission chose
+		}
+
+		size := has.Spec.Resources.Requests.Storage()
+		requests := wants.Spec.Resources.Requests
 		templateMayBeAtFault := lacksVolume(server) && server.Stuck()
 		if !templateMayBeAtFault {
 			if size.Cmp(*requests.Storage()) < 0 {
 				requests[corev1.ResourceStorage] = *size
 			}
-			has := live.Spec.VolumeClaimTemplates[0]
-			wants := &wanted.StatefulSet.Spec.VolumeClaimTemplates[0]
 			wants.Labels = withMutableOf(has.Labels, wants.Labels)
 			wants.Annotations = withMutableOf(has.Annotations, wants.Annotations)
 		}
 
-		if _, has := live.Spec.VolumeClaimTemplates[0].Annotations[v1beta1.AnnotationSystemAccount]; !has {
-			delete(wanted.StatefulSet.Spec.VolumeClaimTemplates[0].Annotations, v1beta1.AnnotationSystemAccount)
+		if _, found := has.Annotations[v1beta1.AnnotationSystemAccount]; !found {
+			delete(wants.Annotations, v1beta1.AnnotationSystemAccount)
 		}
 	}
 }
@@ -399,11 +404,12 @@ func checkPVCTemplate(in Input, servers observe.Servers) wait.Wait {
 		msgfmt.Names(differ), in.CannotReplace).With(wait.EditSpec("Revert the template to cancel"))
 }
 
-// PVCTemplateChanged reports whether a planned server's StatefulSet has a different PVC template than the rendered one.
+// PVCTemplateChanged reports whether a planned server's StatefulSet was created for another PVC template than the
+// rendered one. What admission changed does not count.
 func PVCTemplateChanged(out render.Output, server observe.Server) bool {
 	wanted, planned := out.Server(server.Name)
 	return planned && server.StatefulSet != nil &&
-		!samePVCTemplates(server.StatefulSet.Spec.VolumeClaimTemplates, wanted.StatefulSet.Spec.VolumeClaimTemplates)
+		!samePVCTemplates(apply.RequestedClaims(server.StatefulSet), wanted.StatefulSet.Spec.VolumeClaimTemplates)
 }
 
 // KeepVolumes returns the servers whose PVC template has changed, and puts their current volumes into the rendered
@@ -420,7 +426,7 @@ func KeepVolumes(out render.Output, servers observe.Servers) []string {
 		spec := &wanted.StatefulSet.Spec
 		live := server.StatefulSet.Spec.DeepCopy()
 		spec.VolumeClaimTemplates = nil
-		for _, template := range live.VolumeClaimTemplates {
+		for _, template := range apply.RequestedClaims(server.StatefulSet) {
 			template.Spec.VolumeMode = nil // omit the API server's defaults, as rendering does
 			spec.VolumeClaimTemplates = append(spec.VolumeClaimTemplates,
 				corev1.PersistentVolumeClaim{ObjectMeta: template.ObjectMeta, Spec: template.Spec})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nats-io/nkeys"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -168,7 +169,8 @@ func checkRetainedPVCs(in Input, servers observe.Servers) wait.Wait {
 
 		hasClass := server.PVC.Spec.StorageClassName
 		wantsClass := templates[0].Spec.StorageClassName
-		if hasClass != nil && wantsClass != nil && *hasClass != *wantsClass {
+		isUnchanged := ptr.Equal(wantsClass, apply.RequestedClaim(*server.PVC).Spec.StorageClassName)
+		if !isUnchanged && hasClass != nil && wantsClass != nil && *hasClass != *wantsClass {
 			return gateReplaceable.Closedf("Retained PVC %s has StorageClass %q, but spec.jetstream.volumeClaimTemplate "+
 				"requests %q", server.PVC.Name, *hasClass, *wantsClass).With(
 				wait.EditSpec("Set the template to the PVC's StorageClass"), StartEmpty)

@@ -3,6 +3,7 @@ package workload
 import (
 	"github.com/nats-io/nkeys"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -44,7 +45,7 @@ func storeCheckImage(server observe.Server, version, current string) string {
 	reverted := !unchanged && server.History().Version == version
 	switch {
 	case unchanged && !failing:
-		return render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec)
+		return render.StoreCheckImage(apply.RequestedPodSpec(server.StatefulSet))
 	case reverted && failing && server.RefusedStore() == nil:
 		return ""
 	}

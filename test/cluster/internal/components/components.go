@@ -42,7 +42,8 @@ func APIServer(c *layout.Cluster) Process {
 		"--cert-dir="+c.Path("pki"),
 		"--tls-cert-file="+c.PKI("apiserver.crt"), "--tls-private-key-file="+c.PKI("apiserver.key"),
 		"--client-ca-file="+c.PKI("ca.crt"),
-		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction",
+		"--authorization-mode=Node,RBAC",
+		"--enable-admission-plugins=NodeRestriction,OwnerReferencesPermissionEnforcement", // as on OpenShift
 		"--service-account-issuer=https://kubernetes.default.svc."+layout.Domain,
 		"--service-account-key-file="+c.PKI("sa.pub"), "--service-account-signing-key-file="+c.PKI("sa.key"),
 		"--kubelet-certificate-authority="+c.PKI("ca.crt"),
@@ -54,7 +55,8 @@ func APIServer(c *layout.Cluster) Process {
 	// WatchList needs progress notifications, which the prebuilt etcd lacks. With it enabled, a watch without a
 	// resourceVersion fails with "Too large resource version".
 	if strings.HasPrefix(c.Version, "1.34.") {
-		p.Args = append(p.Args, "--feature-gates=WatchList=false")
+		p.Args = append(p.Args, "--feature-gates=WatchList=false,MutatingAdmissionPolicy=true",
+			"--runtime-config=admissionregistration.k8s.io/v1beta1=true")
 	}
 	return p
 }

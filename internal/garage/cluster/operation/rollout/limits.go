@@ -39,12 +39,12 @@ func checkLimits(snap observe.Snapshot, node observe.Node) wait.Wait {
 }
 
 // nextMemoryLimit returns the memory limit of the node's next Pod, or zero if there is none. A limit that the current
-// Pod has but its template lacks comes from a LimitRange or a webhook, and will apply again.
+// Pod has but the operator did not request comes from a LimitRange or a webhook, and will apply again.
 func nextMemoryLimit(cluster *v1beta2.GarageCluster, node observe.Node) *resource.Quantity {
 	inherited := render.InheritedTemplate(cluster, node.GarageNode)
 	desired := cmp.Or(node.GarageNode.Spec.Resources, inherited.Resources, &corev1.ResourceRequirements{})
 	limit := desired.Limits.Memory()
-	if limit.IsZero() && node.Workload != nil && memoryLimit(node.Workload.Template().Spec).IsZero() {
+	if limit.IsZero() && node.Workload != nil && memoryLimit(node.Workload.RequestedPodSpec()).IsZero() {
 		return memoryLimit(node.Pod.Spec)
 	}
 	return limit

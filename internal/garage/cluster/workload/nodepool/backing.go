@@ -154,6 +154,9 @@ func (w workload) UID() types.UID { return w.set.UID }
 // Template implements backing.Workload.
 func (w workload) Template() *corev1.PodTemplateSpec { return &w.set.Spec.Template }
 
+// RequestedPodSpec implements backing.Workload.
+func (w workload) RequestedPodSpec() corev1.PodSpec { return apply.RequestedPodSpec(w.set) }
+
 // Outdated implements backing.Workload. A DaemonSet does not publish its current revision, and its template generation
 // also grows when a change is reverted. So the fields that restart tools edit must differ as well.
 func (w workload) Outdated(pod *corev1.Pod) bool {

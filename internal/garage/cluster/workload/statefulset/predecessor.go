@@ -77,3 +77,6 @@ func (predecessor) Update(context.Context, *apply.Applier, render.Node) error { 
 func (p predecessor) Stop(ctx context.Context, applier *apply.Applier) error {
 	return applier.Delete(ctx, p.pod, apply.At(p.pod))
 }
+
+// RequestedPodSpec implements backing.Workload.
+func (p predecessor) RequestedPodSpec() corev1.PodSpec { return p.Template().Spec }

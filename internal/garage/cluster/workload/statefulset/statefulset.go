@@ -113,6 +113,9 @@ func (w Workload) UID() types.UID { return w.Set.UID }
 // Template implements backing.Workload.
 func (w Workload) Template() *corev1.PodTemplateSpec { return &w.Set.Spec.Template }
 
+// RequestedPodSpec implements backing.Workload.
+func (w Workload) RequestedPodSpec() corev1.PodSpec { return apply.RequestedPodSpec(w.Set) }
+
 // Matches implements backing.Workload.
 func (w Workload) Matches(applier *apply.Applier, desired render.Node) (bool, error) {
 	return applier.Matches(w.Node, w.updated(desired), w.Set)
@@ -147,5 +150,5 @@ func (w Workload) Stop(ctx context.Context, applier *apply.Applier) error {
 
 // updated keeps the existing volumeClaimTemplates, which are immutable. Package expansion resizes the PVCs directly.
 func (w Workload) updated(desired render.Node) *appsv1.StatefulSet {
-	return render.WithPVCTemplatesOf(desired.StatefulSet, w.Set)
+	return render.WithPVCTemplates(desired.StatefulSet, apply.RequestedClaims(w.Set))
 }

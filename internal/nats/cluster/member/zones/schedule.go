@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -59,7 +60,8 @@ func restarts(server observe.Server, wanted render.Server) bool {
 func templateOf(server observe.Server) *corev1.PodTemplateSpec {
 	switch {
 	case server.StatefulSet != nil:
-		return &server.StatefulSet.Spec.Template
+		set := server.StatefulSet
+		return &corev1.PodTemplateSpec{ObjectMeta: set.Spec.Template.ObjectMeta, Spec: apply.RequestedPodSpec(set)}
 	case server.Pod != nil && server.Pod.DeletionTimestamp == nil:
 		return &corev1.PodTemplateSpec{ObjectMeta: server.Pod.ObjectMeta, Spec: server.Pod.Spec}
 	}

@@ -3,9 +3,12 @@ package deletion
 import (
 	"context"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -13,7 +16,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/reclaim"
 )
 
-// gateCancelled waits for the API server to accept the NatsCluster that replaces one whose deletion is cancelled.
+// gateCancelled waits for Kubernetes to release the objects of a NatsCluster whose deletion is cancelled, and to accept
+// its successor.
 var gateCancelled = wait.Gate{
 	Name: "DeletionCancellable", Patience: wait.Brief, Reason: v1beta1.ReasonReconcileFailed,
 }
@@ -51,11 +55,37 @@ func Cancel(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) out
 				wait.Kubectl("delete", cluster, "--cascade=orphan")...)))
 	}
 
-	if err := reclaim.Orphan(ctx, env, cluster); err != nil {
+	if controllerutil.ContainsFinalizer(cluster, metav1.FinalizerOrphanDependents) {
+		return awaitCollector(cluster)
+	}
+
+	err = reclaim.Orphan(ctx, env, cluster)
+	if apply.IsOwnerChangeRefused(err) {
+		return orphanThroughCollector(ctx, env, cluster)
+	}
+	if err != nil {
 		return step.Fail(cluster, err)
 	}
+
 	if err := canceller.Replace(ctx, cluster); err != nil {
 		return step.Fail(cluster, err)
 	}
 	return outcome.Wait("the cancelled deletion")
+}
+
+// orphanThroughCollector has the garbage collector remove the owner references that the controller may not change. It
+// repeats the deletion with another propagation policy. Our finalizer keeps the NatsCluster in the meantime.
+func orphanThroughCollector(ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster) outcome.Outcome {
+	unchanged := client.Preconditions{UID: &cluster.UID, ResourceVersion: &cluster.ResourceVersion}
+	orphan := client.PropagationPolicy(metav1.DeletePropagationOrphan)
+	if err := env.Client.Delete(ctx, cluster.DeepCopy(), unchanged, orphan); err != nil {
+		return step.Fail(cluster, err)
+	}
+	return awaitCollector(cluster)
+}
+
+func awaitCollector(cluster *v1beta1.NatsCluster) outcome.Outcome {
+	return outcome.Blocked(step.WhenBusy, gateCancelled.Closed(
+		"The deletion is cancelled once the garbage collector has released the cluster's objects").With(
+		wait.Do("Check the log of kube-controller-manager for the object that it cannot update in "+cluster.Namespace)))
 }

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -96,9 +97,9 @@ func CheckLimits(
 			return blocker
 		}
 
-		// The Pod has a memory limit that neither the spec nor its template sets.
+		// The Pod has a memory limit that the controller did not request.
 		injected := spec.Resources.Limits.Memory().IsZero() && memory.capacity > 0 &&
-			limitsOf(server.StatefulSet.Spec.Template.Spec).Memory().IsZero()
+			limitsOf(apply.RequestedPodSpec(server.StatefulSet)).Memory().IsZero()
 		limit := wanted.MaxMemoryStore
 		raisedTooFar := limit != nil && memory.Limit > 0 && limit.Value() > max(memory.capacity, memory.Limit)
 		if injected && raisedTooFar {

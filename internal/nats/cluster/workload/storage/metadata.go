@@ -42,7 +42,7 @@ func syncMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) erro
 		}
 
 		pvc := server.PVC
-		labels, annotations := nextMetadata(pvc.ObjectMeta, server.StatefulSet.Spec.VolumeClaimTemplates[0].ObjectMeta,
+		labels, annotations := nextMetadata(pvc.ObjectMeta, apply.RequestedClaims(server.StatefulSet)[0].ObjectMeta,
 			js.VolumeClaimTemplate.Metadata)
 		if maps.Equal(labels, pvc.Labels) && maps.Equal(annotations, pvc.Annotations) {
 			continue
@@ -54,6 +54,10 @@ func syncMetadata(ctx context.Context, env step.Env, snap observe.Snapshot) erro
 		}, client.FieldOwner(env.Applier.Owner+"-metadata"))
 		if err != nil {
 			return fmt.Errorf("updating the labels and annotations of PVC %s: %w", pvc.Name, err)
+		}
+
+		if written.ResourceVersion == pvc.ResourceVersion && !env.DryRun {
+			continue // admission keeps its own value
 		}
 
 		*pvc = *written
