@@ -6352,7 +6352,7 @@ spec:
                 minProperties: 1
                 properties:
                   layoutHash:
-                    description: layoutHash is a digest of the verified roles.
+                    description: layoutHash is a digest of the synced roles.
                     maxLength: 64
                     minLength: 1
                     type: string

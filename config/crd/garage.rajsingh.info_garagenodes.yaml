@@ -2378,8 +2378,8 @@ spec:
                     - Incomplete
                     type: string
                   fetching:
-                    description: fetching is true from when the process can receive
-                      writes that it missed until it has fetched their blocks.
+                    description: fetching is true while the process can be receiving
+                      writes that it missed. A restart then needs a verification.
                     type: boolean
                   minBlockReferences:
                     description: minBlockReferences is about half the number of rows

@@ -50,7 +50,7 @@ type NodeReplication struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	BlockErrors int64 `json:"blockErrors,omitempty"`
-	// fetching is true from when the process can receive writes that it missed until it has fetched their blocks.
+	// fetching is true while the process can be receiving writes that it missed. A restart then needs a verification.
 	// +optional
 	Fetching *bool `json:"fetching,omitempty"`
 	// unflushed is true if the process may run with dataFsync off.

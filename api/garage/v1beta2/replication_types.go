@@ -32,7 +32,7 @@ type ReplicationStatus struct {
 	// verifiedAt is when the check ended.
 	// +optional
 	VerifiedAt *metav1.Time `json:"verifiedAt,omitempty"`
-	// layoutHash is a digest of the verified roles.
+	// layoutHash is a digest of the synced roles.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64

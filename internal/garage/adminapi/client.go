@@ -23,14 +23,15 @@ const (
 	quickTimeout = 30 * time.Second
 	// slowTimeout applies to calls that compute a layout or repair synchronously.
 	slowTimeout = 60 * time.Second
-	// countTimeout applies to GetNodeStatistics, for which SQLite reads every row. Two such calls, before and after a
-	// decision, fit in the longest reconcile.
-	countTimeout = 6 * time.Minute
+	// countTimeout applies to GetNodeStatistics, for which SQLite reads every row. It only frees a request that
+	// hangs: no operation needs the result of a slow count.
+	countTimeout = time.Hour
 	// connectNodesTimeout applies to ConnectClusterNodes. Garage abandons an unreachable address after 10 s, but waits
 	// much longer for a peer that accepts the connection and then hangs. Healthy peers connect well before that.
 	connectNodesTimeout = 15 * time.Second
-	// snapshotTimeout applies to CreateMetadataSnapshot, which copies the entire database.
-	snapshotTimeout = time.Hour
+	// snapshotTimeout applies to CreateMetadataSnapshot, which copies the entire database. A slower copy would be
+	// older than the deletions that Garage remembers.
+	snapshotTimeout = 24 * time.Hour
 	// dialTimeout can be short because the kernel accepts connections even when Garage is busy. It is needed because
 	// packets to a deleted Pod are dropped, not refused.
 	dialTimeout = 3 * time.Second

@@ -22,7 +22,7 @@ func (c counting) RoundTrip(request *http.Request) (*http.Response, error) {
 
 func TestStatisticsMayTakeMinutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for delay, succeeds := range map[time.Duration]bool{5 * time.Minute: true, time.Hour: false} {
+		for delay, succeeds := range map[time.Duration]bool{50 * time.Minute: true, 2 * time.Hour: false} {
 			_, err := client(t, "http://member:3903", counting(delay)).GetNodeStatistics(t.Context())
 			if (err == nil) != succeeds {
 				t.Errorf("after %s: %v", delay, err)

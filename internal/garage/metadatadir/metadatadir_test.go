@@ -102,3 +102,13 @@ func TestSnapshotFromBeforeATakeoverIsRestored(t *testing.T) {
 	replace(t, name)
 	expect(t, map[string]string{"m/db.sqlite": sqlite})
 }
+
+func TestSQLiteSnapshotMayHaveTheLargestPageSize(t *testing.T) {
+	const page = 64 << 10
+	content := strings.Replace(sqlite, "\x02\x00", "\x00\x01", 1) + strings.Repeat(".", 4*page-len(sqlite))
+	for size, want := range map[int64]bool{4 * page: true, 3 * page: false} {
+		if isCompleteSQLite(strings.NewReader(content[:size]), size) != want {
+			t.Errorf("%d bytes: want complete to be %t", size, want)
+		}
+	}
+}

@@ -26,7 +26,12 @@ const (
 type blockFile struct {
 	hash    string
 	written int64 // Unix time in milliseconds
+	// unopened, instead of hash, is the path of a leaf that changed at that time and has not been examined.
+	unopened string
 }
+
+func (f blockFile) isUnopened() bool { return f.unopened != "" }
+func (f blockFile) second() int64    { return f.written / 1000 }
 
 // sampleBlocks returns the hashes of about 40 block files: the last one of each of the latest seconds with writes, and
 // then at growing distances. The outage is two Unix times in milliseconds, "FROM-TO". Later files are left out, and so
@@ -46,11 +51,46 @@ func sampleBlocks(outage string, directories []string) (string, error) {
 		return "", err
 	}
 
-	var hashes []string
-	for rank := 1; rank <= len(files); rank += max(rank/4, 1) {
-		hashes = append(hashes, files[rank-1].hash)
+	hashes, err := choose(files, sampleBatch)
+	return strings.Join(hashes, " "), err
+}
+
+// choose returns the hashes of candidates at growing distances. It opens the leaves among those, until it has examined
+// budget files. A leaf that yields no file gives its place to the next candidate.
+func choose(candidates []blockFile, budget int) (hashes []string, err error) {
+	for rank := 1; rank <= sampleDepth && len(candidates) > 0; {
+		file := candidates[0]
+		if file.isUnopened() && budget > 0 {
+			var examined int
+			file, examined, err = openLeaf(file)
+			if err != nil {
+				return nil, err
+			}
+			budget -= examined
+		}
+		if file.isUnopened() {
+			candidates = candidates[1:]
+			continue
+		}
+
+		hashes = append(hashes, file.hash)
+		distance := max(rank/4, 1)
+		rank += distance
+		candidates = candidates[min(distance, len(candidates)):]
 	}
-	return strings.Join(hashes, " "), nil
+	return hashes, nil
+}
+
+// openLeaf returns the file whose arrival changed a leaf. If a deletion changed it, it returns the candidate itself.
+func openLeaf(candidate blockFile) (found blockFile, examined int, err error) {
+	found = candidate
+	err = walkBlocks(candidate.unopened, func(file blockFile) {
+		examined++
+		if file.written <= candidate.written && file.written >= candidate.written-inFlight {
+			found = file
+		}
+	})
+	return found, examined, err
 }
 
 // A leaf is one of the up to 65,536 directories of a disk that contain block files.
@@ -105,12 +145,12 @@ func hashDirectories(parent string) (found []leaf, err error) {
 func newestBefore(from, to int64, leaves []leaf, batch int) ([]blockFile, error) {
 	var files []blockFile
 	examined := 0
-	for _, next := range leaves {
+	for i, next := range leaves {
 		if examined >= batch {
 			examined = 0
 			files = newest(files)
 			if found := withoutInterrupted(files, from); len(found) > 0 && next.changed < found[0].written {
-				return found, nil
+				return withUnopened(found, leaves[i:]), nil
 			}
 		}
 
@@ -127,6 +167,26 @@ func newestBefore(from, to int64, leaves []leaf, batch int) ([]blockFile, error)
 	return withoutInterrupted(newest(files), from), nil
 }
 
+// withUnopened adds a leaf for each second in which one changed, but none of the files was written. The sample of a
+// large disk thus covers the same seconds as a walk of all files, unless later writes have changed those leaves again.
+func withUnopened(files []blockFile, leaves []leaf) []blockFile {
+	covered := map[int64]bool{}
+	for _, file := range files {
+		covered[file.second()] = true
+	}
+
+	for _, next := range leaves {
+		candidate := blockFile{written: next.changed, unopened: next.path}
+		if !covered[candidate.second()] {
+			covered[candidate.second()] = true
+			files = append(files, candidate)
+		}
+	}
+
+	slices.SortFunc(files, newestFirst)
+	return files
+}
+
 // withoutInterrupted drops the files from just before the node stopped. The newest file must be first.
 func withoutInterrupted(files []blockFile, from int64) []blockFile {
 	if len(files) == 0 {
@@ -138,10 +198,12 @@ func withoutInterrupted(files []blockFile, from int64) []blockFile {
 
 // newest returns the last file of each of the latest sampleDepth seconds with writes, the newest first.
 func newest(files []blockFile) []blockFile {
-	slices.SortFunc(files, func(a, b blockFile) int { return cmp.Compare(b.written, a.written) })
-	files = slices.CompactFunc(files, func(a, b blockFile) bool { return a.written/1000 == b.written/1000 })
+	slices.SortFunc(files, newestFirst)
+	files = slices.CompactFunc(files, func(a, b blockFile) bool { return a.second() == b.second() })
 	return files[:min(len(files), sampleDepth)]
 }
+
+func newestFirst(a, b blockFile) int { return cmp.Compare(b.written, a.written) }
 
 func walkBlocks(directory string, visit func(blockFile)) error {
 	return filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,7 +36,7 @@ func TestSampleHasTheNewestFilesFromBeforeTheOutage(t *testing.T) {
 	g.Expect(Run([]string{TaskSampleBlocks, "", "0-1", disks[0] + "/missing"})).Error().To(gomega.HaveOccurred())
 }
 
-func TestSampleStopsOnceItHasTheNewestFile(t *testing.T) {
+func TestSampleOfALargeDiskNeedsFewFiles(t *testing.T) {
 	const files, batch, outage = 50, 5, 1_000_000
 	for deletions, examined := range map[int64]int{0: batch, 12: 3 * batch} {
 		g, disk := gomega.NewWithT(t), t.TempDir()
@@ -52,7 +53,15 @@ func TestSampleStopsOnceItHasTheNewestFile(t *testing.T) {
 		leaves, err := leafDirectories([]string{disk})
 		g.Expect(err).NotTo(gomega.HaveOccurred())
 		found, err := newestBefore(outage, outage, leaves, batch)
-		g.Expect(found, err).To(gomega.HaveLen(examined))
+		g.Expect(slices.DeleteFunc(slices.Clone(found), blockFile.isUnopened), err).To(gomega.HaveLen(examined))
 		g.Expect(found[0].written).To(gomega.BeEquivalentTo(files * 1000))
+
+		all, err := newestBefore(outage, outage, leaves, files)
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		want, _ := choose(all, 0)
+		g.Expect(choose(found, files)).To(gomega.Equal(want), "the sample differs from that of a full walk")
+
+		withoutBudget, _ := choose(found, 0)
+		g.Expect(len(withoutBudget)).To(gomega.BeNumerically("<", len(want)))
 	}
 }

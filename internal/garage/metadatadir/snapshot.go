@@ -122,6 +122,8 @@ func isCompleteLMDB(file io.ReaderAt, size int64) bool {
 func isCompleteSQLite(file io.ReaderAt, size int64) bool {
 	const (
 		headerBytes = 100
+		// The largest page size does not fit in its field, and is stored as 1.
+		largestPage, largestPageCode = 64 << 10, 1
 
 		// Byte offsets within the header.
 		pageSizeAt = 16
@@ -134,6 +136,9 @@ func isCompleteSQLite(file io.ReaderAt, size int64) bool {
 	}
 
 	pageSize := int64(binary.BigEndian.Uint16(head[pageSizeAt:]))
+	if pageSize == largestPageCode {
+		pageSize = largestPage
+	}
 	if size != pageSize*int64(binary.BigEndian.Uint32(head[pagesAt:])) {
 		return false
 	}

@@ -77,7 +77,6 @@ func runControllers(ctx context.Context, args []string, clock clock.PassiveClock
 			Clock:        clock,
 			DefaultImage: settings.garage,
 			ScanImage:    settings.own,
-			Durable:      true,
 
 			ResyncPeriod: options.ResyncPeriod,
 			OwnerID:      options.OwnerID,

@@ -26,6 +26,7 @@ const (
 	Remove    Action = "Remove"
 	Replace   Action = "Replace"
 	Migrate   Action = "Migrate"
+	Verify    Action = "Verify"
 	Discard   Action = "Discard"
 )
 

@@ -140,7 +140,12 @@ func (r *benchmark) counted(serverRequests int) map[string]int {
 // kilobytes returns a memory field from the controller's /proc status file.
 func (r *benchmark) kilobytes(name string) float64 {
 	r.Helper()
-	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.replica.cmd.Process.Pid))
+	return r.kilobytesOf(r.replica.cmd.Process.Pid, name)
+}
+
+func (r *benchmark) kilobytesOf(pid int, name string) float64 {
+	r.Helper()
+	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	r.Must(err)
 	for line := range strings.Lines(string(content)) {
 		if words := strings.Fields(line); len(words) > 1 && words[0] == name+":" {

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -78,7 +79,7 @@ func TestMistypedStorageClassIsCorrected(t *testing.T) {
 	l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.Storage.Data.StorageClassName = new("local") })
 	l.Eventually(func() *metav1.Time { return l.pvcs()[data].DeletionTimestamp }).ShouldNot(gomega.BeNil())
 	l.kubelet = kubelet.Start(t, l.Env.Config, kubelet.Options{
-		Namespace: l.Namespace, Servers: kubelet.DefaultGarageFromEnv(t),
+		Namespace: l.Namespace, Servers: kubelet.DefaultGarageFromEnv(t), Job: garageenv.RunTask,
 	})
 	l.waitReady(cluster)
 	l.Expect(l.pvcs()[data].Spec.StorageClassName).To(gomega.HaveValue(gomega.Equal("local")))

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -129,13 +130,10 @@ func currentStep(object string, body []byte) (string, bool) {
 	return cmp.Or(cluster.Status.StorageRollout.GarageNodeName, cluster.Status.StorageDrain.Step), true
 }
 
-// stableName strips the unique suffix from the name of a disk-scan Pod.
-func stableName(object string) string {
-	if of, _, looks := strings.Cut(object, "-listing-"); looks {
-		return of + "-listing"
-	}
-	return object
-}
+var taskPodSuffix = regexp.MustCompile(`(-listing|-flush[a-z-]*|-sample-blocks)-.*`)
+
+// stableName strips the unique suffix from the name of a disk-scan or task Pod.
+func stableName(object string) string { return taskPodSuffix.ReplaceAllString(object, "$1") }
 
 // newInjector crashes the controller before and after each mutating call, and drops the reply to each call.
 func newInjector() *crashinject.Injector {

@@ -130,11 +130,9 @@ func TestFactorThreeToTwoKilledInEveryPhase(t *testing.T) {
 func TestFactorMigrationServesOnlyReadableObjects(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l, stop := startDrains(t, func(cluster *v1beta2.GarageCluster) {
+	l, _ := startDrains(t, func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Replication.Factor, cluster.Spec.Gateway = 1, &v1beta2.GatewaySpec{Replicas: new(int32(1))}
 	})
-	stop()
-	l.startController(controllerOptions{clock: l.clock, durable: true})
 	blocks := len(l.replicaCounts())
 	l.Expect(l.mergePatch(l.cluster, "spec: {storage: {layoutPolicy: Manual}}")).To(gomega.Succeed())
 	l.Expect(l.requestFactor(2)).To(gomega.Succeed())

@@ -5,7 +5,6 @@ package garagecluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"testing"
 	"time"
@@ -27,11 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -70,7 +65,9 @@ func start(tb testing.TB) *fixture {
 func startServers(tb testing.TB, servers map[string]string) *fixture {
 	tb.Helper()
 	l := newFixture(tb)
-	l.kubelet = kubelet.Start(tb, l.Env.Config, kubelet.Options{Namespace: l.Namespace, Servers: servers, Job: scanDisks})
+	l.kubelet = kubelet.Start(tb, l.Env.Config, kubelet.Options{
+		Namespace: l.Namespace, Servers: servers, Job: garageenv.RunTask,
+	})
 	l.Cleanup(func() {
 		if l.Failed() {
 			l.logStatuses()
@@ -92,44 +89,6 @@ func newFixture(tb testing.TB) *fixture {
 	return l
 }
 
-// scanDisks stands in for the commands of disk-scan and task Pods.
-func scanDisks(args []string, folder func(string) (string, error)) (message string, code int32) {
-	if output, err := metadataTask(args, folder); err == nil {
-		return output, 0
-	} else if !errors.Is(err, metadatadir.ErrNoTask) {
-		return err.Error(), 1
-	}
-	if task := replicationfactor.Tasks[args[0]]; task != nil {
-		metadata, err := folder(args[1])
-		if err == nil {
-			err = task(context.Background(), metadata, args[2])
-		}
-		if err != nil {
-			return err.Error(), 1
-		}
-		return "", 0
-	}
-	var directories []string
-	for _, path := range args[1:] {
-		directory, err := folder(path)
-		if err != nil {
-			return err.Error(), 1
-		}
-		directories = append(directories, directory)
-	}
-	if task := lostnode.Tasks[args[0]]; task != nil {
-		if err := task(context.Background(), directories[0], directories[1:]); err != nil {
-			return err.Error(), 1
-		}
-		return "", 0
-	}
-	found, err := drain.ScanDirectories(context.Background(), directories)
-	if err != nil {
-		return err.Error(), 1
-	}
-	return found.Encode(), 0
-}
-
 type controllerOptions struct {
 	// api wraps the cached client and the uncached reader.
 	api func(client.Client, client.Reader) (client.Client, client.Reader)
@@ -142,7 +101,6 @@ type controllerOptions struct {
 	ownerID owner.ID
 	// stepTime is the lowest time limit of a reconcile's steps.
 	stepTime time.Duration
-	durable  bool
 	// defaultImage replaces image.
 	defaultImage string
 }
@@ -159,7 +117,7 @@ func (l *fixture) startController(o controllerOptions) (stop func()) {
 	}
 	return env.Run(l.TB, config, options, func(mgr ctrlmanager.Manager, options controller.Options) error {
 		reconciler := &garagecontroller.Reconciler{
-			Clock: o.clock, Transport: o.admin, Durable: o.durable, DefaultImage: cmp.Or(o.defaultImage, image),
+			Clock: o.clock, Transport: o.admin, DefaultImage: cmp.Or(o.defaultImage, image),
 			ScanImage: "holdfast-dev/garage-operator", OwnerID: o.ownerID, StepTime: o.stepTime,
 		}
 		garageenv.Wire(reconciler, mgr)

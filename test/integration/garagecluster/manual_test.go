@@ -237,7 +237,8 @@ func (l *fixture) deleteUserNodes(outside *realgarage.Server) {
 func (l *fixture) podUIDs() map[string]string {
 	l.Helper()
 	var list corev1.PodList
-	l.Expect(l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace))).To(gomega.Succeed())
+	l.Expect(l.Client.List(l.Context(), &list, client.InNamespace(l.Namespace),
+		client.MatchingFields{"spec.restartPolicy": "Always"})).To(gomega.Succeed())
 	found := map[string]string{}
 	for _, pod := range list.Items {
 		found[pod.Name] = string(pod.UID)

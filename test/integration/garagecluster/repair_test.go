@@ -3,6 +3,7 @@
 package garagecluster
 
 import (
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -10,10 +11,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -30,18 +33,6 @@ import (
 )
 
 const lmdbFile = "db.lmdb/data.mdb"
-
-// metadataTask runs a subcommand of package metadatadir on the host's directories.
-func metadataTask(args []string, folder func(string) (string, error)) (string, error) {
-	args = slices.Clone(args)
-	for i, arg := range args {
-		mount := strings.TrimSuffix(arg, "/snapshots")
-		if directory, err := folder(mount); err == nil {
-			args[i] = directory + arg[len(mount):]
-		}
-	}
-	return metadatadir.Run(args)
-}
 
 // overwrite restarts nodes with a metadata file that has only the given number of zeros.
 func (l *fixture) overwrite(file string, zeros int, nodes ...string) {
@@ -75,10 +66,32 @@ func (l *drainFixture) followFirst(node, reason string) (remedies []common.Remed
 	return remedies
 }
 
-// awaitSnapshots runs a controller that takes snapshots, which are due at once on the fast clock.
+// oldPods lists Pods as if their containers had started an hour earlier.
+type oldPods struct{ client.Client }
+
+func withOldPods(cached client.Client, live client.Reader) (client.Client, client.Reader) {
+	return oldPods{cached}, live
+}
+
+func (c oldPods) List(ctx context.Context, list client.ObjectList, options ...client.ListOption) error {
+	err := c.Client.List(ctx, list, options...)
+	if found, isPods := list.(*corev1.PodList); isPods {
+		*found = *found.DeepCopy()
+		for _, pod := range found.Items {
+			for _, container := range pod.Status.ContainerStatuses {
+				if running := container.State.Running; running != nil {
+					running.StartedAt.Time = running.StartedAt.Add(-time.Hour)
+				}
+			}
+		}
+	}
+	return err
+}
+
+// awaitSnapshots runs a controller that takes snapshots, because the nodes seem to have run for an hour.
 func (l *drainFixture) awaitSnapshots() {
 	l.Helper()
-	defer l.startController(controllerOptions{clock: l.clock, durable: true})()
+	defer l.startController(controllerOptions{clock: l.clock, api: withOldPods})()
 	for name := range l.nodes() {
 		l.Eventually(func() *metav1.Time { return l.nodes()[name].Status.LastSnapshotAt }).ShouldNot(gomega.BeNil())
 	}
@@ -88,7 +101,10 @@ var repairID = regexp.MustCompile(`-\d{14}`)
 
 // newRepairInjector tells the status writes apart by their step, and so the requests for the objects in repeated.
 func newRepairInjector(node string, repeated ...string) *crashinject.Injector {
-	concerns := func(object string) bool { return strings.Contains(object, "/"+node) || object == "pods" }
+	concerns := func(object string) bool {
+		isOfRepair := strings.Contains(object, "/"+node) && !strings.Contains(object, metadatadir.TaskSampleBlocks)
+		return isOfRepair || object == "pods"
+	}
 	return crashinject.New(crashinject.Options{
 		Named: func(object string) string { return repairID.ReplaceAllString(object, "") },
 		Anytime: func(_, object string) bool {
@@ -210,7 +226,11 @@ func TestSingleNodeRestoresACheckedSnapshot(t *testing.T) {
 	l.expectReadable(0)
 
 	l.startController(o)
+	l.awaitReplication(v1beta2.ReasonMetadataUnconfirmed) // the snapshot does not refer to the later object's file
 	l.overwrite(lmdbFile, 0, node)
+	l.Eventually(func(g gomega.Gomega) string {
+		return l.needsUser(g, node, v1beta2.ReasonMetadataUnconfirmed)[0].Description
+	}).Should(gomega.ContainSubstring("repair each database"))
 	l.followFirst(node, v1beta2.ReasonMetadataUnconfirmed)
 	l.followFirst(node, v1beta2.ReasonNoIntactMetadata)
 	l.Eventually(l.recovered).Should(gomega.Succeed())

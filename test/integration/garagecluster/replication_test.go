@@ -289,7 +289,7 @@ func TestRollbackOfAllReplicasKeepsTheNewerFiles(t *testing.T) {
 	for _, pod := range threePods {
 		l.kubelet.Kill(pod)
 	}
-	l.startController(controllerOptions{clock: l.clock, durable: true})
+	l.startController(controllerOptions{clock: l.clock})
 	l.awaitReplication(v1beta2.ReasonMetadataUnconfirmed)
 	l.requestVerification()
 	l.Consistently(files, 45*time.Second, time.Second).Should(gomega.HaveEach(1))

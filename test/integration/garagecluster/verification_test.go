@@ -13,9 +13,12 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	"golang.org/x/crypto/blake2b"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -23,17 +26,17 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
-// startReplicated returns a FullyReplicated cluster with a replica on each node. Its controller runs as in production.
+// startReplicated returns a FullyReplicated cluster with a replica on each node.
 func startReplicated(t *testing.T, nodes int32) (l *drainFixture, stop func()) {
 	t.Helper()
 	l, stop = startRecoveries(t, nodes, nodes)
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
-	stop()
-	return l, l.startController(controllerOptions{clock: l.clock, durable: true})
+	return l, stop
 }
 
 // putBlocks writes objects of ten blocks each through a node, and returns the hashes of the blocks.
@@ -131,6 +134,55 @@ func TestSecondRestartDuringCatchUpVerifiesThatNode(t *testing.T) {
 	l.Expect(l.blockRepairs(3)).To(gomega.Equal([]int{1, 0, 0}))
 }
 
+// replacePod replaces a Pod, after recording its start as a real kubelet does.
+func (l *fixture) replacePod(name string) {
+	l.Helper()
+	old := env.Get(l, name, &corev1.Pod{})
+	l.Must(l.Client.Create(l.Context(), &corev1.Event{
+		ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: string(old.UID)},
+		Reason:     "Started",
+		InvolvedObject: corev1.ObjectReference{
+			Kind: "Pod", Namespace: l.Namespace, Name: name, UID: old.UID, FieldPath: "spec.containers{garage}",
+		},
+	}))
+	l.Must(l.Client.Delete(l.Context(), old))
+	l.Eventually(l.podUIDs).Should(gomega.HaveKeyWithValue(name, gomega.Not(gomega.BeEquivalentTo(old.UID))))
+	l.Consistently(l.podUIDs, time.Second).Should(gomega.HaveKey(name)) // events are ordered by whole seconds
+}
+
+func TestPodThatTheOperatorNeverSawVerifiesThatNode(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, stop := startReplicated(t, 2)
+	l.Eventually(l.nodes).Should(gomega.HaveEach(gomega.HaveField("Status.Replication.Fetching", gomega.BeNil())))
+	stop()
+	for _, ordinal := range []int{0, 0, 1} {
+		l.replacePod(threePods[ordinal])
+	}
+
+	l.startController(controllerOptions{clock: l.clock})
+	l.awaitReplication(v1beta2.ReasonRestoringReplicas)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.Expect(l.blockRepairs(2)).To(gomega.Equal([]int{1, 0}))
+}
+
+func TestLaterRestartWhileAPeerIsDownNeedsNoVerification(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startReplicated(t, 3)
+	record := func() v1beta1.NodeReplication { return l.nodes()[firstNode].Status.Replication }
+	hashes := l.missBlocks()
+	l.Eventually(record).Should(gomega.HaveField("State", v1beta1.ReplicationResyncing))
+	l.stopForGood("garage-storage-2")
+	l.Eventually(record).Should(gomega.HaveField("Fetching", gomega.BeNil()))
+
+	before := record().Process
+	l.kubelet.Kill(threePods[0])
+	l.Eventually(record).ShouldNot(gomega.HaveField("Process", before))
+	l.Expect(record().NeedsBlockRepair).To(gomega.BeNil())
+	l.Eventually(l.countBlocks).WithArguments(1, hashes).Should(gomega.HaveEach(len(hashes)))
+}
+
 func TestVerificationRefillsOneNodeAtATime(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
@@ -151,7 +203,7 @@ func TestVerificationRefillsOneNodeAtATime(t *testing.T) {
 	l.Expect(l.countBlocks(2, hashes)).To(gomega.HaveEach(len(hashes)))
 
 	stop()
-	l.startController(controllerOptions{clock: l.clock, durable: true})
+	l.startController(controllerOptions{clock: l.clock})
 	l.awaitVerification(common.Verified)
 	l.Expect(l.blockRepairs(2)[0]).To(gomega.Equal(1), "a finished node was verified again")
 	l.Expect(l.fullyReplicated(l)).To(gomega.Equal(replicated))
@@ -199,7 +251,7 @@ func TestNodeWithTooManyErrorsToListCatchesUp(t *testing.T) {
 	stop()
 	before := record().Process
 	l.kubelet.Kill(threePods[0])
-	l.startController(controllerOptions{clock: l.clock, durable: true, admin: manyErrors{}})
+	l.startController(controllerOptions{clock: l.clock, admin: manyErrors{}})
 	l.Eventually(record).Should(gomega.And(
 		gomega.HaveField("Process", gomega.Not(gomega.Equal(before))),
 		gomega.HaveField("State", v1beta1.ReplicationResyncing),

@@ -75,9 +75,7 @@ func (f *fixture) runKubernetes() {
 	for _, pod := range pods {
 		f.advancePod(&pod, wanted[pod.Name])
 	}
-	if f.cluster.Status.StorageDrain.GarageNodeName != "" {
-		f.completeDiskScans()
-	}
+	f.completeTasks()
 }
 
 func (f *fixture) advancePod(pod *corev1.Pod, wanted bool) {
@@ -96,18 +94,24 @@ func (f *fixture) advancePod(pod *corev1.Pod, wanted bool) {
 	}
 }
 
-func (f *fixture) completeDiskScans() {
+func (f *fixture) completeTasks() {
 	var list corev1.PodList
 	f.Must(f.Client.List(f.Context(), &list, client.InNamespace(f.Namespace)))
 	for _, pod := range list.Items {
-		if pod.Annotations[v1beta2.AnnotationListing] == "" || pod.Status.Phase == corev1.PodSucceeded {
+		switch {
+		case pod.Status.Phase == corev1.PodSucceeded:
+			continue
+		case steadystate.IsRoutineTask(&pod) && pod.DeletionTimestamp != nil:
+			f.Must(f.Client.Delete(f.Context(), &pod, client.GracePeriodSeconds(0)))
+			continue
+		case steadystate.IsRoutineTask(&pod):
+			pod.Status = steadystate.TaskSucceeded(&pod, "")
+		case pod.Annotations[v1beta2.AnnotationListing] != "":
+			found := drain.DiskContents{Blocks: f.garage.Blocks(slices.Index(f.hosts, pod.Spec.NodeName))}
+			pod.Status = steadystate.TaskSucceeded(&pod, found.Encode())
+		default:
 			continue
 		}
-		found := drain.DiskContents{Blocks: f.garage.Blocks(slices.Index(f.hosts, pod.Spec.NodeName))}
-		pod.Status.Phase, pod.Status.ContainerStatuses = corev1.PodSucceeded, []corev1.ContainerStatus{{
-			Name:  pod.Spec.Containers[0].Name,
-			State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: found.Encode()}},
-		}}
 		f.Must(f.Client.Status().Update(f.Context(), &pod))
 	}
 }

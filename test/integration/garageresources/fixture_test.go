@@ -153,7 +153,7 @@ const clusterSpec = `storage: {replicas: %d, metadata: {size: 1Gi}, data: {size:
 func (f *fixture) startCluster(nodes int) *kubelet.Kubelet {
 	f.Helper()
 	k := kubelet.Start(f.TB, f.Env.Config, kubelet.Options{
-		Namespace: f.Namespace, Servers: kubelet.DefaultGarageFromEnv(f.TB),
+		Namespace: f.Namespace, Servers: kubelet.DefaultGarageFromEnv(f.TB), Job: garageenv.RunTask,
 	})
 	f.apply(clusterKind, "garage", clusterSpec, nodes, min(nodes, 3))
 	f.await(clusterKind, "garage", v1beta2.ReasonClusterReady)

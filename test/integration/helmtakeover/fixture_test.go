@@ -70,7 +70,7 @@ func install(t *testing.T) *fixture {
 	maps.DeleteFunc(servers, func(_, path string) bool { return path != program.Path })
 	_, tag, _ := strings.Cut(slices.Max(slices.Collect(maps.Keys(servers))), ":")
 	f.program, f.kubelet = program.Path, kubelet.Start(t, f.Env.Config, kubelet.Options{
-		Namespace: f.Namespace, Servers: servers,
+		Namespace: f.Namespace, Servers: servers, Job: garageenv.RunTask,
 	})
 	f.values = "deployment.replicaCount=1,garage.replicationFactor=1,service.s3.api.port=80,image.tag=" + tag
 	f.mustHelm("install", release, chart, "--set", f.values)

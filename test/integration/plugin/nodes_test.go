@@ -3,8 +3,6 @@
 package plugin
 
 import (
-	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -21,8 +19,8 @@ import (
 	"k8s.io/streaming/pkg/httpstream/spdy"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/integration/env/garageenv"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
@@ -34,7 +32,7 @@ func (f *fixture) node(ordinal int) string { return fmt.Sprintf("%s-%d", f.Names
 // startNodes runs the namespace's Pods. The API server forwards log and port forwarding requests to a test server.
 func (f *fixture) startNodes(servers map[string]string) {
 	f.kubelet = kubelet.Start(f.TB, f.Env.Config, kubelet.Options{
-		Namespace: f.Namespace, Servers: servers, Job: scanDisks,
+		Namespace: f.Namespace, Servers: servers, Job: garageenv.RunTask,
 		NodeOf: func(pod string) string { return f.node(int(pod[len(pod)-3] - '0')) },
 	})
 	routes := http.NewServeMux()
@@ -82,16 +80,6 @@ func (f *fixture) servePortForward(w http.ResponseWriter, r *http.Request) {
 	if connection != nil {
 		<-connection.CloseChan()
 	}
-}
-
-// scanDisks runs the disk-scan Pod of a drain.
-func scanDisks(args []string, directoryOf func(string) (string, error)) (message string, code int32) {
-	directory, err := directoryOf(args[1])
-	found, scanErr := drain.ScanDirectories(context.Background(), []string{directory})
-	if err := cmp.Or(err, scanErr); err != nil {
-		return err.Error(), 1
-	}
-	return found.Encode(), 0
 }
 
 // stop deletes a Pod and keeps its successor from being scheduled.

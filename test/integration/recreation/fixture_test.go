@@ -64,7 +64,9 @@ func start(t *testing.T) *fixture {
 	servers := kubelet.ServersFromEnv(t)
 	realgarage.NeedsTestBuild(t) // the fast clock matches its delays
 	maps.Copy(servers, kubelet.DefaultGarageFromEnv(t))
-	f.kubelet = kubelet.Start(t, f.Env.Config, kubelet.Options{Namespace: f.Namespace, Servers: servers})
+	f.kubelet = kubelet.Start(t, f.Env.Config, kubelet.Options{
+		Namespace: f.Namespace, Servers: servers, Job: garageenv.RunTask,
+	})
 	f.forwardNATS()
 	f.startControllers()
 	f.converge(nil)

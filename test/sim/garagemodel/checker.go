@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/apimodel"
 	"github.com/holdfast-dev/holdfast/test/sim/fault"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/garagefake"
 )
 
@@ -46,6 +47,10 @@ func (c *Checker) onWrite(write apimodel.Write) {
 	if !is || write.Verb != "delete" || !strings.HasPrefix(write.By, instances) || pod.DeletionTimestamp != nil {
 		return
 	}
+	if steadystate.IsRoutineTask(pod) {
+		return
+	}
+
 	c.Replaced++
 	for i := range MaxNodes {
 		other, exists := peek(c.env, &corev1.Pod{}, render.PodName(node(i)))

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/test/sim/apimodel"
+	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/garagefake"
 )
 
@@ -126,6 +127,27 @@ func (w *Environment) Transitions() []Transition {
 				transition.Name = node(i) + ": " + transition.Name
 				found = append(found, *transition)
 			}
+		}
+	}
+	return append(found, w.nextTaskSteps()...)
+}
+
+// nextTaskSteps completes the task Pods, and removes the deleted ones. No disk of the model is ever rolled back.
+func (w *Environment) nextTaskSteps() (found []Transition) {
+	for _, object := range w.API.List(corev1.SchemeGroupVersion.WithKind("Pod"), Namespace, nil, apimodel.Newest) {
+		pod := object.(*corev1.Pod)
+		switch {
+		case !steadystate.IsRoutineTask(pod):
+			continue
+		case pod.DeletionTimestamp != nil:
+			found = append(found, Transition{pod.Name + " is removed", func() {
+				w.API.Remove(kubernetes, must(w.API.KeyOf(pod)))
+			}})
+		case pod.Status.Phase != corev1.PodSucceeded:
+			found = append(found, Transition{pod.Name + " succeeds", func() {
+				pod.Status = steadystate.TaskSucceeded(pod, "")
+				must(w.API.UpdateStatus(kubernetes, pod))
+			}})
 		}
 	}
 	return found

@@ -74,9 +74,9 @@ func (h *History) reconcile(ctx context.Context, instance *fault.Instance) {
 	}
 	reconciler := (&controller.Reconciler{
 		Client: writes, Live: live, Transport: transport{h.Garage, instance}, Clock: clock.RealClock{},
-		DefaultImage: "dxflrs/garage:v2.4.1",
-		Events:       events.Recorder{Events: &k8sevents.FakeRecorder{}},
-		Metrics:      metrics.New(prometheus.NewRegistry(), "garage_operator"),
+		DefaultImage: "dxflrs/garage:v2.4.1", ScanImage: "operator",
+		Events:  events.Recorder{Events: &k8sevents.FakeRecorder{}},
+		Metrics: metrics.New(prometheus.NewRegistry(), "garage_operator"),
 	}).ByName()
 	for {
 		result, err := reconciler.Reconcile(ctx, reconcile.Request{

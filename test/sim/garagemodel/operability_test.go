@@ -57,7 +57,7 @@ func (o *timedOperator) loop(ctx context.Context, instance *fault.Instance) {
 	})
 	reconciler := (&controller.Reconciler{
 		Client: deadlineClient{api}, Live: api.Live(), Clock: clock.RealClock{}, DefaultImage: "dxflrs/garage:v2.4.1",
-		Transport: slowTransport{transport{o.Garage, instance}, o},
+		Transport: slowTransport{transport{o.Garage, instance}, o}, ScanImage: "operator",
 		Events: events.Recorder{
 			Events: &k8sevents.FakeRecorder{}, Log: logr.FromSlogHandler(slog.NewJSONHandler(&o.log, nil)),
 		},

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 )
 
 // GarageReached reports whether a GarageCluster is ready and has no pending topology change or rollout.
@@ -72,4 +73,18 @@ func bind(ctx context.Context, c client.Client, set *appsv1.StatefulSet) (volume
 		}})
 	}
 	return volumes, nil
+}
+
+// IsRoutineTask reports whether a Pod flushes a new node's key, or samples the block files after a restart.
+func IsRoutineTask(pod *corev1.Pod) bool {
+	task := pod.Annotations[v1beta2.AnnotationDiskTask]
+	return task == metadatadir.TaskFlush || task == metadatadir.TaskSampleBlocks
+}
+
+// TaskSucceeded returns the status of a task Pod that has ended with the given output.
+func TaskSucceeded(pod *corev1.Pod, output string) corev1.PodStatus {
+	return corev1.PodStatus{Phase: corev1.PodSucceeded, ContainerStatuses: []corev1.ContainerStatus{{
+		Name:  pod.Spec.Containers[0].Name,
+		State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: output}},
+	}}}
 }

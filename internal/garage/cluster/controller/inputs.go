@@ -21,10 +21,11 @@ import (
 
 // observations span several reconciles. Losing them is safe, because the operator repeats them.
 type observations struct {
-	Rebuild verify.Progress
-	Health  health.Memory
-	CatchUp tablesync.Memory
-	Resync  blocksync.Memory
+	Rebuild  verify.Progress
+	Health   health.Memory
+	CatchUp  tablesync.Memory
+	Resync   blocksync.Memory
+	Counters observe.Counters
 }
 
 // inputBuilder builds decision inputs, in which lost nodes do not appear. It changes nothing in Kubernetes or Garage.
@@ -94,7 +95,7 @@ func (b inputBuilder) Drain(ctx context.Context, snap observe.Snapshot, layoutPl
 		return in, nil // avoid the additional Admin API calls
 	}
 
-	in.Members = drain.QueryMembers(ctx, b.Env.Admin, snap, in, &b.Memory.Resync.Dangling)
+	in.Members = drain.QueryMembers(ctx, b.Env.Admin, snap, in, &b.Memory.Resync.Dangling, &b.Memory.Counters)
 	in.Unhealthy = fact.Known(health.ObserveStability(snap, &b.Memory.Health, b.Env.Clock.Now()))
 	in.Busy = b.drainVerdict(ctx, snap, layoutPlan)
 	if in.Journal == nil && layoutPlan.PendingResync.Gate == layout.GateErrors {

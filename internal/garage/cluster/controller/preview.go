@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
@@ -111,7 +112,8 @@ func previewDecisions(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	if err := previewCycleDrain(ctx, &steps, inputs, snap, layoutPlan); err != nil {
 		steps.Note(preview.Unknown, err.Error())
 	}
-	if steps.Has(preview.Restart, preview.Drain, preview.Rebalance) {
+	monitor.Preview(&steps, snap.WithoutLost(), env.Clock.Now())
+	if steps.Has(preview.Restart, preview.Drain, preview.Rebalance, preview.Verify) {
 		steps.Note(preview.Wait, health.WhyUnhealthy(health.Members(snap)))
 	}
 

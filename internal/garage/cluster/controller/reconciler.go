@@ -69,8 +69,6 @@ type Reconciler struct {
 	// Pools enables node-local pools and zoneFrom, and reports the Kubernetes version for them. It requires the cache
 	// entries of CachedForPools. If it is nil, Kubernetes Nodes and DaemonSets are not watched.
 	Pools discovery.ServerVersionInterface
-	// Durable enables the Pods that flush the keys of new nodes or sample blocks, and the operator's metadata snapshots.
-	Durable bool
 	// RevokeAgain, if set, runs before a node joins the S3 Service, and after it restarts.
 	RevokeAgain serving.RevokeFunc
 
@@ -108,7 +106,6 @@ func (r *Reconciler) Reconcile(ctx context.Context, cluster *v1beta2.GarageClust
 		out:          out,
 		memory:       memory,
 		defaultImage: r.DefaultImage,
-		durable:      r.Durable,
 		snap:         observe.Snapshot{Cluster: cluster},
 	}
 
@@ -220,7 +217,8 @@ func (r *Reconciler) memoryOf(cluster *v1beta2.GarageCluster) *clusterMemory {
 	memory, found := stored.(*clusterMemory)
 	if !found || memory.uid != cluster.UID {
 		memory = &clusterMemory{uid: cluster.UID, snapshots: snapshots.Schedule{}}
-		memory.factor = replicationfactor.Memory{Health: &memory.Health, Resync: &memory.Resync}
+		memory.factor = replicationfactor.Memory{Health: &memory.Health, Resync: &memory.Resync, Counters: &memory.Counters}
+		memory.replicas.Counters = &memory.Counters
 		r.memories.Store(key, memory)
 	}
 	return memory

@@ -41,7 +41,6 @@ type reconciliation struct {
 	out          *reporter
 	memory       *clusterMemory
 	defaultImage string
-	durable      bool
 
 	// snap is completed by readObjects, readPools, renderSpec, syncPublicEndpoints, observeMembers and expandPVCs.
 	snap observe.Snapshot
@@ -230,9 +229,7 @@ func (r *reconciliation) observeMembers(ctx context.Context) outcome.Outcome {
 	start := r.env.Clock.Now()
 	r.snap.Processes = observe.Observe(ctx, r.env.Admin.Connect, r.snap.Nodes)
 	r.queryTime = r.env.Clock.Since(start)
-	if r.durable {
-		nodekey.Flush(ctx, r.env, r.snap)
-	}
+	nodekey.Flush(ctx, r.env, r.snap)
 	r.out.setProcesses(r.snap.Processes, start, r.queryTime)
 	r.out.report.PodProblems = observe.PodProblems(ctx, r.env.Live, r.snap.Nodes)
 
@@ -332,7 +329,6 @@ func (r *reconciliation) syncGatewayBudget(ctx context.Context) outcome.Outcome 
 
 // syncStorageBudget observes the replicas, which restoreReplicas also needs, and updates the PodDisruptionBudget.
 func (r *reconciliation) syncStorageBudget(ctx context.Context) outcome.Outcome {
-	r.memory.replicas.Samples = r.durable
 	catchingUp := r.memory.replicas.Observe(ctx, r.env, r.snap.WithoutLost(), &r.memory.CatchUp)
 
 	err := evictions.Run(ctx, r.env, r.snap, workload.Budget(r.snap), catchingUp)
@@ -346,7 +342,7 @@ func (r *reconciliation) restoreReplicas(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) snapshotMetadata(ctx context.Context) outcome.Outcome {
-	if !r.durable || r.isSuspended() {
+	if r.isSuspended() {
 		return outcome.Continue()
 	}
 	return r.memory.snapshots.Run(ctx, r.env, r.snap.WithoutLost())

@@ -1,6 +1,8 @@
 package status
 
 import (
+	"strings"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -63,6 +65,18 @@ func (r Report) awaitRetirement() wait.Wait {
 			"data, first set the reclaim policy of their PersistentVolumes to Retain"))
 }
 
+// checkRetirementSpelling is closed if the cluster's drain annotation is ignored only because of its case. A
+// GarageNode accepts any case, but the admission policy that guards the deletion of a site does not.
+func (r Report) checkRetirementSpelling() wait.Wait {
+	request := consent.Consent{On: r.Cluster, Key: v1beta2.AnnotationDrain, Token: consent.True}
+	value := r.Cluster.Annotations[request.Key]
+	if r.Cluster.RetirementRequested() || !strings.EqualFold(value, consent.True) {
+		return wait.Wait{}
+	}
+	return gateDrainRequest.Closedf("%s is %q and is ignored", request.Key, value).With(
+		request.Withdraw("Remove the annotation"), request.Remedy("Set it to true to retire the site"))
+}
+
 func (r Report) retirementWaits() []wait.Wait {
 	operation := wait.Operation{Name: retiresite.Operation}
 	deleted := r.Cluster.DeletionTimestamp != nil
@@ -76,5 +90,5 @@ func (r Report) retirementWaits() []wait.Wait {
 		return operation.Running(gateSiteDeleted.If(!deleted, "all data of this site is on the other sites").With(
 			wait.Do("Delete the GarageCluster", wait.Kubectl("delete", r.Cluster)...)))
 	}
-	return operation.Waits(r.Retirement.Waiting)
+	return operation.Waits(plan.Waiting, r.checkRetirementSpelling())
 }

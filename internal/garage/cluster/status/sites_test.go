@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/retiresite"
 )
 
 func TestDeletedSiteExplainsHowToKeepItsVolumes(t *testing.T) {
@@ -23,5 +24,16 @@ func TestEdgeGatewaysAreNotAdvisedToAddNodes(t *testing.T) {
 	}}}
 	if got := r.rootCause(v1beta2.GarageClusterStatus{}); !strings.Contains(got, v1beta2.ConditionGatewayConnected) {
 		t.Error(got)
+	}
+}
+
+func TestMisspelledRetirementIsReported(t *testing.T) {
+	for value, want := range map[string]int{"true": 0, "false": 0, "True": 1} {
+		r := Report{Retirement: &retiresite.Plan{}}
+		r.Cluster = &v1beta2.GarageCluster{}
+		r.Cluster.Annotations = map[string]string{v1beta2.AnnotationDrain: value}
+		if waits := r.retirementWaits(); len(waits) != want {
+			t.Errorf("%s: got %v", value, waits)
+		}
 	}
 }

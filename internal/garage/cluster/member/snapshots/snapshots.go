@@ -30,11 +30,13 @@ const (
 // Schedule has the latest attempt of each node, by name.
 type Schedule map[string]*attempt
 
-// An attempt runs in the background, because it can outlast a reconcile. err may be read once done is closed.
+// An attempt runs in the background, because it can outlast a reconcile. The other fields may be read once done is
+// closed.
 type attempt struct {
-	at   metav1.Time
-	done chan struct{}
-	err  error
+	at      metav1.Time
+	done    chan struct{}
+	err     error
+	endedAt time.Time
 }
 
 // Run starts the snapshots that are due, and records those that have ended.
@@ -46,7 +48,10 @@ func (s Schedule) Run(ctx context.Context, env step.Env, snap observe.Snapshot) 
 				"or accept its database, as the condition FullyReplicated describes")
 		}
 
-		if last := s[node.Name()]; last != nil && now.Sub(last.at.Time) < interval {
+		if last := s[node.Name()]; last != nil && (!last.hasEnded() || now.Sub(last.endedAt) < interval) {
+			if !last.hasEnded() && now.Sub(last.at.Time) > time.Hour {
+				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" has run for over an hour")
+			}
 			if err := last.record(ctx, env, node.GarageNode); err != nil {
 				out.Warnings = append(out.Warnings, "The metadata snapshot of "+node.Name()+" failed: "+err.Error())
 			}
@@ -67,17 +72,25 @@ func (s Schedule) Run(ctx context.Context, env step.Env, snap observe.Snapshot) 
 		go func() {
 			defer close(started.done)
 			_, started.err = api.CreateMetadataSnapshot(context.WithoutCancel(ctx)) // the client sets a timeout
+			started.endedAt = env.Clock.Now()
 		}()
 	}
 	return out
 }
 
+func (a *attempt) hasEnded() bool {
+	select {
+	case <-a.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // record writes the time of a successful attempt to the node's status, or returns the error of a failed one. It does
 // nothing while the attempt runs. The next reconcile repeats a status write that fails.
 func (a *attempt) record(ctx context.Context, env step.Env, node *v1beta1.GarageNode) error {
-	select {
-	case <-a.done:
-	default:
+	if !a.hasEnded() {
 		return nil
 	}
 	if a.err == nil && !a.at.Equal(node.Status.LastSnapshotAt) {
@@ -94,8 +107,7 @@ func isDue(snap observe.Snapshot, node observe.Node, now time.Time) bool {
 		return false
 	}
 
-	ranLongEnough := !process.Started.IsZero() && now.Sub(process.Started) >= minUptime
-	if !ranLongEnough || mayNeedOlderSnapshots(snap, node) || snap.LacksSnapshotRoom(node, status) {
+	if process.Uptime < minUptime || mayNeedOlderSnapshots(snap, node) || snap.LacksSnapshotRoom(node, status) {
 		return false
 	}
 

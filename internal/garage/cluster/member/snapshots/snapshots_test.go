@@ -39,7 +39,7 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 		node, process := observe.Node{
 			GarageNode: &v1beta1.GarageNode{},
 		}, observe.Process{
-			Started: now.Add(c.later - minUptime),
+			Uptime: minUptime - c.later,
 		}
 		snap := observe.Snapshot{Cluster: &v1beta2.GarageCluster{}, Processes: observe.Processes{"": fact.Known(process)}}
 		for into, text := range map[any]string{snap.Cluster: c.cluster, node.GarageNode: c.node} {

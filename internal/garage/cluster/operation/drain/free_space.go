@@ -51,6 +51,9 @@ func checkFreeSpace(p *proof) wait.Wait {
 
 	cause := fmt.Sprintf("%s may hold about %s, but the other nodes have only about %s free",
 		subject, approximateSize(most), approximateSize(free))
+	if _, counted := state.size().Get(); state.SlowCount && !counted {
+		cause += "; this includes its whole file system, and can fall once it has counted its blocks"
+	}
 	return p.unlessJoining(GateFreeSpace.If(responded && most > free, cause)).
 		With(wait.EditSpec("Expand their volumes or delete objects"))
 }
@@ -61,8 +64,8 @@ func (p *proof) storedBytes(id adminapi.NodeID, space adminapi.Space) uint64 {
 	most := space.Total - min(space.Available, space.Total)
 	for _, m := range p.Members {
 		state, _ := m.State.Get()
-		if blocks, counted := state.Statistics.Blocks.Get(); counted && m.ID == id {
-			most = min(most, blocks.RCEntries*cmp.Or(p.BlockSize, defaultBlockSize))
+		if size, counted := state.size().Get(); counted && m.ID == id {
+			most = min(most, size.Blocks*cmp.Or(p.BlockSize, defaultBlockSize))
 		}
 	}
 	return most

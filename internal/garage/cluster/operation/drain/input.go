@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -135,10 +136,21 @@ type MemberState struct {
 	Workers     []adminapi.Worker
 	BlockErrors []adminapi.BlockError
 	Scrub       adminapi.Scrub
+	// SlowCount is true if Statistics is unknown because the node is slow to count. Counted is then its last result.
+	SlowCount bool
+	Counted   fact.Fact[observe.Size]
 	// Dangling counts the BlockErrors that the drain ignores, because they are left over from interrupted uploads.
 	Dangling int
 	// Tranquility is the configured resync-tranquility. Workers is no substitute: a paused worker shows the old value.
 	Tranquility fact.Fact[uint64]
+}
+
+// size returns an estimate of what the member stores.
+func (s MemberState) size() fact.Fact[observe.Size] {
+	if s.SlowCount {
+		return s.Counted
+	}
+	return observe.SizeOf(s.Statistics)
 }
 
 // ScanResult is the outcome of a scan of the source's data directories.

@@ -187,8 +187,10 @@ func blockErrors(name string, state MemberState) []string {
 	var why []string
 	blocks, known := state.Statistics.Blocks.Get()
 	failed := max(int(blocks.ResyncErrors), len(state.BlockErrors), adminapi.ExcessBlockErrors(state.Workers))
+	// The list has the errors that the statistics count, and also fails if the database does.
+	listSuffices := state.SlowCount || predatesCounts(state)
 	switch {
-	case !known && !predatesCounts(state): // older versions still list the errors, which is enough to restore a role
+	case !known && !listSuffices:
 		why = append(why, name+": "+state.Statistics.Blocks.Why())
 	case failed > state.Dangling || adminapi.AwaitsRetry(state.Workers, state.Dangling):
 		why = append(why, name+" has blocks that failed to resync")

@@ -29,7 +29,10 @@ func verifyTablesEmpty(p *proof) stepResult {
 func (p *proof) awaitEmptyTables(nodes []*Member) stepResult {
 	for _, m := range nodes {
 		left, unknown := nonEmptyTables(m)
+		state, _ := m.State.Get()
 		switch {
+		case state.SlowCount:
+			return p.awaitCount(m.Name, state)
 		case unknown != "":
 			return blocked(p.Inspect(layout.GateAnswers.Closed(unknown).On(m.Name)))
 		case len(left) > 0:
@@ -42,6 +45,20 @@ func (p *proof) awaitEmptyTables(nodes []*Member) stepResult {
 		p.journal.EmptyAt = p.now
 	}
 	return stepResult{}
+}
+
+// awaitCount blocks until a node is quick to count. Garage empties its database unasked, unless handovers fail.
+func (p *proof) awaitCount(name string, state MemberState) stepResult {
+	if size, _ := state.Counted.Get(); size.Rows > 0 {
+		p.resetSinceEmpty()
+	}
+
+	var failing layout.Findings
+	for _, why := range blockErrors(name, state) {
+		failing.Add(name, why)
+	}
+	slow := GateEmpty.Closed(name + " must hand over more data before it can count its rows in time").On(name)
+	return blocked(slow, p.BlockErrors(failing))
 }
 
 // offloadGrace is how long the source gets to start offloading rows after the layout settles.

@@ -233,7 +233,7 @@ func predatesCounts(state MemberState) bool {
 		return version.Compare(minVersion) < 0
 	}
 	_, counts := state.Statistics.Tables.Get()
-	return !counts
+	return !counts && !state.SlowCount
 }
 
 // checkVersions blocks unless all members run the same minor version, and that version reports row counts.

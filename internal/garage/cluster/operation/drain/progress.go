@@ -25,11 +25,11 @@ func (p *proof) work(phase Phase) progress.Work {
 	nodes := p.destinations()
 	source := p.filterMembers(func(m *Member) bool { return m.ID == p.journal.ID })
 	state, _ := p.sourceState()
-	tables, _ := state.Statistics.Tables.Get()
+	size, _ := state.size().Get()
 	switch {
 	case p.journal.Cancelled:
 		nodes = append(nodes, source...)
-		tables = nil
+		size.Rows = 0
 	case !p.journal.sawRemoval() || p.journal.isComplete():
 		return w
 	case phase == PhaseFlushingSource:
@@ -37,10 +37,7 @@ func (p *proof) work(phase Phase) progress.Work {
 		w.Source = p.journal.ID
 	}
 
-	for _, t := range tables {
-		w.Rows += t.Items
-	}
-
+	w.Rows = size.Rows
 	for _, m := range nodes {
 		state, _ := m.State.Get()
 		w.Nodes = append(w.Nodes, progress.Node{ID: m.ID, Workers: state.Workers, Failing: hasBlockErrors(state)})

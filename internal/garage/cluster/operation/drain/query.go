@@ -177,10 +177,12 @@ const externalIncarnation = "elsewhere"
 // if it is or may become the source of the drain, if it lost its role, or if a management handle relays to it.
 func QueryMembers(
 	ctx context.Context, admin observe.Admin, snap observe.Snapshot, in Input, dangling *blocksync.Dangling,
+	counters *observe.Counters,
 ) []Member {
 	snap = admin.WithUndeclaredNodes(ctx, snap)
 	snap = admin.WithRemoteNodes(ctx, snap)
-	q := memberQuery{admin: admin, snap: snap, journal: in.Journal}
+	counters.Keep(snap.Nodes)
+	q := memberQuery{admin: admin, snap: snap, journal: in.Journal, counters: counters}
 
 	// Only the disk scan shows that a dangling block is not left on the source, and an external source is not scanned.
 	mayDrainExternal := slices.ContainsFunc(snap.Nodes, func(node observe.Node) bool {
@@ -229,9 +231,10 @@ func needsRelay(node observe.Node, in Input) bool {
 }
 
 type memberQuery struct {
-	admin   observe.Admin
-	snap    observe.Snapshot
-	journal *Journal
+	admin    observe.Admin
+	snap     observe.Snapshot
+	journal  *Journal
+	counters *observe.Counters
 	// dangling is nil if every block error counts.
 	dangling *blocksync.Dangling
 }
@@ -247,7 +250,7 @@ func (q memberQuery) direct(ctx context.Context, node observe.Node) (MemberState
 	if err != nil {
 		return MemberState{}, err
 	}
-	return q.details(ctx, api, process)
+	return q.details(ctx, api, q.counters.Of(node), process)
 }
 
 // relayed queries an external node through a member. The node's own view of the cluster is not available.
@@ -262,12 +265,14 @@ func (q memberQuery) relayed(ctx context.Context, node observe.Node) (MemberStat
 	if err := checkResponder(id, info.Node, err); err != nil {
 		return MemberState{}, err
 	}
-	return q.details(ctx, api, observe.Process{ID: id, Info: info.Value, Status: relayView})
+	return q.details(ctx, api, q.counters.Of(node), observe.Process{ID: id, Info: info.Value, Status: relayView})
 }
 
 // details reads the rest of a member's state. It must list the workers first: only counters read after a worker was
 // idle include all of its work.
-func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observe.Process) (MemberState, error) {
+func (q memberQuery) details(
+	ctx context.Context, api *adminapi.Client, counter *observe.Counter, p observe.Process,
+) (MemberState, error) {
 	workers, err := observe.PollWorkers(ctx, api.ListWorkers, func(workers []adminapi.Worker) bool {
 		return q.journal.AwaitsIdleWorker(p.ID, workers)
 	})
@@ -275,8 +280,9 @@ func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observ
 		return MemberState{}, err
 	}
 
-	statistics, err := api.GetNodeStatistics(ctx)
-	if err := checkResponder(p.ID, statistics.Node, err); err != nil {
+	statistics, err := counter.Count(ctx, p, api.GetNodeStatistics)
+	isSlow := errors.Is(err, observe.ErrSlowCount)
+	if err := checkResponder(p.ID, statistics.Node, err); err != nil && !isSlow {
 		return MemberState{}, err
 	}
 
@@ -295,6 +301,8 @@ func (q memberQuery) details(ctx context.Context, api *adminapi.Client, p observ
 		History:     p.History,
 		Workers:     workers.Value,
 		Statistics:  statistics.Value,
+		SlowCount:   isSlow,
+		Counted:     counter.Size(),
 		BlockErrors: blocks.Value,
 		Tranquility: q.tranquility(ctx, api, p.ID),
 	}

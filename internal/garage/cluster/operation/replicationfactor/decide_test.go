@@ -515,13 +515,19 @@ func TestOnlyRecentSuccessfulSnapshotsCount(t *testing.T) {
 		usable, due bool
 	}{
 		"none":           {nil, false, true},
-		"running":        {&snapshot{now, nil, nil}, false, false},
-		"written":        {&snapshot{now, done, nil}, true, false},
-		"expired":        {&snapshot{now.Add(-2 * snapshotLifetime), done, nil}, false, true},
-		"just failed":    {&snapshot{now, done, failure}, false, false},
-		"failed earlier": {&snapshot{now.Add(-2 * snapshotRetry), done, failure}, false, true},
+		"running":        {&snapshot{now, nil, nil, 0}, false, false},
+		"written":        {&snapshot{now, done, nil, 0}, true, false},
+		"expired":        {&snapshot{now.Add(-2 * snapshotLifetime), done, nil, 0}, false, true},
+		"still running":  {&snapshot{now.Add(-5 * time.Hour), nil, nil, 0}, false, false},
+		"written slowly": {&snapshot{now.Add(-5 * time.Hour), done, nil, 5 * time.Hour}, true, false},
+		"just failed":    {&snapshot{now, done, failure, 0}, false, false},
+		"failed earlier": {&snapshot{now.Add(-2 * snapshotRetry), done, failure, 0}, false, true},
 	} {
-		if why, due := c.snapshot.state(now); (why == "") != c.usable || due != c.due {
+		var m Memory
+		if c.snapshot != nil {
+			m.snapshots = map[string]*snapshot{"a": c.snapshot}
+		}
+		if why, due := c.snapshot.state(now, m.lifetime(now)); (why == "") != c.usable || due != c.due {
 			t.Errorf("%s: got %q, due: %t", name, why, due)
 		}
 	}

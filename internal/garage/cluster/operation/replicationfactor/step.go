@@ -3,6 +3,7 @@ package replicationfactor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,9 +35,10 @@ const eventReason = v1beta2.ReasonFactorMigration
 
 // Memory contains one cluster's evidence for the current phase.
 type Memory struct {
-	// Health and Resync are shared with the other operations, and must be set.
-	Health *health.Memory
-	Resync *blocksync.Memory
+	// Health, Resync and Counters are shared with the other operations, and must be set.
+	Health   *health.Memory
+	Resync   *blocksync.Memory
+	Counters *observe.Counters
 
 	phase     v1beta2.FactorMigrationPhase
 	snapshots map[string]*snapshot
@@ -50,7 +52,7 @@ func Run(
 ) (*Plan, outcome.Outcome) {
 	before := snap.Cluster.Status.FactorMigration
 	if memory.phase != before.Phase {
-		*memory = Memory{Health: memory.Health, Resync: memory.Resync, phase: before.Phase}
+		*memory = Memory{Health: memory.Health, Resync: memory.Resync, Counters: memory.Counters, phase: before.Phase}
 	}
 
 	decide := func(ctx context.Context, snap observe.Snapshot) (Plan, error) {
@@ -187,7 +189,7 @@ func (m *Memory) observe(ctx context.Context, env step.Env, snap observe.Snapsho
 		in.Layout = layout.Decide(build(ctx, snap))
 		in.Unhealthy = fact.Known(health.ObserveStability(snap, m.Health, in.Now))
 		moving := blocksync.CheckAllMoved(ctx, env, snap, m.Resync, in.Layout)
-		failed := query(ctx, env, snap, m.checkBlockErrors)
+		failed := m.query(ctx, env, snap, m.checkBlockErrors)
 		in.Unsynced = fact.Known(mostUrgent(moving, failed))
 		in.Snapshots = fact.Known(m.checkSnapshots(snap, in.Now))
 		if len(wait.Check(in, specChecks...)) == 0 {
@@ -250,7 +252,7 @@ func whyTaskRejected(in Input, dryRun func(observe.Node, *corev1.Pod) error) str
 func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot) wait.Wait {
 	synced, _ := m.rebuild.Copied()
 	if !synced && snap.Cluster.Status.FactorMigration.Offline() {
-		if closed := query(ctx, env, snap, checkRowsIndexed); closed.Blocks() {
+		if closed := m.query(ctx, env, snap, checkRowsIndexed); closed.Blocks() {
 			m.rebuild = verify.Progress{}
 			return closed
 		}
@@ -271,16 +273,21 @@ func mostUrgent(waits ...wait.Wait) wait.Wait {
 }
 
 // query checks the statistics of every storage node. It puts the node's name before the cause that check returns.
-func query(
+func (m *Memory) query(
 	ctx context.Context, env step.Env, snap observe.Snapshot,
 	check func(context.Context, *adminapi.Client, adminapi.NodeStatistics) wait.Wait,
 ) wait.Wait {
 	perNode := observe.Concurrently(storageNodes(snap), func(node observe.Node) wait.Wait {
 		api, err := env.Admin.Client(ctx, node)
-		if _, responds := snap.Processes.Verified(node).Get(); err != nil || !responds {
+		process, responds := snap.Processes.Verified(node).Get()
+		if err != nil || !responds {
 			return layout.GateAnswers.Closed("does not respond").On(node.Name())
 		}
-		statistics, err := api.GetNodeStatistics(ctx)
+
+		statistics, err := m.Counters.Of(node).Count(ctx, process, api.GetNodeStatistics)
+		if errors.Is(err, observe.ErrSlowCount) {
+			statistics.Value, err = queuesOfWorkers(ctx, api, process.Info)
+		}
 		if err != nil {
 			return layout.GateAnswers.Closedf("did not report its statistics: %v", err).On(node.Name())
 		}
@@ -299,6 +306,24 @@ func query(
 		return closed.With(advisor.Garage("List the errors", name, "block", "list-errors"))
 	}
 	return advisor.Inspect(closed)
+}
+
+// queuesOfWorkers stands in for the statistics of a node that is slow to count. It has only the failed blocks and the
+// queued rows, which the workers report too. A version without statistics gets none, so that its speed decides nothing.
+func queuesOfWorkers(
+	ctx context.Context, api *adminapi.Client, info adminapi.NodeInfo,
+) (adminapi.NodeStatistics, error) {
+	if _, hasStatistics := info.Hostname.Get(); !hasStatistics { // both are new in Garage 2.3
+		return adminapi.NodeStatistics{}, nil
+	}
+
+	workers, err := api.ListWorkers(ctx)
+	var blocks adminapi.BlockStatistics
+	if adminapi.MayHaveBlockErrors(workers.Value) {
+		blocks.ResyncErrors = 1 // checkBlockErrors then lists them
+	}
+	tables := map[string]adminapi.TableStatistics{"longest": {MerkleQueue: adminapi.UnindexedRows(workers.Value)}}
+	return adminapi.NodeStatistics{Blocks: fact.Known(blocks), Tables: fact.Known(tables)}, err
 }
 
 var noStatistics = GateStatistics.Closed("reports no statistics, which need Garage 2.3 or later").
@@ -320,12 +345,12 @@ func (m *Memory) checkBlockErrors(
 	defer lease.Release()
 
 	failed, err := api.ListBlockErrors(counted)
-	if err != nil {
+	if adminapi.IgnoreTooLarge(err) != nil {
 		return layout.GateAnswers.Closedf("did not report its block errors: %v", err)
 	}
 
 	dangling := m.Resync.Dangling.Count(ctx, api, failed, blocksync.IgnoreParts)
-	if dangling < len(failed.Value) {
+	if adminapi.IsTooLarge(err) || dangling < len(failed.Value) {
 		return layout.GateErrors.Closed("has blocks that fail to resync")
 	}
 	return wait.Wait{}

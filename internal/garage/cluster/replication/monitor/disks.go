@@ -75,10 +75,8 @@ func (m *Memory) checkDisks(ctx context.Context, env step.Env, snap observe.Snap
 		var running *corev1.Pod
 		n.sample.pending = n.needsSample(snap, canRefill, time.Now())
 		if n.sample.pending && n.node.Pod != nil {
-			if m.Samples {
-				running = n.takeSample(ctx, env, snap)
-			}
-			m.compare(n, func(hash string) (bool, error) { return m.isReferenced(ctx, env, n, hash) })
+			running = n.takeSample(ctx, env, snap)
+			n.compare(func(hash string) (bool, error) { return m.isReferenced(ctx, env, n, hash) })
 		}
 
 		_ = env.DeletePodsExcept(ctx, n.node.SamplePods, running) // the next reconcile tries again
@@ -123,13 +121,13 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 }
 
 // compare looks up the sample or, until that is taken, the block that the status has recorded.
-func (m *Memory) compare(n *member, isReferenced func(hash string) (bool, error)) {
+func (n *member) compare(isReferenced func(hash string) (bool, error)) {
 	if n.silent != "" {
 		return
 	}
 
 	switch {
-	case n.sample.taken || !m.Samples:
+	case n.sample.taken:
 		n.lookUpSample(isReferenced)
 	case n.UnknownBlock != "":
 		if found, err := isReferenced(n.UnknownBlock); err == nil {

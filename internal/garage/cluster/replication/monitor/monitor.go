@@ -52,13 +52,14 @@ const calmPeriod = 15 * time.Second
 type Memory struct {
 	// Recorded has the evidence that the disks record, by node name. It is nil until they have been read.
 	Recorded map[string]v1beta1.NodeReplication
-	// Samples enables the Pods that sample block files. Without them, only minBlockReferences can show a rollback.
-	Samples bool
+	// Counters is shared with the operations. Observe needs it.
+	Counters *observe.Counters
 
 	cluster *v1beta2.ReplicationStatus
 	// members store data, and joining are the new nodes that have no role yet.
 	members, joining []*member
 	progress         verify.Progress
+	arrivals         arrivals
 	dangling         blocksync.Dangling
 	verification     verification.Status
 	// run is nil unless a member is being verified.
@@ -73,8 +74,8 @@ type Memory struct {
 // lost nodes.
 func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapshot, rounds *tablesync.Memory) []string {
 	m.load(snap)
-	observe.ForEach(len(m.members), func(i int) { m.members[i].read(ctx, env, snap, &m.dangling) })
-	m.track(snap)
+	observe.ForEach(len(m.members), func(i int) { m.members[i].read(ctx, env, snap, &m.dangling, m.Counters) })
+	m.track(snap, env.Clock.Now())
 	m.unhealthy = health.WhyUnhealthy(health.Members(snap))
 	round := rounds.Observe(snap.Processes.Incarnations(), m.unhealthy == "")
 	m.missed = tablesync.WhyIncomplete(round)

@@ -33,7 +33,7 @@ type reading struct {
 	// silent explains why the member did not answer, or is "".
 	silent  string
 	workers []adminapi.Worker
-	// references is the number of rows in the block_ref table, if this reconcile has counted them.
+	// references is the number of rows in the block_ref table, if this reconcile has asked for it.
 	references          fact.Fact[int64]
 	nextRead, nextCount time.Time
 }
@@ -47,12 +47,15 @@ type scrubWatch struct {
 }
 
 // read queries a new process at once, and any other when it is due.
-func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, dangling *blocksync.Dangling) {
+func (n *member) read(
+	ctx context.Context, env step.Env, snap observe.Snapshot, dangling *blocksync.Dangling, counters *observe.Counters,
+) {
 	response := snap.Processes.Verified(n.node)
 	process, responds := response.Get()
 	restarted := responds && process.Incarnation() != n.Process
 	if restarted {
 		n.scrubWatch = scrubWatch{}
+		n.readPodEvents(ctx, env.Live)
 	}
 
 	n.references = fact.Unknown[int64]("not counted")
@@ -85,10 +88,11 @@ func (n *member) read(ctx context.Context, env step.Env, snap observe.Snapshot, 
 		return
 	}
 
-	statistics, _ := api.GetNodeStatistics(ctx) // the block files show a rollback even without the statistics
+	counter := counters.Of(n.node)
+	_, _ = counter.Count(ctx, process, api.GetNodeStatistics) // the block files show a rollback even without a count
 	n.nextCount = start.Add(countPause * env.Clock.Since(start))
-	if tables, known := statistics.Value.Tables.Get(); known && statistics.Node == n.id() {
-		n.references = fact.Known(int64(tables["block_ref"].Items))
+	if size, known := counter.Size().Get(); known {
+		n.references = fact.Known(int64(size.BlockReferences))
 	}
 }
 

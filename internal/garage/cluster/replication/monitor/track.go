@@ -29,6 +29,7 @@ type member struct {
 	v1beta1.NodeReplication
 	reading
 	scrubWatch
+	fetchWatch
 
 	node   observe.Node
 	scrub  v1beta1.NodeScrub
@@ -139,13 +140,14 @@ func (m *Memory) add(n *member) {
 }
 
 // track records the restarts, disconnections and layout changes that the snapshot shows.
-func (m *Memory) track(snap observe.Snapshot) {
+func (m *Memory) track(snap observe.Snapshot, now time.Time) {
 	down := health.Replicas(snap).Down()
 	current := snap.Newest().Layout
 	moved := current.Version > 0 && placement(current) != m.cluster.LayoutHash
 	partitioned := len(down) > 0
 	for _, n := range m.members {
 		n.trackState(moved, slices.Contains(down, n.node.Name()))
+		n.trackPod()
 
 		process, responds := snap.Processes.Verified(n.node).Get()
 		if !responds {
@@ -154,10 +156,8 @@ func (m *Memory) track(snap observe.Snapshot) {
 
 		partitioned = partitioned || process.Health.StorageNodesUp < process.Health.StorageNodes
 		n.trackProcess(snap.Cluster, process)
-		if n.isBehind() || isCutOff(snap.Cluster, process) {
-			n.Fetching = new(true)
-		}
 	}
+	m.trackFetching(snap, now)
 
 	if partitioned {
 		m.progress = verify.Progress{}
@@ -165,12 +165,6 @@ func (m *Memory) track(snap observe.Snapshot) {
 	if moved || partitioned || snap.RecoveringNode() != "" || m.count((*member).isBehind) > 0 {
 		m.cluster.Outdated = new(true)
 	}
-}
-
-// isCutOff reports whether the nodes that a process cannot reach, such as other sites, are enough to accept writes.
-func isCutOff(cluster *v1beta2.GarageCluster, process observe.Process) bool {
-	unreached := int(process.Health.StorageNodes) - int(process.Health.StorageNodesUp)
-	return unreached > int(render.Factor(cluster))/2
 }
 
 // trackState records what the member may have missed.
@@ -221,18 +215,10 @@ func (n *member) trackRestart(cluster *v1beta2.GarageCluster, process observe.Pr
 	}
 	n.State = v1beta1.ReplicationCatchingUp
 	n.Process = process.Incarnation()
+	n.fetchWatch = fetchWatch{}
 	n.Fetching = new(true)
 	n.sample = sample{}
 	n.counted = false
-}
-
-// mayHaveForgottenBlocks reports whether a process before this new one may have stopped during its catch-up. Garage
-// stores a reference before it queues the block, and never queues that block again.
-func (n *member) mayHaveForgottenBlocks(process observe.Process) bool {
-	previous := observe.Process{PodUID: process.PodUID, Restarts: process.Restarts - 1}
-	missedAProcess := process.Restarts > 0 && n.Process != previous.Incarnation()
-	hasNoHistory := n.Process == ""
-	return ptr.Deref(n.Fetching, false) || missedAProcess || hasNoHistory
 }
 
 // mayHaveLostFiles reports whether a restart may have left the member's files and database in disagreement. After a

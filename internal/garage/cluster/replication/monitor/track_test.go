@@ -26,6 +26,7 @@ type fixture struct {
 	Memory
 
 	snap observe.Snapshot
+	now  time.Time
 	rows map[string]int64
 	// forgotten has the nodes whose database lacks the newest block.
 	forgotten string
@@ -66,7 +67,7 @@ func (f *fixture) observe() {
 			n.references = fact.Known(f.rows[n.node.Name()])
 		}
 	}
-	f.track(f.snap)
+	f.track(f.snap, f.now)
 	result := f.result(f.snap, wait.Wait{})
 	f.snap.Cluster.Status.Replication = result.Cluster
 	for _, node := range f.snap.Nodes {
@@ -397,7 +398,6 @@ func TestBlockIsReportedOnlyAfterThePeersWereAsked(t *testing.T) {
 	f.observe()
 	f.newLeader()
 	f.observe()
-	f.Samples = true
-	f.compare(f.members[0], func(string) (bool, error) { return false, nil }) // before its sample is taken again
+	f.members[0].compare(func(string) (bool, error) { return false, nil }) // before its sample is taken again
 	g.Expect(f.awaitAcceptance(f.snap.Cluster).Gate).To(gomega.Equal(gateAccepted))
 }

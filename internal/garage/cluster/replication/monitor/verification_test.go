@@ -1,21 +1,28 @@
 package monitor
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	k8sevents "k8s.io/client-go/tools/events"
 	clocktesting "k8s.io/utils/clock/testing"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -31,11 +38,47 @@ func (f *fixture) catchUp() {
 	f.observe()
 }
 
-func TestOnlyARestartThatCanLoseBlocksNeedsAVerification(t *testing.T) {
+// pass lets the periodic table syncs come due, and gives node b one more worker.
+func (f *fixture) pass(extra adminapi.Worker) {
+	f.observe()
+	for _, n := range f.members {
+		n.workers = []adminapi.Worker{{Name: "block_ref sync", State: adminapi.WorkerIdle}}
+	}
+	f.members[1].workers = append(f.members[1].workers, extra)
+
+	for _, delay := range []time.Duration{syncPeriods, time.Minute} {
+		f.now = f.now.Add(delay)
+		f.observe()
+	}
+}
+
+// stopPeers makes nodes unreachable for node a and the operator.
+func (f *fixture) stopPeers(names ...string) {
+	for _, name := range names {
+		delete(f.snap.Processes, name)
+	}
+	f.edit("a", func(p *observe.Process) { p.Health.StorageNodes, p.Health.StorageNodesUp = 3, 0 })
+	for range f.snap.Processes {
+		f.edit("a", func(p *observe.Process) { p.Health.StorageNodesUp++ })
+	}
+	f.observe()
+}
+
+// readyPod gives the first node a ready Pod, which has not answered yet.
+func (f *fixture) readyPod(uid types.UID) {
+	pod := f.snap.Nodes[0].Pod
+	pod.UID = uid
+	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	f.observe()
+}
+
+// historySteps returns the events that a node can go through, by name.
+func historySteps() map[string]func(*fixture) {
 	connect := func(up bool) func(*fixture) {
 		return func(f *fixture) { f.edit("abc", func(p *observe.Process) { p.Status.Nodes[0].Up = up }) }
 	}
-	steps := map[string]func(*fixture){
+	many := fact.Known[uint64](smallBacklog + 1)
+	return map[string]func(*fixture){
 		"observe": (*fixture).observe, "leader": (*fixture).newLeader, "catchUp": (*fixture).catchUp,
 		"replace": (*fixture).replacePods, "down": connect(false), "up": connect(true),
 		"outage": func(f *fixture) {
@@ -56,7 +99,31 @@ func TestOnlyARestartThatCanLoseBlocksNeedsAVerification(t *testing.T) {
 		"rollout":   func(f *fixture) { f.snap.Cluster.Status.StorageRollout.GarageNodeName = "a" },
 		"readError": func(f *fixture) { f.members[0].scrub.ReadError = "IO error" },
 		"rezone":    func(f *fixture) { f.edit("abc", func(p *observe.Process) { p.Layout.Roles[0].Zone = "y" }) },
+		"synced":    func(f *fixture) { f.pass(adminapi.Worker{}) },
+		"syncing":   func(f *fixture) { f.pass(adminapi.Worker{Name: referenceSync, State: adminapi.WorkerBusy}) },
+		"indexing":  func(f *fixture) { f.pass(adminapi.Worker{Name: "block_ref Merkle", QueueLength: many}) },
+		"buffering": func(f *fixture) { f.pass(adminapi.Worker{Name: adminapi.ResyncBuffer, QueueLength: many}) },
+		"partition": func(f *fixture) {
+			for _, node := range f.snap.Nodes {
+				node.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{
+					{Name: render.ContainerGarage, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+				}
+			}
+			f.stopPeers("b", "c")
+		},
+		"tables":    (*fixture).recordCatchUp,
+		"lostBlock": func(f *fixture) { f.members[0].BlockErrors = 1 },
+		"stopPeer":  func(f *fixture) { f.stopPeers("c") },
+		"stopPeers": func(f *fixture) { f.stopPeers("b", "c") },
+		"reconnect": func(f *fixture) { f.edit("a", func(p *observe.Process) { p.Health.StorageNodesUp = 3 }) },
+		"crashPeer": func(f *fixture) { f.restart("b", 100) },
+		"briefPod":  func(f *fixture) { f.readyPod("brief") },
+		"newPod":    func(f *fixture) { f.readyPod("new") },
 	}
+}
+
+func TestOnlyARestartThatCanLoseBlocksNeedsAVerification(t *testing.T) {
+	steps := historySteps()
 	//nolint:dupword // an event can repeat
 	for history, want := range map[string]string{
 		"crash":                                           "",
@@ -83,6 +150,25 @@ func TestOnlyARestartThatCanLoseBlocksNeedsAVerification(t *testing.T) {
 		"readError crash":                                 "a",
 		"empty catchUp":                                   "a",
 		"recreate":                                        "abc",
+
+		"lostBlock observe crash":                         "",
+		"lostBlock crash observe tables synced crash":     "",
+		"rezone synced crashPeer observe crash":           "",
+		"rezone synced leader observe crash":              "",
+		"rezone stopPeers synced reconnect observe crash": "a",
+		"rezone syncing crash":                            "a",
+		"synced rezone observe crash":                     "a",
+		"synced crash observe crash":                      "a",
+		"stopPeer crash synced crash":                     "",
+		"stopPeer crash synced reconnect observe crash":   "a",
+		"stopPeer crash reconnect synced crash":           "a",
+		"stopPeers crash":                                 "",
+		"crash indexing crash":                            "a",
+		"crash buffering crash":                           "a",
+		"partition leader reconnect crash":                "a",
+		"losePeer losePeer synced crash":                  "a",
+		"newPod replace":                                  "",
+		"briefPod newPod replace":                         "a",
 	} {
 		f := newFixture(3)
 		for name := range strings.FieldsSeq(history) {
@@ -186,4 +272,53 @@ func TestInconclusiveVerificationLeavesTheNodeUnverified(t *testing.T) {
 	s.finish(common.Verified)
 	g.Expect(s.members[1].State).To(gomega.Equal(v1beta1.ReplicationVerified))
 	g.Expect(s.awaitVerification(s.snap.Cluster, wait.Wait{})).To(gomega.BeZero())
+}
+
+func TestPreviewNamesTheNodesToVerify(t *testing.T) {
+	g, s := gomega.NewWithT(t), newSchedule()
+	plan := func(steps ...preview.Step) string {
+		Preview((*preview.Steps)(&steps), s.snap, s.clock.Now())
+		return fmt.Sprint(steps)
+	}
+	s.after(t, 48*time.Hour)
+	g.Expect(plan()).To(gomega.Equal("[]"))
+
+	s.snap.Cluster.Spec.Verification.Interval = "24h"
+	g.Expect(plan()).To(gomega.ContainSubstring("Verify [a b c] spec.verification.interval"))
+	s.snap.Cluster.Annotations = map[string]string{common.AnnotationVerify: "now"}
+	g.Expect(plan()).To(gomega.ContainSubstring("Verify [a b c] a verification is requested"))
+
+	s.restart("b", 100)
+	s.observe()
+	restart := preview.Step{Action: preview.Restart, Targets: []string{"a", "b"}}
+	g.Expect(plan(restart)).To(gomega.ContainSubstring("makes b verify"))
+}
+
+func TestEventsShowAProcessBetweenTwoPods(t *testing.T) {
+	for starts, want := range map[string]bool{
+		"": false, "new": false, "older,pod,new": false, "pod,broken,new": false,
+		"pod,brief,new": true, "brief": true, "pod,pod,new": true,
+	} {
+		f := newFixture(3)
+		for _, uid := range []types.UID{"brief", "broken", "new"} { // the operator sees each, and none is ready
+			container := corev1.ContainerStatus{Name: render.ContainerGarage}
+			if uid == "broken" {
+				container.State.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1}
+				container.LastTerminationState = container.State
+			}
+			f.snap.Nodes[0].Pod.UID = uid
+			f.snap.Nodes[0].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{container}
+			f.observe()
+		}
+
+		var recorded []corev1.Event
+		for i, uid := range strings.Fields(strings.ReplaceAll(starts, ",", " ")) {
+			event := corev1.Event{Count: 1, InvolvedObject: corev1.ObjectReference{UID: types.UID(uid)}}
+			event.CreationTimestamp.Time = time.Unix(int64(i), 0)
+			recorded = append(recorded, event)
+		}
+		if f.members[0].startedInBetween(recorded) != want {
+			t.Errorf("%q: want %t", starts, want)
+		}
+	}
 }

@@ -15,6 +15,7 @@ package verify
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -104,6 +105,9 @@ type Progress struct {
 
 // Fetched reports whether a member has finished, even if others have not.
 func (p *Progress) Fetched(id adminapi.NodeID) bool { return slices.Contains(p.fetched, id) }
+
+// SyncedTwice reports whether both table syncs have ended.
+func (p *Progress) SyncedTwice() bool { return p.round >= lastRound }
 
 // Copied reports whether every member has received the tables, and whether it has fetched their blocks.
 func (p *Progress) Copied() (tables, blocks bool) {
@@ -477,6 +481,9 @@ func (c caller) launch(ctx context.Context, m Member) error {
 	api, err := c.admin.Reach(ctx, c.snap, m.ID)
 	if err == nil && m.FailedBlocks > 0 { // a repair leaves them in their backoff of up to an hour
 		err = api.RetryBlockResync(ctx)
+		if errors.Is(err, context.DeadlineExceeded) { // it takes one transaction per block, and Garage finishes it
+			err = nil
+		}
 	}
 	if err != nil {
 		return err

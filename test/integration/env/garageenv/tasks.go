@@ -1,0 +1,63 @@
+package garageenv
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
+	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+)
+
+// RunTask stands in for the commands of disk-scan and task Pods.
+func RunTask(args []string, folder func(string) (string, error)) (message string, code int32) {
+	if output, err := metadataTask(args, folder); err == nil {
+		return output, 0
+	} else if !errors.Is(err, metadatadir.ErrNoTask) {
+		return err.Error(), 1
+	}
+	if task := replicationfactor.Tasks[args[0]]; task != nil {
+		metadata, err := folder(args[1])
+		if err == nil {
+			err = task(context.Background(), metadata, args[2])
+		}
+		if err != nil {
+			return err.Error(), 1
+		}
+		return "", 0
+	}
+	var directories []string
+	for _, path := range args[1:] {
+		directory, err := folder(path)
+		if err != nil {
+			return err.Error(), 1
+		}
+		directories = append(directories, directory)
+	}
+	if task := lostnode.Tasks[args[0]]; task != nil {
+		if err := task(context.Background(), directories[0], directories[1:]); err != nil {
+			return err.Error(), 1
+		}
+		return "", 0
+	}
+	found, err := drain.ScanDirectories(context.Background(), directories)
+	if err != nil {
+		return err.Error(), 1
+	}
+	return found.Encode(), 0
+}
+
+// metadataTask runs a subcommand of package metadatadir on the host's directories.
+func metadataTask(args []string, folder func(string) (string, error)) (string, error) {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		mount := strings.TrimSuffix(arg, "/snapshots")
+		if directory, err := folder(mount); err == nil {
+			args[i] = directory + arg[len(mount):]
+		}
+	}
+	return metadatadir.Run(args)
+}
