@@ -20,7 +20,7 @@ var (
 			`|jetstream/(config|discard|lifecycle|placement))` +
 			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(gates|fact)|backup/(retention|overwrite))/`,
 	)
-	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/repair\.go`) // the latter runs in an init container
+	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/(repair|trim)\.go`) // those files run in an init container
 	// inputBuilders matches the files in wiringPackages that derive the inputs of decisions, and so are decision code.
 	inputBuilders = regexp.MustCompile(`/controller/inputs\.go$`)
 

@@ -71,11 +71,14 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 	r.Loss = damage.ChosenLoss(annotated)
 	r.Overtakes = true
 	r.Effect = "The operator restarts the server with the damaged files set aside, and it copies a kept replica. " +
-		"When the replicas agree, a second restart deletes those files."
+		"When the replicas agree, a second restart deletes those files. If the volume has no room for them, and two " +
+		"other replicas are verified, the first restart does."
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
 		for _, d := range now.Status.DamagedStreams {
-			if !isRepairing(now) && slices.Contains(covered, d.GroupReference) {
+			wasUnlisted := replicas.EntryOf(annotated.Status.DamagedStreams, d.GroupReference).ID == ""
+			isRequested := slices.Contains(covered, d.GroupReference) || (wasUnlisted && slices.Contains(d.Damaged, name))
+			if !isRepairing(now) && isRequested {
 				return false, fmt.Errorf("%w: damage remains; see the NatsCluster's events: %s", ErrRefused, d.Message)
 			}
 		}
@@ -96,7 +99,7 @@ func selectDamage(
 	for _, d := range cluster.Status.DamagedStreams {
 		all := slices.Concat(d.Damaged, d.Intact)
 		kept := slices.IndexFunc(all, func(server string) bool {
-			return server != name && !replicas.IsCorrupt(d, server) &&
+			return (server != name || len(all) == 1) && replicas.CanKeep(d, server) &&
 				(slices.Contains(keep, server) || slices.Contains(keep, damage.Keep(cluster, d, server).Token))
 		})
 

@@ -95,9 +95,6 @@ func Pending(s Status) []common.MemberVerification {
 	return lists.Filter(s.Members, func(m common.MemberVerification) bool { return isRequested(s, m) })
 }
 
-// RequestComplete reports whether there is a request, and it has some result for every member.
-func RequestComplete(s Status) bool { return s.Request != "" && len(Pending(s)) == 0 }
-
 // isRequested leaves out members that are newer than the request, because the annotation can stay for years.
 func isRequested(s Status, m common.MemberVerification) bool {
 	return s.RequestedAt != nil && !m.CreatedAt.After(s.RequestedAt.Time) && !startedAfter(m, s.RequestedAt.Time)

@@ -103,10 +103,10 @@ func TestRequestSkipsAnUnavailableMemberUntilItReturns(t *testing.T) {
 	turn, _ := Next(c.status, c.Input)
 	g.Expect(turn.Member).To(gomega.Equal("b"))
 	g.Expect(Pending(c.verify("b").status)).To(gomega.ConsistOf(gomega.HaveField("Unavailable", "down")))
-	g.Expect(RequestComplete(c.status)).To(gomega.BeFalse())
+	g.Expect(Pending(c.status)).NotTo(gomega.BeEmpty())
 
 	c.Members = append(c.Members, Member{Name: "new", Created: c.Now})
-	g.Expect(RequestComplete(c.pass(0).verify("a").status)).To(gomega.BeTrue())
+	g.Expect(Pending(c.pass(0).verify("a").status)).To(gomega.BeEmpty())
 }
 
 func TestCancellingStopsOnlyRequestedWork(t *testing.T) {

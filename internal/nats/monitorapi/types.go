@@ -161,6 +161,7 @@ type StreamConfig struct {
 	MaxBytes     int64         `json:"max_bytes,omitempty"`
 	MaxAge       time.Duration `json:"max_age,omitempty"`
 	MaxConsumers int           `json:"max_consumers,omitempty"`
+	MaxMsgsPer   int64         `json:"max_msgs_per_subject,omitempty"`
 	Placement    struct {
 		Cluster string   `json:"cluster,omitempty"`
 		Tags    []string `json:"tags,omitempty"`

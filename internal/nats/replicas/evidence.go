@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -66,7 +67,7 @@ func (e Evidence) Missing(server string) (missing seqset.Set) {
 // Discards returns the most messages that are lost if all replicas copy the server's.
 func (e Evidence) Discards(server string) uint64 {
 	kept := e.Group.On(server)
-	var lost seqset.Set
+	lost := e.Scans[server].Sequences.Lost
 	for _, other := range e.Group.Replicas {
 		lost = lost.Union(e.lacking(kept, other))
 		if e.hasUnexplainedDeletions(kept, other) {
@@ -145,6 +146,11 @@ func EntryOf(damage []v1beta1.DamagedStream, id v1beta1.GroupReference) v1beta1.
 	return lists.FirstOrZero(damage, func(d v1beta1.DamagedStream) bool { return d.GroupReference == id })
 }
 
+// CompareGroups is the order of status.damagedStreams. Consumers come last.
+func CompareGroups(a, b v1beta1.GroupReference) int {
+	return cmp.Or(cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream))
+}
+
 // FindingOf returns the reason and the sides of an entry.
 func FindingOf(d v1beta1.DamagedStream) Finding {
 	return Finding{Reason: d.Reason, Damaged: d.Damaged, Intact: d.Intact}
@@ -157,6 +163,14 @@ func ScanOf(d v1beta1.DamagedStream, server string) v1beta1.ReplicaScan {
 
 // IsCorrupt reports whether the server counts messages that it cannot read. A copy of its replica may never finish.
 func IsCorrupt(d v1beta1.DamagedStream, server string) bool { return ScanOf(d, server).Corrupt != nil }
+
+// CanKeep reports whether a repair can keep the server's replica. It trims a corrupt one, if the scans show the cost.
+func CanKeep(d v1beta1.DamagedStream, server string) bool {
+	if slices.Contains(d.Unloaded, server) {
+		return false
+	}
+	return !IsCorrupt(d, server) || ScanOf(d, server).Discards != nil
+}
 
 // Copyable returns those of the servers whose replica is not corrupt.
 func Copyable(d v1beta1.DamagedStream, servers []string) []string {
@@ -171,4 +185,9 @@ func Faulty(d v1beta1.DamagedStream) (servers []string) {
 		}
 	}
 	return servers
+}
+
+// Faultless returns the intact servers on which no scan has found damage. Damage to Raft sets its sides without scans.
+func Faultless(d v1beta1.DamagedStream) []string {
+	return lists.Filter(d.Intact, func(server string) bool { return ScanOf(d, server).Damage == "" })
 }

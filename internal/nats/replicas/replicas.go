@@ -176,6 +176,12 @@ func (g Group) Agrees() bool {
 	})
 }
 
+// HasCopied reports whether the server's replica is current, and counts at least the messages of the source's.
+func (g Group) HasCopied(server, source string) bool {
+	r, from := g.On(server), g.On(source)
+	return r.State == Current && from.State == Current && r.Last.meets(from.Last) && !r.lacks(from.Contents)
+}
+
 // Matches is a stricter Agrees, which a burst of traffic cannot satisfy by widening the ranges.
 func (g Group) Matches() bool {
 	leader := g.On(g.Leader)

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash"
 	"io"
 	"math/bits"
@@ -67,8 +68,14 @@ func newChecksum(name string) hash.Hash64 {
 	return checksum
 }
 
+func blockChecksum(stream string, number int) hash.Hash64 {
+	return newChecksum(fmt.Sprintf("%s-%d", stream, number))
+}
+
 // A parser splits blocks into records, and reuses its memory.
 type parser struct {
+	// plain has the bytes that the offsets of the records refer to.
+	plain    []byte
 	records  []record
 	expanded bytes.Buffer
 	s2       *s2.Reader
@@ -81,15 +88,24 @@ func (p *parser) parse(data []byte, checksum hash.Hash64) []record {
 	if expanded, err := p.decompress(data); err == nil {
 		data = expanded
 	}
+	p.plain = data
 
 	p.records = p.records[:0]
 	wasted := 0
 	searching := false
+	corruptEnd := 0 // where the latest corrupt record claims to end
 	for offset := 0; offset < len(data); {
 		r, size := p.readRecord(data[offset:], checksum)
 		r.offset = int32(offset)
 		if r.kind != corrupt || !searching {
 			p.records = append(p.records, r)
+		}
+
+		if r.kind == corrupt && !searching {
+			if offset < corruptEnd { // the records in between may be part of a payload
+				return append(p.records, record{kind: unsearched})
+			}
+			corruptEnd = offset + size
 		}
 
 		searching = r.kind == corrupt
@@ -105,6 +121,12 @@ func (p *parser) parse(data []byte, checksum hash.Hash64) []record {
 		offset++
 	}
 	return p.records
+}
+
+// bytesOf returns the bytes of a valid record of the latest block.
+func (p *parser) bytesOf(i int) []byte {
+	data := p.plain[p.records[i].offset:]
+	return data[:binary.LittleEndian.Uint32(data)&^flagHeaders]
 }
 
 // decompress expands a block that has a marker, its size, an S2 stream and the checksum of its last record.

@@ -36,3 +36,12 @@ func FuzzBlock(f *testing.F) {
 		}
 	})
 }
+
+func TestRecordsInACorruptPayloadAreNotTrusted(t *testing.T) {
+	data := encode(1, encode(7|flagTombstone, nil))
+	data[sequenceOffset]++
+	records := new(parser).parse(data, newChecksum("S-1"))
+	if records[len(records)-1].kind != unsearched {
+		t.Errorf("got %+v", records)
+	}
+}

@@ -7,10 +7,12 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server/avl"
 
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
 )
 
 const (
+	indexFile = "index.db"
 	// indexMarker has the magic number and the version of index.db.
 	indexMarker = "\x0b\x04"
 	// maxIndex and maxSubjects limit the memory for an index.
@@ -25,11 +27,19 @@ func subjectKey(subject []byte) uint64 { return maphash.Bytes(subjectSeed, subje
 // An index is the state of a stream at an earlier time. The server writes it every few minutes, and can rebuild it. The
 // zero value stands for one that is missing or unusable.
 type index struct {
-	last uint64
+	last, messages uint64
 	// absent has sequences up to last that had no message.
 	absent seqset.Set
 	// subjects counts the other sequences by subjectKey. It is empty if that is unknown.
 	subjects map[uint64]uint64
+}
+
+// isExact reports whether every sequence up to last that is not absent had a message.
+func (x index) isExact() bool { return x.last > 0 && x.absent.Count()+x.messages == x.last }
+
+// reflects reports whether the index was written in the state, or in a later one.
+func (x index) reflects(state monitorapi.StreamState) bool {
+	return x.last > state.LastSeq || (x.last == state.LastSeq && x.messages <= state.Messages)
 }
 
 // countOff deducts a message from its subject, and reports false if the subject had no more messages.
@@ -80,7 +90,7 @@ func parseIndex(data []byte) index {
 	if !addsUp {
 		subjects = nil
 	}
-	return index{last: last, absent: absent, subjects: subjects}
+	return index{last: last, messages: messages, absent: absent, subjects: subjects}
 }
 
 // A decoder reads the fields of an index, and remembers a failure.

@@ -35,6 +35,8 @@ type Store struct {
 	Query func(context.Context) (Server, error)
 	// Settle is the time within which the server finishes a write.
 	Settle time.Duration
+	// IndexInterval is the time within which the server writes the index of a stream that has changed.
+	IndexInterval time.Duration
 }
 
 // Server is the state of a nats-server process.
@@ -63,7 +65,7 @@ func Query(ctx context.Context, base string) (Server, error) {
 		for _, stream := range account.Streams {
 			if stream.Config != nil && stream.Config.Storage == "file" {
 				id := StreamID{Account: account.ID, Name: stream.Name}
-				server.Streams[id] = monitorapi.Stream{Created: stream.Created, State: stream.State}
+				server.Streams[id] = monitorapi.Stream{Created: stream.Created, State: stream.State, Config: stream.Config}
 			}
 		}
 	}
@@ -86,6 +88,7 @@ type scan struct {
 
 	report         Report
 	reportedRanges int
+	doubts         []doubt
 }
 
 // Scan checks the requested streams, and calls onProgress after each file.
@@ -114,16 +117,20 @@ func (s Store) Scan(ctx context.Context, request Request, onProgress func(Progre
 
 		for _, r := range batch {
 			result := run.judge(r)
-			isConfirmed := result.IsIntact() || len(r.corruptBlocks) > 0 || repeated[r.id]
+			d := r.doubt(result, run.server)
+			mayBeUnwritten := d.gaps.Has(r.before.State.LastSeq)
+			isConfirmed := (result.IsIntact() && !mayBeUnwritten) || len(r.corruptBlocks) > 0 || repeated[r.id]
 			if isConfirmed {
-				run.add(result)
+				run.record(d)
 				continue
 			}
 			repeated[r.id] = true
 			queue = append(queue, r.id)
 		}
 	}
-	return run.report, nil
+
+	err := run.resolveDoubts(ctx)
+	return run.report, err
 }
 
 // allStreams returns the streams that the server lists or that have a directory, in order.
@@ -196,26 +203,38 @@ func (s *scan) judge(r *replica) Stream {
 		return Stream{StreamID: r.id, Unverified: "it was replaced during the scan"}
 	}
 
-	result := r.result(after.State)
-	if result.Damage != "" && !strings.HasPrefix(s.server.Version, knownVersions) {
-		return Stream{StreamID: r.id, Unverified: "the format of nats-server " + s.server.Version + " is unknown"}
-	}
-	return result
+	return r.result(after.State)
 }
 
-func (s *scan) add(result Stream) {
-	isSelected := len(s.request.Streams) > 0
-	fits := result.Sequences != nil && s.reportedRanges+result.Sequences.ranges() <= maxReportedRanges
-	if isSelected && fits {
-		s.reportedRanges += result.Sequences.ranges()
+// record adds a result to the report, or keeps it for resolveDoubts.
+func (s *scan) record(d doubt) {
+	found := d.result.Sequences
+	fits := found != nil && s.reportedRanges+found.ranges() <= maxReportedRanges
+	if s.hasSelection() && fits {
+		s.reportedRanges += found.ranges()
 	} else {
-		result.Sequences = nil
+		d.result.Sequences = nil
+	}
+
+	if len(d.gaps) > 0 {
+		s.doubts = append(s.doubts, d)
+		return
+	}
+	s.add(d.result)
+}
+
+func (s *scan) hasSelection() bool { return len(s.request.Streams) > 0 }
+
+func (s *scan) add(result Stream) {
+	if result.Damage != "" && !strings.HasPrefix(s.server.Version, knownVersions) {
+		why := "the format of nats-server " + s.server.Version + " is unknown"
+		result = Stream{StreamID: result.StreamID, Unverified: why}
 	}
 
 	if result.IsIntact() {
 		s.report.Intact++
 	}
-	if isSelected || !result.IsIntact() {
+	if s.hasSelection() || !result.IsIntact() {
 		s.report.Streams = append(s.report.Streams, result)
 	}
 }

@@ -2,7 +2,8 @@
 //
 // Three checks complement each other. Each record has a checksum. The stream's index file counts the messages of each
 // subject, which covers the subject length that the checksum omits. The server's message count shows missing and
-// truncated files. The server writes meanwhile, so a finding counts only if a second read has it too.
+// truncated files, and the next index does so if deletions blur that count. The server writes meanwhile, so a finding
+// counts only if a second read has it too.
 //
 // The format is private to nats-server: see server/filestore.go there. A report has positions, never contents.
 package scrub
@@ -72,6 +73,12 @@ type Sequences struct {
 	Deleted seqset.Set `json:"deleted"`
 	// Readable is the part of Held that is not known to be deleted. A limit deletes messages without a record.
 	Readable seqset.Set `json:"readable"`
+	// Lost has the messages that the server may count, but cannot read.
+	Lost seqset.Set `json:"lost,omitempty"`
+	// CorruptBlocks counts the files with corrupt records.
+	CorruptBlocks int32 `json:"corruptBlocks,omitempty"`
+	// CanTrim is true if Trim would leave an intact replica with the same readable messages and last sequence.
+	CanTrim bool `json:"canTrim,omitempty"`
 }
 
-func (s Sequences) ranges() int { return len(s.Held) + len(s.Deleted) + len(s.Readable) }
+func (s Sequences) ranges() int { return len(s.Held) + len(s.Deleted) + len(s.Readable) + len(s.Lost) }

@@ -53,7 +53,7 @@ func start(tb testing.TB, program, cipher string) *lab {
 
 	var conn *nats.Conn
 	l.Eventually(func() (err error) {
-		conn, err = nats.Connect(l.server.Client)
+		conn, err = nats.Connect(l.server.Client, nats.ReconnectWait(100*time.Millisecond), nats.MaxReconnects(600))
 		return err
 	}, time.Minute).Should(gomega.Succeed())
 	tb.Cleanup(conn.Close)
@@ -84,7 +84,7 @@ func (l *lab) create(config jetstream.StreamConfig) jetstream.Stream {
 
 // publish sends a small message, which has headers if the key is odd.
 func (l *lab) publish(stream string, key int) uint64 {
-	m := &nats.Msg{Subject: fmt.Sprint(stream, ".", key), Data: fmt.Appendf(nil, "%d%100d", rand.Int64(), key)}
+	m := &nats.Msg{Subject: fmt.Sprint(stream, ".", key), Data: fmt.Appendf(nil, "%19d%100d", rand.Int64(), key)}
 	if key%2 == 1 {
 		m.Header = nats.Header{"Key": {"value"}}
 	}
@@ -229,9 +229,77 @@ func TestLostFilesAreReported(t *testing.T) {
 	expectUnverified("not loaded")
 }
 
+func TestMissingFileOfABusyBucketIsReported(t *testing.T) {
+	l := start(t, os.Getenv(realnats.ProgramVariable), "")
+	stream := l.create(jetstream.StreamConfig{Name: "S", MaxMsgsPerSubject: 1})
+	for i := range 500 {
+		l.publish("S", i)
+	}
+
+	// Each query sees enough overwrites to hide a block from the count, and to leave gaps between the later blocks.
+	query := l.store.Query
+	var queries, purged uint64
+	l.store.Query = func(ctx context.Context) (Server, error) {
+		for range 500 {
+			l.publish("S", 499)
+		}
+		queries++
+		if queries > 2 && l.store.IndexInterval > 0 { // a purge writes the index, as the server does every two minutes
+			purged++
+			l.ok(nil, stream.Purge(ctx, jetstream.WithPurgeSequence(purged+1)))
+		}
+		return query(ctx)
+	}
+	scan := func(indexInterval time.Duration) []Stream {
+		queries = 0
+		l.store.IndexInterval = indexInterval
+		return l.scan(Request{}).Streams
+	}
+	l.Expect(scan(0)).To(gomega.BeEmpty())
+	l.Expect(scan(time.Hour)).To(gomega.BeEmpty())
+
+	l.ok(nil, os.Remove(l.store.Dir+"/$G/streams/S/msgs/2.blk"))
+	l.Expect(scan(0)).To(gomega.ConsistOf(gomega.HaveField("Unverified", gomega.ContainSubstring("no index"))))
+	l.Expect(scan(time.Hour)).To(gomega.ConsistOf(gomega.HaveField("Damage", gomega.HavePrefix("no record of"))))
+}
+
+func TestTrimmedStreamHasEveryReadableMessage(t *testing.T) {
+	for _, compression := range []jetstream.StoreCompression{jetstream.NoCompression, jetstream.S2Compression} {
+		l := start(t, os.Getenv(realnats.ProgramVariable), "")
+		stream := l.create(jetstream.StreamConfig{Name: "S", Compression: compression, MaxMsgsPerSubject: 1})
+		for i := range 680 {
+			l.publish("S", i)
+		}
+		l.ok(nil, stream.DeleteMsg(t.Context(), l.publish("S", 5))) // only the index knows that the first value is gone
+		live := l.store.Query
+		_, blocks := l.stop()
+		l.flip(blocks[0], 1, 1)
+		l.ok(nil, os.Remove(blocks[1]))
+		l.flip(blocks[2], 20, 1)
+
+		request := Request{Streams: []StreamID{{Account: "$G", Name: "S"}}}
+		before := l.scan(request).Streams[0].Sequences
+		l.Expect(before.CanTrim).To(gomega.BeTrue())
+		l.Expect(before.Readable.Count() + before.Lost.Count()).To(gomega.BeEquivalentTo(679))
+		l.ok(nil, l.store.Trim(t.Context(), request.Streams[0], func(cut Cut) error {
+			if len(cut.New) == 0 {
+				return os.Remove(cut.Path)
+			}
+			return os.WriteFile(cut.Path, cut.New, 0o600)
+		}))
+
+		l.ok(nil, l.server.Start())
+		l.store.Query = live
+		l.Expect(stream.Info(t.Context())).To(gomega.HaveField("State.Msgs", before.Readable.Count()))
+		l.Expect(l.scan(request).Streams).To(gomega.ConsistOf(gomega.And(
+			gomega.HaveField("IsIntact()", true), gomega.HaveField("Sequences.Readable", before.Readable))))
+	}
+}
+
 func TestWritesCauseNoFinding(t *testing.T) {
 	l := start(t, os.Getenv(realnats.ProgramVariable), "aes")
 	l.store.Settle = time.Second // as in the sidecar, because a loaded machine can pause the server within a write
+	l.store.IndexInterval = 3 * time.Minute
 	configs := []jetstream.StreamConfig{
 		{Name: "size", Compression: jetstream.S2Compression},
 		{Name: "bucket", MaxMsgsPerSubject: 2},

@@ -34,6 +34,12 @@ type replica struct {
 	corruptBlocks []string
 	// misfiled has the messages whose subject contradicts the index.
 	misfiled seqset.Builder
+	// seams has the sequences between the last record of a block and the first of the next. reached is the highest
+	// sequence of a record so far.
+	seams       seqset.Builder
+	reached     uint64
+	census      census
+	isEncrypted bool
 	// isPartial is true if some messages may not have been seen.
 	isPartial  bool
 	unverified string
@@ -72,10 +78,13 @@ func (s *scan) readReplica(ctx context.Context, r *replica) error {
 	if err != nil {
 		return err
 	}
-	if data, err := s.readFile(ctx, s.streamFile(r.id, "msgs/index.db"), maxIndex); err == nil {
-		r.index = openIndex(data, r.id.Name, key)
-	}
-	defer func() { r.index.subjects = nil }() // to free its memory
+	r.isEncrypted = key != nil
+	r.index = s.readIndex(ctx, r.id, key)
+	r.census = census{limit: r.before.Config.MaxMsgsPer, subjects: map[uint64]int64{}}
+	defer func() { // to free their memory
+		r.index.subjects = nil
+		r.census.subjects = nil
+	}()
 
 	numbers, _, err := s.blocks(r.id)
 	if err != nil {
@@ -87,8 +96,17 @@ func (s *scan) readReplica(ctx context.Context, r *replica) error {
 			return err
 		}
 		r.addBlock(number, records)
+		r.addSeam(records)
 	}
 	return nil
+}
+
+func (s *scan) readIndex(ctx context.Context, id StreamID, key *fileKey) index {
+	data, err := s.readFile(ctx, s.streamFile(id, "msgs/"+indexFile), maxIndex)
+	if err != nil {
+		return index{}
+	}
+	return openIndex(data, id.Name, key)
 }
 
 var errWrongKey = errors.New("no encryption key opens its key file")
@@ -139,7 +157,7 @@ func (s *scan) readBlock(ctx context.Context, id StreamID, number int) ([]record
 	case err != nil:
 		return nil, err
 	}
-	return s.parser.parse(data, newChecksum(fmt.Sprintf("%s-%d", id.Name, number))), nil
+	return s.parser.parse(data, blockChecksum(id.Name, number)), nil
 }
 
 func (s *scan) readPlaintext(ctx context.Context, id StreamID, number int) ([]byte, error) {
@@ -211,6 +229,7 @@ func (r *replica) addMessage(m record) {
 		return
 	}
 
+	r.census.add(m)
 	if !r.index.countOff(m) {
 		r.misfiled.Add(m.sequence, m.sequence)
 	}
@@ -257,8 +276,18 @@ func (r *replica) result(after monitorapi.StreamState) Stream {
 		out.Damage += " (sequence " + lost.String() + ")"
 		out.FirstLost = lost[0].First
 	}
+
+	found.Lost = lost
+	found.CorruptBlocks = int32(len(r.corruptBlocks))
+	found.CanTrim = r.canTrim()
 	if !r.isPartial && r.held.Dropped == 0 {
 		out.Sequences = &found
 	}
 	return out
+}
+
+func (r *replica) canTrim() bool {
+	hasDoubtfulRecords := r.unverified != "" || len(r.misfiled.Set()) > 0
+	mayReviveValues := r.census.limit > 0 && !r.index.isExact()
+	return !r.isEncrypted && !hasDoubtfulRecords && !mayReviveValues && r.reached >= r.before.State.LastSeq
 }

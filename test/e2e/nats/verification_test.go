@@ -25,7 +25,7 @@ func verify(f *framework.Test, want common.VerificationResult) v1beta1.NatsClust
 	cluster, err := f.UntilCluster(f.Context(), 2*time.Minute, f.Namespace, "demo", "verified",
 		func(cluster *v1beta1.NatsCluster) (bool, string) {
 			status := cluster.Status.Verification
-			return status.Request == token && verification.RequestComplete(status), fmt.Sprintf("%+v", status)
+			return status.Request == token && len(verification.Pending(status)) == 0, fmt.Sprintf("%+v", status)
 		})
 	f.Must(err)
 	if got := cluster.Status.Verification; got.Result != want {

@@ -86,7 +86,9 @@ func (l *drainFixture) requestVerification() {
 
 func (l *drainFixture) awaitVerification(want common.VerificationResult) {
 	l.Helper()
-	l.Eventually(l.verification, drainTimeout).Should(gomega.Satisfy(verification.RequestComplete))
+	l.Eventually(l.verification, drainTimeout).Should(gomega.Satisfy(func(s verification.Status) bool {
+		return s.Request != "" && len(verification.Pending(s)) == 0
+	}))
 	l.Expect(l.verification(l)).To(gomega.HaveField("Result", want))
 }
 

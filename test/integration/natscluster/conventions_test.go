@@ -142,6 +142,7 @@ var featureStatuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonNotCompared:      metav1.ConditionUnknown,
 		v1beta1.ReasonMessagesMissing:  metav1.ConditionFalse,
 		v1beta1.ReasonFilesDamaged:     metav1.ConditionFalse,
+		v1beta1.ReasonMessagesLost:     metav1.ConditionFalse,
 		v1beta1.ReasonReplicasDiffer:   metav1.ConditionFalse,
 		v1beta1.ReasonReplicasDiverged: metav1.ConditionFalse,
 		v1beta1.ReasonRaftStateCorrupt: metav1.ConditionFalse,

@@ -7,15 +7,20 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 	k8swait "k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
 var busyStreams = []jetstream.StreamConfig{
@@ -71,6 +76,41 @@ func (l *disks) startLoad(js jetstream.JetStream) (stop func()) {
 	}
 }
 
+// scanWithoutPause scans all servers at once, beside the controller, which takes one at a time.
+func (l *disks) scanWithoutPause() (stop func()) {
+	ctx, cancel := context.WithCancel(l.Context())
+	var all sync.WaitGroup
+	var scans atomic.Int32
+	for _, server := range trio {
+		all.Go(func() {
+			k8swait.UntilWithContext(ctx, func(ctx context.Context) {
+				var pod corev1.Pod
+				err := l.Client.Get(ctx, client.ObjectKey{Namespace: l.Namespace, Name: server + "-0"}, &pod)
+				if err != nil || pod.DeletionTimestamp != nil || pod.Status.Phase != corev1.PodRunning {
+					return
+				}
+
+				store := agent.OpenStore(l.file(server, ""), "", "http://"+pod.Status.PodIP+":8222")
+				report, err := store.Scan(ctx, scrub.Request{}, func(scrub.Progress) {})
+				if err != nil { // the server restarts
+					return
+				}
+				scans.Add(1)
+				for _, found := range report.Streams {
+					l.Logf("%s: %+v", server, found)
+					l.Expect(found.Damage).To(gomega.BeEmpty())
+				}
+			}, 50*time.Millisecond)
+		})
+	}
+	return func() {
+		cancel()
+		all.Wait()
+		l.Logf("%d further scans", scans.Load())
+		l.Expect(scans.Load()).To(gomega.BeNumerically(">", 100))
+	}
+}
+
 func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
 	options := scrubbing
 	options.resync = 5 * time.Second
@@ -79,6 +119,8 @@ func TestLoadAndRolloutCauseNoDamageReport(t *testing.T) {
 	defer end()
 	stop, before, polls := l.startLoad(js), l.processes(), 0
 	defer stop()
+	stopScans := l.scanWithoutPause()
+	defer stopScans()
 	rounds := 0
 	l.Consistently(func() []v1beta1.DamagedStream {
 		polls++

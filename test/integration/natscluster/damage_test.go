@@ -370,11 +370,26 @@ func TestDivergedReplicaCanBeGivenUp(t *testing.T) {
 	l.expectRepaired(150)
 }
 
-// The repair that keeps the longer replica has every kind of step. The controller crashes around each of its writes.
+// The repair that keeps the longer replica takes its stream offline. The controller crashes around each of its writes.
 func TestRepairKeepsTheLongerReplicaThroughCrashes(t *testing.T) {
 	l := startDisks(t, 20)
 	l.diverge()
 	l.stopControllers()
+	from := l.mark()
+	l.follow("demo-0")
+	saw := l.repairThroughCrashes(controllerOptions{storeCheckImage: "controller:1"}, func(*v1beta1.NatsCluster) {})
+	l.Expect(saw(crashinject.Call{Step: "repair of 4 true", Verb: http.MethodDelete, Object: "pods/demo-2-0"})).
+		To(gomega.BeTrue())
+	l.expectRepaired(120)
+	l.Expect(l.stops(from)).
+		To(gomega.And(gomega.HaveLen(5), gomega.Not(gomega.ContainElement(gomega.HavePrefix("demo-0")))))
+}
+
+// repairThroughCrashes runs the requested repair with controllers that crash before and after each write, and calls
+// watch meanwhile. It leaves an ordinary controller running.
+func (l *disks) repairThroughCrashes(
+	options controllerOptions, watch func(*v1beta1.NatsCluster),
+) (saw func(crashinject.Call) bool) {
 	var current atomic.Pointer[crashinject.Victim]
 	r := crashinject.New(crashinject.Options{
 		Change: "repair",
@@ -395,13 +410,14 @@ func TestRepairKeepsTheLongerReplicaThroughCrashes(t *testing.T) {
 			return fmt.Sprint(cluster.Status.Repair.Restarts, cluster.Status.Repair.PodUID != ""), true
 		},
 	})
-	from := l.mark()
-	l.follow("demo-0")
 	crashes := r.RunAll(func(v *crashinject.Victim) (stop func()) {
 		current.Store(v)
-		return l.startController(controllerOptions{storeCheckImage: "controller:1", transport: v.Through})
+		doomed := options
+		doomed.transport = v.Through
+		return l.startController(doomed)
 	}, func(dead <-chan struct{}) {
 		l.until("demo", "repaired", func(cluster *v1beta1.NatsCluster) bool {
+			watch(cluster)
 			select {
 			case <-dead:
 				return true
@@ -410,12 +426,8 @@ func TestRepairKeepsTheLongerReplicaThroughCrashes(t *testing.T) {
 			}
 		})
 	})
-	t.Logf("%d crashes", crashes)
+	l.Logf("%d crashes", crashes)
 	l.Expect(r.Left()).To(gomega.BeEmpty())
-	l.Expect(r.Saw(crashinject.Call{Step: "repair of 4 true", Verb: http.MethodDelete, Object: "pods/demo-2-0"})).
-		To(gomega.BeTrue())
-	l.startController(controllerOptions{storeCheckImage: "controller:1"})
-	l.expectRepaired(120)
-	l.Expect(l.stops(from)).
-		To(gomega.And(gomega.HaveLen(5), gomega.Not(gomega.ContainElement(gomega.HavePrefix("demo-0")))))
+	l.startController(options)
+	return r.Saw
 }

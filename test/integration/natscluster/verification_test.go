@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -59,7 +60,7 @@ func (s sidecars) RoundTrip(request *http.Request) (*http.Response, error) {
 
 func hasVerified(token string) func(*v1beta1.NatsCluster) bool {
 	return func(c *v1beta1.NatsCluster) bool {
-		return c.Status.Verification.Request == token && verification.RequestComplete(c.Status.Verification)
+		return c.Status.Verification.Request == token && len(verification.Pending(c.Status.Verification)) == 0
 	}
 }
 
@@ -131,7 +132,7 @@ func TestChangedPayloadIsFoundAndRepaired(t *testing.T) {
 	})
 }
 
-func TestThreeCorruptReplicasAreReportedAndKept(t *testing.T) {
+func TestThreeCorruptReplicasAreKeptUntilOneIsChosen(t *testing.T) {
 	l := startDisksUnder(t, 1300, "", scrubbing)
 	from := l.mark()
 	for i, block := range []string{"1.blk", "2.blk", "3.blk"} {
@@ -149,8 +150,15 @@ func TestThreeCorruptReplicasAreReportedAndKept(t *testing.T) {
 	l.Expect(l.stops(from)).To(gomega.BeEmpty())
 
 	l.annotate(v1beta1.AnnotationReplaceServer, v1beta1.CancelRequest)
-	l.use(func(js jetstream.JetStream) error { return js.DeleteStream(t.Context(), "orders") })
-	l.until("demo", "free of damage", isRepaired)
+	l.until("demo", "cancelled", func(c *v1beta1.NatsCluster) bool { return len(c.Status.Removals) == 0 })
+	l.Expect(l.plugin("repair demo-0 --keep demo-1 --yes")).To(gomega.MatchRegexp(`(?s)^exit [^0].*up to 1 message`))
+	l.follow("demo-1")
+	_, token, _ := strings.Cut(l.command("ClientsStopped"), v1beta1.AnnotationKeepReplica+"=")
+	l.stopControllers()
+	l.annotate(v1beta1.AnnotationKeepReplica, token)
+	l.repairThroughCrashes(scrubbing, func(*v1beta1.NatsCluster) {})
+	l.expectMessages("orders", 1300, func(i int) bool { return i == 628 })
+	l.Expect(l.stops(from)).To(gomega.HaveLen(6))
 }
 
 func TestScansChooseTheReplicaOfEachStream(t *testing.T) {

@@ -57,6 +57,8 @@ const (
 	ReasonNotCompared = "NotCompared"
 	// ReasonMessagesMissing (False) means that the intact replicas have every message of the damaged ones.
 	ReasonMessagesMissing = "MessagesMissing"
+	// ReasonMessagesLost (False) means that the replicas agree again, because the last good one was lost.
+	ReasonMessagesLost = "MessagesLost"
 	// ReasonFilesDamaged (False) means that a scan found damage, and no other replica is known to have every message.
 	ReasonFilesDamaged = "FilesDamaged"
 	// ReasonReplicasDiffer (False) means that the counts differ, but do not prove which replica is right.

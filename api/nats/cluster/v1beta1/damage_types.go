@@ -57,6 +57,10 @@ type DamagedStream struct {
 	// +optional
 	// +listType=atomic
 	Intact ServerNames `json:"intact,omitempty"`
+	// unloaded lists the damaged servers that cannot load the Raft state. NATS cannot copy their replicas.
+	// +optional
+	// +listType=atomic
+	Unloaded ServerNames `json:"unloaded,omitempty"`
 	// message describes each replica at the time when the damage was found.
 	// +required
 	// +kubebuilder:validation:MinLength=1
@@ -77,6 +81,34 @@ type DamagedStream struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=16
 	Examination string `json:"examination,omitempty"`
+	// intactProcesses has the IDs of the nats-server processes that last had what the damaged replicas lack.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=64
+	IntactProcesses []string `json:"intactProcesses,omitempty"`
+	// absent is the fewest sequences for which a damaged replica had no readable message.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Absent int64 `json:"absent,omitempty"`
+}
+
+// MessageLoss records damage that ended without a repair, because no replica has the messages any more.
+type MessageLoss struct {
+	// id identifies the loss in the accept-lost-messages annotation. It changes when a stream is added.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=16
+	ID string `json:"id,omitempty"`
+	// findings has the last reports of up to 64 of the streams.
+	// +required
+	// +listType=atomic
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MinLength=1
+	// +kubebuilder:validation:items:MaxLength=1024
+	Findings []string `json:"findings,omitempty"`
 }
 
 // ReplicaScan is the result of reading the files of one replica.
@@ -91,9 +123,17 @@ type ReplicaScan struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	Damage string `json:"damage,omitempty"`
-	// corrupt is true if the server cannot read some of its data. A repair cannot keep such a replica.
+	// corrupt is true if the server cannot read some of its data. A repair can then keep it only if discards is set.
 	// +optional
 	Corrupt *bool `json:"corrupt,omitempty"`
+	// corruptBlocks counts the files with corrupt records, if those can be cut out.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	CorruptBlocks int32 `json:"corruptBlocks,omitempty"`
+	// unreadable is the most messages that cutting out the corrupt records removes from the server's count.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Unreadable int64 `json:"unreadable,omitempty"`
 	// discards is the most messages that keeping only this replica would lose. It is absent if that is unknown.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
@@ -107,11 +147,11 @@ type RepairStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=63
 	Server string `json:"server,omitempty"`
-	// since is when the request was accepted.
+	// since is when the request was accepted, or when the repair went on to further groups.
 	// +required
 	Since metav1.Time `json:"since,omitzero"`
-	// groups lists what is repaired.
-	// +required
+	// groups lists what is repaired. It is absent while the operator looks for the server's next damaged streams.
+	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
@@ -119,6 +159,15 @@ type RepairStatus struct {
 	// offline is true if the streams stop during the repair, because the kept replica cannot be elected otherwise.
 	// +optional
 	Offline *bool `json:"offline,omitempty"`
+	// trim is true if the corrupt records are first cut out of the kept replica, so that it can be copied.
+	// +optional
+	Trim *bool `json:"trim,omitempty"`
+	// inPlace is true if the damaged messages are deleted before the copy, because the volume has no room for both.
+	// +optional
+	InPlace *bool `json:"inPlace,omitempty"`
+	// continueAfter is set if status.damagedStreams was full. The repair then goes on with the groups after this one.
+	// +optional
+	ContinueAfter *GroupReference `json:"continueAfter,omitempty"`
 	// restarts counts the completed restarts.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
@@ -134,8 +183,8 @@ type RepairStatus struct {
 type RepairedGroup struct {
 	GroupReference `json:",inline"`
 
-	// raftGroup is the name of the Raft group and of its directory.
-	// +required
+	// raftGroup is the name of the Raft group and of its directory. A stream with one replica has none.
+	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	RaftGroup string `json:"raftGroup,omitempty"`
@@ -167,7 +216,7 @@ type KeptMessages struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	LastSequence int64 `json:"lastSequence,omitempty"`
-	// removed counts the sequences up to that one for which the replica had no message.
+	// removed counts the sequences up to that one for which the replica had no readable message.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	Removed int64 `json:"removed,omitempty"`

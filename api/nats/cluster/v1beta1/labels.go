@@ -59,6 +59,16 @@ const (
 	//   - Value: The server's name
 	//   - Cancel: Set it to `cancel`
 	AnnotationRepairServer = "cluster.nats.mikluko.io/repair-server"
+	// AnnotationForceRepair lets a repair rely on the earlier findings, without scanning the replicas again. The
+	// controller never removes it.
+	//   - On: NatsCluster
+	//   - Value: The repair's ID, from status.waits
+	AnnotationForceRepair = "cluster.nats.mikluko.io/force-repair"
+	// AnnotationAcceptLostMessages ends the report of messages that no replica has any more. The controller never
+	// removes it.
+	//   - On: NatsCluster
+	//   - Value: The ID in status.messageLoss
+	AnnotationAcceptLostMessages = "cluster.nats.mikluko.io/accept-lost-messages"
 	// AnnotationKeepReplica chooses a replica for AnnotationRepairServer if each side may have messages that the other
 	// lacks. The controller removes both together.
 	//   - On: NatsCluster

@@ -73,6 +73,9 @@ type NatsClusterStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	DamagedStreams []DamagedStream `json:"damagedStreams,omitempty"`
+	// messageLoss lists the streams whose last good replica was lost, until you accept that.
+	// +optional
+	MessageLoss MessageLoss `json:"messageLoss,omitzero"`
 	// repair records the repair in progress. It is absent otherwise.
 	// +optional
 	Repair *RepairStatus `json:"repair,omitempty"` //nolint:kubeapilinter // nil means that there is no repair

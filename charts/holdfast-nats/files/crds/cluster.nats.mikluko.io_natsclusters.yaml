@@ -3734,6 +3734,12 @@ spec:
                   description: DamagedStream describes damage to a stream, a consumer
                     or the meta group.
                   properties:
+                    absent:
+                      description: absent is the fewest sequences for which a damaged
+                        replica had no readable message.
+                      format: int64
+                      minimum: 1
+                      type: integer
                     account:
                       description: account is the account's public key, or its name
                         if no NATS operator signed it.
@@ -3789,6 +3795,16 @@ spec:
                       maxItems: 128
                       type: array
                       x-kubernetes-list-type: atomic
+                    intactProcesses:
+                      description: intactProcesses has the IDs of the nats-server
+                        processes that last had what the damaged replicas lack.
+                      items:
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: atomic
                     message:
                       description: message describes each replica at the time when
                         the damage was found.
@@ -3810,8 +3826,16 @@ spec:
                         properties:
                           corrupt:
                             description: corrupt is true if the server cannot read
-                              some of its data. A repair cannot keep such a replica.
+                              some of its data. A repair can then keep it only if
+                              discards is set.
                             type: boolean
+                          corruptBlocks:
+                            description: corruptBlocks counts the files with corrupt
+                              records, if those can be cut out.
+                            format: int32
+                            maximum: 2147483647
+                            minimum: 1
+                            type: integer
                           damage:
                             description: damage describes its corrupt or missing data.
                             maxLength: 256
@@ -3829,6 +3853,12 @@ spec:
                             maxLength: 63
                             minLength: 1
                             type: string
+                          unreadable:
+                            description: unreadable is the most messages that cutting
+                              out the corrupt records removes from the server's count.
+                            format: int64
+                            minimum: 1
+                            type: integer
                         required:
                         - server
                         type: object
@@ -3840,6 +3870,16 @@ spec:
                       maxLength: 255
                       minLength: 1
                       type: string
+                    unloaded:
+                      description: unloaded lists the damaged servers that cannot
+                        load the Raft state. NATS cannot copy their replicas.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 128
+                      type: array
+                      x-kubernetes-list-type: atomic
                   required:
                   - id
                   - message
@@ -4008,6 +4048,31 @@ spec:
                 maxItems: 128
                 type: array
                 x-kubernetes-list-type: set
+              messageLoss:
+                description: messageLoss lists the streams whose last good replica
+                  was lost, until you accept that.
+                properties:
+                  findings:
+                    description: findings has the last reports of up to 64 of the
+                      streams.
+                    items:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  id:
+                    description: id identifies the loss in the accept-lost-messages
+                      annotation. It changes when a stream is added.
+                    maxLength: 16
+                    minLength: 1
+                    type: string
+                required:
+                - findings
+                - id
+                type: object
               neverReady:
                 description: neverReady is true until the first server becomes ready.
                   Until then, every field of the spec can be corrected.
@@ -4116,8 +4181,30 @@ spec:
               repair:
                 description: repair records the repair in progress. It is absent otherwise.
                 properties:
+                  continueAfter:
+                    description: continueAfter is set if status.damagedStreams was
+                      full. The repair then goes on with the groups after this one.
+                    properties:
+                      account:
+                        description: account is the account's public key, or its name
+                          if no NATS operator signed it.
+                        maxLength: 255
+                        minLength: 1
+                        type: string
+                      consumer:
+                        description: consumer is the name of the consumer.
+                        maxLength: 255
+                        minLength: 1
+                        type: string
+                      stream:
+                        description: stream is the name of the stream.
+                        maxLength: 255
+                        minLength: 1
+                        type: string
+                    type: object
                   groups:
-                    description: groups lists what is repaired.
+                    description: groups lists what is repaired. It is absent while
+                      the operator looks for the server's next damaged streams.
                     items:
                       description: RepairedGroup records which replicas of one group
                         a repair keeps and rebuilds.
@@ -4168,14 +4255,14 @@ spec:
                               type: integer
                             removed:
                               description: removed counts the sequences up to that
-                                one for which the replica had no message.
+                                one for which the replica had no readable message.
                               format: int64
                               minimum: 1
                               type: integer
                           type: object
                         raftGroup:
                           description: raftGroup is the name of the Raft group and
-                            of its directory.
+                            of its directory. A stream with one replica has none.
                           maxLength: 255
                           minLength: 1
                           type: string
@@ -4194,13 +4281,15 @@ spec:
                           maxLength: 255
                           minLength: 1
                           type: string
-                      required:
-                      - raftGroup
                       type: object
                     maxItems: 64
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  inPlace:
+                    description: inPlace is true if the damaged messages are deleted
+                      before the copy, because the volume has no room for both.
+                    type: boolean
                   offline:
                     description: offline is true if the streams stop during the repair,
                       because the kept replica cannot be elected otherwise.
@@ -4223,14 +4312,18 @@ spec:
                     minLength: 1
                     type: string
                   since:
-                    description: since is when the request was accepted.
+                    description: since is when the request was accepted, or when the
+                      repair went on to further groups.
                     format: date-time
                     pattern: ^.{10}T.{8}(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                     maxItems: 0
                     minItems: 1
                     type: string
+                  trim:
+                    description: trim is true if the corrupt records are first cut
+                      out of the kept replica, so that it can be copied.
+                    type: boolean
                 required:
-                - groups
                 - server
                 - since
                 type: object

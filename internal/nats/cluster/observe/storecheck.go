@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -49,6 +50,11 @@ func (s Server) RepairReceipt() (receipt string, bytes int64) {
 		_, _ = fmt.Sscan(s.storeCheck().State.Terminated.Message, &bytes, &receipt) // both are optional
 	}
 	return receipt, bytes
+}
+
+// HasExtendedRepairs reports whether the Pod's init container can trim a replica, and rebuild one in place.
+func (s Server) HasExtendedRepairs() bool {
+	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.Extended)
 }
 
 var corruptMeta = regexp.MustCompile(`\[FTL\] Can't start JetStream: raft: .*(corrupt|could not load)`)

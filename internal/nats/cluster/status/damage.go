@@ -1,6 +1,8 @@
 package status
 
 import (
+	"fmt"
+
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -9,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
@@ -18,6 +21,7 @@ import (
 // fillReplicaStatus sets the damage, the repair and the verification.
 func fillReplicaStatus(r Report, next *v1beta1.NatsClusterStatus) {
 	next.DamagedStreams = r.Damage.Streams
+	next.MessageLoss = r.Damage.Loss
 	if r.Repair != nil {
 		next.Repair = r.Repair.Journal
 	}
@@ -39,12 +43,26 @@ func agreement(r Report) []metav1.Condition {
 		return []metav1.Condition{
 			condition(kind, metav1.ConditionFalse, r.Damage.Streams[0].Reason, msgfmt.Reasons(messages)),
 		}
+	case len(r.Damage.Loss.Findings) > 0:
+		return []metav1.Condition{
+			condition(kind, metav1.ConditionFalse, v1beta1.ReasonMessagesLost, damage.DescribeLoss(r.Damage.Loss)),
+		}
 	case r.Settled.Settled && (stays || !r.Damage.Suspected):
 		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonCountsMatch,
 			"the message counts of the replicas show no lasting difference")}
 	}
 	return []metav1.Condition{condition(kind, metav1.ConditionUnknown, v1beta1.ReasonNotCompared,
 		"some replicas are unavailable, or are still being compared")}
+}
+
+// withScanProgress adds the progress of the scans to a repair that waits for them.
+func withScanProgress(r Report, waits []wait.Wait) []wait.Wait {
+	return lists.Map(waits, func(w wait.Wait) wait.Wait {
+		if w.Gate == damage.GateExamined && r.Verification != nil {
+			w.Cause += fmt.Sprintf(" (%d%%)", r.Verification.ExaminedPercent)
+		}
+		return w
+	})
 }
 
 func previewRepair(r Report) (steps preview.Steps) {
@@ -64,6 +82,9 @@ func previewRepair(r Report) (steps preview.Steps) {
 	}
 	if ptr.Deref(journal.Offline, false) {
 		steps.Note(preview.Wait, "The repaired streams are unavailable until the last Rebuild step")
+	}
+	if journal.ContinueAfter != nil {
+		steps.Note(preview.Wait, "These steps repeat for any damaged streams that the status has no room for")
 	}
 
 	steps.Discard("the servers restart", rollout.TotalLoss(r.snapshot(), rollout.Gated, servers...))

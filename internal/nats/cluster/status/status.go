@@ -119,6 +119,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		next.Removals = r.Removal.Journal
 		next.SpareServer = r.Removal.Spare
 	}
+	r.Damage = r.Damage.WithLoss(r.snapshot())
 	fillReplicaStatus(r, &next)
 	if r.Rollout != nil {
 		next.Rollout = r.Rollout.Journal

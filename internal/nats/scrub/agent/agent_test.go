@@ -2,9 +2,11 @@ package agent
 
 import (
 	"context"
+	"math"
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/fstest"
 
 	"github.com/onsi/gomega"
 
@@ -43,4 +45,16 @@ func TestOnlyAnAuthorizedNewRequestStartsAScan(t *testing.T) {
 	g.Expect(client.Stop(t.Context(), Verification)).To(gomega.Succeed())
 	g.Eventually(ended.Load, "30s").Should(gomega.BeEquivalentTo(2))
 	g.Expect(started.Load()).To(gomega.BeEquivalentTo(2))
+}
+
+func TestScanGivesUpBeforeTheContainerRunsOutOfMemory(t *testing.T) {
+	g := gomega.NewWithT(t)
+	budget := func(limit string) uint64 { return memoryBudget(fstest.MapFS{"memory.max": {Data: []byte(limit)}}) }
+	g.Expect(budget("max\n")).To(gomega.Equal(uint64(math.MaxUint64)))
+	g.Expect(budget("1000\n")).To(gomega.BeEquivalentTo(400))
+
+	ctx, stop := withMemoryBudget(t.Context(), budget("1000"))
+	defer stop()
+	g.Eventually(ctx.Done(), "30s").Should(gomega.BeClosed())
+	g.Expect(context.Cause(ctx)).To(gomega.MatchError(errMemory))
 }

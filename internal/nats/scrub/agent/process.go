@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -61,7 +63,6 @@ func inChild(program string, args ...string) ScanFunc {
 	return func(ctx context.Context, request scrub.Request, onProgress func(scrub.Progress)) (scrub.Report, error) {
 		input, _ := json.Marshal(request) // it has only strings and numbers
 		child := exec.CommandContext(ctx, program, args...)
-		child.Env = append(os.Environ(), "GOMEMLIMIT=48MiB")
 		child.Stdin = bytes.NewReader(input)
 		child.Stderr = os.Stderr
 		output, err := child.StdoutPipe()
@@ -95,21 +96,27 @@ func ScanOnce(ctx context.Context) error {
 		return fmt.Errorf("reading the request: %w", err)
 	}
 
+	budget := memoryBudget(os.DirFS("/sys/fs/cgroup"))
+	debug.SetMemoryLimit(int64(min(usualMemory, budget/2))) // garbage must not use up the budget
+	ctx, stop := withMemoryBudget(ctx, budget)
+	defer stop()
+
 	store := OpenStore(os.Getenv(EnvDir), os.Getenv(EnvKeyFile), os.Getenv(EnvMonitor))
 	states := json.NewEncoder(os.Stdout)
 	report, err := store.Scan(ctx, request, func(progress scrub.Progress) {
 		_ = states.Encode(State{Progress: progress}) // the last write reports a broken pipe
 	})
-	return states.Encode(finalState(report, err))
+	return states.Encode(finalState(report, cmp.Or(context.Cause(ctx), err)))
 }
 
 // OpenStore returns the store of the server with the given monitoring URL.
 func OpenStore(dir, keyFile, monitor string) scrub.Store {
 	settings, _ := os.ReadFile(keyFile) // the scan reports each stream that lacks its key
 	return scrub.Store{
-		Dir:    dir,
-		Keys:   scrub.ParseKeys(settings),
-		Query:  func(ctx context.Context) (scrub.Server, error) { return scrub.Query(ctx, monitor) },
-		Settle: time.Second,
+		Dir:           dir,
+		Keys:          scrub.ParseKeys(settings),
+		Query:         func(ctx context.Context) (scrub.Server, error) { return scrub.Query(ctx, monitor) },
+		Settle:        time.Second,
+		IndexInterval: 3 * time.Minute,
 	}
 }

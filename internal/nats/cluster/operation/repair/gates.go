@@ -23,6 +23,8 @@ import (
 var (
 	// gateSupported waits for a server to have a PVC and the init container that repairs it.
 	gateSupported = wait.Gate{Name: "RepairSupported"}
+	// gateIdle waits for the user to stop the clients of a stream, before its kept replica restarts to be trimmed.
+	gateIdle = wait.Gate{Name: "ClientsStopped"}
 	// gateCompacted waits for a new snapshot of the meta group, which the servers take every minute.
 	gateCompacted = wait.Gate{Name: "MetaSnapshotTaken", Patience: wait.Brief}
 )
@@ -69,16 +71,19 @@ func (v view) next() repairplan.Plan {
 	server := v.server()
 	receipt, aside := server.RepairReceipt()
 	in := repairplan.Input{
-		Journal:  *v.journal,
-		Step:     v.step,
-		Groups:   v.Settled.Replicas,
-		Receipt:  receipt,
-		Accepted: v.acceptance().Given(),
-		Up:       v.Reports(server.Name),
-		Damage:   v.Cluster.Status.DamagedStreams,
-		MaySkip:  v.skipping().Given(),
-		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(),
-			damage.CheckEvidence(v.Snapshot, v.journal), v.checkOtherDamage()),
+		Journal:   *v.journal,
+		Step:      v.step,
+		Groups:    v.Settled.Replicas,
+		Receipt:   receipt,
+		Accepted:  v.acceptance().Given(),
+		Up:        v.Reports(server.Name),
+		Damage:    v.Cluster.Status.DamagedStreams,
+		MaySkip:   v.skipping().Given(),
+		Evidence:  damage.CheckEvidence(v.Snapshot, v.journal),
+		Rescanned: !damage.SkipScans(v.Cluster, v.journal).Given(),
+		Extended:  server.HasExtendedRepairs(),
+		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkTrim(),
+			v.checkOtherDamage()),
 	}
 
 	if server.Pod != nil && server.Pod.DeletionTimestamp == nil {
@@ -100,14 +105,25 @@ func (v view) checkSupported() wait.Wait {
 	case server.Ephemeral() || render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec) == "":
 		return gateSupported.Closedf("%s has no lasting PVC, or no %s init container", server.Name, storecheck.Command).
 			With(wait.Do(`Follow "Repair a server without the init container" in the guide to damaged NATS replicas`))
+	case v.step.Action == storecheck.Trim && !server.HasExtendedRepairs():
+		return gateSupported.Closedf("the init container of %s is too old to trim a replica", server.Name).
+			With(wait.Do("Choose another replica or restore the stream. The container is updated with the next spec.version"))
 	}
 	return wait.Wait{}
+}
+
+// knownDamage returns the entries of the status, and those of the repaired server for which that has had no room.
+func (v view) knownDamage() []v1beta1.DamagedStream {
+	if v.journal.ContinueAfter == nil {
+		return v.Cluster.Status.DamagedStreams
+	}
+	return slices.Concat(v.Cluster.Status.DamagedStreams, damage.UnlistedOn(v.Snapshot, v.journal.Server))
 }
 
 // checkServers requires the other servers to run. One with a damaged replica can fail its startup probe, and still
 // counts for all other groups.
 func (v view) checkServers() wait.Wait {
-	excused := repairplan.Damaged(v.journal, v.Cluster.Status.DamagedStreams)
+	excused := repairplan.Damaged(v.journal, v.knownDamage())
 	for _, server := range v.Known().Running() {
 		why := server.WithoutSidecars().WhyUnavailable()
 		runs := !server.Stopped() && server.Pod.DeletionTimestamp == nil && !server.MarkedForRestart()
@@ -127,7 +143,7 @@ func (v view) isExempt(server string) bool {
 // checkGroups requires every group to be settled, unless only a repair can settle it. A stalled catch-up is ignored,
 // because its replica still counts for the quorum, and the replacement that ends it must wait for the repair.
 func (v view) checkGroups() wait.Wait {
-	verdict := v.Settled.Excusing(v.Cluster.Status.DamagedStreams).IgnoringDisputes().IgnoringUnchecked()
+	verdict := v.Settled.Excusing(v.knownDamage()).IgnoringDisputes().IgnoringUnchecked()
 	var stopped []string
 	for _, d := range v.Cluster.Status.DamagedStreams {
 		group := verdict.Replicas[d.GroupReference]
@@ -191,15 +207,30 @@ func (v view) checkOtherDamage() wait.Wait {
 		return w.With(force.Remedy("Restart it anyway, which disconnects all clients until a server is ready"))
 	}
 
-	others := slices.DeleteFunc(slices.Clone(v.Cluster.Status.DamagedStreams), func(d v1beta1.DamagedStream) bool {
+	all := slices.Clone(v.Cluster.Status.DamagedStreams)
+	if len(all) == v1beta1.MaxDamagedStreams || v.journal.ContinueAfter != nil {
+		all = append(all, damage.Unlisted(v.Snapshot)...)
+	}
+	others := slices.DeleteFunc(all, func(d v1beta1.DamagedStream) bool {
 		return slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool {
-			return g.GroupReference == d.GroupReference && slices.Contains(g.Rebuild, v.step.Server)
+			isChanged := v.journal.Trim != nil || slices.Contains(g.Rebuild, v.step.Server)
+			return g.GroupReference == d.GroupReference && isChanged
 		})
 	})
-	w := damage.CheckRestart(v.Cluster, others, v.step.Server)
+	w := step.First(damage.CheckRestart(v.Cluster, others, v.step.Server),
+		damage.CheckLeader(v.Snapshot, others, v.step.Server))
 	w.Remedies = []wait.Remedy{
 		wait.Do("Unless this repairs the meta group, cancel it and repair that stream first"),
 		force.Remedy("Otherwise restart the server anyway"),
 	}
 	return w
+}
+
+// checkTrim blocks the restart of a kept replica that another replica will lead meanwhile.
+func (v view) checkTrim() wait.Wait {
+	idle := consent.Consent{On: v.Cluster, Key: v1beta1.AnnotationKeepReplica, Token: v.step.ID + ":idle", List: true}
+	isReplicated := slices.ContainsFunc(v.journal.Groups, func(g v1beta1.RepairedGroup) bool { return len(g.Rebuild) > 0 })
+	return gateIdle.If(v.step.Action == storecheck.Trim && isReplicated && !idle.Given(),
+		v.step.Server+" can copy the holes of another replica if it falls behind during its restart").
+		With(idle.Remedy("Stop the clients of the repaired streams until the server is back, and let it restart"))
 }

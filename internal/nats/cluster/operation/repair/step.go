@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -56,14 +57,21 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	if a.DryRun {
 		return &Result{Journal: journal}, outcome.Continue()
 	}
-	if journal == nil || int(journal.Restarts) >= len(repairplan.Steps(journal)) {
-		return &Result{}, step.Fail(cluster, a.finish(ctx, snap))
+	if journal == nil {
+		return &Result{}, step.Fail(cluster, a.writeRequests(ctx, snap, nil))
+	}
+	if int(journal.Restarts) >= len(repairplan.Steps(journal)) {
+		result := afterLastStep(snap, a.now())
+		if err := a.endRound(ctx, snap, result.Journal); err != nil {
+			return nil, step.Fail(cluster, err)
+		}
+		return result, outcome.Continue()
 	}
 
 	v := view{Snapshot: snap, journal: journal, step: repairplan.Steps(journal)[journal.Restarts]}
 	plan := v.next()
 	result := v.result(plan)
-	if plan.Journal.PodUID != journal.PodUID || plan.Journal.Restarts != journal.Restarts {
+	if !equality.Semantic.DeepEqual(result.Journal, journal) {
 		if err := a.Journal(ctx, result.Journal); err != nil {
 			return nil, step.Fail(cluster, err)
 		}
@@ -75,6 +83,9 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	}
 	return result, step.Fail(cluster, a.restart(ctx, v))
 }
+
+// now returns the time with the precision of the status.
+func (a Actor) now() metav1.Time { return metav1.NewTime(a.Clock.Now().Truncate(time.Second)) }
 
 // result adds the remedies to the plan's wait, and reports the progress of the repair.
 func (v view) result(plan repairplan.Plan) *Result {
@@ -97,10 +108,7 @@ func (v view) result(plan repairplan.Plan) *Result {
 		w = w.With(wait.InspectPod(cluster.Namespace, render.PodName(v.step.Server)))
 	}
 
-	w = w.With(
-		wait.Do("Or cancel the repair, which keeps the old files on the volume, and request it again if damage remains",
-			"kubectl", "holdfast", "repair", cluster.Name+"/"+v.journal.Server, "-n", cluster.Namespace, "--cancel"),
-	)
+	w = w.With(cancelRemedy(cluster, v.journal.Server))
 
 	operation := wait.Operation{
 		Name:  Operation,
@@ -109,6 +117,11 @@ func (v view) result(plan repairplan.Plan) *Result {
 		Total: len(repairplan.Steps(v.journal)),
 	}
 	return &Result{Journal: &plan.Journal, Waits: operation.Running(w)}
+}
+
+func cancelRemedy(cluster *v1beta1.NatsCluster, server string) wait.Remedy {
+	return wait.Do("Or cancel the repair, which keeps any files that it set aside, and request it again if damage remains",
+		"kubectl", "holdfast", "repair", cluster.Name+"/"+server, "-n", cluster.Namespace, "--cancel")
 }
 
 // consumeRequest journals the repair-server annotation, and then removes it together with keep-replica.
@@ -127,7 +140,7 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 			Damage: cluster.Status.DamagedStreams,
 			Groups: snap.Settled.Replicas,
 			Keeps:  func(d v1beta1.DamagedStream, server string) bool { return damage.Keep(cluster, d, server).Given() },
-		}, metav1.NewTime(a.Clock.Now().Truncate(time.Second)))
+		}, a.now())
 	}
 
 	if err := a.Journal(ctx, journal); err != nil {
@@ -157,13 +170,14 @@ func (a Actor) announce(cluster *v1beta1.NatsCluster, requested string) {
 	}
 }
 
-// finish clears the journal, if any, and withdraws the servers' requests.
-func (a Actor) finish(ctx context.Context, snap observe.Snapshot) error {
-	if journal := snap.Cluster.Status.Repair; journal != nil {
-		if err := a.Journal(ctx, nil); err != nil {
-			return err
-		}
-		a.Events.Action(snap.Cluster, nil, "RepairCompleted", Operation, "Repaired "+journal.Server)
+// endRound replaces a journal that has no steps left, and withdraws the servers' requests. next may be nil.
+func (a Actor) endRound(ctx context.Context, snap observe.Snapshot, next *v1beta1.RepairStatus) error {
+	server := snap.Cluster.Status.Repair.Server
+	if err := a.Journal(ctx, next); err != nil {
+		return err
+	}
+	if next == nil {
+		a.Events.Action(snap.Cluster, nil, "RepairCompleted", Operation, "Finished the repair of "+server)
 	}
 	return a.writeRequests(ctx, snap, nil)
 }
@@ -181,7 +195,7 @@ func (a Actor) restart(ctx context.Context, v view) error {
 	}
 
 	v.Snapshot = a.NATS.Reread(ctx)
-	if v.server().Pod == nil || v.next().Journal.PodUID != string(pod.UID) {
+	if v.server().Pod == nil || !equality.Semantic.DeepEqual(v.next().Journal, *v.journal) {
 		return nil
 	}
 	if err := a.writeRequests(ctx, v.Snapshot, v.journal); err != nil {
@@ -231,14 +245,15 @@ func (a Actor) writeRequests(ctx context.Context, snap observe.Snapshot, journal
 	return nil
 }
 
-// MoveLeaders moves the leaders of damaged streams and their consumers to a replica that is intact, or that a repair
-// keeps. It returns the groups that a smaller replica still leads.
+// MoveLeaders moves the leaders of damaged streams and their consumers to a replica that is intact, or that a
+// confirmed repair keeps. It returns the groups that a smaller replica still leads.
 func MoveLeaders(ctx context.Context, env step.Env, snap observe.Snapshot) []settled.Group {
 	ctx, cancel := context.WithTimeout(ctx, observe.LeadTime)
 	defer cancel()
 	var misled []settled.Group
+	repair := damage.ConfirmedRepair(snap)
 	for _, d := range snap.Cluster.Status.DamagedStreams {
-		to, consumers := repairplan.LeaderMoves(d, snap.Settled.Replicas[d.GroupReference], snap.Cluster.Status.Repair)
+		to, consumers := repairplan.LeaderMoves(d, snap.Settled.Replicas[d.GroupReference], repair)
 		for _, consumer := range consumers {
 			id := settled.Group{Account: d.Account, Stream: d.Stream, Consumer: consumer}
 			if to == "" {

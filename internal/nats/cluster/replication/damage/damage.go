@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
@@ -36,6 +37,8 @@ type Tracker struct{ since map[string]time.Time }
 type Result struct {
 	// Streams is status.damagedStreams.
 	Streams []v1beta1.DamagedStream
+	// Loss is status.messageLoss, once WithLoss has set it.
+	Loss v1beta1.MessageLoss
 	// Suspected is true if a finding has yet to be confirmed.
 	Suspected bool
 	// Misled lists the streams and consumers that a damaged replica leads, and that the controller has not moved.
@@ -75,15 +78,26 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	}
 	t.since = since
 
-	return Result{Streams: listed(slices.Collect(maps.Values(entries))), Suspected: len(since) > 0}
+	return Result{Streams: listed(snap, slices.Collect(maps.Values(entries))), Suspected: len(since) > 0}
 }
 
-// listed sorts the entries, and returns those that fit in the status.
-func listed(all []v1beta1.DamagedStream) []v1beta1.DamagedStream {
-	slices.SortFunc(all, func(a, b v1beta1.DamagedStream) int { // consumers last
-		return cmp.Or(cmp.Compare(a.Consumer, b.Consumer), cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream))
+// listed returns the entries that fit in the status. Those of a repair always do, because its gates read them.
+func listed(snap observe.Snapshot, all []v1beta1.DamagedStream) []v1beta1.DamagedStream {
+	var repaired, others []v1beta1.DamagedStream
+	for _, d := range sorted(all) {
+		if repairOf(snap.Cluster.Status.Repair, d).Messages != nil {
+			repaired = append(repaired, d)
+		} else {
+			others = append(others, d)
+		}
+	}
+	return sorted(slices.Concat(repaired, others)[:min(len(all), v1beta1.MaxDamagedStreams)])
+}
+
+func sorted(entries []v1beta1.DamagedStream) []v1beta1.DamagedStream {
+	return slices.SortedFunc(slices.Values(entries), func(a, b v1beta1.DamagedStream) int {
+		return replicas.CompareGroups(a.GroupReference, b.GroupReference)
 	})
-	return all[:min(len(all), v1beta1.MaxDamagedStreams)]
 }
 
 // supersedes reports whether a finding differs from the entry, and does not rest on fewer replicas.
@@ -126,6 +140,22 @@ func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
 		}
 	}
 	return found
+}
+
+// Unlisted returns the findings that have no entry in the status.
+func Unlisted(snap observe.Snapshot) (entries []v1beta1.DamagedStream) {
+	for id, g := range findings(snap) {
+		if replicas.EntryOf(snap.Cluster.Status.DamagedStreams, id).ID == "" {
+			entries = append(entries, entry(id, g, time.Time{}))
+		}
+	}
+	return sorted(entries)
+}
+
+// UnlistedOn returns those of the Unlisted findings that name only the server.
+func UnlistedOn(snap observe.Snapshot, server string) []v1beta1.DamagedStream {
+	only := []string{server}
+	return lists.Filter(Unlisted(snap), func(d v1beta1.DamagedStream) bool { return slices.Equal(d.Damaged, only) })
 }
 
 // hasForked reports whether a server with a diverged stream lags in the group with the title. A stream diverges when
@@ -193,16 +223,16 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 		Reason:         g.Reason,
 		Damaged:        g.Damaged,
 		Intact:         g.Intact,
+		Unloaded:       unloaded(g),
 		Comparison:     g.Digest(),
 	}
 
-	anyUnloaded := slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unloaded })
 	var parts []string
 	switch {
 	case g.Reason == v1beta1.ReasonConsumerAhead:
 		parts = []string{fmt.Sprintf("its position %d is beyond the stream's end, so it skips new messages", g.Position)}
 		// nats-server runs a consumer whose Raft state fails to load as a second leader. One with a forked log only lags.
-	case id.Consumer != "" && anyUnloaded:
+	case id.Consumer != "" && len(d.Unloaded) > 0:
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state, and can deliver messages a second time"}
 	case id.Consumer != "" || g.Reason == v1beta1.ReasonRaftStateCorrupt:
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state"}

@@ -8,11 +8,14 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/digest"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 )
@@ -20,11 +23,12 @@ import (
 // An examination scans all replicas of a damaged stream, to find out which of them can be copied without a loss.
 
 var (
-	// gateExamined waits for all replicas of the streams in a repair to be scanned after its request.
-	gateExamined = wait.Gate{Name: "ReplicasExamined", Patience: wait.Unlimited}
+	// GateExamined waits for all replicas of the streams in a repair to be scanned after its request.
+	GateExamined = wait.Gate{Name: "ReplicasExamined", Patience: wait.Unlimited}
 	// gateExaminable waits for all replicas of those streams to respond, and for the kept ones to be current.
 	gateExaminable = wait.Gate{Name: "ReplicasExaminable", Patience: wait.Startup}
-	// gateConfirmed waits for the user to cancel a repair that the scans after its request contradict.
+	// gateConfirmed waits for the user to repeat the scans after a repair's request, or to cancel the repair that they
+	// contradict.
 	gateConfirmed = wait.Gate{Name: "RepairConfirmed"}
 )
 
@@ -76,8 +80,10 @@ func Conclude(
 	g := snap.Settled.Replicas[d.GroupReference]
 	evidence := replicas.Evidence{Group: g, Scans: scans}
 	previous := d
-	d.Scans = scanResults(d, evidence)
+	isClustered := len(snap.Known()) > 1 // a standalone server carries out no repair
+	d.Scans = scanResults(d, evidence, isClustered)
 	d.Examination = Occasion(snap, d)
+	d.Unloaded = unloaded(g)
 	d.Comparison = cmp.Or(g.Digest(), d.Comparison)
 
 	f := g.Finding
@@ -98,8 +104,11 @@ func Conclude(
 	}
 
 	d = withFinding(d, f)
-	isChosen := repairOf(snap.Cluster.Status.Repair, d).Discards != nil // choiceHolds then compares the kept replica
-	if hasNewDamage(previous, d) && !isChosen {
+	watched := d.Scans
+	if chosen := repairOf(snap.Cluster.Status.Repair, d); chosen.Discards != nil { // the others are rebuilt anyway
+		watched = []v1beta1.ReplicaScan{replicas.ScanOf(d, chosen.Keep[0])}
+	}
+	if hasNewDamage(previous, watched) {
 		d.ID = digest.Of([]any{d.ID, d.Examination})[:idLength]
 	}
 	d.Message = msgfmt.Truncate(describe(d, g)+describeUnverified(evidence), maxMessage)
@@ -107,8 +116,8 @@ func Conclude(
 }
 
 // hasNewDamage reports whether a replica is worse than when the user may have chosen it.
-func hasNewDamage(previous, d v1beta1.DamagedStream) bool {
-	return slices.ContainsFunc(d.Scans, func(now v1beta1.ReplicaScan) bool {
+func hasNewDamage(previous v1beta1.DamagedStream, scans []v1beta1.ReplicaScan) bool {
+	return slices.ContainsFunc(scans, func(now v1beta1.ReplicaScan) bool {
 		before := replicas.ScanOf(previous, now.Server)
 		discardsMore := before.Discards != nil && (now.Discards == nil || *now.Discards > *before.Discards)
 		turnedCorrupt := now.Corrupt != nil && before.Corrupt == nil
@@ -117,7 +126,7 @@ func hasNewDamage(previous, d v1beta1.DamagedStream) bool {
 }
 
 // scanResults returns the new scans of an entry. Without enough evidence, known damage stays.
-func scanResults(d v1beta1.DamagedStream, e replicas.Evidence) []v1beta1.ReplicaScan {
+func scanResults(d v1beta1.DamagedStream, e replicas.Evidence, isClustered bool) []v1beta1.ReplicaScan {
 	counted := leftToCounts(d, e)
 	return lists.Map(e.Group.Replicas, func(r replicas.Replica) v1beta1.ReplicaScan {
 		found := e.Scans[r.Server]
@@ -126,11 +135,17 @@ func scanResults(d v1beta1.DamagedStream, e replicas.Evidence) []v1beta1.Replica
 		result := v1beta1.ReplicaScan{Server: r.Server}
 		switch {
 		case found.Damage != "":
-			return corruptScan(r.Server, found, e.Group)
+			result = corruptScan(r.Server, found, e.Group)
+			if e.IsComplete() && found.Sequences.CanTrim && isClustered {
+				result.CorruptBlocks = found.Sequences.CorruptBlocks
+				result.Unreadable = int64(min(found.Sequences.Lost.Count(), math.MaxInt64))
+				result.Discards = discards(e, r.Server)
+			}
 		case wasCorrupt && !found.IsIntact():
+			before.Discards = nil
 			return before
 		case e.IsComplete():
-			result.Discards = new(int64(min(e.Discards(r.Server), math.MaxInt64)))
+			result.Discards = discards(e, r.Server)
 			if !slices.Contains(counted, r.Server) {
 				result.Damage = describeMissing(e, r, before.Damage)
 			}
@@ -139,6 +154,10 @@ func scanResults(d v1beta1.DamagedStream, e replicas.Evidence) []v1beta1.Replica
 		}
 		return result
 	})
+}
+
+func discards(e replicas.Evidence, server string) *int64 {
+	return new(int64(min(e.Discards(server), math.MaxInt64)))
 }
 
 // leftToCounts returns the replicas that the counts show as damaged, unless the scans fault their other side too.
@@ -178,31 +197,71 @@ func describeUnverified(e replicas.Evidence) string {
 	return ""
 }
 
+// SkipScans returns the override that lets a repair rely on the findings from before its request.
+func SkipScans(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus) consent.Consent {
+	id := repairplan.ID(repair)
+	return consent.Consent{
+		On:    cluster,
+		Key:   v1beta1.AnnotationForceRepair,
+		Token: id,
+		Loss:  loss.Loss{loss.Whole("the messages that a kept replica has lost unnoticed before repair", id)},
+	}
+}
+
 // CheckEvidence blocks the first step of a repair until scans from after its request support it.
 func CheckEvidence(snap observe.Snapshot, repair *v1beta1.RepairStatus) wait.Wait {
-	for _, d := range snap.Cluster.Status.DamagedStreams {
+	cluster := snap.Cluster
+	skip := SkipScans(cluster, repair)
+	override := skip.Remedy("If the repair cannot wait, rely on the earlier findings")
+	for _, d := range cluster.Status.DamagedStreams {
 		g := repairOf(repair, d)
 		if repair.Restarts > 0 || g.Messages == nil || !usesScans(snap, d) {
 			continue
 		}
 
-		isExamined := d.Examination == Occasion(snap, d)
-		isProven := !replicas.NeedsChoice(d.Reason) && len(except(g.Keep, d.Intact)) == 0
+		needsScans := d.Examination != Occasion(snap, d) && !skip.Given()
 		switch {
-		case !isExamined && !CanConclude(snap, d):
-			return gateExaminable.Closedf("a replica of stream %s does not respond, or is not current", d.Stream)
-		case !isExamined:
-			return gateExamined.Closedf("scanning the replicas of stream %s", d.Stream)
-		case !isProven && !choiceHolds(g, d):
-			return gateConfirmed.Closed("the findings have changed since the request: " + d.Message)
+		case needsScans && !CanConclude(snap, d):
+			return gateExaminable.Closedf("a replica of stream %s does not respond, or is not current", d.Stream).
+				With(wait.Do("Bring its server back"), override)
+		case needsScans:
+			return GateExamined.Closedf("scanning the replicas of stream %s", d.Stream).With(override)
+		case !supports(d, repair):
+			w := gateConfirmed.Closed("the findings have changed since the request: " + d.Message)
+			if g.Choice == "" { // a choice has expired with the entry's ID
+				w = w.With(ScanAgain(cluster))
+			}
+			return w
 		}
 	}
 	return wait.Wait{}
 }
 
-// choiceHolds reports whether the user's choice was for this entry, and discards no more than it did then.
-func choiceHolds(g v1beta1.RepairedGroup, d v1beta1.DamagedStream) bool {
+// supports reports whether the entry proves the repair harmless, or the user's choice was for this entry and discards
+// no more than it did then.
+func supports(d v1beta1.DamagedStream, repair *v1beta1.RepairStatus) bool {
+	g := repairOf(repair, d)
+	if !replicas.NeedsChoice(d.Reason) && len(except(g.Keep, d.Intact)) == 0 {
+		return true
+	}
+
 	const unknown = math.MaxInt64
-	discards := ptr.Deref(replicas.ScanOf(d, g.Keep[0]).Discards, unknown)
-	return g.Choice == d.ID && discards <= ptr.Deref(g.Discards, unknown)
+	kept := replicas.ScanOf(d, g.Keep[0])
+	canBeCopied := kept.Corrupt == nil || repair.Trim != nil
+	return g.Choice == d.ID && canBeCopied && ptr.Deref(kept.Discards, unknown) <= ptr.Deref(g.Discards, unknown)
+}
+
+// ConfirmedRepair returns status.repair, or nil while the findings do not support it.
+func ConfirmedRepair(snap observe.Snapshot) *v1beta1.RepairStatus {
+	repair := snap.Cluster.Status.Repair
+	if repair != nil && !snap.Repairing() && CheckEvidence(snap, repair).Blocks() {
+		return nil
+	}
+	return repair
+}
+
+// ScanAgain returns the remedy for a failed scan. A new request changes the Occasion.
+func ScanAgain(cluster *v1beta1.NatsCluster) wait.Remedy {
+	return wait.Do("If a replica could not be scanned, fix the cause and scan again",
+		"kubectl", "holdfast", "verify", cluster.Name, "-n", cluster.Namespace, "--wait=false")
 }

@@ -117,8 +117,8 @@ func TestOnlyAScanClearsCorruptData(t *testing.T) {
 	for _, counts := range [][]uint64{{100, 100, 100}, {0, 100, 100}, {0, 0, 0}} {
 		g.Expect(settle(snapshot(cluster, 0, counts...))).To(gomega.Equal(reported), "%v", counts)
 	}
-	g.Expect(checkLeader(snap, "b").Blocks()).To(gomega.BeTrue())
-	g.Expect(checkLeader(snap, "a").Blocks()).To(gomega.BeFalse())
+	g.Expect(CheckLeader(snap, reported, "b").Blocks()).To(gomega.BeTrue())
+	g.Expect(CheckLeader(snap, reported, "a").Blocks()).To(gomega.BeFalse())
 	g.Expect(settle(snapshot(cluster, 0, 100, 80, 100))[0].Intact).To(gomega.ConsistOf("c"))
 
 	d := settle(snap)[0]
@@ -143,10 +143,14 @@ func TestRepairNeedsScansFromAfterItsRequest(t *testing.T) {
 		{GroupReference: orders, Keep: d.Intact, Rebuild: d.Damaged, Messages: &v1beta1.KeptMessages{}},
 	}}
 	cluster.Status.Repair = repair
-	g.Expect(CheckEvidence(snap, repair).Gate).To(gomega.Equal(gateExamined))
+	g.Expect(CheckEvidence(snap, repair).Gate).To(gomega.Equal(GateExamined))
+	g.Expect(ConfirmedRepair(snap)).To(gomega.BeNil())
+	cluster.Annotations = map[string]string{v1beta1.AnnotationForceRepair: repairplan.ID(repair)}
+	g.Expect(ConfirmedRepair(snap)).To(gomega.Equal(repair))
 	g.Expect(CheckEvidence(examine("!", "", ""), repair).Blocks()).To(gomega.BeFalse())
 	g.Expect(CheckEvidence(examine("!", "?", ""), repair).Gate).To(gomega.Equal(gateConfirmed))
 	g.Expect(CheckEvidence(examine("!", ".!", ""), repair).Gate).To(gomega.Equal(gateConfirmed))
+	g.Expect(ConfirmedRepair(snap)).To(gomega.BeNil())
 
 	examine("!", ".-", ".-")
 	repair.Groups[0].Choice = d.ID
@@ -157,6 +161,7 @@ func TestRepairNeedsScansFromAfterItsRequest(t *testing.T) {
 	repair.Groups[0].Choice, repair.Groups[0].Discards = d.ID, new(int64(1))
 	g.Expect(CheckEvidence(examine("", "-", "-"), repair).Blocks()).To(gomega.BeFalse())
 	g.Expect(CheckEvidence(examine("", "--", "--"), repair).Gate).To(gomega.Equal(gateConfirmed))
+	g.Expect(d.ID).NotTo(gomega.Equal(repair.Groups[0].Choice))
 
 	cluster.Status.Repair = nil
 	offered := d.ID
@@ -175,6 +180,7 @@ func TestOnlyCompleteReplicaStaysProtectedWithoutItsRaftState(t *testing.T) {
 	g.Expect(d.Damaged).To(gomega.ConsistOf("c"))
 	g.Expect(replicas.NeedsChoice(d.Reason)).To(gomega.BeTrue())
 	g.Expect(replicas.IsSole(d, "c")).To(gomega.BeTrue())
+	g.Expect(choices(d)).To(gomega.ConsistOf("a"))
 }
 
 // withCorruptLeader returns a snapshot in which a verification has found the replica on a corrupt.
@@ -226,4 +232,56 @@ func TestCorruptSingleReplicaMovesWithConsent(t *testing.T) {
 	g.Expect(CheckRemoval(snap.Cluster, snap.Settled, "a").Blocks()).To(gomega.BeTrue())
 	snap.Cluster.Annotations = map[string]string{v1beta1.AnnotationKeepReplica: d.ID + ":a"}
 	g.Expect(CheckRemoval(snap.Cluster, snap.Settled, "a").Blocks()).To(gomega.BeFalse())
+}
+
+func TestCorruptReplicaIsKeptOnlyIfItCanBeTrimmed(t *testing.T) {
+	g := gomega.NewWithT(t)
+	snap, scans := examined(&v1beta1.NatsCluster{}, "!", ".!", "..!")
+	scans["b"].Sequences.CanTrim = true
+	d, _ := Conclude(snap, v1beta1.DamagedStream{GroupReference: orders}, scans)
+	g.Expect(choices(d)).To(gomega.ConsistOf("b"))
+
+	repair := &v1beta1.RepairStatus{Groups: []v1beta1.RepairedGroup{
+		{GroupReference: orders, Keep: []string{"b"}, Choice: d.ID, Discards: new(int64(1))},
+	}}
+	g.Expect(supports(d, repair)).To(gomega.BeFalse())
+	repair.Trim = new(true)
+	g.Expect(supports(d, repair)).To(gomega.BeTrue())
+
+	scans["b"] = scrub.Stream{Unverified: "unreachable"}
+	d, _ = Conclude(snap, d, scans)
+	g.Expect(supports(d, repair)).To(gomega.BeFalse())
+}
+
+func TestReplicaWithoutRaftIsProtectedFromCorruptOnes(t *testing.T) {
+	_, d := withCorruptLeader(v1beta1.DamagedStream{
+		GroupReference: orders, Reason: v1beta1.ReasonRaftStateCorrupt, Damaged: []string{"c"}, Intact: []string{"a"},
+	})
+	if !replicas.IsSole(d, "c") {
+		t.Errorf("got %+v", d)
+	}
+}
+
+func TestRepairedStreamIsNotCrowdedOut(t *testing.T) {
+	snap, d := withCorruptLeader()
+	snap.Cluster.Status.Repair = &v1beta1.RepairStatus{
+		Groups: []v1beta1.RepairedGroup{{GroupReference: orders, Messages: &v1beta1.KeptMessages{}}},
+	}
+	got := listed(snap, append(make([]v1beta1.DamagedStream, v1beta1.MaxDamagedStreams), d))
+	gomega.NewWithT(t).Expect(got[v1beta1.MaxDamagedStreams-1:]).To(gomega.ConsistOf(d))
+}
+
+func TestExaminationIsDueOnceAndNeedsAllReplicas(t *testing.T) {
+	g := gomega.NewWithT(t)
+	snap, d := withCorruptLeader()
+	g.Expect(NeedsExamination(snap, d)).To(gomega.BeTrue())
+	g.Expect(NeedsExamination(snap, v1beta1.DamagedStream{Reason: d.Reason})).To(gomega.BeFalse())
+	g.Expect(CanConclude(snapshot(snap.Cluster, 0, 100, 100, 0), d)).To(gomega.BeFalse())
+	g.Expect(ConfirmedRepair(snap)).To(gomega.BeNil())
+	g.Expect(CheckEvidence(snap, &v1beta1.RepairStatus{}).Blocks()).To(gomega.BeFalse())
+
+	_, scans := examined(snap.Cluster, "!", "?", "")
+	d, _ = Conclude(snap, d, scans)
+	g.Expect(d.Message).To(gomega.HaveSuffix("b is unverified: unreachable"))
+	g.Expect(NeedsExamination(snap, d)).To(gomega.BeFalse())
 }

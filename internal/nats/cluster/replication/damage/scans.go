@@ -52,7 +52,7 @@ func AddReport(
 		entries = slices.DeleteFunc(entries, func(old v1beta1.DamagedStream) bool { return old.GroupReference == id })
 		entries = append(entries, unexamined(d, g))
 	}
-	return listed(entries)
+	return listed(snap, entries)
 }
 
 func corruptScan(server string, found scrub.Stream, g replicas.Group) v1beta1.ReplicaScan {
@@ -93,6 +93,7 @@ func remainingScans(snap observe.Snapshot, d v1beta1.DamagedStream) []v1beta1.Re
 
 	var rebuilt []string
 	repair := snap.Cluster.Status.Repair
+	d.Scans = afterTrim(repair, d)
 	if repaired := repairOf(repair, d); repaired.Messages != nil && repairplan.HasRebuilt(repair, d.GroupReference) {
 		accepted := lists.Filter(repaired.Keep, func(server string) bool { return !replicas.IsCorrupt(d, server) })
 		rebuilt = slices.Concat(repaired.Rebuild, accepted)
@@ -103,6 +104,19 @@ func remainingScans(snap observe.Snapshot, d v1beta1.DamagedStream) []v1beta1.Re
 	return lists.Filter(d.Scans, func(scan v1beta1.ReplicaScan) bool {
 		isGone := isComplete && (isRecreated || g.On(scan.Server).Server == "")
 		return !isGone && !slices.Contains(rebuilt, scan.Server)
+	})
+}
+
+// afterTrim returns the scans of an entry. A replica that the repair has trimmed has holes, but can be copied.
+func afterTrim(repair *v1beta1.RepairStatus, d v1beta1.DamagedStream) []v1beta1.ReplicaScan {
+	if repair == nil || repair.Trim == nil || repair.Restarts == 0 {
+		return d.Scans
+	}
+	return lists.Map(d.Scans, func(scan v1beta1.ReplicaScan) v1beta1.ReplicaScan {
+		if slices.Contains(repairOf(repair, d).Keep, scan.Server) {
+			scan.Corrupt = nil
+		}
+		return scan
 	})
 }
 
@@ -132,6 +146,7 @@ func inherit(d, previous v1beta1.DamagedStream, g replicas.Group) v1beta1.Damage
 // withEqualCounts returns an entry with faulty replicas once the counts show nothing.
 func withEqualCounts(d v1beta1.DamagedStream, g replicas.Group) v1beta1.DamagedStream {
 	d.Comparison = ""
+	d.Unloaded = nil
 	if replicas.LacksMessages(d.Reason) && slices.Equal(d.Damaged, lists.Unique(replicas.Faulty(d))) {
 		return d
 	}
@@ -145,6 +160,9 @@ func unexamined(d v1beta1.DamagedStream, g replicas.Group) v1beta1.DamagedStream
 	d.Examination = ""
 	if d.Reason == "" || replicas.LacksMessages(d.Reason) {
 		d = withFinding(d, sides(d, g))
+	}
+	if d.Reason == v1beta1.ReasonRaftStateCorrupt && len(replicas.Faultless(d)) == 0 {
+		d.Reason = v1beta1.ReasonReplicasDiverged // the replica without Raft may be the only good one
 	}
 	d.Message = describe(d, g)
 	return d
@@ -176,10 +194,8 @@ func describe(d v1beta1.DamagedStream, g replicas.Group) string {
 	for _, server := range replicas.Faulty(d) {
 		parts = append(parts, server+" has "+replicas.ScanOf(d, server).Damage)
 	}
-	for _, r := range g.Replicas {
-		if r.State == replicas.Unloaded {
-			parts = append(parts, r.Server+" cannot use its Raft state")
-		}
+	for _, server := range unloaded(g) {
+		parts = append(parts, server+" cannot use its Raft state")
 	}
 	if d.Comparison != "" {
 		parts = append(parts, strings.Join(lists.Map(g.Replicas, describeCounts), ", "))
@@ -189,6 +205,10 @@ func describe(d v1beta1.DamagedStream, g replicas.Group) string {
 
 func holders(g replicas.Group) []string {
 	return lists.Map(g.Replicas, func(r replicas.Replica) string { return r.Server })
+}
+
+func unloaded(g replicas.Group) []string {
+	return lists.Filter(holders(g), func(server string) bool { return g.On(server).State == replicas.Unloaded })
 }
 
 func except(servers, excluded []string) []string {

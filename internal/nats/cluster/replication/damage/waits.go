@@ -5,6 +5,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -63,27 +64,42 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 	}
 
 	if slices.ContainsFunc(d.Scans, func(s v1beta1.ReplicaScan) bool { return s.Discards == nil && s.Corrupt == nil }) {
-		w = w.With(wait.Do("If a replica could not be scanned, fix the cause and scan again",
-			"kubectl", "holdfast", "verify", cluster.Name, "-n", cluster.Namespace))
+		w = w.With(ScanAgain(cluster))
 	}
 
-	all := slices.Concat(d.Damaged, d.Intact)
+	if len(d.Unloaded) > 0 {
+		w = w.With(wait.Do("NATS cannot copy the replica on " + msgfmt.Names(d.Unloaded) +
+			`. First save its messages: see "Read the files of a replica" in the guide to damaged NATS replicas`))
+	}
 	for _, keep := range choices(d) {
-		if i := slices.IndexFunc(all, func(server string) bool { return server != keep }); i >= 0 {
-			choice := Keep(cluster, d, keep)
-			w = w.With(wait.Do("To keep the replica on "+keep+", rebuild those that differ from it",
-				"kubectl", "holdfast", "repair", cluster.Name+"/"+all[i], "-n", cluster.Namespace,
-				"--keep", choice.Token).Discarding(choice.Loss...))
+		if len(d.Damaged)+len(d.Intact) > 1 || replicas.IsCorrupt(d, keep) {
+			w = w.With(keepRemedy(cluster, d, keep))
 		}
 	}
 	return w.With(wait.Do("If no replica has all messages, back up what is readable, delete the stream, and restore it " +
 		"from the best backup").Discarding(unknownLoss(d)))
 }
 
+func keepRemedy(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream, keep string) wait.Remedy {
+	text := "To keep the replica on " + keep + ", rebuild those that differ from it"
+	if replicas.IsCorrupt(d, keep) {
+		text = "To keep what " + keep + " can read, cut out its corrupt records, and rebuild any other replicas"
+	}
+
+	repaired := keep
+	if others := except(slices.Concat(d.Damaged, d.Intact), []string{keep}); len(others) > 0 {
+		repaired = others[0]
+	}
+	choice := Keep(cluster, d, keep)
+	return wait.Do(text, "kubectl", "holdfast", "repair", cluster.Name+"/"+repaired, "-n", cluster.Namespace,
+		"--keep", choice.Token).Discarding(choice.Loss...)
+}
+
 // choices returns the servers whose replica the user can keep. One intact replica stands for all of them.
 func choices(d v1beta1.DamagedStream) []string {
 	intact := replicas.Copyable(d, d.Intact)
-	return slices.Concat(intact[:min(len(intact), 1)], replicas.Copyable(d, d.Damaged))
+	damaged := lists.Filter(d.Damaged, func(server string) bool { return replicas.CanKeep(d, server) })
+	return slices.Concat(intact[:min(len(intact), 1)], damaged)
 }
 
 // Operation is the name of unrepaired damage in status.waits.
@@ -94,7 +110,7 @@ const maxWaits = 5
 
 // Waits returns the waits of the first entries that no repair covers.
 func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus) []wait.Wait {
-	var waits []wait.Wait
+	waits := lossWaits(cluster, r.Loss)
 	for _, d := range r.Streams {
 		covers := func(g v1beta1.RepairedGroup) bool { return g.GroupReference == d.GroupReference }
 		inRepair := repair != nil && slices.ContainsFunc(repair.Groups, covers)
@@ -171,6 +187,7 @@ func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server 
 
 		if now.Size == 1 {
 			if keep := Keep(cluster, d, server); !keep.Given() {
+				keep.Loss = loss.Loss{unknownLoss(d)} // NATS can drop the rest of a corrupt block
 				return Wait(cluster, d).With(keep.Remedy("Or move it as it is. If that does not finish, delete the stream"))
 			}
 			continue
@@ -220,12 +237,12 @@ func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
 		d := v1beta1.DamagedStream{GroupReference: id, Reason: g.Reason, Damaged: g.Damaged, Intact: g.Intact}
 		return replicas.IsSole(d, server.Name) && !idle(d)
 	})
-	return step.First(reported, last, unconfirmed, checkLeader(snap, server.Name))
+	return step.First(reported, last, unconfirmed, CheckLeader(snap, all, server.Name))
 }
 
-// checkLeader blocks the restart of an intact follower of a damaged leader, whose gaps it could copy as it catches up.
-func checkLeader(snap observe.Snapshot, server string) wait.Wait {
-	for _, d := range snap.Cluster.Status.DamagedStreams {
+// CheckLeader blocks the restart of an intact follower of a damaged leader, whose gaps it could copy as it catches up.
+func CheckLeader(snap observe.Snapshot, damage []v1beta1.DamagedStream, server string) wait.Wait {
+	for _, d := range damage {
 		leader := snap.Settled.Replicas[d.GroupReference].Leader
 		if replicas.LacksMessages(d.Reason) && slices.Contains(d.Damaged, leader) && slices.Contains(d.Intact, server) {
 			w := Wait(snap.Cluster, d)

@@ -24,35 +24,62 @@ type Request struct {
 	Server string
 	Damage []v1beta1.DamagedStream
 	Groups Groups
+	// After is the ContinueAfter of the repair that this one continues, or nil. No group is thus rebuilt twice.
+	After *v1beta1.GroupReference
 	// Keeps reports whether the user has chosen the server's replica.
 	Keeps func(d v1beta1.DamagedStream, server string) bool
 }
 
 // Accept returns the journal of a repair, or nil if the server has no damage that can be repaired with the given
-// choices. Streams that must go offline are repaired apart from all others, so that their kept server never restarts.
+// choices. Streams that go offline or are trimmed are repaired apart from all others, because their kept server must
+// not restart for those.
 func Accept(r Request, now metav1.Time) *v1beta1.RepairStatus {
-	var online, offline []v1beta1.RepairedGroup
+	var online, offline, trimmed []v1beta1.RepairedGroup
 	for _, d := range r.Damage {
 		g := r.group(d)
-		if g.RaftGroup == "" || !slices.Contains(g.Rebuild, r.Server) {
-			continue
-		}
-
 		switch {
-		case d.Reason != v1beta1.ReasonReplicasDiverged || r.canLead(d, g.Keep[0]):
+		case !r.covers(g):
+		case g.Choice != "" && replicas.IsCorrupt(d, g.Keep[0]):
+			trimmed = appendIfSameSource(trimmed, g)
+		case d.Reason == v1beta1.ReasonReplicasDiverged && !r.canLead(d, g.Keep[0]):
+			offline = appendIfSameSource(offline, g)
+		default:
 			online = append(online, g)
-		case len(offline) == 0 || slices.Equal(offline[0].Keep, g.Keep):
-			offline = append(offline, g)
 		}
 	}
 
-	if len(offline) > 0 {
-		return &v1beta1.RepairStatus{Server: r.Server, Since: now, Groups: offline, Offline: new(true)}
+	j := &v1beta1.RepairStatus{Server: r.Server, Since: now, Groups: online}
+	switch {
+	case len(offline) > 0:
+		j.Groups = offline
+		j.Offline = new(true)
+	case len(trimmed) > 0:
+		j.Groups = trimmed
+		j.Trim = new(true)
+	case len(online) == 0:
+		return nil
+	case len(r.Damage) == v1beta1.MaxDamagedStreams:
+		j.ContinueAfter = new(online[len(online)-1].GroupReference)
 	}
-	if len(online) > 0 {
-		return &v1beta1.RepairStatus{Server: r.Server, Since: now, Groups: online}
+	return j
+}
+
+// covers reports whether the group changes the requested server's replica, and has not had its turn yet.
+func (r Request) covers(g v1beta1.RepairedGroup) bool {
+	if g.RaftGroup == "" { // a single replica can only be trimmed
+		return r.Groups[g.GroupReference].Size == 1 && len(g.Rebuild) == 0 && slices.Contains(g.Keep, r.Server)
 	}
-	return nil
+	if r.After != nil { // the user has not been told what the restart of another server would discard
+		return replicas.CompareGroups(g.GroupReference, *r.After) > 0 && slices.Equal(g.Rebuild, []string{r.Server})
+	}
+	return slices.Contains(g.Rebuild, r.Server)
+}
+
+func appendIfSameSource(groups []v1beta1.RepairedGroup, g v1beta1.RepairedGroup) []v1beta1.RepairedGroup {
+	if len(groups) > 0 && !slices.Equal(groups[0].Keep, g.Keep) {
+		return groups
+	}
+	return append(groups, g)
 }
 
 func (r Request) canLead(d v1beta1.DamagedStream, server string) bool {
@@ -87,6 +114,7 @@ func (r Request) group(d v1beta1.DamagedStream) v1beta1.RepairedGroup {
 		g.Messages = &v1beta1.KeptMessages{
 			LastSequence: int64(min(kept.Last.Min, math.MaxInt64)), Removed: int64(min(kept.Removed.Max, math.MaxInt64)),
 		}
+		g.Messages.Removed += replicas.ScanOf(d, kept.Server).Unreadable
 	}
 
 	// A replica that takes no part in the quorum comes first.
@@ -110,16 +138,16 @@ func stillApplies(d v1beta1.DamagedStream, now replicas.Group) bool {
 }
 
 // sides returns the replicas to keep and to rebuild. Both are empty if the damage needs a choice, and the user has not
-// chosen exactly one replica that can be copied.
+// chosen exactly one replica that can be kept.
 func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
 	if !replicas.NeedsChoice(d.Reason) {
-		return d.Intact, slices.Clone(d.Damaged)
+		return replicas.Faultless(d), slices.Clone(d.Damaged)
 	}
 
 	all := slices.Concat(d.Damaged, d.Intact)
 	chosen := slices.DeleteFunc(slices.Clone(all), func(server string) bool { return !r.Keeps(d, server) })
 	switch {
-	case len(chosen) != 1 || replicas.IsCorrupt(d, chosen[0]):
+	case len(chosen) != 1 || !replicas.CanKeep(d, chosen[0]):
 		return nil, nil
 	case !slices.Contains(d.Intact, chosen[0]):
 		return chosen, slices.DeleteFunc(all, func(server string) bool { return server == chosen[0] })

@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -40,9 +41,28 @@ type Step struct {
 	storecheck.Request
 }
 
-// Steps returns the restarts of a repair, in order. An offline repair first suspends all replicas to rebuild but one.
-// None of them can then copy another, and only the kept replica can be elected.
+// ID returns the name of a repair in annotations and on volumes.
+func ID(j *v1beta1.RepairStatus) string { return j.Since.UTC().Format("20060102T150405Z") }
+
+// Steps returns the restarts of a repair, in order.
 func Steps(j *v1beta1.RepairStatus) []Step {
+	steps := rebuildSteps(j)
+	if j.Trim == nil {
+		return steps
+	}
+
+	trim := Step{Server: j.Groups[0].Keep[0], Request: storecheck.Request{ID: ID(j), Action: storecheck.Trim}}
+	for _, g := range j.Groups {
+		trim.Streams = append(trim.Streams, [2]string{g.Account, g.Stream})
+	}
+	clean := trim
+	clean.Action = storecheck.Clean
+	return slices.Concat([]Step{trim}, steps, []Step{clean})
+}
+
+// rebuildSteps returns the restarts of the rebuilt servers. An offline repair first suspends all of them but one.
+// None of them can then copy another, and only the kept replica can be elected.
+func rebuildSteps(j *v1beta1.RepairStatus) []Step {
 	var servers []string
 	requests := map[string]storecheck.Request{}
 	for _, g := range j.Groups {
@@ -51,7 +71,8 @@ func Steps(j *v1beta1.RepairStatus) []Step {
 			if !listed {
 				servers = append(servers, server)
 			}
-			r.ID = j.Since.UTC().Format("20060102T150405Z")
+			r.ID = ID(j)
+			r.InPlace = j.InPlace != nil
 			r.RaftGroups = append(r.RaftGroups, g.RaftGroup)
 			if g.Messages != nil {
 				r.Streams = append(r.Streams, [2]string{g.Account, g.Stream})
@@ -125,6 +146,11 @@ type Input struct {
 	Free uint64
 	// Accepted is true if the user has opened GateAccepted, and MaySkip for GateRewound.
 	Accepted, MaySkip bool
+	// Evidence blocks until the findings support the repair. Rescanned is true if they are from after its request.
+	Evidence  wait.Wait
+	Rescanned bool
+	// Extended is true if the server's init container reports storecheck.Extended.
+	Extended bool
 	// Unsafe blocks if the state of the cluster does not allow its restart.
 	Unsafe wait.Wait
 }
@@ -153,7 +179,16 @@ func Next(in Input) Plan {
 		return Plan{Journal: j, Wait: restarting}
 	}
 
-	if closed := wait.Closed(in.checkGroups(), in.Unsafe, in.checkRoom(), in.checkConsumers()); len(closed) > 0 {
+	if j.Restarts == 0 {
+		j.InPlace = nil
+	}
+	room := in.checkRoom()
+	if room.Blocks() && in.canRebuildInPlace() {
+		j.InPlace = new(true)
+		room = wait.Wait{}
+	}
+
+	if closed := wait.Closed(in.Evidence, in.checkGroups(), in.Unsafe, room, in.checkConsumers()); len(closed) > 0 {
 		j.PodUID = ""
 		return Plan{Journal: j, Wait: closed[0]}
 	}
@@ -167,10 +202,11 @@ func (in Input) checkGroups() wait.Wait {
 	var w wait.Wait
 	for _, g := range in.Journal.Groups {
 		now, listed := in.Groups[g.GroupReference]
+		isGone := !listed || now.RaftGroup != g.RaftGroup
 		switch {
 		case !listed && g.Messages == nil: // Unsafe covers the meta group and healthy consumers
-		case now.RaftGroup != g.RaftGroup && in.Step.Action == storecheck.Clean: // its owner has deleted it
-		case now.RaftGroup != g.RaftGroup:
+		case isGone && in.Step.Action == storecheck.Clean: // its owner has deleted it
+		case isGone:
 			w = gateSource.Closedf("stream %s is unavailable, or has been deleted or replaced", g.Stream)
 		case in.Step.Action == storecheck.Clean:
 			w = in.checkResult(g, now)
@@ -235,14 +271,23 @@ func (in Input) checkResult(g v1beta1.RepairedGroup, now replicas.Group) wait.Wa
 		return copyWait(now)
 	case g.Messages == nil:
 		return wait.Wait{}
-	case !now.Agrees() || !reaches(now.On(now.Leader), g.Messages):
+	case (!now.Agrees() && !exceedsSource(g, now)) || !reaches(now.On(now.Leader), g.Messages):
 		return gateChecked.Closedf("the replicas of %s still differ, or end too early", now.Title)
 	}
 
 	// Copying can uncover damage in its source. A second kept replica would then differ.
-	messagesRemoved := now.On(now.Leader).Removed.Min > uint64(g.Messages.Removed)
+	messagesRemoved := now.On(g.Keep[0]).Removed.Min > uint64(g.Messages.Removed)
 	return GateAccepted.If(len(g.Keep) == 1 && messagesRemoved && !in.Accepted,
 		"messages left "+now.Title+" during the repair, through its limits and clients or through damage to the kept replica")
+}
+
+// exceedsSource reports whether the replicas differ only in that rebuilt ones have more than the kept ones. They replay
+// the leader's Raft log, which can still have the messages that its files have lost. Another repair then follows.
+func exceedsSource(g v1beta1.RepairedGroup, now replicas.Group) bool {
+	hasEveryKept := func(server string) bool {
+		return lists.All(g.Keep, func(kept string) bool { return now.HasCopied(server, kept) })
+	}
+	return replicas.LacksMessages(now.Reason) && lists.All(slices.Concat(g.Keep, g.Rebuild), hasEveryKept)
 }
 
 // copyWait returns the wait for a rebuilt replica that is not current yet.
@@ -254,17 +299,54 @@ func copyWait(now replicas.Group) wait.Wait {
 	return gateRebuilt.Closed("copying " + now.Title)
 }
 
+// blockSize is the size of a full message block.
+const blockSize = 8 << 20
+
 // checkRoom blocks unless the new replicas fit on the volume beside the files that are set aside.
 func (in Input) checkRoom() wait.Wait {
 	var needed uint64
 	for _, g := range in.Journal.Groups {
-		if g.Messages != nil && in.Step.Action != storecheck.Clean && slices.Contains(g.Rebuild, in.Step.Server) {
-			needed += in.Groups[g.GroupReference].On(g.Keep[0]).Bytes
+		if g.Messages == nil || in.Step.Action == storecheck.Clean {
+			continue
+		}
+
+		size := in.Groups[g.GroupReference].On(g.Keep[0]).Bytes
+		if in.Step.Action == storecheck.Trim {
+			kept := replicas.ScanOf(replicas.EntryOf(in.Damage, g.GroupReference), in.Step.Server)
+			needed += min(size, uint64(kept.CorruptBlocks)*blockSize)
+		} else if slices.Contains(g.Rebuild, in.Step.Server) {
+			needed += size
 		}
 	}
 	return gateRoom.If(needed > in.Free, "the volume of "+in.Step.Server+" has no room for a second copy of the streams").
 		With(wait.EditSpec("If it can expand, raise the storage request in spec.jetstream.volumeClaimTemplate"),
-			wait.Do("Otherwise cancel the repair, and replace the server"))
+			wait.Do("Or delete any files of cancelled repairs, as the repair guide describes, and restart it"),
+			wait.Do("Otherwise cancel the repair, and replace the server or restore the streams"))
+}
+
+// minVerifiedSources is the number of verified replicas that make the files of a damaged one dispensable.
+const minVerifiedSources = 2
+
+// canRebuildInPlace reports whether the server's messages can be deleted before the copy, and the copy then fits.
+func (in Input) canRebuildInPlace() bool {
+	var needed, freed uint64
+	for _, g := range in.Journal.Groups {
+		if !slices.Equal(g.Rebuild, []string{in.Step.Server}) {
+			return false
+		}
+		if g.Messages == nil {
+			continue
+		}
+
+		d := replicas.EntryOf(in.Damage, g.GroupReference)
+		verified := lists.Count(g.Keep, func(server string) bool { return replicas.ScanOf(d, server).Discards != nil })
+		if d.Reason != v1beta1.ReasonMessagesMissing || verified < minVerifiedSources {
+			return false
+		}
+		needed += in.Groups[g.GroupReference].On(g.Keep[0]).Bytes
+		freed += in.Groups[g.GroupReference].On(in.Step.Server).Bytes
+	}
+	return in.Rescanned && in.Extended && needed <= in.Free+freed
 }
 
 // checkConsumers blocks a step that discards one history of a stream while a consumer may have advanced in it. That

@@ -39,6 +39,9 @@ func group(letters string) replicas.Group {
 			g.Leader = r.Server
 		}
 	}
+	if g.Size == 1 {
+		g.RaftGroup = ""
+	}
 	g.Finding = g.Compare()
 	return g
 }
@@ -52,6 +55,19 @@ func request(server, keep string, streams ...string) Request {
 		r.Groups[id] = g
 		r.Damage = append(r.Damage,
 			v1beta1.DamagedStream{GroupReference: id, Reason: g.Reason, Damaged: g.Damaged, Intact: g.Intact})
+	}
+	return r
+}
+
+// corrupt makes all replicas of the first stream damaged. That on a is corrupt, and cannot be trimmed if discards is 0.
+func corrupt(r Request, discards int64) Request {
+	scan := v1beta1.ReplicaScan{Server: "a", Damage: "corrupt data", Corrupt: new(true)}
+	if discards > 0 {
+		scan.Discards, scan.Unreadable = new(2*discards), discards
+	}
+	r.Damage[0] = v1beta1.DamagedStream{
+		GroupReference: orders, ID: "id", Reason: v1beta1.ReasonFilesDamaged, Scans: []v1beta1.ReplicaScan{scan},
+		Damaged: []string{"a", "b", "c"}[:r.Groups[orders].Size],
 	}
 	return r
 }
@@ -84,6 +100,10 @@ func TestAccept(t *testing.T) {
 		"longer without consent": {request("c", "", "Ffl"), ""},
 		"longer is given up":     {request("c", "a", "Ffl"), "Rc11 Cc11"},
 		"longer is kept":         {request("a", "c", "Hff", "Ffl", "Ffl"), "Sb22 Ra22 Rb22 Ca22 Cb22"},
+		"corrupt is trimmed":     {corrupt(request("b", "a", "Fhh", "Fhf"), 1), "Ta01 Rb11 Rc11 Cb11 Cc11 Ca01"},
+		"cannot be trimmed":      {corrupt(request("b", "a", "Fhh"), 0), ""},
+		"single replica":         {corrupt(request("a", "a", "F"), 1), "Ta01 Ca01"},
+		"single on another":      {corrupt(request("b", "a", "F"), 1), ""},
 		"no quorum":              {request("b", "a", "wuu"), "Sc11 Rb11 Rc11 Cb11 Cc11"},
 	} {
 		var got []string
@@ -156,6 +176,11 @@ func TestGates(t *testing.T) {
 		"one kept, nothing removed": {input(two, 2, "Fff"), gateRestarted},
 		"deletions with a witness":  {input(one, 1, "Hhh"), gateRestarted},
 		"deleted after the rebuild": {input(one, 1, ""), gateRestarted},
+		"copies have more":          {input(request("a", "b", "Fhh"), 2, "fHf"), gateRestarted},
+		"one copy has less":         {input(two, 2, "Ffh"), gateChecked},
+		"kept ones differ":          {input(one, 1, "Ffh"), gateChecked},
+		"trimmed as agreed":         {input(corrupt(request("b", "a", "Fhh"), 20), 3, "Hhh"), gateRestarted},
+		"trimmed by more":           {input(corrupt(request("b", "a", "Fhh"), 19), 3, "Hhh"), GateAccepted},
 		"still unloaded":            {input(raft, 1, "Fuf"), gateChecked},
 		"loaded with a hole":        {input(raft, 1, "Fhf"), gateRestarted},
 		"healthy and not listed":    {input(raft, 1, ""), gateRestarted},
@@ -299,5 +324,119 @@ func TestServerIsNotExcusedAfterItsLastRestart(t *testing.T) {
 		if slices.Contains(got, "a") != tc.want || !slices.Contains(got, "b") {
 			t.Errorf("%s: %v", name, got)
 		}
+	}
+}
+
+func TestOnlyTwoVerifiedReplicasAllowARepairInPlace(t *testing.T) {
+	const inPlace, blocked = "RepairRestart true", "RoomForRepair false"
+	for name, tc := range map[string]struct {
+		change func(*Input)
+		want   string
+	}{
+		"verified":          {func(*Input) {}, inPlace},
+		"room has appeared": {func(in *Input) { in.Free, in.Journal.InPlace = 20, new(true) }, "RepairRestart false"},
+		"one is unverified": {func(in *Input) { in.Damage[2].Scans = in.Damage[2].Scans[:1] }, blocked},
+		"a choice":          {func(in *Input) { in.Damage[2].Reason = v1beta1.ReasonFilesDamaged }, blocked},
+		"old scans":         {func(in *Input) { in.Rescanned = false }, blocked},
+		"old image":         {func(in *Input) { in.Extended = false }, blocked},
+		"another server":    {func(in *Input) { in.Journal.Groups[1].Rebuild = []string{"b", "d"} }, blocked},
+		"still no room":     {func(in *Input) { in.Groups[orders].Replicas[1].Bytes-- }, blocked},
+	} {
+		r := request("b", "", "Fhf", "Fuf", "Fhf")
+		in := input(r, 0, "")
+		in.Groups, in.Damage = r.Groups, r.Damage
+		in.Rescanned, in.Extended = true, true
+		in.Free = 0
+		for i := range in.Damage {
+			in.Damage[i].Scans = []v1beta1.ReplicaScan{{Server: "a", Discards: new(int64)}, {Server: "c", Discards: new(int64)}}
+		}
+		tc.change(&in)
+		plan := Next(in)
+		if got := fmt.Sprint(plan.Wait.Gate.Name, " ", Steps(&plan.Journal)[0].InPlace); got != tc.want {
+			t.Errorf("%s: got %s", name, got)
+		}
+	}
+}
+
+func TestRepairOfAFullListContinuesWithOtherStreams(t *testing.T) {
+	r := request("b", "", slices.Repeat([]string{"Fhf"}, v1beta1.MaxDamagedStreams)...)
+	r.After = Accept(r, metav1.Time{}).ContinueAfter
+	if Accept(r, metav1.Time{}) != nil {
+		t.Error("a stream is rebuilt twice")
+	}
+
+	r.After, r.Damage = &orders, r.Damage[:4]
+	r.Damage[3].Damaged, r.Damage[3].Scans = []string{"b", "c"}, []v1beta1.ReplicaScan{{}} // this would restart c
+	if j := Accept(r, metav1.Time{}); len(j.Groups) != 2 || j.ContinueAfter != nil {
+		t.Errorf("got %+v", j)
+	}
+}
+
+func TestRaftRepairFollowsNoCorruptReplica(t *testing.T) {
+	r := request("b", "", "Fuf")
+	r.Damage[0].Scans = []v1beta1.ReplicaScan{{Server: "a", Damage: "corrupt data", Corrupt: new(true)}}
+	for state, want := range map[string]wait.Gate{"Fuf": GateLeader, "fuF": gateRestarted} {
+		if got := Next(input(r, 0, state)).Wait.Gate; got != want {
+			t.Errorf("%s: got %s", state, got.Name)
+		}
+	}
+}
+
+func TestTrimNeedsRoomOnlyForTheCorruptBlocks(t *testing.T) {
+	r := corrupt(request("a", "a", "F"), 1000)
+	r.Damage[0].Scans[0].CorruptBlocks = 2
+	in := input(r, 0, "F")
+	in.Damage = r.Damage
+	in.Journal.Groups = slices.Repeat(in.Journal.Groups, 2)
+	in.Groups[orders].Replicas[0].Bytes = 100 * blockSize
+	for free, want := range map[uint64]wait.Gate{4 * blockSize: gateRestarted, 3 * blockSize: gateRoom} {
+		in.Free = free
+		if got := Next(in).Wait.Gate; got != want {
+			t.Errorf("%d bytes: got %s", free, got.Name)
+		}
+	}
+}
+
+func TestReplacedStreamOrUnloadedSourceStopsARepair(t *testing.T) {
+	replaced := input(request("b", "", "Fhf"), 0, "Fhf")
+	replaced.Journal.Groups[0].RaftGroup = "earlier"
+	unloaded := input(request("a", "c", "Ffl"), 0, "Ffl")
+	unloaded.Groups[orders].Replicas[2].State = replicas.Unloaded
+	for _, in := range []Input{replaced, unloaded} {
+		if w := Next(in).Wait; w.Gate != gateSource {
+			t.Errorf("got %+v", w)
+		}
+	}
+}
+
+func TestLeadersMoveToAMinorityOnlyWithProof(t *testing.T) {
+	for _, tc := range []struct {
+		reason, examination string
+		scans               int
+		want                string
+	}{
+		{v1beta1.ReasonMessagesMissing, "1", 3, "a 1"},
+		{v1beta1.ReasonMessagesMissing, "", 0, " 1"},
+		{v1beta1.ReasonFilesDamaged, "1", 3, " 1"},
+		{v1beta1.ReasonFilesDamaged, "", 1, " 0"},
+	} {
+		d := v1beta1.DamagedStream{
+			Reason: tc.reason, Examination: tc.examination, Intact: []string{"a"}, Scans: make([]v1beta1.ReplicaScan, tc.scans),
+		}
+		to, moves := LeaderMoves(d, group("fHh"), nil)
+		if got := fmt.Sprint(to, " ", len(moves)); got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
+func TestAcceptComparesTheEntryWithTheServers(t *testing.T) {
+	renamed := request("b", "a", "Fuf")
+	renamed.Damage[0].Reason = v1beta1.ReasonReplicasDiverged
+	renamed.Damage[0].Comparison = renamed.Groups[orders].Digest()
+	shrunk := corrupt(request("a", "a", "Fhh"), 1)
+	shrunk.Groups[orders] = group("F")
+	if Accept(renamed, metav1.Time{}) == nil || Accept(shrunk, metav1.Time{}) != nil {
+		t.Error("only an entry that still describes the replicas can be repaired")
 	}
 }

@@ -2,6 +2,7 @@ package storecheck
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,19 +17,23 @@ const (
 	RequestKey = "repair.json"
 	// AsideDir has the files that repairs have set aside. It is next to the directory that nats-server reads.
 	AsideDir = "set-aside"
-	// ReceiptFile is the container's termination message, with the size of AsideDir and Request.Receipt.
+	// ReceiptFile is the container's termination message, with the size of AsideDir, Request.Receipt and Extended.
 	ReceiptFile = "/dev/termination-log"
+	// Extended shows that the image knows Trim and Request.InPlace.
+	Extended = "extended"
 )
 
 // An Action is what a repair does to a volume before the server starts.
 type Action string
 
 const (
+	// Trim cuts the corrupt records out of the streams, once, and sets a copy of each corrupt file aside.
+	Trim Action = "Trim"
 	// Suspend is like Rebuild, but keeps the server out of the Raft groups until it starts without this request.
 	Suspend Action = "Suspend"
 	// Rebuild sets the files aside, once, so that the server copies them from the leader.
 	Rebuild Action = "Rebuild"
-	// Clean deletes the files of these groups that any repair has set aside.
+	// Clean deletes the files that this repair has set aside. Those of a cancelled one may be the only copy, and stay.
 	Clean Action = "Clean"
 )
 
@@ -40,6 +45,8 @@ type Request struct {
 	RaftGroups []string `json:"raftGroups"`
 	// Streams has the account and name of each stream whose message blocks are rebuilt. Its consumers stay.
 	Streams [][2]string `json:"streams,omitempty"`
+	// InPlace makes Rebuild delete the files at once.
+	InPlace bool `json:"inPlace,omitempty"`
 }
 
 // Receipt returns the text with which the init container confirms the request.
@@ -65,7 +72,7 @@ func (r Request) paths(system string) (paths []string, err error) {
 }
 
 // repair ends any suspension in the store directory, and carries out the request in file if that exists.
-func repair(root, file, dir, system string) error {
+func repair(ctx context.Context, root, file, dir, system string) error {
 	raft := filepath.Join(dir, "jetstream", system, "_js_")
 	groups, _ := os.ReadDir(raft) // a new or unreadable volume has no suspension
 	for _, group := range groups {
@@ -86,12 +93,12 @@ func repair(root, file, dir, system string) error {
 		if err := json.Unmarshal(text, &r); err != nil {
 			return fmt.Errorf("the repair request failed: %w", err)
 		}
-		if err := r.run(dir, system); err != nil {
+		if err := r.run(ctx, dir, system); err != nil {
 			return fmt.Errorf("the repair request failed: %w", err)
 		}
 	}
 
-	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), r.Receipt())
+	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), r.Receipt(), Extended)
 	_ = os.WriteFile(filepath.Join(root, ReceiptFile), receipt, 0o600) // the controller reports a missing receipt
 	return nil
 }
@@ -107,22 +114,28 @@ func sizeOf(dir string) int64 {
 	return bytes
 }
 
-func (r Request) run(dir, system string) error {
+func (r Request) run(ctx context.Context, dir, system string) error {
 	paths, err := r.paths(system)
 	if err != nil {
 		return err
 	}
 
-	aside := filepath.Join(dir, AsideDir)
-	if r.Action == Clean {
+	aside := filepath.Join(dir, AsideDir, r.ID)
+	switch r.Action {
+	case Trim:
+		return r.trim(ctx, dir, aside)
+	case Suspend, Rebuild:
+		return r.empty(dir, aside, paths)
+	case Clean:
 		return clean(aside, paths)
 	}
-	if r.Action != Suspend && r.Action != Rebuild {
-		return fmt.Errorf("this image does not know the action %q", r.Action)
-	}
+	return fmt.Errorf("this image does not know the action %q", r.Action)
+}
 
+// empty moves the paths from dir to aside.
+func (r Request) empty(dir, aside string, paths []string) error {
 	for i, path := range paths {
-		if err := setAside(filepath.Join(dir, path), filepath.Join(aside, r.ID, path)); err != nil {
+		if err := setAside(filepath.Join(dir, path), filepath.Join(aside, path)); err != nil {
 			return err
 		}
 
@@ -133,6 +146,10 @@ func (r Request) run(dir, system string) error {
 				return err
 			}
 		}
+	}
+
+	if r.InPlace {
+		return clean(aside, paths)
 	}
 	return nil
 }
@@ -161,17 +178,15 @@ func setAside(from, to string) error {
 	return cmp.Or(createErr, flushToErr, flushFromErr)
 }
 
-// clean deletes the files that any repair has set aside below paths, and returns the first error. It leaves empty
-// directories, so that a repeated request does not set the new files aside.
-func clean(aside string, paths []string) error {
-	repairs, err := os.ReadDir(aside)
-	err = ignoreMissing(err)
-	for _, repair := range repairs {
-		for _, path := range paths {
-			path = filepath.Join(aside, repair.Name(), path)
-			removeErr := os.RemoveAll(path)
-			createErr := ignoreMissing(os.Mkdir(path, 0o750))
-			err = cmp.Or(err, removeErr, createErr)
+// clean deletes the files below paths in aside, and returns the first error. It leaves empty directories, so that a
+// repeated request does not set the new files aside.
+func clean(aside string, paths []string) (err error) {
+	for _, path := range paths {
+		files, listErr := os.ReadDir(filepath.Join(aside, path))
+		err = cmp.Or(err, ignoreMissing(listErr))
+		for _, file := range files {
+			removeErr := os.RemoveAll(filepath.Join(aside, path, file.Name()))
+			err = cmp.Or(err, removeErr)
 		}
 	}
 	return err

@@ -19,7 +19,7 @@ func TestRequestsMoveOnlyTheirFilesOnce(t *testing.T) {
 	}
 	run := func(action, group string) error {
 		write(RequestKey, `{"id":"1","action":"`+action+`","raftGroups":["`+group+`"],"streams":[["A","o"]]}`)
-		return repair(dir, at(RequestKey), dir, DefaultAccount)
+		return repair(t.Context(), dir, at(RequestKey), dir, DefaultAccount)
 	}
 	for _, path := range append(others, raft+"/tav.idx", block, ReceiptFile) {
 		write(path, "old")
@@ -35,18 +35,36 @@ func TestRequestsMoveOnlyTheirFilesOnce(t *testing.T) {
 		g.Expect(at(raft)).To(gomega.BeARegularFile())
 		g.Expect(at(block)).NotTo(gomega.BeAnExistingFile())
 	}
-	g.Expect(repair(dir, at("cancelled"), dir, DefaultAccount)).To(gomega.Succeed())
+	g.Expect(repair(t.Context(), dir, at("cancelled"), dir, DefaultAccount)).To(gomega.Succeed())
 	g.Expect(at(raft)).NotTo(gomega.BeAnExistingFile())
 
 	write(block, "new")
 	g.Expect(run("Rebuild", "S")).To(gomega.Succeed())
-	g.Expect(os.ReadFile(at(ReceiptFile))).To(gomega.BeEquivalentTo("6 1/Rebuild\n"))
+	g.Expect(os.ReadFile(at(ReceiptFile))).To(gomega.BeEquivalentTo("6 1/Rebuild extended\n"))
 	g.Expect(os.ReadFile(at(AsideDir, "1", block))).To(gomega.BeEquivalentTo("old"))
+	others = append(others, filepath.Join(AsideDir, "cancelled", block))
+	write(others[len(others)-1], "old")
 	for _, action := range []string{"Clean", "Rebuild"} {
 		g.Expect(run(action, "S")).To(gomega.Succeed())
 		g.Expect(at(AsideDir, "1", block)).NotTo(gomega.BeAnExistingFile())
 	}
 	for _, path := range append(others, block) {
 		g.Expect(at(path)).To(gomega.BeARegularFile())
+	}
+}
+
+func TestTrimAndRebuildInPlaceHappenOnce(t *testing.T) {
+	const block = "jetstream/A/streams/o/msgs/1.blk"
+	for action, saved := range map[Action]int{Trim: 1, Rebuild: 0} {
+		g, dir := gomega.NewWithT(t), t.TempDir()
+		request := Request{ID: "1", Action: action, Streams: [][2]string{{"A", "o"}}, InPlace: true}
+		path := filepath.Join(dir, block)
+		for remaining := range 2 {
+			g.Expect(os.MkdirAll(filepath.Dir(path), 0o700)).To(gomega.Succeed())
+			g.Expect(os.WriteFile(path, []byte("corrupt"), 0o600)).To(gomega.Succeed())
+			g.Expect(request.run(t.Context(), dir, DefaultAccount)).To(gomega.Succeed())
+			g.Expect(filepath.Glob(path)).To(gomega.HaveLen(remaining))
+			g.Expect(filepath.Glob(filepath.Join(dir, AsideDir, "1", block))).To(gomega.HaveLen(saved))
+		}
 	}
 }

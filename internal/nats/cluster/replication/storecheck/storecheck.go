@@ -84,7 +84,7 @@ func Check(ctx context.Context, root, configFile string) error {
 	if err := checkStore(ctx, filepath.Join(dir, "jetstream"), system); err != nil {
 		return err
 	}
-	return repair(root, filepath.Join(root, filepath.Dir(configFile), RequestKey), dir, system)
+	return repair(ctx, root, filepath.Join(root, filepath.Dir(configFile), RequestKey), dir, system)
 }
 
 // checkStore returns a *RefusalError if dir was written by a standalone server or under another system account.

@@ -3,6 +3,7 @@ package verify
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -26,7 +27,15 @@ type serverScan struct {
 	server  string
 	streams []scrub.StreamID
 	state   agent.State
+	// failures counts the earlier attempts.
+	failures int
 }
+
+const (
+	// maxRetries is how often a failed scan is repeated before its replicas count as unverified.
+	maxRetries  = 2
+	percentStep = 10
+)
 
 // subjectOf changes when an entry needs newer scans.
 func subjectOf(snap observe.Snapshot, d v1beta1.DamagedStream) string {
@@ -57,17 +66,36 @@ func (a Actor) examine(ctx context.Context, snap observe.Snapshot, r *Result) {
 	}
 
 	r.follow(now.Sub(e.started))
+	r.ExaminedPercent = e.percent()
 	if e.hasEnded() {
 		r.Damage = e.conclude(snap, r.Damage)
 		return
 	}
 
 	observe.Concurrently(ctx, len(e.scans), func(i int) {
-		if scan := &e.scans[i]; !scan.state.HasEnded() {
-			request := scrub.Request{ID: e.started.Format(time.RFC3339Nano), Streams: scan.streams}
-			scan.state = a.ensure(ctx, snap, scan.server, agent.Examination, request)
+		scan := &e.scans[i]
+		if scan.state.HasEnded() {
+			return
+		}
+
+		id := fmt.Sprintf("%s/%d", e.started.Format(time.RFC3339Nano), scan.failures)
+		scan.state = a.ensure(ctx, snap, scan.server, agent.Examination, scrub.Request{ID: id, Streams: scan.streams})
+		if scan.state.Failure != "" && scan.failures < maxRetries {
+			scan.failures++
+			scan.state = agent.State{}
 		}
 	})
+}
+
+// percent returns the progress of the slowest scan.
+func (e *examination) percent() int64 {
+	slowest := int64(100)
+	for _, scan := range e.scans {
+		if !scan.state.HasEnded() {
+			slowest = min(slowest, 100*scan.state.Done/max(scan.state.Total, 1))
+		}
+	}
+	return slowest - slowest%percentStep
 }
 
 // due returns the entries that need an examination, and whose replicas are available for it.

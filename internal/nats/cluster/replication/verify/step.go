@@ -54,6 +54,8 @@ type Actor struct {
 type Result struct {
 	Status verification.Status
 	Damage []v1beta1.DamagedStream
+	// ExaminedPercent is the progress of the examination, in coarse steps.
+	ExaminedPercent int64
 	// Poll is the longest delay until the next reconcile, or 0.
 	Poll time.Duration
 }

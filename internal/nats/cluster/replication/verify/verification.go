@@ -141,6 +141,9 @@ func (a Actor) input(snap observe.Snapshot, entries []v1beta1.DamagedStream, now
 		if snap.Reports(server.Name) { // or its findings could not be listed
 			member.NeededAfter = recheckAfter(verification.Of(cluster.Status.Verification, server.Name), entries)
 		}
+		if repair := cluster.Status.Repair; repair != nil && repair.Server == server.Name { // it looks for more damage
+			member.NeededAfter = repair.Since.Time
+		}
 		if need.lacksResult(server.Name) {
 			member.NeededAfter = need.After
 		}
@@ -165,7 +168,7 @@ func recheckAfter(record common.MemberVerification, entries []v1beta1.DamagedStr
 // whyUnavailable returns why the server cannot be verified now, or "".
 func (a Actor) whyUnavailable(cluster *v1beta1.NatsCluster, server observe.Server) string {
 	switch {
-	case cluster.Status.Repair != nil:
+	case cluster.Status.Repair != nil && len(cluster.Status.Repair.Groups) > 0:
 		return "a repair is in progress"
 	case !server.WithoutSidecars().IsServing():
 		return "its Pod is not ready"

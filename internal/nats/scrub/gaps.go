@@ -1,0 +1,175 @@
+package scrub
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
+)
+
+// A missing or truncated file leaves a gap between two blocks. So does the compaction of deleted messages, and the
+// count of a busy stream cannot tell them apart. An index from after the read can: it lists only the lost messages.
+
+const (
+	// maxIndexedGaps is the number of deleted sequences above which the server no longer writes a stream's index.
+	maxIndexedGaps = 1_000_000
+	// indexPollFactor times Store.Settle is the time between two reads of an index.
+	indexPollFactor = 5
+)
+
+// A doubt is a result that holds only if the messages in its gaps were deleted.
+type doubt struct {
+	result Stream
+	gaps   seqset.Set
+	// after is the server's state once the files had been read.
+	after monitorapi.StreamState
+	// addsUp is true if the counts alone suggest that nothing is missing.
+	addsUp bool
+}
+
+// A census counts the records that a limit per subject has not deleted. It is the weaker evidence for a stream without
+// an index.
+type census struct {
+	limit    int64
+	subjects map[uint64]int64
+	messages uint64
+}
+
+func (c *census) add(m record) {
+	count, isListed := c.subjects[m.subject]
+	if c.limit > 0 && count == c.limit {
+		return
+	}
+
+	c.messages++
+	if c.limit > 0 && (isListed || len(c.subjects) < maxSubjects) {
+		c.subjects[m.subject]++
+	}
+}
+
+// addSeam notes the gap before a block.
+func (r *replica) addSeam(records []record) {
+	previous := r.reached
+	for _, found := range records {
+		if found.kind == tombstone || found.sequence <= r.reached {
+			continue
+		}
+		if r.reached == previous {
+			r.seams.Add(previous+1, found.sequence-1)
+		}
+		r.reached = found.sequence
+	}
+}
+
+// doubt returns the result with the gaps that nothing explains yet. server is the state after the read.
+func (r *replica) doubt(result Stream, server Server) doubt {
+	after, isLoaded := server.Streams[r.id]
+	if !isLoaded || !result.IsIntact() {
+		return doubt{result: result}
+	}
+
+	before := r.before.State
+	addsUp := r.addsUp(after.State)
+	isExact := result.Sequences != nil && result.Sequences.Readable.Count() == before.Messages
+	if addsUp && isExact && !hasDeletions(before, after.State) {
+		return doubt{result: result}
+	}
+
+	gaps := r.seams.Set().Union(seqset.Between(r.reached+1, before.LastSeq))
+	return doubt{
+		result: result,
+		gaps:   gaps.Within(after.State.FirstSeq, before.LastSeq).Without(r.deleted.Set()).Without(r.index.absent),
+		after:  after.State,
+		addsUp: addsUp,
+	}
+}
+
+// addsUp reports whether the files have as many messages as the server counts. Without a limit per subject, result has
+// compared them, which is exact unless messages were deleted meanwhile.
+func (r *replica) addsUp(after monitorapi.StreamState) bool {
+	before := r.before.State
+	if r.census.limit > 0 {
+		return r.census.messages >= min(before.Messages, after.Messages)
+	}
+	return !hasDeletions(before, after)
+}
+
+func hasDeletions(before, after monitorapi.StreamState) bool {
+	return after.LastSeq-after.Messages != before.LastSeq-before.Messages
+}
+
+// resolveDoubts waits for the next index of each stream with gaps, and adds the results to the report.
+func (s *scan) resolveDoubts(ctx context.Context) error {
+	deadline := time.Now().Add(s.IndexInterval)
+	for len(s.doubts) > 0 {
+		isLastAttempt := time.Now().After(deadline)
+		isDecided := make([]bool, len(s.doubts))
+		for i := range s.doubts {
+			isDecided[i] = s.applyIndex(ctx, &s.doubts[i])
+		}
+		if err := s.refresh(ctx); err != nil { // to notice an index that belongs to a new stream of the same name
+			return err
+		}
+
+		var open []doubt
+		for i, d := range s.doubts {
+			now := s.server.Streams[d.result.StreamID]
+			d.gaps = d.gaps.Within(now.State.FirstSeq, now.State.LastSeq)
+			switch {
+			case len(d.gaps) == 0 || !now.Created.Equal(d.result.Created):
+				s.add(d.result)
+			case isDecided[i]:
+				s.add(d.asLoss())
+			case isLastAttempt || !isIndexed(now.State):
+				s.add(d.withoutIndex())
+			default:
+				open = append(open, d)
+			}
+		}
+
+		s.doubts = open
+		if len(open) > 0 {
+			sleep(ctx, indexPollFactor*s.Settle)
+		}
+	}
+	return nil
+}
+
+// applyIndex removes the gaps that the present index explains, and reports whether the others are lost messages.
+func (s *scan) applyIndex(ctx context.Context, d *doubt) bool {
+	id := d.result.StreamID
+	key, err := s.readKey(id, "meta.key", id.Name)
+	if err != nil {
+		return false
+	}
+
+	latest := s.readIndex(ctx, id, key)
+	d.gaps = d.gaps.Without(latest.absent)
+	return latest.isExact() && latest.reflects(d.after)
+}
+
+func isIndexed(state monitorapi.StreamState) bool {
+	return state.LastSeq+1-state.FirstSeq <= state.Messages+maxIndexedGaps
+}
+
+func (d doubt) asLoss() Stream {
+	result := d.result
+	result.Damage = fmt.Sprintf("no record of %d messages (sequence %s)", d.gaps.Count(), d.gaps)
+	result.FirstLost = d.gaps[0].First
+	if result.Sequences != nil {
+		found := *result.Sequences
+		found.Lost = d.gaps
+		result.Sequences = &found
+	}
+	return result
+}
+
+func (d doubt) withoutIndex() Stream {
+	result := d.result
+	if !d.addsUp {
+		result.Unverified = "it has no index that explains the gaps between its files; verify it while it is idle"
+	}
+	return result
+}
