@@ -2,7 +2,6 @@
 //
 //	garage-operator [flags]        run the operator
 //	garage-operator check URL      exit with code 0 if the URL returns HTTP 200
-//	garage-operator blocks DIR...  count the blocks in data directories (used by a drain's disk-scan Pod)
 //
 // Recoveries and replication factor migrations run these subcommands in short-lived Pods:
 //
@@ -11,7 +10,8 @@
 //	garage-operator probe-metadata METADATA ID         fail unless the directory has a layout and is writable
 //	garage-operator purge-cluster-layout METADATA ID   rename the layout file, once for each ID
 //
-// The subcommands that flush a node key and repair a metadata database are documented in package metadatadir.
+// The subcommands that flush a node key and repair a metadata database are documented in package metadatadir, and
+// those that list block files in package diskscan.
 package main
 
 import (

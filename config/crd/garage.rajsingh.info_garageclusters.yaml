@@ -3528,6 +3528,15 @@ spec:
                       dataFsync flushes data blocks to disk before a write is acknowledged. Without it, a power cut can lose the
                       contents of objects. Defaults to true. Changing it restarts the nodes one at a time.
                     type: boolean
+                  diskScan:
+                    description: |-
+                      diskScan selects where block files are listed for a drain or after a restart: in a second Pod, or in a Sidecar
+                      for volumes that only one Pod can mount. Defaults to Sidecar for new nodes with the access mode ReadWriteOncePod,
+                      and to Pod otherwise. Pools always use a Pod. Changing it restarts the nodes one at a time.
+                    enum:
+                    - Pod
+                    - Sidecar
+                    type: string
                   env:
                     description: |-
                       env adds environment variables to the garage container. The variables for Garage's configuration file and secrets
@@ -6628,6 +6637,18 @@ spec:
                         description: empty is true if the scan finished and found
                           no block files.
                         type: boolean
+                      failures:
+                        description: failures counts the earlier scans that started
+                          and failed.
+                        format: int32
+                        maximum: 2147483647
+                        minimum: 1
+                        type: integer
+                      lastFailure:
+                        description: lastFailure is why the previous scan failed.
+                        maxLength: 200
+                        minLength: 1
+                        type: string
                       life:
                         description: life identifies the Garage process by Pod UID
                           and restart count. The scan is repeated if it changes.
@@ -6642,6 +6663,9 @@ spec:
                         maxItems: 0
                         minItems: 1
                         type: string
+                      started:
+                        description: started is true once the scan was seen running.
+                        type: boolean
                       token:
                         description: token uniquely identifies the scan and its Pod.
                         maxLength: 63
@@ -6666,6 +6690,18 @@ spec:
                         description: empty is true if the scan finished and found
                           no block files.
                         type: boolean
+                      failures:
+                        description: failures counts the earlier scans that started
+                          and failed.
+                        format: int32
+                        maximum: 2147483647
+                        minimum: 1
+                        type: integer
+                      lastFailure:
+                        description: lastFailure is why the previous scan failed.
+                        maxLength: 200
+                        minLength: 1
+                        type: string
                       life:
                         description: life identifies the Garage process by Pod UID
                           and restart count. The scan is repeated if it changes.
@@ -6680,6 +6716,9 @@ spec:
                         maxItems: 0
                         minItems: 1
                         type: string
+                      started:
+                        description: started is true once the scan was seen running.
+                        type: boolean
                       token:
                         description: token uniquely identifies the scan and its Pod.
                         maxLength: 63

@@ -2407,6 +2407,17 @@ spec:
                     - Verifying
                     - Verified
                     type: string
+                  uncheckedOutages:
+                    description: |-
+                      uncheckedOutages are the restarts before which block files have yet to be compared with the database, oldest first.
+                      Each is two Unix times in milliseconds.
+                    items:
+                      maxLength: 48
+                      minLength: 3
+                      type: string
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-type: atomic
                   unflushed:
                     description: unflushed is true if the process may run with dataFsync
                       off.

@@ -67,6 +67,14 @@ type NodeReplication struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	UnknownBlock string `json:"unknownBlock,omitempty"`
+	// uncheckedOutages are the restarts before which block files have yet to be compared with the database, oldest first.
+	// Each is two Unix times in milliseconds.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=8
+	// +kubebuilder:validation:items:MinLength=3
+	// +kubebuilder:validation:items:MaxLength=48
+	UncheckedOutages []string `json:"uncheckedOutages,omitempty"`
 	// minBlockReferences is about half the number of rows in the block_ref table, while the database is not in doubt.
 	// +optional
 	// +kubebuilder:validation:Minimum=1

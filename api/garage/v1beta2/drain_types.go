@@ -191,6 +191,18 @@ type DrainListing struct {
 	// empty is true if the scan finished and found no block files.
 	// +optional
 	Empty *bool `json:"empty,omitempty"`
+	// started is true once the scan was seen running.
+	// +optional
+	Started *bool `json:"started,omitempty"`
+	// failures counts the earlier scans that started and failed.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	Failures int32 `json:"failures,omitempty"`
+	// lastFailure is why the previous scan failed.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=200
+	LastFailure string `json:"lastFailure,omitempty"`
 }
 
 // PacedNode is a node whose resync-tranquility the drain has set to 0.

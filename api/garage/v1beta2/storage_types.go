@@ -93,6 +93,12 @@ type StorageSpec struct {
 	// +kubebuilder:validation:XValidation:rule="!self.matches('(^|/)[.][.]?(/|$)')",message="path must not contain . or .. segments"
 	MetadataSnapshotsDir string `json:"metadataSnapshotsDir,omitempty"`
 
+	// diskScan selects where block files are listed for a drain or after a restart: in a second Pod, or in a Sidecar
+	// for volumes that only one Pod can mount. Defaults to Sidecar for new nodes with the access mode ReadWriteOncePod,
+	// and to Pod otherwise. Pools always use a Pod. Changing it restarts the nodes one at a time.
+	// +optional
+	DiskScan DiskScanMode `json:"diskScan,omitempty"`
+
 	// podDisruptionBudget limits concurrent evictions. By default it allows one at a time, and protects the healthy
 	// nodes while another is unhealthy. Setting minAvailable or maxUnavailable makes it a fixed budget. Mutable.
 	// +optional
@@ -111,6 +117,17 @@ type StorageSpec struct {
 	// +kubebuilder:validation:Pattern=`^(\[[0-9A-Fa-f:.]+\]|([A-Za-z0-9._-]|\{ordinal\})+):([0-9]|\{ordinal\})+$`
 	RPCPublicAddr string `json:"rpcPublicAddr,omitempty"`
 }
+
+// DiskScanMode selects where the operator lists a node's block files.
+// +kubebuilder:validation:Enum=Pod;Sidecar
+type DiskScanMode string
+
+const (
+	// DiskScanPod uses a short-lived Pod, which mounts the volumes while Garage runs.
+	DiskScanPod DiskScanMode = "Pod"
+	// DiskScanSidecar uses a container in the node's own Pod.
+	DiskScanSidecar DiskScanMode = "Sidecar"
+)
 
 // ClaimNames names a node's PVCs for metadata and /data/data. The operator manages them like any other: it creates,
 // expands, protects and retains them.

@@ -16,8 +16,6 @@ const (
 	// TaskFlush and TaskDiscardKey also take the data directories.
 	TaskFlush      = "flush-node-key"
 	TaskDiscardKey = "discard-node-key"
-	// TaskSampleBlocks also takes the times of an outage, and the data directories.
-	TaskSampleBlocks = "sample-blocks"
 	// TaskCheckSnapshots and TaskReplaceDatabase also take the snapshot directory, the repair's ID, and a snapshot or "".
 	TaskCheckSnapshots  = "check-snapshots"
 	TaskReplaceDatabase = "replace-database"
@@ -39,8 +37,6 @@ func Run(args []string) (string, error) {
 		return "", flushFiles(args[1:]...)
 	case task == TaskDiscardKey:
 		return "", discardKey(metadata)
-	case task == TaskSampleBlocks && len(args) > 3:
-		return sampleBlocks(args[2], args[3:])
 	case task == TaskCheckSnapshots && len(args) == 5:
 		names, err := completeSnapshots(args[2])
 		if len(names) == 0 && err == nil {

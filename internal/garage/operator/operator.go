@@ -21,10 +21,10 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
 	garagecontroller "github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
 	"github.com/holdfast-dev/holdfast/internal/garage/conversion"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/garage/webhook"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
@@ -38,8 +38,11 @@ const defaultImage = "dxflrs/garage:v2.5.0"
 // Run runs garage-operator with the given command-line arguments until ctx ends.
 func Run(ctx context.Context, args []string, clock clock.PassiveClock) error {
 	switch {
-	case len(args) > 1 && args[0] == "blocks":
-		return scanDisks(ctx, args[1:], terminationLog)
+	case len(args) > 1 && diskscan.IsScan(args[0]):
+		return scanDisks(ctx, args)
+	case len(args) > 1 && args[0] == diskscan.SidecarCommand:
+		diskscan.Serve(ctx, args[1:])
+		return nil
 	case len(args) > 2 && lostnode.Tasks[args[0]] != nil:
 		return lostnode.Tasks[args[0]](ctx, args[1], args[2:])
 	case len(args) == 3 && replicationfactor.Tasks[args[0]] != nil:
@@ -151,11 +154,11 @@ func parse(args []string, webhooks *webhook.Options) (options manager.Options, s
 
 const terminationLog = "/dev/termination-log"
 
-// scanDisks counts the blocks in the directories and writes the result to file.
-func scanDisks(ctx context.Context, directories []string, file string) error {
-	found, err := drain.ScanDirectories(ctx, directories)
+// scanDisks runs a scan, and writes its output as the container's termination message.
+func scanDisks(ctx context.Context, args []string) error {
+	output, err := diskscan.RunInPod(ctx, args)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(file, []byte(found.Encode()), 0o600)
+	return os.WriteFile(terminationLog, []byte(output), 0o600)
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
@@ -102,7 +102,7 @@ var repairID = regexp.MustCompile(`-\d{14}`)
 // newRepairInjector tells the status writes apart by their step, and so the requests for the objects in repeated.
 func newRepairInjector(node string, repeated ...string) *crashinject.Injector {
 	concerns := func(object string) bool {
-		isOfRepair := strings.Contains(object, "/"+node) && !strings.Contains(object, metadatadir.TaskSampleBlocks)
+		isOfRepair := strings.Contains(object, "/"+node) && !strings.Contains(object, diskscan.Sample)
 		return isOfRepair || object == "pods"
 	}
 	return crashinject.New(crashinject.Options{

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 )
 
@@ -107,7 +107,7 @@ func (f *fixture) completeTasks() {
 		case steadystate.IsRoutineTask(&pod):
 			pod.Status = steadystate.TaskSucceeded(&pod, "")
 		case pod.Annotations[v1beta2.AnnotationListing] != "":
-			found := drain.DiskContents{Blocks: f.garage.Blocks(slices.Index(f.hosts, pod.Spec.NodeName))}
+			found := diskscan.Contents{Blocks: f.garage.Blocks(slices.Index(f.hosts, pod.Spec.NodeName))}
 			pod.Status = steadystate.TaskSucceeded(&pod, found.Encode())
 		default:
 			continue

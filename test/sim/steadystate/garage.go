@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 )
 
@@ -78,7 +79,7 @@ func bind(ctx context.Context, c client.Client, set *appsv1.StatefulSet) (volume
 // IsRoutineTask reports whether a Pod flushes a new node's key, or samples the block files after a restart.
 func IsRoutineTask(pod *corev1.Pod) bool {
 	task := pod.Annotations[v1beta2.AnnotationDiskTask]
-	return task == metadatadir.TaskFlush || task == metadatadir.TaskSampleBlocks
+	return task == metadatadir.TaskFlush || task == diskscan.Sample
 }
 
 // TaskSucceeded returns the status of a task Pod that has ended with the given output.

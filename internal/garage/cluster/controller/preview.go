@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/sites"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/tuning"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/zones"
@@ -343,12 +344,15 @@ func previewDrain(
 		steps.Add(preview.Drain, reason, other.Name)
 	}
 
+	in.Trials = nil // only the operator can start one
+	previewScan(steps, snap, node)
+
 	for _, gate := range drain.Decide(in, inputs.Env.Clock.Now()).Gates {
 		switch {
 		case gate.Gate == health.GateHealthy:
 			continue // it needs two observations, and a preview makes one
 		case gate.Gate == drain.GateDirectories:
-			continue // it tries the disk-scan Pod, which needs the operator's permissions
+			continue // it needs the operator's image, which a preview may not know
 		case gate.Gate.NeedsUser():
 			steps.Note(preview.Blocked, wait.Describe(gate))
 		default:
@@ -356,6 +360,14 @@ func previewDrain(
 		}
 	}
 	return nil
+}
+
+// previewScan reports a node whose PVCs show that the trial scan of its drain would fail.
+func previewScan(steps *preview.Steps, snap observe.Snapshot, node observe.Node) {
+	if pvc := snap.Rendered[node.Name()].UnscannablePVC(node.PVCs); pvc != "" {
+		closed := drain.GateDirectories.Closedf("a drain cannot scan PVC %s, which is ReadWriteOncePod", pvc)
+		steps.Note(preview.Blocked, wait.Describe(closed.With(scanner.UseSidecar)))
+	}
 }
 
 // withDrainRequested returns a copy of the snapshot in which the node at index i has the drain annotation.
@@ -382,6 +394,7 @@ func previewCycleDrain(
 		return nil
 	}
 
+	previewScan(steps, snap, snap.Nodes[i])
 	in, err := inputs.Drain(ctx, withDrainRequested(snap, i), layoutPlan)
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/backing"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -293,7 +294,7 @@ func assemble(
 			node.RepairPods = append(node.RepairPods, allPods[i])
 		case metadatadir.TaskFlush, metadatadir.TaskDiscardKey:
 			node.KeyPods = append(node.KeyPods, allPods[i])
-		case metadatadir.TaskSampleBlocks:
+		case diskscan.Sample:
 			node.SamplePods = append(node.SamplePods, allPods[i])
 		case "": // a disk-scan Pod has no task annotation
 			node.ScanPods = append(node.ScanPods, allPods[i])

@@ -1,18 +1,17 @@
 package render
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -26,10 +25,8 @@ const neverReady = "garage.rajsingh.info/helper-pod-serves-nothing"
 const taskDeadline = 900
 
 // DataDirectories returns the directories that hold a node's blocks. Data paths cannot be removed or moved, so these
-// are all that it has ever used. It returns an error if a disk-scan Pod could not mount one of them.
-func DataDirectories(
-	node *v1beta1.GarageNode, pod *corev1.Pod, claims []corev1.PersistentVolumeClaim,
-) ([]string, error) {
+// are all that it has ever used. It returns an error if one of them cannot be scanned.
+func DataDirectories(node *v1beta1.GarageNode, pod *corev1.Pod) ([]string, error) {
 	if node.InPool() && pod != nil {
 		return hostDataDisks(pod).Paths(), nil
 	}
@@ -44,14 +41,8 @@ func DataDirectories(
 
 	var directories []string
 	for _, disk := range disks.dataOf(pod) {
-		claim := claimOf(pod, disk.name)
-		if claim == "" {
+		if claimOf(pod, disk.name) == "" {
 			return nil, fmt.Errorf("cannot scan %s on %s: the volume is not a PVC", disk.mount, node.Name)
-		}
-		for _, live := range claims {
-			if live.Name == claim && slices.Contains(live.Spec.AccessModes, corev1.ReadWriteOncePod) {
-				return nil, fmt.Errorf("cannot scan %s on %s: the PVC is ReadWriteOncePod", disk.mount, node.Name)
-			}
 		}
 		directories = append(directories, disk.mount)
 	}
@@ -70,22 +61,29 @@ func claimOf(pod *corev1.Pod, volume string) string {
 	return deref(podspec.Volume(pod.Spec, volume).PersistentVolumeClaim).ClaimName
 }
 
-// DiskScanPod returns a Pod that scans a node's data directories, on the same Kubernetes node as its Garage Pod. It is
-// needed because the Garage image has no tools. The Pod mounts the volumes read-only, has no service account token, and
-// reports its result in its termination message.
+// A Scan is a scan of a node's data directories in both of its forms.
+type Scan struct {
+	// Request is for the sidecar of the node's Pod.
+	Request diskscan.Request
+	// Pod runs the scan if there is no sidecar.
+	Pod *corev1.Pod
+}
+
+// DiskScanPod returns a Pod that scans a node's data directories, on the same Kubernetes node as its Garage Pod. The
+// Pod mounts the volumes read-only, has no service account token, and reports its result in its termination message.
 func DiskScanPod(
-	cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image, token string,
+	cluster string, node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image string, scan diskscan.Request,
 ) (*corev1.Pod, error) {
-	directories, err := DataDirectories(node, pod, nil)
+	directories, err := DataDirectories(node, pod)
 	if err != nil {
 		return nil, err
 	}
 
-	out := helperPod(cluster, pod, user, image, append([]string{"blocks"}, directories...))
+	out := helperPod(cluster, pod, user, image, scan.Args(directories))
 	out.Namespace = node.Namespace
-	out.Name = node.Name + "-listing-" + token
-	out.Spec.ActiveDeadlineSeconds = nil
-	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta2.AnnotationListing, token)
+	out.Name = node.Name + "-listing-" + scan.ID
+	replaceDeadlineWithProbe(out)
+	metav1.SetMetaDataAnnotation(&out.ObjectMeta, v1beta2.AnnotationListing, scan.ID)
 	if node.InPool() {
 		for i, host := range hostDataDisks(pod) {
 			name := numberedDataVolume(i)
@@ -157,18 +155,11 @@ func scanSecurityContext(pod *corev1.Pod) *corev1.SecurityContext {
 	return out
 }
 
-// DiskScanResult returns the output of a finished disk scan, or why it failed or cannot start. Both are empty while it
-// runs.
-func DiskScanResult(pod *corev1.Pod) (output, failed string) {
-	if scanner := pods.Container(pod, containerDiskScan); scanner != nil && scanner.State.Terminated != nil {
-		end := scanner.State.Terminated
-		if end.ExitCode == 0 {
-			return end.Message, ""
-		}
-		return "", fmt.Sprintf("the scan exited with code %d: %s", end.ExitCode, end.Message)
+// replaceDeadlineWithProbe lets a scan take any time, and makes its container unready if the process hangs.
+func replaceDeadlineWithProbe(pod *corev1.Pod) {
+	pod.Spec.ActiveDeadlineSeconds = nil
+	pod.Spec.Containers[0].ReadinessProbe = &corev1.Probe{
+		ProbeHandler:   corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Port: intstr.FromInt32(diskscan.Port)}},
+		TimeoutSeconds: 5,
 	}
-	if pod.Status.Phase == corev1.PodFailed {
-		return "", "the disk-scan Pod failed: " + cmp.Or(pods.TaskProblem(pod, containerDiskScan), "no reason is reported")
-	}
-	return "", pods.TaskProblem(pod, containerDiskScan)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
 
@@ -50,7 +51,8 @@ func drainedNode() (*v1beta1.GarageNode, *corev1.Pod) {
 // The disk-scan Pod mounts only data volumes, read-only, and does not have the labels of a Garage Pod.
 func TestDiskScanPod(t *testing.T) {
 	node, pod := drainedNode()
-	scanner, err := render.DiskScanPod("garage", node, pod, podspec.Metadata{}, "own", "token")
+	request := diskscan.Request{Kind: diskscan.Count, ID: "token"}
+	scanner, err := render.DiskScanPod("garage", node, pod, podspec.Metadata{}, "own", request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,49 +90,15 @@ func TestDiskScanPod(t *testing.T) {
 }
 
 func TestDataDirectoriesRejectsUnscannableVolumes(t *testing.T) {
-	once := corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Name: "data-1-n-0"}, Spec: corev1.PersistentVolumeClaimSpec{
-			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOncePod},
-		},
-	}
 	node, pod := drainedNode()
-	if found, err := render.DataDirectories(node, pod, nil); err != nil || !slices.Equal(found, []string{"/a", "/b"}) {
+	if found, err := render.DataDirectories(node, pod); err != nil || !slices.Equal(found, []string{"/a", "/b"}) {
 		t.Errorf("%v, %v", found, err)
 	}
-	if _, err := render.DataDirectories(node, pod, []corev1.PersistentVolumeClaim{once}); err == nil {
-		t.Error("want an error for a ReadWriteOncePod PVC")
-	}
-	if _, err := render.DataDirectories(node, nil, nil); err == nil {
+	if _, err := render.DataDirectories(node, nil); err == nil {
 		t.Error("want an error for a node without a Pod")
 	}
 	pod.Spec.Volumes[2].VolumeSource = corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
-	if _, err := render.DataDirectories(node, pod, nil); err == nil {
+	if _, err := render.DataDirectories(node, pod); err == nil {
 		t.Error("want an error for an emptyDir")
-	}
-}
-
-func TestDiskScanResult(t *testing.T) {
-	ended := func(code int32, message string) *corev1.Pod {
-		return &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{
-			Name: "listing", State: corev1.ContainerState{
-				Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message},
-			},
-		}}}}
-	}
-	for name, c := range map[string]struct {
-		pod          *corev1.Pod
-		says, failed string
-	}{
-		"running": {&corev1.Pod{}, "", ""},
-		"done":    {ended(0, "{}"), "{}", ""},
-		"failed":  {ended(1, "no"), "", "the scan exited with code 1: no"},
-		"evicted": {
-			&corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}}, "",
-			"the disk-scan Pod failed: Evicted",
-		},
-	} {
-		if output, failed := render.DiskScanResult(c.pod); output != c.says || failed != c.failed {
-			t.Errorf("%s: %q, %q", name, output, failed)
-		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/test/support/golden"
 )
 
@@ -43,7 +44,7 @@ func TestGoldenPool(t *testing.T) {
 	multi, _ := p.Pool("multi")
 	member := p.Member(in.Pools[1], "worker-a")
 	scan, err := render.DiskScanPod("demo", member, &corev1.Pod{Spec: multi.DaemonSet.Spec.Template.Spec},
-		multi.PodMetadata, "operator", "t")
+		multi.PodMetadata, "operator", diskscan.Request{Kind: diskscan.Count, ID: "t"})
 	if err != nil {
 		t.Fatal(err)
 	}

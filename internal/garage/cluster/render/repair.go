@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
@@ -79,12 +80,11 @@ func NodeKeyPod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata
 	return out
 }
 
-// BlockSamplePod returns the Pod that samples the block files from before the start of the Garage process in pod. It
-// returns nil if none is running.
-func BlockSamplePod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image string) *corev1.Pod {
+// LastOutage returns the diskscan.Request.Outage before the Garage process in pod, and whether one is running.
+func LastOutage(pod *corev1.Pod) (outage string, running bool) {
 	garage := pods.Container(pod, ContainerGarage)
 	if garage == nil || garage.State.Running == nil {
-		return nil
+		return "", false
 	}
 
 	// from and to bound the outage, in Unix milliseconds. The task skips the files written just before from, which
@@ -96,13 +96,25 @@ func BlockSamplePod(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Meta
 	} else if garage.RestartCount > 0 { // only the newest file shows when the power failed
 		from = 0
 	}
+	return fmt.Sprintf("%d-%d", from, to), true
+}
 
-	out := NodeKeyPod(node, pod, user, image, metadatadir.TaskSampleBlocks)
-	out.Name = fmt.Sprint(out.Name, "-", garage.RestartCount)
-	out.Spec.ActiveDeadlineSeconds = nil
+// BlockSample returns the scan that samples the block files from before an outage of the node that runs in pod.
+func BlockSample(node *v1beta1.GarageNode, pod *corev1.Pod, user podspec.Metadata, image, outage string) Scan {
+	out := NodeKeyPod(node, pod, user, image, diskscan.Sample)
+	restarts := deref(pods.Container(pod, ContainerGarage)).RestartCount
+	out.Name = fmt.Sprintf("%s-%d-%.8s", out.Name, restarts, hashOf([]byte(outage)))
+	out.Spec.Volumes = slices.DeleteFunc(out.Spec.Volumes, func(v corev1.Volume) bool { return v.Name == volumeMetadata })
+	replaceDeadlineWithProbe(out)
+
+	const afterMetadataDir = 2 // a task's arguments start with its name and the metadata directory
+	request := diskscan.Request{Kind: diskscan.Sample, ID: out.Name, Outage: outage}
 	container := &out.Spec.Containers[0]
-	const afterMetadataDir = 2 // the arguments start with the task and the metadata directory
-	container.Args = slices.Insert(container.Args, afterMetadataDir, fmt.Sprintf("%d-%d", from, to))
-	container.Resources.Limits[corev1.ResourceCPU] = resource.MustParse("500m")
-	return out
+	directories := container.Args[afterMetadataDir:]
+	container.Args = request.Args(directories)
+	container.Resources.Limits = sampleLimits(len(directories))
+	container.VolumeMounts = slices.DeleteFunc(container.VolumeMounts, func(mount corev1.VolumeMount) bool {
+		return mount.Name == volumeMetadata
+	})
+	return Scan{Request: request, Pod: out}
 }

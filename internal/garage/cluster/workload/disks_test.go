@@ -76,7 +76,7 @@ func TestDrainIgnoresADiskThatIsNotMountedYet(t *testing.T) {
 	for i, volume := range []string{"data", "data-1"} {
 		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: volume}}
 		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: volume, VolumeSource: source})
-		if got, err := render.DataDirectories(twoDisks(), pod, nil); len(got) != i+1 {
+		if got, err := render.DataDirectories(twoDisks(), pod); len(got) != i+1 {
 			t.Errorf("with %d volumes, the scan covers %v: %v", i+1, got, err)
 		}
 	}

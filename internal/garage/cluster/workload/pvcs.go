@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 )
@@ -103,7 +103,7 @@ func usesPVC(node *v1beta1.GarageNode, claim string) bool {
 func mayWrite(pod *corev1.Pod, claim string) bool {
 	task := pod.Annotations[v1beta2.AnnotationDiskTask]
 	ended := pods.TaskEnded(pod, task) // the Pod's phase, unless it runs a task
-	readOnly := pod.Annotations[v1beta2.AnnotationListing] != "" || task == metadatadir.TaskSampleBlocks
+	readOnly := pod.Annotations[v1beta2.AnnotationListing] != "" || task == diskscan.Sample
 	return !ended && !readOnly && slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool {
 		return volume.PersistentVolumeClaim != nil && volume.PersistentVolumeClaim.ClaimName == claim
 	})

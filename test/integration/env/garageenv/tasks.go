@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/drain"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/replicationfactor"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
 )
 
@@ -43,14 +43,10 @@ func RunTask(args []string, folder func(string) (string, error)) (message string
 		}
 		return "", 0
 	}
-	found, err := drain.ScanDirectories(context.Background(), directories)
-	if err != nil {
-		return err.Error(), 1
-	}
-	return found.Encode(), 0
+	return "unknown command " + args[0], 1
 }
 
-// metadataTask runs a subcommand of package metadatadir on the host's directories.
+// metadataTask runs a subcommand of package metadatadir or diskscan on the host's directories.
 func metadataTask(args []string, folder func(string) (string, error)) (string, error) {
 	args = slices.Clone(args)
 	for i, arg := range args {
@@ -58,6 +54,9 @@ func metadataTask(args []string, folder func(string) (string, error)) (string, e
 		if directory, err := folder(mount); err == nil {
 			args[i] = directory + arg[len(mount):]
 		}
+	}
+	if diskscan.IsScan(args[0]) {
+		return diskscan.Run(context.Background(), args)
 	}
 	return metadatadir.Run(args)
 }

@@ -119,6 +119,6 @@ func isDue(snap observe.Snapshot, node observe.Node, now time.Time) bool {
 func mayNeedOlderSnapshots(snap observe.Snapshot, node observe.Node) bool {
 	replication := node.GarageNode.Status.Replication
 	databaseSuspect := replication.Database == v1beta1.DatabaseIncomplete || replication.UnknownBlock != ""
-	beingChecked := len(node.SamplePods) > 0
+	beingChecked := len(node.SamplePods) > 0 || len(replication.UncheckedOutages) > 0
 	return databaseSuspect || beingChecked || node.Repairing() || snap.Cluster.Status.FactorMigration.Running()
 }

@@ -29,7 +29,8 @@ func TestSnapshotsWaitForRoomAndKeepBetterOnes(t *testing.T) {
 		{node: "status: {replication: {database: Incomplete}}"},
 		{node: "status: {replication: {database: Unconfirmed, unknownBlock: ab}}"},
 		{node: "status: {replication: {database: Unconfirmed}}", sampling: true},
-		{node: "status: {replication: {database: Unconfirmed}}", want: true}, // no Pod can take a sample
+		{node: "status: {replication: {database: Unconfirmed}}", want: true}, // its peers will refill it
+		{node: "status: {replication: {database: Unconfirmed, uncheckedOutages: [1-2]}}"},
 		{node: "status: {repair: {step: CatchingUp}}"},
 		{node: "spec: {gateway: true}"},
 		{cluster: `status: {factorMigration: {startedAt: "2026-01-01T00:00:00Z"}}`},

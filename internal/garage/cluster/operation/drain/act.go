@@ -5,10 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"time"
-
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -39,8 +38,8 @@ type Actor struct {
 	ClientFor func(ctx context.Context, nodes observe.Nodes, id adminapi.NodeID) (API, error)
 	// Witnesses are passed to layout.Write.
 	Witnesses []layout.API
-	// ScanPod renders the disk-scan Pod for a node.
-	ScanPod func(node observe.Node, token string) (*corev1.Pod, error)
+	// StartScan starts to count the block files of a node.
+	StartScan func(ctx context.Context, node observe.Node, token string) error
 }
 
 // Act re-reads the cluster, decides again, and executes the action only if the new plan calls for the same one. The
@@ -117,20 +116,12 @@ func (a *Actor) callNode(ctx context.Context, nodes observe.Nodes, action Action
 	return err
 }
 
-// startScan creates the disk-scan Pod. It is idempotent for a given token.
 func (a *Actor) startScan(ctx context.Context, nodes observe.Nodes, name, token string) error {
 	node, exists := nodes.Get(name)
 	if !exists || node.Pod == nil {
 		return fmt.Errorf("cannot scan the disks of %s: it has no Pod", name)
 	}
-
-	pod, err := a.ScanPod(node, token)
-	if err != nil {
-		return err
-	}
-
-	_, err = a.Applier.Apply(ctx, node.GarageNode, pod)
-	return err
+	return a.StartScan(ctx, node, token)
 }
 
 // DeleteNode re-reads the cluster and deletes the named GarageNode if allowed accepts the fresh plan. It is meant for
@@ -149,14 +140,15 @@ func (a *Actor) DeleteNode(
 	return true, a.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
 }
 
-// DeleteStaleScanPods deletes the disk-scan Pods that the journal no longer references.
-func (a *Actor) DeleteStaleScanPods(ctx context.Context, nodes observe.Nodes, journal *Journal) error {
+// DeleteStaleScanPods deletes the disk-scan Pods that belong to neither the journal nor a trial.
+func (a *Actor) DeleteStaleScanPods(ctx context.Context, nodes observe.Nodes, journal *Journal, trials []Trial) error {
 	for _, node := range nodes {
 		for i := range node.ScanPods {
 			pod := &node.ScanPods[i]
 			token := pod.Annotations[v1beta2.AnnotationListing]
 			referenced := journal != nil && hasToken(token, journal.FirstScan, journal.FinalScan)
-			if referenced || pod.DeletionTimestamp != nil {
+			isTrial := slices.ContainsFunc(trials, func(t Trial) bool { return t.Token == token })
+			if referenced || isTrial || pod.DeletionTimestamp != nil {
 				continue
 			}
 			if err := a.Applier.Delete(ctx, pod, apply.At(pod)); err != nil {

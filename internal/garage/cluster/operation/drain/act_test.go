@@ -155,7 +155,7 @@ func TestRunningScanAndDeletedSource(t *testing.T) {
 	d := advanceTo(t, PhaseVerifyingSourceEmpty)
 	d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
 	d.w.RunningScan = d.plan.Action.Token
-	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateListed)
+	d.expect(time.Second, PhaseVerifyingSourceEmpty, "", GateScanning)
 	d.w.RunningScan = ""
 	d.expect(time.Second, PhaseVerifyingSourceEmpty, Scan, GateListed)
 

@@ -20,7 +20,7 @@ const (
 	Launch Kind = "Launch"
 	// SetTranquility sets a node's resync-tranquility, which throttles its resync workers.
 	SetTranquility Kind = "SetTranquility"
-	// Scan starts a Pod that counts the block files in the source's data directories.
+	// Scan starts to count the block files in the source's data directories.
 	Scan Kind = "Scan"
 	// Complete records that every phase has passed.
 	Complete Kind = "Complete"
@@ -69,6 +69,9 @@ type Plan struct {
 	Proved bool
 	// Journal must be written to the status before Action runs. It is nil if no drain is running.
 	Journal *Journal
+
+	// trials are the unfinished trials that the preflight waits for. Starting one needs no journal.
+	trials []Trial
 
 	// source, notes and cancel complete the result of Waits. They do not affect the decision.
 	source string

@@ -66,6 +66,12 @@ type Input struct {
 	Scan fact.Fact[ScanResult]
 	// RunningScan is the token of the disk scan in progress, or "".
 	RunningScan string
+	// ScanDelay is why that scan is not known to be advancing, or "" if it is.
+	ScanDelay string
+	// ScanRemedies apply to a scan of the source that does not succeed.
+	ScanRemedies []wait.Remedy
+	// Trials are those of the requested nodes. There are none once a drain has started.
+	Trials []Trial
 	// Deleted reports whether the API server has accepted the source's deletion. The drain can then not be cancelled.
 	Deleted bool
 	// Gone reports whether the GarageNode named in the journal no longer exists.
@@ -83,6 +89,11 @@ func (in Input) MayBeSource(id adminapi.NodeID) bool {
 	isRequested := in.Request != nil && in.Request.ID == id
 	isQueued := slices.ContainsFunc(in.Others, func(o QueuedRequest) bool { return o.ID == id })
 	return isLost || isRequested || isQueued
+}
+
+// wasReported reports whether the status has a wait at the gate.
+func (in Input) wasReported(gate wait.Gate) bool {
+	return slices.ContainsFunc(in.Reported, func(w common.Wait) bool { return w.Gate == gate.Name })
 }
 
 // Request identifies a node whose role should be removed or restored.
@@ -236,4 +247,9 @@ type ScanRecord struct {
 	Incarnation string
 	// Empty reports whether the scan finished and found no block files.
 	Empty bool
+	// Started reports whether the scan has been seen advancing.
+	Started bool
+	// Failures counts the earlier scans that started and then failed. LastFailure is why the previous one failed.
+	Failures    int32
+	LastFailure string
 }

@@ -116,7 +116,16 @@ func scanToStatus(l *ScanRecord) v1beta2.DrainListing {
 	if l == nil {
 		return v1beta2.DrainListing{}
 	}
-	out := v1beta2.DrainListing{Token: l.Token, Life: l.Incarnation, OrderedAt: timeToStatus(l.At)}
+	out := v1beta2.DrainListing{
+		Token:       l.Token,
+		Life:        l.Incarnation,
+		OrderedAt:   timeToStatus(l.At),
+		Failures:    l.Failures,
+		LastFailure: l.LastFailure,
+	}
+	if l.Started {
+		out.Started = new(true)
+	}
 	if l.Empty {
 		out.Empty = new(true)
 	}
@@ -198,6 +207,9 @@ func scanFromStatus(stored v1beta2.DrainListing) *ScanRecord {
 		Incarnation: stored.Life,
 		At:          timeFromStatus(stored.OrderedAt),
 		Empty:       ptr.Deref(stored.Empty, false),
+		Started:     ptr.Deref(stored.Started, false),
+		Failures:    stored.Failures,
+		LastFailure: stored.LastFailure,
 	}
 }
 

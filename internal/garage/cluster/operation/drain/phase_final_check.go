@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	// GateListedAgain waits for a second disk scan to find no block files on the draining node.
+	// GateListedAgain waits for a second disk scan of the draining node to start, or to stop failing.
 	GateListedAgain = wait.Gate{Name: "DirectoriesStillEmpty", Patience: 30 * time.Minute}
 	// GatePartitions waits for every member to report its data and metadata volumes.
 	GatePartitions = wait.Gate{Name: "DisksPresent", Patience: wait.Startup}

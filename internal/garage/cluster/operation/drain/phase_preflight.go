@@ -31,7 +31,7 @@ var (
 	GateEngine = wait.Gate{Name: "ExactCounts", Reason: v1beta2.ReasonUnsupportedStorage}
 	// GateSurvivors waits for enough other storage nodes to keep every replica.
 	GateSurvivors = wait.Gate{Name: "EnoughSurvivors", Reason: v1beta2.ReasonInsufficientCapacity}
-	// GateDirectories waits for a disk-scan Pod to be able to read every data directory of the node.
+	// GateDirectories waits for a disk scan to be able to read every data directory of the node.
 	GateDirectories = wait.Gate{
 		Name: "DirectoriesRecorded", Patience: time.Minute, Reason: v1beta2.ReasonUnsupportedStorage,
 	}
@@ -90,7 +90,7 @@ func (p *proof) unlessJoining(closed wait.Wait) wait.Wait {
 // nothing else blocks: otherwise the user would remove the role of a node that cannot be drained.
 func (p *proof) preflight() []wait.Wait {
 	closed := wait.Check(p, preflightChecks...)
-	if len(closed) == 1 && closed[0].Gate == GateFreeSpace && len(p.Retiring) == 0 {
+	if lacksOnlySpace(closed) && len(p.Retiring) == 0 {
 		closed[0] = closed[0].With(
 			p.Garage("If the estimate is too high, stage the removal yourself", p.journal.Name,
 				"layout", "remove", fmt.Sprintf("%.16s", p.journal.ID)),
@@ -100,8 +100,12 @@ func (p *proof) preflight() []wait.Wait {
 	return closed
 }
 
+func lacksOnlySpace(closed []wait.Wait) bool {
+	return len(closed) == 1 && closed[0].Gate == GateFreeSpace
+}
+
 // begin decides when there is no journal. It restores a lost role first, and otherwise starts the first requested drain
-// that passes preflight.
+// that passes preflight. No request overtakes one that waits for a trial without a known problem.
 func begin(in Input, now time.Time) Plan {
 	if in.Lost != nil {
 		return restoreLostRole(in, now)
@@ -112,13 +116,18 @@ func begin(in Input, now time.Time) Plan {
 
 	plan := beginWith(in, *in.Request, now)
 	for _, other := range in.Others {
-		if plan.Journal != nil {
+		if plan.Journal != nil || wait.Has(plan.Gates, GateTrial) {
 			break
 		}
 		in.Directories = other.Directories
 		in.Busy = other.Busy
-		if begun := beginWith(in, other.Request, now); begun.Journal != nil {
-			plan = begun
+		begun := beginWith(in, other.Request, now)
+		if begun.Journal != nil {
+			return begun
+		}
+		if len(begun.trials) > 0 && len(in.Retiring) == 0 { // the nodes of a retiring site share their trials
+			plan.trials = append(plan.trials, begun.trials...)
+			plan.Gates = append(plan.Gates, begun.Gates...)
 		}
 	}
 
@@ -129,6 +138,18 @@ func begin(in Input, now time.Time) Plan {
 func beginWith(in Input, target Request, now time.Time) Plan {
 	p := startProof(in, target, now)
 	plan := Plan{Phase: PhasePreflight, Gates: p.preflight(), RequeueAfter: pollInterval}
+
+	// A lack of space is reported after the trials, because its remedy lets the user remove the role.
+	if len(plan.Gates) == 0 || lacksOnlySpace(plan.Gates) {
+		plan.trials = p.unfinishedTrials()
+	}
+	if len(plan.trials) > 0 {
+		plan.Gates = p.awaitTrials(plan.trials)
+	}
+	if wait.Has(plan.Gates, GateTrial) {
+		plan.RequeueAfter = requeueAfterAction
+	}
+
 	if len(plan.Gates) == 0 {
 		plan.Phase = PhaseRemovingRole
 		plan.Journal = p.journal

@@ -8,13 +8,16 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 var (
-	// GateListed waits for the disk-scan Pod to count the block files on the draining node.
+	// GateListed waits for the scan that counts the draining node's block files to start, or to stop failing.
 	GateListed = wait.Gate{Name: "DirectoriesEmpty", Patience: 30 * time.Minute}
+	// GateScanning waits for a disk scan that is advancing. A scan that reads nothing for ten minutes fails.
+	GateScanning = wait.Gate{Name: "DiskScanFinished", Patience: wait.Unlimited}
 	// GateRecounted waits for the draining node to recount its block references, because block files remain.
 	GateRecounted = wait.Gate{Name: "ReferencesRecounted", Patience: wait.Unlimited}
 	// GateFiles waits for the user to move away block files that nothing refers to.
@@ -23,6 +26,9 @@ var (
 
 // rescanInterval is the time between disk scans while GateFiles blocks.
 const rescanInterval = 10 * time.Minute
+
+// maxFailure is the length limit of ScanRecord.LastFailure in the status.
+const maxFailure = 200
 
 // verifySourceEmpty passes when no data directory that the source has ever used contains a block file. If files remain,
 // it recounts the block references once and restarts the deletion delay. An external source cannot be scanned, so its
@@ -56,8 +62,7 @@ func (p *proof) awaitFileRemoval() wait.Wait {
 // not restarted since the request.
 func (p *proof) scan(gate wait.Gate, record **ScanRecord) (ScanResult, stepResult) {
 	blockOn := func(why string) stepResult {
-		return blocked(gate.Closed(why).On(p.journal.Name).With(wait.Do("Check the state and events of the disk-scan Pod",
-			"kubectl", "describe", "pod", p.journal.Name+"-listing-", "-n", p.Namespace))) // describe accepts a prefix
+		return blocked(gate.Closed(why).On(p.journal.Name).With(p.ScanRemedies...))
 	}
 
 	if _, responded := p.sourceState(); !responded {
@@ -81,14 +86,56 @@ func (p *proof) scan(gate wait.Gate, record **ScanRecord) (ScanResult, stepResul
 		if p.now.Sub((*record).At) < retryDelay {
 			return ScanResult{}, blockOn("the disk scan failed: " + listing.Failed)
 		}
-		*record = p.newScanRecord()
+		*record = p.retryScan(*record, listing.Failed)
 	}
 
-	result := blockOn("the disk scan of " + p.journal.Name + " has not finished")
-	if p.RunningScan != (*record).Token {
-		result.action = &Action{Kind: Scan, Node: p.journal.ID, Token: (*record).Token}
+	*record = p.trackScan(*record)
+	return ScanResult{}, p.awaitScan(gate, *record)
+}
+
+// trackScan returns the next record of a scan that has no result.
+func (p *proof) trackScan(record *ScanRecord) *ScanRecord {
+	exists := p.RunningScan == record.Token
+	if record.Started && !exists {
+		return p.retryScan(record, scanner.Vanished)
 	}
-	return ScanResult{}, result
+
+	updated := *record
+	if exists && p.ScanDelay == "" {
+		updated.Started = true
+	}
+	return &updated
+}
+
+// retryScan returns the record of the scan that replaces a failed one.
+func (p *proof) retryScan(failed *ScanRecord, why string) *ScanRecord {
+	next := p.newScanRecord()
+	next.LastFailure = msgfmt.Truncate(why, maxFailure)
+	next.Failures = failed.Failures
+	if failed.Started {
+		next.Failures++
+	}
+	return next
+}
+
+// awaitScan starts a scan that has no result, or waits for it.
+func (p *proof) awaitScan(gate wait.Gate, record *ScanRecord) stepResult {
+	var result stepResult
+	cause := "the disk scan of " + p.journal.Name + " has not finished"
+	switch {
+	case p.RunningScan != record.Token:
+		result.action = &Action{Kind: Scan, Node: p.journal.ID, Token: record.Token}
+	case p.ScanDelay != "":
+		cause += ": " + p.ScanDelay
+	case record.Failures <= scanner.ToleratedFailures:
+		gate = GateScanning
+	}
+	if record.LastFailure != "" {
+		cause += "; the previous one failed: " + record.LastFailure
+	}
+
+	result.gates = wait.Closed(gate.Closed(cause).On(p.journal.Name).With(p.ScanRemedies...))
+	return result
 }
 
 // newScanRecord uses a unique token, so that the result of an earlier scan cannot be mistaken for this one.

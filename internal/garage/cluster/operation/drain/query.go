@@ -8,16 +8,14 @@ import (
 	"slices"
 	"strconv"
 
-	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -33,8 +31,12 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	}
 	for i := range in.Others {
 		node, _ := snap.Nodes.Get(in.Others[i].Name)
-		in.Others[i].Directories = dataDirectories(ctx, env, snap, node)
+		in.Others[i].Directories = dataDirectories(env, node)
 		in.Others[i].Busy = blocker(node)
+	}
+
+	if in.Journal == nil {
+		in.Trials = observeTrials(ctx, env, snap)
 	}
 
 	var name string
@@ -55,7 +57,7 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	}
 
 	in.Deleted = node.GarageNode.DeletionTimestamp != nil && in.Journal != nil
-	in.Directories = dataDirectories(ctx, env, snap, node)
+	in.Directories = dataDirectories(env, node)
 	in.Busy = blocker(node)
 	if in.Journal == nil && node.IsSuspended() {
 		in.Obstacle = in.CheckSuspended(name, node.WhySuspended())
@@ -65,8 +67,7 @@ func WithSources(ctx context.Context, env step.Env, snap observe.Snapshot, in In
 	members := snap.WithoutLost().Nodes
 	in.Manual = !leaves && !isInCycle(members, name) && !in.Deleted
 	in.Cancel = CancelRemedy(snap.Cluster, members, node)
-	in.Scan, in.RunningScan = latestScan(node, in.Journal)
-	return in
+	return withLatestScan(ctx, env, snap, node, in)
 }
 
 // isInCycle reports whether a cycle deletes the node after its drain. If the source and its sibling both have a drain
@@ -82,92 +83,69 @@ func isInCycle(nodes observe.Nodes, name string) bool {
 }
 
 // dataDirectories returns the node's data directories, or unknown if they cannot be scanned.
-func dataDirectories(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) fact.Fact[[]string] {
+func dataDirectories(env step.Env, node observe.Node) fact.Fact[[]string] {
 	if env.OperatorImage == "" {
-		return fact.Unknown[[]string]("set --operator-image on the operator; drains need it for the disk-scan Pod")
+		return fact.Unknown[[]string]("set --operator-image on the operator; drains need it for the disk scan")
 	}
-
-	userPVCs, err := readUserPVCs(ctx, env.Live, node.GarageNode)
-	if err != nil {
-		return fact.Unknown[[]string](err.Error())
-	}
-
-	paths, err := render.DataDirectories(node.GarageNode, node.Pod, slices.Concat(node.PVCs, userPVCs))
-	if err == nil && snap.DrainingNode() == "" {
-		err = dryRunScanPod(ctx, env, snap, node)
-	}
-	return fact.Of(paths, err)
+	return fact.Of(render.DataDirectories(node.GarageNode, node.Pod))
 }
 
-func scanPod(env step.Env, snap observe.Snapshot, node observe.Node, token string) (*corev1.Pod, error) {
+func renderScan(env step.Env, snap observe.Snapshot, node observe.Node, kind, token string) (render.Scan, error) {
+	request := diskscan.Request{Kind: kind, ID: token}
 	user := snap.Rendered[node.Name()].PodMetadata
-	return render.DiskScanPod(snap.Cluster.Name, node.GarageNode, node.Pod, user, env.OperatorImage, token)
+	pod, err := render.DiskScanPod(snap.Cluster.Name, node.GarageNode, node.Pod, user, env.OperatorImage, request)
+	return render.Scan{Request: request, Pod: pod}, err
 }
 
-// dryRunScanPod detects a quota or policy that rejects the disk-scan Pod, before the drain removes the node's role.
-func dryRunScanPod(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
-	const dryRunToken = "try"
-	pod, err := scanPod(env, snap, node, dryRunToken)
+func startScan(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, kind, token string) error {
+	scan, err := renderScan(env, snap, node, kind, token)
 	if err != nil {
 		return err
 	}
-	if err := env.Applier.Try(ctx, node.GarageNode, pod); err != nil {
-		return fmt.Errorf("the API server would reject the disk-scan Pod: %w", err)
-	}
-	return nil
+	return scanner.Start(ctx, env, node, scan)
 }
 
-// readUserPVCs reads the node's existingClaim PVCs. They lack the operator's labels, so they are not cached.
-func readUserPVCs(
-	ctx context.Context, live client.Reader, node *v1beta1.GarageNode,
-) ([]corev1.PersistentVolumeClaim, error) {
-	volumes, err := render.PVCs(node)
+const noScanYet = "no disk scan has finished"
+
+// withLatestScan adds the state of the journal's most recent disk scan to the input.
+func withLatestScan(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node, in Input) Input {
+	in.ScanRemedies = scanner.Remedies(snap.Cluster, node)
+	in.Scan = fact.Unknown[ScanResult](noScanYet)
+	if in.Journal == nil || in.Journal.FirstScan == nil {
+		return in
+	}
+
+	token := cmp.Or(in.Journal.FinalScan, in.Journal.FirstScan).Token
+	scan, err := renderScan(env, snap, node, diskscan.Count, token)
 	if err != nil {
-		return nil, err
+		return in // starting the scan reports the error
 	}
-
-	var pvcs []corev1.PersistentVolumeClaim
-	for _, volume := range volumes {
-		if !volume.Existing {
-			continue
-		}
-		var pvc corev1.PersistentVolumeClaim
-		err := live.Get(ctx, client.ObjectKey{Namespace: node.Namespace, Name: volume.Name}, &pvc)
-		if err != nil && !slices.Contains(node.Status.PendingDataPaths, volume.Mount) {
-			return nil, fmt.Errorf("reading PVC %s: %w", volume.Name, err)
-		}
-		pvcs = append(pvcs, pvc)
-	}
-
-	return pvcs, nil
+	return in.withScanState(token, scanner.State(ctx, env, node, scan))
 }
 
-const noScanYet = "no disk scan has run"
-
-// latestScan returns the result of the journal's most recent disk scan, or the scan's token while it is running.
-func latestScan(node observe.Node, journal *Journal) (result fact.Fact[ScanResult], running string) {
-	if journal == nil || journal.FirstScan == nil {
-		return fact.Unknown[ScanResult](noScanYet), ""
+func (in Input) withScanState(token string, state diskscan.State) Input {
+	switch state.Phase {
+	case diskscan.NotStarted:
+	case diskscan.Pending:
+		in.RunningScan = token
+		in.ScanDelay = cmp.Or(state.Problem, "its Pod is not running")
+	case diskscan.Running:
+		in.RunningScan = token
+		in.ScanDelay = state.Problem
+	case diskscan.Failed:
+		in.Scan = fact.Known(ScanResult{Token: token, Failed: cmp.Or(state.Problem, "no reason is reported")})
+	case diskscan.Succeeded:
+		in.Scan = fact.Known(parseScanResult(token, state.Output))
 	}
+	return in
+}
 
-	token := cmp.Or(journal.FinalScan, journal.FirstScan).Token
-	for i := range node.ScanPods {
-		pod := &node.ScanPods[i]
-		if pod.Annotations[v1beta2.AnnotationListing] != token {
-			continue
-		}
-
-		output, failure := render.DiskScanResult(pod)
-		switch {
-		case failure != "":
-			return fact.Known(ScanResult{Token: token, Failed: failure}), ""
-		case output != "":
-			return fact.Known(ParseScanResult(token, output)), ""
-		}
-		return fact.Unknown[ScanResult]("the disk scan is still running"), token
+func parseScanResult(token, output string) ScanResult {
+	found, err := diskscan.ParseContents(output)
+	if err != nil {
+		return ScanResult{Token: token, Failed: err.Error()}
 	}
-
-	return fact.Unknown[ScanResult](noScanYet), ""
+	return ScanResult{Token: token, Blocks: found.Blocks, Corrupted: found.Corrupted}
 }
 
 // externalIncarnation stands for every run of an external node. Its restart shows when it forgets its repair worker.

@@ -3,6 +3,7 @@ package drain
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -40,9 +42,12 @@ func Run(
 	plan := Decide(in, env.Clock.Now())
 	actor := newActor(env, snap, rebuild)
 	result := Result{Plan: plan, Source: planSource(in, plan)}
-	if err := actor.DeleteStaleScanPods(ctx, snap.Nodes, plan.Journal); err != nil {
+	if err := actor.DeleteStaleScanPods(ctx, snap.Nodes, plan.Journal, in.Trials); err != nil {
 		return result, step.Fail(snap.Cluster, err)
 	}
+
+	rejected := startTrials(ctx, env, snap, plan)
+	result.Plan.Gates = slices.Concat(rejected, plan.Gates)
 	if plan.Action == nil && !mustPersistFirst(in.Journal, plan.Journal) {
 		return result, deleteSurplus(ctx, env, snap, plan, actor)
 	}
@@ -186,8 +191,8 @@ func newActor(env step.Env, snap observe.Snapshot, rebuild step.Builder[Input]) 
 			return env.Admin.Reach(ctx, observe.Snapshot{Nodes: nodes, Processes: snap.Processes}, id)
 		},
 		Witnesses: layout.Witnesses(snap),
-		ScanPod: func(node observe.Node, token string) (*corev1.Pod, error) {
-			return scanPod(env, snap, node, token)
+		StartScan: func(ctx context.Context, node observe.Node, token string) error {
+			return startScan(ctx, env, snap, node, diskscan.Count, token)
 		},
 	}
 }
@@ -213,7 +218,7 @@ func eventNote(nodes observe.Nodes, source string, action Action, plan Plan) str
 		}
 		return prefix + "temporarily set resync-tranquility to 0 on " + target
 	case Scan:
-		return prefix + "started a disk-scan Pod"
+		return prefix + "started a disk scan"
 	case Complete:
 		note := "Drain complete: all data from " + source + " is on the other nodes"
 		if files := plan.Progress.Corrupted; len(files) > 0 {

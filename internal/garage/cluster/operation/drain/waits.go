@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
@@ -74,9 +73,9 @@ func (p *proof) explain(plan Plan) Plan {
 		senders = p.formerOwners()
 	}
 
-	hadFiles := slices.ContainsFunc(p.Reported, func(w common.Wait) bool { return w.Gate == GateFiles.Name })
+	hadFiles := p.wasReported(GateFiles)
 	switch {
-	case hadFiles && wait.Has(plan.Gates, GateListed): // the files count until the next scan shows otherwise
+	case hadFiles && wait.Has(plan.Gates, GateListed, GateScanning): // the files count until the next scan shows otherwise
 		plan.notes = wait.Closed(p.awaitFileRemoval())
 	case plan.Proved:
 		gate := GateDeleted

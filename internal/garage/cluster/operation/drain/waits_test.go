@@ -83,7 +83,7 @@ func TestStuckDrainNeedsTheUser(t *testing.T) {
 		},
 		"every scan fails": {
 			PhaseVerifyingSourceEmpty, scanReports(ScanResult{Failed: "denied"}),
-			30 * time.Minute, GateListed, "describe pod g-3-listing-",
+			30 * time.Minute, GateListed, "failed: denied",
 		},
 		"the scan never starts": {PhaseVerifyingSourceEmpty, func(*driver) {}, 30 * time.Minute, GateListed, "disk scan"},
 		"a volume is missing": {

@@ -285,6 +285,10 @@ spec:
     - /data/new
     image: operator
     name: listing
+    readinessProbe:
+      httpGet:
+        port: 3909
+      timeoutSeconds: 5
     resources:
       limits:
         cpu: 100m

@@ -1,31 +1,29 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
-	"github.com/holdfast-dev/holdfast/internal/garage/metadatadir"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 )
 
-// samplePatience is how long the Pod that takes a sample may stay pending, and the pause after one has failed.
+// samplePatience is how long the scan for a sample may stay pending, and the pause after one has failed.
 const samplePatience = 5 * time.Minute
 
 // peerPatience is how long a new process may wait for its peers before its database is checked without them.
 const peerPatience = time.Minute
 
-// A sample has some of the newest block files from before the current process. A rollback loses their references.
+// A sample has some of the newest block files from before an outage. A rollback loses their references.
 type sample struct {
 	// pending is true from when the sample is needed until all of it has been found.
 	pending, taken bool
@@ -37,6 +35,11 @@ type sample struct {
 	// failure is why the sample could not be taken or looked up, or nil.
 	failure  error
 	failedAt time.Time
+	// hasRun is true once the current scan has been seen running. failedScans counts those that then failed or vanished.
+	hasRun      bool
+	failedScans int
+	// pendingSince is zero unless the scan is pending.
+	pendingSince time.Time
 }
 
 func (n *member) isBeingChecked() bool {
@@ -60,7 +63,7 @@ func (n *member) needsSample(snap observe.Snapshot, canRefill bool, now time.Tim
 	process, responds := snap.Processes.Verified(n.node).Get()
 	hasWaited := !process.Started.IsZero() && now.Sub(process.Started) > peerPatience
 	alone := responds && !process.CanListKeys() && hasWaited
-	begun := n.sample.pending || n.UnknownBlock != "" || len(n.node.SamplePods) > 0
+	begun := n.sample.pending || n.UnknownBlock != "" || len(n.UncheckedOutages) > 0 || len(n.node.SamplePods) > 0
 	return n.inDoubt() && (!canRefill || alone || begun)
 }
 
@@ -83,41 +86,79 @@ func (m *Memory) checkDisks(ctx context.Context, env step.Env, snap observe.Snap
 	})
 }
 
-// takeSample starts the Pod that lists block files, or records its result. It returns the Pod while it runs, or nil.
+// recordOutage keeps an outage in the status until it is checked, because the sample for a later one may have only
+// files from after a rollback. If the list is full, the outage replaces the latest.
+func (n *member) recordOutage(outage string) {
+	const maxOutages = 8
+	if !slices.Contains(n.UncheckedOutages, outage) {
+		kept := min(len(n.UncheckedOutages), maxOutages-1)
+		n.UncheckedOutages = slices.Concat(n.UncheckedOutages[:kept], []string{outage})
+	}
+}
+
+// takeSample starts the scan that lists block files, or records its result. Until the scan ends, it returns the Pod
+// that must not be deleted, and then nil.
 func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snapshot) *corev1.Pod {
-	node := n.node
 	s := &n.sample
-	want := render.BlockSamplePod(node.GarageNode, node.Pod, snap.Rendered[node.Name()].PodMetadata, env.OperatorImage)
-	if want == nil || s.taken || time.Since(s.failedAt) < samplePatience {
+	outage, running := render.LastOutage(n.node.Pod)
+	if !running || s.taken || time.Since(s.failedAt) < samplePatience {
 		return nil
 	}
 
-	i := slices.IndexFunc(node.SamplePods, func(pod corev1.Pod) bool { return pod.Name == want.Name })
-	if i < 0 {
-		_, err := env.Applier.Apply(ctx, node.GarageNode, want)
-		if err != nil {
+	n.recordOutage(outage)
+	user := snap.Rendered[n.node.Name()].PodMetadata
+	scan := render.BlockSample(n.node.GarageNode, n.node.Pod, user, env.OperatorImage, n.UncheckedOutages[0])
+	state := scanner.State(ctx, env, n.node, scan)
+	if state.Phase == diskscan.NotStarted && s.hasRun {
+		state = diskscan.State{Phase: diskscan.Failed, Problem: scanner.Vanished}
+	}
+
+	mayRepeat := !s.failedAt.IsZero() && !s.hasRun
+	s.failedAt = time.Time{}
+	if state.Phase == diskscan.NotStarted || (state.Phase == diskscan.Failed && mayRepeat) {
+		if err := scanner.Start(ctx, env, n.node, scan); err != nil {
 			s.failure = err
+			return nil
 		}
-		return want
+		return scan.Pod
 	}
 
-	pod := &node.SamplePods[i]
-	task := metadatadir.TaskSampleBlocks
-	container := ptr.Deref(pods.Container(pod, task), corev1.ContainerStatus{}).State
-	startOverdue := container.Running == nil && time.Since(pod.CreationTimestamp.Time) > samplePatience
+	s.record(state, time.Now())
+	if s.taken || !s.failedAt.IsZero() {
+		return nil
+	}
+	return scan.Pod
+}
+
+// record updates the sample from the state of a scan that has been requested.
+func (s *sample) record(state diskscan.State, now time.Time) {
+	if state.Phase == diskscan.Running {
+		s.hasRun = true
+	}
+	if state.Phase == diskscan.Failed && s.hasRun {
+		s.hasRun = false
+		s.failedScans++
+	}
+
+	pendingSince := cmp.Or(s.pendingSince, now)
+	s.pendingSince = time.Time{}
 	switch {
-	case container.Terminated != nil && container.Terminated.ExitCode == 0:
+	case state.Phase == diskscan.Succeeded:
 		s.taken = true
-		s.hashes = strings.Fields(container.Terminated.Message)
+		s.hashes = diskscan.ParseSample(state.Output)
 		s.failure = nil
-	case pods.TaskEnded(pod, task) || startOverdue:
-		s.failedAt = time.Now()
-		s.failure = errors.New(msgfmt.Because("Pod "+pod.Name+" failed", pods.TaskProblem(pod, task)))
+	case state.Phase == diskscan.Running && state.Problem != "":
+		s.failure = errors.New(state.Problem)
+	case state.Phase == diskscan.Running: // it fails by itself if it stops advancing
+		if s.failedScans <= scanner.ToleratedFailures {
+			s.failure = nil
+		}
+	case state.Phase == diskscan.Pending && now.Sub(pendingSince) <= samplePatience:
+		s.pendingSince = pendingSince
 	default:
-		return pod
+		s.failedAt = now
+		s.failure = errors.New(cmp.Or(state.Problem, "the scan did not run"))
 	}
-
-	return nil
 }
 
 // compare looks up the sample or, until that is taken, the block that the status has recorded.
@@ -172,6 +213,13 @@ func (n *member) lookUpSample(isReferenced func(hash string) (bool, error)) {
 		n.sample.hashes = slices.DeleteFunc(n.sample.hashes, func(other string) bool { return other == hash })
 	}
 
+	if len(n.UncheckedOutages) > 1 {
+		n.UncheckedOutages = n.UncheckedOutages[1:]
+		n.sample = sample{pending: true}
+		return
+	}
+
+	n.UncheckedOutages = nil
 	n.sample.pending = false
 	if n.Database == v1beta1.DatabaseUnconfirmed {
 		n.Database = databaseTrusted

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/progress"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
@@ -175,16 +176,18 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 	}
 
 	gate := gateSampled
+	remedies := []wait.Remedy{restore}
+	hasUnknownBlock := slices.ContainsFunc(m.members, func(n *member) bool { return n.UnknownBlock != "" })
+	failed := slices.IndexFunc(m.members, (*member).failedCheck)
 	if slices.ContainsFunc(m.members, (*member).lacksRows) {
 		gate = gateAccepted
-	} else if !slices.ContainsFunc(m.members, func(n *member) bool { return n.UnknownBlock != "" }) {
-		restore = wait.Do("Let the Pod that lists the block files run. The check is repeated every five minutes",
-			"kubectl", "get", "events", "-n", cluster.Namespace, "--field-selector=type=Warning")
+	} else if !hasUnknownBlock && failed >= 0 {
+		remedies = scanner.Remedies(cluster, m.members[failed].node)
 	}
 
 	return gate.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+
-		"back, and too few intact peers remain to refill it", evidence)).On(names...).With(
-		restore, m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs and snapshots"))
+		"back, and too few intact peers remain to refill it", evidence)).On(names...).With(remedies...).With(
+		m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs and snapshots"))
 }
 
 // Discount marks the members of the object data whose replicas the statuses do not vouch for. If it cannot tell which

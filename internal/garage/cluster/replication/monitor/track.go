@@ -134,6 +134,7 @@ func (m *Memory) add(n *member) {
 		recorded := m.Recorded[n.node.Name()]
 		n.MinBlockReferences = recorded.MinBlockReferences
 		n.UnknownBlock = recorded.UnknownBlock
+		n.UncheckedOutages = recorded.UncheckedOutages
 	}
 
 	m.members = append(m.members, n)
@@ -305,6 +306,7 @@ func (n *member) trust() {
 		n.requireVerification()
 	}
 	n.Database = databaseTrusted
+	n.UncheckedOutages = nil
 }
 
 // accept trusts the database, with the user's consent.

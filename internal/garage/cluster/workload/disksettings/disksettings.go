@@ -226,9 +226,11 @@ func (h Holder) changes(cluster *v1beta2.GarageCluster) map[string]any {
 	h.Next.Version = h.Node.Status.NewestVersion
 	h.Next.MinBlockReferences = h.own().MinBlockReferences
 	h.Next.UnknownBlock = h.own().UnknownBlock
+	h.Next.UncheckedOutages = h.own().UncheckedOutages
 	if current := h.Node.Status.Replication; current.Process != "" {
 		h.Next.MinBlockReferences = current.MinBlockReferences
 		h.Next.UnknownBlock = current.UnknownBlock
+		h.Next.UncheckedOutages = current.UncheckedOutages
 	}
 
 	if _, requested := h.Object.GetAnnotations()[owner.AnnotationAdopt]; requested {

@@ -46,6 +46,8 @@ type History struct {
 	// MinBlockReferences and UnknownBlock show whether the node of a recreated cluster has lost its metadata.
 	MinBlockReferences int64  `json:"minBlockReferences,omitempty"`
 	UnknownBlock       string `json:"unknownBlock,omitempty"`
+	// UncheckedOutages are the restarts at which it may have done so unnoticed.
+	UncheckedOutages []string `json:"uncheckedOutages,omitempty"`
 	// Incomplete is true while the loss of an earlier history is not acknowledged.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Activation is the UID from which the activation labels of the pools are derived.
@@ -91,14 +93,19 @@ func members(holders []Holder) (names []string) {
 	return slices.Compact(names)
 }
 
-// Replication returns the recorded MinBlockReferences and UnknownBlock, by GarageNode name.
+// Replication returns the recorded evidence of lost metadata, by GarageNode name.
 func Replication(holders []Holder) map[string]v1beta1.NodeReplication {
 	found := map[string]v1beta1.NodeReplication{}
 	for _, h := range holders {
 		recorded := h.own()
+		outages := found[recorded.Node].UncheckedOutages
+		if len(recorded.UncheckedOutages) > len(outages) {
+			outages = recorded.UncheckedOutages
+		}
 		found[recorded.Node] = v1beta1.NodeReplication{
 			MinBlockReferences: max(found[recorded.Node].MinBlockReferences, recorded.MinBlockReferences),
 			UnknownBlock:       cmp.Or(found[recorded.Node].UnknownBlock, recorded.UnknownBlock),
+			UncheckedOutages:   outages,
 		}
 	}
 	return found

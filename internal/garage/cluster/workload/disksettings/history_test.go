@@ -161,3 +161,18 @@ func TestWasMember(t *testing.T) {
 		}
 	}
 }
+
+func TestUncheckedOutagesSurviveRecreation(t *testing.T) {
+	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g"}}
+	h := holding(cluster, Of(cluster, "m", nil))
+	h.Node = &v1beta1.GarageNode{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Status: v1beta1.GarageNodeStatus{
+		NodeID: "id", EverInLayout: new(true),
+		Replication: v1beta1.NodeReplication{Process: "pod/0", UncheckedOutages: []string{"1-2"}},
+	}}
+	h.Object.GetAnnotations()[ownKey], _ = h.changes(cluster)[ownKey].(string)
+
+	h.Node = nil
+	if got := Replication([]Holder{h})["a"].UncheckedOutages; len(got) != 1 {
+		t.Errorf("the disks record the outages %q", got)
+	}
+}

@@ -1,4 +1,4 @@
-package metadatadir
+package diskscan
 
 import (
 	"fmt"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/onsi/gomega"
 )
+
+func unwatched() error { return nil }
 
 func TestSampleHasTheNewestFilesFromBeforeTheOutage(t *testing.T) {
 	g, disks := gomega.NewWithT(t), []string{t.TempDir(), t.TempDir()}
@@ -30,10 +32,10 @@ func TestSampleHasTheNewestFilesFromBeforeTheOutage(t *testing.T) {
 		"0-30000":     "6 5 4 3 2 1 0",     // a power cut
 		"0-1":         "",
 	} {
-		got, err := Run(append([]string{TaskSampleBlocks, "", outage}, disks...))
+		got, err := Run(t.Context(), Request{Kind: Sample, Outage: outage}.Args(disks))
 		g.Expect(strings.ReplaceAll(got, strings.Repeat("0", 63), ""), err).To(gomega.Equal(want), outage)
 	}
-	g.Expect(Run([]string{TaskSampleBlocks, "", "0-1", disks[0] + "/missing"})).Error().To(gomega.HaveOccurred())
+	g.Expect(Run(t.Context(), []string{Sample, "0-1", disks[0] + "/missing"})).Error().To(gomega.HaveOccurred())
 }
 
 func TestSampleOfALargeDiskNeedsFewFiles(t *testing.T) {
@@ -50,18 +52,18 @@ func TestSampleOfALargeDiskNeedsFewFiles(t *testing.T) {
 			}
 		}
 
-		leaves, err := leafDirectories([]string{disk})
+		leaves, err := leafDirectories([]string{disk}, unwatched)
 		g.Expect(err).NotTo(gomega.HaveOccurred())
-		found, err := newestBefore(outage, outage, leaves, batch)
+		found, err := newestBefore(outage, outage, leaves, batch, unwatched)
 		g.Expect(slices.DeleteFunc(slices.Clone(found), blockFile.isUnopened), err).To(gomega.HaveLen(examined))
 		g.Expect(found[0].written).To(gomega.BeEquivalentTo(files * 1000))
 
-		all, err := newestBefore(outage, outage, leaves, files)
+		all, err := newestBefore(outage, outage, leaves, files, unwatched)
 		g.Expect(err).NotTo(gomega.HaveOccurred())
-		want, _ := choose(all, 0)
-		g.Expect(choose(found, files)).To(gomega.Equal(want), "the sample differs from that of a full walk")
+		want, _ := choose(all, 0, unwatched)
+		g.Expect(choose(found, files, unwatched)).To(gomega.Equal(want), "the sample differs from that of a full walk")
 
-		withoutBudget, _ := choose(found, 0)
+		withoutBudget, _ := choose(found, 0, unwatched)
 		g.Expect(len(withoutBudget)).To(gomega.BeNumerically("<", len(want)))
 	}
 }

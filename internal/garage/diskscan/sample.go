@@ -1,11 +1,10 @@
-package metadatadir
+package diskscan
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -36,33 +35,33 @@ func (f blockFile) second() int64    { return f.written / 1000 }
 // sampleBlocks returns the hashes of about 40 block files: the last one of each of the latest seconds with writes, and
 // then at growing distances. The outage is two Unix times in milliseconds, "FROM-TO". Later files are left out, and so
 // are those of interrupted uploads.
-func sampleBlocks(outage string, directories []string) (string, error) {
+func sampleBlocks(outage string, directories []string, advance progress) (string, error) {
 	var from, to int64
 	if _, err := fmt.Sscanf(outage, "%d-%d", &from, &to); err != nil {
 		return "", err
 	}
 
-	leaves, err := leafDirectories(directories)
+	leaves, err := leafDirectories(directories, advance)
 	if err != nil {
 		return "", err
 	}
-	files, err := newestBefore(from, to, leaves, sampleBatch)
+	files, err := newestBefore(from, to, leaves, sampleBatch, advance)
 	if err != nil {
 		return "", err
 	}
 
-	hashes, err := choose(files, sampleBatch)
+	hashes, err := choose(files, sampleBatch, advance)
 	return strings.Join(hashes, " "), err
 }
 
 // choose returns the hashes of candidates at growing distances. It opens the leaves among those, until it has examined
 // budget files. A leaf that yields no file gives its place to the next candidate.
-func choose(candidates []blockFile, budget int) (hashes []string, err error) {
+func choose(candidates []blockFile, budget int, advance progress) (hashes []string, err error) {
 	for rank := 1; rank <= sampleDepth && len(candidates) > 0; {
 		file := candidates[0]
 		if file.isUnopened() && budget > 0 {
 			var examined int
-			file, examined, err = openLeaf(file)
+			file, examined, err = openLeaf(file, advance)
 			if err != nil {
 				return nil, err
 			}
@@ -82,15 +81,21 @@ func choose(candidates []blockFile, budget int) (hashes []string, err error) {
 }
 
 // openLeaf returns the file whose arrival changed a leaf. If a deletion changed it, it returns the candidate itself.
-func openLeaf(candidate blockFile) (found blockFile, examined int, err error) {
+func openLeaf(candidate blockFile, advance progress) (found blockFile, examined int, err error) {
 	found = candidate
-	err = walkBlocks(candidate.unopened, func(file blockFile) {
+	err = walkBlocks(candidate.unopened, advance, func(file blockFile) {
 		examined++
 		if file.written <= candidate.written && file.written >= candidate.written-inFlight {
 			found = file
 		}
 	})
 	return found, examined, err
+}
+
+// ParseSample returns the hashes in the output of a Sample. It omits one that is cut off, because the kubelet shortens
+// the termination messages of a Pod with many containers.
+func ParseSample(output string) []string {
+	return slices.DeleteFunc(strings.Fields(output), func(hash string) bool { return !blockName.MatchString(hash) })
 }
 
 // A leaf is one of the up to 65,536 directories of a disk that contain block files.
@@ -101,14 +106,14 @@ type leaf struct {
 }
 
 // leafDirectories returns the leaves of the disks, the most recently changed first. It does not list their files.
-func leafDirectories(disks []string) (leaves []leaf, err error) {
+func leafDirectories(disks []string, advance progress) (leaves []leaf, err error) {
 	for _, disk := range disks {
-		parents, err := hashDirectories(disk)
+		parents, err := hashDirectories(disk, advance)
 		if err != nil {
 			return nil, err
 		}
 		for _, parent := range parents {
-			children, err := hashDirectories(parent.path)
+			children, err := hashDirectories(parent.path, advance)
 			if err != nil {
 				return nil, err
 			}
@@ -121,28 +126,24 @@ func leafDirectories(disks []string) (leaves []leaf, err error) {
 }
 
 // hashDirectories returns the subdirectories that are named after a byte of a hash.
-func hashDirectories(parent string) (found []leaf, err error) {
-	entries, err := os.ReadDir(parent)
-	if err != nil {
-		return nil, err
-	}
-
-	for _, entry := range entries {
+func hashDirectories(parent string, advance progress) (found []leaf, err error) {
+	err = forEachEntry(parent, advance, func(entry fs.DirEntry) error {
 		if !entry.IsDir() || len(entry.Name()) != directoryNameLength {
-			continue
+			return nil
 		}
 		info, err := entry.Info()
 		if err != nil {
-			return nil, err
+			return err
 		}
 		found = append(found, leaf{path: filepath.Join(parent, entry.Name()), changed: info.ModTime().UnixMilli()})
-	}
-	return found, nil
+		return nil
+	})
+	return found, err
 }
 
 // newestBefore returns the files from before an outage to choose from, the newest first. It examines them in batches,
 // until no remaining leaf can have a newer file than the first.
-func newestBefore(from, to int64, leaves []leaf, batch int) ([]blockFile, error) {
+func newestBefore(from, to int64, leaves []leaf, batch int, advance progress) ([]blockFile, error) {
 	var files []blockFile
 	examined := 0
 	for i, next := range leaves {
@@ -154,7 +155,7 @@ func newestBefore(from, to int64, leaves []leaf, batch int) ([]blockFile, error)
 			}
 		}
 
-		err := walkBlocks(next.path, func(file blockFile) {
+		err := walkBlocks(next.path, advance, func(file blockFile) {
 			examined++
 			if file.written <= to {
 				files = append(files, file)
@@ -205,20 +206,10 @@ func newest(files []blockFile) []blockFile {
 
 func newestFirst(a, b blockFile) int { return cmp.Compare(b.written, a.written) }
 
-func walkBlocks(directory string, visit func(blockFile)) error {
-	return filepath.WalkDir(directory, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if path == directory {
-			return nil
-		}
-
+func walkBlocks(directory string, advance progress, visit func(blockFile)) error {
+	return forEachEntry(directory, advance, func(entry fs.DirEntry) error {
 		hash := strings.TrimSuffix(entry.Name(), ".zst")
-		if entry.IsDir() && len(hash) != directoryNameLength {
-			return fs.SkipDir
-		}
-		if len(hash) != hashLength {
+		if entry.IsDir() || len(hash) != hashLength {
 			return nil
 		}
 

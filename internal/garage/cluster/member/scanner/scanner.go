@@ -1,0 +1,186 @@
+// Package scanner starts and observes the scans of a node's data directories. It uses the sidecar of the node's Pod if
+// there is one, and a second Pod otherwise.
+//
+// # Crash safety
+//
+// A scan only reads, and starting it twice is harmless. Its Pod or the sidecar keeps the result.
+package scanner
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+const (
+	// probePatience is how long a scan's Pod may fail its readiness probe.
+	probePatience = 5 * time.Minute
+	// maxTerminating limits the Pods that the repeated scans of a hung disk leave behind.
+	maxTerminating = 3
+	// maxProblem is the length limit of State.Problem, in bytes.
+	maxProblem = 400
+)
+
+// ToleratedFailures is the number of failed scans after which a running one still counts as progress. Without a limit,
+// a scan that always hangs would never need the user.
+const ToleratedFailures = 1
+
+// Vanished is the failure of a scan that was running, and is NotStarted again.
+const Vanished = "its Pod was deleted or its sidecar restarted"
+
+// HasSidecar reports whether the node's scans run inside its own Pod.
+func HasSidecar(node observe.Node) bool {
+	return node.Pod != nil && pods.Has(node.Pod, render.ContainerScanner)
+}
+
+// State returns the state of a scan, and changes nothing.
+func State(ctx context.Context, env step.Env, node observe.Node, scan render.Scan) diskscan.State {
+	observeScan := podState
+	if HasSidecar(node) {
+		observeScan = sidecarState
+	}
+
+	state := observeScan(ctx, env, node, scan)
+	state.Problem = msgfmt.Truncate(state.Problem, maxProblem)
+	return state
+}
+
+// Start starts a scan that has not started or has failed. It only deletes the Pod of a failed scan, after which the
+// scan is NotStarted.
+func Start(ctx context.Context, env step.Env, node observe.Node, scan render.Scan) error {
+	if HasSidecar(node) {
+		return client(env, node).Start(ctx, scan.Request)
+	}
+	if failed := podOf(node, scan); failed != nil {
+		return env.Applier.Delete(ctx, failed, apply.At(failed))
+	}
+
+	_, err := env.Applier.Apply(ctx, node.GarageNode, scan.Pod)
+	return err
+}
+
+// Remedies returns what the user can do about a scan of the node that does not succeed.
+func Remedies(cluster *v1beta2.GarageCluster, node observe.Node) []wait.Remedy {
+	namespace := cluster.Namespace
+	if HasSidecar(node) {
+		text := fmt.Sprintf("Allow the operator to reach port %d of the Pod, and check its disks and its container %s",
+			diskscan.Port, render.ContainerScanner)
+		return []wait.Remedy{wait.Do(text, "kubectl", "describe", "pod", node.Pod.Name, "-n", namespace)}
+	}
+
+	inspect := wait.Do("Let the Pod that lists the block files run, and check the disks. Delete that Pod to try again",
+		"kubectl", "get", "events", "-n", namespace, "--field-selector=type=Warning")
+	if node.GarageNode.InPool() {
+		return []wait.Remedy{inspect}
+	}
+
+	useSidecar := UseSidecar
+	if cluster.Status.StorageDrain.GarageNodeName != "" {
+		useSidecar.Text += ". Cancel the drain meanwhile"
+	}
+	return []wait.Remedy{inspect, useSidecar}
+}
+
+// UseSidecar is the remedy for volumes that only one Pod can mount.
+var UseSidecar = wait.EditSpec("If only one Pod can mount the volumes, set spec.storage.diskScan to Sidecar, " +
+	"which restarts the nodes. First uncordon their Nodes, and add any pull Secret of the operator's image to " +
+	"spec.imagePullSecrets")
+
+func client(env step.Env, node observe.Node) diskscan.Client {
+	return diskscan.Client{
+		Transport: env.Admin.Transport,
+		URL:       "http://" + net.JoinHostPort(node.Address(), strconv.Itoa(diskscan.Port)),
+		Token:     string(node.Pod.UID),
+	}
+}
+
+// sidecarState does not count a missing reply as a failure, because the scan may have been running for hours.
+func sidecarState(ctx context.Context, env step.Env, node observe.Node, scan render.Scan) diskscan.State {
+	if node.Address() == "" {
+		return diskscan.State{Phase: diskscan.Pending}
+	}
+
+	state, err := client(env, node).State(ctx, scan.Request)
+	if err != nil {
+		return diskscan.State{Phase: diskscan.Pending, Problem: err.Error()}
+	}
+	return state
+}
+
+func podOf(node observe.Node, scan render.Scan) *corev1.Pod {
+	return lists.Find(slices.Concat(node.ScanPods, node.SamplePods), func(pod corev1.Pod) bool {
+		return pod.Name == scan.Pod.Name
+	})
+}
+
+// podState uses the real time, as the timestamps of a Pod do.
+func podState(ctx context.Context, env step.Env, node observe.Node, scan render.Scan) diskscan.State {
+	pod := podOf(node, scan)
+	if pod == nil {
+		return stateWithoutPod(node)
+	}
+
+	name := scan.Pod.Spec.Containers[0].Name
+	container := ptr.Deref(pods.Container(pod, name), corev1.ContainerStatus{})
+	exit := container.State.Terminated
+	state := diskscan.State{Age: time.Since(pod.CreationTimestamp.Time)}
+	switch {
+	case exit != nil && exit.ExitCode == 0:
+		state.Phase = diskscan.Succeeded
+		state.Output = exit.Message
+	case pod.DeletionTimestamp != nil:
+		state.Phase = diskscan.Pending
+	case pods.TaskEnded(pod, name):
+		state.Phase = diskscan.Failed
+		state.Problem = pods.TaskProblem(pod, name)
+	case container.State.Running == nil:
+		state.Phase = diskscan.Pending
+		state.Problem = pods.Explain(ctx, env.Live, pod)
+	case hasStoppedResponding(pod, container, time.Now()):
+		state.Phase = diskscan.Failed
+		state.Problem = "its process has stopped responding"
+	case !container.Ready && time.Since(container.State.Running.StartedAt.Time) > probePatience:
+		state.Phase = diskscan.Running
+		state.Problem = "its Pod fails the readiness probe, so the scan may be hung"
+	default:
+		state.Phase = diskscan.Running
+	}
+	return state
+}
+
+func stateWithoutPod(node observe.Node) diskscan.State {
+	terminating := lists.Filter(slices.Concat(node.ScanPods, node.SamplePods), func(pod corev1.Pod) bool {
+		return pod.DeletionTimestamp != nil
+	})
+	if len(terminating) >= maxTerminating {
+		return diskscan.State{Phase: diskscan.Pending, Problem: "the Pods of earlier scans have not stopped"}
+	}
+	return diskscan.State{Phase: diskscan.NotStarted}
+}
+
+// hasStoppedResponding reports whether a running container has passed its readiness probe, and then failed it for too
+// long. A probe that has never passed says nothing about the scan, because a service mesh may block it.
+func hasStoppedResponding(pod *corev1.Pod, container corev1.ContainerStatus, now time.Time) bool {
+	changed := lists.FirstOrZero(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.ContainersReady
+	}).LastTransitionTime.Time
+	wasReady := changed.After(container.State.Running.StartedAt.Time)
+	return wasReady && !container.Ready && now.Sub(changed) > probePatience
+}
