@@ -114,6 +114,7 @@ nav:
           - troubleshooting/nats-auth.md
   - Rook:
       - how-to/rook-replace-osd.md
+      - how-to/rook-shared-disk.md
       - troubleshooting/rook.md
   - Operations:
       - how-to/kubectl-plugin.md

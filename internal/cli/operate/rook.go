@@ -43,6 +43,7 @@ func (r *Request) replaceOSD(ctx context.Context, s *kube.Session, d *appsv1.Dep
 			rookapi.AnnotationReplace:          nil,
 			rookapi.AnnotationAcceptDegraded:   nil,
 			rookapi.AnnotationAcceptNoSpare:    nil,
+			rookapi.AnnotationAcceptWipe:       nil,
 			rookapi.AnnotationForceSmallerDisk: nil,
 		}), err
 	}

@@ -51,6 +51,12 @@ const (
 	CommandTest = "test"
 	// CommandKeepKey takes the UUID of an encrypted OSD, and copies its passphrase to ceph.KeptKey.
 	CommandKeepKey = "keep-key"
+	// CommandPing does nothing. It shows that the node is running.
+	CommandPing = "ping"
+	// CommandExamine takes a WipeRequest and prints disks.Findings. It only reads.
+	CommandExamine = "examine"
+	// CommandWipeUsed takes a WipeRequest, makes the disk blank and prints a Result.
+	CommandWipeUsed = "wipe-used"
 	// CommandWipe is for the user. It takes a device and the UUIDs of the OSDs on it, and makes the disk blank.
 	CommandWipe = "wipe"
 )
@@ -94,6 +100,12 @@ func Main(ctx context.Context, argv []string) error {
 		return handle(ctx, request, h.release)
 	case CommandPrepare:
 		return handle(ctx, request, h.prepareAndReport)
+	case CommandPing:
+		return nil
+	case CommandExamine:
+		return answer(ctx, request, h.examine)
+	case CommandWipeUsed:
+		return answer(ctx, request, h.wipeUsed)
 	case CommandWipe:
 		return h.wipe(ctx, argv[2:])
 	}
@@ -115,8 +127,13 @@ func handle[T any](ctx context.Context, encoded []byte, handler func(context.Con
 	return handler(ctx, request)
 }
 
+// answer is like handle, and prints the handler's result.
+func answer[T, R any](ctx context.Context, encoded []byte, handler func(context.Context, T) (R, error)) error {
+	return handle(ctx, encoded, func(ctx context.Context, request T) error { return printJSON(handler(ctx, request)) })
+}
+
 // CommandLine returns the command line that passes a request to the agent.
-func CommandLine[T ReleaseRequest | PrepareRequest](command string, request T) []string {
+func CommandLine[T ReleaseRequest | PrepareRequest | WipeRequest](command string, request T) []string {
 	encoded, _ := json.Marshal(request) // these types always encode
 	return []string{Program, command, string(encoded)}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 
@@ -15,13 +14,13 @@ import (
 // labelBytes is how much is read to look for a BlueStore label.
 const labelBytes = 4096
 
-// labelBlocks returns the offsets in MiB at which the disk can have a BlueStore label, last first. Since Ceph 19, an
+// labelBlocks returns the offsets in MiB at which a device can have a BlueStore label, last first. Since Ceph 19, an
 // OSD keeps copies at 1, 10, 100 and 1000 GiB, which wipefs leaves in place. The data of an LVM OSD starts at 1 MiB.
-func labelBlocks(disk disks.Disk) (blocks []int64) {
+func labelBlocks(deviceBytes int64) (blocks []int64) {
 	for _, gib := range []int64{1000, 100, 10, 1, 0} {
 		mib := gib << 10
 		for _, block := range []int64{mib + 1, mib} {
-			if block < disk.Bytes/testBlockBytes {
+			if block < deviceBytes/testBlockBytes {
 				blocks = append(blocks, block)
 			}
 		}
@@ -31,11 +30,11 @@ func labelBlocks(disk disks.Disk) (blocks []int64) {
 
 // probeLabelCopies marks a disk without signatures as unavailable unless it is known to have no BlueStore label.
 func (h host) probeLabelCopies(ctx context.Context, disk *disks.Disk) {
-	for _, block := range labelBlocks(*disk) {
+	for _, block := range labelBlocks(disk.Bytes) {
 		data, err := h.run(ctx, "dd", "if="+disk.Path(), "iflag=direct", fmt.Sprint("bs=", labelBytes), "count=1",
 			"status=none", fmt.Sprint("skip=", block*testBlockBytes/labelBytes))
 		if err != nil || len(data) == 0 {
-			disk.Unavailable = "it cannot be read"
+			disk.Unavailable = unreadable
 			disk.Leftover = false
 			return
 		}
@@ -85,15 +84,18 @@ func (h host) wipe(ctx context.Context, args []string) error {
 // erase zeroes every BlueStore label and LVM's label. It zeroes the first block last, so that the disk
 // can still be identified and erased again after an interruption.
 func (h host) erase(ctx context.Context, disk disks.Disk) error {
-	// The exclusive open fails if the disk is in use, even in another mount namespace.
-	lock, err := os.OpenFile(h.path(disk.Path()), os.O_RDONLY|os.O_EXCL, 0)
+	lock, err := h.lock(disk.Path())
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
 
-	for _, block := range labelBlocks(disk) {
-		if err := h.testBlock(ctx, disk.Path(), strconv.FormatInt(block, 10), make([]byte, testBlockBytes)); err != nil {
+	return h.zeroLabels(ctx, disk.Path(), disk.Bytes)
+}
+
+func (h host) zeroLabels(ctx context.Context, path string, deviceBytes int64) error {
+	for _, block := range labelBlocks(deviceBytes) {
+		if err := h.testBlock(ctx, path, strconv.FormatInt(block, 10), make([]byte, testBlockBytes)); err != nil {
 			return err
 		}
 	}

@@ -176,8 +176,7 @@ func (h host) freeDB(ctx context.Context, request PrepareRequest, inventory disk
 
 // testDisk writes and reads the start, middle and end of a blank disk, and leaves zeros there.
 func (h host) testDisk(ctx context.Context, disk disks.Disk) error {
-	// The exclusive open fails if the disk is in use, even in another mount namespace.
-	lock, err := os.OpenFile(h.path(disk.Path()), os.O_RDONLY|os.O_EXCL, 0)
+	lock, err := h.lock(disk.Path())
 	if err != nil {
 		return err
 	}

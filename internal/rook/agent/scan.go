@@ -11,11 +11,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
 )
 
 // minDiskBytes is the smallest disk that ceph-volume accepts.
 const minDiskBytes = 5 << 30
+
+// unreadable is the value of disks.Disk.Unavailable after an I/O error.
+const unreadable = "it cannot be read"
 
 var (
 	// virtualDisk matches devices that are never OSD disks. Reading an RBD image can block while Ceph recovers.
@@ -29,7 +33,7 @@ type blockDevice struct {
 	KName, Type, Serial, WWN, MountPoint, FSType, Tran string
 
 	Size, Rota, RO number
-	Children       []json.RawMessage
+	Children       []blockDevice
 }
 
 // A number is a numeric or boolean column. lsblk before 2.33, as in the first Ceph 18 images, prints both as strings.
@@ -41,45 +45,115 @@ func (n *number) UnmarshalJSON(value []byte) error {
 	return json.Unmarshal([]byte(text), (*int64)(n))
 }
 
-// scan lists the node's disks and logical volumes. It only reads.
-func (h host) scan(ctx context.Context) (disks.Inventory, error) {
+func (d blockDevice) path() string { return "/dev/" + d.KName }
+
+func (d blockDevice) partitions() []blockDevice {
+	return lists.Filter(d.Children, func(child blockDevice) bool { return child.Type == "part" })
+}
+
+func (h host) listDevices(ctx context.Context) ([]blockDevice, error) {
 	var listing struct{ BlockDevices []blockDevice }
 	err := h.query(ctx, &listing, "lsblk", "--json", "--bytes", "--output",
 		"NAME,KNAME,TYPE,SIZE,ROTA,RO,SERIAL,WWN,FSTYPE,MOUNTPOINT,TRAN")
+	return listing.BlockDevices, err
+}
+
+// scan lists the node's disks, partitions and logical volumes. It only reads.
+func (h host) scan(ctx context.Context) (disks.Inventory, error) {
+	all, err := h.listDevices(ctx)
 	if err != nil {
 		return disks.Inventory{}, err
 	}
 
 	var inventory disks.Inventory
-	links := h.links()
-	for _, device := range listing.BlockDevices {
-		if !h.isDisk(device) {
-			continue
-		}
-
+	for _, device := range lists.Filter(all, h.isDisk) {
 		disk := disks.Disk{
 			ID:     h.identify(device),
 			Name:   device.KName,
 			Serial: device.Serial,
 			Bytes:  int64(device.Size),
 			Media:  disks.MediaOf(device.KName, device.Rota != 0),
-			Links:  links[device.KName],
 		}
 
-		disk.Unavailable = device.whyUnavailable(listing.BlockDevices)
-		disk.Unread = disk.Unavailable != "" && device.Size > 0
-		if disk.Unavailable == "" {
-			disk.Unavailable, disk.OSDs = h.probe(ctx, disk.Path())
-		}
-		if disk.Unavailable == "" {
-			h.probeLabelCopies(ctx, &disk)
-		}
-		disk.Blank = disk.Unavailable == ""
+		unsuitable := device.whyUnsuitable(all)
+		h.readContents(ctx, &disk, device, unsuitable)
 		inventory.Disks = append(inventory.Disks, disk)
+		inventory.Disks = append(inventory.Disks, h.scanPartitions(ctx, disk, device.partitions(), unsuitable)...)
+	}
+
+	links := h.links()
+	for i, disk := range inventory.Disks {
+		inventory.Disks[i].Links = links[disk.Name]
 	}
 
 	err = h.addVolumes(ctx, &inventory)
 	return inventory, err
+}
+
+// readContents sets the fields that describe what the device holds. unsuitable is the result of whyUnsuitable.
+func (h host) readContents(ctx context.Context, disk *disks.Disk, device blockDevice, unsuitable string) {
+	disk.Unavailable = unsuitable
+	if unsuitable == "" && len(device.Children) > 0 {
+		disk.Unavailable = "it has partitions or volumes"
+	}
+
+	disk.Unread = disk.Unavailable != "" && device.Size > 0
+	if disk.Unavailable == "" {
+		disk.Unavailable, disk.OSDs = h.probe(ctx, disk.Path())
+	}
+	if disk.Unavailable == "" {
+		h.probeLabelCopies(ctx, disk)
+	}
+
+	disk.Blank = disk.Unavailable == ""
+	disk.Used = !disk.Blank && unsuitable == "" && disk.Unavailable != unreadable
+}
+
+// scanPartitions describes the partitions of a disk. unsuitable is the result of whyUnsuitable for that disk.
+func (h host) scanPartitions(
+	ctx context.Context, parent disks.Disk, devices []blockDevice, unsuitable string,
+) (partitions []disks.Disk) {
+	for _, device := range devices {
+		partition := disks.Disk{
+			Name:      device.KName,
+			Serial:    parent.Serial,
+			Bytes:     int64(device.Size),
+			Media:     parent.Media,
+			Parent:    parent.ID,
+			Partition: disks.PartitionOf(parent.Name, device.KName),
+		}
+		if !partition.IsPartition() { // a device-mapper device, as on a multipath disk
+			continue
+		}
+
+		partition.ID = parent.ID + partition.LinkSuffix()
+		h.readContents(ctx, &partition, device, device.whyUnsuitable(nil))
+		looksFree := partition.Blank || partition.Leftover
+		if looksFree && (unsuitable != "" || !h.hasOnlyPartitionTable(ctx, parent.Path())) {
+			partition.Unavailable = cmp.Or(unsuitable, "its disk holds something other than a GPT or MBR partition table")
+			partition.Blank = false
+			partition.Leftover = false
+		}
+		partitions = append(partitions, partition)
+	}
+	return partitions
+}
+
+// hasOnlyPartitionTable reports whether the disk's partitions are real. The kernel can take a BlueStore label for an
+// Atari partition table, and also lists the partitions inside a RAID member. Those can look blank, but hold live data.
+func (h host) hasOnlyPartitionTable(ctx context.Context, path string) bool {
+	if _, osds := h.probe(ctx, path); len(osds) > 0 {
+		return false
+	}
+
+	found, err := h.signatures(ctx, path)
+	isTable := func(signature string) bool { return slices.Contains([]string{"gpt", "PMBR", "dos"}, signature) }
+	return err == nil && len(found) > 0 && lists.All(found, isTable)
+}
+
+func (h host) signatures(ctx context.Context, path string) ([]string, error) {
+	out, err := h.run(ctx, "wipefs", "--no-act", "--noheadings", "--output", "TYPE", path)
+	return strings.Fields(string(out)), err
 }
 
 func (h host) query(ctx context.Context, into any, argv ...string) error {
@@ -101,12 +175,10 @@ func (h host) isDisk(device blockDevice) bool {
 
 func (d blockDevice) hardwareID() string { return strings.Trim(d.Serial+"/"+d.WWN, "/") }
 
-// whyUnavailable returns why lsblk's output rules out the device as a new disk, or "".
-func (d blockDevice) whyUnavailable(all []blockDevice) string {
+// whyUnsuitable returns why the device cannot be a new disk, whatever it holds, or "".
+func (d blockDevice) whyUnsuitable(all []blockDevice) string {
 	isOtherPath := func(other blockDevice) bool { return other.KName != d.KName && other.hardwareID() == d.hardwareID() }
 	switch {
-	case len(d.Children) > 0:
-		return "it has partitions or volumes"
 	case d.MountPoint != "":
 		return "it is mounted"
 	case d.RO != 0:
@@ -151,17 +223,17 @@ func (h host) links() map[string][]string {
 func (h host) probe(ctx context.Context, path string) (unavailable string, osds []string) {
 	head, err := h.run(ctx, "dd", "if="+path, "iflag=direct", fmt.Sprint("bs=", labelBytes), "count=1", "status=none")
 	if err != nil || len(head) == 0 {
-		return "it cannot be read", nil
+		return unreadable, nil
 	}
 	if label := blueStoreLabel.FindSubmatch(head); label != nil {
 		return "it contains an OSD", []string{string(label[1])}
 	}
 
-	signatures, err := h.run(ctx, "wipefs", "--no-act", "--noheadings", "--output", "TYPE", path)
+	found, err := h.signatures(ctx, path)
 	if err != nil {
-		return "it cannot be read", nil
+		return unreadable, nil
 	}
-	if found := strings.Fields(string(signatures)); len(found) > 0 {
+	if len(found) > 0 {
 		return "it has a signature of type " + found[0], nil
 	}
 	return "", nil

@@ -59,6 +59,8 @@ func (o *operation) run(ctx context.Context, plan replace.Plan) error {
 		return o.destroy(ctx, plan)
 	case replace.TestAndDestroy:
 		return o.testAndDestroy(ctx, plan)
+	case replace.Wipe:
+		return o.wipe(ctx, plan)
 	case replace.Announce:
 		o.deactivate(ctx, record)
 		return nil
@@ -90,7 +92,20 @@ func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
 		}
 	}
 
-	// Observing takes seconds, during which the user may have cancelled.
+	if err := o.confirmDeployment(ctx); err != nil {
+		return err
+	}
+	if !force {
+		return o.ceph().Destroy(ctx, o.id)
+	}
+
+	o.Events.Discard(o.deployment, nil, "the annotation "+rookapi.AnnotationAcceptDegraded+" names the OSD", plan.Loss)
+	return o.ceph().ForceDestroy(ctx, o.id)
+}
+
+// confirmDeployment fails if the request or a consent has changed. Observing takes seconds, during which the user may
+// have cancelled.
+func (o *operation) confirmDeployment(ctx context.Context) error {
 	current, err := o.readDeployment(ctx)
 	if err != nil {
 		return err
@@ -98,12 +113,7 @@ func (o *operation) destroy(ctx context.Context, plan replace.Plan) error {
 	if rookapi.Describe(current) != rookapi.Describe(o.deployment) {
 		return errStateChanged
 	}
-	if !force {
-		return o.ceph().Destroy(ctx, o.id)
-	}
-
-	o.Events.Discard(current, nil, "the annotation "+rookapi.AnnotationAcceptDegraded+" names the OSD", plan.Loss)
-	return o.ceph().ForceDestroy(ctx, o.id)
+	return nil
 }
 
 // deactivate only frees the disk's kernel name. It can fail on a dead disk, which must not prevent the swap.
@@ -133,6 +143,8 @@ func deploymentChange(plan replace.Plan) func(*appsv1.Deployment) {
 		return rookapi.Tidy
 	case replace.Announce, replace.Offer:
 		return announce
+	case replace.Wipe:
+		return func(d *appsv1.Deployment) { delete(d.Annotations, rookapi.AnnotationAcceptWipe) }
 	case replace.HandBack:
 		return func(d *appsv1.Deployment) {
 			rookapi.SetDisk(d, plan.Record.Prepared.UUID, plan.Record.Prepared.BlockPath)

@@ -147,6 +147,7 @@ func (o *operation) completeInspection(ctx context.Context, in *replace.Input) e
 	in.Record.Layout = inspected.Layout
 	in.Record.Uninspected = false
 	in.Record.Known = inspected.Known
+	in.Record.Before = inspected.Before
 	in.Record.Successor = inspected.Successor
 	return nil
 }
@@ -200,11 +201,7 @@ func (o *operation) testAndDestroy(ctx context.Context, plan replace.Plan) error
 	}
 	if result.Faulty || result.Error != "" {
 		failed := replace.Failed(record, disk, result, disk.String()+" failed its test. The OSD is not destroyed.")
-		o.emit(NoticeAction, failed.Notice)
-		if _, err := o.journal.save(ctx, failed.Record); err != nil {
-			return err
-		}
-		return errStateChanged
+		return o.recordFailure(ctx, failed)
 	}
 
 	if record.Layout.Encrypted {

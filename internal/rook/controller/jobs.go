@@ -157,12 +157,13 @@ func (s *scope) execIn(ctx context.Context, name string, argv ...string) ([]byte
 
 	for _, pod := range found {
 		container := pods.Container(&pod, jobs.Container)
-		if !metav1.IsControlledBy(&pod, job) || pod.DeletionTimestamp != nil || container == nil {
+		if !metav1.IsControlledBy(&pod, job) || container == nil {
 			continue
 		}
 
+		// A sidecar would keep the Job from failing, and so would an evicted Pod on a node that is off.
 		switch {
-		case container.State.Terminated != nil: // a sidecar would keep the Job from failing
+		case container.State.Terminated != nil || pod.DeletionTimestamp != nil:
 			if err := s.deleteJob(ctx, job); err != nil {
 				return nil, err
 			}
@@ -219,8 +220,8 @@ func (o *operation) release(ctx context.Context, request agent.ReleaseRequest) e
 	return err
 }
 
-// agentCommand returns the command with which the user can run the agent on the OSD's node.
-func (o *operation) agentCommand() []string {
+// onNode returns the prefix with which the user can run a command on the OSD's node.
+func (o *operation) onNode() []string {
 	job := "job/" + o.builder.Host().Name
-	return []string{"kubectl", "-n", o.namespace, "exec", job, "-c", jobs.Container, "--", agent.Program}
+	return []string{"kubectl", "-n", o.namespace, "exec", job, "-c", jobs.Container, "--"}
 }

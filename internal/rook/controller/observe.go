@@ -105,8 +105,13 @@ func (o *operation) decide(ctx context.Context, in replace.Input, osdMap ceph.OS
 
 	in.Hazard = cmp.Or(in.Hazard, o.cluster.hazard(in.Record))
 	in.Selector = o.cluster.Selector(record.Node, record.Hostname)
-	in.Agent = o.agentCommand()
+	in.OnNode = o.onNode()
 	scanErr := o.observeDisks(ctx, &in, osdMap)
+	if scanErr != nil && o.hasJustTurnedOff(ctx, in) {
+		in.Node = replace.NodeSilent
+		scanErr = nil
+	}
+
 	isGone := in.Slot.Destroyed || in.Slot.UUID != record.UUID
 	if isGone && scanErr != nil {
 		return replace.Plan{}, scanErr
@@ -118,6 +123,12 @@ func (o *operation) decide(ctx context.Context, in replace.Input, osdMap ceph.OS
 	}
 
 	plan := replace.Decide(in)
+	withdrawsSwap := plan.Action == replace.Start || plan.Retract
+	if withdrawsSwap && o.hasJustTurnedOff(ctx, in) { // since the scan
+		in.Node = replace.NodeSilent
+		plan = replace.Decide(in)
+	}
+
 	// A scan that failed for another reason must not be reported as a hung disk.
 	_, hung := errors.AsType[hungDiskError](scanErr)
 	if !hung && plan.Wait.Gate == replace.HungDiskWait(record).Gate {
@@ -165,6 +176,8 @@ func (o *operation) observeKubernetes(ctx context.Context, in *replace.Input) (e
 	in.Tainted = fenceOwner(&node) == o.namespace
 	in.RookCaughtUp = o.cluster.IsCaughtUp()
 	in.NodeGone = node.UID == ""
+	in.Node = stateOf(&node)
+	in.Neighbours = o.neighbours(&node)
 	in.Pods = len(slices.DeleteFunc(osdPods.Items, hasTerminated))
 	o.journal.observeOthers(o.id, in)
 	if attempt := in.Record.Attempt; attempt != nil {
@@ -190,7 +203,8 @@ func (j *journal) observeOthers(osd int, in *replace.Input) {
 
 // observeDisks scans the node if the decision needs that, and pairs its blank disks with the OSDs that wait for one.
 func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap ceph.OSDMap) error {
-	if !in.NeedsScan() && !in.NeedsNewDisk() {
+	needsScan := in.NeedsScan() && !in.IsOffForSwap()
+	if !needsScan && !in.NeedsNewDisk() {
 		return nil
 	}
 
@@ -205,7 +219,9 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 
 	record := in.Record
 	const acceptsDisk = true
-	vacancies := []disks.Vacancy{record.Vacancy(acceptsDisk, in.OSD.AllowSmaller)}
+	own := record.Vacancy(acceptsDisk, in.OSD.AllowSmaller)
+	own.WipeSerial = in.OSD.WipeSerial
+	vacancies := []disks.Vacancy{own}
 	for id, other := range o.journal.records {
 		if id != o.id && other.Node == record.Node {
 			osd := o.cachedOSD(id)
@@ -214,10 +230,11 @@ func (o *operation) observeDisks(ctx context.Context, in *replace.Input, osdMap 
 		}
 	}
 
+	in.Inventory = &inventory
 	in.Match = disks.Pair(vacancies, inventory.Disks, in.Selector)[o.id]
 	db, _ := inventory.Volume(record.Layout.DB)
 	in.DBMissing = record.Layout.HasDB() && !db.IsDBOf(record.FSID, o.id)
-	return nil
+	return o.examineUsedDisk(ctx, in, osdMap)
 }
 
 func diskOf(inventory disks.Inventory, slot ceph.Slot) *disks.Disk {

@@ -184,7 +184,10 @@ func (o *operation) step(ctx context.Context) (time.Duration, error) {
 
 // pollPeriod returns the interval between checks of a wait. It is short only for the waits that should end soon.
 func (o *operation) pollPeriod(w wait.Wait) time.Duration {
-	long := []string{replace.ReasonDraining, replace.ReasonBackfilling, replace.ReasonRetrying, replace.ReasonBlocked}
+	long := []string{
+		replace.ReasonDraining, replace.ReasonBackfilling, replace.ReasonRetrying, replace.ReasonBlocked,
+		replace.ReasonWaitingForNode,
+	}
 	isOpenEnded := w.Gate.NeedsUser() || w.Gate.Patience == wait.Unlimited
 	if isOpenEnded || slices.Contains(long, w.Gate.Reason) || o.journal.records[o.id].Assisted {
 		return o.PollPeriod

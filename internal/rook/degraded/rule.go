@@ -120,6 +120,13 @@ func (r Request) Survivors() (ids []int) {
 	return slices.DeleteFunc(slices.Compact(ids), func(id int) bool { return id == r.OSD || !r.OSDs[id].Up })
 }
 
+// Absent returns the other OSDs of the OSD's pools that are down or do not answer.
+func (r Request) Absent() []int {
+	down := lists.Filter(r.Room.Peers, func(id int) bool { return !r.OSDs[id].Up })
+	silent := lists.Filter(r.Survivors(), func(id int) bool { return !slices.Contains(r.Answered, id) })
+	return append(down, silent...)
+}
+
 // Check applies the rule. A refusal takes precedence over a cause that is pending.
 func (r Request) Check() Verdict {
 	verdicts := []Verdict{r.checkOSDs()}

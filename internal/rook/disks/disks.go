@@ -16,7 +16,7 @@ const (
 	byPath = "/dev/disk/by-path/"
 )
 
-// A Disk is a whole block device.
+// A Disk is a whole block device, or one of its partitions.
 type Disk struct {
 	// ID identifies the physical disk, whatever its name.
 	ID string `json:"id,omitempty"`
@@ -24,6 +24,9 @@ type Disk struct {
 	Name   string `json:"name"`
 	Serial string `json:"serial,omitempty"`
 	Bytes  int64  `json:"bytes"`
+	// Partition is the number of a partition, and Parent is the ID of the disk that it is on, if that is known.
+	Partition int    `json:"partition,omitempty"`
+	Parent    string `json:"parent,omitempty"`
 	// Media is hdd, ssd or nvme.
 	Media string `json:"media"`
 	// Links are the disk's symbolic links under /dev/disk.
@@ -31,6 +34,8 @@ type Disk struct {
 	// Blank is true if the disk is readable, unused and free of signatures. Otherwise Unavailable has the reason.
 	Blank       bool   `json:"blank,omitempty"`
 	Unavailable string `json:"unavailable,omitempty"`
+	// Used is true if only the disk's contents make it unavailable.
+	Used bool `json:"used,omitempty"`
 	// OSDs lists the UUIDs of the OSDs whose data is on the disk.
 	OSDs []string `json:"osds,omitempty"`
 	// Leftover is true if the disk has no signature, but still has copies of the BlueStore labels of OSDs.
@@ -50,6 +55,39 @@ func MediaOf(name string, rotational bool) string {
 		return "nvme"
 	}
 	return "ssd"
+}
+
+// WholeDisk is the Partition of a Disk that is not a partition.
+const WholeDisk = 0
+
+// PartitionOf returns the number of a partition, given the kernel names of its disk and itself, such as "nvme0n1" and
+// "nvme0n1p2". It returns WholeDisk if the name is not that of a partition of the disk.
+func PartitionOf(disk, name string) int {
+	suffix, isOnDisk := strings.CutPrefix(name, disk)
+	number, err := strconv.Atoi(strings.TrimPrefix(suffix, "p"))
+	if !isOnDisk || err != nil {
+		return WholeDisk
+	}
+	return number
+}
+
+// IsPartition reports whether the device is a partition.
+func (d Disk) IsPartition() bool { return d.Partition != WholeDisk }
+
+// Kind returns "disk" or "partition".
+func (d Disk) Kind() string {
+	if d.IsPartition() {
+		return "partition"
+	}
+	return "disk"
+}
+
+// LinkSuffix returns what udev appends to the links of a disk to name this partition, or "" for a whole disk.
+func (d Disk) LinkSuffix() string {
+	if d.IsPartition() {
+		return "-part" + strconv.Itoa(d.Partition)
+	}
+	return ""
 }
 
 // Path returns the device node.
@@ -90,6 +128,9 @@ func (d Disk) Details() string {
 	details := []string{fmt.Sprintf("%.0f GB %s", float64(d.Bytes)/1e9, d.Media)}
 	if d.Serial != "" {
 		details = append(details, "serial "+d.Serial)
+	}
+	if d.IsPartition() {
+		details = append(details, "partition "+strconv.Itoa(d.Partition))
 	}
 	if bay := d.Bay(); bay != "" {
 		details = append(details, bay)

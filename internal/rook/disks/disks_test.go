@@ -168,7 +168,7 @@ func TestRefusalNamesTheEntryToCommit(t *testing.T) {
 		"add the entry {name: " + link + "} to F":                     list(byID + "unknown"),
 		"extend F to match " + link:                                   {PathFilter: byID + "nvme-ACME_OLD1"},
 		"extend F to match nvme1n1":                                   {NameFilter: "^sd"},
-		"is configured as a metadata device":                          {All: true, MetadataDevices: []string{link}},
+		"set metadataDevice to a /dev/disk/by-id link":                {All: true, MetadataDevices: []string{link}},
 	} {
 		selector.Field = "F"
 		match := Pair([]Vacancy{v}, []Disk{acme("NEW1")}, selector)[0]

@@ -3,6 +3,7 @@ package disks
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
@@ -23,6 +24,9 @@ type Vacancy struct {
 	StaleUUIDs []string
 	// Known has the IDs and the owners of the disks that the node had at the time of the request.
 	Known []string
+	// Before has the disks that must not be wiped. WipeSerial is the one that the user has agreed to wipe, or "".
+	Before     Baseline
+	WipeSerial string
 	// Faulty lists the IDs of disks on which provisioning has failed for good.
 	Faulty       []string
 	AllowSmaller bool
@@ -40,6 +44,8 @@ type Match struct {
 	Stale *Disk
 	// Leftover is a disk that would be chosen if it had no leftover labels.
 	Leftover *Disk
+	// Used is a disk that came with the swap, and would be chosen if it were blank.
+	Used *Disk
 	// Refused explains why disks that look like replacements were not chosen.
 	Refused []string
 	// Smaller is true if AllowSmaller would accept one of them.
@@ -86,25 +92,42 @@ func (v Vacancy) choose(present, free []Disk, selector Selector) (match Match) {
 	}
 
 	free = lists.Filter(free, func(d Disk) bool { return v.isCandidate(d, selector) })
-	if inBay, found := lists.Lookup(present, v.isInBay); found {
-		free = append([]Disk{inBay}, free...)
-	}
+	isNextToPlace := func(d Disk) bool { return v.isInBay(d) && !v.isInPlace(d) }
+	free = slices.Concat(lists.Filter(present, v.isInPlace), lists.Filter(present, isNextToPlace), free)
 
-	lenient := v
-	lenient.AllowSmaller = true
-	for _, d := range free {
-		refusal := v.refusal(d, selector)
-		if refusal == "" {
+	for _, d := range lists.Filter(free, func(d Disk) bool { return v.considers(d, selector) }) {
+		if v.refusal(d, selector) == "" {
 			return v.accept(d, free, selector)
 		}
-		match.Refused = append(match.Refused, d.Path()+" "+refusal)
-		match.Smaller = match.Smaller || lenient.refusal(d, selector) == ""
-		match.Owner = cmp.Or(match.Owner, d.Owner)
-		if match.Leftover == nil && v.needsOnlyAWipe(d, selector) {
-			match.Leftover = &d
-		}
+		match.addRefused(v, d, selector)
 	}
 	return match
+}
+
+// addRefused records why a disk does not suit the vacancy, and what would change that.
+func (m *Match) addRefused(v Vacancy, d Disk, selector Selector) {
+	lenient := v
+	lenient.AllowSmaller = true
+	refusal := v.refusal(d, selector)
+	m.Smaller = m.Smaller || lenient.refusal(d, selector) == ""
+	m.Owner = cmp.Or(m.Owner, d.Owner)
+	if m.Leftover == nil && v.needsOnlyAWipe(d, selector) {
+		m.Leftover = &d
+	}
+
+	if d.Used {
+		switch obstacle := v.wipeRefusal(d, selector); obstacle {
+		case "":
+			if m.Used == nil || d.Serial == v.WipeSerial {
+				m.Used = &d
+			}
+		case refusal: // the contents are not the cause
+		default:
+			refusal += ", and Holdfast does not erase it, because it " + obstacle
+			m.Smaller = m.Smaller || lenient.wipeRefusal(d, selector) == ""
+		}
+	}
+	m.Refused = append(m.Refused, d.Path()+" "+refusal)
 }
 
 // accept returns the match for a suitable disk, unless the vacancy is Alone and Rook could prepare another.
@@ -128,11 +151,29 @@ func (v Vacancy) isCandidate(d Disk, selector Selector) bool {
 // needsOnlyAWipe reports whether only leftover labels rule out the disk. That is never true of an existing OSD whose
 // first block is damaged.
 func (v Vacancy) needsOnlyAWipe(d Disk, selector Selector) bool {
-	isMeant := v.isInBay(d) || selector.Selects(d)
+	isMeant := v.isInPlace(d) || selector.Selects(d)
 	return isMeant && d.Leftover && d.Owner == "" && v.misfit(d, selector) == ""
 }
 
-func (v Vacancy) isInBay(d Disk) bool { return slices.Contains(d.Links, v.Old.Bay()) }
+// isInBay reports whether d is the disk in the old disk's bay, or one of its partitions.
+func (v Vacancy) isInBay(d Disk) bool {
+	bay := strings.TrimSuffix(v.Old.Bay(), v.Old.LinkSuffix())
+	return slices.Contains(d.Links, bay+d.LinkSuffix())
+}
+
+// isInPlace reports whether d has the bay and the partition number of the old device.
+func (v Vacancy) isInPlace(d Disk) bool { return v.isInBay(d) && d.Partition == v.Old.Partition }
+
+// considers reports whether the device could be meant for the OSD. Only an OSD that had a partition gets one, and the
+// rest of the disk around that partition is not worth a message.
+func (v Vacancy) considers(d Disk, selector Selector) bool {
+	if !v.Old.IsPartition() {
+		return !d.IsPartition()
+	}
+	_, listed := selector.entry(d)
+	isUsedAsAWhole := d.Used && !d.IsPartition() && !d.Unread
+	return d.Blank || d.Leftover || isUsedAsAWhole || listed || v.isInPlace(d)
+}
 
 // isStale reports whether the disk may still carry a label of the vacancy's OSD ID.
 func (v Vacancy) isStale(d Disk) bool {
@@ -157,7 +198,7 @@ func (v Vacancy) refusal(d Disk, selector Selector) string {
 		return misfit
 	case selector.Selects(d):
 		return ""
-	case v.AllowRenamed && v.isInBay(d) && selector.Selects(Disk{Name: v.Old.Name}):
+	case v.AllowRenamed && v.isInPlace(d) && selector.Selects(Disk{Name: v.Old.Name}):
 		return ""
 	}
 	return "is not selected by the CephCluster: to use it, " + selector.Edit(v.Old, d)
@@ -165,10 +206,12 @@ func (v Vacancy) refusal(d Disk, selector Selector) string {
 
 // misfit returns the reason why the disk would not suit the OSD even if it were blank and selected, or "".
 func (v Vacancy) misfit(d Disk, selector Selector) string {
-	entry, _ := selector.entry(d)
+	entry, listed := selector.entry(d)
 	switch {
 	case selector.isForMetadata(d):
-		return "is configured as a metadata device"
+		return "is configured as a metadata device: if the names have changed, set metadataDevice to a /dev/disk/by-id link"
+	case v.Old.IsPartition() && !d.IsPartition() && !listed: // the user may be about to partition it
+		return "is a whole disk: create a partition on it, or name the disk in the CephCluster's list of devices"
 	case !v.AllowSmaller && d.Bytes*100 < v.Old.Bytes*minSizePercent:
 		return "is smaller than the old disk"
 	case v.isInBay(d):

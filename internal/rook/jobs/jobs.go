@@ -25,8 +25,9 @@ const (
 	// Container is the name of the main container.
 	Container = "agent"
 
-	multusNetworks = "k8s.v1.cni.cncf.io/networks"
-	nonRootUser    = int64(65532)
+	multusNetworks    = "k8s.v1.cni.cncf.io/networks"
+	nonRootUser       = int64(65532)
+	maxAffinityWeight = 100
 )
 
 // Settings are the parts of an OSD's Pod that the Jobs copy, to use the same Ceph version and network.
@@ -62,11 +63,20 @@ type Builder struct {
 	Metadata podspec.Metadata
 }
 
-// Ceph returns the Job in which the controller runs ceph commands. It is unprivileged and can run on any Kubernetes
-// node, so a replacement can be cancelled while the OSD's node is down.
+// Ceph returns the Job in which the controller runs ceph commands. It is unprivileged and avoids the OSD's
+// Kubernetes node, so a replacement can be followed and cancelled while that node is off.
 func (b Builder) Ceph() *batchv1.Job {
 	job := b.job("ceph", agent.Program, agent.CommandWait)
 	b.connect(&job.Spec.Template)
+
+	elsewhere := corev1.NodeSelectorTerm{MatchFields: []corev1.NodeSelectorRequirement{
+		{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{b.Node}},
+	}}
+	job.Spec.Template.Spec.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{
+		PreferredDuringSchedulingIgnoredDuringExecution: []corev1.PreferredSchedulingTerm{
+			{Weight: maxAffinityWeight, Preference: elsewhere},
+		},
+	}}
 	return named(job)
 }
 
@@ -102,7 +112,7 @@ func (b Builder) Prepare(name string, request agent.PrepareRequest) *batchv1.Job
 	return job
 }
 
-// named derives the name from the spec, so that OSDs with equal settings share a Job and an upgrade replaces it.
+// named derives the name from the spec, so that the OSDs of a node share a Job and an upgrade replaces it.
 func named(job *batchv1.Job) *batchv1.Job {
 	job.Name = "osd-replace-" + job.Labels[LabelComponent] + "-" + digest.Of(job.Spec)[:10]
 	return job

@@ -22,6 +22,8 @@ const (
 	ReasonStopping         = "Stopping"
 	ReasonDestroyed        = "Destroyed"
 	ReasonReadyForSwap     = "ReadyForSwap"
+	ReasonWaitingForNode   = "WaitingForNode"
+	ReasonWiped            = "Wiped"
 	ReasonProvisioning     = "Provisioning"
 	ReasonStarting         = "Starting"
 	ReasonBackfilling      = "Backfilling"

@@ -43,6 +43,9 @@ type Input struct {
 	Pods int
 	// NodeGone is true if the Kubernetes node has been deleted.
 	NodeGone bool
+	// Node is the state of that node, and Neighbours has the IDs of its other OSDs.
+	Node       NodeState
+	Neighbours []int
 	// Flags has the flags of the OSD map.
 	Flags []string
 	// Tainted is true if the node has the fence taint of this CephCluster.
@@ -71,12 +74,16 @@ type Input struct {
 	NodeBusy bool
 	// Selector is the CephCluster's device selection for the node.
 	Selector disks.Selector
-	// Agent is the command with which the user can run the agent on the node.
-	Agent []string
-	// Match and DBMissing are set if NeedsScan returns true.
+	// OnNode is the prefix with which the user can run a command on the node.
+	OnNode []string
+	// Inventory, Match and DBMissing are set if NeedsScan returns true, unless IsOffForSwap does.
+	Inventory *disks.Inventory
 	Match     disks.Match
 	DBMissing bool
-	Now       time.Time
+	// Findings describes Match.Used. Foreign has those of its labels that belong to no OSD of this Ceph cluster.
+	Findings disks.Findings
+	Foreign  []string
+	Now      time.Time
 }
 
 // Job is the state of a prepare Job. The zero value is a Job that does not exist.
@@ -114,6 +121,8 @@ const (
 	Offer Action = "Offer"
 	// Announce deactivates the old data volume and adds the ready-for-swap annotation.
 	Announce Action = "Announce"
+	// Wipe makes a used disk blank, and then removes the consent.
+	Wipe Action = "Wipe"
 	// Prepare creates the Job of the current attempt.
 	Prepare Action = "Prepare"
 	// HandBack points the Deployment at the new disk, starts it and removes the markers.
@@ -141,8 +150,10 @@ type Plan struct {
 	Retract bool
 	// DropsKey is true if Forget also deletes the copy of the old disk's dm-crypt key.
 	DropsKey bool
-	// Loss is what TestAndDestroy discards.
+	// Loss is what TestAndDestroy or Wipe discards.
 	Loss loss.Loss
+	// Wipe identifies the disk for the action of that name.
+	Wipe agent.WipeRequest
 
 	// mayPull is true if the rule allows pulling the disk of an OSD that is not destroyed.
 	mayPull bool
@@ -202,6 +213,7 @@ func Decide(in Input) Plan {
 	in = in.settle()
 	plan := in.next()
 	plan = in.withDegraded(plan)
+	plan = in.withBaseline(plan)
 	return in.guardSwap(plan)
 }
 

@@ -37,14 +37,17 @@ var putBack = wait.Do("Leave the old disk in its bay, or put it back")
 
 // health raises Record.Health if the OSD or its label has come back.
 func (in Input) health() degraded.Health {
-	isReadable := in.Match.Stale != nil && slices.Contains(in.Match.Stale.OSDs, in.Record.UUID)
 	switch {
 	case in.isIntact() && in.Slot.Up:
 		return degraded.Running
-	case in.Record.Health == degraded.Dead && isReadable:
+	case in.Record.Health == degraded.Dead && in.isOldDiskReadable():
 		return degraded.Down
 	}
 	return in.Record.Health
+}
+
+func (in Input) isOldDiskReadable() bool {
+	return in.Match.Stale != nil && slices.Contains(in.Match.Stale.OSDs, in.Record.UUID)
 }
 
 func (in Input) isOffered() bool { return in.Record.Offered && in.isIntact() && !in.Slot.Up }
@@ -163,6 +166,8 @@ func (in Input) degrade(rule degraded.Request) Plan {
 
 	forecast := rule.Forecast()
 	switch {
+	case in.pausesForOutage(rule):
+		return in.pauseForOutage(rule)
 	case forecast.Refusal != "": // KeepIn lasts, or Ceph would mark a dead OSD out and fill another
 		return in.await(in.undoStop(), in.refusal(rule, forecast)).with(in.withdraw())
 	case forecast.Pending != "":
@@ -185,7 +190,9 @@ func (in Input) degrade(rule degraded.Request) Plan {
 	}
 
 	plan := in.swap()
-	plan.Loss = append(rule.Damaged(), degraded.Loss(rule.Room)...)
+	if plan.Action != Wipe {
+		plan.Loss = append(rule.Damaged(), degraded.Loss(rule.Room)...)
+	}
 	return plan
 }
 
@@ -248,7 +255,7 @@ func (in Input) swap() Plan {
 		in.Record.NewDisk = in.Match.Disk
 		plan = in.destroy(TestAndDestroy)
 	case len(in.Match.Refused) > 0:
-		plan = in.explainRefusedDisks()
+		plan = in.handleRefusedDisks()
 	}
 
 	plan.mayPull = true

@@ -47,6 +47,7 @@ type Drain struct {
 func (in Input) settle() Input {
 	in.Record.Health = in.health()
 	in.Record.Offered = in.isOffered()
+	in.Record.Outage = in.outage()
 	in.Record.MarkSettled = in.isMarked() && (in.Record.MarkSettled || in.RookCaughtUp)
 	in.Record.FenceSettled = in.Tainted && (in.Record.FenceSettled || in.RookCaughtUp)
 	return in

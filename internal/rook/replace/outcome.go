@@ -94,7 +94,8 @@ func (in Input) aftermath() []string {
 			"each, and ceph pg repair where errors remain. Keep the old disk until then.")
 	}
 	if disk == nil || disk.ID != old.ID {
-		notes = append(notes, "The old disk ("+old.Label()+") was not erased: wipe it before you reuse or dispose of it.")
+		notes = append(notes, fmt.Sprintf("The old %s (%s) was not erased: wipe it before you reuse or dispose of it.",
+			old.Kind(), old.Label()))
 	}
 
 	if in.Usage.Reweight < 1 {

@@ -51,6 +51,9 @@ func Preview(in Input) (steps preview.Steps) {
 	steps.Add(preview.Replace, fmt.Sprintf("%s destroys it, and creates it again with the same ID and CRUSH weight once "+
 		"you have swapped the disk on %s (%s).%s", actor, in.Record.Node, in.Record.Disk.Details(), in.describeKeptDB()),
 		ceph.Name(id))
+	if in.Record.Disk.IsPartition() {
+		steps.Note(preview.Wait, "The OSD is on a partition. You create the new one, and move whatever else the disk holds.")
+	}
 	steps.Note(preview.Wait, SelectorWarning(in.Record.Disk, in.Selector).Note)
 	return steps
 }

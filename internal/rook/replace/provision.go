@@ -77,14 +77,20 @@ func (in Input) refill() Plan {
 // disk.
 func (in Input) askForSwap(gate wait.Gate, state string) wait.Wait {
 	stale := in.Match.Stale
-	node := in.Record.Node
+	old := in.Record.Disk
 	if stale == nil {
-		return gate.Closedf("%s The old disk (%s) is no longer visible.", state, in.Record.Disk.Details()).
-			With(wait.Do("Insert a blank disk into " + node + ". If the new disk has already become another OSD, " +
+		return gate.Closedf("%s The old %s (%s) is no longer visible.", state, old.Kind(), old.Details()).
+			With(wait.Do(in.describeNewDisk() + ". If the new disk has already become another OSD, " +
 				"keep that one and abandon the replacement"))
 	}
 
-	swap := wait.Do(fmt.Sprintf("Replace %s on %s with a blank disk", stale, node))
+	swap := wait.Do(fmt.Sprintf("Replace %s on %s with a blank disk", stale, in.Record.Node))
+	if stale.IsPartition() {
+		swap = wait.Do(fmt.Sprintf("Replace %s on %s with a blank partition. The old one must be gone first: pull its "+
+			"disk if you need nothing else on it, or note its sectors and delete it from the partition table",
+			stale, in.Record.Node))
+	}
+
 	switch {
 	case stale.Owner != "" && stale.Owner != ceph.Name(in.Record.OSD):
 		return gate.Closedf("%s %s has a label of this OSD, but also holds %s.", state, stale.Path(), stale.Owner).
@@ -97,8 +103,16 @@ func (in Input) askForSwap(gate wait.Gate, state string) wait.Wait {
 	return gate.Closed(state).With(swap)
 }
 
+// describeNewDisk returns what the user must provide, as an imperative clause.
+func (in Input) describeNewDisk() string {
+	if in.Record.Disk.IsPartition() {
+		return "Create a blank partition on " + in.Record.Node
+	}
+	return "Insert a blank disk into " + in.Record.Node
+}
+
 func (in Input) wipe(disk *disks.Disk) wait.Remedy {
-	command := slices.Concat(in.Agent, []string{agent.CommandWipe, disk.Path()}, disk.OSDs)
+	command := slices.Concat(in.OnNode, []string{agent.Program, agent.CommandWipe, disk.Path()}, disk.OSDs)
 	return wait.Do("Or wipe it", command...).Discarding(loss.Whole("the data on", disk.Path()))
 }
 
@@ -106,15 +120,12 @@ func (in Input) wipe(disk *disks.Disk) wait.Remedy {
 func (in Input) explainRefusedDisks() Plan {
 	plan := in.report(None, gateSuitableDisk, "No disk on %s can replace the old one (%s): %s.",
 		in.Record.Node, in.Record.Disk.Details(), msgfmt.Reasons(in.Match.Refused)).
-		with(wait.Do("Insert a blank disk that fits"))
+		with(wait.Do("Provide a blank " + in.Record.Disk.Kind() + " that fits"))
 	if owner := in.Match.Owner; owner != "" {
 		plan = plan.with(in.purge("If " + owner + " is the replacement")...)
 	}
 	if in.Match.Smaller {
 		plan = plan.with(in.allow("Or accept a smaller disk", rookapi.AnnotationForceSmallerDisk))
-	}
-	if leftover := in.Match.Leftover; leftover != nil {
-		return plan.with(in.wipe(leftover))
 	}
 	return plan
 }
@@ -152,10 +163,12 @@ func (in Input) waitForDisk() Plan {
 	switch {
 	case in.Hazard != "":
 		return in.hazard(None)
+	case in.IsOffForSwap():
+		return in.waitForOutage()
 	case in.DBMissing:
 		return in.missingDB()
 	case len(in.Match.Refused) > 0:
-		return in.explainRefusedDisks()
+		return in.handleRefusedDisks()
 	case !in.OSD.Requested && !in.Record.hasFailedUUID(in.OSD.UUID): // an earlier HandBack also removes the request
 		return in.await(None,
 			in.askForSwap(gateCancelRefused, "The OSD is already destroyed, so the replacement continues."))

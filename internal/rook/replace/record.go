@@ -5,7 +5,8 @@
 // actions are checked again where they take effect, which makes them safe with a stale leader: Ceph refuses to destroy
 // an OSD that is up or still needed, and the prepare Job refuses a disk that is not blank or an ID that is not
 // destroyed. Ceph checks only that the OSD is down if the destroy is forced, so the controller observes and decides
-// again directly before that command.
+// again directly before that command. The wipe of a used disk is checked again by the agent, under the disk's lock. Its
+// consent is removed only afterwards, so an interrupted wipe is repeated.
 package replace
 
 import (
@@ -39,6 +40,8 @@ type Record struct {
 	// Known is disks.Vacancy.Known. Successor names the OSD that was already in the old disk's bay.
 	Known     []string `json:"known,omitempty"`
 	Successor string   `json:"successor,omitempty"`
+	// Before has the disks that must not be wiped.
+	Before disks.Baseline `json:"before,omitzero"`
 
 	// Replicas and MarkedOut are what a cancellation restores.
 	Replicas  int32 `json:"replicas"`
@@ -64,6 +67,8 @@ type Record struct {
 	Recalled bool `json:"recalled,omitempty"`
 	// Offered is true while the user may have pulled the disk of an OSD that is not destroyed.
 	Offered bool `json:"offered,omitempty"`
+	// Outage is set once the node has been off or cordoned for that swap.
+	Outage Outage `json:"outage,omitzero"`
 	// KeepIn is true if the OSD must not be marked out, because that would fill another OSD. SetNoOut is true if the
 	// controller has set the OSD's noout flag for that purpose.
 	KeepIn   bool `json:"keepIn,omitempty"`
@@ -121,6 +126,7 @@ func (r Record) Vacancy(open, allowSmaller bool) disks.Vacancy {
 		StaleUUIDs:   r.StaleUUIDs(),
 		AllowSmaller: allowSmaller,
 		Known:        r.Known,
+		Before:       r.Before,
 		Alone:        r.Assisted && r.Offered,
 		AllowRenamed: !r.Assisted, // Rook uses only what the CephCluster selects
 	}

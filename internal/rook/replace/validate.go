@@ -146,6 +146,7 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 	record.DBDevice = h.Metadata.DBDisks
 	record.Health = h.health(record)
 	record.Known = h.knownDisks()
+	record.Before = record.Before.With(h.Inventory.Disks)
 	record.Successor = h.successor(record)
 	if osd.InProgress {
 		// The original state was lost with the record. Assume that the OSD was running.
@@ -157,6 +158,10 @@ func Inspect(record Record, osd rookapi.OSD, h Hardware) (Record, string) {
 		record.KeepIn = keptIn
 		record.SetNoOut = keptIn
 		record.Offered = record.Degraded && record.Fenced
+	}
+
+	if sharers := h.sharers(record.Disk); len(sharers) > 0 || h.isSplit(record.Disk) {
+		return record, sharedDiskRejection(sharers)
 	}
 	if problem := h.whyUnsupported(record); problem != "" {
 		return record, problem + manualProcedure
@@ -205,48 +210,77 @@ func (h Hardware) whyUnsupported(record Record) string {
 		return "OSDs with a separate WAL device are not supported."
 	case h.Metadata.DedicatedDB != 0 && !record.Layout.HasDB():
 		return "The OSD has a separate DB device, but the node has no logical volume for it."
-	case h.isShared(record.Disk):
-		return "The disk is shared with other OSDs. Disks with several OSDs are not supported."
-	case !h.isWholeDisk(record):
-		return "OSDs on partitions, multipath devices and pre-created logical volumes are not supported."
+	case !h.hasPlainDevice(record):
+		return "LVM OSDs on partitions, multipath devices and pre-created logical volumes are not supported."
 	}
 	return ""
 }
 
-// isShared reports whether another OSD has its data, DB or WAL on the disk. If the disk cannot be read, only Ceph's
-// metadata and the CephCluster show that.
-func (h Hardware) isShared(disk disks.Disk) bool {
-	readable := len(disk.OSDs) > 0
-	if len(disk.OSDs) > 1 || (!readable && h.Selector.Splits(disk)) {
-		return true
+// sharedDiskRejection names every OSD, because the procedure must cover them all.
+func sharedDiskRejection(sharers []string) string {
+	cause := "The disk is split into several OSDs."
+	if len(sharers) > 0 {
+		cause = "The disk is shared with other OSDs: " + strings.Join(sharers, ", ") + "."
 	}
+	return cause + " Replace them together, with new IDs, as described in docs/how-to/rook-shared-disk.md."
+}
 
-	return slices.ContainsFunc(h.Siblings, func(sibling ceph.Metadata) bool {
-		names := strings.Split(sibling.DBDisks+","+sibling.WALDisks, ",")
-		if _, elsewhere := h.Inventory.DiskOf(h.Slots[sibling.ID].UUID); !readable && !elsewhere {
-			names = append(names, strings.Split(sibling.Disk, ",")...)
+// isSplit reports whether the disk has several data volumes. If it cannot be read, the CephCluster shows that.
+func (h Hardware) isSplit(disk disks.Disk) bool {
+	if len(disk.OSDs) == 0 {
+		return h.Selector.Splits(disk)
+	}
+	return len(disk.OSDs) > 1
+}
+
+// sharers returns the names of the other OSDs that have their data, DB or WAL on the same physical disk.
+func (h Hardware) sharers(disk disks.Disk) (names []string) {
+	for _, sibling := range h.Siblings {
+		if h.hasDataOn(sibling, disk) || h.includesOwnDisk(sibling, sibling.DBDisks+","+sibling.WALDisks) {
+			names = append(names, ceph.Name(sibling.ID))
 		}
+	}
+	return names
+}
 
-		return slices.ContainsFunc(names, func(name string) bool {
-			// A kernel name can pass to another disk when the node reboots.
-			own := h.Metadata.DiskID()
-			other := sibling.IDOf(name)
-			if own != "" && other != "" {
-				return own == other
-			}
-			return name != "" && name == h.Metadata.Disk
-		})
+// hasDataOn reports whether the sibling's data is on the same physical disk. Ceph's metadata decides where the scan
+// cannot.
+func (h Hardware) hasDataOn(sibling ceph.Metadata, disk disks.Disk) bool {
+	uuid := h.Slots[sibling.ID].UUID
+	other, found := h.Inventory.DiskOf(uuid)
+	switch {
+	case len(disk.OSDs) > 0 && !disk.IsPartition():
+		return slices.Contains(disk.OSDs, uuid)
+	case found && !other.IsPartition():
+		return false
+	case found && disk.Parent != "":
+		return other.Parent == disk.Parent
+	}
+	return h.includesOwnDisk(sibling, sibling.Disk)
+}
+
+// includesOwnDisk reports whether a comma-separated list of the sibling's disks includes this OSD's.
+func (h Hardware) includesOwnDisk(sibling ceph.Metadata, names string) bool {
+	return slices.ContainsFunc(strings.Split(names, ","), func(name string) bool {
+		// A kernel name can pass to another disk when the node reboots.
+		own := h.Metadata.DiskID()
+		other := sibling.IDOf(name)
+		if own != "" && other != "" {
+			return own == other
+		}
+		return name != "" && name == h.Metadata.Disk
 	})
 }
 
-// isWholeDisk reports whether the OSD has one whole disk. If the scan did not find that, Ceph's metadata decides.
-func (h Hardware) isWholeDisk(record Record) bool {
+// hasPlainDevice reports whether the OSD has one whole disk, or is a raw OSD on a partition. If the scan did not find
+// the OSD, Ceph's metadata decides.
+func (h Hardware) hasPlainDevice(record Record) bool {
 	found := len(record.Disk.OSDs) > 0
 	if !record.Layout.LVM {
-		return found || h.Metadata.DataPath == "/dev/"+h.Metadata.Disk
+		return found || record.Disk.IsPartition() || h.Metadata.DataPath == "/dev/"+h.Metadata.Disk
 	}
 	if data, readable := h.Inventory.VolumeOf(record.UUID, disks.RoleData); readable {
-		return found && strings.HasSuffix(data.Name, "/osd-block-"+record.UUID)
+		return found && !record.Disk.IsPartition() && strings.HasSuffix(data.Name, "/osd-block-"+record.UUID)
 	}
 	return !strings.Contains(h.Metadata.Disk, ",")
 }
@@ -260,14 +294,20 @@ func (h Hardware) oldDisk(uuid string) disks.Disk {
 
 	m := h.Metadata
 	disk := disks.Disk{Name: m.Disk, Serial: m.DiskID(), Media: disks.MediaOf(m.Disk, m.Rotational != 0)}
+	opened := strings.TrimPrefix(m.DataPath, "/dev/")
+	disk.Partition = disks.PartitionOf(m.Disk, opened)
+	if disk.IsPartition() {
+		disk.Name = opened
+	}
 	if path := m.DiskPath(); path != "" {
-		disk.Links = []string{path}
+		disk.Links = []string{path + disk.LinkSuffix()}
 	}
 
-	hasSameSerial := func(d disks.Disk) bool {
-		return d.Serial != "" && len(d.OSDs) == 0 && strings.HasSuffix("_"+m.DiskID(), "_"+d.Serial)
+	isSame := func(d disks.Disk) bool {
+		hasSameSerial := d.Serial != "" && strings.HasSuffix("_"+m.DiskID(), "_"+d.Serial)
+		return hasSameSerial && d.Partition == disk.Partition && len(d.OSDs) == 0
 	}
-	if present, found := lists.Lookup(h.Inventory.Disks, hasSameSerial); found {
+	if present, found := lists.Lookup(h.Inventory.Disks, isSame); found {
 		disk = present
 	}
 	disk.Bytes = m.Bytes // a dead disk can report a size of zero

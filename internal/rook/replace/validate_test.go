@@ -98,16 +98,19 @@ func TestInspectRejectsUnsupportedLayouts(t *testing.T) {
 		"split disk":      {"lvm", func(h *Hardware) { h.Inventory.Disks[0].OSDs = []string{"u", "v"} }, "several"},
 		"dead split disk": {"lvm", func(h *Hardware) { h.Inventory.Disks, h.Selector.Split = nil, true }, "several"},
 		"raw partition": {
-			"raw", func(h *Hardware) { h.Inventory.Disks, h.Metadata.DataPath = nil, "/dev/sdb1" }, "partit",
+			"raw", func(h *Hardware) { h.Inventory.Disks[0].Partition, h.Metadata.DataPath = 1, "/dev/sdb1" }, "",
 		},
-		"LVM partition":    {"lvm", func(h *Hardware) { h.Inventory.Disks = nil }, "partitions"},
+		"raw multipath": {
+			"raw", func(h *Hardware) { h.Inventory.Disks, h.Metadata.DataPath = nil, "/dev/dm-1" }, "multipath",
+		},
+		"LVM partition":    {"lvm", func(h *Hardware) { h.Inventory.Disks[0].Partition = 1 }, "partitions"},
 		"user's volume":    {"lvm", func(h *Hardware) { h.Inventory.Volumes[0].Name = "vg/mine" }, "pre-created"},
 		"dead multipath":   {"lvm", func(h *Hardware) { h.Inventory.Volumes, h.Metadata.Disk = nil, "sdb,sdc" }, "multipath"},
 		"not selectable":   {"raw", func(h *Hardware) { h.Selector.All = false }, ""},
 		"split only later": {"lvm", func(h *Hardware) { h.Selector.Split = true }, ""},
 		"raw by a link":    {"raw", func(h *Hardware) { h.Metadata.DataPath = "/dev/disk/by-path/1" }, ""},
 		"dead partition": {
-			"raw", func(h *Hardware) { h.Inventory, h.Metadata.DataPath = disks.Inventory{}, "/dev/sdb1" }, "partitions",
+			"raw", func(h *Hardware) { h.Inventory, h.Metadata.DataPath = disks.Inventory{}, "/dev/sdb1" }, "",
 		},
 	} {
 		h := hardware()
@@ -120,6 +123,9 @@ func TestInspectRejectsUnsupportedLayouts(t *testing.T) {
 func TestInspectRejectsASharedDiskEvenIfItIsDead(t *testing.T) {
 	type sibling = ceph.Metadata
 	dead, live := []disks.Disk(nil), hardware().Inventory.Disks
+	partitions := []disks.Disk{
+		{Partition: 1, Parent: "a", OSDs: []string{"v"}}, {Partition: 2, Parent: "a", OSDs: []string{"u"}},
+	}
 	for name, tc := range map[string]struct {
 		sibling sibling
 		present []disks.Disk
@@ -129,6 +135,9 @@ func TestInspectRejectsASharedDiskEvenIfItIsDead(t *testing.T) {
 		"same serial number":    {sibling{ID: 5, Disk: "sdx", DeviceIDs: "sdx=ACME_S1"}, dead, "shared"},
 		"its DB on the disk":    {sibling{ID: 5, Disk: "sdx", DBDisks: "sdb"}, live, "shared"},
 		"its WAL on the disk":   {sibling{ID: 5, Disk: "sdx", WALDisks: "sdb"}, dead, "shared"},
+		"next partition":        {sibling{ID: 5, Disk: "sdx"}, partitions, "OSDs: osd.5."},
+		"next to a dead one":    {sibling{ID: 5, Disk: "sdb"}, partitions[:1], "OSDs: osd.5."},
+		"dead next partition":   {sibling{ID: 5, Disk: "sdb"}, partitions[1:], "OSDs: osd.5."},
 		"another disk":          {sibling{ID: 5, Disk: "sdx"}, dead, ""},
 		"shared metadata disk":  {sibling{ID: 5, Disk: "sdx", DBDisks: "nvme0n1", DeviceIDs: "nvme0n1=N"}, dead, ""},
 		"name of another disk":  {sibling{ID: 5, Disk: "sdb", DeviceIDs: "sdb=ACME_S2"}, dead, ""},
@@ -156,6 +165,11 @@ func TestInspectNeverIdentifiesADiskByKernelName(t *testing.T) {
 	g.Expect(h.oldDisk("u")).To(gomega.Equal(disks.Disk{
 		Name: "sdb", Serial: "ACME_S1", Bytes: 100, Media: "hdd", Links: []string{"/dev/disk/by-path/1"},
 	}), "from Ceph's metadata")
+
+	h.Metadata.DataPath = "/dev/sdb2"
+	h.Inventory.Disks = []disks.Disk{{Serial: "S1"}, {Serial: "S1", Partition: 1}}
+	g.Expect(h.oldDisk("u").String()).To(
+		gomega.Equal("/dev/sdb2 (0 GB hdd, serial ACME_S1, partition 2, /dev/disk/by-path/1-part2)"))
 }
 
 func TestInspectFindsTheOSDsOwnDBVolume(t *testing.T) {

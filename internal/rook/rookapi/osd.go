@@ -47,6 +47,10 @@ const (
 	//   - On: OSD Deployment
 	//   - Value: `osd.ID`
 	AnnotationAcceptNoSpare = "osd.rook.io/accept-no-spare"
+	// AnnotationAcceptWipe permits wiping a used disk that was inserted as the replacement.
+	//   - On: OSD Deployment
+	//   - Value: The disk's serial number
+	AnnotationAcceptWipe = "osd.rook.io/accept-wipe"
 )
 
 // Rook's labels.
@@ -95,6 +99,11 @@ func Consent(d *appsv1.Deployment, key string) consent.Consent {
 	return consent.Consent{On: d, Key: key, Token: "osd." + strconv.Itoa(id)}
 }
 
+// WipeConsent returns the permission to wipe the disk with the serial number.
+func WipeConsent(d *appsv1.Deployment, serial string) consent.Consent {
+	return consent.Consent{On: d, Key: AnnotationAcceptWipe, Token: serial}
+}
+
 // Waits returns the value of AnnotationWaits, or nil if it is absent or invalid.
 func Waits(d *appsv1.Deployment) (waits common.Waits) {
 	if err := json.Unmarshal([]byte(d.Annotations[AnnotationWaits]), &waits); err != nil {
@@ -128,7 +137,9 @@ func Reject(d *appsv1.Deployment, reason string) {
 
 // removePermissions removes the user's consents, so that they do not apply to a later request.
 func removePermissions(d *appsv1.Deployment) {
-	for _, key := range []string{AnnotationForceSmallerDisk, AnnotationAcceptDegraded, AnnotationAcceptNoSpare} {
+	for _, key := range []string{
+		AnnotationForceSmallerDisk, AnnotationAcceptDegraded, AnnotationAcceptNoSpare, AnnotationAcceptWipe,
+	} {
 		delete(d.Annotations, key)
 	}
 }
@@ -147,6 +158,8 @@ type OSD struct {
 	InProgress, ReadyForSwap, AllowSmaller, Paused bool
 	// AllowDegraded and AllowNoSpare are true if their annotation names this OSD.
 	AllowDegraded, AllowNoSpare bool
+	// WipeSerial is the value of AnnotationAcceptWipe.
+	WipeSerial string
 
 	Replicas int32
 	UUID     string
@@ -185,6 +198,7 @@ func Describe(d *appsv1.Deployment) OSD {
 
 		AllowDegraded: Consent(d, AnnotationAcceptDegraded).Given(),
 		AllowNoSpare:  Consent(d, AnnotationAcceptNoSpare).Given(),
+		WipeSerial:    consent.Value(d, AnnotationAcceptWipe),
 	}
 }
 

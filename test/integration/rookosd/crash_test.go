@@ -40,7 +40,8 @@ func (f *fixture) crashAtEachWrite(id int) *crashinject.Injector {
 		f.restart(victim.Through)
 		f.reconciler.Exec = func(ctx context.Context, pod *corev1.Pod, argv []string) (out []byte, err error) {
 			verb := http.MethodPost
-			if slices.Contains(argv, "json") || argv[1] == agent.CommandScan {
+			reads := []string{agent.CommandScan, agent.CommandExamine, agent.CommandPing}
+			if slices.Contains(argv, "json") || slices.Contains(reads, argv[1]) {
 				verb = http.MethodGet
 			}
 			err = victim.Do(verb, strings.Join(argv, " "), func() (err error) {

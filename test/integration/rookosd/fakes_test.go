@@ -57,10 +57,7 @@ func (f *fixture) exec(ctx context.Context, _ *corev1.Pod, argv []string) ([]byt
 		return nil, nil
 	}
 	if argv[0] != agent.Ceph {
-		if f.diskHangs {
-			return nil, errors.New("agent: command terminated with exit code 1: lvs: context deadline exceeded")
-		}
-		return json.Marshal(f.inventory)
+		return f.execOnNode(argv)
 	}
 	if strings.HasPrefix(command, "osd destroy") && strings.HasSuffix(command, ceph.Name(encryptedOSD)) &&
 		!strings.Contains(f.commands[len(f.commands)-3], `"db":"db"`) {
@@ -71,6 +68,37 @@ func (f *fixture) exec(ctx context.Context, _ *corev1.Pod, argv []string) ([]byt
 		f.Errorf("Ceph refused %q: %v", command, err)
 	}
 	return out, err
+}
+
+func (f *fixture) execOnNode(argv []string) ([]byte, error) {
+	switch {
+	case f.nodeOff:
+		return nil, errors.New("error dialing backend: no route to host")
+	case argv[1] == agent.CommandPing:
+		return nil, nil
+	case f.diskHangs:
+		return nil, errors.New("agent: command terminated with exit code 1: lvs: context deadline exceeded")
+	case argv[1] == agent.CommandExamine:
+		return json.Marshal(disks.Findings{Unique: true, Local: true, Idle: true, Read: true, Labels: f.labels})
+	case argv[1] == agent.CommandWipeUsed:
+		var request agent.WipeRequest
+		f.Must(json.Unmarshal([]byte(argv[2]), &request))
+		return json.Marshal(f.wipe(request))
+	}
+	return json.Marshal(f.inventory)
+}
+
+func (f *fixture) wipe(request agent.WipeRequest) agent.Result {
+	f.wiped = append(f.wiped, request.Serial)
+	f.Expect(f.isFenced()).To(gomega.BeTrue())
+	f.Expect(request).To(gomega.And(gomega.HaveField("FSID", f.ceph.FSID), gomega.HaveField("Foreign", f.labels)))
+	if request.Disk == failsWriteTest {
+		return agent.Result{Error: "I/O error"}
+	}
+
+	bay := slices.IndexFunc(f.inventory.Disks, func(d disks.Disk) bool { return d.ID == request.Disk })
+	f.inventory.Disks[bay] = blankDisk(request.Disk, bay)
+	return agent.Result{}
 }
 
 // stepFakes plays the parts of the workload controllers, the kubelet and Ceph's daemons.

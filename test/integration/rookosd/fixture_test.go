@@ -79,6 +79,10 @@ type fixture struct {
 	dead      []string
 	// keyKept is true while Ceph has a copy of a dm-crypt key.
 	keyKept bool
+	// nodeOff makes every command on the node fail.
+	nodeOff bool
+	// labels has the OSD UUIDs on any used disk, and wiped has the serial number of each wipe.
+	labels, wiped []string
 }
 
 func install(t *testing.T, e *env.Env) {

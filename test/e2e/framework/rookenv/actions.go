@@ -42,14 +42,18 @@ func (e *Env) Ceph() ceph.Client {
 }
 
 // Swap puts a blank disk in the bay.
-func (e *Env) Swap(bay int, faulty bool) (err error) {
+func (e *Env) Swap(bay int, faulty bool) error {
+	return e.swap(Node, bay, cluster.DiskOptions{Bytes: diskBytes, Faulty: faulty})
+}
+
+func (e *Env) swap(node string, bay int, options cluster.DiskOptions) (err error) {
 	if old := e.Disks[bay]; old != nil {
 		if err := old.Remove(); err != nil {
 			return err
 		}
 	}
-	options := cluster.DiskOptions{Bay: "bay-" + strconv.Itoa(bay), Bytes: 6 << 30, Faulty: faulty}
-	e.Disks[bay], err = e.Cluster.InsertDisk(Node, options)
+	options.Bay = "bay-" + strconv.Itoa(bay)
+	e.Disks[bay], err = e.Cluster.InsertDisk(node, options)
 	return err
 }
 

@@ -41,18 +41,21 @@ func (e *Env) addRookFiles(files map[string]string) {
 }
 
 func (e *Env) startWithRook(ctx context.Context) error {
+	if err := errors.Join(e.installRook(ctx), e.apply(ctx, "cephcluster")); err != nil {
+		return err
+	}
+	return e.waitForRook(ctx)
+}
+
+func (e *Env) installRook(ctx context.Context) error {
 	// Rook needs the CSI operator's CRDs, but the tests use no CSI driver.
-	if err := errors.Join(
+	return errors.Join(
 		e.createFromRookDir(ctx, "crds.yaml"),
 		e.createFromRookDir(ctx, "csi-operator.yaml", "CustomResourceDefinition"),
 		e.createFromRookDir(ctx, "common.yaml"),
 		e.Run(ctx, "wait", "--for=condition=Established", "--timeout=2m", "crd", "--all"),
 		e.createFromRookDir(ctx, "operator.yaml", "ConfigMap", "Deployment"),
-		e.apply(ctx, "cephcluster"),
-	); err != nil {
-		return err
-	}
-	return e.waitForRook(ctx)
+	)
 }
 
 // createFromRookDir creates a manifest's objects of the given kinds, or all of them.

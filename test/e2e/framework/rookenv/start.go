@@ -35,6 +35,8 @@ const (
 	Node      = "node-0"
 	SpareNode = "node-1"
 	OSDs      = 3
+
+	diskBytes = 6 << 30
 )
 
 //go:embed manifests
@@ -88,8 +90,19 @@ func up(ctx context.Context, config cluster.Config) (*Env, error) {
 	if e.RookDir != "" {
 		startCeph = e.startWithRook
 	}
-	for _, step := range []func(context.Context) error{e.loadImage, e.prepare, startCeph, e.startClient, e.createPool} {
-		if err := step(ctx); err != nil {
+	for bay := range e.Disks {
+		if err := e.Swap(bay, false); err != nil {
+			return nil, err
+		}
+	}
+	return e.start(ctx, e.loadImage, e.prepare, startCeph, e.startClient, e.createPool)
+}
+
+type step func(context.Context) error
+
+func (e *Env) start(ctx context.Context, steps ...step) (*Env, error) {
+	for _, run := range steps {
+		if err := run(ctx); err != nil {
 			return nil, fmt.Errorf("%w\n%s", err, e.Diagnostics(ctx))
 		}
 	}
@@ -116,9 +129,6 @@ func (e *Env) loadImage(ctx context.Context) error {
 
 func (e *Env) prepare(ctx context.Context) error {
 	config, err := os.ReadFile(realceph.Files(e.Box)[realceph.Config])
-	for bay := range e.Disks {
-		err = errors.Join(err, e.Swap(bay, false))
-	}
 	override := &corev1.ConfigMap{
 		ObjectMeta: named("rook-config-override"), Data: map[string]string{"config": string(config)},
 	}

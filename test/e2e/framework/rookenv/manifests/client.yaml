@@ -4,6 +4,7 @@ kind: Pod
 metadata:
   name: client
 spec:
+  nodeName: node-0
   containers:
     - name: client
       image: CEPH_IMAGE

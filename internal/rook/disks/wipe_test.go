@@ -1,0 +1,140 @@
+package disks
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/onsi/gomega"
+)
+
+func secondHand(name string, in int) Disk {
+	d := used(blank(name, in, 100))
+	d.Used = true
+	d.Serial = "S-" + name
+	return d
+}
+
+func swapping() Vacancy {
+	v := vacancy(1, 100)
+	v.Known = []string{"system"}
+	v.Before = Baseline{Serials: []string{"S-system"}, Final: true}
+	return v
+}
+
+func TestOnlyANewDiskThatFitsCanBeWiped(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change  func(*Vacancy, *Disk)
+		refusal string
+	}{
+		"in the bay":      {func(*Vacancy, *Disk) {}, ""},
+		"in another bay":  {func(_ *Vacancy, d *Disk) { d.Links = []string{bay(8)} }, ""},
+		"there before":    {func(_ *Vacancy, d *Disk) { d.Serial = "S-system" }, "before the swap"},
+		"no baseline":     {func(v *Vacancy, _ *Disk) { v.Before.Final = false }, "before the swap"},
+		"no serial":       {func(_ *Vacancy, d *Disk) { d.Serial = "" }, "no serial"},
+		"unusable anyway": {func(_ *Vacancy, d *Disk) { d.Used = false }, "unavailable"},
+		"existing OSD":    {func(_ *Vacancy, d *Disk) { d.Owner = "osd.7" }, "holds osd.7"},
+		"too small":       {func(_ *Vacancy, d *Disk) { d.Bytes = 50 }, "smaller"},
+		"not selected":    {func(_ *Vacancy, d *Disk) { d.Name = "z" }, "not selected"},
+		"failed before":   {func(v *Vacancy, _ *Disk) { v.Faulty = []string{"a"} }, "failed"},
+		"partition":       {func(v *Vacancy, d *Disk) { v.Old.Partition, d.Partition = 1, 1 }, "is a partition"},
+	} {
+		v, d := swapping(), secondHand("a", 1)
+		tc.change(&v, &d)
+		match := Pair([]Vacancy{v}, []Disk{d}, list("a"))[1]
+
+		g := gomega.NewWithT(t)
+		g.Expect(match.Disk).To(gomega.BeNil(), name)
+		g.Expect(match.Used != nil).To(gomega.Equal(tc.refusal == ""), name)
+		g.Expect(match.Smaller).To(gomega.Equal(tc.refusal == "smaller"), name)
+		g.Expect(match.Refused).To(gomega.ConsistOf(gomega.ContainSubstring(tc.refusal)), name)
+	}
+}
+
+func TestConsentChoosesAmongUsedDisks(t *testing.T) {
+	g, v := gomega.NewWithT(t), swapping()
+	pair := func(present ...Disk) Match { return Pair([]Vacancy{v}, present, Selector{All: true})[1] }
+	a, b := secondHand("a", 8), secondHand("b", 1)
+	g.Expect(pair(a, b).Used).To(gomega.Equal(&b), "the disk in the bay is offered")
+
+	v.WipeSerial = a.Serial
+	g.Expect(pair(a, b).Used).To(gomega.Equal(&a))
+	g.Expect(pair(a, blank("c", 9, 100)).Used).To(gomega.BeNil(), "a blank disk needs no wipe")
+	g.Expect(pair(a, used(v.Old, "old1")).Used).To(gomega.BeNil(), "the old disk must leave first")
+}
+
+func TestFindingsForbidAWipe(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*Findings)
+		want   string
+	}{
+		"another cluster's OSD": {func(*Findings) {}, ""},
+		"not examined":          {func(f *Findings) { *f = Findings{} }, "serial"},
+		"ambiguous":             {func(f *Findings) { f.Unique = false }, "serial"},
+		"network":               {func(f *Findings) { f.Local, f.Idle = false, false }, "network"},
+		"busy":                  {func(f *Findings) { f.Idle = false }, "in use"},
+		"unreadable":            {func(f *Findings) { f.Read = false }, "cannot be read"},
+		"cluster ID":            {func(f *Findings) { f.HasFSID = true }, "this Ceph cluster"},
+		"DB of an OSD":          {func(f *Findings) { f.Labels = append(f.Labels, "ours") }, "this Ceph cluster"},
+	} {
+		f := Findings{Unique: true, Local: true, Idle: true, Read: true, Labels: []string{"foreign"}}
+		tc.change(&f)
+		got := f.Refusal([]string{"foreign"})
+		if !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") || f.IsBusy() != (tc.want == "in use") {
+			t.Errorf("%s: got %q and busy=%t, want %q", name, got, f.IsBusy(), tc.want)
+		}
+	}
+}
+
+func partition(disk string, in, number int) Disk {
+	d := blank(disk+strconv.Itoa(number), in, 100)
+	d.Partition = number
+	d.Links = []string{bay(in) + "-part" + strconv.Itoa(number)}
+	return d
+}
+
+func TestPairPartitions(t *testing.T) {
+	whole, part := vacancy(2, 100), vacancy(1, 100)
+	part.Old = partition("old", 1, 2)
+	part.AllowRenamed = true
+	all := Selector{All: true}
+	for name, tc := range map[string]struct {
+		device   Disk
+		selector Selector
+		chosen   bool
+		refusal  string
+	}{
+		"in place":             {partition("a", 1, 2), all, true, ""},
+		"on another disk":      {partition("a", 8, 1), all, true, ""},
+		"renamed":              {partition("a", 1, 2), list("old2"), true, ""},
+		"renamed and moved":    {partition("a", 1, 3), list("old2"), false, "not selected"},
+		"has a file system":    {used(partition("a", 1, 2)), all, false, "unavailable"},
+		"listed and used":      {used(partition("a", 1, 3)), list("a3"), false, "unavailable"},
+		"rest of the disk":     {used(partition("a", 1, 1)), all, false, ""},
+		"not yet partitioned":  {blank("a", 1, 100), all, false, "create a partition"},
+		"used whole disk":      {secondHand("a", 1), all, false, "unavailable"},
+		"whole disk is listed": {blank("a", 1, 100), list("a"), true, ""},
+		"bay of a whole disk":  {partition("a", 2, 1), all, false, ""},
+	} {
+		matches := Pair([]Vacancy{whole, part}, []Disk{tc.device}, tc.selector)
+		refusal := strings.Join(matches[part.OSD].Refused, "")
+
+		g := gomega.NewWithT(t)
+		g.Expect(matches[whole.OSD]).To(gomega.BeZero(), name)
+		g.Expect(matches[part.OSD].Disk != nil).To(gomega.Equal(tc.chosen), name)
+		g.Expect(refusal).To(gomega.ContainSubstring(tc.refusal), name)
+		g.Expect(refusal == "").To(gomega.Equal(tc.refusal == ""), name)
+	}
+
+	both := []Disk{partition("a", 1, 1), partition("a", 1, 2)}
+	gomega.NewWithT(t).Expect(Pair([]Vacancy{part}, both, all)[part.OSD].Disk).To(gomega.Equal(&both[1]))
+}
+
+func TestPartitionOf(t *testing.T) {
+	for names, want := range map[[2]string]int{
+		{"sda", "sda12"}: 12, {"nvme0n1", "nvme0n1p2"}: 2,
+		{"sda", "sda"}: WholeDisk, {"sda", "sdaa1"}: WholeDisk, {"sda", "dm-1"}: WholeDisk, {"sda", "p1"}: WholeDisk,
+	} {
+		gomega.NewWithT(t).Expect(PartitionOf(names[0], names[1])).To(gomega.Equal(want), "%v", names)
+	}
+}
