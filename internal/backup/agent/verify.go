@@ -91,7 +91,7 @@ func (v verifier) check(ctx context.Context, c *repository.Copy) error {
 		err = v.checkBucket(ctx, c, item, rotation)
 	case item.Kind == task.Secrets:
 		_, err = v.readIdentities(ctx, c.Item)
-	case item.LostBy != "" && item.Lacks > 0:
+	case item.SourceDamaged, item.LostBy != "" && item.Lacks > 0:
 		return failure.New(task.SourceFailed, "%s", item.Problem)
 	default:
 		err = v.checkStream(ctx, item, rotation)

@@ -66,6 +66,8 @@ type Item struct {
 	// Lost has some sequences that a server has lost. LostBy is its name if other replicas may have them.
 	Lost   []uint64 `json:"lost,omitempty"`
 	LostBy string   `json:"lostBy,omitempty"`
+	// SourceDamaged is true if a NatsCluster reported damage in the only replica.
+	SourceDamaged bool `json:"sourceDamaged,omitempty"`
 }
 
 // Folder returns the item's folder within any run. It identifies the item.

@@ -36,6 +36,8 @@ func Choose(copies []Copy, choice task.Choice, own string) (run, doubt string, v
 	doubts := []string{why, checkWriter(verified, own)}
 	if copies[0].Damaged {
 		doubts = append(doubts, "its newer copy in "+copies[0].Run+" is damaged, but may have more")
+	} else if copies[0].Partial && !copies[0].Verified {
+		doubts = append(doubts, "its newer copy in "+copies[0].Run+" is incomplete, but may have more")
 	}
 
 	doubts = slices.DeleteFunc(doubts, func(doubt string) bool { return doubt == "" })

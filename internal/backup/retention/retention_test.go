@@ -187,6 +187,7 @@ func TestChoose(t *testing.T) {
 		{copies: "9 15_ 12__", choice: task.BeforeLoss, run: "b"},
 		{copies: "15_ 12_", run: "b"},
 		{copies: "15~ 12~", run: "b"},
+		{copies: "5 9?~", run: "a", doubt: "in b is incomplete"},
 		{copies: "5 9?x", run: "a", doubt: "in b is damaged"},
 		{copies: "5 1*", run: "b", doubt: foreign},
 		{copies: "5 5", choice: task.BeforeLoss, run: "b"},

@@ -190,9 +190,10 @@ func (c *Client) checkLoss(
 	leader := after.Cluster.text("leader")
 	damaged := slices.Concat(c.damaged[task.StreamID(item.Name, after.Created)], c.damaged[task.Any])
 	isReplicated := after.Config.number("num_replicas") > 1
+	item.SourceDamaged = !isReplicated && slices.Contains(damaged, task.Any)
 	switch {
 	case item.Lacks > 0:
-	case !isReplicated && slices.Contains(damaged, task.Any):
+	case item.SourceDamaged:
 		item.Lacks = 1
 		item.Problem = "its only replica is damaged. See status.damagedStreams of the NatsCluster"
 	case isReplicated && (slices.Contains(damaged, leader) || slices.Contains(damaged, task.Any)):

@@ -62,6 +62,18 @@ func (c Contents) Join(earlier Contents) Contents {
 	return c
 }
 
+// CanHideMissingFile reports whether a scan could take the messages of a missing file for deleted ones. It tells
+// them apart by the stream's index, which is not written with too many gaps, and not read with too many subjects.
+func (c Contents) CanHideMissingFile() bool {
+	const (
+		maxIndexedGaps = 1_000_000
+		// maxIndexedMessages fit in an index of 16 MiB, even if each has its own subject of 300 bytes.
+		maxIndexedMessages = 50_000
+	)
+	hasUsableIndex := c.Gaps.Max <= maxIndexedGaps && c.Messages.Max <= maxIndexedMessages
+	return c.Gaps.Max > 0 && !hasUsableIndex
+}
+
 func (c Contents) isContiguous() bool { return c.Gaps.Max == 0 && c.Messages.Min > 0 }
 
 func (c Contents) hasFewer(other Contents) bool {

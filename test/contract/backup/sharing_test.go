@@ -90,6 +90,21 @@ func TestCopyOfAShortReplicaIsNotVerified(t *testing.T) {
 	s.backUpAndVerify(t, 2)
 }
 
+func TestCopyOfADamagedSingleReplicaIsNotVerified(t *testing.T) {
+	t.Parallel()
+	a := startNATS(t, "", 1)[0]
+	a.fill(jetstream.StreamConfig{Name: "A"}, 1)
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	s.backUpAndVerify(t, 1)
+
+	s.nats[0].Damaged = map[string][]string{task.StreamID("A", a.info("A").Created): {task.Any}}
+	fail(t, s.task(task.Backup, 2), task.SourceFailed, "its only replica is damaged")
+	fail(t, s.task(task.Verify, 2), task.SourceFailed, "its only replica is damaged")
+
+	s.nats[0].Damaged = nil
+	s.backUpAndVerify(t, 3)
+}
+
 func TestFolderBelongsToOneKubernetesCluster(t *testing.T) {
 	t.Parallel()
 	accounts := startNATS(t, "", 1)

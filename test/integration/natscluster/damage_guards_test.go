@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
@@ -92,7 +93,7 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 	l, _, members := startWithDamagedLeader(t, 3)
 	damaged, leaving, intact := members[0], members[1], members[2]
 	pvc := env.Get(l, "data-"+leaving+"-0", &corev1.PersistentVolumeClaim{})
-	l.annotate(v1beta1.AnnotationForceKeepLeaders, string(pvc.UID))
+	l.annotate(natsv1beta1.AnnotationForceUnverified, string(pvc.UID))
 	l.annotate(v1beta1.AnnotationReplaceServer, leaving)
 	l.untilReported(v1beta1.ReasonReplicasDiffer)
 	l.Eventually(func() any { return l.cluster("demo").Status.DamagedStreams }).Should(gomega.HaveExactElements(gomega.And(
@@ -102,7 +103,7 @@ func TestThirdReplicaOutlivesACopyOfTheDamagedOne(t *testing.T) {
 	l.Eventually(func() string { return fmt.Sprint(l.cluster("demo").Status.Waits) }).
 		Should(gomega.MatchRegexp("waiting for %[1]s to join the meta group.*describe pod %[1]s-0", leaving))
 	l.Eventually(func() any { return l.cluster("demo").Annotations }).Should(gomega.And(
-		gomega.Not(gomega.HaveKey(v1beta1.AnnotationKeepReplica)), gomega.HaveKey(v1beta1.AnnotationForceKeepLeaders)))
+		gomega.Not(gomega.HaveKey(v1beta1.AnnotationKeepReplica)), gomega.HaveKey(natsv1beta1.AnnotationForceUnverified)))
 	l.Eventually(func() bool {
 		c := l.cluster("demo")
 		return isRepaired(c) && steadystate.NATSReached(c) && c.Status.SpareServer == "" && len(c.Status.Removals) == 0
@@ -139,14 +140,9 @@ func TestScaleDownWaitsForALeaderThatItCannotMove(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	p := startPopulated(t, 4)
-	var pair *jetstream.StreamInfo
-	p.Eventually(func() []string {
-		pair = p.addStream(2)
-		return membersOf(pair)
-	}).WithPolling(time.Second).Should(gomega.ContainElement("demo-3"))
-	js, name := p.connect(p.user), pair.Config.Name
+	name, _ := p.followOnSurplus()
+	js := p.connect(p.user)
 	defer js.Conn().Close()
-	p.Expect(realnats.Lead(t.Context(), js, name, slices.Min(membersOf(pair)))).NotTo(gomega.BeNil())
 	p.change("demo", toThreeServers)
 	p.Expect(p.command("LeavingServerLeads")).
 		To(gomega.Equal("nats stream cluster step-down --preferred demo-3 -- " + name))

@@ -3,6 +3,7 @@
 package natscluster
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -62,6 +63,8 @@ type lab struct {
 	log      eventLog
 	// agents maps the UID of each Pod to the http.Handler of its sidecar.
 	agents sync.Map
+	// scrubImage is the default of controllerOptions.scrubImage.
+	scrubImage string
 	// stopControllers stops the controller that start launched.
 	stopControllers func()
 }
@@ -156,7 +159,7 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 		Metrics:   metrics.New(prometheus.NewRegistry(), "nats_operator"),
 		Namespace: controllerNamespace,
 		Exporter:  exporter, StoreCheckImage: o.storeCheckImage, ResyncPeriod: o.resync,
-		ScrubImage: o.scrubImage, ScrubTransport: sidecars{l},
+		ScrubImage: cmp.Or(o.scrubImage, l.scrubImage), ScrubTransport: sidecars{l},
 	}
 	if o.system == nil {
 		o.system = wrapSystem(func(c *sysapi.Client) observe.System { return rebound{c, l} })

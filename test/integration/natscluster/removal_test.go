@@ -49,7 +49,12 @@ type populated struct {
 
 func startPopulated(t *testing.T, replicas int32) *populated {
 	t.Helper()
-	l, operator := start(t), testjwt.NewOperator("main")
+	return populate(start(t), replicas)
+}
+
+func populate(l *lab, replicas int32) *populated {
+	l.Helper()
+	operator := testjwt.NewOperator("main")
 	l.Add(trust(operator), credentials(operator), trusting(withJetStream("demo", replicas)))
 	names := servers(l.untilSteady("demo"))
 	l.untilMeshed(names...)

@@ -69,6 +69,7 @@ func TestTransferAndEvacuationLoseNoMessages(t *testing.T) {
 	}
 	f.Eventually(f.events).
 		Should(gomega.ContainElements("east EvacuationRefused", "east MoveStarted", "east MoveDone", "east MoveRefused"))
+	f.Expect(f.events()).To(gomega.ContainElement("east ReplicasUnverified"))
 	ledger.Finish()
 }
 

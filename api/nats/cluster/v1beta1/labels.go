@@ -75,11 +75,6 @@ const (
 	//   - Value: A comma-separated list of `ID:SERVER`, with IDs from status.damagedStreams
 	//   - Cancel: Cancel the repair
 	AnnotationKeepReplica = "cluster.nats.mikluko.io/keep-replica"
-	// AnnotationForceKeepLeaders removes a server without waiting for a verification or making it the leader of its
-	// streams, so NATS copies the present leaders. The controller never removes it.
-	//   - On: NatsCluster
-	//   - Value: A comma-separated list of the servers' PVC UIDs
-	AnnotationForceKeepLeaders = "cluster.nats.mikluko.io/force-keep-leaders"
 	// AnnotationAcceptDataLoss gives up the data of a server that does not respond, so that its pending replacement or
 	// removal can proceed. The controller removes the annotation.
 	//   - On: NatsCluster

@@ -8,8 +8,8 @@ const (
 	//   - Value: The time in the condition's message, so that it cannot apply to a later loss
 	AnnotationAcceptStreamLoss = "jetstream.nats.mikluko.io/accept-stream-loss"
 	// AnnotationAcceptMessageLoss lets the controller delete or recreate a consumer whose Interest stream then drops
-	// messages, or remove replicas of a stream without checking the leader's.
-	//   - On: NatsConsumer, NatsStream, NatsKeyValue, NatsObjectStore
+	// messages.
+	//   - On: NatsConsumer
 	//   - Value: The value that the status gives
 	AnnotationAcceptMessageLoss = "jetstream.nats.mikluko.io/accept-message-loss"
 	// AnnotationAcceptMirrorLag lets the controller promote a mirror that is behind or cannot reach its origin. The

@@ -25,6 +25,10 @@
 - apiGroups: [cluster.nats.mikluko.io]
   resources: [natsclusters]
   verbs: [list]
+# The address and UID of a server's Pod, with which its sidecar verifies a stream before a replica is removed.
+- apiGroups: [""]
+  resources: [pods]
+  verbs: [get]
 # No list or watch. The controller reads the CA and credentials of each NatsConnection by name.
 - apiGroups: [""]
   resources: [secrets]

@@ -71,7 +71,7 @@ func SetScrub(set *appsv1.StatefulSet, cluster *v1beta1.NatsCluster, image strin
 	pod.Containers = append(pod.Containers, sidecar)
 }
 
-// scrubResources returns the sidecar's default resources. They suffice for two scans, and keep a Pod Guaranteed.
+// scrubResources returns the sidecar's default resources. They suffice for three scans, and keep a Pod Guaranteed.
 func scrubResources(pod corev1.PodSpec) corev1.ResourceRequirements {
 	limits := podspec.Resources("250m", "256Mi")
 	if lists.All(pod.Containers, isGuaranteed) {

@@ -1,5 +1,6 @@
 // Package access resolves the references of JetStream resources, balancers and evacuations to NATS connections, as far
-// as NatsReferenceGrants allow. It reports what is missing as a resource.Problem.
+// as NatsReferenceGrants allow. It reports what is missing as a resource.Problem. It also checks the replicas of a
+// stream before any of them is removed.
 package access
 
 import (
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/grants"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/streamscan"
 )
 
 // gateConnection waits for the NatsConnection that a resource refers to.
@@ -32,6 +34,8 @@ type Connector struct {
 	Pool   *connect.Pool
 	// Transport is jsapi.Over, or a wrapper around it.
 	Transport func(*nats.Conn) jsapi.Transport
+	// Scanner is needed only by CheckRemoval.
+	Scanner *streamscan.Scanner
 	// Dial makes Connect establish the connection, instead of relying on the NatsConnection's reconciler.
 	Dial bool
 	// LocalOnly refuses a JetStream domain other than that of the connected server.

@@ -27,11 +27,11 @@ var AskForRepair = wait.Do("Have the owner of the NatsCluster repair it, as the 
 // Damage has the NatsClusters that report on the replicas of streams. An account can only query a stream's leader.
 type Damage []clusterv1beta1.NatsCluster
 
-// ReadDamage lists the NatsClusters. Without a ClusterRole, it tries the given namespace and those in the connection's
+// ReadDamage lists the NatsClusters. Without a ClusterRole, it tries the given namespaces and those in the connection's
 // host names. It finds none for servers that this installation does not manage.
-func (c Connector) ReadDamage(ctx context.Context, conn *nats.Conn, namespace string) (Damage, error) {
+func (c Connector) ReadDamage(ctx context.Context, conn *nats.Conn, likely ...string) (Damage, error) {
 	var found Damage
-	namespaces := []string{metav1.NamespaceAll, namespace}
+	namespaces := append([]string{metav1.NamespaceAll}, likely...)
 	for _, url := range conn.Opts.Servers {
 		if service, _, is := strings.Cut(url, ".svc"); is {
 			namespaces = append(namespaces, service[strings.LastIndex(service, ".")+1:])
@@ -64,6 +64,12 @@ func (d Damage) Includes(cluster, stream string, created v1beta1.Timestamp) bool
 			return s.Stream == stream && s.Created == string(created)
 		})
 	})
+}
+
+// Namespaces returns those with a NatsCluster of the given name.
+func (d Damage) Namespaces(cluster string) []string {
+	named := lists.Filter(d, func(c clusterv1beta1.NatsCluster) bool { return c.Name == cluster })
+	return lists.Unique(lists.Map(named, func(c clusterv1beta1.NatsCluster) string { return c.Namespace }))
 }
 
 // Zones maps servers to their zones, if only one NatsCluster has the name and it spreads replicas.

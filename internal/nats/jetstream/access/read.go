@@ -11,10 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/consent"
-	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
@@ -22,9 +19,9 @@ import (
 )
 
 var (
-	// GateRead waits for a stream's leader to read every message, before other replicas are removed.
-	GateRead = wait.Gate{Name: "ReadingStream", Patience: 12 * time.Hour}
-	// gateUnread waits for another attempt after a leader's read of a stream has failed, or has had no clear result.
+	// gateRead waits for a stream's leader to read every message, before other replicas are removed.
+	gateRead = wait.Gate{Name: "ReadingStream", Patience: 12 * time.Hour}
+	// gateUnread waits for another attempt after the check of a stream has failed, or has had no clear result.
 	gateUnread = wait.Gate{Name: "StreamUnchecked", Patience: wait.Brief}
 )
 
@@ -51,24 +48,11 @@ type read struct {
 	err    error
 }
 
-// CheckLeader blocks until the leader of the resource's stream has read every message, which it requests through the
+// checkLeader blocks until the leader of the resource's stream has read every message, which it requests through the
 // resource's connection. NATS keeps and copies that replica, but notices a damaged block only when it reads it.
-func (c Connector) CheckLeader(ctx context.Context, r managed.Resource, leader string) wait.Wait {
-	anyway := consent.Consent{
-		On:    r.Object,
-		Key:   v1beta1.AnnotationAcceptMessageLoss,
-		Token: fmt.Sprint(r.UID(), ":", r.Object.GetGeneration()),
-		Loss:  loss.Loss{loss.Unknown("stream", r.Spec.ServerName(), "message")},
-	}
-
-	if anyway.Given() {
-		return wait.Wait{}
-	}
-
-	skip := anyway.Remedy("To skip the check, trust the leader's replica")
+func (c Connector) checkLeader(ctx context.Context, r managed.Resource, leader string) wait.Wait {
 	found := c.start(ctx, r, leader)
-	reading := GateRead.Closedf("%s is checking every message of %s before a replica is removed.", leader, r.Title()).
-		With(skip)
+	reading := gateRead.Closedf("%s is checking every message of %s before a replica is removed.", leader, r.Title())
 	select {
 	case <-found.done:
 	case <-time.After(smallReadTime):
@@ -96,12 +80,12 @@ func (c Connector) CheckLeader(ctx context.Context, r managed.Resource, leader s
 		advice = "Stop the stream's clients, and move the leader to a server that has not been checked"
 	default:
 		return gateUnread.If(found.err != nil, cause).
-			With(wait.Do("Check that the resource's NATS user may take snapshots"), skip)
+			With(wait.Do("Check that the resource's NATS user may take snapshots"))
 	}
 
 	found.expiry.Reset(failedReadLifetime)
 	return gate.Closed(cause).
-		With(wait.Do(advice, "nats", "stream", "cluster", "step-down", "--", r.Spec.ServerName()), skip)
+		With(wait.Do(advice, "nats", "stream", "cluster", "step-down", "--", r.Spec.ServerName()))
 }
 
 // start returns the read by the leader, which it begins if necessary.

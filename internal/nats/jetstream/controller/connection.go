@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/connect"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/streamscan"
 )
 
 const (
@@ -30,7 +31,8 @@ func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controlle
 	changed := &trigger{}
 	env := c.env
 	pool := &connect.Pool{Preset: Owner, Secrets: env.Live, OnChange: changed.enqueue}
-	c.access = access.Connector{Client: env.Client, Live: env.Live, Pool: pool, Transport: c.Transport}
+	scanner := &streamscan.Scanner{Live: env.Live}
+	c.access = access.Connector{Client: env.Client, Live: env.Live, Pool: pool, Transport: c.Transport, Scanner: scanner}
 	env.ResyncPeriod = min(secretPollInterval, env.ResyncPeriod)
 	env.RetryPeriod = redialInterval
 	env.FailureReason = natsv1beta1.ReasonConnectFailed
@@ -49,6 +51,7 @@ func (c *Controller) setupConnections(mgr ctrlmanager.Manager, options controlle
 
 	closePool := ctrlmanager.RunnableFunc(func(ctx context.Context) error {
 		<-ctx.Done()
+		scanner.Close()
 		pool.Close()
 		return nil
 	})

@@ -84,7 +84,8 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 		}
 		steps.Note(preview.Keep, next.Kept)
 		if changed := config.Diff(state.Current.Config.OwnedBy(next.Desired.Owner()), next.Desired); len(changed) > 0 {
-			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed)+promotionWarning(changed))
+			remarks := promotionWarning(changed) + removalRemark(state.Current, next.Desired)
+			steps.Note(preview.Update, s.Title()+": "+s.Spec.FieldNames(changed)+remarks)
 		}
 	}
 
@@ -96,6 +97,14 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 func promotionWarning(changed []string) string {
 	if slices.Contains(changed, "mirror") {
 		return "; it stops replicating, and cannot become a mirror again"
+	}
+	return ""
+}
+
+// removalRemark returns the remark for an update that waits for checkRemoval, or "".
+func removalRemark(current *jsapi.Info, desired config.Config) string {
+	if removesReplicas(current, desired) {
+		return "; its replicas are checked first where possible"
 	}
 	return ""
 }

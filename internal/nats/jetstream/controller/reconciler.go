@@ -28,8 +28,8 @@ const (
 	pollInterval = time.Second
 	// movePollInterval applies while the servers move or scale a stream.
 	movePollInterval = 2 * pollInterval
-	// readPollInterval applies while an update waits for the leader to read the stream.
-	readPollInterval = 5 * pollInterval
+	// checkPollInterval applies while an update waits for a check of the replicas.
+	checkPollInterval = 5 * pollInterval
 	// recheckInterval applies to states that end without a Kubernetes event, such as a missing stream.
 	recheckInterval = 30 * time.Second
 	// watchInterval replaces a longer resync period for the streams that needsWatching selects.

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/streamscan"
 )
 
 // update applies the declared fields and the ownership marker to an existing object.
@@ -35,8 +37,8 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 	}
 
 	if !s.IsConsumer() && removesReplicas(current, request) {
-		if w := s.access.CheckLeader(ctx, s.Resource, current.Cluster.Leader); w.Blocks() {
-			return nil, resource.Blocked(w).After(readPollInterval)
+		if err := s.checkRemoval(ctx, current); err != nil {
+			return nil, err
 		}
 	}
 
@@ -62,19 +64,53 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 	return info, nil
 }
 
-// removesReplicas reports whether an update can delete the message files of a follower.
+// removesReplicas reports whether an update can delete the message files of a replica.
 func removesReplicas(current *jsapi.Info, request config.Config) bool {
-	had := current.Config.Int("num_replicas")
-	followersHaveFiles := had > 1 && current.State.Messages > 0 && current.Config.Text("storage") != "memory"
-	scalesDown := request.Int("num_replicas") < had
+	hasFiles := current.State.Messages > 0 && current.Config.Text("storage") != "memory"
+	scalesDown := request.Int("num_replicas") < current.Config.Int("num_replicas")
 	moves := request["placement"] != nil && !config.Same(current.Config, request, "placement")
-	return followersHaveFiles && (scalesDown || moves)
+	return current.IsClustered() && hasFiles && (scalesDown || moves)
+}
+
+// checkRemoval blocks an update that removes replicas until their files have been checked.
+func (s *session) checkRemoval(ctx context.Context, current *jsapi.Info) error {
+	clusters, err := s.access.ReadDamage(ctx, s.conn, s.ConnectionRef.NamespaceFrom(s.key.Namespace))
+	if err != nil {
+		return err
+	}
+
+	group := current.Cluster
+	followers := lists.Map(group.Replicas, func(p jsapi.Peer) string { return p.Name })
+	w, unverified := s.access.CheckRemoval(ctx, access.Removal{
+		Stream: streamscan.Stream{
+			Name:       current.Name(),
+			Created:    current.CreatedAt(),
+			Cluster:    group.Name,
+			Members:    append(followers, group.Leader),
+			Namespaces: clusters.Namespaces(group.Name),
+			Witness:    access.WitnessOf(s.conn, group.Name),
+		},
+		Leader:    group.Leader,
+		Requester: s.Object,
+		Owner:     &s.Resource,
+	})
+	if w.Blocks() {
+		return resource.Blocked(w).After(checkPollInterval)
+	}
+
+	if unverified != "" {
+		s.Events.Warning(s.Object, nil, access.EventUnverified, "Update",
+			fmt.Sprintf("Did not verify all replicas of %s: %s.", s.Title(), unverified))
+	}
+	return nil
 }
 
 // checkReplicas blocks an update that adds, moves or removes replicas of a damaged stream. NATS keeps and copies the
 // leader's replica, even if that is the damaged one.
 func (s *session) checkReplicas(ctx context.Context, current *jsapi.Info, desired config.Config) error {
-	if config.Same(current.Config, desired, "num_replicas") && config.Same(current.Config, desired, "placement") {
+	keepsPlace := config.Same(current.Config, desired, "placement")
+	isSingle := current.Config.Int("num_replicas") == 1 // it has no better replica, so checkRemoval judges its move
+	if config.Same(current.Config, desired, "num_replicas") && (keepsPlace || isSingle) {
 		return nil
 	}
 	damage, err := s.access.ReadDamage(ctx, s.conn, s.ConnectionRef.NamespaceFrom(s.key.Namespace))

@@ -30,6 +30,8 @@ const (
 	// their turn, and for at least minRefusalBackoff.
 	refusalIntervals  = 5
 	minRefusalBackoff = 5 * time.Minute
+	// failedCheckBackoff replaces that minimum after a stream has failed its check, which reads all its files.
+	failedCheckBackoff = time.Hour
 	// defaultInterval is the default of spec.interval.
 	defaultInterval = time.Minute
 	// moveAgeDivisor adds that fraction of a move's age to movePollInterval, so that a long move is polled less often.
@@ -204,11 +206,12 @@ func (b *balancer) advance(ctx context.Context, snapshot *inventory.Snapshot, yi
 	}
 
 	if moves[0].Kind == v1beta1.MovePlacement {
-		if w := b.checkLeader(ctx, snapshot.Groups, placement.IDOf(moves[0])); w.Blocks() {
-			if w.Gate != access.GateRead {
-				b.skip(moves[0], errors.New(wait.Describe(w)))
+		id := placement.IDOf(moves[0])
+		if w := b.checkMove(ctx, snapshot, b.status.Cluster, id); w.Blocks() {
+			if !access.IsChecking(w) {
+				b.refuse(id, errors.New(wait.Describe(w)), max(failedCheckBackoff, refusalIntervals*b.interval))
 			}
-			return b.hold(v1beta1.ReasonUnsettled, w.Cause)
+			return b.hold(w.Gate.Name, w.Cause)
 		}
 	}
 
@@ -248,6 +251,7 @@ func (b *balancer) start(ctx context.Context, move v1beta1.Move) error {
 
 	if err == nil {
 		b.Events.Action(b.object, nil, eventMoveStarted, "Move", pendingMessage(move))
+		b.warnUnverified(placement.IDOf(move))
 	}
 
 	b.RequeueAfter(min(b.interval, movePollInterval))

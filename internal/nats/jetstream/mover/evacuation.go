@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/access"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/inventory"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 )
@@ -47,10 +48,10 @@ const (
 type evacuation struct {
 	*pass
 	self     *v1beta1.NatsClusterEvacuation
-	streams  []*placement.Group
+	snapshot *inventory.Snapshot
 	progress placement.Progress
-	// unread blocks if a stream stays because of checkLeader.
-	unread wait.Wait
+	// checking blocks while checkMove is checking a stream, and failedCheck if a stream has not passed.
+	checking, failedCheck wait.Wait
 	// unverified explains why a source that lists no streams is not known to be empty.
 	unverified error
 }
@@ -80,7 +81,7 @@ func (e *evacuation) run(ctx context.Context) error {
 
 	e.announce(eventMoveDone, "Moved", e.progress.Done)
 	// An unverified source usually has a replica that is being removed.
-	if len(state.Requested) > 0 || e.unverified != nil || e.unread.Gate == access.GateRead {
+	if len(state.Requested) > 0 || e.unverified != nil || e.checking.Blocks() {
 		e.RequeueAfter(movePollInterval)
 	}
 	if ready.Reason == v1beta1.ReasonTargetTagsInSource {
@@ -135,7 +136,7 @@ func (e *evacuation) observe(ctx context.Context) error {
 	})
 
 	e.progress = p
-	e.streams = snapshot.Groups
+	e.snapshot = snapshot
 	if p.Remaining == 0 && readyReason(state.MoverStatus) != v1beta1.ReasonEvacuated {
 		e.unverified = e.system().CheckLoaded(limited, snapshot.Servers, from)
 	}
@@ -162,20 +163,26 @@ func (e *evacuation) selectMoves(ctx context.Context) (next []placement.ID) {
 		return nil
 	}
 
-	reading := 0
+	checks := 0
 	byRetry := func(a, b placement.ID) int { return e.refused[a].retry.Compare(e.refused[b].retry) }
 	for _, id := range slices.SortedStableFunc(slices.Values(e.progress.Movable), byRetry) {
-		if len(state.Requested)+reading >= maxInFlight || time.Now().Before(e.refused[id].retry) {
+		if len(state.Requested)+checks >= maxInFlight || time.Now().Before(e.refused[id].retry) {
 			break
 		}
 
-		if w := e.checkLeader(ctx, e.streams, id); w.Blocks() {
-			e.unread = w
-			if w.Gate == access.GateRead {
-				reading++
+		w := e.checkMove(ctx, e.snapshot, e.self.Spec.From.Cluster, id)
+		if access.IsChecking(w) {
+			if checks == 0 { // the others wait for their turn
+				e.checking = w
 			}
+			checks++
 			continue
 		}
+		if w.Blocks() {
+			e.failedCheck = w
+			continue
+		}
+
 		next = append(next, id)
 		state.Requested = append(state.Requested,
 			v1beta1.RequestedMove{Account: id.Account, Stream: id.Stream, Time: new(metav1.Now())})
@@ -186,7 +193,10 @@ func (e *evacuation) selectMoves(ctx context.Context) (next []placement.ID) {
 // request starts the moves, and removes the refused ones from the status.
 func (e *evacuation) request(ctx context.Context, streams []placement.ID) error {
 	var started []placement.ID
-	defer func() { e.announce(eventMoveStarted, "Moving", started) }()
+	defer func() {
+		e.announce(eventMoveStarted, "Moving", started)
+		e.warnUnverified(started...)
+	}()
 
 	for _, id := range streams {
 		err := e.mover(id.Account).MoveToTags(ctx, id.Stream, e.self.Spec.To.ServerTags)
@@ -225,11 +235,14 @@ func (e *evacuation) report() metav1.Condition {
 	case v1beta1.ReasonEvacuated, v1beta1.ReasonTargetTagsInSource, v1beta1.ReasonDryRun:
 		reason = ready.Reason
 	}
+	if e.checking.Blocks() {
+		reason = e.checking.Gate.Name
+	}
 	if inFlight > 0 {
 		reason = v1beta1.ReasonMoving
 	}
 
-	progressing := condition(v1beta1.ConditionProgressing, inFlight > 0, reason, ready.Message)
+	progressing := condition(v1beta1.ConditionProgressing, inFlight > 0 || e.checking.Blocks(), reason, ready.Message)
 	e.SetConditions(ready, progressing, e.quorumCondition())
 	return ready
 }
@@ -266,8 +279,10 @@ func (e *evacuation) checkComplete() wait.Wait {
 	case len(e.self.Status.Planned) > 0:
 		return gateDryRun.Closed("This is a dry run. See status.planned.").
 			With(wait.EditSpec("To make these moves, remove spec.dryRun"))
-	case e.unread.Blocks():
-		return e.unread
+	case e.failedCheck.Blocks():
+		return e.failedCheck
+	case e.checking.Blocks():
+		return e.checking
 	case len(p.Damaged) > 0:
 		return access.GateIntact.Closedf("The replicas of %s differ, or are not all current.", streamNames(p.Damaged)).
 			With(access.AskForRepair)

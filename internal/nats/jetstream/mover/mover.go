@@ -31,6 +31,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
@@ -40,6 +41,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/streamscan"
 )
 
 var (
@@ -206,6 +208,10 @@ type pass struct {
 	send jsapi.Transport
 	// resources has the cached owners of streams, and is set by resolveOwners.
 	resources map[v1beta1.PinnedObject]managed.Resource
+	// clusters is set by markDamage.
+	clusters access.Damage
+	// unscanned has the reason for each stream whose replicas checkMove has not all verified.
+	unscanned map[placement.ID]string
 	// waits belong to the latest conditions, which a pass can set several times.
 	waits []wait.Wait
 }
@@ -217,6 +223,7 @@ func (r *reconciler) start(s *resource.Session, object client.Object) resource.H
 		history:    r.historyOf(object),
 		key:        client.ObjectKeyFromObject(object),
 		object:     object,
+		unscanned:  map[placement.ID]string{},
 	}
 
 	h := resource.Handler{Explain: explain, Report: p.finish}
@@ -392,23 +399,63 @@ func condition(conditionType string, isTrue bool, reason, message string) metav1
 
 // markDamage adds the damage that the NatsCluster reports, which one observation can miss, and its zones.
 func (p *pass) markDamage(ctx context.Context, cluster string, groups []*placement.Group) error {
-	reported, err := p.options.Access.ReadDamage(ctx, p.conn, p.key.Namespace)
+	own := p.key.Namespace
+	reported, err := p.options.Access.ReadDamage(ctx, p.conn, own, connectionRef(p.object).NamespaceFrom(own))
+	p.clusters = reported
 	zones := reported.Zones(cluster)
 	for _, g := range groups {
-		g.Damaged = g.Damaged || reported.Includes(cluster, g.Stream, g.Config.Created)
+		isSingle := !g.IsConsumer() && len(g.Members) == 1 // it has no better replica, so checkMove judges it
+		g.Damaged = g.Damaged || (!isSingle && reported.Includes(cluster, g.Stream, g.Config.Created))
 		g.Zones = zones
 	}
 	return err
 }
 
-// checkLeader blocks the move of a replicated file stream until its leader has read every message. The system account
-// cannot request that, so it needs the stream's resource.
-func (p *pass) checkLeader(ctx context.Context, groups []*placement.Group, id placement.ID) wait.Wait {
-	i := slices.IndexFunc(groups, func(g *placement.Group) bool { return g.ID == id })
-	g := groups[i]
-	replicated := len(g.Members) > 1
-	if !g.HasOwner() || !replicated || g.Config.InMemory {
+// checkMove is access.Connector.CheckRemoval for a stream that moves from the given NATS cluster.
+func (p *pass) checkMove(ctx context.Context, snapshot *inventory.Snapshot, cluster string, id placement.ID) wait.Wait {
+	g := lists.FirstOrZero(snapshot.Groups, func(g *placement.Group) bool { return g.ID == id })
+	if g.Config.InMemory {
 		return wait.Wait{}
 	}
-	return p.options.Access.CheckLeader(ctx, p.resources[g.Owner.PinnedObject], g.Leader)
+
+	// The connection of an evacuation can be to another NATS cluster, but the system account knows every server's ID.
+	witness := access.WitnessOf(p.conn, cluster)
+	isMember := func(s placement.Server) bool { return slices.Contains(g.Members, s.Name) }
+	if member := lists.FirstOrZero(snapshot.Servers, isMember); member.ID != "" {
+		witness = streamscan.Process{Name: member.Name, ID: member.ID}
+	}
+
+	removal := access.Removal{
+		Stream: streamscan.Stream{
+			Name:       g.Stream,
+			Created:    g.Config.Created,
+			Cluster:    cluster,
+			Members:    g.Members,
+			Namespaces: p.clusters.Namespaces(cluster),
+			Witness:    witness,
+		},
+		Leader:    g.Leader,
+		Requester: p.object,
+	}
+	if g.HasOwner() {
+		removal.Owner = new(p.resources[g.Owner.PinnedObject])
+	}
+
+	w, unverified := p.options.Access.CheckRemoval(ctx, removal)
+	p.unscanned[id] = unverified
+	return w
+}
+
+// warnUnverified names those of the moving streams whose replicas were not all verified.
+func (p *pass) warnUnverified(started ...placement.ID) {
+	var causes []string
+	for _, id := range started {
+		if why := p.unscanned[id]; why != "" {
+			causes = append(causes, msgfmt.Because(id.String(), why))
+		}
+	}
+	if len(causes) > 0 {
+		p.Events.Warning(p.object, nil, access.EventUnverified, "Move",
+			"Did not verify all replicas of "+strings.Join(causes, "; ")+".")
+	}
 }

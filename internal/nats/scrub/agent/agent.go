@@ -24,6 +24,8 @@ const (
 	Verification Slot = "/v1/verification"
 	// Examination reads the damaged streams, without waiting for a verification.
 	Examination Slot = "/v1/examination"
+	// Move reads one stream for the JetStream controller, before it moves or removes a replica.
+	Move Slot = "/v1/move"
 )
 
 const (
@@ -51,7 +53,9 @@ type ScanFunc func(context.Context, scrub.Request, func(scrub.Progress)) (scrub.
 // PUT returns the state of the requested scan, and starts it in place of one with another ID. DELETE stops the scan.
 func Handler(ctx context.Context, token string, scan ScanFunc) http.Handler {
 	mux := http.NewServeMux()
-	for _, path := range []Slot{Verification, Examination} {
+	found := &findings{}
+	mux.HandleFunc("POST "+findingsPath, found.take)
+	for path, scan := range map[Slot]ScanFunc{Verification: scan, Examination: scan, Move: found.recording(scan)} {
 		s := &slot{scan: scan}
 		mux.HandleFunc("DELETE "+string(path), func(http.ResponseWriter, *http.Request) { s.stop() })
 		mux.HandleFunc("PUT "+string(path), func(w http.ResponseWriter, r *http.Request) {

@@ -51,7 +51,7 @@ func TestScanGivesUpBeforeTheContainerRunsOutOfMemory(t *testing.T) {
 	g := gomega.NewWithT(t)
 	budget := func(limit string) uint64 { return memoryBudget(fstest.MapFS{"memory.max": {Data: []byte(limit)}}) }
 	g.Expect(budget("max\n")).To(gomega.Equal(uint64(math.MaxUint64)))
-	g.Expect(budget("1000\n")).To(gomega.BeEquivalentTo(400))
+	g.Expect(budget("1000\n")).To(gomega.BeEquivalentTo(300))
 
 	ctx, stop := withMemoryBudget(t.Context(), budget("1000"))
 	defer stop()

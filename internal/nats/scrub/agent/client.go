@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -21,6 +22,9 @@ const (
 	maxValues = 250_000
 )
 
+// ErrOutdated means that the sidecar does not have the slot.
+var ErrOutdated = errors.New("its sidecar is outdated until its next rolling restart")
+
 // direct ignores any proxy in the environment.
 var direct http.RoundTripper = &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: memlimit.MaxHeaderBytes}
 
@@ -32,9 +36,13 @@ type Client struct {
 }
 
 // Ensure starts the scan unless it has been started, and returns its state.
-func (c Client) Ensure(ctx context.Context, slot Slot, request scrub.Request) (state State, err error) {
+func (c Client) Ensure(ctx context.Context, slot Slot, request scrub.Request) (State, error) {
 	body, _ := json.Marshal(request) // it has only strings and numbers
-	reply, err := c.send(ctx, http.MethodPut, slot, body)
+	return c.requestState(ctx, http.MethodPut, slot, body)
+}
+
+func (c Client) requestState(ctx context.Context, method string, slot Slot, body []byte) (state State, err error) {
+	reply, err := c.send(ctx, method, slot, body)
 	if err != nil {
 		return State{}, err
 	}
@@ -67,6 +75,9 @@ func (c Client) send(ctx context.Context, method string, slot Slot, body []byte)
 	}
 	defer func() { _ = response.Body.Close() }()
 
+	if response.StatusCode == http.StatusNotFound {
+		return nil, ErrOutdated
+	}
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("port %d of the Pod returned status %d", Port, response.StatusCode)
 	}

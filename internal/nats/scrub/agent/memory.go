@@ -17,8 +17,8 @@ import (
 // scan therefore gives up first.
 
 const (
-	// budgetPercent of the container's limit leaves room for the other slot's scan, and for the sidecar itself.
-	budgetPercent = 40
+	// budgetPercent of the container's limit leaves room for the other two slots' scans, and for the sidecar itself.
+	budgetPercent = 30
 	usualMemory   = 48 << 20
 	memoryPoll    = 20 * time.Millisecond
 )

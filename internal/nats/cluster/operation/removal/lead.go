@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -54,14 +55,14 @@ func (in Input) followedStreams(server string) []settled.Group {
 
 // checkLeaders blocks the evacuation until the replicas of the server's streams have been verified.
 //
-// Unless all of them were found intact, the server must also lead them. A server notices a damaged block only when it
-// reads it, so the copy of another replica can lack messages that this one has. If move cannot give it the leadership,
-// a third replica must stay, which then shows the difference. With three replicas, the leadership is not enough,
-// because NATS can pass it on before the copy begins.
+// The server must also lead each stream whose other replicas were not found intact. A server notices a damaged block
+// only when it reads it, so the copy of another replica can lack messages that this one has.
+// If move cannot give it the leadership, a third replica must stay, which then shows the difference. With three
+// replicas, the leadership is not enough, because NATS can pass it on before the copy begins.
 func (in Input) checkLeaders(server observe.Server, move func(settled.Group) bool) wait.Wait {
 	anyway := consent.Consent{
 		On:    in.Cluster,
-		Key:   v1beta1.AnnotationForceKeepLeaders,
+		Key:   natsv1beta1.AnnotationForceUnverified,
 		Token: volumeUID(in.Cluster, server),
 		List:  true,
 		Loss:  loss.Loss{loss.Unknown("server", server.Name, "message")},
@@ -84,7 +85,7 @@ func (in Input) checkLeaders(server observe.Server, move func(settled.Group) boo
 	var commands []wait.Remedy
 	for _, id := range in.followedStreams(server.Name) {
 		group := in.Settled.Replicas[id]
-		if need.IsMet() && group.On(server.Name).Gaps.Max == 0 { // deletions can hide a missing file from a scan
+		if need.IsMetFor(group) && !group.On(server.Name).CanHideMissingFile() {
 			continue
 		}
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -34,7 +35,7 @@ func TestLeavingServerLeadsFirst(t *testing.T) {
 		"reported": {change: func(in *Input, _ *group) {
 			in.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{GroupReference: id, Damaged: []string{"q-3"}}}
 		}},
-		"consent": {change: func(in *Input, _ *group) { annotated(v1beta1.AnnotationForceKeepLeaders, "vol")(in) }},
+		"consent": {change: func(in *Input, _ *group) { annotated(natsv1beta1.AnnotationForceUnverified, "vol")(in) }},
 	} {
 		in, g := given(), group{Leader: "q-0", Replicas: []replicas.Replica{
 			{Server: "q-3", State: replicas.Current, Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"},
@@ -54,14 +55,50 @@ func TestLeavingServerLeadsFirst(t *testing.T) {
 
 func TestTrustingTheLeadersKeepsOtherServersInTheList(t *testing.T) {
 	in := given()
-	annotated(v1beta1.AnnotationForceKeepLeaders, "other")(&in)
+	annotated(natsv1beta1.AnnotationForceUnverified, "other")(&in)
 	in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Account: "A", Name: "S"}}}
 	in.Settled.Replicas = map[settled.Group]replicas.Group{{Account: "A", Stream: "S"}: {
 		Leader: "q-0", Replicas: []replicas.Replica{{Server: "q-3", Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"}},
 	}}
 	remedies := in.checkLeaders(in.Servers[3], func(settled.Group) bool { return false }).Remedies
-	if got := remedies[len(remedies)-1].Command; !slices.Contains(got, v1beta1.AnnotationForceKeepLeaders+"=other,vol") {
+	got := remedies[len(remedies)-1].Command
+	if !slices.Contains(got, natsv1beta1.AnnotationForceUnverified+"=other,vol") {
 		t.Errorf("the command is %q", got)
+	}
+}
+
+func TestRemovalWaitsOnlyForResultsThatItNeeds(t *testing.T) {
+	type group = replicas.Group
+	listed := func(count int) func(*Input, *group) {
+		return func(in *Input, _ *group) {
+			status := &in.Cluster.Status
+			status.DamagedStreams = slices.Repeat([]v1beta1.DamagedStream{{Damaged: []string{"q-0"}}}, count)
+			status.Verification.Members = []common.MemberVerification{
+				{Name: "q-0", Result: common.Damaged, StartedAt: new(metav1.Unix(11, 0))},
+			}
+		}
+	}
+	for name, tc := range map[string]struct {
+		change func(*Input, *group)
+		waits  bool
+	}{
+		"file stream":   {func(*Input, *group) {}, true},
+		"moving":        {func(_ *Input, g *group) { g.Moving = true }, false},
+		"empty":         {func(_ *Input, g *group) { g.Replicas[0].Messages.Max = 0 }, false},
+		"listed damage": {listed(1), false},
+		"full list":     {listed(v1beta1.MaxDamagedStreams), true},
+	} {
+		in := given()
+		in.Servers[0].Pod.Spec.Containers = []corev1.Container{{Name: "scrub-store", Image: "i"}}
+		in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Name: "S"}}}
+		in.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "q-3", Phase: v1beta1.RemovalEvacuating}}
+		g := group{Replicas: []replicas.Replica{{Server: "q-3", Contents: replicas.Sample(1, 1, 1)}, {Server: "q-0"}}}
+		tc.change(&in, &g)
+		in.Settled.Replicas = map[settled.Group]group{{Stream: "S"}: g}
+
+		if got := in.checkLeaders(in.Servers[3], nil); (got.Gate == gateVerified) != tc.waits {
+			t.Errorf("%s: got %+v", name, got)
+		}
 	}
 }
 
@@ -80,7 +117,7 @@ func TestReplicasAreVerifiedAfterTheRemovalBegins(t *testing.T) {
 		"damaged":    {common.Damaged, 11, "i", "", gateVerified},
 	} {
 		in := given()
-		annotated(v1beta1.AnnotationForceKeepLeaders, tc.trusted)(&in)
+		annotated(natsv1beta1.AnnotationForceUnverified, tc.trusted)(&in)
 		in.Servers[0].Pod.Spec.Containers = []corev1.Container{{Name: "scrub-store", Image: tc.image}}
 		in.Settled.Servers["q-3"] = settled.ServerFacts{Streams: []settled.StoredStream{{Name: "S"}}}
 		in.Settled.Replicas = map[settled.Group]replicas.Group{{Stream: "S"}: {
@@ -90,16 +127,16 @@ func TestReplicasAreVerifiedAfterTheRemovalBegins(t *testing.T) {
 		status.Removals = []v1beta1.RemovalStatus{{Name: "q-3", Phase: v1beta1.RemovalEvacuating, Since: metav1.Unix(10, 0)}}
 		status.Verification.Members = []common.MemberVerification{
 			{Name: "q-0", Result: tc.result, StartedAt: new(metav1.Unix(tc.started, 0))},
-			{Name: "q-3", Result: common.Verified, StartedAt: new(metav1.Unix(11, 0))},
+			{Name: "q-3", Result: common.Unverified, StartedAt: new(metav1.Unix(11, 0))},
 		}
 		if got := in.checkLeaders(in.Servers[3], func(settled.Group) bool { return false }); got.Gate != tc.want {
 			t.Errorf("%s: got %+v", name, got)
 		}
 
-		in.Settled.Replicas[settled.Group{Stream: "S"}].Replicas[0].Contents = replicas.Sample(1, 3, 2)
+		in.Settled.Replicas[settled.Group{Stream: "S"}].Replicas[0].Contents = replicas.Sample(1, 3_000_000, 2)
 		got := in.checkLeaders(in.Servers[3], func(settled.Group) bool { return false })
 		if got.Blocks() != (tc.trusted == "") {
-			t.Errorf("%s, with gaps: got %+v", name, got)
+			t.Errorf("%s, with too many gaps: got %+v", name, got)
 		}
 	}
 }

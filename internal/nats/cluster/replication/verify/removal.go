@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -17,9 +18,10 @@ type Need struct {
 	// Servers have the replicas that stay or may be copied.
 	Servers []string
 	// After is the start of the removal.
-	After  time.Time
-	status verification.Status
-	damage []v1beta1.DamagedStream
+	After   time.Time
+	leaving string
+	status  verification.Status
+	damage  []v1beta1.DamagedStream
 }
 
 // BeforeRemoval returns the need of the removal in progress. A lost server lists no streams, and so needs nothing.
@@ -41,6 +43,7 @@ func BeforeRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict) Need {
 	return Need{
 		Servers: lists.Unique(servers),
 		After:   leaving.Since.Time,
+		leaving: leaving.Name,
 		status:  cluster.Status.Verification,
 		damage:  cluster.Status.DamagedStreams,
 	}
@@ -57,10 +60,11 @@ func (n Need) Pending(servers observe.Servers) []string {
 	})
 }
 
-// IsMet reports whether all the servers have been found intact.
-func (n Need) IsMet() bool {
-	return len(n.Servers) > 0 &&
-		lists.All(n.Servers, func(name string) bool { return verification.VerifiedAfter(n.status, name, n.After) })
+// IsMetFor reports whether all servers that keep a replica of a stream have been found intact.
+func (n Need) IsMetFor(g replicas.Group) bool {
+	return n.leaving != "" && lists.All(g.Replicas, func(r replicas.Replica) bool {
+		return r.Server == n.leaving || verification.VerifiedAfter(n.status, r.Server, n.After)
+	})
 }
 
 func (n Need) lacksResult(server string) bool {

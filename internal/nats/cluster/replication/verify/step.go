@@ -36,6 +36,8 @@ type Memory struct {
 	unreachable sync.Map
 	// examination is the one in progress, or nil.
 	examination *examination
+	// collected is the time of the last collectFindings.
+	collected time.Time
 }
 
 type attempt struct{ server, scan string }
@@ -74,6 +76,7 @@ func (r *Result) follow(age time.Duration) {
 func (a Actor) Run(ctx context.Context, snap observe.Snapshot, damage []v1beta1.DamagedStream) Result {
 	result := Result{Damage: damage}
 	if snap.Cluster.Spec.JetStream != nil {
+		a.collectFindings(ctx, snap, &result)
 		a.verify(ctx, snap, &result)
 		a.examine(ctx, snap, &result)
 	}

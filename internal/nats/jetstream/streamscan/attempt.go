@@ -1,0 +1,178 @@
+package streamscan
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+)
+
+const (
+	pollInterval = time.Second / 2
+	// A sidecar may be unreachable, and the replicas may disagree after their scans, for minPatience plus the time
+	// that the scans have taken, divided by patienceDivisor. A brief problem then wastes no long scan.
+	minPatience     = 10 * time.Second
+	patienceDivisor = 10
+	// coolDown is how long a sidecar that ran out of memory gets no scan, because each exit makes its Pod unready.
+	coolDown    = 30 * time.Minute
+	percentStep = 10
+	mebibyte    = 1 << 20
+)
+
+// An attempt scans the replicas of a stream once.
+type attempt struct {
+	*Scanner
+	stream             Stream
+	requesterNamespace string
+	onProgress         func(percent int, scanTime time.Duration)
+}
+
+// run returns the result, and how long the scans took. Each namespace has one place in a NatsCluster's queue.
+func (a attempt) run(ctx context.Context) (Result, time.Duration) {
+	leaveNamespace, err := a.queues.enter(ctx, "from/"+a.requesterNamespace+"/"+a.stream.Cluster)
+	if err != nil {
+		return resultOf(err), 0
+	}
+	defer leaveNamespace()
+
+	at, err := a.locate(ctx)
+	if err != nil {
+		return resultOf(err), 0
+	}
+
+	leaveCluster, err := a.queues.enter(ctx, "in/"+at.cluster.Namespace+"/"+at.cluster.Name)
+	if err != nil {
+		return resultOf(err), 0
+	}
+	defer leaveCluster()
+
+	at.servers, err = a.readServers(ctx, &at.cluster, a.stream.Members...) // the wait can have taken hours
+	if err != nil {
+		return resultOf(err), 0
+	}
+
+	start := time.Now()
+	scans := a.scanAll(ctx, at)
+	duration := time.Since(start)
+
+	observeGroup := func() replicas.Group { return at.observe(ctx).Replicas[at.id] }
+	group := awaitAgreement(ctx, patienceAfter(duration), observeGroup)
+	return judge(a.stream.Members, scans, group), duration
+}
+
+func patienceAfter(scanTime time.Duration) time.Duration {
+	return minPatience + scanTime/patienceDivisor
+}
+
+func resultOf(err error) Result {
+	if errors.Is(err, errNotManaged) {
+		return notManaged
+	}
+	return Result{Verdict: Failed, Cause: err.Error()}
+}
+
+// scanAll scans the stream on all its servers that have a sidecar, at the same time. The first reports the progress.
+// One failure ends all scans.
+func (a attempt) scanAll(ctx context.Context, at location) map[string]agent.State {
+	rate := cmp.Or(at.cluster.Spec.Verification.MebibytesPerSecond, v1beta1.DefaultVerificationRate)
+	request := scrub.Request{
+		ID:             rand.Text(),
+		BytesPerSecond: int64(rate) * mebibyte,
+		Streams:        []scrub.StreamID{{Account: at.id.Account, Name: at.id.Stream}},
+	}
+
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+
+	start := time.Now()
+	servers := lists.Filter(at.servers, observe.Server.HasScrub)
+	states := make([]agent.State, len(servers))
+	observe.Concurrently(ctx, len(servers), func(i int) {
+		report, err := scan(ctx, servers[i], request, func(p scrub.Progress) {
+			if i == 0 {
+				percent := int(100 * min(p.Done, p.Total) / max(p.Total, 1))
+				a.onProgress(percent-percent%percentStep, time.Since(start))
+			}
+		})
+		states[i].Report = report
+		if err != nil {
+			fail(fmt.Errorf("%s: %w", servers[i].Name, err))
+			states[i].Failure = context.Cause(ctx).Error()
+		}
+	})
+
+	scans := map[string]agent.State{}
+	for i, server := range servers {
+		scans[server.Name] = states[i]
+	}
+	return scans
+}
+
+// scan follows one server's scan to its end. The sidecar ends a scan that stops advancing.
+func scan(
+	ctx context.Context, server observe.Server, request scrub.Request, onProgress func(scrub.Progress),
+) (*scrub.Report, error) {
+	if time.Since(server.ScrubOutOfMemory()) < coolDown {
+		return nil, errors.New("its sidecar ran out of memory; raise the limit in spec.verification.resources")
+	}
+
+	sidecar := agent.Client{URL: server.ScrubURL(), Token: string(server.Pod.UID)}
+	defer func() { _ = sidecar.Stop(context.WithoutCancel(ctx), agent.Move) }() // otherwise the scan runs to its end
+
+	start := time.Now()
+	lastReply := start
+	var done int64
+	for ctx.Err() == nil {
+		state, err := sidecar.Ensure(ctx, agent.Move, request)
+		switch {
+		case errors.Is(err, agent.ErrOutdated):
+			return &scrub.Report{Streams: []scrub.Stream{{Unverified: err.Error()}}}, nil
+		case err != nil:
+			if time.Since(lastReply) > patienceAfter(lastReply.Sub(start)) {
+				return nil, err
+			}
+		case state.Report != nil:
+			return state.Report, nil
+		case state.Failure != "":
+			return nil, errors.New(state.Failure)
+		case state.Done < done:
+			return nil, errors.New("its sidecar has restarted")
+		default:
+			lastReply = time.Now()
+			done = state.Done
+			onProgress(state.Progress)
+		}
+		time.Sleep(pollInterval)
+	}
+	return nil, ctx.Err()
+}
+
+// awaitAgreement returns an observation in which the replicas agree, or else the last that showed a problem. Once they
+// have differed, they must match exactly, because a burst of traffic can hide a difference.
+func awaitAgreement(ctx context.Context, patience time.Duration, observeGroup func() replicas.Group) replicas.Group {
+	deadline := time.Now().Add(patience)
+	hasDiffered := false
+	var problem replicas.Group
+	for ctx.Err() == nil && time.Now().Before(deadline) {
+		g := observeGroup()
+		if g.Matches() || (g.Agrees() && !hasDiffered) {
+			return g
+		}
+
+		if !g.Agrees() {
+			problem = g
+		}
+		hasDiffered = hasDiffered || g.Reason != ""
+		time.Sleep(pollInterval)
+	}
+	return problem
+}

@@ -1,0 +1,162 @@
+package streamscan
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
+	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
+)
+
+// A pair is a stream with the sequences 1 to 9 on the leader a and the follower b.
+type pair struct {
+	scans map[string]agent.State
+	group replicas.Group
+}
+
+func newPair() *pair {
+	p := &pair{scans: map[string]agent.State{}, group: replicas.Group{Leader: "a", Size: 2}}
+	for _, server := range []string{"a", "b"} {
+		all := seqset.Between(1, 9)
+		files := scrub.Stream{Sequences: &scrub.Sequences{Last: 9, Held: all, Readable: all}}
+		p.scans[server] = agent.State{Report: &scrub.Report{Streams: []scrub.Stream{files}}}
+		p.group.Replicas = append(p.group.Replicas,
+			replicas.Replica{Server: server, State: replicas.Current, Contents: replicas.Sample(1, 9, 9)})
+	}
+	return p
+}
+
+func (p *pair) files(server string) *scrub.Stream { return &p.scans[server].Report.Streams[0] }
+
+// drop removes a message from the files and the counts of a replica.
+func (p *pair) drop(replica int, sequence uint64) {
+	r := &p.group.Replicas[replica]
+	r.Contents = replicas.Sample(1, 9, 8)
+	rest := seqset.Between(1, 9).Without(seqset.Between(sequence, sequence))
+	p.files(r.Server).Sequences = &scrub.Sequences{Last: 9, Held: rest, Readable: rest}
+}
+
+func TestJudge(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*pair)
+		want   Verdict
+	}{
+		"intact":            {func(*pair) {}, Verified},
+		"same deletion":     {func(p *pair) { p.drop(0, 4); p.drop(1, 4) }, Verified},
+		"no sequences":      {func(p *pair) { p.files("a").Sequences = nil }, Verified},
+		"corrupt leader":    {func(p *pair) { p.files("a").Damage = "x" }, Damaged},
+		"corrupt follower":  {func(p *pair) { p.files("b").Damage = "x" }, Damaged},
+		"dropped message":   {func(p *pair) { p.drop(0, 4) }, Damaged},
+		"different holes":   {func(p *pair) { p.drop(0, 4); p.drop(1, 5) }, Damaged},
+		"unknown format":    {func(p *pair) { p.files("b").Unverified = "x" }, Unverifiable},
+		"no sidecar":        {func(p *pair) { delete(p.scans, "a") }, Unverifiable},
+		"failed scan":       {func(p *pair) { p.scans["b"] = agent.State{Failure: "x"} }, Failed},
+		"empty report":      {func(p *pair) { p.scans["b"].Report.Streams = nil }, Failed},
+		"recreated":         {func(p *pair) { p.files("b").Created = time.Unix(1, 0) }, Failed},
+		"lagging":           {func(p *pair) { p.group.Replicas[1].State = replicas.Lagging }, Failed},
+		"silent":            {func(p *pair) { p.group.Replicas = p.group.Replicas[:1] }, Failed},
+		"one more replica":  {func(p *pair) { p.group.Size = 3 }, Failed},
+		"failed, no others": {func(p *pair) { p.scans = map[string]agent.State{"b": {}} }, Failed},
+		"failed and corrupt": {func(p *pair) {
+			p.scans["a"] = agent.State{}
+			p.files("b").Damage = "x"
+		}, Damaged},
+	} {
+		p := newPair()
+		tc.change(p)
+		p.group.Finding = p.group.Compare()
+		if got := judge([]string{"a", "b"}, p.scans, p.group); got.Verdict != tc.want {
+			t.Errorf("%s: got %+v, want %d", name, got, tc.want)
+		}
+	}
+}
+
+func TestGapsNeedAUsableIndex(t *testing.T) {
+	for _, tc := range []struct {
+		messages, gaps uint64
+		want           Verdict
+	}{{50_001, 0, Verified}, {50_000, 1_000_000, Verified}, {50_001, 1, Unverifiable}, {2, 1_000_001, Unverifiable}} {
+		p := newPair()
+		for i := range p.group.Replicas {
+			p.group.Replicas[i].Contents = replicas.Sample(1, tc.messages+tc.gaps, tc.messages)
+		}
+		if got := judge([]string{"a", "b"}, p.scans, p.group); got.Verdict != tc.want {
+			t.Errorf("%+v: got %+v", tc, got)
+		}
+	}
+}
+
+func TestEveryDamagedReplicaIsNamed(t *testing.T) {
+	p := newPair()
+	p.files("a").Damage = "x"
+	p.files("b").Damage = "y"
+	got := judge([]string{"a", "b"}, p.scans, p.group)
+	if got.Cause != "a has x; b has y" || !slices.Equal(got.Suspects, []string{"a", "b"}) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestReplicaIsPreferredOnlyOverADoubtedOne(t *testing.T) {
+	p := newPair()
+	p.files("a").Unverified = "x"
+	if got := judge([]string{"a", "b"}, p.scans, p.group); !slices.Equal(got.Preferred, []string{"b"}) {
+		t.Errorf("with a doubt: got %+v", got)
+	}
+
+	delete(p.scans, "a")
+	if got := judge([]string{"a", "b"}, p.scans, p.group); got.Preferred != nil {
+		t.Errorf("without a sidecar: got %+v", got)
+	}
+}
+
+func TestOnlyAFailureIsRepeatedSoon(t *testing.T) {
+	for verdict, want := range map[Verdict]time.Duration{Failed: time.Minute, Damaged: 4 * time.Hour} {
+		if got := (Result{Verdict: verdict}).lifetime(time.Hour); got != want {
+			t.Errorf("verdict %d: got %s", verdict, got)
+		}
+	}
+}
+
+func TestDifferenceEndsOnlyWithAnExactMatch(t *testing.T) {
+	short := newPair()
+	short.drop(0, 4)
+	blurred := short.group // it has no finding
+	differing := short.group
+	differing.Finding = differing.Compare()
+
+	for name, tc := range map[string]struct {
+		first, later replicas.Group
+		agrees       bool
+	}{
+		"brief":          {differing, newPair().group, true},
+		"lasting":        {differing, differing, false},
+		"hidden by load": {differing, blurred, false},
+		"only silent":    {replicas.Group{}, blurred, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			next := tc.first
+			got := awaitAgreement(t.Context(), minPatience, func() replicas.Group {
+				observed := next
+				next = tc.later
+				return observed
+			})
+			if got.Agrees() != tc.agrees || (got.Reason == "") != tc.agrees {
+				t.Errorf("%s: got %+v", name, got)
+			}
+		})
+	}
+}
+
+func TestFailureDoesNotClearDamage(t *testing.T) {
+	for _, tc := range []struct{ previous, next, want Verdict }{
+		{Damaged, Failed, Damaged}, {Damaged, Verified, Verified}, {Pending, Failed, Failed},
+	} {
+		if got := (Result{Verdict: tc.next}).following(Result{Verdict: tc.previous}); got.Verdict != tc.want {
+			t.Errorf("%+v: got %d", tc, got.Verdict)
+		}
+	}
+}
