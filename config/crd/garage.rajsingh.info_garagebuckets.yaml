@@ -180,6 +180,11 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object
+              deleteContents:
+                description: |-
+                  deleteContents makes deletionPolicy Delete also delete the bucket's objects, which cannot be undone. It has no
+                  effect with Retain. Defaults to false. Mutable, also while the deletion waits.
+                type: boolean
               deletionPolicy:
                 default: Retain
                 description: |-

@@ -17,7 +17,7 @@ var (
 	// decisionPackages matches the files that may hold decision code, and wiringPackages the exceptions among them.
 	decisionPackages = regexp.MustCompile(
 		`^internal/(\w+/cluster|nats/(settled|replicas|grants|auth/revocation` +
-			`|jetstream/(config|discard|lifecycle|placement))` +
+			`|jetstream/(config|discard|lifecycle|placement))|garage/emptying` +
 			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(gates|fact)|backup/(retention|overwrite))/`,
 	)
 	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/(repair|trim)\.go`) // those files run in an init container

@@ -102,6 +102,10 @@ type GarageBucketSpec struct {
 	// +optional
 	// +kubebuilder:default=Retain
 	DeletionPolicy ResourceDeletionPolicy `json:"deletionPolicy,omitempty"`
+	// deleteContents makes deletionPolicy Delete also delete the bucket's objects, which cannot be undone. It has no
+	// effect with Retain. Defaults to false. Mutable, also while the deletion waits.
+	// +optional
+	DeleteContents bool `json:"deleteContents,omitempty"`
 }
 
 // LocalAlias is a bucket name that only one key can use.

@@ -37,6 +37,10 @@ const (
 	ReasonBucketMissing = "BucketMissing"
 	// ReasonBucketNotEmpty (False) means that objects block the bucket's deletion.
 	ReasonBucketNotEmpty = "BucketNotEmpty"
+	// ReasonDeletingContents (False) means that the operator is deleting the bucket's objects.
+	ReasonDeletingContents = "DeletingContents"
+	// ReasonPartlyDeleted (False) means that the deletion of the bucket's objects was stopped halfway.
+	ReasonPartlyDeleted = "PartlyDeleted"
 	// ReasonLifecycleUnsupported (False) means that Garage did not store the lifecycle rules.
 	ReasonLifecycleUnsupported = "LifecycleUnsupported"
 	// ReasonCORSUnsupported (False) means that Garage did not store the CORS rules.

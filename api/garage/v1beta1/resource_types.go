@@ -10,6 +10,12 @@ import (
 // applying its manifest.
 const AnnotationDeletionPending = "garage.rajsingh.info/deletion-pending"
 
+// AnnotationAcceptObjectLoss accepts that a bucket lacks the objects that spec.deleteContents deleted before the
+// deletion was stopped.
+//   - On: GarageBucket
+//   - Value: The key ID in the Ready condition
+const AnnotationAcceptObjectLoss = "garage.rajsingh.info/accept-object-loss"
+
 // Finalizers.
 const (
 	// FinalizerBucket blocks deletion of a GarageBucket until its deletion policy is applied.

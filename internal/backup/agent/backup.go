@@ -49,6 +49,7 @@ func (a *agent) backup(ctx context.Context) error {
 				*repository.Item, error,
 			) {
 				copied, err := client.Backup(ctx, d, a.slots, item)
+				copied.HasGap = b.PartlyDeleted
 				return &copied, err
 			})
 		}

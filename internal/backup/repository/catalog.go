@@ -35,6 +35,7 @@ type Summary struct {
 	// Weight is retention.Copy.Weight.
 	Weight int64 `json:"weight,omitempty"`
 	// HasGap is true while a stream lacks messages that a server has lost, even if that no longer fails a backup.
+	// For a bucket, it is task.Target.PartlyDeleted.
 	HasGap bool `json:"hasGap,omitempty"`
 	// Gaps is retention.Copy.Gaps.
 	Gaps int `json:"gaps,omitempty"`

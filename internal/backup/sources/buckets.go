@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
+	"github.com/holdfast-dev/holdfast/internal/garage/emptying"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -108,8 +109,10 @@ func (c *Cluster) Select(ctx context.Context, source v1alpha1.GarageSource, to t
 		if adminapi.IgnoreTooLarge(err) != nil {
 			return nil, c.explain(err)
 		}
+		deletion := emptying.JournalOf(observed)
+		bucket.PartlyDeleted = deletion.Phase != emptying.NotStarted
 		saved := settings{
-			Website: observed.Website, Quotas: observed.Quotas, Lifecycle: observed.Lifecycle, CORS: observed.CORS,
+			Website: observed.Website, Quotas: deletion.Quotas, Lifecycle: observed.Lifecycle, CORS: observed.CORS,
 		}
 		site := c.Target.Site(c.access.ClusterID)
 		marked := marker.OfBucket(listed)

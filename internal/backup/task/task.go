@@ -186,6 +186,9 @@ type Target struct {
 	Name string `json:"name"`
 	// Settings are a bucket's settings. Backup stores them unchanged, and Inspect returns them.
 	Settings json.RawMessage `json:"settings,omitempty"`
+	// PartlyDeleted is true in a Backup if the deletion of the bucket's objects has begun. Retention then holds the
+	// last copy from before.
+	PartlyDeleted bool `json:"partlyDeleted,omitempty"`
 	// Run has the copy for a Restore.
 	Run string `json:"run,omitempty"`
 	// As is the name on the server in a Restore, where it is always set. The controller has created a bucket already.

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
@@ -129,6 +130,9 @@ func risksOf(manifest *unstructured.Unstructured) []string {
 	typed, err := toTyped(manifest)
 	if err != nil { // the API server will reject it
 		return nil
+	}
+	if object, isBucket := typed.(*garagev1beta1.GarageBucket); isBucket {
+		return bucket.Risks(object)
 	}
 	return append(risks.OfServers(typed), risks.OfStream(manifest)...)
 }

@@ -171,6 +171,9 @@ func (p Planner) previewBucket(ctx context.Context, object *garagev1beta1.Garage
 
 	site := p.garageSite(ctx, cluster)
 	steps := bucket.Preview(ctx, object, identity, connect, p.managerOf(ctx, object), site)
+	if object.DeletionTimestamp != nil {
+		steps = append(bucket.PreviewDeletion(object, !p.ServerSide), steps...)
+	}
 	if !steps.Has(preview.Adopt) {
 		return steps, nil
 	}

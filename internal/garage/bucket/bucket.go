@@ -6,7 +6,7 @@
 // Garage chooses a bucket's ID, so the ID cannot be journalled first. A bucket is therefore created together with its
 // marker. A GarageBucket without a status finds its own bucket by that marker, and never mistakes another bucket with
 // the requested name for it. Aliases and settings are journalled before they are applied, and leave the journal after
-// they are removed. The marker repeats that journal.
+// they are removed. The marker repeats that journal. Package emptying has the argument for spec.deleteContents.
 package bucket
 
 import (
@@ -30,9 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/garage/website"
-	"github.com/holdfast-dev/holdfast/internal/kit/canceldeletion"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/kit/resource"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -137,6 +135,9 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 	if err := s.ensureBucket(ctx); err != nil {
 		return err
 	}
+	if err := s.stopEmptying(ctx); err != nil {
+		return err
+	}
 
 	err := s.configure(ctx)
 	if resource.ReasonOf(err) == v1beta1.ReasonDisplaced || resource.IgnoreProblem(err) != nil {
@@ -156,7 +157,8 @@ func sync(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageB
 
 	permissionsErr := s.reportPermissions(ctx)
 	quotaErr := s.checkQuotas()
-	return cmp.Or(permissionsErr, err, quotaErr)
+	lossErr := s.checkPartlyDeleted(ctx)
+	return cmp.Or(permissionsErr, lossErr, err, quotaErr)
 }
 
 // record keeps the result of a successful Admin API call. If it has no markers, the known ones stay.
@@ -175,15 +177,22 @@ func (s *syncer) record(observed adminapi.Bucket, err error) error {
 func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.GarageBucket) error {
 	s := &syncer{Session: session, bucket: bucket}
 	id := bucket.Status.BucketID
-	if bucket.Spec.DeletionPolicy != v1beta1.DeletionDelete {
+	isRetained := bucket.Spec.DeletionPolicy != v1beta1.DeletionDelete
+	if isRetained || isCancelled(bucket) {
+		if err := s.release(ctx); err != nil {
+			return err
+		}
+	}
+	if isRetained {
 		if id != "" {
 			s.Emit("BucketRetained", "Retained bucket %s. A GarageBucket with this name takes it back", id)
 		}
 		return nil
 	}
 
-	// A cancellation comes first, because the bucket may have become empty since the request.
-	if bucket.Annotations[v1beta1.AnnotationDeletionPending] == string(bucket.UID) {
+	// A cancellation comes first, because the bucket may have become empty since the request. It must also be
+	// possible from before the first object is deleted.
+	if isCancellable(bucket) || bucket.Spec.DeleteContents {
 		if err := s.CancelDeletion(ctx, v1beta1.AnnotationDeletionPending); err != nil {
 			return err
 		}
@@ -205,19 +214,21 @@ func finalize(ctx context.Context, session *managed.Session, bucket *v1beta1.Gar
 // deleteIfHeld deletes the bucket, unless another resource holds it or the cluster is gone.
 func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	bucket := s.bucket
-	if err := s.Connect(ctx, bucket.Spec.ClusterRef); err != nil {
+	if err := s.connect(ctx); err != nil {
 		gone := s.CheckClusterExists(ctx, bucket.Spec.ClusterRef)
 		if gone == nil {
-			return managed.Skippable(err)
+			return s.skippable(err)
 		}
-		s.Events.Warning(bucket, nil, "CleanupSkipped", "Finalize",
-			"Nothing was deleted in Garage: "+gone.Error())
+		s.warnOfLeftover(gone)
 		return nil
 	}
 
 	isHeld, err := s.observeHeld(ctx)
+	if errors.Is(err, adminapi.ErrNoSuchBucket) {
+		err = s.deleteEmptyingKeys(ctx)
+	}
 	if err != nil {
-		return managed.Skippable(err)
+		return s.skippable(err)
 	}
 	if !isHeld {
 		return nil
@@ -226,6 +237,12 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 	// The grant and its limits still apply, because keys can write for as long as the deletion waits.
 	denied := s.Authorize(ctx, v1beta2.KindGarageCluster, bucket.Spec.ClusterRef)
 	denied = s.evict(ctx, denied)
+	if resource.ReasonOf(denied) == v1beta1.ReasonReferenceNotPermitted {
+		if err := s.release(ctx); err != nil {
+			return err
+		}
+	}
+
 	limitsErr := s.enforceLimits(ctx)
 	if err := cmp.Or(limitsErr, denied); err != nil {
 		return managed.Skippable(err)
@@ -235,10 +252,10 @@ func (s *syncer) deleteIfHeld(ctx context.Context) error {
 }
 
 // observeHeld sets s.observed, and reports whether the GarageBucket holds that bucket. A GarageBucket that is being
-// deleted takes nothing back.
+// deleted takes nothing back. It returns adminapi.ErrNoSuchBucket if there is no bucket.
 func (s *syncer) observeHeld(ctx context.Context) (bool, error) {
 	if err := s.record(s.readMarkers(ctx)); err != nil {
-		return false, adminapi.IgnoreNotFound(err)
+		return false, err
 	}
 
 	verdict, err := s.verdict(ctx)
@@ -283,19 +300,26 @@ func (s *syncer) deleteBucket(ctx context.Context, id string) error {
 		return nil
 	}
 
-	err = s.Garage.DeleteBucket(ctx, id)
-	if err == nil {
-		s.Emit("BucketDeleted", "Deleted bucket %s and any incomplete uploads", id)
+	err = s.deleteIfEmpty(ctx, id)
+	if errors.Is(err, adminapi.ErrBucketNotEmpty) {
+		if err := s.record(s.Garage.GetBucket(ctx, id)); err != nil {
+			return s.skippable(err)
+		}
+		s.fillStatus()
+		err = s.deleteContents(ctx, managers)
 	}
-	if !errors.Is(err, adminapi.ErrBucketNotEmpty) {
-		return err
-	}
-	if err := s.record(s.Garage.GetBucket(ctx, id)); err != nil {
+	if err != nil {
 		return err
 	}
 
-	s.fillStatus()
-	return resource.Stalled(v1beta1.ReasonBucketNotEmpty, "The bucket is not empty.").After(s.RetryPeriod).With(
-		wait.EditSpec("To keep it, set spec.deletionPolicy to Retain"), canceldeletion.Remedy,
-		wait.Do("Delete its contents").Discarding(loss.Whole("the objects of bucket", s.alias())))
+	s.Emit("BucketDeleted", "Deleted bucket %s and any incomplete uploads", id)
+	return s.deleteEmptyingKeys(ctx)
+}
+
+// deleteIfEmpty sends no request while objects are being deleted, because Garage would read all their tombstones.
+func (s *syncer) deleteIfEmpty(ctx context.Context, id string) error {
+	if _, isHalfway := s.Inventory.LastDeleted(s.bucket); isHalfway {
+		return adminapi.ErrBucketNotEmpty
+	}
+	return s.Garage.DeleteBucket(ctx, id)
 }

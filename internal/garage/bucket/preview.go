@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/emptying"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -130,6 +131,28 @@ func Preview(
 		return steps
 	}
 	return append(steps, previewName(ctx, bucket, identity, garage, managerOf)...)
+}
+
+// PreviewDeletion returns the steps for a GarageBucket that is being deleted. A client-side apply always changes the
+// annotation that cancels a deletion.
+func PreviewDeletion(bucket *v1beta1.GarageBucket, isClientSide bool) (steps preview.Steps) {
+	if isCancelled(bucket) || (isClientSide && isCancellable(bucket)) {
+		return preview.Only(preview.Keep, "The deletion stops. Objects that it has deleted do not come back.")
+	}
+	if emptying.IsDeclared(bucket) {
+		steps.Discard(emptyingCause, contentsOf(bucket))
+	}
+	return steps
+}
+
+// Risks returns what a later deletion of the GarageBucket would discard.
+func Risks(bucket *v1beta1.GarageBucket) []string {
+	if !emptying.IsDeclared(bucket) {
+		return nil
+	}
+	return []string{
+		"With deleteContents, deleting the GarageBucket or its namespace discards " + contentsOf(bucket).String(),
+	}
 }
 
 func needsPreview(bucket *v1beta1.GarageBucket) bool {

@@ -248,7 +248,7 @@ func (s *syncer) evict(ctx context.Context, denied error) error {
 	if resource.ReasonOf(denied) == "" || !hasBucket(s.bucket) {
 		return denied
 	}
-	if err := s.Connect(ctx, s.bucket.Spec.ClusterRef); err != nil {
+	if err := s.connect(ctx); err != nil {
 		return denied
 	}
 	websiteErr := adminapi.IgnoreNotFound(s.disableWebsite(ctx))

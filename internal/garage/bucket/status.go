@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/emptying"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/garage/marker"
 	"github.com/holdfast-dev/holdfast/internal/garage/policy"
@@ -28,6 +29,10 @@ const (
 func (s *syncer) fillStatus() {
 	status := &s.bucket.Status
 	observed := s.observed
+	if journal := emptying.JournalOf(observed); journal.Phase == emptying.Running {
+		observed.Quotas = s.limits.Cap(journal.Quotas) // the fence is not a quota that the user should raise
+	}
+
 	if slices.Contains(observed.GlobalAliases, s.alias()) {
 		status.GlobalAlias = s.alias()
 	} else if !slices.Contains(observed.GlobalAliases, status.GlobalAlias) {

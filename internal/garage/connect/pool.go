@@ -145,3 +145,11 @@ func (p *Pool) open(member string, create func() (*adminapi.Client, error)) (Con
 	}
 	return Connection{Client: api, Member: member}, err
 }
+
+// TransportOr returns the transport that was passed to NewPool, or the fallback if that was nil.
+func (p *Pool) TransportOr(fallback http.RoundTripper) http.RoundTripper {
+	if p.transport == nil {
+		return fallback
+	}
+	return p.transport
+}

@@ -1,4 +1,5 @@
-// Package handle keeps a GarageCluster with connectTo usable until its deleted GarageKeys are revoked.
+// Package handle keeps a GarageCluster with connectTo usable until its deleted GarageKeys are revoked, and its
+// deleted GarageBuckets with spec.deleteContents are emptied.
 //
 // Deleting a namespace deletes the GarageCluster, the Secret with its admin token and the GarageKeys in any order.
 // While GarageKeys use the GarageCluster, it therefore has a finalizer, and so has a copy of the token. With
@@ -32,6 +33,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/bucket"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
@@ -41,6 +43,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/manager"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 const finalizer = v1beta2.FinalizerRevocation
@@ -53,8 +56,14 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	r := reconciler{Env: env, started: sync.OnceValue(env.Clock.Now)}
 	users := handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, user client.Object) []reconcile.Request {
 		namespace := user.GetNamespace()
-		if key, ok := user.(*v1beta1.GarageKey); ok {
-			namespace = managed.Locate(key, key.Spec.ClusterRef).Namespace
+		switch user := user.(type) {
+		case *v1beta1.GarageKey:
+			namespace = managed.Locate(user, user.Spec.ClusterRef).Namespace
+		case *v1beta1.GarageBucket:
+			if !bucket.NeedsDeletedCluster(user) {
+				return nil
+			}
+			namespace = managed.Locate(user, user.Spec.ClusterRef).Namespace
 		}
 		return env.Requests(ctx, &v1beta2.GarageClusterList{}, client.InNamespace(namespace))
 	})
@@ -66,6 +75,7 @@ func Setup(mgr ctrlmanager.Manager, options controller.Options, env managed.Env)
 	return builder.ControllerManagedBy(mgr).Named("garagehandle").WithOptions(fairqueue.ByNamespace(options)).
 		For(&v1beta2.GarageCluster{}, managed.SpecChanges).
 		Watches(&v1beta1.GarageKey{}, users, managed.SpecChanges).
+		Watches(&v1beta1.GarageBucket{}, users, managed.SpecChanges).
 		Watches(&v1beta1.GarageAdminToken{}, users, managed.SpecChanges).
 		Complete(manager.ByName(env.Client, r, gone))
 }
@@ -114,18 +124,20 @@ func (r reconciler) release(ctx context.Context, cluster *v1beta2.GarageCluster)
 	return client.IgnoreNotFound(r.edit(ctx, cluster, controllerutil.RemoveFinalizer))
 }
 
-// listUsers returns the GarageKeys and GarageAdminTokens that need the GarageCluster for their deletion.
+// listUsers returns the resources that need the GarageCluster for their deletion.
 func (r reconciler) listUsers(ctx context.Context, cluster *v1beta2.GarageCluster) ([]policy.HandleUser, error) {
 	var (
 		keys      v1beta1.GarageKeyList
 		tokens    v1beta1.GarageAdminTokenList
+		buckets   v1beta1.GarageBucketList
 		namespace corev1.Namespace
 		users     []policy.HandleUser
 	)
 
 	keysErr := r.Client.List(ctx, &keys, client.UnsafeDisableDeepCopy)
 	tokensErr := r.Client.List(ctx, &tokens)
-	err := errors.Join(keysErr, tokensErr)
+	bucketsErr := r.Client.List(ctx, &buckets, client.UnsafeDisableDeepCopy)
+	err := errors.Join(keysErr, tokensErr, bucketsErr)
 	if err == nil && cluster.DeletionTimestamp != nil {
 		err = r.Live.Get(ctx, client.ObjectKey{Name: cluster.Namespace}, &namespace)
 	}
@@ -141,7 +153,7 @@ func (r reconciler) listUsers(ctx context.Context, cluster *v1beta2.GarageCluste
 			terminating := namespace.DeletionTimestamp != nil && user.GetNamespace() == cluster.Namespace
 			users = append(users, policy.HandleUser{
 				Deleted: user.GetDeletionTimestamp() != nil || terminating,
-				Blocked: user.CommonStatus().Phase == v1beta1.PhaseDeleting,
+				Blocked: isBlocked(user, cluster),
 			})
 		}
 	}
@@ -153,7 +165,23 @@ func (r reconciler) listUsers(ctx context.Context, cluster *v1beta2.GarageCluste
 	for i, token := range tokens.Items {
 		add(&tokens.Items[i], token.Spec.ClusterRef, v1beta1.FinalizerAdminToken)
 	}
+
+	for i := range buckets.Items {
+		if one := &buckets.Items[i]; bucket.NeedsDeletedCluster(one) {
+			add(one, one.Spec.ClusterRef, v1beta1.FinalizerBucket)
+		}
+	}
 	return users, err
+}
+
+// isBlocked reports whether a deletion has failed. Emptying a bucket can take long, but a tenant must not keep the
+// GarageCluster with that.
+func isBlocked(user managed.Object, cluster *v1beta2.GarageCluster) bool {
+	status := user.CommonStatus()
+	if _, isBucket := user.(*v1beta1.GarageBucket); isBucket && user.GetNamespace() == cluster.Namespace {
+		return wait.NeedsUser(status.Waits)
+	}
+	return status.Phase == v1beta1.PhaseDeleting
 }
 
 // edit uses its own field manager, because server-side apply would otherwise remove the finalizer.

@@ -40,13 +40,20 @@ type Inventory struct {
 	// members has a *memberState for each connection, and marked has the time of the last write for each identity.
 	members, marked *utilcache.Expiring
 	// held has the last verdict about each pair of a resource and a marked bucket or key.
-	held   *utilcache.Expiring
-	locked sync.Map
+	held *utilcache.Expiring
+	// deleted has the results of LastDeleted, by UID.
+	deleted *utilcache.Expiring
+	locked  sync.Map
 }
 
 // NewInventory returns an empty Inventory.
 func NewInventory() *Inventory {
-	return &Inventory{members: utilcache.NewExpiring(), marked: utilcache.NewExpiring(), held: utilcache.NewExpiring()}
+	return &Inventory{
+		members: utilcache.NewExpiring(),
+		marked:  utilcache.NewExpiring(),
+		held:    utilcache.NewExpiring(),
+		deleted: utilcache.NewExpiring(),
+	}
 }
 
 type memberState struct {
@@ -164,6 +171,22 @@ func (i *Inventory) LastMarked(identity owner.Identity) time.Time {
 	at, _ := value.(time.Time)
 	return at
 }
+
+// LastDeleted returns the object key up to which a GarageBucket's contents were deleted. A listing that starts earlier
+// makes Garage read the tombstones of all those objects.
+func (i *Inventory) LastDeleted(bucket Object) (key string, found bool) {
+	value, _ := i.deleted.Get(bucket.GetUID())
+	key, found = value.(string)
+	return key, found
+}
+
+// NoteDeleted advances LastDeleted.
+func (i *Inventory) NoteDeleted(bucket Object, key string) {
+	i.deleted.Set(bucket.GetUID(), key, memberLifetime)
+}
+
+// ForgetDeleted clears LastDeleted.
+func (i *Inventory) ForgetDeleted(bucket Object) { i.deleted.Delete(bucket.GetUID()) }
 
 // TryLock keeps a resource from taking back a key while that key is revoked as an orphan. It returns nil if the key is
 // already locked.

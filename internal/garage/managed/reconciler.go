@@ -81,7 +81,7 @@ var eventRules = events.Rules{
 		v1beta1.ReasonAdoptionBlocked, v1beta1.ReasonDisplaced, v1beta1.ReasonEndpointUnverified,
 		v1beta1.ReasonCORSUnsupported, v1beta1.ReasonHostnameConflict, v1beta2.ReasonExposureFailed,
 		v1beta1.ReasonGrantLimitExceeded, owner.ReasonHeldByOtherCluster, v1beta1.ReasonNoBucketMatched,
-		v1beta1.ReasonQuotaNearlyReached, v1beta1.ReasonQuotaReached,
+		v1beta1.ReasonQuotaNearlyReached, v1beta1.ReasonQuotaReached, v1beta1.ReasonPartlyDeleted,
 	},
 }
 
@@ -114,7 +114,7 @@ func Complete[T Object](b *builder.Builder, options controller.Options, env Env,
 					return kind.Finalize(ctx, s, object)
 				})
 			},
-			Explain: explain,
+			Explain: Explain,
 			Report:  func(problem *resource.Problem) { object.CommonStatus().Phase = phase(object, problem) },
 		}
 	}
@@ -165,8 +165,8 @@ func (k Kind[T]) takeTurn(
 	return resource.Skip(s.ResyncPeriod, "other objects of the cluster come first")
 }
 
-// explain reports every failed request to Garage. The loop would take a timeout for a brief API server outage.
-func explain(err error) error {
+// Explain reports every failed request to Garage. The loop would take a timeout for a brief API server outage.
+func Explain(err error) error {
 	if _, failed := errors.AsType[*adminapi.Error](err); failed && resource.ReasonOf(err) == "" {
 		return resource.Waiting(v1beta1.ReasonReconcileFailed, "%v", err).
 			With(wait.Do("Check the status of the GarageCluster and the logs of its Pods")).Because(err)

@@ -108,7 +108,7 @@ func (s *Session) CheckCurrent(ctx context.Context) error {
 
 // Skippable adds the way out to an error that blocks a deletion.
 func Skippable(err error) error {
-	return resource.WithRemedies(explain(err), wait.EditSpec("To skip the cleanup, set spec.deletionPolicy to Retain"))
+	return resource.WithRemedies(Explain(err), wait.EditSpec("To skip the cleanup, set spec.deletionPolicy to Retain"))
 }
 
 // NoHolder makes RecordUnrevoked only report a credential, without asking for its deletion.

@@ -46,7 +46,7 @@ type Canceller struct {
 // annotations to the object, so that a later apply can be seen.
 func (c Canceller) PollRequest(ctx context.Context, object client.Object) (bool, error) {
 	if object.GetAnnotations()[c.Annotation] == string(object.GetUID()) {
-		return !strings.HasSuffix(object.GetAnnotations()[corev1.LastAppliedConfigAnnotation], unapplied), nil
+		return WasApplied(object), nil
 	}
 	return false, apply.Edit(ctx, c.Client, object, func(next client.Object) {
 		meta := metav1.ObjectMeta{Annotations: next.GetAnnotations()}
@@ -55,6 +55,11 @@ func (c Canceller) PollRequest(ctx context.Context, object client.Object) (bool,
 		meta.Annotations[corev1.LastAppliedConfigAnnotation] = lastApplied + unapplied
 		next.SetAnnotations(meta.Annotations)
 	})
+}
+
+// WasApplied reports whether the manifest was applied after the first PollRequest, which must have succeeded.
+func WasApplied(object client.Object) bool {
+	return !strings.HasSuffix(object.GetAnnotations()[corev1.LastAppliedConfigAnnotation], unapplied)
 }
 
 // Check returns the error with which the API server would refuse the object's successor.
@@ -80,7 +85,7 @@ func (c Canceller) Replace(ctx context.Context, object client.Object) error {
 	create := func() error { return c.Client.Create(ctx, next) }
 	if err := retry.OnError(retry.DefaultBackoff, always, create); err != nil {
 		c.Events.Warning(object, nil, "DeletionCancelFailed", "Create", fmt.Sprintf(
-			"Nothing changed on the servers, but the resource could not be created again. Apply its manifest if it is "+
+			"The deletion has stopped, but the resource could not be created again. Apply its manifest if it is "+
 				"missing or still being deleted: %v", err))
 		return nil
 	}

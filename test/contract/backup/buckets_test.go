@@ -259,6 +259,20 @@ func TestRestoreReportsAnUnreadableObjectThatItKeeps(t *testing.T) {
 	fail(t, restore, task.Differs, "acknowledge the overwrite")
 }
 
+func TestCopyFromBeforeAStoppedDeletionIsHeld(t *testing.T) {
+	t.Parallel()
+	source := startGarage(t).bucket("source")
+	source.put("deleted", "content")
+	source.put("rest", "content")
+	s := schedule{Destination: directory(t, ""), garage: source.asSource()}
+	s.backUpAndVerify(t, 1)
+
+	source.remove("deleted")
+	s.garage[0].Buckets[0].PartlyDeleted = true
+	s.backUpAndVerify(t, 2)
+	equal(t, "held copies", len(succeed(t, s.pruneAfter(2, 1)).Held), 1)
+}
+
 func TestAcknowledgedRestoreReplacesAnUnreadableObject(t *testing.T) {
 	t.Parallel()
 	g := startGarage(t)

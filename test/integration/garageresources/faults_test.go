@@ -3,19 +3,26 @@
 package garageresources
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	utilwait "k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/emptying"
 	"github.com/holdfast-dev/holdfast/internal/garage/managed"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -39,10 +46,12 @@ func TestFaultAtEveryWrite(t *testing.T) {
 	}
 }
 
-func checkFaults(f *fixture, fault crashinject.Ending) {
-	stop := f.startOperator(nil, nil)
-	f.startServer()
-	stop()
+type convergeFunc func(change, kind, name string, buckets, keys int)
+
+// injectFaults injects the fault once in each change for each name that nameOf gives to a request to Garage.
+func injectFaults(
+	f *fixture, fault crashinject.Ending, nameOf func(*http.Request) string,
+) (*crashinject.Injector, convergeFunc) {
 	injector := crashinject.New(crashinject.Options{
 		Ends: func(call crashinject.Call, _ string) []crashinject.Ending {
 			if !call.Effect() || call.Object == crashinject.Events || strings.HasPrefix(call.Object, "garageclusters") {
@@ -70,9 +79,9 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 		injector.RunAll(func(v *crashinject.Victim) func() {
 			victim = v
 			if fault == crashinject.Lost {
-				return startLosingResponses(f, injector)
+				return startLosingResponses(f, injector, nameOf)
 			}
-			return f.startOperator(v.Through, v.WrapServerTransport(http.DefaultTransport, endpointOf))
+			return f.startOperator(v.Through, v.WrapServerTransport(http.DefaultTransport, nameOf))
 		}, func(<-chan struct{}) {
 			f.Eventually(func() bool {
 				if strings.HasPrefix(change, "delete") {
@@ -85,6 +94,66 @@ func checkFaults(f *fixture, fault crashinject.Ending) {
 		f.Expect(f.admin.ListBucketIDs(f.Context())).To(gomega.HaveLen(buckets), change)
 		f.Expect(f.admin.ListKeys(f.Context())).To(gomega.HaveLen(keys), change)
 	}
+	return injector, converge
+}
+
+func TestFaultAtEveryWriteOfDeleteContents(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	for _, fault := range []crashinject.Ending{crashinject.Lost, crashinject.Before, crashinject.After} {
+		t.Run(string(fault), func(t *testing.T) {
+			t.Parallel()
+			checkDeletionFaults(newFixture(t, 0), fault)
+		})
+	}
+}
+
+func checkDeletionFaults(f *fixture, fault crashinject.Ending) {
+	stop := f.startOperator(nil, roundTripper(spareRest))
+	f.startServer()
+	f.useS3Endpoint()
+	scratch := f.newThrowaway("scratch")
+	kept := f.newThrowaway("kept")
+	f.deleteHalfway(kept)
+	stop()
+
+	// The deletion repeats some requests, which the state of the bucket tells apart.
+	injector, converge := injectFaults(f, fault, func(request *http.Request) string {
+		if request.Method != http.MethodPost {
+			return "anything" // objects are deleted concurrently, so either can be first
+		}
+		observed, _ := f.admin.GetBucketByAlias(f.Context(), "scratch") // both fail once it is deleted
+		objects, _ := scratch.List(f.Context(), f.server)
+		return fmt.Sprint(endpointOf(request), " in phase ", emptying.JournalOf(observed).Phase, " with ", objects)
+	})
+
+	f.Patch(f.Object(bucketKind, "kept"), `{"spec":{"deletionPolicy":"Retain"}}`)
+	converge("delete a GarageBucket that retains the rest", bucketKind, "kept", 2, 3)
+	f.apply(bucketKind, "kept", "")
+	token := emptying.JournalOf(f.observed("kept")).KeyID
+	f.annotate(bucketKind, "kept", v1beta1.AnnotationAcceptObjectLoss, token)
+	converge("take it back and accept the loss", bucketKind, "kept", 2, 2)
+	f.Expect(f.observed("kept").Quotas.MaxObjects).To(gomega.HaveValue(gomega.BeEquivalentTo(throwawayQuota)))
+
+	if fault == crashinject.Lost { // a dozen failures in a row would back off for minutes
+		go utilwait.UntilWithContext(f.Context(), func(ctx context.Context) {
+			patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"check":%q}}}`, managed.RandomHex(8))
+			_ = f.Client.Patch(ctx, f.Object(bucketKind, "scratch"), client.RawPatch(types.MergePatchType, patch))
+		}, 3*time.Second)
+	}
+	f.Delete(bucketKind, "scratch")
+	converge("delete a bucket with its objects", bucketKind, "scratch", 1, 2)
+	f.Expect(kept.Get(f.Context(), f.server, "rest")).To(gomega.BeEquivalentTo("content"))
+	f.Expect(injector.Left()).NotTo(gomega.ContainElement(
+		gomega.HaveField("Verb", gomega.BeElementOf(http.MethodPost, http.MethodDelete))))
+	f.Logf("%d faults injected", injector.Fired(fault))
+}
+
+func checkFaults(f *fixture, fault crashinject.Ending) {
+	stop := f.startOperator(nil, nil)
+	f.startServer()
+	stop()
+	injector, converge := injectFaults(f, fault, endpointOf)
 
 	f.apply(bucketKind, "photos", "quotas: {maxObjects: 9}, deletionPolicy: Delete")
 	converge("create bucket", bucketKind, "photos", 1, 0)
@@ -181,13 +250,13 @@ func TestBucketsKeepANameDuringAnExchange(t *testing.T) {
 }
 
 // startLosingResponses uses a new Victim for each request. One Victim would spare the writes after a lost response.
-func startLosingResponses(f *fixture, injector *crashinject.Injector) (stop func()) {
+func startLosingResponses(f *fixture, injector *crashinject.Injector, nameOf func(*http.Request) string) (stop func()) {
 	return f.startOperator(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(request *http.Request) (*http.Response, error) {
 			return injector.Victim().Through(next).RoundTrip(request)
 		})
 	}, roundTripper(func(request *http.Request) (*http.Response, error) {
-		return injector.Victim().WrapServerTransport(http.DefaultTransport, endpointOf).RoundTrip(request)
+		return injector.Victim().WrapServerTransport(http.DefaultTransport, nameOf).RoundTrip(request)
 	}))
 }
 

@@ -100,6 +100,30 @@ func TestPlanNamesTheSecretsOfANewRegion(t *testing.T) {
 		gomega.HaveField("Targets", gomega.ConsistOf(f.Namespace+"/s3"))))
 }
 
+func TestPlanNamesTheObjectsOfAThrowawayBucket(t *testing.T) {
+	f := newFixture(t)
+	const spec = "clusterRef: {name: garage}, deletionPolicy: Delete"
+	careful := manifest("GarageBucket", "scratch", spec)
+	throwaway := f.file(manifest("GarageBucket", "scratch", spec+", deleteContents: true"))
+	plan := func(arguments string) string { return f.expect("plan -o json -f "+arguments, 0).stdout }
+
+	// No operator runs, so the test writes its records.
+	f.Must(f.apply(careful))
+	bucket := env.Get(f, "scratch", &garagev1beta1.GarageBucket{})
+	bucket.Status.BucketID = strings.Repeat("a", 64)
+	bucket.Status.ManagedGlobalAliases = []string{"scratch"}
+	f.Must(f.Client.Status().Update(t.Context(), bucket))
+	f.Patch(bucket, `{"metadata":{"finalizers":["`+garagev1beta1.FinalizerBucket+`"]}}`)
+	f.Expect(plan(throwaway)).To(gomega.ContainSubstring("its namespace discards the objects of bucket scratch"))
+
+	f.Delete("GarageBucket", "scratch")
+	f.expect("plan -f "+throwaway, cli.ExitLoss, "DATA LOSS", "the objects of bucket scratch")
+	f.Patch(bucket, fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`,
+		garagev1beta1.AnnotationDeletionPending, bucket.UID))
+	f.Expect(plan(throwaway)).To(gomega.ContainSubstring("The deletion stops"))
+	f.Expect(plan(f.file(careful))).NotTo(gomega.ContainSubstring("discards"))
+}
+
 func TestPlansAndExportsManagedBuckets(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)

@@ -1,0 +1,144 @@
+// Package s3api lists and deletes the objects of a Garage bucket. These two requests do not justify an S3 SDK in the
+// operator. The server can be a tenant's, so the client bounds replies, quotes none, and follows no redirect.
+package s3api
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Connections is the number of concurrent requests of one Delete.
+const Connections = 8
+
+const (
+	requestTimeout = 30 * time.Second
+	keysPerPage    = 100
+	maxReplyBytes  = 1 << 20
+)
+
+var errNotAList = errors.New("the reply is not a list of objects")
+
+// A Bucket is a client for one bucket.
+type Bucket struct {
+	Transport        http.RoundTripper
+	Endpoint, Region string
+	// ID is the bucket's ID, which Garage accepts as its name.
+	ID            string
+	KeyID, Secret string
+}
+
+// List returns the next keys after the given one, in order. It starts at the beginning if after is empty, and returns
+// no keys at the end.
+func (b Bucket) List(ctx context.Context, after string) ([]string, error) {
+	query := fmt.Sprint("encoding-type=url&list-type=2&max-keys=", keysPerPage)
+	if after != "" {
+		query += "&start-after=" + escape(after)
+	}
+	reply, err := b.send(ctx, http.MethodGet, "?"+query)
+	if err != nil {
+		return nil, fmt.Errorf("listing objects: %w", err)
+	}
+
+	var page struct {
+		XMLName xml.Name `xml:"ListBucketResult"`
+		Keys    []string `xml:"Contents>Key"`
+	}
+	if err := xml.Unmarshal(reply, &page); err != nil || len(page.Keys) > keysPerPage {
+		return nil, errNotAList
+	}
+	for i, escaped := range page.Keys {
+		page.Keys[i], err = url.PathUnescape(escaped)
+		if err != nil {
+			return nil, errNotAList
+		}
+	}
+	return page.Keys, nil
+}
+
+// Delete deletes objects. Each gets its own request, because the XML of a batch cannot express every key.
+func (b Bucket) Delete(ctx context.Context, keys []string) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(Connections)
+	for _, key := range keys {
+		group.Go(func() error {
+			_, err := b.send(ctx, http.MethodDelete, "/"+escape(key))
+			return err
+		})
+	}
+
+	if err := group.Wait(); err != nil {
+		return fmt.Errorf("deleting an object: %w", err)
+	}
+	return nil
+}
+
+// escape percent-encodes all but the unreserved characters, as a signature requires.
+func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
+
+// send makes a request without a body. suffix follows the bucket in the URL, and its query must be sorted.
+func (b Bucket) send(ctx context.Context, method, suffix string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, b.Endpoint+"/"+escape(b.ID)+suffix, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+
+	b.sign(request, time.Now().UTC())
+	response, err := b.Transport.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+
+	switch {
+	case method == http.MethodDelete && response.StatusCode == http.StatusNoContent:
+		return nil, nil
+	case method == http.MethodGet && response.StatusCode == http.StatusOK:
+		return io.ReadAll(io.LimitReader(response.Body, maxReplyBytes))
+	}
+	return nil, fmt.Errorf("HTTP status %d", response.StatusCode)
+}
+
+// sign adds an AWS Signature Version 4.
+func (b Bucket) sign(request *http.Request, now time.Time) {
+	const algorithm = "AWS4-HMAC-SHA256"
+	const headerNames = "host;x-amz-content-sha256;x-amz-date"
+	timestamp := now.Format("20060102T150405Z")
+	emptyBody := hash("")
+	headers := fmt.Sprintf("host:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n", request.Host, emptyBody, timestamp)
+	path := strings.ReplaceAll(escape(request.URL.Path), "%2F", "/")
+	canonical := strings.Join([]string{request.Method, path, request.URL.RawQuery, headers, headerNames, emptyBody}, "\n")
+
+	scopeParts := []string{now.Format("20060102"), b.Region, "s3", "aws4_request"}
+	key := []byte("AWS4" + b.Secret)
+	for _, part := range scopeParts {
+		key = authenticate(key, part)
+	}
+	scope := strings.Join(scopeParts, "/")
+	signature := authenticate(key, strings.Join([]string{algorithm, timestamp, scope, hash(canonical)}, "\n"))
+
+	request.Header.Set("X-Amz-Date", timestamp)
+	request.Header.Set("X-Amz-Content-Sha256", emptyBody)
+	request.Header.Set("Authorization",
+		fmt.Sprintf("%s Credential=%s/%s, SignedHeaders=%s, Signature=%x", algorithm, b.KeyID, scope, headerNames, signature))
+}
+
+func hash(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+
+func authenticate(key []byte, text string) []byte {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(text))
+	return mac.Sum(nil)
+}
