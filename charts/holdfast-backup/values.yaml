@@ -100,5 +100,5 @@ networkPolicy:
   enabled: true
   # NetworkPolicy peers that can reach the metrics port. Empty allows all.
   metricsFrom: []
-  # NetworkPolicy egress rules. Empty allows all. They must allow the Kubernetes API server and Garage's Admin API.
+  # NetworkPolicy egress rules. Empty allows all. They must allow DNS, the Kubernetes API server and Garage's Admin API.
   egress: []

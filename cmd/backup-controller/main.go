@@ -12,6 +12,7 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback" // the image has no roots, and a server may have a public certificate
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/clock"
 	ctrlmanager "sigs.k8s.io/controller-runtime/pkg/manager"
@@ -50,7 +51,7 @@ func run(ctx context.Context, args []string) error {
 	options.Scheme = runtime.NewScheme()
 	kinds := runtime.NewSchemeBuilder(corev1.AddToScheme, batchv1.AddToScheme, v1alpha1.AddToScheme,
 		garagev1beta1.AddToScheme, v1beta2.AddToScheme, natsv1beta1.AddToScheme, authv1beta1.AddToScheme,
-		clusterv1beta1.AddToScheme)
+		clusterv1beta1.AddToScheme, networkingv1.AddToScheme)
 	if err := kinds.AddToScheme(options.Scheme); err != nil {
 		return err
 	}
@@ -68,6 +69,7 @@ func run(ctx context.Context, args []string) error {
 			ResyncPeriod: options.ResyncPeriod,
 			Registry:     metrics.Registry,
 			Clock:        clock.RealClock{},
+			Namespaces:   options.WatchNamespaces,
 		}
 		return c.Setup(mgr, options.Controller())
 	})

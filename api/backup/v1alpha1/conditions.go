@@ -56,6 +56,7 @@ const (
 	ReasonExternal        = "External"
 	ReasonInSameCluster   = "InSameCluster"
 	ReasonInSourceCluster = "InSourceCluster"
+	ReasonLookupFailed    = "LookupFailed"
 )
 
 // Reasons of an object that waits, or that is blocked before its Job starts.

@@ -43,13 +43,14 @@ func scheduleEvents(_, next []metav1.Condition) events.Rules {
 // A scheduler is one reconcile of a HoldfastBackupSchedule.
 type scheduler struct {
 	sources.Access
-	gauges gauges
-	object *v1alpha1.HoldfastBackupSchedule
+	gauges  gauges
+	locator locator
+	object  *v1alpha1.HoldfastBackupSchedule
 }
 
 func (c *Controller) startSchedule(s *resource.Session, object *v1alpha1.HoldfastBackupSchedule) resource.Handler {
 	access := sources.Access{Session: s, Pool: c.pool, Owner: object, Kind: v1alpha1.KindBackup}
-	return resource.Handler{Sync: (&scheduler{Access: access, gauges: c.gauges, object: object}).sync}
+	return resource.Handler{Sync: (&scheduler{Access: access, gauges: c.gauges, locator: c.locator, object: object}).sync}
 }
 
 func (s *scheduler) sync(ctx context.Context) error {
@@ -273,8 +274,7 @@ func (s *scheduler) check(ctx context.Context) error {
 	accounts, natsErr := s.Accounts(ctx, spec.Sources.NATS)
 	clusters, garageErr := s.Clusters(ctx, spec.Sources.Garage)
 	if garageErr == nil {
-		reason, message := sources.Locality(spec.Destination, clusters)
-		s.SetCondition(v1alpha1.ConditionDestinationExternal, reason == v1alpha1.ReasonExternal, reason, message)
+		s.reportLocality(ctx, clusters)
 	}
 	if err := cmp.Or(natsErr, garageErr); err != nil {
 		return err

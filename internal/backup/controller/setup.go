@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	utilcache "k8s.io/apimachinery/pkg/util/cache"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -23,6 +25,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/internal/backup/jobs"
+	"github.com/holdfast-dev/holdfast/internal/backup/sources"
 	"github.com/holdfast-dev/holdfast/internal/garage/connect"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/fairqueue"
@@ -61,9 +64,14 @@ type Controller struct {
 	ResyncPeriod time.Duration
 	Registry     prometheus.Registerer
 	Clock        clock.PassiveClock
+	// Namespaces are the watched namespaces. Empty means all.
+	Namespaces []string
+	// DNS defaults to the resolver of the process.
+	DNS sources.Resolver
 
-	pool   *connect.Pool
-	gauges gauges
+	locator locator
+	pool    *connect.Pool
+	gauges  gauges
 	// starting keeps two backups of one schedule from both finding that none runs.
 	starting sync.Mutex
 }
@@ -80,6 +88,7 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		}
 	}
 
+	c.locator = c.newLocator(mgr.GetAPIReader())
 	c.pool = connect.NewPool(mgr.GetAPIReader(), mgr.GetAPIReader(), nil)
 	c.gauges = newGauges(c.Registry)
 	env := resource.Env{
@@ -123,6 +132,14 @@ func (c *Controller) Setup(mgr ctrlmanager.Manager, options controller.Options) 
 		}))
 	revokerErr := revoker{env: env, pool: c.pool}.setup(mgr, options)
 	return errors.Join(scheduleErr, backupErr, restoreErr, copyErr, revokerErr)
+}
+
+func (c *Controller) newLocator(reader client.Reader) locator {
+	network := sources.Network{Reader: reader, Namespaces: c.Namespaces, DNS: c.DNS}
+	if c.DNS == nil {
+		network.DNS = net.DefaultResolver
+	}
+	return locator{network: network, known: utilcache.NewExpiring()}
 }
 
 func scheduleOf(_ context.Context, object client.Object) []reconcile.Request {

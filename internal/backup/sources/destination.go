@@ -71,9 +71,15 @@ func (a Access) readLocal(ctx context.Context, kind, name string, into client.Ob
 	return err
 }
 
-// Locality returns the reason and the message of the condition DestinationExternal. It judges by the address only.
+const advice = " Use a destination elsewhere, or copy the backups there."
+
+// MessageInNetwork describes a destination that the Network includes.
+const MessageInNetwork = "The destination is a Service or an Ingress, which can be lost with this Kubernetes cluster." +
+	advice
+
+// Locality returns the reason and the message of the condition DestinationExternal, judging by the form of the address.
+// External applies only if the Network does not include that address.
 func Locality(spec v1alpha1.Destination, clusters []*Cluster) (reason, message string) {
-	const advice = " Use a destination elsewhere, or copy the backups there."
 	if spec.S3.Endpoint == "" {
 		return v1alpha1.ReasonInSameCluster,
 			"The destination is a PVC, which can be lost with this Kubernetes cluster." + advice
@@ -91,7 +97,7 @@ func Locality(spec v1alpha1.Destination, clusters []*Cluster) (reason, message s
 		return v1alpha1.ReasonInSameCluster,
 			"The destination is a Service, which can be lost with this Kubernetes cluster." + advice
 	}
-	return v1alpha1.ReasonExternal, "The destination's address is not that of a source, and does not end in .svc."
+	return v1alpha1.ReasonExternal, "The destination's address matches no source, Service or Ingress."
 }
 
 // hostOf returns the host name in a URL, without the cluster's domain.

@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -89,14 +86,8 @@ func Run(ctx context.Context, s *kube.Session, ref string, skip []string) (*Repo
 	}
 
 	r := &Report{skip: skip}
-	services := sync.OnceValues(func() ([]corev1.Service, error) {
-		var list corev1.ServiceList
-		err := s.List(ctx, &list)
-		return list.Items, err
-	})
-
 	for _, summary := range found.Clusters {
-		r.addCluster(ctx, cluster{session: s, Cluster: summary, services: services})
+		r.addCluster(ctx, cluster{session: s, Cluster: summary})
 	}
 	if len(r.Results) == 0 {
 		return nil, errors.New("found no NatsCluster or GarageCluster in " + status.Scope(s.Namespace))

@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -44,15 +42,14 @@ func (c cluster) workingSchedules(
 		unwatched, operatorsErr := c.checkWatched(ctx, "backup-controller", one.Namespace)
 		err = cmp.Or(err, operatorsErr)
 		broken, referenceErr := brokenReference(ctx, c.session, one)
-		services, servicesErr := c.services()
-		problem := cmp.Or(unwatched, broken, localService(one, services), scheduleProblem(one))
+		problem := cmp.Or(unwatched, broken, scheduleProblem(one))
 		if problem != "" {
 			problems += " " + problem
 			continue
 		}
 
-		// These failed reads matter only if the schedule seems to work.
-		err = cmp.Or(err, referenceErr, servicesErr)
+		// This failed read matters only if the schedule seems to work.
+		err = cmp.Or(err, referenceErr)
 		working = append(working, one)
 	}
 	return working, strings.TrimSpace(problems), err
@@ -93,45 +90,6 @@ func brokenReference(ctx context.Context, reader client.Reader, one schedule) (s
 	return "", nil
 }
 
-// localService returns a problem if the destination is a Service with Pods in this Kubernetes cluster. The controller
-// cannot read Services, so it takes their short names and IP addresses for external ones.
-func localService(one schedule, services []corev1.Service) string {
-	endpoint, err := url.Parse(one.Spec.Destination.S3.Endpoint)
-	if err != nil || endpoint.Hostname() == "" {
-		return ""
-	}
-	for _, s := range services {
-		if len(s.Spec.Selector) > 0 && hasAddress(s, endpoint) {
-			return "Schedule " + one.Name + " writes to Service " + s.Namespace + "/" + s.Name +
-				", which can be lost with this Kubernetes cluster."
-		}
-	}
-	return ""
-}
-
-// hasAddress reports whether the endpoint is a DNS name, cluster IP or external address of the Service.
-func hasAddress(s corev1.Service, endpoint *url.URL) bool {
-	host := strings.TrimSuffix(strings.ToLower(endpoint.Hostname()), ".")
-	if strings.HasSuffix("."+host, "."+s.Name+"."+s.Namespace) || slices.Contains(s.Spec.ClusterIPs, host) {
-		return true
-	}
-
-	// Other ports of an external address can lead elsewhere.
-	external := slices.Clone(s.Spec.ExternalIPs)
-	for _, balancer := range s.Status.LoadBalancer.Ingress {
-		external = append(external, balancer.IP, balancer.Hostname)
-	}
-
-	defaultPort := "443"
-	if endpoint.Scheme == "http" {
-		defaultPort = "80"
-	}
-
-	port := cmp.Or(endpoint.Port(), defaultPort)
-	return slices.Contains(external, host) &&
-		slices.ContainsFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return strconv.Itoa(int(p.Port)) == port })
-}
-
 // scheduleProblem returns why the schedule's own spec and status show no usable backup, or "".
 func scheduleProblem(one schedule) string {
 	name := "Schedule " + one.Name
@@ -148,8 +106,10 @@ func scheduleProblem(one schedule) string {
 	case state.LastVerified.StartedAt == nil || slices.ContainsFunc(one.ManagedFields, isLaterEdit):
 		return fmt.Sprintf(`%s has no verified backup since it was last edited: run "kubectl holdfast backup %s -n %s".`,
 			name, one.Name, one.Namespace)
-	case !meta.IsStatusConditionTrue(state.Conditions, v1alpha1.ConditionDestinationExternal):
+	case meta.IsStatusConditionFalse(state.Conditions, v1alpha1.ConditionDestinationExternal):
 		return name + " has a destination that can be lost with this Kubernetes cluster."
+	case !meta.IsStatusConditionTrue(state.Conditions, v1alpha1.ConditionDestinationExternal):
+		return name + " has a destination that the backup controller could not check. See its log."
 	case meta.IsStatusConditionFalse(state.Conditions, v1alpha1.ConditionSourcesMatched):
 		return name + " has a source or a pattern that selects nothing."
 	case len(state.Waits) > 0: // such as for a backup that is overdue or has failed

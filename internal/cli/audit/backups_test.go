@@ -41,32 +41,3 @@ func TestAScheduleNeedsItsSecretsAndConnections(t *testing.T) {
 		gomega.NewWithT(t).Expect(brokenReference(t.Context(), reader, one)).To(tc.want, name)
 	}
 }
-
-func TestAServiceOfThisClusterIsNoExternalDestination(t *testing.T) {
-	services := []corev1.Service{
-		{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "offsite"},
-			Spec:       corev1.ServiceSpec{ClusterIPs: []string{"10.96.0.7", "fd00::7"}, Selector: map[string]string{"a": "b"}},
-		},
-		{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "alias"}},
-	}
-	services[0].Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{{Hostname: "lb.example.com"}}
-	services[0].Spec.Ports = []corev1.ServicePort{{Port: 443}}
-	for endpoint, want := range map[string]bool{
-		"http://offsite.storage:3900": true,
-		"http://10.96.0.7:3900":       true,
-		"http://[fd00::7]":            true,
-		"https://LB.example.com":      true,
-		"http://s3-0.offsite.storage": true,
-		"http://offsite.storage.":     true,
-		"https://lb.example.com:9000": false,
-		"http://my-offsite.storage":   false,
-		"http://alias.storage":        false,
-		"https://s3.example.com":      false,
-		"":                            false,
-	} {
-		var one schedule
-		one.Spec.Destination.S3.Endpoint = endpoint
-		gomega.NewWithT(t).Expect(localService(one, services) != "").To(gomega.Equal(want), endpoint)
-	}
-}

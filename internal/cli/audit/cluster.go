@@ -100,8 +100,6 @@ type cluster struct {
 	status.Cluster
 	session    *kube.Session
 	controller string
-	// services returns the Services of all namespaces.
-	services func() ([]corev1.Service, error)
 }
 
 func (c cluster) health(ctx context.Context) (string, error) {

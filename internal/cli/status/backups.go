@@ -147,7 +147,8 @@ func describeSchedule(schedule *v1alpha1.HoldfastBackupSchedule) Schedule {
 	}
 
 	for _, warning := range []string{v1alpha1.ConditionSourcesMatched, v1alpha1.ConditionDestinationExternal} {
-		if c := condition(status.Conditions, warning); c.Status == metav1.ConditionFalse {
+		c := condition(status.Conditions, warning)
+		if c.Status == metav1.ConditionFalse || c.Reason == v1alpha1.ReasonLookupFailed {
 			s.Warnings = append(s.Warnings, c.Message)
 		}
 	}

@@ -29,6 +29,13 @@
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get]
+# A destination at one of these addresses can be lost with this Kubernetes cluster.
+- apiGroups: [""]
+  resources: [services]
+  verbs: [list]
+- apiGroups: [networking.k8s.io]
+  resources: [ingresses]
+  verbs: [list]
 # The sources are read on demand, so either operator can be absent.
 - apiGroups: [garage.rajsingh.info]
   resources: [garageclusters, garagebuckets, garagereferencegrants]
