@@ -198,7 +198,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
@@ -458,7 +458,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
@@ -556,7 +556,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
@@ -669,7 +669,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.

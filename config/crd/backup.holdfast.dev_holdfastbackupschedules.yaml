@@ -744,7 +744,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
@@ -828,7 +828,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.

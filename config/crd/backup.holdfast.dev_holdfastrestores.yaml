@@ -676,7 +676,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
@@ -858,7 +858,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
@@ -971,7 +971,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.

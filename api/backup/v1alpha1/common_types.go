@@ -336,7 +336,7 @@ type Item struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	Lacks int64 `json:"lacks,omitempty"`
-	// lacksConsumers is true if a stream was copied without its consumers.
+	// lacksConsumers is true if a stream was copied without some of its consumers.
 	// +optional
 	LacksConsumers bool `json:"lacksConsumers,omitempty"`
 	// found is the number of the copy's entries that the target had after the restore.

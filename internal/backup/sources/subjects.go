@@ -18,7 +18,9 @@ func allowedSubjects(domain string, restored []task.Target) (subjects []string) 
 	requests := []string{"STREAM.LIST", "STREAM.INFO.*"} // a restore checks origins and followers
 	subjects = []string{"$JS.SNAPSHOT.ACK.>"}
 	if len(restored) == 0 {
-		requests = []string{"STREAM.NAMES", "STREAM.INFO.*", "STREAM.SNAPSHOT.*", "STREAM.MSG.GET.*"}
+		requests = []string{
+			"STREAM.NAMES", "STREAM.INFO.*", "STREAM.SNAPSHOT.*", "STREAM.MSG.GET.*", "CONSUMER.NAMES.*", "CONSUMER.LIST.*",
+		}
 	}
 	if len(restored) > maxNamedStreams {
 		restored = []task.Target{{As: "*"}}

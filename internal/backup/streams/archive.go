@@ -139,6 +139,8 @@ func walk(from io.Reader, visit func(backup.Item) error) error {
 type scope struct {
 	stream         string
 	omitsConsumers bool
+	// added has the consumers that take the place of the omitted ones, by name.
+	added map[string]consumerInfo
 }
 
 // snapshot takes a snapshot into a local file.
@@ -201,7 +203,7 @@ func (c *Client) receive(ctx context.Context, of scope, read func(io.Reader) err
 	}
 
 	chunks := &chunkReader{next: nextChunk}
-	err = read(chunks)
+	err = readWithConsumers(chunks, of.added, read)
 	if err != nil && chunks.err != nil && !errors.Is(chunks.err, io.EOF) && !errors.Is(err, chunks.err) {
 		return d, fmt.Errorf("%w: %w", err, chunks.err) // the decoder drops the server's reason
 	}

@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -37,12 +36,14 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 		return nil, err
 	}
 
-	a, err := c.capture(ctx, draft, &item, base)
+	a, err := c.capture(ctx, draft, scope{stream: item.Name}, &item, base)
 	if consumer := unavailableConsumer(err); consumer != "" && c.outlivesConsumers(ctx, item.Name) {
-		item.LacksConsumers = true // a snapshot has either all consumers or none
-		a, err = c.capture(ctx, draft, &item, base)
-		lacking := "the copy has the state of no consumer, because consumer " + consumer + " did not answer"
-		item.Problem = strings.TrimSuffix(lacking+"; "+item.Problem, "; ")
+		of, lacking := c.scopeWithout(ctx, item.Name, consumer)
+		a, err = c.capture(ctx, draft, of, &item, base)
+		if lacking != "" {
+			item.LacksConsumers = true
+			item.Problem = strings.TrimSuffix(lacking+"; "+item.Problem, "; ")
+		}
 	}
 	if a == nil {
 		return nil, err
@@ -66,27 +67,6 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 		}
 	}
 	return &item, a.store(ctx, draft, &item)
-}
-
-// consumerFailure matches the text with which a server ends a snapshot. That error has no code.
-var consumerFailure = regexp.MustCompile(`failed to get consumer state for '\S+ > (\S{1,255})'`)
-
-// unavailableConsumer returns the name of the consumer that made a snapshot fail, or "".
-func unavailableConsumer(err error) string {
-	if match := consumerFailure.FindStringSubmatch(fmt.Sprint(err)); match != nil {
-		return match[1]
-	}
-	return ""
-}
-
-// outlivesConsumers reports whether a stream is known to keep its messages when it is restored without consumers.
-func (c *Client) outlivesConsumers(ctx context.Context, stream string) bool {
-	current, err := c.describe(ctx, stream)
-	return err == nil && current != nil && current.Config.text("retention") != "interest"
-}
-
-func scopeOf(item repository.Item) scope {
-	return scope{stream: item.Name, omitsConsumers: item.LacksConsumers}
 }
 
 func (a *archive) store(ctx context.Context, draft *repository.Draft, item *repository.Item) error {
@@ -137,7 +117,7 @@ func drains(config object) bool { return config.text("retention") != "limits" }
 // replaces old ones, the first attempt writes straight to a destination volume. Retries use a local file,
 // because the volume may be too slow for the server.
 func (c *Client) capture(
-	ctx context.Context, draft *repository.Draft, item *repository.Item, base repository.Item,
+	ctx context.Context, draft *repository.Draft, of scope, item *repository.Item, base repository.Item,
 ) (a *archive, err error) {
 	mayBeDirect := draft.IsVolume() && c.readsArchives()
 	err = failure.Retry(ctx, func() error {
@@ -147,9 +127,9 @@ func (c *Client) capture(
 		case err != nil || current == nil: // there is nothing to snapshot; both are handled below
 		case mayBeDirect && !replacesMessages(current.Config) && current.State.LastSeq != base.LastSequence:
 			mayBeDirect = false
-			a, err = c.directSnapshot(ctx, draft, *item)
+			a, err = c.directSnapshot(ctx, draft, of, *item)
 		default:
-			a, err = c.completeSnapshot(ctx, draft.Repository, scopeOf(*item))
+			a, err = c.completeSnapshot(ctx, draft.Repository, of)
 		}
 
 		if a != nil {
@@ -275,10 +255,12 @@ func stillMissing(lost []uint64, state api.StreamState) []uint64 {
 }
 
 // directSnapshot writes a snapshot to the run without a local copy.
-func (c *Client) directSnapshot(ctx context.Context, draft *repository.Draft, item repository.Item) (*archive, error) {
+func (c *Client) directSnapshot(
+	ctx context.Context, draft *repository.Draft, of scope, item repository.Item,
+) (*archive, error) {
 	a := &archive{}
 	stored, err := draft.Write(ctx, item.Path(draft.Run, jsm.SnapshotDataFile), func(to io.Writer) error {
-		err := c.record(ctx, scopeOf(item), a, to)
+		err := c.record(ctx, of, a, to)
 		if err == nil && (a.legacy || replacesMessages(a.Config)) {
 			return failure.New(task.SourceFailed, "the stream has just been changed, or its leader is an older server")
 		}

@@ -113,7 +113,7 @@ func (r *Restore) Conflicts(ctx context.Context) ([]task.Item, error) {
 	if r.Item.Lacks > 0 {
 		target = target.Failed("its copy lacks at least %d messages, which the stream may still have", r.Item.Lacks)
 	} else if r.Item.LacksConsumers {
-		target = target.Failed("its copy has no consumers, which the stream may still have")
+		target = target.Failed("its copy lacks consumers, which the stream may still have")
 	}
 
 	_, isUnloaded := r.Client.unloaded.Load(r.Target.As)

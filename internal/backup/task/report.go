@@ -178,7 +178,7 @@ type Item struct {
 	// Run has the copy. Lacks counts the messages or objects that its backup could not read.
 	Run   string `json:"run,omitempty"`
 	Lacks int64  `json:"lacks,omitempty"`
-	// LacksConsumers is true if a stream was copied without its consumers.
+	// LacksConsumers is true if a stream was copied without some of its consumers.
 	LacksConsumers bool `json:"lacksConsumers,omitempty"`
 	// Checked is a time since which every file of a verified copy has been read back.
 	Checked time.Time `json:"checked,omitzero"`

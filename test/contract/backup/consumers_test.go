@@ -3,6 +3,7 @@
 package backup
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -17,23 +18,38 @@ func TestUnavailableConsumerDoesNotPreventABackup(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	a := startNATS(t, "", 3)[0]
-	stream := a.fill(jetstream.StreamConfig{Name: "A", Replicas: 3}, 0)
+	stream := a.fill(jetstream.StreamConfig{Name: "A", Subjects: []string{"A", "B"}, Replicas: 3}, 0)
 
 	// The server chooses where a consumer runs. The test needs one that is not on its own server.
 	var host string
 	gomega.NewWithT(t).Eventually(func() string {
 		_ = stream.DeleteConsumer(t.Context(), "lonely") // it does not exist at first
-		config := jetstream.ConsumerConfig{Name: "lonely", Replicas: 1, InactiveThreshold: time.Hour}
+		config := jetstream.ConsumerConfig{Name: "lonely", FilterSubject: "A", Replicas: 1, InactiveThreshold: time.Hour}
 		host = must(stream.CreateConsumer(t.Context(), config)).CachedInfo().Cluster.Leader
 		return host
 	}, time.Minute).ShouldNot(gomega.BeElementOf(a.servers[0].Name, a.info("A").Cluster.Leader))
 	a.add("A", 5)
+	a.add("B", 3)
+
+	// The other consumer has acknowledged message 6, and has only received message 7.
+	healthy := must(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "healthy", FilterSubject: "B"}))
+	check(must(healthy.Next()).DoubleAck(t.Context()))
+	must(healthy.Next())
+
 	want := a.messages("A")
 	for _, server := range a.servers {
 		if server.Name == host {
 			check(server.Kill())
 		}
 	}
+	gomega.NewWithT(t).Eventually(func() (names []string) { // the server may have led a Raft group
+		ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+		defer cancel()
+		for info := range stream.ListConsumers(ctx).Info() {
+			names = append(names, info.Name)
+		}
+		return names
+	}, time.Minute).Should(gomega.ContainElement("healthy"))
 
 	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
 	result := fail(t, s.task(task.Backup, 1), task.SourceFailed, "consumer lonely")
@@ -43,4 +59,5 @@ func TestUnavailableConsumerDoesNotPreventABackup(t *testing.T) {
 	target := startNATS(t, "", 3)[0]
 	fail(t, s.restoreStreams(1, target, "A"), task.Differs, "consumer lonely")
 	equal(t, "messages", target.messages("A"), want)
+	equal(t, "the consumer's next message", nextSequence(t, target, "A", "healthy"), 7)
 }

@@ -46,11 +46,17 @@ func expectOrders(t *testing.T, source, target *account) {
 	t.Helper()
 	equal(t, "messages", target.messages("ORDERS"), source.messages("ORDERS"))
 	equal(t, "max_msgs", target.info("ORDERS").Config.MaxMsgs, 1000)
+	equal(t, "the consumer's next message", nextSequence(t, target, "ORDERS", "billing"), 4)
+}
+
+// nextSequence fetches one message from a restored consumer.
+func nextSequence(t *testing.T, target *account, stream, name string) uint64 {
+	t.Helper()
 	var consumer jetstream.Consumer
 	gomega.NewWithT(t).Eventually(func() (err error) { // a cluster assigns consumers after the restore
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		consumer, err = target.Consumer(ctx, "ORDERS", "billing")
+		consumer, err = target.Consumer(ctx, stream, name)
 		if err != nil || target.Conn().ConnectedClusterName() == "" {
 			return err
 		}
@@ -59,7 +65,7 @@ func expectOrders(t *testing.T, source, target *account) {
 		}
 		return nil
 	}, time.Minute, 20*time.Millisecond).Should(gomega.Succeed())
-	equal(t, "the consumer's next message", must(must(consumer.Next()).Metadata()).Sequence.Stream, 4)
+	return must(must(consumer.Next()).Metadata()).Sequence.Stream
 }
 
 func TestStreamsOfEveryKindAreRestored(t *testing.T) {

@@ -470,7 +470,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
@@ -635,7 +635,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
@@ -748,7 +748,7 @@ spec:
                       type: integer
                     lacksConsumers:
                       description: lacksConsumers is true if a stream was copied without
-                        its consumers.
+                        some of its consumers.
                       type: boolean
                     name:
                       description: name is its name.
