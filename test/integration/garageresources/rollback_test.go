@@ -228,3 +228,32 @@ func TestDeadGatewaysDoNotKeepAPodOutOfTheService(t *testing.T) {
 	f.Expect(f.admin.ListKeys(t.Context())).Error().To(gomega.HaveOccurred())
 	f.Must(f.s3("app", "photos").write())
 }
+
+func TestFailedCheckForRevokedKeysIsAWarning(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const pod = "garage-storage-0-0"
+	var broken atomic.Bool
+	f := newFixture(t, 0)
+	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
+		if broken.Load() && endpointOf(request) == "ListKeys" {
+			return nil, errors.New("refused")
+		}
+		return http.DefaultTransport.RoundTrip(request)
+	}))
+	f.startCluster(1)
+	f.ready(keyKind, "revoked", "")
+	f.deleteAndWait(keyKind, "revoked")
+
+	warnings := func() []string { return env.Get(f, "garage", &v1beta2.GarageCluster{}).Status.Warnings }
+	labels := func() map[string]string { return env.Get(f, pod, &corev1.Pod{}).Labels }
+	haveWarning := gomega.ContainElement(gomega.ContainSubstring("for revoked access, which keeps a new Pod out"))
+	broken.Store(true)
+	f.Must(f.Client.Delete(t.Context(), env.Get(f, pod, &corev1.Pod{})))
+	f.Eventually(warnings).Should(haveWarning)
+	f.Expect(labels()).NotTo(gomega.HaveKey(v1beta2.LabelS3Member))
+
+	broken.Store(false)
+	f.Eventually(warnings).ShouldNot(haveWarning)
+	f.Eventually(labels).Should(gomega.HaveKey(v1beta2.LabelS3Member))
+}
