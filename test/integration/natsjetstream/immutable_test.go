@@ -137,9 +137,13 @@ func TestPromotionWaitsForTheMirror(t *testing.T) {
 	f.annotate(part, v1beta1.AnnotationAcceptMirrorLag, "both/"+string(status.Server.Created))
 	f.await(part, synced, "Ready=True")
 
+	// The consent outlasts a failed update.
+	f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "rival", Subjects: []string{"standby"}}))
 	standby := f.createSynced("Stream", "standby", "mirror: {name: far, external: {apiPrefix: $JS.down.API}}")
 	f.patch(standby, "metadata: {annotations: {"+v1beta1.AnnotationAcceptMirrorLag+": far}}\n"+
 		"spec: {mirror: null, subjects: [standby]}")
+	f.await(standby, "Conflict")
+	f.Must(f.js.DeleteStream(t.Context(), "rival"))
 	f.await(standby, synced, "Ready=True")
 	f.publish("standby", 1)
 }

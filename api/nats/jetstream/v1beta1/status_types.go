@@ -28,6 +28,11 @@ type ResourceStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255
 	Name string `json:"name,omitempty"`
+	// lastBlockedGeneration is the last generation that reported WouldDiscard. A consent that must come with an edit
+	// no longer applies to it.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	LastBlockedGeneration int64 `json:"lastBlockedGeneration,omitempty"`
 	// lastSyncedTime is when a successful sync last changed this status. It does not advance in steady state.
 	// +optional
 	LastSyncedTime *metav1.Time `json:"lastSyncedTime,omitempty"`

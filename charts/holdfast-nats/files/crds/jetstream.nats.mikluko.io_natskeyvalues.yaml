@@ -544,6 +544,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              lastBlockedGeneration:
+                description: |-
+                  lastBlockedGeneration is the last generation that reported WouldDiscard. A consent that must come with an edit
+                  no longer applies to it.
+                format: int64
+                minimum: 1
+                type: integer
               lastSyncedTime:
                 description: lastSyncedTime is when a successful sync last changed
                   this status. It does not advance in steady state.

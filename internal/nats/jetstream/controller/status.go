@@ -92,6 +92,9 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 	} else {
 		s.reportProblem(p, now)
 	}
+	if p != nil && p.Reason == v1beta1.ReasonWouldDiscard {
+		next.LastBlockedGeneration = s.Object.GetGeneration()
+	}
 
 	if p != nil && p.Reason == v1beta1.ReasonNotFound {
 		s.SetCondition(v1beta1.ConditionAdopted, false, p.Reason, p.Message)

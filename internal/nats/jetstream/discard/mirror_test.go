@@ -27,6 +27,9 @@ func TestUnmirrored(t *testing.T) {
 		"purged origin":       {"", "{}", `{"state": {"last_seq": 8}}`, ""},
 		"recreated origin":    {"", "{}", `{"state": {"last_seq": 1, "messages": 1}}`, unknown},
 		"missing origin":      {"", "{}", "null", unknown},
+		"external and ahead":  {external, `{"lag": 2, "active": 1}`, "null", "up to 2 messages of origin stream o"},
+		"external and silent": {external, `{"lag": 2, "active": 6000000000}`, "null", unknown},
+		"never reached":       {external, `{"lag": 2, "active": -1}`, "null", unknown},
 		"external":            {external, "{}", ahead, unknown},
 	} {
 		stream := decode(`{"config": {"mirror": {"name": "o"` + c.mirror + `}}, "mirror": ` + c.link + `}`)

@@ -6,8 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/utils/ptr"
-
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
@@ -157,8 +156,9 @@ func (s State) checkCaughtUp(desired config.Config) (loss.Loss, error) {
 	// The origin's name is known in advance, so one edit can both request and permit a failover. It may stay in the
 	// manifest, so it covers neither an origin that is known to be ahead nor a promotion that already waits.
 	origin := missing[0]
-	isNewEdit := ptr.Deref(s.Status.ObservedGeneration, 0) != s.Object.GetGeneration()
-	if isNewEdit && origin.Count == nil && consent.Value(s.Object, v1beta1.AnnotationAcceptMirrorLag) == origin.Name {
+	isWaiting := slices.ContainsFunc(s.Status.Waits, func(w common.Wait) bool { return w.Gate == gateMirror.Name })
+	hasWaited := isWaiting || s.Status.LastBlockedGeneration == s.Object.GetGeneration()
+	if !hasWaited && origin.Count == nil && consent.Value(s.Object, v1beta1.AnnotationAcceptMirrorLag) == origin.Name {
 		return missing, nil
 	}
 

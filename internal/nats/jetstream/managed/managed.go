@@ -161,7 +161,11 @@ func (r Resource) NeedsLateInit(marker config.Marker) bool {
 // to an edit. Without a status, an annotation shows that the stream had messages.
 func (r Resource) Recall() {
 	if uid := r.Status.Ownership.UID; uid != "" && uid != r.UID() {
-		*r.Status = v1beta1.ResourceStatus{ObservedGeneration: r.Status.ObservedGeneration, Server: r.Status.Server}
+		*r.Status = v1beta1.ResourceStatus{
+			ObservedGeneration:    r.Status.ObservedGeneration,
+			LastBlockedGeneration: r.Status.LastBlockedGeneration,
+			Server:                r.Status.Server,
+		}
 	}
 	created := r.Object.GetAnnotations()[v1beta1.AnnotationHadMessages]
 	at, err := time.Parse(time.RFC3339, created)
