@@ -74,6 +74,7 @@ nav:
           - how-to/garage-takeover.md
       - Operate:
           - how-to/garage-scale.md
+          - how-to/garage-sizing.md
           - how-to/garage-disk-scans.md
           - how-to/garage-upgrade.md
           - how-to/garage-replication-factor.md

@@ -223,7 +223,7 @@ func (c *filledCluster) awaitBlockRepair(node int) {
 		workers, err := c.admin(node).ListWorkers(c.Context())
 		_, state := blocksync.FindRepair(workers.Value, adminapi.RepairBlocks, 0)
 		return state, err
-	}).WithPolling(time.Second).Should(gomega.Equal(blocksync.RepairDone))
+	}, 15*time.Minute, time.Second).Should(gomega.Equal(blocksync.RepairDone))
 }
 
 func (c *filledCluster) setTranquility(node int, value string) {
