@@ -20,7 +20,8 @@ var (
 			`|jetstream/(config|discard|lifecycle|placement))|garage/emptying` +
 			`|rook/(replace|capacity|degraded|disks|rookapi)|kit/(gates|fact)|backup/(retention|overwrite))/`,
 	)
-	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/(repair|trim)\.go`) // those files run in an init container
+	// wiringPackages includes two files that run in an init container.
+	wiringPackages = regexp.MustCompile(`/controller/|/storecheck/(repair|trim)\.go`)
 	// inputBuilders matches the files in wiringPackages that derive the inputs of decisions, and so are decision code.
 	inputBuilders = regexp.MustCompile(`/controller/inputs\.go$`)
 

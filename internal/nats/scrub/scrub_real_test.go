@@ -328,9 +328,10 @@ func TestWritesCauseNoFinding(t *testing.T) {
 	}
 
 	var scans sync.WaitGroup
+	starts := time.Tick(50 * time.Millisecond)
 	for range 100 {
 		scans.Go(func() { l.Expect(l.scan(Request{})).To(gomega.Equal(Report{Intact: len(configs)})) })
-		time.Sleep(50 * time.Millisecond)
+		<-starts
 	}
 	scans.Wait()
 }

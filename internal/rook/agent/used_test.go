@@ -33,7 +33,7 @@ func newUsedNode(t *testing.T) (*usedNode, host, WipeRequest) {
 	t.Helper()
 	n := &usedNode{
 		lsblk:      `{"kname":"sdz","type":"disk","size":6442450944,"serial":"S1"` + partitionEntry + `}`,
-		signatures: map[string]string{"/dev/sdz": "gpt gpt PMBR"},
+		signatures: map[string]string{"/dev/sdz": "gpt gpt PMBR"}, //nolint:dupword // a table and its backup
 		blocks:     map[string]string{"/dev/sdz1 1024": "bluestore block device\n" + foreignOSD},
 		before:     func(string) error { return nil },
 	}

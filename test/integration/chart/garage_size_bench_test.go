@@ -81,15 +81,15 @@ func BenchmarkGarageRates(b *testing.B) {
 	c.awaitBlockRepair(0)
 	b.ReportMetric(manyBlocks/time.Since(begun).Seconds(), "queue/s")
 	report("check", 0, blocksChecked)
-	c.setTranquility(0, unthrottled)
+	c.setTranquility(unthrottled)
 	report("check-unthrottled", 0, blocksChecked)
 
-	c.setTranquility(0, throttled)
+	c.setTranquility(throttled)
 	c.loseBlocks(0) // those that are still queued are now fetched
 	report("fetch", 0, blocksFetched)
-	c.setTranquility(0, unthrottled)
+	c.setTranquility(unthrottled)
 	report("fetch-unthrottled", 0, blocksFetched)
-	c.setTranquility(0, paused)
+	c.setTranquility(paused)
 
 	c.patch(`{"spec":{"storage":{"replicas":4}}}`)
 	c.Eventually(c.read).Should(gomega.HaveField("Status.LayoutVersion", gomega.HaveValue(gomega.BeEquivalentTo(2))))
@@ -102,7 +102,7 @@ func BenchmarkGarageRates(b *testing.B) {
 func BenchmarkGarageHandover(b *testing.B) {
 	c := startFilled(b, storedBlocks(b, fewBlocks), fewBlocks)
 	c.Must(linkBlocks(filepath.Join(storedBlocks(b, manyBlocks), "data"), c.kubelet.Dir(c.pod(0), "/data/data")))
-	c.setTranquility(0, "0")
+	c.setTranquility("0")
 	c.patch(fmt.Sprintf(`{"metadata":{"annotations":{%q:"now"}}}`, common.AnnotationVerify))
 	c.awaitBlockRepair(0)
 	b.ReportMetric(c.rate(0, blocksDeleted), "handover-unthrottled/s")
@@ -226,8 +226,9 @@ func (c *filledCluster) awaitBlockRepair(node int) {
 	}, 15*time.Minute, time.Second).Should(gomega.Equal(blocksync.RepairDone))
 }
 
-func (c *filledCluster) setTranquility(node int, value string) {
-	_, err := c.admin(node).SetWorkerVariable(c.Context(), adminapi.ResyncTranquility, value)
+// setTranquility throttles the first node.
+func (c *filledCluster) setTranquility(value string) {
+	_, err := c.admin(0).SetWorkerVariable(c.Context(), adminapi.ResyncTranquility, value)
 	c.Must(err)
 }
 

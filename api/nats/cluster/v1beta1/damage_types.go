@@ -155,7 +155,7 @@ type RepairStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
-	Groups []RepairedGroup `json:"groups,omitempty"`
+	Groups []RepairedGroup `json:"groups,omitempty"` //nolint:kubeapilinter // no field is set for every kind of group
 	// offline is true if the streams stop during the repair, because the kept replica cannot be elected otherwise.
 	// +optional
 	Offline *bool `json:"offline,omitempty"`

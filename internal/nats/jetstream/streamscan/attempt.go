@@ -151,7 +151,7 @@ func scan(
 			done = state.Done
 			onProgress(state.Progress)
 		}
-		time.Sleep(pollInterval)
+		awaitNextPoll(ctx)
 	}
 	return nil, ctx.Err()
 }
@@ -172,7 +172,14 @@ func awaitAgreement(ctx context.Context, patience time.Duration, observeGroup fu
 			problem = g
 		}
 		hasDiffered = hasDiffered || g.Reason != ""
-		time.Sleep(pollInterval)
+		awaitNextPoll(ctx)
 	}
 	return problem
+}
+
+func awaitNextPoll(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(pollInterval):
+	}
 }

@@ -34,9 +34,9 @@ func TestResultHoldsOnlyForItsOccasion(t *testing.T) {
 		"other servers":  {func(_ client.Object, s *Stream) { s.Witness.ID = "new" }, Verified, Pending},
 		"other resource": {func(o client.Object, _ *Stream) { o.SetUID("new") }, Verified, Pending},
 		"next edit":      {func(o client.Object, _ *Stream) { o.SetGeneration(2) }, Verified, Pending},
-		"old result":     {func(client.Object, *Stream) { time.Sleep(minLifetime + 1) }, Verified, Pending},
-		"old damage":     {func(client.Object, *Stream) { time.Sleep(minLifetime + 1) }, Damaged, Damaged},
-		"abandoned":      {func(client.Object, *Stream) { time.Sleep(idleTime + 1) }, Damaged, Pending},
+		"old result":     {func(client.Object, *Stream) { <-time.After(minLifetime + 1) }, Verified, Pending},
+		"old damage":     {func(client.Object, *Stream) { <-time.After(minLifetime + 1) }, Damaged, Damaged},
+		"abandoned":      {func(client.Object, *Stream) { <-time.After(idleTime + 1) }, Damaged, Pending},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			scanner := &Scanner{Live: unreachable{}}
