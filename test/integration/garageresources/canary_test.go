@@ -40,7 +40,7 @@ func TestNoSecretLeaves(t *testing.T) {
 	t.Parallel()
 	const canary = "ca9a71ca9a71" // also valid in a hexadecimal secret key
 	var logged sync.Map
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	f.log = funcr.New(func(_, line string) { logged.Store(line, true) }, funcr.Options{})
 	f.startOperator(nil, roundTripper(echo))
 	f.startServer()

@@ -50,7 +50,7 @@ func TestHandleReportsItsConnection(t *testing.T) {
 func TestAdminToken(t *testing.T) {
 	t.Parallel()
 	const kind = v1beta1.KindGarageAdminToken
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	f.startOperator(nil, nil)
 	f.Delete("Secret", "token")
 	f.apply(kind, "admin", "secretTemplate: {name: token}")

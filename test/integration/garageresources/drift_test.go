@@ -108,7 +108,7 @@ func TestLocalAliasThatOnlyTheListShows(t *testing.T) {
 	t.Parallel()
 	path := os.Getenv("HOLDFAST_GARAGE_PREBUILT")
 	tier.Needs(t, path != "", "Garage 2.2 in HOLDFAST_GARAGE_PREBUILT, which needs a conda client")
-	f, calls := newFixtureOnAnyGarage(t, 0), &adminCalls{counts: map[string]int{}}
+	f, calls := newFixture(t, 0), &adminCalls{counts: map[string]int{}}
 	f.startOperator(nil, calls)
 	f.useServer(realgarage.StartSingle(t, realgarage.Program{Version: "2.2.0", Path: path}, nil))
 	f.applyHandle()

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -75,6 +76,7 @@ func (f *fixture) send(method, host string) (status int, header http.Header) {
 }
 
 func TestCORS(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	const site = "website: {enabled: true}, "
 	f := startHandle(t, 0)

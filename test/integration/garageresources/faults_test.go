@@ -314,6 +314,7 @@ func TestErrorIsNeverReadAsNotFound(t *testing.T) {
 }
 
 func TestCallsAndSteadyState(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	var (
 		calls, lists atomic.Int32

@@ -22,12 +22,14 @@ import (
 )
 
 func TestFeaturesThroughHandle(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	checkFeatures(f, f.server.S3)
 }
 
 func TestFeaturesOnManagedCluster(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	f.startOperator(nil, nil)
@@ -213,6 +215,7 @@ func TestCancelledDeletionKeepsABucketThatBecameEmpty(t *testing.T) {
 }
 
 func TestAliasesPermissionsAndDrift(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	f, ctx := startHandle(t, 0), t.Context()
 	f.ready(bucketKind, "photos", `keyPermissions: [{keyRef: {name: app}, read: true, write: true}],

@@ -69,15 +69,10 @@ func (c *shiftedClock) Now() time.Time { return time.Now().Add(time.Duration(c.o
 func (c *shiftedClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
 // newFixture creates the namespaces and a user with the chart's RBAC permissions.
-func newFixture(t *testing.T, tenants int) *fixture {
-	t.Helper()
-	realgarage.NeedsTestBuild(t)
-	return newFixtureOnAnyGarage(t, tenants)
-}
-
-// newFixtureOnAnyGarage is for the tests that also pass on Garage 2.2. That version does not report markers, and its
-// Admin API has no CORS or lifecycle rules.
-func newFixtureOnAnyGarage(t *testing.T, tenants int, moreClusterWide ...rbacv1.PolicyRule) *fixture {
+//
+// Garage 2.2 reports markers only in its list of buckets, and its Admin API has no CORS or lifecycle rules. A test that
+// depends on those calls realgarage.NeedsTestBuild.
+func newFixture(t *testing.T, tenants int, moreClusterWide ...rbacv1.PolicyRule) *fixture {
 	t.Helper()
 	f := &fixture{Fixture: env.NewFixture(t, 2*time.Minute), clock: &shiftedClock{}}
 	f.SetDefaultEventuallyPollingInterval(100 * time.Millisecond)

@@ -103,6 +103,7 @@ func TestImportedKeySurvivesRecreation(t *testing.T) {
 }
 
 func TestAdoptionDiscardsNothing(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	f, ctx := startHandle(t, 0), t.Context()
 	existing, err := realgarage.NewBucket(ctx, f.server, "photos")

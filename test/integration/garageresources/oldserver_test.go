@@ -37,7 +37,7 @@ func TestMarkersThatOnlyTheListShows(t *testing.T) {
 		}
 		return http.DefaultTransport.RoundTrip(request)
 	})
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	stop := f.startOperator(nil, transport)
 	f.useServer(realgarage.StartSingle(t, realgarage.Program{Version: "2.2.0", Path: path}, nil))
 	f.applyHandle()

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 )
 
 // lose removes an object without running its finalizer, as a disaster does, and returns what a backup would have.
@@ -78,6 +79,7 @@ func (f *fixture) identity(id owner.ID, kind, name string) owner.Identity {
 }
 
 func TestTenantTakesBackItsBucket(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	const rule = "lifecycle: {rules: [{id: all, expirationDays: %d}]}"
 	f := startHandle(t, 2)
@@ -127,7 +129,7 @@ func TestKeyRecordsSurviveTheStatus(t *testing.T) {
 		rotation = "rotation: {revision: a}, "
 	)
 	var denials atomic.Int32
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	transport := roundTripper(func(request *http.Request) (*http.Response, error) {
 		if endpointOf(request) == "DenyBucketKey" {
 			denials.Add(1)
@@ -221,6 +223,7 @@ func TestRestoredSecretKeepsItsCredentials(t *testing.T) {
 }
 
 func TestForgeryTakesNothing(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	f := startHandle(t, 2)
 	alice, eve := f.startTenants()
@@ -262,6 +265,7 @@ func TestForgeryTakesNothing(t *testing.T) {
 
 // The test writes the markers of a copy in another Kubernetes cluster.
 func TestDisplacedCopyDeletesNothing(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	f := startHandle(t, 0)
 	kinds := map[string]string{bucketKind: "photos", keyKind: "app"}
@@ -296,6 +300,7 @@ func TestDisplacedCopyDeletesNothing(t *testing.T) {
 }
 
 func TestObjectsWithoutMarkersAreMarkedInPlace(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)
@@ -322,6 +327,7 @@ func TestObjectsWithoutMarkersAreMarkedInPlace(t *testing.T) {
 }
 
 func TestBucketsDoNotDependOnTheList(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	f := newFixture(t, 0)
 	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
@@ -402,6 +408,7 @@ func TestKeyWaitsForQueuedBuckets(t *testing.T) {
 
 // A write without a quorum is visible on one node. Another reports the earlier holder, as if a copy had taken over.
 func TestUnconfirmedTakeBackIsRepeated(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	for kind, endpoint := range map[string]string{keyKind: "UpdateKey", bucketKind: "AddBucketAlias"} {
 		t.Run(kind, func(t *testing.T) {
@@ -438,7 +445,7 @@ func TestUnconfirmedTakeBackIsRepeated(t *testing.T) {
 
 func TestLeftoversDoNotDisplace(t *testing.T) {
 	t.Parallel()
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	oldKey, err := f.admin.ImportKey(t.Context(), "GK"+managed.RandomHex(12), managed.RandomHex(32), "old")
@@ -472,7 +479,7 @@ func TestLeftoversDoNotDisplace(t *testing.T) {
 
 func TestRecreatedHandleRemembersLostNodes(t *testing.T) {
 	t.Parallel()
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	stop()

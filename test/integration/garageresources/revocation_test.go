@@ -61,6 +61,7 @@ func (f *fixture) inflate(id string) {
 }
 
 func TestTenantCannotBlockRevocation(t *testing.T) {
+	realgarage.NeedsTestBuild(t)
 	t.Parallel()
 	var unreadable atomic.Bool // as with a key that has created some 60,000 buckets
 	f := newFixture(t, 2)
@@ -195,7 +196,7 @@ func TestOwnRevocationsComeLast(t *testing.T) {
 func TestLeakedKeyCannotOutliveItsRotation(t *testing.T) {
 	t.Parallel()
 	var huge, failing atomic.Value
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
 		if failing.Load() == endpointOf(request) {
 			return nil, http.ErrHandlerTimeout
@@ -269,7 +270,7 @@ func TestBusyWorkersDelayNoRevocation(t *testing.T) {
 func TestNamespaceDeletionRevokesKeys(t *testing.T) {
 	t.Parallel()
 	const tokenKind = v1beta1.KindGarageAdminToken
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)
 	f.startServer()
 	f.apply(clusterKind, "alias", "connectTo: {clusterRef: {name: garage}}")

@@ -35,7 +35,7 @@ import (
 func TestSecretHasTheServersRegion(t *testing.T) {
 	t.Parallel()
 	const condition = v1beta1.ConditionEndpointVerified
-	f, s3 := newFixtureOnAnyGarage(t, 0), ports.Address(t)
+	f, s3 := newFixture(t, 0), ports.Address(t)
 	f.startOperator(nil, nil)
 	program, err := realgarage.Default()
 	f.Must(err)
@@ -105,7 +105,7 @@ func TestRecreatedBucketsExchangeNames(t *testing.T) {
 func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
 	t.Parallel()
 	var isFailing atomic.Bool
-	f := newFixtureOnAnyGarage(t, 1)
+	f := newFixture(t, 1)
 	var ids sync.Map
 	var aliases sync.Mutex // otherwise the name could become free between the lookup and the request
 	f.startOperator(nil, roundTripper(func(request *http.Request) (*http.Response, error) {
@@ -161,7 +161,7 @@ func TestTenantCannotTakeANameDuringAnExchange(t *testing.T) {
 
 func TestFieldsWithoutEffectAreAcceptedWithWarning(t *testing.T) {
 	t.Parallel()
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	env.Policy(t, f.Client, f.Namespace, "garage.rajsingh.info_resource-warnings.yaml")
 	var warnings bytes.Buffer
 	config := rest.CopyConfig(f.Env.Config)
@@ -202,7 +202,7 @@ func TestDeletingWatchedNamespaceRevokesKeys(t *testing.T) {
 	if err := errors.Join(err, yaml.UnmarshalStrict(rules, &remaining)); err != nil {
 		t.Fatal(err)
 	}
-	f := newFixtureOnAnyGarage(t, 1, append(remaining,
+	f := newFixture(t, 1, append(remaining,
 		rbacv1.PolicyRule{APIGroups: []string{""}, Resources: []string{"namespaces"}, Verbs: []string{"get"}})...)
 	f.namespaced = f.watched
 	f.startOperator(nil, nil)
@@ -240,7 +240,7 @@ func TestDeletingWatchedNamespaceRevokesKeys(t *testing.T) {
 func TestRestoredAdminTokenIsKept(t *testing.T) {
 	t.Parallel()
 	const kind = v1beta1.KindGarageAdminToken
-	f := newFixtureOnAnyGarage(t, 0)
+	f := newFixture(t, 0)
 	stop := f.startOperator(nil, nil)
 	f.apply(clusterKind, "garage", "storage: {replicas: 0}, admin: {adminTokenSecretRef: {name: admin}}")
 	f.apply(kind, "admin", "")
