@@ -61,7 +61,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 		return &Result{}, step.Fail(cluster, a.writeRequests(ctx, snap, nil))
 	}
 	if int(journal.Restarts) >= len(repairplan.Steps(journal)) {
-		result := afterLastStep(snap, a.now())
+		result := afterLastStep(snap, statusTime(a.Clock.Now()))
 		if err := a.endRound(ctx, snap, result.Journal); err != nil {
 			return nil, step.Fail(cluster, err)
 		}
@@ -84,8 +84,8 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	return result, step.Fail(cluster, a.restart(ctx, v))
 }
 
-// now returns the time with the precision of the status.
-func (a Actor) now() metav1.Time { return metav1.NewTime(a.Clock.Now().Truncate(time.Second)) }
+// statusTime returns the time with the precision of the status.
+func statusTime(t time.Time) metav1.Time { return metav1.NewTime(t.Truncate(time.Second)) }
 
 // result adds the remedies to the plan's wait, and reports the progress of the repair.
 func (v view) result(plan repairplan.Plan) *Result {
@@ -140,7 +140,7 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 			Damage: cluster.Status.DamagedStreams,
 			Groups: snap.Settled.Replicas,
 			Keeps:  func(d v1beta1.DamagedStream, server string) bool { return damage.Keep(cluster, d, server).Given() },
-		}, a.now())
+		}, statusTime(a.Clock.Now()))
 	}
 
 	if err := a.Journal(ctx, journal); err != nil {
