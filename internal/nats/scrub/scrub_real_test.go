@@ -53,7 +53,7 @@ func start(tb testing.TB, program, cipher string) *lab {
 
 	var conn *nats.Conn
 	l.Eventually(func() (err error) {
-		conn, err = nats.Connect(l.server.Client, nats.ReconnectWait(100*time.Millisecond), nats.MaxReconnects(600))
+		conn, err = nats.Connect(l.server.Client)
 		return err
 	}, time.Minute).Should(gomega.Succeed())
 	tb.Cleanup(conn.Close)
@@ -290,7 +290,9 @@ func TestTrimmedStreamHasEveryReadableMessage(t *testing.T) {
 
 		l.ok(nil, l.server.Start())
 		l.store.Query = live
-		l.Expect(stream.Info(t.Context())).To(gomega.HaveField("State.Msgs", before.Readable.Count()))
+		counted := gomega.HaveField("State.Messages", before.Readable.Count())
+		l.Eventually(live, time.Minute).WithArguments(t.Context()).
+			Should(gomega.HaveField("Streams", gomega.ConsistOf(counted)))
 		l.Expect(l.scan(request).Streams).To(gomega.ConsistOf(gomega.And(
 			gomega.HaveField("IsIntact()", true), gomega.HaveField("Sequences.Readable", before.Readable))))
 	}

@@ -158,22 +158,27 @@ func (l *disks) expectReadable(files string, sequence int) {
 		return map[string]any{"jetstream": map[string]any{"store_dir": store}}
 	})
 	l.ok(nil, err)
-	l.ok(nil, servers[0].Start())
 	defer func() { _ = servers[0].Kill() }()
 
-	conn, err := nats.Connect(servers[0].Client, nats.RetryOnFailedConnect(true))
-	l.ok(nil, err)
-	defer conn.Close()
-	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
-	l.ok(nil, err)
-	stream, err := js.CreateStream(l.Context(), jetstream.StreamConfig{Name: "orders"})
-	l.ok(nil, err)
+	// An earlier connection can lose a request, if it has not noticed the restart yet.
+	start := func() jetstream.JetStream {
+		l.ok(nil, servers[0].Start())
+		conn, err := nats.Connect(servers[0].Client, nats.RetryOnFailedConnect(true))
+		l.ok(nil, err)
+		l.Cleanup(conn.Close)
+		l.Eventually(conn.IsConnected).Should(gomega.BeTrue())
+		js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
+		l.ok(nil, err)
+		return js
+	}
+	l.ok(start().CreateStream(l.Context(), jetstream.StreamConfig{Name: "orders"}))
 
 	l.ok(nil, servers[0].Stop())
 	messages := store + "/jetstream/$G/streams/orders/msgs"
 	l.ok(nil, os.RemoveAll(messages))
 	l.ok(nil, os.Rename(store+"/old", messages))
-	l.ok(nil, servers[0].Start())
+	stream, err := start().Stream(l.Context(), "orders")
+	l.ok(nil, err)
 	l.Expect(stream.GetMsg(l.Context(), uint64(sequence))).To(gomega.HaveField("Data", realnats.Payload(sequence)))
 }
 
