@@ -4069,6 +4069,30 @@ spec:
                     maxLength: 16
                     minLength: 1
                     type: string
+                  streams:
+                    description: streams identifies up to 64 of the streams. Their
+                      new backups count as incomplete.
+                    items:
+                      description: StreamIdentity tells a stream apart from others
+                        with its name.
+                      properties:
+                        created:
+                          description: created is the stream's creation time, in RFC
+                            3339 format with nanoseconds.
+                          maxLength: 40
+                          minLength: 1
+                          type: string
+                        name:
+                          description: name is the name of the stream.
+                          maxLength: 255
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: atomic
                 required:
                 - findings
                 - id

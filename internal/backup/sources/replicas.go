@@ -38,6 +38,7 @@ func (a Access) DamagedReplicas(ctx context.Context, account Account) (map[strin
 		}
 		for _, cluster := range list.Items {
 			addDamage(damaged, cluster.Status.DamagedStreams)
+			addLoss(damaged, cluster.Status.MessageLoss)
 		}
 	}
 	return damaged, nil
@@ -56,5 +57,14 @@ func addDamage(damaged map[string][]string, listed []clusterv1beta1.DamagedStrea
 		if len(listed) == clusterv1beta1.MaxDamagedStreams { // these servers may have more damage than the list shows
 			damaged[task.Any] = append(damaged[task.Any], stream.Damaged...)
 		}
+	}
+}
+
+// addLoss marks every replica of the streams that have lost messages. Their replicas agree again, but retention must
+// keep the earlier copies, which are the only ones with those messages.
+func addLoss(damaged map[string][]string, lost clusterv1beta1.MessageLoss) {
+	for _, stream := range lost.Streams {
+		created, _ := time.Parse(time.RFC3339Nano, stream.Created) // or it matches no stream
+		damaged[task.StreamID(stream.Name, created)] = []string{task.Any}
 	}
 }

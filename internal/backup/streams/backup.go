@@ -179,8 +179,8 @@ func (c *Client) checkLoss(
 	case isReplicated && (slices.Contains(damaged, leader) || slices.Contains(damaged, task.Any)):
 		item.Lacks = 1
 		item.LostBy = leader
-		item.Problem = "its leader " + leader + " may lack messages that other replicas have. See status.damagedStreams " +
-			"of the NatsCluster, and move the leader or repair that server"
+		item.Problem = "its leader " + leader + " may lack messages that other replicas have or had. " +
+			"The status of the NatsCluster has the cause and the remedy"
 	}
 	return nil
 }

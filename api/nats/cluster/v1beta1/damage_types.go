@@ -109,6 +109,25 @@ type MessageLoss struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=1024
 	Findings []string `json:"findings,omitempty"`
+	// streams identifies up to 64 of the streams. Their new backups count as incomplete.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	Streams []StreamIdentity `json:"streams,omitempty"`
+}
+
+// StreamIdentity tells a stream apart from others with its name.
+type StreamIdentity struct {
+	// name is the name of the stream.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Name string `json:"name,omitempty"`
+	// created is the stream's creation time, in RFC 3339 format with nanoseconds.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=40
+	Created string `json:"created,omitempty"`
 }
 
 // ReplicaScan is the result of reading the files of one replica.

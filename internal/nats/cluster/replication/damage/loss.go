@@ -32,6 +32,11 @@ func (r Result) WithLoss(snap observe.Snapshot) Result {
 			findings := lists.Unique(slices.Concat(r.Loss.Findings, []string{previous.Message}))
 			r.Loss.Findings = findings[:min(len(findings), v1beta1.MaxDamagedStreams)]
 			r.Loss.ID = digest.Of([]string{r.Loss.ID, previous.ID})[:idLength]
+
+			stream := v1beta1.StreamIdentity{Name: previous.Stream, Created: previous.Created}
+			if !slices.Contains(r.Loss.Streams, stream) && len(r.Loss.Streams) < v1beta1.MaxDamagedStreams {
+				r.Loss.Streams = append(slices.Clone(r.Loss.Streams), stream)
+			}
 		}
 	}
 

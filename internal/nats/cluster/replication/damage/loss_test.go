@@ -47,6 +47,7 @@ func TestLossOfTheLastGoodReplicaIsReportedUntilAccepted(t *testing.T) {
 			m.pass(cluster)
 		}
 		g.Expect(lossWaits(cluster, cluster.Status.MessageLoss)).To(gomega.HaveLen(tc.losses), name)
+		g.Expect(cluster.Status.MessageLoss.Streams).To(gomega.HaveLen(tc.losses), name)
 
 		cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptLostMessages: cluster.Status.MessageLoss.ID}
 		tc.moments[len(tc.moments)-1].pass(cluster)

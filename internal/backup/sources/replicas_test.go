@@ -1,0 +1,34 @@
+package sources
+
+import (
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+)
+
+func TestStreamThatLostMessagesCountsAsDamaged(t *testing.T) {
+	g := gomega.NewWithT(t)
+	created := time.Unix(1, 2)
+	cluster := &clusterv1beta1.NatsCluster{}
+	cluster.Namespace = "shop"
+	cluster.Name = "demo"
+	cluster.Status.MessageLoss.Streams = []clusterv1beta1.StreamIdentity{
+		{Name: "orders", Created: created.Format(time.RFC3339Nano)},
+	}
+
+	scheme := runtime.NewScheme()
+	g.Expect(clusterv1beta1.AddToScheme(scheme)).To(gomega.Succeed())
+	access := Access{Session: &resource.Session{}}
+	access.Live = fake.NewClientBuilder().WithScheme(scheme).WithObjects(cluster).Build()
+
+	g.Expect(access.DamagedReplicas(t.Context(), Account{Name: client.ObjectKey{Namespace: "shop"}})).
+		To(gomega.Equal(map[string][]string{task.StreamID("orders", created): {task.Any}}))
+}
