@@ -121,6 +121,7 @@ func TestForgedMemberStartsNothing(t *testing.T) {
 	forged.OwnerReferences = []metav1.OwnerReference{
 		*metav1.NewControllerRef(f.cluster, v1beta2.GroupVersion.WithKind(v1beta2.KindGarageCluster)),
 	}
+	forged.OwnerReferences[0].BlockOwnerDeletion = nil // the API server would refuse that before our policy sees it
 	tenant, err := client.New(f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: []rbacv1.PolicyRule{
 		{APIGroups: []string{v1beta2.GroupVersion.Group}, Resources: []string{"garagenodes"}, Verbs: []string{"create"}},
 	}}), client.Options{Scheme: f.Env.Scheme})
