@@ -6,9 +6,9 @@
 // the objects: nothing is deleted before the bucket lists that key, and the key stays until the bucket is gone or the
 // user has accepted the loss.
 //
-// An object quota of zero fences off new uploads, whoever manages the client's key. The key's name has the original
-// quota. The key gets its write permission after that name and before the fence, and loses it after the quota is
-// restored. The fence is therefore never mistaken for the original quota.
+// An object quota of zero blocks new uploads from every client. The name of the deleting key records the original
+// quota. The key gets its write permission after that is recorded and before the quota is set to zero, and loses it
+// after the quota is restored. The zero is therefore never mistaken for the original quota.
 package emptying
 
 import (

@@ -1,10 +1,9 @@
-// Package s3api lists and deletes the objects of a Garage bucket. These two requests do not justify an S3 SDK in the
-// operator. The server can be a tenant's, so the client bounds replies, quotes none, and follows no redirect.
+// Package s3api lists and deletes the objects of a Garage bucket. It uses only the signer of the AWS SDK.
+// The server can be a tenant's, so the client bounds replies, quotes none, and follows no redirect.
 package s3api
 
 import (
 	"context"
-	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/xml"
 	"errors"
@@ -15,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -86,7 +87,7 @@ func (b Bucket) Delete(ctx context.Context, keys []string) error {
 // escape percent-encodes all but the unreserved characters, as a signature requires.
 func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
-// send makes a request without a body. suffix follows the bucket in the URL, and its query must be sorted.
+// send makes a request without a body. suffix follows the bucket in the URL.
 func (b Bucket) send(ctx context.Context, method, suffix string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -95,7 +96,10 @@ func (b Bucket) send(ctx context.Context, method, suffix string) ([]byte, error)
 		return nil, err
 	}
 
-	b.sign(request, time.Now().UTC())
+	if err := b.sign(ctx, request); err != nil {
+		return nil, err
+	}
+
 	response, err := b.Transport.RoundTrip(request)
 	if err != nil {
 		return nil, err
@@ -112,33 +116,20 @@ func (b Bucket) send(ctx context.Context, method, suffix string) ([]byte, error)
 }
 
 // sign adds an AWS Signature Version 4.
-func (b Bucket) sign(request *http.Request, now time.Time) {
-	const algorithm = "AWS4-HMAC-SHA256"
-	const headerNames = "host;x-amz-content-sha256;x-amz-date"
-	timestamp := now.Format("20060102T150405Z")
-	emptyBody := hash("")
-	headers := fmt.Sprintf("host:%s\nx-amz-content-sha256:%s\nx-amz-date:%s\n", request.Host, emptyBody, timestamp)
-	path := strings.ReplaceAll(escape(request.URL.Path), "%2F", "/")
-	canonical := strings.Join([]string{request.Method, path, request.URL.RawQuery, headers, headerNames, emptyBody}, "\n")
-
-	scopeParts := []string{now.Format("20060102"), b.Region, "s3", "aws4_request"}
-	key := []byte("AWS4" + b.Secret)
-	for _, part := range scopeParts {
-		key = authenticate(key, part)
-	}
-	scope := strings.Join(scopeParts, "/")
-	signature := authenticate(key, strings.Join([]string{algorithm, timestamp, scope, hash(canonical)}, "\n"))
-
-	request.Header.Set("X-Amz-Date", timestamp)
+func (b Bucket) sign(ctx context.Context, request *http.Request) error {
+	emptyBody := fmt.Sprintf("%x", sha256.Sum256(nil))
 	request.Header.Set("X-Amz-Content-Sha256", emptyBody)
-	request.Header.Set("Authorization",
-		fmt.Sprintf("%s Credential=%s/%s, SignedHeaders=%s, Signature=%x", algorithm, b.KeyID, scope, headerNames, signature))
-}
 
-func hash(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+	// Garage checks the signature against the path with plain slashes, even if the request escapes them.
+	canonical := request.Clone(ctx)
+	canonical.URL.RawPath = strings.ReplaceAll(escape(request.URL.Path), "%2F", "/")
 
-func authenticate(key []byte, text string) []byte {
-	mac := hmac.New(sha256.New, key)
-	mac.Write([]byte(text))
-	return mac.Sum(nil)
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
+	key := aws.Credentials{AccessKeyID: b.KeyID, SecretAccessKey: b.Secret}
+	if err := signer.SignHTTP(ctx, key, canonical, emptyBody, "s3", b.Region, time.Now()); err != nil {
+		return err
+	}
+
+	request.Header = canonical.Header
+	return nil
 }

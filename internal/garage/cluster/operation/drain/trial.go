@@ -17,8 +17,8 @@ import (
 // GateTrial waits for a short disk scan, which shows that the drain can be verified before it moves any data.
 var GateTrial = wait.Gate{Name: "DiskScanTried", Patience: wait.Startup}
 
-// A Trial is a short disk scan of a node that is to be drained. It precedes the journal, because the remedy for a
-// failure is a rollout, which a journal would block.
+// A Trial is a short disk scan that checks whether a node can be scanned. It runs before the drain starts, because
+// fixing a failed scan needs a rollout, which a running drain would block.
 type Trial struct {
 	diskscan.State
 
