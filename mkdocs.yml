@@ -133,11 +133,13 @@ nav:
   - Reference:
       - Garage API: reference/garage-api.md
       - reference/garage-compatibility.md
+      - reference/garage-limits.md
       - NATS API: reference/nats-api.md
       - reference/nats-permissions.md
       - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
       - reference/backup-format.md
+      - reference/rook-limits.md
       - reference/annotations.md
       - reference/waits.md
       - reference/destructive-actions.md
