@@ -76,13 +76,16 @@ func checkAdmitted(u user) {
 
 // checkSteadyState watches the audit log, which also has the requests that change nothing.
 func checkSteadyState(u user) {
-	const lull, quiet = 20 * time.Second, 5 * time.Minute
+	// The Garage operator learns of the backup's blocks at its next resync, and then updates the record on the
+	// destination's PVCs. So the earlier steps are over only after a whole resync period without a write.
+	const lull = 75 * time.Second
+	const quiet = 5 * time.Minute
 
 	u.step("settling")
 	u.kubectl("wait garagecluster/garage --for=condition=FullyReplicated --timeout=10m")
 	var count int
 	var since time.Time
-	u.Must(framework.Until(u.Context(), time.Minute, "the last writes", func(context.Context) (bool, string) {
+	u.Must(framework.Until(u.Context(), 3*time.Minute, "the last writes", func(context.Context) (bool, string) {
 		writes := u.writes()
 		if len(writes) != count {
 			count = len(writes)
