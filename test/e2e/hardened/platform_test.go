@@ -83,6 +83,11 @@ func checkSteadyState(u user) {
 
 	u.step("settling")
 	u.kubectl("wait garagecluster/garage --for=condition=FullyReplicated --timeout=10m")
+
+	// A bucket's status learns of new objects only every ten minutes, or when the GarageBucket is edited.
+	u.kubectl("annotate garagebuckets --all example.com/refresh=1")
+	u.kubectl(fmt.Sprint("wait garagebucket/data --timeout=2m --for=jsonpath={.status.quotaUsage.objectCount}=", objects))
+
 	var count int
 	var since time.Time
 	u.Must(framework.Until(u.Context(), 3*time.Minute, "the last writes", func(context.Context) (bool, string) {
