@@ -52,6 +52,8 @@ nav:
       - install.md
       - production-checklist.md
       - guarantees.md
+      - failures.md
+      - glossary.md
       - benchmarks.md
       - Security: repository/SECURITY.md
       - Changelog: repository/CHANGELOG.md
@@ -143,6 +145,9 @@ nav:
       - reference/annotations.md
       - reference/waits.md
       - reference/destructive-actions.md
+      - reference/nats-limits.md
+      - reference/backup-limits.md
+      - reference/tests.md
       - reference/design-differences.md
       - Sample manifests: repository/config/samples/index.md
   - Development:

@@ -91,12 +91,12 @@ func anchors(page string) []string {
 	return all
 }
 
-var testName = regexp.MustCompile(`\b(Test[A-Z]\w+)(?:\]\(\.\./([^)]+)\))?`)
+var testName = regexp.MustCompile(`\b(Test[A-Z]\w+)(?:\]\(\.\./\.\./([^)]+)\))?`)
 
 func TestGuaranteesLinkToExistingTests(t *testing.T) {
-	cited, all := testName.FindAllStringSubmatch(read(t, "docs/guarantees.md"), -1), files(t)
+	cited, all := testName.FindAllStringSubmatch(read(t, "docs/reference/tests.md"), -1), files(t)
 	if len(cited) == 0 {
-		t.Error("docs/guarantees.md cites no tests")
+		t.Error("docs/reference/tests.md cites no tests")
 	}
 	for _, found := range cited {
 		test, dir := found[1], found[2]
@@ -104,7 +104,7 @@ func TestGuaranteesLinkToExistingTests(t *testing.T) {
 			return path.Dir(name) == dir && strings.Contains(read(t, name), "\nfunc "+test+"(")
 		}
 		if !slices.ContainsFunc(all, declares) {
-			t.Errorf("docs/guarantees.md cites %s, which is not declared in %q", test, dir)
+			t.Errorf("docs/reference/tests.md cites %s, which is not declared in %q", test, dir)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func TestUserGuidesCiteNoTests(t *testing.T) {
 	guide := regexp.MustCompile(`^(README|SECURITY|docs/(getting-started|install|how-to|concepts|troubleshooting))`)
 	for _, name := range files(t) {
 		if guide.MatchString(name) && testName.MatchString(read(t, name)) {
-			t.Errorf("%s cites a test: move the citation to docs/guarantees.md", name)
+			t.Errorf("%s cites a test: move the citation to docs/reference/tests.md", name)
 		}
 	}
 }

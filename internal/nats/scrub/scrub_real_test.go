@@ -319,7 +319,7 @@ func TestWritesCauseNoFinding(t *testing.T) {
 				switch sequence := l.publish(config.Name, rand.N(200)); {
 				case sequence%3000 == 0:
 					_ = stream.Purge(ctx, jetstream.WithPurgeKeep(rand.Uint64N(2)))
-				case config.MaxMsgsPerSubject > 0: // a deletion by sequence can hang the server: see docs/guarantees.md
+				case config.MaxMsgsPerSubject > 0: // a deletion by sequence can hang the server: see nats-limits.md
 				case sequence%500 == 0:
 					_ = stream.SecureDeleteMsg(ctx, sequence-rand.Uint64N(300))
 				case sequence%7 == 0:
