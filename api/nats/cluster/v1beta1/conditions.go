@@ -150,6 +150,8 @@ const (
 	ReasonMQTTCertificateNotReady = "MQTTCertificateNotReady"
 	// ReasonWaitingForMembers (True) means that only one server runs until it has joined the supercluster.
 	ReasonWaitingForMembers = "WaitingForMembers"
+	// ReasonTakingOver (True) means that a takeover from the Helm chart has not finished.
+	ReasonTakingOver = "TakingOver"
 	// ReasonClaimTerminating (True) means that a server cannot be created until its previous PVC is deleted.
 	ReasonClaimTerminating = "ClaimTerminating"
 	// ReasonCreating (True) means that servers are being created.

@@ -59,6 +59,7 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 		r.syncWorkloads,
 
 		// Change the existing servers.
+		r.awaitTakeover,
 		r.expandPVCs,
 		r.reloadServers,
 		r.prepareRollout,

@@ -327,6 +327,10 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 	return out
 }
 
+func (r *reconciliation) awaitTakeover(context.Context) outcome.Outcome {
+	return step.Block(workload.CheckTakeover(r.snap.Known()))
+}
+
 // renewCertificates renews the certificates if the steps have stopped. end is the outcome of the last one.
 func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outcome) {
 	r.report.Rotations = certificates.RenewIfStopped(ctx, r.env, r.snap, r.certs, end)

@@ -100,7 +100,7 @@ func configFor(p plan, ordinal int) config {
 		out.Cluster = &clusterConfig{
 			Name:   p.cluster.Name,
 			Listen: fmt.Sprintf("0.0.0.0:%d", portRoute),
-			Routes: routes(p),
+			Routes: append(routes(p), p.predecessorRoutes()...),
 		}
 		if p.routesTLS != nil {
 			out.Cluster.TLS = tlsAt(dirRoutesTLS)
@@ -110,7 +110,7 @@ func configFor(p plan, ordinal int) config {
 
 	if p.cluster.Spec.JetStream != nil {
 		out.JetStream = &jetStreamConfig{
-			StoreDir:       dirJetStream,
+			StoreDir:       storeDir(p.hasPredecessor(out.ServerName)),
 			Domain:         p.cluster.Spec.JetStream.Domain,
 			MaxMemoryStore: p.limits.memory,
 			MaxFileStore:   p.limitsOfServer(out.ServerName).file,

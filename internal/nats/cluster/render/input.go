@@ -46,6 +46,8 @@ type Input struct {
 	Grown []v1beta1.GrownVolume
 	// Leaving lists the ordinals of surplus servers that keep their routes until they are removed.
 	Leaving []int
+	// Predecessors has the servers whose PVC has AnnotationPredecessor, each with its AnnotationPredecessorResolver or "".
+	Predecessors map[string]string
 	// Cordoned names the server that must get no new streams because it is being replaced, or is "".
 	Cordoned string
 	// Zones maps server names to their zones, which are not part of the revision.

@@ -35,6 +35,8 @@ type plan struct {
 	trust *Trust
 	// leaving is Input.Leaving.
 	leaving []int
+	// predecessors is Input.Predecessors.
+	predecessors map[string]string
 	// spread is the value of AnnotationZoneSpread.
 	spread string
 	// listeners are the enabled optional listeners, and listenerTLS has their certificates by name.
@@ -203,6 +205,7 @@ func planOf(in Input) (plan, error) {
 		trust:               in.Trust,
 		scrubs:              in.ScrubImage != "" && VerifiesFiles(in.Cluster),
 		leaving:             in.Leaving,
+		predecessors:        in.Predecessors,
 		spread:              in.spread(),
 		listeners:           Listeners(in.Cluster),
 		listenerTLS:         listenerCertificates(in),

@@ -44,13 +44,14 @@ func SetScrub(set *appsv1.StatefulSet, cluster *v1beta1.NatsCluster, image strin
 	nats := containerNamed(*pod, containerNATS).DeepCopy()
 	podUID := &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: "metadata.uid"}}
 	resources := ptr.Deref(cluster.Spec.Verification.Resources, scrubResources(*pod))
+	hasPredecessor := set.Spec.Template.Annotations[v1beta1.AnnotationPredecessor] != ""
 	sidecar := corev1.Container{
 		Name:  agent.Command,
 		Image: image,
 		Args:  []string{agent.Command},
 		Env: []corev1.EnvVar{
 			{Name: agent.EnvToken, ValueFrom: podUID},
-			{Name: agent.EnvDir, Value: dirJetStream + "/jetstream"},
+			{Name: agent.EnvDir, Value: storeDir(hasPredecessor) + "/jetstream"},
 			{Name: agent.EnvMonitor, Value: fmt.Sprintf("http://localhost:%d", PortMonitor)},
 		},
 		Ports:           []corev1.ContainerPort{containerPort(agent.Command, agent.Port)},

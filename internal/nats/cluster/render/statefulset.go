@@ -99,6 +99,9 @@ func statefulSet(p plan, server string) (*appsv1.StatefulSet, error) {
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationStaticAuth, p.accounts)
 	}
 
+	if p.hasPredecessor(server) {
+		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationPredecessor, server)
+	}
 	if p.systemUser != "" { // a server that lacks the user cannot be asked to reload it
 		metav1.SetMetaDataAnnotation(&set.Spec.Template.ObjectMeta, v1beta1.AnnotationSystemUser, p.systemUser)
 	}

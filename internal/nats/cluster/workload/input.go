@@ -161,6 +161,7 @@ func Render(snap observe.Snapshot, in render.Input, certs certificates.Result) (
 	in.LeafLogins = slices.ContainsFunc(snap.Known().Existing(), func(server observe.Server) bool {
 		return render.ReadsLeafLogins(server.StatefulSet.Spec.Template.Spec)
 	})
+	in.Predecessors = predecessors(snap.Known())
 	in.Cordoned = snap.ServerInPhase(v1beta1.RemovalEvacuating, v1beta1.RemovalRemoved, v1beta1.RemovalDeleting)
 	for _, name := range snap.Surplus() {
 		in.Leaving = append(in.Leaving, snap.Known().Get(name).Ordinal)

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
-// addStoreChecks makes clustered servers check their PVCs before they start.
+// addStoreChecks makes servers check their PVCs before they start.
 func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 	for _, wanted := range out.Servers {
 		spec := &wanted.StatefulSet.Spec
@@ -19,7 +19,7 @@ func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 		// A server keeps its PVC until it is replaced, and must not restart before that.
 		hasPVC := server.StatefulSet != nil && len(server.StatefulSet.Spec.VolumeClaimTemplates) > 0
 		wantsPVC := len(spec.VolumeClaimTemplates) > 0
-		if len(out.Servers) == 1 || (!wantsPVC && !hasPVC) {
+		if !wantsPVC && !hasPVC {
 			continue
 		}
 		if image := storeCheckImage(server, observe.ImageTag(wanted.StatefulSet), image); image != "" {

@@ -43,7 +43,7 @@ func TestStoreCheckRestartsNoServer(t *testing.T) {
 		want     string
 	}{
 		"new server":         {server(0, bare), 3, "new"},
-		"standalone":         {server(0, bare), 1, ""},
+		"standalone":         {server(0, bare), 1, "new"},
 		"without a check":    {server(0, running("2.15.3", "")), 3, ""},
 		"with an older one":  {server(0, running("2.15.3", "old")), 3, "old"},
 		"only a Pod is left": {server(0, running("2.15.3", "old"), bare), 3, "old"},

@@ -20,19 +20,20 @@ const stagingDir = "jetstream.adopting"
 // It changes nothing on a volume that it refuses.
 //
 // nats-server would move them too, but only once, and only the accounts that it knows at that time.
-func adoptAccounts(ctx context.Context, storeDir, system string) error {
+func adoptAccounts(ctx context.Context, storeDir string, check func(store string) error) error {
 	target := filepath.Join(storeDir, "jetstream")
 	staging := filepath.Join(storeDir, stagingDir)
 	present, _ := os.ReadDir(target) // the move fails if it is unreadable and not empty
 	accounts := accountsIn(os.DirFS(storeDir))
 	_, err := os.Stat(staging)
 	isResuming := err == nil
-	if len(present) > 0 || (len(accounts) == 0 && !isResuming) {
+	isInUse := len(present) > 0 && !isAccount(target)
+	if isInUse || (len(accounts) == 0 && !isResuming) {
 		return nil
 	}
 
 	if !isResuming {
-		if err := checkStore(ctx, storeDir, system); err != nil {
+		if err := check(storeDir); err != nil {
 			return err
 		}
 	}
@@ -41,6 +42,25 @@ func adoptAccounts(ctx context.Context, storeDir, system string) error {
 		return fmt.Errorf("moving the accounts of another installation: %w", err)
 	}
 	return nil
+}
+
+// isAccount reports whether dir is that of an account with streams. An account can have the name "jetstream".
+func isAccount(dir string) bool {
+	streams, _ := fs.Glob(os.DirFS(dir), "streams/*/meta.inf") // the pattern is valid
+	return len(streams) > 0
+}
+
+// checkNotMoved returns an error if a server with the chart's store_dir would miss accounts that have been moved.
+func checkNotMoved(store string) error {
+	nested := filepath.Join(store, "jetstream")
+	if isAccount(nested) || len(accountsIn(os.DirFS(nested))) == 0 {
+		return nil
+	}
+	if len(accountsIn(os.DirFS(store))) > 0 {
+		return nil
+	}
+	return errors.New("the volume no longer has the layout of the Helm chart; remove the annotation " +
+		"cluster.nats.mikluko.io/predecessor from its PVC")
 }
 
 // accountsIn returns the directories that have streams or Raft groups.

@@ -1,6 +1,6 @@
 // Package storecheck keeps a clustered nats-server from starting on a JetStream directory whose streams it would
 // delete. It runs in an init container, because a PVC does not show what is on its volume. It also moves the
-// files of a repair.
+// accounts on a volume of the Helm chart, and the files of a repair.
 //
 // nats-server stores the meta group under the name of the system account. If that directory is missing, it founds an
 // empty group, and deletes each stream that it loads as an orphan.
@@ -75,16 +75,26 @@ func Check(ctx context.Context, root, configFile string) error {
 		slog.WarnContext(ctx, "The volume is not checked, because the configuration was edited")
 		return nil //nolint:nilerr // nats-server also reads files that are not JSON
 	}
-	if config.Cluster == nil || config.JetStream.StoreDir == "" {
+	if config.JetStream.StoreDir == "" {
 		return nil
 	}
 
 	dir := filepath.Join(root, config.JetStream.StoreDir)
 	system := cmp.Or(config.SystemAccount, DefaultAccount)
-	if err := adoptAccounts(ctx, dir, system); err != nil {
+	check := func(store string) error { return checkStore(ctx, store, system) }
+	if config.Cluster == nil { // a standalone server deletes no stream
+		check = func(string) error { return nil }
+	}
+
+	if err := adoptAccounts(ctx, dir, check); err != nil {
 		return err
 	}
-	if err := checkStore(ctx, filepath.Join(dir, "jetstream"), system); err != nil {
+
+	store := filepath.Join(dir, "jetstream")
+	if err := checkNotMoved(store); err != nil {
+		return err
+	}
+	if err := check(store); err != nil {
 		return err
 	}
 	return repair(ctx, root, filepath.Join(root, filepath.Dir(configFile), RequestKey), dir, system)

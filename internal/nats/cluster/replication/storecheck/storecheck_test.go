@@ -76,3 +76,40 @@ func TestAccountsOfTheHelmChartAreAllMoved(t *testing.T) {
 		}
 	}
 }
+
+// check creates the files on a volume, and checks it. It returns the streams that the volume then has.
+func check(t *testing.T, config string, files ...string) ([]string, error) {
+	t.Helper()
+	root := t.TempDir()
+	for _, file := range append(files, "nats.conf") {
+		if err := os.MkdirAll(filepath.Dir(filepath.Join(root, file)), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(root, file), []byte(config), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	err := storecheck.Check(t.Context(), root, "/nats.conf")
+	streams, _ := fs.Glob(os.DirFS(root), "jetstream/jetstream/*/streams/*")
+	return streams, err
+}
+
+func TestStandaloneVolumeOfTheHelmChartIsMoved(t *testing.T) {
+	got, err := check(t, `{"jetstream":{"store_dir":"/jetstream"}}`,
+		"jetstream/APP/streams/S/meta.inf", "jetstream/jetstream/streams/T/meta.inf")
+	want := []string{"jetstream/jetstream/APP/streams/S", "jetstream/jetstream/jetstream/streams/T"}
+	if err != nil || !cmp.Equal(got, want) {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+func TestMovedVolumeIsRefusedWithTheChartsStoreDir(t *testing.T) {
+	const config = `{"cluster":{},"jetstream":{"store_dir":"/"}}`
+	if _, err := check(t, config, "jetstream/jetstream/$SYS/_js_/_meta_/peers.idx"); err == nil {
+		t.Error("the server would start on what looks like an empty volume")
+	}
+	if _, err := check(t, config, "jetstream/$SYS/_js_/_meta_/peers.idx"); err != nil {
+		t.Error(err)
+	}
+}

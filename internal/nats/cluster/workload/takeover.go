@@ -1,0 +1,36 @@
+package workload
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+)
+
+// gateTakenOver waits for kubectl holdfast takeover to move every server of a Helm release to the NatsCluster.
+var gateTakenOver = wait.Gate{Name: "TakeoverFinished", Patience: time.Hour, Reason: v1beta1.ReasonTakingOver}
+
+// predecessors returns render.Input.Predecessors.
+func predecessors(servers observe.Servers) map[string]string {
+	found := map[string]string{}
+	for _, server := range servers {
+		if server.PVC != nil && server.PVC.Annotations[v1beta1.AnnotationPredecessor] != "" {
+			found[server.Name] = server.PVC.Annotations[v1beta1.AnnotationPredecessorResolver]
+		}
+	}
+	return found
+}
+
+// CheckTakeover blocks changes to the servers while the takeover command stops and starts them.
+func CheckTakeover(servers observe.Servers) wait.Wait {
+	names := slices.Sorted(maps.Keys(predecessors(servers)))
+	if len(names) == 0 {
+		return wait.Wait{}
+	}
+	return gateTakenOver.Closedf("The takeover of %s from the Helm chart has not finished", msgfmt.Names(names)).
+		With(wait.Do("Run kubectl holdfast takeover nats-helm again, with --apply or --rollback"))
+}
