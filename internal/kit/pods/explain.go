@@ -59,6 +59,10 @@ func ContainerProblem(status corev1.ContainerStatus) string {
 		return exit
 	}
 
+	if strings.Contains(status.State.Waiting.Message, "has runAsNonRoot and image will run as root") {
+		return "it has no UID; set runAsUser, or use a namespace in which the platform assigns one"
+	}
+
 	switch reason := status.State.Waiting.Reason; reason {
 	case "", "ContainerCreating", "PodInitializing":
 		return ""

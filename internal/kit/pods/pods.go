@@ -55,10 +55,13 @@ func CannotPull(pod *corev1.Pod) bool {
 	}
 
 	all := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-	return slices.ContainsFunc(all, func(container corev1.ContainerStatus) bool {
-		waiting := container.State.Waiting
-		return waiting != nil && (waiting.Reason == "ErrImagePull" || waiting.Reason == "ImagePullBackOff")
-	})
+	return slices.ContainsFunc(all, AwaitsImage)
+}
+
+// AwaitsImage reports whether the container is waiting for an image that it failed to pull.
+func AwaitsImage(container corev1.ContainerStatus) bool {
+	waiting := container.State.Waiting
+	return waiting != nil && (waiting.Reason == "ErrImagePull" || waiting.Reason == "ImagePullBackOff")
 }
 
 // NodeName returns the Pod's Kubernetes Node, or "" if the Pod is nil or unscheduled.

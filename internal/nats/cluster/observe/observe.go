@@ -323,11 +323,18 @@ func (s Server) RequestedTemplate() *corev1.PodTemplateSpec {
 }
 
 // ImageTag returns the image tag of the nats container, or "" if the image has no tag. If admission has replaced the
-// tag with a digest, it returns the requested one.
+// tag with a digest or a variant, such as 2.15.3-fips, it returns the requested one.
 func ImageTag(set *appsv1.StatefulSet) string {
-	if tag := imageTagOf(set.Spec.Template.Spec); tag != "" {
-		return tag
+	live := imageTagOf(set.Spec.Template.Spec)
+	requested := RequestedImageTag(set)
+	if live == "" || strings.HasPrefix(live, requested+"-") {
+		return requested
 	}
+	return live
+}
+
+// RequestedImageTag returns the tag that the controller sent. Compare it with the spec to detect a new version.
+func RequestedImageTag(set *appsv1.StatefulSet) string {
 	return imageTagOf(apply.RequestedPodSpec(set))
 }
 

@@ -27,15 +27,19 @@ func (m *Mesh) Set(name string) error {
 	return nil
 }
 
-// admit returns the rules with what the mesh needs. A peer that may reach any port may reach the tunnel, so the mesh's
-// own policies must then keep it from the other ports.
-func (m Mesh) admit(rules []networkingv1.NetworkPolicyIngressRule) []networkingv1.NetworkPolicyIngressRule {
+// admit returns the rules with what the mesh needs. The tunnel leads to every port. If the clients are restricted, it
+// therefore admits only the peers that some rule names, even if another listener is open to all.
+func (m Mesh) admit(
+	rules []networkingv1.NetworkPolicyIngressRule, restrictsClients bool,
+) []networkingv1.NetworkPolicyIngressRule {
 	if m == "" {
 		return rules
 	}
 
 	for i := range rules {
-		rules[i].Ports = append(rules[i].Ports, policyPort(tunnelPorts[m])...)
+		if len(rules[i].From) > 0 || !restrictsClients {
+			rules[i].Ports = append(rules[i].Ports, policyPort(tunnelPorts[m])...)
+		}
 	}
 	if m == MeshIstio {
 		// In ambient mode, the kubelet's probes come from these addresses instead of the Node's.

@@ -121,6 +121,14 @@ func TestNetworkPolicyAdmits(t *testing.T) {
 			},
 			map[int32]string{4143: "-yyy--", 15008: none},
 		},
+		"Istio, clientsFrom and an open listener": {
+			func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+				in.Mesh = render.MeshIstio
+				spec.ClientsFrom = scrape[:1]
+				spec.Leafnodes = &v1beta1.AdvertisedListener{}
+			},
+			map[int32]string{15008: "-yyy--", 7422: all},
+		},
 		"scrub": {
 			func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
 				in.ScrubImage, spec.Monitor.From = "controller:1", scrape

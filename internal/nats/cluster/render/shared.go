@@ -128,7 +128,7 @@ func networkPolicy(p plan) *networkingv1.NetworkPolicy {
 		Spec: networkingv1.NetworkPolicySpec{
 			PodSelector: metav1.LabelSelector{MatchLabels: selectServers(p.cluster.Name)},
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-			Ingress:     p.mesh.admit(rules),
+			Ingress:     p.mesh.admit(rules, len(p.cluster.Spec.ClientsFrom) > 0),
 		},
 	}
 }

@@ -41,7 +41,7 @@ func storeCheckImage(server observe.Server, version, current string) string {
 	}
 
 	failing := storeCheckFails(server)
-	unchanged := server.ImageTag() == version
+	unchanged := observe.RequestedImageTag(server.StatefulSet) == version
 	reverted := !unchanged && server.History().Version == version
 	switch {
 	case unchanged && !failing:

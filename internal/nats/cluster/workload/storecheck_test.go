@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -30,6 +31,11 @@ func TestStoreCheckRestartsNoServer(t *testing.T) {
 			State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull"}},
 		}}
 	}
+	retagged := func(s *observe.Server) {
+		s.StatefulSet.Annotations = map[string]string{
+			apply.AnnotationRequested: `{"containers":{"nats":{"image":"nats:2.15.3"}}}`,
+		}
+	}
 	denied := func(s *observe.Server) { s.Pod, s.Cause = nil, "the image is not allowed" }
 	refuses := func(s *observe.Server) {
 		s.Pod.Status.InitContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
@@ -48,6 +54,7 @@ func TestStoreCheckRestartsNoServer(t *testing.T) {
 		"with an older one":  {server(0, running("2.15.3", "old")), 3, "old"},
 		"only a Pod is left": {server(0, running("2.15.3", "old"), bare), 3, "old"},
 		"another version":    {server(0, running("2.15.2", "old")), 3, "new"},
+		"admission's tag":    {server(0, running("hardened", "old"), retagged), 3, "old"},
 		"image is gone":      {server(0, running("2.15.3", "old"), unpullable), 3, "new"},
 		"image is denied":    {server(0, running("2.15.3", "old"), denied), 3, "new"},
 		"denied, no check":   {server(0, running("2.15.3", ""), denied), 3, ""},

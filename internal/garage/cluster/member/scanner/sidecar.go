@@ -43,9 +43,17 @@ func UsesSidecar(cluster *v1beta2.GarageCluster, node observe.Node) bool {
 
 // sidecarRemedy returns what the user can do about a scan in the Pod that does not succeed.
 func sidecarRemedy(pod *corev1.Pod) wait.Remedy {
-	if len(render.Scanners(pod)) >= maxSidecars && !hasRunningSidecar(pod) {
+	names := render.Scanners(pod)
+	if len(names) >= maxSidecars && !hasRunningSidecar(pod) {
 		return wait.Do("Once the cause is fixed and the other nodes are healthy, replace the Pod, which restarts Garage",
 			"kubectl", "delete", "pod", pod.Name, "-n", pod.Namespace)
+	}
+
+	if len(names) > 0 && pods.AwaitsImage(sidecarStatus(pod, names[len(names)-1])) {
+		return wait.Do("Make the operator's image available. A running Pod cannot get a new pull Secret, so if it lacks "+
+			"one, set podDefaults.imagePullSecrets in the chart, cancel any drain, and restart the nodes",
+			"kubectl", "rollout", "restart", "statefulsets", "-n", pod.Namespace,
+			"-l", v1beta2.LabelCluster+"="+pod.Labels[v1beta2.LabelCluster])
 	}
 
 	text := fmt.Sprintf("Let the Pod's ephemeral container run, allow the operator to reach its port %d, and check "+

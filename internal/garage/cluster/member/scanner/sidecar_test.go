@@ -74,5 +74,7 @@ func TestWhenAPodGetsAnotherSidecar(t *testing.T) {
 		g.Expect(got.Phase == diskscan.NotStarted).To(gomega.Equal(c.due), name)
 		g.Expect(got.Problem).To(gomega.MatchRegexp(c.problem), name)
 		g.Expect(strings.Contains(sidecarRemedy(pod).Text, "replace the Pod")).To(gomega.Equal(name == "too many"), name)
+		g.Expect(strings.Contains(sidecarRemedy(pod).Text, "pull Secret")).
+			To(gomega.Equal(name == "unpullable" || name == "image corrected"), name)
 	}
 }

@@ -50,9 +50,13 @@ func preference(c *v1beta1.NatsCluster, server observe.Server, wanted render.Ser
 
 // restarts reports whether the server is about to get another version, or to begin spreading replicas.
 func restarts(server observe.Server, wanted render.Server) bool {
+	if server.StatefulSet == nil {
+		return false
+	}
+
 	willSpread := wanted.ConfigMap != nil && wanted.ConfigMap.Annotations[v1beta1.AnnotationZoneSpread] == render.SpreadOn
 	begins := server.ConfigMap != nil && !spreads(server) && willSpread
-	return server.StatefulSet != nil && (begins || server.ImageTag() != observe.ImageTag(wanted.StatefulSet))
+	return begins || observe.RequestedImageTag(server.StatefulSet) != observe.ImageTag(wanted.StatefulSet)
 }
 
 // confinement returns the requirements for the server's Node. They are set for a server without a volume, and are

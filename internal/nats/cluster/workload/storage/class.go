@@ -42,8 +42,7 @@ func CompareClasses(ctx context.Context, env step.Env, snap observe.Snapshot) ou
 		}
 	}
 
-	changing := lists.Filter(servers, func(s observe.Server) bool { return !workload.KeepsClass(s, class) })
-	return step.Fail(snap.Cluster, recordEquivalents(ctx, env, snap.Cluster, changing, class))
+	return step.Fail(snap.Cluster, recordEquivalents(ctx, env, snap.Cluster, servers, class))
 }
 
 func withPVC(servers observe.Servers) observe.Servers {
@@ -51,18 +50,24 @@ func withPVC(servers observe.Servers) observe.Servers {
 }
 
 func recordEquivalents(
-	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, changing observe.Servers, class *string,
+	ctx context.Context, env step.Env, cluster *v1beta1.NatsCluster, servers observe.Servers, class *string,
 ) error {
+	changing := lists.Filter(servers, func(s observe.Server) bool { return !workload.KeepsClass(s, class) })
 	if len(changing) == 0 {
 		return nil
 	}
 
 	admitted, err := admittedClass(ctx, env.Client, changing[0].StatefulSet, class)
-	if apply.IsRefusal(err) {
-		return nil // nothing shows that the change has no effect
+	if err != nil && !apply.IsRefusal(err) {
+		return err
 	}
 	if err != nil {
-		return err
+		// A full quota refuses the dry run too. The first server that is replaced then shows what admission does.
+		example := createdWith(servers, class)
+		if example == nil {
+			return nil
+		}
+		admitted = example.PVC.Spec.StorageClassName
 	}
 
 	for _, server := range changing {
@@ -77,6 +82,13 @@ func recordEquivalents(
 			server.PVC.Name, workload.ClassName(admitted)))
 	}
 	return nil
+}
+
+// createdWith returns a server whose PVC was requested with the StorageClass, or nil.
+func createdWith(servers observe.Servers, class *string) *observe.Server {
+	return lists.Find(servers, func(s observe.Server) bool {
+		return ptr.Equal(class, apply.RequestedClaim(*s.PVC).Spec.StorageClassName)
+	})
 }
 
 // admittedClass returns the StorageClass that the PVC of a StatefulSet like live would get if it asked for class.
