@@ -91,29 +91,46 @@ nav:
           - how-to/nats-clients.md
           - how-to/nats-tls.md
           - how-to/nats-configuration.md
-          - how-to/nats-static-auth.md
           - how-to/nats-system-user.md
           - how-to/nats-scale.md
           - how-to/nats-upgrade.md
           - how-to/nats-maintenance.md
-          - how-to/nats-verification.md
-          - how-to/nats-repair.md
-          - how-to/nats-backup.md
+          - how-to/nats-delete.md
           - how-to/migrate-from-nats-helm.md
           - how-to/nats-supercluster.md
           - how-to/nats-leaf-nodes.md
+      - Repair:
           - troubleshooting/nats.md
+          - how-to/nats-repair.md
+          - how-to/nats-choose-replica.md
+          - how-to/nats-replica-files.md
+          - how-to/nats-verification.md
+          - how-to/nats-replace-server.md
+          - how-to/nats-backup.md
+          - concepts/nats-damage.md
       - JetStream:
           - how-to/jetstream.md
+          - how-to/jetstream-change.md
+          - how-to/jetstream-adopt.md
+          - how-to/jetstream-mirrors.md
+          - how-to/jetstream-delete.md
+          - how-to/jetstream-lost-stream.md
           - how-to/jetstream-connections.md
           - how-to/migrate-from-nack.md
           - how-to/jetstream-balancing.md
           - how-to/jetstream-moves.md
           - troubleshooting/jetstream.md
       - Accounts:
+          - how-to/nats-static-auth.md
+          - how-to/nats-static-accounts.md
           - concepts/nats-auth.md
           - how-to/nats-accounts.md
+          - how-to/nats-credentials.md
+          - how-to/nats-teams.md
+          - how-to/nats-subjects.md
+          - how-to/nats-auth-callout.md
           - how-to/nats-keys.md
+          - how-to/nats-delete-account.md
           - how-to/nats-auth.md
           - troubleshooting/nats-auth.md
   - Rook:
@@ -129,24 +146,37 @@ nav:
       - how-to/lost-node.md
       - how-to/power-cuts.md
       - how-to/volume-autoscaling.md
-      - how-to/backups.md
-      - how-to/disaster-recovery.md
-      - troubleshooting/backup.md
+  - Backups:
+      - Back up:
+          - how-to/backups.md
+          - how-to/backup-destinations.md
+          - how-to/backup-retention.md
+          - how-to/backup-security.md
+          - how-to/disaster-preparation.md
+          - troubleshooting/backup.md
+      - Restore:
+          - how-to/backup-restore.md
+          - how-to/disaster-recovery.md
+          - how-to/undo-prune.md
+          - how-to/restore-volumes.md
+          - how-to/recover-from-backups.md
+          - how-to/backup-restore-elsewhere.md
+          - how-to/move-kubernetes-cluster.md
   - Reference:
       - Garage API: reference/garage-api.md
       - reference/garage-compatibility.md
       - reference/garage-limits.md
       - NATS API: reference/nats-api.md
+      - reference/nats-limits.md
       - reference/nats-permissions.md
       - Backup API: reference/backup-api.md
       - reference/kubectl-holdfast.md
       - reference/backup-format.md
+      - reference/backup-limits.md
       - reference/rook-limits.md
       - reference/annotations.md
       - reference/waits.md
       - reference/destructive-actions.md
-      - reference/nats-limits.md
-      - reference/backup-limits.md
       - reference/tests.md
       - reference/design-differences.md
       - Sample manifests: repository/config/samples/index.md

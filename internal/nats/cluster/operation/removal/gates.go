@@ -301,7 +301,7 @@ func (v *view) checkStreamsListed() wait.Wait {
 	}
 
 	return gate.Closed(why).On(v.server.Name).With(
-		wait.Do(`Follow "Replace a server that has not loaded its streams" in the maintenance guide`))
+		wait.Do(`Follow "Replace a server that has not loaded its streams" in the troubleshooting guide`))
 }
 
 // unreachableWait explains how to proceed with a server that cannot be evacuated.

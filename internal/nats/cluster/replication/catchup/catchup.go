@@ -208,6 +208,6 @@ func Remedies(cluster *v1beta1.NatsCluster, verdict settled.Verdict) []wait.Reme
 		remedies = append(remedies, damage.StepDown(c.Group, allowed[0]))
 	}
 	return append(remedies, wait.Do(`If the leader logs "Error loading message for catchup", its replica is damaged. `+
-		`Without another that can lead, follow "A copy stands still" in the maintenance guide`,
+		`Without another that can lead, follow "A copy stands still" in the troubleshooting guide`,
 		"kubectl", "logs", render.PodName(c.Leader), "-c", observe.Container, "-n", cluster.Namespace))
 }
