@@ -90,6 +90,9 @@ nav:
           - concepts/nats.md
           - how-to/nats-clients.md
           - how-to/nats-tls.md
+          - how-to/nats-client-certificates.md
+          - how-to/nats-certificate-renewal.md
+          - how-to/nats-network-policy.md
           - how-to/nats-configuration.md
           - how-to/nats-system-user.md
           - how-to/nats-scale.md
@@ -98,6 +101,7 @@ nav:
           - how-to/nats-delete.md
           - how-to/migrate-from-nats-helm.md
           - how-to/nats-supercluster.md
+          - how-to/nats-supercluster-remove.md
           - how-to/nats-leaf-nodes.md
       - Repair:
           - troubleshooting/nats.md

@@ -1,4 +1,4 @@
-# Restores one stream from the newest verified run into another account. See docs/how-to/backups.md.
+# Restores one stream from the newest verified run into another account. See docs/how-to/backup-restore.md.
 apiVersion: backup.holdfast.dev/v1alpha1
 kind: HoldfastRestore
 metadata:
