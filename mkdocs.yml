@@ -59,32 +59,49 @@ nav:
       - Changelog: repository/CHANGELOG.md
   - Garage:
       - Concepts: concepts/garage.md
-      - Troubleshooting: troubleshooting/garage.md
+      - Repair:
+          - troubleshooting/garage.md
+          - how-to/garage-recovery.md
+          - how-to/garage-repair-metadata.md
+          - how-to/garage-replace-volume.md
+          - how-to/garage-verification.md
+          - how-to/garage-backup.md
       - Use:
           - how-to/garage-clients.md
-          - how-to/garage-without-operator.md
-          - how-to/garage-ingress.md
           - how-to/garage-buckets.md
+          - how-to/garage-keys.md
+          - how-to/garage-adopt.md
+          - how-to/garage-delete-buckets.md
+          - how-to/garage-ingress.md
           - how-to/garage-tenants.md
           - how-to/garage-external.md
+          - concepts/garage-ownership.md
+      - Operate:
+          - how-to/garage-scale.md
+          - how-to/garage-drain.md
+          - how-to/garage-volumes.md
+          - how-to/garage-move-node.md
+          - how-to/garage-upgrade.md
+          - how-to/garage-configuration.md
+          - how-to/garage-maintenance.md
+          - how-to/garage-restart.md
+          - how-to/garage-replication-factor.md
       - Deploy:
+          - how-to/garage-sizing.md
           - how-to/garage-node-local-pools.md
           - how-to/garage-manual-nodes.md
           - how-to/garage-gateways.md
           - how-to/garage-federation.md
           - how-to/garage-sidecars.md
-          - how-to/garage-v1beta1.md
-          - how-to/garage-takeover.md
-      - Operate:
-          - how-to/garage-scale.md
-          - how-to/garage-sizing.md
           - how-to/garage-disk-scans.md
-          - how-to/garage-upgrade.md
-          - how-to/garage-replication-factor.md
-          - how-to/garage-maintenance.md
-          - how-to/garage-recovery.md
-          - how-to/garage-backup.md
+          - how-to/garage-without-operator.md
+          - how-to/garage-power-loss.md
+      - Migrate:
+          - how-to/garage-takeover.md
+          - how-to/migrate-from-garage-operator.md
+          - how-to/migrate-from-garage-helm.md
           - how-to/migrate-from-minio.md
+          - how-to/garage-v1beta1.md
   - NATS:
       - Clusters:
           - concepts/nats.md
@@ -139,10 +156,14 @@ nav:
           - troubleshooting/nats-auth.md
   - Rook:
       - how-to/rook-replace-osd.md
+      - how-to/rook-degraded.md
+      - how-to/rook-swap-disk.md
       - how-to/rook-shared-disk.md
       - troubleshooting/rook.md
   - Operations:
       - how-to/kubectl-plugin.md
+      - how-to/preview-changes.md
+      - how-to/check-node.md
       - how-to/monitoring.md
       - runbooks.md
       - how-to/gitops.md
@@ -170,6 +191,8 @@ nav:
       - Garage API: reference/garage-api.md
       - reference/garage-compatibility.md
       - reference/garage-limits.md
+      - reference/garage-conditions.md
+      - reference/garage-takeover.md
       - NATS API: reference/nats-api.md
       - reference/nats-limits.md
       - reference/nats-permissions.md

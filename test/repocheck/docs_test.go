@@ -133,14 +133,15 @@ func TestDocumentedNATSPermissionsMatchTests(t *testing.T) {
 	}
 }
 
-// pages maps each troubleshooting page to the API packages that it covers.
+// pages maps each page that lists conditions to the API packages that it covers.
 var pages = map[string][]string{
 	"docs/troubleshooting/jetstream.md": {"api/nats/jetstream/v1beta1"},
 	"docs/troubleshooting/nats-auth.md": {"api/nats/auth/v1beta1"},
 
 	"docs/troubleshooting/backup.md": {"api/backup/v1alpha1"},
 	"docs/troubleshooting/nats.md":   {"api/nats/cluster/v1beta1"},
-	"docs/troubleshooting/garage.md": {"api/garage/v1beta2", "api/garage/v1beta1"},
+
+	"docs/reference/garage-conditions.md": {"api/garage/v1beta2", "api/garage/v1beta1"},
 }
 
 func TestTroubleshootingListsExactlyTheAPIReasons(t *testing.T) {
