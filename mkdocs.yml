@@ -146,6 +146,7 @@ nav:
           - how-to/nats-static-accounts.md
           - concepts/nats-auth.md
           - how-to/nats-accounts.md
+          - how-to/nats-add-account.md
           - how-to/nats-credentials.md
           - how-to/nats-teams.md
           - how-to/nats-subjects.md
