@@ -127,6 +127,10 @@ type ServiceTemplate struct {
 	LoadBalancerClass string `json:"loadBalancerClass,omitempty"`
 }
 
+// ServicePort names a port that the client Service can have besides the client port.
+// +kubebuilder:validation:Enum=websocket;mqtt;monitor
+type ServicePort string
+
 // Gateway connects the cluster to the other members of a supercluster. It requires tls, which is its only
 // authentication. Its Service exists only if service is set.
 // +kubebuilder:validation:XValidation:rule="!has(self.tls) || !has(self.tls.clientAuth)",message="a gateway verifies its peers with the ca.crt of its own certificate; remove tls.clientAuth"

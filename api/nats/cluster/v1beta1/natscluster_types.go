@@ -161,6 +161,13 @@ type NatsClusterSpec struct {
 	// +optional
 	Service *ServiceTemplate `json:"service,omitempty"`
 
+	// servicePorts adds further ports to the client Service, for clients that use one host name for all of them. The
+	// monitoring port has no authentication. Mutable.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=3
+	ServicePorts []ServicePort `json:"servicePorts,omitempty"`
+
 	// clientsFrom lists the peers that the NetworkPolicy allows to reach the client port, in addition to the controller's
 	// namespace. It is also the default for the WebSocket and MQTT ports. If it is empty, every peer is allowed. Mutable.
 	// +optional

@@ -846,6 +846,11 @@ func (in *NatsClusterSpec) DeepCopyInto(out *NatsClusterSpec) {
 		*out = new(ServiceTemplate)
 		(*in).DeepCopyInto(*out)
 	}
+	if in.ServicePorts != nil {
+		in, out := &in.ServicePorts, &out.ServicePorts
+		*out = make([]ServicePort, len(*in))
+		copy(*out, *in)
+	}
 	if in.ClientsFrom != nil {
 		in, out := &in.ClientsFrom, &out.ClientsFrom
 		*out = make([]v1.NetworkPolicyPeer, len(*in))

@@ -2385,6 +2385,21 @@ spec:
                   rule: (has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass)
                     || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges)
                     || size(self.loadBalancerSourceRanges) == 0))
+              servicePorts:
+                description: |-
+                  servicePorts adds further ports to the client Service, for clients that use one host name for all of them. The
+                  monitoring port has no authentication. Mutable.
+                items:
+                  description: ServicePort names a port that the client Service can
+                    have besides the client port.
+                  enum:
+                  - websocket
+                  - mqtt
+                  - monitor
+                  type: string
+                maxItems: 3
+                type: array
+                x-kubernetes-list-type: set
               staticAuth:
                 description: |-
                   staticAuth defines users and accounts with passwords, NKeys or a token from Secrets. Adding or removing it restarts

@@ -41,6 +41,12 @@ func Ignored(cluster *v1beta1.NatsCluster) []string {
 	add(!HasSystemUser(spec), "the controller has no system user",
 		map[string]bool{"tls.serverName": ptr.Deref(spec.TLS, v1beta1.ListenerTLS{}).ServerName != ""})
 
+	const always = true
+	add(always, "that listener is disabled", map[string]bool{
+		"servicePorts[websocket]": spec.WebSocket == nil && slices.Contains(spec.ServicePorts, WebSocket),
+		"servicePorts[mqtt]":      spec.MQTT == nil && slices.Contains(spec.ServicePorts, MQTT),
+	})
+
 	hasReplicas := spec.Replicas > 1 && spec.JetStream != nil && spec.JetStream.VolumeClaimTemplate != nil
 	canReplace := spec.Replicas > 2 && HasSystemUser(spec)
 	add(!hasReplicas, "no data is replicated on PVCs",
@@ -48,7 +54,6 @@ func Ignored(cluster *v1beta1.NatsCluster) []string {
 	add(hasReplicas && !canReplace, "a replacement needs three servers and a system user",
 		map[string]bool{"automaticRecovery for a lost server": spec.AutomaticRecovery.Enabled})
 
-	const always = true
 	add(always, "the controller sets it", overridden(cluster))
 	slices.Sort(clauses)
 	return clauses

@@ -148,15 +148,19 @@ func listenerServices(p plan) []client.Object {
 		if l.Name == Gateway && l.Service == nil {
 			continue
 		}
-		port := servicePort(l.Name, l.Port)
-		if l.Name == WebSocket && l.Secret != "" {
-			port.AppProtocol = new("https")
-		}
-		service := serviceFrom(p, p.cluster.Name+"-"+l.Name, l.Service, port)
+		service := serviceFrom(p, p.cluster.Name+"-"+l.Name, l.Service, l.servicePort())
 		service.Spec.PublishNotReadyAddresses = l.Name == Gateway
 		services = append(services, service)
 	}
 	return services
+}
+
+func (l Listener) servicePort() corev1.ServicePort {
+	port := servicePort(l.Name, l.Port)
+	if l.Name == WebSocket && l.Secret != "" {
+		port.AppProtocol = new("https")
+	}
+	return port
 }
 
 func serviceFrom(p plan, name string, from *v1beta1.ServiceTemplate, port corev1.ServicePort) *corev1.Service {

@@ -14,9 +14,19 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
-// clientService exposes only the client port, because the monitoring port is unauthenticated.
+// clientService exposes the client port and spec.servicePorts.
 func clientService(p plan) *corev1.Service {
-	return serviceFrom(p, p.cluster.Name, p.cluster.Spec.Service, servicePort(nameClient, PortClient))
+	service := serviceFrom(p, p.cluster.Name, p.cluster.Spec.Service, servicePort(nameClient, PortClient))
+	for _, l := range p.listeners {
+		if slices.Contains(p.cluster.Spec.ServicePorts, v1beta1.ServicePort(l.Name)) {
+			service.Spec.Ports = append(service.Spec.Ports, l.servicePort())
+		}
+	}
+
+	if slices.Contains(p.cluster.Spec.ServicePorts, nameMonitor) {
+		service.Spec.Ports = append(service.Spec.Ports, servicePort(nameMonitor, PortMonitor))
+	}
+	return service
 }
 
 // headlessService provides the Pods' DNS names. It publishes unready addresses, because a server becomes ready only
