@@ -163,6 +163,8 @@ type Server struct {
 	Limits v1beta1.JetStreamEffectiveLimits
 	// ClaimSizes, if set, makes a new volume larger than the StatefulSet requests.
 	ClaimSizes apply.ClaimSizes
+	// ChartResolver is the server's value in Input.Predecessors, for MountChartResolver.
+	ChartResolver string
 	// Declared is the Pod spec of the revision, whose images are as the spec names them.
 	Declared corev1.PodSpec
 }

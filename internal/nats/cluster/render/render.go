@@ -116,6 +116,8 @@ func Render(in Input) (Output, error) {
 			StatefulSet: set,
 			Limits:      p.limitsOfServer(name).effective(),
 			ClaimSizes:  p.claimSizes(name),
+
+			ChartResolver: p.predecessors[name],
 		}
 	}
 

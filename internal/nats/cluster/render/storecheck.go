@@ -28,6 +28,17 @@ func AddStoreCheck(pod *corev1.PodSpec, image string) {
 	})
 }
 
+// MountChartResolver lets the init container of AddStoreCheck copy the account JWTs from the Helm chart's PVC.
+func MountChartResolver(pod *corev1.PodSpec, claim string) {
+	const volume = "chart-resolver"
+	source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}
+	pod.Volumes = append(slices.Clone(pod.Volumes), corev1.Volume{Name: volume, VolumeSource: source})
+
+	check := &pod.InitContainers[len(pod.InitContainers)-1]
+	check.VolumeMounts = append(check.VolumeMounts,
+		corev1.VolumeMount{Name: volume, MountPath: storecheck.ChartResolverDir, ReadOnly: true})
+}
+
 // StoreCheckImage returns the image of the init container, or "" if the Pod has none.
 func StoreCheckImage(pod corev1.PodSpec) string {
 	return podspec.Container(pod.InitContainers, storecheck.Command).Image

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -100,7 +101,8 @@ func NewInput(applier *apply.Applier, snap observe.Snapshot, rendered render.Out
 		}
 		if process, answers := snap.Settled.Servers[server.Name]; answers {
 			in.LastVersion[server.Name] = process.Version
-			in.VersionConfirmed[server.Name] = server.IsReady() && server.ImageTag() == process.Version
+			runsTag := strings.HasPrefix(server.ImageTag()+"-", process.Version+"-") // the tag can end in -alpine
+			in.VersionConfirmed[server.Name] = server.IsReady() && runsTag
 		}
 	}
 	return in

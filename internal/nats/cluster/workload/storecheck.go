@@ -22,8 +22,15 @@ func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 		if !wantsPVC && !hasPVC {
 			continue
 		}
-		if image := storeCheckImage(server, observe.ImageTag(wanted.StatefulSet), image); image != "" {
-			render.AddStoreCheck(&spec.Template.Spec, image)
+
+		image := storeCheckImage(server, observe.ImageTag(wanted.StatefulSet), image)
+		if image == "" {
+			continue
+		}
+
+		render.AddStoreCheck(&spec.Template.Spec, image)
+		if wanted.ChartResolver != "" {
+			render.MountChartResolver(&spec.Template.Spec, wanted.ChartResolver)
 		}
 	}
 }

@@ -47,6 +47,14 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 	return validateCallout(spec)
 }
 
+// Check returns why the spec's staticAuth cannot be applied in full, or nil. secrets has the data of each Secret.
+func Check(spec v1beta1.NatsClusterSpec, secrets map[string]map[string][]byte) error {
+	if problems := loginsOf(spec.StaticAuth, secrets).problems; len(problems) > 0 {
+		return errors.New(strings.Join(problems, "; "))
+	}
+	return validate(spec)
+}
+
 func (all byName) validateAccount(account v1beta1.StaticAccount, system v1beta1.AccountName, jetStream bool) error {
 	if err := validateJetStream(account, system, jetStream); err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/nats-io/jwt/v2"
@@ -236,6 +237,13 @@ func Decide(in Input, now time.Time) Plan {
 	}}
 }
 
+// Problem returns why a NatsCluster of that version could not use the trust's JWTs, or "".
+func Problem(trust *natsv1beta1.NatsOperatorTrust, version string, now time.Time) string {
+	in := Input{Version: version}
+	in.decode(trust)
+	return in.validate(now)
+}
+
 // validate returns why nats-server would reject the JWTs or run without a system account, or "".
 func (in Input) validate(now time.Time) string {
 	switch {
@@ -281,6 +289,7 @@ func olderThan(version, least string) bool {
 	if least == "" {
 		return false
 	}
+	version, _, _ = strings.Cut(version, "-") // nats-server ignores a suffix too
 	major, minor, patch, err := jwt.ParseServerVersion(version)
 	leastMajor, leastMinor, leastPatch, leastErr := jwt.ParseServerVersion(least)
 	return err != nil || leastErr != nil ||

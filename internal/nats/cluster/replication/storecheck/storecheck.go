@@ -69,6 +69,9 @@ func Check(ctx context.Context, root, configFile string) error {
 		JetStream     struct {
 			StoreDir string `json:"store_dir"`
 		} `json:"jetstream"`
+		Resolver struct {
+			Dir string `json:"dir"`
+		} `json:"resolver"`
 	}
 
 	if err := json.Unmarshal(text, &config); err != nil {
@@ -96,6 +99,13 @@ func Check(ctx context.Context, root, configFile string) error {
 	}
 	if err := check(store); err != nil {
 		return err
+	}
+
+	if config.Resolver.Dir != "" {
+		err := copyResolver(ctx, filepath.Join(root, ChartResolverDir), filepath.Join(root, config.Resolver.Dir))
+		if err != nil {
+			return fmt.Errorf("copying the account JWTs of the Helm chart: %w", err)
+		}
 	}
 	return repair(ctx, root, filepath.Join(root, filepath.Dir(configFile), RequestKey), dir, system)
 }

@@ -1,6 +1,7 @@
 package storecheck_test
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -112,4 +113,45 @@ func TestMovedVolumeIsRefusedWithTheChartsStoreDir(t *testing.T) {
 	if _, err := check(t, config, "jetstream/$SYS/_js_/_meta_/peers.idx"); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestAccountJWTsOfTheHelmChartAreCopiedOncePerChange(t *testing.T) {
+	root := t.TempDir()
+	write := func(name, text string) {
+		t.Helper()
+		file := filepath.Join(root, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(text), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(when string, want map[string]string) {
+		t.Helper()
+		if err := storecheck.Check(t.Context(), root, "/nats.conf"); err != nil {
+			t.Fatal(err)
+		}
+		got := map[string]string{}
+		files, _ := filepath.Glob(filepath.Join(root, "data/resolver/*"))
+		for _, file := range files {
+			text, _ := os.ReadFile(file)
+			got[filepath.Base(file)] = string(text)
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s:\n%s", when, diff)
+		}
+	}
+
+	write("nats.conf", `{"jetstream":{"store_dir":"/data"},"resolver":{"dir":"/data/resolver"}}`)
+	write("data/resolver/A.jwt", "own")
+	expect("without a takeover", map[string]string{"A.jwt": "own"})
+
+	write(storecheck.ChartResolverDir+"/A.jwt", "first")
+	write(storecheck.ChartResolverDir+"/lost+found/file", "")
+	expect("at the first start", map[string]string{"A.jwt": "first"})
+
+	write("data/resolver/A.jwt", "revoked")
+	write("data/resolver/B.jwt", "new")
+	expect("after a restart", map[string]string{"A.jwt": "revoked", "B.jwt": "new"})
+
+	write(storecheck.ChartResolverDir+"/A.jwt", "second")
+	expect("after a rollback and another takeover", map[string]string{"A.jwt": "second"})
 }
