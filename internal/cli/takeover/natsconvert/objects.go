@@ -1,0 +1,172 @@
+package natsconvert
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+)
+
+const kindSecret = "Secret"
+
+func (c *conversion) convertServices() {
+	// The release has no policy, so ours would close ports that are in use, or open what another policy closes.
+	c.spec.Monitor.NetworkPolicy = new(false)
+
+	headless := c.name + "-headless"
+	client := lists.Find(c.Services, func(service corev1.Service) bool { return service.Name == c.name })
+	if client == nil || client.Spec.ClusterIP == corev1.ClusterIPNone {
+		c.plan.Block("The release has no Service %s with a cluster IP. Restore it with helm upgrade", c.name)
+	} else {
+		c.convertClientService(client)
+	}
+	if c.StatefulSet.Spec.ServiceName != headless {
+		c.plan.Block("The headless Service is not named %s, and a StatefulSet cannot change it. %s", headless, useBackup)
+	}
+
+	for _, service := range c.Services {
+		if service.Name != c.name && service.Name != headless {
+			c.keepService(service)
+		}
+	}
+}
+
+func (c *conversion) convertClientService(service *corev1.Service) {
+	template := v1beta1.ServiceTemplate{Annotations: maps.Clone(service.Annotations)}
+	maps.DeleteFunc(template.Annotations, func(key, _ string) bool {
+		domain, _, _ := strings.Cut(key, "/")
+		return slices.Contains(toolDomains, domain)
+	})
+
+	if service.Spec.Type != corev1.ServiceTypeClusterIP {
+		template.Type = service.Spec.Type
+	}
+	if service.Spec.Type == corev1.ServiceTypeLoadBalancer {
+		template.LoadBalancerClass = deref(service.Spec.LoadBalancerClass)
+		template.LoadBalancerSourceRanges = service.Spec.LoadBalancerSourceRanges
+	}
+	if template.Type != "" || len(template.Annotations) > 0 {
+		c.spec.Service = &template
+	}
+
+	for _, port := range service.Spec.Ports {
+		switch {
+		case ports[port.Name] != int64(port.Port) || port.Name == portRoutes:
+			c.plan.Block("Port %d of Service %s would be lost. Move it to a Service of your own", port.Port, service.Name)
+		case port.Name != portClient:
+			c.spec.ServicePorts = append(c.spec.ServicePorts, v1beta1.ServicePort(port.Name))
+		}
+	}
+
+	if fields := unrestorableFields(service.Spec); len(fields) > 0 {
+		c.plan.Note("Service %s keeps its %s, but the manifests cannot restore that if it is deleted", service.Name,
+			strings.Join(fields, ", "))
+	}
+}
+
+// toolDomains are the prefixes of the annotations with which tools track their objects.
+var toolDomains = []string{
+	"meta.helm.sh", "helm.sh", "kubectl.kubernetes.io", "argocd.argoproj.io", "holdfast.dev", v1beta1.GroupVersion.Group,
+}
+
+// unrestorableFields returns the fields that spec.service lacks and that do not have their default.
+func unrestorableFields(spec corev1.ServiceSpec) []string {
+	isSet := map[string]bool{
+		"externalIPs":           len(spec.ExternalIPs) > 0,
+		"externalTrafficPolicy": spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
+		"internalTrafficPolicy": deref(spec.InternalTrafficPolicy) == corev1.ServiceInternalTrafficPolicyLocal,
+		"ipFamilies":            len(spec.IPFamilies) > 1,
+		"loadBalancerIP":        spec.LoadBalancerIP != "",
+		"node ports":            spec.Type == corev1.ServiceTypeNodePort,
+		"sessionAffinity":       spec.SessionAffinity == corev1.ServiceAffinityClientIP,
+		"trafficDistribution":   spec.TrafficDistribution != nil,
+	}
+	return lists.Filter(slices.Sorted(maps.Keys(isSet)), func(field string) bool { return isSet[field] })
+}
+
+// keepService keeps a Service that the user has added to the release.
+func (c *conversion) keepService(service corev1.Service) {
+	c.keep("", "Service", service.Name)
+	selector := &metav1.LabelSelector{MatchLabels: service.Spec.Selector}
+	if c.stopsMatching(selector) {
+		c.plan.Block("Service %s would not select the new Pods. Give the Pods a label of your own with "+
+			"podTemplate.merge, and select that", service.Name)
+	}
+
+	isRenamed := func(port corev1.ServicePort) bool {
+		return port.TargetPort.StrVal == portClient || port.TargetPort.StrVal == portRoutes
+	}
+	selectsServers := len(service.Spec.Selector) > 0 && takeover.Matches(selector, c.StatefulSet.Spec.Template.Labels)
+	if selectsServers && slices.ContainsFunc(service.Spec.Ports, isRenamed) {
+		c.plan.Block("Service %s has a targetPort whose name changes. Use the port's number", service.Name)
+	}
+}
+
+func (c *conversion) keep(group, kind, name string) {
+	c.Keep = append(c.Keep, corev1.TypedLocalObjectReference{APIGroup: &group, Kind: kind, Name: name})
+}
+
+// convertOthers keeps every object of the release that the NatsCluster does not replace.
+func (c *conversion) convertOthers() {
+	config := deref(podspec.Volume(c.StatefulSet.Spec.Template.Spec, volumeConfig).ConfigMap).Name
+	hasBox := false
+	for _, object := range c.Release.Others {
+		kind := object.GroupVersionKind()
+		switch {
+		case object.GetLabels()[labelComponent] == "nats-box" && !c.isReferenced(object):
+			hasBox = true
+		case kind.Kind == "PodDisruptionBudget", kind.Kind == "ConfigMap" && object.GetName() == config:
+		case kind.Kind == "PodMonitor" && c.replacePodMonitor(object):
+		default:
+			c.keep(kind.Group, kind.Kind, object.GetName())
+		}
+	}
+
+	if hasBox {
+		c.drop("nats-box, which helm uninstall removes")
+	}
+	if len(c.Keep) > 0 {
+		names := lists.Map(c.Keep, func(ref corev1.TypedLocalObjectReference) string { return ref.Kind + " " + ref.Name })
+		c.plan.Note("These objects survive helm uninstall. Add them to Git: %s", strings.Join(names, ", "))
+	}
+}
+
+func (c *conversion) isReferenced(object unstructured.Unstructured) bool {
+	_, secrets := References(c.StatefulSet, c.Options)
+	return object.GetKind() == kindSecret && slices.Contains(secrets, object.GetName())
+}
+
+// replacePodMonitor adds a copy of a PodMonitor that would lose the servers, and reports whether it has.
+func (c *conversion) replacePodMonitor(monitor unstructured.Unstructured) bool {
+	var selector metav1.LabelSelector
+	fields, _, _ := unstructured.NestedMap(monitor.Object, "spec", "selector") // nil selects everything
+	err := runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &selector)
+	if err != nil || !c.stopsMatching(&selector) {
+		return false
+	}
+
+	spec, _, _ := unstructured.NestedMap(monitor.Object, "spec") // it has a selector
+	spec["selector"] = map[string]any{"matchLabels": map[string]any{v1beta1.LabelCluster: c.name}}
+	labels := monitor.GetLabels()
+	maps.DeleteFunc(labels, func(key, _ string) bool {
+		return key == labelChart || render.Labels(c.name)[key] != "" || strings.Contains(key, "fluxcd.io/")
+	})
+
+	next := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+	next.SetGroupVersionKind(monitor.GroupVersionKind())
+	next.SetNamespace(c.Cluster.Namespace)
+	next.SetName(monitor.GetName() + "-servers")
+	next.SetLabels(labels)
+	c.Result.Others = append(c.Result.Others, next)
+	return true
+}
