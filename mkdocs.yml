@@ -86,6 +86,8 @@ nav:
           - how-to/garage-maintenance.md
           - how-to/garage-restart.md
           - how-to/garage-replication-factor.md
+          - how-to/garage-delete.md
+          - how-to/garage-retire-site.md
       - Deploy:
           - how-to/garage-sizing.md
           - how-to/garage-node-local-pools.md
@@ -101,6 +103,7 @@ nav:
           - how-to/migrate-from-garage-operator.md
           - how-to/migrate-from-garage-helm.md
           - how-to/migrate-from-minio.md
+          - how-to/garage-migrate-to-pools.md
           - how-to/garage-v1beta1.md
   - NATS:
       - Clusters:
