@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/nats-io/nkeys"
@@ -56,10 +57,14 @@ func (c *Cluster) texts() []*string {
 		texts = append(texts, &c.Members[i].Problem)
 	}
 	for i := range c.Operations {
-		texts = append(texts, pointers(c.Operations[i].Causes)...)
+		o := &c.Operations[i]
+		texts = slices.Concat(texts, []*string{&o.Step}, pointers(o.Causes), pointers(o.Progress))
+		for j := range o.Remedies {
+			texts = append(texts, &o.Remedies[j].Description, &o.Remedies[j].Loss)
+		}
 	}
-	for i := range c.Next {
-		texts = append(texts, &c.Next[i].Description, &c.Next[i].Loss)
+	for i := range c.damage {
+		texts = append(texts, &c.damage[i].Message)
 	}
 	return texts
 }

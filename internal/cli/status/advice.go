@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -17,7 +18,9 @@ import (
 
 // Activities of NATS servers and Garage nodes.
 const (
+	catchingUp     = "CatchingUp"
 	joining        = "Joining"
+	repairing      = "Repairing"
 	restarting     = "Restarting"
 	restartPending = "RestartPending"
 )
@@ -72,6 +75,9 @@ func (r *Report) IsInconclusive() bool {
 func (r *Report) AddFlags(flags ...string) {
 	for _, c := range r.Clusters {
 		addFlags(c.Next, flags)
+		for _, o := range c.Operations {
+			addFlags(o.Remedies, flags)
+		}
 	}
 	for _, w := range slices.Concat(r.waits()...) {
 		addFlags(w.Remedies, flags)
@@ -133,31 +139,42 @@ func (m Member) hasFailed() bool {
 // advise completes Next. Only the operator decides that the user must act: if the plugin sees a problem, it suggests
 // how to investigate instead of reporting that no action is needed.
 func (c *Cluster) advise() {
-	c.Next = append(c.Next, wait.Remedies(c.Waits)...)
-	if len(c.Next) > 0 || c.Idle() {
+	if len(c.Next) > 0 || len(wait.Remedies(c.Waits)) > 0 || c.Idle() {
 		return
 	}
 
+	grace := lists.Find(c.Waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateGracePeriod.Name })
 	failed := slices.IndexFunc(c.Members, func(m Member) bool { return m.hasFailed() && m.Pod != nil })
 	switch {
 	case c.Blocked():
 		c.suggest("Fix the cause above. For all conditions and events, run", "describe", c.Ref())
-	case len(wait.Of(c.Waits, autorecovery.Operation)) > 0:
-		c.suggestWatch("Automatic recovery continues by itself.")
-		c.Next = append(c.Next, wait.Of(c.Waits, autorecovery.Operation)[0].Remedies...)
+	case grace != nil:
+		c.say("Automatic recovery continues by itself.")
+		c.Next = append(c.Next, grace.Remedies...)
+	case c.recoversEveryFailure():
+		c.say("The recovery continues by itself.")
 	case failed >= 0:
 		m := c.Members[failed]
 		c.suggest("To find out why "+m.Name+" is not ready, run", "describe", "pod", m.Pod.Name)
 	case c.progresses() && len(c.Warnings) > 0:
-		c.suggestWatch("The operation continues by itself.")
+		c.say("The operation continues by itself.")
 	case c.progresses():
-		c.suggestWatch("No action is needed.")
+		c.say("No action is needed.")
+	case !c.outdated && len(c.Waits) > 0 && lists.All(c.Waits, isLongWork):
+		c.say("No action is needed while this advances.")
 	case c.Kind == rookapi.ClusterKind.Kind && c.Health == Degraded:
 		c.suggest("For the details from the Rook toolbox, run",
 			"exec", "deployment/rook-ceph-tools", "--", "ceph", "health", "detail")
 	default:
 		c.suggest("If this lasts, check the conditions and events", "describe", c.Ref())
 	}
+}
+
+// recoversEveryFailure reports whether members have failed, and a recovery is at work on each.
+func (c *Cluster) recoversEveryFailure() bool {
+	recovering := lists.Map(wait.Of(c.Waits, autorecovery.Operation), func(w common.Wait) string { return w.Step })
+	failed := lists.Filter(c.Members, Member.hasFailed)
+	return len(failed) > 0 && lists.All(failed, func(m Member) bool { return slices.Contains(recovering, m.Name) })
 }
 
 // progresses reports whether the operator reports a change, and nothing suggests that it has run into a problem.
@@ -176,8 +193,5 @@ func (c *Cluster) suggest(text string, args ...string) {
 	addFlags(c.Next[len(c.Next)-1:], []string{"-n", c.Namespace})
 }
 
-func (c *Cluster) suggestWatch(text string) {
-	c.suggest(text+" To follow the progress, run", "holdfast", "status", c.Ref())
-	last := &c.Next[len(c.Next)-1]
-	last.Command = append(last.Command, "--watch")
-}
+// say adds advice without a command.
+func (c *Cluster) say(text string) { c.Next = append(c.Next, common.Remedy{Description: text}) }

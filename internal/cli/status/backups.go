@@ -18,7 +18,9 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/backups"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Schedule is the summary of a HoldfastBackupSchedule.
@@ -41,6 +43,9 @@ type Schedule struct {
 type Transfer struct {
 	Name  string       `json:"name"`
 	Waits common.Waits `json:"waits,omitempty"`
+
+	// schedule is set for a backup.
+	schedule client.ObjectKey
 }
 
 const noBackupStatus = "The backup controller has not reported a status yet."
@@ -75,14 +80,14 @@ func (r *Report) AddBackups(ctx context.Context, s *kube.Session, all bool) erro
 	err := cmp.Or(backupsErr, restoresErr, copiesErr)
 
 	for _, copied := range copies.Items {
-		r.addTransfer(v1alpha1.KindCopy, &copied, &copied.Status.OperationStatus)
+		r.addTransfer(v1alpha1.KindCopy, &copied, &copied.Status.OperationStatus, "")
 	}
 	for _, backup := range started.Items {
-		r.addTransfer(v1alpha1.KindBackup, &backup, &backup.Status.OperationStatus)
+		r.addTransfer(v1alpha1.KindBackup, &backup, &backup.Status.OperationStatus, backup.Spec.ScheduleName)
 	}
 
 	for _, restore := range restores.Items {
-		r.addTransfer(v1alpha1.KindRestore, &restore, &restore.Status.OperationStatus)
+		r.addTransfer(v1alpha1.KindRestore, &restore, &restore.Status.OperationStatus, "")
 	}
 	return err
 }
@@ -98,11 +103,24 @@ func (r *Report) list(ctx context.Context, s *kube.Session, kind string, list cl
 	return nil
 }
 
-func (r *Report) addTransfer(kind string, object client.Object, status *v1alpha1.OperationStatus) {
+func (r *Report) addTransfer(kind string, object client.Object, status *v1alpha1.OperationStatus, schedule string) {
 	if !status.Phase.IsFinal() || len(status.Waits) > 0 {
-		name := fmt.Sprintf("%s %s", kind, client.ObjectKeyFromObject(object))
-		r.Transfers = append(r.Transfers, Transfer{Name: name, Waits: status.Waits})
+		r.Transfers = append(r.Transfers, Transfer{
+			Name:     fmt.Sprintf("%s %s", kind, client.ObjectKeyFromObject(object)),
+			Waits:    status.Waits,
+			schedule: client.ObjectKey{Namespace: object.GetNamespace(), Name: schedule},
+		})
 	}
+}
+
+// isToldBySchedule reports whether a backup has failed, and its schedule calls the user for the same causes.
+func (r *Report) isToldBySchedule(t Transfer) bool {
+	schedule := lists.FirstOrZero(r.Schedules, func(s Schedule) bool {
+		return s.Namespace == t.schedule.Namespace && s.Name == t.schedule.Name
+	})
+	told := operationsOf(wait.ForUser(schedule.Waits))
+	isTold := func(w common.Wait) bool { return w.NeedsUser && mentions(told, wait.Cause(w)) }
+	return len(t.Waits) > 0 && lists.All(t.Waits, isTold)
 }
 
 // SourcesIn returns the names of the schedule's sources that are the cluster, or a NatsConnection to its Services.
@@ -172,7 +190,7 @@ func (s *Schedule) print(p *view.Printer) {
 		p.Field(view.Plain, "Next run", s.NextRun.UTC().Format("2006-01-02 15:04 MST"))
 	}
 
-	printWaits(p, s.Waits)
+	printOperations(p, operationsOf(s.Waits))
 	for _, warning := range s.Warnings {
 		p.Field(view.Yellow, "Warning", warning)
 	}
@@ -183,5 +201,5 @@ func (t *Transfer) print(p *view.Printer) {
 	if len(t.Waits) == 0 {
 		p.Field(view.Yellow, "Warning", noBackupStatus)
 	}
-	printWaits(p, t.Waits)
+	printOperations(p, operationsOf(t.Waits))
 }

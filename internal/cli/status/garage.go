@@ -107,6 +107,8 @@ func (c *Cluster) describeReplicas(m *Member, node v1beta1.GarageNodeStatus) {
 		m.Backlog = fmt.Sprintf("up to %d failed blocks", record.BlockErrors)
 	case record.State == v1beta1.ReplicationCatchingUp:
 		m.Backlog = "metadata"
+	case record.Backlog == 1:
+		m.Backlog = "1 block"
 	case record.Backlog > 0:
 		m.Backlog = fmt.Sprintf("up to %d blocks", record.Backlog)
 	}
@@ -154,11 +156,10 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 
 	c.Summary = fmt.Sprintf("%d of %d partitions have quorum",
 		ptr.Deref(health.PartitionsQuorum, 0), ptr.Deref(health.Partitions, 0))
-	if !cluster.IsHandle() {
-		c.Summary += fmt.Sprintf("; replication factor %d", render.Factor(cluster))
-	}
 	if meta.IsStatusConditionFalse(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated) {
 		c.Summary += "; not fully replicated"
+	} else if !cluster.IsHandle() {
+		c.Summary += fmt.Sprintf("; replication factor %d", render.Factor(cluster))
 	}
 }
 

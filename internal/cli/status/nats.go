@@ -16,7 +16,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/risks"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 )
 
 func describeNATS(ctx context.Context, reader client.Reader, object *unstructured.Unstructured, c *Cluster) error {
@@ -47,12 +49,7 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	}
 
 	c.setNATSHealth(conditions, natsServers(cluster.Status))
-	agree := condition(conditions, v1beta1.ConditionReplicasAgree)
-	if agree.Status == metav1.ConditionFalse && c.Health != Unavailable {
-		c.Health = Degraded
-		c.Summary = agree.Message
-	}
-
+	c.setDamage(cluster.Status)
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
 		v1beta1.ConditionSettingsIgnored)
@@ -98,7 +95,26 @@ func (c *Cluster) setNATSHealth(conditions []metav1.Condition, servers []v1beta1
 	if settled.Status == metav1.ConditionTrue && (missing || c.Health == Unavailable) {
 		c.Summary = ""
 	}
+	if c.repeatsAWait(settled, servers) {
+		c.Summary = ""
+	}
 }
+
+// repeatsAWait reports whether a false Settled condition says nothing that the waits do not: either one of them quotes
+// it, or it is only about servers that are away or behind, and they name each of those.
+func (c *Cluster) repeatsAWait(settled metav1.Condition, servers []v1beta1.ServerStatus) bool {
+	if settled.Status != metav1.ConditionFalse {
+		return false
+	}
+
+	reasons := []string{v1beta1.ReasonServersSilent, v1beta1.ReasonMembersOffline, v1beta1.ReasonGroupsCatchingUp}
+	unsettled := lists.Filter(servers, isUnsettled)
+	isNamed := func(server v1beta1.ServerStatus) bool { return namesMember(c.Waits, server.Name) }
+	isAboutNamed := slices.Contains(reasons, settled.Reason) && len(unsettled) > 0 && lists.All(unsettled, isNamed)
+	return isAboutNamed || mentions(operationsOf(c.Waits), settled.Message)
+}
+
+func isUnsettled(server v1beta1.ServerStatus) bool { return ptr.Deref(server.Unsettled, false) }
 
 // warnOfDeletedPVCs reports PVCs that disappear with their server's Pod. It skips them if RBAC denies access.
 func (c *Cluster) warnOfDeletedPVCs(ctx context.Context, reader client.Reader, removals []v1beta1.RemovalStatus) error {
@@ -136,11 +152,16 @@ func natsMember(cluster v1beta1.NatsClusterStatus, server v1beta1.ServerStatus) 
 
 	rollout := ptr.Deref(cluster.Rollout, v1beta1.RolloutStatus{})
 	entry := removal.Find(cluster.Removals, server.Name)
+	copies := lists.Filter(wait.Of(cluster.Waits, wait.Health), isLongWork)
 	switch {
 	case entry != nil:
 		member.Activity = string(entry.Phase)
 	case rollout.Current == server.Name:
 		member.Activity = restarting
+	case cluster.Repair != nil && namesMember(wait.Of(cluster.Waits, repair.Operation), server.Name):
+		member.Activity = repairing
+	case !member.Ready && namesMember(copies, server.Name):
+		member.Activity = catchingUp
 	case slices.Contains(rollout.Pending, server.Name):
 		member.Activity = restartPending
 	}
@@ -166,9 +187,7 @@ func (m *Member) markPlannedServer(cluster v1beta1.NatsClusterStatus, server v1b
 
 // concernsOnlyPlanned reports whether only servers that are joining or leaving keep the cluster from being settled.
 func (c *Cluster) concernsOnlyPlanned(servers []v1beta1.ServerStatus) bool {
-	unsettled := lists.Filter(servers, func(server v1beta1.ServerStatus) bool {
-		return ptr.Deref(server.Unsettled, false)
-	})
+	unsettled := lists.Filter(servers, isUnsettled)
 	isPlanned := func(server v1beta1.ServerStatus) bool { return c.Member(server.Name).planned }
 	return len(unsettled) > 0 && lists.All(unsettled, isPlanned)
 }

@@ -31,11 +31,12 @@ func (r *Report) Print(p *view.Printer) {
 	for _, schedule := range r.Schedules {
 		schedule.print(p)
 	}
-	if len(r.Transfers) > 0 {
+	transfers := slices.DeleteFunc(slices.Clone(r.Transfers), r.isToldBySchedule)
+	if len(transfers) > 0 {
 		p.Heading("Backups and restores")
 	}
 
-	for _, transfer := range r.Transfers {
+	for _, transfer := range transfers {
 		transfer.print(p)
 	}
 	if len(r.Resources) > 0 {
@@ -111,14 +112,13 @@ func mergeProblems(problems []Problem) []Problem {
 func (c *Cluster) print(p *view.Printer) {
 	p.Heading(c.Kind + " " + c.Namespace + "/" + c.Name)
 	p.Field(healthColors[c.Health], string(c.Health), cmp.Or(c.Summary, "no status yet"))
-	p.Field(view.Plain, "Endpoint", c.Endpoint)
-	for _, operation := range c.Operations {
-		operation.print(p)
+	if c.Idle() {
+		p.Field(view.Plain, "Endpoint", c.Endpoint)
 	}
+	printOperations(p, c.Operations)
 	p.Field(view.Cyan, "Progress", c.Progress)
-	if c.Verification != nil {
-		c.Verification.printRows(p)
-	}
+	c.printDamage(p)
+	c.printVerification(p)
 	c.Recovery.printRows(p)
 
 	rows := [][]string{{
@@ -152,17 +152,21 @@ func (c *Cluster) print(p *view.Printer) {
 // problems explains the members that have failed, unless a wait does.
 func (c *Cluster) problems() (all []Problem) {
 	for _, m := range c.Members {
-		explained := slices.ContainsFunc(c.Waits, func(w common.Wait) bool { return slices.Contains(w.Members, m.Name) })
-		if m.hasFailed() && m.Problem != "" && !explained {
+		if m.hasFailed() && m.Problem != "" && !namesMember(c.Waits, m.Name) {
 			all = append(all, Problem{Name: m.Name, Message: m.Problem})
 		}
 	}
 	return all
 }
 
-// PrintNext writes the advice, with each command on a line of its own.
+func namesMember(waits common.Waits, name string) bool {
+	return slices.ContainsFunc(waits, func(w common.Wait) bool { return slices.Contains(w.Members, name) })
+}
+
+// PrintNext writes the advice that belongs to no cause.
 func (c *Cluster) PrintNext(p *view.Printer) { printRemedies(p, c.Next) }
 
+// printRemedies writes each command on a line of its own.
 func printRemedies(p *view.Printer, remedies []common.Remedy) {
 	label := "Next"
 	for _, remedy := range remedies {
@@ -170,34 +174,4 @@ func printRemedies(p *view.Printer, remedies []common.Remedy) {
 		p.Command(wait.Quote(remedy.Command))
 		label = ""
 	}
-}
-
-func printWaits(p *view.Printer, waits common.Waits) {
-	for _, operation := range operationsOf(waits) {
-		operation.print(p)
-	}
-	printRemedies(p, wait.Remedies(waits))
-}
-
-func (o Operation) print(p *view.Printer) {
-	label := "Waiting"
-	if o.Blocked {
-		label = "Cause"
-		p.Field(view.Red, "Action needed", o.title())
-	} else if o.Name != wait.Health && o.Name != wait.Reconcile {
-		p.Field(view.Cyan, "Running", o.title())
-	}
-	for _, cause := range o.Causes {
-		p.Field(view.Plain, label, cause)
-	}
-	for _, position := range o.Progress {
-		p.Field(view.Cyan, "Position", position)
-	}
-}
-
-func (o Operation) title() string {
-	if o.Total == 0 {
-		return msgfmt.Because(o.Name, o.Step)
-	}
-	return fmt.Sprintf("%s %s %s", o.Name, view.Bar(o.Done, o.Total), o.Step)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // explainAfter is how long a step may take before the log adds what it waits for.
@@ -16,9 +17,10 @@ const explainAfter = time.Minute
 const idleKey = ""
 
 // A ProgressLog prints one line for each step of a cluster's operations. It adds the causes if a step is
-// slow or blocked. The zero value is ready to use.
+// slow, and also the remedies if it is blocked. The zero value is ready to use.
 type ProgressLog struct {
 	entries  map[string]logEntry
+	blocked  string
 	progress string
 }
 
@@ -40,15 +42,19 @@ func (l *ProgressLog) Print(p *view.Printer, c *Cluster, now time.Time) {
 		l.entries[idleKey] = logEntry{printed: now}
 	}
 
-	for _, o := range operations {
+	blocked := lists.Filter(operations, func(o Operation) bool { return o.Blocked })
+	if text := fmt.Sprint(blocked); text != l.blocked {
+		l.blocked = text
+		printOperations(p, blocked)
+	}
+
+	for _, o := range lists.Filter(operations, func(o Operation) bool { return !o.Blocked }) {
 		key := o.Name + o.Step
 		last := l.entries[key]
 		details := slices.Concat(o.Causes, o.Progress)
 		next := logEntry{title: o.title(), message: strings.Join(details, "\n"), printed: now}
 		stamp := now.Format(time.TimeOnly)
 		switch {
-		case o.Blocked && last.message != next.message:
-			o.print(p)
 		case last.title != next.title:
 			p.Field(view.Cyan, stamp, next.title)
 			next.message = "" // the causes are not printed yet

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -77,13 +76,15 @@ type Cluster struct {
 	Verification *Verification `json:"verification,omitempty"`
 	// Recovery is zero if the cluster has never used automatic recovery.
 	Recovery Recovery `json:"automaticRecovery,omitzero"`
-	// Next lists what to do next, in order.
+	// Next is the advice that belongs to no cause. Operations has the remedies.
 	Next []common.Remedy `json:"next,omitempty"`
 
 	Object client.Object `json:"-"`
 	// Colocated describes the Nodes that can have several replicas of the same data.
 	Colocated string `json:"-"`
 
+	// damage is the damagedStreams of a NatsCluster.
+	damage []natscluster.DamagedStream
 	// outdated is true if the status does not describe the current state.
 	outdated bool
 }
@@ -143,56 +144,6 @@ type Member struct {
 
 	// planned is true if the member is joining or has handed over its data, so that the cluster does not depend on it.
 	planned bool
-}
-
-// An Operation is a change in progress.
-type Operation struct {
-	Name string `json:"name"`
-	// Step is the current member or phase.
-	Step string `json:"step,omitempty"`
-	// Done and Total count the members or phases, if the operation has a fixed number.
-	Done  int `json:"done,omitempty"`
-	Total int `json:"total,omitempty"`
-	// Causes lists why the step cannot end yet.
-	Causes []string `json:"causes,omitempty"`
-	// Progress has the position of each piece of long work that is advancing.
-	Progress []string `json:"progress,omitempty"`
-	// Blocked is true if the operation needs the user.
-	Blocked bool `json:"blocked"`
-}
-
-// operationsOf groups waits by operation and step. Those that need the user come first.
-func operationsOf(waits common.Waits) (all []Operation) {
-	for _, w := range append(wait.ForUser(waits), waits...) {
-		i := slices.IndexFunc(all, func(o Operation) bool { return o.Name == w.Operation && o.Step == w.Step })
-		if i < 0 {
-			i = len(all)
-			all = append(all,
-				Operation{Name: w.Operation, Step: w.Step, Done: int(w.Done), Total: int(w.Total), Blocked: w.NeedsUser})
-		}
-		if cause := wait.Cause(w); !slices.Contains(all[i].Causes, cause) {
-			all[i].Causes = append(all[i].Causes, cause)
-		}
-		if position := describeWork(w); position != "" {
-			all[i].Progress = append(all[i].Progress, position)
-		}
-	}
-	return all
-}
-
-// describeWork returns the measure of a wait for long work, or "". The cause of one that needs the user includes it.
-func describeWork(w common.Wait) string {
-	position := wait.DescribeProgress(w)
-	if position == "" || w.NeedsUser || !wait.IsMeasured(w) {
-		return ""
-	}
-
-	// An advance is recorded only once a minute.
-	isStandingStill := time.Until(wait.StallsAt(w.Progress)) < wait.Standstill-3*wait.MeasureInterval
-	if isStandingStill {
-		return position + ", with no progress since " + w.Progress.AdvancedAt.UTC().Format(time.TimeOnly) + " UTC"
-	}
-	return position
 }
 
 type system struct {

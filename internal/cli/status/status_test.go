@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/yaml"
 
+	backup "github.com/holdfast-dev/holdfast/api/backup/v1alpha1"
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -159,7 +160,7 @@ func sessionWith(t *testing.T, objects []client.Object) *kube.Session {
 	scheme := runtime.NewScheme() // not kube.Scheme, because the fake client adds Rook's kinds
 	if err := errors.Join(corev1.AddToScheme(scheme), appsv1.AddToScheme(scheme), v1beta1.AddToScheme(scheme),
 		v1beta2.AddToScheme(scheme), nats.AddToScheme(scheme), natsauth.AddToScheme(scheme),
-		natsjetstream.AddToScheme(scheme), natsv1beta1.AddToScheme(scheme)); err != nil {
+		natsjetstream.AddToScheme(scheme), natsv1beta1.AddToScheme(scheme), backup.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
 	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(objects...).Build()

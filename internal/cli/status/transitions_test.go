@@ -101,6 +101,19 @@ func TestFlagsPrecedeTheCommandInAPod(t *testing.T) {
 	expectText(t, report, "Run: kubectl exec a --context 'my lab' -- ls Or: ceph -s MEMBER")
 }
 
+func TestEachCommandFollowsItsCauses(t *testing.T) {
+	var damage []wait.Wait
+	for stream, server := range map[string]string{"a": "demo-0", "b": "demo-1", "c": "demo-0"} {
+		w := refused.Closed("stream " + stream + " is corrupt").With(wait.Do("Rebuild", "repair", server))
+		damage = append(damage, wait.Operation{Name: "Damage", Step: "stream " + stream}.Waits(w)...)
+	}
+	slices.SortFunc(damage, func(a, b wait.Wait) int { return cmp.Compare(a.Cause, b.Cause) })
+
+	expectStatus(t, "nats", natsIn(t, "", wait.Publish(nil, nil, time.Now(), damage, nil), "", up, up, up),
+		"Action needed Damage Cause stream a is corrupt Cause stream c is corrupt Next Rebuild: repair demo-0 "+
+			"Cause stream b is corrupt Next Rebuild: repair demo-1 MEMBER")
+}
+
 func TestRestartAtTheStartOfADrainIsPlanned(t *testing.T) {
 	draining := func(nodesUp int32, age time.Duration) []client.Object {
 		objects := garageIn(during("Drain", ""), up, up, down)

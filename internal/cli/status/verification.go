@@ -29,11 +29,7 @@ func (c *Cluster) setVerification(spec common.VerificationSpec, s common.Verific
 
 // Summary returns the result and its age, for each member if the results differ, and the progress.
 func (v *Verification) Summary() string {
-	var parts []string
-	if v.Current != nil {
-		parts = append(parts, fmt.Sprintf("verifying %s (%d%%)", v.Current.Member, v.Current.Percent))
-	}
-
+	parts := v.progress()
 	switch {
 	case len(v.Members) == 0:
 		return ""
@@ -48,6 +44,13 @@ func (v *Verification) Summary() string {
 	return msgfmt.Clauses(parts)
 }
 
+func (v *Verification) progress() []string {
+	if v.Current == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("verifying %s (%d%%)", v.Current.Member, v.Current.Percent)}
+}
+
 func (v *Verification) with(result common.VerificationResult) []common.MemberVerification {
 	return lists.Filter(v.Members, func(m common.MemberVerification) bool { return m.Result == result })
 }
@@ -56,13 +59,34 @@ func describeVerification(m common.MemberVerification) string {
 	if m.VerifiedAt == nil {
 		return m.Name + " has no result yet"
 	}
-	return msgfmt.Because(fmt.Sprintf("%s %s %s ago", m.Name, m.Result, view.Age(m.VerifiedAt.Time)), m.Message)
+
+	result := fmt.Sprintf("%s %s %s ago", m.Name, m.Result, view.Age(m.VerifiedAt.Time))
+	if m.Result == common.Verified {
+		return result
+	}
+	return msgfmt.Because(result, m.Message)
 }
 
-func (v *Verification) printRows(p *view.Printer) {
+// printVerification writes the summary for an idle cluster. Otherwise it writes only a scan in progress, and the bad
+// results that the cluster's damage does not state.
+func (c *Cluster) printVerification(p *view.Printer) {
+	v := c.Verification
+	if v == nil {
+		return
+	}
+
 	color := view.Plain
 	if v.Result == common.Damaged {
 		color = view.Red
 	}
-	p.Field(color, "Verification", v.Summary())
+	if c.Idle() {
+		p.Field(color, "Verification", v.Summary())
+		return
+	}
+
+	unstated := lists.Filter(v.with(common.Damaged), func(m common.MemberVerification) bool {
+		return !c.reportsDamageOn(m.Name)
+	})
+	bad := lists.Map(append(unstated, v.with(common.Unverified)...), describeVerification)
+	p.Field(color, "Verification", msgfmt.Clauses(append(v.progress(), bad...)))
 }

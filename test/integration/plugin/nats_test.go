@@ -197,7 +197,7 @@ func TestChecksAndRestartsNATS(t *testing.T) {
 	stopWatching()
 	watch.Wait()
 	f.Expect(watched.String()).To(gomega.ContainSubstring("RollingRestart [####--------] 1/3"))
-	f.Expect(watched.String()).To(gomega.ContainSubstring("No action is needed. To follow the progress"))
+	f.Expect(watched.String()).To(gomega.ContainSubstring("No action is needed."))
 	f.Expect(watched.String()).NotTo(gomega.MatchRegexp(`for\s+(Settled|Ready|TargetRevision):`), "gates are not split")
 
 	f.stop("demo-2-0")

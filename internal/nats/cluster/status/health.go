@@ -93,7 +93,7 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 		return gateShutdown.Closed(joinCauses(causes)).On(names...).Until(graceEnd)
 	case r.Settled.CopiesStreams() && all(func(s observe.Server) bool { return isCatchingUp(r, s) }):
 		w = gateCopied.Closed("stream replicas on " + msgfmt.Names(names) + " are catching up").With(w.Remedies...)
-		w = withCopies(r, w)
+		return withCopies(r, w).On(names...)
 	case len(causes) > 0 && (w.Gate == observe.GateSettled || all(r.hasStalled)):
 		w.Cause = joinCauses(causes)
 	}

@@ -213,10 +213,11 @@ func wasSeenRunning(entry v1beta1.ServerStatus) bool { return entry.Version != "
 func whyUnready(r Report, server observe.Server) string {
 	why := server.WhyUnavailable()
 	health := r.Settled.Servers[server.Name].Health
+	isStopping := server.Pod != nil && server.Pod.DeletionTimestamp != nil // it then fails its own health check
 	switch {
 	case health.WriteFailed:
 		return server.Name + " cannot write: " + health.Problem
-	case why != "" && health.Problem != "":
+	case why != "" && health.Problem != "" && !isStopping:
 		return why + "; the server reports: " + health.Problem
 	}
 	return why

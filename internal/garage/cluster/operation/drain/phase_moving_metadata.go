@@ -1,14 +1,12 @@
 package drain
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -68,8 +66,7 @@ const offloadGrace = 30 * time.Second
 // receives a new layout, and every ten minutes. Idle workers are not woken when the layout settles or when a row
 // arrives late. A tables repair wakes them, but does not cover every table.
 func (p *proof) awaitOffload(m *Member, left []string) stepResult {
-	why := lists.Map(left, func(name string) string { return fmt.Sprintf("%s still has rows in table %s", m.Name, name) })
-	result := blocked(GateEmpty.Closed(msgfmt.Reasons(why)).On(m.Name))
+	result := blocked(GateEmpty.Closedf("%s still has rows in table %s", m.Name, msgfmt.Names(left)).On(m.Name))
 	state, _ := m.State.Get() // known, since it reported rows
 	hadTimeToStart := !p.journal.SettledAt.IsZero() && p.now.Sub(p.journal.SettledAt) >= offloadGrace
 	if !hadTimeToStart || adminapi.TableSyncPending(state.Workers) {

@@ -86,7 +86,8 @@ func (in Input) member(name string, now metav1.Time) autorecovery.Member {
 	} else if damage := in.repairableDamage(name); damage != "" {
 		member.Damaged = damage
 		member.Blockers = in.checkRepair(server)
-		member.Remedy = wait.Do("Rebuild it from an intact replica", in.pluginCommand("repair", name)...)
+		member.Remedy = wait.Do("Rebuild the damaged data on "+name+" from an intact replica",
+			in.pluginCommand("repair", name)...)
 	}
 	return member
 }

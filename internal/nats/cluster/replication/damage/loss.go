@@ -140,5 +140,6 @@ func DescribeLoss(lost v1beta1.MessageLoss) string {
 func lossWaits(cluster *v1beta1.NatsCluster, lost v1beta1.MessageLoss) []wait.Wait {
 	w := gateLossAccepted.If(len(lost.Findings) > 0, DescribeLoss(lost)).With(
 		acceptLoss(cluster, lost).Remedy("Restore any messages that you need from a backup, and then end this report"))
-	return wait.Operation{Name: Operation, Step: lost.ID}.Waits(w)
+	streams := lists.Map(lost.Streams, func(s v1beta1.StreamIdentity) string { return s.Name })
+	return wait.Operation{Name: Operation, Step: msgfmt.Names(streams)}.Waits(w)
 }

@@ -2,6 +2,7 @@ package damage
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
@@ -51,7 +52,7 @@ func Wait(cluster *v1beta1.NatsCluster, d v1beta1.DamagedStream) wait.Wait {
 		return w.With(wait.Do("If the stream has lost messages, restore it from a backup"),
 			wait.Do("Or delete the consumer and create it again").Discarding(loss.Whole("consumer", d.Consumer)))
 	case !replicas.NeedsChoice(d.Reason):
-		return w.With(wait.Do("Rebuild it from an intact replica",
+		return w.With(wait.Do("Rebuild the damaged data on "+d.Damaged[0]+" from an intact replica",
 			"kubectl", "holdfast", "repair", cluster.Name+"/"+d.Damaged[0], "-n", cluster.Namespace))
 	case d.Reason == v1beta1.ReasonFilesDamaged && d.Examination == "":
 		w.Cause += "; a choice may not be needed once all replicas are available and have been scanned"
@@ -130,7 +131,8 @@ func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus
 		for _, id := range misled {
 			w = w.With(StepDown(id, sources[0]))
 		}
-		waits = append(waits, wait.Operation{Name: Operation, Step: d.ID}.Waits(w)...)
+		title, _, _ := strings.Cut(d.Message, ": ")
+		waits = append(waits, wait.Operation{Name: Operation, Step: title}.Waits(w)...)
 	}
 	return waits
 }
