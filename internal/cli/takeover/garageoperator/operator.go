@@ -21,7 +21,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
-	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmchart"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -61,7 +61,7 @@ func (s *Source) checkOperator(ctx context.Context, plan *takeover.Plan) error {
 
 func (s *Source) checkUninstall(ctx context.Context, plan *takeover.Plan) error {
 	for _, crd := range s.operator.of(kindCRD) {
-		deletes, err := helmchart.UninstallDeletes(ctx, s.Client, crd)
+		deletes, err := helmrelease.UninstallDeletes(ctx, s.Client, crd)
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func (s *Source) checkUninstall(ctx context.Context, plan *takeover.Plan) error 
 // checkExtraObjects blocks on the user's own objects in garage-operator's release, such as the RPC secret.
 func (s *Source) checkExtraObjects(ctx context.Context, plan *takeover.Plan) error {
 	for _, deployment := range s.operator.of(kindDeployment) {
-		all, err := helmchart.Uninstalled(ctx, s.Client, deployment)
+		all, err := helmrelease.Uninstalled(ctx, s.Client, deployment)
 		if err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
@@ -45,20 +46,7 @@ func (c *conversion) checkRelease() {
 		c.plan.Block("%s is older than Garage 2.0. Upgrade Garage with the chart first", image)
 	}
 
-	records := c.all.where(isRecord)
-	if len(records) == 0 && c.set.Annotations[annotationRelease] != "" {
-		c.plan.Block("Helm manages StatefulSet %s, but no Secret or ConfigMap of release %s is readable, so helm "+
-			"uninstall could not be made safe. Use an account that can list them", c.set.Name, c.release)
-	}
-
-	for _, object := range records {
-		status := object.GetLabels()["status"]
-		if _, err := decodeRecord(&object); err != nil {
-			c.plan.Block("%v. Delete it", err)
-		} else if strings.HasPrefix(status, "pending") || status == "uninstalling" {
-			c.plan.Block("The release is %s. Wait for Helm, or run helm rollback %s -n %s", status, c.release, c.namespace)
-		}
-	}
+	helmrelease.Release{Namespace: c.namespace, Name: c.release}.CheckRecords(c.plan, c.set, c.all)
 }
 
 // checkSurroundings checks what could undo the takeover, or leave the Pods without a controller.
@@ -75,9 +63,9 @@ func (r *run) checkSurroundings(ctx context.Context, plan *takeover.Plan) error 
 func (r *run) checkUnchanged(ctx context.Context, plan *takeover.Plan) error {
 	var live appsv1.StatefulSet
 	err := r.Session.Get(ctx, client.ObjectKeyFromObject(r.set), &live)
-	records, recordsErr := r.findRecords(ctx)
+	records, recordsErr := r.helm().FindRecords(ctx)
 	same := live.UID == r.set.UID && (live.Generation == r.set.Generation || live.DeletionTimestamp != nil)
-	setChanged := err == nil && !same && !isPlaceholder(&live)
+	setChanged := err == nil && !same && !helmrelease.IsPlaceholder(&live)
 	if setChanged || slices.ContainsFunc(records, r.isNewRecord) {
 		r.blockAsChanged(plan)
 	}
@@ -214,7 +202,7 @@ func (r *run) checkSelectors(ctx context.Context, c *conversion) error {
 
 func (c *conversion) checkService(service corev1.Service) {
 	selector := &metav1.LabelSelector{MatchLabels: service.Spec.Selector}
-	own := c.all.get(kindService, service.Name) != nil
+	own := c.all.Get(kindService, service.Name) != nil
 	losesPortName := slices.ContainsFunc(service.Spec.Ports, func(port corev1.ServicePort) bool {
 		return c.losesName(port.TargetPort)
 	})

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
@@ -116,8 +117,8 @@ func quantity(value any) any {
 // readConfig flattens garage.toml into c.config. If it cannot, it blocks the plan and returns false.
 func (c *conversion) readConfig() bool {
 	var texts []string
-	for _, object := range c.all.ofKind(kindConfigMap) {
-		if text, found := typed[corev1.ConfigMap](&object).Data[render.ConfigKey]; found {
+	for _, object := range c.all.OfKind(kindConfigMap) {
+		if text, found := helmrelease.Typed[corev1.ConfigMap](&object).Data[render.ConfigKey]; found {
 			texts = append(texts, text)
 		}
 	}
@@ -285,7 +286,7 @@ func (c *conversion) convertSecrets() {
 }
 
 func (c *conversion) valueOf(ref v1beta2.SecretKeyRef) string {
-	secret := typed[corev1.Secret](c.all.get(kindSecret, ref.Name))
+	secret := helmrelease.Typed[corev1.Secret](c.all.Get(kindSecret, ref.Name))
 	data := deref(secret).Data
 	if ref.Name == c.literalsName() {
 		data = c.literals

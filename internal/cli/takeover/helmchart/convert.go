@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
@@ -101,12 +102,12 @@ func (c *conversion) convertPod() {
 		}
 	}
 
-	saved := c.all.get(kindPod, c.podName(0))
-	first := deref(typed[corev1.Pod](saved))
+	saved := c.all.Get(kindPod, c.podName(0))
+	first := deref(helmrelease.Typed[corev1.Pod](saved))
 	c.spec.Image = pinImage(garage.Image, &first)
 	c.spec.ImagePullPolicy = garage.ImagePullPolicy
 	c.spec.ImagePullSecrets = first.Spec.ImagePullSecrets // includes those of the ServiceAccount
-	if account := c.all.get(kindServiceAccount, template.Spec.ServiceAccountName); account != nil && !c.labelled(account) {
+	if account := c.all.Get(kindServiceAccount, template.Spec.ServiceAccountName); account != nil && !c.labelled(account) {
 		c.spec.ServiceAccountName = account.GetName()
 	}
 
@@ -229,7 +230,7 @@ func otherFields(object any, known string) (names []string) {
 
 // convertService keeps the name and number of each port, so that neither clients nor proxies see a change.
 func (c *conversion) convertService() {
-	service := typed[corev1.Service](c.all.get(kindService, render.ServiceName(c.set.Name)))
+	service := helmrelease.Typed[corev1.Service](c.all.Get(kindService, render.ServiceName(c.set.Name)))
 	if service == nil || service.Spec.ClusterIP == corev1.ClusterIPNone {
 		c.plan.Block("The release has no Service %s with a cluster IP. Restore it with helm upgrade", c.set.Name)
 		return
@@ -237,8 +238,8 @@ func (c *conversion) convertService() {
 
 	spec := &v1beta2.ServiceSpec{
 		Type:                     v1beta2.ServiceType(service.Spec.Type),
-		Annotations:              userKeys(service.Annotations),
-		Labels:                   userKeys(service.Labels),
+		Annotations:              helmrelease.UserKeys(service.Annotations),
+		Labels:                   helmrelease.UserKeys(service.Labels),
 		LoadBalancerIP:           service.Spec.LoadBalancerIP,
 		LoadBalancerSourceRanges: service.Spec.LoadBalancerSourceRanges,
 		ExternalTrafficPolicy:    string(service.Spec.ExternalTrafficPolicy),

@@ -30,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/export"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
@@ -54,6 +55,10 @@ type run struct {
 
 func (s Source) backup() takeover.Backup {
 	return takeover.Backup{Client: s.Session, Namespace: s.Session.Namespace, Name: "holdfast-takeover-helm-" + s.Release}
+}
+
+func (s Source) helm() helmrelease.Release {
+	return helmrelease.Release{Client: s.Session, Namespace: s.Session.Namespace, Name: s.Release}
 }
 
 // Plan implements takeover.Source.
@@ -91,7 +96,7 @@ func (s Source) Plan(ctx context.Context) (takeover.Plan, error) {
 
 // resume plans from the saved originals.
 func (r *run) resume(ctx context.Context, plan *takeover.Plan) error {
-	saved := r.all.where(isManifest)
+	saved := r.all.Where(isManifest)
 	handedOver, err := r.isHandedOver(ctx, saved)
 	mayBeHandedOver := handedOver || err != nil // if that is unknown, no rollback is offered
 	if mayBeHandedOver {
@@ -114,7 +119,7 @@ func (r *run) resume(ctx context.Context, plan *takeover.Plan) error {
 
 // isHandedOver reports whether the operator may have acted. Its marker on the PVCs outlives the GarageCluster.
 func (r *run) isHandedOver(ctx context.Context, manifests objects) (bool, error) {
-	for _, object := range slices.Concat(manifests, r.all.ofKind(kindPVC)) {
+	for _, object := range slices.Concat(manifests, r.all.OfKind(kindPVC)) {
 		live := object.DeepCopy()
 		err := r.Session.Get(ctx, client.ObjectKeyFromObject(live), live)
 		if apierrors.IsNotFound(err) || meta.IsNoMatchError(err) {
@@ -125,7 +130,7 @@ func (r *run) isHandedOver(ctx context.Context, manifests objects) (bool, error)
 		}
 
 		isAdoptedPVC := !isManifest(live) && live.GetAnnotations()[owner.Annotation] != ""
-		isCreated := live.GetAnnotations()[annotationCreated] != ""
+		isCreated := live.GetAnnotations()[helmrelease.AnnotationCreated] != ""
 		if isAdoptedPVC || isCreated {
 			return true, nil
 		}
@@ -223,23 +228,7 @@ func (r *run) toCommit() (manifests []export.Manifest) {
 			spec["selector"] = selector
 		}
 
-		delete(spec, "clusterIPs")
-		if spec["clusterIP"] != "None" {
-			delete(spec, "clusterIP")
-		}
-		manifest := export.Manifest{
-			Metadata: map[string]any{"name": object.GetName(), "namespace": object.GetNamespace()},
-			Spec:     spec,
-		}
-		if labels := userKeys(object.GetLabels()); len(labels) > 0 {
-			manifest.Metadata["labels"] = labels
-		}
-
-		if annotations := userKeys(object.GetAnnotations()); len(annotations) > 0 {
-			manifest.Metadata["annotations"] = annotations
-		}
-		manifest.SetGroupVersionKind(object.GroupVersionKind())
-		manifests = append(manifests, manifest)
+		manifests = append(manifests, helmrelease.Manifest(&object, spec))
 	}
 	return manifests
 }

@@ -13,13 +13,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 )
 
@@ -32,10 +32,6 @@ const (
 	kindServiceAccount = "ServiceAccount"
 	kindServiceMonitor = "ServiceMonitor"
 	kindStatefulSet    = "StatefulSet"
-
-	annotationRelease          = "meta.helm.sh/release-name"
-	annotationReleaseNamespace = "meta.helm.sh/release-namespace"
-	annotationPolicy           = "helm.sh/resource-policy"
 )
 
 // companions are the kinds that a release can have in front of its Pods. They stay as they are.
@@ -48,34 +44,7 @@ var companions = []schema.GroupVersionKind{
 	{Group: "monitoring.coreos.com", Version: "v1", Kind: kindServiceMonitor},
 }
 
-type objects []unstructured.Unstructured
-
-func (o objects) where(match func(*unstructured.Unstructured) bool) objects {
-	return slices.DeleteFunc(slices.Clone(o), func(object unstructured.Unstructured) bool { return !match(&object) })
-}
-
-func (o objects) ofKind(kind string) objects {
-	return o.where(func(object *unstructured.Unstructured) bool { return object.GetKind() == kind })
-}
-
-func (o objects) get(kind, name string) *unstructured.Unstructured {
-	for i := range o {
-		if o[i].GetKind() == kind && o[i].GetName() == name {
-			return &o[i]
-		}
-	}
-	return nil
-}
-
-// typed converts an object that the API server returned. It returns nil for nil.
-func typed[T any](object *unstructured.Unstructured) *T {
-	if object == nil {
-		return nil
-	}
-	into := new(T)
-	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, into) // the server has validated it
-	return into
-}
+type objects = helmrelease.Objects
 
 // An installation is a release as it was before the takeover.
 type installation struct {
@@ -86,7 +55,7 @@ type installation struct {
 }
 
 func newInstallation(release string, all objects) installation {
-	set := typed[appsv1.StatefulSet](&all.ofKind(kindStatefulSet)[0])
+	set := helmrelease.Typed[appsv1.StatefulSet](&all.OfKind(kindStatefulSet)[0])
 	return installation{release: release, namespace: set.Namespace, set: set, all: all}
 }
 
@@ -103,13 +72,13 @@ func isGarage(container corev1.Container) bool { return container.Name == render
 
 func (in installation) mountsPVC(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Spec.Volumes, func(volume corev1.Volume) bool {
-		return volume.PersistentVolumeClaim != nil && in.all.get(kindPVC, volume.PersistentVolumeClaim.ClaimName) != nil
+		return volume.PersistentVolumeClaim != nil && in.all.Get(kindPVC, volume.PersistentVolumeClaim.ClaimName) != nil
 	})
 }
 
 // owns reports whether the object came with the release.
 func (in installation) owns(object client.Object) bool {
-	return object.GetAnnotations()[annotationRelease] == in.release || in.labelled(object)
+	return object.GetAnnotations()[helmrelease.AnnotationRelease] == in.release || in.labelled(object)
 }
 
 func (in installation) labelled(object client.Object) bool {
@@ -118,10 +87,10 @@ func (in installation) labelled(object client.Object) bool {
 
 // kept returns the release's objects that stay in use. Only the chart's own configuration and ServiceAccount do not.
 func (in installation) kept() objects {
-	return in.all.where(func(object *unstructured.Unstructured) bool {
+	return in.all.Where(func(object *unstructured.Unstructured) bool {
 		_, isConfig, _ := unstructured.NestedString(object.Object, "data", render.ConfigKey)
 		switch kind := object.GetKind(); {
-		case isRecord(object) || isManifest(object) || isConfig:
+		case helmrelease.IsRecord(object) || isManifest(object) || isConfig:
 			return false
 		case kind == kindPod || kind == kindPVC:
 			return false
@@ -139,7 +108,7 @@ func isManifest(object *unstructured.Unstructured) bool {
 // findWorkload returns the release's StatefulSet.
 func (s Source) findWorkload(ctx context.Context) (objects, error) {
 	runsGarage := func(object *unstructured.Unstructured) bool {
-		pod := typed[appsv1.StatefulSet](object).Spec.Template // a DaemonSet has the same field
+		pod := helmrelease.Typed[appsv1.StatefulSet](object).Spec.Template // a DaemonSet has the same field
 		return pod.Labels[render.LabelInstance] == s.Release && pod.Labels[v1beta2.LabelCluster] == "" &&
 			slices.ContainsFunc(pod.Spec.Containers, isGarage)
 	}
@@ -151,7 +120,7 @@ func (s Source) findWorkload(ctx context.Context) (objects, error) {
 		if err != nil {
 			return nil, err
 		}
-		found = append(found, objects(all).where(runsGarage)...)
+		found = append(found, objects(all).Where(runsGarage)...)
 	}
 
 	if len(found) == 0 {
@@ -187,7 +156,7 @@ func (s Source) collect(ctx context.Context, workload objects) (installation, er
 		}
 	}
 
-	records, err := s.findRecords(ctx)
+	records, err := s.helm().FindRecords(ctx)
 	in.all = append(in.all, records...)
 	return in, err
 }
@@ -198,7 +167,7 @@ func (s Source) findCompanions(ctx context.Context, in installation, kind schema
 	if kind.Kind == kindServiceMonitor {
 		found, err := kube.List(ctx, s.Session, kind, selector)
 		if !apierrors.IsForbidden(err) {
-			return objects(found).where(func(object *unstructured.Unstructured) bool {
+			return objects(found).Where(func(object *unstructured.Unstructured) bool {
 				watched, _, _ := unstructured.NestedStringSlice(object.Object, "spec", "namespaceSelector", "matchNames")
 				return object.GetNamespace() == in.namespace || slices.Equal(watched, []string{in.namespace})
 			}), err

@@ -64,7 +64,7 @@ func (r *run) revokeToken(ctx context.Context) error {
 	if _, _, err := r.revokeTokensExcept(ctx, ""); err != nil {
 		return err
 	}
-	return r.deleteIf(ctx, r.tokenSecret(), func() bool { return true })
+	return r.helm().DeleteIf(ctx, r.tokenSecret(), func() bool { return true })
 }
 
 // revokeTokensExcept revokes the takeover's other tokens, including those that an interrupted run created but did

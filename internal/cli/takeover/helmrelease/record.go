@@ -1,4 +1,4 @@
-package helmchart
+package helmrelease
 
 import (
 	"bytes"
@@ -28,14 +28,15 @@ import (
 // record's manifest lists, whatever the annotations of the live objects say. Unknown fields are kept as they are.
 type record map[string]json.RawMessage
 
-func isRecord(object *unstructured.Unstructured) bool { return object.GetLabels()["owner"] == "helm" }
+// IsRecord reports whether the object stores a revision of a release.
+func IsRecord(object *unstructured.Unstructured) bool { return object.GetLabels()["owner"] == "helm" }
 
-// findRecords looks in other namespaces too, because Flux stores a release beside its HelmRelease.
-func (s Source) findRecords(ctx context.Context) (objects, error) {
-	for _, namespace := range []string{s.Session.Namespace, metav1.NamespaceAll} {
+// FindRecords looks in other namespaces too, because Flux stores a release beside its HelmRelease.
+func (r Release) FindRecords(ctx context.Context) (Objects, error) {
+	for _, namespace := range []string{r.Namespace, metav1.NamespaceAll} {
 		for _, kind := range []string{kindSecret, kindConfigMap} {
-			found, err := kube.List(ctx, s.Session, corev1.SchemeGroupVersion.WithKind(kind), client.InNamespace(namespace),
-				client.MatchingLabels{"owner": "helm", "name": s.Release})
+			found, err := kube.List(ctx, r.Client, corev1.SchemeGroupVersion.WithKind(kind), client.InNamespace(namespace),
+				client.MatchingLabels{"owner": "helm", "name": r.Name})
 			isDeniedElsewhere := namespace == metav1.NamespaceAll && apierrors.IsForbidden(err)
 			if err != nil && !isDeniedElsewhere {
 				return nil, fmt.Errorf("listing the records of the Helm release: %w", err)
@@ -43,7 +44,7 @@ func (s Source) findRecords(ctx context.Context) (objects, error) {
 
 			found = slices.DeleteFunc(found, func(object unstructured.Unstructured) bool {
 				release, err := decodeRecord(&object)
-				return err == nil && release.text("namespace") != s.Session.Namespace
+				return err == nil && release.text("namespace") != r.Namespace
 			})
 			if len(found) > 0 {
 				return found, nil
@@ -51,6 +52,24 @@ func (s Source) findRecords(ctx context.Context) (objects, error) {
 		}
 	}
 	return nil, nil
+}
+
+// CheckRecords blocks unless the records among the objects are readable, and Helm is idle.
+func (r Release) CheckRecords(plan *takeover.Plan, set client.Object, all Objects) {
+	records := all.Where(IsRecord)
+	if len(records) == 0 && set.GetAnnotations()[AnnotationRelease] != "" {
+		plan.Block("Helm manages StatefulSet %s, but no Secret or ConfigMap of release %s is readable, so helm "+
+			"uninstall could not be made safe. Use an account that can list them", set.GetName(), r.Name)
+	}
+
+	for _, object := range records {
+		status := object.GetLabels()["status"]
+		if _, err := decodeRecord(&object); err != nil {
+			plan.Block("%v. Delete it", err)
+		} else if strings.HasPrefix(status, "pending") || status == "uninstalling" {
+			plan.Block("The release is %s. Wait for Helm, or run helm rollback %s -n %s", status, r.Name, r.Namespace)
+		}
+	}
 }
 
 // decodeRecord returns the record in a Secret or ConfigMap. It hides the decoders' errors, which can quote secrets.
@@ -77,15 +96,15 @@ func decodeRecord(object *unstructured.Unstructured) (record, error) {
 	return release, nil
 }
 
-func (r record) text(field string) (text string) {
-	_ = json.Unmarshal(r[field], &text) // a missing field is empty
+func (rec record) text(field string) (text string) {
+	_ = json.Unmarshal(rec[field], &text) // a missing field is empty
 	return text
 }
 
-func (r record) storeIn(object *unstructured.Unstructured) error {
+func (rec record) storeIn(object *unstructured.Unstructured) error {
 	var data bytes.Buffer
 	zip := gzip.NewWriter(&data)
-	encodeErr := json.NewEncoder(zip).Encode(r)
+	encodeErr := json.NewEncoder(zip).Encode(rec)
 	closeErr := zip.Close()
 	if err := cmp.Or(encodeErr, closeErr); err != nil {
 		return err
@@ -101,11 +120,11 @@ func (r record) storeIn(object *unstructured.Unstructured) error {
 var documentStart = regexp.MustCompile(`(?m)^---[ \t]*\n`)
 
 // without returns a manifest without the documents of the given objects.
-func without(manifest string, kept objects) string {
+func without(manifest string, kept Objects) string {
 	documents := slices.DeleteFunc(documentStart.Split(manifest, -1), func(document string) bool {
 		var head metav1.PartialObjectMetadata
 		err := yaml.Unmarshal([]byte(document), &head)
-		return err == nil && kept.get(head.Kind, head.Name) != nil
+		return err == nil && kept.Get(head.Kind, head.Name) != nil
 	})
 	return strings.Join(documents, "---\n")
 }
@@ -123,16 +142,16 @@ var templateComment = regexp.MustCompile(`(?m)^# Source: (.*)$`)
 // record, that is the object itself, unless its own resource policy keeps it.
 func Uninstalled(ctx context.Context, c client.Client, object *unstructured.Unstructured) ([]Document, error) {
 	marks := object.GetAnnotations()
-	if marks[annotationRelease] == "" {
+	if marks[AnnotationRelease] == "" {
 		return nil, nil
 	}
 
-	session := &kube.Session{Client: c, Namespace: marks[annotationReleaseNamespace]}
-	records, err := Source{Session: session, Release: marks[annotationRelease]}.findRecords(ctx)
+	owner := Release{Client: c, Namespace: marks[annotationReleaseNamespace], Name: marks[AnnotationRelease]}
+	records, err := owner.FindRecords(ctx)
 	var all []Document
 	if len(records) == 0 {
 		if marks[annotationPolicy] != "keep" {
-			all = append(all, Document{PartialObjectMetadata: *typed[metav1.PartialObjectMetadata](object)})
+			all = append(all, Document{PartialObjectMetadata: *Typed[metav1.PartialObjectMetadata](object)})
 		}
 		return all, err
 	}
@@ -169,8 +188,8 @@ func UninstallDeletes(ctx context.Context, c client.Client, object *unstructured
 
 // writeRecords sets each revision's manifest to the saved one without the given objects. Every revision is changed, so
 // that helm rollback cannot bring the objects back.
-func (r *run) writeRecords(ctx context.Context, kept objects) error {
-	for _, saved := range r.all.where(isRecord) {
+func (r Release) writeRecords(ctx context.Context, originals, kept Objects) error {
+	for _, saved := range originals.Where(IsRecord) {
 		original, err := decodeRecord(&saved)
 		if err != nil {
 			return err
@@ -181,7 +200,7 @@ func (r *run) writeRecords(ctx context.Context, kept objects) error {
 			manifest = without(manifest, kept)
 		}
 		var changeErr error
-		err = takeover.Edit(ctx, r.Session, &saved, func(live *unstructured.Unstructured) {
+		err = takeover.Edit(ctx, r.Client, &saved, func(live *unstructured.Unstructured) {
 			changeErr = setManifest(live, manifest)
 		})
 		if changeErr != nil {

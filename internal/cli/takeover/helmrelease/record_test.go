@@ -1,4 +1,4 @@
-package helmchart
+package helmrelease
 
 import (
 	"encoding/json"
@@ -45,7 +45,7 @@ func TestUninstallDeletes(t *testing.T) {
 		live.SetKind("Thing")
 		live.SetName("a")
 		live.SetAnnotations(map[string]string{
-			annotationRelease: "operator", annotationReleaseNamespace: "system", annotationPolicy: c.livePolicy,
+			AnnotationRelease: "operator", annotationReleaseNamespace: "system", annotationPolicy: c.livePolicy,
 		})
 		if got, err := UninstallDeletes(t.Context(), api.Build(), live); got != c.want || err != nil {
 			t.Errorf("%s: got %t, %v", name, got, err)
