@@ -13,8 +13,9 @@
 //   - A Pod with restartPolicy Never runs Options.Job, which can read PVCs that other Pods use.
 //   - Only the server container runs; the others are reported as ready. Init containers, security contexts, resource
 //     limits and NetworkPolicies have no effect. fsGroup affects only ConfigMap and Secret file modes.
-//   - StatefulSets have at most one replica. PVCs bind immediately to a directory with no size limit. Expansion takes
-//     half a second and passes through FileSystemResizePending. StorageClasses matter only to API server admission.
+//   - A StatefulSet starts, stops and updates all its Pods at once.
+//   - PVCs bind immediately to a directory with no size limit. Expansion takes half a second and passes through
+//     FileSystemResizePending. StorageClasses matter only to API server admission.
 //   - A crashed server restarts immediately the first time, then after 1, 2 and 4 seconds.
 //   - Foreground deletion is not supported. An orphan deletion finishes only if the owner has a dependent.
 package kubelet

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -21,6 +22,12 @@ func (s *sandbox) environment(ctx context.Context) ([]string, error) {
 		value, ok, err := s.value(ctx, variable)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %s: %w", errEnvironment, variable.Name, err)
+		}
+		for _, earlier := range env {
+			name, text, _ := strings.Cut(earlier, "=")
+			if variable.ValueFrom == nil {
+				value = strings.ReplaceAll(value, "$("+name+")", text)
+			}
 		}
 		if ok {
 			env = append(env, variable.Name+"="+value)

@@ -44,6 +44,8 @@ type Options struct {
 	Init func(container corev1.Container, root string) error
 	// ReuseVolumes binds a PVC to the volume of the previous PVC with its name.
 	ReuseVolumes bool
+	// Volumes creates a PersistentVolume for each PVC. A PVC is then bound only while that volume's claimRef names it.
+	Volumes bool
 	// NodeOf, if set, names the Node that a Pod is bound to. All Pods still run on this host.
 	NodeOf func(pod string) string
 }
@@ -58,6 +60,7 @@ type Kubelet struct {
 	job       Job
 	init      func(container corev1.Container, root string) error
 	reserved  map[string]string // volumes by PVC name, or nil; only the loop touches it
+	volumes   bool
 	nodeOf    func(pod string) string
 	dir       string
 	kick      chan struct{}
@@ -79,7 +82,7 @@ func Start(tb testing.TB, config *rest.Config, options Options) *Kubelet {
 	tb.Helper()
 	k := &Kubelet{
 		t: tb, namespace: options.Namespace, servers: options.Servers, job: options.Job, dir: tb.TempDir(),
-		kick: make(chan struct{}, 1), nodeOf: options.NodeOf, init: options.Init,
+		kick: make(chan struct{}, 1), nodeOf: options.NodeOf, init: options.Init, volumes: options.Volumes,
 		workers: map[types.UID]*worker{}, troubles: map[string]string{},
 		growing: map[types.UID]expansion{}, disks: map[types.UID]string{}, unschedulable: map[string]bool{},
 	}
@@ -220,6 +223,9 @@ func (k *Kubelet) syncPods(ctx context.Context, w *snapshot) {
 		seen[pod.UID] = true
 		if pod.Spec.RestartPolicy == corev1.RestartPolicyNever && k.job != nil {
 			k.recordError(pod.Name, k.syncJob(ctx, pod, w.pods.Items))
+			continue
+		}
+		if k.volumes && pod.Spec.NodeName == "" && !hasVolumes(pod, w) {
 			continue
 		}
 		if err := k.syncPod(ctx, pod, names); err != nil {

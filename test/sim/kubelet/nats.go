@@ -44,6 +44,13 @@ func BindNATSListeners(config []byte, ip string) []byte {
 // start parses the JSON configuration and returns flags that bind the server to the Pod's IP and advertise it, because
 // outgoing connections come from another address. The revision is config_revision from the server metadata.
 func (natsServer) start(content []byte, ip string) (flags []string, revision string, err error) {
+	if bytes.Contains(content, []byte("$SERVER_NAME")) { // the Helm chart's file, which is not JSON
+		flags = []string{"--addr", ip}
+		if address := net.JoinHostPort(ip, "6222"); bytes.Contains(content, []byte(`"routes"`)) {
+			flags = append(flags, "--cluster", "nats://"+address, "--cluster_advertise", address)
+		}
+		return flags, "", nil
+	}
 	var conf map[string]any
 	decoder := json.NewDecoder(bytes.NewReader(content))
 	decoder.UseNumber()

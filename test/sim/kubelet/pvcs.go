@@ -92,6 +92,8 @@ func (k *Kubelet) syncClaims(ctx context.Context, w *snapshot) {
 		switch {
 		case claim.DeletionTimestamp != nil && !k.inUse(claim.Name, w):
 			err = k.releaseClaim(ctx, claim)
+		case claim.DeletionTimestamp == nil && k.volumes:
+			err = k.followVolume(ctx, claim)
 		case claim.DeletionTimestamp == nil && claim.Status.Phase != corev1.ClaimBound:
 			err = k.bindClaim(ctx, claim)
 		case claim.DeletionTimestamp == nil && requested(claim).Cmp(capacity(claim)) > 0:

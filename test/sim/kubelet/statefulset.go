@@ -5,10 +5,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -19,32 +19,42 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// syncSet reconciles a StatefulSet with at most one replica: it creates a missing Pod and deletes an outdated one.
+// syncSet reconciles a StatefulSet: it creates the missing Pods, and deletes the surplus and outdated ones.
 func (k *Kubelet) syncSet(ctx context.Context, set *appsv1.StatefulSet, w *snapshot) error {
 	if set.DeletionTimestamp != nil {
 		return nil
-	}
-	replicas := ptr.Deref(set.Spec.Replicas, 1)
-	if replicas > 1 {
-		return errors.New("a StatefulSet of more than one replica is not simulated")
 	}
 	revision, err := revisionOf(set)
 	if err != nil {
 		return err
 	}
-	pod, foreign := podOf(set, w)
-	step := k.ownClaims(ctx, set, pod, w)
-	switch {
-	case step != nil: // PVC ownership must be updated before the Pod is deleted
-	case foreign:
-		step = k.adopt(ctx, set, w)
-	case pod == nil && replicas == 1:
-		step = k.createPod(ctx, set, revision, w)
-	case pod != nil && pod.DeletionTimestamp == nil && (replicas == 0 || outdated(set, pod, revision)):
-		step = client.IgnoreNotFound(k.client.Delete(ctx, pod.DeepCopy(), client.Preconditions{UID: &pod.UID}))
+	replicas := int(ptr.Deref(set.Spec.Replicas, 1))
+	var pods []*corev1.Pod
+	for ordinal := range max(replicas, len(w.pods.Items)+maxGap) {
+		pod, foreign := podOf(set, ordinal, w)
+		step := k.ownClaims(ctx, set, pod, w)
+		switch {
+		case step != nil: // PVC ownership must be updated before the Pod is deleted
+		case foreign && ordinal < max(replicas, 1):
+			step = k.adopt(ctx, set, ordinal, w)
+		case pod == nil && ordinal < replicas:
+			step = k.createPod(ctx, set, ordinal, revision, w)
+		case pod != nil && pod.DeletionTimestamp == nil && (ordinal >= replicas || outdated(set, pod, revision)):
+			step = client.IgnoreNotFound(k.client.Delete(ctx, pod.DeepCopy(), client.Preconditions{UID: &pod.UID}))
+		}
+		k.recordError(set.Name, step)
+		if pod != nil {
+			pods = append(pods, pod)
+		}
 	}
-	k.recordError(set.Name, step)
-	return k.reportSet(ctx, set, pod, revision)
+	return k.reportSet(ctx, set, pods, revision)
+}
+
+// maxGap is how many Pods can be missing below a surplus one.
+const maxGap = 3
+
+func podName(set *appsv1.StatefulSet, ordinal int) string {
+	return set.Name + "-" + strconv.Itoa(ordinal)
 }
 
 // revisionOf returns a ControllerRevision-style name for the Pod template.
@@ -54,8 +64,8 @@ func revisionOf(set *appsv1.StatefulSet) (string, error) {
 	return set.Name + "-" + hex.EncodeToString(sum[:5]), err
 }
 
-func podOf(set *appsv1.StatefulSet, w *snapshot) (pod *corev1.Pod, foreign bool) {
-	i := slices.IndexFunc(w.pods.Items, func(p corev1.Pod) bool { return p.Name == set.Name+"-0" })
+func podOf(set *appsv1.StatefulSet, ordinal int, w *snapshot) (pod *corev1.Pod, foreign bool) {
+	i := slices.IndexFunc(w.pods.Items, func(p corev1.Pod) bool { return p.Name == podName(set, ordinal) })
 	if i < 0 {
 		return nil, false
 	}
@@ -66,9 +76,9 @@ func podOf(set *appsv1.StatefulSet, w *snapshot) (pod *corev1.Pod, foreign bool)
 }
 
 // adopt takes the StatefulSet's Pod if it has no controller and matches the selector.
-func (k *Kubelet) adopt(ctx context.Context, set *appsv1.StatefulSet, w *snapshot) error {
+func (k *Kubelet) adopt(ctx context.Context, set *appsv1.StatefulSet, ordinal int, w *snapshot) error {
 	for _, pod := range w.pods.Items {
-		if pod.Name == set.Name+"-0" && metav1.GetControllerOf(&pod) == nil &&
+		if pod.Name == podName(set, ordinal) && metav1.GetControllerOf(&pod) == nil &&
 			labels.SelectorFromSet(set.Spec.Selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
 			adopted := pod.DeepCopy()
 			adopted.OwnerReferences = append(adopted.OwnerReferences,
@@ -76,7 +86,7 @@ func (k *Kubelet) adopt(ctx context.Context, set *appsv1.StatefulSet, w *snapsho
 			return k.client.Update(ctx, adopted)
 		}
 	}
-	return fmt.Errorf("the Pod %s-0 exists and has another controller", set.Name)
+	return fmt.Errorf("the Pod %s exists and has another controller", podName(set, ordinal))
 }
 
 func outdated(set *appsv1.StatefulSet, pod *corev1.Pod, revision string) bool {
@@ -84,8 +94,10 @@ func outdated(set *appsv1.StatefulSet, pod *corev1.Pod, revision string) bool {
 		pod.Labels[appsv1.ControllerRevisionHashLabelKey] != revision
 }
 
-func (k *Kubelet) createPod(ctx context.Context, set *appsv1.StatefulSet, revision string, w *snapshot) error {
-	name := set.Name + "-0"
+func (k *Kubelet) createPod(
+	ctx context.Context, set *appsv1.StatefulSet, ordinal int, revision string, w *snapshot,
+) error {
+	name := podName(set, ordinal)
 	spec := *set.Spec.Template.Spec.DeepCopy()
 	spec.Hostname, spec.Subdomain = name, set.Spec.ServiceName
 	for _, template := range set.Spec.VolumeClaimTemplates {
@@ -114,12 +126,12 @@ func (k *Kubelet) createPod(ctx context.Context, set *appsv1.StatefulSet, revisi
 	}
 	pod.Labels[appsv1.ControllerRevisionHashLabelKey] = revision
 	pod.Labels[appsv1.StatefulSetPodNameLabel] = name
-	pod.Labels[appsv1.PodIndexLabel] = "0"
+	pod.Labels[appsv1.PodIndexLabel] = strconv.Itoa(ordinal)
 	return k.client.Create(ctx, pod)
 }
 
 // reportSet updates the StatefulSet's status if it changed.
-func (k *Kubelet) reportSet(ctx context.Context, set *appsv1.StatefulSet, pod *corev1.Pod, revision string) error {
+func (k *Kubelet) reportSet(ctx context.Context, set *appsv1.StatefulSet, pods []*corev1.Pod, revision string) error {
 	status := appsv1.StatefulSetStatus{
 		ObservedGeneration: set.Generation, UpdateRevision: revision, CurrentRevision: set.Status.CurrentRevision,
 		CollisionCount: new(int32(0)),
@@ -127,20 +139,21 @@ func (k *Kubelet) reportSet(ctx context.Context, set *appsv1.StatefulSet, pod *c
 	if status.CurrentRevision == "" {
 		status.CurrentRevision = revision
 	}
-	if pod != nil {
-		status.Replicas = 1
+	for _, pod := range pods {
+		status.Replicas++
 		if isReady(pod) {
-			status.ReadyReplicas, status.AvailableReplicas = 1, 1
+			status.ReadyReplicas++
+			status.AvailableReplicas++
 		}
 		if pod.DeletionTimestamp == nil && pod.Labels[appsv1.ControllerRevisionHashLabelKey] == revision {
-			status.UpdatedReplicas = 1
+			status.UpdatedReplicas++
 		}
 		if pod.DeletionTimestamp == nil && pod.Labels[appsv1.ControllerRevisionHashLabelKey] == status.CurrentRevision {
-			status.CurrentReplicas = 1
+			status.CurrentReplicas++
 		}
 	}
-	if status.UpdatedReplicas == 1 && status.ReadyReplicas == 1 { // the update is complete
-		status.CurrentRevision, status.CurrentReplicas = revision, 1
+	if all := status.Replicas; all > 0 && status.UpdatedReplicas == all && status.ReadyReplicas == all { // the update is complete
+		status.CurrentRevision, status.CurrentReplicas = revision, all
 	}
 	if equality.Semantic.DeepEqual(status, set.Status) {
 		return nil

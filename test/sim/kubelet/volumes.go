@@ -23,6 +23,9 @@ func (s *sandbox) mount(ctx context.Context, mount corev1.VolumeMount) (config [
 	if mount.SubPathExpr != "" {
 		return nil, errors.New("subPathExpr is not simulated")
 	}
+	if strings.HasPrefix(mount.Name, "kube-api-access-") { // no server uses the ServiceAccount's token
+		return nil, nil
+	}
 	volume := s.volume(mount)
 	if volume == nil {
 		return nil, errors.New("the Pod has no volume of that name")
