@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,21 +15,27 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/garageoperator"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmchart"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/natschart"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 )
 
 // takeoverInterval is how often a step of a takeover is repeated while it waits.
 const takeoverInterval = 500 * time.Millisecond
 
+const (
+	garageGuide = "docs/how-to/garage-takeover.md"
+	natsGuide   = "docs/how-to/migrate-from-nats-helm.md"
+)
+
 func (a *app) takeoverCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:     "takeover SOURCE",
 		GroupID: "operate",
 		Args:    cobra.NoArgs,
-		Short:   "Move a running Garage installation to Holdfast",
+		Short:   "Move a running Garage or NATS installation to Holdfast",
 		RunE:    func(command *cobra.Command, _ []string) error { return command.Help() },
 	}
-	command.AddCommand(a.takeoverOperatorCommand(), a.takeoverHelmCommand())
+	command.AddCommand(a.takeoverOperatorCommand(), a.takeoverHelmCommand(), a.takeoverNATSCommand())
 	return command
 }
 
@@ -40,7 +48,7 @@ func (a *app) takeoverOperatorCommand() *cobra.Command {
 install Holdfast until the command asks for it. Until then, --rollback returns to garage-operator.`,
 		Example: `  kubectl holdfast takeover garage-operator
   kubectl holdfast takeover garage-operator --apply`,
-	}, func(s *kube.Session, _ []string) takeover.Source {
+	}, garageGuide, func(s *kube.Session, _ []string) takeover.Source {
 		return &garageoperator.Source{
 			Client:    s.Client,
 			Transport: func(namespace string) http.RoundTripper { return s.Dialer(namespace).Transport() },
@@ -57,9 +65,34 @@ func (a *app) takeoverHelmCommand() *cobra.Command {
 replaces the Pods one at a time.`,
 		Example: `  kubectl holdfast takeover helm garage -n garage
   kubectl holdfast takeover helm garage -n garage --apply`,
-	}, func(s *kube.Session, args []string) takeover.Source {
+	}, garageGuide, func(s *kube.Session, args []string) takeover.Source {
 		return helmchart.Source{Session: s, CLI: helmchart.Exec(s), Release: args[0]}
 	})
+}
+
+func (a *app) takeoverNATSCommand() *cobra.Command {
+	var credentials string
+	command := a.takeoverSource(&cobra.Command{
+		Use:   "nats-helm RELEASE",
+		Args:  cobra.ExactArgs(1),
+		Short: "Take over a release of the NATS Helm chart",
+		Long: `Turn a release of the NATS Helm chart into a NatsCluster with the same volumes and Service. The servers move
+one at a time. Until all have moved, --rollback returns them to the chart.`,
+		Example: `  kubectl holdfast takeover nats-helm nats -n nats
+  kubectl holdfast takeover nats-helm nats -n nats --apply`,
+	}, natsGuide, func(s *kube.Session, args []string) takeover.Source {
+		source := natschart.Source{Session: s, Release: args[0]}
+		source.Monitor.HTTP = &http.Client{Transport: s.Dialer(s.Namespace).Transport()}
+		if name, key, _ := strings.Cut(credentials, ":"); name != "" {
+			source.Options.SystemCredentials.Name = name
+			source.Options.SystemCredentials.Key = cmp.Or(key, "user.creds")
+		}
+		return source
+	})
+
+	command.Flags().StringVar(&credentials, "system-credentials", "",
+		"SECRET[:KEY] with the credentials of a system account user, for a release with a NATS operator (key user.creds)")
+	return command
 }
 
 type takeoverOptions struct {
@@ -69,13 +102,13 @@ type takeoverOptions struct {
 
 // takeoverSource completes the subcommand of one source.
 func (a *app) takeoverSource(
-	command *cobra.Command, source func(s *kube.Session, args []string) takeover.Source,
+	command *cobra.Command, guide string, source func(s *kube.Session, args []string) takeover.Source,
 ) *cobra.Command {
 	var options takeoverOptions
 	command.Long += `
 
 Without flags, the command only checks, and prints the plan and the manifests to commit. It exits with 2 if the takeover
-is blocked, and with 3 if it stops waiting. Run it again to continue. See docs/how-to/garage-takeover.md.`
+is blocked, and with 3 if it stops waiting. Run it again to continue. See ` + guide + "."
 	command.RunE = a.connected(func(ctx context.Context, s *kube.Session, args []string) error {
 		plan, err := source(s, args).Plan(ctx)
 		if err != nil {

@@ -1,9 +1,8 @@
-// Package takeover moves a running Garage installation to Holdfast. Its subpackages describe the sources.
+// Package takeover moves a running Garage or NATS installation to Holdfast. Its subpackages describe the sources.
 //
 // A source returns a Plan. Nothing runs while the plan has a blocker. Every step derives from the cluster whether it is
 // done, so an interrupted takeover resumes by running all steps again. The first step saves the originals, from which
-// later plans and the rollback are built. No step deletes a Garage Pod on the way to Holdfast: the operator's rollout
-// does that, one Pod at a time.
+// later plans and the rollback are built.
 package takeover
 
 import (
@@ -128,7 +127,7 @@ func Run(ctx context.Context, steps []Step, interval time.Duration, report func(
 			}
 			return true, err
 		})
-		if err != nil && ctx.Err() != nil {
+		if err != nil && hasEnded(ctx) {
 			err = last
 		}
 		if err != nil {
@@ -136,4 +135,10 @@ func Run(ctx context.Context, steps []Step, interval time.Duration, report func(
 		}
 	}
 	return nil
+}
+
+// hasEnded also compares the deadline, because a client can notice that before ctx does.
+func hasEnded(ctx context.Context) bool {
+	deadline, isLimited := ctx.Deadline()
+	return ctx.Err() != nil || (isLimited && time.Now().After(deadline))
 }

@@ -20,6 +20,8 @@ type Varz struct {
 	// ConfigDigest is the SHA-256 of the parsed configuration, and Loaded is when it was loaded.
 	ConfigDigest string    `json:"config_digest,omitempty"`
 	Loaded       time.Time `json:"config_load_time,omitzero"`
+	// SystemAccount is the name or public key of the system account.
+	SystemAccount string `json:"system_account,omitempty"`
 	// Remotes is the number of other servers that this one has routes to.
 	Remotes int `json:"remotes"`
 	// Tags is server_tags of the loaded configuration.

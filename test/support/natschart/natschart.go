@@ -31,6 +31,9 @@ type Variant struct {
 	Secrets []*corev1.Secret
 	// Client logs in as a user that can use JetStream without restriction.
 	Client []nats.Option
+	// Files and UserInfo are the same login for another process: user.creds or ca.crt, and the start of a URL's host.
+	Files    map[string][]byte
+	UserInfo string
 	// Logins has every login by name, including some that the servers refuse.
 	Logins map[string][]nats.Option
 
@@ -114,8 +117,10 @@ func Passwords(tb testing.TB, namespace, name string) Variant {
 			secret(namespace, "server-tls", certificate),
 			secret(namespace, "passwords", map[string][]byte{"app": []byte("app-secret")}),
 		},
-		Client: logins["app"],
-		Logins: logins,
+		Client:   logins["app"],
+		Files:    map[string][]byte{"ca.crt": certificate["ca.crt"]},
+		UserInfo: "app:app-secret@",
+		Logins:   logins,
 	}
 }
 
@@ -154,6 +159,7 @@ func Resolver(tb testing.TB, namespace string) Variant {
 		Flags:   flags(tb, fmt.Sprintf(resolver, operator.JWT, operator.System.Key, operator.System.JWT)),
 		Secrets: []*corev1.Secret{secret(namespace, SystemCredentials, credentials)},
 		Client:  logins["app"],
+		Files:   map[string][]byte{"user.creds": app.User("user")},
 		Logins:  logins,
 		pushed:  []testjwt.Account{app, idle},
 	}

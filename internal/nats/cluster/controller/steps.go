@@ -328,7 +328,7 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) awaitTakeover(context.Context) outcome.Outcome {
-	return step.Block(workload.CheckTakeover(r.snap.Known()))
+	return step.Block(workload.CheckTakeover(r.snap))
 }
 
 // renewCertificates renews the certificates if the steps have stopped. end is the outcome of the last one.

@@ -26,11 +26,12 @@ func predecessors(servers observe.Servers) map[string]string {
 }
 
 // CheckTakeover blocks changes to the servers while the takeover command stops and starts them.
-func CheckTakeover(servers observe.Servers) wait.Wait {
-	names := slices.Sorted(maps.Keys(predecessors(servers)))
+func CheckTakeover(snap observe.Snapshot) wait.Wait {
+	names := slices.Sorted(maps.Keys(predecessors(snap.Known())))
 	if len(names) == 0 {
 		return wait.Wait{}
 	}
 	return gateTakenOver.Closedf("The takeover of %s from the Helm chart has not finished", msgfmt.Names(names)).
-		With(wait.Do("Run kubectl holdfast takeover nats-helm again, with --apply or --rollback"))
+		With(wait.Do("If the command has stopped, continue it, or use --rollback",
+			"kubectl", "holdfast", "takeover", "nats-helm", "RELEASE", "-n", snap.Cluster.Namespace, "--apply"))
 }

@@ -1,0 +1,398 @@
+package natschart
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover/natsconvert"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+)
+
+// begin converts the release, and adds everything that blocks.
+func (r *run) begin(ctx context.Context, plan *takeover.Plan) error {
+	set, err := r.findSet(ctx)
+	if err != nil {
+		return err
+	}
+	r.set = helmrelease.Typed[appsv1.StatefulSet](set)
+
+	members, membersErr := r.findMembers(ctx, set)
+	records, recordsErr := r.helm().FindRecords(ctx)
+	release, releaseErr := r.readRelease(ctx, members)
+	ready, podsErr := r.checkPods(ctx, plan)
+	if err := cmp.Or(membersErr, recordsErr, releaseErr, podsErr); err != nil {
+		return err
+	}
+
+	first := r.checkServers(ctx, ready, plan)
+	release.Version = first.Version
+	release.Pod = lists.FirstOrZero(ready, pods.Ready)
+	result := natsconvert.Convert(release, plan)
+	isConverted := len(plan.Blockers) == 0
+
+	kept := members.Where(func(object *unstructured.Unstructured) bool { return r.staysInUse(object, result.Keep) })
+	r.originals = slices.Concat(objects{*set}, kept, records)
+	r.planCreation(release, result, first.SystemAccount)
+
+	r.helm().CheckRecords(plan, r.set, records)
+	r.checkStorage(release, result, plan)
+	r.checkBudget(plan)
+	r.checkLockout(ctx, ready, result.Cluster, plan)
+	errs := []error{r.checkVolumes(ctx, plan), r.checkSelectors(ctx, result.Labels, plan), r.checkSurroundings(ctx, plan)}
+	if isConverted {
+		errs = append(errs, r.checkCreation(ctx, plan))
+	}
+
+	plan.Steps = r.steps()
+	if len(plan.Blockers) == 0 {
+		plan.Manifests = r.toCommit()
+		r.noteChanges(plan)
+	}
+	return cmp.Or(errs...)
+}
+
+// planCreation adds the PVCs with streams to the originals, and sets the objects to create.
+func (r *run) planCreation(release natsconvert.Release, result natsconvert.Result, systemAccount string) {
+	for _, secret := range result.Secrets {
+		r.addCreated(secret)
+	}
+	for _, object := range result.Others {
+		r.addCreated(object)
+	}
+
+	// The operator creates no server if the spec contradicts what these say about the data.
+	annotations := r.adoption()
+	if systemAccount != "" && systemAccount != render.DefaultSystemAccount {
+		annotations[v1beta1.AnnotationSystemAccount] = systemAccount
+	}
+	if r.replicas() == 1 {
+		annotations[v1beta1.AnnotationStandalone] = "true"
+	}
+
+	jetStream := ptr.Deref(result.Cluster.Spec.JetStream, v1beta1.JetStream{})
+	template := ptr.Deref(jetStream.VolumeClaimTemplate, v1beta1.VolumeClaimTemplate{}).Metadata
+	for ordinal := range r.replicas() {
+		old, found := findPVC(release, r.claimName(result.DataClaim, ordinal))
+		if !found {
+			break // checkStorage reports it
+		}
+
+		name := render.ServerName(r.set.Name, ordinal)
+		pvc := claimOn(&old, render.PVCName(name))
+		pvc.Labels = podspec.Overlay(template.Labels,
+			map[string]string{v1beta1.LabelCluster: r.set.Name, v1beta1.LabelServer: name})
+		pvc.Annotations = podspec.Overlay(template.Annotations, annotations)
+		pvc.Annotations[v1beta1.AnnotationPredecessor] = name
+		if result.ResolverClaim != "" {
+			pvc.Annotations[v1beta1.AnnotationPredecessorResolver] = r.claimName(result.ResolverClaim, ordinal)
+		}
+
+		r.originals = append(r.originals, toUnstructured(&old))
+		r.addCreated(pvc)
+	}
+	r.addCreated(result.Cluster)
+}
+
+func findPVC(release natsconvert.Release, name string) (corev1.PersistentVolumeClaim, bool) {
+	return lists.Lookup(release.PVCs, func(pvc corev1.PersistentVolumeClaim) bool { return pvc.Name == name })
+}
+
+func (r *run) noteChanges(plan *takeover.Plan) {
+	first := r.servers()[0]
+	plan.Note("Each server restarts twice. Pods are renamed from %s to %s, and so are their DNS names", first.name,
+		render.PodName(first.name))
+	plan.Note("The volumes move from PVCs such as %s to %s. No data is copied", first.oldPVC.Name, first.newPVC.Name)
+	if resolver := first.newPVC.Annotations[v1beta1.AnnotationPredecessorResolver]; resolver != "" {
+		plan.Note("The account JWTs are copied from PVCs such as %s, which you can delete after the takeover", resolver)
+	}
+	if r.replicas() == 1 {
+		plan.Note("There is only one server, so each restart is an outage")
+	} else {
+		plan.Note("A stream with one replica is unavailable while its server restarts")
+	}
+}
+
+// checkPods returns the Pods if all are ready.
+func (r *run) checkPods(ctx context.Context, plan *takeover.Plan) ([]*corev1.Pod, error) {
+	status := r.set.Status
+	if r.replicas() == 0 || int(status.Replicas) > r.replicas() {
+		plan.Block("StatefulSet %s is scaling down, or has no replicas. Wait until it runs every server", r.set.Name)
+	}
+
+	var ready []*corev1.Pod
+	for ordinal := range r.replicas() {
+		pod, err := r.readyPod(ctx, render.ServerName(r.set.Name, ordinal))
+		if waiting, isWaiting := errors.AsType[*takeover.WaitingError](err); isWaiting {
+			plan.Block("%s. Repair it, or wait", waiting.Reason)
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		isCurrent := pod.Labels[appsv1.ControllerRevisionHashLabelKey] == status.UpdateRevision
+		if !isCurrent || status.ObservedGeneration != r.set.Generation {
+			plan.Block("Pod %s does not run the current template. Finish the rollout: "+
+				"kubectl rollout status statefulset/%s -n %s", pod.Name, r.set.Name, r.set.Namespace)
+		}
+		ready = append(ready, pod)
+	}
+
+	if len(ready) < r.replicas() {
+		return nil, nil
+	}
+	return ready, nil
+}
+
+// checkServers requires a healthy cluster, and notes what its restarts discard. It returns what the first server
+// reports, or the zero value.
+func (r *run) checkServers(ctx context.Context, ready []*corev1.Pod, plan *takeover.Plan) monitorapi.Varz {
+	if len(ready) == 0 {
+		return monitorapi.Varz{}
+	}
+
+	first, err := r.Monitor.Varz(ctx, monitorURL(ready[0]))
+	if err != nil {
+		plan.Block("The monitoring port of Pod %s does not respond: %v. Enable it without TLS on port %d", ready[0].Name,
+			err, render.PortMonitor)
+		return monitorapi.Varz{}
+	}
+	if len(r.set.Spec.VolumeClaimTemplates) == 0 { // checkStorage reports it
+		return first
+	}
+
+	verdict := r.query(ctx, ready)
+	if why := cmp.Or(whyUnhealthy(verdict), whyDamaged(verdict)); why != "" {
+		plan.Block("The cluster is not healthy: %s. Repair it, or wait until it has recovered", why)
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(verdict.Servers)) {
+		for _, stream := range verdict.Servers[name].InMemory.Phrases() {
+			plan.Note("The restart of %s discards %s, whose only replica is in its memory. Add replicas to keep it", name,
+				stream)
+		}
+	}
+	return first
+}
+
+// checkLockout finds clients whose credentials only a server without any user ignores.
+func (r *run) checkLockout(ctx context.Context, ready []*corev1.Pod, cluster *v1beta1.NatsCluster, plan *takeover.Plan) {
+	spec := cluster.Spec
+	if spec.Auth != nil || spec.StaticAuth != nil || !render.HasSystemUser(spec) {
+		return
+	}
+
+	for _, pod := range ready {
+		switch found, err := r.Monitor.IgnoresCredentials(ctx, monitorURL(pod)); {
+		case err != nil:
+			plan.Block("The clients of %s cannot be listed: %v. Run the command again", pod.Name, err)
+		case found:
+			plan.Block("A client of %s sends credentials, which servers with the operator's system user would refuse. "+
+				"Remove them from the clients in its /connz?auth=true", pod.Name)
+		}
+	}
+}
+
+func (r *run) checkStorage(release natsconvert.Release, result natsconvert.Result, plan *takeover.Plan) {
+	if result.DataClaim == "" {
+		plan.Block("The release stores no streams on PVCs, so it has no volume to take over. Create a NatsCluster with " +
+			"another name, and change the clients' URL")
+		return
+	}
+
+	policy := ptr.Deref(r.set.Spec.PersistentVolumeClaimRetentionPolicy,
+		appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{})
+	const deletes = appsv1.DeletePersistentVolumeClaimRetentionPolicyType
+	if policy.WhenScaled == deletes || policy.WhenDeleted == deletes {
+		plan.Block("StatefulSet %s would delete its PVCs. Set its persistentVolumeClaimRetentionPolicy to Retain with "+
+			"helm upgrade", r.set.Name)
+	}
+
+	for ordinal := range r.replicas() {
+		name := r.claimName(result.DataClaim, ordinal)
+		pvc, _ := findPVC(release, name)
+		if pvc.Status.Phase != corev1.ClaimBound || pvc.DeletionTimestamp != nil {
+			plan.Block("PVC %s is not bound, or is being deleted. Give the server a lasting volume", name)
+		}
+	}
+}
+
+// checkVolumes requires the permission to change each volume.
+func (r *run) checkVolumes(ctx context.Context, plan *takeover.Plan) error {
+	for _, s := range r.servers() {
+		if s.oldPVC.Spec.VolumeName == "" { // checkStorage reports it
+			continue
+		}
+
+		err := r.Session.Patch(ctx, s.volume(), client.RawPatch(types.MergePatchType, []byte("{}")), client.DryRunAll)
+		if apierrors.IsForbidden(err) {
+			plan.Block("The takeover binds the volumes to new PVCs. Use an account that can get and patch PersistentVolumes")
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkBudget blocks a budget that the operator could not update, because its own has maxUnavailable.
+func (r *run) checkBudget(plan *takeover.Plan) {
+	budget := helmrelease.Typed[policyv1.PodDisruptionBudget](r.originals.Get(kindBudget, r.set.Name))
+	if budget != nil && budget.Spec.MinAvailable != nil {
+		plan.Block("PodDisruptionBudget %s has minAvailable. Use maxUnavailable, or disable it, with helm upgrade",
+			budget.Name)
+	}
+}
+
+// checkSelectors finds the objects that depend on labels or port names that only the chart's Pods have.
+func (r *run) checkSelectors(ctx context.Context, newLabels map[string]string, plan *takeover.Plan) error {
+	oldLabels := r.set.Spec.Template.Labels
+	stopsMatching := func(selector *metav1.LabelSelector) bool {
+		return takeover.Matches(selector, oldLabels) && !takeover.Matches(selector, newLabels)
+	}
+	block := func(what string) {
+		plan.Block("%s selects the Pods by a label that changes. Make it select both, or use another Pod label", what)
+	}
+
+	var services corev1.ServiceList
+	if err := r.Session.List(ctx, &services, client.InNamespace(r.set.Namespace)); err != nil {
+		return err
+	}
+
+	for _, service := range services.Items {
+		selector := &metav1.LabelSelector{MatchLabels: service.Spec.Selector}
+		object := toUnstructured(&service)
+		switch {
+		case r.isAdopted(&object) || len(service.Spec.Selector) == 0 || !takeover.Matches(selector, oldLabels):
+			// The operator updates the Service, or it does not select the servers.
+		case stopsMatching(selector):
+			block("Service " + service.Name)
+		case slices.ContainsFunc(service.Spec.Ports, targetsRenamedPort):
+			plan.Block("Service %s has a targetPort name that the Pods will not have. Use the number", service.Name)
+		}
+	}
+
+	lost, err := takeover.LostPolicies(ctx, r.Session, plan, r.set.Namespace, stopsMatching)
+	for _, name := range lost {
+		block("NetworkPolicy " + name)
+	}
+	return errors.Join(err, r.checkPolicyPorts(ctx, plan))
+}
+
+// renamedPorts are the chart's names for ports that the operator calls differently.
+var renamedPorts = []string{"nats", "cluster"}
+
+func targetsRenamedPort(port corev1.ServicePort) bool {
+	return slices.Contains(renamedPorts, port.TargetPort.StrVal)
+}
+
+func (r *run) checkPolicyPorts(ctx context.Context, plan *takeover.Plan) error {
+	var policies networkingv1.NetworkPolicyList
+	err := r.Session.List(ctx, &policies, client.InNamespace(r.set.Namespace))
+	for _, policy := range policies.Items {
+		var ports []networkingv1.NetworkPolicyPort
+		for _, rule := range policy.Spec.Ingress {
+			ports = append(ports, rule.Ports...)
+		}
+		for _, rule := range policy.Spec.Egress {
+			ports = append(ports, rule.Ports...)
+		}
+
+		isRenamed := func(p networkingv1.NetworkPolicyPort) bool {
+			return p.Port != nil && slices.Contains(renamedPorts, p.Port.StrVal)
+		}
+		if slices.ContainsFunc(ports, isRenamed) {
+			plan.Block("NetworkPolicy %s has a port name that the Pods will not have. Use the number", policy.Name)
+		}
+	}
+	return err
+}
+
+// checkSurroundings checks what could undo the takeover, or leave it unfinished.
+func (r *run) checkSurroundings(ctx context.Context, plan *takeover.Plan) error {
+	gitOpsErr := plan.CheckGitOps(ctx, r.Session, r.set)
+	operators, err := r.Session.Operators(ctx)
+	switch operator, _ := kube.FindOperator(operators, controller.Owner, r.set.Namespace); {
+	case !operator.Available:
+		plan.Block("No Holdfast NATS operator is running for namespace %s. Install the chart holdfast-nats", r.set.Namespace)
+	case operator.Flags["store-check-image"] == "":
+		plan.Block("The operator's store check is off, so it cannot adopt the chart's volumes. Set cluster.storeCheck " +
+			"to true in the chart holdfast-nats")
+	}
+	return cmp.Or(gitOpsErr, err)
+}
+
+// checkCreation has the API server validate the new objects, and checks that their names are free.
+func (r *run) checkCreation(ctx context.Context, plan *takeover.Plan) error {
+	for _, object := range r.created {
+		err := r.Session.Create(ctx, object.DeepCopy(), client.DryRunAll, client.FieldValidation("Strict"))
+		switch {
+		case meta.IsNoMatchError(err): // the missing operator is reported
+		case apierrors.IsAlreadyExists(err):
+			plan.Block("The takeover needs the name of %s %s. Rename or delete that, and commit the manifests only after "+
+				"the takeover", object.GetKind(), object.GetName())
+		case apierrors.IsForbidden(err):
+			plan.Block("%v. Change the permission, quota or policy", err)
+		case apierrors.IsInvalid(err) || apierrors.IsBadRequest(err):
+			plan.Block("%v. Change that with helm upgrade, or upgrade Holdfast if a field is unknown", err)
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// checkResumable blocks a takeover whose saved originals are out of date.
+func (r *run) checkResumable(ctx context.Context, plan *takeover.Plan) error {
+	var set appsv1.StatefulSet
+	_, setErr := r.find(ctx, r.set.Name, &set)
+	records, recordsErr := r.helm().FindRecords(ctx)
+	if err := cmp.Or(setErr, recordsErr); err != nil {
+		return err
+	}
+
+	replicas := int(ptr.Deref(set.Spec.Replicas, 1))
+	isScaled := replicas > r.replicas() || (replicas < r.replicas() && !isHeld(&set))
+	isNew := func(o unstructured.Unstructured) bool { return r.originals.Get(o.GetKind(), o.GetName()) == nil }
+	changed := isScaled || slices.ContainsFunc(records, isNew) ||
+		!equality.Semantic.DeepEqual(set.Spec.Template.Spec, r.set.Spec.Template.Spec)
+
+	for _, saved := range r.originals.Where(isConfig) {
+		var live corev1.ConfigMap
+		if _, err := r.find(ctx, saved.GetName(), &live); err != nil {
+			return err
+		}
+		changed = changed || !maps.Equal(live.Data, helmrelease.Typed[corev1.ConfigMap](&saved).Data)
+	}
+
+	if changed {
+		plan.Block("The release has changed since the takeover began. Begin again after: %s", r.rollbackCommand())
+	}
+	return r.checkSurroundings(ctx, plan)
+}

@@ -1,0 +1,181 @@
+//go:build integration
+
+package natstakeover
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/crashinject"
+)
+
+func TestTakeoverResumesAtEachWrite(t *testing.T) {
+	f := install(t, 3)
+	service := env.Get(f, name, &corev1.Service{})
+	volume := env.Get(f, name+"-js-"+name+"-1", &corev1.PersistentVolumeClaim{}).Spec.VolumeName
+
+	crashes := f.crashAtEachWrite(func(plan takeover.Plan) []takeover.Step {
+		f.Expect(plan.Blockers).To(gomega.BeEmpty())
+		return plan.Steps
+	})
+	f.Expect(crashes).To(gomega.BeNumerically(">=", 70))
+	f.expectStarts(6)
+	f.publish()
+
+	done := f.plan(nil)
+	f.Expect(done.NoReturn).NotTo(gomega.BeEmpty())
+	f.Expect(done.Manifests).To(gomega.ConsistOf(gomega.HaveField("Kind", v1beta1.KindNatsCluster)))
+	before := f.state()
+	f.run(done.Steps)
+	f.expectState(before)
+
+	output, err := f.helm(append([]string{"upgrade", release, chart}, f.flags...)...)
+	f.Expect(err).To(gomega.HaveOccurred())
+	f.Expect(output).To(gomega.ContainSubstring("cannot be imported"))
+	f.mustHelm("uninstall", release)
+
+	var pv corev1.PersistentVolume
+	f.Must(f.Client.Get(f.Context(), client.ObjectKey{Name: volume}, &pv))
+	f.Expect(pv.Spec.ClaimRef.Name).To(gomega.Equal("data-" + name + "-1-0"))
+	f.Expect(pv.Spec.PersistentVolumeReclaimPolicy).To(gomega.Equal(corev1.PersistentVolumeReclaimDelete))
+	f.AwaitGone("PersistentVolumeClaim", name+"-js-"+name+"-1")
+	f.Expect(env.Get(f, name, &corev1.Service{}).Spec.ClusterIP).To(gomega.Equal(service.Spec.ClusterIP))
+	f.Expect(*env.Get(f, name, &appsv1.StatefulSet{}).Spec.Replicas).To(gomega.BeZero())
+	f.publish()
+}
+
+// Messages are published after each move, so a chart's server that missed the operator's files would lose them.
+func TestRollbackAfterEachServer(t *testing.T) {
+	f := install(t, 3)
+	before := f.state()
+	for moved := 1; moved <= 3; moved++ {
+		f.run(f.awaitUnblocked().Steps[:firstMove+moved])
+		f.publish()
+
+		if moved == 2 {
+			crashes := f.crashAtEachWrite(func(plan takeover.Plan) []takeover.Step { return plan.Back })
+			f.Expect(crashes).To(gomega.BeNumerically(">=", 60))
+		} else {
+			f.run(f.plan(nil).Back)
+		}
+		f.expectState(before)
+		f.awaitUnblocked()
+		f.publish()
+	}
+
+	f.expectStarts(2 * (1 + 2 + 3))
+	f.mustHelm(append([]string{"upgrade", release, chart, "--set", "container.env.A=b"}, f.flags...)...)
+}
+
+func TestRollbackAfterEachWrite(t *testing.T) {
+	f := install(t, 3)
+	before, injector := f.state(), atEachWrite(crashinject.After)
+	crashes := 0
+	for ; crashes < 100; crashes++ {
+		f.awaitUnblocked()
+		victim := injector.Victim()
+		err := f.runFor(timeout, f.plan(victim).Steps[:firstMove+1], victim)
+		crash, crashed := victim.Ended()
+		if !crashed {
+			f.Must(err)
+			break
+		}
+		f.Log("crash:", crash)
+		f.run(f.plan(nil).Back)
+		f.expectState(before)
+	}
+	f.Expect(crashes).To(gomega.BeNumerically(">=", 18))
+	f.publish()
+}
+
+// The takeover stops at a server that does not start. The rollback then needs neither that server, nor the operator,
+// nor the chart's PVC, and also follows a helm uninstall.
+func TestRollbackOfABrokenServer(t *testing.T) {
+	f := install(t, 3)
+	f.run(f.plan(nil).Steps[:firstMove+1])
+	f.publish()
+
+	f.broken.Store(true)
+	f.Eventually(func() error { return f.runFor(5*time.Second, f.plan(nil).Steps, nil) }).
+		Should(gomega.MatchError(gomega.ContainSubstring("Pod " + name + "-1-0 is not ready")))
+	f.Expect(env.Get(f, name+"-0", &corev1.Pod{}).DeletionTimestamp).To(gomega.BeNil())
+
+	f.stopOperator()
+	f.mustHelm("uninstall", release)
+	f.Delete("PersistentVolumeClaim", name+"-js-"+name+"-2")
+	f.run(f.plan(nil).Back)
+	f.Eventually(func() []string { return f.plan(nil).Blockers }).
+		ShouldNot(gomega.ContainElement(gomega.ContainSubstring("not healthy")))
+	f.publish()
+}
+
+func TestNoServerMovesWhileAnotherIsDown(t *testing.T) {
+	f := install(t, 3)
+	steps := f.plan(nil).Steps
+	f.run(steps[:firstMove])
+
+	thaw := f.kubelet.Halt(name + "-0") // its Pod stays ready
+	err := f.runFor(20*time.Second, steps, nil)
+	_, isWaiting := errors.AsType[*takeover.WaitingError](err)
+	f.Expect(isWaiting).To(gomega.BeTrue(), "%v", err)
+	f.Expect(*env.Get(f, name, &appsv1.StatefulSet{}).Spec.Replicas).To(gomega.BeEquivalentTo(3))
+	thaw()
+
+	t.Log("A rollback that has moved one server back can be abandoned.")
+	f.run(steps[:firstMove+2])
+	back := f.plan(nil).Back
+	f.run(back[:1])
+	f.Eventually(func() bool { _ = back[1].Run(f.Context()); return f.Exists("Pod", name+"-1") }).Should(gomega.BeTrue())
+	f.run(f.awaitUnblocked().Steps)
+	f.publish()
+}
+
+func TestStandaloneRelease(t *testing.T) {
+	f := install(t, 1)
+	before := f.state()
+	f.run(f.plan(nil).Steps[:firstMove+1])
+	f.publish()
+	f.run(f.plan(nil).Back)
+	f.expectState(before)
+	f.publish()
+
+	f.run(f.awaitUnblocked().Steps)
+	f.publish()
+	f.Expect(f.kubelet.Dir(name+"-0-0", "/data/jetstream/jetstream/$G/streams/ALL")).To(gomega.BeADirectory())
+}
+
+func TestEveryBlockerIsNamedAndNothingChanges(t *testing.T) {
+	f := install(t, 3)
+	f.createStream(jetstream.StreamConfig{Name: "CACHE", Storage: jetstream.MemoryStorage})
+	f.Expect(f.awaitUnblocked().Notes).To(gomega.ContainElement(gomega.MatchRegexp("discards .*CACHE")))
+
+	f.Add(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "outside"}, Spec: corev1.ServiceSpec{
+		Selector: map[string]string{"app.kubernetes.io/instance": release}, Ports: []corev1.ServicePort{{Port: 4222}},
+	}})
+	f.Patch(env.Get(f, name, &appsv1.StatefulSet{}),
+		`{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Delete"}}}`)
+	f.Patch(env.Get(f, "operator", &appsv1.Deployment{}), `{"metadata":{"labels":{"app.kubernetes.io/part-of":null}}}`)
+	f.kubelet.MarkUnschedulable(name + "-1")
+	f.Delete("Pod", name+"-1")
+	f.Eventually(func() string { return strings.Join(f.plan(nil).Blockers, "\n") }).
+		Should(gomega.ContainSubstring("Pod " + name + "-1 is not ready"))
+
+	before := f.state()
+	blockers := strings.Join(f.plan(nil).Blockers, "\n")
+	for _, want := range []string{"Service outside selects", "would delete its PVCs", "No Holdfast NATS operator"} {
+		f.Expect(blockers).To(gomega.ContainSubstring(want))
+	}
+	f.expectState(before)
+}
