@@ -134,6 +134,7 @@ func Convert(release Release, plan *takeover.Plan) Result {
 		literals:      map[string][]byte{},
 	}
 
+	c.spec.Exporter.Enabled = new(false) // the release's own stays, if it has one
 	c.convertImage()
 	c.convertLabels()
 	if config := c.readConfig(); config != nil {

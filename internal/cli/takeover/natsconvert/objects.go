@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -36,7 +35,7 @@ func (c *conversion) convertServices() {
 
 	for _, service := range c.Services {
 		if service.Name != c.name && service.Name != headless {
-			c.keepService(service)
+			c.keep("", "Service", service.Name)
 		}
 	}
 }
@@ -94,24 +93,6 @@ func unrestorableFields(spec corev1.ServiceSpec) []string {
 	return lists.Filter(slices.Sorted(maps.Keys(isSet)), func(field string) bool { return isSet[field] })
 }
 
-// keepService keeps a Service that the user has added to the release.
-func (c *conversion) keepService(service corev1.Service) {
-	c.keep("", "Service", service.Name)
-	selector := &metav1.LabelSelector{MatchLabels: service.Spec.Selector}
-	if c.stopsMatching(selector) {
-		c.plan.Block("Service %s would not select the new Pods. Give the Pods a label of your own with "+
-			"podTemplate.merge, and select that", service.Name)
-	}
-
-	isRenamed := func(port corev1.ServicePort) bool {
-		return port.TargetPort.StrVal == portClient || port.TargetPort.StrVal == portRoutes
-	}
-	selectsServers := len(service.Spec.Selector) > 0 && takeover.Matches(selector, c.StatefulSet.Spec.Template.Labels)
-	if selectsServers && slices.ContainsFunc(service.Spec.Ports, isRenamed) {
-		c.plan.Block("Service %s has a targetPort whose name changes. Use the port's number", service.Name)
-	}
-}
-
 func (c *conversion) keep(group, kind, name string) {
 	c.Keep = append(c.Keep, corev1.TypedLocalObjectReference{APIGroup: &group, Kind: kind, Name: name})
 }
@@ -137,7 +118,7 @@ func (c *conversion) convertOthers() {
 	}
 	if len(c.Keep) > 0 {
 		names := lists.Map(c.Keep, func(ref corev1.TypedLocalObjectReference) string { return ref.Kind + " " + ref.Name })
-		c.plan.Note("These objects survive helm uninstall. Add them to Git: %s", strings.Join(names, ", "))
+		c.plan.Note("These objects survive helm uninstall. Keep them in Git: %s", strings.Join(names, ", "))
 	}
 }
 

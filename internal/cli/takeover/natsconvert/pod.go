@@ -60,7 +60,6 @@ func (c *conversion) selectServers() map[string]string {
 func (c *conversion) convertPod() {
 	pod := c.StatefulSet.Spec.Template.Spec.DeepCopy()
 	c.spec.Resources = c.server.Resources
-	c.spec.Exporter.Enabled = new(false)
 	if podspec.Container(pod.Containers, containerExporter).Name != "" {
 		c.plan.Note("The chart's exporter stays, so that your metrics keep their names. Holdfast's dashboard needs " +
 			"spec.exporter instead")

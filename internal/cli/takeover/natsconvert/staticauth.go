@@ -205,10 +205,12 @@ func (c *conversion) convertAccount(name string, block *section, users *users) v
 	}
 
 	for i, value := range block.list("exports") {
-		account.Exports = append(account.Exports, convertExport(c.open(fmt.Sprintf("%sexports[%d].", block.path, i), value)))
+		export := c.open(fmt.Sprintf("%sexports[%d].", block.path, i), value)
+		account.Exports = append(account.Exports, convertExport(export))
 	}
 	for i, value := range block.list("imports") {
-		account.Imports = append(account.Imports, c.convertImport(c.open(fmt.Sprintf("%simports[%d].", block.path, i), value)))
+		from := c.open(fmt.Sprintf("%simports[%d].", block.path, i), value)
+		account.Imports = append(account.Imports, c.convertImport(from))
 	}
 	return account
 }
@@ -302,8 +304,11 @@ func (c *conversion) convertMappings(block *section) (mappings []natsv1beta1.Sub
 			destinations = []any{value}
 		}
 
-		convert := func(value any) natsv1beta1.MappingDestination { return c.convertDestination(block.path+source, value) }
-		mappings = append(mappings, natsv1beta1.SubjectMapping{Source: source, Destinations: lists.Map(destinations, convert)})
+		mapping := natsv1beta1.SubjectMapping{Source: source}
+		for _, destination := range destinations {
+			mapping.Destinations = append(mapping.Destinations, c.convertDestination(block.path+source, destination))
+		}
+		mappings = append(mappings, mapping)
 	}
 	return mappings
 }
@@ -314,7 +319,10 @@ func (c *conversion) convertDestination(path string, value any) natsv1beta1.Mapp
 	}
 
 	block := c.open(path+".", value)
-	destination := natsv1beta1.MappingDestination{Subject: block.text("destination", "dest"), Cluster: block.text("cluster")}
+	destination := natsv1beta1.MappingDestination{
+		Subject: block.text("destination", "dest"),
+		Cluster: block.text("cluster"),
+	}
 	block.takeIf(func(value any) bool {
 		weight, _ := strconv.ParseInt(strings.TrimSuffix(fmt.Sprint(plain(value)), "%"), 10, 32) // 0 is refused below
 		destination.Weight = int32(weight)
