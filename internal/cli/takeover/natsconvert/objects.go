@@ -103,12 +103,13 @@ func (c *conversion) convertOthers() {
 	hasBox := false
 	for _, object := range c.Release.Others {
 		kind := object.GroupVersionKind()
+		isReplaced := kind.Kind == "PodDisruptionBudget" || (kind.Kind == "ConfigMap" && object.GetName() == config)
 		switch {
 		case object.GetLabels()[labelComponent] == "nats-box" && !c.isReferenced(object):
 			hasBox = true
-		case kind.Kind == "PodDisruptionBudget", kind.Kind == "ConfigMap" && object.GetName() == config:
-		case kind.Kind == "PodMonitor" && c.replacePodMonitor(object):
-		default:
+		case kind.Kind == "PodMonitor" && c.stopsMatching(selectorOf(object)):
+			c.replacePodMonitor(object)
+		case !isReplaced:
 			c.keep(kind.Group, kind.Kind, object.GetName())
 		}
 	}
@@ -127,15 +128,18 @@ func (c *conversion) isReferenced(object unstructured.Unstructured) bool {
 	return object.GetKind() == kindSecret && slices.Contains(secrets, object.GetName())
 }
 
-// replacePodMonitor adds a copy of a PodMonitor that would lose the servers, and reports whether it has.
-func (c *conversion) replacePodMonitor(monitor unstructured.Unstructured) bool {
+// selectorOf returns the object's spec.selector, or nil if that is invalid.
+func selectorOf(object unstructured.Unstructured) *metav1.LabelSelector {
 	var selector metav1.LabelSelector
-	fields, _, _ := unstructured.NestedMap(monitor.Object, "spec", "selector") // nil selects everything
-	err := runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &selector)
-	if err != nil || !c.stopsMatching(&selector) {
-		return false
+	fields, _, _ := unstructured.NestedMap(object.Object, "spec", "selector") // nil selects everything
+	if runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &selector) != nil {
+		return nil
 	}
+	return &selector
+}
 
+// replacePodMonitor adds a copy of a PodMonitor that selects the servers by their new label.
+func (c *conversion) replacePodMonitor(monitor unstructured.Unstructured) {
 	spec, _, _ := unstructured.NestedMap(monitor.Object, "spec") // it has a selector
 	spec["selector"] = map[string]any{"matchLabels": map[string]any{v1beta1.LabelCluster: c.name}}
 	labels := monitor.GetLabels()
@@ -149,5 +153,4 @@ func (c *conversion) replacePodMonitor(monitor unstructured.Unstructured) bool {
 	next.SetName(monitor.GetName() + "-servers")
 	next.SetLabels(labels)
 	c.Result.Others = append(c.Result.Others, next)
-	return true
 }

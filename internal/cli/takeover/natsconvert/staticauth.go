@@ -199,9 +199,10 @@ func (c *conversion) convertAccount(name string, block *section, users *users) v
 		Users:          users.convertAll(block, c.convertPermissions(c.child(block, "default_permissions"))),
 		Mappings:       c.convertMappings(c.child(block, "mappings", "maps")),
 		MaxConnections: takeCount(c.child(block, "limits"), "max_connections", "max_conn"),
+		JetStream:      c.convertAccountJetStream(block),
 	}
-	if limits := c.convertAccountJetStream(block); c.spec.JetStream != nil {
-		account.JetStream = limits
+	if c.spec.JetStream == nil { // nats-server ignores the account's setting then
+		account.JetStream = nil
 	}
 
 	for i, value := range block.list("exports") {
