@@ -16,7 +16,9 @@ var upgradePath = []string{"2.10.27", "2.11.17", "2.12.15", "2.14.10", "2.15.3"}
 
 var (
 	imageParts = regexp.MustCompile(`^(.*?)(?::([^:/@]+))?(?:@(.+))?$`)
-	exactTag   = regexp.MustCompile(`^(\d+\.\d+\.\d+)(-[a-z][-a-z0-9.]*)?$`)
+	// officialImage matches the names of the image that is known to run as root.
+	officialImage = regexp.MustCompile(`^((docker\.io/)?|(.+/)?library/)nats[:@]`)
+	exactTag      = regexp.MustCompile(`^(\d+\.\d+\.\d+)(-[a-z][-a-z0-9.]*)?$`)
 )
 
 // convertImage keeps the image that runs, so that the takeover is no upgrade and pulls nothing new.
@@ -40,7 +42,8 @@ func (c *conversion) convertImage() {
 	}
 	if commands := c.upgrades(running, variant); len(commands) > 0 {
 		c.plan.Block("The servers run nats-server %s, and a NatsCluster needs 2.15. Upgrade them first, and after each "+
-			"command wait until all Pods are ready:\n%s", running, strings.Join(commands, "\n"))
+			"command wait until all Pods are ready. With Flux, Argo CD or container.image.fullImageName, make the same "+
+			"changes in your values instead:\n%s", running, strings.Join(commands, "\n"))
 		return
 	}
 
@@ -67,6 +70,9 @@ func (c *conversion) upgrades(running *version.Version, variant string) (command
 		target := version.MustParseSemantic(next)
 		if running.LessThan(version.MajorMinor(target.Major(), target.Minor())) {
 			tag := strings.TrimSuffix(next+"-"+variant, "-")
+			if strings.Contains(c.server.Image, "@") { // the chart prefers the digest
+				tag += ",container.image.digest="
+			}
 			commands = append(commands, fmt.Sprintf("helm upgrade %s nats/nats -n %s --version %s --reuse-values "+
 				"--set container.image.tag=%s", release, set.Namespace, chart, tag))
 		}

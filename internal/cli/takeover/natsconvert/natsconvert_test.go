@@ -317,10 +317,10 @@ func TestServersKeepTheUserThatOwnsTheirFiles(t *testing.T) {
 func TestTheRunningImageIsKept(t *testing.T) {
 	digest := "sha256:" + strings.Repeat("a", 64)
 	for image, want := range map[string]string{
-		"nats:2.15.3-alpine":      "nats:2.15.3-alpine",
-		"mirror:5000/nats:2.15.3": "mirror:5000/nats:2.15.3",
-		"nats:2.15-alpine":        "nats:2.15.3@" + digest,
-		"nats@" + digest:          "nats:2.15.3@" + digest,
+		"nats:2.15.3-alpine":            "nats:2.15.3-alpine",
+		"host:5000/library/nats:2.15.3": "host:5000/library/nats:2.15.3",
+		"nats:2.15-alpine":              "nats:2.15.3@" + digest,
+		"nats@" + digest:                "nats:2.15.3@" + digest,
 	} {
 		release := newRelease(t, "")
 		server(&release).Image, release.Version = image, "2.15.3"
@@ -367,5 +367,48 @@ func TestOtherObjectsSurviveOrAreReplaced(t *testing.T) {
 	}
 	if got := jsonOf(result.Others); !strings.Contains(got, `"matchLabels":{"cluster.nats.mikluko.io/cluster":"a-nats"}`) {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestWhatDependsOnTheOldPodsBlocks(t *testing.T) {
+	add := func(object string) func(*natsconvert.Release) {
+		return func(r *natsconvert.Release) {
+			r.Others = []unstructured.Unstructured{{Object: decode[map[string]any](t, object)}}
+		}
+	}
+
+	for want, change := range map[string]func(*natsconvert.Release){
+		"CiliumNetworkPolicy p selects": add(`{kind: CiliumNetworkPolicy, metadata: {name: p},
+			spec: {endpointSelector: {matchLabels: {app.kubernetes.io/instance: a}}}}`),
+		"GlobalNetworkPolicy p selects": add(`{kind: GlobalNetworkPolicy, metadata: {name: p},
+			spec: {ingress: [{source: {selector: "app.kubernetes.io/instance == 'a'"}}]}}`),
+		"names the port nats": func(r *natsconvert.Release) {
+			r.Services[0].Annotations = map[string]string{"example.com/ssl-ports": "443, nats"}
+		},
+		"user ID is unknown":      func(r *natsconvert.Release) { server(r).Image = "example/nats:2.15.3" },
+		"container.image.digest=": func(r *natsconvert.Release) { server(r).Image, r.Version = "nats@sha256:a", "2.14.2" },
+	} {
+		release := newRelease(t, "")
+		change(&release)
+		var plan takeover.Plan
+		natsconvert.Convert(release, &plan)
+		if len(plan.Blockers) != 1 || !strings.Contains(plan.Blockers[0], want) {
+			t.Errorf("got %q, want one blocker with %q", plan.Blockers, want)
+		}
+	}
+}
+
+func TestChangesThatOtherObjectsCanNoticeAreNoted(t *testing.T) {
+	release := newRelease(t, "tls {"+ownTLS+", verify: true, ca_file: /etc/nats-config/ca.crt}")
+	release.ConfigMaps["config"].Data["ca.crt"] = string(release.Secrets["own"].Data["ca.crt"])
+
+	var plan takeover.Plan
+	natsconvert.Convert(release, &plan)
+	for _, want := range []string{
+		"app.kubernetes.io/instance (a-nats), helm.sh/chart (removed).", "renamed to client", "ca_file from its ConfigMap",
+	} {
+		if !strings.Contains(strings.Join(plan.Notes, "\n"), want) {
+			t.Errorf("%q lacks %q", plan.Notes, want)
+		}
 	}
 }

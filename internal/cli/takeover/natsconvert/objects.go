@@ -67,6 +67,15 @@ func (c *conversion) convertClientService(service *corev1.Service) {
 		}
 	}
 
+	c.plan.Note("Port %s of Service %s is renamed to client. Refer to it by its number", portClient, service.Name)
+	for _, key := range slices.Sorted(maps.Keys(template.Annotations)) {
+		values := strings.Split(strings.ReplaceAll(template.Annotations[key], " ", ""), ",")
+		if strings.Contains(key, "port") && slices.Contains(values, portClient) {
+			c.plan.Block("The annotation %s of Service %s names the port %s, which is renamed. Use its number", key,
+				service.Name, portClient)
+		}
+	}
+
 	if fields := unrestorableFields(service.Spec); len(fields) > 0 {
 		c.plan.Note("Service %s keeps its %s, but the manifests cannot restore that if it is deleted", service.Name,
 			strings.Join(fields, ", "))
@@ -107,10 +116,14 @@ func (c *conversion) convertOthers() {
 		switch {
 		case object.GetLabels()[labelComponent] == "nats-box" && !c.isReferenced(object):
 			hasBox = true
-		case kind.Kind == "PodMonitor" && c.stopsMatching(selectorOf(object)):
+		case kind.Kind == "PodMonitor" && c.losesServers("", object.Object["spec"]):
 			c.replacePodMonitor(object)
 		case !isReplaced:
 			c.keep(kind.Group, kind.Kind, object.GetName())
+			if c.losesServers("", object.Object["spec"]) {
+				c.plan.Block("%s %s selects the Pods by a label that changes. Select them by another Pod label", kind.Kind,
+					object.GetName())
+			}
 		}
 	}
 
@@ -123,15 +136,34 @@ func (c *conversion) convertOthers() {
 	}
 }
 
+// losesServers reports whether a field of any kind of object has a selector that would stop matching the servers.
+func (c *conversion) losesServers(field string, value any) bool {
+	isSelector := strings.HasSuffix(strings.ToLower(field), "selector") && field != "namespaceSelector"
+	switch value := value.(type) {
+	case string: // an expression, as in a Calico policy
+		mentions := func(key string) bool { return strings.Contains(value, key) }
+		return isSelector && slices.ContainsFunc(c.changedLabels(), mentions)
+	case []any:
+		return slices.ContainsFunc(value, func(item any) bool { return c.losesServers(field, item) })
+	case map[string]any:
+		if isSelector && c.stopsMatching(selectorIn(value)) {
+			return true
+		}
+		return slices.ContainsFunc(slices.Collect(maps.Keys(value)), func(key string) bool {
+			return c.losesServers(key, value[key])
+		})
+	}
+	return false
+}
+
 func (c *conversion) isReferenced(object unstructured.Unstructured) bool {
 	_, secrets := References(c.StatefulSet, c.Options)
 	return object.GetKind() == kindSecret && slices.Contains(secrets, object.GetName())
 }
 
-// selectorOf returns the object's spec.selector, or nil if that is invalid.
-func selectorOf(object unstructured.Unstructured) *metav1.LabelSelector {
+// selectorIn converts the fields of a label selector. It returns nil if they are invalid.
+func selectorIn(fields map[string]any) *metav1.LabelSelector {
 	var selector metav1.LabelSelector
-	fields, _, _ := unstructured.NestedMap(object.Object, "spec", "selector") // nil selects everything
 	if runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &selector) != nil {
 		return nil
 	}

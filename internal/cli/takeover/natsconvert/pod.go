@@ -45,6 +45,18 @@ func (c *conversion) convertLabels() {
 	c.spec.PodTemplate.Metadata.Labels = template.Labels
 	c.spec.PodTemplate.Metadata.Annotations = template.Annotations
 	c.Labels = podspec.Overlay(template.Labels, own)
+
+	changes := lists.Map(c.changedLabels(), func(key string) string {
+		return key + " (" + cmp.Or(c.Labels[key], "removed") + ")"
+	})
+	c.plan.Note("These Pod labels change: %s. Update any Cilium, Calico or Istio policy, PodMonitor or budget that "+
+		"selects by them first, or it stops applying", strings.Join(changes, ", "))
+}
+
+// changedLabels returns the keys of the Pods' labels that are removed or get another value.
+func (c *conversion) changedLabels() []string {
+	old := c.StatefulSet.Spec.Template.Labels
+	return lists.Filter(slices.Sorted(maps.Keys(old)), func(key string) bool { return c.Labels[key] != old[key] })
 }
 
 // stopsMatching reports whether a selector matches the release's Pods, but not those of the NatsCluster.
@@ -146,11 +158,14 @@ func (c *conversion) keepUser(pod *corev1.PodSpec) {
 		return
 	}
 
-	user := deref(deref(deref(pods.Container(&running, containerNATS)).User).Linux).UID
-	isNonRoot := deref(cmp.Or(server.SecurityContext.RunAsNonRoot, pod.SecurityContext.RunAsNonRoot))
-	if user == 0 && isNonRoot {
-		c.plan.Block("The servers' user ID is unknown. Set runAsUser to that of the image with helm upgrade")
+	reported := deref(deref(pods.Container(&running, containerNATS)).User).Linux // older kubelets report none
+	if reported == nil && !officialImage.MatchString(c.server.Image) {
+		c.plan.Block("The servers' user ID is unknown. Set container.merge.securityContext.runAsUser to that of the " +
+			"image with helm upgrade. It is 0 for a copy of the official image")
+		return
 	}
+
+	user := deref(reported).UID
 	if user == 0 {
 		c.plan.Note("The servers keep running as root, which owns their files")
 	}

@@ -76,6 +76,10 @@ func (c *conversion) convertListenerTLS(block *section, listener string) v1beta1
 	}
 
 	source.ClientAuth.CASecretRef = c.refOf(ca.value(), listener+"-ca.crt")
+	if ca.from.Name == "" {
+		c.plan.Note("The servers no longer read %sca_file from its ConfigMap, but from a copy in Secret %s. Change the "+
+			"CAs of clients there, or point caSecretRef at a Secret that is kept up to date", block.path, c.literalsName())
+	}
 	return source
 }
 
