@@ -110,10 +110,6 @@ func runController(ctx context.Context, args []string) error {
 		reconciler.ResyncPeriod = options.ResyncPeriod
 		reconciler.OwnerID = options.OwnerID
 
-		namespace := cmp.Or(options.LeaderElectionNamespace, reconciler.Namespace)
-		lease := client.ObjectKey{Namespace: namespace, Name: options.LeaderElectionID}
-		reconciler.PredecessorLed = manager.WatchPredecessor(ctx, mgr.GetAPIReader(), lease, mgr.Elected())
-
 		records := pendingrevocation.Recorder{}.Gauge(mgr.GetAPIReader(), v1beta1.KindNatsCluster)
 		registerErr := metrics.Registry.Register(records)
 		setupErr := reconciler.Setup(mgr, options.Controller())

@@ -30,7 +30,7 @@ func (r *Request) replaceLostServer(
 	cluster := r.Cluster.Object.(*v1beta1.NatsCluster)
 	server := readServer(ctx, reader, cluster, member)
 	r.giveUp(server.Name, removal.Acknowledgement(cluster, server).Loss,
-		"when the operator last reached "+server.Name+", each of its file streams had another replica. Any memory stream "+
+		"according to the meta leader, each file stream of "+server.Name+" has another replica. Any memory stream "+
 			"without one was lost when the server stopped.",
 		render.PVCName(server.Name))
 

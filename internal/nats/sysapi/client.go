@@ -194,16 +194,21 @@ var (
 	errSilent  = errors.New("no answer")
 )
 
-// sendCompressed requests a compressed reply over the client's own connection, and explains a missing one. Permissions
-// violations arrive asynchronously, so the request itself only times out.
+// sendCompressed requests a compressed reply.
 func (c *Client) sendCompressed(ctx context.Context, subject string, body []byte) (*nats.Msg, error) {
 	message := &nats.Msg{Subject: subject, Header: nats.Header{}, Data: body}
 	if strings.HasPrefix(subject, "$SYS.") { // the JetStream API drops system account requests that have a header
 		message.Header.Set("Accept-Encoding", "gzip")
 	}
+	return c.exchange(ctx, message)
+}
+
+// exchange sends a request over the client's own connection, and explains a missing reply. Permissions violations
+// arrive asynchronously, so the request itself only times out.
+func (c *Client) exchange(ctx context.Context, message *nats.Msg) (*nats.Msg, error) {
 	answer, err := c.conn.RequestMsgWithContext(ctx, message)
 	switch {
-	case err != nil && strings.Contains(c.LastDenial(), subject):
+	case err != nil && strings.Contains(c.LastDenial(), message.Subject):
 		return nil, c.refused.Load().err
 	case errors.Is(err, context.DeadlineExceeded) || errors.Is(err, nats.ErrNoResponders):
 		return nil, errSilent

@@ -83,7 +83,8 @@ const (
 	// The controller removes the annotation.
 	//   - On: NatsCluster
 	//   - Value: `SERVER:UID`, with the UID of the server's PVC. Without a PVC, use the server's volumeUID from the
-	//     status, or else the NatsCluster's UID
+	//     status, or else the NatsCluster's UID. The plugin and the status append `:SCOPE`, which limits the consent to
+	//     the loss that they have shown
 	AnnotationAcceptDataLoss = "cluster.nats.mikluko.io/accept-data-loss"
 	// AnnotationFence is written to a StatefulSet whose restart was cancelled, so that a write still in flight fails
 	// with a conflict.

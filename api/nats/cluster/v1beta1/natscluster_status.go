@@ -282,6 +282,13 @@ type RemovalStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	VolumeUID string `json:"volumeUID,omitempty"`
+	// scope limits acceptDataLoss. It is a digest of the streams and consumers that were given up, or "automatic" for a
+	// request of automatic recovery, which gives up nothing. acceptDataLoss is cleared if more would be lost. Without a
+	// scope, it covers the whole volume.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=16
+	Scope string `json:"scope,omitempty"`
 	// lostStreams lists up to 50 streams that existed only on a server that could not be evacuated, as account/stream.
 	// +optional
 	// +listType=atomic
@@ -398,8 +405,8 @@ type ServerStatus struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64
 	VolumeUID string `json:"volumeUID,omitempty"`
-	// unreplicatedStreams lists up to 50 file streams that existed only on this server when it last responded, as
-	// account/stream. It is omitted for a standalone server.
+	// unreplicatedStreams lists up to 50 file streams that exist only on this server, as account/stream. It is omitted
+	// for a standalone server.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=50
@@ -414,8 +421,8 @@ type ServerStatus struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=320
 	UnreplicatedConsumers []string `json:"unreplicatedConsumers,omitempty"`
-	// inventoryVolumeUID identifies the storage that those two lists describe. If the server has another, it is unknown
-	// what exists only there.
+	// inventoryVolumeUID identifies the storage for which those two lists are complete. It is set once the meta leader has
+	// listed the streams of a server that is down, or if the storage is new.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=64

@@ -21,6 +21,8 @@ var presetSubjects = map[v1beta1.UserPreset][]string{
 		"$SYS.REQ.SERVER.PING.LEAFZ", "$SYS.REQ.SERVER.PING.HEALTHZ", "$SYS.REQ.SERVER.PING.ACCOUNTZ",
 		"$SYS.REQ.SERVER.*.VARZ", "$SYS.REQ.SERVER.*.RELOAD",
 		"$JS.API.SERVER.EVACUATE", "$JS.API.SERVER.REMOVE", "$JS.API.META.LEADER.STEPDOWN",
+		"$JS.API.STREAM.NAMES", "$JS.API.STREAM.LIST", "$JS.API.CONSUMER.NAMES.*", "$JS.API.CONSUMER.LIST.*",
+		"$SYS.REQ.CLAIMS.LIST",
 		"acc.*." + streamStepdown, "acc.*." + consumerStepdown,
 	},
 	v1beta1.PresetAuthController: {

@@ -117,6 +117,10 @@ func (r *reconciliation) removeServer(ctx context.Context) outcome.Outcome {
 		Reread:       r.reread,
 		Journal:      r.journalRemoval,
 	}
+	if r.recovery != nil {
+		remover.Withdrawn = r.recovery.Withdrawn
+	}
+
 	plan, out := remover.Run(ctx, r.snap) // not r.monitored, because a removal needs the system account
 	r.restarter.Removal = plan
 	r.report.Removal = plan

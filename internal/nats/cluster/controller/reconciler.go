@@ -68,15 +68,11 @@ type Reconciler struct {
 	AutomaticRecovery bool
 	// RecoveryStart, if set, makes the grace period of automatic recovery start again with this process.
 	RecoveryStart *autorecovery.Start
-	// PredecessorLed, if set, returns when another instance last ran. Without it, what the status records about the
-	// streams of a server that is down counts as out of date.
-	PredecessorLed func() time.Time
 
 	// debouncers maps each cluster's key to its *pdb.Debouncer, trackers to its *damage.Tracker, scans to its
 	// *verify.Memory, and copies to its *catchup.Memory.
 	debouncers, trackers, scans, copies sync.Map
-	// lapses maps it to its *status.LapseTracker.
-	lapses  sync.Map
+
 	outages apply.Outages
 }
 

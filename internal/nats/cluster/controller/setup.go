@@ -75,7 +75,6 @@ func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (recon
 	r.outages.Forget(request.NamespacedName)
 	r.debouncers.Delete(request.NamespacedName)
 	r.trackers.Delete(request.NamespacedName)
-	r.lapses.Delete(request.NamespacedName)
 	r.scans.Delete(request.NamespacedName)
 	r.copies.Delete(request.NamespacedName)
 	if r.Disconnect != nil {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -101,23 +100,14 @@ func (r *reconciliation) observeServers(ctx context.Context) {
 	r.snap = r.env.NATS.Snapshot(ctx, r.Client)
 	r.report.Servers = r.snap.Servers
 	r.report.Settled = r.snap.Settled
+	r.report.Stranded = r.snap.Stranded
 
 	tracker, _ := r.trackers.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &damage.Tracker{})
 	r.damage = tracker.(*damage.Tracker).Observe(r.snap, r.Clock.Now())
 	r.report.Damage = r.damage
-	r.report.Lapses = r.lapseTracker().Observe(r.snap, r.Clock.Now())
 
 	r.zones = zones.Read(ctx, r.Live, r.snap)
 	r.report.Zones = r.zones
-}
-
-func (r *reconciliation) lapseTracker() *status.LapseTracker {
-	first := &status.LapseTracker{Resync: cmp.Or(r.ResyncPeriod, step.WhenSettled)}
-	if r.PredecessorLed != nil {
-		first.Start = r.PredecessorLed()
-	}
-	tracker, _ := r.lapses.LoadOrStore(client.ObjectKeyFromObject(r.cluster), first)
-	return tracker.(*status.LapseTracker)
 }
 
 // guardDeletion maintains the finalizer that blocks a deletion while streams remain.

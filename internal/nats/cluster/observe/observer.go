@@ -71,7 +71,9 @@ func (o *Observer) withPVCs(ctx context.Context, read fact.Fact[Servers]) fact.F
 
 func (o *Observer) snapshot(ctx context.Context, read fact.Fact[Servers]) Snapshot {
 	servers, _ := read.Get()
-	return Snapshot{Cluster: o.Cluster, Servers: read, Settled: o.Check(ctx, servers)}
+	snap := Snapshot{Cluster: o.Cluster, Servers: read, Settled: o.Check(ctx, servers)}
+	snap.Stranded = o.findStranded(ctx, snap)
+	return snap
 }
 
 // Reread takes a snapshot from the API server. Its servers are unknown if the NatsCluster or a Pod has changed.

@@ -20,6 +20,8 @@ type Snapshot struct {
 	Cluster *v1beta1.NatsCluster
 	Servers fact.Fact[Servers]
 	Settled settled.Verdict
+	// Stranded is what exists only on the servers that are down. It is unknown while none is.
+	Stranded fact.Fact[settled.Stranded]
 }
 
 // Known returns the servers, or none if they could not be read.

@@ -126,7 +126,7 @@ func (p *plan) planSecretFile(secret object) {
 	file = append(file, p.keys.encode()...)
 	p.extraKey = digest.Of([]any{p.cluster.UID, file})[:digestLength] + ".conf"
 	for _, key := range slices.Sorted(maps.Keys(p.extraFiles)) { // an earlier NatsCluster had another UID
-		if bytes.Equal(p.extraFiles[key], file) {
+		if bytes.Equal(withoutPresets(p.extraFiles[key]), withoutPresets(file)) {
 			p.extraKey = key
 			break
 		}

@@ -2,6 +2,7 @@ package render
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -175,3 +176,11 @@ func lookUp(from []any, path ...string) []any {
 	}
 	return lookUp(found, path[1:]...)
 }
+
+// presetPermissions matches the permissions of a generated user in an encoded configuration.
+var presetPermissions = regexp.MustCompile(
+	`"publish": \[[^\]]*\],\s*"subscribe": \[\s*"_INBOX\.(cluster|jetstream)-controller\.>"\s*\]`)
+
+// withoutPresets returns the configuration without the permissions of the generated users. An upgrade of the operator
+// can change those, and must restart no server. The servers then load them with their next reload or restart.
+func withoutPresets(file []byte) []byte { return presetPermissions.ReplaceAll(file, nil) }

@@ -4,67 +4,52 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
-	"github.com/holdfast-dev/holdfast/internal/kit/lists"
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
-// The limits of status.servers[].unreplicatedStreams and unreplicatedConsumers.
-const (
-	maxStreams     = 50
-	maxStreamBytes = 320
-)
-
-// withInventory records what exists only on the server, so that it can be named after the server is lost.
+// withInventory records what exists only on the server. The record counts as complete only if the server can have
+// received nothing since: its volume is new, or the meta leader has listed its streams during the present outage.
 func withInventory(r Report, server observe.Server, entry v1beta1.ServerStatus) v1beta1.ServerStatus {
 	if r.Cluster.Spec.JetStream == nil || r.Cluster.Spec.Replicas == 1 {
 		return entry
 	}
 
+	if _, answers := r.Settled.Servers[server.Name]; answers {
+		entry = withReported(r, server, entry)
+		entry.InventoryVolumeUID = ""
+	}
+
+	isEmpty := r.snapshot().HasNewVolume(server) || awaitsReadmission(r, server.Name)
+	if isEmpty && !server.CheckDowngrade().Blocks() {
+		entry.UnreplicatedStreams = nil
+		entry.UnreplicatedConsumers = nil
+		entry.InventoryVolumeUID = volumeUID(r, server)
+	}
+	return r.snapshot().WithStranded(server, entry)
+}
+
+// withReported records the streams and consumers of which a responding server has the only replica.
+func withReported(r Report, server observe.Server, entry v1beta1.ServerStatus) v1beta1.ServerStatus {
 	reported := r.Settled.Servers[server.Name]
 	streams := reported.Unreplicated.Names()
 	consumers := reported.UnreplicatedConsumers
-	reports := r.snapshot().Reports(server.Name)
-	isComplete := reports && reported.Health.Unlisted == "" && server.IsServing()
-	lapse, hasLapsed := r.Lapses[server.Name]
-	if hasLapsed {
-		entry.InventoryVolumeUID = ""
-	}
 
-	isEmpty := r.snapshot().HasNewVolume(server) && !server.PVC.CreationTimestamp.Time.Before(lapse)
-
+	isComplete := r.snapshot().Reports(server.Name) && reported.Health.Unlisted == "" && server.IsServing()
 	// A stream that was given more replicas exists only here until they have caught up.
-	mayBeCopying := isComplete && !r.Settled.Settled && entry.InventoryVolumeUID == volumeUID(r, server)
-	if mayBeCopying {
+	mayBeCopying := !r.Settled.Settled && observe.LastSeen(r.Cluster, server.Name).VolumeUID == volumeUID(r, server)
+	if !isComplete || mayBeCopying {
 		streams = slices.Concat(streams, entry.UnreplicatedStreams)
 	}
-
-	if isComplete || isEmpty || awaitsReadmission(r, server.Name) {
-		entry.InventoryVolumeUID = volumeUID(r, server)
-	} else if reports {
-		streams = slices.Concat(streams, entry.UnreplicatedStreams)
+	if !isComplete {
 		consumers = slices.Concat(consumers, entry.UnreplicatedConsumers)
-	} else {
-		streams = entry.UnreplicatedStreams
-		consumers = entry.UnreplicatedConsumers
 	}
 
-	if server.CheckDowngrade().Blocks() {
-		entry.InventoryVolumeUID = ""
-	}
-	entry.UnreplicatedStreams = bounded(streams)
-	entry.UnreplicatedConsumers = bounded(consumers)
+	entry.UnreplicatedStreams = observe.BoundInventory(streams)
+	entry.UnreplicatedConsumers = observe.BoundInventory(consumers)
 	return entry
 }
 
 // awaitsReadmission reports whether a replaced server runs, but NATS cannot have placed anything on it yet.
 func awaitsReadmission(r Report, server string) bool {
 	return r.snapshot().ServerInPhase(v1beta1.RemovalRejoining) == server && slices.Contains(r.Settled.OutsideMeta, server)
-}
-
-// bounded returns the names within the limits of the schema.
-func bounded(names []string) []string {
-	names = lists.Map(names, func(name string) string { return msgfmt.Truncate(name, maxStreamBytes) })
-	names = lists.Unique(names)
-	return names[:min(len(names), maxStreams)]
 }

@@ -52,6 +52,9 @@ func removalWaits(r Report, yieldsTo string, now time.Time) []wait.Wait {
 	return operation.Running(queue(w, yieldsTo))
 }
 
+// maxStreamBytes limits the names of the lost streams in a message.
+const maxStreamBytes = 320
+
 // removing returns the Progressing condition during a scale-down or replacement.
 func removing(r Report, waits common.Waits) metav1.Condition {
 	plan := r.Removal

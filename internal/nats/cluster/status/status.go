@@ -57,8 +57,8 @@ type Report struct {
 	Rendered *render.Output
 	// Servers holds the Kubernetes objects of each server.
 	Servers fact.Fact[observe.Servers]
-	// Lapses is the result of LapseTracker.Observe.
-	Lapses map[string]time.Time
+	// Stranded is that of observe.Snapshot.
+	Stranded fact.Fact[settled.Stranded]
 	// Zones has the zone of each server.
 	Zones zones.Result
 	// Workload lists the servers to create.
@@ -194,7 +194,7 @@ func leftoverPVCs(cluster *v1beta1.NatsCluster, servers observe.Servers) (names 
 }
 
 func (r Report) snapshot() observe.Snapshot {
-	return observe.Snapshot{Cluster: r.Cluster, Servers: r.Servers, Settled: r.Settled}
+	return observe.Snapshot{Cluster: r.Cluster, Servers: r.Servers, Settled: r.Settled, Stranded: r.Stranded}
 }
 
 // serversKnown reports whether the servers' objects could be read.

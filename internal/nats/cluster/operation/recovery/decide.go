@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -36,10 +37,14 @@ type Plan struct {
 	autorecovery.Plan
 	// Gone names the servers for which Waits report that their Node is gone.
 	Gone []string
+	// Withdrawn is that of removal.Input.
+	Withdrawn []string
 }
 
 // Decide returns the next status.automaticRecovery, its waits, and at most one request.
 func Decide(in Input, now metav1.Time) Plan {
+	in.Input = in.WithInventories()
+
 	var plan Plan
 	policy := autorecovery.Input{
 		Spec:      in.Cluster.Spec.AutomaticRecovery,
@@ -55,10 +60,21 @@ func Decide(in Input, now metav1.Time) Plan {
 		} else if in.isGone(name) {
 			plan.Gone = append(plan.Gone, name)
 		}
+		if removal.IsGivenUp(in.Cluster, name) && !in.stillJustifies(name) {
+			plan.Withdrawn = append(plan.Withdrawn, name)
+		}
 	}
 
 	plan.Plan = autorecovery.Decide(policy)
 	return plan
+}
+
+// stillJustifies reports whether the reasons for an automatic replacement hold. It can be delayed for any time after
+// its request.
+func (in Input) stillJustifies(server string) bool {
+	isOn := in.Cluster.Spec.AutomaticRecovery.Enabled && in.Permitted
+	goneNodes := lists.Count(in.Servers.Names(), in.isGone)
+	return isOn && in.isGone(server) && goneNodes == 1 && !in.checkMajority(server).Blocks()
 }
 
 // members returns the servers that exist or are planned.

@@ -11,4 +11,6 @@
 //
 // Stale cache or two leaders: Nodes and PersistentVolumes are never cached, and the request is decided again from
 // uncached reads. Its write has a resourceVersion precondition, and it names the UID of the lost PVC.
+//
+// Delay: until the server has been removed, the request is withdrawn if its reasons no longer hold or are unknown.
 package recovery

@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	// gateNoLoss waits for the user, because data exists only on a server, or the server has never reported what it
-	// stores. Automatic recovery discards nothing.
+	// gateNoLoss waits for the user, because data exists only on a server, or a downgrade may have hidden
+	// some. Automatic recovery discards nothing.
 	gateNoLoss = wait.Gate{Name: "NothingOnlyThere"}
 	// gateMajority waits for the user, because a stream or consumer has no majority of intact replicas without a server.
 	gateMajority = wait.Gate{Name: "IntactMajority"}
@@ -31,18 +31,51 @@ var (
 	gateCurrent = wait.Gate{Name: "SurvivorsCurrent", Patience: wait.Startup}
 	// gateNoChoice waits for the user to remove the keep-replica annotation. Automatic recovery chooses no replica.
 	gateNoChoice = wait.Gate{Name: "NoReplicaChosen"}
+	// gateNoOperation waits for the user, because a server was lost during the evacuation or repair of another, which
+	// cannot end without it.
+	gateNoOperation = wait.Gate{Name: "NoOperationInterrupted"}
 	// gateReconciled waits for the end of a problem that stops the reconcile, before automatic recovery acts.
 	gateReconciled = wait.Gate{Name: "ReconcileContinues", Patience: wait.Startup}
 )
 
 // checkReplacement returns the reasons against replacing a lost server without the user.
 func (in Input) checkReplacement(server observe.Server, now metav1.Time) []wait.Wait {
+	// While the list is incomplete, only its entries need the user. The meta leader may be about to complete it.
 	lost := removal.Unreplicated(in.Cluster, server.Name, string(server.PVC.UID))
+	unlisted := removal.CheckInventory(in.Input, server.Name)
+	if unlisted.Blocks() {
+		lost = removal.Listed(in.Cluster, server.Name)
+	}
+
 	return wait.Closed(
 		checkNoLoss("replacing "+server.Name, lost),
 		in.checkMajority(server.Name),
-		step.First(in.checkReconciled(), removal.CheckLost(in.Input, server.Name, now), in.checkCurrent(server.Name)),
+		in.checkNoOperation(server.Name),
+		step.First(
+			in.checkReconciled(), removal.CheckLost(in.Input, server.Name, now), in.checkCurrent(server.Name), unlisted,
+		),
 	)
+}
+
+// checkNoOperation blocks if the evacuation or repair of another server waits for the lost one.
+func (in Input) checkNoOperation(lost string) wait.Wait {
+	const cause = "%s is not replaced automatically, because it was lost during the %s of %s"
+	if repair := in.Cluster.Status.Repair; observe.RepairBegun(in.Cluster) && repair.Server != lost {
+		return gateNoOperation.Closedf(cause, lost, "repair", repair.Server).With(
+			wait.Do("Cancel that repair first", append(in.pluginCommand("repair", repair.Server), "--cancel")...))
+	}
+
+	active := removal.Active(in.Cluster.Status.Removals)
+	if active == nil || active.Name == lost {
+		return wait.Wait{}
+	}
+
+	isStillMember := active.Phase == v1beta1.RemovalRemoved && in.Placement.Meta.Includes(active.Name)
+	if active.Phase != v1beta1.RemovalEvacuating && !isStillMember {
+		return wait.Wait{}
+	}
+	return gateNoOperation.Closedf(cause, lost, "evacuation", active.Name).With(
+		wait.Do(`If the evacuation does not end after the command below, follow "Replace a lost disk" in the guide`))
 }
 
 // checkRepair returns the reasons against repairing a server without the user.

@@ -95,7 +95,7 @@ func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
 
 // request sets the annotations that a user would set, unless the NatsCluster has changed since it was read.
 func (a Actor) request(ctx context.Context, in Input, request common.RecoveryRecord) error {
-	annotations := removal.LostRequest(in.Cluster, in.Servers.Get(request.Member))
+	annotations := removal.AutomaticRequest(in.Cluster, in.Servers.Get(request.Member))
 	if request.Action == common.RecoveryRepair {
 		const noChoices = ""
 		annotations = repair.Request(request.Member, noChoices)

@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -30,6 +31,10 @@ type Input struct {
 	// Settled and Placement describe the Raft groups.
 	Settled   settled.Verdict
 	Placement settled.Placement
+	// Stranded is that of observe.Snapshot.
+	Stranded fact.Fact[settled.Stranded]
+	// Withdrawn names the servers whose automatic replacement is no longer justified.
+	Withdrawn []string
 	// RestartDue is true if the rollout can restart a server now. Restarts precede replacements.
 	RestartDue bool
 	// NoSystemUser is that of render.Output. NotConnected explains why the generated user cannot connect, or is "".
@@ -92,6 +97,7 @@ func Find(journal []v1beta1.RemovalStatus, server string) *v1beta1.RemovalStatus
 
 // Decide returns the next step.
 func Decide(in Input, now metav1.Time) Plan {
+	in = in.WithInventories()
 	v := view{Input: in, journal: slices.Clone(in.Cluster.Status.Removals), spare: in.Cluster.Status.SpareServer, now: now}
 	v.Outdated = lists.Filter(in.Outdated, func(name string) bool { return name != render.SpareName(in.Cluster) })
 	withdrawn := v.withdrawConsent()
@@ -285,6 +291,9 @@ func (v *view) remove(entry *v1beta1.RemovalStatus) Plan {
 	}
 	if v.now.Sub(entry.Since.Time) < cordonDelay {
 		return Plan{Wait: wait.GateProgress.Closed("waiting for the meta leader to exclude it from stream placement")}
+	}
+	if w := v.checkScope(entry); w.Blocks() {
+		return Plan{Wait: w}
 	}
 	return Plan{Action: RemovePeer}
 }

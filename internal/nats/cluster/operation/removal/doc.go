@@ -11,6 +11,9 @@
 // Kubernetes reports that it cannot start. Its PersistentVolume is then retained. A request, a Pod's state or a timeout
 // is never consent. A server that responds but may store streams that it has not loaded is not removed at all.
 //
+// An acknowledgement covers the loss that was shown. The meta leader lists the server's streams and consumers again
+// directly before the removal, and the acknowledgement ends if more would be lost.
+//
 // # Safety
 //
 // Crash: a plan either changes the journal or has one idempotent action, so each phase is recorded before its actions.

@@ -22,6 +22,13 @@ func LostRequest(cluster *v1beta1.NatsCluster, server observe.Server) map[string
 	}
 }
 
+// AutomaticRequest is like LostRequest, but gives up nothing, and holds only while Input.Withdrawn lacks the server.
+func AutomaticRequest(cluster *v1beta1.NatsCluster, server observe.Server) map[string]string {
+	request := LostRequest(cluster, server)
+	request[v1beta1.AnnotationAcceptDataLoss] = WholeVolume(cluster, server).Token + ":" + ScopeAutomatic
+	return request
+}
+
 // CheckLost returns what the removal would wait for after a LostRequest for the server.
 func CheckLost(in Input, server string, now metav1.Time) wait.Wait {
 	in.Cluster = in.Cluster.DeepCopy()
@@ -50,8 +57,8 @@ const CauseAcknowledged = "the loss was acknowledged with " + v1beta1.Annotation
 
 // Loss returns what removing the server without evacuation discards. volume is the UID of its storage.
 //
-// NATS cannot list the streams of a server that is down, so the result rests on the server's last report. It includes
-// the whole volume if there is no such report, or if the other replicas may be lost too.
+// It includes the whole volume until the meta leader has listed the server's streams, or if the other replicas may be
+// lost too.
 func Loss(cluster *v1beta1.NatsCluster, server, volume string) loss.Loss {
 	lost := Unreplicated(cluster, server, volume)
 	isOtherDown := slices.ContainsFunc(cluster.Status.Servers, func(other v1beta1.ServerStatus) bool {
@@ -64,21 +71,25 @@ func Loss(cluster *v1beta1.NatsCluster, server, volume string) loss.Loss {
 }
 
 // Unreplicated returns the streams and consumers that have their only replica on the server's volume. It includes the
-// whole volume if the server has never reported what that stores.
+// whole volume unless that list is known to be complete.
 func Unreplicated(cluster *v1beta1.NatsCluster, server, volume string) loss.Loss {
-	var lost loss.Loss
-	seen := observe.LastSeen(cluster, server)
-	if volume == "" || seen.InventoryVolumeUID != volume {
-		lost = append(lost, wholeVolume(server))
+	lost := Listed(cluster, server)
+	if volume == "" || observe.LastSeen(cluster, server).InventoryVolumeUID != volume {
+		return append(loss.Loss{wholeVolume(server)}, lost...)
 	}
+	return lost
+}
 
+// Listed returns the streams and consumers that the status lists as existing only on the server. There may be more.
+func Listed(cluster *v1beta1.NatsCluster, server string) loss.Loss {
+	seen := observe.LastSeen(cluster, server)
 	streams := lists.Map(seen.UnreplicatedStreams, func(name string) loss.Item {
 		return loss.Unknown("stream", name, "message")
 	})
 	consumers := lists.Map(seen.UnreplicatedConsumers, func(name string) loss.Item {
 		return loss.Whole("the position of consumer", name)
 	})
-	return slices.Concat(lost, streams, consumers)
+	return slices.Concat(streams, consumers)
 }
 
 func wholeVolume(server string) loss.Item {
@@ -86,7 +97,8 @@ func wholeVolume(server string) loss.Item {
 }
 
 // withdrawConsent clears the acknowledgements of servers that respond again or have another PVC, so that a later outage
-// needs a new one. It keeps those of servers that have already been removed, and reports whether it changed anything.
+// needs a new one, and those that no longer cover the removal. It keeps those of servers that have already been
+// removed, and reports whether it changed anything.
 func (v *view) withdrawConsent() bool {
 	var cleared bool
 	for i, entry := range v.journal {
@@ -97,9 +109,10 @@ func (v *view) withdrawConsent() bool {
 		_, answers := v.Settled.Servers[entry.Name]
 		pvc := v.Servers.Get(entry.Name).PVC
 		hasOtherPVC := pvc != nil && string(pvc.UID) != entry.VolumeUID
-		if answers || hasOtherPVC {
+		if answers || hasOtherPVC || v.exceedsScope(entry) {
 			v.journal[i].AcceptDataLoss = nil
 			v.journal[i].VolumeUID = ""
+			v.journal[i].Scope = ""
 			v.journal[i].LostStreams = nil
 			cleared = true
 		}

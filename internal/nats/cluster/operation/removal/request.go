@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
@@ -101,7 +102,11 @@ func request(journal []v1beta1.RemovalStatus, server string, now metav1.Time) []
 
 // acknowledge records the consent in the journal, or returns why the annotation gives none.
 func (r *Requests) acknowledge(in Input, now metav1.Time) string {
-	i := slices.IndexFunc(in.Servers, func(s observe.Server) bool { return Acknowledgement(in.Cluster, s).Given() })
+	value := consent.Value(in.Cluster, v1beta1.AnnotationAcceptDataLoss)
+	i := slices.IndexFunc(in.Servers, func(s observe.Server) bool {
+		whole := WholeVolume(in.Cluster, s).Token
+		return value == whole || strings.HasPrefix(value, whole+":")
+	})
 	if i < 0 {
 		return "its value does not name the current volume of a server; copy it from the Progressing condition"
 	}
@@ -116,22 +121,42 @@ func (r *Requests) acknowledge(in Input, now metav1.Time) string {
 		return "no replacement or removal of " + name + " is pending"
 	}
 
+	volume := volumeUID(in.Cluster, in.Servers[i])
+	scope := strings.TrimPrefix(strings.TrimPrefix(value, name+":"+volume), ":")
+	if !covers(scope, Unreplicated(in.WithInventories().Cluster, name, volume)) {
+		return "more would be lost with " + name + " than was shown; check the status, and repeat the request"
+	}
+
 	r.Server = name
 	r.Journal = request(r.Journal, name, now)
 	entry := Find(r.Journal, name)
 	entry.AcceptDataLoss = new(true)
-	entry.VolumeUID = volumeUID(in.Cluster, in.Servers[i])
+	entry.VolumeUID = volume
+	entry.Scope = scope
 	return ""
 }
 
-// Acknowledgement returns the consent that gives up the server's current volume.
+// Acknowledgement returns the consent that gives up what is known to exist only on the server, or its whole volume if
+// that is not known.
 func Acknowledgement(cluster *v1beta1.NatsCluster, server observe.Server) consent.Consent {
 	volume := volumeUID(cluster, server)
+	given := WholeVolume(cluster, server)
+	given.Loss = Loss(cluster, server.Name, volume)
+	if !slices.Contains(given.Loss, wholeVolume(server.Name)) {
+		given.Token += ":" + scopeOf(Unreplicated(cluster, server.Name, volume))
+	}
+	return given
+}
+
+// WholeVolume returns the consent that gives up the server's current volume, whatever it stores.
+func WholeVolume(cluster *v1beta1.NatsCluster, server observe.Server) consent.Consent {
+	volume := volumeUID(cluster, server)
+	known := Loss(cluster, server.Name, volume)
 	return consent.Consent{
 		On:    cluster,
 		Key:   v1beta1.AnnotationAcceptDataLoss,
 		Token: server.Name + ":" + volume,
-		Loss:  Loss(cluster, server.Name, volume),
+		Loss:  append(loss.Loss{wholeVolume(server.Name)}.Without(known), known...),
 	}
 }
 

@@ -20,8 +20,9 @@ import (
 // An Actor advances a scale-down or replacement.
 type Actor struct {
 	step.Env
-	// Outdated, RestartDue and NoSystemUser are those of Input, and Changes is the result of the reload step.
+	// These are those of Input, except for Changes, which is the result of the reload step.
 	Outdated     []string
+	Withdrawn    []string
 	RestartDue   bool
 	NoSystemUser string
 	Changes      reload.Plan
@@ -134,13 +135,14 @@ func (a Actor) consumeRequests(ctx context.Context, in Input, now metav1.Time) (
 	return plan, nil
 }
 
-// NewInput returns the Input without Outdated, RestartDue and what WithPlacement adds.
+// NewInput returns the Input without Outdated, Withdrawn, RestartDue and what WithPlacement adds.
 func NewInput(snap observe.Snapshot, noSystemUser string) Input {
 	return Input{
 		Cluster:      snap.Cluster,
 		Servers:      slices.Clone(snap.Known()),
 		Surplus:      snap.Surplus(),
 		Settled:      snap.Settled,
+		Stranded:     snap.Stranded,
 		NoSystemUser: noSystemUser,
 	}
 }
@@ -158,6 +160,7 @@ func (in Input) WithPlacement(ctx context.Context, nats *observe.Observer) Input
 func (a Actor) input(snap observe.Snapshot) Input {
 	in := NewInput(snap, a.NoSystemUser)
 	in.Outdated = a.Outdated
+	in.Withdrawn = a.Withdrawn
 	return in
 }
 
