@@ -4396,6 +4396,14 @@ spec:
                       maxItems: 0
                       minItems: 1
                       type: string
+                    scope:
+                      description: |-
+                        scope limits acceptDataLoss. It is a digest of the streams and consumers that were given up, or "automatic" for a
+                        request of automatic recovery, which gives up nothing. acceptDataLoss is cleared if more would be lost. Without a
+                        scope, it covers the whole volume.
+                      maxLength: 16
+                      minLength: 1
+                      type: string
                     since:
                       description: since is when the phase began.
                       format: date-time
@@ -4666,8 +4674,8 @@ spec:
                       type: string
                     inventoryVolumeUID:
                       description: |-
-                        inventoryVolumeUID identifies the storage that those two lists describe. If the server has another, it is unknown
-                        what exists only there.
+                        inventoryVolumeUID identifies the storage for which those two lists are complete. It is set once the meta leader has
+                        listed the streams of a server that is down, or if the storage is new.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -4702,8 +4710,8 @@ spec:
                       x-kubernetes-list-type: atomic
                     unreplicatedStreams:
                       description: |-
-                        unreplicatedStreams lists up to 50 file streams that existed only on this server when it last responded, as
-                        account/stream. It is omitted for a standalone server.
+                        unreplicatedStreams lists up to 50 file streams that exist only on this server, as account/stream. It is omitted
+                        for a standalone server.
                       items:
                         maxLength: 320
                         minLength: 1

@@ -108,7 +108,7 @@ func nodeGone(r report) common.Wait {
 
 // lostCommand returns the command that the status offers for a missing Node, or nil.
 func lostCommand(r report) []string {
-	isLost := func(remedy common.Remedy) bool { return slices.Contains(remedy.Command, "--lost") }
+	isLost := func(remedy common.Remedy) bool { return slices.Contains(remedy.Command, "--lost") && !remedy.Discards }
 	return lists.FirstOrZero(nodeGone(r).Remedies, isLost).Command
 }
 

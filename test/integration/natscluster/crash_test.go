@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 	"github.com/holdfast-dev/holdfast/internal/nats/sysapi"
 	"github.com/holdfast-dev/holdfast/test/sim/steadystate"
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
@@ -90,6 +91,20 @@ func (a crashingSystem) Remove(ctx context.Context, server string) error {
 
 func (a crashingSystem) StepDown(ctx context.Context) error {
 	return a.Do("STEPDOWN", "meta", func() error { return a.System.(observe.Membership).StepDown(ctx) })
+}
+
+// The census only reads, so it has no crash points.
+
+func (a crashingSystem) AssignedNames(ctx context.Context, account, stream string) ([]string, error) {
+	return a.System.(settled.AssignmentsAPI).AssignedNames(ctx, account, stream)
+}
+
+func (a crashingSystem) Assignments(ctx context.Context, account, stream string) ([]monitorapi.Assignment, error) {
+	return a.System.(settled.AssignmentsAPI).Assignments(ctx, account, stream)
+}
+
+func (a crashingSystem) StoredAccounts(ctx context.Context) ([]string, error) {
+	return a.System.(settled.AssignmentsAPI).StoredAccounts(ctx)
 }
 
 func (v *victim) system(accounts observe.SystemAccounts) observe.SystemAccounts {

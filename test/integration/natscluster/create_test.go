@@ -62,7 +62,6 @@ func TestCreate(t *testing.T) {
 			Name: fmt.Sprintf("demo-%d", i), Version: version, Ready: new(true), ConfigRevision: cluster.Status.Config.Revision,
 			VolumeUID: string(env.Get(l, fmt.Sprintf("data-demo-%d-0", i), &corev1.PersistentVolumeClaim{}).UID),
 		})
-		entries[i].InventoryVolumeUID = entries[i].VolumeUID
 	}
 	want := v1beta1.NatsClusterStatus{
 		ObservedGeneration: 1, Version: version, Replicas: ptr.To[int32](3), ReadyReplicas: ptr.To[int32](3),

@@ -404,7 +404,14 @@ func (l *disks) repairThroughCrashes(
 				return "", false
 			}
 			var cluster v1beta1.NatsCluster
-			if json.Unmarshal(body, &cluster) != nil || cluster.Status.Repair == nil {
+			if json.Unmarshal(body, &cluster) != nil {
+				return "", false
+			}
+			if actions := cluster.Status.AutomaticRecovery.Actions; len(actions) > 0 && actions[0].RequestedAt == nil &&
+				cluster.Status.Repair == nil {
+				return "Planned", true
+			}
+			if cluster.Status.Repair == nil {
 				return "", cluster.Status.ObservedGeneration > 0
 			}
 			return fmt.Sprint(cluster.Status.Repair.Restarts, cluster.Status.Repair.PodUID != ""), true

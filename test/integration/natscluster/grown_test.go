@@ -15,7 +15,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // A server's limit follows the volume that another tool has expanded, and the volumes that replace it are as large.
@@ -55,6 +57,40 @@ func TestVolumeGrownByAnotherToolIsUsed(t *testing.T) {
 	l.Expect(l.fileLimits("demo-0", "demo-1", "demo-2", "demo-3")).To(gomega.Equal("19Gi 38Gi 19Gi 38Gi "))
 	l.Expect(l.stops(from)).To(gomega.ConsistOf("demo-1"))
 	checkMessages(t, l.clientURL("demo-0"))
+}
+
+// The StatefulSet recreates a deleted PVC at its original size, and the StorageClass refuses to expand it at first.
+func TestLimitFollowsAVolumeThatIsRecreatedSmaller(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l := &localDisks{disks: &disks{lab: start(t), t: t}}
+	class := &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}, Provisioner: "example.com/disk", AllowVolumeExpansion: new(true),
+	}
+	l.Must(l.Client.Create(t.Context(), class))
+	cluster := withJetStream("demo", 3)
+	cluster.Spec.JetStream.VolumeClaimTemplate.Spec.StorageClassName = &l.Namespace
+	cluster.Spec.SystemUser.Enabled = new(false) // otherwise the server would be replaced
+	l.Add(cluster)
+	l.untilSteady("demo")
+	fill(t, l.clientURL("demo-0"), 3)
+
+	runningLimit := func() (string, error) {
+		jsz, err := monitorapi.Client{}.Jsz(t.Context(), "http://"+l.kubelet.Addr("demo-1-0")+":8222", 0, 0)
+		return resource.NewQuantity(jsz.Config.MaxStorage, resource.BinarySI).String(), err
+	}
+	l.Patch(l.pvc("demo-1"), `{"spec":{"resources":{"requests":{"storage":"40Gi"}}}}`)
+	l.Eventually(runningLimit).Should(gomega.Equal("38Gi"))
+	l.untilSteady("demo")
+
+	l.Patch(class, `{"allowVolumeExpansion":false}`)
+	l.deleteVolumeAndPod("demo-1")
+	l.Eventually(runningLimit).Should(gomega.Equal("19Gi"))
+
+	l.Patch(class, `{"allowVolumeExpansion":true}`)
+	l.Eventually(runningLimit).Should(gomega.Equal("38Gi"))
+	l.untilSteady("demo")
+	checkMessages(t, l.clientURL("demo-1"))
 }
 
 // fileLimits formats max_file_store in the configuration of each server.

@@ -105,8 +105,6 @@ type controllerOptions struct {
 	automaticRecovery bool
 	// podDefaults are those of the chart.
 	podDefaults podspec.Defaults
-	// outage is how long no controller has run before this one.
-	outage time.Duration
 	// resync replaces the default period.
 	resync time.Duration
 	// also is an additional namespace to watch.
@@ -182,8 +180,6 @@ func (l *lab) reconciler(mgr ctrlmanager.Manager, o controllerOptions) *clusterc
 	if o.clock == nil {
 		reconciler.Clock = clock.RealClock{}
 	}
-	lastLed := reconciler.Clock.Now().Add(-o.outage)
-	reconciler.PredecessorLed = func() time.Time { return lastLed }
 	return reconciler
 }
 

@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/test/support/crashinject"
 	"github.com/holdfast-dev/holdfast/test/support/ledgerproc"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -319,24 +320,106 @@ func TestNothingIsReplacedIfDataMayExistOnlyThere(t *testing.T) {
 	l.Must(l.Client.Status().Patch(t.Context(), l.cluster("demo"),
 		client.RawPatch(types.MergePatchType, []byte(`{"status":{"servers":null}}`))))
 	l.Eventually(func() string { return l.remedy("NothingOnlyThere", "kubectl holdfast replace").Loss }).
-		Should(gomega.Equal("any data that exists only on server " + holder))
+		Should(gomega.Equal("stream $G/single"))
 	l.expectNoRequest()
 	l.expectSingleReplicaStreamReturns(holder)
 }
 
-// The stream is created, and its Node is lost, while no controller runs.
-func TestNothingIsReplacedAfterAnOutageOfTheController(t *testing.T) {
+// The stream and the consumer are created after the last poll that their server answers.
+func TestNothingIsReplacedThatWasCreatedSinceTheLastPoll(t *testing.T) {
 	l := startLocalDisks(t, true)
 	l.stopControllers()
 	holder := l.addSingleReplicaStream()
+	l.use(func(js jetstream.JetStream) error {
+		l.addConsumerOn(js, holder, jetstream.ConsumerConfig{Durable: "audit", Replicas: 1})
+		l.addConsumerOn(js, holder, jetstream.ConsumerConfig{InactiveThreshold: time.Hour})
+		return nil
+	})
 	l.drain(holder)
 	l.deleteNode(holder)
 
-	l.startController(controllerOptions{automaticRecovery: true, outage: time.Hour})
-	l.Expect(l.remedy("NothingOnlyThere", "kubectl holdfast replace").Loss).
-		To(gomega.Equal("any data that exists only on server " + holder))
+	l.startController(controllerOptions{automaticRecovery: true})
+	l.Eventually(func() string { return l.remedy("NothingOnlyThere", "kubectl holdfast replace").Loss }).
+		Should(gomega.Equal("stream $G/single, the position of consumer $G/orders/audit"))
 	l.expectNoRequest()
 	l.expectSingleReplicaStreamReturns(holder)
+}
+
+// addConsumerOn creates a single-replica consumer of orders again until NATS places it on the server.
+func (l *localDisks) addConsumerOn(js jetstream.JetStream, server string, config jetstream.ConsumerConfig) {
+	l.Eventually(func() string {
+		consumer, err := js.CreateConsumer(l.Context(), "orders", config)
+		l.Must(err)
+		info := consumer.CachedInfo()
+		if info.Cluster.Leader != server {
+			l.Must(js.DeleteConsumer(l.Context(), "orders", info.Name))
+		}
+		return info.Cluster.Leader
+	}).Should(gomega.Equal(server))
+}
+
+// The account's only stream is on the lost server, and the others have not loaded the account since their restart.
+func TestStreamOfAnUnloadedAccountIsNotOverlooked(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	p := populateReplicated(start(t), 3)
+	l := pinVolumes(&disks{lab: p.lab, t: t})
+	l.stopControllers()
+
+	quiet := p.operator.Account("QUIET", testjwt.WithJetStream())
+	p.push(quiet)
+	p.user = quiet.User("quiet")
+	holder := p.addStream(1).Cluster.Leader
+	l.strand(holder)
+	l.deleteNode(holder)
+	for _, server := range slices.DeleteFunc(slices.Clone(trio), func(name string) bool { return name == holder }) {
+		old := env.Get(l, server+"-0", &corev1.Pod{})
+		l.delete(old)
+		l.Eventually(func() bool {
+			pod := &corev1.Pod{}
+			return l.Client.Get(t.Context(), l.Key(old.Name), pod) == nil && pod.UID != old.UID
+		}).Should(gomega.BeTrue())
+	}
+
+	l.startController(controllerOptions{})
+	l.Eventually(func() string { return l.remedy(autorecovery.GateNodeGone.Name, "kubectl holdfast replace").Loss }).
+		Should(gomega.MatchRegexp(`^stream \w+/S1$`))
+}
+
+// A server returns and is lost again between a request and its removal, while no controller runs.
+func TestConsentDoesNotCoverALaterStream(t *testing.T) {
+	l := startLocalDisks(t, false)
+	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = new(true) })
+	l.drain("demo-1")
+	l.deleteNode("demo-1")
+	l.untilNothingIsOnlyOn("demo-1")
+	l.requestLost("demo-1")
+	l.until("demo", "requested", inPhase(v1beta1.RemovalRequested))
+
+	l.stopControllers()
+	l.kubelet.MarkSchedulable("demo-1-0")
+	l.untilMeshed(trio...)
+	l.use(func(js jetstream.JetStream) error {
+		l.addConsumerOn(js, "demo-1", jetstream.ConsumerConfig{Durable: "audit", Replicas: 1})
+		return nil
+	})
+	l.drain("demo-1")
+	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Rollout.Paused = nil })
+
+	l.startController(controllerOptions{})
+	l.Eventually(l.log.reasons).Should(gomega.ContainElement("RemovalCancelled"))
+	l.Expect(l.remedy(autorecovery.GateNodeGone.Name, "kubectl holdfast replace").Loss).
+		To(gomega.Equal("the position of consumer $G/orders/audit"))
+	l.bringBack("demo-1")
+	l.expectFirstVolumes()
+}
+
+// untilNothingIsOnlyOn waits until the status offers to replace the lost server without a loss.
+func (l *localDisks) untilNothingIsOnlyOn(server string) {
+	l.Helper()
+	l.Eventually(func() bool {
+		return l.remedy(autorecovery.GateNodeGone.Name, "kubectl holdfast replace demo/"+server).Discards
+	}).Should(gomega.BeFalse())
 }
 
 // The Node is lost during the first restart of an automatic repair.
@@ -369,8 +452,7 @@ func TestRemediesCompleteTheReplacementOfALostServer(t *testing.T) {
 	l := startLocalDisks(t, false)
 	l.strand("demo-1")
 	l.deleteNode("demo-1")
-	l.Expect(l.remedy(autorecovery.GateNodeGone.Name, "kubectl holdfast replace demo/demo-1").Discards).
-		To(gomega.BeFalse())
+	l.untilNothingIsOnlyOn("demo-1")
 	l.Expect(l.cluster("demo").Status.Waits).To(gomega.HaveLen(1))
 
 	l.requestLost("demo-1")
@@ -416,6 +498,33 @@ func TestDamagedReplicaIsRepairedAutomatically(t *testing.T) {
 	l.Expect(l.stops(from)).To(gomega.HaveEach("demo-1"))
 	l.Expect(l.cluster("demo").Status.AutomaticRecovery.Actions).To(gomega.ConsistOf(gomega.And(
 		gomega.HaveField("Action", common.RecoveryRepair), gomega.HaveField("Member", "demo-1"))))
+}
+
+// The controller crashes before and after every write, from the plan of the repair to its end.
+func TestAutomaticRepairSurvivesCrashes(t *testing.T) {
+	const count = 1500
+	options := controllerOptions{storeCheckImage: "controller:1", automaticRecovery: true}
+	l := startDisksUnder(t, count, "", options)
+	l.corrupt("demo-1", secondBlock)
+	l.notice("demo-1")
+	l.untilReported(v1beta1.ReasonMessagesMissing)
+	l.stopControllers()
+	l.change("demo", recoverAutomatically)
+	from := l.mark()
+
+	saw := l.repairThroughCrashes(options, func(*v1beta1.NatsCluster) {})
+	for _, call := range []crashinject.Call{
+		{Step: "repair of Planned", Verb: http.MethodPut, Object: "natsclusters/demo/status"},
+		{Step: "repair of Planned", Verb: http.MethodPatch, Object: "natsclusters/demo"},
+		{Step: "repair of 0 true", Verb: http.MethodDelete, Object: "pods/demo-1-0"},
+	} {
+		l.Expect(saw(call)).To(gomega.BeTrue(), call.String())
+	}
+
+	l.expectRepaired(count)
+	l.Expect(l.stops(from)).To(gomega.HaveEach("demo-1"))
+	l.Expect(l.cluster("demo").Status.AutomaticRecovery.Actions).To(gomega.ConsistOf(gomega.And(
+		gomega.HaveField("Action", common.RecoveryRepair), gomega.HaveField("FinishedAt", gomega.Not(gomega.BeNil())))))
 }
 
 // recoveryPart names how far an automatic replacement has come in a status that is being written.

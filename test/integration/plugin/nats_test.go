@@ -262,6 +262,7 @@ func TestReplacesLostNATSServer(t *testing.T) {
 
 	volume := f.loseNode(2)
 	f.expect("replace demo-2 --yes", cli.ExitNo, "add --lost")
+	f.await("replace demo-2 --lost <<< n", cli.ExitNo, "Only there nothing")
 	f.expect("replace demo-2 --lost <<< n", cli.ExitNo, "not confirmed")
 	f.Expect(f.ReclaimPolicy(volume)).To(gomega.Equal(corev1.PersistentVolumeReclaimDelete))
 
@@ -284,7 +285,7 @@ func TestReplacesLostNATSMajority(t *testing.T) {
 	volumes := []string{f.loseNode(1), f.loseNode(2)}
 	f.expect("replace demo-1 --lost <<< y", cli.ExitNo, "DATA LOSS", "Type demo-1 to continue")
 	f.replaceLost("demo-1", "demo-1", "any data that exists only on server demo-1")
-	f.replaceLost("demo-2", "y", "Only there nothing")
+	f.replaceLost("demo-2", "demo-2", "any data that exists only on server demo-2")
 
 	f.awaitIdle("demo")
 	f.Must(realnats.ReadReplicas(t.Context(), js, "ORDERS", 50, "demo-0", "demo-1", "demo-2"))

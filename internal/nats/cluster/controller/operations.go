@@ -47,6 +47,7 @@ func (r *reconciliation) expandPVCs(ctx context.Context) outcome.Outcome {
 	}
 
 	if r.env.DryRun && volumes.WillFinish() {
+		r.input.Regrowing = nil
 		r.input.Expanding = 0 // predict the file store limit that follows the new capacity
 		r.rendered, out = workload.Render(r.snap, r.input, r.certs)
 	}

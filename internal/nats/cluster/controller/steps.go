@@ -183,6 +183,7 @@ func (r *reconciliation) prepareRenderInput(context.Context) outcome.Outcome {
 		ScrubImage:          r.ScrubImage,
 		Expanding:           storage.SmallestUndersized(r.cluster, r.snap.Known()),
 		Grown:               storage.Grown(r.cluster, r.snap.Known()),
+		Regrowing:           storage.Regrowing(r.snap),
 		AccountsRevision:    r.accounts.Revision,
 		Zones:               r.zones.Of,
 		AwaitsTags:          !r.env.DryRun && zones.AwaitsTags(r.snap), // a preview shows the restart

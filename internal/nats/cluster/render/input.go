@@ -44,6 +44,8 @@ type Input struct {
 	Expanding int64
 	// Grown lists the servers whose volume is larger than the spec requests.
 	Grown []v1beta1.GrownVolume
+	// Regrowing has the present size in bytes of those volumes that were recreated smaller, by server.
+	Regrowing map[string]int64
 	// Leaving lists the ordinals of surplus servers that keep their routes until they are removed.
 	Leaving []int
 	// Predecessors has the servers whose PVC has AnnotationPredecessor, each with its AnnotationPredecessorResolver or "".

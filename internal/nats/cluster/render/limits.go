@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"encoding/json"
 	"math"
 	"strconv"
@@ -104,10 +105,27 @@ func (p plan) claimSizes(server string) apply.ClaimSizes {
 func (p plan) limitsOfServer(server string) limits {
 	own := p.limits
 	size, isGrown := p.claimSizes(server)[volumeData]
-	if isGrown && p.cluster.Spec.JetStream.Limits.MaxFileStore == nil {
-		own.file = max(own.file, percent(size.Value(), percentFileStore))
+	if !isGrown || p.cluster.Spec.JetStream.Limits.MaxFileStore != nil {
+		return own
 	}
+
+	present := cmp.Or(p.regrowing[server], size.Value())
+	own.file = max(own.file, DefaultFileLimit(present))
 	return own
+}
+
+// DefaultFileLimit returns the default max_file_store for a PVC. Both are in bytes.
+func DefaultFileLimit(size int64) int64 { return percent(size, percentFileStore) }
+
+// FileLimitOf returns max_file_store in a server's ConfigMap, or 0 if it has none. configMap may be nil.
+func FileLimitOf(configMap *corev1.ConfigMap) int64 {
+	var parsed struct {
+		JetStream jetStreamConfig `json:"jetstream"`
+	}
+	if configMap == nil || json.Unmarshal([]byte(configMap.Data[ConfigKey]), &parsed) != nil {
+		return 0
+	}
+	return parsed.JetStream.MaxFileStore
 }
 
 // lowestLimits returns the limits of the server with the smallest volume.

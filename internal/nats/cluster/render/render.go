@@ -25,8 +25,9 @@ type plan struct {
 	limits              limits
 	runtime             podspec.Runtime
 	mesh                Mesh
-	// grown is Input.Grown.
-	grown []v1beta1.GrownVolume
+	// grown and regrowing are those of Input.
+	grown     []v1beta1.GrownVolume
+	regrowing map[string]int64
 	// clientTLS and routesTLS are the certificates to mount, nil where the listener has none.
 	clientTLS, routesTLS *Certificate
 	// scrubs is true if servers get the sidecar of SetScrub.
@@ -202,6 +203,7 @@ func planOf(in Input) (plan, error) {
 		exporter:            exporter,
 		limits:              limits.whileExpanding(in),
 		grown:               in.Grown,
+		regrowing:           in.Regrowing,
 		runtime:             in.Defaults.Runtime,
 		mesh:                in.Mesh,
 		trust:               in.Trust,

@@ -2,6 +2,8 @@ package render_test
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,6 +72,32 @@ func TestBalancerKeyIsAnnotatedIfItNeedsARestart(t *testing.T) {
 		pod := &corev1.Pod{ObjectMeta: out.Servers[0].StatefulSet.Spec.Template.ObjectMeta}
 		if got := pod.Annotations[v1beta1.AnnotationSystemUser]; got != want || render.SystemUserOf(pod) != "UC" {
 			t.Errorf("%s: got %q, want %q", user, got, want)
+		}
+	}
+}
+
+// An upgrade of the operator can add permissions to a preset.
+func TestOtherPresetPermissionsRestartNoServer(t *testing.T) {
+	in := with(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+		spec.ExtraConfig.Inline = patch(`{"accounts": {"A": {"users": [{"user": "a", "password": "b"}]}}}`)
+		in.SystemUsers = render.SystemUsers{Controller: "UC", Balancer: "UB"}
+	})
+	var file string
+	for _, object := range mustRender(t, in).Optional {
+		if secret, is := object.(*corev1.Secret); is {
+			file = string(slices.Collect(maps.Values(secret.Data))[0])
+		}
+	}
+
+	for old, isKept := range map[string]bool{`"$JS.API.STREAM.NAMES"`: true, `"b"`: false} {
+		if !strings.Contains(file, old) {
+			t.Fatalf("%s is not in %s", old, file)
+		}
+
+		in.ExtraFiles = map[string][]byte{"old.conf": []byte(strings.Replace(file, old, `"other"`, 1))}
+		key := render.ExtraConfigKey(mustRender(t, in).Servers[0].StatefulSet.Spec.Template.Spec)
+		if (key == "old.conf") != isKept {
+			t.Errorf("without %s, the Pod mounts %s", old, key)
 		}
 	}
 }

@@ -3,13 +3,13 @@ package status
 import (
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
@@ -34,31 +34,32 @@ func TestInventoryDescribesOnlyAVolumeWhoseContentsAreKnown(t *testing.T) {
 	rejoining := func(r *Report, s *observe.Server) {
 		r.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: s.Name, Phase: v1beta1.RemovalRejoining}}
 	}
-	lapsed := func(r *Report, s *observe.Server) { r.Lapses = map[string]time.Time{s.Name: now} }
-	same := func(r *Report, _ *observe.Server) { r.Cluster.Status.Servers[0].InventoryVolumeUID = "new" }
+	listed := func(r *Report, _ *observe.Server) {
+		r.Stranded = fact.Known(settled.Stranded{
+			{Name: "A/NEW", Servers: []string{"demo-2"}}, {Name: "A/OTHER", Servers: []string{"demo-1"}},
+		})
+	}
 	copying := func(r *Report, _ *observe.Server) { r.Settled.Settled = false }
-	later := func(_ *Report, s *observe.Server) { s.PVC.CreationTimestamp.Time = now.Add(time.Second) }
 
 	for name, tc := range map[string]struct {
 		edits []edit
 		want  string
 	}{
-		"complete report":     {nil, "new:"},
-		"copies are current":  {[]edit{same}, "new:"},
-		"copies are behind":   {[]edit{same, copying}, "new:A/S"},
-		"behind, new volume":  {[]edit{copying}, "new:"},
-		"still starting":      {[]edit{unready}, "old:A/S"},
-		"streams not loaded":  {[]edit{unlisted}, "old:A/S"},
-		"an existing volume":  {[]edit{silent, unready}, "old:A/S"},
-		"a new volume":        {[]edit{silent, unready, provisioned}, "new:"},
-		"a restored volume":   {[]edit{silent, unready, provisioned, restored}, "old:A/S"},
-		"a used volume":       {[]edit{silent, unready, provisioned, used}, "old:A/S"},
-		"not readmitted yet":  {[]edit{unready, rejoining, outside}, "new:"},
-		"being refilled":      {[]edit{unready, rejoining}, "old:A/S"},
-		"unobserved for long": {[]edit{silent, unready, lapsed}, ":A/S"},
-		"created unobserved":  {[]edit{silent, unready, provisioned, lapsed}, ":A/S"},
-		"created afterwards":  {[]edit{silent, unready, provisioned, lapsed, later}, "new:"},
-		"removed by hand":     {[]edit{unready, outside}, "old:A/S"},
+		"complete report":    {nil, ":"},
+		"copies are current": {[]edit{used}, ":"},
+		"copies are behind":  {[]edit{used, copying}, ":A/S"},
+		"behind, new volume": {[]edit{copying}, ":"},
+		"still starting":     {[]edit{unready}, ":A/S"},
+		"streams not loaded": {[]edit{unlisted}, ":A/S"},
+		"an existing volume": {[]edit{silent, unready}, "old:A/S"},
+		"a new volume":       {[]edit{silent, unready, provisioned}, "new:"},
+		"a restored volume":  {[]edit{silent, unready, provisioned, restored}, "old:A/S"},
+		"a used volume":      {[]edit{silent, unready, provisioned, used}, "old:A/S"},
+		"not readmitted yet": {[]edit{unready, rejoining, outside}, "new:"},
+		"being refilled":     {[]edit{unready, rejoining}, ":A/S"},
+		"removed by hand":    {[]edit{unready, outside}, ":A/S"},
+		"down and listed":    {[]edit{silent, unready, listed}, "new:A/NEW,A/S"},
+		"another is listed":  {[]edit{listed}, ":"},
 	} {
 		r, s := healthy(), server("demo-2", true)
 		s.StatefulSet.Spec.VolumeClaimTemplates = make([]corev1.PersistentVolumeClaim, 1)
@@ -103,38 +104,6 @@ func TestSymptomsDoNotAskForTheUserDuringAutomaticRecovery(t *testing.T) {
 		r.Cluster.Status.Repair = &v1beta1.RepairStatus{Server: "demo-0"}
 		if got := strings.Join(wait.Names(withRecovery(r, waits)), " "); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
-		}
-	}
-}
-
-func TestReportLapsesIfTheServerMayRunUnobserved(t *testing.T) {
-	states := map[rune]func(*Report){
-		'L': func(*Report) {}, // it lists its streams
-		'U': func(r *Report) {
-			r.Settled.Servers["demo-2"] = settled.ServerFacts{Health: settled.Health{Unlisted: "an account is missing"}}
-		},
-		'S': func(r *Report) { delete(r.Settled.Servers, "demo-2") }, // it serves, but is silent
-		'D': func(r *Report) {
-			delete(r.Settled.Servers, "demo-2")
-			r.snapshot().Known()[2].Pod.Status.Conditions = nil
-		},
-	}
-
-	// Each character is two minutes. A dot has no reconcile.
-	for history, want := range map[string]bool{
-		"D": false, "..D": false, "....D": true, "....L": false,
-		"LDDDDDD": false, "LSSD": false, "LSSSSD": true, "LUUUUD": true, "L....D": true, "L....DD": true, "L....DLD": false,
-	} {
-		tracker, at := LapseTracker{Start: now, Resync: time.Minute}, now
-		var lapsed bool
-		for _, state := range history {
-			at = at.Add(2 * time.Minute)
-			if state != '.' {
-				_, lapsed = tracker.Observe(healthy(states[state]).snapshot(), at)["demo-2"]
-			}
-		}
-		if lapsed != want {
-			t.Errorf("%s: lapsed is %t", history, lapsed)
 		}
 	}
 }

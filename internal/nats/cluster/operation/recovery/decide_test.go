@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -89,6 +90,7 @@ func down(i int) change {
 		in.Placement.Complete = lists.Filter(in.Placement.Complete, func(other string) bool { return other != name })
 		in.Servers[i].Pod.Status = corev1.PodStatus{}
 		in.Servers[i].Cause = "not scheduled"
+		in.Stranded = fact.Known(settled.Stranded{})
 		in.Volumes[name] = fact.Known(localvolume.Location{Node: "node"})
 	}
 }
@@ -215,15 +217,23 @@ func TestServerIsReplacedOnlyIfNothingIsLost(t *testing.T) {
 	const noMajority = "NodeGone IntactMajority"
 	single := seen(func(s *v1beta1.ServerStatus) { s.UnreplicatedStreams = []string{"A/ONE"} })
 	consumer := seen(func(s *v1beta1.ServerStatus) { s.UnreplicatedConsumers = []string{"A/S/C"} })
-	inventory := func(uid string) change { return seen(func(s *v1beta1.ServerStatus) { s.InventoryVolumeUID = uid }) }
+	unlisted := func(in *Input) { in.Stranded = fact.Unknown[settled.Stranded]("no answer") }
+	neverSeen := seen(func(s *v1beta1.ServerStatus) { s.InventoryVolumeUID = "" })
+	created := func(servers ...string) change {
+		return func(in *Input) { in.Stranded = fact.Known(settled.Stranded{{Name: "A/NEW", Servers: servers}}) }
+	}
 	faulty := func(in *Input) {
 		in.Cluster.Status.DamagedStreams[0].Scans = []v1beta1.ReplicaScan{{Server: "q-2", Damage: "a bad checksum"}}
 	}
 	expect(t, map[string]expectation{
-		"a stream only there":      {given(gone(1), single), needsUser},
-		"a consumer only there":    {given(gone(1), consumer), needsUser},
-		"no inventory":             {given(gone(1), inventory("")), needsUser},
-		"inventory of another PVC": {given(gone(1), inventory("old")), needsUser},
+		"a stream only there":     {given(gone(1), single), needsUser},
+		"a consumer only there":   {given(gone(1), consumer), needsUser},
+		"a stream since the poll": {given(gone(1), created("q-1")), needsUser},
+		"its server is unknown":   {given(gone(1), created()), needsUser},
+		"it is elsewhere":         {given(gone(1), created("east-0")), replaced},
+		"listed only earlier":     {given(gone(1), unlisted), "LostStreamsListed"},
+		"never listed":            {given(gone(1), neverSeen, unlisted), "LostStreamsListed"},
+		"just listed":             {given(gone(1), neverSeen), replaced},
 
 		"two replicas":            {given(gone(1), stream(2, "q-0", "q-1")), noMajority},
 		"two replicas elsewhere":  {given(gone(1), stream(2, "q-0", "q-2")), replaced},
@@ -245,6 +255,7 @@ func TestServerIsReplacedOnlyIfNothingIsLost(t *testing.T) {
 
 func TestOtherOperationsDelayAReplacementOnlyIfTheyCanEnd(t *testing.T) {
 	const others = "OtherMembersUp"
+	const interrupted = "NodeGone OtherMembersUp NoOperationInterrupted"
 	requested := annotated(v1beta1.AnnotationReplaceServer, "q-1")
 	refused := func(in *Input) { in.NoSystemUser = "no token" }
 	rejoining := removing("q-4", v1beta1.RemovalRejoining)
@@ -262,11 +273,11 @@ func TestOtherOperationsDelayAReplacementOnlyIfTheyCanEnd(t *testing.T) {
 		"lost before its repair":  {given(gone(1), repairing("q-1")), replaced},
 		"lost during its repair":  {given(gone(1), repairing("q-1"), begun), replaced},
 		"another is queued":       {given(gone(1), removing("q-4", v1beta1.RemovalRequested)), replaced},
-		"another evacuates":       {given(gone(1), removing("q-4", v1beta1.RemovalEvacuating)), others},
-		"another is removed":      {given(gone(1), removing("q-4", v1beta1.RemovalRemoved)), others},
+		"another evacuates":       {given(gone(1), removing("q-4", v1beta1.RemovalEvacuating)), interrupted},
+		"another is removed":      {given(gone(1), removing("q-4", v1beta1.RemovalRemoved)), interrupted},
 		"another has rejoined":    {given(gone(1), rejoining), replaced},
 		"another has not":         {given(gone(1), rejoining, notJoined), others + " Settled"},
-		"another is repaired":     {given(gone(1), repairing("q-4"), begun), others + " OtherOperation"},
+		"another is repaired":     {given(gone(1), repairing("q-4"), begun), interrupted + " OtherOperation"},
 		"another repair is asked": {given(gone(1), annotated(v1beta1.AnnotationRepairServer, "q-4")), others},
 	})
 }
@@ -317,5 +328,40 @@ func TestMissingNodeIsReportedWithOneCommand(t *testing.T) {
 func TestNeedNamesTheLostVolume(t *testing.T) {
 	if request := afterGracePeriod(given(gone(1))).Request; request.Target != "pvc-q-1" {
 		t.Errorf("%+v", request)
+	}
+}
+
+func TestAutomaticRequestIsWithdrawnWhenItsReasonsEnd(t *testing.T) {
+	requested := func(in *Input) {
+		in.Cluster.Annotations = removal.AutomaticRequest(in.Cluster, in.Servers[1])
+		in.Cluster.Status.Removals = removal.ReadRequests(in.Input, metav1.NewTime(start)).Journal
+		in.Cluster.Annotations = nil
+	}
+	byUser := func(in *Input) { in.Cluster.Status.Removals[0].Scope = "" }
+	returned := func(in *Input) { in.Volumes["q-1"] = fact.Known(localvolume.Location{Node: "node"}) }
+	created := func(in *Input) { in.Stranded = fact.Known(settled.Stranded{{Name: "A/NEW"}}) }
+	removed := func(in *Input) {
+		in.Cluster.Status.Removals[0].Phase = v1beta1.RemovalDeleting
+		in.Placement.Meta.Servers = []string{"q-0", "q-2", "q-3", "q-4"}
+	}
+
+	for name, tc := range map[string]struct {
+		later []change
+		ends  bool
+	}{
+		"nothing changes":       {nil, false},
+		"the policy is off":     {[]change{disabled}, true},
+		"the Node returns":      {[]change{returned}, true},
+		"another Node is gone":  {[]change{gone(4)}, true},
+		"a survivor is damaged": {[]change{damaged(missing, "q-0 q-2", "q-1")}, true},
+		"a stream appears":      {[]change{created}, true},
+		"the user's request":    {[]change{byUser, disabled, returned}, false},
+		"already removed":       {[]change{removed, returned}, false},
+	} {
+		in := given(append([]change{gone(1), requested}, tc.later...)...)
+		in.Withdrawn = Decide(in, metav1.NewTime(start)).Withdrawn
+		if journal := removal.Decide(in.Input, metav1.NewTime(start)).Journal; (len(journal) == 0) != tc.ends {
+			t.Errorf("%s: %+v", name, journal)
+		}
 	}
 }

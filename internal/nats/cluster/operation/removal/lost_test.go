@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -148,6 +150,42 @@ func TestConsentIsWithdrawnBehindOtherEntries(t *testing.T) {
 		}}
 		if changed := v.withdrawConsent(); changed != tc.withdrawn || (v.journal[1].AcceptDataLoss == nil) != tc.withdrawn {
 			t.Errorf("%s: changed %t, %+v", name, changed, v.journal)
+		}
+	}
+}
+
+func TestAcknowledgementCoversOnlyTheLossThatWasShown(t *testing.T) {
+	listed := func(names ...string) change {
+		return func(in *Input) {
+			in.Stranded = fact.Known(settled.Stranded(lists.Map(names, func(name string) settled.StrandedGroup {
+				return settled.StrandedGroup{Name: name}
+			})))
+		}
+	}
+	shown := func(in *Input) { *in = in.WithInventories() }
+	unlisted := func(in *Input) { in.Stranded = fact.Unknown[settled.Stranded]("no answer") }
+	due := func(in *Input) {
+		in.Cluster.Status.Removals[0].Phase = v1beta1.RemovalRemoved
+		in.Cluster.Status.Removals[0].Since.Time = now.Add(-cordonDelay)
+	}
+
+	for name, tc := range map[string]struct {
+		changes []change
+		want    string
+	}{
+		"as shown":             {[]change{listed("A/B"), shown, lostRequest, due}, string(RemovePeer)},
+		"more at the removal":  {[]change{listed(), shown, lostRequest, due, listed("A/B")}, "ended"},
+		"more than the prompt": {[]change{listed(), shown, listed("A/B"), lostRequest}, "ended"},
+		"unknown at the end":   {[]change{listed(), shown, lostRequest, due, unlisted}, gateInventory.Name},
+		"the whole volume":     {[]change{lostRequest, due, listed("A/B")}, string(RemovePeer)},
+	} {
+		plan := Decide(given(append([]change{keptInSpec, silent("q-3"), stuck(3)}, tc.changes...)...), now)
+		got := string(plan.Action) + plan.Wait.Gate.Name
+		if len(plan.Journal) == 0 {
+			got = "ended"
+		}
+		if got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
 }

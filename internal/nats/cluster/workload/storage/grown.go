@@ -55,6 +55,31 @@ func Grown(cluster *v1beta1.NatsCluster, servers observe.Servers) (grown []v1bet
 	return grown
 }
 
+// Regrowing returns render.Input.Regrowing. A StatefulSet recreates a deleted PVC at its original size, and the file
+// limit must not exceed that volume until it has been expanded again.
+//
+// A server cannot recover streams that exceed its limit. It therefore keeps the higher one if it may store more.
+func Regrowing(snap observe.Snapshot) map[string]int64 {
+	sizes := map[string]int64{}
+	for _, volume := range Grown(snap.Cluster, snap.Known()) {
+		server := snap.Known().Get(volume.Server)
+		present := pvcs.Size(server.PVC)
+		if present.IsZero() || present.Cmp(*volume.Size) >= 0 {
+			continue
+		}
+
+		limit := render.DefaultFileLimit(present.Value())
+		file := snap.Settled.Servers[server.Name].File
+		fits := snap.Reports(server.Name) && max(file.Used, file.Reserved, file.Accounts) <= limit
+		configured := render.FileLimitOf(server.ConfigMap)
+		isLowered := !snap.Reports(server.Name) && configured > 0 && configured <= limit
+		if fits || isLowered || snap.HasNewVolume(server) {
+			sizes[server.Name] = present.Value()
+		}
+	}
+	return sizes
+}
+
 // isShrinking reports whether the spec requests less than it did when the server was created. The user then wants a
 // smaller volume, whatever the current one has grown to.
 func isShrinking(server observe.Server, requested resource.Quantity) bool {

@@ -10,7 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
 func claimOf(size string) corev1.PersistentVolumeClaimSpec {
@@ -81,6 +84,40 @@ func TestRetainedVolumeKeepsItsSizeUnlessALimitMakesThatUnnecessary(t *testing.T
 		cluster.Spec.JetStream.Limits.MaxFileStore = new(resource.MustParse(limit))
 		if got := Grown(cluster, observe.Servers{restored}); len(got) != want {
 			t.Errorf("with a limit of %s: got %v", limit, got)
+		}
+	}
+}
+
+func TestLimitFollowsARecreatedVolumeOnlyIfTheDataFits(t *testing.T) {
+	const gibi = 1 << 30
+	for name, tc := range map[string]struct {
+		volume           string
+		used, configured int64 // in Gi; a negative usage means that the server is down
+		want             int64
+	}{
+		"the data fits":            {"30Gi/20Gi", 5, 28, 20},
+		"it stores more":           {"30Gi/20Gi", 20, 28, 0},
+		"down with unknown data":   {"30Gi/20Gi", -1, 28, 0},
+		"restarting for the limit": {"30Gi/20Gi", -1, 19, 20},
+		"expanded again":           {"30Gi/30Gi", 5, 19, 0},
+	} {
+		cluster := &v1beta1.NatsCluster{}
+		cluster.Name = "q"
+		cluster.Spec.Replicas = 1
+		cluster.Spec.JetStream = &v1beta1.JetStream{VolumeClaimTemplate: &v1beta1.VolumeClaimTemplate{Spec: claimOf("20Gi")}}
+		recorded := []v1beta1.GrownVolume{{Server: "q-0", Size: new(resource.MustParse("30Gi"))}}
+		cluster.Status.JetStream = &v1beta1.JetStreamStatus{GrownVolumes: recorded}
+
+		server := serverOn(0, tc.volume)
+		config := fmt.Sprintf(`{"jetstream": {"max_file_store": %d}}`, tc.configured*gibi)
+		server.ConfigMap = &corev1.ConfigMap{Data: map[string]string{render.ConfigKey: config}}
+		snap := observe.Snapshot{Cluster: cluster, Servers: fact.Known(observe.Servers{server})}
+		if tc.used >= 0 {
+			snap.Settled.Servers = map[string]settled.ServerFacts{"q-0": {File: settled.Store{Used: tc.used * gibi}}}
+		}
+
+		if got := Regrowing(snap)["q-0"] / gibi; got != tc.want {
+			t.Errorf("%s: got %dGi, want %dGi", name, got, tc.want)
 		}
 	}
 }
