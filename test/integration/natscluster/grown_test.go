@@ -88,6 +88,9 @@ func TestLimitFollowsAVolumeThatIsRecreatedSmaller(t *testing.T) {
 	l.Eventually(runningLimit).Should(gomega.Equal("19Gi"))
 
 	l.Patch(class, `{"allowVolumeExpansion":true}`)
+	l.untilPolled("demo", "expanded", func(*v1beta1.NatsCluster) bool {
+		return l.pvc("demo-1").Status.Capacity.Storage().String() == "40Gi"
+	})
 	l.Eventually(runningLimit).Should(gomega.Equal("38Gi"))
 	l.untilSteady("demo")
 	checkMessages(t, l.clientURL("demo-1"))

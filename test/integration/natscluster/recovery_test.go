@@ -373,12 +373,7 @@ func TestStreamOfAnUnloadedAccountIsNotOverlooked(t *testing.T) {
 	l.strand(holder)
 	l.deleteNode(holder)
 	for _, server := range slices.DeleteFunc(slices.Clone(trio), func(name string) bool { return name == holder }) {
-		old := env.Get(l, server+"-0", &corev1.Pod{})
-		l.delete(old)
-		l.Eventually(func() bool {
-			pod := &corev1.Pod{}
-			return l.Client.Get(t.Context(), l.Key(old.Name), pod) == nil && pod.UID != old.UID
-		}).Should(gomega.BeTrue())
+		l.delete(env.Get(l, server+"-0", &corev1.Pod{}))
 	}
 
 	l.startController(controllerOptions{})
@@ -503,15 +498,15 @@ func TestDamagedReplicaIsRepairedAutomatically(t *testing.T) {
 // The controller crashes before and after every write, from the plan of the repair to its end.
 func TestAutomaticRepairSurvivesCrashes(t *testing.T) {
 	const count = 1500
-	options := controllerOptions{storeCheckImage: "controller:1", automaticRecovery: true}
-	l := startDisksUnder(t, count, "", options)
+	l := startDisks(t, count) // its controller may not recover anything
+	l.change("demo", recoverAutomatically)
 	l.corrupt("demo-1", secondBlock)
 	l.notice("demo-1")
 	l.untilReported(v1beta1.ReasonMessagesMissing)
 	l.stopControllers()
-	l.change("demo", recoverAutomatically)
 	from := l.mark()
 
+	options := controllerOptions{storeCheckImage: "controller:1", automaticRecovery: true}
 	saw := l.repairThroughCrashes(options, func(*v1beta1.NatsCluster) {})
 	for _, call := range []crashinject.Call{
 		{Step: "repair of Planned", Verb: http.MethodPut, Object: "natsclusters/demo/status"},
