@@ -14,7 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/onsi/gomega"
 	"github.com/prometheus/client_golang/prometheus"
@@ -171,7 +170,7 @@ func (f *fixture) runOperator() {
 			Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Clock: clock.RealClock{}, StoreCheckImage: "operator",
 			Monitor: &monitorapi.Client{}, System: observe.Pooled(pool), Disconnect: pool.Forget,
 			Events:  events.Recorder{Events: mgr.GetEventRecorder(clustercontroller.Owner)},
-			Metrics: metrics.New(prometheus.NewRegistry(), "nats_operator"), PredecessorLed: time.Now,
+			Metrics: metrics.New(prometheus.NewRegistry(), "nats_operator"),
 		}
 		return reconciler.Setup(mgr, workers)
 	})
