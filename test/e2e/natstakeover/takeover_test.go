@@ -165,15 +165,6 @@ func (r *release) holdfast(flags ...string) []byte {
 	return output
 }
 
-// awaitUnblocked repeats the preview, because a follower can lag for a moment under load.
-func (r *release) awaitUnblocked(flags ...string) {
-	r.Helper()
-	r.Must(framework.Until(r.Context(), time.Minute, "no blocker", func(ctx context.Context) (bool, string) {
-		output, err := r.command(ctx, flags...).CombinedOutput()
-		return err == nil, string(output)
-	}))
-}
-
 // volumes returns the sorted PersistentVolumes of the bound PVCs, with their reclaim policies.
 func (r *release) volumes() (found []string) {
 	var list corev1.PersistentVolumeList
@@ -203,7 +194,6 @@ func (r *release) measure(name string, change func()) {
 
 func (r *release) rollBackAfterTwoServers() {
 	volumes := r.volumes()
-	r.awaitUnblocked()
 	var output bytes.Buffer
 	command := r.command(r.Context(), "--apply")
 	command.Stdout, command.Stderr = &output, &output
@@ -227,7 +217,7 @@ func (r *release) rollBackAfterTwoServers() {
 
 func (r *release) takeOver(flags ...string) {
 	volumes := r.volumes()
-	r.awaitUnblocked(flags...)
+	r.holdfast(flags...)
 	r.measure("takeover", func() { r.holdfast(append(flags, "--apply")...) })
 	r.measure("helm uninstall", func() { r.helm("uninstall", r.name, "--wait") })
 	r.awaitServers(3)

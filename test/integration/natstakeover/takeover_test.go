@@ -170,7 +170,7 @@ func TestEveryBlockerIsNamedAndNothingChanges(t *testing.T) {
 	f.kubelet.MarkUnschedulable(name + "-1")
 	f.Delete("Pod", name+"-1")
 	f.Eventually(func() string { return strings.Join(f.plan(nil).Blockers, "\n") }).
-		Should(gomega.ContainSubstring("Pod " + name + "-1 is not ready"))
+		Should(gomega.ContainSubstring("Pod " + name + "-1 is not scheduled"))
 
 	before := f.state()
 	blockers := strings.Join(f.plan(nil).Blockers, "\n")

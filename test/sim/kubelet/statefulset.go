@@ -152,7 +152,8 @@ func (k *Kubelet) reportSet(ctx context.Context, set *appsv1.StatefulSet, pods [
 			status.CurrentReplicas++
 		}
 	}
-	if all := status.Replicas; all > 0 && status.UpdatedReplicas == all && status.ReadyReplicas == all { // the update is complete
+	all := status.Replicas
+	if all > 0 && status.UpdatedReplicas == all && status.ReadyReplicas == all { // the update is complete
 		status.CurrentRevision, status.CurrentReplicas = revision, all
 	}
 	if equality.Semantic.DeepEqual(status, set.Status) {

@@ -72,7 +72,8 @@ func UserKeys(all map[string]string) map[string]string {
 	return all
 }
 
-// RestoreMetadata restores the labels and annotations that a takeover sets or removes. group is the operator's API group.
+// RestoreMetadata restores the labels and annotations that a takeover sets or removes. group is the operator's API
+// group.
 func RestoreMetadata(saved, live *unstructured.Unstructured, group string) {
 	isChanged := func(key string) bool {
 		return isToolKey(key) || Protection[key] != "" || key == owner.AnnotationAdopt || strings.HasPrefix(key, group+"/")

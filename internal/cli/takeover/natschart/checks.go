@@ -201,7 +201,9 @@ func (r *run) checkServers(ctx context.Context, ready []*corev1.Pod, plan *takeo
 }
 
 // checkLockout finds clients whose credentials only a server without any user ignores.
-func (r *run) checkLockout(ctx context.Context, ready []*corev1.Pod, cluster *v1beta1.NatsCluster, plan *takeover.Plan) {
+func (r *run) checkLockout(
+	ctx context.Context, ready []*corev1.Pod, cluster *v1beta1.NatsCluster, plan *takeover.Plan,
+) {
 	spec := cluster.Spec
 	if spec.Auth != nil || spec.StaticAuth != nil || !render.HasSystemUser(spec) {
 		return

@@ -181,6 +181,8 @@ func (r *run) readyPod(ctx context.Context, name string) (*corev1.Pod, error) {
 		return nil, takeover.Waiting("Pod %s does not exist", name)
 	case pod.DeletionTimestamp != nil:
 		return nil, takeover.Waiting("Pod %s is shutting down", name)
+	case pod.Spec.NodeName == "": // the scheduler's message still blames the PVC for a moment after it is bound
+		return nil, takeover.Waiting("Pod %s is not scheduled yet", name)
 	case !pods.Ready(pod):
 		return nil, takeover.Waiting("%s", msgfmt.Because("Pod "+name+" is not ready", pods.NotReadyReason(pod)))
 	}

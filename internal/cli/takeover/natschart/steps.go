@@ -146,7 +146,7 @@ func (r *run) create(ctx context.Context) error {
 	return nil
 }
 
-// move gives the server's volume to the operator's Pod. The gate of the next step waits for that Pod.
+// move gives the server's volume to the operator's Pod, and waits until that is ready.
 func (r *run) move(ctx context.Context, s server) error {
 	claim, err := r.ensureClaim(ctx, s.newPVC)
 	if err != nil {
