@@ -286,6 +286,9 @@ func TestReplicaIsRepairedOnlyIfThatNeedsNoChoice(t *testing.T) {
 	holes := damaged(missing, "q-1", "q-0 q-2")
 	meta := func(in *Input) { in.Cluster.Status.DamagedStreams[0].GroupReference = v1beta1.GroupReference{} }
 	corrupt := damaged(v1beta1.ReasonRaftStateCorrupt, "q-1", "")
+	standalone := func(in *Input) {
+		in.Servers[1].PVC.Annotations = map[string]string{v1beta1.AnnotationStandalone: "true"}
+	}
 	noInit := func(in *Input) { in.Servers[1].StatefulSet.Spec.Template.Spec.InitContainers = nil }
 	cache := func(in *Input) {
 		in.Settled.Servers["q-1"] = settled.ServerFacts{InMemory: loss.Loss{loss.Whole("memory stream", "A/M")}}
@@ -305,6 +308,7 @@ func TestReplicaIsRepairedOnlyIfThatNeedsNoChoice(t *testing.T) {
 		"needed for another":   {given(holes, damaged(v1beta1.ReasonReplicasDiffer, "q-2", "q-0 q-1")), "IntactMajority"},
 		"a memory stream":      {given(holes, cache), "NothingOnlyThere"},
 		"a replica was chosen": {given(holes, annotated(v1beta1.AnnotationKeepReplica, "x:q-0")), "NoReplicaChosen"},
+		"standalone volume":    {given(holes, standalone), "RepairSupported"},
 		"no init container":    {given(holes, noInit), "RepairSupported"},
 		"paused":               {given(holes, paused), "RolloutResumed"},
 		"spec is blocked":      {given(holes, stopped), "ReconcileContinues"},

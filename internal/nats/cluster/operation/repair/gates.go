@@ -106,6 +106,9 @@ func CheckSupported(server observe.Server) wait.Wait {
 	case server.Ephemeral() || render.StoreCheckImage(server.StatefulSet.Spec.Template.Spec) == "":
 		return gateSupported.Closedf("%s has no lasting PVC, or no %s init container", server.Name, storecheck.Command).
 			With(wait.Do(`Follow "Repair a server without the init container" in the guide to damaged NATS replicas`))
+	case server.PVC != nil && server.PVC.Annotations[v1beta1.AnnotationStandalone] != "":
+		return gateSupported.Closed(server.Name + " is a standalone server, which has no other replica to copy").
+			With(wait.Do("Restore the stream from a backup"))
 	}
 	return wait.Wait{}
 }
