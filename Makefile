@@ -87,7 +87,7 @@ generate: ## Regenerate deep copies, CRDs, chart files and the API reference
 docs: ## Build the documentation site in out/site and check its links; SERVE=1 previews it
 	@$(dev) docs $(if $(SERVE),-serve)
 
-recording: ## Record the README's animation on the cluster of the current context, in a temporary namespace
+recording: ## Record the README's animation on the cluster of "make up", in a temporary namespace (root)
 	@$(dev) recording
 
 tidy: ## Tidy every go.mod and align their dependency versions

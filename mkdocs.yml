@@ -49,6 +49,7 @@ nav:
       - Comparison: comparison.md
       - demo.md
       - getting-started.md
+      - practice.md
       - install.md
       - production-checklist.md
       - guarantees.md

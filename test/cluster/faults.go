@@ -3,58 +3,65 @@
 package cluster
 
 import (
-	"errors"
+	"context"
+	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 
-	"golang.org/x/sys/unix"
-	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// SignalContainer sends a signal to the processes of the container that the Pod's status names, and returns how many
-// there were.
-func SignalContainer(pod *corev1.Pod, container string, signal unix.Signal) (count int) {
-	var id string
-	for _, status := range pod.Status.ContainerStatuses {
-		if status.Name == container {
-			_, id, _ = strings.Cut(status.ContainerID, "://")
-		}
+// DestroyNode kills a node, deletes the data of its PersistentVolumes, and deletes its Node. StartNode then brings it
+// back with empty disks.
+func (c *Cluster) DestroyNode(ctx context.Context, node string) error {
+	client, err := c.client()
+	if err != nil {
+		return err
 	}
-	if id == "" {
-		return 0
+	if err := c.KillNode(ctx, node); err != nil {
+		return err
 	}
-	files, _ := filepath.Glob("/proc/[1-9]*/cgroup")
-	for _, file := range files {
-		groups, _ := os.ReadFile(file) // the process may have exited
-		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
-		if err == nil && strings.Contains(string(groups), id) && unix.Kill(pid, signal) == nil {
-			count++
-		}
+	if err := c.DestroyVolumes(node); err != nil {
+		return err
 	}
-	return count
+
+	err = client.CoreV1().Nodes().Delete(ctx, node, metav1.DeleteOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
 }
 
-// FillVolumes takes all free space from the volumes of a node until free is called. It writes no data, so the host's
-// disk does not fill up. The cluster needs VolumeDisks.
-func (c *Cluster) FillVolumes(node string) (free func() error, err error) {
-	if !c.state.VolumeDisks {
-		return nil, errors.New("a full disk needs a cluster with VolumeDisks")
-	}
-	path, err := c.VolumeDir(node, "ballast")
+// DamageVolume inverts the middle byte of the first file that matches the pattern, which is relative to the root of the
+// PVC's volume. It returns that file's relative path.
+func (c *Cluster) DamageVolume(ctx context.Context, namespace, pvcName, pattern string) (string, error) {
+	client, err := c.client()
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	file, err := os.Create(path)
+	pvc, err := client.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, pvcName, metav1.GetOptions{})
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	defer file.Close()
-	// ext4 keeps the blocks that it has allocated when it runs out of space.
-	if err := unix.Fallocate(int(file.Fd()), 0, 0, 1<<40); !errors.Is(err, unix.ENOSPC) {
-		return nil, errors.Join(errors.New("the disk did not fill up"), err)
+	dir, err := c.VolumeDir(pvc.Annotations["volume.kubernetes.io/selected-node"], pvc.Spec.VolumeName)
+	if err != nil {
+		return "", err
 	}
-	// Without a flush, a power cut would bring the file back.
-	return func() error { return errors.Join(os.Remove(path), c.FlushVolumes(node)) }, nil
+
+	files, err := filepath.Glob(filepath.Join(dir, pattern))
+	if err != nil {
+		return "", err
+	}
+	for _, file := range files {
+		info, err := os.Stat(file)
+		if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+			continue
+		}
+		if err := DamageFile(file, info.Size()/2, 1); err != nil {
+			return "", err
+		}
+		return filepath.Rel(dir, file)
+	}
+	return "", fmt.Errorf("PVC %s has no file with data that matches %s", pvcName, pattern)
 }

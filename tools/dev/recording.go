@@ -9,7 +9,7 @@ import (
 // recorder pins the PyPI package that records a terminal as an animated SVG.
 const recorder = "termtosvg-ng==1.4.1"
 
-// recordingCommand records the README's animation on the cluster of the current kubeconfig context.
+// recordingCommand records the README's animation on the local cluster.
 func recordingCommand(ctx context.Context, r *repo, args []string) error {
 	if err := parse(flag.NewFlagSet("recording", flag.ContinueOnError), args); err != nil {
 		return err

@@ -1,28 +1,27 @@
 #!/usr/bin/env bash
-# Records a rolling restart of the quickstart NatsCluster. The arguments are the command that runs termtosvg.
+# Records how damage is found and repaired on the local cluster. The arguments are the command that runs termtosvg.
 set -euo pipefail
 
 namespace=readme
-output=$PWD/docs/assets/rolling-restart.svg
+output=$PWD/docs/assets/repair.svg
 samples=$PWD/config/samples
+launcher=$PWD/test/cluster
 
 # scene is what the recording shows. The sleeps give the viewer time to read.
 scene() {
   set -euo pipefail
   prompt() { printf '\e[1;36m$\e[0m \e[1m%s\e[0m\n' "$*"; }
-  run() { prompt "$@" && sleep 1 && "$@" && sleep 2 && echo; }
+  # The plugin exits with 2 when it reports damage.
+  run() { prompt "$@" && sleep 1 && { "$@" || [ $? = 2 ]; } && sleep 3 && echo; }
 
-  run sed -i s/4Gi/8Gi/ nats.yaml
-  run kubectl holdfast plan -f nats.yaml
-  run kubectl apply -f nats.yaml
-  prompt kubectl holdfast status --watch
+  prompt "# A failing disk has changed one byte of a message. NATS has not noticed."
   sleep 2
-  kubectl holdfast status --watch &
-  trap "kill $!" EXIT
-  local reason='jsonpath={.status.conditions[?(@.type=="Progressing")].reason}'
-  kubectl wait natscluster/demo --for="$reason=RollingRestart" --timeout=1m >/dev/null
-  kubectl wait natscluster/demo --for="$reason=UpToDate" --timeout=10m >/dev/null
-  sleep 5
+  run kubectl holdfast verify demo --yes
+  run kubectl holdfast status
+  run kubectl holdfast repair demo/demo-1 --yes
+  run kubectl holdfast status
+  kubectl wait natscluster/demo --for=condition=ReplicasAgree --timeout=1s >/dev/null
+  sleep 3
   touch finished
 }
 
@@ -42,15 +41,28 @@ cleanup() {
 }
 trap 'cleanup; rm -r "$work"' EXIT
 
-cp "$samples/quickstart.yaml" nats.yaml
-kubectl apply -f nats.yaml
+kubectl apply -f "$samples/quickstart.yaml"
 kubectl wait natscluster/demo --for=condition=Settled --timeout=5m
 sed "s/demo.default.svc/demo.$namespace.svc/" "$samples/quickstart-stream.yaml" | kubectl apply -f -
 kubectl wait natsstream/orders --for=condition=Ready --timeout=2m
 
+# Publish in the NATS protocol, which needs no client. The reply to PING shows that the server has read everything.
+port=14222
+timeout 20 kubectl port-forward svc/demo "$port:4222" >/dev/null &
+sleep 3
+exec 3<>"/dev/tcp/127.0.0.1/$port"
+printf 'CONNECT {"verbose":false}\r\n' >&3
+for order in $(seq 1000); do printf 'PUB orders.new 1000\r\n%1000d\r\n' "$order" >&3; done
+printf 'PING\r\n' >&3
+grep -q -m 1 PONG <&3
+exec 3>&-
+wait || true # the replicas store the messages until the port forward ends
+
+go -C "$launcher" run ./cmd/holdfast-cluster damage -n "$namespace" data-demo-1-0 '*/*/*/streams/ORDERS/msgs/1.blk'
+
 { declare -f scene && echo scene; } >scene.sh
 mkfifo input # termtosvg stops at the end of its input, which this pipe never reaches
-TERM=xterm "$@" recording.svg --command 'bash scene.sh' --screen-geometry 94x22 --template window_frame \
+TERM=xterm "$@" recording.svg --command 'bash scene.sh' --screen-geometry 112x24 --template window_frame \
   --min-frame-duration 100 --max-frame-duration 2000 --loop-delay 4000 <>input
 # termtosvg ignores the exit code of its command.
 [ -e finished ] || { echo "The recorded commands failed, so $output is unchanged." >&2; exit 1; }

@@ -45,7 +45,7 @@ Environment:
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	name := root.PersistentFlags().String("name", cluster.DefaultName, "the cluster's name")
-	root.AddCommand(up(name), down(name), status(name), kubeconfig(name), loadImage(name), node(name))
+	root.AddCommand(up(name), down(name), status(name), kubeconfig(name), loadImage(name), node(name), damage(name))
 	return root
 }
 
@@ -143,7 +143,7 @@ func loadImage(name *string) *cobra.Command {
 }
 
 func node(name *string) *cobra.Command {
-	c := &cobra.Command{Use: "node", Short: "Stop, start, kill, disconnect or reconnect a node"}
+	c := &cobra.Command{Use: "node", Short: "Stop, start, kill, destroy, disconnect or reconnect a node"}
 	subcommand := func(use, short string, do func(*cluster.Cluster, context.Context, string) error) *cobra.Command {
 		return &cobra.Command{
 			Use: use + " NODE", Short: short, Args: cobra.ExactArgs(1),
@@ -162,6 +162,7 @@ func node(name *string) *cobra.Command {
 		subcommand("stop", "Shut a node down cleanly", (*cluster.Cluster).StopNode),
 		subcommand("start", "Start a stopped node", (*cluster.Cluster).StartNode),
 		subcommand("kill", "Kill every process on a node, keeping unflushed writes", (*cluster.Cluster).KillNode),
+		subcommand("destroy", "Kill a node, erase its volumes and delete its Node", (*cluster.Cluster).DestroyNode),
 		&cobra.Command{
 			Use: "cut-power NODE...", Short: "Kill nodes at once and discard unflushed writes", Args: cobra.MinimumNArgs(1),
 			RunE: withCluster(name, func(c *cobra.Command, opened *cluster.Cluster, nodes []string) error {
@@ -171,6 +172,24 @@ func node(name *string) *cobra.Command {
 		cut,
 		subcommand("join", "Reconnect a node after cut", (*cluster.Cluster).JoinNode),
 	)
+	return c
+}
+
+func damage(name *string) *cobra.Command {
+	var namespace string
+	c := &cobra.Command{
+		Use: "damage PVC PATTERN", Args: cobra.ExactArgs(2),
+		Short: "Invert one byte in the first file of a volume that matches the pattern",
+		RunE: withCluster(name, func(c *cobra.Command, opened *cluster.Cluster, args []string) error {
+			file, err := opened.DamageVolume(c.Context(), namespace, args[0], args[1])
+			if err != nil {
+				return err
+			}
+			fmt.Fprintln(c.OutOrStdout(), "Inverted one byte of", file)
+			return nil
+		}),
+	}
+	c.Flags().StringVarP(&namespace, "namespace", "n", "default", "the PVC's namespace")
 	return c
 }
 
