@@ -135,6 +135,9 @@ func (a *app) takeOver(ctx context.Context, plan *takeover.Plan, options takeove
 		a.printer.Line("The takeover has not begun, so there is nothing to roll back.")
 		return nil
 	case options.rollback:
+		for _, text := range plan.BackNotes {
+			a.printer.Field(view.Cyan, "Note", text)
+		}
 		return a.runSteps(ctx, "Rollback to "+plan.Source, plan.Back, options.timeout)
 	case options.apply && len(plan.Blockers) == 0:
 		plan.PrintRemarks(a.printer)

@@ -23,6 +23,15 @@ func Matches(selector *metav1.LabelSelector, set map[string]string) bool {
 func LostPolicies(
 	ctx context.Context, c client.Reader, plan *Plan, namespace string, lost func(*metav1.LabelSelector) bool,
 ) ([]string, error) {
+	return FindPolicies(ctx, c, plan, namespace,
+		func(_ networkingv1.NetworkPolicySpec, selector *metav1.LabelSelector) bool { return lost(selector) })
+}
+
+// FindPolicies is like LostPolicies, for a condition that also depends on the policy.
+func FindPolicies(
+	ctx context.Context, c client.Reader, plan *Plan, namespace string,
+	lost func(networkingv1.NetworkPolicySpec, *metav1.LabelSelector) bool,
+) ([]string, error) {
 	var list networkingv1.NetworkPolicyList
 	var home corev1.Namespace
 	err := c.Get(ctx, client.ObjectKey{Name: namespace}, &home)
@@ -39,11 +48,11 @@ func LostPolicies(
 	for _, policy := range list.Items {
 		losesPods := func(peer networkingv1.NetworkPolicyPeer) bool {
 			if peer.NamespaceSelector == nil {
-				return policy.Namespace == namespace && lost(peer.PodSelector)
+				return policy.Namespace == namespace && lost(policy.Spec, peer.PodSelector)
 			}
 			isHomeUnread := home.Name == ""
 			maySelectHome := isHomeUnread || Matches(peer.NamespaceSelector, home.Labels)
-			return maySelectHome && lost(peer.PodSelector)
+			return maySelectHome && lost(policy.Spec, peer.PodSelector)
 		}
 		if slices.ContainsFunc(peersOf(policy.Spec), losesPods) {
 			names = append(names, policy.Namespace+"/"+policy.Name)

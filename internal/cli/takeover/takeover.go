@@ -51,6 +51,8 @@ type Plan struct {
 	NoReturn string `json:"noReturn,omitempty"`
 	// Back are the steps of the rollback. There are none before the takeover has begun.
 	Back []Step `json:"-"`
+	// BackNotes list what the rollback discards.
+	BackNotes []string `json:"-"`
 
 	// gitOpsRemedies are those that CheckGitOps has reported.
 	gitOpsRemedies []string

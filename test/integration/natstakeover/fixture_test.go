@@ -66,6 +66,7 @@ type fixture struct {
 	env.Fixture
 	kubelet      *kubelet.Kubelet
 	kubeconfig   string
+	chart        string
 	flags        []string
 	servers      int
 	stopOperator func()
@@ -79,9 +80,15 @@ type fixture struct {
 // install starts the operator and a release. It has a replicated stream, and an unreplicated one for each server.
 func install(t *testing.T, servers int) *fixture {
 	t.Helper()
+	return installFrom(t, servers, func(*fixture) {})
+}
+
+// installFrom is like install, and lets prepare change the chart and the flags.
+func installFrom(t *testing.T, servers int, prepare func(*fixture)) *fixture {
+	t.Helper()
 	tier.FullOnly(t)
 	t.Parallel()
-	f := &fixture{Fixture: env.NewFixture(t, timeout), servers: servers}
+	f := &fixture{Fixture: env.NewFixture(t, timeout), servers: servers, chart: chart}
 	f.Patch(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}}, // the chart's Pods run as root
 		`{"metadata":{"labels":{"pod-security.kubernetes.io/enforce":"baseline"}}}`)
 	f.kubeconfig = env.Kubeconfig(t, f.Env.Config, f.Namespace)
@@ -96,7 +103,8 @@ func install(t *testing.T, servers int) *fixture {
 	})
 	f.flags = append(natschart.Open(t).Flags, "--set",
 		fmt.Sprintf("config.cluster.enabled=%t,config.jetstream.memoryStore.enabled=true", servers > 1))
-	f.mustHelm(append([]string{"install", release, chart}, f.flags...)...)
+	prepare(f)
+	f.mustHelm(append([]string{"install", release, f.chart}, f.flags...)...)
 	f.startOperator()
 	f.awaitUnblocked()
 

@@ -12,7 +12,9 @@ import (
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -164,6 +166,21 @@ func TestEveryBlockerIsNamedAndNothingChanges(t *testing.T) {
 	f.Add(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "outside"}, Spec: corev1.ServiceSpec{
 		Selector: map[string]string{"app.kubernetes.io/instance": release}, Ports: []corev1.ServicePort{{Port: 4222}},
 	}})
+	for label, value := range map[string]string{appsv1.StatefulSetPodNameLabel: name + "-2", appsv1.PodIndexLabel: "0"} {
+		f.Add(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "only-" + value}, Spec: corev1.ServiceSpec{
+			Selector: map[string]string{label: value}, Ports: []corev1.ServicePort{{Port: 4222}},
+		}})
+	}
+	egress := networkingv1.NetworkPolicyEgressRule{
+		Ports: []networkingv1.NetworkPolicyPort{{Port: new(intstr.FromString("nats"))}},
+		To: []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{
+			MatchLabels: map[string]string{corev1.LabelMetadataName: f.Namespace},
+		}}},
+	}
+	f.In(f.Env.Namespace(t)).Add(&networkingv1.NetworkPolicy{
+		ObjectMeta: metav1.ObjectMeta{Name: "clients"},
+		Spec:       networkingv1.NetworkPolicySpec{Egress: []networkingv1.NetworkPolicyEgressRule{egress}},
+	})
 	f.Patch(env.Get(f, name, &appsv1.StatefulSet{}),
 		`{"spec":{"persistentVolumeClaimRetentionPolicy":{"whenScaled":"Delete"}}}`)
 	f.Patch(env.Get(f, "operator", &appsv1.Deployment{}), `{"metadata":{"labels":{"app.kubernetes.io/part-of":null}}}`)
@@ -174,7 +191,10 @@ func TestEveryBlockerIsNamedAndNothingChanges(t *testing.T) {
 
 	before := f.state()
 	blockers := strings.Join(f.plan(nil).Blockers, "\n")
-	for _, want := range []string{"Service outside selects", "would delete its PVCs", "No Holdfast NATS operator"} {
+	for _, want := range []string{
+		"Service outside selects", "Service only-0 selects", "Service only-" + name + "-2 selects", "/clients depends on",
+		"would delete its PVCs", "No Holdfast NATS operator",
+	} {
 		f.Expect(blockers).To(gomega.ContainSubstring(want))
 	}
 	f.expectState(before)

@@ -54,6 +54,18 @@ func (r Release) FindRecords(ctx context.Context) (Objects, error) {
 	return nil, nil
 }
 
+// HasDependencies reports whether the chart of any of the records declares a subchart.
+func HasDependencies(records Objects) bool {
+	return slices.ContainsFunc(records, func(object unstructured.Unstructured) bool {
+		var chart struct {
+			Metadata struct{ Dependencies []json.RawMessage }
+		}
+		release, _ := decodeRecord(&object)          // CheckRecords reports an error
+		_ = json.Unmarshal(release["chart"], &chart) // a missing field is empty
+		return len(chart.Metadata.Dependencies) > 0
+	})
+}
+
 // CheckRecords blocks unless the records among the objects are readable, and Helm is idle.
 func (r Release) CheckRecords(plan *takeover.Plan, set client.Object, all Objects) {
 	records := all.Where(IsRecord)

@@ -4,17 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
@@ -31,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
 // begin converts the release, and adds everything that blocks.
@@ -41,8 +41,8 @@ func (r *run) begin(ctx context.Context, plan *takeover.Plan) error {
 	}
 	r.set = helmrelease.Typed[appsv1.StatefulSet](set)
 
-	members, membersErr := r.findMembers(ctx, set)
 	records, recordsErr := r.helm().FindRecords(ctx)
+	members, membersErr := r.findMembers(ctx, set, records, plan)
 	release, releaseErr := r.readRelease(ctx, members)
 	ready, podsErr := r.checkPods(ctx, plan)
 	if err := cmp.Or(membersErr, recordsErr, releaseErr, podsErr); err != nil {
@@ -57,6 +57,7 @@ func (r *run) begin(ctx context.Context, plan *takeover.Plan) error {
 
 	kept := members.Where(func(object *unstructured.Unstructured) bool { return r.staysInUse(object, result.Keep) })
 	r.originals = slices.Concat(objects{*set}, kept, records)
+	r.inputs = inputsOf(release)
 	r.planCreation(release, result, first.SystemAccount)
 
 	r.helm().CheckRecords(plan, r.set, records)
@@ -98,7 +99,7 @@ func (r *run) planCreation(release natsconvert.Release, result natsconvert.Resul
 	template := ptr.Deref(jetStream.VolumeClaimTemplate, v1beta1.VolumeClaimTemplate{}).Metadata
 	for ordinal := range r.replicas() {
 		old, found := findPVC(release, r.claimName(result.DataClaim, ordinal))
-		if !found {
+		if !found || old.Spec.VolumeName == "" {
 			break // checkStorage reports it
 		}
 
@@ -129,6 +130,11 @@ func (r *run) noteChanges(plan *takeover.Plan) {
 	plan.Note("The volumes move from PVCs such as %s to %s. No data is copied", first.oldPVC.Name, first.newPVC.Name)
 	if resolver := first.newPVC.Annotations[v1beta1.AnnotationPredecessorResolver]; resolver != "" {
 		plan.Note("The account JWTs are copied from PVCs such as %s, which you can delete after the takeover", resolver)
+	}
+	for _, object := range r.kept() {
+		if !slices.Contains(companions, object.GroupVersionKind()) && object.GetUID() != r.set.UID {
+			plan.Note("%s %s is not among the manifests. Copy it from the release's values", object.GetKind(), object.GetName())
+		}
 	}
 	if r.replicas() == 1 {
 		plan.Note("There is only one server, so each restart is an outage")
@@ -191,21 +197,45 @@ func (r *run) checkServers(ctx context.Context, ready []*corev1.Pod, plan *takeo
 		plan.Block("The cluster is not healthy: %s. Repair it, or wait until it has recovered", why)
 	}
 
+	plan.Notes = append(plan.Notes, describeMemoryStreams(verdict)...)
+	return first
+}
+
+func describeMemoryStreams(verdict settled.Verdict) (notes []string) {
 	for _, name := range slices.Sorted(maps.Keys(verdict.Servers)) {
 		for _, stream := range verdict.Servers[name].InMemory.Phrases() {
-			plan.Note("The restart of %s discards %s, whose only replica is in its memory. Add replicas to keep it", name,
-				stream)
+			notes = append(notes, fmt.Sprintf("A restart of %s discards %s, whose only replica is in its memory. Add "+
+				"replicas to keep it", name, stream))
 		}
 	}
-	return first
+	return notes
+}
+
+// noteLosses states what the remaining restarts discard, in either direction.
+func (r *run) noteLosses(ctx context.Context, plan *takeover.Plan) {
+	var targets []settled.Target
+	for _, s := range r.servers() {
+		for _, name := range []string{s.name, render.PodName(s.name)} {
+			if pod, err := r.readyPod(ctx, name); err == nil { // the steps report a server that is down
+				targets = append(targets, settled.Target{Name: s.name, At: monitorURL(pod)})
+			}
+		}
+	}
+
+	notes := describeMemoryStreams(settled.Judge(settled.Observe(ctx, r.Monitor, targets, true)))
+	plan.Notes = append(plan.Notes, notes...)
+	plan.BackNotes = notes
+	if r.servers()[0].newPVC.Annotations[v1beta1.AnnotationPredecessorResolver] != "" {
+		plan.BackNotes = append(plan.BackNotes, "Each server returns to the account JWTs that it had when it moved. Push "+
+			"later changes again, above all revocations")
+	}
 }
 
 // checkLockout finds clients whose credentials only a server without any user ignores.
 func (r *run) checkLockout(
 	ctx context.Context, ready []*corev1.Pod, cluster *v1beta1.NatsCluster, plan *takeover.Plan,
 ) {
-	spec := cluster.Spec
-	if spec.Auth != nil || spec.StaticAuth != nil || !render.HasSystemUser(spec) {
+	if !render.HasSystemUser(cluster.Spec) {
 		return
 	}
 
@@ -247,10 +277,6 @@ func (r *run) checkStorage(release natsconvert.Release, result natsconvert.Resul
 // checkVolumes requires the permission to change each volume.
 func (r *run) checkVolumes(ctx context.Context, plan *takeover.Plan) error {
 	for _, s := range r.servers() {
-		if s.oldPVC.Spec.VolumeName == "" { // checkStorage reports it
-			continue
-		}
-
 		err := r.Session.Patch(ctx, s.volume(), client.RawPatch(types.MergePatchType, []byte("{}")), client.DryRunAll)
 		if apierrors.IsForbidden(err) {
 			plan.Block("The takeover binds the volumes to new PVCs. Use an account that can get and patch PersistentVolumes")
@@ -270,70 +296,6 @@ func (r *run) checkBudget(plan *takeover.Plan) {
 		plan.Block("PodDisruptionBudget %s has minAvailable. Use maxUnavailable, or disable it, with helm upgrade",
 			budget.Name)
 	}
-}
-
-// checkSelectors finds the objects that depend on labels or port names that only the chart's Pods have.
-func (r *run) checkSelectors(ctx context.Context, newLabels map[string]string, plan *takeover.Plan) error {
-	oldLabels := r.set.Spec.Template.Labels
-	stopsMatching := func(selector *metav1.LabelSelector) bool {
-		return takeover.Matches(selector, oldLabels) && !takeover.Matches(selector, newLabels)
-	}
-	block := func(what string) {
-		plan.Block("%s selects the Pods by a label that changes. Make it select both, or use another Pod label", what)
-	}
-
-	var services corev1.ServiceList
-	if err := r.Session.List(ctx, &services, client.InNamespace(r.set.Namespace)); err != nil {
-		return err
-	}
-
-	for _, service := range services.Items {
-		selector := &metav1.LabelSelector{MatchLabels: service.Spec.Selector}
-		object := toUnstructured(&service)
-		switch {
-		case r.isAdopted(&object) || len(service.Spec.Selector) == 0 || !takeover.Matches(selector, oldLabels):
-			// The operator updates the Service, or it does not select the servers.
-		case stopsMatching(selector):
-			block("Service " + service.Name)
-		case slices.ContainsFunc(service.Spec.Ports, targetsRenamedPort):
-			plan.Block("Service %s has a targetPort name that the Pods will not have. Use the number", service.Name)
-		}
-	}
-
-	lost, err := takeover.LostPolicies(ctx, r.Session, plan, r.set.Namespace, stopsMatching)
-	for _, name := range lost {
-		block("NetworkPolicy " + name)
-	}
-	return errors.Join(err, r.checkPolicyPorts(ctx, plan))
-}
-
-// renamedPorts are the chart's names for ports that the operator calls differently.
-var renamedPorts = []string{"nats", "cluster"}
-
-func targetsRenamedPort(port corev1.ServicePort) bool {
-	return slices.Contains(renamedPorts, port.TargetPort.StrVal)
-}
-
-func (r *run) checkPolicyPorts(ctx context.Context, plan *takeover.Plan) error {
-	var policies networkingv1.NetworkPolicyList
-	err := r.Session.List(ctx, &policies, client.InNamespace(r.set.Namespace))
-	for _, policy := range policies.Items {
-		var ports []networkingv1.NetworkPolicyPort
-		for _, rule := range policy.Spec.Ingress {
-			ports = append(ports, rule.Ports...)
-		}
-		for _, rule := range policy.Spec.Egress {
-			ports = append(ports, rule.Ports...)
-		}
-
-		isRenamed := func(p networkingv1.NetworkPolicyPort) bool {
-			return p.Port != nil && slices.Contains(renamedPorts, p.Port.StrVal)
-		}
-		if slices.ContainsFunc(ports, isRenamed) {
-			plan.Block("NetworkPolicy %s has a port name that the Pods will not have. Use the number", policy.Name)
-		}
-	}
-	return err
 }
 
 // checkSurroundings checks what could undo the takeover, or leave it unfinished.
@@ -385,16 +347,10 @@ func (r *run) checkResumable(ctx context.Context, plan *takeover.Plan) error {
 	changed := isScaled || slices.ContainsFunc(records, isNew) ||
 		!equality.Semantic.DeepEqual(set.Spec.Template.Spec, r.set.Spec.Template.Spec)
 
-	for _, saved := range r.originals.Where(isConfig) {
-		var live corev1.ConfigMap
-		if _, err := r.find(ctx, saved.GetName(), &live); err != nil {
-			return err
-		}
-		changed = changed || !maps.Equal(live.Data, helmrelease.Typed[corev1.ConfigMap](&saved).Data)
-	}
-
 	if changed {
 		plan.Block("The release has changed since the takeover began. Begin again after: %s", r.rollbackCommand())
 	}
-	return r.checkSurroundings(ctx, plan)
+
+	surroundingsErr := r.checkSurroundings(ctx, plan)
+	return cmp.Or(r.checkInputs(ctx), surroundingsErr)
 }

@@ -17,6 +17,7 @@ package natschart
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -55,6 +56,7 @@ type run struct {
 	originals objects
 	// created are the objects to create, in order. The NatsCluster is the last.
 	created objects
+	inputs  inputs
 }
 
 func (s Source) helm() helmrelease.Release {
@@ -93,6 +95,8 @@ func (s Source) Plan(ctx context.Context) (takeover.Plan, error) {
 
 // resume plans from the saved objects.
 func (r *run) resume(ctx context.Context, saved objects, plan *takeover.Plan) error {
+	r.inputs = saved[0].GetAnnotations()
+	saved = saved[1:]
 	r.created = saved.Where(isCreated)
 	r.originals = saved.Where(func(object *unstructured.Unstructured) bool { return !isCreated(object) })
 	r.set = helmrelease.Typed[appsv1.StatefulSet](&r.originals[0])
@@ -113,6 +117,7 @@ func (r *run) resume(ctx context.Context, saved objects, plan *takeover.Plan) er
 
 	plan.Steps = r.steps()
 	plan.Back = r.rollback()
+	r.noteLosses(ctx, plan)
 	if err := r.checkResumable(ctx, plan); err != nil {
 		plan.Block("%v", err) // a rollback must stay possible
 	}
@@ -138,12 +143,16 @@ func (r *run) followEdits(ctx context.Context) error {
 	return err
 }
 
+// isPrinted reports whether an original is among the manifests. The specs of other kinds can have secret values.
+func (r *run) isPrinted(object *unstructured.Unstructured) bool {
+	return slices.Contains(companions, object.GroupVersionKind()) && !r.isAdopted(object)
+}
+
 // toCommit returns the manifests, and the objects that now belong to the user. It leaves out Secrets and ConfigMaps.
 func (r *run) toCommit() (manifests []export.Manifest) {
-	for _, object := range append(r.kept(), r.created...) {
+	for _, object := range append(r.kept().Where(r.isPrinted), r.created...) {
 		spec, hasSpec, _ := unstructured.NestedMap(object.Object, "spec")
-		kind := object.GetKind()
-		if !hasSpec || kind == kindStatefulSet || kind == kindPVC || r.isAdopted(&object) {
+		if !hasSpec || r.isServerPVC(&object) {
 			continue
 		}
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -18,8 +19,10 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/natsconvert"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -29,6 +32,7 @@ const (
 	kindBudget      = "PodDisruptionBudget"
 	kindConfigMap   = "ConfigMap"
 	kindPVC         = "PersistentVolumeClaim"
+	kindSecret      = "Secret"
 	kindService     = "Service"
 	kindStatefulSet = "StatefulSet"
 
@@ -40,7 +44,7 @@ const (
 var companions = []schema.GroupVersionKind{
 	{Version: "v1", Kind: kindService},
 	{Version: "v1", Kind: kindConfigMap},
-	{Version: "v1", Kind: "Secret"},
+	{Version: "v1", Kind: kindSecret},
 	{Version: "v1", Kind: "ServiceAccount"},
 	{Group: "networking.k8s.io", Version: "v1", Kind: "Ingress"},
 	{Group: "networking.k8s.io", Version: "v1", Kind: "NetworkPolicy"},
@@ -76,7 +80,7 @@ func (r *run) isAdopted(object *unstructured.Unstructured) bool {
 // kept returns the objects that leave the release.
 func (r *run) kept() objects {
 	return r.originals.Where(func(object *unstructured.Unstructured) bool {
-		return !helmrelease.IsRecord(object) && object.GetKind() != kindPVC
+		return !helmrelease.IsRecord(object) && !r.isServerPVC(object)
 	})
 }
 
@@ -115,8 +119,29 @@ func (s Source) listCompanions(ctx context.Context, labels client.MatchingLabels
 	return all, nil
 }
 
-// findMembers returns the release's objects other than set. Argo CD leaves no record, so it also searches by label.
-func (r *run) findMembers(ctx context.Context, set *unstructured.Unstructured) (objects, error) {
+// ownDocuments returns the documents of the NATS chart. If that is a subchart, the others stay in the release.
+func (r *run) ownDocuments(all []helmrelease.Document, records objects, plan *takeover.Plan) []helmrelease.Document {
+	set, _ := lists.Lookup(all, func(d helmrelease.Document) bool {
+		return d.Kind == kindStatefulSet && d.Name == r.set.Name
+	})
+	chart, _, _ := strings.Cut(set.Template, "/templates/")
+	if !strings.Contains(chart, "/charts/") && !helmrelease.HasDependencies(records) {
+		return all
+	}
+
+	plan.Note("NATS is a subchart of release %s, whose other objects stay in it. Do not run helm uninstall: disable the "+
+		"subchart with helm upgrade afterwards", r.Release)
+	if chart == "" {
+		plan.Note("A post-renderer hides which objects are the subchart's extraResources. Move any to the parent chart")
+		return nil
+	}
+	return lists.Filter(all, func(d helmrelease.Document) bool { return strings.HasPrefix(d.Template, chart+"/") })
+}
+
+// findMembers returns the chart's objects other than set. Argo CD leaves no record, so it also searches by label.
+func (r *run) findMembers(
+	ctx context.Context, set *unstructured.Unstructured, records objects, plan *takeover.Plan,
+) (objects, error) {
 	members, err := r.listCompanions(ctx, r.set.Spec.Selector.MatchLabels)
 	if err != nil {
 		return nil, err
@@ -126,7 +151,7 @@ func (r *run) findMembers(ctx context.Context, set *unstructured.Unstructured) (
 		return nil, err
 	}
 
-	for _, document := range documents {
+	for _, document := range r.ownDocuments(documents, records, plan) {
 		isSet := document.Kind == kindStatefulSet && document.Name == r.set.Name
 		if isSet || members.Get(document.Kind, document.Name) != nil {
 			continue

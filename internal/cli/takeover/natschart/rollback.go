@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/utils/ptr"
@@ -76,6 +77,10 @@ func (r *run) moveBack(ctx context.Context) error {
 		return cmp.Or(err, errors.New("another command has finished the takeover. Apply the manifest of the NatsCluster"))
 	}
 
+	if err := r.prepareMoveBack(ctx); err != nil {
+		return err
+	}
+
 	next, isServing, err := r.nextToMoveBack(ctx)
 	if err != nil {
 		return err
@@ -107,6 +112,54 @@ func (r *run) moveBack(ctx context.Context) error {
 		return err
 	}
 	return takeover.Waiting("Pod %s is starting", next.name)
+}
+
+// prepareMoveBack restores what the chart's servers need, and removes the operator's Pods that have no volume of theirs.
+func (r *run) prepareMoveBack(ctx context.Context) error {
+	for _, saved := range r.originals.Where(r.isAdopted) {
+		if err := r.keepOrRecreate(ctx, &saved); err != nil {
+			return err
+		}
+	}
+
+	for _, s := range r.servers() {
+		moved, err := r.hasMoved(ctx, s)
+		if err == nil && !moved {
+			err = r.stopOperatorPod(ctx, s)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepOrRecreate undoes the garbage collection of an adopted object, after a user has deleted the NatsCluster.
+func (r *run) keepOrRecreate(ctx context.Context, saved *unstructured.Unstructured) error {
+	isTerminating := false
+	err := takeover.Edit(ctx, r.Session, saved, func(live *unstructured.Unstructured) {
+		isTerminating = live.GetDeletionTimestamp() != nil
+		live.SetOwnerReferences(saved.GetOwnerReferences())
+	})
+	if isTerminating {
+		return takeover.Waiting("%s %s is being deleted", saved.GetKind(), saved.GetName())
+	}
+	if !apierrors.IsNotFound(err) {
+		return err
+	}
+
+	object := saved.DeepCopy()
+	object.SetResourceVersion("")
+	object.SetUID("")
+	err = r.Session.Create(ctx, object, takeover.FieldOwner)
+	if !apierrors.IsInvalid(err) {
+		return err
+	}
+
+	// Another Service has the address by now.
+	unstructured.RemoveNestedField(object.Object, "spec", "clusterIP")
+	unstructured.RemoveNestedField(object.Object, "spec", "clusterIPs")
+	return r.Session.Create(ctx, object, takeover.FieldOwner)
 }
 
 // nextToMoveBack returns a moved server, or nil. One that is down comes first, because no other may stop before it
@@ -249,9 +302,6 @@ func (r *run) restoreSet(ctx context.Context) error {
 
 func (r *run) deleteCreated(ctx context.Context) error {
 	for _, s := range r.servers() {
-		if err := r.stopOperatorPod(ctx, s); err != nil {
-			return err
-		}
 		if err := r.dropClaim(ctx, s, s.newPVC.Name); err != nil {
 			return err
 		}
@@ -263,7 +313,7 @@ func (r *run) deleteCreated(ctx context.Context) error {
 	}
 
 	for _, object := range slices.Concat(labelled, r.created) {
-		if object.GetKind() == kindPVC || r.originals.Get(object.GetKind(), object.GetName()) != nil {
+		if r.isServerPVC(&object) || r.originals.Get(object.GetKind(), object.GetName()) != nil {
 			continue
 		}
 

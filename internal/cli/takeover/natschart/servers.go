@@ -10,8 +10,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -36,17 +38,29 @@ type server struct {
 }
 
 func (r *run) servers() []server {
-	old := r.originals.OfKind(kindPVC)
 	var all []server
 	for ordinal, pvc := range r.created.OfKind(kindPVC) {
+		old := r.originals.Where(func(object *unstructured.Unstructured) bool { return sharesVolume(object, &pvc) })
 		all = append(all, server{
 			name:    render.ServerName(r.set.Name, ordinal),
 			ordinal: ordinal,
-			oldPVC:  helmrelease.Typed[corev1.PersistentVolumeClaim](&old[ordinal]),
+			oldPVC:  helmrelease.Typed[corev1.PersistentVolumeClaim](&old[0]),
 			newPVC:  helmrelease.Typed[corev1.PersistentVolumeClaim](&pvc),
 		})
 	}
 	return all
+}
+
+// sharesVolume reports whether a and b are PVCs for the same volume.
+func sharesVolume(a, b *unstructured.Unstructured) bool {
+	first, _, _ := unstructured.NestedString(a.Object, "spec", "volumeName")
+	second, _, _ := unstructured.NestedString(b.Object, "spec", "volumeName")
+	return a.GetKind() == kindPVC && b.GetKind() == kindPVC && first == second
+}
+
+// isServerPVC reports whether the object is the old or the new PVC of a server. A release can have others.
+func (r *run) isServerPVC(object *unstructured.Unstructured) bool {
+	return slices.ContainsFunc(r.created, func(pvc unstructured.Unstructured) bool { return sharesVolume(object, &pvc) })
 }
 
 func (s server) volume() *corev1.PersistentVolume {
@@ -87,6 +101,8 @@ func (r *run) ensureClaim(
 		return live, r.Session.Create(ctx, live, takeover.FieldOwner)
 	case live.DeletionTimestamp != nil:
 		return nil, takeover.Waiting("PVC %s is being deleted. Delete the Pod that uses it", live.Name)
+	case live.Spec.VolumeName != wanted.Spec.VolumeName && wanted.Labels[v1beta1.LabelServer] != "":
+		return nil, fmt.Errorf("PVC %s has been replaced. Run %s, and then delete that PVC", live.Name, r.rollbackCommand())
 	case live.Spec.VolumeName != wanted.Spec.VolumeName:
 		return nil, fmt.Errorf("PVC %s is no longer for volume %s. Delete it and its Pod if it has no data", live.Name,
 			wanted.Spec.VolumeName)

@@ -60,7 +60,7 @@ func (r *run) finalSteps() []takeover.Step {
 
 func (r *run) save(ctx context.Context) error {
 	var all []client.Object
-	for _, object := range slices.Concat(r.originals, r.created) {
+	for _, object := range slices.Concat(objects{r.inputs.object()}, r.originals, r.created) {
 		all = append(all, &object)
 	}
 	return r.backup().Save(ctx, all...)
@@ -196,6 +196,10 @@ func (r *run) stopChartPod(ctx context.Context, s server, moved bool) error {
 
 // checkMovable waits until the server can stop, and its successor lacks only the volume.
 func (r *run) checkMovable(ctx context.Context, s server) error {
+	if err := r.checkInputs(ctx); err != nil {
+		return err
+	}
+
 	var old corev1.PersistentVolumeClaim
 	if _, err := r.find(ctx, s.oldPVC.Name, &old); err != nil {
 		return err
@@ -230,6 +234,10 @@ func (r *run) explain(ctx context.Context, reason, condition string) error {
 
 // awaitOperator also proves that the operator can reach the servers, without which it could not restart them.
 func (r *run) awaitOperator(ctx context.Context) error {
+	if err := r.checkInputs(ctx); err != nil {
+		return err
+	}
+
 	for _, s := range r.servers() {
 		moved, err := r.hasMoved(ctx, s)
 		if err != nil {

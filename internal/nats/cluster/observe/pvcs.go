@@ -77,6 +77,11 @@ func (s Server) Removed() bool {
 	return s.StatefulSet == nil && entry != nil && entry.Phase == v1beta1.RemovalDeleting
 }
 
+// HasPredecessor reports whether the server is part of an unfinished takeover from the Helm chart.
+func (s Server) HasPredecessor() bool {
+	return s.PVC != nil && s.PVC.Annotations[v1beta1.AnnotationPredecessor] != ""
+}
+
 // PVCLabelled reports whether the PVC has the server's labels, without which the controller never deletes it.
 func (s Server) PVCLabelled(cluster string) bool {
 	return s.PVC != nil && s.PVC.Labels[v1beta1.LabelCluster] == cluster && s.PVC.Labels[v1beta1.LabelServer] == s.Name

@@ -18,7 +18,7 @@ var gateTakenOver = wait.Gate{Name: "TakeoverFinished", Patience: time.Hour, Rea
 func predecessors(servers observe.Servers) map[string]string {
 	found := map[string]string{}
 	for _, server := range servers {
-		if server.PVC != nil && server.PVC.Annotations[v1beta1.AnnotationPredecessor] != "" {
+		if server.HasPredecessor() {
 			found[server.Name] = server.PVC.Annotations[v1beta1.AnnotationPredecessorResolver]
 		}
 	}

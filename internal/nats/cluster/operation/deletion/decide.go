@@ -68,6 +68,8 @@ var (
 	gateObserved = wait.Gate{
 		Name: "ClusterStreamsListed", Patience: wait.Brief, Reason: v1beta1.ReasonObservationFailed,
 	}
+	// gateNoTakeover waits for the rollback of the takeover that a deleted NatsCluster is part of.
+	gateNoTakeover = wait.Gate{Name: "TakeoverRolledBack", Reason: v1beta1.ReasonJetStreamDataRemains}
 	// gateQuorum waits for the other members of a supercluster to have a quorum without the deleted NatsCluster.
 	gateQuorum = wait.Gate{Name: "QuorumWithoutCluster", Reason: v1beta1.ReasonNeededForQuorum}
 )
@@ -93,6 +95,10 @@ func (in Input) checkServers() Plan {
 	switch {
 	case !known:
 		return in.notObserved(in.Servers.Why())
+	case slices.ContainsFunc(servers, observe.Server.HasPredecessor):
+		return Plan{Wait: gateNoTakeover.Closed("The servers of the Helm chart still need the cluster's Services").With(
+			wait.Do("Undo the takeover, which also completes this deletion",
+				"kubectl", "holdfast", "takeover", "nats-helm", "RELEASE", "-n", in.Namespace, "--rollback"))}
 	case len(servers.Running()) == 0 || in.neverUp(servers):
 		return Plan{Action: RemoveFinalizer}
 	}
