@@ -114,7 +114,7 @@ func (r *run) moveBack(ctx context.Context) error {
 	return takeover.Waiting("Pod %s is starting", next.name)
 }
 
-// prepareMoveBack restores what the chart's servers need, and removes the operator's Pods that have no volume of theirs.
+// prepareMoveBack restores what the chart's servers need, and stops the operator's Pods for those that have not moved.
 func (r *run) prepareMoveBack(ctx context.Context) error {
 	for _, saved := range r.originals.Where(r.isAdopted) {
 		if err := r.keepOrRecreate(ctx, &saved); err != nil {
