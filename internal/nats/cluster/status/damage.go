@@ -55,6 +55,11 @@ func agreement(r Report) []metav1.Condition {
 		"some replicas are unavailable, or are still being compared")}
 }
 
+func damageWaits(r Report, journal *v1beta1.RepairStatus) []wait.Wait {
+	scans := ptr.Deref(r.Verification, verify.Result{})
+	return r.Damage.Waits(r.snapshot(), journal, scans.Examined)
+}
+
 // withMeasures adds the progress of the scans or copies that a repair or removal waits for.
 func withMeasures(r Report, waits []wait.Wait) []wait.Wait {
 	scans := ptr.Deref(r.Verification, verify.Result{})

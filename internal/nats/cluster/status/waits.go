@@ -50,7 +50,7 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	unissued := slices.DeleteFunc(slices.Clone(r.Waiting), step.IsFailure)
 	reloads := append(r.Accounts.Waits(r.snapshot()), r.Reload.Wait(r.Cluster.Namespace))
 
-	waits := slices.Concat(changes, r.Damage.Waits(r.Cluster, next.Repair),
+	waits := slices.Concat(changes, damageWaits(r, next.Repair),
 		of(wait.Reconcile, r.Failure),
 		of(opValidation, step.First(r.Blocker, unknown)),
 		of(opCertificates, unissued...),

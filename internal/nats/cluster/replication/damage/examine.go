@@ -23,7 +23,7 @@ import (
 // An examination scans all replicas of a damaged stream, to find out which of them can be copied without a loss.
 
 var (
-	// GateExamined waits for all replicas of the streams in a repair to be scanned after its request.
+	// GateExamined waits for all replicas of a damaged stream to be scanned, and again after a repair's request.
 	GateExamined = wait.Gate{Name: "ReplicasExamined", Patience: wait.Measured}
 	// gateExaminable waits for all replicas of those streams to respond, and for the kept ones to be current.
 	gateExaminable = wait.Gate{Name: "ReplicasExaminable", Patience: wait.Startup}

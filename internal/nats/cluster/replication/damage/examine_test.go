@@ -8,6 +8,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
@@ -98,6 +99,25 @@ func TestLaggingReplicaIsNoSource(t *testing.T) {
 	g.Expect(CanConclude(snap, d)).To(gomega.BeFalse())
 	d, _ = Conclude(snap, d, scans)
 	g.Expect(d.Reason).To(gomega.Equal(v1beta1.ReasonFilesDamaged))
+}
+
+func TestNoChoiceIsOfferedWhileTheReplicasAreScanned(t *testing.T) {
+	g := gomega.NewWithT(t)
+	snap, _ := examined(&v1beta1.NatsCluster{}, "!", "", "")
+	found := Result{Streams: []v1beta1.DamagedStream{{
+		GroupReference: orders, Reason: v1beta1.ReasonFilesDamaged, Damaged: []string{"a"}, Intact: []string{"b", "c"},
+		Scans: []v1beta1.ReplicaScan{{Server: "a"}},
+	}}}
+	choice := gomega.ContainElement(gomega.HaveField("Command", gomega.ContainElement("--keep")))
+
+	w := found.Waits(snap, nil, wait.Measure{})[0]
+	g.Expect(w.Gate).To(gomega.Equal(GateExamined))
+	g.Expect(w.Remedies).NotTo(choice)
+
+	snap.Settled.Replicas[orders].Replicas[1].State = replicas.Lagging // the scans cannot be compared
+	w = found.Waits(snap, nil, wait.Measure{})[0]
+	g.Expect(w.Gate).To(gomega.Equal(GateRepaired))
+	g.Expect(w.Remedies).To(choice)
 }
 
 // settle observes the snapshot for long enough to confirm its findings.

@@ -109,8 +109,15 @@ const Operation = "Damage"
 // maxWaits leaves room in status.waits for other operations.
 const maxWaits = 5
 
-// Waits returns the waits of the first entries that no repair covers.
-func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus) []wait.Wait {
+// awaitsFirstExamination reports whether the scans that usually make a choice unnecessary can run, and have not ended.
+func awaitsFirstExamination(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
+	isUnexamined := d.Reason == v1beta1.ReasonFilesDamaged && d.Examination == ""
+	return isUnexamined && NeedsExamination(snap, d) && CanConclude(snap, d)
+}
+
+// Waits returns the waits of the first entries that no repair covers. examined is the progress of the examination.
+func (r Result) Waits(snap observe.Snapshot, repair *v1beta1.RepairStatus, examined wait.Measure) []wait.Wait {
+	cluster := snap.Cluster
 	waits := lossWaits(cluster, r.Loss)
 	for _, d := range r.Streams {
 		covers := func(g v1beta1.RepairedGroup) bool { return g.GroupReference == d.GroupReference }
@@ -120,6 +127,11 @@ func (r Result) Waits(cluster *v1beta1.NatsCluster, repair *v1beta1.RepairStatus
 		}
 
 		w := Wait(cluster, d)
+		if awaitsFirstExamination(snap, d) {
+			w = GateExamined.Closed(d.Message + "; scanning the other replicas").On(d.Damaged...).
+				Measuring(examined).With(ScanAgain(cluster))
+		}
+
 		sources := replicas.Copyable(d, d.Intact)
 		misled := slices.DeleteFunc(slices.Clone(r.Misled), func(id settled.Group) bool {
 			return id.Account != d.Account || id.Stream != d.Stream || len(sources) == 0
