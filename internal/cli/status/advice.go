@@ -143,24 +143,25 @@ func (c *Cluster) advise() {
 		return
 	}
 
+	advances := !c.outdated && len(c.Waits) > 0 && lists.All(c.Waits, isLongWork)
 	grace := lists.Find(c.Waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateGracePeriod.Name })
 	failed := slices.IndexFunc(c.Members, func(m Member) bool { return m.hasFailed() && m.Pod != nil })
 	switch {
 	case c.Blocked():
 		c.suggest("Fix the cause above. For all conditions and events, run", "describe", c.Ref())
-	case grace != nil:
+	case grace != nil && !c.outdated:
 		c.say("Automatic recovery continues by itself.")
 		c.Next = append(c.Next, grace.Remedies...)
-	case c.recoversEveryFailure():
+	case c.recoversEveryFailure() && !c.outdated:
 		c.say("The recovery continues by itself.")
 	case failed >= 0:
 		m := c.Members[failed]
 		c.suggest("To find out why "+m.Name+" is not ready, run", "describe", "pod", m.Pod.Name)
-	case c.progresses() && len(c.Warnings) > 0:
+	case (c.progresses() || advances) && len(c.Warnings) > 0:
 		c.say("The operation continues by itself.")
 	case c.progresses():
 		c.say("No action is needed.")
-	case !c.outdated && len(c.Waits) > 0 && lists.All(c.Waits, isLongWork):
+	case advances:
 		c.say("No action is needed while this advances.")
 	case c.Kind == rookapi.ClusterKind.Kind && c.Health == Degraded:
 		c.suggest("For the details from the Rook toolbox, run",

@@ -24,7 +24,7 @@ func (c *Cluster) setDamage(cluster v1beta1.NatsClusterStatus) {
 	switch {
 	case agree.Reason == v1beta1.ReasonMessagesLost:
 		c.Summary = "messages are probably lost"
-	case streams == v1beta1.MaxDamagedStreams:
+	case streams > 1 && len(c.damage) == v1beta1.MaxDamagedStreams:
 		c.Summary = fmt.Sprintf("at least %d streams are damaged", streams)
 	case streams > 1:
 		c.Summary = fmt.Sprintf("%d streams are damaged", streams)

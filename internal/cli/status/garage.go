@@ -156,9 +156,10 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 
 	c.Summary = fmt.Sprintf("%d of %d partitions have quorum",
 		ptr.Deref(health.PartitionsQuorum, 0), ptr.Deref(health.Partitions, 0))
-	if meta.IsStatusConditionFalse(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated) {
+	replicated := condition(cluster.Status.Conditions, v1beta2.ConditionFullyReplicated).Status
+	if replicated == metav1.ConditionFalse {
 		c.Summary += "; not fully replicated"
-	} else if !cluster.IsHandle() {
+	} else if replicated != metav1.ConditionUnknown && !cluster.IsHandle() {
 		c.Summary += fmt.Sprintf("; replication factor %d", render.Factor(cluster))
 	}
 }

@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -125,10 +126,16 @@ func (o Operation) heading() string {
 	switch {
 	case o.Name == wait.Health || o.Name == wait.Reconcile:
 		return ""
-	case o.Total == 0 && mentions([]Operation{o}, o.Step):
+	case o.Total == 0 && o.causesNameStep():
 		return o.Name
 	}
 	return o.title()
+}
+
+// causesNameStep reports whether a cause has the step as whole words, so that osd.12 does not stand for osd.1.
+func (o Operation) causesNameStep() bool {
+	step := regexp.MustCompile(`(^|\s)` + regexp.QuoteMeta(o.Step) + `[.:;,]?(\s|$)`)
+	return slices.ContainsFunc(o.Causes, step.MatchString)
 }
 
 func (o Operation) printHeading(p *view.Printer) {

@@ -114,6 +114,28 @@ func TestEachCommandFollowsItsCauses(t *testing.T) {
 			"Cause stream b is corrupt Next Rebuild: repair demo-1 MEMBER")
 }
 
+func TestHeadingKeepsAStepThatNoCauseNames(t *testing.T) {
+	for cause, want := range map[string]string{"osd.1 is full": "Replace", "osd.12 is full": "Replace: osd.1"} {
+		if got := (Operation{Name: "Replace", Step: "osd.1", Causes: []string{cause}}).heading(); got != want {
+			t.Errorf("%s: got %q, want %q", cause, got, want)
+		}
+	}
+}
+
+func TestAdviceDoesNotIgnoreAWarningOrAStoppedOperator(t *testing.T) {
+	copying := wait.Gate{Name: "Copied", Patience: wait.Measured}.Closed("copying").
+		Measuring(wait.Measure{Item: "stream a", Position: "sequence 1"})
+	objects := garageIn(during(wait.Health, "", copying), up)
+	expectStatus(t, "garage", objects, "No action is needed while this advances")
+	warn := func(c *v1beta2.GarageCluster) { c.Status.Warnings = []string{"Almost full"} }
+	expectStatus(t, "garage", withLast(objects, warn), "continues by itself", "!No action")
+
+	objects = garageIn(during("Recovery", "garage-1", patient.Closed("stopping")), up, down)
+	expectStatus(t, "garage", objects, "The recovery continues by itself")
+	abandon := func(c *v1beta2.GarageCluster) { c.Status.Waits[0].Deadline.Time = time.Unix(1, 0) }
+	expectStatus(t, "garage", withLast(objects, abandon), "has stopped updating", "!continues")
+}
+
 func TestRestartAtTheStartOfADrainIsPlanned(t *testing.T) {
 	draining := func(nodesUp int32, age time.Duration) []client.Object {
 		objects := garageIn(during("Drain", ""), up, up, down)
