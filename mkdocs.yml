@@ -117,6 +117,8 @@ nav:
           - how-to/nats-configuration.md
           - how-to/nats-system-user.md
           - how-to/nats-scale.md
+          - how-to/nats-volumes.md
+          - how-to/nats-zones.md
           - how-to/nats-upgrade.md
           - how-to/nats-maintenance.md
           - how-to/nats-delete.md

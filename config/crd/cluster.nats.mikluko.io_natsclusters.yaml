@@ -605,8 +605,9 @@ spec:
                   restarts the servers one at a time.
                 properties:
                   advertise:
-                    description: advertise is the host:port at which peers reach this
-                      listener. By default, servers announce their Pod IPs.
+                    description: |-
+                      advertise is the host:port at which peers reach this listener. By default, servers announce their Pod IPs, except
+                      to WebSocket clients, and to leaf nodes if their Service is a LoadBalancer or NodePort.
                     maxLength: 259
                     pattern: ^(([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5})?$
                     type: string
@@ -787,8 +788,9 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                   service:
-                    description: service customizes the listener's Service. Changing
-                      it restarts no server.
+                    description: |-
+                      service customizes the listener's Service. Changing it restarts no server, unless that opens the leafnodes port to
+                      the outside or closes it, and advertise is not set.
                     properties:
                       annotations:
                         additionalProperties:
@@ -1396,8 +1398,9 @@ spec:
                   Changing it restarts the servers one at a time.
                 properties:
                   advertise:
-                    description: advertise is the host:port at which peers reach this
-                      listener. By default, servers announce their Pod IPs.
+                    description: |-
+                      advertise is the host:port at which peers reach this listener. By default, servers announce their Pod IPs, except
+                      to WebSocket clients, and to leaf nodes if their Service is a LoadBalancer or NodePort.
                     maxLength: 259
                     pattern: ^(([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5})?$
                     type: string
@@ -1541,8 +1544,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   service:
-                    description: service customizes the listener's Service. Changing
-                      it restarts no server.
+                    description: |-
+                      service customizes the listener's Service. Changing it restarts no server, unless that opens the leafnodes port to
+                      the outside or closes it, and advertise is not set.
                     properties:
                       annotations:
                         additionalProperties:
@@ -1987,8 +1991,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   service:
-                    description: service customizes the listener's Service. Changing
-                      it restarts no server.
+                    description: |-
+                      service customizes the listener's Service. Changing it restarts no server, unless that opens the leafnodes port to
+                      the outside or closes it, and advertise is not set.
                     properties:
                       annotations:
                         additionalProperties:
@@ -2348,7 +2353,9 @@ spec:
                 - message: serverTags values may contain only A-Z a-z 0-9 _ . -
                   rule: self.all(k, !self[k].matches(r'[^\w.-]'))
               service:
-                description: service customizes the client Service. Mutable.
+                description: |-
+                  service customizes the client Service. With the type LoadBalancer or NodePort, the servers announce no Pod IPs to
+                  clients, so a change between those and ClusterIP restarts the servers one at a time. Mutable.
                 properties:
                   annotations:
                     additionalProperties:
@@ -3326,8 +3333,9 @@ spec:
                   one at a time.
                 properties:
                   advertise:
-                    description: advertise is the host:port at which peers reach this
-                      listener. By default, servers announce their Pod IPs.
+                    description: |-
+                      advertise is the host:port at which peers reach this listener. By default, servers announce their Pod IPs, except
+                      to WebSocket clients, and to leaf nodes if their Service is a LoadBalancer or NodePort.
                     maxLength: 259
                     pattern: ^(([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5})?$
                     type: string
@@ -3471,8 +3479,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   service:
-                    description: service customizes the listener's Service. Changing
-                      it restarts no server.
+                    description: |-
+                      service customizes the listener's Service. Changing it restarts no server, unless that opens the leafnodes port to
+                      the outside or closes it, and advertise is not set.
                     properties:
                       annotations:
                         additionalProperties:
@@ -5073,8 +5082,9 @@ spec:
             || has(self.spec.jetstream) == has(oldSelf.spec.jetstream)
         - fieldPath: .spec.replicas
           message: with jetstream, replicas cannot change between 1 and more than
-            1, because the servers would delete their streams; create a new NatsCluster
-            and migrate with a stream mirror or backup and restore
+            1, because the servers would delete their streams; to keep the URL, the
+            messages and the consumers, follow 'Scale from or to one server' in the
+            NATS scaling guide
           reason: FieldValueForbidden
           rule: (has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady)
             || !has(self.spec.jetstream) || !has(oldSelf.spec.jetstream) || (self.spec.replicas

@@ -109,8 +109,8 @@ const (
 	secretRefused   = "spec.routes.tls.secretRef: Invalid value: secretRef cannot be set when " +
 		"routes.tls.enabled is false"
 	standaloneBoundary = "spec.replicas: Forbidden: with jetstream, replicas cannot change between 1 and more than " +
-		"1, because the servers would delete their streams; create a new NatsCluster and migrate with a stream " +
-		"mirror or backup and restore"
+		"1, because the servers would delete their streams; to keep the URL, the messages and the consumers, " +
+		"follow 'Scale from or to one server' in the NATS scaling guide"
 	jetstreamImmutable = "spec.jetstream: Forbidden: jetstream cannot be enabled or disabled after creation, " +
 		"because servers would lose their streams or have no quorum during the rollout; " +
 		"create a new NatsCluster and migrate the clients"

@@ -43,7 +43,7 @@ func TestSingleServer(t *testing.T) {
 	cluster.Spec.Replicas = 3
 	err := l.Client.Update(t.Context(), cluster)
 	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.replicas") ||
-		!strings.Contains(err.Error(), "create a new NatsCluster") {
+		!strings.Contains(err.Error(), "Scale from or to one server") {
 		t.Errorf("1 to 3 servers: %v", err)
 	}
 

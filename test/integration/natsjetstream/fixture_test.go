@@ -116,6 +116,13 @@ func (f *fixture) serve(size int, settings map[string]any, options ...nats.Optio
 	program, err := realnats.Program()
 	f.Must(err)
 	f.servers, err = realnats.Make(cmp.Or(f.program, program), f.TempDir(), size, func(dir string) map[string]any {
+		if store, isSet := settings["jetstream"].(map[string]any); isSet && store["store_dir"] == nil {
+			store = maps.Clone(store)
+			store["store_dir"] = filepath.Join(dir, "jetstream")
+			own := maps.Clone(settings)
+			own["jetstream"] = store
+			return own
+		}
 		if settings != nil {
 			return settings
 		}

@@ -13,7 +13,8 @@ type Listener struct {
 	// tls selects the certificate. By default, connections are not encrypted.
 	// +optional
 	TLS CertificateSource `json:"tls,omitzero"`
-	// service customizes the listener's Service. Changing it restarts no server.
+	// service customizes the listener's Service. Changing it restarts no server, unless that opens the leafnodes port to
+	// the outside or closes it, and advertise is not set.
 	// +optional
 	Service *ServiceTemplate `json:"service,omitempty"`
 	// from lists the peers that the NetworkPolicy allows to reach the port. If it is empty, the WebSocket and MQTT ports
@@ -27,7 +28,8 @@ type Listener struct {
 // AdvertisedListener is a Listener whose address the servers announce to their peers.
 type AdvertisedListener struct {
 	Listener `json:",inline"`
-	// advertise is the host:port at which peers reach this listener. By default, servers announce their Pod IPs.
+	// advertise is the host:port at which peers reach this listener. By default, servers announce their Pod IPs, except
+	// to WebSocket clients, and to leaf nodes if their Service is a LoadBalancer or NodePort.
 	// +optional
 	// +kubebuilder:validation:MaxLength=259
 	// +kubebuilder:validation:Pattern=`^(([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):[0-9]{1,5})?$`

@@ -48,6 +48,7 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 		r.resolveLinks,
 		r.readExtraConfig,
 		r.readExtraFiles,
+		r.readServices,
 		r.readEncryptionKeys,
 		r.compareStorageClasses, // checkSpec rejects a change that needs new volumes, if servers cannot be replaced
 		r.checkSpec,

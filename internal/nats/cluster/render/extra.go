@@ -56,6 +56,8 @@ func (p *plan) planSections(in Input) error {
 		p.sections[l.Name] = l.section(p.cluster, p.listenerTLSAt(l.Name, l.dir()))
 	}
 
+	p.planAdvertising(in.StillAdvertising)
+
 	if len(spec.LeafRemotes) > 0 {
 		remotes, names, files := leafRemotes(in.LeafRemotes, hasOwnRoots(spec.PodTemplate.Spec))
 		p.remotes = strings.Join(names, " ")

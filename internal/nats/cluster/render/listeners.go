@@ -3,6 +3,7 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -176,7 +177,10 @@ func serviceFrom(p plan, name string, from *v1beta1.ServiceTemplate, port corev1
 		},
 	}
 
-	service.Annotations = template.Annotations
+	service.Annotations = maps.Clone(template.Annotations)
+	if slices.Contains(p.hidingServices, name) {
+		metav1.SetMetaDataAnnotation(&service.ObjectMeta, v1beta1.AnnotationHidesPodIPs, "true")
+	}
 	if template.LoadBalancerClass != "" {
 		service.Spec.LoadBalancerClass = &template.LoadBalancerClass
 	}

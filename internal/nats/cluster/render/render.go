@@ -25,6 +25,8 @@ type plan struct {
 	limits              limits
 	runtime             podspec.Runtime
 	mesh                Mesh
+	// hidingServices names the Services that get AnnotationHidesPodIPs.
+	hidingServices []string
 	// grown and regrowing are those of Input.
 	grown     []v1beta1.GrownVolume
 	regrowing map[string]int64

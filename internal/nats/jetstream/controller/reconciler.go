@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/mirrorstatus"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/refusal"
 )
 
 const (
@@ -188,6 +189,7 @@ func retryDelay(r managed.Resource, conditionType string, now time.Time) time.Du
 // explain converts the error of a reconcile to a problem.
 func (s *session) explain(err error) error {
 	p, known := errors.AsType[*resource.Problem](err)
+	explained, isExplained := errors.AsType[*refusal.Error](err)
 	switch {
 	case access.IsMomentary(err):
 		return resource.Skip(pollInterval, err.Error())
@@ -196,6 +198,8 @@ func (s *session) explain(err error) error {
 		p = resource.Waiting(v1beta1.ReasonSyncFailed, "Cannot delete %s: %v.", s.Title(), err).Because(err)
 	case jsapi.IsReconfiguring(err):
 		p = s.reconfiguring()
+	case isExplained:
+		p = s.refused(explained)
 	case jsapi.IsConflict(err):
 		p = resource.Waiting(v1beta1.ReasonConflict,
 			"The configuration conflicts with another stream, a consumer or a limit: %v.", err).

@@ -224,6 +224,7 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 		err = s.fillSpec(ctx, state.Current.Config)
 	case next.Action == lifecycle.Recreate:
 		err = s.api.ValidateConsumer(ctx, next.Desired)
+		err = s.explainRefusal(ctx, nil, next.Desired, err)
 		if err == nil {
 			err = s.deleteIfOwned(ctx, next.Cause)
 		}
@@ -242,7 +243,7 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info, error) {
 	info, err := s.api.Create(ctx, s.Spec.ServerName(), next.Desired)
 	if err != nil {
-		return nil, err
+		return nil, s.explainRefusal(ctx, nil, next.Desired, err)
 	}
 
 	s.recordChange(info, next.Declared)

@@ -51,7 +51,7 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 		return current, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, s.explainRefusal(ctx, current.Config, request, err)
 	}
 
 	s.recordChange(info, next.Declared)

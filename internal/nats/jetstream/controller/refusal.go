@@ -1,0 +1,34 @@
+package controller
+
+import (
+	"context"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/resource"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/refusal"
+)
+
+// explainRefusal adds the conflicting object or the exceeded limit to the error of a request. current may be nil.
+func (s *session) explainRefusal(ctx context.Context, current, request config.Config, err error) error {
+	return refusal.Request{
+		API:           s.api,
+		Name:          s.Spec.ServerName(),
+		Config:        request,
+		Current:       current,
+		Resource:      s.identity,
+		SharesAccount: s.connection.Namespace != s.key.Namespace,
+	}.Explain(ctx, err)
+}
+
+// refused returns the problem of an explained refusal. A change of another object can end it.
+func (s *session) refused(err *refusal.Error) *resource.Problem {
+	const format = "%s. The server replied: %v."
+	if jsapi.IsConflict(err) {
+		return resource.Waiting(v1beta1.ReasonConflict, format, err.Cause, err).With(wait.Do(err.Advice)).
+			After(retryDelay(s.Resource, v1beta1.ConditionSynced, s.Clock.Now()))
+	}
+	return resource.Waiting(v1beta1.ReasonSyncFailed, format, err.Cause, err).With(wait.Do(err.Advice)).Because(err)
+}

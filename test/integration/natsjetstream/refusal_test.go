@@ -1,0 +1,93 @@
+//go:build integration
+
+package natsjetstream
+
+import (
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+)
+
+// serveAccounts starts servers with 20Gi of files and 1Gi of memory. The controller's account has the given limits.
+func serveAccounts(t *testing.T, servers int, limits map[string]any) *fixture {
+	t.Helper()
+	f := newFixture(t, 1)
+	users := []any{map[string]any{"user": "own", "password": "own"}}
+	f.serve(servers, map[string]any{
+		"jetstream":    map[string]any{"max_file_store": 20 << 30, "max_memory_store": 1 << 30},
+		"accounts":     map[string]any{"OWN": map[string]any{"jetstream": limits, "users": users}},
+		"no_auth_user": "own",
+	})
+	f.connect()
+	f.run(f.user, f.intercept)
+	return f
+}
+
+func TestRefusalNamesWhatTheServersLack(t *testing.T) {
+	f := serveAccounts(t, 3, map[string]any{})
+	f.createSynced("Stream", "first", "replicas: 3, maxBytes: 15Gi")
+	second := f.create("Stream", "second", "replicas: 3, maxBytes: 10Gi")
+	f.await(second, "Ready=False/SyncFailed", "needs 10Gi of file storage on 3 servers", "other streams reserve 15Gi",
+		"spec.maxBytes", "spec.jetstream.limits.maxFileStore")
+	f.edit(second, "maxBytes: 1Gi", synced)
+
+	f.await(f.create("Stream", "cache", "storage: Memory, maxBytes: 2Gi"), "needs 2Gi of memory on a server",
+		"maxMemoryStore")
+	f.await(f.create("Stream", "wide", "replicas: 5"), "needs 5 servers", "Lower spec.replicas")
+	f.await(f.create("Stream", "tagged", "placement: {tags: [ssd]}"), "with matching tags", "'ssd'", "spec.serverTags")
+
+	f.createSynced("Stream", "single", "")
+	f.await(f.create("Consumer", "c", "streamRef: {name: single}, replicas: 3"), "3 replicas, and stream single has 1")
+}
+
+func TestRefusalNamesTheLimitOfTheAccount(t *testing.T) {
+	f := serveAccounts(t, 3, map[string]any{
+		"max_file": 10 << 30, "max_mem": 64 << 20, "max_streams": 2, "max_consumers": 2, "max_ack_pending": 50,
+		"disk_max_stream_bytes": 3 << 30,
+	})
+	f.createSynced("Stream", "first", "replicas: 3, maxBytes: 2Gi, maxConsumers: 1")
+	second := f.create("Stream", "second", "replicas: 3, maxBytes: 2Gi")
+	f.await(second, "may use 10Gi of file storage, its other streams reserve 6Gi, and this one needs 6Gi", "diskStorage")
+	f.edit(second, "replicas: 1, maxBytes: 4Gi", "allows 3Gi of file storage per stream", "diskMaxStreamBytes")
+	f.edit(second, "maxBytes: 1Gi", synced)
+	f.await(f.create("KeyValue", "third", "maxBytes: 1Mi"), "limit of 2 streams", "limit streams")
+
+	f.createSynced("Consumer", "a", "streamRef: {name: first}")
+	f.await(f.create("Consumer", "b", "streamRef: {name: first}"), "first has reached its limit of 1", "maxConsumers")
+	f.createSynced("Consumer", "c", "streamRef: {name: second}")
+	last := f.createSynced("Consumer", "d", "streamRef: {name: second}")
+	f.await(f.create("Consumer", "e", "streamRef: {name: second}"), "the account's limit of 2 consumers")
+	f.edit(last, "maxAckPending: 60", "Ready=False/Conflict", "exceeds the limit of the account")
+}
+
+func TestRefusalNamesTheConflictingObject(t *testing.T) {
+	f := start(t)
+	f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "LEGACY", Subjects: []string{"old.>"}}))
+	f.createSynced("Stream", "jobs", "name: JOBS, subjects: [jobs.*], retention: WorkQueue")
+
+	late := f.create("Stream", "late", "subjects: [free, jobs.eu]")
+	f.await(late, "Ready=False/Conflict", "Subject jobs.eu overlaps with stream JOBS (NatsStream jobs)")
+	f.edit(late, "subjects: [free]", synced)
+	f.edit(late, "subjects: [free, old.eu]", "Subject old.eu overlaps with stream LEGACY")
+
+	f.createSynced("Consumer", "eu", "streamRef: {name: jobs}, filterSubject: jobs.eu")
+	f.createSynced("Consumer", "us", "streamRef: {name: jobs}, filterSubject: jobs.us")
+	f.await(f.create("Consumer", "again", "streamRef: {name: jobs}, filterSubject: jobs.eu"),
+		"overlaps with consumer eu (NatsConsumer eu).")
+}
+
+// Two namespaces use one account, and only one of them has its credentials.
+func TestRefusalNamesNoObjectOfAnotherNamespace(t *testing.T) {
+	f, _, _, ref := shareConnection(t)
+	tenant := f.Namespace
+	f.Namespace = f.watched[0]
+	f.createSynced("Stream", "payroll", "subjects: [pay.secret]")
+	f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "MERGER", Subjects: []string{"pay.hidden"}}))
+
+	f.Namespace = tenant
+	f.createSynced("Stream", "own", ref+", subjects: [pay.own]")
+	probe := f.create("Stream", "probe", ref+`, subjects: ["pay.>"]`)
+	f.await(probe, "a stream that this namespace does not manage", "stream own (NatsStream own)")
+	f.Expect(f.conditions(probe)).NotTo(gomega.MatchRegexp("payroll|secret|MERGER|hidden|" + f.watched[0]))
+}
