@@ -10,7 +10,7 @@ import (
 )
 
 // By default, the servers announce their Pod IPs, to which a client then reconnects. Clients outside Kubernetes cannot
-// reach those. A running server keeps announcing the addresses that it has learned, so turning that off needs a restart.
+// reach those. A running server keeps announcing the addresses that it has learned, so turning that off restarts it.
 
 // OutsideServices returns the names of the Services through which clients or leaf nodes can come from outside. That
 // includes every WebSocket Service, because it is usually behind an Ingress.

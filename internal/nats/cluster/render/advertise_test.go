@@ -15,6 +15,7 @@ func TestPodIPsAreHiddenFromOutsideClients(t *testing.T) {
 	type spec = v1beta1.NatsClusterSpec
 	nodePort := &v1beta1.ServiceTemplate{Type: corev1.ServiceTypeNodePort}
 	outside := v1beta1.Listener{Service: nodePort}
+	named := v1beta1.AdvertisedListener{Advertise: "a:1"}
 	leaves := func(listener v1beta1.AdvertisedListener) func(*spec) {
 		return func(s *spec) {
 			s.Leafnodes = &listener
@@ -30,7 +31,7 @@ func TestPodIPsAreHiddenFromOutsideClients(t *testing.T) {
 		"ClusterIP":            {func(*spec) {}, "false false"},
 		"NodePort":             {func(s *spec) { s.Service = nodePort }, "true false"},
 		"WebSocket":            {func(s *spec) { s.WebSocket = &v1beta1.AdvertisedListener{} }, "true false"},
-		"WebSocket by name":    {func(s *spec) { s.WebSocket = &v1beta1.AdvertisedListener{Advertise: "a:1"} }, "false false"},
+		"WebSocket by name":    {func(s *spec) { s.WebSocket = &named }, "false false"},
 		"leaf nodes inside":    {leaves(v1beta1.AdvertisedListener{}), "false false"},
 		"leaf nodes outside":   {leaves(v1beta1.AdvertisedListener{Listener: outside}), "false true"},
 		"leaf nodes by a name": {leaves(v1beta1.AdvertisedListener{Listener: outside, Advertise: "a:1"}), "false false"},

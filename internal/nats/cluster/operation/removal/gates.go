@@ -35,8 +35,8 @@ var (
 	gateRecovered = wait.Gate{Name: "ServerRecovered"}
 	// GatePlaced waits for NATS to find servers for all replicas. Copying them is a separate wait.
 	GatePlaced = wait.Gate{Name: "ReplicasPlaced", Patience: 30 * time.Minute}
-	// gateInventory waits for the meta leader to list what exists only on a server that is down. Until then, only a consent
-	// for the whole volume permits its removal.
+	// gateInventory waits for the meta leader to list what exists only on a server that is down. Until then, only a
+	// consent for the whole volume permits its removal.
 	gateInventory = wait.Gate{Name: "LostStreamsListed", Patience: wait.Startup}
 	// gateCordoned waits for a server that leaves to be excluded from stream placement.
 	gateCordoned = wait.Gate{Name: "ServerCordoned", Patience: wait.Brief}
