@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/testjwt"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -72,7 +73,9 @@ func TestReplacementOfAPendingServerBlocks(t *testing.T) {
 	p.until("demo", "requested", func(c *v1beta1.NatsCluster) bool { return len(c.Annotations) == 0 })
 	p.annotate(v1beta1.AnnotationAcceptDataLoss, "demo-3:an-earlier-volume")
 	blocked := p.until("demo", "blocked", func(c *v1beta1.NatsCluster) bool {
-		return len(c.Annotations) == 0 && reason(v1beta1.ConditionProgressing, v1beta1.ReasonReplacementBlocked)(c)
+		isListed := observe.LastSeen(c, "demo-3").InventoryVolumeUID != ""
+		return len(c.Annotations) == 0 && isListed &&
+			reason(v1beta1.ConditionProgressing, v1beta1.ReasonReplacementBlocked)(c)
 	})
 	p.Expect(conditionsOf(blocked)).To(gomega.ContainSubstring("accept-data-loss=demo-3:%s", pvc.UID))
 	p.Expect(conditionsOf(blocked)).To(gomega.ContainSubstring("can discard stream %s", stream))
