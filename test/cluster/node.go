@@ -100,7 +100,12 @@ func (c *Cluster) DestroyVolumes(node string) error {
 	if err != nil {
 		return err
 	}
-	return os.RemoveAll(dir)
+
+	volumes, err := filepath.Glob(filepath.Join(dir, "*")) // with VolumeDisks, dir itself is a mount point
+	for _, volume := range volumes {
+		err = errors.Join(err, os.RemoveAll(volume))
+	}
+	return err
 }
 
 // DamageFile inverts length bytes of a file, starting at offset, and flushes the result.

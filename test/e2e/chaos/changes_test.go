@@ -138,7 +138,7 @@ func (r *run) applyManifests() error {
 	r.Must(err)
 	var text bytes.Buffer
 	r.Must(manifests.Execute(&text, map[string]any{
-		"Spec": r.spec, "Rotations": r.rotations, "Namespace": r.Namespace, "Flush": *flush,
+		"Spec": r.spec, "Rotations": r.rotations, "Namespace": r.Namespace, "Flush": *flush, "Policy": *policy,
 		"Image": map[bool]string{true: images.ShortDelayGarage()}[*shortDelay],
 	}))
 	if tier.Seed()%2 == 1 {

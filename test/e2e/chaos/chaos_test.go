@@ -32,13 +32,14 @@ var (
 	length     = flag.Duration("length", 15*time.Minute, "how long changes and faults are injected")
 	flush      = flag.Bool("flush", true, "whether the servers flush each write; without it, the run should fail")
 	shortDelay = flag.Bool("short-delay", false, "whether Garage is the test build, whose drains take minutes")
-
-	serverNodes = []string{"node-0", "node-1", "node-2", "node-3"}
+	policy     = flag.Bool("policy", false, "whether recovery is automatic, so that no single fault may need a command")
 )
 
 const (
 	// clientNode runs the load generator, which keeps its records in memory. It has no faults and no servers.
-	clientNode = "node-4"
+	clientNode = "node-0"
+	// mostMembers is the largest size of a cluster, and one more during a replacement.
+	mostMembers = 5
 	// syncInterval is how often the manifests are applied again, as by a GitOps tool.
 	syncInterval = 20 * time.Second
 	// recoveryLimit allows for several Garage drains, which take at least eleven minutes each.
@@ -62,7 +63,7 @@ type system struct {
 	memberLabel, container string
 	// servingLabel is on the Pods that the clients' Service selects.
 	servingLabel string
-	// fragile matches the files that can be damaged, as PVC/PATTERN. They all belong to one member.
+	// fragile matches the files that can be damaged, as VOLUME/PATTERN. The first pattern has the clients' data.
 	fragile []string
 
 	// install, if set, completes the installation once the namespace is known.
@@ -72,6 +73,8 @@ type system struct {
 	verifyLoad func(*run) ledger.Report
 	// replace returns the arguments with which kubectl requests the replacement of a member.
 	replace func(member string) []string
+	// scan returns the arguments with which kubectl makes the servers read all their data, as their schedule would.
+	scan func() []string
 	// rotate, if set, adds what a rotation needs besides the manifests.
 	rotate func(*run)
 	// identify returns the public identity of the credential in a Secret.
@@ -97,9 +100,18 @@ type run struct {
 	replaced map[types.UID]string
 	damages  int
 
+	// nodes are the Kubernetes nodes for the servers that have not been destroyed, and lost the members that were.
+	nodes, lost []string
+	flips       []flip
+	scannedAt   time.Time
+	// single is the only fault since the cluster was healthy, while the policy must handle it. Otherwise it is "".
+	single Kind
+
 	// steps have not begun, and active have not ended.
 	steps  []Step
 	active []*disturbance
+	// endsAt is the elapsed time after which only a lasting fault is postponed.
+	endsAt time.Duration
 	// calmSince is when the last disturbance ended.
 	calmSince time.Time
 	// undisturbed is calmSince while no disturbance is active, and otherwise nil. Any goroutine may read it.
@@ -120,9 +132,15 @@ func TestChaos(t *testing.T) {
 	if *shortDelay && *systemName != "garage" {
 		t.Fatal("-short-delay needs SYSTEM=garage")
 	}
+	if *length == 0 && !*policy {
+		t.Fatal("LENGTH=0 needs POLICY=1")
+	}
+
 	name := fmt.Sprintf("%s-%d", *systemName, tier.Seed())
-	shard := &framework.Shard{Name: "chaos-" + name, Nodes: len(serverNodes) + 1, VolumeDisks: true}
-	r := &run{Test: shard.Start(t, sys.operator), system: sys, waits: map[waitKey]*openWait{}}
+	nodes := serverNodes()
+	sys.operator = sys.operator.WithValues(fmt.Sprint("automaticRecovery.enabled=", *policy))
+	shard := &framework.Shard{Name: "chaos-" + name, Nodes: len(nodes) + 1, VolumeDisks: true}
+	r := &run{Test: shard.Start(t, sys.operator), system: sys, nodes: nodes, waits: map[waitKey]*openWait{}}
 	r.setUp()
 
 	result := "the data was not verified"
@@ -132,13 +150,30 @@ func TestChaos(t *testing.T) {
 	stopWatching := r.inBackground(r.sampleWrites, guests.watch)
 	defer stopWatching()
 
-	r.disturb(Plan(tier.Seed(), *length))
-	r.recoverAsUser()
+	if *policy {
+		r.surviveAlone(Singles(tier.Seed(), *length))
+	}
+	if *length > 0 && !r.Failed() {
+		r.disturb(Plan(tier.Seed(), *length), *length)
+		r.recoverAsUser()
+	}
 	stopWatching()
 	guests.verify()
 	report := r.verifyLoad(r)
 	result = fmt.Sprintf("%d %s acknowledged, %d lost", report.Acknowledged, report.Unit, report.Faults[ledger.Lost])
 	r.history.Printf("%s", result)
+}
+
+// serverNodes returns enough Kubernetes nodes for each member to have its own until the last one is lost.
+func serverNodes() (names []string) {
+	count := mostMembers
+	if *policy && *length > 0 { // an earlier loss is among the single faults
+		count++
+	}
+	for i := range count {
+		names = append(names, fmt.Sprint("node-", i+1))
+	}
+	return names
 }
 
 func (r *run) setUp() {
@@ -158,7 +193,7 @@ func (r *run) setUp() {
 			return len(problems) == 0, strings.Join(problems, "\n")
 		}))
 	})
-	r.Without(serverNodes, func() { r.load = r.startLoad(r) })
+	r.Without(r.nodes, func() { r.load = r.startLoad(r) })
 	r.Must(r.kubectl("cordon", clientNode))
 }
 
@@ -201,9 +236,27 @@ func (r *run) sampleWrites(ctx context.Context) {
 	}
 }
 
-// disturb carries out the steps, and returns when the last has ended.
-func (r *run) disturb(steps []Step) {
-	r.steps = steps
+// surviveAlone injects each fault into a healthy cluster, which must recover without the user.
+func (r *run) surviveAlone(steps []Step) {
+	for _, step := range steps {
+		r.single = step.Kind
+		r.disturb([]Step{step}, 0)
+		if !r.recoverAsUser() {
+			break
+		}
+	}
+	r.single = ""
+}
+
+// disturb carries out the steps, whose times count from now. It returns when the last has ended.
+func (r *run) disturb(steps []Step, length time.Duration) {
+	start := r.history.Elapsed()
+	r.endsAt = start + length
+	for _, step := range steps {
+		step.At += start
+		r.steps = append(r.steps, step)
+	}
+
 	r.Must(wait.PollUntilContextCancel(r.Context(), 2*time.Second, true, func(context.Context) (bool, error) {
 		r.end(func(d *disturbance) bool { return time.Since(d.since) >= d.For })
 		r.tend()
@@ -218,11 +271,13 @@ func (r *run) disturb(steps []Step) {
 		}
 		return len(r.steps) == 0 && len(r.active) == 0, nil
 	}))
+	r.calmSince = time.Now()
 	r.history.Printf("all faults have ended")
 }
 
-// recoverAsUser follows the remedies until the cluster has the last spec and stays healthy.
-func (r *run) recoverAsUser() {
+// recoverAsUser follows the remedies until the cluster has the last spec and stays healthy. It reports whether that
+// happened.
+func (r *run) recoverAsUser() bool {
 	var problems []string
 	unhealthyAt := time.Now()
 	err := wait.PollUntilContextTimeout(r.Context(), 2*time.Second, recoveryLimit, true,
@@ -234,9 +289,10 @@ func (r *run) recoverAsUser() {
 		})
 	if err != nil {
 		r.Errorf("the cluster did not recover: %v\n%s", err, strings.Join(problems, "\n"))
-		return
+		return false
 	}
 	r.history.Printf("the cluster has recovered")
+	return true
 }
 
 // tend does what a GitOps tool and a user on call would do now. It returns what is not as it should be.
@@ -249,6 +305,7 @@ func (r *run) tend() []string {
 	r.checkRestarts(resources)
 	if len(r.active) == 0 {
 		r.followRemedies()
+		r.repeatScan()
 	}
 	return r.problems(resources)
 }

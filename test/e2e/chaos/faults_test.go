@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -62,6 +63,7 @@ func (r *run) end(matches func(*disturbance) bool) {
 func (r *run) target(step Step) *corev1.Pod {
 	pods, err := r.servers(r.Context())
 	r.Must(err)
+	pods = slices.DeleteFunc(pods, r.isOnLostNode)
 	if len(pods) == 0 {
 		r.postpone(step)
 		return nil
@@ -74,9 +76,15 @@ func (r *run) inject(step Step) {
 	case OperatorCrash:
 		r.crashOperators()
 	case Blackout:
-		r.cutPower(step, "all nodes", serverNodes...)
+		r.cutPower(step, "all nodes", slices.Clone(r.nodes)...)
 	case Damage:
 		r.damage(step)
+	case BitFlip:
+		r.flipBit(step)
+	case OperatorAway:
+		r.stopOperators(step)
+	case NodeLoss:
+		r.destroyNode(step)
 	default:
 		if pod := r.target(step); pod != nil {
 			r.injectAt(step, pod)
@@ -134,10 +142,11 @@ func (r *run) crashOperators() {
 // damage changes a file while its node is off, so that the server has no copy of it in memory. It postpones the step if
 // the member has no such file, as during its replacement.
 func (r *run) damage(step Step) {
-	node, files := r.fragileFiles(step)
+	pattern := r.fragile[step.Choice%len(r.fragile)]
+	pvc, files := r.fragileFiles(pattern)
 	if len(files) > 0 {
-		r.cutPower(step, node, node)
-		_, files = r.fragileFiles(step)
+		r.cutPower(step, nodeOf(pvc), nodeOf(pvc))
+		_, files = r.fragileFiles(pattern)
 	}
 	if len(files) == 0 {
 		r.postpone(step)
@@ -156,31 +165,71 @@ func (r *run) damage(step Step) {
 	r.history.Printf("inverted byte %d of %s", offset, file)
 }
 
-// fragileFiles returns the files of the kind that the step selects, and their Kubernetes node.
-func (r *run) fragileFiles(step Step) (node string, files []string) {
-	name, pattern, _ := strings.Cut(r.fragile[step.Choice%len(r.fragile)], "/")
-	var pvc corev1.PersistentVolumeClaim
-	r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), client.ObjectKey{Namespace: r.Namespace, Name: name}, &pvc)))
-	if pvc.Spec.VolumeName == "" {
-		return "", nil
-	}
-	files, err := filepath.Glob(filepath.Join(r.VolumeDir(name), pattern))
+// victim returns the member with ordinal 1, and one of its PVCs. Every fault that destroys data hits that member,
+// because a write can be acknowledged with two replicas. Of a Garage node and its replacement, it returns the older.
+// The PVC is nil if the member has no Pod or no volume now.
+func (r *run) victim(volume string) (member string, oldest *corev1.PersistentVolumeClaim) {
+	pods, err := r.servers(r.Context())
 	r.Must(err)
-	return pvc.Annotations["volume.kubernetes.io/selected-node"], slices.DeleteFunc(files, func(file string) bool {
+	for _, pod := range slices.DeleteFunc(pods, r.isOnLostNode) {
+		name := pod.Labels[r.memberLabel]
+		if !strings.HasSuffix(name, "-1") {
+			continue
+		}
+
+		pvc := &corev1.PersistentVolumeClaim{}
+		key := client.ObjectKey{Namespace: r.Namespace, Name: volume + "-" + pod.Name}
+		r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), key, pvc)))
+		isOldest := oldest == nil || pvc.CreationTimestamp.Before(&oldest.CreationTimestamp)
+		if pvc.Spec.VolumeName != "" && pvc.DeletionTimestamp == nil && isOldest {
+			member, oldest = name, pvc
+		}
+	}
+	return member, oldest
+}
+
+func nodeOf(pvc *corev1.PersistentVolumeClaim) string {
+	return pvc.Annotations["volume.kubernetes.io/selected-node"]
+}
+
+// fragileFiles returns the victim's files that match VOLUME/PATTERN, and their PVC.
+func (r *run) fragileFiles(fragile string) (*corev1.PersistentVolumeClaim, []string) {
+	volume, pattern, _ := strings.Cut(fragile, "/")
+	_, pvc := r.victim(volume)
+	if pvc == nil {
+		return nil, nil
+	}
+
+	dir, err := r.Cluster.VolumeDir(nodeOf(pvc), pvc.Spec.VolumeName)
+	r.Must(err)
+	files, err := filepath.Glob(filepath.Join(dir, pattern))
+	r.Must(err)
+	return pvc, slices.DeleteFunc(files, func(file string) bool {
 		info, err := os.Stat(file)
-		return err != nil || info.Size() < 8
+		return err != nil || info.Size() < 8 || isUnused.MatchString(filepath.Base(file))
 	})
 }
 
-// postpone repeats a step a little later with its next choice, unless the run is over by then.
+// isUnused matches the files that Garage is still writing, or has set aside.
+var isUnused = regexp.MustCompile(`\.(tmp|corrupted)`)
+
+// lastingFaultLimit is how long a lasting fault may be postponed after the end of the run. It allows for a drain.
+const lastingFaultLimit = 30 * time.Minute
+
+// postpone repeats a step a little later with its next choice, unless the run is over by then. A run must not pass
+// without one of its lasting faults.
 func (r *run) postpone(step Step) {
 	step.At, step.Choice = r.history.Elapsed()+20*time.Second, step.Choice+1
-	if step.At > *length {
+	isOptional := !slices.Contains(LastingFaults, step.Kind) || (step.Kind == BitFlip && len(r.flips) > 0)
+	switch {
+	case isOptional && step.At > r.endsAt:
 		r.history.Printf("skipped %s: it has no target", step.Kind)
-		return
+	case step.At > r.endsAt+lastingFaultLimit:
+		r.Errorf("the %s never had a target", step.Kind)
+	default:
+		r.steps = append(r.steps, step)
+		slices.SortStableFunc(r.steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	}
-	r.steps = append(r.steps, step)
-	slices.SortStableFunc(r.steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 }
 
 // noticedAfter is when an operator must know of an outage, even if it was about to act when that began.
@@ -204,7 +253,7 @@ func (r *run) checkRestarts(resources []resource) {
 	}
 	for _, was := range before {
 		stays := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return p.UID == was.UID && p.DeletionTimestamp == nil })
-		stays = stays || r.isLeaving(was.Labels[r.memberLabel])
+		stays = stays || r.isLeaving(was.Labels[r.memberLabel]) || r.isOnLostNode(was)
 		if framework.PodReady(&was) && !stays && !slices.Contains(r.active[i].nodes, was.Spec.NodeName) {
 			r.Errorf("%s was stopped during the %s of %v", was.Name, r.active[i].Kind, r.active[i].nodes)
 		}

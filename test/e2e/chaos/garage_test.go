@@ -35,7 +35,7 @@ func garageSystem() system {
 		},
 		pruned:     []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
 		conditions: []string{v1beta2.ConditionFullyReplicated},
-		fragile:    []string{"data-garage-storage-1-0/??/??/*", "metadata-garage-storage-1-0/db.lmdb/data.mdb"},
+		fragile:    []string{"data/??/??/*", "metadata/db.lmdb/data.mdb"},
 		startLoad: func(r *run) *ledger.Client {
 			f := garageenv.Wrap(r.Test)
 			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5", "--bound=20m")
@@ -49,6 +49,9 @@ func garageSystem() system {
 		},
 		replace: func(node string) []string {
 			return []string{"annotate", "garagenode/" + node, v1beta2.AnnotationCycle + "=true"}
+		},
+		scan: func() []string {
+			return []string{"annotate", "--overwrite", "garagecluster/garage", v1beta2.AnnotationScrubCommand + "=start"}
 		},
 		identify: func(secret map[string][]byte) string { return string(secret["access-key-id"]) },
 		accepts:  garageAccepts,

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nkeys"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	natsauth "github.com/holdfast-dev/holdfast/api/nats/auth/v1beta1"
 	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
@@ -22,7 +23,7 @@ import (
 )
 
 func natsSystem() system {
-	const store = "data-demo-1-0/jetstream/jetstream/*/"
+	const store = "data/jetstream/jetstream/*/"
 	return system{
 		operator: framework.NATS(), memberLabel: natscluster.LabelServer, container: "nats",
 		servingLabel: natscluster.LabelServer,
@@ -51,6 +52,10 @@ func natsSystem() system {
 		},
 		replace: func(server string) []string {
 			return []string{"annotate", "natscluster/demo", natscluster.AnnotationReplaceServer + "=" + server}
+		},
+		scan: func() []string {
+			request := fmt.Sprint(common.AnnotationVerify, "=", time.Now().Unix())
+			return []string{"annotate", "--overwrite", "natscluster/demo", request}
 		},
 		rotate: rotateNATSKeys, identify: natsPublicKey, accepts: natsAccepts,
 	}

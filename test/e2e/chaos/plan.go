@@ -34,10 +34,19 @@ const (
 	OperatorCrash Kind = "operator crash"
 )
 
-// Changes and Faults list the kinds.
+// The lasting faults. Plan gives them times of their own, so that even a short run has each.
+const (
+	BitFlip      Kind = "bit flip"
+	OperatorAway Kind = "operator away"
+	NodeLoss     Kind = "lost node"
+)
+
+// Changes, Faults and LastingFaults list the kinds.
 var (
 	Changes = []Kind{Rollout, Scale, Replace, Rotate, Prune, Revert}
 	Faults  = []Kind{PowerCut, Blackout, Partition, Freeze, FullDisk, Damage, OperatorCrash}
+
+	LastingFaults = []Kind{BitFlip, OperatorAway, NodeLoss}
 )
 
 // A Step is one planned change or fault.
@@ -54,25 +63,74 @@ const opening = time.Minute
 
 // Plan returns the steps of a run in order. The same seed gives the same steps, although the servers' timing varies.
 // Every kind occurs within 15 minutes. Each run opens with a rollout during a partition, which must stop no
-// other member.
+// other member. A length of zero has no steps.
 func Plan(seed uint64, length time.Duration) []Step {
+	if length == 0 {
+		return nil
+	}
+
 	steps := []Step{{Kind: Partition, For: opening, Choice: int(seed % 3)}, {Kind: Rollout, At: opening / 3}}
-	steps = slices.Concat(steps, deal(rand.NewPCG(seed, 1), Changes, length), deal(rand.NewPCG(seed, 2), Faults, length))
+	steps = slices.Concat(steps, deal(newRandom(seed, 1), Changes, length), deal(newRandom(seed, 2), Faults, length))
+	steps = append(steps, scatter(newRandom(seed, 3), length)...)
 	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return steps
 }
 
+// Singles returns the faults that a cluster with automatic recovery must survive one at a time, without a command.
+// They are the lasting faults, after one brief fault for each three minutes of length, up to five.
+//
+// A blackout is left out because it hits several members, and a damaged file because it can be a Garage database, whose
+// repair always needs the user.
+func Singles(seed uint64, length time.Duration) (steps []Step) {
+	random := newRandom(seed, 4)
+	brief := []Kind{PowerCut, Partition, Freeze, FullDisk, OperatorCrash}
+	random.Shuffle(len(brief), func(i, j int) { brief[i], brief[j] = brief[j], brief[i] })
+	brief = brief[:min(len(brief), int(length/(3*time.Minute)))]
+
+	for _, kind := range slices.Concat(brief, LastingFaults) {
+		steps = append(steps, Step{Kind: kind, For: random.seconds(5, 45), Choice: random.Int()})
+	}
+	return steps
+}
+
+// A generator is a repeatable series of random numbers.
+type generator struct{ *rand.Rand }
+
+func newRandom(seed, series uint64) generator {
+	return generator{rand.New(rand.NewPCG(seed, series))} //nolint:gosec // a run must be repeatable
+}
+
+// seconds returns a duration of at least from, and less than to.
+func (g generator) seconds(from, to int) time.Duration {
+	return time.Duration(from+g.IntN(to-from)) * time.Second
+}
+
 // deal draws the kinds like cards from a deck, which it shuffles again when it is empty.
-func deal(source rand.Source, kinds []Kind, length time.Duration) (steps []Step) {
-	random := rand.New(source) //nolint:gosec // a run must be repeatable
-	seconds := func(from, to int) time.Duration { return time.Duration(from+random.IntN(to-from)) * time.Second }
+func deal(random generator, kinds []Kind, length time.Duration) (steps []Step) {
 	var deck []int
-	for at := opening + seconds(5, 30); at < length; at += seconds(5, 130) {
+	for at := opening + random.seconds(5, 30); at < length; at += random.seconds(5, 130) {
 		if len(deck) == 0 {
 			deck = random.Perm(len(kinds))
 		}
-		steps = append(steps, Step{Kind: kinds[deck[0]], At: at, For: seconds(5, 45), Choice: random.Int()})
+		steps = append(steps, Step{Kind: kinds[deck[0]], At: at, For: random.seconds(5, 45), Choice: random.Int()})
 		deck = deck[1:]
 	}
+	return steps
+}
+
+// scatter plans the lasting faults. A Node is lost once, in the last minute, because few changes can proceed until its
+// member is replaced. Before that, a bit flips once in five minutes, and the operators leave once in ten.
+func scatter(random generator, length time.Duration) []Step {
+	lossAt := max(length-random.seconds(10, 60), opening+30*time.Second)
+	steps := []Step{{Kind: NodeLoss, At: lossAt, For: random.seconds(5, 45)}}
+
+	onceIn := func(period time.Duration, kind Kind) {
+		for from := opening; from < lossAt; from += period {
+			at := from + random.seconds(0, int(min(period, lossAt-from+time.Second).Seconds()))
+			steps = append(steps, Step{Kind: kind, At: at, For: random.seconds(60, 150), Choice: random.Int()})
+		}
+	}
+	onceIn(5*time.Minute, BitFlip)
+	onceIn(10*time.Minute, OperatorAway)
 	return steps
 }

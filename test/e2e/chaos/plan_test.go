@@ -12,12 +12,28 @@ func TestPlanIsRepeatableAndHasEveryKind(t *testing.T) {
 	const length = 15 * time.Minute
 	for seed := range uint64(100) {
 		steps := Plan(seed, length)
-		if !slices.Equal(steps, Plan(seed, 2*length)[:len(steps)]) || slices.Equal(steps, Plan(seed+1, length)) {
+		if !slices.Equal(steps, Plan(seed, length)) || slices.Equal(steps, Plan(seed+1, length)) {
 			t.Errorf("seed %d does not determine its steps", seed)
 		}
 		for _, kind := range slices.Concat(Changes, Faults) {
 			if !slices.ContainsFunc(steps, func(s Step) bool { return s.Kind == kind }) {
 				t.Errorf("seed %d has no %s", seed, kind)
+			}
+		}
+	}
+}
+
+func TestEveryRunHasTheLastingFaults(t *testing.T) {
+	for seed := range uint64(100) {
+		for _, length := range []time.Duration{time.Second, 2 * time.Minute, 6*time.Minute + time.Millisecond, time.Hour} {
+			for _, steps := range [][]Step{Plan(seed, length), Singles(seed, length), Singles(seed, 0)} {
+				count := map[Kind]int{}
+				for _, step := range steps {
+					count[step.Kind]++
+				}
+				if count[BitFlip] == 0 || count[OperatorAway] == 0 || count[NodeLoss] != 1 {
+					t.Errorf("seed %d has these steps in %s: %v", seed, length, count)
+				}
 			}
 		}
 	}

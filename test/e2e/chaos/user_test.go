@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 )
 
@@ -77,6 +78,15 @@ func (r *run) problems(resources []resource) (problems []string) {
 	if r.syncErr != nil {
 		problems = append(problems, r.syncErr.Error())
 	}
+	for _, operator := range r.operators() {
+		if operator.Status.AvailableReplicas == 0 {
+			problems = append(problems, operator.Name+" is not running")
+		}
+	}
+	for _, file := range r.remainingFlips() {
+		problems = append(problems, "a bit is still flipped in "+file)
+	}
+
 	pods, err := r.servers(r.Context())
 	r.Must(err)
 	if len(pods) != r.spec.Replicas {
@@ -122,6 +132,7 @@ type openWait struct {
 	common.Wait
 	seenAt, triedAt time.Time
 	tries           int
+	hasFailedRun    bool
 	end             func()
 }
 
@@ -135,6 +146,9 @@ func (r *run) trackWaits(resources []resource) {
 		}
 		for _, w := range one.Status.Waits {
 			key := waitKey{one.ref, w.Operation, w.Step, w.Gate, strings.Join(w.Members, ","), w.NeedsUser}
+			if r.isPremature(key, w) {
+				key.needsUser, w.NeedsUser = false, false
+			}
 			delete(ended, key)
 			if r.waits[key] == nil {
 				group, row := Waiting, w.Operation
@@ -153,6 +167,18 @@ func (r *run) trackWaits(resources []resource) {
 		r.waitsChangedAt = time.Now()
 		delete(r.waits, key)
 	}
+}
+
+// isPremature reports whether a wait needs the user only because the operator's clock is accelerated. Pods and most of
+// Garage's timers are not, so such a wait gets ten real minutes.
+func (r *run) isPremature(key waitKey, w common.Wait) bool {
+	needsUserAtOnce := w.Deadline != nil && w.Deadline.Equal(&w.Since)
+	if !*shortDelay || !w.NeedsUser || needsUserAtOnce || r.waits[key] != nil {
+		return false
+	}
+
+	key.needsUser = false
+	return r.waits[key] == nil || time.Since(r.waits[key].seenAt) < wait.Standstill
 }
 
 func (r *run) isRollingOut() bool {
@@ -191,15 +217,21 @@ func (r *run) deadEnd() error {
 func (r *run) followRemedies() {
 	oldestFirst := func(a, b *openWait) int { return a.seenAt.Compare(b.seenAt) }
 	for _, w := range slices.SortedFunc(maps.Values(r.waits), oldestFirst) {
-		remedies := acceptable(w.Remedies)
-		if !w.NeedsUser || len(remedies) == 0 {
+		if !w.NeedsUser || min(time.Since(w.seenAt), time.Since(r.calmSince)) <= reactionTime {
 			continue
 		}
-		remedy, delay := remedies[w.tries%len(remedies)], reactionTime
-		if remedy.Discards || w.tries > 0 {
-			delay = hesitation
+		if r.single != "" && !w.hasFailedRun {
+			w.hasFailedRun = true
+			r.Errorf("a single %s needs the user despite the policy: %s", r.single, wait.Message(common.Waits{w.Wait}))
 		}
-		if time.Since(cmp.Or(w.triedAt, w.seenAt)) > delay && time.Since(r.calmSince) > reactionTime {
+
+		remedies := r.acceptable(w.Wait)
+		if len(remedies) == 0 {
+			continue
+		}
+		remedy := remedies[w.tries%len(remedies)]
+		hesitates := remedy.Discards || w.tries > 0
+		if !hesitates || time.Since(cmp.Or(w.triedAt, w.seenAt)) > hesitation {
 			r.history.Begin(Remedy, w.Gate, remedy.Description+": "+strings.Join(remedy.Command, " "))()
 			r.noteRefusal(r.execute(remedy.Command[1:]))
 			w.tries, w.triedAt = w.tries+1, time.Now()
@@ -209,12 +241,16 @@ func (r *run) followRemedies() {
 }
 
 // acceptable returns the remedies that the user runs. Of those that can discard data, that is only the first, because
-// the others are alternatives to it. No fault destroys a volume, so the user never declares one lost.
-func acceptable(remedies []common.Remedy) (found []common.Remedy) {
+// the others are alternatives to it. The user declares a member lost only if its Node was destroyed.
+func (r *run) acceptable(w common.Wait) (found []common.Remedy) {
 	discards := false
-	for _, remedy := range remedies {
+	for _, remedy := range w.Remedies {
 		command := strings.Join(remedy.Command, " ")
-		if changesSomething.MatchString(command) && !declaresLoss.MatchString(command) && (!discards || !remedy.Discards) {
+		isAboutLost := slices.ContainsFunc(r.lost, func(member string) bool {
+			return strings.Contains(command, member) || slices.Equal(w.Members, []string{member})
+		})
+		isTruthful := isAboutLost || !declaresLoss.MatchString(command)
+		if changesSomething.MatchString(command) && isTruthful && (!discards || !remedy.Discards) {
 			found, discards = append(found, remedy), discards || remedy.Discards
 		}
 	}
@@ -224,8 +260,9 @@ func acceptable(remedies []common.Remedy) (found []common.Remedy) {
 var (
 	changesSomething = regexp.MustCompile(
 		`^kubectl (annotate|label|patch|delete|exec|rollout|holdfast (repair|replace|restart|drain|verify)) `)
-	declaresLoss = regexp.MustCompile(`accept-data-loss|remove-lost-role|acknowledge-lost-source|allow-missing-data`)
-	acceptLoss   = regexp.MustCompile(`--accept-loss \S+`)
+	declaresLoss = regexp.MustCompile(
+		`--lost|accept-data-loss|remove-lost-role|acknowledge-lost-source|allow-missing-data`)
+	acceptLoss = regexp.MustCompile(`--accept-loss \S+`)
 )
 
 // execute runs kubectl, and confirms what the plugin asks.

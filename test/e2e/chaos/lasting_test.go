@@ -1,0 +1,169 @@
+//go:build linux && e2e
+
+package chaos
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/test/e2e/framework"
+)
+
+// A flip is a changed bit in a file.
+type flip struct {
+	pvc  types.UID
+	file string
+	// start is the file's content up to the changed byte.
+	start []byte
+}
+
+// remains reports whether the file still has the changed bit.
+func (f flip) remains() bool {
+	content, err := os.ReadFile(f.file)
+	return err == nil && bytes.HasPrefix(content, f.start)
+}
+
+// flipBit changes one bit of the clients' data under a running server, which notices nothing. It then starts a scan.
+func (r *run) flipBit(step Step) {
+	pvc, files := r.fragileFiles(r.fragile[0])
+	if len(files) == 0 {
+		r.postpone(step)
+		return
+	}
+
+	random := newRandom(uint64(step.Choice), 0)
+	file := files[random.IntN(len(files))]
+	start, err := flipRandomBit(file, random)
+	if errors.Is(err, fs.ErrNotExist) { // the server has just deleted it
+		r.postpone(step)
+		return
+	}
+	r.Must(err)
+
+	r.flips = append(r.flips, flip{pvc: pvc.UID, file: file, start: start})
+	_, name, _ := strings.Cut(file, pvc.Spec.VolumeName)
+	r.history.Begin(Fault, string(BitFlip), fmt.Sprintf("byte %d of %s%s", len(start)-1, pvc.Name, name))()
+	r.requestScan()
+}
+
+// flipRandomBit writes only the changed byte, because the server may be appending. It returns the content up to there.
+func flipRandomBit(path string, random generator) ([]byte, error) {
+	file, err := os.OpenFile(path, os.O_RDWR|os.O_SYNC, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+
+	content, err := io.ReadAll(file)
+	if err != nil {
+		return nil, err
+	}
+	if len(content) == 0 {
+		return nil, fs.ErrNotExist
+	}
+
+	offset := random.IntN(len(content))
+	content[offset] ^= 1 << random.IntN(8)
+	_, err = file.WriteAt(content[offset:offset+1], int64(offset))
+	return content[:offset+1], err
+}
+
+// remainingFlips returns the files with a changed bit on the volumes that the members use.
+func (r *run) remainingFlips() (files []string) {
+	for _, f := range r.flips {
+		if !f.remains() {
+			continue
+		}
+
+		pods, err := r.servers(r.Context())
+		r.Must(err)
+		if slices.ContainsFunc(pods, func(pod corev1.Pod) bool { return slices.Contains(r.pvcsOf(&pod), f.pvc) }) {
+			files = append(files, f.file)
+		}
+	}
+	return files
+}
+
+// requestScan stands in for the weekly verification of NATS, or the monthly scrub of Garage.
+func (r *run) requestScan() {
+	r.scannedAt = time.Now()
+	r.history.Printf("a scan is due")
+	r.noteRefusal(r.kubectl(r.scan()...))
+}
+
+// scanInterval is longer than a scan of all members takes.
+const scanInterval = 3 * time.Minute
+
+// repeatScan starts another scan of an idle cluster with a changed bit, because a fault can spoil a scan.
+func (r *run) repeatScan() {
+	if len(r.waits) == 0 && time.Since(r.scannedAt) > scanInterval && len(r.remainingFlips()) > 0 {
+		r.requestScan()
+	}
+}
+
+func (r *run) operators() []appsv1.Deployment {
+	var list appsv1.DeploymentList
+	r.Must(r.Client.List(r.Context(), &list, client.InNamespace(framework.Namespace)))
+	return list.Items
+}
+
+// stopOperators scales all controllers to zero until the fault ends.
+func (r *run) stopOperators(step Step) {
+	r.end(func(d *disturbance) bool { return d.Kind == OperatorAway }) // otherwise their size would be read as zero
+	operators := r.operators()
+	scale := func(size func(appsv1.Deployment) int32) (err error) {
+		for _, operator := range operators {
+			patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, size(operator)))
+			err = errors.Join(err, r.Client.Patch(r.Context(), operator.DeepCopy(), patch))
+		}
+		return err
+	}
+
+	restore := func() error { return scale(func(d appsv1.Deployment) int32 { return *d.Spec.Replicas }) }
+	r.begin(&disturbance{Step: step, undo: restore}, Fault, fmt.Sprint(len(operators), " Deployments"))
+	r.Must(scale(func(appsv1.Deployment) int32 { return 0 }))
+}
+
+// destroyNode cuts the power of the victim's Kubernetes node for good, erases its disks and deletes its Node. It
+// postpones the step while another member has a volume there.
+func (r *run) destroyNode(step Step) {
+	member, data := r.victim("data")
+	if data == nil {
+		r.postpone(step)
+		return
+	}
+
+	node := nodeOf(data)
+	var pvcs corev1.PersistentVolumeClaimList
+	r.Must(r.Client.List(r.Context(), &pvcs, client.InNamespace(r.Namespace)))
+	if slices.ContainsFunc(pvcs.Items, func(pvc corev1.PersistentVolumeClaim) bool {
+		return nodeOf(&pvc) == node && !strings.HasSuffix(pvc.Name, "-"+member+"-0")
+	}) {
+		r.postpone(step)
+		return
+	}
+
+	r.begin(&disturbance{Step: step, nodes: []string{node}}, Fault, member+" on "+node)
+	r.Must(r.Cluster.CutPower(r.Context(), node))
+	r.Must(r.Cluster.DestroyVolumes(node))
+	r.Must(r.kubectl("delete", "node", node))
+
+	r.nodes = slices.DeleteFunc(r.nodes, func(other string) bool { return other == node })
+	r.lost = append(r.lost, member)
+	r.replaced[data.UID] = member // its Pod looks ready until Kubernetes deletes it
+}
+
+// isOnLostNode reports whether the Pod is left over from a destroyed node.
+func (r *run) isOnLostNode(pod corev1.Pod) bool { return !slices.Contains(r.nodes, pod.Spec.NodeName) }
