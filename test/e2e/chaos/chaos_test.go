@@ -63,6 +63,8 @@ type system struct {
 	memberLabel, container string
 	// servingLabel is on the Pods that the clients' Service selects.
 	servingLabel string
+	// uncovered are the single faults after which the system needs a command even with automatic recovery.
+	uncovered []Kind
 	// fragile matches the files that can be damaged, as VOLUME/PATTERN. The first pattern has the clients' data.
 	fragile []string
 
@@ -100,10 +102,12 @@ type run struct {
 	replaced map[types.UID]string
 	damages  int
 
-	// nodes are the Kubernetes nodes for the servers that have not been destroyed, and lost the members that were.
+	// nodes are the Kubernetes nodes for the servers that have not been destroyed, and lost the members that have
+	// not recovered from that yet.
 	nodes, lost []string
 	flips       []flip
 	scannedAt   time.Time
+	rescans     int
 	// single is the only fault since the cluster was healthy, while the policy must handle it. Otherwise it is "".
 	single Kind
 
@@ -150,13 +154,7 @@ func TestChaos(t *testing.T) {
 	stopWatching := r.inBackground(r.sampleWrites, guests.watch)
 	defer stopWatching()
 
-	if *policy {
-		r.surviveAlone(Singles(tier.Seed(), *length))
-	}
-	if *length > 0 && !r.Failed() {
-		r.disturb(Plan(tier.Seed(), *length), *length)
-		r.recoverAsUser()
-	}
+	r.runRounds()
 	stopWatching()
 	guests.verify()
 	report := r.verifyLoad(r)
@@ -236,16 +234,38 @@ func (r *run) sampleWrites(ctx context.Context) {
 	}
 }
 
-// surviveAlone injects each fault into a healthy cluster, which must recover without the user.
-func (r *run) surviveAlone(steps []Step) {
+// runRounds starts each round of steps on a healthy cluster, and stops at the first from which it does not recover.
+func (r *run) runRounds() {
+	if *policy && !r.surviveAlone(Singles(tier.Seed(), *length)) {
+		return
+	}
+	if *length == 0 {
+		return
+	}
+
+	r.disturb(Plan(tier.Seed(), *length), *length)
+	if r.recoverAsUser() {
+		r.disturb(Finale(tier.Seed()), time.Minute)
+		r.recoverAsUser()
+	}
+}
+
+// surviveAlone injects one fault at a time, after which the cluster must recover without the user. It reports whether
+// the cluster recovered at all.
+func (r *run) surviveAlone(steps []Step) bool {
 	for _, step := range steps {
+		if slices.Contains(r.uncovered, step.Kind) {
+			continue
+		}
+
 		r.single = step.Kind
 		r.disturb([]Step{step}, 0)
 		if !r.recoverAsUser() {
-			break
+			return false
 		}
 	}
 	r.single = ""
+	return true
 }
 
 // disturb carries out the steps, whose times count from now. It returns when the last has ended.
@@ -291,6 +311,7 @@ func (r *run) recoverAsUser() bool {
 		r.Errorf("the cluster did not recover: %v\n%s", err, strings.Join(problems, "\n"))
 		return false
 	}
+	r.lost = nil
 	r.history.Printf("the cluster has recovered")
 	return true
 }

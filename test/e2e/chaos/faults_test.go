@@ -248,7 +248,7 @@ func (r *run) checkRestarts(resources []resource) {
 	before := r.lastPods
 	r.lastPods = pods
 	i := slices.IndexFunc(r.active, func(d *disturbance) bool { return d.cutsOffOneOf(pods) })
-	if i < 0 || !r.isIntact(resources) || !r.isRollingOut() {
+	if i < 0 || !r.isIntact(resources) || !r.isRunning("RollingRestart") {
 		return
 	}
 	for _, was := range before {

@@ -25,14 +25,15 @@ import (
 type flip struct {
 	pvc  types.UID
 	file string
-	// start is the file's content up to the changed byte.
-	start []byte
+	// offset is that of the changed byte, and window the content that ends with it.
+	offset int
+	window []byte
 }
 
 // remains reports whether the file still has the changed bit.
 func (f flip) remains() bool {
 	content, err := os.ReadFile(f.file)
-	return err == nil && bytes.HasPrefix(content, f.start)
+	return err == nil && len(content) > f.offset && bytes.HasSuffix(content[:f.offset+1], f.window)
 }
 
 // flipBit changes one bit of the clients' data under a running server, which notices nothing. It then starts a scan.
@@ -52,9 +53,14 @@ func (r *run) flipBit(step Step) {
 	}
 	r.Must(err)
 
-	r.flips = append(r.flips, flip{pvc: pvc.UID, file: file, start: start})
+	const windowSize = 16 // enough to tell the place from other data in a rewritten file
+	offset := len(start) - 1
+	window := bytes.Clone(start[max(len(start)-windowSize, 0):])
+	r.flips = append(r.flips, flip{pvc: pvc.UID, file: file, offset: offset, window: window})
+	r.rescans = 0
+
 	_, name, _ := strings.Cut(file, pvc.Spec.VolumeName)
-	r.history.Begin(Fault, string(BitFlip), fmt.Sprintf("byte %d of %s%s", len(start)-1, pvc.Name, name))()
+	r.history.Begin(Fault, string(BitFlip), fmt.Sprintf("byte %d of %s%s", offset, pvc.Name, name))()
 	r.requestScan()
 }
 
@@ -103,12 +109,18 @@ func (r *run) requestScan() {
 	r.noteRefusal(r.kubectl(r.scan()...))
 }
 
-// scanInterval is longer than a scan of all members takes.
-const scanInterval = 3 * time.Minute
+const (
+	// scanInterval is longer than a scan of all members takes.
+	scanInterval = 3 * time.Minute
+	// maxRescans lets a run end whose scans do not find the bit.
+	maxRescans = 3
+)
 
 // repeatScan starts another scan of an idle cluster with a changed bit, because a fault can spoil a scan.
 func (r *run) repeatScan() {
-	if len(r.waits) == 0 && time.Since(r.scannedAt) > scanInterval && len(r.remainingFlips()) > 0 {
+	isDue := len(r.waits) == 0 && time.Since(r.scannedAt) > scanInterval && r.rescans < maxRescans
+	if isDue && len(r.remainingFlips()) > 0 {
+		r.rescans++
 		r.requestScan()
 	}
 }
@@ -136,33 +148,40 @@ func (r *run) stopOperators(step Step) {
 	r.Must(scale(func(appsv1.Deployment) int32 { return 0 }))
 }
 
-// destroyNode cuts the power of the victim's Kubernetes node for good, erases its disks and deletes its Node. It
+// destroyNode kills the victim's Kubernetes node for good, erases its disks and deletes its Node. It
 // postpones the step while another member has a volume there.
 func (r *run) destroyNode(step Step) {
 	member, data := r.victim("data")
-	if data == nil {
+	if data == nil || r.hasOtherMember(nodeOf(data), member) {
 		r.postpone(step)
 		return
 	}
 
 	node := nodeOf(data)
-	var pvcs corev1.PersistentVolumeClaimList
-	r.Must(r.Client.List(r.Context(), &pvcs, client.InNamespace(r.Namespace)))
-	if slices.ContainsFunc(pvcs.Items, func(pvc corev1.PersistentVolumeClaim) bool {
-		return nodeOf(&pvc) == node && !strings.HasSuffix(pvc.Name, "-"+member+"-0")
-	}) {
-		r.postpone(step)
-		return
-	}
-
 	r.begin(&disturbance{Step: step, nodes: []string{node}}, Fault, member+" on "+node)
-	r.Must(r.Cluster.CutPower(r.Context(), node))
-	r.Must(r.Cluster.DestroyVolumes(node))
-	r.Must(r.kubectl("delete", "node", node))
+	r.Must(r.Cluster.DestroyNode(r.Context(), node))
 
 	r.nodes = slices.DeleteFunc(r.nodes, func(other string) bool { return other == node })
 	r.lost = append(r.lost, member)
 	r.replaced[data.UID] = member // its Pod looks ready until Kubernetes deletes it
+}
+
+// hasOtherMember reports whether the node has a volume of another member. The retained PVCs of a replaced Garage node
+// do not count, because it has no StatefulSet.
+func (r *run) hasOtherMember(node, member string) bool {
+	var pvcs corev1.PersistentVolumeClaimList
+	var members appsv1.StatefulSetList
+	r.Must(r.Client.List(r.Context(), &pvcs, client.InNamespace(r.Namespace)))
+	r.Must(r.Client.List(r.Context(), &members, client.InNamespace(r.Namespace)))
+
+	for _, other := range members.Items {
+		for _, pvc := range pvcs.Items {
+			if other.Name != member && nodeOf(&pvc) == node && strings.HasSuffix(pvc.Name, "-"+other.Name+"-0") {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // isOnLostNode reports whether the Pod is left over from a destroyed node.

@@ -34,7 +34,7 @@ const (
 	OperatorCrash Kind = "operator crash"
 )
 
-// The lasting faults. Plan gives them times of their own, so that even a short run has each.
+// The lasting faults. They have times of their own, so that even a short run has each.
 const (
 	BitFlip      Kind = "bit flip"
 	OperatorAway Kind = "operator away"
@@ -62,13 +62,9 @@ type Step struct {
 const opening = time.Minute
 
 // Plan returns the steps of a run in order. The same seed gives the same steps, although the servers' timing varies.
-// Every kind occurs within 15 minutes. Each run opens with a rollout during a partition, which must stop no
-// other member. A length of zero has no steps.
+// Every kind but NodeLoss occurs within 15 minutes. Each run opens with a rollout during a partition, which must stop
+// no other member.
 func Plan(seed uint64, length time.Duration) []Step {
-	if length == 0 {
-		return nil
-	}
-
 	steps := []Step{{Kind: Partition, For: opening, Choice: int(seed % 3)}, {Kind: Rollout, At: opening / 3}}
 	steps = slices.Concat(steps, deal(newRandom(seed, 1), Changes, length), deal(newRandom(seed, 2), Faults, length))
 	steps = append(steps, scatter(newRandom(seed, 3), length)...)
@@ -118,19 +114,29 @@ func deal(random generator, kinds []Kind, length time.Duration) (steps []Step) {
 	return steps
 }
 
-// scatter plans the lasting faults. A Node is lost once, in the last minute, because few changes can proceed until its
-// member is replaced. Before that, a bit flips once in five minutes, and the operators leave once in ten.
-func scatter(random generator, length time.Duration) []Step {
-	lossAt := max(length-random.seconds(10, 60), opening+30*time.Second)
-	steps := []Step{{Kind: NodeLoss, At: lossAt, For: random.seconds(5, 45)}}
-
+// scatter flips a bit once in five minutes, and stops the operators once in ten.
+func scatter(random generator, length time.Duration) (steps []Step) {
+	end := max(length, opening+30*time.Second)
 	onceIn := func(period time.Duration, kind Kind) {
-		for from := opening; from < lossAt; from += period {
-			at := from + random.seconds(0, int(min(period, lossAt-from+time.Second).Seconds()))
+		for from := opening; from < end; from += period {
+			at := from + random.seconds(0, int(min(period, end-from+time.Second).Seconds()))
 			steps = append(steps, Step{Kind: kind, At: at, For: random.seconds(60, 150), Choice: random.Int()})
 		}
 	}
 	onceIn(5*time.Minute, BitFlip)
 	onceIn(10*time.Minute, OperatorAway)
+	return steps
+}
+
+// Finale returns the steps after the cluster has recovered from the Plan: a change, the loss of a Node during it, and
+// one more fault. An earlier loss would erase the damaged files, and so hide whether they get repaired.
+func Finale(seed uint64) (steps []Step) {
+	random := newRandom(seed, 5)
+	faults := slices.DeleteFunc(slices.Clone(Faults), func(kind Kind) bool { return kind == Damage })
+	var at time.Duration
+	for _, kind := range []Kind{Changes[random.IntN(len(Changes))], NodeLoss, faults[random.IntN(len(faults))]} {
+		steps = append(steps, Step{Kind: kind, At: at, For: random.seconds(5, 45), Choice: random.Int()})
+		at += random.seconds(5, 30)
+	}
 	return steps
 }

@@ -26,7 +26,8 @@ func TestPlanIsRepeatableAndHasEveryKind(t *testing.T) {
 func TestEveryRunHasTheLastingFaults(t *testing.T) {
 	for seed := range uint64(100) {
 		for _, length := range []time.Duration{time.Second, 2 * time.Minute, 6*time.Minute + time.Millisecond, time.Hour} {
-			for _, steps := range [][]Step{Plan(seed, length), Singles(seed, length), Singles(seed, 0)} {
+			overlapping := slices.Concat(Plan(seed, length), Finale(seed))
+			for _, steps := range [][]Step{overlapping, Singles(seed, length), Singles(seed, 0)} {
 				count := map[Kind]int{}
 				for _, step := range steps {
 					count[step.Kind]++

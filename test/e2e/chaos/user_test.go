@@ -155,7 +155,7 @@ func (r *run) trackWaits(resources []resource) {
 				if w.NeedsUser {
 					group, row = NeedsUser, w.Gate
 				}
-				detail := fmt.Sprintf("%s %s: %s", one.ref, w.Gate, w.Cause)
+				detail := fmt.Sprintf("%s %s: %s", one.ref, strings.TrimSpace(w.Step+" "+w.Gate), w.Cause)
 				r.waitsChangedAt = time.Now()
 				r.waits[key] = &openWait{seenAt: time.Now(), end: r.history.Begin(group, row, detail)}
 			}
@@ -166,6 +166,11 @@ func (r *run) trackWaits(resources []resource) {
 		w.end()
 		r.waitsChangedAt = time.Now()
 		delete(r.waits, key)
+
+		isLastPhase := key.operation == "Drain" && w.Total > 0 && w.Done >= w.Total-1
+		if isLastPhase && !r.isRunning("Drain") && len(r.steps)+len(r.active) > 0 {
+			r.history.Printf("a drain has finished among the faults")
+		}
 	}
 }
 
@@ -181,9 +186,9 @@ func (r *run) isPremature(key waitKey, w common.Wait) bool {
 	return r.waits[key] == nil || time.Since(r.waits[key].seenAt) < wait.Standstill
 }
 
-func (r *run) isRollingOut() bool {
+func (r *run) isRunning(operation string) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(r.waits)), func(key waitKey) bool {
-		return key.operation == "RollingRestart"
+		return key.operation == operation
 	})
 }
 
