@@ -2,9 +2,8 @@ package wait
 
 import (
 	"cmp"
-	"fmt"
+	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -35,15 +34,19 @@ type Measure struct {
 	Left []int64
 	// Attempt changes when the amounts start over, as after a restart of the process. That is no advance in itself.
 	Attempt string
+	// Stage counts the parts of the work that have ended, if it has parts with amounts of their own. The work advances
+	// when the count exceeds what it has been since the last advance, so repeating a part does not count.
+	Stage int
 	// Active is true if the server itself reports that it has just done some of the work.
 	Active bool
 	// Timer, if set, is a time before which the work need not advance. It must not follow the clock.
 	Timer time.Time
 }
 
-// Measuring returns a copy of the wait with a reading. It keeps the timer and the attempt that the wait already has.
+// Measuring returns a copy of the wait with a reading. It keeps the timer, attempt and stage that the wait already has.
 func (w Wait) Measuring(m Measure) Wait {
 	m.Attempt = w.Measure.Attempt + m.Attempt
+	m.Stage += w.Measure.Stage
 	timer := w.Measure.Timer
 	w.Measure = m
 	return w.Until(timer)
@@ -63,7 +66,7 @@ func Track(previous *common.Progress, m Measure, now time.Time) *common.Progress
 	stamp := metav1.NewTime(now.Truncate(time.Second))
 	if previous == nil {
 		first := common.Progress{AdvancedAt: stamp, MeasuredAt: stamp}
-		first.Checkpoint = startCheckpoint(m).String()
+		first.Checkpoint = checkpoint{Stage: m.Stage}.startingAt(m).String()
 		describe(&first, m)
 		return &first
 	}
@@ -72,10 +75,9 @@ func Track(previous *common.Progress, m Measure, now time.Time) *common.Progress
 	}
 
 	next := *previous
-	checkpoint, fell := parseCheckpoint(previous.Checkpoint).after(m)
+	checkpoint, advanced := parseCheckpoint(previous.Checkpoint).after(m)
 	next.Checkpoint = checkpoint.String()
 	describe(&next, m)
-	advanced := fell || m.Active
 	if advanced {
 		next.AdvancedAt = stamp
 	}
@@ -88,8 +90,24 @@ func Track(previous *common.Progress, m Measure, now time.Time) *common.Progress
 	return &next
 }
 
-// resumeTime allows for two readings that can be compared.
-const resumeTime = 3 * MeasureInterval
+// resumeTime allows for two readings that can be compared. The first can take a minute, and Track can skip one.
+const resumeTime = 4 * MeasureInterval
+
+// resume returns the record of work that could not be watched for a while, with enough time left to show an advance.
+// The work gets that time once after each advance, so that it still needs the user if it keeps failing.
+func resume(record *common.Progress, now time.Time) *common.Progress {
+	end := now.Add(resumeTime)
+	checkpoint := parseCheckpoint(record.Checkpoint)
+	if checkpoint.Resumed || !StallsAt(record).Before(end) {
+		return record
+	}
+
+	checkpoint.Resumed = true
+	next := *record
+	next.Checkpoint = checkpoint.String()
+	describe(&next, Measure{Timer: end.Add(-Standstill)})
+	return &next
+}
 
 // wasUnobserved reports whether the operator was down when the wait became due, and the reading does not tell whether
 // the work advanced meanwhile. A running operator marks a standstill on time.
@@ -99,7 +117,7 @@ func wasUnobserved(w common.Wait, m Measure, now time.Time) bool {
 	}
 
 	before := parseCheckpoint(w.Progress.Checkpoint)
-	return len(before.lows) > 0 && !before.isComparable(m)
+	return len(before.Lows) > 0 && !before.isComparable(m)
 }
 
 // describe copies what the reading knows. A timer stays after its end, because the standstill counts from there.
@@ -145,78 +163,99 @@ func Cause(w common.Wait) string {
 	return strings.TrimSuffix(cause, ".") + "; " + msgfmt.Because(standstill, DescribeProgress(w))
 }
 
-// A checkpoint has the values that the amounts of one attempt must fall below. The zero value has seen no reading.
+// A checkpoint has what a reading must improve on to show an advance. The zero value has seen no reading.
 type checkpoint struct {
-	attempt string
-	lows    []int64
-	// firm is the number of leading lows that can only fall. The next reading replaces the others, because a queue
+	// Lows are the values that the amounts of the Attempt must fall below.
+	Attempt string  `json:"attempt,omitempty"`
+	Lows    []int64 `json:"lows,omitempty"`
+	// Firm is the number of leading lows that can only fall. The next reading replaces the others, because a queue
 	// still grows shortly after the work begins, and after its source has ended.
-	firm int
+	Firm  int `json:"firm,omitempty"`
+	Stage int `json:"stage,omitempty"`
+	// Resumed is true if the work has had its resumeTime since it last advanced.
+	Resumed bool `json:"resumed,omitempty"`
+	// Gate is that of the work, while the wait for a failure keeps its record.
+	Gate string `json:"gate,omitempty"`
 }
 
-func startCheckpoint(m Measure) checkpoint {
+func attemptOf(m Measure) string {
 	const digits = 8
-	return checkpoint{attempt: digest.Of(m.Attempt)[:digits], lows: m.Left}
+	return digest.Of(m.Attempt)[:digits]
 }
+
+// startingAt returns the checkpoint with the amounts of a first reading, if that has any.
+func (c checkpoint) startingAt(m Measure) checkpoint {
+	if len(m.Left) > 0 {
+		c.Attempt = attemptOf(m)
+		c.Lows = m.Left
+		c.Firm = 0
+	}
+	return c
+}
+
+func (c checkpoint) hasReading() bool { return len(c.Lows) > 0 || c.Stage > 0 }
 
 func (c checkpoint) isComparable(m Measure) bool {
-	return len(m.Left) == len(c.lows) && startCheckpoint(m).attempt == c.attempt
+	return len(m.Left) > 0 && len(m.Left) == len(c.Lows) && attemptOf(m) == c.Attempt
 }
 
 // after returns the checkpoint after a reading, and whether that shows an advance.
 func (c checkpoint) after(m Measure) (checkpoint, bool) {
-	if len(m.Left) == 0 {
-		return c, false
+	next, fell := c.afterAmounts(m)
+	advanced := fell || m.Active || m.Stage > c.Stage
+	if advanced {
+		next.Stage = m.Stage
+		next.Resumed = false
 	}
+	return next, advanced
+}
 
-	next := startCheckpoint(m)
+// afterAmounts returns the checkpoint with the next lows, and whether an amount has fallen.
+func (c checkpoint) afterAmounts(m Measure) (checkpoint, bool) {
 	if !c.isComparable(m) {
-		return next, false
+		return c.startingAt(m), false
 	}
 
-	kept := c.firm
-	next.firm = len(c.lows)
+	next := c
+	kept := c.Firm
+	next.Firm = len(c.Lows)
 	fell := false
 	for i, left := range m.Left {
-		if left < c.lows[i] {
-			kept = min(c.firm, i)
-			next.firm = i + 1
+		if left < c.Lows[i] {
+			kept = min(c.Firm, i)
+			next.Firm = i + 1
 			fell = true
 			break
 		}
 	}
 
-	next.lows = slices.Concat(c.lows[:kept], m.Left[kept:])
+	next.Lows = slices.Concat(c.Lows[:kept], m.Left[kept:])
 	return next, fell
 }
 
-// String encodes the checkpoint for the status.
+// String encodes the checkpoint for the status. The zero value is "".
 func (c checkpoint) String() string {
-	if len(c.lows) == 0 {
+	encoded, _ := json.Marshal(c) // cannot fail for numbers and strings
+	if string(encoded) == "{}" {
 		return ""
 	}
-
-	fields := []string{fmt.Sprintf("%s %d", c.attempt, c.firm)}
-	for _, low := range c.lows {
-		fields = append(fields, strconv.FormatInt(low, 10))
-	}
-	return strings.Join(fields, " ")
+	return string(encoded)
 }
 
 // parseCheckpoint is the inverse of String. It returns the zero value for any other text.
 func parseCheckpoint(text string) checkpoint {
-	attempt, rest, _ := strings.Cut(text, " ")
-	var numbers []int64
-	for field := range strings.FieldsSeq(rest) {
-		number, err := strconv.ParseInt(field, 10, 64)
-		if err != nil {
-			return checkpoint{}
-		}
-		numbers = append(numbers, number)
-	}
-
-	if len(numbers) == 0 || numbers[0] < 0 || numbers[0] >= int64(len(numbers)) {
+	var c checkpoint
+	if err := json.Unmarshal([]byte(text), &c); err != nil || c.Firm < 0 || c.Firm > len(c.Lows) {
 		return checkpoint{}
 	}
-	return checkpoint{attempt: attempt, firm: int(numbers[0]), lows: numbers[1:]}
+	return c
+}
+
+// withGate returns a copy of the record with checkpoint.Gate.
+func withGate(record *common.Progress, gate string) *common.Progress {
+	checkpoint := parseCheckpoint(record.Checkpoint)
+	checkpoint.Gate = gate
+	next := *record
+	next.Checkpoint = checkpoint.String()
+	return &next
 }

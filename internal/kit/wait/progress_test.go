@@ -2,6 +2,7 @@ package wait
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -52,6 +53,12 @@ func left(amounts ...int64) Wait {
 	return measured.Closed("copying").Measuring(Measure{Item: "stream S", Position: "627 of 1500", Left: amounts})
 }
 
+// inStage returns work whose amounts show nothing, and start over in each stage.
+func inStage(stage int64) Wait {
+	w := measured.Closed("copying").Measuring(Measure{Stage: int(stage), Attempt: fmt.Sprint(stage)})
+	return w.Measuring(Measure{Left: []int64{0}})
+}
+
 func TestWorkNeedsTheUserAfterTenMinutesWithoutAdvance(t *testing.T) {
 	restarted := func(w Wait) Wait { return Wait{Gate: w.Gate, Measure: Measure{Attempt: "2"}}.Measuring(w.Measure) }
 	for name, c := range map[string]struct {
@@ -90,6 +97,36 @@ func TestWorkNeedsTheUserAfterTenMinutesWithoutAdvance(t *testing.T) {
 			}
 			return restarted(left(900))
 		}, stalled: []int{10}},
+		"ends a stage every eight minutes": {at: func(m int64) Wait { return inStage(m / 8) }},
+		"stops after its third stage":      {at: func(m int64) Wait { return inStage(min(m/8, 3)) }, stalled: []int{34}},
+		"repeats its stages for ever":      {at: func(m int64) Wait { return inStage(m / 2 % 3) }, stalled: []int{14}},
+		"ends a stage after a standstill": {
+			at: func(m int64) Wait { return inStage(min(m/30, 1)) }, stalled: []int{10, 40}, resumed: []int{30},
+		},
+		"starts over, works, and ends its stages again": {at: func(m int64) Wait {
+			if m < 20 {
+				return inStage(50 + m)
+			}
+			return inStage(m / 8).Measuring(Measure{Left: []int64{-min(m, 23)}})
+		}},
+		"resumes after a failure": {at: func(m int64) Wait {
+			if m >= 20 && m < 29 {
+				return Gate{Name: "Up", Patience: Startup}.Closed("a member is down")
+			}
+			if m == 29 { // it takes a minute to read the work
+				return left()
+			}
+			return left().Measuring(Measure{Left: []int64{-m}, Attempt: fmt.Sprint(m > 20)})
+		}},
+		"other work follows a failure": {at: func(m int64) Wait {
+			if m < 8 {
+				return left(900)
+			}
+			if m == 8 {
+				return ready.Closed("no leader")
+			}
+			return Gate{Name: "Next", Patience: Measured}.Closed("verifying")
+		}, stalled: []int{19}},
 		"is unknown at times": {at: func(m int64) Wait {
 			if m%3 == 1 {
 				return left()
@@ -134,12 +171,14 @@ func TestFailuresBetweenAttemptsDoNotRestartTheClock(t *testing.T) {
 		}
 		return left(900)
 	})
-	gomega.NewWithT(t).Expect(h.stalled).To(gomega.ContainElement(10))
+	g := gomega.NewWithT(t)
+	g.Expect(h.stalled[0]).To(gomega.Equal(12), "it resumes in minute 8, and gets time for that only once")
+	g.Expect(h.stalled).To(gomega.HaveLen((180 - 12) / 4))
 }
 
 func TestEditedCheckpointStartsOver(t *testing.T) {
-	for _, text := range []string{"", "a", "a x", "a 1", "a -1 5", "a 2 5", "a 0 5 x"} {
-		if c := parseCheckpoint(text); len(c.lows) > 0 {
+	for _, text := range []string{"", "a 0 5", `{"lows":[5],"firm":-1}`, `{"lows":[5],"firm":2}`, `{"lows":[5,"x"]}`} {
+		if c := parseCheckpoint(text); len(c.Lows) > 0 {
 			t.Errorf("%q: %+v", text, c)
 		}
 	}
@@ -155,7 +194,7 @@ func TestOutageOfTheOperatorIsNoStandstill(t *testing.T) {
 
 	resumed := afterOutage(before, 0, 500)
 	g.Expect(NeedsUser(resumed)).To(gomega.BeFalse())
-	g.Expect(NeedsUser(afterOutage(resumed, 3, 499))).To(gomega.BeFalse())
-	g.Expect(NeedsUser(afterOutage(resumed, 3, 500))).To(gomega.BeTrue())
+	g.Expect(NeedsUser(afterOutage(resumed, 4, 499))).To(gomega.BeFalse())
+	g.Expect(NeedsUser(afterOutage(resumed, 4, 500))).To(gomega.BeTrue())
 	g.Expect(NeedsUser(Publish(object, before, start.Add(time.Hour), []Wait{left(900)}, nil))).To(gomega.BeTrue())
 }

@@ -119,26 +119,50 @@ const maxSymptom = 15 * time.Minute
 func isSymptom(patience time.Duration) bool { return patience > 0 && patience <= maxSymptom }
 
 // progressOf returns the record of a wait's work. A failure that interrupts the work keeps the record for it, so that
-// work which fails and starts again still comes to need the user.
+// work which fails and starts again still comes to need the user. Other work never inherits that record.
 func progressOf(w Wait, entry common.Wait, previous common.Waits, current []Wait, now time.Time) *common.Progress {
 	var record *common.Progress
-	for _, before := range Of(previous, entry.Operation) {
-		isInterruption := isSymptom(patienceOf(before)) || isSymptom(w.Gate.Patience)
-		hasReading := before.Progress != nil && before.Progress.Checkpoint != ""
-		isReplaced := isInterruption && hasReading && !slices.Contains(Names(current), before.Gate)
-		if before.Step == entry.Step && (before.Gate == entry.Gate || isReplaced) {
-			record = cmp.Or(record, before.Progress)
-		}
+	before := Find(previous, entry)
+	if before != nil {
+		record = before.Progress
 	}
+	replaced := lists.Filter(Of(previous, entry.Operation), func(other common.Wait) bool {
+		return other.Step == entry.Step && other.Progress != nil && !slices.Contains(Names(current), other.Gate)
+	})
 
 	switch {
-	case w.Gate.Patience == Measured:
-		if before := Find(previous, entry); before != nil && wasUnobserved(*before, w.Measure, now) {
-			w = w.Until(now.Add(resumeTime - Standstill))
-		}
-		return Track(record, w.Measure, now)
 	case isSymptom(w.Gate.Patience):
-		return record
+		return cmp.Or(record, keptRecord(replaced))
+	case w.Gate.Patience != Measured:
+		return nil
+	case record != nil && wasUnobserved(*before, w.Measure, now):
+		record = resume(record, now)
+	case record == nil:
+		record = resumedRecord(replaced, entry.Gate, now)
+	}
+	return Track(record, w.Measure, now)
+}
+
+// keptRecord returns the record that a failure keeps from the waits which it replaces, or nil.
+func keptRecord(replaced common.Waits) *common.Progress {
+	for _, before := range replaced {
+		switch {
+		case !parseCheckpoint(before.Progress.Checkpoint).hasReading():
+		case IsMeasured(before):
+			return withGate(before.Progress, before.Gate)
+		default:
+			return before.Progress
+		}
+	}
+	return nil
+}
+
+// resumedRecord returns the record that a failure has kept for the work at the gate, or nil.
+func resumedRecord(replaced common.Waits, gate string, now time.Time) *common.Progress {
+	for _, before := range replaced {
+		if parseCheckpoint(before.Progress.Checkpoint).Gate == gate {
+			return resume(withGate(before.Progress, ""), now)
+		}
 	}
 	return nil
 }

@@ -76,6 +76,7 @@ func (b inputBuilder) Rollout(
 	in.HealthySince = b.Memory.Health.Observe(incarnations, healthy, b.Env.Clock.Now())
 	round := b.Memory.CatchUp.Observe(incarnations, healthy)
 	in.Missed = tablesync.WhyIncomplete(round)
+	in.SyncTimer = tablesync.Timer(round)
 	if node, exists := snap.Nodes.Get(arbiter.InProgress(snap).Restarting); exists && node.Gateway() {
 		in.Missed = "" // it stores no objects, and Garage syncs buckets and keys every ten seconds
 	}

@@ -57,7 +57,7 @@ func (p Plan) Waits() []wait.Wait {
 
 // CheckCaughtUp blocks while the restarted node has missed writes.
 func (in Input) CheckCaughtUp(node, missed string) wait.Wait {
-	return in.Inspect(GateCaughtUp.If(missed != "", missed).On(node))
+	return in.Inspect(GateCaughtUp.If(missed != "", missed).On(node).Until(in.SyncTimer))
 }
 
 // awaitRestart returns the wait for a node that is not back. One gate covers all states, between which a crash loop

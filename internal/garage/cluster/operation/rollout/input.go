@@ -29,6 +29,8 @@ type Input struct {
 	Blocked string
 	// Missed explains why the restarted node has not caught up on missed writes. It is empty once it has.
 	Missed string
+	// SyncTimer is the end of a known delay of that catch-up, or zero.
+	SyncTimer time.Time
 	// Recover is the value of the recover-storage-rollout annotation, if set.
 	Recover string
 	// Journal is status.storageRollout. It is nil when no step is in progress.

@@ -68,6 +68,8 @@ type Memory struct {
 	busyAt time.Time
 	// unhealthy is why the cluster is not healthy, and missed why no table sync has completed. Either can be "".
 	unhealthy, missed string
+	// syncTimer is the end of a known delay of that table sync, or zero.
+	syncTimer time.Time
 }
 
 // Observe updates the records, and returns the names of the nodes that may lack metadata. The snapshot must not include
@@ -79,6 +81,7 @@ func (m *Memory) Observe(ctx context.Context, env step.Env, snap observe.Snapsho
 	m.unhealthy = health.WhyUnhealthy(health.Members(snap))
 	round := rounds.Observe(snap.Processes.Incarnations(), m.unhealthy == "")
 	m.missed = tablesync.WhyIncomplete(round)
+	m.syncTimer = tablesync.Timer(round)
 	if m.missed == "" {
 		m.recordCatchUp()
 	}
@@ -205,7 +208,7 @@ func (m *Memory) checkCanVerify(snap observe.Snapshot) wait.Wait {
 	case m.unhealthy != "":
 		return waiting(m.unhealthy)
 	case len(behind) > 0:
-		return waiting(msgfmt.Because(msgfmt.Names(behind)+" may lack metadata", m.missed))
+		return waiting(msgfmt.Because(msgfmt.Names(behind)+" may lack metadata", m.missed)).Until(m.syncTimer)
 	case m.count((*member).inDoubt) > 0 && len(checking) == 0:
 		return m.awaitAcceptance(snap.Cluster)
 	case busy != "":

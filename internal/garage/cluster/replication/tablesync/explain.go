@@ -19,6 +19,9 @@ const (
 	pingFailurePeriod = 90 * time.Second
 	// partitionStep rounds the number of partitions left, so that the status changes rarely.
 	partitionStep = 32
+	// crashLoop is the number of restarts from which a container's timeouts no longer explain a standstill. Each restart
+	// begins new ones.
+	crashLoop = 3
 )
 
 type workerKey struct{ member, worker string }
@@ -55,8 +58,10 @@ func (in Input) trackMember(m Member, round *Round, now time.Time) string {
 		}
 
 		since := round.track(in.Round, workerKey{member: m.Name, worker: table.Name}, table, now)
-		if table.State == adminapi.WorkerBusy && now.Sub(since) >= stallPeriod {
-			stalled = cmp.Or(stalled, in.describeStall(name, now))
+		timeout, isPending := in.requestTimeout(now)
+		if table.State == adminapi.WorkerBusy && now.Sub(since) >= stallPeriod && isPending {
+			stalled = cmp.Or(stalled, in.describeStall(name, timeout))
+			round.Timer = in.timer(timeout)
 		}
 	}
 
@@ -98,23 +103,39 @@ func describeSync(name string, worker adminapi.Worker) string {
 	return fmt.Sprintf("is syncing table %s, with at most %d partitions left", name, roundedUp)
 }
 
-// describeStall explains a sync that makes no progress, or returns "" once no request to the previous Pod can be
-// pending. Such a request was usually sent just after that Pod stopped, and never after the round began.
-func (in Input) describeStall(table string, now time.Time) string {
+// requestTimeout returns when a request to the previous Pod times out, or false once none can be pending. Such a
+// request was usually sent just after that Pod stopped, and never after the round began.
+func (in Input) requestTimeout(now time.Time) (time.Time, bool) {
 	for _, sent := range []time.Time{in.RestartedAt.Add(fullSyncInterval), in.Round.StartedAt} {
 		if end := sent.Add(in.RPCTimeout); !now.After(end) {
-			return fmt.Sprintf("makes no progress on table %s, probably because of a request to the previous Pod of %s, "+
-				"which times out by %s", table, in.Restarted.Name, clockTime(end))
+			return end, true
 		}
 	}
-	return ""
+	return time.Time{}, false
+}
+
+func (in Input) describeStall(table string, timeout time.Time) string {
+	return fmt.Sprintf("makes no progress on table %s, probably because of a request to the previous Pod of %s, "+
+		"which times out by %s", table, in.Restarted.Name, clockTime(timeout))
+}
+
+// abandonedAt returns when Garage has given up its connections to the previous Pod.
+func (in Input) abandonedAt() time.Time {
+	return in.RestartedAt.Add(max(fullSyncInterval+in.RPCTimeout, pingFailurePeriod))
+}
+
+// timer returns the end of a timeout as Round.Timer.
+func (in Input) timer(end time.Time) time.Time {
+	if in.Restarts >= crashLoop {
+		return time.Time{}
+	}
+	return end
 }
 
 // describeTimeout explains a probe of the restarted member that timed out.
 func (in Input) describeTimeout(now time.Time) string {
 	why := "gets no reply from " + in.Restarted.Name
-	end := in.RestartedAt.Add(max(fullSyncInterval+in.RPCTimeout, pingFailurePeriod))
-	if !now.After(end) {
+	if end := in.abandonedAt(); !now.After(end) {
 		why += ", probably over a connection to its previous Pod, which Garage abandons by " + clockTime(end)
 	}
 	return why

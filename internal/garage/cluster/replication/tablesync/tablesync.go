@@ -28,6 +28,8 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -47,6 +49,8 @@ type Input struct {
 	Round *Round
 	// RestartedAt is when the restarted member's process started.
 	RestartedAt time.Time
+	// Restarts counts the restarts of its container.
+	Restarts int32
 	// RPCTimeout is how long a member waits for the reply to a request.
 	RPCTimeout time.Duration
 }
@@ -70,6 +74,8 @@ type Round struct {
 	Done []string
 	// Why explains which members have not finished. It is empty when all have.
 	Why string
+	// Timer is the end of the timeout that Why names, or zero.
+	Timer time.Time
 
 	// queues maps each busy sync worker to its last progress. It only affects Why.
 	queues map[workerKey]progress
@@ -163,6 +169,9 @@ func WhyIncomplete(round *Round) string {
 	return round.Why
 }
 
+// Timer returns the end of a known delay of the round, or the zero time. round may be nil.
+func Timer(round *Round) time.Time { return ptr.Deref(round, Round{}).Timer }
+
 // ClientFunc returns an Admin API client for member. The member forwards each call over RPC to the node about, or
 // handles the call itself if about is empty.
 type ClientFunc func(member string, about adminapi.NodeID) (API, error)
@@ -242,6 +251,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 		Restarted:   Member{Name: restarted, ID: observe.RecordedID(node.GarageNode)},
 		Round:       memory.Observe(incarnations, healthy),
 		RestartedAt: process.Started,
+		Restarts:    process.Restarts,
 		RPCTimeout:  cmp.Or(snap.Plan.RPCTimeout(), adminapi.DefaultRPCTimeout),
 	}
 	if in.Started() {
@@ -269,7 +279,7 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, memory *Memor
 	}
 	if err := Act(ctx, connect, in, env.Clock.Now()); err != nil {
 		// The first call to a restarted peer often fails. The next reconcile reports the error and retries.
-		memory.Store(incarnations, Round{Why: err.Error()})
+		memory.Store(incarnations, Round{Why: err.Error(), Timer: in.timer(in.abandonedAt())})
 		return step.Requeue(step.WhenBusy, "the table sync did not start on every member")
 	}
 

@@ -129,6 +129,14 @@ func TestStalledSyncReportsCauseAndDeadline(t *testing.T) {
 		if round.Why != c.want || len(round.Done) > 0 {
 			t.Errorf("after %d s: got %q and done %v, want %q", c.second, round.Why, round.Done, c.want)
 		}
+		if c.want != stalled+clockTime(round.Timer) && (strings.HasPrefix(c.want, stalled) || !round.Timer.IsZero()) {
+			t.Errorf("after %d s: the timer ends at %s", c.second, round.Timer)
+		}
+	}
+
+	in.Restarts = crashLoop
+	if timer := Decide(in, now.Add(time.Minute)).Round.Timer; !timer.IsZero() {
+		t.Errorf("a crash loop has a timer until %s", timer)
 	}
 }
 

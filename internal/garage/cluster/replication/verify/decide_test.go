@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -94,8 +96,8 @@ func TestIdleWorkersCountOnlyAfterADelay(t *testing.T) {
 			t.Errorf("round %d took %s, want %s", round, got, want)
 		}
 	}
-	if wait := p.notBefore.Sub(now); wait < 10*time.Minute {
-		t.Errorf("the last repair starts %s after the last table sync", wait)
+	if pause := p.notBefore.Sub(now); pause < 10*time.Minute {
+		t.Errorf("the last repair starts %s after the last table sync", pause)
 	}
 }
 
@@ -211,6 +213,39 @@ func TestNodeFinishesDespiteTheLostBlockOfAnother(t *testing.T) {
 		p.observe(members, start.Add(after))
 		if p.Fetched("a") || p.Fetched("b") != (after > 0) {
 			t.Errorf("after %s: %q have finished", after, p.fetched)
+		}
+	}
+}
+
+// The queues show nothing here, as when client writes keep them from shrinking.
+func TestVerificationWhoseMembersFinishInTurnDoesNotStall(t *testing.T) {
+	var (
+		p     Progress
+		waits common.Waits
+	)
+	began := start
+	for now := start; p.round < lastRound; now = now.Add(10 * time.Second) {
+		members := make([]Member, 3)
+		for i := range members {
+			workers := finished()
+			if now.Sub(began) < time.Duration(i)*8*time.Minute {
+				workers[0].State, workers[1].State = adminapi.WorkerBusy, adminapi.WorkerBusy
+			}
+			members[i] = Member{ID: adminapi.NodeID(fmt.Sprint(i)), Workers: fact.Known(workers)}
+		}
+
+		launch, waiting, _ := p.observe(members, now)
+		for _, m := range launch {
+			p.recordLaunch(Member{ID: m.ID}, now)
+		}
+		if len(waiting) == 0 {
+			began = now
+			continue
+		}
+
+		waits = wait.Publish(nil, waits, now, []wait.Wait{p.await(members, waiting)}, nil)
+		if wait.NeedsUser(waits) {
+			t.Fatalf("after %s: %s", now.Sub(start), wait.Message(waits))
 		}
 	}
 }

@@ -88,8 +88,10 @@ type Member struct {
 // Progress is the state of one cluster's verification. The zero value has not started.
 type Progress struct {
 	// subject identifies the losses, layout and processes that the evidence is valid for.
-	subject   string
-	round     int
+	subject string
+	round   int
+	// ended counts the members' parts of the earlier rounds.
+	ended     int
 	notBefore time.Time
 	repairs   map[adminapi.NodeID]*repair
 	// rpcTimeout is the members' rpc_timeout_msec, or 0 for Garage's default.
@@ -187,6 +189,7 @@ func (p *Progress) observe(members []Member, now time.Time) (
 
 	if len(waiting) == 0 {
 		p.round++
+		p.ended += len(members)
 		p.repairs = nil
 		if p.round == lastRound {
 			p.notBefore = now.Add(quietPeriod(p.rpcTimeout))
@@ -339,7 +342,7 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 		if now.Before(p.notBefore) && !p.lossless {
 			return GateRepairs.Closed(
 				"the first repair is complete, and the second starts at " + p.notBefore.UTC().Format("15:04 MST")).
-				Until(p.notBefore)
+				Measuring(p.measure(0))
 		}
 
 		c := caller{admin: env.Admin, snap: snap, repair: rounds[p.round], parts: task.Parts, dangling: &p.dangling}
@@ -362,12 +365,22 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 			return p.advise(layout.NewAdvisor(snap), closed, members)
 		}
 		if len(waiting) > 0 {
-			round := wait.Measure{Attempt: fmt.Sprint("round ", p.round), Timer: p.notBefore}
-			return GateRepairs.Closed(msgfmt.Reasons(waiting)).Measuring(round)
+			return p.await(members, waiting)
 		}
 	}
 
 	return wait.Wait{}
+}
+
+// await returns the wait for the members that have not finished the current round.
+func (p *Progress) await(members []Member, waiting []string) wait.Wait {
+	return GateRepairs.Closed(msgfmt.Reasons(waiting)).Measuring(p.measure(len(members) - len(waiting)))
+}
+
+// measure returns how far the verification has come, given how many members have finished the current round. Its start
+// is a stage too, because it ends the wait for whatever came before.
+func (p *Progress) measure(finished int) wait.Measure {
+	return wait.Measure{Stage: 1 + p.ended + finished, Attempt: fmt.Sprint("round ", p.round), Timer: p.notBefore}
 }
 
 // advise adds the remedies for the first member whose workers have errors. Without one, only requests have failed. The
