@@ -37,6 +37,9 @@ const (
 	// AnnotationEquivalentRevision names, on a StatefulSet, an earlier revision whose Pod needs no restart, because only
 	// the settings with which a new Pod rejoins the cluster have changed since.
 	AnnotationEquivalentRevision = "garage.rajsingh.info/equivalent-revision"
+	// AnnotationAdmittedRejoin on a StatefulSet has digests of the rejoin settings that the operator last applied, and of
+	// what admission made of them. It is present only if those differ.
+	AnnotationAdmittedRejoin = "garage.rajsingh.info/admitted-rejoin"
 	// AnnotationAdminTokenSecret is set on a Pod that another installation started. It names the Secret whose key
 	// admin-token the Pod accepts.
 	AnnotationAdminTokenSecret = "garage.rajsingh.info/admin-token-secret"

@@ -18,7 +18,8 @@ const (
 	// AnnotationReplaceLostNode lets the operator finish the replacement of a node that is declared lost. It retains the
 	// PersistentVolumes, deletes the PVCs, and recreates the GarageNode if it created that.
 	//   - On: GarageNode
-	//   - Value: The node ID. Automatic recovery appends `,automatic`
+	//   - Value: The node ID. With `,no-loss` appended, the request waits while some data may exist only on the node.
+	//     Automatic recovery appends `,automatic`
 	//   - Cancel: Not possible once the operator has accepted the loss
 	AnnotationReplaceLostNode = "garage.rajsingh.info/replace-lost-node"
 	// AnnotationAcceptDataLoss lets a node continue on an empty data volume. The operator removes it when the blocks are
@@ -43,6 +44,9 @@ const (
 	AnnotationAcceptHistoryLoss = "garage.rajsingh.info/accept-history-loss"
 	// AnnotationLostNodeID marks the PVCs of a lost node. The operator starts no node on them.
 	AnnotationLostNodeID = "garage.rajsingh.info/lost-node-id"
+	// AnnotationGrownVolumes on a GarageCluster records the sizes of lost volumes that another tool had grown, until their
+	// replacements are in use.
+	AnnotationGrownVolumes = "garage.rajsingh.info/grown-volumes"
 	// AnnotationDiskTask names the subcommand that a short-lived recovery Pod runs.
 	AnnotationDiskTask = "garage.rajsingh.info/disk-task"
 	// AnnotationCycle replaces a healthy node with a new node on new volumes.
@@ -125,7 +129,7 @@ type LostNode struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	GarageNodeName string `json:"garageNodeName,omitempty"`
-	// kubernetesNodeName is the Kubernetes node with the host directories, if the node was in a node-local pool.
+	// kubernetesNodeName is the Kubernetes node with the host directories of a pool member, or one that was gone.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253

@@ -194,14 +194,16 @@ func (r *Request) declareLost(ctx context.Context, reader client.Reader, node *v
 	r.Outcome = "Delete the GarageNode, then create its replacement on empty disks."
 	if isGenerated {
 		r.Effect = "The operator stops the node, deletes its PVCs but keeps their PersistentVolumes, and starts a new " +
-			"node that copies the data from the others. It also recreates the gateways whose Node is gone."
+			"node that copies the data from the others. It also recreates the gateways that lost the same Node."
 		r.Outcome = node.Name + " is replaced, and its replicas are restored."
 	}
 
 	var lost loss.Loss
+	terms := lostnode.NoLoss
 	r.Danger = "This cannot be undone, and the old disks must never rejoin."
 	if why := whyLossPossible(ctx, reader, cluster, node); why != "" {
 		lost = observe.ReplicasOf(node.Name)
+		terms = lostnode.AnyLoss
 		r.Danger += " Some data may exist only on this node, because " + why + "."
 	}
 	r.giveUp(node.Name, lost, "every acknowledged write has a replica on another node", render.ManagedPVCNames(node)...)
@@ -217,7 +219,7 @@ func (r *Request) declareLost(ctx context.Context, reader client.Reader, node *v
 	}
 
 	annotations := fields{v1beta2.AnnotationLostSourceRefused: nil}
-	for key, value := range lostnode.Replacement(observe.Node{GarageNode: node}) {
+	for key, value := range lostnode.Replacement(observe.Node{GarageNode: node}, terms) {
 		annotations[key] = value
 	}
 	return r.setAnnotationPatch(node, annotations), nil

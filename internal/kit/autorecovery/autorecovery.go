@@ -42,7 +42,7 @@ type Input struct {
 	Status Status
 	// Permitted is true if the operator was installed with automatic recovery.
 	Permitted bool
-	// Members must have every member that stores data.
+	// Members must have every member that stores data, and may have Empty ones.
 	Members []Member
 	// Busy names the members whose replacement, removal or repair is requested or running, by anyone.
 	Busy []string
@@ -51,9 +51,12 @@ type Input struct {
 	Now     time.Time
 }
 
-// A Member is a server or node that stores data.
+// A Member is a server or node.
 type Member struct {
 	Name string
+	// Empty is true if it stores no data, like a gateway. It holds up no other member, and waits for no recovery, because
+	// that may need it. Its Storage must change as soon as its replacement begins.
+	Empty bool
 	// Storage is the UID of its PVC. The grace period starts again when it changes.
 	Storage string
 	// Volume may be unknown while the member is up.
@@ -71,6 +74,11 @@ type Member struct {
 func (m Member) isNodeGone() bool {
 	location, _ := m.Volume.Get()
 	return location.NodeGone
+}
+
+func (m Member) node() string {
+	location, _ := m.Volume.Get()
+	return location.Node
 }
 
 func (m Member) isUp() bool {
@@ -100,9 +108,9 @@ func Decide(in Input) Plan {
 		plan.Waits = wait.Operation{Name: Operation}.Waits(append(checkLocated(in), checkPermitted(in))...)
 	}
 
-	// Nodes that vanish together tend to return together. The last one therefore gets a whole grace period.
-	if in.Spec.Enabled && lists.Count(in.Members, Member.isNodeGone) <= 1 {
-		plan.Status.Needs = needs[:min(len(needs), maxNeeds)]
+	if in.Spec.Enabled {
+		kept := lists.Filter(needs, in.keepsItsAge)
+		plan.Status.Needs = kept[:min(len(kept), maxNeeds)]
 	}
 
 	var next *common.RecoveryRecord
@@ -139,6 +147,35 @@ func (in Input) member(name string) Member {
 	return lists.FirstOrZero(in.Members, func(m Member) bool { return m.Name == name })
 }
 
+// keepsItsAge is false while several Nodes are gone. Nodes that vanish together tend to return together, so the last
+// one gets a whole grace period.
+func (in Input) keepsItsAge(need common.RecoveryRecord) bool {
+	member := in.member(need.Member)
+	return lists.Count(append(in.othersOf(member), member), Member.isNodeGone) <= 1
+}
+
+// othersOf returns the members whose state can hold up the recovery of m. Empty members that have lost the same Node
+// count as one.
+func (in Input) othersOf(m Member) []Member {
+	return lists.Filter(in.Members, func(other Member) bool {
+		if other.Empty {
+			return m.Empty && other.isNodeGone() && other.node() != m.node()
+		}
+		return other.Name != m.Name
+	})
+}
+
+// isBusy reports whether an operation is recovering the member's data. An Empty member with that name is its successor.
+func (in Input) isBusy(m Member) bool { return !m.Empty && slices.Contains(in.Busy, m.Name) }
+
+// hasBegun reports whether the action is under way, even if no request is recorded.
+func (in Input) hasBegun(action common.RecoveryRecord) bool {
+	if member := in.member(action.Member); member.Empty {
+		return token(member.Storage) != action.Target
+	}
+	return slices.Contains(in.Busy, action.Member)
+}
+
 // GracePeriod returns the spec's grace period, or the default.
 func GracePeriod(spec common.AutomaticRecoverySpec) time.Duration {
 	period, err := time.ParseDuration(spec.GracePeriod)
@@ -154,7 +191,7 @@ func findNeeds(in Input) (needs []common.RecoveryRecord) {
 	for _, m := range in.Members {
 		need := common.RecoveryRecord{Member: m.Name, Since: *stamp(in.Now)}
 		switch {
-		case slices.Contains(in.Busy, m.Name):
+		case in.isBusy(m):
 			continue
 		case m.isNodeGone():
 			need.Action = common.RecoveryReplace
@@ -194,8 +231,7 @@ func followActions(
 ) (requested []common.RecoveryRecord, planned *common.RecoveryRecord) {
 	for i, action := range in.Status.Actions {
 		ofMember := func(other common.RecoveryRecord) bool { return other.Member == action.Member }
-		isBusy := slices.Contains(in.Busy, action.Member)
-		if action.RequestedAt == nil && !isBusy {
+		if action.RequestedAt == nil && !in.hasBegun(action) {
 			planned = &action
 			continue
 		}
@@ -203,10 +239,12 @@ func followActions(
 			action.RequestedAt = stamp(in.Now)
 		}
 
+		member := in.member(action.Member)
+		hasLeft := member.Name == "" // it was scaled away, or its successor has another name
 		isLatest := !slices.ContainsFunc(in.Status.Actions[i+1:], ofMember)
-		hasRecovered := in.member(action.Member).isUp() && !isBusy && !slices.ContainsFunc(needs, ofMember)
-		if action.FinishedAt == nil && isLatest && hasRecovered {
-			hasReturned := action.Action == common.RecoveryReplace && action.Target == token(in.member(action.Member).Storage)
+		isPending := slices.Contains(in.Busy, action.Member) || slices.ContainsFunc(needs, ofMember)
+		if action.FinishedAt == nil && isLatest && !isPending && (member.isUp() || hasLeft) {
+			hasReturned := action.Action == common.RecoveryReplace && action.Target == token(member.Storage)
 			if hasReturned { // on its old volume, so nothing was replaced
 				continue
 			}

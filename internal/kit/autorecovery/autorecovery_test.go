@@ -350,3 +350,56 @@ func TestTargetIsKeptIfTheCRDAcceptsIt(t *testing.T) {
 	g.Expect(token(longest)).To(gomega.Equal(longest))
 	g.Expect(token("")).To(gomega.HaveLen(maxTarget))
 }
+
+func TestActionEndsIfItsMemberHasLeft(t *testing.T) {
+	c := newCluster(t)
+	c.lose(2)
+	c.Expect(c.run(time.Hour)).To(gomega.Equal("Replace m2"))
+
+	c.Members, c.Busy = c.Members[:2], []string{"m2"}
+	c.reconcile()
+	c.Expect(c.Status.Actions[0].FinishedAt).To(gomega.BeNil())
+
+	c.Busy = nil
+	c.reconcile()
+	c.Expect(c.Status.Actions[0].FinishedAt).NotTo(gomega.BeNil())
+}
+
+func TestEmptyMembers(t *testing.T) {
+	loseEmpty := func(c *cluster, i int) {
+		c.lose(i)
+		c.Members[i].Empty = true
+	}
+	for name, tc := range map[string]struct {
+		change func(*cluster)
+		want   string
+	}{
+		"alone":                     {func(*cluster) {}, "Replace m0"},
+		"during a recovery":         {func(c *cluster) { c.Busy = []string{"m7"} }, "Replace m0"},
+		"the successor of a member": {func(c *cluster) { c.Busy = []string{"m0"} }, "Replace m0"},
+		"data comes first":          {func(c *cluster) { c.lose(1) }, "Replace m1"},
+		"a member is down":          {func(c *cluster) { c.Members[1].Down = fact.Known(true) }, ""},
+		"two Nodes":                 {func(c *cluster) { loseEmpty(c, 1) }, ""},
+		"two on one Node": {
+			func(c *cluster) { loseEmpty(c, 1); c.Members[1].Volume = c.Members[0].Volume }, "Replace m0",
+		},
+	} {
+		c := newCluster(t)
+		loseEmpty(c, 0)
+		tc.change(c)
+		c.Expect(c.run(DefaultGracePeriod)).To(gomega.BeEmpty(), name)
+		c.Expect(c.run(time.Hour)).To(gomega.Equal(tc.want), name)
+	}
+}
+
+func TestReplacementOfAnEmptyMemberIsCountedAfterACrash(t *testing.T) {
+	c := newCluster(t)
+	c.lose(0)
+	c.Members[0].Empty = true
+	c.Expect(c.run(DefaultGracePeriod)).To(gomega.BeEmpty())
+	c.reconcile()
+
+	c.Members[0] = Member{Name: "m0", Empty: true, Down: fact.Known(true)}
+	c.reconcile()
+	c.Expect(Describe(c.Status, c.Now)).To(gomega.ConsistOf(gomega.HaveSuffix("not finished")))
+}

@@ -98,9 +98,8 @@ func checkMemberDown(c candidate) wait.Wait {
 
 func checkOthers(c candidate) wait.Wait {
 	var lost, down []string
-	for _, other := range c.in.Members {
+	for _, other := range c.in.othersOf(c.member) {
 		switch {
-		case other.Name == c.member.Name:
 		case other.isNodeGone():
 			lost = append(lost, other.Name)
 		case !other.isUp():
@@ -108,13 +107,17 @@ func checkOthers(c candidate) wait.Wait {
 		}
 	}
 
+	if !c.member.Empty {
+		down = append(down, c.in.Busy...)
+	}
+
 	switch {
 	case len(lost) > 0 && c.need.Action == common.RecoveryReplace:
 		return GateOneLost.Closedf("%s is not recovered automatically, because %s lost its Node too",
 			c.member.Name, msgfmt.Names(lost))
-	case len(lost)+len(down)+len(c.in.Busy) > 0:
+	case len(lost)+len(down) > 0:
 		return GateOthersUp.Closedf("%s is not recovered while %s is down or recovering",
-			c.member.Name, msgfmt.Names(lists.Unique(slices.Concat(lost, down, c.in.Busy))))
+			c.member.Name, msgfmt.Names(lists.Unique(slices.Concat(lost, down))))
 	}
 	return wait.Wait{}
 }
@@ -166,8 +169,7 @@ func (c candidate) waits(closed []wait.Wait, covered bool) []wait.Wait {
 }
 
 func (c candidate) nodeGone(covered bool) wait.Wait {
-	location, _ := c.member.Volume.Get()
-	cause := fmt.Sprintf("Node %s, which has the volume of %s, no longer exists", location.Node, c.member.Name)
+	cause := fmt.Sprintf("Node %s, which has the volume of %s, no longer exists", c.member.node(), c.member.Name)
 	if !covered {
 		return GateNodeGone.Closed(cause)
 	}

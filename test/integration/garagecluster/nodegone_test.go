@@ -16,6 +16,7 @@ import (
 	eventsv1 "k8s.io/api/events/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -243,6 +244,83 @@ func TestGatewaysAreRecreatedWithALostNodeOrAlone(t *testing.T) {
 	l.destroyHost(gateways[1])
 	l.Eventually(isRecreated(gateways[1], before[gateways[1]])).Should(gomega.Succeed())
 	l.restoreHost(gateways[1])
+	l.Eventually(func(g gomega.Gomega) {
+		l.recovered(g)
+		g.Expect(l.cluster.Status.AutomaticRecovery.Actions).To(gomega.And(gomega.HaveLen(3),
+			gomega.HaveEach(gomega.HaveField("FinishedAt", gomega.Not(gomega.BeNil())))))
+	}).Should(gomega.Succeed())
+	l.expectRebuilt()
+}
+
+// The successor's Node is destroyed before it has joined. Another tool had grown only the lost node's data volume.
+func TestSuccessorThatLosesItsNodeIsRecreatedWithTheGrownSize(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const node = "garage-storage-2"
+	l, _, _ := startAutomatic(t)
+	l.grow(render.PVCName("data", node), "3Gi")
+	l.pin(node, bothVolumes...)
+	l.destroyHost(node)
+	l.Eventually(l.hasNewPVCs(node)).Should(gomega.Succeed())
+
+	first := l.nodes()[node].UID
+	for _, name := range bothVolumes { // frees the names for the successor's volumes
+		volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: l.host(node).Name + "-" + name}}
+		l.Must(l.mergePatch(volume, "metadata: {finalizers: null}"))
+		l.Must(l.Client.Delete(t.Context(), volume))
+	}
+	l.pin(node, bothVolumes...)
+	l.Must(l.Client.Delete(t.Context(), l.host(node)))
+	l.Eventually(l.nodes).Should(gomega.HaveKeyWithValue(node, gomega.HaveField("UID", gomega.Not(gomega.Equal(first)))))
+
+	l.kubelet.MarkSchedulable(render.PodName(node))
+	l.Eventually(func(g gomega.Gomega) {
+		l.recovered(g)
+		g.Expect(l.cluster.Annotations).NotTo(gomega.HaveKey(v1beta2.AnnotationGrownVolumes))
+		g.Expect(l.cluster.Status.AutomaticRecovery.Actions).To(gomega.HaveExactElements(
+			gomega.HaveField("Member", node), gomega.HaveField("FinishedAt", gomega.Not(gomega.BeNil()))))
+	}).Should(gomega.Succeed())
+	l.Expect(l.sizes("data")).To(gomega.Equal("1Gi/1Gi 1Gi/1Gi 3Gi/3Gi "))
+	l.Expect(l.pvcs()[render.PVCName("data", node)].Spec.VolumeName).To(gomega.BeEmpty())
+	l.expectLayoutVersion(2, 3)
+	l.expectRebuilt()
+}
+
+// grow expands a PVC as a volume autoscaler does.
+func (l *fixture) grow(name, size string) {
+	l.Helper()
+	l.Must(l.Client.Create(l.Context(), &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: l.Namespace}, Provisioner: "example.com/none", AllowVolumeExpansion: new(true),
+	}))
+	pvc := new(l.pvcs()[name])
+	l.Must(l.mergePatch(pvc, "spec: {storageClassName: "+l.Namespace+"}"))
+	l.Eventually(func() error { return l.mergePatch(pvc, "spec: {resources: {requests: {storage: "+size+"}}}") }).
+		Should(gomega.Succeed())
+	l.Eventually(func() string { return new(l.pvcs()[name]).Status.Capacity.Storage().String() }).
+		Should(gomega.Equal(size))
+}
+
+// The user confirms that nothing is lost while the operator is down, and a survivor then stops.
+func TestRequestWithoutConsentToALossIsHeld(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const node, survivor = "garage-storage-2", "garage-storage-1"
+	l, stop := startRecoveries(t, 3, 3)
+	l.useLossPolicies()
+	stop()
+	l.stopForGood(node)
+	l.requestReplacement(node, lostnode.NoLoss)
+	l.stopForGood(survivor)
+
+	l.startController(controllerOptions{clock: l.clock})
+	l.Eventually(l.waitsAt("LossDeclarationValid", "but now "+survivor+" is down")).Should(gomega.Succeed())
+	l.kubelet.MarkSchedulable(render.PodName(survivor))
+	l.Eventually(l.waitsAt("LossDeclarationValid", "cannot until "+node+" returns")).Should(gomega.Succeed())
+	l.Expect(l.cluster.Status.LostNodes).To(gomega.BeEmpty())
+
+	l.requestReplacement(node, lostnode.AnyLoss)
+	l.Eventually(func(g gomega.Gomega) any { return l.getCluster(g).Status.LostNodes }).Should(gomega.HaveLen(1))
+	l.kubelet.MarkSchedulable(render.PodName(node))
 	l.Eventually(l.recovered).Should(gomega.Succeed())
 	l.expectRebuilt()
 }
@@ -324,10 +402,9 @@ func TestAutomaticRequestIsWithdrawnIfTheNodeReturns(t *testing.T) {
 	l.expectReadable(2)
 }
 
-func (l *fixture) requestReplacement(node, suffix string) {
+func (l *fixture) requestReplacement(node string, terms lostnode.Terms) {
 	l.Helper()
-	request := lostnode.Replacement(observe.Node{GarageNode: new(l.nodes()[node])})
-	request[v1beta2.AnnotationReplaceLostNode] += suffix
+	request := lostnode.Replacement(observe.Node{GarageNode: new(l.nodes()[node])}, terms)
 	var pairs []string
 	for key, value := range request {
 		pairs = append(pairs, key+"="+value)
@@ -348,7 +425,7 @@ func TestOneRequestReplacesANodeWhoseHostIsGone(t *testing.T) {
 	l.Eventually(l.waitsAt(autorecovery.GateNodeGone.Name, "kubectl holdfast replace "+node+" --lost")).
 		Should(gomega.Succeed())
 
-	l.requestReplacement(node, "")
+	l.requestReplacement(node, lostnode.NoLoss)
 	for _, name := range bothVolumes {
 		volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: l.host(node).Name + "-" + name}}
 		l.Eventually(l.waitsAt("VolumeRetained", "kubectl patch pv "+volume.Name)).Should(gomega.Succeed())

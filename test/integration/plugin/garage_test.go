@@ -282,4 +282,6 @@ func TestDeclaredLossCannotBeCancelled(t *testing.T) {
 	f.stop(name + "-0")
 	f.await("replace --lost --yes "+name, 0, "Next", "kubectl delete garagenode "+name)
 	f.expect("replace --cancel "+name, cli.ExitNo, "was declared lost")
+	f.Expect(env.Get(f, name, &garagev1beta1.GarageNode{}).Annotations).
+		To(gomega.HaveKeyWithValue(v1beta2.AnnotationReplaceLostNode, gomega.HaveSuffix(",no-loss")))
 }

@@ -6273,7 +6273,7 @@ spec:
                       type: string
                     kubernetesNodeName:
                       description: kubernetesNodeName is the Kubernetes node with
-                        the host directories, if the node was in a node-local pool.
+                        the host directories of a pool member, or one that was gone.
                       maxLength: 253
                       minLength: 1
                       type: string

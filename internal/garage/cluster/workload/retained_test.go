@@ -102,3 +102,13 @@ func TestCheckRetained(t *testing.T) {
 		t.Errorf("a terminating PVC was rejected: %q", got)
 	}
 }
+
+func TestSuccessorOfACycledNodeKeepsItsName(t *testing.T) {
+	cluster := &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Name: "g"}}
+	cluster.Status.LostNodes = []v1beta2.LostNode{
+		{GarageNodeName: "g-storage-2", Replace: new(true)}, {GarageNodeName: "g-r1-storage-2", Replace: new(true)},
+	}
+	if got := occupiedSlots(observe.Snapshot{Cluster: cluster}, nil)[2]; got != "g-r1-storage-2" {
+		t.Errorf("got %q", got)
+	}
+}

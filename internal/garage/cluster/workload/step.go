@@ -66,7 +66,8 @@ func FindRetained(ctx context.Context, reader client.Reader, snap observe.Snapsh
 }
 
 // occupiedSlots returns the node for each ordinal: an existing GarageNode, or else the previous user of undrained PVCs.
-// During a cycle, the source keeps its ordinal until it is deleted.
+// During a cycle, the source keeps its ordinal until it is deleted. The successor of a replaced node has the same name,
+// so that it does not adopt the PVCs which an earlier cycle has retained.
 func occupiedSlots(snap observe.Snapshot, pvcs []corev1.PersistentVolumeClaim) map[int]string {
 	var existing, undrained []string
 	for _, node := range snap.Nodes {
@@ -81,7 +82,15 @@ func occupiedSlots(snap observe.Snapshot, pvcs []corev1.PersistentVolumeClaim) m
 		}
 	}
 
-	slots := oldestByOrdinal(snap.Cluster.Name, undrained)
+	slots := map[int]string{}
+	for _, lost := range snap.Cluster.Status.LostNodes {
+		ordinal, _, generated := render.Slot(snap.Cluster.Name, lost.GarageNodeName)
+		if generated && ptr.Deref(lost.Replace, false) {
+			slots[ordinal] = lost.GarageNodeName
+		}
+	}
+
+	maps.Copy(slots, oldestByOrdinal(snap.Cluster.Name, undrained))
 	maps.Copy(slots, oldestByOrdinal(snap.Cluster.Name, existing))
 	return slots
 }

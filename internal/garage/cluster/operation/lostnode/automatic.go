@@ -3,7 +3,6 @@ package lostnode
 import (
 	"context"
 	"maps"
-	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -21,9 +20,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
-// automaticMark ends the replace-lost-node annotation of a request that no user has made.
-const automaticMark = ",automatic"
-
 var (
 	// gateEligible waits for the user to replace a lost node that automatic recovery does not handle.
 	gateEligible = wait.Gate{Name: "AutomaticRecoveryApplies"}
@@ -37,12 +33,14 @@ var (
 // planAutomaticRecovery reports the members whose Kubernetes Node is gone, and requests a replacement if the spec
 // allows that.
 func (d *decision) planAutomaticRecovery() {
+	holders := lists.Filter(d.WithoutLost().WithoutGateways().Nodes, mayStoreData)
+	empty := lists.Filter(d.WithoutLost().Nodes, d.isEmpty)
 	policy := autorecovery.Decide(autorecovery.Input{
 		Spec:      d.Cluster.Spec.AutomaticRecovery,
 		Status:    d.Cluster.Status.AutomaticRecovery,
 		Permitted: d.Permitted,
 		Started:   d.Started,
-		Members:   lists.Map(lists.Filter(d.WithoutLost().WithoutGateways().Nodes, mayStoreData), d.describeMember),
+		Members:   append(lists.Map(holders, d.describeMember), lists.Map(empty, d.describeEmpty)...),
 		Busy:      d.recoveringNodes(),
 		Now:       d.Now,
 	})
@@ -60,8 +58,14 @@ func (d *decision) planAutomaticRecovery() {
 		d.plan.Findings = append(d.plan.Findings, Finding{Wait: w})
 	}
 
-	if policy.Request != nil {
-		node, _ := d.Nodes.Get(policy.Request.Member)
+	if policy.Request == nil {
+		return
+	}
+
+	node, _ := d.Nodes.Get(policy.Request.Member)
+	if d.isEmpty(node) {
+		d.do(Recreate, node)
+	} else {
 		d.do(Request, node)
 	}
 }
@@ -88,17 +92,20 @@ func (d *decision) describeMember(node observe.Node) autorecovery.Member {
 		Name:    node.Name(),
 		Storage: string(observe.RecordedID(node.GarageNode)),
 		Volume:  d.Volumes[node.Name()],
-		Down:    fact.Known(d.whyNotProvedDown(node) == ""),
+		Down:    d.isDown(node),
 	}
-	if len(d.witnesses) == 0 {
-		member.Down = fact.Unknown[bool]("no other member is running")
-	}
-
 	if d.isNodeGone(node) {
 		member.Blockers = d.checkAutomatic(node)
 		member.Remedy = d.replaceCommand(node)
 	}
 	return member
+}
+
+func (d *decision) isDown(node observe.Node) fact.Fact[bool] {
+	if len(d.witnesses) == 0 {
+		return fact.Unknown[bool]("no other member is running")
+	}
+	return fact.Known(d.whyNotProvedDown(node) == "")
 }
 
 // checkAutomatic returns the reasons against replacing the node without a user.
@@ -156,9 +163,7 @@ func (d *decision) whyIneligible(node observe.Node) string {
 
 func (d *decision) isAutomatic() bool { return d.Permitted && d.Cluster.Spec.AutomaticRecovery.Enabled }
 
-func isRequestedAutomatically(node observe.Node) bool {
-	return strings.HasSuffix(node.GarageNode.Annotations[v1beta2.AnnotationReplaceLostNode], automaticMark)
-}
+func isRequestedAutomatically(node observe.Node) bool { return isRequestedAs(node, automatic) }
 
 // mayAcceptAutomatically reports whether the conditions of an automatic request still hold.
 func (d *decision) mayAcceptAutomatically(node observe.Node) bool {
@@ -167,8 +172,7 @@ func (d *decision) mayAcceptAutomatically(node observe.Node) bool {
 }
 
 func requestAutomatically(ctx context.Context, env step.Env, node observe.Node) error {
-	request := Replacement(node)
-	request[v1beta2.AnnotationReplaceLostNode] += automaticMark
+	request := Replacement(node, automatic)
 	return apply.Edit(ctx, env.Client, node.GarageNode, func(node *v1beta1.GarageNode) {
 		annotations := map[string]string{}
 		maps.Copy(annotations, node.Annotations)

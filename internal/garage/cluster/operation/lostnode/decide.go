@@ -68,8 +68,9 @@ const (
 	DeletePVCs Kind = "DeletePVCs"
 	// DeleteNode deletes the GarageNode of a lost node, so that package workload creates its replacement.
 	DeleteNode Kind = "DeleteNode"
-	// DeleteGateway deletes a generated gateway whose Kubernetes Node is gone, so that package workload recreates it.
-	DeleteGateway Kind = "DeleteGateway"
+	// Recreate deletes a generated node that stores no data and whose Kubernetes Node is gone, together with its PVCs.
+	// Package workload then creates it again.
+	Recreate Kind = "Recreate"
 	// ReleasePVCs stops a node and finalizes its deleted data PVCs, which can destroy their volumes.
 	ReleasePVCs Kind = "ReleasePVCs"
 	// ResetDataLayout starts the Pod that lets Garage accept an empty data directory.
@@ -88,7 +89,7 @@ type Action struct {
 	Kind Kind
 	Node string
 	ID   adminapi.NodeID
-	// Host is the Kubernetes Node of a pool member.
+	// Host is the Kubernetes Node with the node's disks, if that is known.
 	Host string
 }
 
@@ -166,7 +167,7 @@ func Decide(in Input) Plan {
 		}
 	}
 
-	d.planEmptyNodes()
+	d.planDependentNodes()
 	d.reportRepairs()
 	d.planRoles()
 	slices.SortStableFunc(d.plan.Findings, func(a, b Finding) int { return priority(a) - priority(b) })
@@ -186,7 +187,7 @@ func (d *decision) do(kind Kind, node observe.Node) {
 		Kind: kind,
 		Node: node.Name(),
 		ID:   observe.RecordedID(node.GarageNode),
-		Host: node.GarageNode.Spec.KubernetesNodeName,
+		Host: cmp.Or(node.GarageNode.Spec.KubernetesNodeName, d.goneNode(node)),
 	})
 }
 
@@ -246,6 +247,9 @@ func (d *decision) planAcceptance(node observe.Node) {
 	case !node.DrainRequested():
 		w = gateDeclaration.Closed("it also needs the annotation " + drain.Key + "=true").With(
 			drain.Remedy("If it is lost, complete the request").Discarding(lost...))
+	case exceedsConsent(d.Snapshot, node):
+		w = gateDeclaration.Closed("that was confirmed while no data was at risk, but now " +
+			WhyLossPossible(d.Snapshot, node)).With(d.replaceCommand(node))
 	case len(withRoom(d.plan.Lost, d.Nodes)) >= maxLostNodes:
 		w = gateConfirmed.Closed("too many other recoveries are in progress")
 	default:

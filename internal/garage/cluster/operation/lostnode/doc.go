@@ -17,13 +17,18 @@
 // reclaim policy of the node's volumes to Retain, then deletes the PVCs, and then the GarageNode if it created that.
 // The volumes stay Released, so nothing starts on them if their Kubernetes Node returns.
 //
-// A dead role keeps the layout from settling, so a replacement also recreates the gateways whose Node is gone.
+// A dead role keeps the layout from settling, so a replacement also recreates the gateways on the same Kubernetes Node.
+//
+// If the user was told that nothing is lost, the request says so. It is then accepted only while that is still true.
 //
 // # Automatic recovery
 //
 // Package autorecovery decides when to request that replacement without a user. Such a request is marked, and the next
 // reconcile either accepts or withdraws it. It is accepted only if its conditions still hold, so an operator that stops
 // in between never acts on old evidence, and a node that returns is not left with a request.
+//
+// The same policy recreates a gateway, or a node that has never had a role. Neither stores data, so its volumes are not
+// kept.
 //
 // # Roles without a GarageNode
 //

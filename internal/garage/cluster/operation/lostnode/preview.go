@@ -30,6 +30,7 @@ func Preview(in Input) (steps preview.Steps) {
 	for _, node := range in.WithoutLost().WithoutGateways().Nodes {
 		var kind Kind
 		switch {
+		case exceedsConsent(in.Snapshot, node):
 		case node.Confirms(v1beta2.AnnotationAcknowledgeLostSource) && !mustRefuse(in.Snapshot, node) && !isRefused(node):
 			kind = Accept
 		case node.Confirms(v1beta2.AnnotationAcceptDataLoss):

@@ -3,6 +3,7 @@ package lostnode
 import (
 	"context"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -29,14 +30,36 @@ var gateRemoved = wait.Gate{
 	Name: "LostObjectsRemoved", Patience: wait.Brief, Reason: string(v1beta2.RecoveryWaitingForReplacement),
 }
 
+// Terms say what a request to replace a node consents to. They end the value of the replace-lost-node annotation.
+type Terms string
+
+const (
+	// AnyLoss accepts the loss of whatever exists only on the node.
+	AnyLoss Terms = ""
+	// NoLoss is for a user who was told that nothing is lost. The request waits while that is not true.
+	NoLoss Terms = ",no-loss"
+	// automatic is for a request that no user has made. It is withdrawn unless its conditions still hold.
+	automatic Terms = ",automatic"
+)
+
 // Replacement returns the annotations that request the whole replacement of a lost node. The plugin and automatic
 // recovery both set these.
-func Replacement(node observe.Node) map[string]string {
+func Replacement(node observe.Node, terms Terms) map[string]string {
 	annotations := map[string]string{}
 	for _, part := range append(observe.LossOf(node.GarageNode, observe.RecordedID(node.GarageNode)), replacement(node)) {
 		annotations[part.Key] = part.Token
 	}
+	annotations[v1beta2.AnnotationReplaceLostNode] += string(terms)
 	return annotations
+}
+
+func isRequestedAs(node observe.Node, terms Terms) bool {
+	return strings.HasSuffix(node.GarageNode.Annotations[v1beta2.AnnotationReplaceLostNode], string(terms))
+}
+
+// exceedsConsent reports whether the node was given up on the promise that nothing is lost, which no longer holds.
+func exceedsConsent(snap observe.Snapshot, node observe.Node) bool {
+	return isRequestedAs(node, NoLoss) && WhyLossPossible(snap, node) != ""
 }
 
 // RequestAnnotations returns the annotations to remove in order to withdraw a declaration of a loss.
@@ -163,8 +186,8 @@ func retainVolumes(ctx context.Context, env step.Env, snap observe.Snapshot) (ma
 	return retention, nil
 }
 
-func deletePVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) error {
-	for _, pvc := range lists.Filter(replacedPVCs(snap.Cluster, node), isNotDeleted) {
+func deletePVCs(ctx context.Context, env step.Env, pvcs []corev1.PersistentVolumeClaim) error {
+	for _, pvc := range lists.Filter(pvcs, isNotDeleted) {
 		if err := env.Applier.Delete(ctx, &pvc, apply.At(&pvc)); err != nil {
 			return err
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -94,6 +95,7 @@ func deadGateway(i int) change {
 	return all(func(in *Input) {
 		node := &v1beta1.GarageNode{Status: v1beta1.GarageNodeStatus{NodeID: string(id(i)), InLayout: new(true)}}
 		node.Name, node.Spec.Gateway = fmt.Sprint("gateway-", i), new(true)
+		node.UID = types.UID("uid-" + node.Name)
 		node.OwnerReferences = []metav1.OwnerReference{{UID: in.Cluster.UID, Controller: new(true)}}
 		in.Nodes = append(in.Nodes, observe.Node{GarageNode: node})
 	}, views(func(p *observe.Process) { p.Layout.Roles = append(p.Layout.Roles, adminapi.NodeRole{ID: id(i)}) }))
@@ -250,58 +252,46 @@ func TestUnreadableVolumeIsReported(t *testing.T) {
 	})
 }
 
-func TestGatewayIsRecreatedOnlyWithConsent(t *testing.T) {
-	waited := func(gate, step string, d time.Duration) change {
-		return func(in *Input) {
-			in.Cluster.Status.Waits = common.Waits{{Gate: gate, Step: step, Since: metav1.NewTime(now.Add(-d))}}
-		}
+func requested(terms Terms) change {
+	return func(in *Input) { maps.Copy(in.Nodes[2].GarageNode.Annotations, Replacement(in.Nodes[2], terms)) }
+}
+
+func TestRequestWithoutConsentToALossWaitsWhileOneIsPossible(t *testing.T) {
+	confirmed := all(vanished, requested(NoLoss))
+	cases := map[string]decideCase{"unchanged": {confirmed, `\[Accept\] \[\]`}}
+	for name, doubt := range doubts {
+		cases[name] = decideCase{all(confirmed, doubt), `\[\] \S+ RecoveryBlocked: .*` + name + ".*can discard.*--lost.*"}
+		cases[name+", confirmed again"] = decideCase{all(confirmed, doubt, requested(AnyLoss)), `\[Accept\] .*`}
 	}
-	replacing := func(phase v1beta2.RecoveryPhase) change {
-		return all(recorded(7, phase), func(in *Input) { in.Cluster.Status.LostNodes[0].Replace = new(true) })
+	testDecide(t, cases)
+
+	in := healthy()
+	all(confirmed, unready(0))(in)
+	if steps := Preview(*in); len(steps) != 1 || steps[0].Action != preview.Blocked {
+		t.Errorf("got the preview %+v", steps)
 	}
-	const grace, gate, kept, deletes = 15 * time.Minute, "GatewayGracePeriod", `\[\] .*`, `\[DeleteGateway\] .*`
-	gone := all(intact, deadGateway(3), nodeGone(3))
-	due := all(gone, enabled, waited(gate, "gateway-3", grace))
+}
+
+func TestUserIsNotToldToWaitForACatchUpThatCannotHappen(t *testing.T) {
+	behind := all(vanished, doubts["after a restart"])
 	testDecide(t, map[string]decideCase{
-		"due":                  {due, deletes},
-		"during a replacement": {all(gone, replacing(v1beta2.RecoveryResyncing)), deletes},
-		"after a replacement":  {all(gone, replacing(v1beta2.RecoveryCompleted)), kept},
-		"only declared lost":   {all(gone, recorded(7, v1beta2.RecoveryResyncing)), kept},
-		"not enabled":          {all(gone, waited(gate, "gateway-3", grace)), `\[\] \[\] NodeGone: .*exists\. .*`},
-		"just noticed":         {all(gone, enabled), `\[\] \[\] NodeGone: .*recreates the gateway.*`},
-		"within grace":         {all(due, waited(gate, "gateway-3", grace-time.Second)), kept},
-		"another gateway":      {all(due, waited(gate, "gateway-4", grace)), kept},
-		"another gate":         {all(due, waited("NodeGone", "gateway-3", grace)), kept},
-		"Node exists":          {all(due, obstacles()["Node exists"]), kept},
-		"storage is gone too":  {all(due, down, nodeGone(2)), kept},
-		"no witness":           {all(due, silent("n0"), silent("n1"), silent("n2")), kept},
-		"federated":            {all(due, obstacles()["federated"]), kept},
-		"the user's":           {all(due, func(in *Input) { in.Nodes[3].GarageNode.OwnerReferences = nil }), kept},
-		"without a role":       {all(due, func(in *Input) { in.Nodes[3].GarageNode.Status.InLayout = nil }), kept},
-		"not a gateway":        {all(due, func(in *Input) { in.Nodes[3].GarageNode.Spec.Gateway = nil }), kept},
-		"suspended": {
-			all(due, func(in *Input) { in.Nodes[3].GarageNode.Spec.Maintenance.Suspended = new(true) }),
-			kept,
+		"restarted": {behind, `.*cannot until g-storage-2 returns or is replaced\. If the Node will not return.*`},
+		"unconfirmed until it has caught up": {
+			all(behind, doubts["rolled-back"]), `.*is replaced\. If the Node will not return.*can discard.*`,
 		},
+		"another one is down": {all(behind, unready(1)), `.*n1 is down\. Only if that cannot be resolved.*`},
 	})
 }
 
-func requested(mark string) change {
-	return func(in *Input) {
-		maps.Copy(in.Nodes[2].GarageNode.Annotations, Replacement(in.Nodes[2]))
-		in.Nodes[2].GarageNode.Annotations[v1beta2.AnnotationReplaceLostNode] += mark
-	}
-}
-
 func TestAutomaticRequestIsWithdrawnUnlessItsConditionsHold(t *testing.T) {
-	automatic := all(vanished, enabled, requested(automaticMark))
+	pending := all(vanished, enabled, requested(automatic))
 	cases := map[string]decideCase{
-		"unchanged":           {automatic, `\[Accept\] \[\]`},
-		"the node ran":        {all(automatic, refused), `\[Withdraw\] \[\]`},
-		"a user's own choice": {all(vanished, requested(""), unready(0)), `\[Accept\] \[\]`},
+		"unchanged":           {pending, `\[Accept\] \[\]`},
+		"the node ran":        {all(pending, refused), `\[Withdraw\] \[\]`},
+		"a user's own choice": {all(vanished, requested(AnyLoss), unready(0)), `\[Accept\] \[\]`},
 	}
 	for name, obstacle := range obstacles() {
-		cases[name] = decideCase{all(automatic, obstacle), `\[Withdraw\] .*`}
+		cases[name] = decideCase{all(pending, obstacle), `\[Withdraw\] .*`}
 	}
 	testDecide(t, cases)
 }
@@ -358,7 +348,7 @@ func TestReplacementDeletesOnlyRetainedPVCsOfAStoppedNode(t *testing.T) {
 		},
 
 		"not requested":        {declared, `\[\] ` + waiting + ".*delete garagenode g-storage-2"},
-		"not recorded yet":     {all(declared, requested("")), `\[\] ` + waiting + ".*"},
+		"not recorded yet":     {all(declared, requested(AnyLoss)), `\[\] ` + waiting + ".*"},
 		"Pod still exists":     {all(ready, func(in *Input) { in.Nodes[2].Pod = &corev1.Pod{} }), `\[\] \[Fencing\] .*`},
 		"during the resync":    {all(ready, noRole), `\[\] \[Resyncing\] .*`},
 		"retention unchecked":  {all(ready, func(in *Input) { in.Retention = nil }), idle},
@@ -384,7 +374,8 @@ func TestReplacementDeletesOnlyRetainedPVCsOfAStoppedNode(t *testing.T) {
 
 func TestOnlyARequestForThisNodeIsRecorded(t *testing.T) {
 	for value, want := range map[string]bool{
-		string(id(2)): true, string(id(2)) + automaticMark: true, string(id(1)): false, "true": false, "": false,
+		string(id(2)): true, string(id(2)) + string(automatic): true, string(id(2)) + string(NoLoss): true,
+		string(id(1)): false, "true": false, "": false,
 	} {
 		in := healthy()
 		all(accepted, annotated(2, v1beta2.AnnotationReplaceLostNode, value))(in)

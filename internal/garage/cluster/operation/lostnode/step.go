@@ -199,8 +199,9 @@ func confirmAndAct(
 		return &plan, step.Fail(snap.Cluster, err)
 	}
 
-	if action.Kind == Request {
-		note := autorecovery.Note(*plan.Automatic.Request)
+	request := plan.Automatic.Request
+	if request != nil && request.Member == action.Node && (action.Kind == Request || action.Kind == Recreate) {
+		note := autorecovery.Note(*request)
 		env.Events.Action(snap.Cluster, node.GarageNode, autorecovery.Reason, string(common.RecoveryReplace), note)
 		plan.Automatic.Status = plan.Automatic.Requested(env.Clock.Now())
 	}
@@ -223,10 +224,10 @@ func act(ctx context.Context, env step.Env, snap observe.Snapshot, kind Kind, no
 		err = consent.Spend(ctx, env.Client, node.GarageNode, RequestAnnotations()...)
 	case DeletePVCs:
 		note = "Deleted the PVCs of the lost node. Their PersistentVolumes are retained"
-		err = deletePVCs(ctx, env, snap, node)
-	case DeleteGateway:
-		note = "Deleted the gateway in order to recreate it, because its Kubernetes Node is gone"
-		err = env.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
+		err = deletePVCs(ctx, env, replacedPVCs(snap.Cluster, node))
+	case Recreate:
+		note = "Deleted the node in order to recreate it, because it stores no data and its Kubernetes Node is gone"
+		err = deleteEmptyNode(ctx, env, node)
 	case DeleteNode:
 		note = "Deleted the GarageNode of the lost node"
 		err = env.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))

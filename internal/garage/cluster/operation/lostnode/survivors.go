@@ -1,6 +1,7 @@
 package lostnode
 
 import (
+	"cmp"
 	"slices"
 
 	"k8s.io/utils/ptr"
@@ -28,6 +29,23 @@ func OnlyOn(snap observe.Snapshot, node observe.Node) loss.Loss {
 // Garage acknowledges a write once two nodes have it, so another node has everything unless that has lost data too. The
 // Admin API does not report which nodes share a partition, so every other storage node must be beyond doubt.
 func WhyLossPossible(snap observe.Snapshot, node observe.Node) string {
+	return cmp.Or(whyUnsafe(snap, node), whyBehind(snap, node))
+}
+
+// whyBehind names a survivor that may have missed metadata, or returns "". A catch-up needs every member that is not
+// declared lost, so waiting does not end this doubt.
+func whyBehind(snap observe.Snapshot, node observe.Node) string {
+	for _, other := range lists.Filter(snap.WithoutGateways().Nodes, snap.StoresData) {
+		if other.Name() != node.Name() && !other.CaughtUp() {
+			return other.Name() + " has not caught up after a restart or a disconnection, and cannot until " +
+				node.Name() + " returns or is replaced"
+		}
+	}
+	return ""
+}
+
+// whyUnsafe returns the part of WhyLossPossible that whyBehind does not cover.
+func whyUnsafe(snap observe.Snapshot, node observe.Node) string {
 	if why := whyNotReplicated(snap.Cluster, observe.RecordedID(node.GarageNode)); why != "" {
 		return why
 	}
@@ -39,10 +57,7 @@ func WhyLossPossible(snap observe.Snapshot, node observe.Node) string {
 		}
 	}
 
-	// A change to a bucket or key needs a majority of all nodes, including gateways.
-	withRoles := lists.Filter(snap.Nodes, snap.StoresData)
-	isAbsent := func(other observe.Node) bool { return other.Name() == node.Name() || !other.Ready() }
-	if lists.Count(withRoles, isAbsent) > len(withRoles)/2 {
+	if completesAbsentMajority(snap, node) {
 		return "it and the gateways that are down are a majority for buckets and keys"
 	}
 
@@ -51,6 +66,14 @@ func WhyLossPossible(snap observe.Snapshot, node observe.Node) string {
 		return "the storage nodes in the layout are not exactly those that have a GarageNode"
 	}
 	return ""
+}
+
+// completesAbsentMajority reports whether a change to a bucket or key may exist only on the node and on others that are
+// down. Such a change needs a majority of all nodes, including gateways.
+func completesAbsentMajority(snap observe.Snapshot, node observe.Node) bool {
+	withRoles := lists.Filter(snap.Nodes, snap.StoresData)
+	isAbsent := func(other observe.Node) bool { return other.Name() == node.Name() || !other.Ready() }
+	return lists.Count(withRoles, isAbsent) > len(withRoles)/2
 }
 
 // whyNotReplicated explains why a write may never have had, or no longer have, a replica beside the given node's.
@@ -78,7 +101,7 @@ func whyNotReplicated(cluster *v1beta2.GarageCluster, id adminapi.NodeID) string
 	return ""
 }
 
-// whyInDoubt returns a phrase that follows the name of a node which may have lost data or missed metadata, or "".
+// whyInDoubt returns a phrase that follows the name of a node which may have lost data, or "".
 // Blocks that it has yet to fetch are no doubt: it has acknowledged none of them.
 func whyInDoubt(cluster *v1beta2.GarageCluster, node observe.Node) string {
 	status := node.GarageNode.Status
@@ -93,14 +116,14 @@ func whyInDoubt(cluster *v1beta2.GarageCluster, node observe.Node) string {
 		return "is down"
 	case node.Recovering():
 		return "is recovering from a loss"
+	case status.Replication.BlockErrors > 0 || status.Scrub.ReadError != "" || isDamaged:
+		return "has blocks that it cannot fetch or read"
 	case !node.CaughtUp():
-		return "has not caught up after a restart or a disconnection"
+		return "" // whyBehind reports it. The checks below pass only after a catch-up
 	case !status.Replication.DatabaseTrusted():
 		return "may have an empty or rolled-back database"
 	case ptr.Deref(status.Replication.NeedsBlockRepair, false):
 		return "may have lost blocks"
-	case status.Replication.BlockErrors > 0 || status.Scrub.ReadError != "" || isDamaged:
-		return "has blocks that it cannot fetch or read"
 	}
 	return ""
 }

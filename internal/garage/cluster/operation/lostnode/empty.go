@@ -1,0 +1,133 @@
+package lostnode
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+// gateStorageFirst waits for automatic recovery to replace a storage node, before it recreates a gateway or a new node
+// whose Kubernetes Node is gone too. The time counts from the end of the grace period.
+var gateStorageFirst = wait.Gate{Name: "StorageNodeFirst", Patience: wait.Startup, Reason: v1beta2.ReasonNodeGone}
+
+// isEmpty reports whether the node is a gateway, or has never had a role.
+func (d *decision) isEmpty(node observe.Node) bool {
+	return node.Gateway() || !observe.HadRole(d.Cluster, node)
+}
+
+func isLeaving(node observe.Node) bool {
+	return node.GarageNode.DeletionTimestamp != nil || len(node.OutdatedPVCs()) > 0
+}
+
+// describeEmpty describes a node that stores no data to package autorecovery.
+func (d *decision) describeEmpty(node observe.Node) autorecovery.Member {
+	member := autorecovery.Member{Name: node.Name(), Empty: true, Down: fact.Known(true)}
+	if isLeaving(node) {
+		return member
+	}
+
+	member.Storage = string(node.GarageNode.UID)
+	member.Down = d.isDown(node)
+	if d.awaitsStorageNode(node) || d.followsLostNode(node) {
+		return member // planDependentNodes handles it
+	}
+
+	member.Volume = d.Volumes[node.Name()]
+	if d.isNodeGone(node) {
+		why := d.whyNotRecreated(node)
+		member.Blockers = wait.Closed(gateEligible.If(why != "", node.Name()+" is not replaced automatically, because "+why))
+		member.Remedy = d.recreateCommand(node)
+	}
+	return member
+}
+
+// whyNotRecreated explains why only the user can recreate an empty node, or returns "".
+func (d *decision) whyNotRecreated(node observe.Node) string {
+	isGenerated := IsGenerated(d.Cluster, node.GarageNode) ||
+		(node.Gateway() && metav1.IsControlledBy(node.GarageNode, d.Cluster))
+	id := observe.RecordedID(node.GarageNode)
+	hasOlderPVC := slices.ContainsFunc(node.ManagedPVCs(), func(pvc corev1.PersistentVolumeClaim) bool {
+		return pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
+	})
+
+	switch {
+	case !isGenerated:
+		return "the operator cannot recreate a GarageNode that it did not create"
+	case d.Cluster.IsFederated():
+		return "the cluster is a site of a federation"
+	case !node.Gateway() && (d.hasRole(id) || d.hasStagedRole(id)):
+		return "it is getting a role"
+	case !node.Gateway() && hasOlderPVC:
+		return "its PVCs are older than it, and may have the data of an earlier node"
+	case d.StoresData(node) && completesAbsentMajority(d.Snapshot, node):
+		return "it and the nodes that are down are a majority for buckets and keys"
+	}
+	return node.WhySuspended()
+}
+
+// awaitsStorageNode reports whether automatic recovery has to deal with a lost storage node before the empty one.
+func (d *decision) awaitsStorageNode(node observe.Node) bool {
+	holders := lists.Filter(d.WithoutLost().WithoutGateways().Nodes, mayStoreData)
+	return d.isAutomatic() && d.isNodeGone(node) && slices.ContainsFunc(holders, d.isNodeGone)
+}
+
+// followsLostNode reports whether the node is a gateway on the Kubernetes Node of a storage node that is being
+// replaced. That request has given up the Kubernetes Node, and cannot finish while the gateway's role is dead.
+func (d *decision) followsLostNode(node observe.Node) bool {
+	sharesNode := slices.ContainsFunc(d.Cluster.Status.LostNodes, func(lost v1beta2.LostNode) bool {
+		isReplacing := ptr.Deref(lost.Replace, false) && lost.Step != v1beta2.RecoveryCompleted
+		return isReplacing && d.isNodeGone(node) && lost.KubernetesNodeName == d.goneNode(node)
+	})
+	hasDeadRole := d.StoresData(node) && d.whyNotProvedDown(node) == "" // its successor has none, so this cannot repeat
+	return node.Gateway() && sharesNode && hasDeadRole && d.whyNotRecreated(node) == ""
+}
+
+// planDependentNodes handles the empty nodes whose recreation depends on the replacement of a storage node.
+func (d *decision) planDependentNodes() {
+	for _, node := range lists.Filter(d.WithoutLost().Nodes, d.isEmpty) {
+		switch {
+		case isLeaving(node):
+		case d.followsLostNode(node):
+			d.do(Recreate, node)
+		case d.awaitsStorageNode(node):
+			w := d.awaitNode(node).With(d.recreateCommand(node))
+			w.Gate = gateStorageFirst
+			w.Gate.Patience += autorecovery.GracePeriod(d.Cluster.Spec.AutomaticRecovery)
+			w.Cause += ", and the lost storage node is replaced first"
+			d.report(node, w)
+		}
+	}
+}
+
+// recreateCommand returns the user's equivalent of deleteEmptyNode.
+func (d *decision) recreateCommand(node observe.Node) wait.Remedy {
+	command := []string{"kubectl", "delete", "-n", d.Cluster.Namespace, "--wait=false"}
+	for _, pvc := range node.ManagedPVCs() {
+		command = append(command, "pvc/"+pvc.Name)
+	}
+	command = append(command, "garagenode/"+node.Name())
+	return wait.Do("It has no layout role for data, so recreate it", command...)
+}
+
+// deleteEmptyNode deletes the PVCs first, because the next node would otherwise adopt them after a crash. Their
+// finalizer keeps them until package deletion has checked the node.
+func deleteEmptyNode(ctx context.Context, env step.Env, node observe.Node) error {
+	if !node.Gateway() { // package deletion deletes the PVC of a gateway
+		if err := deletePVCs(ctx, env, node.ManagedPVCs()); err != nil {
+			return err
+		}
+	}
+	return env.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
+}

@@ -1,0 +1,114 @@
+package lostnode
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+)
+
+const (
+	defaultGrace = autorecovery.DefaultGracePeriod
+	isKept       = `\[\] .*`
+	isRecreated  = `\[Recreate\] .*`
+)
+
+// replacing records the replacement of a storage node whose Kubernetes Node was host.
+func replacing(phase v1beta2.RecoveryPhase, host string) change {
+	return all(recorded(7, phase), func(in *Input) {
+		in.Cluster.Status.LostNodes[0].Replace = new(true)
+		in.Cluster.Status.LostNodes[0].KubernetesNodeName = host
+	})
+}
+
+var goneGateway = all(intact, deadGateway(3), nodeGone(3))
+
+func TestGatewayIsRecreatedOnlyWithConsent(t *testing.T) {
+	sameNode := replacing(v1beta2.RecoveryResyncing, "host-3")
+	otherNode := replacing(v1beta2.RecoveryResyncing, "host-7")
+	due := all(goneGateway, enabled, after(defaultGrace))
+	cases := map[string]decideCase{
+		"due":          {due, isRecreated},
+		"within grace": {all(goneGateway, enabled, after(defaultGrace-time.Second)), isKept + "replaces the member.*"},
+		"not enabled":  {all(goneGateway, after(defaultGrace)), `\[\] \[\] NodeGone: .*exists\. .*garagenode/gateway-3`},
+
+		"on the Node of a replacement": {all(goneGateway, sameNode), isRecreated},
+		"after that replacement":       {all(goneGateway, replacing(v1beta2.RecoveryCompleted, "host-3")), isKept},
+		"only declared lost": {
+			all(goneGateway, sameNode, func(in *Input) { in.Cluster.Status.LostNodes[0].Replace = nil }), isKept,
+		},
+		"its own successor": {
+			all(goneGateway, sameNode, func(in *Input) { in.Nodes[3].GarageNode.Status.InLayout = nil }), isKept,
+		},
+		"beside a replacement":               {all(goneGateway, otherNode, after(defaultGrace)), isKept},
+		"beside a replacement, within grace": {all(goneGateway, otherNode, enabled, after(time.Minute)), isKept},
+		"beside a replacement, and due":      {all(due, otherNode), isRecreated},
+
+		"two Nodes":           {all(due, deadGateway(4), nodeGone(4)), isKept},
+		"storage is gone too": {all(due, down, nodeGone(2)), isKept},
+	}
+	for name, obstacle := range map[string]change{
+		"Node exists": obstacles()["Node exists"],
+		"federated":   obstacles()["federated"],
+		"no witness":  all(silent("n0"), silent("n1"), silent("n2")),
+		"a majority":  all(deadGateway(4), deadGateway(5), deadGateway(6)),
+		"the user's":  func(in *Input) { in.Nodes[3].GarageNode.OwnerReferences = nil },
+		"suspended":   func(in *Input) { in.Nodes[3].GarageNode.Spec.Maintenance.Suspended = new(true) },
+		"deleted":     func(in *Input) { in.Nodes[3].GarageNode.DeletionTimestamp = &metav1.Time{} },
+	} {
+		cases[name] = decideCase{all(due, obstacle), `\[\] .*`}
+		cases[name+", during a replacement"] = decideCase{all(goneGateway, sameNode, obstacle), `\[\] .*`}
+	}
+	testDecide(t, cases)
+
+	in := healthy()
+	due(in)
+	if request := Decide(*in).Automatic.Request; request == nil || request.Member != "gateway-3" {
+		t.Errorf("the status would record %+v", request)
+	}
+}
+
+func TestGatewayOfALostNodeDoesNotAskForTheUser(t *testing.T) {
+	in := healthy()
+	all(vanished, enabled, deadGateway(3), nodeGone(3))(in)
+	waits := Decide(*in).Waits()
+	asks := slices.ContainsFunc(waits, func(w wait.Wait) bool { return w.Gate.NeedsUser() })
+	if asks || !slices.Contains(wait.Names(waits), gateStorageFirst.Name) {
+		t.Errorf("got %v: %s", wait.Names(waits), wait.Describe(waits...))
+	}
+}
+
+func TestAcceptanceRecordsTheMissingNode(t *testing.T) {
+	in := healthy()
+	all(vanished, requested(NoLoss))(in)
+	if actions := Decide(*in).Actions; len(actions) != 1 || actions[0].Host != "host-2" {
+		t.Errorf("got %+v", actions)
+	}
+}
+
+func TestSuccessorIsRecreatedUnlessItHasJoined(t *testing.T) {
+	joined := all(vanished, enabled, replacing(v1beta2.RecoveryWaitingForReplacement, "host-7"), func(in *Input) {
+		in.Cluster.Status.LostNodes[0].GarageNodeName = "g-storage-2"
+	})
+	unrecorded := all(joined, func(in *Input) {
+		in.Nodes[2].GarageNode.Status = v1beta1.GarageNodeStatus{NodeID: string(id(2))}
+	})
+	starting := all(unrecorded, views(func(p *observe.Process) { p.Layout.Roles = p.Layout.Roles[:2] }))
+	olderPVCs := func(in *Input) { in.Nodes[2].GarageNode.CreationTimestamp = metav1.NewTime(now) }
+	testDecide(t, map[string]decideCase{
+		"due":            {all(starting, after(defaultGrace)), isRecreated},
+		"within grace":   {all(starting, after(defaultGrace-time.Second)), isKept},
+		"not enabled":    {all(starting, obstacles()["not enabled"], after(defaultGrace)), isKept},
+		"the user's":     {all(starting, obstacles()["user's node"], after(defaultGrace)), isKept},
+		"adopted PVCs":   {all(starting, olderPVCs, after(defaultGrace)), isKept},
+		"role just seen": {all(unrecorded, after(defaultGrace)), isKept},
+		"joined":         {all(joined, after(defaultGrace)), isKept + "earlier recovery has not finished.*--lost.*"},
+	})
+}
