@@ -36,6 +36,10 @@ func (r *reconciliation) planLayout(ctx context.Context) outcome.Outcome {
 	return outcome.Continue()
 }
 
+func (r *reconciliation) recordGrownVolumes(ctx context.Context) outcome.Outcome {
+	return workload.RecordGrownVolumes(ctx, r.env, r.snap)
+}
+
 func (r *reconciliation) recoverLostNodes(ctx context.Context) outcome.Outcome {
 	plan, out := lostnode.Run(
 		ctx, r.env, r.snap, r.layoutPlan, r.inputs().Layout, &r.memory.Rebuild, journal(r.out, r.out.setRecovery))
@@ -141,6 +145,7 @@ func (r *reconciliation) rollOut(ctx context.Context) outcome.Outcome {
 		// Report the result now, because the next reconcile may wait for a probe before it writes the status.
 		const healthy = true // a node catches up only in a healthy cluster
 		round := r.memory.CatchUp.Observe(r.snap.Processes.Incarnations(), healthy)
+		in.SyncTimer = tablesync.Timer(round)
 		plan.WaitingFor = in.CheckCaughtUp(plan.Next, tablesync.WhyIncomplete(round))
 		if !plan.WaitingFor.Blocks() {
 			// The node has caught up. Deciding again completes its restart, after observing every node again.

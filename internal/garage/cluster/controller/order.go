@@ -123,6 +123,7 @@ func (r *reconciliation) operationSteps() []stepFunc {
 		return r.migrationSteps()
 	}
 	return []stepFunc{
+		r.recordGrownVolumes,
 		r.recoverLostNodes,
 		r.retireSite,
 		r.replaceNodes,

@@ -248,7 +248,7 @@ func createWorkload(ctx context.Context, env step.Env, snap observe.Snapshot, no
 		return err
 	}
 
-	applier := env.Applier.WithClaimSizes(grownSizes(snap, desired.PVCs))
+	applier := env.Applier.WithClaimSizes(grownSizes(snap, node.Name(), desired.PVCs))
 	if err := env.Backing.Create(ctx, applier, node.GarageNode, desired); err != nil {
 		return err
 	}

@@ -165,7 +165,7 @@ func createPVCs(ctx context.Context, env step.Env, snap observe.Snapshot, node o
 		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, v1beta2.AnnotationVolumeRequest, digest.Of(template.Spec))
 		claims := snap.Rendered[node.Name()].PVCs
 		volume := lists.FirstOrZero(claims, func(claim render.PVC) bool { return claim.Name == pvc.Name }).Volume
-		grownSizes(snap, claims).Raise(volume, &pvc.Spec)
+		grownSizes(snap, node.Name(), claims).Raise(volume, &pvc.Spec)
 
 		err := env.Client.Create(ctx, pvc)
 		switch {
