@@ -27,8 +27,14 @@ var mutations string
 // admission.yaml describes. It returns once the last of those policies is in effect.
 func (f *Fixture) MutateObjects() {
 	f.Helper()
+	f.MutateObjectsWith("")
+}
+
+// MutateObjectsWith is MutateObjects with further policies, in which NAMESPACE stands for the namespace.
+func (f *Fixture) MutateObjectsWith(policies string) {
+	f.Helper()
 	values := strings.NewReplacer("NAMESPACE", f.Namespace, "CLASS", AdmittedClass, "REGISTRY", AdmittedRegistry)
-	for _, object := range Decode(f.TB, []byte(values.Replace(mutations))) {
+	for _, object := range Decode(f.TB, []byte(values.Replace(policies+mutations))) {
 		served, err := f.Client.RESTMapper().RESTMapping(object.GroupVersionKind().GroupKind())
 		f.Must(err)
 		object.SetGroupVersionKind(served.GroupVersionKind)

@@ -131,11 +131,7 @@ func (l *fixture) firstTemplate() corev1.PodTemplateSpec {
 // servingSingleNode creates a cluster of one node, and waits until its next Pod would serve without the operator.
 func (l *fixture) servingSingleNode() *v1beta2.GarageCluster {
 	l.Helper()
-	cluster := l.cluster(func(cluster *v1beta2.GarageCluster) {
-		cluster.Spec.Storage.Replicas = new(int32(1))
-		cluster.Spec.Replication.Factor = 1
-		cluster.Spec.Network = &v1beta2.NetworkSpec{Service: &v1beta2.ServiceSpec{ServeWithoutOperator: new(true)}}
-	})
+	cluster := l.cluster(singleServingNode)
 	l.waitReady(cluster)
 	l.Eventually(l.firstTemplate).Should(gomega.HaveField("Labels", gomega.HaveKey(v1beta2.LabelS3Member)))
 	l.waitForRevisions()
@@ -153,4 +149,62 @@ func (l *fixture) waitForRevisions() {
 			g.Expect(set.Status.UpdatedReplicas).To(gomega.BeEquivalentTo(1), set.Name)
 		}
 	}).Should(gomega.Succeed())
+}
+
+// changeProbes is an admission policy that applies PATCH to the garage container if that has a startup probe.
+const changeProbes = `
+apiVersion: admissionregistration.k8s.io/v1beta1
+kind: MutatingAdmissionPolicy
+metadata: {name: NAMESPACE-probes}
+spec:
+  matchConstraints:
+    namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: NAMESPACE}}
+    resourceRules: [{apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [statefulsets]}]
+  matchConditions: [{name: probed, expression: 'has(object.spec.template.spec.containers[0].startupProbe)'}]
+  reinvocationPolicy: Never
+  mutations: [{patchType: JSONPatch, jsonPatch: {expression: '[PATCH]'}}]
+---
+apiVersion: admissionregistration.k8s.io/v1beta1
+kind: MutatingAdmissionPolicyBinding
+metadata: {name: NAMESPACE-probes}
+spec: {policyName: NAMESPACE-probes}
+---
+`
+
+func TestProbesThatAdmissionChangesAreWrittenOnce(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const probe = "/spec/template/spec/containers/0/startupProbe"
+	for name, c := range map[string]struct {
+		patch  string
+		serves bool
+	}{
+		"changed": {patch: `JSONPatch{op: "add", path: "` + probe + `/periodSeconds", value: 7}`, serves: true},
+		"removed": {patch: `JSONPatch{op: "remove", path: "` + probe + `"}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := start(t)
+			l.MutateObjectsWith(strings.Replace(changeProbes, "PATCH]", c.patch+"]", 1))
+			cluster := l.cluster(singleServingNode)
+			l.waitReady(cluster)
+			l.Eventually(func() []string { return env.Get(l, cluster.Name, &v1beta2.GarageCluster{}).Status.Warnings }).
+				Should(gomega.ContainElement(gomega.HavePrefix("Admission has changed the probes")))
+			l.waitForRevisions()
+			pods := l.uids()
+
+			l.requests.Take()
+			l.edit(cluster, func(spec *v1beta2.GarageClusterSpec) { spec.LayoutManagement.MinNodesHealthy = new(int32(1)) })
+			l.waitReady(cluster)
+			l.Expect(l.requests.Take()).NotTo(gomega.HaveKey(env.Request{Verb: "patch", Resource: "statefulsets"}))
+			l.Expect(render.RejoinIn(new(l.firstTemplate())).Serve).To(gomega.Equal(c.serves))
+			l.Expect(l.uids()).To(gomega.Equal(pods))
+		})
+	}
+}
+
+func singleServingNode(cluster *v1beta2.GarageCluster) {
+	cluster.Spec.Storage.Replicas = new(int32(1))
+	cluster.Spec.Replication.Factor = 1
+	cluster.Spec.Network = &v1beta2.NetworkSpec{Service: &v1beta2.ServiceSpec{ServeWithoutOperator: new(true)}}
 }

@@ -12,6 +12,8 @@
 //
 // No change restarts a Pod, and a Pod keeps the settings with which it was created.
 //
+// What admission makes of the settings stays, except for a label whose startup probe no longer checks the volume.
+//
 // # Crash safety
 //
 // Every reconcile derives the settings from observed state. One write, with a resourceVersion precondition, changes a
@@ -67,6 +69,7 @@ func Run(
 		err := update(ctx, env, node, set, desired)
 		switch {
 		case err == nil:
+			out.Warnings = append(out.Warnings, admissionWarnings(node, set, desired)...)
 		case stopsServing(current, desired):
 			fatal = append(fatal, err)
 		case apierrors.IsConflict(err):
@@ -93,7 +96,7 @@ func update(
 	}
 
 	current := render.RejoinIn(set.Template())
-	if equality.Semantic.DeepEqual(current, desired) {
+	if set.HasRejoin(desired) {
 		return nil
 	}
 	if !set.Observed() && !stopsServing(current, desired) {
@@ -103,8 +106,29 @@ func update(
 		return err
 	}
 
-	env.Events.Action(node.GarageNode, set.Set, "RejoinConfigured", "Update", describe(desired))
-	return nil
+	admitted := render.RejoinIn(set.Template())
+	if admitted.Serve && !isVerifying(admitted, desired) {
+		if err := set.SetRejoin(ctx, env.Applier, render.Rejoin{Connect: desired.Connect}); err != nil {
+			return err
+		}
+	}
+
+	env.Events.Action(node.GarageNode, set.Set, "RejoinConfigured", "Update", describe(render.RejoinIn(set.Template())))
+	return set.RecordAdmitted(ctx, env.Applier, desired)
+}
+
+// isVerifying reports whether the admitted startup probe still runs the desired check of the volume.
+func isVerifying(admitted, desired render.Rejoin) bool {
+	return desired.Verify != nil && render.ProbedID(admitted.Verify) == render.ProbedID(desired.Verify)
+}
+
+// admissionWarnings reports a change by admission, which can keep a probe from working or let it restart Garage.
+func admissionWarnings(node observe.Node, set statefulset.Workload, desired render.Rejoin) []string {
+	if !set.HasRejoin(desired) || equality.Semantic.DeepEqual(render.RejoinIn(set.Template()), desired) {
+		return nil
+	}
+	return []string{"Admission has changed the probes or the S3 label in StatefulSet " + node.Name() +
+		", so a new Pod may not rejoin the cluster without the operator"}
 }
 
 func describe(rejoin render.Rejoin) string {

@@ -6,6 +6,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -23,6 +24,7 @@ func (w Workload) Observed() bool { return w.Set.Status.ObservedGeneration == w.
 func (w Workload) SetRejoin(ctx context.Context, applier *apply.Applier, rejoin render.Rejoin) error {
 	change := func(set *appsv1.StatefulSet) {
 		rejoin.SetIn(&set.Spec.Template)
+		delete(set.Annotations, v1beta2.AnnotationAdmittedRejoin)
 		if w.Observed() {
 			record := w.equivalence(set.Status.UpdateRevision)
 			metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta2.AnnotationEquivalentRevision, record)
@@ -36,6 +38,31 @@ func (w Workload) SetRejoin(ctx context.Context, applier *apply.Applier, rejoin 
 
 	written.DeepCopyInto(w.Set)
 	return nil
+}
+
+// HasRejoin reports whether the template has the settings, or what admission made of them when they were applied.
+func (w Workload) HasRejoin(rejoin render.Rejoin) bool {
+	isEqual := equality.Semantic.DeepEqual(render.RejoinIn(w.Template()), rejoin)
+	return isEqual || w.Set.Annotations[v1beta2.AnnotationAdmittedRejoin] == w.admittedAs(rejoin)
+}
+
+// RecordAdmitted makes HasRejoin true for the settings that were just applied, until the template's settings change.
+func (w Workload) RecordAdmitted(ctx context.Context, applier *apply.Applier, applied render.Rejoin) error {
+	if w.HasRejoin(applied) {
+		return nil
+	}
+
+	err := apply.Edit(ctx, applier.Client, w.Set, func(set *appsv1.StatefulSet) {
+		metav1.SetMetaDataAnnotation(&set.ObjectMeta, v1beta2.AnnotationAdmittedRejoin, w.admittedAs(applied))
+	}, client.FieldOwner(applier.Owner+"-rejoin"))
+	if err != nil {
+		return fmt.Errorf("annotating StatefulSet %s: %w", w.Set.Name, err)
+	}
+	return nil
+}
+
+func (w Workload) admittedAs(applied render.Rejoin) string {
+	return digest.Of(applied) + "/" + digest.Of(render.RejoinIn(w.Template()))
 }
 
 // MarkCurrent gives the Pod the current revision if only the rejoin settings have changed since its own. Kubernetes and
