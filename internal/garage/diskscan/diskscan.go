@@ -6,12 +6,14 @@ package diskscan
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -56,7 +58,11 @@ func IsScan(command string) bool { return command == Count || command == Trial |
 
 // Run runs the scan of a command line, and returns its output.
 func Run(ctx context.Context, args []string) (string, error) {
-	return watch(ctx, func(advance progress) (string, error) { return scan(args, advance) })
+	return run(ctx, args, new(atomic.Int64))
+}
+
+func run(ctx context.Context, args []string, reads *atomic.Int64) (string, error) {
+	return watch(ctx, reads, func(advance progress) (string, error) { return scan(args, advance) })
 }
 
 // RunInPod is Run with an answer to the kubelet's probe. A process whose read hangs in the kernel cannot exit, and its
@@ -64,12 +70,21 @@ func Run(ctx context.Context, args []string) (string, error) {
 func RunInPod(ctx context.Context, args []string) (string, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+
+	var reads atomic.Int64
 	go func() {
-		if err := listen(ctx, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})); err != nil {
+		if err := listen(ctx, reportReads(&reads)); err != nil {
 			slog.ErrorContext(ctx, "Cannot answer the readiness probe", "error", err)
 		}
 	}()
-	return Run(ctx, args)
+	return run(ctx, args, &reads)
+}
+
+// reportReads answers every request with the State of a running scan, which reveals only a count.
+func reportReads(reads *atomic.Int64) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(State{Phase: Running, Reads: reads.Load()}) // the client asks again
+	}
 }
 
 // A scan calls its progress function after each read, and ends if that returns an error.
@@ -87,15 +102,16 @@ func scan(args []string, advance progress) (string, error) {
 	return "", fmt.Errorf("%q is not a scan of a directory", args)
 }
 
-// watch waits for the work for as long as it advances. A read cannot be interrupted, so the work has its own goroutine,
-// which may outlast the call.
-func watch(ctx context.Context, work func(progress) (string, error)) (string, error) {
+// watch waits for the work for as long as it advances, and counts its reads. A read cannot be interrupted, so the work
+// has its own goroutine, which may outlast the call.
+func watch(ctx context.Context, reads *atomic.Int64, work func(progress) (string, error)) (string, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
 	watchdog := time.AfterFunc(stallLimit, func() { cancel(errStalled) })
 	defer watchdog.Stop()
 	advance := func() error {
+		reads.Add(1)
 		watchdog.Reset(stallLimit)
 		return context.Cause(ctx)
 	}

@@ -44,6 +44,8 @@ type State struct {
 	Problem string `json:"problem,omitempty"`
 	// Age is the time since the scan was requested.
 	Age time.Duration `json:"age,omitempty"`
+	// Reads is the number of directory entries that the scan has read, or 0 if that is unknown.
+	Reads int64 `json:"reads,omitempty"`
 }
 
 // A sidecar remembers the latest scan of each kind.
@@ -61,6 +63,7 @@ type job struct {
 	request Request
 	started time.Time
 	cancel  context.CancelFunc
+	reads   atomic.Int64
 	state   State
 }
 
@@ -104,6 +107,7 @@ func (s *sidecar) state(request Request) State {
 
 	state := latest.state
 	state.Age = time.Since(latest.started)
+	state.Reads = latest.reads.Load()
 	return state
 }
 
@@ -123,15 +127,15 @@ func (s *sidecar) start(ctx context.Context, request Request) {
 	next := &job{request: request, started: time.Now(), cancel: cancel, state: State{Phase: Running}}
 	s.latest[request.Kind] = next
 	go func() {
-		ended := s.run(ctx, request)
+		ended := s.run(ctx, request, &next.reads)
 		s.mutex.Lock()
 		defer s.mutex.Unlock()
 		next.state = ended
 	}()
 }
 
-func (s *sidecar) run(ctx context.Context, request Request) State {
-	output, err := watch(ctx, func(advance progress) (string, error) {
+func (s *sidecar) run(ctx context.Context, request Request, reads *atomic.Int64) State {
+	output, err := watch(ctx, reads, func(advance progress) (string, error) {
 		readers := s.readers.Add(1)
 		defer s.readers.Add(-1)
 		if readers > maxReaders {

@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -84,6 +86,7 @@ func TestSlowScanHasNoDeadline(t *testing.T) {
 		request := Request{Kind: Count}
 		s.start(request)
 		s.expect(149*time.Hour, request, Running, "")
+		gomega.NewWithT(t).Expect(s.State(t.Context(), request)).To(gomega.HaveField("Reads", int64(149*60/9)))
 		s.start(request) // does not start over
 		s.expect(2*time.Hour, request, Succeeded, "done")
 	})
@@ -127,4 +130,15 @@ func TestClientRejectsOtherReplies(t *testing.T) {
 			t.Errorf("accepted %.40s", reply)
 		}
 	}
+}
+
+func TestScanPodReportsItsReads(t *testing.T) {
+	g := gomega.NewWithT(t)
+	disk := t.TempDir()
+	g.Expect(os.MkdirAll(filepath.Join(disk, "ab", "cd"), 0o700)).To(gomega.Succeed())
+
+	var reads atomic.Int64
+	g.Expect(run(t.Context(), []string{Count, disk}, &reads)).To(gomega.Equal(`{"blocks":0}`))
+	client := Client{Transport: inProcess{reportReads(&reads)}}
+	g.Expect(client.State(t.Context(), Request{Kind: Count})).To(gomega.Equal(State{Phase: Running, Reads: 2}))
 }

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -42,6 +43,8 @@ type Deletion struct {
 	Target any
 	// Why says what is wrong with the present object, as in "it differs from its template".
 	Why string
+	// Fixes remove the cause. The default is for an object that something else changes.
+	Fixes []wait.Remedy
 	// Retry is how the user can have it recreated once more.
 	Retry wait.Remedy
 }
@@ -64,9 +67,12 @@ type StoppedError struct{ Wait wait.Wait }
 func (e *StoppedError) Error() string { return e.Wait.Cause }
 
 // A Ledger counts the deletions of one resource during a reconcile. A nil Ledger allows all, as a preview needs.
+// It is safe for concurrent use.
 type Ledger struct {
 	generation int64
-	records    common.Recreations
+
+	mutex   sync.Mutex
+	records common.Recreations
 }
 
 // Open returns the ledger of a resource with the given metadata.generation and status.recreations.
@@ -79,6 +85,9 @@ func (l *Ledger) Count(d Deletion) error {
 	if l == nil {
 		return nil
 	}
+
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
 
 	spec := digest.Of([]any{l.generation, d.Target})[:digestLength]
 	object := d.Object
@@ -109,10 +118,14 @@ func (l *Ledger) Count(d Deletion) error {
 func (d Deletion) stopped() wait.Wait {
 	cause := fmt.Sprintf("The operator has stopped recreating %s. It did so twice for this spec, and again %s",
 		d.Object, d.Why)
-	return Gate.Closed(cause).With(
-		wait.Do("Find what changes it, such as an admission policy or another controller, and exempt it"),
-		wait.EditSpec("Or make the spec agree with that change. Any edit allows two more attempts"),
-		d.Retry)
+	fixes := d.Fixes
+	if len(fixes) == 0 {
+		fixes = []wait.Remedy{
+			wait.Do("Find what changes it, such as an admission policy or another controller, and exempt it"),
+			wait.EditSpec("Or make the spec agree with that change. Any edit allows two more attempts"),
+		}
+	}
+	return Gate.Closed(cause).With(fixes...).With(d.Retry)
 }
 
 // Records returns the next status.recreations, given the next status.waits. A resource that waits for nothing has
@@ -121,6 +134,9 @@ func (l *Ledger) Records(waits common.Waits) common.Recreations {
 	if l == nil || len(waits) == 0 {
 		return nil
 	}
+
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
 	return slices.Clone(l.records)
 }
 

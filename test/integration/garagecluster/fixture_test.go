@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -52,6 +53,9 @@ type fixture struct {
 	// user holds the controller's credentials, and requests records its API calls.
 	user     *rest.Config
 	requests env.Requests
+	// failingTask is the subcommand whose Pods fail, and failedTasks counts them.
+	failingTask atomic.Value
+	failedTasks atomic.Int32
 }
 
 // start returns a fixture with real servers and a controller that watches only its namespace.
@@ -67,7 +71,7 @@ func startServers(tb testing.TB, servers map[string]string) *fixture {
 	tb.Helper()
 	l := newFixture(tb)
 	l.kubelet = kubelet.Start(tb, l.Env.Config, kubelet.Options{
-		Namespace: l.Namespace, Servers: servers, Job: garageenv.RunTask,
+		Namespace: l.Namespace, Servers: servers, Job: l.runTask,
 	})
 	l.Cleanup(func() {
 		if l.Failed() {
@@ -75,6 +79,14 @@ func startServers(tb testing.TB, servers map[string]string) *fixture {
 		}
 	})
 	return l
+}
+
+func (l *fixture) runTask(args []string, folder func(string) (string, error)) (message string, code int32) {
+	if l.failingTask.Load() == args[0] {
+		l.failedTasks.Add(1)
+		return "permission denied", 1
+	}
+	return garageenv.RunTask(args, folder)
 }
 
 // newFixture returns a fixture with no kubelet and no controller.

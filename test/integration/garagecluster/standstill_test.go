@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
@@ -18,7 +19,9 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
@@ -99,4 +102,42 @@ func TestRestartThatDoesNotHelpStopsAtTheThirdTime(t *testing.T) {
 		return env.Get(l, cluster.Name, &v1beta2.GarageCluster{}).Status
 	}, "5m").Should(gomega.And(
 		gomega.HaveField("Waits", gomega.BeEmpty()), gomega.HaveField("Recreations", gomega.BeEmpty())))
+}
+
+func TestFailingScanPodsAreRecreatedOnlyTwice(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	l, _ := startDrains(t)
+	l.failingTask.Store(diskscan.Trial)
+	l.scale(l.cluster, 3)
+
+	pod := l.awaitStoppedScan("trial scan")
+	l.failingTask.Store(diskscan.Count)
+	l.deleteAll(&corev1.Pod{}, pod)
+
+	pod = l.awaitStoppedScan("disk scan")
+	l.failingTask.Store("")
+	l.deleteAll(&corev1.Pod{}, pod)
+	l.waitForReason(l.cluster, v1beta2.ConditionStorageDrainReady, v1beta2.ReasonIdle)
+	l.expectReadable(0, 1, 2)
+}
+
+// awaitStoppedScan waits until the operator has given up after three Pods, and returns the one to delete.
+func (l *drainFixture) awaitStoppedScan(kind string) string {
+	l.Helper()
+	var stopped common.Wait
+	l.Eventually(func(g gomega.Gomega) {
+		stopped = lists.FirstOrZero(l.getCluster(g).Status.Waits, func(w common.Wait) bool {
+			return w.Gate == recreate.Gate.Name
+		})
+		g.Expect(stopped.Cause).To(gomega.MatchRegexp(kind + ".*permission denied"))
+	}, drainTimeout).Should(gomega.Succeed())
+	l.Log(kitwait.Message(common.Waits{stopped}))
+	l.Expect(stopped.NeedsUser).To(gomega.BeTrue())
+	l.Consistently(l.failedTasks.Load, 6*time.Second).Should(gomega.BeEquivalentTo(3))
+	l.failedTasks.Store(0)
+
+	return lists.FirstOrZero(stopped.Remedies, func(r common.Remedy) bool {
+		return strings.HasPrefix(kitwait.Quote(r.Command), "kubectl delete pod ")
+	}).Command[3]
 }

@@ -22,8 +22,6 @@ var delegated = slices.Concat(
 		SiblingJoined SiblingSynced SiteDrained`),
 	// Another resource has one.
 	strings.Fields(`AwaitingOwners ClusterOperation Queued RetiringKeysInUse StreamOperation VerifyingReplicas`),
-	// The scan fails by itself after ten minutes without advance, which closes another gate.
-	strings.Fields(`DiskScanFinished`),
 	// The user has chosen a state that may last.
 	strings.Fields(`DryRun NotReferenced`),
 )

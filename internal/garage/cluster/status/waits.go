@@ -140,7 +140,7 @@ func (r Report) measured(w wait.Wait) wait.Wait {
 	switch {
 	case w.Gate == drain.GateScrubbed:
 		return r.Work.MeasureScrub(w)
-	case w.Gate.Patience != wait.Measured:
+	case w.Gate.Patience != wait.Measured, w.Gate == drain.GateScanning: // a scan is not the work of Garage
 		return w
 	}
 

@@ -9,7 +9,10 @@ package scanner
 
 import (
 	"context"
+	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -24,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -43,6 +47,11 @@ const ToleratedFailures = 1
 // Vanished is the failure of a scan that was running, and is NotStarted again.
 const Vanished = "its Pod was deleted or its sidecar ended"
 
+// kindNames are the names of the kinds of scans in messages.
+var kindNames = map[string]string{
+	diskscan.Count: "disk scan", diskscan.Trial: "trial scan", diskscan.Sample: "block file check",
+}
+
 // State returns the state of a scan, and changes nothing.
 func State(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node observe.Node, scan render.Scan,
@@ -57,8 +66,36 @@ func State(
 	return state
 }
 
+// Measure returns the progress of a running scan. If its count cannot be read, as under a NetworkPolicy, running counts
+// as advancing, because a scan fails by itself after ten minutes without a read.
+func Measure(node string, state diskscan.State) wait.Measure {
+	if state.Reads <= 0 {
+		return wait.Measure{Active: true}
+	}
+
+	position := fmt.Sprintf("directory entry %d of its disk scan", state.Reads)
+	return wait.Measure{Item: node, Position: position, Left: []int64{-state.Reads}}
+}
+
+// CheckRetry counts the replacement of a failed scan's Pod, and blocks the third for one spec. The caller must then
+// keep the Pod, so that the user can inspect it, and delete it to try again.
+func CheckRetry(
+	env step.Env, cluster *v1beta2.GarageCluster, node observe.Node, scan render.Scan, problem string,
+) wait.Wait {
+	failed := podOf(node, scan)
+	if failed == nil || UsesSidecar(cluster, node) {
+		return wait.Wait{}
+	}
+
+	target := []any{env.OperatorImage, node.Pod.UID}
+	deletion := recreate.Of(failed, target, msgfmt.Because("it failed", problem))
+	deletion.Object = "the Pod for the " + kindNames[scan.Request.Kind] + " of " + node.Name() // its own name can change
+	deletion.Fixes = Remedies(cluster, node)
+	return recreate.WaitOf(env.Recreations.Count(deletion)).On(node.Name())
+}
+
 // Start starts a scan that has not started or has failed. It may only delete the Pod of a failed scan, or add the
-// sidecar, after which the scan is NotStarted again.
+// sidecar, after which the scan is NotStarted again. Call CheckRetry before repeating a scan.
 func Start(
 	ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster, node observe.Node, scan render.Scan,
 ) error {
@@ -79,7 +116,7 @@ func Remedies(cluster *v1beta2.GarageCluster, node observe.Node) []wait.Remedy {
 		return []wait.Remedy{sidecarRemedy(node.Pod)}
 	}
 
-	inspect := wait.Do("Let the Pod that lists the block files run, and check the disks. Delete that Pod to try again",
+	inspect := wait.Do("Check the disks, and why the Pod that lists the block files cannot run",
 		"kubectl", "get", "events", "-n", cluster.Namespace, "--field-selector=type=Warning")
 	if node.GarageNode.InPool() {
 		return []wait.Remedy{inspect}
@@ -128,8 +165,31 @@ func podState(ctx context.Context, env step.Env, node observe.Node, scan render.
 		state.Problem = "its Pod fails the readiness probe, so the scan may be hung"
 	default:
 		state.Phase = diskscan.Running
+		if state.Age >= wait.MeasureInterval && scan.Request.Kind == diskscan.Count {
+			state.Reads = readsOf(ctx, env, pod)
+		}
 	}
 	return state
+}
+
+// readsOf asks a scan's Pod for State.Reads. It waits only briefly, because a scan needs no network.
+func readsOf(ctx context.Context, env step.Env, pod *corev1.Pod) int64 {
+	if pod.Status.PodIP == "" {
+		return 0
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+
+	state, _ := clientAt(env, pod.Status.PodIP).State(ctx, diskscan.Request{}) // zero after an error
+	return state.Reads
+}
+
+func clientAt(env step.Env, address string) diskscan.Client {
+	return diskscan.Client{
+		Transport: env.Admin.Transport,
+		URL:       "http://" + net.JoinHostPort(address, strconv.Itoa(diskscan.Port)),
+	}
 }
 
 func stateWithoutPod(node observe.Node) diskscan.State {

@@ -1,6 +1,8 @@
 package scanner
 
 import (
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -60,4 +62,28 @@ func TestHungScanPodsDoNotAccumulate(t *testing.T) {
 			t.Errorf("with %d terminating Pods: %+v", i+1, got)
 		}
 	}
+}
+
+func TestRunningScanPodIsMeasured(t *testing.T) {
+	pod := corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "scan"}}}}
+	status := "{podIP: 192.0.2.1, containerStatuses: [{name: scan, ready: true, state: {running: {}}}]}"
+	if err := yaml.UnmarshalStrict([]byte(status), &pod.Status); err != nil {
+		t.Fatal(err)
+	}
+
+	scan := render.Scan{Pod: &pod, Request: diskscan.Request{Kind: diskscan.Count}}
+	for reply, want := range map[answer]string{`{"phase":"Running","reads":7}`: "entry 7 ", "blocked": ""} {
+		env := step.Env{Admin: observe.Admin{Transport: reply}}
+		got := Measure("n", podState(t.Context(), env, observe.Node{ScanPods: []corev1.Pod{pod}}, scan))
+		if !strings.Contains(got.Position, want) || got.Active != (want == "") {
+			t.Errorf("%s: %+v", reply, got)
+		}
+	}
+}
+
+// An answer is the body of every response.
+type answer string
+
+func (a answer) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(string(a)))}, nil
 }

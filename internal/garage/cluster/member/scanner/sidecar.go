@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -159,9 +157,7 @@ func startInSidecar(ctx context.Context, env step.Env, node observe.Node, scan r
 }
 
 func sidecarClient(env step.Env, node observe.Node) diskscan.Client {
-	return diskscan.Client{
-		Transport: env.Admin.Transport,
-		URL:       "http://" + net.JoinHostPort(node.Address(), strconv.Itoa(diskscan.Port)),
-		Token:     string(node.Pod.UID),
-	}
+	sidecar := clientAt(env, node.Address())
+	sidecar.Token = string(node.Pod.UID)
+	return sidecar
 }

@@ -68,6 +68,10 @@ type Input struct {
 	RunningScan string
 	// ScanDelay is why that scan is not known to be advancing, or "" if it is.
 	ScanDelay string
+	// ScanMeasure is how far it has come.
+	ScanMeasure wait.Measure
+	// ScanStopped blocks if the latest scan has failed, and too many have to start another.
+	ScanStopped wait.Wait
 	// ScanRemedies apply to a scan of the source that does not succeed.
 	ScanRemedies []wait.Remedy
 	// Trials are those of the requested nodes. There are none once a drain has started.

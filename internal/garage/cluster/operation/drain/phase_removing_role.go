@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	// GateServes waits for the draining node to leave the S3 Service.
+	// GateServes waits for the draining node's Pod, and its Pod template, to leave the S3 Service.
 	GateServes = wait.Gate{Name: "SourceOutOfService", Patience: wait.Brief}
 	// GateRefused waits for the user to resolve why Garage rejected the layout of a drain.
 	GateRefused = wait.Gate{Name: "RemovalAccepted"}

@@ -17,7 +17,7 @@ var (
 	// GateListed waits for the scan that counts the draining node's block files to start, or to stop failing.
 	GateListed = wait.Gate{Name: "DirectoriesEmpty", Patience: 30 * time.Minute}
 	// GateScanning waits for a disk scan that is advancing. A scan that reads nothing for ten minutes fails.
-	GateScanning = wait.Gate{Name: "DiskScanFinished", Patience: wait.Delegated}
+	GateScanning = wait.Gate{Name: "DiskScanFinished", Patience: wait.Measured}
 	// GateRecounted waits for the draining node to recount its block references, because block files remain.
 	GateRecounted = wait.Gate{Name: "ReferencesRecounted", Patience: wait.Measured}
 	// GateFiles waits for the user to move away block files that nothing refers to.
@@ -83,6 +83,9 @@ func (p *proof) scan(gate wait.Gate, record **ScanRecord) (ScanResult, stepResul
 			*record = &updated
 			return listing, stepResult{}
 		}
+		if p.ScanStopped.Blocks() {
+			return ScanResult{}, blocked(p.ScanStopped)
+		}
 		if p.now.Sub((*record).At) < retryDelay {
 			return ScanResult{}, blockOn("the disk scan failed: " + listing.Failed)
 		}
@@ -134,7 +137,9 @@ func (p *proof) awaitScan(gate wait.Gate, record *ScanRecord) stepResult {
 		cause += "; the previous one failed: " + record.LastFailure
 	}
 
-	result.gates = wait.Closed(gate.Closed(cause).On(p.journal.Name).With(p.ScanRemedies...))
+	closed := gate.Closed(cause).On(p.journal.Name).With(p.ScanRemedies...)
+	closed.Measure.Attempt = record.Token
+	result.gates = wait.Closed(closed.Measuring(p.ScanMeasure))
 	return result
 }
 

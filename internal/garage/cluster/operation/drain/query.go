@@ -120,7 +120,12 @@ func withLatestScan(ctx context.Context, env step.Env, snap observe.Snapshot, no
 	if err != nil {
 		return in // starting the scan reports the error
 	}
-	return in.withScanState(token, scanner.State(ctx, env, snap.Cluster, node, scan))
+
+	in = in.withScanState(token, scanner.State(ctx, env, snap.Cluster, node, scan))
+	if result, _ := in.Scan.Get(); result.Failed != "" {
+		in.ScanStopped = scanner.CheckRetry(env, snap.Cluster, node, scan, result.Failed)
+	}
+	return in
 }
 
 func (in Input) withScanState(token string, state diskscan.State) Input {
@@ -132,6 +137,7 @@ func (in Input) withScanState(token string, state diskscan.State) Input {
 	case diskscan.Running:
 		in.RunningScan = token
 		in.ScanDelay = state.Problem
+		in.ScanMeasure = scanner.Measure(in.Journal.Name, state)
 	case diskscan.Failed:
 		in.Scan = fact.Known(ScanResult{Token: token, Failed: cmp.Or(state.Problem, "no reason is reported")})
 	case diskscan.Succeeded:
@@ -175,7 +181,7 @@ func QueryMembers(
 			Name:     node.Name(),
 			ID:       observe.RecordedID(node.GarageNode),
 			External: node.Unobserved(),
-			Serves:   node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "",
+			Serves:   mayServe(node),
 			Remote:   node.Relayed && snap.Cluster.IsFederated(),
 			Relayed:  node.Relayed,
 			Unfit:    node.WhyUnfitForBlockRepair(),
@@ -198,6 +204,14 @@ func QueryMembers(
 		member.State = fact.Of(query(ctx, node))
 		return member
 	})
+}
+
+// mayServe reports whether the node's Pod is in the S3 Service, or its next Pod would join that without the operator.
+func mayServe(node observe.Node) bool {
+	if node.Pod != nil && node.Pod.Labels[v1beta2.LabelS3Member] != "" {
+		return true
+	}
+	return node.Workload != nil && render.RejoinIn(node.Workload.Template()).Serve
 }
 
 // needsRelay reports whether the node is external and may have blocks to hand over.

@@ -9,6 +9,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/scanner"
 	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -69,7 +71,10 @@ func TestScanIsJudgedByItsProgress(t *testing.T) {
 		needsUser bool
 		text      string
 	}{
-		"slow":            {otherwise: running},
+		"slow": {otherwise: running},
+		"stands still": {
+			otherwise: diskscan.State{Phase: diskscan.Running, Reads: 7}, needsUser: true, text: "g-3 is at directory entry 7",
+		},
 		"hangs once":      {hangs: 1, otherwise: running, text: "previous one failed: hung"},
 		"always hangs":    {hangs: 1000, otherwise: running, needsUser: true, text: "previous one failed: hung"},
 		"always vanishes": {vanishes: true, otherwise: running, needsUser: true, text: scanner.Vanished},
@@ -104,5 +109,23 @@ func TestScanIsJudgedByItsProgress(t *testing.T) {
 				t.Errorf("needed the user after %s: %+v", needed, waits)
 			}
 		})
+	}
+}
+
+func TestScanThatKeepsFailingIsNotRepeated(t *testing.T) {
+	d := advanceTo(t, PhaseVerifyingSourceEmpty)
+	d.decide()
+	token := d.w.Journal.FirstScan.Token
+	d.w = d.w.withScanState(token, diskscan.State{Phase: diskscan.Failed, Problem: "denied"})
+	d.w.ScanStopped = recreate.Gate.Closed("stopped")
+	d.expect(time.Hour, PhaseVerifyingSourceEmpty, "", recreate.Gate)
+	if got := d.plan.Journal.FirstScan.Token; got != token {
+		t.Errorf("the failed Pod would be deleted for scan %s", got)
+	}
+
+	t.Log("The user deletes the Pod")
+	d.w.Scan, d.w.ScanStopped, d.w.RunningScan = fact.Unknown[ScanResult](noScanYet), wait.Wait{}, ""
+	if action := Decide(d.w, d.now).Action; action == nil || action.Kind != Scan {
+		t.Errorf("got the action %+v", action)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
@@ -315,5 +317,16 @@ func TestEventsUseGarageNodeNames(t *testing.T) {
 	if got, want := eventNote(nodes, "g-3", launch, plan),
 		"Draining g-3 (CopyingBlocks): started a repair on g-0"; got != want {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestSourceServesWhileItsNextPodWould(t *testing.T) {
+	set := &appsv1.StatefulSet{}
+	node := observe.Node{Workload: statefulset.Workload{Set: set}}
+	for _, serves := range []bool{true, false} {
+		render.Rejoin{Serve: serves}.SetIn(&set.Spec.Template)
+		if got := mayServe(node); got != serves {
+			t.Errorf("got %t, want %t", got, serves)
+		}
 	}
 }

@@ -27,10 +27,13 @@ type Trial struct {
 	// Token identifies the scan. It is "" if the scan cannot be attempted.
 	Token    string
 	Remedies []wait.Remedy
+	// Stopped blocks if the scan has failed too often to be repeated.
+	Stopped wait.Wait
 }
 
 func (t Trial) isDue() bool {
-	return t.Phase == diskscan.NotStarted || (t.Phase == diskscan.Failed && t.Age >= retryDelay)
+	mayRepeat := t.Phase == diskscan.Failed && t.Age >= retryDelay && !t.Stopped.Blocks()
+	return t.Phase == diskscan.NotStarted || mayRepeat
 }
 
 func (t Trial) awaitRemedy(problem string) wait.Wait {
@@ -46,6 +49,9 @@ func (p *proof) awaitTrials(trials []Trial) []wait.Wait {
 	}
 
 	return lists.Map(trials, func(t Trial) wait.Wait {
+		if t.Stopped.Blocks() {
+			return t.Stopped
+		}
 		if t.Problem != "" {
 			return t.awaitRemedy(t.Problem)
 		}
@@ -86,6 +92,9 @@ func observeTrials(ctx context.Context, env step.Env, snap observe.Snapshot) []T
 
 		trial.Token = token
 		trial.State = scanner.State(ctx, env, snap.Cluster, node, scan)
+		if trial.Phase == diskscan.Failed {
+			trial.Stopped = scanner.CheckRetry(env, snap.Cluster, node, scan, trial.Problem)
+		}
 		return trial
 	})
 }

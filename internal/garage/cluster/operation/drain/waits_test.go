@@ -20,7 +20,12 @@ func (d *driver) publishFor(duration time.Duration, each func(*driver)) (waits c
 		d.w.Reported = waits
 		each(d)
 		d.decide()
-		advancing := func(w wait.Wait) wait.Wait { return w.Measuring(wait.Measure{Active: !d.standsStill}) }
+		advancing := func(w wait.Wait) wait.Wait {
+			if w.Gate == GateScanning { // it has its own measure
+				return w
+			}
+			return w.Measuring(wait.Measure{Active: !d.standsStill})
+		}
 		waits = wait.Publish(nil, waits, d.now, lists.Map(d.plan.Waits(), advancing), nil)
 		switch {
 		case len(waits) == 0:

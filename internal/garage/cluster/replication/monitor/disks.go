@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/diskscan"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // samplePatience is how long the scan for a sample may stay pending, and the pause after one has failed.
@@ -35,6 +36,8 @@ type sample struct {
 	// failure is why the sample could not be taken or looked up, or nil.
 	failure  error
 	failedAt time.Time
+	// stopped blocks while the Pod of a failed scan is kept, because too many have failed to start another.
+	stopped wait.Wait
 	// hasRun is true once the current scan has been seen running. failedScans counts those that then failed or vanished.
 	hasRun      bool
 	failedScans int
@@ -125,6 +128,10 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 		state = diskscan.State{Phase: diskscan.Failed, Problem: scanner.Vanished}
 	}
 
+	if state.Phase != diskscan.Pending {
+		s.stopped = wait.Wait{}
+	}
+
 	mayRepeat := !s.failedAt.IsZero() && !s.hasRun
 	s.failedAt = time.Time{}
 	if state.Phase == diskscan.NotStarted || (state.Phase == diskscan.Failed && mayRepeat) {
@@ -136,6 +143,12 @@ func (n *member) takeSample(ctx context.Context, env step.Env, snap observe.Snap
 	}
 
 	s.record(state, time.Now())
+	if !s.failedAt.IsZero() {
+		s.stopped = scanner.CheckRetry(env, snap.Cluster, n.node, scan, s.failure.Error())
+	}
+	if s.stopped.Blocks() {
+		s.failedAt = time.Time{} // there is no pause, after which the scan would be repeated
+	}
 	if s.taken || !s.failedAt.IsZero() {
 		return nil
 	}

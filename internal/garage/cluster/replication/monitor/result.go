@@ -190,6 +190,13 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 		remedies = scanner.Remedies(cluster, m.members[failed].node)
 	}
 
+	for _, n := range m.members {
+		if stopped := n.sample.stopped; n.failedCheck() && stopped.Blocks() {
+			evidence += ". " + stopped.Cause
+			remedies = append(remedies, stopped.Remedies...)
+		}
+	}
+
 	return gate.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+
 		"back, and too few intact peers remain to refill it", evidence)).On(names...).With(remedies...).With(
 		m.acceptance(cluster).Remedy("Otherwise accept the metadata, which allows block repairs and snapshots"))
