@@ -281,7 +281,7 @@ func TestSuccessorThatLosesItsNodeIsRecreatedWithTheGrownSize(t *testing.T) {
 			gomega.HaveField("Member", node), gomega.HaveField("FinishedAt", gomega.Not(gomega.BeNil()))))
 	}).Should(gomega.Succeed())
 	l.Expect(l.sizes("data")).To(gomega.Equal("1Gi/1Gi 1Gi/1Gi 3Gi/3Gi "))
-	l.Expect(l.pvcs()[render.PVCName("data", node)].Spec.VolumeName).To(gomega.BeEmpty())
+	l.hasNewPVCs(node)(l)
 	l.expectLayoutVersion(2, 3)
 	l.expectRebuilt()
 }

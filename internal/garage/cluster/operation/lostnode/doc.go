@@ -27,8 +27,7 @@
 // reconcile either accepts or withdraws it. It is accepted only if its conditions still hold, so an operator that stops
 // in between never acts on old evidence, and a node that returns is not left with a request.
 //
-// The same policy recreates a gateway, or a node that has never had a role. Neither stores data, so its volumes are not
-// kept.
+// The same policy recreates a gateway, or a node that has never had a role. The volume of a gateway is not kept.
 //
 // # Roles without a GarageNode
 //

@@ -2,6 +2,7 @@ package lostnode
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -121,13 +123,27 @@ func (d *decision) recreateCommand(node observe.Node) wait.Remedy {
 	return wait.Do("It has no layout role for data, so recreate it", command...)
 }
 
-// deleteEmptyNode deletes the PVCs first, because the next node would otherwise adopt them after a crash. Their
-// finalizer keeps them until package deletion has checked the node.
+// deleteEmptyNode deletes the PVCs of a storage node first, because the next node would otherwise adopt them after a
+// crash. Package deletion deletes the PVC of a gateway.
 func deleteEmptyNode(ctx context.Context, env step.Env, node observe.Node) error {
-	if !node.Gateway() { // package deletion deletes the PVC of a gateway
-		if err := deletePVCs(ctx, env, node.ManagedPVCs()); err != nil {
+	if !node.Gateway() {
+		if err := retainAndDelete(ctx, env, node.ManagedPVCs()); err != nil {
 			return err
 		}
 	}
 	return env.Applier.Delete(ctx, node.GarageNode, apply.At(node.GarageNode))
+}
+
+// retainAndDelete keeps the volumes, because only the records show that they are empty.
+func retainAndDelete(ctx context.Context, env step.Env, pvcs []corev1.PersistentVolumeClaim) error {
+	for _, pvc := range pvcs {
+		unretained, err := localvolume.Retain(ctx, env.Client, env.Live, &pvc)
+		if err != nil {
+			return err
+		}
+		if unretained.Blocks() {
+			return errors.New(wait.Describe(unretained))
+		}
+	}
+	return deletePVCs(ctx, env, pvcs)
 }
