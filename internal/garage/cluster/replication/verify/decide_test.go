@@ -224,28 +224,28 @@ func TestVerificationWhoseMembersFinishInTurnDoesNotStall(t *testing.T) {
 		waits common.Waits
 	)
 	began := start
-	for now := start; p.round < lastRound; now = now.Add(10 * time.Second) {
+	for at := start; p.round < lastRound; at = at.Add(10 * time.Second) {
 		members := make([]Member, 3)
 		for i := range members {
 			workers := finished()
-			if now.Sub(began) < time.Duration(i)*8*time.Minute {
+			if at.Sub(began) < time.Duration(i)*8*time.Minute {
 				workers[0].State, workers[1].State = adminapi.WorkerBusy, adminapi.WorkerBusy
 			}
 			members[i] = Member{ID: adminapi.NodeID(fmt.Sprint(i)), Workers: fact.Known(workers)}
 		}
 
-		launch, waiting, _ := p.observe(members, now)
+		launch, waiting, _ := p.observe(members, at)
 		for _, m := range launch {
-			p.recordLaunch(Member{ID: m.ID}, now)
+			p.recordLaunch(Member{ID: m.ID}, at)
 		}
 		if len(waiting) == 0 {
-			began = now
+			began = at
 			continue
 		}
 
-		waits = wait.Publish(nil, waits, now, []wait.Wait{p.await(members, waiting)}, nil)
+		waits = wait.Publish(nil, waits, at, []wait.Wait{p.await(members, waiting)}, nil)
 		if wait.NeedsUser(waits) {
-			t.Fatalf("after %s: %s", now.Sub(start), wait.Message(waits))
+			t.Fatalf("after %s: %s", at.Sub(start), wait.Message(waits))
 		}
 	}
 }
