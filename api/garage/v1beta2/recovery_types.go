@@ -129,7 +129,7 @@ type LostNode struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	GarageNodeName string `json:"garageNodeName,omitempty"`
-	// kubernetesNodeName is the Kubernetes node with the host directories of a pool member, or one that was gone.
+	// kubernetesNodeName is the Kubernetes node with the host directories or local volumes, if the node had any.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253

@@ -240,7 +240,7 @@ func followActions(
 		}
 
 		member := in.member(action.Member)
-		hasLeft := member.Name == "" // it was scaled away, or its successor has another name
+		hasLeft := member.Name == "" // it was scaled away
 		isLatest := !slices.ContainsFunc(in.Status.Actions[i+1:], ofMember)
 		isPending := slices.Contains(in.Busy, action.Member) || slices.ContainsFunc(needs, ofMember)
 		if action.FinishedAt == nil && isLatest && !isPending && (member.isUp() || hasLeft) {

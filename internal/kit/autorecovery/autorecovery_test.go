@@ -238,7 +238,7 @@ func TestFailedReplacementsStopForGood(t *testing.T) {
 	c.heal(0)
 	c.reconcile()
 	c.Expect(Describe(c.Status, c.Now)).To(gomega.HaveExactElements(
-		gomega.ContainSubstring("finished after"), gomega.HaveSuffix("not finished"), gomega.HaveSuffix("not finished")))
+		gomega.ContainSubstring("finished after"), gomega.HaveSuffix("superseded"), gomega.HaveSuffix("superseded")))
 }
 
 func TestFailuresOfOneMemberDoNotAffectAnother(t *testing.T) {

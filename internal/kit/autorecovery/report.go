@@ -33,14 +33,19 @@ func Note(request common.RecoveryRecord) string {
 
 // Describe returns a line for each requested action, with the newest first.
 func Describe(status Status, now time.Time) (lines []string) {
-	for _, action := range slices.Backward(status.Actions) {
+	for i, action := range slices.Backward(status.Actions) {
 		if action.RequestedAt == nil {
 			continue
 		}
 
 		outcome := "not finished"
+		repeats := func(later common.RecoveryRecord) bool {
+			return later.Member == action.Member && later.RequestedAt != nil
+		}
 		if action.FinishedAt != nil {
 			outcome = "finished after " + duration.HumanDuration(action.FinishedAt.Sub(action.RequestedAt.Time))
+		} else if slices.ContainsFunc(status.Actions[i+1:], repeats) {
+			outcome = "superseded"
 		}
 		lines = append(lines, fmt.Sprintf("%s %s: requested %s ago, %s", strings.ToLower(string(action.Action)),
 			action.Member, duration.HumanDuration(now.Sub(action.RequestedAt.Time)), outcome))

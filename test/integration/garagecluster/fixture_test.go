@@ -53,9 +53,8 @@ type fixture struct {
 	// user holds the controller's credentials, and requests records its API calls.
 	user     *rest.Config
 	requests env.Requests
-	// failingTask is the subcommand whose Pods fail, and failedTasks counts them.
+	// failingTask is the subcommand whose Pods fail.
 	failingTask atomic.Value
-	failedTasks atomic.Int32
 }
 
 // start returns a fixture with real servers and a controller that watches only its namespace.
@@ -83,7 +82,6 @@ func startServers(tb testing.TB, servers map[string]string) *fixture {
 
 func (l *fixture) runTask(args []string, folder func(string) (string, error)) (message string, code int32) {
 	if l.failingTask.Load() == args[0] {
-		l.failedTasks.Add(1)
 		return "permission denied", 1
 	}
 	return garageenv.RunTask(args, folder)

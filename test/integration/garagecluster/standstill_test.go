@@ -126,7 +126,20 @@ func TestFailingScanPodsAreRecreatedOnlyTwice(t *testing.T) {
 func (l *drainFixture) awaitStoppedScan(kind string) string {
 	l.Helper()
 	var stopped common.Wait
+	failed := sets.New[types.UID]()
+	countFailed := func() int {
+		var pods corev1.PodList
+		l.Must(l.Client.List(l.Context(), &pods, client.InNamespace(l.Namespace)))
+		for _, pod := range pods.Items {
+			if pod.Status.Phase == corev1.PodFailed && pod.Spec.Containers[0].Args[0] == l.failingTask.Load() {
+				failed.Insert(pod.UID)
+			}
+		}
+		return failed.Len()
+	}
+
 	l.Eventually(func(g gomega.Gomega) {
+		l.Expect(countFailed()).To(gomega.BeNumerically("<=", 3))
 		stopped = lists.FirstOrZero(l.getCluster(g).Status.Waits, func(w common.Wait) bool {
 			return w.Gate == recreate.Gate.Name
 		})
@@ -134,8 +147,7 @@ func (l *drainFixture) awaitStoppedScan(kind string) string {
 	}, drainTimeout).Should(gomega.Succeed())
 	l.Log(kitwait.Message(common.Waits{stopped}))
 	l.Expect(stopped.NeedsUser).To(gomega.BeTrue())
-	l.Consistently(l.failedTasks.Load, 6*time.Second).Should(gomega.BeEquivalentTo(3))
-	l.failedTasks.Store(0)
+	l.Consistently(countFailed, 6*time.Second).Should(gomega.Equal(countFailed()))
 
 	return lists.FirstOrZero(stopped.Remedies, func(r common.Remedy) bool {
 		return strings.HasPrefix(kitwait.Quote(r.Command), "kubectl delete pod ")

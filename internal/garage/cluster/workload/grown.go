@@ -124,10 +124,10 @@ func RecordGrownVolumes(ctx context.Context, env step.Env, snap observe.Snapshot
 	}, client.FieldOwner(env.Applier.Owner+"-recovery"))
 
 	switch {
-	case err == nil:
-		return step.Requeue(step.WhenActed, "the sizes of lost volumes were recorded")
-	case apierrors.IsForbidden(err) || apierrors.IsInvalid(err):
+	case apierrors.IsConflict(err):
+		return step.Fail(snap.Cluster, err)
+	case err != nil: // such as that of a webhook which ran on the lost Node
 		return outcome.Outcome{Warnings: []string{"A replacement may get smaller volumes than it had: " + err.Error()}}
 	}
-	return step.Fail(snap.Cluster, err)
+	return outcome.Continue()
 }

@@ -34,13 +34,12 @@ var (
 // allows that.
 func (d *decision) planAutomaticRecovery() {
 	holders := lists.Filter(d.WithoutLost().WithoutGateways().Nodes, mayStoreData)
-	empty := lists.Filter(d.WithoutLost().Nodes, d.isEmpty)
 	policy := autorecovery.Decide(autorecovery.Input{
 		Spec:      d.Cluster.Spec.AutomaticRecovery,
 		Status:    d.Cluster.Status.AutomaticRecovery,
 		Permitted: d.Permitted,
 		Started:   d.Started,
-		Members:   append(lists.Map(holders, d.describeMember), lists.Map(empty, d.describeEmpty)...),
+		Members:   append(lists.Map(holders, d.describeMember), d.emptyMembers()...),
 		Busy:      d.recoveringNodes(),
 		Now:       d.Now,
 	})

@@ -187,7 +187,7 @@ func (d *decision) do(kind Kind, node observe.Node) {
 		Kind: kind,
 		Node: node.Name(),
 		ID:   observe.RecordedID(node.GarageNode),
-		Host: cmp.Or(node.GarageNode.Spec.KubernetesNodeName, d.goneNode(node)),
+		Host: d.hostOf(node),
 	})
 }
 
@@ -249,7 +249,7 @@ func (d *decision) planAcceptance(node observe.Node) {
 			drain.Remedy("If it is lost, complete the request").Discarding(lost...))
 	case exceedsConsent(d.Snapshot, node):
 		w = gateDeclaration.Closed("that was confirmed while no data was at risk, but now " +
-			WhyLossPossible(d.Snapshot, node)).With(d.replaceCommand(node))
+			WhyLossPossible(d.Snapshot, node) + ". The request continues if that ends").With(d.replaceCommand(node))
 	case len(withRoom(d.plan.Lost, d.Nodes)) >= maxLostNodes:
 		w = gateConfirmed.Closed("too many other recoveries are in progress")
 	default:

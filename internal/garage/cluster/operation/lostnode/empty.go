@@ -1,6 +1,7 @@
 package lostnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,12 +12,14 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -33,9 +36,25 @@ func isLeaving(node observe.Node) bool {
 	return node.GarageNode.DeletionTimestamp != nil || len(node.OutdatedPVCs()) > 0
 }
 
-// describeEmpty describes a node that stores no data to package autorecovery.
+// emptyMembers returns the empty nodes for package autorecovery. It includes those that are about to be created,
+// because the recreation of a node has not finished before its successor runs.
+func (d *decision) emptyMembers() []autorecovery.Member {
+	nodes := d.WithoutLost().Nodes
+	members := lists.Map(lists.Filter(nodes, d.isEmpty), d.describeEmpty)
+	for _, name := range slices.Concat(d.DesiredNodes(), render.GatewayNames(d.Cluster)) {
+		if _, exists := nodes.Get(name); !exists {
+			members = append(members, absentMember(name))
+		}
+	}
+	return members
+}
+
+func absentMember(name string) autorecovery.Member {
+	return autorecovery.Member{Name: name, Empty: true, Down: fact.Known(true)}
+}
+
 func (d *decision) describeEmpty(node observe.Node) autorecovery.Member {
-	member := autorecovery.Member{Name: node.Name(), Empty: true, Down: fact.Known(true)}
+	member := absentMember(node.Name())
 	if isLeaving(node) {
 		return member
 	}
@@ -59,16 +78,24 @@ func (d *decision) describeEmpty(node observe.Node) autorecovery.Member {
 func (d *decision) whyNotRecreated(node observe.Node) string {
 	isGenerated := IsGenerated(d.Cluster, node.GarageNode) ||
 		(node.Gateway() && metav1.IsControlledBy(node.GarageNode, d.Cluster))
-	id := observe.RecordedID(node.GarageNode)
-	hasOlderPVC := slices.ContainsFunc(node.ManagedPVCs(), func(pvc corev1.PersistentVolumeClaim) bool {
-		return pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
-	})
 
 	switch {
 	case !isGenerated:
 		return "the operator cannot recreate a GarageNode that it did not create"
 	case d.Cluster.IsFederated():
 		return "the cluster is a site of a federation"
+	}
+	return cmp.Or(d.whyMayHaveData(node), node.WhySuspended())
+}
+
+// whyMayHaveData explains why the volumes of a node that counts as empty may still be needed, or returns "".
+func (d *decision) whyMayHaveData(node observe.Node) string {
+	id := observe.RecordedID(node.GarageNode)
+	hasOlderPVC := slices.ContainsFunc(node.ManagedPVCs(), func(pvc corev1.PersistentVolumeClaim) bool {
+		return pvc.CreationTimestamp.Before(&node.GarageNode.CreationTimestamp)
+	})
+
+	switch {
 	case !node.Gateway() && (d.hasRole(id) || d.hasStagedRole(id)):
 		return "it is getting a role"
 	case !node.Gateway() && hasOlderPVC:
@@ -76,7 +103,7 @@ func (d *decision) whyNotRecreated(node observe.Node) string {
 	case d.StoresData(node) && completesAbsentMajority(d.Snapshot, node):
 		return "it and the nodes that are down are a majority for buckets and keys"
 	}
-	return node.WhySuspended()
+	return ""
 }
 
 // awaitsStorageNode reports whether automatic recovery has to deal with a lost storage node before the empty one.
@@ -113,14 +140,22 @@ func (d *decision) planDependentNodes() {
 	}
 }
 
-// recreateCommand returns the user's equivalent of deleteEmptyNode.
+// recreateCommand returns the command with which a user recreates an empty node, and what that risks.
 func (d *decision) recreateCommand(node observe.Node) wait.Remedy {
 	command := []string{"kubectl", "delete", "-n", d.Cluster.Namespace, "--wait=false"}
 	for _, pvc := range node.ManagedPVCs() {
 		command = append(command, "pvc/"+pvc.Name)
 	}
 	command = append(command, "garagenode/"+node.Name())
-	return wait.Do("It has no layout role for data, so recreate it", command...)
+
+	why := d.whyMayHaveData(node)
+	if why == "" {
+		return wait.Do("It has no layout role for data. If the Node will not return, recreate it", command...)
+	}
+
+	text := "Some data may exist only on " + node.Name() + ", because " + why + ". Only if the Node will not return, " +
+		"set persistentVolumeReclaimPolicy of its PersistentVolumes to Retain, and then recreate it"
+	return wait.Do(text, command...).Discarding(loss.Whole("the volumes of node", node.Name()))
 }
 
 // deleteEmptyNode deletes the PVCs of a storage node first, because the next node would otherwise adopt them after a

@@ -1,16 +1,21 @@
 package lostnode
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -85,9 +90,10 @@ func TestGatewayOfALostNodeDoesNotAskForTheUser(t *testing.T) {
 	}
 }
 
-func TestAcceptanceRecordsTheMissingNode(t *testing.T) {
+func TestAcceptanceRecordsTheNodeEvenIfItStillExists(t *testing.T) {
 	in := healthy()
 	all(vanished, requested(NoLoss))(in)
+	in.Volumes["g-storage-2"] = fact.Known(localvolume.Location{Node: "host-2"})
 	if actions := Decide(*in).Actions; len(actions) != 1 || actions[0].Host != "host-2" {
 		t.Errorf("got %+v", actions)
 	}
@@ -107,8 +113,45 @@ func TestSuccessorIsRecreatedUnlessItHasJoined(t *testing.T) {
 		"within grace":   {all(starting, after(defaultGrace-time.Second)), isKept},
 		"not enabled":    {all(starting, obstacles()["not enabled"], after(defaultGrace)), isKept},
 		"the user's":     {all(starting, obstacles()["user's node"], after(defaultGrace)), isKept},
-		"adopted PVCs":   {all(starting, olderPVCs, after(defaultGrace)), isKept},
+		"adopted PVCs":   {all(starting, olderPVCs, after(defaultGrace)), isKept + "Retain.*can discard.*"},
 		"role just seen": {all(unrecorded, after(defaultGrace)), isKept},
 		"joined":         {all(joined, after(defaultGrace)), isKept + "earlier recovery has not finished.*--lost.*"},
 	})
+}
+
+func TestCommandForAGatewayStatesWhatItRisks(t *testing.T) {
+	testDecide(t, map[string]decideCase{
+		"nothing": {goneGateway, isKept + `If the Node will not return, recreate it: .*`},
+		"a majority": {
+			all(goneGateway, deadGateway(4), deadGateway(5), deadGateway(6)), isKept + "a majority.*Retain.*can discard.*",
+		},
+	})
+}
+
+func TestGatewayThatKeepsLosingItsNodeIsRecreatedThreeTimes(t *testing.T) {
+	in := healthy()
+	all(goneGateway, enabled)(in)
+	in.Cluster.Spec.Gateway = &v1beta2.GatewaySpec{Replicas: new(int32(1))}
+	gateway := in.Nodes[3]
+	gateway.GarageNode.Name = render.GatewayNames(in.Cluster)[0]
+	nodeGone(3)(in)
+
+	recreations := 0
+	for i := range 5 {
+		gateway.GarageNode.UID = types.UID(fmt.Sprint("uid-", i))
+		in.Nodes = append(in.Nodes[:3], gateway)
+		after(defaultGrace)(in)
+		plan := Decide(*in)
+		if plan.Automatic.Request == nil {
+			break
+		}
+
+		recreations++
+		in.Cluster.Status.AutomaticRecovery = plan.Automatic.Requested(in.Now)
+		in.Nodes = in.Nodes[:3]
+		after(time.Second)(in)
+	}
+	if recreations != 3 {
+		t.Errorf("got %d recreations: %+v", recreations, in.Cluster.Status.AutomaticRecovery.Actions)
+	}
 }

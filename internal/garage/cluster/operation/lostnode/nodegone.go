@@ -1,6 +1,7 @@
 package lostnode
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -37,17 +38,19 @@ func locateVolumes(
 }
 
 // locateVolumesOf returns the node's first volume whose Kubernetes Node is gone. One is enough, because no Pod can
-// start without it. Otherwise the location is zero, or unknown if a volume could not be located.
+// start without it. Otherwise it returns any local volume, or unknown if a volume could not be located.
 func locateVolumesOf(ctx context.Context, live client.Reader, node observe.Node) fact.Fact[localvolume.Location] {
 	result := fact.Known(localvolume.Location{})
 	claims, _ := render.PVCs(node.GarageNode) // the names are valid even if other settings are not
 	for _, claim := range claims {
 		found := locateClaim(ctx, live, node, claim)
 		location, known := found.Get()
-		if !known {
-			result = found
-		} else if location.NodeGone {
+		_, othersKnown := result.Get()
+		switch {
+		case known && location.NodeGone:
 			return found
+		case !known, othersKnown && location.Node != "":
+			result = found
 		}
 	}
 	return result
@@ -65,6 +68,12 @@ func locateClaim(
 		}
 	}
 	return localvolume.Locate(ctx, live, pvc)
+}
+
+// hostOf returns the Kubernetes Node with the local disks of a node that does not respond, or "".
+func (d *decision) hostOf(node observe.Node) string {
+	location, _ := d.Volumes[node.Name()].Get()
+	return cmp.Or(node.GarageNode.Spec.KubernetesNodeName, location.Node)
 }
 
 // goneNode returns the Kubernetes Node that has a volume of the node and no longer exists, or "".

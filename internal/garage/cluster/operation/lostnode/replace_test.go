@@ -279,6 +279,10 @@ func TestUserIsNotToldToWaitForACatchUpThatCannotHappen(t *testing.T) {
 		"unconfirmed until it has caught up": {
 			all(behind, doubts["rolled-back"]), `.*is replaced\. If the Node will not return.*can discard.*`,
 		},
+		"it has lost rows": {
+			all(behind, survivor(func(s *v1beta1.GarageNodeStatus) { s.Replication.Database = "Incomplete" })),
+			`.*lost metadata\. Only if that cannot be resolved.*`,
+		},
 		"another one is down": {all(behind, unready(1)), `.*n1 is down\. Only if that cannot be resolved.*`},
 	})
 }

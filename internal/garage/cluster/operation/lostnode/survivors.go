@@ -7,6 +7,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
@@ -118,6 +119,8 @@ func whyInDoubt(cluster *v1beta2.GarageCluster, node observe.Node) string {
 		return "is recovering from a loss"
 	case status.Replication.BlockErrors > 0 || status.Scrub.ReadError != "" || isDamaged:
 		return "has blocks that it cannot fetch or read"
+	case status.Replication.Database == v1beta1.DatabaseIncomplete || status.Replication.UnknownBlock != "":
+		return "appears to have lost metadata"
 	case !node.CaughtUp():
 		return "" // whyBehind reports it. The checks below pass only after a catch-up
 	case !status.Replication.DatabaseTrusted():
