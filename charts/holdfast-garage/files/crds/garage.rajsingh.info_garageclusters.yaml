@@ -6273,7 +6273,7 @@ spec:
                       type: string
                     kubernetesNodeName:
                       description: kubernetesNodeName is the Kubernetes node with
-                        the host directories of a pool member, or one that was gone.
+                        the host directories or local volumes, if the node had any.
                       maxLength: 253
                       minLength: 1
                       type: string
