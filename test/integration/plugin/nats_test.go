@@ -234,6 +234,13 @@ func (f *fixture) loseNode(ordinal int) string {
 	return volume
 }
 
+// reportReady sets the Ready condition of a Node, without which the plugin counts its server as down.
+func (f *fixture) reportReady(ordinal int) {
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.node(ordinal)}}
+	f.Must(f.Client.Status().Patch(f.Context(), node, client.RawPatch(types.MergePatchType,
+		[]byte(`{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`))))
+}
+
 // replaceLost runs the command that the status names, while a new Node takes the server's next Pod.
 func (f *fixture) replaceLost(server, answer string, parts ...string) result {
 	old := env.Get(f, "data-"+server+"-0", &corev1.PersistentVolumeClaim{})
@@ -282,9 +289,12 @@ func TestReplacesLostNATSMajority(t *testing.T) {
 	f.Must(realnats.Publish(t.Context(), js, "ORDERS", 1, 50))
 	f.Must(realnats.ReadReplicas(t.Context(), js, "ORDERS", 50, "demo-1", "demo-2", "demo-0"))
 
+	f.reportReady(0)
 	volumes := []string{f.loseNode(1), f.loseNode(2)}
 	f.expect("replace demo-1 --lost <<< y", cli.ExitNo, "DATA LOSS", "Type demo-1 to continue")
 	f.replaceLost("demo-1", "demo-1", "any data that exists only on server demo-1")
+	f.Must(f.Client.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.node(1)}}))
+	f.reportReady(1)
 	f.replaceLost("demo-2", "demo-2", "any data that exists only on server demo-2")
 
 	f.awaitIdle("demo")
