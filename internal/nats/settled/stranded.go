@@ -203,9 +203,13 @@ func (c Census) findIn(ctx context.Context, scope Group, account accountReplicas
 	}
 
 	names, err := c.Leader.AssignedNames(ctx, scope.Account, scope.Stream)
+	if err != nil && isConsumer && strings.HasSuffix(err.Error(), "stream not found") { // it has just been deleted
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
+
 	absent := sets.New(names...).Delete(stored...)
 	if absent.Len() == 0 {
 		return nil, nil
@@ -229,6 +233,14 @@ func (c Census) findIn(ctx context.Context, scope Group, account accountReplicas
 			stranded = append(stranded, c.strandedGroup(prefix+name, isConsumer, a)...)
 		}
 		absent.Delete(name)
+	}
+
+	if absent.Len() > unnamed { // they may have been deleted meanwhile
+		names, err = c.Leader.AssignedNames(ctx, scope.Account, scope.Stream)
+		if err != nil {
+			return nil, err
+		}
+		absent = absent.Intersection(sets.New(names...))
 	}
 
 	if absent.Len() > unnamed {

@@ -3,12 +3,10 @@
 package natscluster
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -47,6 +45,7 @@ func TestGuideScalesFromAndToOneServer(t *testing.T) {
 		}
 		out, err := shell.CombinedOutput()
 		l.Expect(err).NotTo(gomega.HaveOccurred(), "%s\n%s", command, out)
+		l.Expect(string(out)).NotTo(gomega.ContainSubstring("NOT RESTORED"))
 	}
 
 	l.Add(withJetStream("demo", 1))
@@ -55,6 +54,10 @@ func TestGuideScalesFromAndToOneServer(t *testing.T) {
 	l.Expect(realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: "orders"})).NotTo(gomega.BeNil())
 	l.Must(realnats.Publish(t.Context(), js, "orders", 1, count))
 	l.Expect(js.CreateConsumer(t.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"})).NotTo(gomega.BeNil())
+	queue, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "jobs", Retention: jetstream.WorkQueuePolicy})
+	l.Must(err)
+	_, err = queue.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "work", Replicas: 1})
+	l.Must(err)
 	bucket, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "settings"})
 	l.Must(err)
 	l.Expect(bucket.PutString(t.Context(), "colour", "blue")).NotTo(gomega.BeZero())
@@ -76,19 +79,41 @@ func TestGuideScalesFromAndToOneServer(t *testing.T) {
 		cluster := l.untilSteady("demo")
 		l.Expect(cluster.Status.Endpoints.Client).To(gomega.Equal(url))
 		l.untilMeshed(servers(cluster)...)
-		run(dir, strings.Replace(restore, "--replicas 3", fmt.Sprint("--replicas ", replicas), 1))
+		run(dir, restore)
 
 		js, end := connect(t, l.clientURL("demo-0"))
-		if replicas > 1 {
-			l.Must(realnats.ReadReplicas(t.Context(), js, "orders", count, trio...))
-		}
+		l.Expect(js.Consumer(t.Context(), "jobs", "work")).NotTo(gomega.BeNil())
 		l.Expect(js.Stream(t.Context(), "orders")).To(gomega.HaveField("CachedInfo().State.Msgs", uint64(count)))
 		bucket, err := js.KeyValue(t.Context(), "settings")
 		l.Must(err)
 		l.Expect(bucket.Get(t.Context(), "colour")).To(gomega.HaveField("Value()", []byte("blue")))
 		l.consumeFrom(js, uint64(1+(round+1)*consumedAtOnce))
+
+		if replicas > 1 {
+			l.scaleOrders(js, 3)
+			l.Must(realnats.ReadReplicas(t.Context(), js, "orders", count, trio...))
+			l.scaleOrders(js, 1) // the first step of the way down
+		}
 		end()
 	}
+}
+
+// scaleOrders changes the replica count of the stream orders, and waits until it and its consumer have that many.
+func (l *lab) scaleOrders(js jetstream.JetStream, replicas int) {
+	l.Helper()
+	l.Eventually(func(g gomega.Gomega) {
+		stream, err := js.Stream(l.Context(), "orders")
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		config := stream.CachedInfo().Config
+		if config.Replicas != replicas {
+			config.Replicas = replicas
+			g.Expect(js.UpdateStream(l.Context(), config)).NotTo(gomega.BeNil())
+		}
+
+		g.Expect(stream.CachedInfo().Cluster.Replicas).To(gomega.HaveLen(replicas - 1))
+		g.Expect(stream.Consumer(l.Context(), "billing")).
+			To(gomega.HaveField("CachedInfo().Cluster.Replicas", gomega.HaveLen(replicas-1)))
+	}).Should(gomega.Succeed())
 }
 
 const consumedAtOnce = 20

@@ -89,7 +89,9 @@ func (s Snapshot) WithStranded(server Server, entry v1beta1.ServerStatus) v1beta
 	if server.PVC != nil {
 		entry.InventoryVolumeUID = string(server.PVC.UID)
 	}
-	if server.CheckDowngrade().Blocks() {
+
+	mayBeCut := max(len(entry.UnreplicatedStreams), len(entry.UnreplicatedConsumers)) == maxInventory
+	if mayBeCut || server.CheckDowngrade().Blocks() {
 		entry.InventoryVolumeUID = ""
 	}
 	return entry

@@ -25,6 +25,8 @@ type plan struct {
 	limits              limits
 	runtime             podspec.Runtime
 	mesh                Mesh
+	// hasSecretPresets is true if the generated users are in the file with the secret settings.
+	hasSecretPresets bool
 	// hidingServices names the Services that get AnnotationHidesPodIPs.
 	hidingServices []string
 	// grown and regrowing are those of Input.

@@ -33,7 +33,12 @@ func revisionOf(p plan, servers []Server) string {
 			certificates = append(certificates, certificate.SecretName, certificate.Digest)
 		}
 	}
-	return digest.Of([]any{parts, certificates})[:digestLength]
+
+	content := []any{parts, certificates}
+	if p.hasSecretPresets { // they are not in the servers' ConfigMaps, so only a new revision makes them reload
+		content = append(content, SystemUsers{}.Entries())
+	}
+	return digest.Of(content)[:digestLength]
 }
 
 // stamp annotates the server's objects with the revision.

@@ -103,6 +103,7 @@ func (p *plan) planSystemUsers(users SystemUsers, secret object) {
 	file := p.sections
 	if secret["accounts"] != nil {
 		file = secret
+		p.hasSecretPresets = true
 		p.systemUser += " " + users.Balancer // any change of that file restarts the servers
 	}
 
@@ -182,5 +183,5 @@ var presetPermissions = regexp.MustCompile(
 	`"publish": \[[^\]]*\],\s*"subscribe": \[\s*"_INBOX\.(cluster|jetstream)-controller\.>"\s*\]`)
 
 // withoutPresets returns the configuration without the permissions of the generated users. An upgrade of the operator
-// can change those, and must restart no server. The servers then load them with their next reload or restart.
+// can change those, and must restart no server. They are part of the revision instead, which a reload applies.
 func withoutPresets(file []byte) []byte { return presetPermissions.ReplaceAll(file, nil) }

@@ -97,7 +97,11 @@ func (r Request) serverStorage(ctx context.Context) (cause, advice string) {
 
 	m := mediumOf(r.Config, account.Usage)
 	others := m.reserved - max(r.Current.Int("max_bytes"), 0)
-	needed := formatNeed(r.Config.Int("max_bytes"))
+	if r.Config.Int("max_bytes") <= 0 {
+		return "The servers have no free " + m.noun, "Delete messages, lower another stream's maxBytes, or " + m.serverAdvice
+	}
+
+	needed := formatBytes(r.Config.Int("max_bytes"))
 	return fmt.Sprintf("The stream needs %s of %s on %s, which is not free. The account's other streams reserve %s, and "+
 			"stored messages and other accounts count too",
 			needed, m.noun, countServers(replicasOf(r.Config)), formatBytes(max(others, 0))),

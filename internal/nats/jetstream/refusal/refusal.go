@@ -51,7 +51,6 @@ type explainer func(Request, context.Context, *jsapi.Error) (cause, advice strin
 var explainers = map[int]explainer{
 	10002: Request.storage,
 	10005: Request.placement,
-	10023: Request.storage,
 	10026: Request.consumerCount,
 	10027: Request.streamCount,
 	10028: Request.storage,

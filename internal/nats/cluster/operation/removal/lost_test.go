@@ -1,6 +1,7 @@
 package removal
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -187,5 +188,18 @@ func TestAcknowledgementCoversOnlyTheLossThatWasShown(t *testing.T) {
 		if got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
+	}
+}
+
+func TestListThatWasCutGivesUpTheWholeVolume(t *testing.T) {
+	var stranded settled.Stranded
+	for i := range 51 {
+		stranded = append(stranded, settled.StrandedGroup{Name: fmt.Sprint("A/", i)})
+	}
+	in := given(keptInSpec, silent("q-3"))
+	in.Stranded = fact.Known(stranded)
+
+	if shown := Acknowledgement(in.WithInventories().Cluster, in.Servers[3]); shown.Loss[0] != wholeVolume("q-3") {
+		t.Error(shown.Token, shown.Loss)
 	}
 }

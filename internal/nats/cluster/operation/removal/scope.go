@@ -42,8 +42,12 @@ func CheckInventory(in Input, server string) wait.Wait {
 		return wait.Wait{}
 	}
 
-	return gateInventory.Closedf("it is unknown what exists only on %s: %s", server, in.Stranded.Why()).On(server).With(
-		wait.Do("With auth.systemCredentials, give the user all permissions of the preset cluster-controller"))
+	advice := "Check that the other servers have a meta leader, and that the controller reaches their client port"
+	if in.Cluster.Spec.Auth != nil {
+		advice = "If a permission is denied, give the user in auth.systemCredentials the whole preset cluster-controller"
+	}
+	return gateInventory.Closedf("it is unknown what exists only on %s: %s", server, in.Stranded.Why()).On(server).
+		With(wait.Do(advice))
 }
 
 // checkScope blocks a removal with a limited acknowledgement, until exceedsScope has had current evidence.
