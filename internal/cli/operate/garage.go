@@ -178,8 +178,12 @@ func (r *Request) replaceGarageNode(
 // declareLost completes the request to replace a node without its data.
 func (r *Request) declareLost(ctx context.Context, reader client.Reader, node *v1beta1.GarageNode) (*Request, error) {
 	id := observe.RecordedID(node)
-	if id == "" || ptr.Deref(node.Status.Connected, false) {
-		return nil, fmt.Errorf("%w: %s is not lost, because it is connected or has never joined", ErrRefused, node.Name)
+	if id == "" {
+		return nil, fmt.Errorf("%w: %s is not lost, because it has never joined", ErrRefused, node.Name)
+	}
+	if ptr.Deref(node.Status.Connected, false) {
+		return nil, fmt.Errorf("%w: %s is not lost, because the cluster reports it as connected; if it has just failed, "+
+			"try again in two minutes", ErrRefused, node.Name)
 	}
 	if node.IsGateway() {
 		return nil, fmt.Errorf("%w: gateway %s has no data; to replace it, run: kubectl delete garagenode %s -n %s",

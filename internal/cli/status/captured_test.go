@@ -64,3 +64,17 @@ func printCapture(t *testing.T, captured capture) []byte {
 	report.Print(view.New(&out))
 	return out.Bytes()
 }
+
+// Garage reports itself healthy as soon as the new node has joined, while that node is still empty.
+func TestGarageIsDegradedUntilItsRecoveryEnds(t *testing.T) {
+	text, err := os.ReadFile("testdata/captured/garage-recovery.yaml")
+	joined := strings.Replace(string(text), "healthy: false", "healthy: true", 1)
+	var captured capture
+	if err := cmp.Or(err, yaml.UnmarshalStrict([]byte(joined), &captured)); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := string(printCapture(t, captured)); !strings.Contains(got, "  Degraded ") {
+		t.Errorf("the cluster is not Degraded:\n%s", got)
+	}
+}

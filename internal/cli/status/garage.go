@@ -146,7 +146,7 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 		return
 	case !ptr.Deref(health.Available, false):
 		c.Health = Unavailable
-	case ptr.Deref(health.Healthy, false):
+	case ptr.Deref(health.Healthy, false) && !slices.ContainsFunc(cluster.Status.LostNodes, isRecovering):
 		c.Health = Healthy
 	case c.restartsToDrain(cluster.Status):
 		c.Health = Changing
@@ -163,6 +163,9 @@ func (c *Cluster) setGarageHealth(cluster *v1beta2.GarageCluster) {
 		c.Summary += fmt.Sprintf("; replication factor %d", render.Factor(cluster))
 	}
 }
+
+// isRecovering reports whether the replicas of a lost node have yet to be restored. Garage's own health ignores that.
+func isRecovering(lost v1beta2.LostNode) bool { return lost.Step != v1beta2.RecoveryCompleted }
 
 // restartsToDrain reports whether the only node that is down has just begun a drain, which restarts it.
 func (c *Cluster) restartsToDrain(cluster v1beta2.GarageClusterStatus) bool {
