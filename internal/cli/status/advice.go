@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/common"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
@@ -145,8 +146,11 @@ func (c *Cluster) advise() {
 
 	advances := !c.outdated && len(c.Waits) > 0 && lists.All(c.Waits, isLongWork)
 	grace := lists.Find(c.Waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateGracePeriod.Name })
+	takeover := lists.Find(c.Waits, func(w common.Wait) bool { return w.Reason == natscluster.ReasonTakingOver })
 	failed := slices.IndexFunc(c.Members, func(m Member) bool { return m.hasFailed() && m.Pod != nil })
 	switch {
+	case takeover != nil: // its Pods are pending on purpose
+		c.Next = append(c.Next, takeover.Remedies...)
 	case c.Blocked():
 		c.suggest("Fix the cause above. For all conditions and events, run", "describe", c.Ref())
 	case grace != nil && !c.outdated:

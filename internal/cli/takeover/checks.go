@@ -112,14 +112,19 @@ func findGitOps(ctx context.Context, c client.Client, object client.Object) (too
 	return findArgo(ctx, c, object)
 }
 
-func findArgo(ctx context.Context, c client.Client, object client.Object) (tool, remedy string, err error) {
+// ArgoApplication returns the name of the Application that would track the object, or "".
+func ArgoApplication(object client.Object) string {
 	name, _, _ := strings.Cut(object.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
 	name = cmp.Or(name, object.GetLabels()["argocd.argoproj.io/instance"],
 		object.GetLabels()["app.kubernetes.io/instance"])
 	if _, unqualified, found := strings.Cut(name, "_"); found {
 		name = unqualified // an Application outside Argo CD's namespace is NAMESPACE_NAME
 	}
+	return name
+}
 
+func findArgo(ctx context.Context, c client.Client, object client.Object) (tool, remedy string, err error) {
+	name := ArgoApplication(object)
 	owners, err := findOwners(ctx, c, schema.GroupKind{Group: "argoproj.io", Kind: "Application"}, "", name)
 	for _, owner := range owners {
 		automated, found, _ := unstructured.NestedMap(owner.Object, "spec", "syncPolicy", "automated")

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -15,8 +16,11 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/cli/status"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
@@ -145,4 +149,74 @@ func TestRollbackAfterAPendingPVCWasReplaced(t *testing.T) {
 	f.Eventually(func() []string { return f.plan(nil).Blockers }).
 		Should(gomega.ConsistOf(gomega.ContainSubstring("needs the name of PersistentVolumeClaim " + pvc.Name)))
 	f.publish()
+}
+
+// The chart's PVC is deleted after its Pod has stopped, and before its volume has moved.
+func TestDeletedPVCOfAStoppedServerLosesNothing(t *testing.T) {
+	f := install(t, 1)
+	pvc := env.Get(f, name+"-js-"+name+"-0", &corev1.PersistentVolumeClaim{})
+	f.Patch(pvc, `{"metadata":{"labels":{"backup":"daily"}}}`)
+	steps := f.plan(nil).Steps
+	f.run(steps[:firstMove])
+	f.Expect(env.Get(f, "data-"+name+"-0-0", &corev1.PersistentVolumeClaim{}).Labels).
+		To(gomega.And(gomega.HaveKey("backup"), gomega.Not(gomega.HaveKey("app.kubernetes.io/instance"))))
+
+	f.Eventually(func() int32 {
+		_ = steps[firstMove].Run(f.Context()) // it waits
+		return *env.Get(f, name, &appsv1.StatefulSet{}).Spec.Replicas
+	}).Should(gomega.BeZero())
+	var volume corev1.PersistentVolume
+	f.Must(f.Client.Get(f.Context(), client.ObjectKey{Name: pvc.Spec.VolumeName}, &volume))
+	f.Expect(volume.Spec.PersistentVolumeReclaimPolicy).To(gomega.Equal(corev1.PersistentVolumeReclaimRetain))
+
+	f.Delete("PersistentVolumeClaim", pvc.Name)
+	f.AwaitGone("PersistentVolumeClaim", pvc.Name)
+	f.run(f.plan(nil).Back)
+	f.awaitUnblocked()
+	f.publish()
+}
+
+func TestReleaseWithoutARecordProtectsItsSecrets(t *testing.T) {
+	f := installFrom(t, 1, func(f *fixture) {
+		f.CreateSecret("logins", map[string]string{"password": "secret"})
+		f.flags = append(f.flags, "--set", "container.env.PASSWORD.valueFrom.secretKeyRef.name=logins,"+
+			"container.env.PASSWORD.valueFrom.secretKeyRef.key=password")
+	})
+	const tracked = `{"metadata":{"annotations":{"meta.helm.sh/release-name":null,` +
+		`"argocd.argoproj.io/tracking-id":"app:/Kind:namespace/name"}}}`
+	f.Delete("Secret", "sh.helm.release.v1."+release+".v1")
+	f.Patch(env.Get(f, name, &appsv1.StatefulSet{}), tracked)
+	f.Patch(f.Object("Secret", "logins"), tracked)
+
+	plan := f.awaitUnblocked()
+	f.Expect(plan.Notes).To(gomega.ContainElement(gomega.MatchRegexp("Keep them in Git: .*Secret logins")))
+	f.run(plan.Steps[:firstMove])
+	f.Expect(env.Get(f, "logins", &corev1.Secret{}).Annotations).
+		To(gomega.HaveKeyWithValue("argocd.argoproj.io/sync-options", gomega.ContainSubstring("Prune=false")))
+}
+
+func TestServiceThatWouldExposeMoreIsRefused(t *testing.T) {
+	f := install(t, 1)
+	f.CreateSecret(name+"-system-user", map[string]string{"a": "b"})
+	f.Expect(f.plan(nil).Blockers).To(gomega.ConsistOf(gomega.ContainSubstring("name of Secret " + name + "-system-user")))
+
+	for port, want := range map[string]string{
+		`{"name":"monitor","port":8222}`:                "leaves out the client port",
+		`{"name":"nats","port":4222,"targetPort":4333}`: "leads to another port",
+	} {
+		f.Patch(f.Object("Service", name), `{"spec":{"ports":[`+port+`]}}`)
+		f.Expect(f.plan(nil).Blockers).To(gomega.ContainElement(gomega.ContainSubstring(want)))
+	}
+}
+
+func TestStatusOfAnInterruptedTakeoverAdvisesToContinue(t *testing.T) {
+	f := install(t, 3)
+	f.run(f.plan(nil).Steps[:firstMove+1])
+	session, err := kube.New(f.Env.Config, f.Namespace)
+	f.Must(err)
+	f.Eventually(func() string {
+		cluster, err := status.One(f.Context(), session, "natscluster/"+name)
+		f.Must(err)
+		return fmt.Sprint(cluster.Next)
+	}).WithTimeout(time.Minute).Should(gomega.MatchRegexp("takeover nats-helm .*--apply"))
 }

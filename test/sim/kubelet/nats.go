@@ -46,7 +46,8 @@ func BindNATSListeners(config []byte, ip string) []byte {
 func (natsServer) start(content []byte, ip string) (flags []string, revision string, err error) {
 	if bytes.Contains(content, []byte("$SERVER_NAME")) { // the Helm chart's file, which is not JSON
 		flags = []string{"--addr", ip}
-		if address := net.JoinHostPort(ip, "6222"); bytes.Contains(content, []byte(`"routes"`)) {
+		address := net.JoinHostPort(ip, "6222")
+		if bytes.Contains(content, []byte(`"routes"`)) {
 			flags = append(flags, "--cluster", "nats://"+address, "--cluster_advertise", address)
 		}
 		return flags, "", nil

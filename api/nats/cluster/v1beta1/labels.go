@@ -141,8 +141,8 @@ const (
 	// AnnotationSystemAccount records the system account's public key or static name on a server's PVC. A server with a
 	// different system account would delete the streams on that PVC, so the controller refuses to start it.
 	AnnotationSystemAccount = "cluster.nats.mikluko.io/system-account"
-	// AnnotationPredecessor marks a PVC, and the Pod on it, during a takeover from the Helm chart. Its value is the chart's
-	// Pod. The server keeps the chart's directory layout and routes, so that the takeover can be rolled back.
+	// AnnotationPredecessor marks a PVC, and the Pod on it, during a takeover from the Helm chart. Its value is the
+	// chart's Pod. The server keeps the chart's directory layout and routes, so that the takeover can be rolled back.
 	AnnotationPredecessor = "cluster.nats.mikluko.io/predecessor"
 	// AnnotationPredecessorResolver names, beside AnnotationPredecessor, the chart's PVC with the account JWTs.
 	AnnotationPredecessorResolver = "cluster.nats.mikluko.io/predecessor-resolver"

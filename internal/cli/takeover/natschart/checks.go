@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -66,7 +67,7 @@ func (r *run) begin(ctx context.Context, plan *takeover.Plan) error {
 	r.checkLockout(ctx, ready, result.Cluster, plan)
 	errs := []error{r.checkVolumes(ctx, plan), r.checkSelectors(ctx, result.Labels, plan), r.checkSurroundings(ctx, plan)}
 	if isConverted {
-		errs = append(errs, r.checkCreation(ctx, plan))
+		errs = append(errs, r.checkCreation(ctx, plan), r.checkNames(ctx, result.Cluster, plan))
 	}
 
 	plan.Steps = r.steps()
@@ -105,9 +106,9 @@ func (r *run) planCreation(release natsconvert.Release, result natsconvert.Resul
 
 		name := render.ServerName(r.set.Name, ordinal)
 		pvc := claimOn(&old, render.PVCName(name))
-		pvc.Labels = podspec.Overlay(template.Labels,
+		pvc.Labels = podspec.Overlay(podspec.Overlay(userKeys(old.Labels), template.Labels),
 			map[string]string{v1beta1.LabelCluster: r.set.Name, v1beta1.LabelServer: name})
-		pvc.Annotations = podspec.Overlay(template.Annotations, annotations)
+		pvc.Annotations = podspec.Overlay(podspec.Overlay(userKeys(old.Annotations), template.Annotations), annotations)
 		pvc.Annotations[v1beta1.AnnotationPredecessor] = name
 		if result.ResolverClaim != "" {
 			pvc.Annotations[v1beta1.AnnotationPredecessorResolver] = r.claimName(result.ResolverClaim, ordinal)
@@ -119,6 +120,17 @@ func (r *run) planCreation(release natsconvert.Release, result natsconvert.Resul
 	r.addCreated(result.Cluster)
 }
 
+// userKeys returns the labels or annotations of a PVC that its successor keeps. Without the chart's own labels, a
+// command that deletes the chart's PVCs by label spares the new ones.
+func userKeys(all map[string]string) map[string]string {
+	all = helmrelease.UserKeys(all)
+	maps.DeleteFunc(all, func(key, _ string) bool {
+		domain, _, _ := strings.Cut(key, "/")
+		return strings.HasSuffix(domain, "kubernetes.io")
+	})
+	return all
+}
+
 func findPVC(release natsconvert.Release, name string) (corev1.PersistentVolumeClaim, bool) {
 	return lists.Lookup(release.PVCs, func(pvc corev1.PersistentVolumeClaim) bool { return pvc.Name == name })
 }
@@ -127,7 +139,8 @@ func (r *run) noteChanges(plan *takeover.Plan) {
 	first := r.servers()[0]
 	plan.Note("Each server restarts twice. Pods are renamed from %s to %s, and so are their DNS names", first.name,
 		render.PodName(first.name))
-	plan.Note("The volumes move from PVCs such as %s to %s. No data is copied", first.oldPVC.Name, first.newPVC.Name)
+	plan.Note("The volumes move from PVCs such as %s to %s, without the labels app.kubernetes.io/*. No data is copied",
+		first.oldPVC.Name, first.newPVC.Name)
 	if resolver := first.newPVC.Annotations[v1beta1.AnnotationPredecessorResolver]; resolver != "" {
 		plan.Note("The account JWTs are copied from PVCs such as %s, which you can delete after the takeover", resolver)
 	}
@@ -327,6 +340,43 @@ func (r *run) checkCreation(ctx context.Context, plan *takeover.Plan) error {
 			plan.Block("%v. Change that with helm upgrade, or upgrade Holdfast if a field is unknown", err)
 		case err != nil:
 			return err
+		}
+	}
+	return nil
+}
+
+// checkNames blocks if another object has a name that the operator will give to one of its own.
+func (r *run) checkNames(ctx context.Context, cluster *v1beta1.NatsCluster, plan *takeover.Plan) error {
+	needed := map[string]client.Object{}
+	for _, name := range render.ServerNames(cluster) {
+		needed[name] = &appsv1.StatefulSet{}
+		needed[name+"-config"] = &corev1.ConfigMap{}
+	}
+	for _, listener := range render.Listeners(cluster) {
+		needed[cluster.Name+"-"+listener.Name] = &corev1.Service{}
+	}
+
+	spec := cluster.Spec
+	generatesUsers := spec.Auth == nil && render.HasSystemUser(spec)
+	for name, isNeeded := range map[string]bool{
+		render.AccountsSecretName(cluster.Name):   spec.StaticAuth != nil,
+		render.ExtraSecretName(cluster.Name):      spec.ExtraConfig.SecretKeyRef.Name != "",
+		render.SystemUserSecretName(cluster.Name): generatesUsers,
+		render.BalancerSecretName(cluster.Name):   generatesUsers,
+	} {
+		if isNeeded {
+			needed[name] = &corev1.Secret{}
+		}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(needed)) {
+		exists, err := r.find(ctx, name, needed[name])
+		if err != nil {
+			return err
+		}
+		if exists {
+			object := toUnstructured(needed[name])
+			plan.Block("The operator needs the name of %s %s. Rename that", object.GetKind(), name)
 		}
 	}
 	return nil

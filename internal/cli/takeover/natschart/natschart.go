@@ -9,8 +9,8 @@
 //
 // # Crash safety
 //
-// The originals and the objects to create are saved before any other write. A volume is retained while it is moving
-// between claims, so deleting either PVC deletes no data. The saved objects are marked before the first step that
+// The originals and the objects to create are saved before any other write. The volumes are retained before any Pod
+// stops, so deleting either PVC deletes no data. The saved objects are marked before the first step that
 // cannot be undone.
 package natschart
 

@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -151,7 +152,17 @@ func (r *run) findMembers(
 		return nil, err
 	}
 
-	for _, document := range r.ownDocuments(documents, records, plan) {
+	documents = r.ownDocuments(documents, records, plan)
+	if len(records) == 0 {
+		plan.Note("Without a Helm record, only the extraResources that the Pods use can be found and protected. Copy all " +
+			"of them to Git before you remove the chart, or a prune deletes them")
+		documents, err = r.findUsedExtras(ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
+
+	for _, document := range documents {
 		isSet := document.Kind == kindStatefulSet && document.Name == r.set.Name
 		if isSet || members.Get(document.Kind, document.Name) != nil {
 			continue
@@ -168,6 +179,47 @@ func (r *run) findMembers(
 		}
 	}
 	return members, nil
+}
+
+// findUsedExtras returns the ConfigMaps, Secrets and PVCs of the Pods, and their owners, that Argo CD tracks together
+// with the StatefulSet.
+func (r *run) findUsedExtras(ctx context.Context) ([]helmrelease.Document, error) {
+	var used []metav1.OwnerReference
+	add := func(kind string, names ...string) {
+		for _, name := range names {
+			used = append(used, metav1.OwnerReference{APIVersion: "v1", Kind: kind, Name: name})
+		}
+	}
+
+	configMaps, secrets := natsconvert.References(r.set, r.Options)
+	add(kindConfigMap, configMaps...)
+	add(kindSecret, secrets...)
+	for _, volume := range r.set.Spec.Template.Spec.Volumes {
+		if volume.PersistentVolumeClaim != nil {
+			add(kindPVC, volume.PersistentVolumeClaim.ClaimName)
+		}
+	}
+
+	var found []helmrelease.Document
+	direct := len(used)
+	for i := 0; i < len(used); i++ {
+		var document helmrelease.Document
+		kind := schema.FromAPIVersionAndKind(used[i].APIVersion, used[i].Kind)
+		document.SetGroupVersionKind(kind)
+		exists, err := r.find(ctx, used[i].Name, &document.PartialObjectMetadata)
+		if err != nil {
+			return nil, err
+		}
+
+		if i < direct {
+			used = append(used, document.OwnerReferences...)
+		}
+		if exists && takeover.ArgoApplication(&document) == takeover.ArgoApplication(r.set) {
+			document.SetGroupVersionKind(kind)
+			found = append(found, document)
+		}
+	}
+	return found, nil
 }
 
 // readRelease returns the input of the conversion, without what the servers report.

@@ -98,9 +98,7 @@ func (r *run) moveBack(ctx context.Context) error {
 		}
 	}
 
-	wanted := claimOn(next.oldPVC, next.oldPVC.Name)
-	wanted.Labels = next.oldPVC.Labels
-	claim, err := r.ensureClaim(ctx, wanted)
+	claim, err := r.ensureClaim(ctx, next.chartClaim())
 	if err != nil {
 		return err
 	}
@@ -124,14 +122,54 @@ func (r *run) prepareMoveBack(ctx context.Context) error {
 
 	for _, s := range r.servers() {
 		moved, err := r.hasMoved(ctx, s)
-		if err == nil && !moved {
-			err = r.stopOperatorPod(ctx, s)
-		}
 		if err != nil {
+			return err
+		}
+		if moved {
+			continue
+		}
+
+		if err := r.stopOperatorPod(ctx, s); err != nil {
+			return err
+		}
+		if err := r.restoreClaim(ctx, s); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// chartClaim returns the chart's PVC in the form in which it is created again.
+func (s server) chartClaim() *corev1.PersistentVolumeClaim {
+	claim := claimOn(s.oldPVC, s.oldPVC.Name)
+	claim.Labels = s.oldPVC.Labels
+	return claim
+}
+
+// restoreClaim recreates the PVC of a server that has not moved, if that was deleted. The chart's StatefulSet would
+// create an empty one.
+func (r *run) restoreClaim(ctx context.Context, s server) error {
+	if err := r.Session.Get(ctx, client.ObjectKeyFromObject(s.volume()), s.volume()); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+
+	var pvc corev1.PersistentVolumeClaim
+	exists, err := r.find(ctx, s.oldPVC.Name, &pvc)
+	if err != nil {
+		return err
+	}
+
+	_, notReady := r.readyPod(ctx, s.name)
+	isReplaced := exists && pvc.Spec.VolumeName != s.oldPVC.Spec.VolumeName
+	if isReplaced || notReady == nil {
+		return nil
+	}
+
+	claim, err := r.ensureClaim(ctx, s.chartClaim())
+	if err != nil {
+		return err
+	}
+	return r.bind(ctx, s, claim)
 }
 
 // keepOrRecreate undoes the garbage collection of an adopted object, after a user has deleted the NatsCluster.

@@ -110,6 +110,22 @@ func (r *run) ensureClaim(
 	return live, nil
 }
 
+// retainVolumes keeps the data if a PVC is deleted before the takeover or its rollback has finished.
+func (r *run) retainVolumes(ctx context.Context) error {
+	for _, s := range r.servers() {
+		err := takeover.Edit(ctx, r.Session, s.volume(), func(live *corev1.PersistentVolume) {
+			if policy := live.Spec.PersistentVolumeReclaimPolicy; policy != corev1.PersistentVolumeReclaimRetain {
+				metav1.SetMetaDataAnnotation(&live.ObjectMeta, annotationPolicy, string(policy))
+				live.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // bind gives the server's volume to one of its two PVCs. No Pod may be using the other.
 func (r *run) bind(ctx context.Context, s server, claim *corev1.PersistentVolumeClaim) error {
 	var version, holder string
@@ -124,10 +140,6 @@ func (r *run) bind(ctx context.Context, s server, claim *corev1.PersistentVolume
 			return
 		}
 
-		if policy := live.Spec.PersistentVolumeReclaimPolicy; policy != corev1.PersistentVolumeReclaimRetain {
-			metav1.SetMetaDataAnnotation(&live.ObjectMeta, annotationPolicy, string(policy))
-			live.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
-		}
 		live.Spec.ClaimRef = &corev1.ObjectReference{
 			APIVersion: "v1", Kind: kindPVC, Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID,
 		}

@@ -35,7 +35,7 @@ func (r *run) steps() []takeover.Step {
 	steps := []takeover.Step{
 		{Name: "Save the originals in Secret " + r.backup().Name, Run: r.save},
 		{Name: "Remove from the release, without deleting them: " + strings.Join(kept, ", "), Run: r.detach},
-		{Name: "Label the Pods and Services for the operator", Run: r.handOver},
+		{Name: "Retain the volumes, and label the Pods and Services for the operator", Run: r.handOver},
 		{Name: "Create NatsCluster " + r.set.Name + ", whose Pods wait for their volumes", Run: r.create},
 	}
 	for _, s := range slices.Backward(r.servers()) { // a StatefulSet scales down in this order
@@ -106,6 +106,9 @@ func (r *run) editPods(ctx context.Context, change func(*corev1.Pod)) error {
 
 // handOver labels the Pods first, because the Services then select by that label.
 func (r *run) handOver(ctx context.Context) error {
+	if err := r.retainVolumes(ctx); err != nil {
+		return err
+	}
 	if err := r.editSet(ctx, hold); err != nil {
 		return err
 	}

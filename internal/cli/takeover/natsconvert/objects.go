@@ -58,8 +58,16 @@ func (c *conversion) convertClientService(service *corev1.Service) {
 		c.spec.Service = &template
 	}
 
+	if !slices.ContainsFunc(service.Spec.Ports, func(port corev1.ServicePort) bool { return port.Name == portClient }) {
+		c.plan.Block("Service %s leaves out the client port, which the operator would publish on it. Move its other ports "+
+			"and its type to a Service of your own, and enable service.ports.nats", service.Name)
+	}
+
 	for _, port := range service.Spec.Ports {
 		switch {
+		case !targetsOwnListener(port):
+			c.plan.Block("Port %d of Service %s leads to another port, and would reach the server directly. Move it to a "+
+				"Service of your own", port.Port, service.Name)
 		case ports[port.Name] != int64(port.Port) || port.Name == portRoutes:
 			c.plan.Block("Port %d of Service %s would be lost. Move it to a Service of your own", port.Port, service.Name)
 		case port.Name != portClient:
@@ -76,10 +84,25 @@ func (c *conversion) convertClientService(service *corev1.Service) {
 		}
 	}
 
-	if fields := unrestorableFields(service.Spec); len(fields) > 0 {
+	if fields := unrestorableFields(service); len(fields) > 0 {
 		c.plan.Note("Service %s keeps its %s, but the manifests cannot restore that if it is deleted", service.Name,
 			strings.Join(fields, ", "))
 	}
+}
+
+func targetsOwnListener(port corev1.ServicePort) bool {
+	target := port.TargetPort
+	if target.StrVal != "" {
+		return target.StrVal == port.Name
+	}
+	return target.IntVal == 0 || target.IntVal == port.Port
+}
+
+// isUserLabel reports whether a label comes from neither the chart nor a tool.
+func isUserLabel(key string) bool {
+	domain, _, _ := strings.Cut(key, "/")
+	isTool := slices.Contains(toolDomains, domain) || strings.HasSuffix(domain, "fluxcd.io")
+	return !isTool && domain != "app.kubernetes.io"
 }
 
 // toolDomains are the prefixes of the annotations with which tools track their objects.
@@ -88,12 +111,14 @@ var toolDomains = []string{
 }
 
 // unrestorableFields returns the fields that spec.service lacks and that do not have their default.
-func unrestorableFields(spec corev1.ServiceSpec) []string {
+func unrestorableFields(service *corev1.Service) []string {
+	spec := service.Spec
 	isSet := map[string]bool{
 		"externalIPs":           len(spec.ExternalIPs) > 0,
 		"externalTrafficPolicy": spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal,
 		"internalTrafficPolicy": deref(spec.InternalTrafficPolicy) == corev1.ServiceInternalTrafficPolicyLocal,
 		"ipFamilies":            len(spec.IPFamilies) > 1,
+		"labels":                slices.ContainsFunc(slices.Collect(maps.Keys(service.Labels)), isUserLabel),
 		"loadBalancerIP":        spec.LoadBalancerIP != "",
 		"node ports":            spec.Type == corev1.ServiceTypeNodePort,
 		"sessionAffinity":       spec.SessionAffinity == corev1.ServiceAffinityClientIP,

@@ -27,7 +27,7 @@ func adoptAccounts(ctx context.Context, storeDir string, check func(store string
 	accounts := accountsIn(os.DirFS(storeDir))
 	_, err := os.Stat(staging)
 	isResuming := err == nil
-	isInUse := len(present) > 0 && !isAccount(target)
+	isInUse := len(present) > 0 && !isAccount(os.DirFS(storeDir), "jetstream")
 	if isInUse || (len(accounts) == 0 && !isResuming) {
 		return nil
 	}
@@ -45,18 +45,15 @@ func adoptAccounts(ctx context.Context, storeDir string, check func(store string
 }
 
 // isAccount reports whether dir is that of an account with streams. An account can have the name "jetstream".
-func isAccount(dir string) bool {
-	streams, _ := fs.Glob(os.DirFS(dir), "streams/*/meta.inf") // the pattern is valid
+func isAccount(store fs.FS, dir string) bool {
+	streams, _ := fs.Glob(store, dir+"/streams/*/meta.inf") // the pattern is valid
 	return len(streams) > 0
 }
 
 // checkNotMoved returns an error if a server with the chart's store_dir would miss accounts that have been moved.
-func checkNotMoved(store string) error {
-	nested := filepath.Join(store, "jetstream")
-	if isAccount(nested) || len(accountsIn(os.DirFS(nested))) == 0 {
-		return nil
-	}
-	if len(accountsIn(os.DirFS(store))) > 0 {
+func checkNotMoved(store fs.FS) error {
+	nested, _ := fs.Sub(store, "jetstream") // the name is valid
+	if len(accountsIn(store)) > 0 || len(accountsIn(nested)) == 0 {
 		return nil
 	}
 	return errors.New("the volume no longer has the layout of the Helm chart; remove the annotation " +

@@ -50,14 +50,14 @@ func copyResolver(ctx context.Context, from, to string) error {
 		return err
 	}
 	for name, token := range tokens {
-		if err := writeDurably(filepath.Join(to, name), token); err != nil {
+		if err := writeDurably(ctx, filepath.Join(to, name), token); err != nil {
 			return err
 		}
 	}
-	return writeDurably(record, []byte(source))
+	return writeDurably(ctx, record, []byte(source))
 }
 
-func writeDurably(name string, content []byte) error {
+func writeDurably(_ context.Context, name string, content []byte) error {
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_SYNC, 0o640)
 	if err != nil {
 		return err

@@ -94,7 +94,7 @@ func Check(ctx context.Context, root, configFile string) error {
 	}
 
 	store := filepath.Join(dir, "jetstream")
-	if err := checkNotMoved(store); err != nil {
+	if err := checkNotMoved(os.DirFS(store)); err != nil {
 		return err
 	}
 	if err := check(store); err != nil {
