@@ -47,8 +47,8 @@ func (r *Request) serverReplaced(name string) func(*status.Cluster) (bool, error
 			return false, nil
 		}
 		if observe.LastSeen(now, name).VolumeUID == volume {
-			return false, fmt.Errorf("%w: the request was cancelled or the server has returned, and %s keeps its volume",
-				ErrRefused, name)
+			return false, fmt.Errorf("%w: %s keeps its volume, because the request was cancelled, the server has "+
+				"returned, or more would be lost than you confirmed; check the status", ErrRefused, name)
 		}
 		return true, nil
 	}
