@@ -144,7 +144,7 @@ func (c *Cluster) advise() {
 		return
 	}
 
-	advances := !c.outdated && len(c.Waits) > 0 && lists.All(c.Waits, isLongWork)
+	advances := c.advances()
 	grace := lists.Find(c.Waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateGracePeriod.Name })
 	takeover := lists.Find(c.Waits, func(w common.Wait) bool { return w.Reason == natscluster.ReasonTakingOver })
 	failed := slices.IndexFunc(c.Members, func(m Member) bool { return m.hasFailed() && m.Pod != nil })
@@ -173,6 +173,11 @@ func (c *Cluster) advise() {
 	default:
 		c.suggest("If this lasts, check the conditions and events", "describe", c.Ref())
 	}
+}
+
+// advances reports whether the cluster waits only for long work that has not stalled.
+func (c *Cluster) advances() bool {
+	return !c.outdated && len(c.Waits) > 0 && lists.All(c.Waits, isLongWork)
 }
 
 // recoversEveryFailure reports whether members have failed, and a recovery is at work on each.

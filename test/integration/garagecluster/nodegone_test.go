@@ -309,7 +309,7 @@ func TestRequestWithoutConsentToALossIsHeld(t *testing.T) {
 	l.useLossPolicies()
 	stop()
 	l.stopForGood(node)
-	l.requestReplacement(node, lostnode.NoLoss)
+	l.requestReplacement(l.nodes()[node], lostnode.NoLoss)
 	l.stopForGood(survivor)
 
 	l.startController(controllerOptions{clock: l.clock})
@@ -318,7 +318,7 @@ func TestRequestWithoutConsentToALossIsHeld(t *testing.T) {
 	l.Eventually(l.waitsAt("LossDeclarationValid", "cannot until "+node+" returns")).Should(gomega.Succeed())
 	l.Expect(l.cluster.Status.LostNodes).To(gomega.BeEmpty())
 
-	l.requestReplacement(node, lostnode.AnyLoss)
+	l.requestReplacement(l.nodes()[node], lostnode.AnyLoss)
 	l.Eventually(func(g gomega.Gomega) any { return l.getCluster(g).Status.LostNodes }).Should(gomega.HaveLen(1))
 	l.kubelet.MarkSchedulable(render.PodName(node))
 	l.Eventually(l.recovered).Should(gomega.Succeed())
@@ -390,7 +390,7 @@ func TestAutomaticRequestIsWithdrawnIfTheNodeReturns(t *testing.T) {
 	stop()
 
 	l.stopForGood(node)
-	l.requestReplacement(node, ",automatic")
+	l.requestReplacement(l.nodes()[node], ",automatic")
 	l.kubelet.MarkSchedulable(render.PodName(node))
 	l.startController(o)
 	l.Eventually(func(g gomega.Gomega) {
@@ -402,14 +402,14 @@ func TestAutomaticRequestIsWithdrawnIfTheNodeReturns(t *testing.T) {
 	l.expectReadable(2)
 }
 
-func (l *fixture) requestReplacement(node string, terms lostnode.Terms) {
+func (l *fixture) requestReplacement(node v1beta1.GarageNode, terms lostnode.Terms) {
 	l.Helper()
-	request := lostnode.Replacement(observe.Node{GarageNode: new(l.nodes()[node])}, terms)
+	request := lostnode.Replacement(observe.Node{GarageNode: &node}, terms)
 	var pairs []string
 	for key, value := range request {
 		pairs = append(pairs, key+"="+value)
 	}
-	l.Must(l.annotate(&v1beta1.GarageNode{}, node, pairs...))
+	l.Must(l.annotate(&v1beta1.GarageNode{}, node.Name, pairs...))
 }
 
 // One request replaces one of four nodes in a single layout version. The default RBAC cannot retain the volumes.
@@ -425,7 +425,7 @@ func TestOneRequestReplacesANodeWhoseHostIsGone(t *testing.T) {
 	l.Eventually(l.waitsAt(autorecovery.GateNodeGone.Name, "kubectl holdfast replace "+node+" --lost")).
 		Should(gomega.Succeed())
 
-	l.requestReplacement(node, lostnode.NoLoss)
+	l.requestReplacement(l.nodes()[node], lostnode.NoLoss)
 	for _, name := range bothVolumes {
 		volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: l.host(node).Name + "-" + name}}
 		l.Eventually(l.waitsAt("VolumeRetained", "kubectl patch pv "+volume.Name)).Should(gomega.Succeed())

@@ -25,7 +25,8 @@ func (a patchAnswer) Patch(context.Context, client.Object, client.Patch, ...clie
 }
 
 func TestRecordOfGrownVolumesDoesNotHoldUpARecovery(t *testing.T) {
-	for _, err := range []error{nil, apierrors.NewBadRequest("denied"), apierrors.NewInternalError(errors.New("webhook"))} {
+	answers := []error{nil, apierrors.NewBadRequest("denied"), apierrors.NewInternalError(errors.New("webhook"))}
+	for _, err := range answers {
 		cluster := &v1beta2.GarageCluster{}
 		cluster.Annotations = map[string]string{v1beta2.AnnotationGrownVolumes: `{"obsolete":[]}`}
 		env := step.Env{Client: patchAnswer{err: err}, Applier: &apply.Applier{}}

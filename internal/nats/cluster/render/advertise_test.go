@@ -28,17 +28,17 @@ func TestPodIPsAreHiddenFromOutsideClients(t *testing.T) {
 		// want has no_advertise for clients and for leaf nodes.
 		want string
 	}{
-		"ClusterIP":            {func(*spec) {}, "false false"},
-		"NodePort":             {func(s *spec) { s.Service = nodePort }, "true false"},
-		"WebSocket":            {func(s *spec) { s.WebSocket = &v1beta1.AdvertisedListener{} }, "true false"},
-		"WebSocket by name":    {func(s *spec) { s.WebSocket = &named }, "false false"},
-		"leaf nodes inside":    {leaves(v1beta1.AdvertisedListener{}), "false false"},
-		"leaf nodes outside":   {leaves(v1beta1.AdvertisedListener{Listener: outside}), "false true"},
-		"leaf nodes by a name": {leaves(v1beta1.AdvertisedListener{Listener: outside, Advertise: "a:1"}), "false false"},
+		"ClusterIP":            {func(*spec) {}, "false,false"},
+		"NodePort":             {func(s *spec) { s.Service = nodePort }, "true,false"},
+		"WebSocket":            {func(s *spec) { s.WebSocket = &v1beta1.AdvertisedListener{} }, "true,false"},
+		"WebSocket by name":    {func(s *spec) { s.WebSocket = &named }, "false,false"},
+		"leaf nodes inside":    {leaves(v1beta1.AdvertisedListener{}), "false,false"},
+		"leaf nodes outside":   {leaves(v1beta1.AdvertisedListener{Listener: outside}), "false,true"},
+		"leaf nodes by a name": {leaves(v1beta1.AdvertisedListener{Listener: outside, Advertise: "a:1"}), "false,false"},
 		"overridden": {func(s *spec) {
 			s.Service = nodePort
 			s.ExtraConfig.Inline = patch(`{"cluster": {"no_advertise": false}}`)
-		}, "false false"},
+		}, "false,false"},
 	} {
 		out := mustRender(t, with(func(_ *render.Input, s *spec) { tc.edit(s) }))
 		var config struct {
@@ -49,7 +49,7 @@ func TestPodIPsAreHiddenFromOutsideClients(t *testing.T) {
 		if err := json.Unmarshal(out.Servers[0].Config, &config); err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(config.Cluster.Hidden, config.Leafnodes.Hidden); got != tc.want {
+		if got := fmt.Sprintf("%t,%t", config.Cluster.Hidden, config.Leafnodes.Hidden); got != tc.want {
 			t.Errorf("%s: got %s, want %s", name, got, tc.want)
 		}
 	}
