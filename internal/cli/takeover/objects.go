@@ -32,6 +32,16 @@ const (
 	partSize = 900 << 10
 )
 
+// AsApplied returns a copy of a manifest that records its spec as kubectl apply does. Without that record, a field that
+// the user removes from the manifest stays in the object.
+func AsApplied(manifest *unstructured.Unstructured) *unstructured.Unstructured {
+	record, _ := json.Marshal(map[string]any{"spec": manifest.Object["spec"]}) // it was decoded from JSON
+	applied := manifest.DeepCopy()
+	_ = unstructured.SetNestedField(applied.Object, string(record), // the annotations are a map, or absent
+		"metadata", "annotations", corev1.LastAppliedConfigAnnotation)
+	return applied
+}
+
 // A Backup stores the original objects in immutable Secrets. The Secret with the given name is written last and
 // deleted first, so that a backup is either complete or absent.
 type Backup struct {

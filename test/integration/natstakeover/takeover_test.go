@@ -156,6 +156,10 @@ func TestStandaloneRelease(t *testing.T) {
 	f.run(f.awaitUnblocked().Steps)
 	f.publish()
 	f.Expect(f.kubelet.Dir(name+"-0-0", "/data/jetstream/jetstream/$G/streams/ALL")).To(gomega.BeADirectory())
+
+	// kubectl apply removes only the fields that this record has.
+	cluster := env.Get(f, name, &v1beta1.NatsCluster{})
+	f.Expect(cluster.Annotations[corev1.LastAppliedConfigAnnotation]).To(gomega.ContainSubstring(`"syncInterval"`))
 }
 
 func TestEveryBlockerIsNamedAndNothingChanges(t *testing.T) {

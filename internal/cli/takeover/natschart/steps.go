@@ -138,9 +138,14 @@ func (r *run) create(ctx context.Context) error {
 			continue
 		}
 
+		created := object.DeepCopy()
+		if object.GetKind() == v1beta1.KindNatsCluster {
+			created = takeover.AsApplied(created)
+		}
+
 		exists, err := r.find(ctx, object.GetName(), object.DeepCopy())
 		if err == nil && !exists {
-			err = r.Session.Create(ctx, object.DeepCopy(), takeover.FieldOwner)
+			err = r.Session.Create(ctx, created, takeover.FieldOwner)
 		}
 		if err != nil {
 			return err

@@ -218,7 +218,8 @@ func (c *conversion) takeStoreLimit(jetStream *section, names ...string) (limit 
 			return false
 		}
 		if size.IsZero() {
-			c.plan.Note("jetstream.%s is no longer 0, so clients can create such streams", names[0])
+			c.plan.Note("The chart's jetstream.%s of 0 forbids streams with that storage. A NatsCluster allows them",
+				names[0])
 		}
 		if size.Sign() > 0 {
 			limit = resource.NewQuantity(size.Value(), resource.BinarySI)
