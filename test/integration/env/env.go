@@ -151,6 +151,7 @@ func start(wrappers string) (*Env, error) {
 		ErrorIfCRDPathMissing: true,
 		// Tests of other packages may be competing for the CPU.
 		ControlPlaneStartTimeout: 2 * time.Minute,
+		ControlPlaneStopTimeout:  2 * time.Minute,
 	}}
 	if os.Getenv(CompatVariable) != "" {
 		e.plane.CRDDirectoryPaths = nil
