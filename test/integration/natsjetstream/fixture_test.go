@@ -119,7 +119,8 @@ func (f *fixture) serve(size int, settings map[string]any, options ...nats.Optio
 		if store, isSet := settings["jetstream"].(map[string]any); isSet && store["store_dir"] == nil {
 			store = maps.Clone(store)
 			store["store_dir"] = filepath.Join(dir, "jetstream")
-			own := maps.Clone(settings)
+			own := map[string]any{"server_tags": []string{"any", filepath.Base(dir)}}
+			maps.Copy(own, settings)
 			own["jetstream"] = store
 			return own
 		}

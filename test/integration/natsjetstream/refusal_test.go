@@ -27,6 +27,16 @@ func serveAccounts(t *testing.T, servers int, limits map[string]any) *fixture {
 func TestRefusalNamesWhatTheServersLack(t *testing.T) {
 	f := serveAccounts(t, 3, map[string]any{})
 	f.createSynced("Stream", "first", "replicas: 3, maxBytes: 15Gi")
+
+	// The meta leader places streams by the servers' last statistics, which lag. This probe can never be placed.
+	probe := jetstream.StreamConfig{
+		Name: "PROBE", Replicas: 3, MaxBytes: 10 << 30, Placement: &jetstream.Placement{Tags: []string{"demo-0"}},
+	}
+	f.Eventually(func() error {
+		_, err := f.js.CreateStream(t.Context(), probe)
+		return err
+	}).Should(gomega.MatchError(gomega.ContainSubstring("insufficient storage")))
+
 	second := f.create("Stream", "second", "replicas: 3, maxBytes: 10Gi")
 	f.await(second, "Ready=False/SyncFailed", "needs 10Gi of file storage on 3 servers", "other streams reserve 15Gi",
 		"spec.maxBytes", "spec.jetstream.limits.maxFileStore")
