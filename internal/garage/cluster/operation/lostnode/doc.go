@@ -19,7 +19,7 @@
 //
 // A dead role keeps the layout from settling, so a replacement also recreates the gateways on the same Kubernetes Node.
 //
-// If the user was told that nothing is lost, the request says so. It is then accepted only while that is still true.
+// A request records whether its prompt reported that nothing is lost. If so, it is accepted only while that is true.
 //
 // # Automatic recovery
 //

@@ -36,7 +36,7 @@ type Terms string
 const (
 	// AnyLoss accepts the loss of whatever exists only on the node.
 	AnyLoss Terms = ""
-	// NoLoss is for a user who was told that nothing is lost. The request waits while that is not true.
+	// NoLoss confirms a prompt that reported no loss of data. The request waits while that is not true.
 	NoLoss Terms = ",no-loss"
 	// automatic is for a request that no user has made. It is withdrawn unless its conditions still hold.
 	automatic Terms = ",automatic"
