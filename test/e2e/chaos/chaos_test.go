@@ -63,8 +63,6 @@ type system struct {
 	memberLabel, container string
 	// servingLabel is on the Pods that the clients' Service selects.
 	servingLabel string
-	// uncovered are the single faults after which the system needs a command even with automatic recovery.
-	uncovered []Kind
 	// fragile matches the files that can be damaged, as VOLUME/PATTERN. The first pattern has the clients' data.
 	fragile []string
 
@@ -254,10 +252,6 @@ func (r *run) runRounds() {
 // the cluster recovered at all.
 func (r *run) surviveAlone(steps []Step) bool {
 	for _, step := range steps {
-		if slices.Contains(r.uncovered, step.Kind) {
-			continue
-		}
-
 		r.single = step.Kind
 		r.disturb([]Step{step}, 0)
 		if !r.recoverAsUser() {

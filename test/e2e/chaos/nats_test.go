@@ -34,7 +34,6 @@ func natsSystem() system {
 		pruned:     []string{"natscluster/demo", "natsstream/ledger-0", "natsuser/guest"},
 		conditions: []string{natscluster.ConditionSettled},
 		fragile:    []string{store + "streams/ledger-*/msgs/*.blk", store + "_js_/*/snapshots/*"},
-		uncovered:  []Kind{FullDisk}, // a server that has failed to write needs a restart
 		install: func(r *run) {
 			r.Must(r.Use(r.Context(),
 				r.operator.With("jetstream").With("auth", "auth.systemConnection="+r.Namespace+"/auth-controller")))

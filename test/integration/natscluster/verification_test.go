@@ -52,7 +52,7 @@ func (s sidecars) RoundTrip(request *http.Request) (*http.Response, error) {
 		paths[variable.Name] = s.kubelet.Dir(pod.Name, variable.Value)
 	}
 	store := agent.OpenStore(paths[agent.EnvDir], paths[agent.EnvKeyFile], "http://"+pod.Status.PodIP+":8222")
-	handler, _ := s.agents.LoadOrStore(pod.UID, agent.Handler(s.Context(), string(pod.UID), store.Scan))
+	handler, _ := s.agents.LoadOrStore(pod.UID, agent.Handler(s.Context(), string(pod.UID), store.Dir, store.Scan))
 	response := httptest.NewRecorder()
 	handler.(http.Handler).ServeHTTP(response, request)
 	return response.Result(), nil

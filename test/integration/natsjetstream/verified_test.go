@@ -88,7 +88,7 @@ func (f *scanned) addSidecar(server *realnats.Server) {
 	f.Must(err)
 	sidecar := &httptest.Server{
 		Listener: listener,
-		Config:   &http.Server{Handler: agent.Handler(f.Context(), string(pod.UID), scan), ReadTimeout: wait},
+		Config:   &http.Server{Handler: agent.Handler(f.Context(), string(pod.UID), "", scan), ReadTimeout: wait},
 	}
 	sidecar.Start()
 	f.Cleanup(sidecar.Close)

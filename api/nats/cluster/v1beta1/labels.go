@@ -44,7 +44,7 @@ const (
 	// class that this one has. The server is then not replaced.
 	AnnotationEquivalentClass = "cluster.nats.mikluko.io/equivalent-class"
 	// AnnotationRecoveryRestart records on a StatefulSet the UID of a Pod that was deleted because it had not loaded its
-	// streams. It prevents a second restart until the server has been ready.
+	// streams, or had run out of space. It prevents a second restart until the server has run for ten minutes.
 	AnnotationRecoveryRestart = "cluster.nats.mikluko.io/recovery-restart"
 	// AnnotationForceStep restarts a server immediately, ignoring the safety gates and spec.rollout.paused. The
 	// controller removes the annotation.

@@ -137,7 +137,7 @@ func (r *reconciliation) rollOut(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) restartStuckServer(ctx context.Context) outcome.Outcome {
-	return stuckrestart.Run(ctx, r.env, r.snap)
+	return stuckrestart.Actor{Env: r.env, Transport: r.ScrubTransport}.Run(ctx, r.snap)
 }
 
 // reread takes a live snapshot before an action. If the spec is no longer safe for the servers, the snapshot has them

@@ -84,7 +84,9 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 	all := func(is func(observe.Server) bool) bool {
 		return len(names) > 0 && lists.All(names, func(name string) bool { return is(r.snapshot().Known().Get(name)) })
 	}
-	failed := r.Settled.WriteFailed
+	failed := lists.Filter(r.Settled.WriteFailed, func(name string) bool {
+		return !isLameDuck(r.snapshot().Known().Get(name), now) // its restart clears the error
+	})
 	switch {
 	case len(failed) > 0:
 		return gateWritable.Closed(r.Settled.Message).On(failed...).With(deletePod(r, failed[0], freeSpace))
@@ -252,7 +254,7 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 	return nil
 }
 
-const freeSpace = "Free space or expand the volume, then delete the Pod to clear the error"
+const freeSpace = "Free space or expand the volume. If the server is not restarted within a minute, delete the Pod"
 
 // repairWaits adds the remedies for other servers that block the repair, because nothing restarts those meanwhile. It
 // has none while a server is down, since one that cannot write still counts for the quorum of its other groups.

@@ -48,11 +48,12 @@ func (s State) HasEnded() bool { return s.Report != nil || s.Failure != "" }
 // A ScanFunc is like scrub.Store.Scan.
 type ScanFunc func(context.Context, scrub.Request, func(scrub.Progress)) (scrub.Report, error)
 
-// Handler serves the slots to clients that have the token. Scans end with ctx.
+// Handler serves the slots, and the Space of dir, to clients that have the token. Scans end with ctx.
 //
 // PUT returns the state of the requested scan, and starts it in place of one with another ID. DELETE stops the scan.
-func Handler(ctx context.Context, token string, scan ScanFunc) http.Handler {
+func Handler(ctx context.Context, token, dir string, scan ScanFunc) http.Handler {
 	mux := http.NewServeMux()
+	mux.HandleFunc("GET "+spacePath, serveSpace(dir))
 	found := &findings{}
 	mux.HandleFunc("POST "+findingsPath, found.take)
 	for path, scan := range map[Slot]ScanFunc{Verification: scan, Examination: scan, Move: found.recording(scan)} {

@@ -15,7 +15,7 @@ import (
 
 func serve(t *testing.T, scan ScanFunc) Client {
 	t.Helper()
-	server := httptest.NewServer(Handler(t.Context(), "uid", scan))
+	server := httptest.NewServer(Handler(t.Context(), "uid", t.TempDir(), scan))
 	t.Cleanup(server.Close)
 	return Client{URL: server.URL, Token: "uid"}
 }

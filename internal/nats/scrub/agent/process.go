@@ -43,7 +43,7 @@ func Serve(ctx context.Context) error {
 	const maxHeader = 4 << 10
 	server := &http.Server{
 		Addr:           ":" + strconv.Itoa(Port),
-		Handler:        Handler(ctx, os.Getenv(EnvToken), inChild("/proc/self/exe", ScanCommand)),
+		Handler:        Handler(ctx, os.Getenv(EnvToken), os.Getenv(EnvDir), inChild("/proc/self/exe", ScanCommand)),
 		ReadTimeout:    requestTimeout,
 		MaxHeaderBytes: maxHeader,
 	}

@@ -10,13 +10,38 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
-// startTime is the uptime below which a server may still be loading its streams.
-const startTime = 30 * time.Second
+const (
+	// startTime is the uptime below which a server may still be loading its streams.
+	startTime = 30 * time.Second
+	// probation is the uptime after which a restart has helped. A disk that is still too full fails again sooner.
+	probation = 10 * time.Minute
+
+	// A volume has room if a tenth of it is free, or a gibibyte. A restart writes snapshots and what the server missed.
+	roomDivisor = 10
+	roomBytes   = 1 << 30
+)
+
+// Volumes has the space of the servers that may have run out of it. A server is missing if its space is unknown.
+type Volumes map[string]agent.Space
+
+// hasRoom reports whether the server can be expected to write again.
+func (v Volumes) hasRoom(server string) bool {
+	space := v[server]
+	return space.Free > 0 && space.Free >= min(space.Size/roomDivisor, roomBytes)
+}
+
+// isFull reports whether the server is known to have no space at all.
+func (v Volumes) isFull(server string) bool {
+	const leastFree = 1 << 20 // a file system that has run out keeps a few blocks
+	space, known := v[server]
+	return known && space.Free < leastFree
+}
 
 // Decide returns the server to restart now, or "". No other server may be down, stopping or starting.
-func Decide(snap observe.Snapshot) string {
+func Decide(snap observe.Snapshot, volumes Volumes) string {
 	paused := ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false)
 	repairing := snap.Cluster.Status.Repair != nil
 	removing := snap.ServerInPhase(v1beta1.RemovalRemoved, v1beta1.RemovalDeleting) != ""
@@ -34,23 +59,40 @@ func Decide(snap observe.Snapshot) string {
 	}
 
 	for _, server := range servers {
-		if needsRestart(snap, server) && keepsData(snap, server) {
+		helps := mayLoadStreams(snap, server, volumes) || mayWriteAgain(snap, server, volumes)
+		if helps && !hadRestart(server) && keepsData(snap, server) {
 			return server.Name
 		}
 	}
 	return ""
 }
 
-// needsRestart reports whether the server has its accounts, has not loaded a stream, and has not had its restart.
-func needsRestart(snap observe.Snapshot, server observe.Server) bool {
+// mayLoadStreams reports whether the server has not loaded a stream, although it now has its accounts and space.
+func mayLoadStreams(snap observe.Snapshot, server observe.Server, volumes Volumes) bool {
 	health := snap.Settled.Servers[server.Name].Health
 	restartHelps := health.NeedsRestart() && !strings.HasSuffix(health.Problem, " corrupt") && !health.AccountMissing
-	if !restartHelps || serves(server) {
+	return restartHelps && !serves(server) && !volumes.isFull(server.Name)
+}
+
+// mayWriteAgain reports whether the server has room again after its disk was full. It still counts for the quorum of
+// its other groups, so every other server must be healthy.
+func mayWriteAgain(snap observe.Snapshot, server observe.Server, volumes Volumes) bool {
+	if !snap.Settled.Servers[server.Name].Health.RanOutOfSpace() || !volumes.hasRoom(server.Name) {
 		return false
 	}
+	return snap.Settled.SettledExcept(func(name string) bool { return name == server.Name })
+}
 
+// hadRestart reports whether the server's Pod is the result of a restart by this package.
+func hadRestart(server observe.Server) bool {
 	uid, restarted := server.StatefulSet.Annotations[v1beta1.AnnotationRecoveryRestart]
-	return !restarted || uid == string(server.Pod.UID)
+	return restarted && uid != string(server.Pod.UID)
+}
+
+// hasRecovered reports whether the record of the server's restart is no longer needed.
+func hasRecovered(snap observe.Snapshot, server observe.Server) bool {
+	process := snap.Settled.Servers[server.Name]
+	return serves(server) && process.Uptime >= probation && !process.Health.WriteFailed && !process.Health.Unknown
 }
 
 // keepsData reports whether everything that the server stores is on a PVC, or in memory on healthy peers too.

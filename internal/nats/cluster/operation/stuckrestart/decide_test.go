@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -20,6 +21,59 @@ type state struct {
 	cluster   v1beta1.NatsCluster
 	servers   [2]observe.Server
 	processes [2]settled.ServerFacts
+	verdict   settled.Verdict
+	volumes   Volumes
+}
+
+const gibibyte = 1 << 30
+
+// afterFullDisk makes the first server report a write error, on a volume with the given space. The other is healthy.
+func afterFullDisk(size, free uint64, changes ...func(*state)) func(*state) {
+	return func(s *state) {
+		s.processes[0].Health = settled.Health{WriteFailed: true, Problem: "write error: no space left on device"}
+		s.processes[1].Health = settled.Health{}
+		for _, server := range s.servers {
+			server.Pod.Status.ContainerStatuses[0].Ready = true
+		}
+		s.verdict = settled.Verdict{Known: true, WriteFailed: []string{"a"}}
+		s.volumes = Volumes{"a": {Size: size, Free: free}}
+		for _, change := range changes {
+			change(s)
+		}
+	}
+}
+
+func withRoom(change func(*state)) func(*state) { return afterFullDisk(gibibyte, gibibyte, change) }
+
+func startedOn(space agent.Space) func(*state) {
+	return func(s *state) {
+		s.processes[0].Health.Problem = "JetStream not enabled (10076)"
+		s.volumes = Volumes{"a": space}
+	}
+}
+
+func newState() *state {
+	s := &state{}
+	for i, server := range []string{"a", "b"} {
+		s.servers[i] = observe.Server{
+			Name: server, PVC: &corev1.PersistentVolumeClaim{},
+			StatefulSet: &appsv1.StatefulSet{
+				Spec: appsv1.StatefulSetSpec{VolumeClaimTemplates: make([]corev1.PersistentVolumeClaim, 1)},
+			},
+			Pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "pod"}, Status: corev1.PodStatus{
+				ContainerStatuses: []corev1.ContainerStatus{
+					{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
+				},
+			}},
+		}
+		s.processes[i] = settled.ServerFacts{Uptime: time.Hour, Health: settled.Health{Problem: "group node missing"}}
+	}
+	return s
+}
+
+func (s *state) snapshot() observe.Snapshot {
+	s.verdict.Servers = map[string]settled.ServerFacts{"a": s.processes[0], "b": s.processes[1]}
+	return observe.Snapshot{Cluster: &s.cluster, Servers: fact.Known(observe.Servers(s.servers[:])), Settled: s.verdict}
 }
 
 func recorded(uid string) func(*state) {
@@ -47,29 +101,46 @@ func TestDecide(t *testing.T) {
 		"peer has no Pod":       {func(s *state) { s.servers[1].Pod = nil }, ""},
 		"peer is stopping":      {func(s *state) { s.servers[1].Pod.DeletionTimestamp = &metav1.Time{} }, ""},
 		"paused":                {func(s *state) { s.cluster.Spec.Rollout.Paused = new(true) }, ""},
+
+		"started on a disk that is still full": {startedOn(agent.Space{Size: gibibyte, Free: 4096}), "b"},
+		"started on a disk that has space now": {startedOn(agent.Space{Size: gibibyte, Free: 1 << 20}), "a"},
+
+		"a tenth is free":        {afterFullDisk(1000, 100), "a"},
+		"less is free":           {afterFullDisk(1000, 99), ""},
+		"a gibibyte is free":     {afterFullDisk(100*gibibyte, gibibyte), "a"},
+		"space is unknown":       {withRoom(func(s *state) { s.volumes = nil }), ""},
+		"another write error":    {withRoom(func(s *state) { s.processes[0].Health.Problem = "write error: EIO" }), ""},
+		"peer cannot write":      {withRoom(func(s *state) { s.verdict.WriteFailed = []string{"a", "b"} }), ""},
+		"peer is silent":         {withRoom(func(s *state) { s.verdict.Silent = []string{"b"} }), ""},
+		"full after its restart": {withRoom(recorded("earlier")), ""},
+		"full without a PVC":     {withRoom(func(s *state) { s.servers[0].StatefulSet.Spec.VolumeClaimTemplates = nil }), ""},
 	} {
-		var s state
-		for i, server := range []string{"a", "b"} {
-			s.servers[i] = observe.Server{
-				Name: server, PVC: &corev1.PersistentVolumeClaim{},
-				StatefulSet: &appsv1.StatefulSet{
-					Spec: appsv1.StatefulSetSpec{VolumeClaimTemplates: make([]corev1.PersistentVolumeClaim, 1)},
-				},
-				Pod: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{UID: "pod"}, Status: corev1.PodStatus{
-					ContainerStatuses: []corev1.ContainerStatus{
-						{Name: observe.Container, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}},
-					},
-				}},
-			}
-			s.processes[i] = settled.ServerFacts{Uptime: time.Hour, Health: settled.Health{Problem: "group node missing"}}
-		}
-		test.change(&s)
-		got := Decide(observe.Snapshot{
-			Cluster: &s.cluster, Servers: fact.Known(observe.Servers(s.servers[:])),
-			Settled: settled.Verdict{Servers: map[string]settled.ServerFacts{"a": s.processes[0], "b": s.processes[1]}},
-		})
+		s := newState()
+		test.change(s)
+		got := Decide(s.snapshot(), s.volumes)
 		if got != test.want {
 			t.Errorf("%s: restarts %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestRecordStaysUntilTheRestartHasHelped(t *testing.T) {
+	for name, test := range map[string]struct {
+		process settled.ServerFacts
+		serves  bool
+		want    bool
+	}{
+		"recovered":      {settled.ServerFacts{Uptime: probation}, true, true},
+		"just started":   {settled.ServerFacts{Uptime: probation - time.Second}, true, false},
+		"not ready":      {settled.ServerFacts{Uptime: probation}, false, false},
+		"full again":     {settled.ServerFacts{Uptime: probation, Health: settled.Health{WriteFailed: true}}, true, false},
+		"health unknown": {settled.ServerFacts{Uptime: probation, Health: settled.Health{Unknown: true}}, true, false},
+	} {
+		s := newState()
+		s.processes[0] = test.process
+		s.servers[0].Pod.Status.ContainerStatuses[0].Ready = test.serves
+		if got := hasRecovered(s.snapshot(), s.servers[0]); got != test.want {
+			t.Errorf("%s: recovered is %t, want %t", name, got, test.want)
 		}
 	}
 }

@@ -1,12 +1,18 @@
-// Package stuckrestart restarts a server once if it has not loaded its streams. A server that starts while an account
-// JWT is missing or expired does not start that account's Raft groups, even after it receives the JWT. The gates of a
-// rollout cannot open for it, because they wait for those groups. The same holds for a server whose disk was full
-// while it started: it disables JetStream, and the liveness probe does not run before the startup probe has passed.
+// Package stuckrestart restarts a server once if it has a failure that outlasts its cause. The gates of a rollout
+// cannot open for such a server, because they wait for its Raft groups.
+//
+//   - A server that starts while an account JWT is missing or expired does not start that account's groups, even after
+//     it receives the JWT.
+//   - A server whose disk is full while it starts disables JetStream, and the liveness probe does not run before the
+//     startup probe has passed.
+//   - A running server whose disk fills up stops writing to the affected streams for good.
+//
+// The sidecar reports when the disk has room again.
 //
 // # Safety
 //
 // Crash: the Pod's UID is recorded on its StatefulSet before the Pod is deleted. The same Pod can be deleted again, but
-// no other until the server has been ready.
+// no other until the server has run for ten minutes and is ready.
 //
 // Stale cache or two leaders: the record has a resourceVersion precondition and the deletion a UID precondition. Both
 // leaders choose the lowest ordinal.

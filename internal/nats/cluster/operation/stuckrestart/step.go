@@ -3,6 +3,7 @@ package stuckrestart
 import (
 	"context"
 	"fmt"
+	"net/http"
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -10,36 +11,70 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
+// An Actor restarts stuck servers.
+type Actor struct {
+	step.Env
+	// Transport is that of agent.Client.
+	Transport http.RoundTripper
+}
+
 // Run restarts at most one server, and removes the records of the servers that have recovered.
-func Run(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
-	if env.DryRun {
+func (a Actor) Run(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
+	if a.DryRun {
 		return outcome.Continue()
 	}
 
 	for _, server := range snap.Known().Existing() {
-		if _, has := server.StatefulSet.Annotations[v1beta1.AnnotationRecoveryRestart]; has && serves(server) {
-			err := annotate(ctx, env, server, func(set *appsv1.StatefulSet) {
+		_, hasRecord := server.StatefulSet.Annotations[v1beta1.AnnotationRecoveryRestart]
+		if hasRecord && hasRecovered(snap, server) {
+			err := annotate(ctx, a.Env, server, func(set *appsv1.StatefulSet) {
 				delete(set.Annotations, v1beta1.AnnotationRecoveryRestart)
 			})
 			return step.Fail(snap.Cluster, err)
 		}
 	}
 
-	name := Decide(snap)
+	volumes := a.measure(ctx, snap)
+	name := Decide(snap, volumes)
 	if name == "" {
 		return outcome.Continue()
 	}
 
-	fresh := env.NATS.Reread(ctx)
-	if Decide(fresh) != name {
+	fresh := a.NATS.Reread(ctx)
+	if Decide(fresh, volumes) != name {
 		return outcome.Continue()
 	}
-	return step.Fail(snap.Cluster, restart(ctx, env, fresh, fresh.Known().Get(name)))
+	return step.Fail(snap.Cluster, restart(ctx, a.Env, fresh, fresh.Known().Get(name)))
+}
+
+// measure asks the sidecars of the servers that may have run out of space. It sends nothing to a healthy cluster.
+func (a Actor) measure(ctx context.Context, snap observe.Snapshot) Volumes {
+	suspects := lists.Filter(snap.Known().Running(), func(server observe.Server) bool {
+		health := snap.Settled.Servers[server.Name].Health
+		return server.HasScrub() && (health.RanOutOfSpace() || health.JetStreamDisabled())
+	})
+
+	spaces := make([]agent.Space, len(suspects))
+	errs := make([]error, len(suspects))
+	observe.Concurrently(ctx, len(suspects), func(i int) {
+		sidecar := agent.Client{Transport: a.Transport, URL: suspects[i].ScrubURL(), Token: string(suspects[i].Pod.UID)}
+		spaces[i], errs[i] = sidecar.Space(ctx)
+	})
+
+	volumes := Volumes{}
+	for i, server := range suspects {
+		if errs[i] == nil { // otherwise the status asks the user to delete the Pod
+			volumes[server.Name] = spaces[i]
+		}
+	}
+	return volumes
 }
 
 func restart(ctx context.Context, env step.Env, snap observe.Snapshot, server observe.Server) error {

@@ -160,7 +160,7 @@ func Pressure(servers observe.Servers, verdict settled.Verdict, previous *metav1
 	switch {
 	case len(verdict.WriteFailed) > 0:
 		return condition(metav1.ConditionTrue, v1beta1.ReasonWriteFailed, verdict.Message+
-			". Free space or expand the volume, then delete the Pod to clear the error. Without a PVC, that loses its data.")
+			". Free space or expand the volume. Only a restart clears the error, and without a PVC that loses its data.")
 	case len(full) > 0:
 		return condition(metav1.ConditionTrue, v1beta1.ReasonAlmostFull,
 			msgfmt.Reasons(full)+". Delete messages or add capacity before writes fail.")
