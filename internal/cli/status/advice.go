@@ -137,6 +137,8 @@ func (m Member) hasFailed() bool {
 	return isStuck(m.Pod) || m.Activity == "" || m.Activity == restartPending
 }
 
+func (m Member) hasFailedPod() bool { return m.hasFailed() && m.Pod != nil }
+
 // advise completes Next. Only the operator decides that the user must act: if the plugin sees a problem, it suggests
 // how to investigate instead of reporting that no action is needed.
 func (c *Cluster) advise() {
@@ -147,20 +149,21 @@ func (c *Cluster) advise() {
 	advances := c.advances()
 	grace := lists.Find(c.Waits, func(w common.Wait) bool { return w.Gate == autorecovery.GateGracePeriod.Name })
 	takeover := lists.Find(c.Waits, func(w common.Wait) bool { return w.Reason == natscluster.ReasonTakingOver })
-	failed := slices.IndexFunc(c.Members, func(m Member) bool { return m.hasFailed() && m.Pod != nil })
+	unattended := lists.Filter(c.Members, func(m Member) bool { return m.hasFailed() && !c.isRecovering(m) })
+	recoveryCoversAll := len(unattended) == 0 && !c.outdated
+	failed := cmp.Or(lists.Find(unattended, Member.hasFailedPod), lists.Find(c.Members, Member.hasFailedPod))
 	switch {
 	case takeover != nil: // its Pods are pending on purpose
 		c.Next = append(c.Next, takeover.Remedies...)
 	case c.Blocked():
 		c.suggest("Fix the cause above. For all conditions and events, run", "describe", c.Ref())
-	case grace != nil && !c.outdated:
+	case grace != nil && recoveryCoversAll:
 		c.say("Automatic recovery continues by itself.")
 		c.Next = append(c.Next, grace.Remedies...)
-	case c.recoversEveryFailure() && !c.outdated:
+	case slices.ContainsFunc(c.Members, Member.hasFailed) && recoveryCoversAll:
 		c.say("The recovery continues by itself.")
-	case failed >= 0:
-		m := c.Members[failed]
-		c.suggest("To find out why "+m.Name+" is not ready, run", "describe", "pod", m.Pod.Name)
+	case failed != nil:
+		c.suggest("To find out why "+failed.Name+" is not ready, run", "describe", "pod", failed.Pod.Name)
 	case (c.progresses() || advances) && len(c.Warnings) > 0:
 		c.say("The operation continues by itself.")
 	case c.progresses():
@@ -180,11 +183,11 @@ func (c *Cluster) advances() bool {
 	return !c.outdated && len(c.Waits) > 0 && lists.All(c.Waits, isLongWork)
 }
 
-// recoversEveryFailure reports whether members have failed, and a recovery is at work on each.
-func (c *Cluster) recoversEveryFailure() bool {
-	recovering := lists.Map(wait.Of(c.Waits, autorecovery.Operation), func(w common.Wait) string { return w.Step })
-	failed := lists.Filter(c.Members, Member.hasFailed)
-	return len(failed) > 0 && lists.All(failed, func(m Member) bool { return slices.Contains(recovering, m.Name) })
+// isRecovering reports whether a recovery is at work on the member.
+func (c *Cluster) isRecovering(m Member) bool {
+	return slices.ContainsFunc(wait.Of(c.Waits, autorecovery.Operation), func(w common.Wait) bool {
+		return w.Step == m.Name
+	})
 }
 
 // progresses reports whether the operator reports a change, and nothing suggests that it has run into a problem.

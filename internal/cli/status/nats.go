@@ -49,6 +49,7 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 	}
 
 	c.setNATSHealth(conditions, natsServers(cluster.Status))
+	c.noteLostReplicas(cluster.Status.Removals)
 	c.setDamage(cluster.Status)
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
@@ -97,6 +98,16 @@ func (c *Cluster) setNATSHealth(conditions []metav1.Condition, servers []v1beta1
 	}
 	if c.repeatsAWait(settled, servers) {
 		c.Summary = ""
+	}
+}
+
+// noteLostReplicas keeps a cluster Degraded until a lost server's successor has its replicas. Settled ignores that,
+// because the groups have dropped the lost member.
+func (c *Cluster) noteLostReplicas(removals []v1beta1.RemovalStatus) {
+	lost := lists.Find(removals, func(entry v1beta1.RemovalStatus) bool { return ptr.Deref(entry.AcceptDataLoss, false) })
+	if lost != nil && (c.Health == Healthy || c.Health == Changing) {
+		c.Health = Degraded
+		c.Summary = "the replicas that " + lost.Name + " lost are not restored yet"
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
+	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -134,6 +135,13 @@ func TestAdviceDoesNotIgnoreAWarningOrAStoppedOperator(t *testing.T) {
 	expectStatus(t, "garage", objects, "The recovery continues by itself")
 	abandon := func(c *v1beta2.GarageCluster) { c.Status.Waits[0].Deadline.Time = time.Unix(1, 0) }
 	expectStatus(t, "garage", withLast(objects, abandon), "has stopped updating", "!continues")
+}
+
+func TestGracePeriodDoesNotHideAnotherFailure(t *testing.T) {
+	grace := autorecovery.GateGracePeriod.Closed("its Node is gone").Until(time.Now().Add(time.Hour))
+	waits := during(autorecovery.Operation, "garage-1", grace)
+	expectStatus(t, "garage", garageIn(waits, up, down, up), "Automatic recovery continues by itself")
+	expectStatus(t, "garage", garageIn(waits, up, down, crashing), "why garage-2 is not ready", "!continues")
 }
 
 func TestRestartAtTheStartOfADrainIsPlanned(t *testing.T) {
