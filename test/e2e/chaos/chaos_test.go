@@ -65,6 +65,10 @@ type system struct {
 	servingLabel string
 	// fragile matches the files that can be damaged, as VOLUME/PATTERN. The first pattern has the clients' data.
 	fragile []string
+	// needsChoice is the pattern in fragile, if any, whose repair needs the user even with automatic recovery.
+	needsChoice string
+	// lacksCopy, if set, reports whether a damaged file was removed but has not been restored.
+	lacksCopy func(*run, flip) bool
 
 	// install, if set, completes the installation once the namespace is known.
 	install   func(*run)
@@ -103,9 +107,12 @@ type run struct {
 	// nodes are the Kubernetes nodes for the servers that have not been destroyed, and lost the members that have
 	// not recovered from that yet.
 	nodes, lost []string
-	flips       []flip
-	scannedAt   time.Time
-	rescans     int
+	// lostPVC is on the destroyed node, and lostAt is when that happened.
+	lostPVC   *corev1.PersistentVolumeClaim
+	lostAt    time.Time
+	flips     []flip
+	scannedAt time.Time
+	rescans   int
 	// single is the only fault since the cluster was healthy, while the policy must handle it. Otherwise it is "".
 	single Kind
 

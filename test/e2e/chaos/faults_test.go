@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/cluster"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 )
@@ -143,6 +144,10 @@ func (r *run) crashOperators() {
 // the member has no such file, as during its replacement.
 func (r *run) damage(step Step) {
 	pattern := r.fragile[step.Choice%len(r.fragile)]
+	if r.single != "" && pattern == r.needsChoice {
+		pattern = r.fragile[0]
+	}
+
 	pvc, files := r.fragileFiles(pattern)
 	if len(files) > 0 {
 		r.cutPower(step, nodeOf(pvc), nodeOf(pvc))
@@ -163,6 +168,12 @@ func (r *run) damage(step Step) {
 	r.damages++
 	r.Must(cluster.DamageFile(file, offset, 1))
 	r.history.Printf("inverted byte %d of %s", offset, file)
+
+	if pattern == r.fragile[0] {
+		content, err := os.ReadFile(file)
+		r.Must(err)
+		r.expectRepair(pvc, file, content[:offset+1])
+	}
 }
 
 // victim returns the member with ordinal 1, and one of its PVCs. Every fault that destroys data hits that member,
@@ -247,15 +258,23 @@ func (r *run) checkRestarts(resources []resource) {
 	r.Must(err)
 	before := r.lastPods
 	r.lastPods = pods
-	i := slices.IndexFunc(r.active, func(d *disturbance) bool { return d.cutsOffOneOf(pods) })
-	if i < 0 || !r.isIntact(resources) || !r.isRunning("RollingRestart") {
+	if !r.isIntact(resources) || !r.isRunning("RollingRestart") {
 		return
 	}
+
+	outage := lists.FirstOrZero(r.active, func(d *disturbance) bool { return d.cutsOffOneOf(pods) })
+	if outage == nil && r.awaitsReplacement() {
+		outage = &disturbance{Step: Step{Kind: NodeLoss}, nodes: []string{nodeOf(r.lostPVC)}}
+	}
+	if outage == nil {
+		return
+	}
+
 	for _, was := range before {
 		stays := slices.ContainsFunc(pods, func(p corev1.Pod) bool { return p.UID == was.UID && p.DeletionTimestamp == nil })
 		stays = stays || r.isLeaving(was.Labels[r.memberLabel]) || r.isOnLostNode(was)
-		if framework.PodReady(&was) && !stays && !slices.Contains(r.active[i].nodes, was.Spec.NodeName) {
-			r.Errorf("%s was stopped during the %s of %v", was.Name, r.active[i].Kind, r.active[i].nodes)
+		if framework.PodReady(&was) && !stays && !slices.Contains(outage.nodes, was.Spec.NodeName) {
+			r.Errorf("%s was stopped during the %s of %v", was.Name, outage.Kind, outage.nodes)
 		}
 	}
 }

@@ -7,12 +7,15 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	awscredentials "github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -23,6 +26,7 @@ import (
 )
 
 func garageSystem() system {
+	const database = "metadata/db.lmdb/data.mdb"
 	operator := framework.Garage()
 	if *shortDelay {
 		operator = framework.GarageFastClock()
@@ -33,9 +37,11 @@ func garageSystem() system {
 		kinds: []client.ObjectList{
 			&v1beta2.GarageClusterList{}, &v1beta1.GarageBucketList{}, &v1beta1.GarageKeyList{},
 		},
-		pruned:     []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
-		conditions: []string{v1beta2.ConditionFullyReplicated},
-		fragile:    []string{"data/??/??/*", "metadata/db.lmdb/data.mdb"},
+		pruned:      []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
+		conditions:  []string{v1beta2.ConditionFullyReplicated},
+		fragile:     []string{"data/??/??/*", database},
+		needsChoice: database,
+		lacksCopy:   lacksBlock,
 		startLoad: func(r *run) *ledger.Client {
 			f := garageenv.Wrap(r.Test)
 			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5", "--bound=20m")
@@ -56,6 +62,31 @@ func garageSystem() system {
 		identify: func(secret map[string][]byte) string { return string(secret["access-key-id"]) },
 		accepts:  garageAccepts,
 	}
+}
+
+// lacksBlock reports whether some members store the block of a damaged file, but fewer than three. If none does, its
+// object was deleted.
+func lacksBlock(r *run, f flip) bool {
+	const replicationFactor = 3
+	pods, err := r.servers(r.Context())
+	r.Must(err)
+
+	copies := 0
+	for _, pod := range pods {
+		var pvc corev1.PersistentVolumeClaim
+		key := client.ObjectKey{Namespace: r.Namespace, Name: "data-" + pod.Name}
+		r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), key, &pvc)))
+		if pvc.Spec.VolumeName == "" || r.isOnLostNode(pod) {
+			continue
+		}
+
+		dir, err := r.Cluster.VolumeDir(nodeOf(&pvc), pvc.Spec.VolumeName)
+		r.Must(err)
+		if _, err := os.Stat(filepath.Join(dir, f.name)); err == nil {
+			copies++
+		}
+	}
+	return copies > 0 && copies < replicationFactor
 }
 
 func garageAccepts(ctx context.Context, r *run, ip string, secret map[string][]byte) (bool, error) {

@@ -23,8 +23,9 @@ import (
 
 // A flip is a changed bit in a file.
 type flip struct {
-	pvc  types.UID
-	file string
+	pvc types.UID
+	// file is the path on the host, and name the path within the volume.
+	file, name string
 	// offset is that of the changed byte, and window the content that ends with it.
 	offset int
 	window []byte
@@ -53,15 +54,21 @@ func (r *run) flipBit(step Step) {
 	}
 	r.Must(err)
 
-	const windowSize = 16 // enough to tell the place from other data in a rewritten file
-	offset := len(start) - 1
-	window := bytes.Clone(start[max(len(start)-windowSize, 0):])
-	r.flips = append(r.flips, flip{pvc: pvc.UID, file: file, offset: offset, window: window})
-	r.rescans = 0
-
-	_, name, _ := strings.Cut(file, pvc.Spec.VolumeName)
-	r.history.Begin(Fault, string(BitFlip), fmt.Sprintf("byte %d of %s%s", offset, pvc.Name, name))()
+	f := r.expectRepair(pvc, file, start)
+	r.history.Begin(Fault, string(BitFlip), fmt.Sprintf("byte %d of %s%s", f.offset, pvc.Name, f.name))()
 	r.requestScan()
+}
+
+// expectRepair records a changed byte, without which the cluster must end up. start is the content up to that byte.
+func (r *run) expectRepair(pvc *corev1.PersistentVolumeClaim, file string, start []byte) flip {
+	const windowSize = 16 // enough to tell the place from other data in a rewritten file
+	window := bytes.Clone(start[max(len(start)-windowSize, 0):])
+	_, name, _ := strings.Cut(file, pvc.Spec.VolumeName)
+
+	f := flip{pvc: pvc.UID, file: file, name: name, offset: len(start) - 1, window: window}
+	r.flips = append(r.flips, f)
+	r.rescans = 0
+	return f
 }
 
 // flipRandomBit writes only the changed byte, because the server may be appending. It returns the content up to there.
@@ -86,10 +93,11 @@ func flipRandomBit(path string, random generator) ([]byte, error) {
 	return content[:offset+1], err
 }
 
-// remainingFlips returns the files with a changed bit on the volumes that the members use.
+// remainingFlips returns the damaged files that have not been restored, on the volumes that the members use.
 func (r *run) remainingFlips() (files []string) {
 	for _, f := range r.flips {
-		if !f.remains() {
+		isRestored := !f.remains() && (r.lacksCopy == nil || !r.lacksCopy(r, f))
+		if isRestored {
 			continue
 		}
 
@@ -163,6 +171,8 @@ func (r *run) destroyNode(step Step) {
 
 	r.nodes = slices.DeleteFunc(r.nodes, func(other string) bool { return other == node })
 	r.lost = append(r.lost, member)
+	r.lostPVC = data
+	r.lostAt = time.Now()
 	r.replaced[data.UID] = member // its Pod looks ready until Kubernetes deletes it
 }
 
@@ -182,6 +192,17 @@ func (r *run) hasOtherMember(node, member string) bool {
 		}
 	}
 	return false
+}
+
+// awaitsReplacement reports whether a member has lost its node for long enough to be noticed, and still has its PVC.
+func (r *run) awaitsReplacement() bool {
+	if len(r.lost) == 0 || time.Since(r.lostAt) < noticedAfter {
+		return false
+	}
+
+	var pvc corev1.PersistentVolumeClaim
+	r.Must(client.IgnoreNotFound(r.Client.Get(r.Context(), client.ObjectKeyFromObject(r.lostPVC), &pvc)))
+	return pvc.UID == r.lostPVC.UID && pvc.DeletionTimestamp == nil
 }
 
 // isOnLostNode reports whether the Pod is left over from a destroyed node.

@@ -73,13 +73,11 @@ func Plan(seed uint64, length time.Duration) []Step {
 }
 
 // Singles returns the faults that a cluster with automatic recovery must survive one at a time, without a command.
-// They are the lasting faults, after one brief fault for each three minutes of length, up to five.
-//
-// A blackout is left out because it hits several members, and a damaged file because it can be a Garage database, whose
-// repair always needs the user.
+// They are the lasting faults, after one brief fault for each three minutes of length, up to six. A blackout is left
+// out because it hits several members.
 func Singles(seed uint64, length time.Duration) (steps []Step) {
 	random := newRandom(seed, 4)
-	brief := []Kind{PowerCut, Partition, Freeze, FullDisk, OperatorCrash}
+	brief := []Kind{PowerCut, Partition, Freeze, FullDisk, Damage, OperatorCrash}
 	random.Shuffle(len(brief), func(i, j int) { brief[i], brief[j] = brief[j], brief[i] })
 	brief = brief[:min(len(brief), int(length/(3*time.Minute)))]
 

@@ -84,7 +84,7 @@ func (r *run) problems(resources []resource) (problems []string) {
 		}
 	}
 	for _, file := range r.remainingFlips() {
-		problems = append(problems, "a bit is still flipped in "+file)
+		problems = append(problems, "the damage is not repaired in "+file)
 	}
 
 	pods, err := r.servers(r.Context())
