@@ -52,7 +52,9 @@ func (h Health) JetStreamDisabled() bool {
 }
 
 // RanOutOfSpace reports whether Problem is a write error that was caused by a full disk.
-func (h Health) RanOutOfSpace() bool { return h.WriteFailed && strings.Contains(h.Problem, "no space left") }
+func (h Health) RanOutOfSpace() bool {
+	return h.WriteFailed && strings.Contains(h.Problem, "no space left")
+}
 
 // DescribeUnlisted returns Unlisted as a sentence about the named server, or "".
 func (h Health) DescribeUnlisted(server string) string {
