@@ -60,6 +60,23 @@ func TestBlockedRepairNamesTheServerThatNeedsARestart(t *testing.T) {
 	}
 }
 
+func TestRestartAfterAWriteErrorWaitsForAbsentPeers(t *testing.T) {
+	report, full, peer := healthy(), server("demo-0", false), server("demo-1", true)
+	running(&full)
+	running(&peer)
+	servers(full, peer)(&report)
+	report.Settled.Servers["demo-0"] = settled.ServerFacts{Health: settled.Health{WriteFailed: true}}
+	report.Settled.Servers["demo-1"] = settled.ServerFacts{}
+	if got := clearWriteError(report, "demo-0").Text; strings.Contains(got, "demo-1") {
+		t.Errorf("with a healthy peer: %s", got)
+	}
+
+	report.Settled.OutsideMeta = []string{"demo-1"}
+	if got := clearWriteError(report, "demo-0").Text; !strings.Contains(got, "only after demo-1 is back") {
+		t.Errorf("with a peer that has not rejoined: %s", got)
+	}
+}
+
 func TestRestartOfTheOnlyIntactReplicaIsMarkedAsDiscarding(t *testing.T) {
 	report := healthy()
 	report.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{

@@ -89,7 +89,11 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 	})
 	switch {
 	case len(failed) > 0:
-		return gateWritable.Closed(r.Settled.Message).On(failed...).With(deletePod(r, failed[0], freeSpace))
+		w = gateWritable.Closed(r.Settled.Message).On(failed...)
+		for _, peer := range absentPeers(r, failed[0]) {
+			w = w.With(restartRemediesUnlessStopping(r, peer)...)
+		}
+		return w.With(clearWriteError(r, failed[0]))
 	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
 		graceEnd := r.snapshot().Known().Get(names[0]).Pod.DeletionTimestamp.Time
 		return gateShutdown.Closed(joinCauses(causes)).On(names...).Until(graceEnd)
@@ -240,7 +244,7 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 	health := r.Settled.Servers[server.Name].Health
 	switch {
 	case health.WriteFailed:
-		return []wait.Remedy{deletePod(r, server.Name, freeSpace)}
+		return []wait.Remedy{clearWriteError(r, server.Name)}
 	case health.JetStreamDisabled():
 		return []wait.Remedy{deletePod(r, server.Name,
 			"JetStream has shut down. Fix the cause in the server's log, usually a full volume, then delete the Pod")}
@@ -254,7 +258,37 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 	return nil
 }
 
-const freeSpace = "Free space or expand the volume. If the server is not restarted within a minute, delete the Pod"
+func restartRemediesUnlessStopping(r Report, server observe.Server) []wait.Remedy {
+	if server.Pod == nil || server.Pod.DeletionTimestamp != nil {
+		return nil
+	}
+	return restartRemedies(r, server)
+}
+
+// clearWriteError returns the restart that ends a write error. The server still counts for the quorum of its other
+// groups, so the restart has to wait for absent peers.
+func clearWriteError(r Report, server string) wait.Remedy {
+	fix := "Fix the cause of the error"
+	if r.Settled.Servers[server].Health.RanOutOfSpace() {
+		fix = "Free space or expand the volume"
+	}
+
+	if absent := absentPeers(r, server); len(absent) > 0 {
+		return deletePod(r, server, fix+". Delete this Pod only after "+msgfmt.Names(absent.Names())+
+			" is back, because streams can otherwise lose their quorum")
+	}
+	return deletePod(r, server, fix+". Unless the operator restarts the server then, delete the Pod")
+}
+
+// absentPeers returns the other servers that do not count for a quorum now, or are about to stop.
+func absentPeers(r Report, server string) observe.Servers {
+	snap := r.snapshot()
+	return lists.Filter(snap.Known().Existing(), func(peer observe.Server) bool {
+		isStopping := peer.Pod == nil || peer.Pod.DeletionTimestamp != nil
+		isAbsent := isStopping || !snap.Reports(peer.Name) || slices.Contains(r.Settled.OutsideMeta, peer.Name)
+		return peer.Name != server && isAbsent
+	})
+}
 
 // repairWaits adds the remedies for other servers that block the repair, because nothing restarts those meanwhile. It
 // has none while a server is down, since one that cannot write still counts for the quorum of its other groups.

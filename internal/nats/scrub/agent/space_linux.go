@@ -8,7 +8,7 @@ func measure(dir string) (Space, error) {
 		return Space{}, err
 	}
 
-	blockSize := uint64(stat.Frsize) //nolint:gosec // a size is not negative
+	blockSize := uint64(stat.Frsize)
 	space := Space{Size: stat.Blocks * blockSize, Free: stat.Bavail * blockSize}
 	hasInodeLimit := stat.Files > 0
 	if hasInodeLimit && stat.Ffree == 0 {

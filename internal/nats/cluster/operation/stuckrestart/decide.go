@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
@@ -24,7 +25,8 @@ const (
 	roomBytes   = 1 << 30
 )
 
-// Volumes has the space of the servers that may have run out of it. A server is missing if its space is unknown.
+// Volumes has the space of the servers that may have run out of it. It is zero if the sidecar did not answer, and
+// missing if the server has no sidecar that can tell.
 type Volumes map[string]agent.Space
 
 // hasRoom reports whether the server can be expected to write again.
@@ -33,11 +35,10 @@ func (v Volumes) hasRoom(server string) bool {
 	return space.Free > 0 && space.Free >= min(space.Size/roomDivisor, roomBytes)
 }
 
-// isFull reports whether the server is known to have no space at all.
-func (v Volumes) isFull(server string) bool {
-	const leastFree = 1 << 20 // a file system that has run out keeps a few blocks
-	space, known := v[server]
-	return known && space.Free < leastFree
+// awaitsRoom reports whether the server's sidecar has yet to report room.
+func (v Volumes) awaitsRoom(server string) bool {
+	_, isMeasured := v[server]
+	return isMeasured && !v.hasRoom(server)
 }
 
 // Decide returns the server to restart now, or "". No other server may be down, stopping or starting.
@@ -71,7 +72,7 @@ func Decide(snap observe.Snapshot, volumes Volumes) string {
 func mayLoadStreams(snap observe.Snapshot, server observe.Server, volumes Volumes) bool {
 	health := snap.Settled.Servers[server.Name].Health
 	restartHelps := health.NeedsRestart() && !strings.HasSuffix(health.Problem, " corrupt") && !health.AccountMissing
-	return restartHelps && !serves(server) && !volumes.isFull(server.Name)
+	return restartHelps && !serves(server) && !volumes.awaitsRoom(server.Name)
 }
 
 // mayWriteAgain reports whether the server has room again after its disk was full. It still counts for the quorum of
@@ -80,7 +81,9 @@ func mayWriteAgain(snap observe.Snapshot, server observe.Server, volumes Volumes
 	if !snap.Settled.Servers[server.Name].Health.RanOutOfSpace() || !volumes.hasRoom(server.Name) {
 		return false
 	}
-	return snap.Settled.SettledExcept(func(name string) bool { return name == server.Name })
+
+	isSelf := func(name string) bool { return name == server.Name }
+	return snap.Settled.SettledExcept(isSelf) && lists.All(snap.Settled.OutsideMeta, isSelf)
 }
 
 // hadRestart reports whether the server's Pod is the result of a restart by this package.

@@ -102,8 +102,9 @@ func TestDecide(t *testing.T) {
 		"peer is stopping":      {func(s *state) { s.servers[1].Pod.DeletionTimestamp = &metav1.Time{} }, ""},
 		"paused":                {func(s *state) { s.cluster.Spec.Rollout.Paused = new(true) }, ""},
 
-		"started on a disk that is still full": {startedOn(agent.Space{Size: gibibyte, Free: 4096}), "b"},
-		"started on a disk that has space now": {startedOn(agent.Space{Size: gibibyte, Free: 1 << 20}), "a"},
+		"started on a disk that is still full": {startedOn(agent.Space{Size: gibibyte, Free: 1 << 20}), "b"},
+		"started on a disk that has space now": {startedOn(agent.Space{Size: gibibyte, Free: gibibyte / 2}), "a"},
+		"started, and the sidecar is silent":   {startedOn(agent.Space{}), "b"},
 
 		"a tenth is free":        {afterFullDisk(1000, 100), "a"},
 		"less is free":           {afterFullDisk(1000, 99), ""},
@@ -111,6 +112,7 @@ func TestDecide(t *testing.T) {
 		"space is unknown":       {withRoom(func(s *state) { s.volumes = nil }), ""},
 		"another write error":    {withRoom(func(s *state) { s.processes[0].Health.Problem = "write error: EIO" }), ""},
 		"peer cannot write":      {withRoom(func(s *state) { s.verdict.WriteFailed = []string{"a", "b"} }), ""},
+		"peer has not rejoined":  {withRoom(func(s *state) { s.verdict.OutsideMeta = []string{"b"} }), ""},
 		"peer is silent":         {withRoom(func(s *state) { s.verdict.Silent = []string{"b"} }), ""},
 		"full after its restart": {withRoom(recorded("earlier")), ""},
 		"full without a PVC":     {withRoom(func(s *state) { s.servers[0].StatefulSet.Spec.VolumeClaimTemplates = nil }), ""},

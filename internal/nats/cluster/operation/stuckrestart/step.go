@@ -2,6 +2,7 @@ package stuckrestart
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -70,7 +71,7 @@ func (a Actor) measure(ctx context.Context, snap observe.Snapshot) Volumes {
 
 	volumes := Volumes{}
 	for i, server := range suspects {
-		if errs[i] == nil { // otherwise the status asks the user to delete the Pod
+		if !errors.Is(errs[i], agent.ErrOutdated) {
 			volumes[server.Name] = spaces[i]
 		}
 	}
