@@ -65,6 +65,8 @@ type system struct {
 	servingLabel string
 	// fragile matches the files that can be damaged, as VOLUME/PATTERN. The first pattern has the clients' data.
 	fragile []string
+	// hasDrains is true if a member's removal is the operation Drain.
+	hasDrains bool
 	// needsChoice is the pattern in fragile, if any, whose repair needs the user even with automatic recovery.
 	needsChoice string
 	// lacksCopy, if set, reports whether a damaged file was removed but has not been restored.
@@ -249,6 +251,9 @@ func (r *run) runRounds() {
 	}
 
 	r.disturb(Plan(tier.Seed(), *length), *length)
+	if r.hasDrains {
+		r.disturbDrain()
+	}
 	if r.recoverAsUser() {
 		r.disturb(Finale(tier.Seed()), time.Minute)
 		r.recoverAsUser()

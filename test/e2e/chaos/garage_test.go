@@ -40,6 +40,7 @@ func garageSystem() system {
 		pruned:      []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
 		conditions:  []string{v1beta2.ConditionFullyReplicated},
 		fragile:     []string{"data/??/??/*", database},
+		hasDrains:   true,
 		needsChoice: database,
 		lacksCopy:   lacksBlock,
 		startLoad: func(r *run) *ledger.Client {

@@ -126,6 +126,24 @@ func scatter(random generator, length time.Duration) (steps []Step) {
 	return steps
 }
 
+// A DrainFault begins once a Garage drain has completed a number of its nine phases.
+type DrainFault struct {
+	Step
+	Phase int
+}
+
+// AmidDrain returns two faults for one drain: while it moves the data, and while it verifies the result.
+func AmidDrain(seed uint64) (faults []DrainFault) {
+	const phasesPerHalf = 4
+	random := newRandom(seed, 6)
+	kinds := []Kind{PowerCut, Partition, Freeze, FullDisk, OperatorCrash}
+	for half, i := range random.Perm(len(kinds))[:2] {
+		step := Step{Kind: kinds[i], For: random.seconds(5, 45), Choice: random.Int()}
+		faults = append(faults, DrainFault{Step: step, Phase: half*phasesPerHalf + random.IntN(phasesPerHalf)})
+	}
+	return faults
+}
+
 // Finale returns the steps after the cluster has recovered from the Plan: a change, the loss of a Node during it, and
 // one more fault. An earlier loss would erase the damaged files, and so hide whether they get repaired.
 func Finale(seed uint64) (steps []Step) {

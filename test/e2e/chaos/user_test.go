@@ -166,11 +166,6 @@ func (r *run) trackWaits(resources []resource) {
 		w.end()
 		r.waitsChangedAt = time.Now()
 		delete(r.waits, key)
-
-		isLastPhase := key.operation == "Drain" && w.Total > 0 && w.Done >= w.Total-1
-		if isLastPhase && !r.isRunning("Drain") && len(r.steps)+len(r.active) > 0 {
-			r.history.Printf("a drain has finished among the faults")
-		}
 	}
 }
 
