@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/repair"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -74,6 +75,11 @@ func TestRestartAfterAWriteErrorWaitsForAbsentPeers(t *testing.T) {
 	report.Settled.OutsideMeta = []string{"demo-1"}
 	if got := clearWriteError(report, "demo-0").Text; !strings.Contains(got, "only after demo-1 is back") {
 		t.Errorf("with a peer that has not rejoined: %s", got)
+	}
+
+	report.Recovery = &recovery.Plan{Gone: []string{"demo-1"}}
+	if got := clearWriteError(report, "demo-0").Text; !strings.Contains(got, "then delete the Pod") {
+		t.Errorf("with a lost peer, whose replacement needs the restart: %s", got)
 	}
 }
 

@@ -266,18 +266,29 @@ func restartRemediesUnlessStopping(r Report, server observe.Server) []wait.Remed
 }
 
 // clearWriteError returns the restart that ends a write error. The server still counts for the quorum of its other
-// groups, so the restart has to wait for absent peers.
+// groups, so the restart has to wait for the absent peers that can return.
 func clearWriteError(r Report, server string) wait.Remedy {
 	fix := "Fix the cause of the error"
 	if r.Settled.Servers[server].Health.RanOutOfSpace() {
 		fix = "Free space or expand the volume"
 	}
 
-	if absent := absentPeers(r, server); len(absent) > 0 {
-		return deletePod(r, server, fix+". Delete this Pod only after "+msgfmt.Names(absent.Names())+
-			" is back, because streams can otherwise lose their quorum")
+	absent := absentPeers(r, server).Names()
+	returning := lists.Filter(absent, func(peer string) bool { return !isLost(r, peer) })
+	switch {
+	case len(returning) > 0:
+		return deletePod(r, server, fix+". Delete this Pod only after "+msgfmt.Names(returning)+
+			" is back and current, or declared lost, because streams can otherwise lose their quorum")
+	case len(absent) > 0:
+		return deletePod(r, server, fix+", then delete the Pod. Streams pause until it is back, but the replacement of "+
+			msgfmt.Names(absent)+" needs that")
 	}
 	return deletePod(r, server, fix+". Unless the operator restarts the server then, delete the Pod")
+}
+
+// isLost reports whether the server's Node is gone, or the user has given up its volume.
+func isLost(r Report, server string) bool {
+	return removal.IsGivenUp(r.Cluster, server) || (r.Recovery != nil && slices.Contains(r.Recovery.Gone, server))
 }
 
 // absentPeers returns the other servers that do not count for a quorum now, or are about to stop.
@@ -285,9 +296,17 @@ func absentPeers(r Report, server string) observe.Servers {
 	snap := r.snapshot()
 	return lists.Filter(snap.Known().Existing(), func(peer observe.Server) bool {
 		isStopping := peer.Pod == nil || peer.Pod.DeletionTimestamp != nil
-		isAbsent := isStopping || !snap.Reports(peer.Name) || slices.Contains(r.Settled.OutsideMeta, peer.Name)
-		return peer.Name != server && isAbsent
+		isAway := isStopping || !snap.Reports(peer.Name) || slices.Contains(r.Settled.OutsideMeta, peer.Name)
+		return peer.Name != server && (isAway || lags(r, peer.Name))
 	})
+}
+
+// lags reports whether the server is catching up. One that cannot write never does.
+func lags(r Report, server string) bool {
+	isBehind := slices.ContainsFunc(r.Settled.Groups, func(group settled.Unsettled) bool {
+		return group.Reason == v1beta1.ReasonGroupsCatchingUp && slices.Contains(group.Servers, server)
+	})
+	return isBehind && !slices.Contains(r.Settled.WriteFailed, server)
 }
 
 // repairWaits adds the remedies for other servers that block the repair, because nothing restarts those meanwhile. It

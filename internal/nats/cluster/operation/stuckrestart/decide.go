@@ -83,7 +83,10 @@ func mayWriteAgain(snap observe.Snapshot, server observe.Server, volumes Volumes
 	}
 
 	isSelf := func(name string) bool { return name == server.Name }
-	return snap.Settled.SettledExcept(isSelf) && lists.All(snap.Settled.OutsideMeta, isSelf)
+	peersAreHealthy := snap.Settled.SettledExcept(isSelf) && lists.All(snap.Settled.OutsideMeta, isSelf)
+	others, online := snap.Settled.MetaPeersExcept(server.Name) // only a supercluster has those
+	keepsMetaQuorum := others == 0 || 2*online > others+1
+	return peersAreHealthy && keepsMetaQuorum
 }
 
 // hadRestart reports whether the server's Pod is the result of a restart by this package.

@@ -45,6 +45,13 @@ func afterFullDisk(size, free uint64, changes ...func(*state)) func(*state) {
 
 func withRoom(change func(*state)) func(*state) { return afterFullDisk(gibibyte, gibibyte, change) }
 
+func inSupercluster(offline ...string) func(*state) {
+	return func(s *state) {
+		s.verdict.MetaPeers = []string{"a", "b", "c", "d", "e"}
+		s.verdict.MetaOffline = offline
+	}
+}
+
 func startedOn(space agent.Space) func(*state) {
 	return func(s *state) {
 		s.processes[0].Health.Problem = "JetStream not enabled (10076)"
@@ -106,16 +113,18 @@ func TestDecide(t *testing.T) {
 		"started on a disk that has space now": {startedOn(agent.Space{Size: gibibyte, Free: gibibyte / 2}), "a"},
 		"started, and the sidecar is silent":   {startedOn(agent.Space{}), "b"},
 
-		"a tenth is free":        {afterFullDisk(1000, 100), "a"},
-		"less is free":           {afterFullDisk(1000, 99), ""},
-		"a gibibyte is free":     {afterFullDisk(100*gibibyte, gibibyte), "a"},
-		"space is unknown":       {withRoom(func(s *state) { s.volumes = nil }), ""},
-		"another write error":    {withRoom(func(s *state) { s.processes[0].Health.Problem = "write error: EIO" }), ""},
-		"peer cannot write":      {withRoom(func(s *state) { s.verdict.WriteFailed = []string{"a", "b"} }), ""},
-		"peer has not rejoined":  {withRoom(func(s *state) { s.verdict.OutsideMeta = []string{"b"} }), ""},
-		"peer is silent":         {withRoom(func(s *state) { s.verdict.Silent = []string{"b"} }), ""},
-		"full after its restart": {withRoom(recorded("earlier")), ""},
-		"full without a PVC":     {withRoom(func(s *state) { s.servers[0].StatefulSet.Spec.VolumeClaimTemplates = nil }), ""},
+		"a tenth is free":               {afterFullDisk(1000, 100), "a"},
+		"less is free":                  {afterFullDisk(1000, 99), ""},
+		"a gibibyte is free":            {afterFullDisk(100*gibibyte, gibibyte), "a"},
+		"space is unknown":              {withRoom(func(s *state) { s.volumes = nil }), ""},
+		"another write error":           {withRoom(func(s *state) { s.processes[0].Health.Problem = "write error: EIO" }), ""},
+		"peer cannot write":             {withRoom(func(s *state) { s.verdict.WriteFailed = []string{"a", "b"} }), ""},
+		"peer has not rejoined":         {withRoom(func(s *state) { s.verdict.OutsideMeta = []string{"b"} }), ""},
+		"supercluster keeps its quorum": {withRoom(inSupercluster("d")), "a"},
+		"supercluster would lose it":    {withRoom(inSupercluster("d", "e")), ""},
+		"peer is silent":                {withRoom(func(s *state) { s.verdict.Silent = []string{"b"} }), ""},
+		"full after its restart":        {withRoom(recorded("earlier")), ""},
+		"full without a PVC":            {withRoom(func(s *state) { s.servers[0].StatefulSet.Spec.VolumeClaimTemplates = nil }), ""},
 	} {
 		s := newState()
 		test.change(s)
