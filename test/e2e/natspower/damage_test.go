@@ -26,6 +26,20 @@ func (d dialer) Dial(network, address string) (net.Conn, error) {
 	return d.Cluster.Dial(d.Context(), network, address)
 }
 
+// connect returns a client of the server demo-0.
+func connect(f *framework.Test) jetstream.JetStream {
+	f.Helper()
+	pods, err := f.Pods(f.Context(), f.Namespace, "demo")
+	f.Must(err)
+	conn, err := nats.Connect(pods["demo-0-0"].Status.PodIP, nats.SetCustomDialer(dialer{f}))
+	f.Must(err)
+	f.Cleanup(conn.Close)
+
+	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(20*time.Second))
+	f.Must(err)
+	return js
+}
+
 // TestStatusLeadsToTheRepairOfADamagedDisk changes one bit in a message block, and then in the meta group's snapshot.
 // Each time, it runs the command that the plugin's status prints.
 func TestStatusLeadsToTheRepairOfADamagedDisk(t *testing.T) {
@@ -37,11 +51,7 @@ func TestStatusLeadsToTheRepairOfADamagedDisk(t *testing.T) {
 	f.Create("cluster.yaml")
 	pods, err := f.Pods(ctx, f.Namespace, "demo")
 	f.Must(err)
-	conn, err := nats.Connect(pods["demo-0-0"].Status.PodIP, nats.SetCustomDialer(dialer{f}))
-	f.Must(err)
-	defer conn.Close()
-	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(20*time.Second))
-	f.Must(err)
+	js := connect(f)
 	_, err = realnats.CreateStream(ctx, js, jetstream.StreamConfig{Name: "orders", Replicas: 3})
 	f.Must(err)
 	f.Must(realnats.Publish(ctx, js, "orders", 1, 1500))
