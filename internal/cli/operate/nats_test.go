@@ -96,7 +96,7 @@ func TestPluginEmptiesAServerOnlyIfTheOperatorCannotAndItsNodeIsGone(t *testing.
 		"a majority is gone":       {"gone,gone,ready", "", true, "plugin"},
 		"a remote leader":          {"gone,gone,ready", "east-0", true, "operator"},
 		"no system user":           {"gone,ready,ready", "q-1", false, "plugin"},
-		"its Node exists":          {"down,ready,ready", "q-1", false, "Replace a lost disk"},
+		"its Node exists":          {"down,ready,ready", "q-1", false, "Replace a volume by hand"},
 		"the last replica is down": {"gone,gone,down", "", true, "q-2 may have the only other replica"},
 	} {
 		cluster, api := lostCluster(tc.states, tc.leader, tc.systemUser)

@@ -45,6 +45,33 @@ func TestRestartIsSuggestedOnlyIfItKeepsTheData(t *testing.T) {
 	}
 }
 
+func TestStoppedServerCanBeReplacedAlthoughItsNodeExists(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*Report, *observe.Server)
+		want   string
+	}{
+		"only this one is down": {func(*Report, *observe.Server) {}, "replace demo/demo-0 -n apps --lost"},
+		"two servers":           {func(r *Report, _ *observe.Server) { r.Cluster.Spec.Replicas = 2 }, "by hand"},
+		"standalone":            {func(r *Report, _ *observe.Server) { r.Cluster.Spec.Replicas = 1 }, ""},
+		"a peer is down":        {func(r *Report, _ *observe.Server) { delete(r.Settled.Servers, "demo-1") }, ""},
+		"never ran":             {func(r *Report, _ *observe.Server) { r.Cluster.Status.Servers = nil }, ""},
+		"missing Secret":        {func(_ *Report, s *observe.Server) { s.MissingSecret = "tls" }, ""},
+	} {
+		report, stopped, peer := healthy(), server("demo-0", false), server("demo-1", true)
+		running(&peer)
+		stopped.PVC = &corev1.PersistentVolumeClaim{}
+		report.Cluster.Status.Servers = []v1beta1.ServerStatus{{Name: "demo-0", Version: "2.15.3"}}
+		test.change(&report, &stopped)
+		servers(stopped, peer)(&report)
+
+		got := fmt.Sprint(serverRemedies(report, []string{"demo-0"}))
+		isOffered := strings.Contains(got, "If its disk has failed")
+		if isOffered != (test.want != "") || !strings.Contains(got, test.want) {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
 func TestBlockedRepairNamesTheServerThatNeedsARestart(t *testing.T) {
 	report, damaged, full := healthy(), server("demo-0", false), server("demo-1", false)
 	for _, s := range []*observe.Server{&damaged, &full} {

@@ -209,11 +209,29 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 			"servers have started. Fix the Pod or, if no stream was ever created, delete this NatsCluster and its PVCs " +
 			"and recreate it").Discarding(loss.Whole("the PVCs of NATS cluster", r.Cluster.Name))}
 	case server.Stopped():
-		return []wait.Remedy{inspect, wait.Do("Fix the spec, the Secret or the node")}
+		remedies := []wait.Remedy{inspect, wait.Do("Fix the spec, the Secret or the node")}
+		return append(remedies, lostDiskRemedies(r, server)...)
 	case restartRemedies(r, server) != nil:
 		return restartRemedies(r, server)
 	}
 	return []wait.Remedy{inspect, wait.Do("Check its log", "kubectl", "logs", server.Pod.Name, "-n", namespace), network}
+}
+
+// lostDiskRemedies returns the way out for a stopped server whose Node exists, but whose disk may have failed or been
+// erased. Only the user can know that. There is none if the other servers cannot refill it, or may share the cause.
+func lostDiskRemedies(r Report, server observe.Server) []wait.Remedy {
+	hadData := server.PVC != nil && wasSeenRunning(observe.LastSeen(r.Cluster, server.Name))
+	hasOtherCause := server.MissingSecret != "" || isLost(r, server.Name)
+	peersAreUp := r.Cluster.Spec.Replicas > 1 && len(absentPeers(r, server.Name)) == 0
+	if !hadData || hasOtherCause || !peersAreUp {
+		return nil
+	}
+
+	const condition = "If its disk has failed or was erased"
+	if removal.WhyUnsupported(r.Cluster, server.Name) != "" {
+		return []wait.Remedy{wait.Do(condition + `, follow "Replace a volume by hand" in the NATS replacement guide`)}
+	}
+	return []wait.Remedy{removal.LostRemedy(r.Cluster, server, condition)}
 }
 
 // stallRemedies offers a replacement only if it can start, which needs ready peers, and no repair or removal.

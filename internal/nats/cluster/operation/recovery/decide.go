@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 )
@@ -98,7 +97,7 @@ func (in Input) member(name string, now metav1.Time) autorecovery.Member {
 
 	if in.isGone(name) {
 		member.Blockers = in.checkReplacement(server, now)
-		member.Remedy = in.replaceRemedy(server)
+		member.Remedy = removal.LostRemedy(in.Cluster, server, "If the Node is powered off for good")
 	} else if damage := in.repairableDamage(name); damage != "" {
 		member.Damaged = damage
 		member.Blockers = in.checkRepair(server)
@@ -106,12 +105,6 @@ func (in Input) member(name string, now metav1.Time) autorecovery.Member {
 			in.pluginCommand("repair", name)...)
 	}
 	return member
-}
-
-func (in Input) replaceRemedy(server observe.Server) wait.Remedy {
-	text := "If the Node is powered off for good, replace " + server.Name + ", which keeps its PersistentVolume"
-	command := append(in.pluginCommand("replace", server.Name), "--lost")
-	return wait.Do(text, command...).Discarding(removal.Acknowledgement(in.Cluster, server).Loss...)
 }
 
 func (in Input) pluginCommand(verb, server string) []string {

@@ -75,7 +75,7 @@ func (in Input) checkNoOperation(lost string) wait.Wait {
 		return wait.Wait{}
 	}
 	return gateNoOperation.Closedf(cause, lost, "evacuation", active.Name).With(
-		wait.Do(`If the evacuation does not end after the command below, follow "Replace a lost disk" in the guide`))
+		wait.Do(`If the evacuation does not end after the command below, follow "Replace a volume by hand" in the guide`))
 }
 
 // checkRepair returns the reasons against repairing a server without the user.

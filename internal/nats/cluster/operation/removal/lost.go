@@ -22,6 +22,14 @@ func LostRequest(cluster *v1beta1.NatsCluster, server observe.Server) map[string
 	}
 }
 
+// LostRemedy returns the plugin's command for a LostRequest. condition is a clause that says when to run it.
+func LostRemedy(cluster *v1beta1.NatsCluster, server observe.Server, condition string) wait.Remedy {
+	text := condition + ", replace " + server.Name + ", which keeps its PersistentVolume"
+	target := cluster.Name + "/" + server.Name
+	return wait.Do(text, "kubectl", "holdfast", "replace", target, "-n", cluster.Namespace, "--lost").
+		Discarding(Acknowledgement(cluster, server).Loss...)
+}
+
 // AutomaticRequest is like LostRequest, but gives up nothing, and holds only while Input.Withdrawn lacks the server.
 func AutomaticRequest(cluster *v1beta1.NatsCluster, server observe.Server) map[string]string {
 	request := LostRequest(cluster, server)
