@@ -117,6 +117,7 @@ nav:
           - how-to/nats-configuration.md
           - how-to/nats-system-user.md
           - how-to/nats-scale.md
+          - how-to/nats-keda.md
           - how-to/nats-volumes.md
           - how-to/nats-zones.md
           - how-to/nats-upgrade.md
@@ -210,6 +211,7 @@ nav:
       - reference/rook-limits.md
       - reference/annotations.md
       - reference/waits.md
+      - reference/metrics.md
       - reference/destructive-actions.md
       - reference/tests.md
       - reference/design-differences.md

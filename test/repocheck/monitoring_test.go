@@ -54,11 +54,11 @@ func TestAlertsSelectExistingConditions(t *testing.T) {
 
 func TestMetricsAreDocumented(t *testing.T) {
 	const metric = `((?:garage_operator|nats_operator|rook_osd_replacement|holdfast_backup)_\w+)`
-	documented := extract(t, `^docs/how-to/monitoring.md`, metric)
+	documented := extract(t, `^docs/reference/metrics.md`, metric)
 	used := slices.Concat(extract(t, `^internal/.*\.go$`, `"`+metric), extract(t, alertFiles+"|"+dashboardFiles, metric))
 	for _, name := range used {
 		if !slices.Contains(documented, name) {
-			t.Errorf("docs/how-to/monitoring.md does not list %s", name)
+			t.Errorf("docs/reference/metrics.md does not list %s", name)
 		}
 	}
 }
