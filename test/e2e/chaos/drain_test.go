@@ -15,14 +15,10 @@ import (
 // disturbDrain injects faults at chosen phases of a drain. The faults of the plan come too fast for that, because a
 // drain begins only after a minute or two of health.
 func (r *run) disturbDrain() {
-	r.tend()
-	if !r.isRunning("Drain") && !r.isRunning("Replacement") {
-		r.disturb([]Step{{Kind: Replace, Choice: int(tier.Seed() % 3)}}, time.Minute)
-	}
-
-	for i, fault := range AmidDrain(tier.Seed()) {
-		drain, reached := r.awaitDrainPhase(fault.Phase, i > 0)
-		if !reached {
+	for _, fault := range AmidDrain(tier.Seed()) {
+		drain, err := r.awaitDrainPhase(fault.Phase)
+		if err != nil {
+			r.Errorf("no drain completed %d phases: %v", fault.Phase, err)
 			return
 		}
 
@@ -32,22 +28,26 @@ func (r *run) disturbDrain() {
 }
 
 // awaitDrainPhase acts as the user until a drain has completed that many phases, and returns one of its waits. It
-// returns false if the run is stuck, or if a drain that had begun has ended.
-func (r *run) awaitDrainPhase(phase int, hasBegun bool) (drain common.Wait, reached bool) {
-	err := wait.PollUntilContextTimeout(r.Context(), time.Second, recoveryLimit, true,
+// requests a replacement whenever no drain is under way, so that no fault is skipped.
+func (r *run) awaitDrainPhase(phase int) (drain common.Wait, err error) {
+	var busyAt time.Time
+	err = wait.PollUntilContextTimeout(r.Context(), time.Second, recoveryLimit, true,
 		func(context.Context) (bool, error) {
 			r.tend()
 			for key, w := range r.waits {
 				if key.operation == "Drain" && w.Total > 0 && int(w.Done) >= phase {
-					drain, reached = w.Wait, true
+					drain = w.Wait
+					return true, nil
 				}
 			}
 
-			hasEnded := hasBegun && !r.isRunning("Drain")
-			return reached || hasEnded, r.deadEnd()
+			if r.isRunning("Drain") || r.isRunning("Replacement") {
+				busyAt = time.Now()
+			} else if time.Since(busyAt) > hesitation {
+				r.replaceMember(Step{Kind: Replace, Choice: int(tier.Seed() % 3)})
+				busyAt = time.Now()
+			}
+			return false, r.deadEnd()
 		})
-	if err != nil {
-		r.Errorf("no drain completed %d phases: %v", phase, err)
-	}
-	return drain, reached
+	return drain, err
 }
