@@ -88,25 +88,62 @@ func TestBlockedRepairNamesTheServerThatNeedsARestart(t *testing.T) {
 	}
 }
 
-func TestRestartAfterAWriteErrorWaitsForAbsentPeers(t *testing.T) {
-	report, full, peer := healthy(), server("demo-0", false), server("demo-1", true)
-	running(&full)
-	running(&peer)
-	servers(full, peer)(&report)
-	report.Settled.Servers["demo-0"] = settled.ServerFacts{Health: settled.Health{WriteFailed: true}}
-	report.Settled.Servers["demo-1"] = settled.ServerFacts{}
-	if got := clearWriteError(report, "demo-0").Text; strings.Contains(got, "demo-1") {
-		t.Errorf("with a healthy peer: %s", got)
+func TestAdviceAfterAWriteErrorDependsOnThePeers(t *testing.T) {
+	const atOnce, afterPeer = "Unless the operator restarts", "only after demo-1 is back"
+	lost := func(r *Report) {
+		delete(r.Settled.Servers, "demo-1")
+		r.Recovery = &recovery.Plan{Gone: []string{"demo-1"}}
+	}
+	damagedUnder := func(leader string) func(*Report) {
+		return func(r *Report) {
+			stream := v1beta1.GroupReference{Account: "A", Stream: "demo-1"}
+			lag(r, "demo-1")
+			r.Settled.Replicas = map[settled.Group]replicas.Group{stream: {Title: "stream A/demo-1", Leader: leader}}
+			r.Cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{
+				GroupReference: stream, Reason: v1beta1.ReasonFilesDamaged,
+				Damaged: []string{"demo-1"}, Intact: []string{"demo-0", "demo-2"},
+			}}
+		}
 	}
 
-	report.Settled.OutsideMeta = []string{"demo-1"}
-	if got := clearWriteError(report, "demo-0").Text; !strings.Contains(got, "only after demo-1 is back") {
-		t.Errorf("with a peer that has not rejoined: %s", got)
-	}
+	for name, test := range map[string]struct {
+		change   func(*Report)
+		want     string
+		discards bool
+	}{
+		"healthy":        {func(*Report) {}, atOnce, false},
+		"not rejoined":   {func(r *Report) { r.Settled.OutsideMeta = []string{"demo-1"} }, afterPeer, false},
+		"catching up":    {func(r *Report) { lag(r, "demo-1") }, afterPeer, false},
+		"stalled":        {func(r *Report) { stall(r, "demo-1", time.Hour) }, atOnce, false},
+		"damaged":        {damagedUnder("demo-2"), atOnce, false},
+		"damaged leader": {damagedUnder("demo-1"), "move the leader", true},
+		"lost":           {lost, "then delete the Pod", false},
+		"lost, with memory streams": {func(r *Report) {
+			lost(r)
+			process := r.Settled.Servers["demo-0"]
+			process.Memory.Used = 1
+			r.Settled.Servers["demo-0"] = process
+		}, "then delete the Pod", true},
+		"cut off": {func(r *Report) {
+			r.Settled.Groups = []settled.Unsettled{{Reason: v1beta1.ReasonMembersOffline, Servers: []string{"demo-1"}}}
+		}, afterPeer, false},
+		"offline in a supercluster": {func(r *Report) {
+			r.Settled.MetaPeers = []string{"demo-0", "demo-1", "far-0", "far-1", "far-2"}
+			r.Settled.MetaOffline = []string{"far-0", "far-1"}
+		}, "first restore the offline servers", false},
+	} {
+		report, full, peer := healthy(), server("demo-0", false), server("demo-1", true)
+		running(&full)
+		running(&peer)
+		full.PVC = &corev1.PersistentVolumeClaim{}
+		servers(full, peer)(&report)
+		report.Settled.Servers["demo-0"] = settled.ServerFacts{Health: settled.Health{WriteFailed: true}}
+		test.change(&report)
 
-	report.Recovery = &recovery.Plan{Gone: []string{"demo-1"}}
-	if got := clearWriteError(report, "demo-0").Text; !strings.Contains(got, "then delete the Pod") {
-		t.Errorf("with a lost peer, whose replacement needs the restart: %s", got)
+		got := clearWriteError(report, "demo-0")
+		if !strings.Contains(got.Text, test.want) || (len(got.Loss) > 0) != test.discards {
+			t.Errorf("%s: %+v", name, got)
+		}
 	}
 }
 

@@ -84,9 +84,14 @@ func mayWriteAgain(snap observe.Snapshot, server observe.Server, volumes Volumes
 
 	isSelf := func(name string) bool { return name == server.Name }
 	peersAreHealthy := snap.Settled.SettledExcept(isSelf) && lists.All(snap.Settled.OutsideMeta, isSelf)
-	others, online := snap.Settled.MetaPeersExcept(server.Name) // only a supercluster has those
-	keepsMetaQuorum := others == 0 || 2*online > others+1
-	return peersAreHealthy && keepsMetaQuorum
+	return peersAreHealthy && KeepsMetaQuorum(snap, server.Name)
+}
+
+// KeepsMetaQuorum reports whether a supercluster's meta group has a majority online while the server restarts. It is
+// true for any other cluster.
+func KeepsMetaQuorum(snap observe.Snapshot, server string) bool {
+	others, online := snap.Settled.MetaPeersExcept(server)
+	return others == 0 || 2*online > others+1
 }
 
 // hadRestart reports whether the server's Pod is the result of a restart by this package.
@@ -101,10 +106,11 @@ func hasRecovered(snap observe.Snapshot, server observe.Server) bool {
 	return serves(server) && process.Uptime >= probation && !process.Health.WriteFailed && !process.Health.Unknown
 }
 
-// keepsData reports whether everything that the server stores is on a PVC, or in memory on healthy peers too.
+// keepsData reports whether everything that the server stores is on a PVC, or in memory on healthy peers too, and
+// whether no damaged replica can overwrite it.
 func keepsData(snap observe.Snapshot, server observe.Server) bool {
 	process := snap.Settled.Servers[server.Name]
-	if len(damage.RestartLoss(snap.Cluster, server.Name)) > 0 {
+	if len(damage.RestartLoss(snap.Cluster, server.Name)) > 0 || damage.CheckStop(snap, server).Blocks() {
 		return false
 	}
 	if server.Ephemeral() || len(process.InMemory) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
@@ -50,6 +51,14 @@ func inSupercluster(offline ...string) func(*state) {
 		s.verdict.MetaPeers = []string{"a", "b", "c", "d", "e"}
 		s.verdict.MetaOffline = offline
 	}
+}
+
+func followingADamagedLeader(s *state) {
+	stream := v1beta1.GroupReference{Account: "A", Stream: "S"}
+	s.verdict.Replicas = map[settled.Group]replicas.Group{stream: {Leader: "b"}}
+	s.cluster.Status.DamagedStreams = []v1beta1.DamagedStream{{
+		GroupReference: stream, Reason: v1beta1.ReasonFilesDamaged, Damaged: []string{"b"}, Intact: []string{"a", "c"},
+	}}
 }
 
 func startedOn(space agent.Space) func(*state) {
@@ -122,6 +131,7 @@ func TestDecide(t *testing.T) {
 		"peer has not rejoined":         {withRoom(func(s *state) { s.verdict.OutsideMeta = []string{"b"} }), ""},
 		"supercluster keeps its quorum": {withRoom(inSupercluster("d")), "a"},
 		"supercluster would lose it":    {withRoom(inSupercluster("d", "e")), ""},
+		"its leader is damaged":         {withRoom(followingADamagedLeader), ""},
 		"peer is silent":                {withRoom(func(s *state) { s.verdict.Silent = []string{"b"} }), ""},
 		"full after its restart":        {withRoom(recorded("earlier")), ""},
 		"full without a PVC":            {withRoom(func(s *state) { s.servers[0].StatefulSet.Spec.VolumeClaimTemplates = nil }), ""},
