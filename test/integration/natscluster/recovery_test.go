@@ -153,10 +153,9 @@ func (l *localDisks) requestLost(server string) {
 	l.edit(cluster, func(o client.Object) { o.SetAnnotations(annotations) })
 }
 
-// untilReplaced waits for the end of the replacement of demo-1, and checks that its old volume is kept.
-func (l *localDisks) untilReplaced() {
+// untilReplaced waits for the end of the replacement of the server, and checks that its old volume is kept.
+func (l *localDisks) untilReplaced(server string) {
 	l.Helper()
-	const server = "demo-1"
 	l.kubelet.MarkSchedulable(server + "-0")
 	l.Eventually(func() bool { return steadystate.NATSReached(l.cluster("demo")) }, replacementWait, time.Second).
 		Should(gomega.BeTrue(), func() string { return conditionsOf(l.cluster("demo")) })
@@ -212,7 +211,7 @@ func TestLostServerIsReplacedAutomatically(t *testing.T) {
 			server := observe.LastSeen(c, "demo-1")
 			return server.InventoryVolumeUID != string(l.pvcs["demo-1"]) && server.InventoryVolumeUID != "" && !*server.Ready
 		})
-		l.untilReplaced()
+		l.untilReplaced("demo-1")
 	})
 	load.Finish()
 	l.expectOrders()
@@ -223,6 +222,31 @@ func TestLostServerIsReplacedAutomatically(t *testing.T) {
 	})
 	l.Expect(l.log.reasons()).To(gomega.ContainElement(autorecovery.Reason))
 	l.Expect(l.log.summary()).NotTo(gomega.ContainElement(gomega.HavePrefix("Discarding")))
+}
+
+// A stream with two replicas has no leader until its lost server is removed, and the removal needs the other
+// server to be ready. That works only because the startup probe accepts a group that has had no leader for a minute.
+func TestLostServerIsReplacedAfterItsOnlyPeerHasRestarted(t *testing.T) {
+	l := startLocalDisks(t, true) // which permits retaining the volume; the Node stays, so the policy does nothing
+	pair := l.addStream("pair", 2, orderCount)
+	lost, survivor := pair[0], pair[1]
+	l.untilSteady("demo")
+
+	l.drain(lost)
+	l.stop(survivor)
+	l.kubelet.MarkSchedulable(survivor + "-0")
+	l.requestLost(lost)
+	l.until("demo", "rejoining", inPhase(v1beta1.RemovalRejoining))
+	l.untilReplaced(lost)
+
+	l.expectOrders()
+	l.use(func(js jetstream.JetStream) error {
+		stream, err := js.Stream(l.Context(), "pair")
+		l.Must(err)
+		members := membersOf(stream.CachedInfo())
+		l.Expect(members).To(gomega.HaveLen(2))
+		return realnats.ReadReplicas(l.Context(), js, "pair", orderCount, members...)
+	})
 }
 
 func TestNothingIsReplacedWhileTheNodeExistsOrReturns(t *testing.T) {
@@ -438,7 +462,7 @@ func TestServerThatIsLostDuringItsRepairIsReplaced(t *testing.T) {
 
 	l.until("demo", "rejoining", inPhase(v1beta1.RemovalRejoining))
 	l.Expect(l.log.reasons()).To(gomega.ContainElement("RepairCancelled"))
-	l.untilReplaced()
+	l.untilReplaced("demo-1")
 	l.expectRepaired(count)
 }
 
@@ -460,7 +484,7 @@ func TestRemediesCompleteTheReplacementOfALostServer(t *testing.T) {
 	l.Expect(l.remedy(observe.GateReady.Name, "kubectl delete pvc/data-demo-1-0 pod/demo-1-0").Discards).
 		To(gomega.BeFalse())
 	l.deleteVolumeAndPod("demo-1")
-	l.untilReplaced()
+	l.untilReplaced("demo-1")
 	l.expectOrders()
 }
 
@@ -582,7 +606,7 @@ func TestAutomaticReplacementSurvivesCrashes(t *testing.T) {
 	t.Logf("%d crashes", crashes)
 
 	l.startController(controllerOptions{automaticRecovery: true})
-	l.untilReplaced()
+	l.untilReplaced("demo-1")
 	l.Eventually(func(g gomega.Gomega) { p.checkPlacement(g, trio...) }).Should(gomega.Succeed())
 	l.Expect(l.cluster("demo").Status.AutomaticRecovery.Actions).To(gomega.HaveLen(1))
 	volume := "/api/v1/persistentvolumes/" + l.volumes["demo-1"]
