@@ -56,6 +56,9 @@ func TestStoppedServerCanBeReplacedAlthoughItsNodeExists(t *testing.T) {
 		"a peer is down":        {func(r *Report, _ *observe.Server) { delete(r.Settled.Servers, "demo-1") }, ""},
 		"never ran":             {func(r *Report, _ *observe.Server) { r.Cluster.Status.Servers = nil }, ""},
 		"missing Secret":        {func(_ *Report, s *observe.Server) { s.MissingSecret = "tls" }, ""},
+		"another is evacuating": {func(r *Report, _ *observe.Server) {
+			r.Cluster.Status.Removals = []v1beta1.RemovalStatus{{Name: "demo-1", Phase: v1beta1.RemovalEvacuating}}
+		}, "by hand"},
 	} {
 		report, stopped, peer := healthy(), server("demo-0", false), server("demo-1", true)
 		running(&peer)
@@ -65,7 +68,7 @@ func TestStoppedServerCanBeReplacedAlthoughItsNodeExists(t *testing.T) {
 		servers(stopped, peer)(&report)
 
 		got := fmt.Sprint(serverRemedies(report, []string{"demo-0"}))
-		isOffered := strings.Contains(got, "If its disk has failed")
+		isOffered := strings.Contains(got, "If its disk has failed") && strings.Contains(got, "exists only on server")
 		if isOffered != (test.want != "") || !strings.Contains(got, test.want) {
 			t.Errorf("%s: %s", name, got)
 		}
@@ -116,7 +119,7 @@ func TestAdviceAfterAWriteErrorDependsOnThePeers(t *testing.T) {
 		"catching up":    {func(r *Report) { lag(r, "demo-1") }, afterPeer, false},
 		"stalled":        {func(r *Report) { stall(r, "demo-1", time.Hour) }, atOnce, false},
 		"damaged":        {damagedUnder("demo-2"), atOnce, false},
-		"damaged leader": {damagedUnder("demo-1"), "move the leader", true},
+		"damaged leader": {damagedUnder("demo-1"), "could copy the damaged leader", true},
 		"lost":           {lost, "then delete the Pod", false},
 		"lost, with memory streams": {func(r *Report) {
 			lost(r)
@@ -124,6 +127,13 @@ func TestAdviceAfterAWriteErrorDependsOnThePeers(t *testing.T) {
 			process.Memory.Used = 1
 			r.Settled.Servers["demo-0"] = process
 		}, "then delete the Pod", true},
+		"unconfirmed damage": {func(r *Report) {
+			var group replicas.Group
+			group.Reason = v1beta1.ReasonMessagesMissing
+			group.Damaged = []string{"demo-1"}
+			group.Intact = []string{"demo-0"}
+			r.Settled.Replicas = map[settled.Group]replicas.Group{{Account: "A", Stream: "S"}: group}
+		}, "avoids this restart", true},
 		"cut off": {func(r *Report) {
 			r.Settled.Groups = []settled.Unsettled{{Reason: v1beta1.ReasonMembersOffline, Servers: []string{"demo-1"}}}
 		}, afterPeer, false},
@@ -135,6 +145,7 @@ func TestAdviceAfterAWriteErrorDependsOnThePeers(t *testing.T) {
 		report, full, peer := healthy(), server("demo-0", false), server("demo-1", true)
 		running(&full)
 		running(&peer)
+		full.StatefulSet.Spec.VolumeClaimTemplates = make([]corev1.PersistentVolumeClaim, 1)
 		full.PVC = &corev1.PersistentVolumeClaim{}
 		servers(full, peer)(&report)
 		report.Settled.Servers["demo-0"] = settled.ServerFacts{Health: settled.Health{WriteFailed: true}}

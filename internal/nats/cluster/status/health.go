@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/catchup"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -93,7 +94,8 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 		for _, peer := range absentPeers(r, failed[0]) {
 			w = w.With(restartRemediesUnlessStopping(r, peer)...)
 		}
-		return w.With(clearWriteError(r, failed[0]))
+		leader := damage.CheckLeader(r.snapshot(), r.Cluster.Status.DamagedStreams, failed[0])
+		return w.With(leader.Remedies...).With(clearWriteError(r, failed[0]))
 	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
 		graceEnd := r.snapshot().Known().Get(names[0]).Pod.DeletionTimestamp.Time
 		return gateShutdown.Closed(joinCauses(causes)).On(names...).Until(graceEnd)
@@ -228,10 +230,17 @@ func lostDiskRemedies(r Report, server observe.Server) []wait.Remedy {
 	}
 
 	const condition = "If its disk has failed or was erased"
-	if removal.WhyUnsupported(r.Cluster, server.Name) != "" {
-		return []wait.Remedy{wait.Do(condition + `, follow "Replace a volume by hand" in the NATS replacement guide`)}
+	replace := removal.LostRemedy(r.Cluster, server, condition)
+	byHand := wait.Do(condition + `, follow "Replace a volume by hand" in the NATS replacement guide`).
+		Discarding(replace.Loss...)
+
+	// A request would be queued behind an evacuation, which in turn waits for this server.
+	evacuating := r.snapshot().ServerInPhase(v1beta1.RemovalEvacuating)
+	isQueued := evacuating != "" && evacuating != server.Name
+	if isQueued || removal.WhyUnsupported(r.Cluster, server.Name) != "" {
+		return []wait.Remedy{byHand}
 	}
-	return []wait.Remedy{removal.LostRemedy(r.Cluster, server, condition)}
+	return []wait.Remedy{replace}
 }
 
 // stallRemedies offers a replacement only if it can start, which needs ready peers, and no repair or removal.

@@ -127,9 +127,9 @@ func deletePod(r Report, server, text string) wait.Remedy {
 	if r.Settled.Servers[server].Memory.Used > 0 && len(absentPeers(r, server)) > 0 {
 		lost = append(lost, loss.Whole("any memory stream whose last running replica is on server", server))
 	}
-	if damage.CheckLeader(snap, r.Cluster.Status.DamagedStreams, server).Blocks() {
-		text += ". Before that, move the leader of each damaged stream to an intact replica"
-		lost = append(lost, loss.Whole("the messages that a damaged leader lacks, on server", server))
+	if w := damage.CheckStop(snap, snap.Known().Get(server)); w.Blocks() {
+		text += ". The operator avoids this restart, because " + w.Cause
+		lost = append(lost, loss.Whole("any messages that the damaged replicas lack, on server", server))
 	}
 
 	return wait.Do(text, "kubectl", "delete", "pod", render.PodName(server), "-n", r.Cluster.Namespace).
