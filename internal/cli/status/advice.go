@@ -158,7 +158,7 @@ func (c *Cluster) advise() {
 	case c.Blocked():
 		c.suggest("Fix the cause above. For all conditions and events, run", "describe", c.Ref())
 	case grace != nil && recoveryCoversAll:
-		c.say("Automatic recovery continues by itself.")
+		c.say(c.recoveryOutlook())
 		c.Next = append(c.Next, grace.Remedies...)
 	case slices.ContainsFunc(c.Members, Member.hasFailed) && recoveryCoversAll:
 		c.say("The recovery continues by itself.")
@@ -176,6 +176,15 @@ func (c *Cluster) advise() {
 	default:
 		c.suggest("If this lasts, check the conditions and events", "describe", c.Ref())
 	}
+}
+
+// recoveryOutlook promises automatic recovery only if it waits for nothing but its grace period.
+func (c *Cluster) recoveryOutlook() string {
+	isBlocker := func(w common.Wait) bool { return w.Gate != autorecovery.GateGracePeriod.Name }
+	if slices.ContainsFunc(wait.Of(c.Waits, autorecovery.Operation), isBlocker) {
+		return "Automatic recovery continues only if the other causes above end."
+	}
+	return "Automatic recovery continues by itself."
 }
 
 // advances reports whether the cluster waits only for long work that has not stalled.

@@ -142,6 +142,9 @@ func TestGracePeriodDoesNotHideAnotherFailure(t *testing.T) {
 	waits := during(autorecovery.Operation, "garage-1", grace)
 	expectStatus(t, "garage", garageIn(waits, up, down, up), "Automatic recovery continues by itself")
 	expectStatus(t, "garage", garageIn(waits, up, down, crashing), "why garage-2 is not ready", "!continues")
+
+	blocker := during(autorecovery.Operation, "garage-1", autorecovery.GateMemberDown.Closed("it is still connected"))
+	expectStatus(t, "garage", garageIn(append(waits, blocker...), up, down, up), "continues only if", "!by itself")
 }
 
 func TestRestartAtTheStartOfADrainIsPlanned(t *testing.T) {

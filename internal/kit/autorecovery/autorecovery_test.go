@@ -108,6 +108,17 @@ func TestLostMemberIsReplacedAfterTheGracePeriod(t *testing.T) {
 	}
 }
 
+func TestBlockedReplacementPromisesNoTime(t *testing.T) {
+	c := newCluster(t)
+	c.lose(0)
+	c.Members[0].Blockers = []wait.Wait{notYet.Closed("a layout is syncing")}
+
+	c.Expect(c.run(time.Minute)).To(gomega.BeEmpty())
+	c.Expect(c.plan.Waits[0].Cause).To(gomega.HaveSuffix("unless the Node returns"))
+	c.Expect(c.run(time.Hour)).To(gomega.BeEmpty())
+	c.Expect(c.plan.Waits[0].Cause).To(gomega.HaveSuffix("automatic recovery is blocked"))
+}
+
 func TestNothingIsReplaced(t *testing.T) {
 	present := fact.Known(localvolume.Location{Volume: "pv", Node: "node0"})
 	for name, tc := range map[string]struct {

@@ -158,7 +158,7 @@ func (c candidate) due() time.Time {
 func (c candidate) waits(closed []wait.Wait, covered bool) []wait.Wait {
 	var waits []wait.Wait
 	if c.need.Action == common.RecoveryReplace {
-		waits = append(waits, c.nodeGone(covered))
+		waits = append(waits, c.nodeGone(closed, covered))
 	}
 	waits = append(waits, closed...)
 
@@ -168,7 +168,7 @@ func (c candidate) waits(closed []wait.Wait, covered bool) []wait.Wait {
 	return wait.Operation{Name: Operation, Step: c.member.Name}.Waits(waits...)
 }
 
-func (c candidate) nodeGone(covered bool) wait.Wait {
+func (c candidate) nodeGone(closed []wait.Wait, covered bool) wait.Wait {
 	cause := fmt.Sprintf("Node %s, which has the volume of %s, no longer exists", c.member.node(), c.member.Name)
 	if !covered {
 		return GateNodeGone.Closed(cause)
@@ -176,6 +176,9 @@ func (c candidate) nodeGone(covered bool) wait.Wait {
 
 	gate := GateGracePeriod
 	gate.Patience += c.due().Sub(c.need.Since.Time)
+	if len(closed) > 0 && c.in.Now.After(c.due()) {
+		return gate.Closed(cause + ", and automatic recovery is blocked")
+	}
 	return gate.Closedf("%s, and automatic recovery replaces the member from %s unless the Node returns",
 		cause, c.due().UTC().Format(time.RFC3339))
 }
