@@ -283,6 +283,35 @@ func TestNodeLostDuringDrain(t *testing.T) {
 	}
 }
 
+// A scale-up leaves rows on their earlier owners. Garage cannot offload them once one of the new owners is lost.
+func TestNodeLostDuringScaleUp(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const node = "garage-storage-2"
+	l, _ := startRecoveries(t, 4, 3)
+	id := l.identities()[node]
+	history := func() (adminapi.LayoutHistory, error) { return l.api(0).GetClusterLayoutHistory(t.Context()) }
+
+	l.scale(l.cluster, 5)
+	l.Eventually(history).WithPolling(50 * time.Millisecond).Should(gomega.HaveField("MinAck", uint64(2)))
+	l.stopForGood(node)
+	l.Eventually(func(g gomega.Gomega) {
+		now, err := history()
+		g.Expect(err).NotTo(gomega.HaveOccurred())
+		delete(now.Trackers, adminapi.NodeID(id))
+		g.Expect(now.Trackers).To(gomega.HaveEach(gomega.HaveField("Sync", uint64(2))))
+	}).Should(gomega.Succeed(), "the survivors sync the new layout")
+
+	l.Must(l.acknowledgeLoss(node, id))
+	l.followAdvice("WaitingForRoleRemoval")
+	l.Eventually(l.waitsAt("QuorumWithoutLostNode", "must send metadata")).Should(gomega.Succeed())
+	l.followAdvice("SettlingLayout")
+	l.Eventually(l.reportsLoss("Completed"), drainTimeout).Should(gomega.Succeed())
+
+	l.stopForGood("garage-storage-0")
+	l.expectReadable(1, 3, 4)
+}
+
 // With two replicas the layout needs the lost node for its quorum, so the user must allow missing data separately.
 func TestLostNodeWithReplicationFactorTwo(t *testing.T) {
 	tier.FullOnly(t)

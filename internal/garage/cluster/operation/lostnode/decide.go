@@ -41,6 +41,9 @@ type Input struct {
 	// Retention has, for each PVC that a replacement releases, what keeps its volume from being retained. That is the
 	// zero Wait once it is retained.
 	Retention map[types.UID]wait.Wait
+	// BlockedOffloads names the nodes that cannot finish their table sync, because they have rows for a lost node.
+	// It is empty while another node is down or can still finish its sync.
+	BlockedOffloads []string
 	// Permitted is true if the operator may act on spec.automaticRecovery.
 	Permitted bool
 	// Started is that of autorecovery.Input.

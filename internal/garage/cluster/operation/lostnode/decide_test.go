@@ -217,6 +217,11 @@ func TestDecide(t *testing.T) {
 		"returns too soon": {all(recorded(2, "Resyncing"), noRole, rebuilt, deleted), `\[\] \[Fencing\] .*erase its disks.*`},
 		"returns later":    {all(recorded(2, "Completed"), noRole), `\[Fence\] \[Completed\] Fencing: .*`},
 
+		"rows for the lost node": {
+			all(fenced, noRole, tracked, func(in *Input) { in.BlockedOffloads = []string{"n0"} }),
+			`\[\] \[SettlingLayout\] .*n0 must send metadata.*allow-missing-data=1`,
+		},
+
 		"release":                 {release, `\[ReleasePVCs\] \[\]`},
 		"release the only copy":   {all(release, factor(1)), blocked + "factor is 1.*"},
 		"release while unhealthy": {all(release, silent("n0")), blocked + "n0 did not report.*"},

@@ -83,13 +83,14 @@ func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot, layout
 	}
 
 	return Input{
-		Snapshot:  snap,
-		Layout:    layoutPlan,
-		Volumes:   locateVolumes(ctx, env.Live, snap),
-		Retention: retention,
-		Permitted: env.AutomaticRecovery,
-		Started:   env.RecoveryStart.Time(env.Clock.Now()),
-		Now:       env.Clock.Now(),
+		Snapshot:        snap,
+		Layout:          layoutPlan,
+		Volumes:         locateVolumes(ctx, env.Live, snap),
+		Retention:       retention,
+		BlockedOffloads: findBlockedOffloads(ctx, env, snap),
+		Permitted:       env.AutomaticRecovery,
+		Started:         env.RecoveryStart.Time(env.Clock.Now()),
+		Now:             env.Clock.Now(),
 	}, nil
 }
 

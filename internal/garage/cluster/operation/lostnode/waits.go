@@ -284,11 +284,15 @@ func (d *decision) awaitLayoutSync(name string) wait.Wait {
 	largestMinority := (render.Factor(d.Cluster) - 1) / 2
 	blocked := missing > largestMinority ||
 		d.anyWitness(func(p observe.Process) bool { return lacksBucketQuorum(p.History, uint64(missing)) })
-	if !blocked || d.Layout.Version == 0 {
-		return gateSync.Closed(cause)
+	isVersionKnown := d.Layout.Version != 0
+	switch {
+	case isVersionKnown && blocked:
+		return gateQuorum.Closed(cause + ". Too few replicas may remain for a quorum").With(observe.SkipDeadNodes(
+			"Continue with them, and lose any data that they lack", d.Cluster, d.Layout.Version))
+	case isVersionKnown && len(d.BlockedOffloads) > 0:
+		return d.awaitOffload(name)
 	}
-	return gateQuorum.Closed(cause + ". Too few replicas may remain for a quorum").With(observe.SkipDeadNodes(
-		"Continue with them, and lose any data that they lack", d.Cluster, d.Layout.Version))
+	return gateSync.Closed(cause)
 }
 
 // lacksBucketQuorum reports whether an old layout version may have too few nodes left to sync buckets and keys. Garage

@@ -55,7 +55,7 @@ func (s *Sampler) Read(ctx context.Context, env step.Env, snap observe.Snapshot,
 
 	nodes := slices.Concat(snap.Nodes, snap.RemoteNodes())
 	workers := observe.Concurrently(nodes, func(node observe.Node) []adminapi.Worker {
-		return listWorkers(ctx, env, snap, node)
+		return ListWorkers(ctx, env, snap, node)
 	})
 
 	history := snap.Newest().History
@@ -71,8 +71,8 @@ func (s *Sampler) Read(ctx context.Context, env step.Env, snap observe.Snapshot,
 	return reading
 }
 
-// listWorkers returns nil if the node does not respond.
-func listWorkers(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) []adminapi.Worker {
+// ListWorkers returns the node's background workers, or nil if it does not respond.
+func ListWorkers(ctx context.Context, env step.Env, snap observe.Snapshot, node observe.Node) []adminapi.Worker {
 	if _, responds := snap.Processes.Verified(node).Get(); !responds && !node.External() {
 		return nil
 	}

@@ -1,0 +1,50 @@
+package lostnode
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+)
+
+func TestOnlyARecentOffloadToALostNodeCounts(t *testing.T) {
+	const ( // as Garage 2.5.0 reports them
+		errors  = ` request succeeded, others returned errors: ["Network error: Not connected: d46c9e5b38f78dff"]`
+		offload = "Could not reach quorum of 4 (sets=None). 0 of 4" + errors
+		sync    = "Could not reach quorum of 3 (sets=Some(2)). 3 of 4" + errors
+		lost    = "d46c9e5b38f78dff0123"
+	)
+
+	for name, test := range map[string]struct {
+		last *adminapi.WorkerError
+		lost string
+		want bool
+	}{
+		"offload":         {&adminapi.WorkerError{Message: offload, SecondsAgo: 55}, lost, true},
+		"long ago":        {&adminapi.WorkerError{Message: offload, SecondsAgo: 571}, lost, false},
+		"to another node": {&adminapi.WorkerError{Message: offload}, "c95065c5991071c40123", false},
+		"sync":            {&adminapi.WorkerError{Message: sync}, lost, false},
+		"no error":        {nil, lost, false},
+	} {
+		if got := failsToOffload(adminapi.Worker{LastError: test.last}, []string{test.lost}); got != test.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestUnsyncedSurvivorsMustAllBeUp(t *testing.T) {
+	var view observe.Process
+	view.History.CurrentVersion = 3
+	view.History.Trackers = map[adminapi.NodeID]adminapi.Tracker{
+		"done": {Sync: 3}, "behind": {Sync: 2}, "lost": {Sync: 2},
+	}
+	view.Status.Nodes = []adminapi.NodeStatus{{ID: "done", Up: true}, {ID: "behind", Up: true}}
+	if got, up := unsyncedSurvivors(view, []string{"lost"}); !up || len(got) != 1 || got[0] != "behind" {
+		t.Errorf("got %v, %t", got, up)
+	}
+
+	view.Status.Nodes[0].Up = false
+	if _, up := unsyncedSurvivors(view, []string{"lost"}); up {
+		t.Error("a survivor that is down was overlooked")
+	}
+}
