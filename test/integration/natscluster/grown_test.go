@@ -39,6 +39,10 @@ func TestVolumeGrownByAnotherToolIsUsed(t *testing.T) {
 		o.(*corev1.PersistentVolumeClaim).Spec.Resources.Requests[corev1.ResourceStorage] = resource.MustParse("40Gi")
 	})
 	l.Eventually(func() string { return l.fileLimits(trio...) }).Should(gomega.Equal("19Gi 38Gi 19Gi "))
+	// The spec has not changed, so the status from before the expansion is steady too.
+	l.until("demo", "aware of the grown volume", func(c *v1beta1.NatsCluster) bool {
+		return len(c.Status.JetStream.GrownVolumes) > 0
+	})
 	status := l.untilSteady("demo").Status.JetStream
 	l.Expect(status.GrownVolumes).To(gomega.HaveExactElements(gomega.HaveField("Server", "demo-1")))
 	l.Expect(status.Limits.MaxFileStore.String()).To(gomega.Equal("19Gi"))
