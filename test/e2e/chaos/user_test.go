@@ -170,15 +170,18 @@ func (r *run) trackWaits(resources []resource) {
 }
 
 // isPremature reports whether a wait needs the user only because the operator's clock is accelerated. Pods and most of
-// Garage's timers are not, so such a wait gets ten real minutes.
+// Garage's timers are not, so such a wait gets the time until its deadline in real minutes, up to ten.
 func (r *run) isPremature(key waitKey, w common.Wait) bool {
-	needsUserAtOnce := w.Deadline != nil && w.Deadline.Equal(&w.Since)
-	if !*shortDelay || !w.NeedsUser || needsUserAtOnce || r.waits[key] != nil {
+	patience := wait.Standstill
+	if w.Deadline != nil {
+		patience = min(patience, w.Deadline.Sub(w.Since.Time))
+	}
+	if !*shortDelay || !w.NeedsUser || patience == 0 || r.waits[key] != nil {
 		return false
 	}
 
 	key.needsUser = false
-	return r.waits[key] == nil || time.Since(r.waits[key].seenAt) < wait.Standstill
+	return r.waits[key] == nil || time.Since(r.waits[key].seenAt) < patience
 }
 
 func (r *run) isRunning(operation string) bool {
