@@ -7,8 +7,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 )
 
 func TestEvacuationNamesTheRestartsThatItDefers(t *testing.T) {
@@ -39,6 +41,27 @@ func TestEvacuationNamesTheRestartsThatItDefers(t *testing.T) {
 		got := meta.FindStatusCondition(Build(report, now).Conditions, v1beta1.ConditionProgressing).Message
 		if want := "removing demo-3 (Evacuating): moving" + test.want; got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestChangesDoNotAskForARepairWhileOneIsRequested(t *testing.T) {
+	damaged := damage.GateRepaired.Closed("corrupt").With(wait.Do("Repair it"))
+	for name, change := range map[string]func(*Report){
+		"removal": func(r *Report) { r.Removal = &removal.Plan{Server: "demo-2", Wait: damaged} },
+		"rollout": func(r *Report) {
+			r.Rollout = &rollout.Plan{Journal: &v1beta1.RolloutStatus{}, Gates: []wait.Wait{damaged}}
+		},
+	} {
+		for want, repair := range map[string]*v1beta1.RepairStatus{
+			"ReplicasRepaired": nil,
+			"OtherOperation":   {Server: "demo-1"},
+		} {
+			next := Build(healthy(), now)
+			next.Repair = repair
+			if got := serverChanges(healthy(change), next, now); len(got) != 1 || got[0].Gate.Name != want {
+				t.Errorf("%s: got %+v, want only the gate %s", name, got, want)
+			}
 		}
 	}
 }

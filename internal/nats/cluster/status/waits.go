@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -114,7 +115,24 @@ func serverChanges(r Report, next v1beta1.NatsClusterStatus, now time.Time) []wa
 	case isRolling(r):
 		beforeRemoval = "the rolling restart"
 	}
-	return slices.Concat(creation, removalWaits(r, beforeRemoval, now), rolloutWaits(r, beforeRollout, now))
+
+	changes := slices.Concat(creation, removalWaits(r, beforeRemoval, now), rolloutWaits(r, beforeRollout, now))
+	if next.Repair != nil {
+		return lists.Map(changes, queueBehindRepair)
+	}
+	return changes
+}
+
+// queueBehindRepair keeps a change from asking for a repair while one is running, because a second would be refused.
+// Damage that the running repair does not cover has its own wait.
+func queueBehindRepair(w wait.Wait) wait.Wait {
+	if w.Gate != damage.GateRepaired {
+		return w
+	}
+
+	queued := step.GateQueued.Closed("waiting for the repair")
+	queued.Operation = w.Operation
+	return queued
 }
 
 // queue reports w as waiting for the leading operation, if there is one and finishing it can open w's gate.
