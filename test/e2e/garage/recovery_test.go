@@ -60,7 +60,9 @@ func followRecovery(f *garageenv.Test) {
 			last = condition.Message
 			f.Logf("%s %s: %s", time.Now().Format(time.TimeOnly), condition.Reason, last)
 		}
-		for _, remedy := range wait.Remedies(wait.Of(cluster.Status.Waits, "Recovery")) {
+		// On the fast clock, a short pause counts as a standstill, whose remedies would restart a surviving node.
+		decisions := slices.DeleteFunc(wait.Of(cluster.Status.Waits, "Recovery"), wait.IsMeasured)
+		for _, remedy := range wait.Remedies(decisions) {
 			command := strings.Join(remedy.Command, " ")
 			if command == "" || ran[command] {
 				continue

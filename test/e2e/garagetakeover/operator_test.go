@@ -224,6 +224,7 @@ func (f *operatorTest) cli(node string, args ...string) (string, error) {
 }
 
 func (f *operatorTest) install() {
+	f.AllowPods(framework.Baseline) // the fixture's operator Pod has no security context
 	f.plugin = filepath.Join(f.TempDir(), "kubectl-holdfast")
 	build := exec.CommandContext(f.Context(), "go", "build", "-C", f.Box.Root, "-o", f.plugin, "./cmd/kubectl-holdfast")
 	if output, err := build.CombinedOutput(); err != nil {

@@ -54,6 +54,10 @@ func (l *drainFixture) recoveryCondition(g gomega.Gomega) metav1.Condition {
 // advice returns the arguments of the command that changes something for a recovery that needs the user, or nil.
 func advice(cluster *v1beta2.GarageCluster, reason string) []string {
 	for _, w := range kitwait.ForUser(kitwait.Of(cluster.Status.Waits, lostnode.Operation)) {
+		if kitwait.IsMeasured(w) { // on the fast clock, a short pause counts as a standstill
+			continue
+		}
+
 		command := w.Remedies[len(w.Remedies)-1].Command
 		if at := slices.Index(command, "-n"); w.Reason == reason && at > 0 && command[1] != "describe" {
 			return slices.Concat(command[1:at], command[at+2:])
