@@ -120,6 +120,7 @@ func TestAdviceAfterAWriteErrorDependsOnThePeers(t *testing.T) {
 		"stalled":        {func(r *Report) { stall(r, "demo-1", time.Hour) }, atOnce, false},
 		"damaged":        {damagedUnder("demo-2"), atOnce, false},
 		"damaged leader": {damagedUnder("demo-1"), "could copy the damaged leader", true},
+		"leader first":   {damagedUnder("demo-1"), "Before that, move the leader", true},
 		"lost":           {lost, "then delete the Pod", false},
 		"lost, with memory streams": {func(r *Report) {
 			lost(r)

@@ -94,8 +94,10 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 		for _, peer := range absentPeers(r, failed[0]) {
 			w = w.With(restartRemediesUnlessStopping(r, peer)...)
 		}
-		leader := damage.CheckLeader(r.snapshot(), r.Cluster.Status.DamagedStreams, failed[0])
-		return w.With(leader.Remedies...).With(clearWriteError(r, failed[0]))
+		if misled := damage.UnderDamagedLeaders(r.snapshot(), failed[0]); len(misled) > 0 {
+			w = w.With(damage.StepDown(misled[0].GroupReference, failed[0]))
+		}
+		return w.With(clearWriteError(r, failed[0]))
 	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
 		graceEnd := r.snapshot().Known().Get(names[0]).Pod.DeletionTimestamp.Time
 		return gateShutdown.Closed(joinCauses(causes)).On(names...).Until(graceEnd)

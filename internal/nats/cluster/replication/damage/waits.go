@@ -257,14 +257,25 @@ func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
 // CheckLeader blocks the restart of an intact follower of a damaged leader, whose gaps it could copy as it catches up.
 func CheckLeader(snap observe.Snapshot, damage []v1beta1.DamagedStream, server string) wait.Wait {
 	for _, d := range damage {
-		leader := snap.Settled.Replicas[d.GroupReference].Leader
-		if replicas.LacksMessages(d.Reason) && slices.Contains(d.Damaged, leader) && slices.Contains(d.Intact, server) {
+		if followsDamagedLeader(snap, d, server) {
 			w := Wait(snap.Cluster, d)
 			w.Cause = server + " could copy the damaged leader of " + w.Cause
 			return w.With(StepDown(d.GroupReference, server))
 		}
 	}
 	return wait.Wait{}
+}
+
+// UnderDamagedLeaders returns every stream for which CheckLeader blocks the server's restart.
+func UnderDamagedLeaders(snap observe.Snapshot, server string) []v1beta1.DamagedStream {
+	return lists.Filter(snap.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
+		return followsDamagedLeader(snap, d, server)
+	})
+}
+
+func followsDamagedLeader(snap observe.Snapshot, d v1beta1.DamagedStream, server string) bool {
+	leader := snap.Settled.Replicas[d.GroupReference].Leader
+	return replicas.LacksMessages(d.Reason) && slices.Contains(d.Damaged, leader) && slices.Contains(d.Intact, server)
 }
 
 // checkFindings blocks if blocks is true for any group in the latest observation.
