@@ -93,7 +93,9 @@ func failsToOffload(worker adminapi.Worker, lost []string) bool {
 
 // awaitOffload offers the way out of a blocked offload.
 func (d *decision) awaitOffload(name string) wait.Wait {
-	const check = "On each of these nodes, wait until the sync workers' queues have not shrunk for five minutes"
+	// A sync worker tries its queued partitions in turn, and any success resets its consecutive errors.
+	const check = "On each of these nodes, wait until only failing partitions are left, so that no sync worker's Queue " +
+		"exceeds its Consec, which rises about once a minute"
 	inspect := layout.NewAdvisor(d.Snapshot).Garage(check, d.BlockedOffloads[0], "worker", "list")
 	skip := observe.SkipDeadNodes("Then end the layout change. Objects that are not synced yet can be missing",
 		d.Cluster, d.Layout.Version)
