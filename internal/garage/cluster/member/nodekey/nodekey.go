@@ -35,7 +35,7 @@ const noTask = ""
 // therefore neither recorded nor given a role.
 func Flush(ctx context.Context, env step.Env, snap observe.Snapshot) {
 	for _, node := range snap.Nodes {
-		task := keyTask(snap, node, env.Clock.Now())
+		task := keyTask(snap, node)
 		done, err := runTask(ctx, env, snap, node, task)
 		if task == metadatadir.TaskFlush && !done {
 			snap.Processes[node.Name()] = fact.Unknown[observe.Process]("its new node key is being flushed to disk")
@@ -63,13 +63,13 @@ func restart(ctx context.Context, env step.Env, node observe.Node) error {
 }
 
 // keyTask returns the task that the node's key needs, or noTask.
-func keyTask(snap observe.Snapshot, node observe.Node, now time.Time) string {
+func keyTask(snap observe.Snapshot, node observe.Node) string {
 	if node.Pod == nil || observe.RecordedID(node.GarageNode) != "" || render.EphemeralMetadata(node.Pod.Spec) {
 		return noTask
 	}
 
 	process, responds := snap.Processes.Of(node.Name()).Get()
-	mayBeUnflushed := process.Started.IsZero() || now.Sub(process.Started) < writeBack
+	mayBeUnflushed := process.Uptime < writeBack // also if the uptime is unknown
 	crash := node.LastCrash()
 	keyIsCorrupt := crash != nil && strings.Contains(crash.Message, "Corrupt node_key")
 	switch {
