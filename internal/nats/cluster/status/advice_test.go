@@ -128,6 +128,12 @@ func TestAdviceAfterAWriteErrorDependsOnThePeers(t *testing.T) {
 			process.Memory.Used = 1
 			r.Settled.Servers["demo-0"] = process
 		}, "then delete the Pod", true},
+		"a repair keeps the leader": {func(r *Report) {
+			damagedUnder("demo-1")(r)
+			r.Cluster.Status.Repair = &v1beta1.RepairStatus{Groups: []v1beta1.RepairedGroup{
+				{GroupReference: r.Cluster.Status.DamagedStreams[0].GroupReference, Keep: []string{"demo-1"}},
+			}}
+		}, "delete the Pod. The operator avoids", true},
 		"unconfirmed damage": {func(r *Report) {
 			var group replicas.Group
 			group.Reason = v1beta1.ReasonMessagesMissing

@@ -79,7 +79,7 @@ func removing(r Report, waits common.Waits) metav1.Condition {
 	}
 
 	switch {
-	case plan.Blocked():
+	case plan.Blocked() && wait.NeedsUser(waits): // a repair or a recovery may be opening the gate
 		value = metav1.ConditionFalse
 		reason = blocked
 	case plan.Wait.Gate == step.GatePaused:

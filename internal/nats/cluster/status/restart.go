@@ -128,8 +128,8 @@ func deletePod(r Report, server, text string) wait.Remedy {
 		lost = append(lost, loss.Whole("any memory stream whose last running replica is on server", server))
 	}
 	if misled := damage.UnderDamagedLeaders(snap, server); len(misled) > 0 {
-		names := lists.Map(misled, func(d v1beta1.DamagedStream) string { return d.Stream })
-		text += ". Before that, move the leader of stream " + msgfmt.Names(names) + " to an intact replica"
+		names := lists.Map(misled, func(d v1beta1.DamagedStream) string { return r.Settled.Replicas[d.GroupReference].Title })
+		text += ". Before that, move the leader of " + msgfmt.Names(names) + " to an intact replica"
 	}
 	if w := damage.CheckStop(snap, snap.Known().Get(server)); w.Blocks() {
 		text += ". The operator avoids this restart, because " + w.Cause

@@ -127,6 +127,9 @@ func (r Result) Waits(snap observe.Snapshot, repair *v1beta1.RepairStatus, exami
 		}
 
 		w := Wait(cluster, d)
+		if repair != nil {
+			w.Cause += "; another repair can start when that of " + repair.Server + " has ended"
+		}
 		if awaitsFirstExamination(snap, d) {
 			w = GateExamined.Closed(d.Message + "; scanning the other replicas").On(d.Damaged...).
 				Measuring(examined).With(ScanAgain(cluster))
@@ -266,10 +269,18 @@ func CheckLeader(snap observe.Snapshot, damage []v1beta1.DamagedStream, server s
 	return wait.Wait{}
 }
 
-// UnderDamagedLeaders returns every stream for which CheckLeader blocks the server's restart.
+// UnderDamagedLeaders returns every stream for which CheckLeader blocks the server's restart, unless a repair keeps
+// the replica of its leader.
 func UnderDamagedLeaders(snap observe.Snapshot, server string) []v1beta1.DamagedStream {
 	return lists.Filter(snap.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
-		return followsDamagedLeader(snap, d, server)
+		return followsDamagedLeader(snap, d, server) && !isLeaderKept(snap, d.GroupReference)
+	})
+}
+
+func isLeaderKept(snap observe.Snapshot, id settled.Group) bool {
+	repair := snap.Cluster.Status.Repair
+	return repair != nil && slices.ContainsFunc(repair.Groups, func(g v1beta1.RepairedGroup) bool {
+		return g.GroupReference == id && slices.Contains(g.Keep, snap.Settled.Replicas[id].Leader)
 	})
 }
 
