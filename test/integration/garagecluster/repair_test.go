@@ -159,6 +159,25 @@ func TestRepairKilledAtEveryWrite(t *testing.T) {
 	l.expectRebuilt()
 }
 
+func TestNodeThatARepairCannotStartIsReplaced(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const node = "garage-storage-2"
+	l, _ := startRecoveries(t, 3, 3)
+	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+	l.overwrite("node_key", 0, node)
+	l.Eventually(func() *bool { return l.nodes()[node].Status.Connected }).ShouldNot(gomega.HaveValue(gomega.BeTrue()))
+	l.kubectl(observe.Node{GarageNode: new(l.nodes()[node])}.RepairRequest().Remedy("").Command[1:])
+	l.Eventually(func() any { return l.nodes()[node].Status.Repair.Step }).
+		Should(gomega.BeEquivalentTo(v1beta1.RepairCatchingUp))
+
+	l.followAdvice(v1beta2.ReasonRepairingMetadata)
+	l.followAdvice("WaitingForReplacement")
+	l.followAdvice(v1beta2.ReasonRecoveryBlocked)
+	l.Eventually(l.recovered).Should(gomega.Succeed())
+	l.expectRebuilt()
+}
+
 // With two replicas, the empty one alone answers reads.
 func TestRefillWaitsForConsentToStaleReads(t *testing.T) {
 	tier.FullOnly(t)

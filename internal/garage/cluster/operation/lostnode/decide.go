@@ -179,9 +179,18 @@ func Decide(in Input) Plan {
 
 func (d *decision) reportRepairs() {
 	for _, node := range d.WithoutLost().Nodes {
-		if w := metadatarepair.Wait(d.Snapshot, node, d.Now); w.Blocks() {
-			d.report(node, w)
+		w := metadatarepair.Wait(d.Snapshot, node, d.Now)
+		if !w.Blocks() {
+			continue
 		}
+
+		// A repair does not help if another file is damaged, such as the node's key.
+		stillCrashes := node.Repairing() && !node.StoppedForRepair() && node.LastCrash() != nil
+		if stillCrashes && len(d.witnesses) > 0 {
+			w.Cause = node.Name() + " still crashes, although its metadata database was replaced"
+			w = w.With(d.replaceRemedy(node))
+		}
+		d.report(node, w)
 	}
 }
 
