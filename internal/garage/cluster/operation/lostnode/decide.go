@@ -184,11 +184,9 @@ func (d *decision) reportRepairs() {
 			continue
 		}
 
-		// A repair does not help if another file is damaged, such as the node's key.
-		stillCrashes := node.Repairing() && !node.StoppedForRepair() && node.LastCrash() != nil
-		if stillCrashes && len(d.witnesses) > 0 {
+		if crashesAfterRepair(node) {
 			w.Cause = node.Name() + " still crashes, although its metadata database was replaced"
-			w = w.With(d.replaceRemedy(node))
+			w = w.With(d.remediesAfterRepair(node)...)
 		}
 		d.report(node, w)
 	}

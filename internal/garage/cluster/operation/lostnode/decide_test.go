@@ -432,3 +432,32 @@ func TestKeptPVCIsOfferedUpOnlyIfTheOtherRecoveryIsStuck(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceForACrashAfterARepair(t *testing.T) {
+	repairedFrom := func(snapshot string) change {
+		return all(crashed("panic"), annotated(2, v1beta2.AnnotationRepairMetadata, "token"), func(in *Input) {
+			journal := &in.Nodes[2].GarageNode.Status.Repair
+			journal.Step, journal.Snapshot = v1beta1.RepairCatchingUp, snapshot
+		})
+	}
+	outOfMemory := func(in *Input) { in.Nodes[2].LastCrash().Reason = "OOMKilled" }
+
+	for name, c := range map[string]struct {
+		change change
+		// want has a part of each remedy that follows the one to inspect the Pod.
+		want []string
+	}{
+		"refilled":       {repairedFrom(""), []string{"replace the node"}},
+		"restored":       {repairedFrom("2029-12-31T23:00:00Z"), []string{"an older snapshot", "replace the node"}},
+		"no other nodes": {all(repairedFrom(""), silent("n0"), silent("n1")), []string{"restore a backup"}},
+		"out of memory":  {all(repairedFrom("2029-12-31T23:00:00Z"), outOfMemory), nil},
+	} {
+		in := healthy()
+		c.change(in)
+		plan := Decide(*in)
+		got := plan.Waits()[0].Remedies[1:]
+		if !slices.EqualFunc(got, c.want, func(r wait.Remedy, part string) bool { return strings.Contains(r.Text, part) }) {
+			t.Errorf("%s: the remedies are %v, want %q", name, got, c.want)
+		}
+	}
+}

@@ -158,6 +158,22 @@ func dataProblem(node observe.Node) string {
 	return ""
 }
 
+// crashesAfterRepair reports whether Garage fails on its new database. Running out of memory is no sign of damage.
+func crashesAfterRepair(node observe.Node) bool {
+	crash := node.LastCrash()
+	return node.Repairing() && !node.StoppedForRepair() && crash != nil && crash.Reason != "OOMKilled"
+}
+
+// remediesAfterRepair returns what is left to try, with the least loss first. The restored snapshot can be damaged,
+// and so can a file that no repair replaces, such as the node's key.
+func (d *decision) remediesAfterRepair(node observe.Node) (remedies []wait.Remedy) {
+	if node.GarageNode.Status.Repair.Snapshot != "" {
+		remedies = append(remedies, node.RepairRequest().Withdraw(
+			"The snapshot may be damaged too. To repeat the repair with an older snapshot, first cancel this one"))
+	}
+	return append(remedies, d.replaceRemedy(node))
+}
+
 // replaceRemedy returns the remedy of declaring the node lost, or explains why that is not possible now.
 func (d *decision) replaceRemedy(node observe.Node) wait.Remedy {
 	if len(d.witnesses) == 0 {
