@@ -252,7 +252,7 @@ func TestServersGainTheSidecarAtTheirNextRestart(t *testing.T) {
 	}
 	from := l.mark()
 	upgrade("controller:2")
-	l.Expect(l.plugin("verify demo --yes --timeout=2m")).To(gomega.MatchRegexp(`(?s)^exit 3.*next restart`))
+	l.Expect(l.plugin("verify demo --yes --timeout=2m")).To(gomega.MatchRegexp(`(?s)^exit 3.*next rolling restart`))
 	l.untilSteady("demo")
 	expect("")
 
