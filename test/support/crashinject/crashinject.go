@@ -256,7 +256,9 @@ func (v *Victim) Through(next http.RoundTripper) http.RoundTripper {
 		if request.URL.Query().Get("dryRun") != "" {
 			verb = Try
 		}
-		v.journalled(request)
+		if !v.IsDead() { // a dead controller derives its status from failed reads, and that status is never stored
+			v.journalled(request)
+		}
 		return v.carry(next, request, verb, v.named(objectOf(request)))
 	})
 }
