@@ -107,7 +107,7 @@ func TestFailedCancellationDeletesNoObject(t *testing.T) {
 	f.startOperator(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(request *http.Request) (*http.Response, error) {
 			if request.Method == http.MethodPost && endpointOf(request) == "garagebuckets" {
-				return nil, errors.New("refused")
+				return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: request}, nil
 			}
 			return next.RoundTrip(request)
 		})
