@@ -24,6 +24,9 @@ const (
 	groupReserve = 96
 	// dispatchers is the number of workers that no lane can take, so that new requests always reach their lanes.
 	dispatchers = 4
+	// oldestFirstEvery is how often a tenant's turn goes to its oldest request, whatever the priority. Otherwise a few
+	// objects that are always due would keep the others from being reconciled at all.
+	oldestFirstEvery = 4
 )
 
 // A Lane is a set of requests that can delay each other.
@@ -77,8 +80,10 @@ type shareKey struct {
 
 // A share counts the tickets of a group, a lane or a tenant.
 type share struct {
-	key                        shareKey
-	tickets, running, lastTurn int
+	key              shareKey
+	tickets, running int
+	// turns counts the share's admissions, and lastTurn is Queue.turn at the latest one.
+	turns, lastTurn int
 }
 
 // New returns a queue, and the options for the one controller that uses it. options.MaxConcurrentReconciles becomes
@@ -221,6 +226,7 @@ func (q *Queue[T]) admit(t *ticket[T]) {
 	q.turn++
 	for _, s := range t.shares {
 		s.running++
+		s.turns++
 		s.lastTurn = q.turn
 	}
 }
@@ -277,6 +283,7 @@ func (q *Queue[T]) next() (best *ticket[T]) {
 }
 
 // precedes prefers the group, lane and tenant with fewer workers, and then the one whose last turn is longer ago.
+// Within a tenant, the priority usually decides. other must have arrived before t.
 func (t *ticket[T]) precedes(other *ticket[T]) bool {
 	for level, a := range t.shares {
 		b := other.shares[level]
@@ -288,5 +295,8 @@ func (t *ticket[T]) precedes(other *ticket[T]) bool {
 		}
 		return a.lastTurn < b.lastTurn
 	}
-	return t.priority > other.priority
+
+	nextTurn := t.shares[tenantLevel].turns + 1
+	oldestFirst := nextTurn%oldestFirstEvery == 0
+	return !oldestFirst && t.priority > other.priority
 }

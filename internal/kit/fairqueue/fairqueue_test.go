@@ -128,3 +128,21 @@ func TestAReconcileChangesLanesWhenTheControllerIsFull(t *testing.T) {
 		}
 	})
 }
+
+// The objects that exist when the operator starts have a low priority, and a requeued request keeps its priority.
+func TestBusyObjectsDoNotStarveALowPriority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, 1)
+		running := f.add(0, "///busy1", "///busy2")[0]
+		f.add(-1, "///quiet")
+		for range 10 {
+			finished := running
+			running = f.finish(finished)[0]
+			if running == "///quiet" {
+				return
+			}
+			f.add(0, finished)
+		}
+		t.Error("the request with the low priority did not start")
+	})
+}
