@@ -17,6 +17,7 @@ import (
 
 	"github.com/onsi/gomega"
 	"golang.org/x/crypto/blake2b"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -29,6 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realgarage"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -212,11 +214,19 @@ func TestFullyReplicatedDoesNotFlap(t *testing.T) {
 func TestBlockRepairNeedsAnIntactDatabase(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
-	l, _ := startRecoveries(t, 3, 3)
+	l, stop := startRecoveries(t, 3, 3)
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
+
+	// The operator stops too. A node that it saw without peers, while their Pods still ran, would count as cut off.
+	stop()
 	for _, pod := range threePods {
 		l.kubelet.Kill(pod)
 	}
+	for _, pod := range threePods {
+		restarts := func() int32 { return observe.Node{Pod: env.Get(l, pod, &corev1.Pod{})}.Restarts() }
+		l.Eventually(restarts).Should(gomega.BeEquivalentTo(1))
+	}
+	l.startController(controllerOptions{clock: l.clock})
 	l.awaitReplication(v1beta2.ReasonRestoringReplicas)
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
 	l.Expect(l.blockRepairs(3)).To(gomega.HaveEach(0))
