@@ -440,6 +440,7 @@ func TestAdviceForACrashAfterARepair(t *testing.T) {
 			journal.Step, journal.Snapshot = v1beta1.RepairCatchingUp, snapshot
 		})
 	}
+	restored := repairedFrom("2029-12-31T23:00:00Z")
 	outOfMemory := func(in *Input) { in.Nodes[2].LastCrash().Reason = "OOMKilled" }
 
 	for name, c := range map[string]struct {
@@ -448,9 +449,9 @@ func TestAdviceForACrashAfterARepair(t *testing.T) {
 		want []string
 	}{
 		"refilled":       {repairedFrom(""), []string{"replace the node"}},
-		"restored":       {repairedFrom("2029-12-31T23:00:00Z"), []string{"an older snapshot", "replace the node"}},
+		"restored":       {restored, []string{"an older snapshot", "request another", "replace the node"}},
 		"no other nodes": {all(repairedFrom(""), silent("n0"), silent("n1")), []string{"restore a backup"}},
-		"out of memory":  {all(repairedFrom("2029-12-31T23:00:00Z"), outOfMemory), nil},
+		"out of memory":  {all(restored, outOfMemory), nil},
 	} {
 		in := healthy()
 		c.change(in)

@@ -168,8 +168,11 @@ func crashesAfterRepair(node observe.Node) bool {
 // and so can a file that no repair replaces, such as the node's key.
 func (d *decision) remediesAfterRepair(node observe.Node) (remedies []wait.Remedy) {
 	if node.GarageNode.Status.Repair.Snapshot != "" {
-		remedies = append(remedies, node.RepairRequest().Withdraw(
-			"The snapshot may be damaged too. To repeat the repair with an older snapshot, first cancel this one"))
+		request := node.RepairRequest()
+		remedies = []wait.Remedy{
+			request.Withdraw("The snapshot may be damaged too. To try an older snapshot, first cancel this repair"),
+			request.Remedy("Once it has ended, request another"),
+		}
 	}
 	return append(remedies, d.replaceRemedy(node))
 }
