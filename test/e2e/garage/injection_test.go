@@ -61,7 +61,7 @@ func TestDrainAndMigrationUnderSidecarInjection(t *testing.T) {
 	f.Must(load.EndWithEnough(ctx))
 	f.ExpectReadThrough(f.VerifyLoad(load), 2)
 
-	want := []string{"listing", "probe-metadata", "purge-cluster-layout", "sample-blocks"}
+	want := []string{"flush-node-key", "listing", "probe-metadata", "purge-cluster-layout", "sample-blocks"}
 	if got := outlived(); !slices.Equal(got, want) {
 		t.Errorf("the sidecar outlived the tasks %v, want %v", got, want)
 	}
