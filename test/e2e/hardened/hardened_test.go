@@ -8,6 +8,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -77,8 +78,9 @@ func backUpAndRestore(u user) {
 	u.kubectl("delete natsstream/orders --timeout=3m")
 	garage.deleteObjects()
 	u.holdfast(0, "restore --timeout=8m -f "+u.sample("backup-quickstart-restore.yaml"))
+	nats.checkMessages() // first, because it moves the leader, which the status would record only at the next resync
 	nats.applyStream()
-	nats.checkMessages()
+	u.kubectl(fmt.Sprint("wait natsstream/orders --timeout=1m --for=jsonpath={.status.server.messages}=", messages))
 	garage.checkObjects()
 }
 
