@@ -47,12 +47,14 @@ func (a Access) DamagedReplicas(ctx context.Context, account Account) (map[strin
 func addDamage(damaged map[string][]string, listed []clusterv1beta1.DamagedStream) {
 	listed = slices.DeleteFunc(listed, func(s clusterv1beta1.DamagedStream) bool { return s.Consumer != "" })
 	for _, stream := range listed {
-		created, _ := time.Parse(time.RFC3339Nano, stream.Created) // or it matches no stream
-		id := task.StreamID(stream.Stream, created)
-		damaged[id] = lists.Unique(slices.Concat(stream.Damaged, replicas.Faulty(stream)))
+		servers := lists.Unique(slices.Concat(stream.Damaged, replicas.Faulty(stream)))
 		noneIntact := stream.Reason == clusterv1beta1.ReasonFilesDamaged && len(stream.Intact) == 0
 		if len(stream.Damaged) == 0 || noneIntact {
-			damaged[id] = []string{task.Any}
+			servers = []string{task.Any}
+		}
+
+		for _, created := range replicas.CreationTimes(stream) {
+			damaged[streamID(stream.Stream, created)] = servers
 		}
 		if len(listed) == clusterv1beta1.MaxDamagedStreams { // these servers may have more damage than the list shows
 			damaged[task.Any] = append(damaged[task.Any], stream.Damaged...)
@@ -64,7 +66,11 @@ func addDamage(damaged map[string][]string, listed []clusterv1beta1.DamagedStrea
 // keep the earlier copies, which are the only ones with those messages.
 func addLoss(damaged map[string][]string, lost clusterv1beta1.MessageLoss) {
 	for _, stream := range lost.Streams {
-		created, _ := time.Parse(time.RFC3339Nano, stream.Created) // or it matches no stream
-		damaged[task.StreamID(stream.Name, created)] = []string{task.Any}
+		damaged[streamID(stream.Name, stream.Created)] = []string{task.Any}
 	}
+}
+
+func streamID(name, created string) string {
+	at, _ := time.Parse(time.RFC3339Nano, created) // or it matches no stream
+	return task.StreamID(name, at)
 }

@@ -32,3 +32,18 @@ func TestStreamThatLostMessagesCountsAsDamaged(t *testing.T) {
 	g.Expect(access.DamagedReplicas(t.Context(), Account{Name: client.ObjectKey{Namespace: "shop"}})).
 		To(gomega.Equal(map[string][]string{task.StreamID("orders", created): {task.Any}}))
 }
+
+func TestDamageOfARestoredStreamIsFoundUnderEitherCreationTime(t *testing.T) {
+	damaged := map[string][]string{}
+	addDamage(damaged, []clusterv1beta1.DamagedStream{{
+		GroupReference: clusterv1beta1.GroupReference{Stream: "orders"},
+		Created:        "1970-01-01T00:00:01Z",
+		OtherCreated:   "1970-01-01T00:00:02Z",
+		Damaged:        []string{"demo-1"},
+	}})
+
+	gomega.NewWithT(t).Expect(damaged).To(gomega.Equal(map[string][]string{
+		task.StreamID("orders", time.Unix(1, 0)): {"demo-1"},
+		task.StreamID("orders", time.Unix(2, 0)): {"demo-1"},
+	}))
+}

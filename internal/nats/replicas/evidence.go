@@ -187,6 +187,14 @@ func Faulty(d v1beta1.DamagedStream) (servers []string) {
 	return servers
 }
 
+// CreationTimes returns the times that identify the stream of an entry. A restored stream can have two.
+func CreationTimes(d v1beta1.DamagedStream) []string {
+	if d.OtherCreated == "" {
+		return []string{d.Created}
+	}
+	return []string{d.Created, d.OtherCreated}
+}
+
 // Faultless returns the intact servers on which no scan has found damage. Damage to Raft sets its sides without scans.
 func Faultless(d v1beta1.DamagedStream) []string {
 	return lists.Filter(d.Intact, func(server string) bool { return ScanOf(d, server).Damage == "" })

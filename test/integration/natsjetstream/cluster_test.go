@@ -63,15 +63,23 @@ func TestSamplesWorkOnACluster(t *testing.T) {
 	f.Eventually(f.events).Should(gomega.ContainElement("orders DriftCorrected"))
 }
 
-func TestCLIShowsDeclaredConfig(t *testing.T) {
-	f, _ := startQuickstart(t)
+// natsCLI runs the nats command, and returns its output.
+func (f *fixture) natsCLI(args ...string) []byte {
+	f.Helper()
 	cli := os.Getenv("HOLDFAST_NATS_CLI")
 	f.Expect(cli).NotTo(gomega.BeEmpty(), "HOLDFAST_NATS_CLI is not set; run the test through make")
-	cmd := exec.CommandContext(t.Context(), cli, "-s", f.servers[0].Client, "--timeout=30s", "stream",
-		"info", "ORDERS", "-j")
-	cmd.Env, cmd.Stderr = []string{"HOME=" + t.TempDir()}, t.Output()
+
+	cmd := exec.CommandContext(f.Context(), cli, append([]string{"-s", f.servers[0].Client, "--timeout=30s"}, args...)...)
+	cmd.Env = []string{"HOME=" + f.TempDir()}
+	cmd.Stderr = f.Output()
 	out, err := cmd.Output()
 	f.Must(err)
+	return out
+}
+
+func TestCLIShowsDeclaredConfig(t *testing.T) {
+	f, _ := startQuickstart(t)
+	out := f.natsCLI("stream", "info", "ORDERS", "-j")
 	var shown jetstream.StreamInfo
 	f.Must(json.Unmarshal(out, &shown))
 	f.Expect(shown.Config).To(gomega.And(

@@ -45,6 +45,37 @@ func TestStreamThatNATSRecreatesEmptyIsALoss(t *testing.T) {
 	f.expectMessages("lost", 10)
 }
 
+// The server that receives a restored stream reports another creation time than the stream that NATS recreates.
+func TestRestoredStreamThatNATSRecreatesEmptyIsALoss(t *testing.T) {
+	f, orders := startQuickstart(t)
+	f.publish("orders.paid", 5)
+	f.Eventually(f.status).WithArguments(orders).Should(gomega.HaveField("Server.Checkpoint.Sequence", int64(5)))
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	f.natsCLI("backup", "stream", "ORDERS", backup)
+	f.Must(f.js.DeleteStream(t.Context(), "ORDERS"))
+	f.await(orders, "Ready=False/DataLossSuspected")
+	f.natsCLI("backup", "restore", "stream", backup)
+	restored := f.edit(orders, "description: restored", synced).Server
+
+	for _, server := range f.servers {
+		f.Must(server.Kill())
+	}
+	for _, server := range f.servers {
+		store := filepath.Join(server.Config["jetstream"].(map[string]any)["store_dir"].(string), "jetstream")
+		raftGroups, err := filepath.Glob(filepath.Join(store, "$SYS", "_js_", "S-*"))
+		f.Must(err)
+		for _, dir := range append(raftGroups, filepath.Join(store, "$G", "streams", "ORDERS")) {
+			f.Must(os.RemoveAll(dir))
+		}
+		f.Must(server.Start())
+	}
+
+	f.await(orders, "Ready=False/DataLossSuspected", "started over")
+	f.js = f.dial()
+	f.Expect(f.stream("ORDERS").Created.UTC().Format(time.RFC3339Nano)).NotTo(gomega.BeEquivalentTo(restored.Created))
+}
+
 // wipe restarts a server without the files of one stream.
 func (f *fixture) wipe(server *realnats.Server, stream string) {
 	f.Helper()

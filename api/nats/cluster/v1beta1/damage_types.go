@@ -44,6 +44,12 @@ type DamagedStream struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=40
 	Created string `json:"created,omitempty"`
+	// otherCreated is a second creation time, which is set if the replicas disagree. The server that received a
+	// restored stream has its own until it restarts. Either time identifies the stream.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=40
+	OtherCreated string `json:"otherCreated,omitempty"`
 	// reason is MessagesMissing, FilesDamaged, ReplicasDiffer, ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
 	// +required
 	// +kubebuilder:validation:MinLength=1

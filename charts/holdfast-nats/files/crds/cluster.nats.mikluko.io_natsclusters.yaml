@@ -3968,6 +3968,13 @@ spec:
                       maxLength: 1024
                       minLength: 1
                       type: string
+                    otherCreated:
+                      description: |-
+                        otherCreated is a second creation time, which is set if the replicas disagree. The server that received a
+                        restored stream has its own until it restarts. Either time identifies the stream.
+                      maxLength: 40
+                      minLength: 1
+                      type: string
                     reason:
                       description: reason is MessagesMissing, FilesDamaged, ReplicasDiffer,
                         ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 // GateIntact waits for the repair of a stream whose replicas differ, before any of them is moved or removed.
@@ -61,7 +62,7 @@ func (d Damage) Includes(cluster, stream string, created v1beta1.Timestamp) bool
 		listed := c.Status.DamagedStreams
 		full := len(listed) == clusterv1beta1.MaxDamagedStreams && listed[len(listed)-1].Consumer == ""
 		return full || slices.ContainsFunc(listed, func(s clusterv1beta1.DamagedStream) bool {
-			return s.Stream == stream && s.Created == string(created)
+			return s.Stream == stream && slices.Contains(replicas.CreationTimes(s), string(created))
 		})
 	})
 }

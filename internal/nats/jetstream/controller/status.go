@@ -247,11 +247,13 @@ func (s *session) serverStatus() v1beta1.ServerStatus {
 	server := s.seen.server
 	last := s.Status.Server
 	server.ImmutableFields = s.memo.immutable
-	if server.Created != last.Created {
+	if !s.seen.contents.IsSameStream(last) {
 		return server
 	}
 	server.HadMessages = cmp.Or(server.HadMessages, last.HadMessages)
-	isRestored := last.Emptied != nil
+
+	mayBeRestored := server.Created != last.Created || s.Ready().Reason == v1beta1.ReasonDataLossSuspected
+	isRestored := last.Emptied != nil || (mayBeRestored && s.seen.contents.Authoritative)
 	if server.Checkpoint.Sequence <= last.Checkpoint.Sequence && !isRestored {
 		server.Checkpoint = last.Checkpoint
 	}

@@ -251,6 +251,7 @@ func (s *session) create(ctx context.Context, next lifecycle.Step) (*jsapi.Info,
 	case ptr.Deref(s.Status.Server.HadMessages, false):
 		s.Events.Warning(s.Object, nil, "Recreated", "Create",
 			fmt.Sprintf("The %s was lost with its messages. Created an empty one.", s.Title()))
+		s.Status.Server = v1beta1.ServerStatus{}
 	case s.IsApplied():
 		s.drift = fmt.Sprintf("The %s was deleted outside Kubernetes. The controller created it again.", s.Title())
 		s.Events.Action(s.Object, nil, "Created", "Create", fmt.Sprintf("Created %s.", s.Title()))

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -47,13 +48,25 @@ func (c Contents) Checkpoint() v1beta1.Checkpoint {
 	}
 }
 
+// IsSameStream reports whether the reply is about the stream in the status, and not about a later one with its name.
+// The creation time can change with the leader, because the server that received a restored stream has its own. But
+// a stream that replaced it would be newer than anything in the status.
+func (c Contents) IsSameStream(last v1beta1.ServerStatus) bool {
+	if c.Created == last.Created {
+		return true
+	}
+	created, err := time.Parse(time.RFC3339, string(c.Created))
+	seen, _ := time.Parse(time.RFC3339, string(cmp.Or(last.Checkpoint.Time, last.Created))) // or nothing is before it
+	return err == nil && created.Before(seen)
+}
+
 // IsEmptied reports whether the stream has started over since the status last was recorded. When a clustered stream
 // loses all replicas, NATS creates it again with the same configuration and creation time, and from the first sequence
 // number. Purges, limits and acknowledgements never lower a sequence number.
 //
 // A message from before the checkpoint proves the opposite, as after a restore or from a replica that is behind.
 func (c Contents) IsEmptied(last v1beta1.ServerStatus) bool {
-	if c.Created != last.Created || !ptr.Deref(last.HadMessages, false) {
+	if !c.IsSameStream(last) || !ptr.Deref(last.HadMessages, false) {
 		return false
 	}
 

@@ -123,6 +123,30 @@ func TestMayDelete(t *testing.T) {
 	}
 }
 
+func TestOnlyAStreamFromAfterTheCheckpointIsAnotherOne(t *testing.T) {
+	last := v1beta1.ServerStatus{
+		Created:     "2026-01-01T00:00:01Z",
+		HadMessages: new(true),
+		Checkpoint:  v1beta1.Checkpoint{Sequence: 5, Time: "2026-01-02T00:00:00Z"},
+	}
+	for created, want := range map[v1beta1.Timestamp]bool{
+		"2026-01-01T00:00:00Z": true,
+		"2026-01-01T00:00:02Z": true,
+		"2026-01-02T00:00:01Z": false,
+		"":                     false,
+	} {
+		empty := Contents{Created: created, Authoritative: true}
+		if got := empty.IsEmptied(last); got != want {
+			t.Errorf("created at %q: emptied is %t", created, got)
+		}
+	}
+
+	last.Checkpoint = v1beta1.Checkpoint{} // the resource was restored without its status
+	if empty := (Contents{Created: "2026-01-01T00:00:00Z", Authoritative: true}); !empty.IsEmptied(last) {
+		t.Error("an earlier creation time hides the loss")
+	}
+}
+
 func TestIsEmptied(t *testing.T) {
 	recorded := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	before, after := recorded.Add(-time.Hour), recorded.Add(time.Hour)

@@ -52,6 +52,7 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	entries := map[settled.Group]v1beta1.DamagedStream{}
 	for _, d := range snap.Cluster.Status.DamagedStreams {
 		g, persists := found[d.GroupReference]
+		d = withEarlierCreation(d, snap.Settled.Replicas[d.GroupReference])
 		d.Scans = remainingScans(snap, d)
 		if persists || !isResolved(snap, d) {
 			entries[d.GroupReference] = d
@@ -243,8 +244,7 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 	}
 
 	if id.Stream != "" && id.Consumer == "" {
-		source := cmp.Or(g.Leader, g.Damaged[0])
-		d.Created = timestamp(g.On(source).Created)
+		d = withCreationTimes(d, g, cmp.Or(g.Leader, g.Damaged[0]))
 	}
 
 	d.Message = msgfmt.Truncate(g.Title+": "+strings.Join(parts, ", "), maxMessage)
@@ -253,6 +253,36 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 
 func describeCounts(r replicas.Replica) string {
 	return fmt.Sprintf("%s had %d messages (sequences %d to %d)", r.Server, r.Messages.Max, r.First.Max, r.Last.Max)
+}
+
+// withCreationTimes records when the stream was created according to the server, and to any replica that differs.
+func withCreationTimes(d v1beta1.DamagedStream, g replicas.Group, server string) v1beta1.DamagedStream {
+	created := g.On(server).Created
+	d.Created = timestamp(created)
+	d.OtherCreated = ""
+	for _, r := range g.Replicas {
+		if !r.Created.IsZero() && !r.Created.Equal(created) {
+			d.OtherCreated = timestamp(r.Created)
+		}
+	}
+	return d
+}
+
+// withEarlierCreation adds the time that the server that received a restored stream reports after a restart. A stream
+// that replaced the damaged one would be newer.
+func withEarlierCreation(d v1beta1.DamagedStream, g replicas.Group) v1beta1.DamagedStream {
+	created, _ := time.Parse(time.RFC3339Nano, d.Created) // or nothing is before it
+	for _, r := range g.Replicas {
+		if d.OtherCreated == "" && !r.Created.IsZero() && r.Created.Before(created) {
+			d.OtherCreated = timestamp(r.Created)
+		}
+	}
+	return d
+}
+
+// isReplicaOf reports whether a replica belongs to the stream of the entry, and not to a later one with its name.
+func isReplicaOf(d v1beta1.DamagedStream, r replicas.Replica) bool {
+	return slices.Contains(replicas.CreationTimes(d), timestamp(r.Created))
 }
 
 func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }

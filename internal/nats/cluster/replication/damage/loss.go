@@ -32,11 +32,7 @@ func (r Result) WithLoss(snap observe.Snapshot) Result {
 			findings := lists.Unique(slices.Concat(r.Loss.Findings, []string{previous.Message}))
 			r.Loss.Findings = findings[:min(len(findings), v1beta1.MaxDamagedStreams)]
 			r.Loss.ID = digest.Of([]string{r.Loss.ID, previous.ID})[:idLength]
-
-			stream := v1beta1.StreamIdentity{Name: previous.Stream, Created: previous.Created}
-			if !slices.Contains(r.Loss.Streams, stream) && len(r.Loss.Streams) < v1beta1.MaxDamagedStreams {
-				r.Loss.Streams = append(slices.Clone(r.Loss.Streams), stream)
-			}
+			r.Loss.Streams = withIdentities(r.Loss.Streams, previous)
 		}
 	}
 
@@ -45,6 +41,17 @@ func (r Result) WithLoss(snap observe.Snapshot) Result {
 		r.Streams[i] = withSource(snap, d)
 	}
 	return r
+}
+
+// withIdentities adds the stream of an entry to the list, once for each of its creation times.
+func withIdentities(streams []v1beta1.StreamIdentity, d v1beta1.DamagedStream) []v1beta1.StreamIdentity {
+	for _, created := range replicas.CreationTimes(d) {
+		stream := v1beta1.StreamIdentity{Name: d.Stream, Created: created}
+		if !slices.Contains(streams, stream) && len(streams) < v1beta1.MaxDamagedStreams {
+			streams = append(slices.Clone(streams), stream)
+		}
+	}
+	return streams
 }
 
 // exonerates reports whether a replica that the previous entry called damaged now counts as intact.
@@ -70,7 +77,7 @@ func hasLostItsSource(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
 		if hasMore || slices.Contains(d.IntactProcesses, snap.Settled.Servers[r.Server].ID) {
 			return false
 		}
-		if slices.Contains(d.Damaged, r.Server) && timestamp(r.Created) == d.Created {
+		if slices.Contains(d.Damaged, r.Server) && isReplicaOf(d, r) {
 			remains = true
 		}
 	}
@@ -141,5 +148,5 @@ func lossWaits(cluster *v1beta1.NatsCluster, lost v1beta1.MessageLoss) []wait.Wa
 	w := gateLossAccepted.If(len(lost.Findings) > 0, DescribeLoss(lost)).With(
 		acceptLoss(cluster, lost).Remedy("Restore any messages that you need from a backup, and then end this report"))
 	streams := lists.Map(lost.Streams, func(s v1beta1.StreamIdentity) string { return s.Name })
-	return wait.Operation{Name: Operation, Step: msgfmt.Names(streams)}.Waits(w)
+	return wait.Operation{Name: Operation, Step: msgfmt.Names(lists.Unique(streams))}.Waits(w)
 }

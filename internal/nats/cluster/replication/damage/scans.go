@@ -38,7 +38,7 @@ func AddReport(
 	for _, found := range report.Streams {
 		id := settled.Group{Account: found.Account, Stream: found.Name}
 		g := snap.Settled.Replicas[id]
-		exists := g.On(server).Server != "" && g.On(server).Created.Equal(found.Created)
+		exists := g.On(server).Server != "" && !g.On(server).Created.After(found.Created)
 		d := replicas.EntryOf(entries, id)
 		if found.Damage == "" || !exists || replicas.IsCorrupt(d, server) {
 			continue
@@ -46,7 +46,7 @@ func AddReport(
 
 		d.GroupReference = id
 		d.ID = digest.Of([]any{id, now})[:idLength]
-		d.Created = timestamp(found.Created)
+		d = withCreationTimes(d, g, server)
 		d.Scans = lists.Filter(faultyScans(d), func(scan v1beta1.ReplicaScan) bool { return scan.Server != server })
 		d.Scans = append(d.Scans, corruptScan(server, found, g))
 		entries = slices.DeleteFunc(entries, func(old v1beta1.DamagedStream) bool { return old.GroupReference == id })
@@ -100,7 +100,7 @@ func remainingScans(snap observe.Snapshot, d v1beta1.DamagedStream) []v1beta1.Re
 	}
 
 	isComplete := exists && len(g.Replicas) >= g.Size && !g.Moving
-	isRecreated := lists.All(g.Replicas, func(r replicas.Replica) bool { return timestamp(r.Created) != d.Created })
+	isRecreated := lists.All(g.Replicas, func(r replicas.Replica) bool { return !isReplicaOf(d, r) })
 	return lists.Filter(d.Scans, func(scan v1beta1.ReplicaScan) bool {
 		isGone := isComplete && (isRecreated || g.On(scan.Server).Server == "")
 		return !isGone && !slices.Contains(rebuilt, scan.Server)
