@@ -4264,8 +4264,9 @@ spec:
                     minLength: 1
                     type: string
                   streams:
-                    description: streams identifies up to 64 of the streams. Their
-                      new backups count as incomplete.
+                    description: |-
+                      streams identifies up to 64 of the streams. Their new backups count as incomplete. While the list is full,
+                      those of all replicated streams do.
                     items:
                       description: StreamIdentity tells a stream apart from others
                         with its name.

@@ -68,6 +68,9 @@ func addLoss(damaged map[string][]string, lost clusterv1beta1.MessageLoss) {
 	for _, stream := range lost.Streams {
 		damaged[streamID(stream.Name, stream.Created)] = []string{task.Any}
 	}
+	if len(lost.Streams) == clusterv1beta1.MaxDamagedStreams { // any other stream may be missing from the list
+		damaged[task.Any] = append(damaged[task.Any], task.Any)
+	}
 }
 
 func streamID(name, created string) string {

@@ -33,6 +33,15 @@ func TestStreamThatLostMessagesCountsAsDamaged(t *testing.T) {
 		To(gomega.Equal(map[string][]string{task.StreamID("orders", created): {task.Any}}))
 }
 
+func TestFullListOfLossesCoversEveryStream(t *testing.T) {
+	damaged := map[string][]string{}
+	addLoss(damaged, clusterv1beta1.MessageLoss{
+		Streams: make([]clusterv1beta1.StreamIdentity, clusterv1beta1.MaxDamagedStreams),
+	})
+
+	gomega.NewWithT(t).Expect(damaged).To(gomega.HaveKeyWithValue(task.Any, []string{task.Any}))
+}
+
 func TestDamageOfARestoredStreamIsFoundUnderEitherCreationTime(t *testing.T) {
 	damaged := map[string][]string{}
 	addDamage(damaged, []clusterv1beta1.DamagedStream{{

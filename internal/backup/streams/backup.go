@@ -168,9 +168,10 @@ func (c *Client) checkLoss(
 
 	a.recordLoss(&after, item, base)
 	leader := after.Cluster.text("leader")
-	damaged := slices.Concat(c.damaged[task.StreamID(item.Name, after.Created)], c.damaged[task.Any])
+	listed := c.damaged[task.StreamID(item.Name, after.Created)]
+	damaged := slices.Concat(listed, c.damaged[task.Any])
 	isReplicated := after.Config.number("num_replicas") > 1
-	item.SourceDamaged = !isReplicated && slices.Contains(damaged, task.Any)
+	item.SourceDamaged = !isReplicated && slices.Contains(listed, task.Any)
 	switch {
 	case item.Lacks > 0:
 	case item.SourceDamaged:

@@ -115,7 +115,8 @@ type MessageLoss struct {
 	// +kubebuilder:validation:items:MinLength=1
 	// +kubebuilder:validation:items:MaxLength=1024
 	Findings []string `json:"findings,omitempty"`
-	// streams identifies up to 64 of the streams. Their new backups count as incomplete.
+	// streams identifies up to 64 of the streams. Their new backups count as incomplete. While the list is full,
+	// those of all replicated streams do.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
