@@ -467,6 +467,12 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: atomic
+                  raftGroup:
+                    description: raftGroup is the name of the object's Raft group,
+                      such as S-R3F-x8Ke2bQd. A single replica has none.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
                   replicas:
                     description: replicas lists the followers.
                     items:

@@ -76,6 +76,38 @@ func TestRestoredStreamThatNATSRecreatesEmptyIsALoss(t *testing.T) {
 	f.Expect(f.stream("ORDERS").Created.UTC().Format(time.RFC3339Nano)).NotTo(gomega.BeEquivalentTo(restored.Created))
 }
 
+func TestRestoredStreamKeepsItsOwnerWithoutTheMarker(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t, 1)
+	f.serve(3, nil)
+	f.connect()
+	stop := f.run(f.user, f.intercept)
+	stream := f.createSynced("Stream", "s", "replicas: 3")
+	f.publish("s", 5)
+	f.Eventually(f.status).WithArguments(stream).Should(gomega.HaveField("Server.Checkpoint.Sequence", int64(5)))
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	f.natsCLI("backup", "stream", "s", backup)
+	f.Must(f.js.DeleteStream(t.Context(), "s"))
+	f.await(stream, "Ready=False/DataLossSuspected")
+	f.natsCLI("backup", "restore", "stream", backup)
+	f.edit(stream, "description: restored", synced)
+	f.awaitFollowers(stream, 2)
+
+	stop()
+	restored := f.status(stream)
+	unmarked := f.stream("s").Config
+	unmarked.Metadata = nil
+	f.ok(f.js.UpdateStream(t.Context(), unmarked))
+	f.ok(realnats.Lead(t.Context(), f.js, "s", restored.Server.Replicas[0].Name))
+
+	f.run(f.user, f.intercept)
+	status := f.edit(stream, "description: still managed", synced)
+	f.Expect(status.Server.Created).NotTo(gomega.Equal(restored.Server.Created))
+	f.Expect(status.Ownership).To(gomega.Equal(restored.Ownership))
+	f.Expect(f.stream("s").Config.Metadata).To(gomega.HaveKeyWithValue(v1beta1.MetadataOwner, string(stream.GetUID())))
+}
+
 // wipe restarts a server without the files of one stream.
 func (f *fixture) wipe(server *realnats.Server, stream string) {
 	f.Helper()

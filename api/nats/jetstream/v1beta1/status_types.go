@@ -133,6 +133,11 @@ type ServerStatus struct {
 	// created is when the object was created on the server.
 	// +required
 	Created Timestamp `json:"created,omitempty"`
+	// raftGroup is the name of the object's Raft group, such as S-R3F-x8Ke2bQd. A single replica has none.
+	// +optional
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	RaftGroup string `json:"raftGroup,omitempty"`
 	// leader is the server that leads the object's Raft group.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

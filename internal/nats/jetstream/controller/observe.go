@@ -25,7 +25,7 @@ import (
 // listingLifetime is how long the resources of one resync share a list.
 const listingLifetime = 30 * time.Second
 
-// maxName is the length limit of a server name in status.
+// maxName is the length limit of a server or Raft group name in status.
 const maxName = 255
 
 // An observation summarizes a server object.
@@ -42,6 +42,7 @@ func observe(info *jsapi.Info) observation {
 	contents := lifecycle.ContentsOf(info)
 	server := v1beta1.ServerStatus{
 		Created:    info.CreatedAt(),
+		RaftGroup:  msgfmt.Truncate(info.Cluster.RaftGroup, maxName),
 		Leader:     msgfmt.Truncate(info.Cluster.Leader, maxName),
 		Messages:   info.State.Messages,
 		Checkpoint: contents.Checkpoint(),

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -114,8 +113,14 @@ func isUsable(stream managed.Resource) bool {
 // ownedPrefix starts the index keys that find the owner of an object whose marker a client has removed.
 const ownedPrefix = "owned/"
 
-func ownedKey(r managed.Resource, created v1beta1.Timestamp) string {
-	return ownedPrefix + r.Spec.ServerName() + "/" + string(created)
+// ownedKeys find the owner of an object that has lost its marker.
+func ownedKeys(r managed.Resource, server v1beta1.ServerStatus) []string {
+	prefix := ownedPrefix + r.Spec.ServerName() + "/"
+	keys := []string{prefix + string(server.Created)}
+	if server.RaftGroup != "" {
+		keys = append(keys, prefix+server.RaftGroup)
+	}
+	return keys
 }
 
 // successorKey finds a recreated resource that has not taken back its object yet. It ignores the owner ID.
@@ -129,7 +134,10 @@ func (s *session) ownerExists(ctx context.Context, seen observation) (bool, erro
 		return seen.marker.UID == s.UID(), nil
 	}
 
-	keys := []string{cmp.Or(seen.marker.UID, ownedKey(s.Resource, seen.server.Created))}
+	keys := []string{seen.marker.UID}
+	if seen.marker.UID == "" {
+		keys = ownedKeys(s.Resource, seen.server)
+	}
 	if marked, valid := owner.Parse(seen.marker.Identity); valid && marked.ID == s.identity.ID {
 		keys = append(keys, successorKey(marked, s.Spec.ServerName()))
 	}

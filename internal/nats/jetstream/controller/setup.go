@@ -161,7 +161,7 @@ func indexKeys(object client.Object) []string {
 	r := managed.View(object)
 	keys := []string{r.UID()}
 	if r.Status.Ownership.UID == r.UID() {
-		keys = append(keys, ownedKey(r, r.Status.Server.Created))
+		keys = append(keys, ownedKeys(r, r.Status.Server)...)
 	} else {
 		keys = append(keys, successorKey(owner.DefaultID.Of(r.Kind(), object), r.Spec.ServerName()))
 	}

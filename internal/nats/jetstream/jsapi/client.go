@@ -158,6 +158,8 @@ type Cluster struct {
 	// Name is the NATS cluster of the reporting server. It is empty on a standalone server.
 	Name   string `json:"name"`
 	Leader string `json:"leader"`
+	// RaftGroup is a name with a random part, which all replicas share. It is empty for a single replica.
+	RaftGroup string `json:"raft_group"`
 	// Replicas lists the other members.
 	Replicas []Peer `json:"replicas"`
 	// Desired is set while the group changes its members.

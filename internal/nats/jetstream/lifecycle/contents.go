@@ -56,7 +56,10 @@ func (c Contents) IsSameStream(last v1beta1.ServerStatus) bool {
 		return true
 	}
 	created, err := time.Parse(time.RFC3339, string(c.Created))
-	seen, _ := time.Parse(time.RFC3339, string(cmp.Or(last.Checkpoint.Time, last.Created))) // or nothing is before it
+	if err != nil {
+		return false
+	}
+	seen, err := time.Parse(time.RFC3339, string(cmp.Or(last.Checkpoint.Time, last.Created)))
 	return err == nil && created.Before(seen)
 }
 

@@ -88,6 +88,9 @@ func (s State) explainOwner(object *Object) *resource.Problem {
 		name = fmt.Sprintf("%s %s/%s with owner ID %s", marked.Kind, marked.Namespace, marked.Name, marked.ID)
 	} else if object.Owner == "" {
 		name = "the resource with status.server.created " + string(object.Created)
+		if object.RaftGroup != "" {
+			name += " or status.server.raftGroup " + printable(object.RaftGroup)
+		}
 	}
 
 	if !object.OwnerExists {

@@ -40,6 +40,8 @@ type Input struct {
 // Object describes an existing stream or consumer.
 type Object struct {
 	Created v1beta1.Timestamp
+	// RaftGroup is empty for a single replica.
+	RaftGroup string
 	// Owner is the UID in the ownership marker, if any. OwnerExists is true if a resource has that UID or, without a
 	// marker, if a resource's status shows that it owns the object.
 	Owner       string
@@ -57,6 +59,12 @@ type Object struct {
 	// Differs is true if a declared field has another value on the server, and Harmful if applying it can lose messages,
 	// now or later.
 	Differs, Harmful bool
+}
+
+// isRecordedIn reports whether the status is about this object, and not about another one with its name. Either proof
+// is enough: the replicas of a restored stream report different creation times, and scaling can rename the Raft group.
+func (o Object) isRecordedIn(status v1beta1.ServerStatus) bool {
+	return o.Created == status.Created || (o.RaftGroup != "" && o.RaftGroup == status.RaftGroup)
 }
 
 // Action is the next step for a resource.
@@ -163,9 +171,9 @@ func (in Input) wasOwner() bool { return in.Status.Ownership.UID == in.UID }
 func (in Input) wasSynced() bool { return in.Status.Applied.Generation != 0 }
 
 // lostMarker reports whether a client removed the marker from the object that the resource owns. Any update without
-// metadata does that. The creation time distinguishes the object from a replacement.
+// metadata does that.
 func (in Input) lostMarker() bool {
-	return in.wasOwner() && in.Object.Owner == "" && in.Object.Created == in.Status.Server.Created
+	return in.wasOwner() && in.Object.Owner == "" && in.Object.isRecordedIn(in.Status.Server)
 }
 
 func (in Input) hadMessages() bool {
@@ -181,7 +189,7 @@ func (in Input) suspectsLoss() bool {
 	if in.Object == nil {
 		return true
 	}
-	replaced := !in.isMarked() && in.Object.Created != in.Status.Server.Created
+	replaced := !in.isMarked() && !in.Object.isRecordedIn(in.Status.Server)
 	return in.Object.Emptied || replaced
 }
 

@@ -18,6 +18,8 @@ func TestDecide(t *testing.T) {
 	used.Server.HadMessages, empty.Server.HadMessages = new(true), new(false)
 	do := func(action Action) Plan { return Plan{Action: action} }
 	block := func(reason string) Plan { return Plan{Reason: reason} }
+	replicated := used
+	replicated.Server.RaftGroup = "a"
 	replacement := &Object{Created: "t2"}
 	me := owner.Identity{ID: "default", Kind: "NatsStream", Namespace: "a", Name: "s"}
 	earlier, remote := &Object{Owner: "x", Identity: me.String()}, &Object{Owner: "x", Identity: "dr/NatsStream/a/s"}
@@ -49,6 +51,12 @@ func TestDecide(t *testing.T) {
 		"replacement refused": {Input{Status: used, AcceptedLoss: "t1", Object: replacement}, block("ExistsUnowned")},
 		"restored":            {Input{Status: used, Object: &Object{Owner: "me", Created: "t2"}}, do(Update)},
 		"used and unmarked":   {Input{Status: used, Object: &Object{Created: "t1"}}, do(Update)},
+
+		"unmarked, other leader": {Input{Status: replicated, Object: &Object{Created: "t0", RaftGroup: "a"}}, do(Update)},
+		"unmarked, scaled":       {Input{Status: replicated, Object: &Object{Created: "t1", RaftGroup: "b"}}, do(Update)},
+		"older foreign stream": {
+			Input{Status: replicated, Object: &Object{Created: "t0", RaftGroup: "b"}}, block("DataLossSuspected"),
+		},
 
 		"marker only":        {Input{Adoption: adopt, Object: &Object{Owner: "me", OwnerExists: true}}, do(Update)},
 		"marker removed":     {Input{Status: owned, Object: &Object{Created: "t1"}}, do(Update)},

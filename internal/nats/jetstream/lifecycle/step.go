@@ -121,6 +121,7 @@ func (s State) input(declared config.Config) (Input, error) {
 		desired := current.With(declared)
 		in.Object = &Object{
 			Created:         s.Current.CreatedAt(),
+			RaftGroup:       s.Current.Cluster.RaftGroup,
 			Owner:           current.Owner().UID,
 			OwnerExists:     s.OwnerExists,
 			WrongLayout:     !s.Spec.Fits(current),

@@ -268,10 +268,13 @@ func withCreationTimes(d v1beta1.DamagedStream, g replicas.Group, server string)
 	return d
 }
 
-// withEarlierCreation adds the time that the server that received a restored stream reports after a restart. A stream
-// that replaced the damaged one would be newer.
+// withEarlierCreation keeps an entry valid when a restart moves the creation time of a restored stream back. An
+// earlier time cannot belong to a replacement.
 func withEarlierCreation(d v1beta1.DamagedStream, g replicas.Group) v1beta1.DamagedStream {
-	created, _ := time.Parse(time.RFC3339Nano, d.Created) // or nothing is before it
+	created, err := time.Parse(time.RFC3339Nano, d.Created)
+	if err != nil {
+		return d
+	}
 	for _, r := range g.Replicas {
 		if d.OtherCreated == "" && !r.Created.IsZero() && r.Created.Before(created) {
 			d.OtherCreated = timestamp(r.Created)
