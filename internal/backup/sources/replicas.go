@@ -38,7 +38,7 @@ func (a Access) DamagedReplicas(ctx context.Context, account Account) (map[strin
 		}
 		for _, cluster := range list.Items {
 			addDamage(damaged, cluster.Status.DamagedStreams)
-			addLoss(damaged, cluster.Status.MessageLoss)
+			addLoss(damaged, cluster.Status)
 		}
 	}
 	return damaged, nil
@@ -64,12 +64,15 @@ func addDamage(damaged map[string][]string, listed []clusterv1beta1.DamagedStrea
 
 // addLoss marks every replica of the streams that have lost messages. Their replicas agree again, but retention must
 // keep the earlier copies, which are the only ones with those messages.
-func addLoss(damaged map[string][]string, lost clusterv1beta1.MessageLoss) {
+func addLoss(damaged map[string][]string, status clusterv1beta1.NatsClusterStatus) {
+	lost := status.MessageLoss
 	for _, stream := range lost.Streams {
 		damaged[streamID(stream.Name, stream.Created)] = []string{task.Any}
 	}
 	if len(lost.Streams) == clusterv1beta1.MaxDamagedStreams { // any other stream may be missing from the list
-		damaged[task.Any] = append(damaged[task.Any], task.Any)
+		for _, server := range status.Servers {
+			damaged[task.Any] = append(damaged[task.Any], server.Name)
+		}
 	}
 }
 

@@ -33,13 +33,13 @@ func TestStreamThatLostMessagesCountsAsDamaged(t *testing.T) {
 		To(gomega.Equal(map[string][]string{task.StreamID("orders", created): {task.Any}}))
 }
 
-func TestFullListOfLossesCoversEveryStream(t *testing.T) {
+func TestFullListOfLossesCoversEveryStreamOfItsCluster(t *testing.T) {
 	damaged := map[string][]string{}
-	addLoss(damaged, clusterv1beta1.MessageLoss{
-		Streams: make([]clusterv1beta1.StreamIdentity, clusterv1beta1.MaxDamagedStreams),
-	})
+	status := clusterv1beta1.NatsClusterStatus{Servers: []clusterv1beta1.ServerStatus{{Name: "demo-0"}}}
+	status.MessageLoss.Streams = make([]clusterv1beta1.StreamIdentity, clusterv1beta1.MaxDamagedStreams)
+	addLoss(damaged, status)
 
-	gomega.NewWithT(t).Expect(damaged).To(gomega.HaveKeyWithValue(task.Any, []string{task.Any}))
+	gomega.NewWithT(t).Expect(damaged).To(gomega.HaveKeyWithValue(task.Any, []string{"demo-0"}))
 }
 
 func TestDamageOfARestoredStreamIsFoundUnderEitherCreationTime(t *testing.T) {

@@ -168,10 +168,9 @@ func (c *Client) checkLoss(
 
 	a.recordLoss(&after, item, base)
 	leader := after.Cluster.text("leader")
-	listed := c.damaged[task.StreamID(item.Name, after.Created)]
-	damaged := slices.Concat(listed, c.damaged[task.Any])
+	damaged := slices.Concat(c.damaged[task.StreamID(item.Name, after.Created)], c.damaged[task.Any])
 	isReplicated := after.Config.number("num_replicas") > 1
-	item.SourceDamaged = !isReplicated && slices.Contains(listed, task.Any)
+	item.SourceDamaged = !isReplicated && slices.Contains(damaged, task.Any)
 	switch {
 	case item.Lacks > 0:
 	case item.SourceDamaged:
