@@ -79,7 +79,7 @@ func (s *session) report(p *resource.Problem, previous *v1beta1.ResourceStatus) 
 		s.RemoveConditions(v1beta1.ConditionDisplaced)
 	}
 
-	if s.seen.contents.IsEmptied(next.Server) {
+	if s.seen.contents.IsEmptied(s.identity, next.Server) {
 		next.Server.Emptied = new(true)
 	} else if s.seen.marker.UID == s.UID() && s.isServerStatusDue(now, p == nil) {
 		next.Server = s.serverStatus()
@@ -247,12 +247,12 @@ func (s *session) serverStatus() v1beta1.ServerStatus {
 	server := s.seen.server
 	last := s.Status.Server
 	server.ImmutableFields = s.memo.immutable
-	if !s.seen.contents.IsSameStream(last) {
+	if !s.seen.contents.IsSameStream(s.identity, last) {
 		return server
 	}
 	server.HadMessages = cmp.Or(server.HadMessages, last.HadMessages)
 
-	mayBeRestored := server.Created != last.Created || s.Ready().Reason == v1beta1.ReasonDataLossSuspected
+	mayBeRestored := hasNewIdentifier(last, server) || s.Ready().Reason == v1beta1.ReasonDataLossSuspected
 	isRestored := last.Emptied != nil || (mayBeRestored && s.seen.contents.Authoritative)
 	if server.Checkpoint.Sequence <= last.Checkpoint.Sequence && !isRestored {
 		server.Checkpoint = last.Checkpoint
@@ -278,11 +278,17 @@ func (s *session) isServerStatusDue(now time.Time, synced bool) bool {
 }
 
 func differsBeyondCounters(last, seen v1beta1.ServerStatus) bool {
-	startedOver := last.Created != seen.Created || last.Emptied != nil
+	startedOver := hasNewIdentifier(last, seen) || last.Emptied != nil
 	firstCheckpoint := last.Checkpoint.Sequence == 0 && seen.Checkpoint.Sequence != 0
 	originsChanged := mirrorstatus.DescribeDisconnected(last.Origins) !=
 		mirrorstatus.DescribeDisconnected(seen.Origins)
 	return startedOver || firstCheckpoint || originsChanged || !slices.Equal(last.ImmutableFields, seen.ImmutableFields)
+}
+
+// hasNewIdentifier reports whether the creation time or the Raft group has changed. A restore changes at least one of
+// them on a replicated stream. A server that is starting reports no group.
+func hasNewIdentifier(last, seen v1beta1.ServerStatus) bool {
+	return seen.Created != last.Created || (seen.RaftGroup != "" && seen.RaftGroup != last.RaftGroup)
 }
 
 func isCatchingUp(server v1beta1.ServerStatus) bool {

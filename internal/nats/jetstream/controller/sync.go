@@ -131,7 +131,7 @@ func (s *session) findUnchanged(ctx context.Context) (observation, bool) {
 	}
 	key := listingKey{conn: s.conn, stream: s.api.Stream, due: s.memo.due.UnixNano()}
 	listed := s.listings.get(ctx, key, s.api, s.Spec.ServerName())
-	if listed.digest != s.memo.digest || listed.contents.IsEmptied(s.Status.Server) {
+	if listed.digest != s.memo.digest || listed.contents.IsEmptied(s.identity, s.Status.Server) {
 		return observation{}, false
 	}
 	return listed, true

@@ -64,6 +64,7 @@ func (s *Snapshot) addAccount(server string, account monitorapi.Account) {
 			config = known.Config
 		}
 		seen := ptr.Deref(stream.Cluster, monitorapi.Group{})
+		config.RaftGroup = cmp.Or(config.RaftGroup, seen.RaftGroup)
 		if len(seen.Replicas)+1 < from.Replicas {
 			s.Unsettled = append(s.Unsettled, fmt.Sprintf("%s has too few replicas", id))
 		}

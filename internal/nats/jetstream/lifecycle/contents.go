@@ -8,6 +8,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 )
 
@@ -16,6 +17,10 @@ type Contents struct {
 	jsapi.State
 
 	Created v1beta1.Timestamp
+	// RaftGroup is empty for a single replica.
+	RaftGroup string
+	// Identity is the identity in the ownership marker, if any.
+	Identity string
 	// Time is the server's clock at the time of the reply.
 	Time time.Time
 	// HadMessages is also true if the messages were consumed or purged.
@@ -27,6 +32,8 @@ func ContentsOf(info *jsapi.Info) Contents {
 	return Contents{
 		State:         info.State,
 		Created:       info.CreatedAt(),
+		RaftGroup:     info.Cluster.RaftGroup,
+		Identity:      info.Config.Owner().Identity,
 		Time:          info.Time,
 		Authoritative: info.IsAuthoritative(),
 		HadMessages:   info.State.Messages > 0 || info.State.LastSeq >= uint64(max(info.Config.Int("first_seq"), 1)),
@@ -48,13 +55,17 @@ func (c Contents) Checkpoint() v1beta1.Checkpoint {
 	}
 }
 
-// IsSameStream reports whether the reply is about the stream in the status, and not about a later one with its name.
-// The creation time can change with the leader, because the server that received a restored stream has its own. But
-// a stream that replaced it would be newer than anything in the status.
-func (c Contents) IsSameStream(last v1beta1.ServerStatus) bool {
-	if c.Created == last.Created {
+// IsSameStream reports whether the reply is about the stream in the resource's status, and not about another one with
+// its name. A status that was restored from a backup has no Raft group, so the resource's marker is also proof, unless
+// the stream is newer than anything in the status.
+func (c Contents) IsSameStream(resource owner.Identity, last v1beta1.ServerStatus) bool {
+	if isRecorded(last, c.Created, c.RaftGroup) {
 		return true
 	}
+	if c.Identity != resource.String() {
+		return false
+	}
+
 	created, err := time.Parse(time.RFC3339, string(c.Created))
 	if err != nil {
 		return false
@@ -68,8 +79,8 @@ func (c Contents) IsSameStream(last v1beta1.ServerStatus) bool {
 // number. Purges, limits and acknowledgements never lower a sequence number.
 //
 // A message from before the checkpoint proves the opposite, as after a restore or from a replica that is behind.
-func (c Contents) IsEmptied(last v1beta1.ServerStatus) bool {
-	if !c.IsSameStream(last) || !ptr.Deref(last.HadMessages, false) {
+func (c Contents) IsEmptied(resource owner.Identity, last v1beta1.ServerStatus) bool {
+	if !c.IsSameStream(resource, last) || !ptr.Deref(last.HadMessages, false) {
 		return false
 	}
 

@@ -61,10 +61,10 @@ type Object struct {
 	Differs, Harmful bool
 }
 
-// isRecordedIn reports whether the status is about this object, and not about another one with its name. Either proof
+// isRecorded reports whether the status is about an object, and not about another one with its name. Either proof
 // is enough: the replicas of a restored stream report different creation times, and scaling can rename the Raft group.
-func (o Object) isRecordedIn(status v1beta1.ServerStatus) bool {
-	return o.Created == status.Created || (o.RaftGroup != "" && o.RaftGroup == status.RaftGroup)
+func isRecorded(status v1beta1.ServerStatus, created v1beta1.Timestamp, raftGroup string) bool {
+	return created == status.Created || (raftGroup != "" && raftGroup == status.RaftGroup)
 }
 
 // Action is the next step for a resource.
@@ -173,7 +173,7 @@ func (in Input) wasSynced() bool { return in.Status.Applied.Generation != 0 }
 // lostMarker reports whether a client removed the marker from the object that the resource owns. Any update without
 // metadata does that.
 func (in Input) lostMarker() bool {
-	return in.wasOwner() && in.Object.Owner == "" && in.Object.isRecordedIn(in.Status.Server)
+	return in.wasOwner() && in.Object.Owner == "" && isRecorded(in.Status.Server, in.Object.Created, in.Object.RaftGroup)
 }
 
 func (in Input) hadMessages() bool {
@@ -189,7 +189,7 @@ func (in Input) suspectsLoss() bool {
 	if in.Object == nil {
 		return true
 	}
-	replaced := !in.isMarked() && !in.Object.isRecordedIn(in.Status.Server)
+	replaced := !in.isMarked() && !isRecorded(in.Status.Server, in.Object.Created, in.Object.RaftGroup)
 	return in.Object.Emptied || replaced
 }
 

@@ -131,27 +131,35 @@ func TestMayDelete(t *testing.T) {
 	}
 }
 
-func TestOnlyAStreamFromAfterTheCheckpointIsAnotherOne(t *testing.T) {
+func TestOnlyTheRecordedStreamCanBeEmptied(t *testing.T) {
+	const older, beforeCheckpoint, newer = "2026-01-01T00:00:00Z", "2026-01-01T00:00:02Z", "2026-01-02T00:00:01Z"
+	me := owner.Identity{ID: "default", Kind: "NatsStream", Namespace: "shop", Name: "orders"}
 	last := v1beta1.ServerStatus{
 		Created:     "2026-01-01T00:00:01Z",
+		RaftGroup:   "a",
 		HadMessages: new(true),
 		Checkpoint:  v1beta1.Checkpoint{Sequence: 5, Time: "2026-01-02T00:00:00Z"},
 	}
-	for created, want := range map[v1beta1.Timestamp]bool{
-		"2026-01-01T00:00:00Z": true,
-		"2026-01-01T00:00:02Z": true,
-		"2026-01-02T00:00:01Z": false,
-		"":                     false,
+	for name, c := range map[string]struct {
+		empty Contents
+		want  bool
+	}{
+		"marked, older":                 {Contents{Created: older, Identity: me.String()}, true},
+		"marked, before the checkpoint": {Contents{Created: beforeCheckpoint, Identity: me.String()}, true},
+		"marked, newer":                 {Contents{Created: newer, Identity: me.String()}, false},
+		"same group, newer":             {Contents{Created: newer, RaftGroup: "a"}, true},
+		"foreign, older":                {Contents{Created: older, RaftGroup: "b"}, false},
+		"no reply":                      {Contents{}, false},
 	} {
-		empty := Contents{Created: created, Authoritative: true}
-		if got := empty.IsEmptied(last); got != want {
-			t.Errorf("created at %q: emptied is %t", created, got)
+		c.empty.Authoritative = true
+		if got := c.empty.IsEmptied(me, last); got != c.want {
+			t.Errorf("%s: emptied is %t", name, got)
 		}
 	}
 
-	last.Checkpoint = v1beta1.Checkpoint{} // the resource was restored without its status
-	if empty := (Contents{Created: "2026-01-01T00:00:00Z", Authoritative: true}); !empty.IsEmptied(last) {
-		t.Error("an earlier creation time hides the loss")
+	restored := v1beta1.ServerStatus{Created: last.Created, HadMessages: new(true)}
+	if empty := (Contents{Created: older, Identity: me.String(), Authoritative: true}); !empty.IsEmptied(me, restored) {
+		t.Error("an earlier creation time hides the loss from a resource that was restored without its status")
 	}
 }
 
@@ -193,7 +201,7 @@ func TestIsEmptied(t *testing.T) {
 		if c.noCheckpoint {
 			status.Checkpoint = v1beta1.Checkpoint{}
 		}
-		if got := ContentsOf(info).IsEmptied(status); got != c.want {
+		if got := ContentsOf(info).IsEmptied(owner.Identity{}, status); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

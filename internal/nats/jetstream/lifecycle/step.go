@@ -127,7 +127,7 @@ func (s State) input(declared config.Config) (Input, error) {
 			WrongLayout:     !s.Spec.Fits(current),
 			ImmutableChange: len(config.ImmutableChanges(current, desired)) > 0,
 			Identity:        current.Owner().Identity,
-			Emptied:         ContentsOf(s.Current).IsEmptied(s.Status.Server),
+			Emptied:         ContentsOf(s.Current).IsEmptied(s.Identity, s.Status.Server),
 			Differs:         len(differences) > 0,
 			IsElsewhere:     !s.Site.Admits(current.Owner().Cluster),
 			Harmful: slices.ContainsFunc(differences, func(f string) bool {

@@ -80,7 +80,7 @@ func (s State) update(next Step) (Step, error) {
 // marker returns the marker that makes the resource the owner, with the fields that were recorded so far.
 func (s State) marker(next Step) (marker config.Marker, adopts bool) {
 	marker = s.Current.Config.Owner()
-	object := Object{Created: s.Current.CreatedAt(), RaftGroup: s.Current.Cluster.RaftGroup}
+	isKnown := isRecorded(s.Status.Server, s.Current.CreatedAt(), s.Current.Cluster.RaftGroup)
 	switch {
 	case marker.UID == s.UID(): // the resource already owns the object
 	case next.Reclaims:
@@ -90,7 +90,7 @@ func (s State) marker(next Step) (marker config.Marker, adopts bool) {
 			// An omitted field may have been filled in, and recorded as the user's after a restore. It is not reset.
 			marker.Fields = slices.DeleteFunc(marker.Fields, func(f string) bool { return next.Declared[f] == nil })
 		}
-	case marker.UID == "" && s.Status.Ownership.UID == s.UID() && object.isRecordedIn(s.Status.Server):
+	case marker.UID == "" && s.Status.Ownership.UID == s.UID() && isKnown:
 		// A client has removed the marker.
 		marker = config.Marker{Ownership: s.Status.Ownership}
 	default:

@@ -3,7 +3,6 @@
 package mover
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -315,6 +314,7 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 			p.resources[owner.PinnedObject] = r
 			owners[identity{stream: r.Spec.ServerName(), proof: p.OwnerID.Of(k.Name, o).String()}] = owner
 			owners[identity{stream: r.Spec.ServerName(), proof: string(r.Status.Server.Created)}] = owner
+			owners[identity{stream: r.Spec.ServerName(), proof: r.Status.Server.RaftGroup}] = owner
 		})
 		if err != nil {
 			return err
@@ -322,10 +322,16 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 	}
 
 	for _, g := range groups {
-		var found bool
-		g.Owner, found = owners[identity{stream: g.Stream, proof: cmp.Or(g.Config.OwnerUID, string(g.Config.Created))}]
-		if !found && g.Config.OwnerIdentity != "" {
-			g.Owner = owners[identity{stream: g.Stream, proof: g.Config.OwnerIdentity}]
+		proofs := []string{g.Config.OwnerUID, g.Config.OwnerIdentity}
+		if g.Config.OwnerUID == "" {
+			proofs = []string{string(g.Config.Created), g.Config.RaftGroup, g.Config.OwnerIdentity}
+		}
+		g.Owner = placement.Owner{}
+		for _, proof := range proofs {
+			if owner, found := owners[identity{stream: g.Stream, proof: proof}]; found && proof != "" {
+				g.Owner = owner
+				break
+			}
 		}
 	}
 	return nil

@@ -93,7 +93,9 @@ type Config struct {
 	ReplicatedGroups int64
 	// OwnerUID and OwnerIdentity are the ownership marker.
 	OwnerUID, OwnerIdentity string
-	Created                 v1beta1.Timestamp
+	// Created and RaftGroup identify a stream that has lost the marker.
+	Created   v1beta1.Timestamp
+	RaftGroup string
 }
 
 // An Owner is a NatsStream, NatsKeyValue or NatsObjectStore.

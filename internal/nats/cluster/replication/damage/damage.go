@@ -268,8 +268,8 @@ func withCreationTimes(d v1beta1.DamagedStream, g replicas.Group, server string)
 	return d
 }
 
-// withEarlierCreation keeps an entry valid when a restart moves the creation time of a restored stream back. An
-// earlier time cannot belong to a replacement.
+// withEarlierCreation keeps an entry valid when a restart moves the creation time of a restored stream back. A
+// replacement is newer, unless its archive kept the original time. It then keeps the entry, which loses nothing.
 func withEarlierCreation(d v1beta1.DamagedStream, g replicas.Group) v1beta1.DamagedStream {
 	created, err := time.Parse(time.RFC3339Nano, d.Created)
 	if err != nil {
