@@ -95,6 +95,29 @@ func TestReplacedStreamReportsDataLoss(t *testing.T) {
 	f.expectUntouched(replacement, o.GetUID())
 }
 
+func TestMovingToAnOlderStreamNeedsOneAcceptance(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t, 1)
+	f.serve(1, nil)
+	standby := f.servers[0].Client
+	f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "s"}))
+
+	f.serve(1, nil)
+	connection := f.connect()
+	f.ok(f.js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "s"}))
+	f.publish("s", 5)
+	f.run(f.user, f.intercept)
+	o := f.createSynced("Stream", "s", "adoptionPolicy: AdoptOrCreate")
+
+	f.patch(connection, fmt.Sprintf("spec: {servers: [%q]}", standby))
+	lost := f.await(o, "Ready=False/DataLossSuspected", "was replaced").Server
+	f.Expect(lost.Emptied).To(gomega.BeNil())
+
+	f.patch(o, fmt.Sprintf("metadata: {annotations: {%s: %q}}", v1beta1.AnnotationAcceptStreamLoss, lost.Created))
+	f.Expect(f.await(o, synced).Server.HadMessages).To(gomega.BeNil())
+	f.edit(o, "description: standby", synced)
+}
+
 func TestAdoptionPreservesValuesOutsideTheSchema(t *testing.T) {
 	tier.FullOnly(t)
 	f := start(t)

@@ -133,7 +133,8 @@ type ServerStatus struct {
 	// created is when the object was created on the server.
 	// +required
 	Created Timestamp `json:"created,omitempty"`
-	// raftGroup is the name of the object's Raft group, such as S-R3F-x8Ke2bQd. A single replica has none.
+	// raftGroup is the last known name of the object's Raft group, such as S-R3F-x8Ke2bQd. It is omitted if the object
+	// has always had one replica.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=255

@@ -891,8 +891,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   raftGroup:
-                    description: raftGroup is the name of the object's Raft group,
-                      such as S-R3F-x8Ke2bQd. A single replica has none.
+                    description: |-
+                      raftGroup is the last known name of the object's Raft group, such as S-R3F-x8Ke2bQd. It is omitted if the object
+                      has always had one replica.
                     maxLength: 255
                     minLength: 1
                     type: string

@@ -251,6 +251,7 @@ func (s *session) serverStatus() v1beta1.ServerStatus {
 		return server
 	}
 	server.HadMessages = cmp.Or(server.HadMessages, last.HadMessages)
+	server.RaftGroup = cmp.Or(server.RaftGroup, last.RaftGroup)
 
 	mayBeRestored := hasNewIdentifier(last, server) || s.Ready().Reason == v1beta1.ReasonDataLossSuspected
 	isRestored := last.Emptied != nil || (mayBeRestored && s.seen.contents.Authoritative)

@@ -54,6 +54,9 @@ func (s *session) update(ctx context.Context, current *jsapi.Info, next lifecycl
 		return nil, s.explainRefusal(ctx, current.Config, request, err)
 	}
 
+	if next.Adopts && !lifecycle.ContentsOf(current).IsSameStream(s.identity, s.Status.Server) {
+		s.Status.Server = v1beta1.ServerStatus{} // it describes the object that was replaced
+	}
 	s.recordChange(info, next.Declared)
 	changed := config.Diff(current.Config.OwnedBy(info.Config.Owner()), info.Config)
 	wasUnmarked := current.Config.Owner().UID == ""

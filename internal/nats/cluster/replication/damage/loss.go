@@ -141,7 +141,11 @@ func acceptLoss(cluster *v1beta1.NatsCluster, lost v1beta1.MessageLoss) consent.
 
 // DescribeLoss returns the message for a loss.
 func DescribeLoss(lost v1beta1.MessageLoss) string {
-	return "messages are probably lost, because no good replica is left of " + msgfmt.Reasons(lost.Findings)
+	message := "messages are probably lost, because no good replica is left of " + msgfmt.Reasons(lost.Findings)
+	if len(lost.Streams) == v1beta1.MaxDamagedStreams {
+		message += ". The list is full, so new backups of all replicated streams count as incomplete"
+	}
+	return message
 }
 
 func lossWaits(cluster *v1beta1.NatsCluster, lost v1beta1.MessageLoss) []wait.Wait {
