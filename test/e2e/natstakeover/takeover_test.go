@@ -106,6 +106,7 @@ func (r *release) install(variant natschart.Variant) {
 	chart := cmp.Or(os.Getenv("NATS_CHART_DIR"), "../../support/natschart")
 	r.helm(append([]string{"install", r.name, chart, "--wait"}, r.variant.Flags...)...)
 	r.kubectl("rollout", "status", "statefulset/"+r.cluster)
+	r.awaitService()
 	r.Must(r.variant.Push(r.Context(), r.url(), 3, nats.SetCustomDialer(r)))
 	r.admitted = r.tryLogins()
 
@@ -125,6 +126,18 @@ func (r *release) url() string {
 	return "nats://" + r.kubectl("get", "service", r.cluster, "-o", "jsonpath={.spec.clusterIP}") + ":4222"
 }
 
+// awaitService waits for the proxy to route the new Service. Until then, every login would count as refused.
+func (r *release) awaitService() {
+	address := strings.TrimPrefix(r.url(), "nats://")
+	r.Must(framework.Until(r.Context(), time.Minute, "the Service to connect", func(ctx context.Context) (bool, string) {
+		connection, err := r.Cluster.Dial(ctx, "tcp", address)
+		if err == nil {
+			err = connection.Close()
+		}
+		return err == nil, fmt.Sprint(err)
+	}))
+}
+
 func (r *release) tryLogins() map[string]bool {
 	url, admitted := r.url(), map[string]bool{}
 	for name, login := range r.variant.Logins {
@@ -132,6 +145,8 @@ func (r *release) tryLogins() map[string]bool {
 		admitted[name] = err == nil
 		if err == nil {
 			connection.Close()
+		} else {
+			r.Logf("login %s: %v", name, err)
 		}
 	}
 	return admitted
