@@ -11,6 +11,10 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/util/retry"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/rook/disks"
@@ -55,7 +59,7 @@ func (h host) wipeUsed(ctx context.Context, request WipeRequest) (Result, error)
 
 	// The kernel drops the partitions only while the disk is not locked.
 	if err == nil && len(wiped.Children) > 0 {
-		_, err = h.run(ctx, "blockdev", "--rereadpt", wiped.path())
+		err = h.dropPartitions(ctx, *wiped)
 	}
 	if err == nil {
 		_, _, err = h.blankDisk(ctx, request.Disk)
@@ -66,6 +70,16 @@ func (h host) wipeUsed(ctx context.Context, request WipeRequest) (Result, error)
 		result.Error = err.Error()
 	}
 	return result, nil
+}
+
+// dropPartitions makes the kernel forget the partitions of a wiped disk. It refuses while one of them is open, and udev
+// opens each device after a write to it, so this waits for up to 30 seconds.
+func (h host) dropPartitions(ctx context.Context, device blockDevice) error {
+	isBusy := func(err error) bool { return strings.Contains(err.Error(), "resource busy") }
+	return retry.OnError(wait.Backoff{Duration: time.Second, Steps: 30}, isBusy, func() error {
+		_, err := h.run(ctx, "blockdev", "--rereadpt", device.path())
+		return err
+	})
 }
 
 // withUsedDisk examines the requested disk, and calls permitted if the findings allow a wipe. It holds the disk's lock

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/onsi/gomega"
 )
@@ -154,6 +156,23 @@ func TestWipeResumesAfterEachOfItsWrites(t *testing.T) {
 		}
 		g.Expect(h.wipeUsed(t.Context(), request)).To(gomega.BeZero())
 		g.Expect([]map[string]string{n.blocks, n.signatures}).To(gomega.HaveEach(gomega.BeEmpty()))
+	}
+}
+
+func TestWipeWaitsALimitedTimeForAnOpenPartition(t *testing.T) {
+	const busy = "ioctl error on BLKRRPART: Device or resource busy"
+	for openFor, want := range map[time.Duration]string{5 * time.Second: "", time.Minute: busy} {
+		synctest.Test(t, func(t *testing.T) {
+			n, h, request := newUsedNode(t)
+			start := time.Now()
+			n.before = func(command string) error {
+				if strings.HasPrefix(command, "blockdev") && time.Since(start) < openFor {
+					return errors.New(busy)
+				}
+				return nil
+			}
+			gomega.NewWithT(t).Expect(h.wipeUsed(t.Context(), request)).To(gomega.HaveField("Error", want))
+		})
 	}
 }
 

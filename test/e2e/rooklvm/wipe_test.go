@@ -52,5 +52,9 @@ func TestWipeUsedLVMDisk(t *testing.T) {
 
 	sh(t, "%s", deactivate)
 	expectWipe("first-cluster", "label of this Ceph cluster")
+
+	// Like a slow udev, keep the partition open until after the table is gone.
+	sh(t, `disk=$(realpath /dev/disk/by-id/virtio-used); exec 3<${disk}1
+		(for i in $(seq 60); do wipefs --no-act $disk | grep -q gpt || break; sleep 1; done; sleep 8) >/dev/null 2>&1 &`)
 	expectWipe("second-cluster", "")
 }
