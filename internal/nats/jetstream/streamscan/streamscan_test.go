@@ -51,7 +51,9 @@ func TestResultHoldsOnlyForItsOccasion(t *testing.T) {
 
 			expect(Pending)
 			expect(Failed)
+			scanner.mu.Lock()
 			scanner.checks[checkKey{}].result.Verdict = tc.had
+			scanner.mu.Unlock()
 			tc.change(requester, &stream)
 			expect(tc.want)
 		})
