@@ -268,8 +268,11 @@ func withCreationTimes(d v1beta1.DamagedStream, g replicas.Group, server string)
 	return d
 }
 
-// withEarlierCreation keeps an entry valid when a restart moves the creation time of a restored stream back. A
-// replacement is newer, unless its archive kept the original time. It then keeps the entry, which loses nothing.
+// withEarlierCreation records a second creation time in d if a replica reports an earlier one than d.Created.
+//
+// A restored stream reports the time of the restore at first, and the time in its archive after a server restarts.
+// Without the second time, it would look like another stream, and its damage would no longer be reported. As a side
+// effect, a replacement that was restored with its original creation time inherits the report.
 func withEarlierCreation(d v1beta1.DamagedStream, g replicas.Group) v1beta1.DamagedStream {
 	created, err := time.Parse(time.RFC3339Nano, d.Created)
 	if err != nil {

@@ -143,7 +143,8 @@ func acceptLoss(cluster *v1beta1.NatsCluster, lost v1beta1.MessageLoss) consent.
 func DescribeLoss(lost v1beta1.MessageLoss) string {
 	message := "messages are probably lost, because no good replica is left of " + msgfmt.Reasons(lost.Findings)
 	if len(lost.Streams) == v1beta1.MaxDamagedStreams {
-		message += ". The list is full, so new backups of all replicated streams count as incomplete"
+		message += ". New backups of all replicated streams count as incomplete while " +
+			"status.messageLoss.streams is full"
 	}
 	return message
 }

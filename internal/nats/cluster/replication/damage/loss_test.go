@@ -91,3 +91,12 @@ func TestAbsentIncludesACorruptMessageAndIgnoresLaterDeletions(t *testing.T) {
 	moment{70, 70, 100, "old"}.pass(cluster)
 	g.Expect(cluster.Status.DamagedStreams[0].Absent).To(gomega.BeEquivalentTo(20))
 }
+
+func TestLossMessageExplainsAFullListOfStreams(t *testing.T) {
+	g := gomega.NewWithT(t)
+	lost := v1beta1.MessageLoss{Streams: make([]v1beta1.StreamIdentity, v1beta1.MaxDamagedStreams)}
+	g.Expect(DescribeLoss(lost)).To(gomega.HaveSuffix("incomplete while status.messageLoss.streams is full"))
+
+	lost.Streams = lost.Streams[1:]
+	g.Expect(DescribeLoss(lost)).NotTo(gomega.ContainSubstring("incomplete"))
+}
