@@ -292,8 +292,8 @@ func (p *pass) mover(account string) jsapi.Mover {
 	return jsapi.Mover{Transport: p.send, Account: account, System: p.kind.Name != v1beta1.KindNatsBalancer}
 }
 
-// resolveOwners sets the owner of each group. The creation time identifies a stream whose marker a client has removed,
-// and the identity one that a recreated resource has not taken back yet.
+// resolveOwners sets the owner of each group. If a client has removed a stream's marker, the creation time or the Raft
+// group identifies the stream. If a recreated resource has not taken its stream back yet, the marker's identity does.
 func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) error {
 	type identity struct{ stream, proof string }
 	owners := map[identity]placement.Owner{}
