@@ -52,6 +52,8 @@ func TestDecide(t *testing.T) {
 		"restored":            {Input{Status: used, Object: &Object{Owner: "me", Created: "t2"}}, do(Update)},
 		"used and unmarked":   {Input{Status: used, Object: &Object{Created: "t1"}}, do(Update)},
 
+		"recreation not allowed": {Input{Status: applied, Object: changed}, block("ImmutableField")},
+
 		"unmarked, other leader": {Input{Status: replicated, Object: &Object{Created: "t0", RaftGroup: "a"}}, do(Update)},
 		"unmarked, scaled":       {Input{Status: replicated, Object: &Object{Created: "t1", RaftGroup: "b"}}, do(Update)},
 		"older foreign stream": {
@@ -191,6 +193,11 @@ func TestIsEmptied(t *testing.T) {
 		"past the checkpoint":            {state: stored(1, 500, after), want: true},
 		"reported, then consumed":        {state: stored(501, 500, after), latched: true, want: true},
 		"reported, then restored":        {state: stored(1, 90, before), latched: true},
+
+		"consumed without a checkpoint": {state: stored(2, 1, after), noCheckpoint: true},
+		"last sequence used again":      {state: stored(100, 500, after), want: true},
+		"consumed replica behind":       {state: jsapi.State{FirstSeq: 91, LastSeq: 90, LastTime: before}},
+		"used and purged":               {state: stored(6, 5, time.Unix(0, 0)), want: true},
 	} {
 		info := &jsapi.Info{State: c.state}
 		if c.leaderless {

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -30,6 +33,21 @@ func recreated(t *testing.T, spec, server string, messages int64, fields ...stri
 		Ownership: v1beta1.Ownership{UID: "old", Origin: v1beta1.OriginAdopted}, Identity: identity.String(), Fields: fields,
 	})
 	return State{Resource: managed.View(stream), Identity: identity, Current: info}
+}
+
+// synced makes the resource the creator of its server object, after one successful sync.
+func synced(s State) State {
+	s.Status.Ownership = v1beta1.Ownership{UID: s.UID(), Origin: v1beta1.OriginCreated}
+	s.Status.Server.Created = s.Current.CreatedAt()
+	s.Status.Applied.Generation = 1
+	marker := config.Marker{Ownership: s.Status.Ownership, Identity: s.Identity.String()}
+	s.Current.Config = s.Current.Config.OwnedBy(marker)
+	return s
+}
+
+// haveMarker matches a step by one field of the marker that it writes.
+func haveMarker(field string, want any) gomega.OmegaMatcher {
+	return gomega.HaveField("Desired", gomega.WithTransform(config.Config.Owner, gomega.HaveField(field, want)))
 }
 
 func TestRestoredSpecDoesNotRecordFilledInFields(t *testing.T) {
@@ -114,6 +132,62 @@ func TestPromotionDependsOnTheOrigin(t *testing.T) {
 		effect, _ := s.effectOf(desired)
 		if (err != nil) != c.kept || desired["mirror"] != nil || slices.Equal(effect.Fields, []string{"mirror"}) != c.loses {
 			t.Errorf("%+v: got %v, %v, %v", c, desired, effect, err)
+		}
+	}
+}
+
+func TestFirstSequenceIsNeverRaised(t *testing.T) {
+	for server, want := range map[string]int64{`{"first_seq": 3}`: 3, `{"first_seq": 100}`: 0} {
+		s := synced(recreated(t, `{"firstSeq": 100}`, server, 5))
+		s.Current.State.FirstSeq = 3
+		next, err := s.Next()
+		if got := next.Desired.Int("first_seq"); err != nil || got != want {
+			t.Errorf("%s: got first_seq %d, error %v", server, got, err)
+		}
+	}
+}
+
+func TestRemovedMarkerIsRestoredOnlyOnTheRecordedStream(t *testing.T) {
+	g := gomega.NewWithT(t)
+	s := synced(recreated(t, `{"adoptionPolicy": "Adopt"}`, `{"name": "s"}`, 0))
+	delete(s.Current.Config, "metadata")
+	g.Expect(s.Next()).To(haveMarker("Origin", v1beta1.OriginCreated))
+
+	s.Current.Created = s.Current.Created.Add(time.Hour)
+	g.Expect(s.Next()).To(haveMarker("Origin", v1beta1.OriginAdopted))
+}
+
+func TestBlockedStepOnlyTakesTheStreamBack(t *testing.T) {
+	g := gomega.NewWithT(t)
+	s := recreated(t, `{"maxMsgs": 1}`, `{"max_msgs": 100}`, 5)
+	s.Status.Applied.Generation = 1 // a restored status is no consent
+
+	next, err := s.Next()
+	g.Expect(resource.ReasonOf(err)).To(gomega.Equal(v1beta1.ReasonWouldDiscard))
+	g.Expect(next.Repair.Owner().UID).To(gomega.Equal(s.UID()))
+	g.Expect(next.Repair.Int("max_msgs")).To(gomega.BeEquivalentTo(100))
+
+	g.Expect(s.repair(s.Current.Config)).To(gomega.BeNil(), "it changes nothing")
+	g.Expect(s.repair(next.Desired)).To(gomega.BeNil(), "it discards messages")
+}
+
+func TestTakingBackRecordsUnchangedFieldsOnlyWithoutAdoption(t *testing.T) {
+	for name, test := range map[string]struct {
+		policy    v1beta1.AdoptionPolicy
+		ownership v1beta1.Ownership
+		want      bool
+	}{
+		"created":   {v1beta1.AdoptionNever, v1beta1.Ownership{UID: "old", Origin: v1beta1.OriginCreated}, true},
+		"adopted":   {v1beta1.AdoptionNever, v1beta1.Ownership{UID: "old", Origin: v1beta1.OriginAdopted}, false},
+		"may adopt": {v1beta1.AdoptionAdopt, v1beta1.Ownership{UID: "old", Origin: v1beta1.OriginCreated}, false},
+	} {
+		s := recreated(t, `{"description": "d"}`, `{"description": "d"}`, 1)
+		s.AdoptionPolicy = test.policy
+		s.Current.Config = s.Current.Config.OwnedBy(config.Marker{Ownership: test.ownership, Identity: s.Identity.String()})
+
+		next, err := s.Next()
+		if got := slices.Contains(next.Desired.Owner().Fields, "description"); err != nil || got != test.want {
+			t.Errorf("%s: recorded %t, error %v", name, got, err)
 		}
 	}
 }

@@ -1,0 +1,97 @@
+package lifecycle
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
+)
+
+// usedConsumer returns a synced NatsConsumer that has delivered a message. It is the only consumer of a stream with
+// five messages.
+func usedConsumer(t *testing.T, spec string, stream config.Config) State {
+	t.Helper()
+	consumer := &v1beta1.NatsConsumer{}
+	consumer.Name = "c"
+	consumer.UID = "uid"
+	if err := json.Unmarshal([]byte(spec), &consumer.Spec); err != nil {
+		t.Fatal(err)
+	}
+
+	s := State{
+		Resource: managed.View(consumer),
+		Identity: owner.DefaultID.Of(v1beta1.KindNatsConsumer, consumer),
+		Current:  &jsapi.Info{Config: config.Config{"name": "c", "durable_name": "c"}},
+		Parent:   &jsapi.Info{Config: stream, State: jsapi.State{Messages: 5, Consumers: 1}},
+	}
+	s.Current.Delivered.Count = 1
+	return synced(s)
+}
+
+// problemOf returns the error that blocks the next step.
+func problemOf(s State) error {
+	_, err := s.Next()
+	return err
+}
+
+func TestDeletingAConsumerOfAnInterestStreamNeedsConsent(t *testing.T) {
+	g := gomega.NewWithT(t)
+	position, messages := gomega.HaveField("Name", "c"), gomega.HaveField("Name", "s")
+
+	s := usedConsumer(t, "{}", config.Config{"name": "s", "retention": "limits"})
+	g.Expect(s.DeletionLoss()).To(gomega.ConsistOf(position))
+
+	s.Parent.Config["retention"] = "interest"
+	g.Expect(s.DeletionLoss()).Error().To(gomega.MatchError(gomega.ContainSubstring("unprocessed messages")))
+
+	s.Object.SetAnnotations(map[string]string{v1beta1.AnnotationAcceptMessageLoss: string(s.Current.CreatedAt())})
+	g.Expect(s.DeletionLoss()).To(gomega.ConsistOf(position, messages))
+
+	s.Parent = nil
+	g.Expect(s.DeletionLoss()).Error().To(gomega.MatchError(ErrNeedsStream))
+}
+
+func TestConsumerDoesNotInheritAnExpiry(t *testing.T) {
+	g := gomega.NewWithT(t)
+	expiring := config.Config{"consumer_limits": map[string]any{"inactive_threshold": json.Number("60000000000")}}
+
+	edited := usedConsumer(t, `{"description": "d"}`, expiring)
+	g.Expect(problemOf(edited)).To(gomega.MatchError(gomega.ContainSubstring("inactiveThreshold")))
+
+	explicit := usedConsumer(t, `{"inactiveThreshold": "30s"}`, expiring)
+	g.Expect(explicit.Next()).To(gomega.HaveField("Loss", gomega.HaveLen(1)))
+
+	outdatedMarker := usedConsumer(t, "{}", expiring)
+	outdatedMarker.Site.Cluster = "east"
+	g.Expect(outdatedMarker.Next()).To(gomega.HaveField("Desired", outdatedMarker.Current.Config))
+
+	outdatedMarker.Parent.Config = config.Config{}
+	g.Expect(outdatedMarker.Next()).To(haveMarker("Cluster", outdatedMarker.Site.Cluster))
+
+	edited.Parent = nil
+	g.Expect(problemOf(edited)).To(gomega.MatchError(ErrNeedsStream))
+}
+
+func TestAdoptedConsumerIsRecreatedOnlyWithItsStream(t *testing.T) {
+	g := gomega.NewWithT(t)
+	s := usedConsumer(t, `{"adoptionPolicy": "Adopt"}`, config.Config{})
+	created := s.Current.Created
+	s.Current = nil
+	g.Expect(problemOf(s)).To(gomega.MatchError(gomega.ContainSubstring("does not exist")))
+
+	s.Parent.Created = created.Add(time.Hour)
+	g.Expect(s.Next()).To(gomega.HaveField("Action", Create))
+
+	s.Parent = nil
+	g.Expect(problemOf(s)).To(gomega.MatchError(ErrNeedsStream))
+
+	s.AdoptionPolicy = v1beta1.AdoptionNever
+	g.Expect(s.Next()).To(gomega.HaveField("Action", Create))
+}
