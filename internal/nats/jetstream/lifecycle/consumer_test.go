@@ -59,24 +59,31 @@ func TestDeletingAConsumerOfAnInterestStreamNeedsConsent(t *testing.T) {
 }
 
 func TestConsumerDoesNotInheritAnExpiry(t *testing.T) {
-	g := gomega.NewWithT(t)
 	expiring := config.Config{"consumer_limits": map[string]any{"inactive_threshold": json.Number("60000000000")}}
 
-	edited := usedConsumer(t, `{"description": "d"}`, expiring)
-	g.Expect(problemOf(edited)).To(gomega.MatchError(gomega.ContainSubstring("inactiveThreshold")))
-
-	explicit := usedConsumer(t, `{"inactiveThreshold": "30s"}`, expiring)
-	g.Expect(explicit.Next()).To(gomega.HaveField("Loss", gomega.HaveLen(1)))
-
-	outdatedMarker := usedConsumer(t, "{}", expiring)
-	outdatedMarker.Site.Cluster = "east"
-	g.Expect(outdatedMarker.Next()).To(gomega.HaveField("Desired", outdatedMarker.Current.Config))
-
-	outdatedMarker.Parent.Config = config.Config{}
-	g.Expect(outdatedMarker.Next()).To(haveMarker("Cluster", outdatedMarker.Site.Cluster))
-
-	edited.Parent = nil
-	g.Expect(problemOf(edited)).To(gomega.MatchError(ErrNeedsStream))
+	t.Run("an unrelated edit is blocked", func(t *testing.T) {
+		s := usedConsumer(t, `{"description": "d"}`, expiring)
+		gomega.NewWithT(t).Expect(problemOf(s)).To(gomega.MatchError(gomega.ContainSubstring("inactiveThreshold")))
+	})
+	t.Run("an explicit threshold is applied", func(t *testing.T) {
+		s := usedConsumer(t, `{"inactiveThreshold": "30s"}`, expiring)
+		gomega.NewWithT(t).Expect(s.Next()).To(gomega.HaveField("Loss", gomega.HaveLen(1)))
+	})
+	t.Run("an outdated marker stays", func(t *testing.T) {
+		s := usedConsumer(t, "{}", expiring)
+		s.Site.Cluster = "east"
+		gomega.NewWithT(t).Expect(s.Next()).To(gomega.HaveField("Desired", s.Current.Config))
+	})
+	t.Run("without a limit, the marker is updated", func(t *testing.T) {
+		s := usedConsumer(t, "{}", config.Config{})
+		s.Site.Cluster = "east"
+		gomega.NewWithT(t).Expect(s.Next()).To(haveMarker("Cluster", s.Site.Cluster))
+	})
+	t.Run("the stream must be read first", func(t *testing.T) {
+		s := usedConsumer(t, `{"description": "d"}`, expiring)
+		s.Parent = nil
+		gomega.NewWithT(t).Expect(problemOf(s)).To(gomega.MatchError(ErrNeedsStream))
+	})
 }
 
 func TestAdoptedConsumerIsRecreatedOnlyWithItsStream(t *testing.T) {

@@ -4,12 +4,20 @@ import (
 	"testing"
 
 	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 )
 
 func TestMarkerCannotInjectShellSyntax(t *testing.T) {
 	g := gomega.NewWithT(t)
-	g.Expect(printable("az-AZ.09/")).To(gomega.Equal("az-AZ.09/"))
-	g.Expect(printable("`{@[:$; '\n")).To(gomega.Equal("__________"))
+	s := recreated(t, "{}", "{}", 0)
+	in := Input{Object: &Object{Owner: "az-AZ.09/`{@[:$; '\n"}}
+
+	for _, reason := range []string{v1beta1.ReasonDisplaced, v1beta1.ReasonOwnedByOther} {
+		message := s.explain(in, reason, nil).Message
+		g.Expect(message).To(gomega.MatchRegexp(`kubectl .*reclaim=az-AZ\.09/_{10}`), reason)
+		g.Expect(message).NotTo(gomega.ContainSubstring("$;"), reason)
+	}
 }
 
 func TestOwnerIsNamedByWhatIdentifiesIt(t *testing.T) {

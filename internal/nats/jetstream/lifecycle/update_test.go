@@ -136,6 +136,8 @@ func TestPromotionDependsOnTheOrigin(t *testing.T) {
 	}
 }
 
+// A first_seq above the first message purges the stream at the next restart. It is never applied, and is cleared if a
+// client has set it.
 func TestFirstSequenceIsNeverRaised(t *testing.T) {
 	for server, want := range map[string]int64{`{"first_seq": 3}`: 3, `{"first_seq": 100}`: 0} {
 		s := synced(recreated(t, `{"firstSeq": 100}`, server, 5))
