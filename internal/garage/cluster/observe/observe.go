@@ -260,7 +260,8 @@ func Read(
 	nodes := Nodes{}
 	for i := range garageNodes.Items {
 		if node := &garageNodes.Items[i]; node.Spec.ClusterRef.Name == cluster.Name {
-			found := assemble(node, inventory, podList.Items, pvcs.Items)
+			// Nodes are kept between reconciles. A pointer into the list would keep every other cluster's nodes too.
+			found := assemble(node.DeepCopy(), inventory, podList.Items, pvcs.Items)
 			found.Relayed = found.External() && cluster.IsHandle()
 			nodes = append(nodes, found)
 		}
