@@ -64,11 +64,12 @@ test-full: ## Run every test, including the slow ones; SYSTEM=nats|garage|rook|b
 	@$(dev) test -tiers unit,integration,e2e -full $(test_flags)
 	@$(if $(RUN)$(filter qemu,$(SYSTEM)),,$(MAKE) test-race GARAGE=source)
 
-chaos: ## Overlap random changes and faults on a local cluster; SYSTEM=nats|garage, SEED=1, LENGTH=15m, POLICY=1 (root)
+chaos: ## Overlap random changes and faults on a local cluster; SYSTEM=nats|garage, SEED=1, LENGTH=15m, POLICY=1, FAULTS=0 (root)
 	@$(if $(filter nats garage,$(SYSTEM)),,$(error choose SYSTEM=nats or SYSTEM=garage))
 	@go -C test/cluster run ./cmd/preflight -system '$(SYSTEM)'
 	@HOLDFAST_SEED='$(or $(SEED),1)' go -C test/e2e test ./chaos -tags e2e -vet=off -count=1 -timeout=0 -v -run TestChaos \
-		-system '$(SYSTEM)' -length '$(or $(LENGTH),15m)' $(if $(filter 1,$(POLICY)),-policy) $(ARGS)
+		-system '$(SYSTEM)' -length '$(or $(LENGTH),15m)' $(if $(filter 1,$(POLICY)),-policy) \
+		$(if $(filter 0,$(FAULTS)),-faults=false) $(ARGS)
 
 compat: ## Install the charts on every supported Kubernetes version; OLDEST=1 checks only the minimums
 	@$(dev) compat $(if $(OLDEST),-oldest=$(OLDEST))

@@ -47,6 +47,9 @@ const DownloadsRepeated = "interrupted downloads repeated"
 // That is a known defect of Garage, which no operator can prevent.
 const AbortedOverwrites = "reads that found no object after an interrupted overwrite"
 
+// Edits names the counter of the changes that the habits of the NATS workload have made to streams and consumers.
+const Edits = "edits"
+
 // Count is a named counter.
 type Count struct {
 	Name   string `json:"name"`

@@ -30,6 +30,7 @@ import (
 var (
 	systemName = flag.String("system", "", "nats or garage")
 	length     = flag.Duration("length", 15*time.Minute, "how long changes and faults are injected")
+	faults     = flag.Bool("faults", true, "whether faults are injected; without them, the run fails on any alarm")
 	flush      = flag.Bool("flush", true, "whether the servers flush each write; without it, the run should fail")
 	shortDelay = flag.Bool("short-delay", false, "whether Garage is the test build, whose drains take minutes")
 	policy     = flag.Bool("policy", false, "whether recovery is automatic, so that no single fault may need a command")
@@ -55,8 +56,12 @@ type system struct {
 	operator framework.System
 	// kinds are the resources whose status counts. The first is the cluster.
 	kinds []client.ObjectList
-	// pruned are the resources that a prune deletes, as arguments of kubectl.
+	// cluster returns an empty cluster resource with its name.
+	cluster func(namespace string) client.Object
+	// pruned are the resources that a prune deletes, as arguments of kubectl. The first is the cluster.
 	pruned []string
+	// backupSource selects all data in the sources of a HoldfastBackupSchedule.
+	backupSource string
 	// conditions must be true on the recovered cluster.
 	conditions []string
 	// memberLabel has a Pod's member name, and container runs the server.
@@ -143,14 +148,17 @@ func TestChaos(t *testing.T) {
 	if *shortDelay && *systemName != "garage" {
 		t.Fatal("-short-delay needs SYSTEM=garage")
 	}
-	if *length == 0 && !*policy {
-		t.Fatal("LENGTH=0 needs POLICY=1")
+	if *length == 0 && !*policy && *faults {
+		t.Fatal("LENGTH=0 needs POLICY=1 or FAULTS=0")
 	}
 
 	name := fmt.Sprintf("%s-%d", *systemName, tier.Seed())
+	if !*faults {
+		name += "-legal"
+	}
 	nodes := serverNodes()
 	sys.operator = sys.operator.WithValues(fmt.Sprint("automaticRecovery.enabled=", *policy))
-	shard := &framework.Shard{Name: "chaos-" + name, Nodes: len(nodes) + 1, VolumeDisks: true}
+	shard := &framework.Shard{Name: "chaos-" + name, Nodes: len(nodes) + 1, VolumeDisks: *faults}
 	r := &run{Test: shard.Start(t, sys.operator), system: sys, nodes: nodes, waits: map[waitKey]*openWait{}}
 	r.setUp()
 
@@ -161,7 +169,11 @@ func TestChaos(t *testing.T) {
 	stopWatching := r.inBackground(r.sampleWrites, guests.watch)
 	defer stopWatching()
 
-	r.runRounds()
+	if *faults {
+		r.runRounds()
+	} else {
+		r.runWithoutFaults()
+	}
 	stopWatching()
 	guests.verify()
 	report := r.verifyLoad(r)
@@ -172,7 +184,7 @@ func TestChaos(t *testing.T) {
 // serverNodes returns enough Kubernetes nodes for each member to have its own until the last one is lost.
 func serverNodes() (names []string) {
 	count := mostMembers
-	if *policy && *length > 0 { // an earlier loss is among the single faults
+	if *faults && *policy && *length > 0 { // an earlier loss is among the single faults
 		count++
 	}
 	for i := range count {
@@ -190,10 +202,14 @@ func (r *run) setUp() {
 		r.install(r)
 	}
 	r.spec, r.replaced = spec{Replicas: 3}, map[types.UID]string{}
+	if !*faults {
+		r.spec.Replicas = 4 // so that the first scaling is a scale-down
+		r.Without(r.nodes, r.prepareBackups)
+	}
 	r.previousSpec = r.spec
 	r.Without([]string{clientNode}, func() {
 		r.Must(r.applyManifests())
-		r.Must(framework.Until(r.Context(), 3*time.Minute, "a healthy cluster", func(context.Context) (bool, string) {
+		r.Must(framework.Until(r.Context(), 6*time.Minute, "a healthy cluster", func(context.Context) (bool, string) {
 			problems := r.problems(r.resources())
 			return len(problems) == 0, strings.Join(problems, "\n")
 		}))
@@ -217,9 +233,20 @@ func (r *run) record(path string) (save func(title string)) {
 			title = "FAILED: " + title
 		}
 		r.Must(log.Close())
+		r.saveLoadLog(path + "-ledger.log")
 		r.Must(os.WriteFile(path+".svg", r.history.Timeline(title), 0o644))
 		r.Logf("the history is in %s.log, and the timeline in %[1]s.svg", path)
 	}
+}
+
+// saveLoadLog keeps the output of the load generator, which lists the changes that the clients have made.
+func (r *run) saveLoadLog(path string) {
+	output, err := r.Kubectl(r.Context(), "logs", "--namespace", r.Namespace, "deployment/ledger")
+	if err != nil {
+		r.Logf("the log of the load generator is unavailable: %v", err)
+		return
+	}
+	r.Must(os.WriteFile(path, []byte(output), 0o644))
 }
 
 // inBackground repeats each task until stop is called.

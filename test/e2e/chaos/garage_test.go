@@ -16,6 +16,7 @@ import (
 	awscredentials "github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
@@ -37,15 +38,19 @@ func garageSystem() system {
 		kinds: []client.ObjectList{
 			&v1beta2.GarageClusterList{}, &v1beta1.GarageBucketList{}, &v1beta1.GarageKeyList{},
 		},
-		pruned:      []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
-		conditions:  []string{v1beta2.ConditionFullyReplicated},
-		fragile:     []string{"data/??/??/*", database},
-		hasDrains:   true,
-		needsChoice: database,
-		lacksCopy:   lacksBlock,
+		cluster: func(namespace string) client.Object {
+			return &v1beta2.GarageCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: garageenv.Name}}
+		},
+		backupSource: "garage: [{clusterRef: {name: garage}}]",
+		pruned:       []string{"garagecluster/garage", "garagebucket/ledger", "garagekey/guest"},
+		conditions:   []string{v1beta2.ConditionFullyReplicated},
+		fragile:      []string{"data/??/??/*", database},
+		hasDrains:    true,
+		needsChoice:  database,
+		lacksCopy:    lacksBlock,
 		startLoad: func(r *run) *ledger.Client {
 			f := garageenv.Wrap(r.Test)
-			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5", "--bound=20m")
+			return f.StartLoad(f.Until(time.Minute, "ready", garageenv.Ready), "--rate=0.5", "--bound=20m", "--habits")
 		},
 		verifyLoad: func(r *run) ledger.Report {
 			f := garageenv.Wrap(r.Test)

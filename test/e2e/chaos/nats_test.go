@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -20,6 +21,7 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 	"github.com/holdfast-dev/holdfast/test/ledger"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 func natsSystem() system {
@@ -31,16 +33,22 @@ func natsSystem() system {
 			&natscluster.NatsClusterList{}, &natsjetstream.NatsStreamList{}, &natsauth.NatsOperatorList{},
 			&natsauth.NatsSystemAccountList{}, &natsauth.NatsAccountList{}, &natsauth.NatsUserList{},
 		},
-		pruned:     []string{"natscluster/demo", "natsstream/ledger-0", "natsuser/guest"},
-		conditions: []string{natscluster.ConditionSettled},
-		fragile:    []string{store + "streams/ledger-*/msgs/*.blk", store + "_js_/*/snapshots/*"},
+		cluster: func(namespace string) client.Object {
+			return &natscluster.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "demo"}}
+		},
+		backupSource: "nats: [{connectionRef: {name: orders}}]",
+		pruned:       []string{"natscluster/demo", "natsstream/ledger-0", "natsuser/guest"},
+		conditions:   []string{natscluster.ConditionSettled},
+		fragile:      []string{store + "streams/ledger-*/msgs/*.blk", store + "_js_/*/snapshots/*"},
 		install: func(r *run) {
 			r.Must(r.Use(r.Context(),
 				r.operator.With("jetstream").With("auth", "auth.systemConnection="+r.Namespace+"/auth-controller")))
 		},
 		startLoad: func(r *run) *ledger.Client {
 			url := r.UpToDate(time.Minute).Status.Endpoints.Client
-			load, err := r.StartLedger(r.Context(), r.Namespace, url, "--rate=3", "--duplicates=3h")
+			load, err := r.StartLedger(r.Context(), r.Namespace, url, "--rate=3", "--duplicates=3h",
+				"--habits", "--mqtt=tcp://demo-mqtt:1883", fmt.Sprint("--seed=", tier.Seed()),
+				fmt.Sprint("--fragile=", !*faults))
 			r.Must(err)
 			return load
 		},
@@ -48,6 +56,7 @@ func natsSystem() system {
 			r.UntilWritesProgress(r.load)
 			report := r.VerifyLoad(r.load, ledger.Repeated, ledger.Misreported)
 			checkRepeated(r, report)
+			r.history.Printf("the clients made %d changes to streams and consumers", report.Whole.Count(ledger.Edits))
 			return report
 		},
 		replace: func(server string) []string {

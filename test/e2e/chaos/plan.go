@@ -1,6 +1,7 @@
 // Package chaos overlaps random changes and faults on the local cluster, and then checks that no acknowledged write is
 // lost, no revoked credential works, and the remedies in status.waits lead back to a healthy cluster. Run it with
-// "make chaos". The files without a build tag plan a run and draw its history, and the tests carry it out.
+// "make chaos". A run without faults makes only legal changes, and checks that they raise no alarm. The files without a
+// build tag plan a run and draw its history, and the tests carry it out.
 package chaos
 
 import (
@@ -21,6 +22,12 @@ const (
 	Rotate  Kind = "rotate"
 	Prune   Kind = "prune"
 	Revert  Kind = "revert"
+)
+
+// The routine work, which only a run without faults requests as a step.
+const (
+	Verify Kind = "verification"
+	Backup Kind = "backup"
 )
 
 // The faults. Blackout cuts the power of all nodes at once.
@@ -85,6 +92,25 @@ func Singles(seed uint64, length time.Duration) (steps []Step) {
 		steps = append(steps, Step{Kind: kind, For: random.seconds(5, 45), Choice: random.Int()})
 	}
 	return steps
+}
+
+// Routine returns the steps of a run without faults, which have no times because each follows the end of the last.
+// Every run has the essential steps, and as many of the further ones as its length allows.
+func Routine(seed uint64) (essential, further []Step) {
+	random := newRandom(seed, 7)
+	shuffle := func(kinds ...Kind) (steps []Step) {
+		for _, i := range random.Perm(len(kinds)) {
+			steps = append(steps, Step{Kind: kinds[i], Choice: random.Int()})
+		}
+		return steps
+	}
+
+	essential = shuffle(Rollout, Scale, Verify, Backup)
+	const decks = 20 // enough for several hours
+	for range decks {
+		further = append(further, shuffle(Rollout, Scale, Verify, Backup, Replace, Rotate)...)
+	}
+	return essential, further
 }
 
 // A generator is a repeatable series of random numbers.

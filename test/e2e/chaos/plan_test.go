@@ -40,6 +40,23 @@ func TestEveryRunHasTheLastingFaults(t *testing.T) {
 	}
 }
 
+func TestEveryRunWithoutFaultsHasTheEssentialSteps(t *testing.T) {
+	for seed := range uint64(100) {
+		essential, further := Routine(seed)
+		for _, kind := range []Kind{Rollout, Scale, Verify, Backup} {
+			if !slices.ContainsFunc(essential, func(s Step) bool { return s.Kind == kind }) {
+				t.Errorf("seed %d has no %s", seed, kind)
+			}
+		}
+
+		for _, step := range slices.Concat(essential, further) {
+			if slices.Contains(Faults, step.Kind) || slices.Contains(LastingFaults, step.Kind) {
+				t.Errorf("seed %d has a %s", seed, step.Kind)
+			}
+		}
+	}
+}
+
 func TestTimelineDrawsOpenEventsToTheEnd(t *testing.T) {
 	var now time.Duration
 	history := &History{Log: io.Discard, Elapsed: func() time.Duration { return now }}

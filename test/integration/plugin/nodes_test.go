@@ -4,19 +4,13 @@ package plugin
 
 import (
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/tools/portforward"
-	"k8s.io/streaming/pkg/httpstream"
-	"k8s.io/streaming/pkg/httpstream/spdy"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -36,50 +30,20 @@ func (f *fixture) startNodes(servers map[string]string) {
 		NodeOf: func(pod string) string { return f.node(int(pod[len(pod)-3] - '0')) },
 	})
 	routes := http.NewServeMux()
-	routes.HandleFunc("/portForward/{namespace}/{pod}", f.servePortForward)
+	routes.HandleFunc(kubelet.PortForwardRoute, f.servePortForward)
 	routes.HandleFunc("/containerLogs/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, serverLog) })
-	server := httptest.NewTLSServer(routes)
-	f.Cleanup(server.Close)
-	for i := range 3 {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.node(i)}}
-		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.0.0.1"}}
-		node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(server.Listener.Addr().(*net.TCPAddr).Port)
-		f.Must(f.Client.Create(f.Context(), node))
-	}
+	f.kubelet.AddNodes(routes, f.node(0), f.node(1), f.node(2))
 	f.Must(f.Client.Create(f.Context(), &storagev1.StorageClass{
 		ObjectMeta: metav1.ObjectMeta{Name: f.Namespace}, Provisioner: "example.com/none", AllowVolumeExpansion: new(true),
 	}))
 }
 
 func (f *fixture) servePortForward(w http.ResponseWriter, r *http.Request) {
-	address := f.kubelet.Addr(r.PathValue("pod"))
-	if f.unreachable.Load() || address == "" {
+	if f.unreachable.Load() {
 		http.Error(w, "the Pod is unreachable", http.StatusBadGateway)
 		return
 	}
-	if _, err := httpstream.Handshake(r, w, []string{portforward.PortForwardProtocolV1Name}); err != nil {
-		return
-	}
-	connection := spdy.NewResponseUpgrader().UpgradeResponse(w, r, func(s httpstream.Stream, sent <-chan struct{}) error {
-		go func() {
-			defer s.Close()
-			<-sent
-			if s.Headers().Get(corev1.StreamType) != corev1.StreamTypeData {
-				return
-			}
-			if pod, err := net.Dial("tcp", net.JoinHostPort(address, s.Headers().Get(corev1.PortHeader))); err == nil {
-				go func() {
-					_, _ = io.Copy(pod, s)
-					_ = pod.Close()
-				}()
-				_, _ = io.Copy(s, pod)
-			}
-		}()
-		return nil
-	})
-	if connection != nil {
-		<-connection.CloseChan()
-	}
+	f.kubelet.ServePortForward(w, r)
 }
 
 // stop deletes a Pod and keeps its successor from being scheduled.

@@ -35,4 +35,15 @@
 //
 // A refusal is not trusted, because a leader that has not noticed its successor can refuse a write that also reaches
 // that successor. Such a write counts as a success, and is reported as Misreported.
+//
+// # Habits
+//
+// With [Habits], further clients use JetStream as real applications do, so that a test can look for false alarms. Their
+// streams have every retention, limits that are reached, TTLs, key-value history, mirrors, sources, purges and
+// watchers. Other streams, consumers and MQTT sessions come and go. Their data is not verified, and they continue
+// during a pause and after Finish.
+//
+// Each stream alternates between a round of random edits under heavy load and a rest, in which a lasting difference
+// between its replicas would be reported. The seed fixes the choices, but not what the server answers. The log has each
+// edit with its old and new values, and the report counts those that the server accepted.
 package natsload

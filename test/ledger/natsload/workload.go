@@ -28,6 +28,8 @@ type Config struct {
 	Streams, Replicas, Counters int
 	// Duplicates is how long the server remembers a message ID, by default five minutes. A longer outage fails the run.
 	Duplicates time.Duration
+	// Habits adds streams, buckets and clients whose names begin with <Name>_.
+	Habits Habits
 }
 
 func (c Config) duplicates() time.Duration { return cmp.Or(c.Duplicates, 5*time.Minute) }
@@ -38,6 +40,8 @@ func (c Config) check() error {
 		return errors.New("no NATS URL: set --url or NATS_URL")
 	case c.Streams < 1, c.Counters < 0, c.Replicas < 1:
 		return errors.New("at least one stream and one replica are needed")
+	case c.Habits.Enabled && c.Habits.Rest < time.Second:
+		return errors.New("--rest must be at least one second")
 	}
 	return c.Check()
 }
@@ -49,6 +53,7 @@ type load struct {
 
 	streams []*streamLoad
 	writers []*writer
+	habits  *habits // nil unless they are enabled
 	connect []*nats.Conn
 }
 
@@ -75,6 +80,9 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 			ledger.Lost, ledger.Doubled, ledger.Repeated, ledger.OutOfOrder, ledger.Unseen, ledger.Foreign, ledger.Misreported,
 		},
 	}
+	if config.Habits.Enabled {
+		terms.Counts = append(terms.Counts, ledger.Edits)
+	}
 	l := &load{runner: run.New(config.Config, terms, log), config: config, options: options}
 	l.runner.SetWorkload(l)
 	for i := range config.Streams {
@@ -92,6 +100,9 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 			})
 		}
 	}
+	if config.Habits.Enabled {
+		l.habits = newHabits(l)
+	}
 	return l, nil
 }
 
@@ -107,11 +118,14 @@ func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	return all
 }
 
-// Watchers returns one consumer per stream.
+// Watchers returns one consumer per stream, and the clients of the habits.
 func (l *load) Watchers() []func(context.Context) {
 	var all []func(context.Context)
 	for _, streamLoad := range l.streams {
 		all = append(all, streamLoad.consume)
+	}
+	if l.habits != nil {
+		all = append(all, l.habits.tasks()...)
 	}
 	return all
 }
@@ -147,6 +161,11 @@ func (l *load) SetUp(ctx context.Context) error {
 		}
 		streamLoad.js = js
 		if err := l.until(ctx, js, "stream "+streamLoad.name, streamLoad.setUp); err != nil {
+			return err
+		}
+	}
+	if l.habits != nil {
+		if err := l.habits.setUp(ctx); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/onsi/gomega"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/support/ports"
 	"github.com/holdfast-dev/holdfast/test/support/process"
 )
@@ -34,8 +35,16 @@ type report struct {
 	Reasons      []string
 	Acknowledged uint64
 	Faults       map[string]uint64
-	Whole        struct{ Errors uint64 }
-	Changes      []struct{ Gaps Gaps }
+	Whole        struct {
+		Errors uint64
+		Counts []count
+	}
+	Changes []struct{ Gaps Gaps }
+}
+
+type count struct {
+	Name   string
+	Number uint64
 }
 
 // Build compiles the ledger and returns its path.
@@ -88,6 +97,14 @@ func (l *Ledger) During(name string, do func()) Gaps {
 	var current report
 	l.must(l.request(http.MethodGet, "/report", &current))
 	return current.Changes[len(current.Changes)-1].Gaps
+}
+
+// Count returns a counter of the workload, such as "edits", for the whole run so far.
+func (l *Ledger) Count(name string) uint64 {
+	l.tb.Helper()
+	var current report
+	l.must(l.request(http.MethodGet, "/report", &current))
+	return lists.FirstOrZero(current.Whole.Counts, func(c count) bool { return c.Name == name }).Number
 }
 
 // Log returns the ledger's output so far. With --debug, it lists every failed request.

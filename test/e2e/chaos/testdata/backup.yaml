@@ -1,0 +1,8 @@
+apiVersion: backup.holdfast.dev/v1alpha1
+kind: HoldfastBackupSchedule
+metadata: {name: manual}
+spec:
+  sources: {identities: true, SOURCE}
+  destination:
+    s3: {endpoint: "http://offsite.default.svc:3900", region: garage, bucket: backups, credentialsSecretName: offsite}
+    encryption: {secretName: offsite}

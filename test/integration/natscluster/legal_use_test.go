@@ -1,0 +1,111 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/falsealarm"
+	"github.com/holdfast-dev/holdfast/test/support/ledgerproc"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
+)
+
+// startOnThreeNodes starts a cluster with MQTT and automatic recovery, whose servers the plugin can reach.
+func startOnThreeNodes(t *testing.T) *lab {
+	t.Helper()
+	l := newLab(t)
+	nodeOf := func(pod string) string { return l.Namespace + "-" + pod }
+	l.kubelet = kubelet.Start(t, l.Env.Config, kubelet.Options{
+		Namespace: l.Namespace, Servers: kubelet.ServersFromEnv(t), NodeOf: nodeOf,
+	})
+	routes := http.NewServeMux()
+	routes.HandleFunc(kubelet.PortForwardRoute, l.kubelet.ServePortForward)
+	l.kubelet.AddNodes(routes, nodeOf("demo-0-0"), nodeOf("demo-1-0"), nodeOf("demo-2-0"))
+
+	// The short resync makes the controller compare the replicas several times during a stream's rest.
+	l.startController(controllerOptions{scrubImage: "controller:1", automaticRecovery: true, resync: 5 * time.Second})
+	cluster := withJetStream("demo", 3)
+	cluster.Spec.MQTT = &v1beta1.Listener{}
+	cluster.Spec.AutomaticRecovery = common.AutomaticRecoverySpec{Enabled: true}
+	l.Add(cluster)
+	l.untilSteady("demo")
+	l.untilMeshed(trio...)
+	return l
+}
+
+func (l *lab) newJudge() *falsealarm.Judge {
+	kubeconfig := env.Kubeconfig(l.TB, l.Env.Config, l.Namespace)
+	return &falsealarm.Judge{
+		Client:  l.Client,
+		Cluster: &v1beta1.NatsCluster{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "demo"}},
+		Single:  regexp.MustCompile(`/ledger_single`),
+		Logf:    l.Logf,
+		Plugin: func(ctx context.Context, args ...string) []byte {
+			var output strings.Builder
+			streams := genericiooptions.IOStreams{In: io.MultiReader(), Out: &output, ErrOut: l.Output()}
+			cli.Run(ctx, append(args, "--kubeconfig="+kubeconfig), streams)
+			return []byte(output.String())
+		},
+	}
+}
+
+// The test injects no fault. Its output has the ledger's list of edits if it fails.
+func TestLegalUseRaisesNoAlarm(t *testing.T) {
+	t.Parallel()
+	program := ledgerproc.Build(t)
+	l := startOnThreeNodes(t)
+	judge := l.newJudge()
+
+	urls := l.clientURL(trio...)
+	load := ledgerproc.Start(t, program, "--url", urls, "--streams=1", "--counters=0", "--rate=2",
+		"--habits", "--fragile", fmt.Sprint("--seed=", tier.Seed()),
+		"--mqtt", strings.NewReplacer("nats://", "tcp://", ":4222", ":1883").Replace(urls))
+
+	watchUntil := func(what string, isDone func() bool) {
+		l.Eventually(func() bool {
+			alarms, err := judge.Check(t.Context(), false)
+			l.Must(err)
+			for _, alarm := range alarms {
+				t.Errorf("false alarm at %s: %s", time.Now().Format(time.TimeOnly), alarm)
+			}
+			return isDone()
+		}).WithTimeout(15*time.Minute).WithPolling(3*time.Second).Should(gomega.BeTrue(), what)
+	}
+
+	// Each stage ends with a verification, during which the edits go on.
+	for _, edits := range tier.Scale([]uint64{30}, []uint64{100, 200, 300, 400}) {
+		watchUntil("the clients make their edits", func() bool { return load.Count("edits") >= edits })
+
+		token := fmt.Sprint(edits)
+		l.annotate(common.AnnotationVerify, token)
+		watchUntil("the verification ends", func() bool { return hasVerified(token)(l.cluster("demo")) })
+		members := l.cluster("demo").Status.Verification.Members
+		l.Expect(members).To(gomega.HaveLen(len(trio)))
+		l.Expect(members).To(gomega.HaveEach(gomega.HaveField("Result", gomega.Not(gomega.BeEmpty()))))
+	}
+
+	// A difference that the last of those edits has caused needs this long to be reported.
+	editedAt := time.Now()
+	watchUntil("the streams rest", func() bool { return time.Since(editedAt) > 45*time.Second })
+
+	t.Logf("%d edits; the status or check-node objected in %d of %d checks",
+		load.Count("edits"), judge.Objections, judge.Samples)
+	l.Expect(condition(l.cluster("demo"), v1beta1.ConditionReplicasAgree).Status).To(gomega.Equal(metav1.ConditionTrue))
+	load.Finish()
+}
