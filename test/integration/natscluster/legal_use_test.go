@@ -89,8 +89,10 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 	}
 
 	// Each stage ends with a verification, during which the edits go on.
+	var editedAt time.Time
 	for _, edits := range tier.Scale([]uint64{30}, []uint64{100, 200, 300, 400}) {
 		watchUntil("the clients make their edits", func() bool { return load.Count("edits") >= edits })
+		editedAt = time.Now()
 
 		token := fmt.Sprint(edits)
 		l.annotate(common.AnnotationVerify, token)
@@ -101,7 +103,6 @@ func TestLegalUseRaisesNoAlarm(t *testing.T) {
 	}
 
 	// A difference that the last of those edits has caused needs this long to be reported.
-	editedAt := time.Now()
 	watchUntil("the streams rest", func() bool { return time.Since(editedAt) > 45*time.Second })
 
 	t.Logf("%d edits; the status or check-node objected in %d of %d checks",

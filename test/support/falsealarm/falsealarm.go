@@ -67,7 +67,8 @@ type Judge struct {
 	// Samples counts the checks without an operation, and Objections those in which the status or check-node objected.
 	Samples, Objections int
 
-	reported map[Alarm]bool
+	// reported has the alarms that Check has returned, without their numbers, which change as clients write.
+	reported map[string]bool
 	// since has the time from which a kind of objection has lasted.
 	since map[Kind]time.Time
 	// generations has that of each budget, unless an operation ran during the last check.
@@ -80,7 +81,7 @@ type Judge struct {
 // request for a rollout, scaling or replacement until its end.
 func (j *Judge) Check(ctx context.Context, isOperating bool) ([]Alarm, error) {
 	if j.reported == nil {
-		j.reported = map[Alarm]bool{}
+		j.reported = map[string]bool{}
 		j.since = map[Kind]time.Time{}
 	}
 
@@ -101,12 +102,18 @@ func (j *Judge) Check(ctx context.Context, isOperating bool) ([]Alarm, error) {
 		alarms = append(alarms, more...)
 	}
 
-	alarms = lists.Filter(alarms, func(alarm Alarm) bool { return !j.reported[alarm] })
+	var fresh []Alarm
 	for _, alarm := range alarms {
-		j.reported[alarm] = true
+		key := count.ReplaceAllString(alarm.String(), "")
+		if !j.reported[key] {
+			fresh = append(fresh, alarm)
+		}
+		j.reported[key] = true
 	}
-	return alarms, nil
+	return fresh, nil
 }
+
+var count = regexp.MustCompile(`\d+ messages|\(sequences [^)]*\)`)
 
 // clusterStatus has the fields of both cluster kinds that can raise an alarm.
 type clusterStatus struct {
