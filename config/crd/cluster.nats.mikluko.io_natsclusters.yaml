@@ -3885,8 +3885,8 @@ spec:
                     type: string
                 type: object
               damagedStreams:
-                description: damagedStreams lists up to 64 streams whose replicas
-                  differ, and other damaged Raft groups.
+                description: damagedStreams lists up to 64 streams and other Raft
+                  groups with proven damage.
                 items:
                   description: DamagedStream describes damage to a stream, a consumer
                     or the meta group.
@@ -4012,6 +4012,13 @@ spec:
                             format: int64
                             minimum: 0
                             type: integer
+                          lastSequence:
+                            description: lastSequence is the last sequence that the
+                              damage can affect. The replica is scanned again once
+                              it begins later.
+                            format: int64
+                            minimum: 1
+                            type: integer
                           server:
                             description: server has the replica.
                             maxLength: 63
@@ -4034,6 +4041,10 @@ spec:
                       maxLength: 255
                       minLength: 1
                       type: string
+                    suspected:
+                      description: suspected is true if nothing proves that the difference
+                        is damage.
+                      type: boolean
                     unloaded:
                       description: unloaded lists the damaged servers that cannot
                         load the Raft state. NATS cannot copy their replicas.
@@ -4781,6 +4792,222 @@ spec:
                 maxLength: 63
                 minLength: 1
                 type: string
+              suspectedStreams:
+                description: suspectedStreams lists up to 64 streams whose replicas
+                  differ without an explanation, and without proof of damage.
+                items:
+                  description: DamagedStream describes damage to a stream, a consumer
+                    or the meta group.
+                  properties:
+                    absent:
+                      description: absent is the fewest sequences for which a damaged
+                        replica had no readable message.
+                      format: int64
+                      minimum: 1
+                      type: integer
+                    account:
+                      description: account is the account's public key, or its name
+                        if no NATS operator signed it.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    comparison:
+                      description: comparison identifies the difference between the
+                        message counts that the entry accounts for.
+                      maxLength: 16
+                      minLength: 1
+                      type: string
+                    consumer:
+                      description: consumer is the name of the consumer.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    created:
+                      description: created is the stream's creation time, in RFC 3339
+                        format with nanoseconds.
+                      maxLength: 40
+                      minLength: 1
+                      type: string
+                    damaged:
+                      description: damaged lists the servers whose replica lacks messages
+                        or does not follow the leader.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 128
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    examination:
+                      description: examination identifies the Pods and requests for
+                        which all replicas were last scanned.
+                      maxLength: 16
+                      minLength: 1
+                      type: string
+                    id:
+                      description: id identifies this occurrence in the keep-replica
+                        annotation.
+                      maxLength: 16
+                      minLength: 1
+                      type: string
+                    intact:
+                      description: intact lists the servers whose replica shows no
+                        damage.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 128
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    intactProcesses:
+                      description: intactProcesses has the IDs of the nats-server
+                        processes that last had what the damaged replicas lack.
+                      items:
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    message:
+                      description: message describes each replica at the time when
+                        the damage was found.
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    otherCreated:
+                      description: |-
+                        otherCreated is a second creation time, which is set if the replicas disagree. The server that received a
+                        restored stream has its own until it restarts. Either time identifies the stream.
+                      maxLength: 40
+                      minLength: 1
+                      type: string
+                    reason:
+                      description: reason is MessagesMissing, FilesDamaged, ReplicasDiffer,
+                        ReplicasDiverged, RaftStateCorrupt or ConsumerAhead.
+                      maxLength: 32
+                      minLength: 1
+                      type: string
+                    scans:
+                      description: scans has what reading the files of each replica
+                        has shown.
+                      items:
+                        description: ReplicaScan is the result of reading the files
+                          of one replica.
+                        properties:
+                          corrupt:
+                            description: corrupt is true if the server cannot read
+                              some of its data. A repair can then keep it only if
+                              discards is set.
+                            type: boolean
+                          corruptBlocks:
+                            description: corruptBlocks counts the files with corrupt
+                              records, if those can be cut out.
+                            format: int32
+                            maximum: 2147483647
+                            minimum: 1
+                            type: integer
+                          damage:
+                            description: damage describes its corrupt or missing data.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          discards:
+                            description: discards is the most messages that keeping
+                              only this replica would lose. It is absent if that is
+                              unknown.
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          lastSequence:
+                            description: lastSequence is the last sequence that the
+                              damage can affect. The replica is scanned again once
+                              it begins later.
+                            format: int64
+                            minimum: 1
+                            type: integer
+                          server:
+                            description: server has the replica.
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          unreadable:
+                            description: unreadable is the most messages that cutting
+                              out the corrupt records removes from the server's count.
+                            format: int64
+                            minimum: 1
+                            type: integer
+                        required:
+                        - server
+                        type: object
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    stream:
+                      description: stream is the name of the stream.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    suspected:
+                      description: suspected is true if nothing proves that the difference
+                        is damage.
+                      type: boolean
+                    unloaded:
+                      description: unloaded lists the damaged servers that cannot
+                        load the Raft state. NATS cannot copy their replicas.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 128
+                      type: array
+                      x-kubernetes-list-type: atomic
+                  required:
+                  - id
+                  - message
+                  - reason
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
+              toleratedDifferences:
+                description: |-
+                  toleratedDifferences lists up to 1,024 streams whose replicas may differ, because their settings or consumers
+                  changed under load, or because the user has accepted that.
+                items:
+                  description: ToleratedDifference is a difference between the replicas
+                    of a stream that is not reported unless it grows.
+                  properties:
+                    account:
+                      description: account is the account's public key, or its name
+                        if no NATS operator signed it.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    gaps:
+                      description: gaps is true if those messages can be anywhere.
+                        Otherwise the replicas may only begin at different sequences.
+                      type: boolean
+                    messages:
+                      description: messages is the most messages by which two replicas
+                        may differ.
+                      format: int64
+                      minimum: 1
+                      type: integer
+                    stream:
+                      description: stream is the name of the stream.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                  required:
+                  - account
+                  - messages
+                  - stream
+                  type: object
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-type: atomic
               verification:
                 description: verification reports the checks of all stored data.
                 properties:

@@ -28,7 +28,7 @@ func (a *agent) backup(ctx context.Context) error {
 		client, err := streams.Dial(ctx, source.Connection)
 		if err == nil {
 			defer client.Close()
-			client.SetDamagedReplicas(source.Damaged)
+			client.SetDamagedReplicas(source.Damaged, source.Suspected)
 			names, err = client.Names(ctx)
 		}
 		a.fail(task.Item{Kind: task.Stream, Source: source.Source, Name: task.Any}, err)

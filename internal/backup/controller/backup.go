@@ -278,7 +278,7 @@ func (b *backup) addAccount(ctx context.Context, t *task.Task, account sources.A
 	if err != nil {
 		return err
 	}
-	source.Damaged, err = b.DamagedReplicas(ctx, account)
+	source.Damaged, source.Suspected, err = b.DamagedReplicas(ctx, account)
 	t.NATS = append(t.NATS, source)
 	return err
 }

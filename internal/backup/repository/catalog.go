@@ -37,6 +37,8 @@ type Summary struct {
 	// HasGap is true while a stream lacks messages that a server has lost, even if that no longer fails a backup.
 	// For a bucket, it is task.Target.PartlyDeleted.
 	HasGap bool `json:"hasGap,omitempty"`
+	// Suspected is retention.Copy.Suspected.
+	Suspected bool `json:"suspected,omitempty"`
 	// Gaps is retention.Copy.Gaps.
 	Gaps int `json:"gaps,omitempty"`
 	// Replaced names the Secrets whose seed is not the first that was backed up.
@@ -344,6 +346,7 @@ func (catalog Catalog) History(folder string) (history []retention.Copy) {
 			state.Damaged = c.IsDamaged()
 			state.WasVerified = len(c.Notes(Verified)) > 0
 			state.Partial = c.IsIncomplete() || c.HasGap
+			state.Suspected = c.Suspected
 			state.Weight = c.Weight
 			state.Gaps = c.Gaps
 			history = append(history, state)

@@ -24,6 +24,8 @@ type Copy struct {
 	Absent bool
 	// Partial means that the copy lacks entries that could not be read, and Damaged that it has failed verification.
 	Partial, Damaged bool
+	// Suspected means that the stream's replicas differed, so that the copy may lack messages of an earlier one.
+	Suspected bool
 	// WasVerified is true if the copy has ever passed a verification. One damaged file leaves the rest of it usable.
 	WasVerified bool
 	// Gaps counts the messages that are missing within a stream for no reason in its configuration. A client may have
@@ -40,7 +42,7 @@ type Copy struct {
 const (
 	// BeforeLoss is one of the last copies from before the item vanished or was emptied.
 	BeforeLoss = "BeforeLoss"
-	// LastComplete is the last verified copy that lacks nothing, or the last from before a gap appeared.
+	// LastComplete is the last verified copy that lacks nothing, or the last from before a gap or a suspicion.
 	LastComplete = "LastComplete"
 	// Locked is a copy that Object Lock retains. Only the destination shows that.
 	Locked = "Locked"
@@ -143,6 +145,10 @@ func hold(reasons map[string]string, newestFirst []Copy, count int) {
 	complete := slices.DeleteFunc(slices.Clone(verified), func(c Copy) bool { return c.Partial })
 	if len(complete) > 0 {
 		reasons[complete[0].Run] = LastComplete
+	}
+
+	if i := slices.IndexFunc(complete, func(c Copy) bool { return !c.Suspected }); i != -1 {
+		reasons[complete[i].Run] = LastComplete
 	}
 
 	holdBeforeCollapse(reasons, complete, count)

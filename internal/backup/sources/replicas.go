@@ -17,10 +17,12 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
-// DamagedReplicas returns task.NATS.Damaged. An account can query only a stream's leader, so it reads the status of the
-// NatsClusters in the connection's namespace, and in the namespaces that appear in the servers' host names.
-func (a Access) DamagedReplicas(ctx context.Context, account Account) (map[string][]string, error) {
-	damaged := map[string][]string{}
+// DamagedReplicas returns task.NATS.Damaged and task.NATS.Suspected. An account can query only a stream's leader, so it
+// reads the status of the NatsClusters in the connection's namespace, and in those that the servers' host names have.
+func (a Access) DamagedReplicas(
+	ctx context.Context, account Account,
+) (damaged map[string][]string, suspected []string, err error) {
+	damaged = map[string][]string{}
 	namespaces := sets.New(account.Name.Namespace)
 	for _, server := range account.settings.Servers {
 		host := strings.TrimSuffix(hostOf(server), ".svc")
@@ -34,14 +36,29 @@ func (a Access) DamagedReplicas(ctx context.Context, account Account) (map[strin
 		var list clusterv1beta1.NatsClusterList
 		err := a.Live.List(ctx, &list, client.InNamespace(namespace))
 		if err != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, cluster := range list.Items {
 			addDamage(damaged, cluster.Status.DamagedStreams)
 			addLoss(damaged, cluster.Status)
+			suspected = append(suspected, suspectedIDs(cluster.Status.SuspectedStreams)...)
 		}
 	}
-	return damaged, nil
+	slices.Sort(suspected)
+	return damaged, suspected, nil
+}
+
+func suspectedIDs(listed []clusterv1beta1.DamagedStream) (ids []string) {
+	if len(listed) == clusterv1beta1.MaxDamagedStreams { // any other stream may be missing from the list
+		return []string{task.Any}
+	}
+
+	for _, stream := range listed {
+		for _, created := range replicas.CreationTimes(stream) {
+			ids = append(ids, streamID(stream.Stream, created))
+		}
+	}
+	return ids
 }
 
 func addDamage(damaged map[string][]string, listed []clusterv1beta1.DamagedStream) {

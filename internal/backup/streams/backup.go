@@ -168,8 +168,10 @@ func (c *Client) checkLoss(
 
 	a.recordLoss(&after, item, base)
 	leader := after.Cluster.text("leader")
-	damaged := slices.Concat(c.damaged[task.StreamID(item.Name, after.Created)], c.damaged[task.Any])
+	id := task.StreamID(item.Name, after.Created)
+	damaged := slices.Concat(c.damaged[id], c.damaged[task.Any])
 	isReplicated := after.Config.number("num_replicas") > 1
+	item.Suspected = isReplicated && (slices.Contains(c.suspected, id) || slices.Contains(c.suspected, task.Any))
 	item.SourceDamaged = !isReplicated && slices.Contains(damaged, task.Any)
 	switch {
 	case item.Lacks > 0:
@@ -237,8 +239,12 @@ func (a *archive) recordLoss(after *description, item *repository.Item, base rep
 	item.Problem = fmt.Sprintf("its server has lost at least %d messages on its disk. %s", item.Lacks, remedy)
 }
 
-// SetDamagedReplicas makes the copies of some leaders count as incomplete. See task.NATS.Damaged.
-func (c *Client) SetDamagedReplicas(damaged map[string][]string) { c.damaged = damaged }
+// SetDamagedReplicas makes the copies of some leaders count as incomplete, and marks those of suspected streams. See
+// task.NATS.
+func (c *Client) SetDamagedReplicas(damaged map[string][]string, suspected []string) {
+	c.damaged = damaged
+	c.suspected = suspected
+}
 
 // stillMissing returns the lost sequences that the server has neither received again nor left behind.
 func stillMissing(lost []uint64, state api.StreamState) []uint64 {

@@ -45,9 +45,10 @@ const (
 
 // A Client is a connection to one account.
 type Client struct {
-	conn    *nats.Conn
-	prefix  string
-	damaged map[string][]string
+	conn      *nats.Conn
+	prefix    string
+	damaged   map[string][]string
+	suspected []string
 	// A cluster keeps the name of a stream whose restore failed, and of one that it cannot load, but reports both as not
 	// found. begun has the streams that this client began to restore, and unloaded has the other such names that it met.
 	begun, unloaded sync.Map

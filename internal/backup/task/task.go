@@ -156,6 +156,8 @@ type NATS struct {
 	Select Selection `json:"select,omitzero"`
 	// Damaged has, by StreamID, the servers whose replicas may lack messages that others have. Either can be Any.
 	Damaged map[string][]string `json:"damaged,omitempty"`
+	// Suspected has the StreamID of each stream whose replicas differ without proof of damage. It can have Any.
+	Suspected []string `json:"suspected,omitempty"`
 	// Clusters, if set, has the Kubernetes clusters whose streams a Restore may replace.
 	Clusters []string `json:"clusters,omitempty"`
 	// Streams lists the streams of a Restore.

@@ -76,9 +76,10 @@ func (r *Request) repairServer(cluster *v1beta1.NatsCluster, name string, o Opti
 		"other replicas are verified, the first restart does."
 	r.Done = func(c *status.Cluster) (bool, error) {
 		now := c.Object.(*v1beta1.NatsCluster)
-		for _, d := range now.Status.DamagedStreams {
+		for _, d := range replicas.Entries(now.Status) {
 			wasUnlisted := replicas.EntryOf(annotated.Status.DamagedStreams, d.GroupReference).ID == ""
-			isRequested := slices.Contains(covered, d.GroupReference) || (wasUnlisted && slices.Contains(d.Damaged, name))
+			isFurtherDamage := wasUnlisted && !replicas.IsSuspected(d) && slices.Contains(d.Damaged, name)
+			isRequested := slices.Contains(covered, d.GroupReference) || isFurtherDamage
 			if !isRepairing(now) && isRequested {
 				return false, fmt.Errorf("%w: damage remains; see the NatsCluster's events: %s", ErrRefused, d.Message)
 			}
@@ -94,9 +95,9 @@ func selectDamage(
 	cluster *v1beta1.NatsCluster, name string, keep []string,
 ) ([]v1beta1.GroupReference, string, error) {
 	var covered []v1beta1.GroupReference
-	var tokens []string
+	var tokens, fuller []string
 	why := "the status reports no damage on " + name
-	for _, d := range cluster.Status.DamagedStreams {
+	for _, d := range replicas.Entries(cluster.Status) {
 		all := slices.Concat(d.Damaged, d.Intact)
 		kept := slices.IndexFunc(all, func(server string) bool {
 			return (server != name || len(all) == 1) && replicas.CanKeep(d, server) &&
@@ -110,8 +111,12 @@ func selectDamage(
 		case needsChoice:
 			covered = append(covered, d.GroupReference)
 			tokens = append(tokens, damage.Keep(cluster, d, all[kept]).Token)
-		case slices.Contains(d.Damaged, name):
+		case !slices.Contains(d.Damaged, name):
+		case !replicas.IsSuspected(d):
 			covered = append(covered, d.GroupReference)
+		case len(d.Intact) > 0:
+			covered = append(covered, d.GroupReference)
+			fuller = append(fuller, damage.Keep(cluster, d, d.Intact[0]).Token)
 		}
 	}
 
@@ -123,7 +128,7 @@ func selectDamage(
 	if len(covered) == 0 {
 		return nil, "", fmt.Errorf("%w: %s", ErrRefused, why)
 	}
-	return covered, strings.Join(tokens, ","), nil
+	return covered, strings.Join(slices.Concat(tokens, fuller), ","), nil
 }
 
 func isRepairing(cluster *v1beta1.NatsCluster) bool {

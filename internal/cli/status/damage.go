@@ -9,10 +9,15 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli/view"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 )
 
-// setDamage counts the damaged streams in the summary. Their details are causes, or else printDamage writes them.
-func (c *Cluster) setDamage(cluster v1beta1.NatsClusterStatus) {
+// setDamage counts the damaged streams in the summary. Their details are causes, or else printDamage writes them. A
+// suspected stream is only a warning.
+func (c *Cluster) setDamage(nats *v1beta1.NatsCluster) {
+	cluster := nats.Status
+	c.warnOfSuspicions(nats)
 	c.damage = slices.Clone(cluster.DamagedStreams)
 	agree := condition(cluster.Conditions, v1beta1.ConditionReplicasAgree)
 	if agree.Status != metav1.ConditionFalse || c.Health == Unavailable {
@@ -32,6 +37,19 @@ func (c *Cluster) setDamage(cluster v1beta1.NatsClusterStatus) {
 		c.Summary = "1 stream is damaged"
 	default:
 		c.Summary = "a consumer or the meta group is damaged"
+	}
+}
+
+func (c *Cluster) warnOfSuspicions(cluster *v1beta1.NatsCluster) {
+	suspected := cluster.Status.SuspectedStreams
+	for _, d := range suspected[:min(len(suspected), maxProblems)] {
+		c.Warnings = append(c.Warnings, "the replicas differ, which may be damage, in "+d.Message)
+	}
+	if len(suspected) > maxProblems {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("%d more are in status.suspectedStreams", len(suspected)-maxProblems))
+	}
+	if len(suspected) > 0 && len(cluster.Status.Waits) == 0 { // anything else comes first
+		c.Next = append(c.Next, wait.Entries(cluster, damage.SuspicionRemedies(cluster, suspected...))...)
 	}
 }
 

@@ -50,7 +50,7 @@ func describeNATS(ctx context.Context, reader client.Reader, object *unstructure
 
 	c.setNATSHealth(conditions, natsServers(cluster.Status))
 	c.noteLostReplicas(cluster.Status.Removals)
-	c.setDamage(cluster.Status)
+	c.setDamage(cluster)
 	c.notePending(cluster.Status.ObservedGeneration)
 	c.warnIf(conditions, metav1.ConditionTrue, v1beta1.ConditionStoragePressure, v1beta1.ConditionReplicasColocated,
 		v1beta1.ConditionSettingsIgnored)

@@ -233,6 +233,11 @@ func (w Wait) entry(object Object) common.Wait {
 	return entry
 }
 
+// Entries returns remedies that belong to no wait, in the form of those in the status.
+func Entries(object Object, remedies []Remedy) []common.Remedy {
+	return lists.Map(remedies, func(r Remedy) common.Remedy { return r.entry(object) })
+}
+
 func (r Remedy) entry(object Object) common.Remedy {
 	if r.editsSpec && object != nil {
 		r.Command = Kubectl("edit", object)

@@ -163,8 +163,16 @@ type StreamConfig struct {
 	MaxBytes     int64         `json:"max_bytes,omitempty"`
 	MaxAge       time.Duration `json:"max_age,omitempty"`
 	MaxConsumers int           `json:"max_consumers,omitempty"`
+	MaxMsgs      int64         `json:"max_msgs,omitempty"`
 	MaxMsgsPer   int64         `json:"max_msgs_per_subject,omitempty"`
-	Placement    struct {
+	AllowMsgTTL  bool          `json:"allow_msg_ttl,omitempty"`
+	AllowRollup  bool          `json:"allow_rollup_hdrs,omitempty"`
+	DenyPurge    bool          `json:"deny_purge,omitempty"`
+	Transform    struct {
+		Source      string `json:"src,omitempty"`
+		Destination string `json:"dest,omitempty"`
+	} `json:"subject_transform,omitzero"`
+	Placement struct {
 		Cluster string   `json:"cluster,omitempty"`
 		Tags    []string `json:"tags,omitempty"`
 	} `json:"placement,omitzero"`
@@ -177,8 +185,9 @@ type StreamConfig struct {
 
 // Consumer is one replica of a consumer.
 type Consumer struct {
-	Name   string          `json:"name"`
-	Config *ConsumerConfig `json:"config,omitempty"`
+	Name    string          `json:"name"`
+	Created time.Time       `json:"created,omitzero"`
+	Config  *ConsumerConfig `json:"config,omitempty"`
 	// Delivered counts the deliveries, and has the stream sequence of the last one.
 	Delivered struct {
 		Count    uint64 `json:"consumer_seq"`
@@ -193,6 +202,9 @@ type ConsumerConfig struct {
 	Durable string `json:"durable_name,omitempty"`
 	// Replicas is 0 to use the default; see Consumer.WantedReplicas.
 	Replicas int `json:"num_replicas"`
+	// Filter or Filters selects the subjects in which the consumer has an interest.
+	Filter  string   `json:"filter_subject,omitempty"`
+	Filters []string `json:"filter_subjects,omitempty"`
 }
 
 // Group is the Raft group of a stream or consumer as one of its members sees it.

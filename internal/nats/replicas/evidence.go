@@ -51,9 +51,29 @@ func (e Evidence) lacking(kept, other Replica) seqset.Set {
 
 	// A deletion that a current replica does not share proves nothing, because NATS copies a leader's holes as deletions.
 	if e.isExact(other) {
-		return wanted.Without(files.Readable)
+		return e.unlessTolerated(kept, wanted.Without(files.Readable))
 	}
-	return wanted.Without(files.Held).Without(files.Deleted)
+	return e.unlessTolerated(kept, wanted.Without(files.Held).Without(files.Deleted))
+}
+
+// unlessTolerated returns the messages that a replica lacks, or none if they are within the tolerance.
+func (e Evidence) unlessTolerated(r Replica, lacking seqset.Set) seqset.Set {
+	tolerance := e.Group.Tolerance
+	isAtBeginning := len(lacking.Within(r.First.Max, math.MaxInt64)) == 0
+	if lacking.Count() <= tolerance.Messages && (isAtBeginning || tolerance.Gaps) {
+		return nil
+	}
+	return lacking
+}
+
+// HasHole reports whether a replica has no record of messages that another has, neither as stored nor as deleted,
+// although it has older ones and no rule deletes messages there.
+func (e Evidence) HasHole() bool {
+	return slices.ContainsFunc(e.Group.Current(), func(r Replica) bool {
+		files := e.Scans[r.Server].Sequences
+		unrecorded := e.Missing(r.Server).Without(files.Held).Without(files.Deleted)
+		return !r.Rules.LeaveGaps && len(unrecorded.Within(r.First.Max, files.Last)) > 0
+	})
 }
 
 // Missing returns the messages that the server's replica lacks, and that another certainly has.
@@ -79,7 +99,7 @@ func (e Evidence) Discards(server string) uint64 {
 
 // hasUnexplainedDeletions reports whether kept counts fewer messages than other, and the scans cannot name them.
 func (e Evidence) hasUnexplainedDeletions(kept, other Replica) bool {
-	return kept.lacks(other.Contents) && !e.isExact(other)
+	return e.Group.lacks(kept, other) && !e.isExact(other)
 }
 
 // Proves reports whether each damaged replica can copy any intact one without losing a message or a deletion.
@@ -92,7 +112,8 @@ func (e Evidence) Proves(f Finding) bool {
 		// A majority must agree on which messages exist.
 		agreeing := len(f.Intact)
 		for _, rebuilt := range lists.Map(f.Damaged, e.Group.On) {
-			if len(e.lacking(source, rebuilt)) > 0 || e.hasUnexplainedDeletions(source, rebuilt) {
+			hasMore := len(e.lacking(source, rebuilt)) > 0 || e.hasUnexplainedDeletions(source, rebuilt)
+			if hasMore || e.Group.hasOtherSize(source, rebuilt) {
 				return false
 			}
 			if !e.mayHaveMissedDeletions(source, rebuilt) {
@@ -109,7 +130,7 @@ func (e Evidence) Proves(f Finding) bool {
 // mayHaveMissedDeletions reports whether other no longer counts some messages of source. Many deletions leave no
 // record, so its files cannot show that it has lost them.
 func (e Evidence) mayHaveMissedDeletions(source, other Replica) bool {
-	return e.Scans[other.Server].Damage == "" || other.lacks(source.Contents)
+	return e.Scans[other.Server].Damage == "" || e.Group.lacks(other, source)
 }
 
 // Ignoring compares the counts without those of the given servers. A server counts messages that it cannot read.

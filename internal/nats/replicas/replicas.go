@@ -3,6 +3,9 @@
 // The servers are not read at the same instant, so their counters differ under load. Each counter is therefore a range
 // over several replies. Replicas that have passed through a common sequence differ if the ranges of another counter do
 // not meet. One result is enough to postpone a removal, but must persist before it is reported.
+//
+// NATS does not keep replicas identical, because each server applies the Rules of a stream at its own moment. A
+// difference is therefore no finding while it is within a Tolerance, and only some findings prove damage.
 package replicas
 
 import (
@@ -19,6 +22,17 @@ func (r Range) below(other Range) bool { return r.Max < other.Min }
 func (r Range) meets(other Range) bool { return !r.below(other) && !other.below(r) }
 func (r Range) isConstant() bool       { return r.Min == r.Max }
 
+// above returns how much higher r certainly is than other.
+func (r Range) above(other Range) uint64 { return excess(r.Min, other.Max) }
+
+// distance returns how far apart two values of the ranges can be.
+func (r Range) distance(other Range) uint64 {
+	return max(excess(r.Max, other.Min), excess(other.Max, r.Min))
+}
+
+// excess returns a minus b, or 0 if that is negative.
+func excess(a, b uint64) uint64 { return a - min(a, b) }
+
 func (r Range) join(other Range) Range {
 	return Range{Min: min(r.Min, other.Min), Max: max(r.Max, other.Max)}
 }
@@ -33,8 +47,11 @@ type Contents struct {
 	Created, LastTime time.Time
 	// Latest has the first sequence, last sequence and message count of that reply.
 	Latest [3]uint64
-	// Expiring is true if the first message is near the age limit, which each server enforces by its own clock.
+	// Expiring is true if the first message is near the age limit, which each server enforces by its own clock. For an
+	// empty replica, the last message that it had counts.
 	Expiring bool
+	// Rules are those of the latest reply.
+	Rules Rules
 	// Samples counts the replies.
 	Samples int
 }
@@ -76,23 +93,30 @@ func (c Contents) CanHideMissingFile() bool {
 
 func (c Contents) isContiguous() bool { return c.Gaps.Max == 0 && c.Messages.Min > 0 }
 
-func (c Contents) hasFewer(other Contents) bool {
-	return c.Messages.below(other.Messages) || other.Removed.below(c.Removed)
+// fewer returns how many messages c certainly has less than other, at a sequence that both have passed.
+func (c Contents) fewer(other Contents) uint64 {
+	return max(other.Messages.above(c.Messages), c.Removed.above(other.Removed))
+}
+
+// holes returns how many more sequences c lacks than other, after the first that both could have.
+func (c Contents) holes(other Contents) uint64 {
+	gapsBeforeOtherBegins := excess(other.First.above(c.First), 1)
+	return excess(c.Gaps.above(other.Gaps), gapsBeforeOtherBegins)
 }
 
 // lacks reports whether other has messages that c does not. Under a count or size limit, a replica with a hole keeps
 // older messages instead, so that only its gaps show the damage.
 func (c Contents) lacks(other Contents) bool {
-	moreGaps := other.Gaps.below(c.Gaps)
+	hasHole := c.holes(other) > 0
 	switch {
 	case !c.Last.meets(other.Last):
 		return false
-	case moreGaps && other.isContiguous():
+	case hasHole && other.isContiguous():
 		return true
 	case c.Expiring && other.Expiring && !c.First.meets(other.First):
 		return false
 	}
-	return c.hasFewer(other) || (moreGaps && !other.hasFewer(c))
+	return c.fewer(other) > 0 || (hasHole && other.fewer(c) == 0)
 }
 
 // covers reports whether c has every sequence that other has. Counters cannot show that if c has gaps.
@@ -100,11 +124,10 @@ func (c Contents) covers(other Contents) bool {
 	return other.Messages.Max == 0 || (c.isContiguous() && !other.First.below(c.First))
 }
 
-// conflicts reports whether two idle replicas have different messages under the same sequences.
-func (c Contents) conflicts(other Contents) bool {
+// hasSameSequences reports whether two idle replicas certainly have a message under the same sequences.
+func (c Contents) hasSameSequences(other Contents) bool {
 	same := c.First == other.First && c.Last == other.Last && c.isContiguous() && other.isContiguous()
-	return same && c.First.isConstant() && c.Last.isConstant() &&
-		(c.Bytes != other.Bytes || !c.LastTime.Equal(other.LastTime))
+	return same && c.First.isConstant() && c.Last.isConstant()
 }
 
 // State is a replica's part in its Raft group.
@@ -128,17 +151,18 @@ type Replica struct {
 	Contents
 }
 
-// hasLeft reports whether the replica has another history than the leader: it is ahead, has other messages, or stands
-// still behind it. Standing behind an empty leader does not count, because the leader of an empty mirror advances its
-// sequence without its followers.
+// hasLeft reports whether the replica has another history than the leader: it stands still ahead of it or behind it,
+// or ends with another message. Standing behind an empty leader does not count, because the leader of an empty mirror
+// advances its sequence without its followers.
 func (r Replica) hasLeft(leader Replica) bool {
-	if leader.State != Current {
+	if leader.State != Current || !r.Last.isConstant() {
 		return false
 	}
 	follows := r.State == Current || r.State == Lagging
-	stuck := follows && r.Last.isConstant() && r.Last.below(leader.Last) && leader.Messages.Min > 0
+	stuck := follows && r.Last.below(leader.Last) && leader.Messages.Min > 0
 	ahead := r.Messages.Min > 0 && leader.Last.below(r.Last)
-	return stuck || ahead || r.conflicts(leader.Contents)
+	endsDifferently := r.hasSameSequences(leader.Contents) && !r.LastTime.Equal(leader.LastTime)
+	return stuck || ahead || endsDifferently
 }
 
 // A Group is a stream or consumer.
@@ -156,6 +180,8 @@ type Group struct {
 	Position, Passed uint64
 	// Moving is true while the members change.
 	Moving bool
+	// Tolerance is the difference that is no finding.
+	Tolerance Tolerance
 	Finding
 }
 
@@ -177,9 +203,12 @@ func (g Group) On(server string) Replica {
 }
 
 // Agrees reports whether every replica was compared, and none differs.
-func (g Group) Agrees() bool {
+func (g Group) Agrees() bool { return g.Reason == "" && g.IsComparable() }
+
+// IsComparable reports whether every replica is current, and has passed through a sequence of the leader's.
+func (g Group) IsComparable() bool {
 	leader := g.On(g.Leader)
-	if g.Reason != "" || leader.State != Current || len(g.Replicas) < g.Size {
+	if leader.State != Current || len(g.Replicas) < g.Size {
 		return false
 	}
 	return !slices.ContainsFunc(g.Replicas, func(r Replica) bool {
@@ -191,14 +220,15 @@ func (g Group) Agrees() bool {
 // HasCopied reports whether the server's replica is current, and counts at least the messages of the source's.
 func (g Group) HasCopied(server, source string) bool {
 	r, from := g.On(server), g.On(source)
-	return r.State == Current && from.State == Current && r.Last.meets(from.Last) && !r.lacks(from.Contents)
+	return r.State == Current && from.State == Current && r.Last.meets(from.Last) && !g.lacks(r, from)
 }
 
 // Matches is a stricter Agrees, which a burst of traffic cannot satisfy by widening the ranges.
 func (g Group) Matches() bool {
 	leader := g.On(g.Leader)
+	isClose := g.Spread() <= g.Tolerance.Messages && g.Tolerance.Messages > 0
 	return g.Agrees() && !slices.ContainsFunc(g.Replicas, func(r Replica) bool {
-		return r.Latest != leader.Latest && r.Gaps.Max+leader.Gaps.Max > 0
+		return r.Latest != leader.Latest && r.Gaps.Max+leader.Gaps.Max > 0 && !isClose
 	})
 }
 
@@ -249,13 +279,17 @@ func (g Group) judge(r Replica) (reason string) {
 	}
 
 	for _, other := range g.Replicas {
-		if other.State != Current || !r.lacks(other.Contents) {
+		if other.State != Current || !g.lacks(r, other) {
 			continue
 		}
 		if other.covers(r.Contents) {
 			return v1beta1.ReasonMessagesMissing
 		}
 		reason = v1beta1.ReasonReplicasDiffer
+	}
+
+	if reason == "" && g.hasOtherSize(r, leader) {
+		return v1beta1.ReasonReplicasDiffer
 	}
 	return reason
 }

@@ -2,9 +2,12 @@ package settled
 
 import (
 	"cmp"
+	"hash/maphash"
 	"slices"
 	"strings"
 	"time"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -21,28 +24,66 @@ func contents(stream monitorapi.Stream, now time.Time) *replicas.Contents {
 	c.Bytes = state.Bytes
 	c.Created = stream.Created
 	c.LastTime = state.LastTime
-	if config := stream.Config; config != nil && config.MaxAge > 0 && state.Messages > 0 {
-		c.Expiring = now.Sub(state.FirstTime) > config.MaxAge-maxSkew
+	if stream.Config == nil {
+		return &c
 	}
+
+	oldest := state.FirstTime
+	if state.Messages == 0 {
+		oldest = state.LastTime
+	}
+	c.Expiring = stream.Config.MaxAge > 0 && now.Sub(oldest) > stream.Config.MaxAge-maxSkew
+	c.Rules = rulesOf(stream)
 	return &c
 }
 
+var rulesSeed = maphash.MakeSeed()
+
+// rulesOf returns the settings that each server applies for itself. The leader alone applies all others.
+func rulesOf(stream monitorapi.Stream) replicas.Rules {
+	config := stream.Config
+	rollsUp := config.AllowRollup && !config.DenyPurge
+	deletesAcknowledged := config.Retention == "interest" || config.Retention == "workqueue"
+	rules := replicas.Rules{
+		LeaveGaps:       config.MaxMsgsPer > 0 || config.AllowMsgTTL || rollsUp || deletesAcknowledged,
+		FollowConsumers: config.Retention == "interest",
+	}
+
+	settings := [...]any{
+		config.Retention, config.MaxAge, config.MaxMsgs, config.MaxBytes, config.MaxMsgsPer, config.AllowMsgTTL, rollsUp,
+		config.Transform,
+	}
+	rules.Digest = maphash.Comparable(rulesSeed, settings)
+	if !rules.FollowConsumers {
+		return rules
+	}
+
+	rules.Digest += uint64(stream.State.Consumers) // it includes those of mirrors, which are not listed
+	for _, consumer := range stream.Consumers {    // a sum does not depend on their order
+		filters := ptr.Deref(consumer.Config, monitorapi.ConsumerConfig{})
+		interest := [...]any{consumer.Name, consumer.Created.Unix(), filters.Filter, strings.Join(filters.Filters, " ")}
+		rules.Digest += maphash.Comparable(rulesSeed, interest)
+	}
+	return rules
+}
+
 // compare fills Replicas.
-func (v *Verdict) compare(groups []merged) {
+func (v *Verdict) compare(groups []merged, tolerances map[Group]replicas.Tolerance) {
 	v.Replicas = map[Group]replicas.Group{}
 	for _, g := range groups { // a stream precedes its consumers
 		if g.Group.Stream == "" {
 			continue
 		}
 
-		group := v.compareGroup(g)
+		group := v.compareGroup(g, tolerances[g.Group])
 		if g.Group.Consumer != "" {
 			stream := v.Replicas[Group{Account: g.Group.Account, Stream: g.Group.Stream}]
 			if stream.Consumers != nil {
 				stream.Consumers[g.Group.Consumer] = group.Leader
 				stream.Positions[g.Group.Consumer] = group.Passed
 			}
-			if group.Reason == "" && stream.Agrees() && g.Position > stream.On(stream.Leader).Last.Max {
+			isStreamSound := stream.IsComparable() && (stream.Reason == "" || stream.IsSuspicion())
+			if group.Reason == "" && isStreamSound && g.Position > stream.On(stream.Leader).Last.Max {
 				group.Reason = v1beta1.ReasonConsumerAhead
 				group.Position = g.Position
 			}
@@ -56,8 +97,9 @@ func (v *Verdict) compare(groups []merged) {
 }
 
 // compareGroup compares the replicas of one stream or consumer.
-func (v *Verdict) compareGroup(g merged) replicas.Group {
-	group := replicas.Group{Size: g.Replicas, Moving: g.Moving, Replicas: make([]replicas.Replica, len(g.holders))}
+func (v *Verdict) compareGroup(g merged, tolerance replicas.Tolerance) replicas.Group {
+	group := replicas.Group{Size: g.Replicas, Moving: g.Moving, Tolerance: tolerance}
+	group.Replicas = make([]replicas.Replica, len(g.holders))
 	if g.Replicas == 1 && len(g.holders) == 1 { // a standalone server names no leader
 		group.Leader = g.holders[0].name
 	} else if g.hasOneLeader() {
@@ -117,7 +159,7 @@ func (g merged) failedToLoad(problem string) bool {
 	return strings.HasSuffix(problem, "group node missing") && runsElsewhere
 }
 
-// HasFindings reports whether any comparison shows damage.
+// HasFindings reports whether any comparison shows a difference.
 func (v *Verdict) HasFindings() bool {
 	for _, group := range v.Replicas {
 		if group.Reason != "" {

@@ -108,7 +108,7 @@ func Judge(o Observation) Verdict {
 	}
 
 	groups := o.groups(answers)
-	v.compare(groups)
+	v.compare(groups, o.Tolerances)
 	if !clustered {
 		v.conclude(order, "the server answers and its JetStream is up")
 		return v

@@ -32,6 +32,8 @@ type Observation struct {
 	Servers []Server
 	// RemoteMeta is the reply of a meta leader in another cluster of the supercluster, or nil.
 	RemoteMeta *Report
+	// Tolerances has the differences between replicas that are no findings.
+	Tolerances map[Group]replicas.Tolerance
 }
 
 // Server is a target and its reply. Answer is unknown if the server could not be read.

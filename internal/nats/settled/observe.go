@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/memlimit"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 const (
@@ -264,8 +265,8 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 	}
 }
 
-func (a *Answer) addGroup(group Group, accountName string, replicas int, seen *monitorapi.Group) {
-	report := Report{Group: group, AccountName: accountName, Replicas: replicas}
+func (a *Answer) addGroup(group Group, accountName string, size int, seen *monitorapi.Group) {
+	report := Report{Group: group, AccountName: accountName, Replicas: size}
 	if seen != nil {
 		report.Raft = seen.RaftGroup != ""
 		report.Leader = seen.Leader
@@ -283,11 +284,16 @@ const (
 )
 
 // Check observes the cluster and returns its verdict. While the worst problem is a leaderless or lagging group, or
-// replicas differ, it polls for about a second and merges the observations; see Observation.Merge.
-func Check(ctx context.Context, api MonitorAPI, targets []Target, jetstream bool) Verdict {
+// replicas differ by more than is tolerated, it polls for about a second and merges the observations; see
+// Observation.Merge.
+func Check(
+	ctx context.Context, api MonitorAPI, targets []Target, jetstream bool, tolerated ...v1beta1.ToleratedDifference,
+) Verdict {
 	r := newReader(api, jetstream).withHealth()
+	tolerances := replicas.Tolerances(tolerated)
 	return poll(ctx, func() (Observation, func()) {
 		observed, release := r.observeLeased(ctx, targets)
+		observed.Tolerances = tolerances
 		endedEarly := func(server Server) bool {
 			answer, _ := server.Answer.Get()
 			return answer.Health.endedEarly()
@@ -353,13 +359,10 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
-	for range maxPolls - 1 {
-		if !verdict.mayClearSoon() {
+	for polls := 1; polls < maxPolls && verdict.mayClearSoon(); polls++ {
+		// The second poll is always tried, because one shows no busy stream as current. It also skips the health checks.
+		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime && polls > 1 {
 			break
-		}
-
-		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime {
-			break // an interrupted poll would report slow servers as silent
 		}
 		select {
 		case <-ctx.Done():
@@ -368,6 +371,10 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 		}
 
 		next, releaseNext := observe()
+		if ctx.Err() != nil { // an interrupted poll reports slow servers as silent
+			releaseNext()
+			break
+		}
 		observed = next.Merge(observed)
 		release()
 		release = releaseNext

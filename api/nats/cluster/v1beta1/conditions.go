@@ -51,10 +51,12 @@ const (
 
 // Reasons for the ReplicasAgree condition.
 const (
-	// ReasonCountsMatch (True) means that no difference has lasted.
+	// ReasonCountsMatch (True) means that no unexplained difference has lasted.
 	ReasonCountsMatch = "CountsMatch"
 	// ReasonNotCompared (Unknown) means that some replicas are unavailable, or that a difference is not confirmed yet.
 	ReasonNotCompared = "NotCompared"
+	// ReasonDamageSuspected (Unknown) means that replicas differ without an explanation, and without proof of damage.
+	ReasonDamageSuspected = "DamageSuspected"
 	// ReasonMessagesMissing (False) means that the intact replicas have every message of the damaged ones.
 	ReasonMessagesMissing = "MessagesMissing"
 	// ReasonMessagesLost (False) means that the replicas agree again, because the last good one was lost.

@@ -2,8 +2,12 @@ package v1beta1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// MaxDamagedStreams is the length limit of status.damagedStreams.
-const MaxDamagedStreams = 64
+const (
+	// MaxDamagedStreams is the length limit of status.damagedStreams and of status.suspectedStreams.
+	MaxDamagedStreams = 64
+	// MaxToleratedDifferences is the length limit of status.toleratedDifferences.
+	MaxToleratedDifferences = 1024
+)
 
 // ServerNames lists servers of a NatsCluster.
 // +kubebuilder:validation:MaxItems=128
@@ -55,6 +59,9 @@ type DamagedStream struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=32
 	Reason string `json:"reason,omitempty"`
+	// suspected is true if nothing proves that the difference is damage.
+	// +optional
+	Suspected *bool `json:"suspected,omitempty"`
 	// damaged lists the servers whose replica lacks messages or does not follow the leader.
 	// +optional
 	// +listType=atomic
@@ -98,6 +105,27 @@ type DamagedStream struct {
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	Absent int64 `json:"absent,omitempty"`
+}
+
+// ToleratedDifference is a difference between the replicas of a stream that is not reported unless it grows.
+type ToleratedDifference struct {
+	// account is the account's public key, or its name if no NATS operator signed it.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Account string `json:"account,omitempty"`
+	// stream is the name of the stream.
+	// +required
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=255
+	Stream string `json:"stream,omitempty"`
+	// messages is the most messages by which two replicas may differ.
+	// +required
+	// +kubebuilder:validation:Minimum=1
+	Messages int64 `json:"messages,omitempty"`
+	// gaps is true if those messages can be anywhere. Otherwise the replicas may only begin at different sequences.
+	// +optional
+	Gaps *bool `json:"gaps,omitempty"`
 }
 
 // MessageLoss records damage that ended without a repair, because no replica has the messages any more.
@@ -149,6 +177,10 @@ type ReplicaScan struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	Damage string `json:"damage,omitempty"`
+	// lastSequence is the last sequence that the damage can affect. The replica is scanned again once it begins later.
+	// +optional
+	// +kubebuilder:validation:Minimum=1
+	LastSequence int64 `json:"lastSequence,omitempty"`
 	// corrupt is true if the server cannot read some of its data. A repair can then keep it only if discards is set.
 	// +optional
 	Corrupt *bool `json:"corrupt,omitempty"`

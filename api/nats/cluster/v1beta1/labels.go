@@ -72,10 +72,15 @@ const (
 	//   - On: NatsCluster
 	//   - Value: The ID in status.messageLoss
 	AnnotationAcceptLostMessages = "cluster.nats.mikluko.io/accept-lost-messages"
-	// AnnotationKeepReplica chooses a replica for AnnotationRepairServer if each side may have messages that the other
-	// lacks. The controller removes both together.
+	// AnnotationAcceptDifference ends the suspicion about a stream until its replicas differ by more. The replica with
+	// more messages is then no longer protected. The controller never removes it.
 	//   - On: NatsCluster
-	//   - Value: A comma-separated list of `ID:SERVER`, with IDs from status.damagedStreams
+	//   - Value: A comma-separated list of IDs from status.suspectedStreams
+	AnnotationAcceptDifference = "cluster.nats.mikluko.io/accept-difference"
+	// AnnotationKeepReplica chooses a replica for AnnotationRepairServer if each side may have messages that the other
+	// lacks, or if the damage is only suspected. The controller removes both together.
+	//   - On: NatsCluster
+	//   - Value: A comma-separated list of `ID:SERVER`, with IDs from status.damagedStreams or status.suspectedStreams
 	//   - Cancel: Cancel the repair
 	AnnotationKeepReplica = "cluster.nats.mikluko.io/keep-replica"
 	// AnnotationAcceptDataLoss gives up the data of a server that does not respond, so that its pending replacement or

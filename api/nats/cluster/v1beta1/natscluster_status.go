@@ -71,11 +71,22 @@ type NatsClusterStatus struct {
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=128
 	Removals []RemovalStatus `json:"removals,omitempty"`
-	// damagedStreams lists up to 64 streams whose replicas differ, and other damaged Raft groups.
+	// damagedStreams lists up to 64 streams and other Raft groups with proven damage.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	DamagedStreams []DamagedStream `json:"damagedStreams,omitempty"`
+	// suspectedStreams lists up to 64 streams whose replicas differ without an explanation, and without proof of damage.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	SuspectedStreams []DamagedStream `json:"suspectedStreams,omitempty"`
+	// toleratedDifferences lists up to 1,024 streams whose replicas may differ, because their settings or consumers
+	// changed under load, or because the user has accepted that.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1024
+	ToleratedDifferences []ToleratedDifference `json:"toleratedDifferences,omitempty"`
 	// messageLoss lists the streams whose last good replica was lost, until you accept that.
 	// +optional
 	MessageLoss MessageLoss `json:"messageLoss,omitzero"`

@@ -17,6 +17,14 @@
   annotations:
     summary: >-
       {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has a damaged replica.
+- alert: NatsReplicaSuspected
+  expr: |
+    max by (kind, namespace, name) (nats_operator_condition{type="ReplicasAgree", reason="DamageSuspected"})
+  for: 15m
+  labels: {severity: warning}
+  annotations:
+    summary: >-
+      {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} has replicas that differ without an explanation.
 - alert: NatsStorageWriteFailed
   expr: |
     max by (kind, namespace, name) (nats_operator_condition{type="StoragePressure", reason="WriteFailed"})

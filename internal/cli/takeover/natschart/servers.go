@@ -248,7 +248,7 @@ func whyUnhealthy(verdict settled.Verdict) string {
 func whyDamaged(verdict settled.Verdict) string {
 	damaged := map[string]bool{}
 	for _, group := range verdict.Replicas {
-		if len(group.Damaged) > 0 {
+		if group.IsProven() && len(group.Damaged) > 0 {
 			damaged[group.Title] = true
 		}
 	}

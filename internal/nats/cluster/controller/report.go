@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/status"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 // kind configures status writes and condition events. Settled emits no events because every restart flips it.
@@ -145,14 +146,19 @@ func (r *reconciliation) writeStatus(ctx context.Context, report status.Report) 
 	// The events below compare with the previous status, which the write replaces.
 	emptied := status.EmptiedServers(r.cluster, next)
 	removals := slices.Clone(r.cluster.Status.Removals)
-	damaged := r.cluster.Status.DamagedStreams
+	reported := replicas.Entries(r.cluster.Status)
 	if err := kind.Write(ctx, r.Client, r.Events, r.cluster, &r.cluster.Status, next); err != nil {
 		return err
 	}
 
 	removal.Record(r.Events, r.cluster, removals)
-	for _, d := range next.DamagedStreams {
-		if !slices.ContainsFunc(damaged, func(old v1beta1.DamagedStream) bool { return old.ID == d.ID }) {
+	for _, d := range replicas.Entries(next) {
+		previous := replicas.EntryOf(reported, d.GroupReference)
+		switch {
+		case previous.ID == d.ID && replicas.IsSuspected(previous) == replicas.IsSuspected(d):
+		case replicas.IsSuspected(d):
+			r.Events.Warning(r.cluster, nil, v1beta1.ReasonDamageSuspected, "Compare", d.Message)
+		default:
 			r.Events.Warning(r.cluster, nil, d.Reason, "Compare", d.Message)
 		}
 	}

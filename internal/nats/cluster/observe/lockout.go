@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
-	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
 // credentialsAPI is an optional extension of settled.MonitorAPI.
@@ -130,7 +129,7 @@ func (o *Observer) DespiteRefusal(ctx context.Context, snap Snapshot) Snapshot {
 
 	ctx, cancel := WithTimeout(ctx, o.extraQueryTime())
 	defer cancel()
-	verdict := settled.Check(ctx, o.Monitor, targetsByAddress(snap.Known()), o.Cluster.Spec.JetStream != nil)
+	verdict := o.check(ctx, o.Monitor, targetsByAddress(snap.Known()))
 	if verdict.Known {
 		snap.Settled = verdict
 	}

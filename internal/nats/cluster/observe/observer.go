@@ -125,7 +125,7 @@ func (o *Observer) Check(ctx context.Context, servers Servers) settled.Verdict {
 	servers.FindCauses(ctx, o.Live)
 	var verdict settled.Verdict
 	err := o.Query(ctx, servers, func(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) {
-		verdict = settled.Check(ctx, api, targets, o.Cluster.Spec.JetStream != nil)
+		verdict = o.check(ctx, api, targets)
 	})
 	if err != nil {
 		return settled.NotObserved(err.Error())
@@ -144,12 +144,16 @@ func (o *Observer) Check(ctx context.Context, servers Servers) settled.Verdict {
 	return verdict
 }
 
+func (o *Observer) check(ctx context.Context, api settled.MonitorAPI, targets []settled.Target) settled.Verdict {
+	return settled.Check(ctx, api, targets, o.Cluster.Spec.JetStream != nil, o.Cluster.Status.ToleratedDifferences...)
+}
+
 // CheckAnyway is like Check, but uses the monitoring ports if the system account fails. The Reloader is then nil.
 func (o *Observer) CheckAnyway(ctx context.Context, servers Servers) (settled.Verdict, Reloader) {
 	if verdict := o.Check(ctx, servers); verdict.Known || !o.hasCredentials() {
 		return verdict, o.Reloader(len(servers))
 	}
-	return settled.Check(ctx, o.Monitor, targetsByAddress(servers), o.Cluster.Spec.JetStream != nil), nil
+	return o.check(ctx, o.Monitor, targetsByAddress(servers)), nil
 }
 
 // Groups returns one observation of the servers' Raft groups.

@@ -16,11 +16,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/verify"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
 // fillReplicaStatus sets the damage, the repair and the verification.
 func fillReplicaStatus(r Report, next *v1beta1.NatsClusterStatus) {
-	next.DamagedStreams = r.Damage.Streams
+	next.DamagedStreams = replicas.Proven(r.Damage.Streams)
+	next.SuspectedStreams = lists.Filter(r.Damage.Streams, replicas.IsSuspected)
+	next.ToleratedDifferences = r.Damage.Tolerated
 	next.MessageLoss = r.Damage.Loss
 	if r.Repair != nil {
 		next.Repair = r.Repair.Journal
@@ -34,20 +37,24 @@ func fillReplicaStatus(r Report, next *v1beta1.NatsClusterStatus) {
 // under load, so they keep it from becoming True, but not from staying so.
 func agreement(r Report) []metav1.Condition {
 	const kind = v1beta1.ConditionReplicasAgree
-	messages := lists.Map(r.Damage.Streams, func(d v1beta1.DamagedStream) string { return d.Message })
+	describe := func(entries []v1beta1.DamagedStream) string {
+		return msgfmt.Reasons(lists.Map(entries, func(d v1beta1.DamagedStream) string { return d.Message }))
+	}
+	proven := replicas.Proven(r.Damage.Streams)
 	stays := meta.IsStatusConditionTrue(r.Cluster.Status.Conditions, kind)
 	switch {
 	case r.Cluster.Spec.JetStream == nil:
 		return nil
-	case len(messages) > 0:
-		return []metav1.Condition{
-			condition(kind, metav1.ConditionFalse, r.Damage.Streams[0].Reason, msgfmt.Reasons(messages)),
-		}
+	case len(proven) > 0:
+		return []metav1.Condition{condition(kind, metav1.ConditionFalse, proven[0].Reason, describe(proven))}
 	case len(r.Damage.Loss.Findings) > 0:
 		return []metav1.Condition{
 			condition(kind, metav1.ConditionFalse, v1beta1.ReasonMessagesLost, damage.DescribeLoss(r.Damage.Loss)),
 		}
-	case r.Settled.Settled && (stays || !r.Damage.Suspected):
+	case len(r.Damage.Streams) > 0:
+		return []metav1.Condition{condition(kind, metav1.ConditionUnknown, v1beta1.ReasonDamageSuspected,
+			describe(r.Damage.Streams)+`. Run "kubectl holdfast status" to repair or accept the difference`)}
+	case r.Settled.Settled && (stays || !r.Damage.Unconfirmed):
 		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonCountsMatch,
 			"the message counts of the replicas show no lasting difference")}
 	}

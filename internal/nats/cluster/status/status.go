@@ -404,7 +404,7 @@ func (r Report) operationsPoll(resync time.Duration, now time.Time) time.Duratio
 		return step.WhenBusy
 	case r.Cluster.Status.Repair != nil && now.Sub(r.Cluster.Status.Repair.Since.Time) < fastPollWindow:
 		return step.WhenBusy
-	case r.Damage.Suspected:
+	case r.Damage.Unconfirmed || r.Damage.Unmeasured:
 		return step.WhenUnsettled
 	case r.Removal != nil || len(r.Cluster.Status.Waits) > 0 || disconnected:
 		return wait.Poll(r.Cluster.Status.Waits, now, step.WhenUnsettled)

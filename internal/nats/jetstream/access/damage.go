@@ -61,11 +61,30 @@ func (d Damage) Includes(cluster, stream string, created v1beta1.Timestamp) bool
 		}
 		listed := c.Status.DamagedStreams
 		full := len(listed) == clusterv1beta1.MaxDamagedStreams && listed[len(listed)-1].Consumer == ""
-		return full || slices.ContainsFunc(listed, func(s clusterv1beta1.DamagedStream) bool {
-			return s.Stream == stream && slices.Contains(replicas.CreationTimes(s), string(created))
-		})
+		return full || entryOf(listed, stream, created).Stream != ""
 	})
 }
+
+// Lacking returns the servers whose replica of a stream in the named NATS cluster is suspected to lack messages, if
+// another has them. Such a replica must not lead a copy.
+func (d Damage) Lacking(cluster, stream string, created v1beta1.Timestamp) []string {
+	for _, c := range d {
+		if entry := entryOf(c.Status.SuspectedStreams, stream, created); c.Name == cluster && len(entry.Intact) > 0 {
+			return entry.Damaged
+		}
+	}
+	return nil
+}
+
+func entryOf(listed []clusterv1beta1.DamagedStream, stream string, created v1beta1.Timestamp) clusterv1beta1.DamagedStream {
+	return lists.FirstOrZero(listed, func(s clusterv1beta1.DamagedStream) bool {
+		return s.Stream == stream && slices.Contains(replicas.CreationTimes(s), string(created))
+	})
+}
+
+// LetFullerLead is the remedy for GateIntact if the leader may only lack messages of another replica.
+var LetFullerLead = wait.Do(`If a stream's leader has fewer messages than another replica, let that one lead with ` +
+	`"nats stream cluster step-down --preferred SERVER"`)
 
 // Namespaces returns those with a NatsCluster of the given name.
 func (d Damage) Namespaces(cluster string) []string {

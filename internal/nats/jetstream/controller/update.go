@@ -120,6 +120,11 @@ func (s *session) checkReplicas(ctx context.Context, current *jsapi.Info, desire
 	if err != nil {
 		return err
 	}
+	leader := current.Cluster.Leader
+	if slices.Contains(damage.Lacking(current.Cluster.Name, current.Name(), current.CreatedAt()), leader) {
+		return resource.Blocked(access.GateIntact.Closedf("The leader of %s, %s, may lack messages, so changing the number "+
+			"or placement of its replicas could lose them.", s.Title(), leader)).With(access.LetFullerLead, access.AskForRepair)
+	}
 	if !damage.Includes(current.Cluster.Name, current.Name(), current.CreatedAt()) {
 		return nil
 	}

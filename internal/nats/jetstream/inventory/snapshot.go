@@ -115,8 +115,12 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 		if len(g.Members) > 1 {
 			g.Config.ReplicatedGroups++
 		}
-		seesEveryReplica := s.Account == "" // an account can only query the leader
-		g.Damaged = seesEveryReplica && !verdict.Replicas[settled.Group(g.StreamID())].Agrees()
+		if s.Account == "" { // an account can only query the leader
+			compared := verdict.Replicas[settled.Group(g.StreamID())]
+			isOnlySuspected := compared.IsComparable() && compared.IsSuspicion()
+			g.Damaged = !compared.Agrees() && !isOnlySuspected
+			g.Lacking = compared.Damaged
+		}
 		if g.Moving {
 			s.Unsettled = append(s.Unsettled, fmt.Sprintf("%s is moving", g.StreamID()))
 		}

@@ -170,7 +170,8 @@ func (b *balancer) restrict(snapshot *inventory.Snapshot, evacuating bool) {
 
 	for _, g := range snapshot.Groups {
 		_, refused := b.refused[g.ID]
-		fixed := refused || g.Damaged || (evacuating && !g.Owner.PinsCluster())
+		differs := g.Damaged || len(g.Lacking) > 0
+		fixed := refused || differs || (evacuating && !g.Owner.PinsCluster())
 		g.FixedLeader = fixed
 		g.FixedReplicas = fixed
 		g.Tried = b.tried.Has(g.ID)

@@ -290,7 +290,7 @@ func (e *evacuation) checkComplete() wait.Wait {
 		return e.checking
 	case len(p.Damaged) > 0:
 		return access.GateIntact.Closedf("The replicas of %s differ, or are not all current.", streamNames(p.Damaged)).
-			With(access.AskForRepair)
+			With(access.AskForRepair, access.LetFullerLead)
 	case len(p.Pinned) > 0:
 		return gatePinned.Closedf("The resources in status.pinned declare NATS cluster %s.", from).
 			With(wait.Do("Change their spec.placement.cluster"))

@@ -71,8 +71,10 @@ type Group struct {
 	Pool string
 	// FixedLeader and FixedReplicas rule out one kind of move. The group still counts as load.
 	FixedLeader, FixedReplicas bool
-	// Damaged is true if the replicas of the stream differ, or the system account could not compare them.
+	// Damaged is true if a copy of the stream's leader may lack messages, or the system account could not compare them.
 	Damaged bool
+	// Lacking has the servers whose replica of the stream may lack messages, although nothing proves damage.
+	Lacking []string
 	// Tried is true if the stream has had a placement move.
 	Tried bool
 	// Zones stands in for the unique tag of each server, which an account cannot read.

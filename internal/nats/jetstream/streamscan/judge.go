@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
@@ -21,11 +22,11 @@ const (
 	Pending Verdict = iota
 	// Verified means that every replica is intact and current, and that they have the same messages.
 	Verified
-	// Unverifiable means that no sidecar can judge some replica, and that no damage was found.
+	// Unverifiable means that no sidecar can judge some replica, or that it may lack messages. No damage was found.
 	Unverifiable
 	// Failed means that a scan should be possible, but has given no result.
 	Failed
-	// Damaged means that a replica is corrupt, or differs from another.
+	// Damaged means that a replica is corrupt or has a hole, or that each may lack messages.
 	Damaged
 )
 
@@ -36,7 +37,7 @@ type Result struct {
 	Cause string
 	// Suspects has the servers whose replica must not be trusted before a repair.
 	Suspects []string
-	// Preferred has the servers whose replica has passed its scan, if the scan of another has left a doubt.
+	// Preferred has the servers whose replica has passed its scan, if another has left a doubt or may lack messages.
 	Preferred []string
 	// IsExpired is true while the check is being repeated.
 	IsExpired bool
@@ -95,14 +96,19 @@ func judge(members []string, scans map[string]agent.State, g replicas.Group) Res
 
 // preferred returns Result.Preferred.
 func preferred(members []string, e replicas.Evidence) []string {
-	passed := lists.Filter(members, func(server string) bool {
+	fuller := lists.Filter(members, func(server string) bool { return !lacksMessages(e, server) })
+	passed := lists.Filter(fuller, func(server string) bool {
 		files, isScanned := e.Scans[server]
 		return isScanned && files.IsIntact()
 	})
-	if len(passed) == len(e.Scans) {
-		return nil
+
+	switch {
+	case len(passed) > 0 && len(passed) < len(e.Scans):
+		return passed
+	case len(fuller) < len(members):
+		return fuller
 	}
-	return passed
+	return nil
 }
 
 // join combines results that have the same verdict.
@@ -134,23 +140,32 @@ func judgeFiles(server string, e replicas.Evidence) Result {
 	return Result{Verdict: Verified}
 }
 
-// compare looks for the messages that a server has already dropped, after which its files are valid again.
+// compare looks for the messages that a server has already dropped, after which its files are valid again. A difference
+// that proves no damage only decides which replicas may lead the copy.
 func compare(e replicas.Evidence) Result {
-	if e.Group.Reason != "" {
-		all := lists.Map(e.Group.Replicas, func(r replicas.Replica) string { return r.Server })
+	all := lists.Map(e.Group.Replicas, func(r replicas.Replica) string { return r.Server })
+	lacking := lists.Filter(all, func(server string) bool { return lacksMessages(e, server) })
+	isProven := e.Group.IsProven() || (e.IsComplete() && e.HasHole())
+	hasFullerReplica := len(lacking) < len(all)
+	switch {
+	case e.Group.IsProven() || (e.Group.IsSuspicion() && (isProven || !hasFullerReplica)):
 		return Result{Verdict: Damaged, Cause: "its replicas differ", Suspects: all}
-	}
-	if !e.Group.Agrees() {
+	case !e.Group.IsComparable() || (e.Group.Reason != "" && !e.Group.IsSuspicion()):
 		return resultf(Failed, "its replicas are not all current")
+	case len(lacking) == 0:
+		return Result{Verdict: Verified}
+	case hasFullerReplica && !isProven:
+		return resultf(Unverifiable, "%s may lack messages of the other replicas", msgfmt.Names(lacking))
 	}
 
 	// Holes of the same size leave the counts equal. No repair covers them, so only the user can choose a replica.
-	hasHole := func(r replicas.Replica) bool { return len(e.Missing(r.Server)) > 0 }
-	if e.IsComplete() && slices.ContainsFunc(e.Group.Replicas, hasHole) {
-		holes := lists.Map(e.Group.Replicas, func(r replicas.Replica) string {
-			return fmt.Sprintf("%s lacks %d", r.Server, e.Missing(r.Server).Count())
-		})
-		return resultf(Damaged, "of the messages on other replicas, %s", strings.Join(holes, ", "))
-	}
-	return Result{Verdict: Verified}
+	holes := lists.Map(all, func(server string) string {
+		return fmt.Sprintf("%s lacks %d", server, e.Missing(server).Count())
+	})
+	return resultf(Damaged, "of the messages on other replicas, %s", strings.Join(holes, ", "))
+}
+
+// lacksMessages reports whether the counts or the scans show that another replica has messages that the server's lacks.
+func lacksMessages(e replicas.Evidence, server string) bool {
+	return slices.Contains(e.Group.Damaged, server) || (e.IsComplete() && len(e.Missing(server)) > 0)
 }

@@ -184,7 +184,8 @@ func (l location) observe(ctx context.Context) settled.Verdict {
 	targets := lists.Map(l.servers, func(server observe.Server) settled.Target {
 		return settled.Target{Name: server.Name, At: monitorURL(server)}
 	})
-	return settled.Check(ctx, monitorapi.Client{}, targets, settled.WithJetStream)
+	return settled.Check(ctx, monitorapi.Client{}, targets, settled.WithJetStream,
+		l.cluster.Status.ToleratedDifferences...)
 }
 
 // monitorURL returns "" for a server without an address.

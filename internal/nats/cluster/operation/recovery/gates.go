@@ -151,7 +151,7 @@ func (in Input) checkCurrent(server string) wait.Wait {
 	// The status has room for only some of the damage, and lists it only after a delay.
 	doubted := map[string]bool{}
 	for _, g := range in.Settled.Replicas {
-		doubted[g.Title] = g.Reason != "" && !slices.Equal(g.Damaged, []string{server})
+		doubted[g.Title] = g.IsProven() && !slices.Equal(g.Damaged, []string{server})
 	}
 
 	var names []string

@@ -41,7 +41,7 @@ func (in Input) followedStreams(server string) []settled.Group {
 		id := settled.Group{Account: stored.Account, Stream: stored.Name}
 		g := in.Settled.Replicas[id]
 		damaged := slices.Contains(g.Damaged, server) ||
-			slices.ContainsFunc(in.Cluster.Status.DamagedStreams, func(d v1beta1.DamagedStream) bool {
+			slices.ContainsFunc(replicas.Entries(in.Cluster.Status), func(d v1beta1.DamagedStream) bool {
 				return d.GroupReference == id && slices.Contains(d.Damaged, server)
 			})
 		follows := !g.Moving && g.Leader != server

@@ -3,7 +3,7 @@
 // Each step restarts one server with a request in its ConfigMap, which the init container carries out. The first
 // restart sets the damaged files aside, and the server copies the leader. A second one deletes those files, after the
 // replicas have been compared. A corrupt replica that is kept restarts before the others, to be trimmed. If the status
-// cannot list all damage, the repair runs in rounds.
+// cannot list all damage, the repair runs in rounds. Until its first restart, it ends if the damage does.
 //
 // # Safety
 //

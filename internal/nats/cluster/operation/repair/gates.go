@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -77,7 +78,7 @@ func (v view) next() repairplan.Plan {
 		Receipt:   receipt,
 		Accepted:  v.acceptance().Given(),
 		Up:        v.Reports(server.Name),
-		Damage:    v.Cluster.Status.DamagedStreams,
+		Damage:    replicas.Entries(v.Cluster.Status),
 		MaySkip:   v.skipping().Given(),
 		Evidence:  damage.CheckEvidence(v.Snapshot, v.journal),
 		Rescanned: !damage.SkipScans(v.Cluster, v.journal).Given(),

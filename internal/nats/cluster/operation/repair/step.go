@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -63,6 +64,9 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	}
 	if removal.IsGivenUp(cluster, journal.Server) {
 		return a.abandon(ctx, snap)
+	}
+	if next := repairplan.WithoutEnded(journal, replicas.Entries(cluster.Status)); !equality.Semantic.DeepEqual(next, journal) {
+		return a.shorten(ctx, snap, next)
 	}
 	if int(journal.Restarts) >= len(repairplan.Steps(journal)) {
 		result := afterLastStep(snap, statusTime(a.Clock.Now()))
@@ -146,7 +150,7 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 	case journal == nil:
 		journal = repairplan.Accept(repairplan.Request{
 			Server: name,
-			Damage: cluster.Status.DamagedStreams,
+			Damage: replicas.Entries(cluster.Status),
 			Groups: snap.Settled.Replicas,
 			Keeps:  func(d v1beta1.DamagedStream, server string) bool { return damage.Keep(cluster, d, server).Given() },
 		}, statusTime(a.Clock.Now()))
@@ -164,8 +168,9 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 }
 
 // Refusal explains why a request starts no repair.
-const Refusal = "A repair needs damage that status.damagedStreams reports and the running servers still show, a kept " +
-	"replica that has loaded its Raft state, any choice that status.waits asks for, and no other repair in progress."
+const Refusal = "A repair needs damage that the status reports and the running servers still show, a kept replica that " +
+	"has loaded its Raft state, and no other repair in progress. A suspected stream, and any for which status.waits " +
+	"asks, also needs the choice of a replica."
 
 // announce emits the event that answers a repair request.
 func (a Actor) announce(cluster *v1beta1.NatsCluster, requested string) {
@@ -187,6 +192,21 @@ func (a Actor) abandon(ctx context.Context, snap observe.Snapshot) (*Result, out
 	}
 
 	a.Events.Action(snap.Cluster, nil, "RepairCancelled", Operation, "Cancelled the repair, because "+server+" is lost")
+	return &Result{}, step.Fail(snap.Cluster, a.writeRequests(ctx, snap, nil))
+}
+
+// shorten replaces the journal of a repair after some of its damage has ended by itself. next may be nil.
+func (a Actor) shorten(ctx context.Context, snap observe.Snapshot, next *v1beta1.RepairStatus) (*Result, outcome.Outcome) {
+	server := snap.Cluster.Status.Repair.Server
+	if err := a.Journal(ctx, next); err != nil {
+		return nil, step.Fail(snap.Cluster, err)
+	}
+	if next != nil {
+		return &Result{Journal: next, Waits: wait.Operation{Name: Operation}.Running()}, outcome.Continue()
+	}
+
+	a.Events.Action(snap.Cluster, nil, "RepairCancelled", Operation,
+		"Ended the repair of "+server+" without a restart, because its damage is no longer reported")
 	return &Result{}, step.Fail(snap.Cluster, a.writeRequests(ctx, snap, nil))
 }
 
@@ -272,7 +292,7 @@ func MoveLeaders(ctx context.Context, env step.Env, snap observe.Snapshot) []set
 	defer cancel()
 	var misled []settled.Group
 	repair := damage.ConfirmedRepair(snap)
-	for _, d := range snap.Cluster.Status.DamagedStreams {
+	for _, d := range replicas.Entries(snap.Cluster.Status) {
 		to, consumers := repairplan.LeaderMoves(d, snap.Settled.Replicas[d.GroupReference], repair)
 		for _, consumer := range consumers {
 			id := settled.Group{Account: d.Account, Stream: d.Stream, Consumer: consumer}

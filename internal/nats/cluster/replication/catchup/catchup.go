@@ -138,7 +138,7 @@ func sources(cluster *v1beta1.NatsCluster, verdict settled.Verdict, c settled.Co
 		allowed = lists.Filter(allowed, func(name string) bool { return slices.Contains(servers, name) })
 	}
 
-	if d := replicas.EntryOf(cluster.Status.DamagedStreams, c.Group); d.Reason != "" {
+	if d := replicas.EntryOf(replicas.Entries(cluster.Status), c.Group); keepsLeader(d) {
 		keepOnly(replicas.Copyable(d, replicas.Faultless(d)))
 	}
 	for _, g := range ptr.Deref(cluster.Status.Repair, v1beta1.RepairStatus{}).Groups {
@@ -156,6 +156,12 @@ func sources(cluster *v1beta1.NatsCluster, verdict settled.Verdict, c settled.Co
 		})
 	}
 	return allowed
+}
+
+// keepsLeader reports whether only the intact replicas of an entry may lead. A suspicion must not leave a copy without
+// any leader, so it counts only if it names some.
+func keepsLeader(d v1beta1.DamagedStream) bool {
+	return d.Reason != "" && (!replicas.IsSuspected(d) || len(d.Intact) > 0)
 }
 
 // Run moves the leaders of the copies that stand still. A move that fails is left to the remedies of the wait.

@@ -1,4 +1,7 @@
 // Package damage decides which differences between replicas are reported, and what the user can do about them.
+//
+// An explained difference is tolerated, and a proven one is damage. Any other is suspected: it is scanned and can be
+// repaired like damage, but it blocks only the destruction of the one replica that has more messages.
 package damage
 
 import (
@@ -30,37 +33,50 @@ const (
 	maxMessage = 1024
 )
 
-// A Tracker remembers since when each unreported finding has lasted. Losing it only delays a report.
-type Tracker struct{ since map[string]time.Time }
+// A Tracker remembers since when each unreported finding has lasted, and the recent past of each stream. Losing it
+// delays a report, and turns a difference from a change in that time into a suspicion.
+type Tracker struct {
+	since     map[string]time.Time
+	histories map[settled.Group]*history
+}
 
 // Result is the damage of a cluster.
 type Result struct {
-	// Streams is status.damagedStreams.
+	// Streams has the entries of status.damagedStreams and status.suspectedStreams.
 	Streams []v1beta1.DamagedStream
+	// Tolerated is status.toleratedDifferences.
+	Tolerated []v1beta1.ToleratedDifference
 	// Loss is status.messageLoss, once WithLoss has set it.
 	Loss v1beta1.MessageLoss
-	// Suspected is true if a finding has yet to be confirmed.
-	Suspected bool
+	// Unconfirmed is true if a finding has yet to be confirmed, and Unmeasured if the effect of a change has yet to be.
+	Unconfirmed, Unmeasured bool
 	// Misled lists the streams and consumers that a damaged replica leads, and that the controller has not moved.
 	Misled []settled.Group
 }
 
-// Observe returns the damage to report. An entry stays until its replicas have been compared again, so that stopping
-// an intact server does not clear it.
+// Observe returns the differences to report and to tolerate. An entry stays until its replicas have been compared
+// again, so that stopping an intact server does not clear it.
 func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
+	tolerated, unmeasured := t.explain(snap, now)
 	found := findings(snap)
 	entries := map[settled.Group]v1beta1.DamagedStream{}
-	for _, d := range snap.Cluster.Status.DamagedStreams {
-		g, persists := found[d.GroupReference]
-		d = withEarlierCreation(d, snap.Settled.Replicas[d.GroupReference])
+	for _, d := range replicas.Entries(snap.Cluster.Status) {
+		id := d.GroupReference
+		if g := snap.Settled.Replicas[id]; isAccepted(snap, d) {
+			tolerated.widen(id, toleranceFor(g))
+			continue
+		}
+
+		g, persists := found[id]
+		d = withEarlierCreation(d, snap.Settled.Replicas[id])
 		d.Scans = remainingScans(snap, d)
 		if persists || !isResolved(snap, d) {
-			entries[d.GroupReference] = d
+			entries[id] = d
 		} else if len(replicas.Faulty(d)) > 0 {
-			entries[d.GroupReference] = withEqualCounts(d, snap.Settled.Replicas[d.GroupReference])
+			entries[id] = withEqualCounts(d, snap.Settled.Replicas[id])
 		}
 		if !supersedes(snap, g, d) {
-			delete(found, d.GroupReference)
+			delete(found, id)
 		}
 	}
 
@@ -68,8 +84,15 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	for id, g := range found {
 		key := fingerprint(id, g)
 		since[key] = cmp.Or(t.since[key], now)
-		if now.Sub(since[key]) >= confirmTime {
-			entries[id] = inherit(entry(id, g, since[key]), entries[id], g)
+		if now.Sub(since[key]) < confirmTime {
+			continue
+		}
+
+		previous, isListed := entries[id]
+		if tolerance, isExplained := t.histories[id].explainUnseen(g); isExplained && !isListed {
+			tolerated.widen(id, tolerance)
+		} else {
+			entries[id] = inherit(entry(id, g, since[key]), previous, g)
 		}
 	}
 
@@ -79,20 +102,23 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	}
 	t.since = since
 
-	return Result{Streams: listed(snap, slices.Collect(maps.Values(entries))), Suspected: len(since) > 0}
+	return Result{
+		Streams:     listed(snap, slices.Collect(maps.Values(entries))),
+		Tolerated:   tolerated.listed(),
+		Unconfirmed: len(since) > 0,
+		Unmeasured:  unmeasured,
+	}
 }
 
-// listed returns the entries that fit in the status. Those of a repair always do, because its gates read them.
+// listed returns the entries that fit in the status. Those of a repair always do, because it ends without them.
 func listed(snap observe.Snapshot, all []v1beta1.DamagedStream) []v1beta1.DamagedStream {
-	var repaired, others []v1beta1.DamagedStream
-	for _, d := range sorted(all) {
-		if repairOf(snap.Cluster.Status.Repair, d).Messages != nil {
-			repaired = append(repaired, d)
-		} else {
-			others = append(others, d)
-		}
+	isRepaired := func(d v1beta1.DamagedStream) bool { return isInRepair(snap.Cluster.Status.Repair, d) }
+	fitting := func(entries []v1beta1.DamagedStream) []v1beta1.DamagedStream {
+		repaired := lists.Filter(entries, isRepaired)
+		others := slices.DeleteFunc(sorted(entries), isRepaired)
+		return sorted(slices.Concat(repaired, others)[:min(len(entries), v1beta1.MaxDamagedStreams)])
 	}
-	return sorted(slices.Concat(repaired, others)[:min(len(all), v1beta1.MaxDamagedStreams)])
+	return slices.Concat(fitting(replicas.Proven(all)), fitting(lists.Filter(all, replicas.IsSuspected)))
 }
 
 func sorted(entries []v1beta1.DamagedStream) []v1beta1.DamagedStream {
@@ -103,7 +129,9 @@ func sorted(entries []v1beta1.DamagedStream) []v1beta1.DamagedStream {
 
 // supersedes reports whether a finding differs from the entry, and does not rest on fewer replicas.
 func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream) bool {
-	if g.Equals(replicas.FindingOf(d)) || d.Comparison == g.Digest() {
+	isNowProven := replicas.IsSuspected(d) && g.Reason != "" && !g.IsSuspicion()
+	isKnown := g.Equals(replicas.FindingOf(d)) || d.Comparison == g.Digest()
+	if isKnown && !isNowProven {
 		return false
 	}
 	if observe.IsMetaGroup(d.GroupReference) {
@@ -143,10 +171,10 @@ func findings(snap observe.Snapshot) map[settled.Group]replicas.Group {
 	return found
 }
 
-// Unlisted returns the findings that have no entry in the status.
+// Unlisted returns the findings of damage that have no entry in the status.
 func Unlisted(snap observe.Snapshot) (entries []v1beta1.DamagedStream) {
 	for id, g := range findings(snap) {
-		if replicas.EntryOf(snap.Cluster.Status.DamagedStreams, id).ID == "" {
+		if g.IsProven() && replicas.EntryOf(snap.Cluster.Status.DamagedStreams, id).ID == "" {
 			entries = append(entries, entry(id, g, time.Time{}))
 		}
 	}
@@ -205,7 +233,7 @@ func isResolved(snap observe.Snapshot, d v1beta1.DamagedStream) bool {
 // fingerprint identifies a finding across observations. It changes if a replica that seemed to stand still has
 // advanced.
 func fingerprint(id settled.Group, g replicas.Group) string {
-	key := []any{id, g.Finding, g.Position}
+	key := []any{id, g.Finding, g.Position, g.IsSuspicion()}
 	for _, server := range g.Damaged {
 		if r := g.On(server); r.Samples < enoughSamples && r.State != replicas.Unloaded {
 			key = append(key, r.Last, r.Messages)
@@ -216,7 +244,7 @@ func fingerprint(id settled.Group, g replicas.Group) string {
 	return fmt.Sprint(key)
 }
 
-// entry returns the entry in status.damagedStreams for a confirmed finding.
+// entry returns the entry for a confirmed finding.
 func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedStream {
 	d := v1beta1.DamagedStream{
 		GroupReference: id,
@@ -226,6 +254,10 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 		Intact:         g.Intact,
 		Unloaded:       unloaded(g),
 		Comparison:     g.Digest(),
+	}
+
+	if g.IsSuspicion() {
+		d.Suspected = new(true)
 	}
 
 	var parts []string
@@ -238,9 +270,7 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 	case id.Consumer != "" || g.Reason == v1beta1.ReasonRaftStateCorrupt:
 		parts = []string{msgfmt.Names(g.Damaged) + " cannot use its Raft state"}
 	default:
-		for _, r := range g.Replicas {
-			parts = append(parts, describeCounts(r))
-		}
+		parts = []string{describeCounts(g)}
 	}
 
 	if id.Stream != "" && id.Consumer == "" {
@@ -251,8 +281,16 @@ func entry(id settled.Group, g replicas.Group, since time.Time) v1beta1.DamagedS
 	return d
 }
 
-func describeCounts(r replicas.Replica) string {
-	return fmt.Sprintf("%s had %d messages (sequences %d to %d)", r.Server, r.Messages.Max, r.First.Max, r.Last.Max)
+// describeCounts lists what each replica stores. It adds their sizes if only those differ.
+func describeCounts(g replicas.Group) string {
+	hasEqualCounts := lists.All(g.Replicas, func(r replicas.Replica) bool { return r.Latest == g.Replicas[0].Latest })
+	return strings.Join(lists.Map(g.Replicas, func(r replicas.Replica) string {
+		text := fmt.Sprintf("%s had %d messages (sequences %d to %d)", r.Server, r.Messages.Max, r.First.Max, r.Last.Max)
+		if hasEqualCounts && !g.HasEqualReplies() {
+			text += fmt.Sprintf(" with %d bytes", r.Bytes)
+		}
+		return text
+	}), ", ")
 }
 
 // withCreationTimes records when the stream was created according to the server, and to any replica that differs.

@@ -32,9 +32,13 @@ var (
 	gateConfirmed = wait.Gate{Name: "RepairConfirmed"}
 )
 
-// Occasion identifies the Pods and the requests that an examination holds for.
+// Occasion identifies the Pods and the requests that an examination holds for. It also changes when damaged messages
+// leave the stream.
 func Occasion(snap observe.Snapshot, d v1beta1.DamagedStream) string {
 	parts := []any{snap.Cluster.Status.Verification.Request}
+	for _, scan := range outdatedScans(snap, d) {
+		parts = append(parts, scan.Server, scan.LastSequence)
+	}
 	if repair := snap.Cluster.Status.Repair; repairOf(repair, d).Messages != nil {
 		parts = append(parts, repair.Since.Unix())
 	}
@@ -82,7 +86,10 @@ func Conclude(
 	previous := d
 	isClustered := len(snap.Known()) > 1 // a standalone server carries out no repair
 	d.Scans = scanResults(d, evidence, isClustered)
-	d.Examination = Occasion(snap, d)
+	d.Examination = Occasion(snap, v1beta1.DamagedStream{GroupReference: d.GroupReference}) // the new scans can be outdated
+	if hasCorruptReplica(d) || (evidence.IsComplete() && evidence.HasHole()) {
+		d.Suspected = nil
+	}
 	d.Unloaded = unloaded(g)
 	d.Comparison = cmp.Or(g.Digest(), d.Comparison)
 
@@ -138,16 +145,20 @@ func scanResults(d v1beta1.DamagedStream, e replicas.Evidence, isClustered bool)
 			result = corruptScan(r.Server, found, e.Group)
 			if e.IsComplete() && found.Sequences.CanTrim && isClustered {
 				result.CorruptBlocks = found.Sequences.CorruptBlocks
-				result.Unreadable = int64(min(found.Sequences.Lost.Count(), math.MaxInt64))
+				result.Unreadable = signed(found.Sequences.Lost.Count())
 				result.Discards = discards(e, r.Server)
 			}
 		case wasCorrupt && !found.IsIntact():
 			before.Discards = nil
+			before.LastSequence = 0 // or a scan that keeps failing is repeated without a pause
 			return before
 		case e.IsComplete():
 			result.Discards = discards(e, r.Server)
 			if !slices.Contains(counted, r.Server) {
 				result.Damage = describeMissing(e, r, before.Damage)
+			}
+			if result.Damage != "" {
+				result.LastSequence = signed(lastOf(e.Missing(r.Server)))
 			}
 		default:
 			result.Damage = before.Damage
@@ -157,7 +168,7 @@ func scanResults(d v1beta1.DamagedStream, e replicas.Evidence, isClustered bool)
 }
 
 func discards(e replicas.Evidence, server string) *int64 {
-	return new(int64(min(e.Discards(server), math.MaxInt64)))
+	return new(signed(e.Discards(server)))
 }
 
 // leftToCounts returns the replicas that the counts show as damaged, unless the scans fault their other side too.
@@ -213,7 +224,7 @@ func CheckEvidence(snap observe.Snapshot, repair *v1beta1.RepairStatus) wait.Wai
 	cluster := snap.Cluster
 	skip := SkipScans(cluster, repair)
 	override := skip.Remedy("If the repair cannot wait, rely on the earlier findings")
-	for _, d := range cluster.Status.DamagedStreams {
+	for _, d := range replicas.Entries(cluster.Status) {
 		g := repairOf(repair, d)
 		if repair.Restarts > 0 || g.Messages == nil || !usesScans(snap, d) {
 			continue

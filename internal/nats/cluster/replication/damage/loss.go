@@ -3,6 +3,7 @@ package damage
 import (
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
@@ -36,11 +37,26 @@ func (r Result) WithLoss(snap observe.Snapshot) Result {
 		}
 	}
 
-	r.Streams = slices.Clone(r.Streams)
-	for i, d := range r.Streams {
-		r.Streams[i] = withSource(snap, d)
+	r.Streams = lists.Map(r.Streams, func(d v1beta1.DamagedStream) v1beta1.DamagedStream { return withSource(snap, d) })
+
+	// A suspicion cannot turn into a loss. It stays instead, so that the earlier backups do.
+	for _, previous := range status.SuspectedStreams {
+		hasEnded := replicas.EntryOf(r.Streams, previous.GroupReference).ID == ""
+		if hasEnded && !isAccepted(snap, previous) && hasLostItsSource(snap, previous) {
+			r.Streams = listed(snap, append(r.Streams, withoutFullerReplica(previous)))
+		}
 	}
 	return r
+}
+
+// withoutFullerReplica returns a suspicion after its replicas have become equal, because the fuller ones were lost.
+func withoutFullerReplica(d v1beta1.DamagedStream) v1beta1.DamagedStream {
+	const note = "; no replica has the additional messages any more"
+	d.Reason = v1beta1.ReasonMessagesLost
+	d.Intact = nil
+	d.Scans = nil
+	d.Message = msgfmt.Truncate(strings.TrimSuffix(d.Message, note), maxMessage-len(note)) + note
+	return d
 }
 
 // withIdentities adds the stream of an entry to the list, once for each of its creation times.
@@ -61,7 +77,7 @@ func (r Result) exonerates(previous v1beta1.DamagedStream) bool {
 		return replicas.LacksMessages(d.Reason) && len(except(previous.Damaged, d.Intact)) < len(previous.Damaged)
 	}
 
-	mayBeCrowdedOut := len(r.Streams) == v1beta1.MaxDamagedStreams
+	mayBeCrowdedOut := len(replicas.Proven(r.Streams)) == v1beta1.MaxDamagedStreams
 	return !mayBeCrowdedOut
 }
 
@@ -92,7 +108,7 @@ func withSource(snap observe.Snapshot, d v1beta1.DamagedStream) v1beta1.DamagedS
 		return d
 	}
 
-	previous := replicas.EntryOf(snap.Cluster.Status.DamagedStreams, d.GroupReference)
+	previous := replicas.EntryOf(replicas.Entries(snap.Cluster.Status), d.GroupReference)
 	d.IntactProcesses = previous.IntactProcesses
 	d.Absent = previous.Absent
 

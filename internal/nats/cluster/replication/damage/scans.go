@@ -1,6 +1,8 @@
 package damage
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -45,6 +48,7 @@ func AddReport(
 		}
 
 		d.GroupReference = id
+		d.Suspected = nil
 		d.ID = digest.Of([]any{id, now})[:idLength]
 		d = withCreationTimes(d, g, server)
 		d.Scans = lists.Filter(faultyScans(d), func(scan v1beta1.ReplicaScan) bool { return scan.Server != server })
@@ -56,7 +60,33 @@ func AddReport(
 }
 
 func corruptScan(server string, found scrub.Stream, g replicas.Group) v1beta1.ReplicaScan {
-	return v1beta1.ReplicaScan{Server: server, Damage: describeScan(found, g), Corrupt: new(true)}
+	// A corrupt record without a message can still take the rest of its block with it.
+	last := g.On(server).Last.Max
+	if files := found.Sequences; files != nil {
+		last = cmp.Or(lastOf(files.Lost), files.Last)
+	}
+	return v1beta1.ReplicaScan{
+		Server: server, Damage: describeScan(found, g), Corrupt: new(true), LastSequence: signed(last),
+	}
+}
+
+// lastOf returns the highest of the sequences, or 0.
+func lastOf(sequences seqset.Set) uint64 {
+	if len(sequences) == 0 {
+		return 0
+	}
+	return sequences[len(sequences)-1].Last
+}
+
+// signed returns a number for the status, whatever a server has reported.
+func signed(number uint64) int64 { return int64(min(number, math.MaxInt64)) }
+
+// outdatedScans returns the scans whose damage was in messages that have since been purged, or have expired.
+func outdatedScans(snap observe.Snapshot, d v1beta1.DamagedStream) []v1beta1.ReplicaScan {
+	g := snap.Settled.Replicas[d.GroupReference]
+	return lists.Filter(d.Scans, func(scan v1beta1.ReplicaScan) bool {
+		return scan.LastSequence > 0 && g.On(scan.Server).First.Min > uint64(scan.LastSequence)
+	})
 }
 
 // describeScan returns the damage of a replica, with the consumers that may have skipped it.
@@ -126,9 +156,20 @@ func repairOf(repair *v1beta1.RepairStatus, d v1beta1.DamagedStream) v1beta1.Rep
 	return lists.FirstOrZero(groups, func(g v1beta1.RepairedGroup) bool { return g.GroupReference == d.GroupReference })
 }
 
+// isInRepair reports whether a repair, which may be nil, covers the entry.
+func isInRepair(repair *v1beta1.RepairStatus, d v1beta1.DamagedStream) bool {
+	return repair != nil && slices.ContainsFunc(repair.Groups, func(g v1beta1.RepairedGroup) bool {
+		return g.GroupReference == d.GroupReference
+	})
+}
+
 // inherit adds what the previous entry knew to the one that supersedes it.
 func inherit(d, previous v1beta1.DamagedStream, g replicas.Group) v1beta1.DamagedStream {
 	d.Scans = faultyScans(previous)
+	hadProvenLoss := replicas.LacksMessages(previous.Reason) && !replicas.IsSuspected(previous)
+	if hadProvenLoss || hasCorruptReplica(d) {
+		d.Suspected = nil
+	}
 	if replicas.LacksMessages(previous.Reason) && d.Reason == v1beta1.ReasonRaftStateCorrupt {
 		// Replicas that share a hole look intact once the one without it has left Raft.
 		if lists.All(d.Intact, func(server string) bool { return slices.Contains(previous.Damaged, server) }) {
@@ -141,6 +182,10 @@ func inherit(d, previous v1beta1.DamagedStream, g replicas.Group) v1beta1.Damage
 		return d
 	}
 	return unexamined(d, g)
+}
+
+func hasCorruptReplica(d v1beta1.DamagedStream) bool {
+	return slices.ContainsFunc(d.Scans, func(scan v1beta1.ReplicaScan) bool { return scan.Corrupt != nil })
 }
 
 // withEqualCounts returns an entry with faulty replicas once the counts show nothing.
@@ -198,7 +243,7 @@ func describe(d v1beta1.DamagedStream, g replicas.Group) string {
 		parts = append(parts, server+" cannot use its Raft state")
 	}
 	if d.Comparison != "" {
-		parts = append(parts, strings.Join(lists.Map(g.Replicas, describeCounts), ", "))
+		parts = append(parts, describeCounts(g))
 	}
 	return msgfmt.Truncate(g.Title+": "+strings.Join(parts, "; "), maxMessage)
 }

@@ -115,14 +115,12 @@ func awaitsFirstExamination(snap observe.Snapshot, d v1beta1.DamagedStream) bool
 	return isUnexamined && NeedsExamination(snap, d) && CanConclude(snap, d)
 }
 
-// Waits returns the waits of the first entries that no repair covers. examined is the progress of the examination.
+// Waits returns the waits of the first damage that no repair covers. examined is the progress of the examination.
 func (r Result) Waits(snap observe.Snapshot, repair *v1beta1.RepairStatus, examined wait.Measure) []wait.Wait {
 	cluster := snap.Cluster
 	waits := lossWaits(cluster, r.Loss)
-	for _, d := range r.Streams {
-		covers := func(g v1beta1.RepairedGroup) bool { return g.GroupReference == d.GroupReference }
-		inRepair := repair != nil && slices.ContainsFunc(repair.Groups, covers)
-		if len(waits) == maxWaits || inRepair {
+	for _, d := range replicas.Proven(r.Streams) {
+		if len(waits) == maxWaits || isInRepair(repair, d) {
 			continue
 		}
 
@@ -188,9 +186,14 @@ func RestartLoss(cluster *v1beta1.NatsCluster, server string) loss.Loss {
 	return lost
 }
 
-// CheckRemoval blocks if deleting the server's replicas could lose messages, unless the user keeps the leader's side.
-// It does not wait for a confirmation.
+// CheckRemoval blocks if copying the leaders and deleting the server's replicas could lose messages.
 func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server string) wait.Wait {
+	return step.First(checkDeletion(cluster, verdict, server), checkFullerLeads(cluster, verdict, server))
+}
+
+// checkDeletion blocks if deleting the server's replicas could lose messages, unless the user keeps the leader's side.
+// It does not wait for a confirmation.
+func checkDeletion(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server string) wait.Wait {
 	var givenUp []string
 	for _, d := range cluster.Status.DamagedStreams {
 		now := verdict.Replicas[d.GroupReference]
@@ -222,9 +225,13 @@ func CheckRemoval(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server 
 		}
 	}
 
-	return checkFindings(verdict, func(_ settled.Group, g replicas.Group) bool {
-		return g.BlocksRemoval(server, g.Leader) && !slices.Contains(givenUp, g.RaftGroup)
+	unconfirmed := checkFindings(verdict, func(id settled.Group, g replicas.Group) bool {
+		isListedSuspicion := g.IsSuspicion() && replicas.EntryOf(cluster.Status.SuspectedStreams, id).ID != ""
+		isInFlight := g.IsSampledOnce() && !g.HasHole()
+		isDecided := isListedSuspicion || isInFlight || slices.Contains(givenUp, g.RaftGroup)
+		return !isDecided && g.BlocksRemoval(server, g.Leader)
 	})
+	return step.First(checkOnlyFuller(cluster, verdict, server), unconfirmed)
 }
 
 // CheckServing blocks the restart of the last server that accepts clients. Damage can keep the others from starting.
@@ -233,8 +240,8 @@ func CheckServing(snap observe.Snapshot, server string) wait.Wait {
 	return observe.GateReady.If(isLast, server+" is the only server that accepts clients")
 }
 
-// CheckStop blocks if stopping the server could lose messages. Unlike CheckRestart, it includes unconfirmed findings
-// and ignores replicas that the server has not loaded. A server without a PVC must pass CheckRemoval instead.
+// CheckStop blocks if stopping the server could lose messages. Unlike CheckRestart, it includes unconfirmed damage
+// and ignores replicas that the server has not loaded. A server without a PVC must pass checkDeletion instead.
 func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
 	all := snap.Cluster.Status.DamagedStreams
 	var last wait.Wait
@@ -242,7 +249,7 @@ func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
 		last = CheckServing(snap, server.Name).With(Wait(snap.Cluster, all[0]).Remedies...)
 	}
 	if server.Ephemeral() {
-		return step.First(CheckRemoval(snap.Cluster, snap.Settled, server.Name), last)
+		return step.First(checkDeletion(snap.Cluster, snap.Settled, server.Name), last)
 	}
 
 	idle := func(d v1beta1.DamagedStream) bool {
@@ -252,7 +259,7 @@ func CheckStop(snap observe.Snapshot, server observe.Server) wait.Wait {
 	reported := CheckRestart(snap.Cluster, slices.DeleteFunc(slices.Clone(all), idle), server.Name)
 	unconfirmed := checkFindings(snap.Settled, func(id settled.Group, g replicas.Group) bool {
 		d := v1beta1.DamagedStream{GroupReference: id, Reason: g.Reason, Damaged: g.Damaged, Intact: g.Intact}
-		return replicas.IsSole(d, server.Name) && !idle(d)
+		return g.IsProven() && replicas.IsSole(d, server.Name) && !idle(d)
 	})
 	return step.First(reported, last, unconfirmed, CheckLeader(snap, all, server.Name))
 }
@@ -305,7 +312,7 @@ func checkFindings(verdict settled.Verdict, blocks func(settled.Group, replicas.
 // ChosenLoss returns what the choices in the keep-replica annotation can discard.
 func ChosenLoss(cluster *v1beta1.NatsCluster) loss.Loss {
 	var lost loss.Loss
-	for _, d := range cluster.Status.DamagedStreams {
+	for _, d := range replicas.Entries(cluster.Status) {
 		for _, server := range slices.Concat(d.Damaged, d.Intact) {
 			if keep := Keep(cluster, d, server); keep.Given() {
 				lost = append(lost, keep.Loss...)

@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 )
 
@@ -22,6 +23,7 @@ const metaRaftGroup = "_meta_"
 // A Request asks for the repair of a server.
 type Request struct {
 	Server string
+	// Damage has the damaged and the suspected streams. A suspected one is repaired only if the user Keeps a replica.
 	Damage []v1beta1.DamagedStream
 	Groups Groups
 	// After is the ContinueAfter of the repair that this one continues, or nil. No group is thus rebuilt twice.
@@ -58,10 +60,38 @@ func Accept(r Request, now metav1.Time) *v1beta1.RepairStatus {
 		j.Trim = new(true)
 	case len(online) == 0:
 		return nil
-	case len(r.Damage) == v1beta1.MaxDamagedStreams:
-		j.ContinueAfter = new(online[len(online)-1].GroupReference)
+	case len(replicas.Proven(r.Damage)) == v1beta1.MaxDamagedStreams:
+		j.ContinueAfter = r.lastProven(online)
 	}
+	j.Groups = j.Groups[:min(len(j.Groups), v1beta1.MaxDamagedStreams)] // the suspected streams come last
 	return j
+}
+
+// lastProven returns the last of the groups that status.damagedStreams lists, or nil.
+func (r Request) lastProven(groups []v1beta1.RepairedGroup) *v1beta1.GroupReference {
+	for _, g := range slices.Backward(groups) {
+		if !replicas.IsSuspected(replicas.EntryOf(r.Damage, g.GroupReference)) {
+			return &g.GroupReference
+		}
+	}
+	return nil
+}
+
+// WithoutEnded returns a repair that has not restarted a server, without the groups that are no longer reported. It
+// returns nil if none remains.
+func WithoutEnded(j *v1beta1.RepairStatus, reported []v1beta1.DamagedStream) *v1beta1.RepairStatus {
+	if j.Restarts > 0 || j.PodUID != "" || len(j.Groups) == 0 {
+		return j
+	}
+
+	next := *j
+	next.Groups = lists.Filter(j.Groups, func(g v1beta1.RepairedGroup) bool {
+		return replicas.EntryOf(reported, g.GroupReference).ID != ""
+	})
+	if len(next.Groups) == 0 && j.ContinueAfter == nil {
+		return nil
+	}
+	return &next
 }
 
 // covers reports whether the group changes the requested server's replica, and has not had its turn yet.
@@ -140,7 +170,11 @@ func stillApplies(d v1beta1.DamagedStream, now replicas.Group) bool {
 // sides returns the replicas to keep and to rebuild. Both are empty if the damage needs a choice, and the user has not
 // chosen exactly one replica that can be kept.
 func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
+	isChosen := slices.ContainsFunc(d.Intact, func(server string) bool { return r.Keeps(d, server) })
 	if !replicas.NeedsChoice(d.Reason) {
+		if replicas.IsSuspected(d) && !isChosen { // such as by automatic recovery, for another stream on the server
+			return nil, nil
+		}
 		return replicas.Faultless(d), slices.Clone(d.Damaged)
 	}
 
@@ -156,7 +190,8 @@ func (r Request) sides(d v1beta1.DamagedStream) (keep, rebuild []string) {
 }
 
 // LeaderMoves returns the consumers whose leader should move to a server. An empty name stands for the stream.
-// There is no such server unless the scans, the counts of a majority or the user have chosen it.
+// There is no such server unless the scans, the counts of a majority or the user have chosen it. Without that, the
+// fuller replica of a suspected stream leads only the stream, because copies and backups read its leader.
 func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairStatus) (to string, consumers []string) {
 	good := d.Intact
 	isProven := d.Reason == v1beta1.ReasonMessagesMissing && len(d.Scans) > 0
@@ -178,9 +213,11 @@ func LeaderMoves(d v1beta1.DamagedStream, now replicas.Group, j *v1beta1.RepairS
 	}
 
 	leaders := map[string]string{"": now.Leader}
-	maps.Copy(leaders, now.Consumers)
+	if trusted || !replicas.IsSuspected(d) {
+		maps.Copy(leaders, now.Consumers)
+	}
 	maps.DeleteFunc(leaders, func(_, leader string) bool { return leader == "" || slices.Contains(good, leader) })
-	if trusted {
+	if trusted || replicas.IsSuspected(d) {
 		to = good[i]
 	}
 	return to, slices.Sorted(maps.Keys(leaders))

@@ -21,7 +21,7 @@ var (
 	gateRestarted = wait.Gate{Name: "RepairRestart", Patience: wait.Startup}
 	// gateSource waits for the replicas that a repair copies to be current, and to show no new damage.
 	gateSource = wait.Gate{Name: "RepairSource", Patience: wait.Brief}
-	// GateLeader waits for a replica that a repair keeps to lead its stream.
+	// GateLeader waits for a replica that a repair keeps, or one with more messages, to lead its stream before a copy.
 	GateLeader = wait.Gate{Name: "KeptReplicaLeads", Patience: time.Minute}
 	// GateRewound waits for the user to rewind the consumers whose positions may refer to messages that a repair discards.
 	GateRewound = wait.Gate{Name: "ConsumersRewound"}

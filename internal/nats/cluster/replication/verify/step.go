@@ -55,7 +55,7 @@ type Actor struct {
 	Installed bool
 }
 
-// Result has the next status.verification and status.damagedStreams.
+// Result has the next status.verification, and the damaged and suspected streams.
 type Result struct {
 	Status verification.Status
 	Damage []v1beta1.DamagedStream

@@ -124,9 +124,9 @@ func interval(cluster *v1beta1.NatsCluster) time.Duration {
 	return verification.Interval(cluster.Spec.Verification.VerificationSpec, v1beta1.DefaultVerificationInterval)
 }
 
-// damagedOn returns the streams that may lack messages on the server.
+// damagedOn returns the streams that may lack messages on the server, because of proven damage.
 func damagedOn(entries []v1beta1.DamagedStream, server string) (streams []string) {
-	for _, d := range entries {
+	for _, d := range replicas.Proven(entries) {
 		differs := slices.Contains(d.Damaged, server) && d.Consumer == "" && d.Reason != v1beta1.ReasonRaftStateCorrupt
 		if differs || slices.Contains(replicas.Faulty(d), server) {
 			streams = append(streams, d.Stream)
@@ -182,7 +182,7 @@ func uncheckedReplacement(status v1beta1.NatsClusterStatus, server string) (fini
 // recheckAfter has a damaged server verified again once none of its streams is listed. That clears its result, or finds
 // the damage that did not fit in the list.
 func recheckAfter(record common.MemberVerification, entries []v1beta1.DamagedStream) time.Time {
-	isFull := len(entries) == v1beta1.MaxDamagedStreams
+	isFull := len(replicas.Proven(entries)) == v1beta1.MaxDamagedStreams
 	switch {
 	case record.Result != common.Damaged || isFull || len(damagedOn(entries, record.Name)) > 0:
 		return time.Time{}

@@ -1,0 +1,250 @@
+package damage
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// Each server applies a change of a stream's rules at its own moment, after which the replicas can differ for good.
+// This file measures that difference directly after the change, and records it in status.toleratedDifferences.
+
+const (
+	// applyTime is how long a server may need to apply a change that it already reports.
+	applyTime = 5 * time.Second
+	// replayTime is how long after a change a new process can replay older messages under the new rules. A stream
+	// compacts its Raft log about every two minutes.
+	replayTime = 5 * time.Minute
+	// youth is the age up to which a stream counts as new when it is first observed.
+	youth = 5 * time.Minute
+	// raceTime bounds the traffic between the moments at which two running servers apply a change. The age limit alone
+	// accounts for a quarter of a second.
+	raceTime = 2 * time.Second
+	// inFlight is added to each measured difference, for the deletions that only some replicas had applied.
+	inFlight = 8
+)
+
+// tolerances has the entries of status.toleratedDifferences.
+type tolerances map[settled.Group]replicas.Tolerance
+
+func (t tolerances) widen(id settled.Group, to replicas.Tolerance) { t[id] = t[id].Join(to) }
+
+// listed returns the entries that fit in the status. The largest do, because a small one may not be needed at all.
+func (t tolerances) listed() []v1beta1.ToleratedDifference {
+	ids := slices.SortedFunc(maps.Keys(t), func(a, b settled.Group) int {
+		return cmp.Or(cmp.Compare(t[b].Messages, t[a].Messages), replicas.CompareGroups(a, b))
+	})
+
+	var entries []v1beta1.ToleratedDifference
+	for _, id := range ids[:min(len(ids), v1beta1.MaxToleratedDifferences)] {
+		entry := v1beta1.ToleratedDifference{Account: id.Account, Stream: id.Stream, Messages: signed(t[id].Messages)}
+		if t[id].Gaps {
+			entry.Gaps = new(true)
+		}
+		entries = append(entries, entry)
+	}
+	return entries
+}
+
+// toleranceFor returns the tolerance for the present difference between the replicas.
+func toleranceFor(g replicas.Group) replicas.Tolerance {
+	return replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: mayHaveLeftGaps(g)}
+}
+
+// mayHaveLeftGaps reports whether the stream's present or earlier rules can explain different gaps.
+func mayHaveLeftGaps(g replicas.Group) bool {
+	return lists.All(g.Current(), func(r replicas.Replica) bool { return r.Rules.LeaveGaps || r.Gaps.Max > 0 })
+}
+
+// A history is what the earlier observations have shown of one replicated stream.
+type history struct {
+	raftGroup string
+	// sightings has each replica as it was when it was last current.
+	sightings map[string]sighting
+	// changedAt is when the rules last changed. leftGaps is true if those before or after that could leave gaps.
+	changedAt time.Time
+	leftGaps  bool
+	// measuredSince is when the replicas last had a reason to drift apart. It is zero once the effect is recorded.
+	measuredSince time.Time
+
+	// position is that of the previous observation, and differed is true if that had a finding.
+	position position
+	differed bool
+	// unseen has the difference that a change could have left unnoticed, in each of the two intervals before a finding.
+	unseen [2]replicas.Tolerance
+}
+
+type sighting struct {
+	rules   replicas.Rules
+	process string
+}
+
+// A position has the lowest first sequence, the highest last sequence and the lowest count of the current replicas.
+type position struct {
+	at                    time.Time
+	first, last, messages uint64
+}
+
+func positionOf(g replicas.Group, now time.Time) position {
+	current := g.Current()
+	p := position{at: now, first: current[0].First.Min, messages: current[0].Messages.Min}
+	for _, r := range current {
+		p.first = min(p.first, r.First.Min)
+		p.last = max(p.last, r.Last.Max)
+		p.messages = min(p.messages, r.Messages.Min)
+	}
+	return p
+}
+
+// explain returns the next tolerances, and reports whether the effect of a change has yet to be measured.
+func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances, unmeasured bool) {
+	all = replicas.Tolerances(snap.Cluster.Status.ToleratedDifferences)
+	if allReport(snap, snap.Known().Names()) {
+		isGone := func(id settled.Group) bool { return len(snap.Settled.Replicas[id].Replicas) < 2 }
+		maps.DeleteFunc(all, func(id settled.Group, _ replicas.Tolerance) bool { return isGone(id) })
+		maps.DeleteFunc(t.histories, func(id settled.Group, _ *history) bool { return isGone(id) })
+	}
+	if t.histories == nil {
+		t.histories = map[settled.Group]*history{}
+	}
+
+	entries := replicas.Entries(snap.Cluster.Status)
+	for id, g := range snap.Settled.Replicas {
+		if id.Consumer != "" || len(g.Current()) < 2 {
+			continue
+		}
+
+		h := t.histories[id]
+		if h == nil || h.raftGroup != g.RaftGroup {
+			h = newHistory(g, now)
+			t.histories[id] = h
+		}
+		isIdle := h.advance(g, now)
+		h.noteChanges(g, snap.Settled, now)
+
+		switch {
+		case g.IsIdentical():
+			delete(all, id)
+		case isIdle && g.IsComparable() && g.HasEqualReplies() && g.Tolerance.Messages > inFlight:
+			all[id] = replicas.Tolerance{Messages: inFlight, Gaps: g.Tolerance.Gaps}
+		}
+
+		isReported := replicas.EntryOf(entries, id).ID != "" // that difference did not begin with the change
+		if needed, isNeeded := h.measure(g, isReported, now); isNeeded {
+			all.widen(id, needed)
+		}
+		unmeasured = unmeasured || !h.measuredSince.IsZero()
+	}
+	return all, unmeasured
+}
+
+// newHistory returns the history of a stream that is observed for the first time. That of a new stream begins at its
+// creation, since when its consumers have been added.
+func newHistory(g replicas.Group, now time.Time) *history {
+	h := &history{raftGroup: g.RaftGroup, sightings: map[string]sighting{}}
+	replica := g.Current()[0]
+	if now.Sub(replica.Created) > youth {
+		return h
+	}
+
+	h.position.at = replica.Created
+	if replica.Rules.FollowConsumers {
+		h.changedAt = now
+		h.measuredSince = now
+	}
+	return h
+}
+
+// advance records the stream's position, and reports whether that is unchanged.
+//
+// A change is unseen if it came before the first observation of a new stream. So is a limit that was lowered and raised
+// again between two observations, which shows only in that every replica has lost its oldest messages.
+func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
+	before := h.position
+	h.position = positionOf(g, now)
+	isNew := len(h.sightings) == 0
+	wasTrimmed := h.position.first > max(before.first, 1)
+
+	var unseen replicas.Tolerance
+	if !before.at.IsZero() && (isNew || wasTrimmed) {
+		published := float64(h.position.last - min(before.last, h.position.last))
+		share := raceTime.Seconds() / max(now.Sub(before.at), raceTime).Seconds()
+		unseen = replicas.Tolerance{Messages: uint64(published*share) + inFlight, Gaps: isNew && mayHaveLeftGaps(g)}
+	}
+	if !h.differed {
+		h.unseen = [2]replicas.Tolerance{h.unseen[1], unseen}
+	}
+	h.differed = g.Reason != ""
+
+	before.at = now
+	return before == h.position
+}
+
+// explainUnseen returns the tolerance for a confirmed finding that is small enough to stem from an unseen change. The
+// history may be nil.
+func (h *history) explainUnseen(g replicas.Group) (tolerance replicas.Tolerance, isExplained bool) {
+	if h == nil || !g.IsSuspicion() {
+		return replicas.Tolerance{}, false
+	}
+
+	limit := h.unseen[0].Join(h.unseen[1])
+	limit.Messages = min(limit.Messages, toleranceFor(g).Messages)
+	g.Tolerance = g.Tolerance.Join(limit)
+	return g.Tolerance, g.Compare().Reason == ""
+}
+
+// noteChanges starts a measurement if a replica has other rules than before, or may have replayed its log under them.
+func (h *history) noteChanges(g replicas.Group, verdict settled.Verdict, now time.Time) {
+	hasChanged := false
+	for _, r := range g.Current() {
+		before, isKnown := h.sightings[r.Server]
+		seen := sighting{rules: r.Rules, process: verdict.Servers[r.Server].ID}
+		h.sightings[r.Server] = seen
+
+		if isKnown && before.rules != seen.rules {
+			hasChanged = true
+			h.leftGaps = (h.leftGaps && h.isRecent(now)) || before.rules.LeaveGaps
+			h.changedAt = now
+		}
+		if before != seen && h.isRecent(now) {
+			h.measuredSince = now
+		}
+	}
+
+	// A replica that is away has missed the change, even if that is reverted before it returns.
+	for server, before := range h.sightings {
+		if hasChanged && g.On(server).State != replicas.Current {
+			before.rules.Digest = 0
+			h.sightings[server] = before
+		}
+	}
+}
+
+func (h *history) isRecent(now time.Time) bool { return now.Sub(h.changedAt) < replayTime }
+
+// measure returns the tolerance that the latest change needs, unless the status already has it. The measurement ends
+// only then, so that a failed status write loses nothing.
+func (h *history) measure(g replicas.Group, isReported bool, now time.Time) (needed replicas.Tolerance, isNeeded bool) {
+	if h.measuredSince.IsZero() {
+		return replicas.Tolerance{}, false
+	}
+
+	needed = replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: h.leftGaps || g.Current()[0].Rules.LeaveGaps}
+	if needed.Gaps { // the counts show less if each replica lacks other messages, as after several changes
+		needed.Messages += g.Spread()
+	}
+
+	isRecorded := g.Tolerance.Messages > g.Spread() && (g.Tolerance.Gaps || !needed.Gaps)
+	isNeeded = !isRecorded && !isReported && !g.HasEqualReplies()
+	if !isNeeded && g.IsAligned() && now.Sub(h.measuredSince) >= applyTime {
+		h.measuredSince = time.Time{}
+	}
+	return needed, isNeeded
+}
