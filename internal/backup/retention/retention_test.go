@@ -19,16 +19,16 @@ var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 // daily returns one copy per word, in the runs a, b, c and so on. The last started now. A word is a weight, or "-" for
 // an absent item. The suffix "?" marks an unverified copy, "!" a pinned one, "~" a partial one, "^" a released one, "x"
 // a damaged one, and "*" one of another writer, which differs for each number of asterisks. "v" marks one that was
-// verified earlier, and each "_" is a gap.
+// verified earlier, "s" one of a suspected stream, and each "_" is a gap.
 func daily(words string) (copies []Copy) {
 	all := strings.Fields(words)
 	for i, word := range all {
 		has := func(mark string) bool { return strings.Contains(word, mark) }
-		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xv_"), 10, 64)
+		weight, _ := strconv.ParseInt(strings.TrimRight(word, "?!~^*xvs_"), 10, 64)
 		copies = append(copies, Copy{
 			Run: string(rune('a' + i)), Started: now.Add(-time.Duration(len(all)-1-i) * day), Weight: weight,
 			Verified: !has("?"), Pinned: has("!"), Partial: has("~"), Released: has("^"), Absent: has("-"),
-			WasVerified: has("v"), Gaps: strings.Count(word, "_"),
+			WasVerified: has("v"), Suspected: has("s"), Gaps: strings.Count(word, "_"),
 			Damaged: has("x"), Writer: strings.Repeat("*", strings.Count(word, "*")),
 		})
 	}
@@ -207,6 +207,18 @@ func TestChoose(t *testing.T) {
 		run, doubt, vanished := Choose(daily(c.copies), c.choice, "")
 		if run != c.run || vanished != c.vanished || !strings.Contains(doubt, c.doubt) || (doubt == "") != (c.doubt == "") {
 			t.Errorf("%+v: got %q, %q, %t", c, run, doubt, vanished)
+		}
+	}
+}
+
+func TestLastCopyFromBeforeASuspicionIsHeld(t *testing.T) {
+	for runs, want := range map[string][]string{
+		"9 9 9s 9s":   {"a", "c"},
+		"9 9~ 9s 9s":  {"b", "c"},
+		"9 9 9s 9s 9": {"a", "b", "c", "d"},
+	} {
+		if diff := cmp.Diff(want, expire(daily(runs), task.Retention{KeepLast: 1}, now)); diff != "" {
+			t.Errorf("%s: -want +got\n%s", runs, diff)
 		}
 	}
 }

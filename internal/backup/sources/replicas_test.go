@@ -56,3 +56,15 @@ func TestDamageOfARestoredStreamIsFoundUnderEitherCreationTime(t *testing.T) {
 		task.StreamID("orders", time.Unix(2, 0)): {"demo-1"},
 	}))
 }
+
+func TestSuspectedStreamsAreMarked(t *testing.T) {
+	g := gomega.NewWithT(t)
+	orders := clusterv1beta1.DamagedStream{
+		GroupReference: clusterv1beta1.GroupReference{Stream: "orders"},
+		Created:        "1970-01-01T00:00:01Z",
+	}
+	full := make([]clusterv1beta1.DamagedStream, clusterv1beta1.MaxDamagedStreams)
+
+	g.Expect(suspectedIDs([]clusterv1beta1.DamagedStream{orders})).To(gomega.ConsistOf(task.StreamID("orders", time.Unix(1, 0))))
+	g.Expect(suspectedIDs(full)).To(gomega.ConsistOf(task.Any))
+}

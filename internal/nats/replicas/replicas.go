@@ -119,6 +119,11 @@ func (c Contents) lacks(other Contents) bool {
 	return c.fewer(other) > 0 || (hasHole && other.fewer(c) == 0)
 }
 
+// mayHaveHole reports whether c has gaps that no rule explains, although they may all be before other begins.
+func (c Contents) mayHaveHole(other Contents) bool {
+	return c.Last.meets(other.Last) && other.isContiguous() && c.Gaps.Min > 0 && !c.Rules.LeaveGaps
+}
+
 // covers reports whether c has every sequence that other has. Counters cannot show that if c has gaps.
 func (c Contents) covers(other Contents) bool {
 	return other.Messages.Max == 0 || (c.isContiguous() && !other.First.below(c.First))

@@ -77,7 +77,7 @@ func TestCompare(t *testing.T) {
 		"ahead of the leader":     {of(full, in(Lagging, has(1, 120, 120)), full), "ReplicasDiverged b ac"},
 		"overtaken":               {of(growing, in(Lagging, has(1, 50, 50)), growing), "ReplicasDiverged b ac"},
 		"other last message":      {of(full, later, full), "ReplicasDiverged b ac"},
-		"other size":              {of(full, larger, full), "ReplicasDiverged b ac"},
+		"other size":              {of(full, larger, full), "ReplicasDiffer b ac"},
 		"unloaded":                {of(full, in(Unloaded, has(1, 5, 5)), full), "RaftStateCorrupt b ac"},
 		"unloaded and ahead":      {of(full, in(Unloaded, has(1, 120, 120)), full), "ReplicasDiverged b ac"},
 		"unloaded and a hole":     {of(full, unloaded, hole), "ReplicasDiffer bc a"},

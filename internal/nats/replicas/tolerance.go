@@ -49,7 +49,7 @@ func (t Tolerance) Join(other Tolerance) Tolerance {
 // lacks reports whether other has messages that r does not, beyond the tolerance.
 func (g Group) lacks(r, other Replica) bool {
 	if !r.lacks(other.Contents) {
-		return false
+		return g.Tolerance.Messages == 0 && r.mayHaveHole(other.Contents)
 	}
 	holes := r.holes(other.Contents)
 	isTooLarge := max(r.fewer(other.Contents), holes) > g.Tolerance.Messages

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
@@ -173,7 +174,7 @@ func TestObserveMapsReplies(t *testing.T) {
 	}
 	got := Observe(t.Context(), api, []Target{{Name: "a", At: "http://a"}}, true)
 	answer, _ := got.Servers[0].Answer.Get()
-	if diff := cmp.Diff(wantAnswer, answer); diff != "" {
+	if diff := cmp.Diff(wantAnswer, answer, cmpopts.IgnoreFields(replicas.Rules{}, "Digest")); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
 	if got.JetStream != want.JetStream || got.Servers[0].Name != want.Servers[0].Name {

@@ -136,7 +136,7 @@ func TestAdviceAfterAWriteErrorDependsOnThePeers(t *testing.T) {
 		}, "delete the Pod. The operator avoids", true},
 		"unconfirmed damage": {func(r *Report) {
 			var group replicas.Group
-			group.Reason = v1beta1.ReasonMessagesMissing
+			group.Reason = v1beta1.ReasonRaftStateCorrupt
 			group.Damaged = []string{"demo-1"}
 			group.Intact = []string{"demo-0"}
 			r.Settled.Replicas = map[settled.Group]replicas.Group{{Account: "A", Stream: "S"}: group}

@@ -22,3 +22,25 @@ func TestDamageIncludesARestoredStreamUnderEitherCreationTime(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspicionOnlyNamesTheReplicasThatMustNotLead(t *testing.T) {
+	var cluster clusterv1beta1.NatsCluster
+	cluster.Name = "demo"
+	cluster.Status.SuspectedStreams = []clusterv1beta1.DamagedStream{{
+		GroupReference: clusterv1beta1.GroupReference{Stream: "orders"},
+		Created:        "now",
+		Damaged:        []string{"demo-1"},
+		Intact:         []string{"demo-0", "demo-2"},
+	}}
+	reported := Damage{cluster}
+
+	if reported.Includes("demo", "orders", "now") {
+		t.Error("a suspicion counts as damage")
+	}
+	if got := reported.Lacking("demo", "orders", "now"); len(got) != 1 || got[0] != "demo-1" {
+		t.Errorf("got %v", got)
+	}
+	if got := reported.Lacking("other", "orders", "now"); got != nil {
+		t.Errorf("in another cluster: got %v", got)
+	}
+}

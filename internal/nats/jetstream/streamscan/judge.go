@@ -143,18 +143,19 @@ func judgeFiles(server string, e replicas.Evidence) Result {
 // compare looks for the messages that a server has already dropped, after which its files are valid again. A difference
 // that proves no damage only decides which replicas may lead the copy.
 func compare(e replicas.Evidence) Result {
-	all := lists.Map(e.Group.Replicas, func(r replicas.Replica) string { return r.Server })
+	g := e.Group
+	all := lists.Map(g.Replicas, func(r replicas.Replica) string { return r.Server })
 	lacking := lists.Filter(all, func(server string) bool { return lacksMessages(e, server) })
-	isProven := e.Group.IsProven() || (e.IsComplete() && e.HasHole())
-	hasFullerReplica := len(lacking) < len(all)
+	hasHole := g.HasHole() || (e.IsComplete() && e.HasHole())
+	hasSoundSource := len(lacking) < len(all) && !hasHole
 	switch {
-	case e.Group.IsProven() || (e.Group.IsSuspicion() && (isProven || !hasFullerReplica)):
+	case g.IsProven() || (replicas.LacksMessages(g.Reason) && !hasSoundSource):
 		return Result{Verdict: Damaged, Cause: "its replicas differ", Suspects: all}
-	case !e.Group.IsComparable() || (e.Group.Reason != "" && !e.Group.IsSuspicion()):
+	case !g.IsComparable() || (g.Reason != "" && !g.IsSuspicion()):
 		return resultf(Failed, "its replicas are not all current")
 	case len(lacking) == 0:
 		return Result{Verdict: Verified}
-	case hasFullerReplica && !isProven:
+	case hasSoundSource:
 		return resultf(Unverifiable, "%s may lack messages of the other replicas", msgfmt.Names(lacking))
 	}
 

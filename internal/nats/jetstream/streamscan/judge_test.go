@@ -160,3 +160,27 @@ func TestFailureDoesNotClearDamage(t *testing.T) {
 		}
 	}
 }
+
+func TestUnprovenDifferenceOnlyChoosesTheLeader(t *testing.T) {
+	for name, tc := range map[string]struct {
+		tolerance replicas.Tolerance
+		want      Verdict
+		preferred []string
+	}{
+		"suspected": {want: Unverifiable, preferred: []string{"b"}},
+		"explained": {tolerance: replicas.Tolerance{Messages: 2}, want: Verified},
+	} {
+		p := newPair()
+		rest := seqset.Between(3, 9)
+		p.group.Replicas[0].Contents = replicas.Sample(3, 9, 7)
+		p.files("a").Sequences = &scrub.Sequences{Last: 9, Held: rest, Readable: rest}
+		p.group.Tolerance = tc.tolerance
+		p.group.Finding = p.group.Compare()
+
+		got := judge([]string{"a", "b"}, p.scans, p.group)
+
+		if got.Verdict != tc.want || !slices.Equal(got.Preferred, tc.preferred) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}

@@ -128,6 +128,9 @@ tests:
       - series: nats_operator_condition{name="e", kind="NatsCluster", type="ReplicasAgree",
           status="False", reason="MessagesMissing"}
         values: 1+0x15
+      - series: nats_operator_condition{name="f", kind="NatsCluster", type="ReplicasAgree",
+          status="Unknown", reason="DamageSuspected"}
+        values: 1+0x15
       - series: nats_operator_condition{name="f", kind="NatsCluster", type="StoragePressure",
           status="True", reason="AlmostFull"}
         values: 1+0x15
@@ -165,6 +168,7 @@ tests:
           - {labels: '{alertname="NatsQuorumLost", name="a"}', value: 1}
           - {labels: '{alertname="NatsStorageWriteFailed", name="e"}', value: 1}
           - {labels: '{alertname="NatsReplicaDamaged", name="e"}', value: 1}
+          - {labels: '{alertname="NatsReplicaSuspected", name="f"}', value: 1}
           - {labels: '{alertname="NatsStorageAlmostFull", name="f"}', value: 1}
           - {labels: '{alertname="NatsLinkDown", name="g"}', value: 1}
           - {labels: '{alertname="NatsDataLossSuspected", name="h"}', value: 1}

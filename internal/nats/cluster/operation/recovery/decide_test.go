@@ -110,9 +110,12 @@ func damaged(reason, servers, intact string) change {
 	}
 }
 
-func suspected(title string, servers ...string) change {
+const diverged = v1beta1.ReasonReplicasDiverged
+
+// found adds a finding that the status does not list yet.
+func found(reason, title string, servers ...string) change {
 	return func(in *Input) {
-		finding := replicas.Finding{Reason: v1beta1.ReasonMessagesMissing, Damaged: servers}
+		finding := replicas.Finding{Reason: reason, Damaged: servers}
 		in.Settled.Replicas = map[settled.Group]replicas.Group{orders: {Title: title, Finding: finding}}
 	}
 }
@@ -235,15 +238,17 @@ func TestServerIsReplacedOnlyIfNothingIsLost(t *testing.T) {
 		"never listed":            {given(gone(1), neverSeen, unlisted), "LostStreamsListed"},
 		"just listed":             {given(gone(1), neverSeen), replaced},
 
-		"two replicas":            {given(gone(1), stream(2, "q-0", "q-1")), noMajority},
-		"two replicas elsewhere":  {given(gone(1), stream(2, "q-0", "q-2")), replaced},
-		"a replica was missing":   {given(gone(1), stream(3, "q-0", "q-1")), noMajority},
-		"a move":                  {given(gone(1), stream(1, "q-0", "q-1"), moving), "SurvivorsCurrent"},
-		"a survivor lags":         {given(gone(1), unsettled(v1beta1.ReasonGroupsCatchingUp, "q-2")), "Settled"},
-		"an election":             {given(gone(1), unsettled(v1beta1.ReasonGroupsLeaderless)), "SurvivorsCurrent"},
-		"a survivor is suspected": {given(gone(1), suspected("stream A/S", "q-2")), "SurvivorsCurrent"},
-		"it was suspected itself": {given(gone(1), suspected("stream A/S", "q-1")), replaced},
-		"another stream differs":  {given(gone(1), suspected("stream A/T", "q-2")), replaced},
+		"two replicas":           {given(gone(1), stream(2, "q-0", "q-1")), noMajority},
+		"two replicas elsewhere": {given(gone(1), stream(2, "q-0", "q-2")), replaced},
+		"a replica was missing":  {given(gone(1), stream(3, "q-0", "q-1")), noMajority},
+		"a move":                 {given(gone(1), stream(1, "q-0", "q-1"), moving), "SurvivorsCurrent"},
+		"a survivor lags":        {given(gone(1), unsettled(v1beta1.ReasonGroupsCatchingUp, "q-2")), "Settled"},
+		"an election":            {given(gone(1), unsettled(v1beta1.ReasonGroupsLeaderless)), "SurvivorsCurrent"},
+
+		"a survivor has diverged": {given(gone(1), found(diverged, "stream A/S", "q-2")), "SurvivorsCurrent"},
+		"a survivor is suspected": {given(gone(1), found(missing, "stream A/S", "q-2")), replaced},
+		"it had just diverged":    {given(gone(1), found(diverged, "stream A/S", "q-1")), replaced},
+		"another stream diverges": {given(gone(1), found(diverged, "stream A/T", "q-2")), replaced},
 
 		"it was damaged itself": {given(gone(1), damaged(missing, "q-1", "q-0 q-2")), replaced},
 		"a survivor is faulty":  {given(gone(1), damaged(missing, "q-1", "q-0 q-2"), faulty), noMajority},

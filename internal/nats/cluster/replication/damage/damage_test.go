@@ -72,6 +72,7 @@ func TestChoiceAllowsReplacingOnlyTheOtherSide(t *testing.T) {
 	g, cluster := gomega.NewWithT(t), &v1beta1.NatsCluster{}
 	verdict, id := snapshot(cluster, 0, 50, 40, 50).Settled, settled.Group{Stream: "o"}
 	d := entry(id, verdict.Replicas[id], time.Time{})
+	d.Suspected = nil
 	cluster.Status.DamagedStreams = []v1beta1.DamagedStream{d}
 	g.Expect(CheckRemoval(cluster, verdict, "b").Gate).To(gomega.Equal(GateRepaired))
 	cluster.Annotations = map[string]string{v1beta1.AnnotationKeepReplica: d.ID + ":a"}

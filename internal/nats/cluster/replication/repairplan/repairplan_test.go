@@ -440,3 +440,78 @@ func TestAcceptComparesTheEntryWithTheServers(t *testing.T) {
 		t.Error("only an entry that still describes the replicas can be repaired")
 	}
 }
+
+// suspect marks the damage of the request as suspected.
+func suspect(r Request) Request {
+	for i := range r.Damage {
+		r.Damage[i].ID = "id"
+		r.Damage[i].Suspected = new(true)
+	}
+	return r
+}
+
+func TestSuspectedStreamIsRepairedOnlyByChoice(t *testing.T) {
+	if j := Accept(suspect(request("b", "", "Fpf")), metav1.Time{}); j != nil {
+		t.Errorf("without a choice: got %+v", j)
+	}
+	if j := Accept(suspect(request("b", "b", "Fpf")), metav1.Time{}); j != nil {
+		t.Errorf("with the shorter replica: got %+v", j)
+	}
+
+	j := Accept(suspect(request("b", "a", "Fpf")), metav1.Time{})
+	if j == nil || !slices.Equal(j.Groups[0].Rebuild, []string{"b"}) {
+		t.Errorf("with a choice: got %+v", j)
+	}
+}
+
+func TestRepairOfAFullListContinuesAfterItsProvenDamage(t *testing.T) {
+	r := request("b", "a", slices.Repeat([]string{"Fhf"}, v1beta1.MaxDamagedStreams+1)...)
+	r.Damage[v1beta1.MaxDamagedStreams].Suspected = new(true)
+
+	j := Accept(r, metav1.Time{})
+
+	last := r.Damage[v1beta1.MaxDamagedStreams-1].GroupReference
+	if len(j.Groups) != v1beta1.MaxDamagedStreams || *j.ContinueAfter != last {
+		t.Errorf("got %d groups, and then those after %v", len(j.Groups), j.ContinueAfter)
+	}
+}
+
+func TestFullerMinorityLeadsOnlyTheSuspectedStream(t *testing.T) {
+	r := suspect(request("a", "", "Ppf"))
+	stream := r.Groups[orders]
+	stream.Consumers = map[string]string{"billing": "a"}
+
+	to, consumers := LeaderMoves(r.Damage[0], stream, nil)
+
+	if to != "c" || !slices.Equal(consumers, []string{""}) {
+		t.Errorf("got %q for %q", to, consumers)
+	}
+}
+
+func TestRepairEndsWithItsDamageUntilTheFirstRestart(t *testing.T) {
+	r := suspect(request("b", "a", "Fpf", "Fpf"))
+	for name, tc := range map[string]struct {
+		change   func(*v1beta1.RepairStatus)
+		reported []v1beta1.DamagedStream
+		groups   int
+		ends     bool
+	}{
+		"both remain":  {reported: r.Damage, groups: 2},
+		"one remains":  {reported: r.Damage[1:], groups: 1},
+		"none remains": {ends: true},
+		"restarting":   {change: func(j *v1beta1.RepairStatus) { j.PodUID = "pod" }, groups: 2},
+		"restarted":    {change: func(j *v1beta1.RepairStatus) { j.Restarts = 1 }, groups: 2},
+		"more to come": {change: func(j *v1beta1.RepairStatus) { j.ContinueAfter = &orders }},
+	} {
+		j := Accept(r, metav1.Time{})
+		if tc.change != nil {
+			tc.change(j)
+		}
+
+		got := WithoutEnded(j, tc.reported)
+
+		if (got == nil) != tc.ends || (got != nil && len(got.Groups) != tc.groups) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}

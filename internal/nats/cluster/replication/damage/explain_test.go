@@ -1,0 +1,401 @@
+package damage
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// A timeline observes the stream orders on the servers a, b and c, and keeps the status as the controller does.
+type timeline struct {
+	cluster *v1beta1.NatsCluster
+	tracker *Tracker
+	now     time.Time
+	created time.Time
+	leader  string
+	rules   replicas.Rules
+	last    uint64
+	servers map[string]*stored
+	// result is that of the latest observation.
+	result Result
+}
+
+// stored describes the replica on one server.
+type stored struct {
+	first, gaps uint64
+	process     string
+	isDown      bool
+}
+
+// newTimeline returns an old stream with the sequences 1 to 1000 on each server. Nothing has observed it yet.
+func newTimeline() *timeline {
+	l := &timeline{
+		cluster: &v1beta1.NatsCluster{}, tracker: &Tracker{}, now: time.Unix(1e6, 0), created: time.Unix(1, 0),
+		leader: "a", rules: replicas.Rules{Digest: 1}, last: 1000, servers: map[string]*stored{},
+	}
+	for _, name := range []string{"a", "b", "c"} {
+		l.servers[name] = &stored{first: 1, process: name}
+	}
+	return l
+}
+
+func (l *timeline) snapshot() observe.Snapshot {
+	o := settled.Observation{JetStream: true, Tolerances: replicas.Tolerances(l.cluster.Status.ToleratedDifferences)}
+	names := []string{"a", "b", "c"}
+	members := lists.Map(names, func(name string) settled.Member { return settled.Member{Name: name, Current: true} })
+
+	var servers observe.Servers
+	for _, name := range names {
+		s := l.servers[name]
+		contents := replicas.Sample(s.first, l.last, l.last+1-s.first-s.gaps)
+		contents.Rules = l.rules
+		contents.Created = l.created
+
+		meta := settled.Report{Raft: true, Leader: l.leader, Replicas: 3, AccountName: "shop", Members: members}
+		stream := meta
+		stream.Group = orders
+		stream.Contents = new(contents.Join(contents))
+		answer := fact.Known(settled.Answer{
+			ServerFacts: settled.ServerFacts{ID: s.process}, JetStreamUp: true, Reports: []settled.Report{meta, stream},
+		})
+		if s.isDown {
+			answer = fact.Unknown[settled.Answer]("silent")
+		}
+		o.Servers = append(o.Servers, settled.Server{Name: name, Answer: answer})
+		servers = append(servers, observe.Server{Name: name, StatefulSet: &appsv1.StatefulSet{}})
+	}
+	return observe.Snapshot{Cluster: l.cluster, Servers: fact.Known(servers), Settled: settled.Judge(o)}
+}
+
+// observeAfter lets the time pass, observes the stream, and does not write the status.
+func (l *timeline) observeAfter(delay time.Duration) {
+	l.now = l.now.Add(delay)
+	snap := l.snapshot()
+	l.result = l.tracker.Observe(snap, l.now).WithLoss(snap)
+}
+
+// poll is like observeAfter, but writes the status.
+func (l *timeline) poll(delay time.Duration) {
+	l.observeAfter(delay)
+	l.cluster.Status.DamagedStreams = replicas.Proven(l.result.Streams)
+	l.cluster.Status.SuspectedStreams = lists.Filter(l.result.Streams, replicas.IsSuspected)
+	l.cluster.Status.ToleratedDifferences = l.result.Tolerated
+	l.cluster.Status.MessageLoss = l.result.Loss
+}
+
+// settle polls for long enough to confirm any finding.
+func (l *timeline) settle() {
+	for range 6 {
+		l.poll(10 * time.Second)
+	}
+}
+
+// trim gives the replicas new first sequences.
+func (l *timeline) trim(a, b, c uint64) {
+	l.servers["a"].first = a
+	l.servers["b"].first = b
+	l.servers["c"].first = c
+}
+
+func (l *timeline) leaveGaps(a, b, c uint64) {
+	l.servers["a"].gaps = a
+	l.servers["b"].gaps = b
+	l.servers["c"].gaps = c
+}
+
+const (
+	healthy   = "healthy"
+	suspected = "suspected"
+	damaged   = "damaged"
+)
+
+func (l *timeline) verdict() string {
+	switch {
+	case len(l.cluster.Status.DamagedStreams) > 0:
+		return damaged
+	case len(l.cluster.Status.SuspectedStreams) > 0:
+		return suspected
+	}
+	return healthy
+}
+
+// raiseAgeLimit leaves the replica on b with seven more messages, and waits until that is recorded.
+func (l *timeline) raiseAgeLimit() {
+	l.settle()
+	l.rules.Digest++
+	l.trim(505, 498, 505)
+	l.settle()
+}
+
+func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
+	for name, tc := range map[string]struct {
+		events func(*timeline)
+		want   string
+	}{
+		"a raised limit": {want: healthy, events: (*timeline).raiseAgeLimit},
+		"the controller restarts afterwards": {want: healthy, events: func(l *timeline) {
+			l.raiseAgeLimit()
+			l.tracker = &Tracker{}
+		}},
+		"the first status writes fail": {want: healthy, events: func(l *timeline) {
+			l.settle()
+			l.rules.Digest++
+			l.trim(1, 500, 1)
+			l.observeAfter(time.Minute)
+			l.observeAfter(10 * time.Second)
+		}},
+		"a server applies it a moment later": {want: healthy, events: func(l *timeline) {
+			l.settle()
+			l.rules.Digest++
+			l.poll(time.Minute)
+			l.poll(applyTime - 1)
+			l.trim(1, 500, 1)
+		}},
+		"a block is dropped after the measurement": {want: suspected, events: func(l *timeline) {
+			l.settle()
+			l.rules.Digest++
+			l.poll(time.Minute)
+			l.poll(applyTime)
+			l.trim(1, 500, 1)
+		}},
+		"the difference grows by the allowance": {want: healthy, events: func(l *timeline) {
+			l.raiseAgeLimit()
+			l.trim(505+inFlight, 498, 505)
+		}},
+		"the difference grows beyond it": {want: suspected, events: func(l *timeline) {
+			l.raiseAgeLimit()
+			l.trim(506+inFlight, 498, 505)
+		}},
+		"a small hole afterwards": {want: damaged, events: func(l *timeline) {
+			l.raiseAgeLimit()
+			l.leaveGaps(1, 0, 0)
+		}},
+		"a hole at the same time": {want: damaged, events: func(l *timeline) {
+			l.settle()
+			l.rules.Digest++
+			l.leaveGaps(0, 200, 0)
+		}},
+		"a removed limit per subject": {want: healthy, events: func(l *timeline) {
+			l.rules.LeaveGaps = true
+			l.settle()
+			l.rules = replicas.Rules{Digest: 2}
+			l.leaveGaps(0, 3, 0)
+		}},
+		"a hole long after that limit": {want: damaged, events: func(l *timeline) {
+			l.rules.LeaveGaps = true
+			l.settle()
+			l.rules = replicas.Rules{Digest: 2}
+			l.settle()
+			l.poll(replayTime)
+			l.rules.Digest++
+			l.leaveGaps(0, 3, 0)
+		}},
+		"two changes whose differences cancel out": {want: healthy, events: func(l *timeline) {
+			l.rules.LeaveGaps = true
+			l.settle()
+			l.rules.Digest++
+			l.leaveGaps(100, 130, 100)
+			l.settle()
+			l.rules.Digest++
+			l.leaveGaps(150, 130, 150)
+			l.settle()
+			l.leaveGaps(180, 130, 180)
+		}},
+		"a block of a bucket": {want: suspected, events: func(l *timeline) {
+			l.rules.LeaveGaps = true
+			l.leaveGaps(100, 100, 100)
+			l.settle()
+			l.leaveGaps(100, 101, 100)
+		}},
+		"a block of a bucket whose difference has ended": {want: suspected, events: func(l *timeline) {
+			l.rules.LeaveGaps = true
+			l.settle()
+			l.rules.Digest++
+			l.leaveGaps(100, 400, 100)
+			l.settle()
+			l.leaveGaps(400, 400, 400)
+			l.settle()
+			l.leaveGaps(400, 600, 400)
+		}},
+		"a change after the suspicion": {want: suspected, events: func(l *timeline) {
+			l.trim(1, 500, 1)
+			l.settle()
+			l.rules.Digest++
+		}},
+		"a server is down during a change and its revert": {want: healthy, events: func(l *timeline) {
+			l.settle()
+			l.servers["b"].isDown = true
+			l.rules.Digest++
+			l.settle()
+			l.rules.Digest--
+			l.settle()
+			l.poll(time.Hour)
+			l.servers["b"].isDown = false
+			l.trim(500, 1, 500)
+		}},
+		"a restart replays the log": {want: healthy, events: func(l *timeline) {
+			l.raiseAgeLimit()
+			l.servers["c"].process = "new"
+			l.trim(505, 498, 100)
+		}},
+		"a later restart drops a block": {want: suspected, events: func(l *timeline) {
+			l.raiseAgeLimit()
+			l.poll(replayTime)
+			l.servers["c"].process = "new"
+			l.trim(505, 498, 700)
+		}},
+	} {
+		l := newTimeline()
+
+		tc.events(l)
+		l.settle()
+
+		if got := l.verdict(); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+// At 1,000 messages in 50 seconds, two seconds of traffic are 40 messages.
+func TestUnseenChangeExplainsOnlyAMomentOfTraffic(t *testing.T) {
+	const explainable = 40 + inFlight
+	observeNewStream := func(l *timeline) {
+		l.created = l.now
+		l.poll(50 * time.Second)
+	}
+	publishForAnInterval := func(l *timeline) {
+		l.last += 1000
+		l.poll(50 * time.Second)
+	}
+
+	for name, tc := range map[string]struct {
+		events func(*timeline)
+		want   string
+	}{
+		"a new stream": {want: healthy, events: func(l *timeline) {
+			l.trim(1, 1+explainable, 1)
+			observeNewStream(l)
+		}},
+		"a block of a new stream": {want: suspected, events: func(l *timeline) {
+			l.trim(1, 2+explainable, 1)
+			observeNewStream(l)
+		}},
+		"a hole in a new stream": {want: damaged, events: func(l *timeline) {
+			l.leaveGaps(0, 1, 0)
+			observeNewStream(l)
+		}},
+		"a new bucket": {want: healthy, events: func(l *timeline) {
+			l.leaveGaps(100, 103, 100)
+			observeNewStream(l)
+		}},
+		"a consumer of a new Interest stream": {want: healthy, events: func(l *timeline) {
+			l.rules = replicas.Rules{Digest: 1, LeaveGaps: true, FollowConsumers: true}
+			l.trim(1, 500, 1)
+			observeNewStream(l)
+		}},
+		"an old stream": {want: suspected, events: func(l *timeline) { l.trim(10, 11, 10) }},
+		"a limit that was lowered and raised": {want: healthy, events: func(l *timeline) {
+			l.settle()
+			l.trim(500, 500+explainable, 500)
+			publishForAnInterval(l)
+		}},
+		"load hides that at first": {want: healthy, events: func(l *timeline) {
+			l.settle()
+			l.trim(500, 500, 500)
+			publishForAnInterval(l)
+			l.trim(500, 520, 500)
+		}},
+		"a later difference": {want: suspected, events: func(l *timeline) {
+			l.settle()
+			l.trim(500, 500, 500)
+			publishForAnInterval(l)
+			publishForAnInterval(l)
+			l.trim(500, 501, 500)
+		}},
+		"only one replica was trimmed": {want: suspected, events: func(l *timeline) {
+			l.settle()
+			l.trim(1, 2, 1)
+			publishForAnInterval(l)
+		}},
+		"a gap in a bucket that was trimmed": {want: suspected, events: func(l *timeline) {
+			l.rules.LeaveGaps = true
+			l.settle()
+			l.trim(500, 500, 500)
+			l.leaveGaps(100, 101, 100)
+			publishForAnInterval(l)
+		}},
+	} {
+		l := newTimeline()
+
+		tc.events(l)
+		l.settle()
+
+		if got := l.verdict(); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+func TestToleranceIsWrittenOnceAndEndsWithTheDifference(t *testing.T) {
+	g := gomega.NewWithT(t)
+	l := newTimeline()
+	l.settle()
+	l.rules.Digest++
+	l.trim(505, 498, 505)
+
+	l.poll(time.Minute)
+	recorded := []v1beta1.ToleratedDifference{{Stream: orders.Stream, Messages: 7 + inFlight}}
+	g.Expect(l.result.Tolerated).To(gomega.Equal(recorded))
+	g.Expect(l.result.Unmeasured).To(gomega.BeTrue())
+
+	l.last += 1000
+	l.settle()
+	g.Expect(l.result).To(gomega.Equal(Result{Tolerated: recorded, Streams: l.result.Streams}))
+	g.Expect(l.result.Streams).To(gomega.BeEmpty())
+
+	l.servers["b"].isDown = true
+	l.settle()
+	g.Expect(l.result.Tolerated).To(gomega.Equal(recorded))
+
+	l.servers["b"].isDown = false
+	l.trim(600, 600, 600)
+	l.poll(time.Minute)
+	g.Expect(l.result.Tolerated).To(gomega.BeEmpty())
+}
+
+func TestToleranceEndsWithItsStream(t *testing.T) {
+	g := gomega.NewWithT(t)
+	l := newTimeline()
+	l.cluster.Status.ToleratedDifferences = []v1beta1.ToleratedDifference{{Stream: "deleted", Messages: 1}}
+
+	l.servers["b"].isDown = true
+	l.poll(time.Minute)
+	g.Expect(l.result.Tolerated).To(gomega.HaveLen(1))
+
+	l.servers["b"].isDown = false
+	l.poll(time.Minute)
+	g.Expect(l.result.Tolerated).To(gomega.BeEmpty())
+}
+
+func TestLargestTolerancesFitInTheStatus(t *testing.T) {
+	all := tolerances{}
+	for i := range uint64(v1beta1.MaxToleratedDifferences + 1) {
+		all.widen(settled.Group{Stream: fmt.Sprint(i)}, replicas.Tolerance{Messages: i + 1})
+	}
+
+	got := all.listed()
+
+	g := gomega.NewWithT(t)
+	g.Expect(got).To(gomega.HaveLen(v1beta1.MaxToleratedDifferences))
+	g.Expect(got).NotTo(gomega.ContainElement(gomega.HaveField("Messages", int64(1))))
+}

@@ -1,0 +1,147 @@
+package replicas
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
+	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
+)
+
+// idle returns a current replica that has given the same reply twice.
+func idle(first, last, messages uint64) Replica {
+	return has(first, last, messages, first, last, messages)
+}
+
+func withGapRule(r Replica) Replica {
+	r.Rules.LeaveGaps = true
+	return r
+}
+
+func TestDifferencesAreExplainedSuspectedOrProven(t *testing.T) {
+	const none, suspected, proven, inFlight = "none", "suspected", "proven", "in flight"
+	full := idle(1, 100, 100)
+	late := idle(8, 100, 93)
+	hole := idle(1, 100, 93)
+	bucket := withGapRule(idle(1, 100, 50))
+	larger := full
+	larger.Bytes = 1
+
+	for name, tc := range map[string]struct {
+		group     Group
+		tolerance Tolerance
+		want      string
+	}{
+		"later start":             {group: of(full, late, full), want: suspected},
+		"tolerated start":         {group: of(full, late, full), tolerance: Tolerance{Messages: 7}, want: none},
+		"start that has grown":    {group: of(full, late, full), tolerance: Tolerance{Messages: 6}, want: suspected},
+		"hole":                    {group: of(full, hole, full), want: proven},
+		"hole after a new limit":  {group: of(full, hole, full), tolerance: Tolerance{Messages: 7}, want: proven},
+		"hole from earlier rules": {group: of(full, hole, full), tolerance: Tolerance{Messages: 7, Gaps: true}, want: none},
+		"hole that has grown":     {group: of(full, hole, full), tolerance: Tolerance{Messages: 6, Gaps: true}, want: proven},
+		"hole in a work queue":    {group: of(withGapRule(full), withGapRule(hole)), want: suspected},
+		"hole among deletions":    {group: of(idle(1, 100, 99), hole), want: suspected},
+		"hole and count limit":    {group: of(idle(21, 100, 80), idle(1, 100, 80)), want: proven},
+		"gap before the others":   {group: of(late, idle(1, 100, 99)), want: suspected},
+		"tolerated early gap":     {group: of(late, idle(1, 100, 99)), tolerance: Tolerance{Messages: 6}, want: none},
+		"bucket":                  {group: of(bucket, withGapRule(idle(1, 100, 40))), want: suspected},
+		"bucket with one old key": {
+			group:     of(withGapRule(idle(1, 100, 2)), withGapRule(idle(100, 100, 1))),
+			tolerance: Tolerance{Messages: 1},
+			want:      none,
+		},
+		"other subjects":           {group: of(full, larger), want: suspected},
+		"tolerated other subjects": {group: of(full, larger), tolerance: Tolerance{Messages: 1}, want: none},
+		"standing still":           {group: of(full, idle(1, 50, 50)), tolerance: Tolerance{Messages: 99}, want: proven},
+		"ahead and advancing":      {group: of(full, has(1, 110, 110, 1, 120, 120)), want: none},
+		"behind in one reply":      {group: of(has(1, 100, 100), has(1, 99, 99)), want: inFlight},
+		"deleted in one reply":     {group: of(has(1, 100, 100), has(1, 100, 99)), want: inFlight},
+		"unloaded in one reply":    {group: of(has(1, 100, 100), in(Unloaded, has(1, 5, 5)), full), want: proven},
+	} {
+		g := tc.group
+		g.Tolerance = tc.tolerance
+		g.Finding = g.Compare()
+
+		got := inFlight
+		switch {
+		case g.Reason == "":
+			got = none
+		case g.IsProven():
+			got = proven
+		case g.IsSuspicion():
+			got = suspected
+		}
+
+		if got != tc.want {
+			t.Errorf("%s: got %s (%+v), want %s", name, got, g.Finding, tc.want)
+		}
+	}
+}
+
+func TestSpreadIsAnUpperBound(t *testing.T) {
+	for name, tc := range map[string]struct {
+		group Group
+		want  uint64
+	}{
+		"equal":            {of(idle(1, 100, 100), idle(1, 100, 100)), 0},
+		"idle":             {of(idle(1, 100, 100), idle(8, 100, 93), idle(3, 100, 98)), 7},
+		"growing":          {of(has(1, 100, 100, 1, 200, 200), has(8, 110, 103, 8, 210, 203)), 7},
+		"busy bucket":      {of(has(1, 100, 50, 1, 200, 50), has(1, 110, 48, 1, 210, 48)), 2},
+		"hidden by load":   {of(has(1, 100, 50, 1, 120, 60), has(1, 100, 48, 1, 120, 58)), 12},
+		"count limit":      {of(idle(21, 100, 80), idle(10, 100, 80)), 1},
+		"other sequences":  {of(idle(1, 100, 100), idle(1, 50, 50)), 0},
+		"only one current": {of(idle(1, 100, 100), in(Lagging, idle(8, 100, 93))), 0},
+	} {
+		if got := tc.group.Spread(); got != tc.want {
+			t.Errorf("%s: got %d, want %d", name, got, tc.want)
+		}
+	}
+}
+
+func TestScansProveOnlyHolesWithoutARecord(t *testing.T) {
+	all := seqset.Between(1, 100)
+	middle := seqset.Between(50, 51)
+	for name, tc := range map[string]struct {
+		replica   Replica
+		files     scrub.Sequences
+		tolerance Tolerance
+		missing   uint64
+		isHole    bool
+	}{
+		"dropped": {
+			replica: idle(1, 100, 98), files: scrub.Sequences{Held: all.Without(middle)}, missing: 2, isHole: true,
+		},
+		"dropped after a new limit": {
+			replica: idle(1, 100, 98), files: scrub.Sequences{Held: all.Without(middle)}, tolerance: Tolerance{Messages: 2},
+			missing: 2, isHole: true,
+		},
+		"tolerated gaps": {
+			replica: idle(1, 100, 98), files: scrub.Sequences{Held: all.Without(middle)},
+			tolerance: Tolerance{Messages: 2, Gaps: true},
+		},
+		"deleted": {
+			replica: idle(1, 100, 98), files: scrub.Sequences{Held: all, Deleted: middle}, missing: 2,
+		},
+		"in a bucket": {
+			replica: withGapRule(idle(1, 100, 98)), files: scrub.Sequences{Held: all.Without(middle)}, missing: 2,
+		},
+		"first block": {
+			replica: idle(3, 100, 98), files: scrub.Sequences{Held: seqset.Between(3, 100)}, missing: 2,
+		},
+		"tolerated start": {
+			replica: idle(3, 100, 98), files: scrub.Sequences{Held: seqset.Between(3, 100)}, tolerance: Tolerance{Messages: 2},
+		},
+	} {
+		files := tc.files
+		files.Last = 100
+		files.Readable = files.Held.Without(files.Deleted)
+		e := Evidence{Group: of(idle(1, 100, 100), tc.replica), Scans: map[string]scrub.Stream{
+			"a": {Sequences: &scrub.Sequences{Last: 100, Held: all, Readable: all}},
+			"b": {Sequences: &files},
+		}}
+		e.Group.Tolerance = tc.tolerance
+
+		if missing := e.Missing("b").Count(); missing != tc.missing || e.HasHole() != tc.isHole {
+			t.Errorf("%s: %d are missing, and it is a hole: %t", name, missing, e.HasHole())
+		}
+	}
+}

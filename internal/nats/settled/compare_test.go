@@ -1,0 +1,99 @@
+package settled
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+)
+
+func TestRulesCoverWhatEachServerAppliesForItself(t *testing.T) {
+	type stream = monitorapi.Stream
+	addConsumer := func(s *stream) { s.Consumers = append(s.Consumers, monitorapi.Consumer{Name: "watcher"}) }
+	for name, tc := range map[string]struct {
+		retention           string
+		edit                func(*stream)
+		changes, leavesGaps bool
+	}{
+		"age":         {edit: func(s *stream) { s.Config.MaxAge = 1 }, changes: true},
+		"count":       {edit: func(s *stream) { s.Config.MaxMsgs = 1 }, changes: true},
+		"size":        {edit: func(s *stream) { s.Config.MaxBytes = 1 }, changes: true},
+		"transform":   {edit: func(s *stream) { s.Config.Transform.Destination = "x" }, changes: true},
+		"per subject": {edit: func(s *stream) { s.Config.MaxMsgsPer = 1 }, changes: true, leavesGaps: true},
+		"TTLs":        {edit: func(s *stream) { s.Config.AllowMsgTTL = true }, changes: true, leavesGaps: true},
+		"rollups":     {edit: func(s *stream) { s.Config.AllowRollup = true }, changes: true, leavesGaps: true},
+		"retention":   {edit: func(s *stream) { s.Config.Retention = "interest" }, changes: true, leavesGaps: true},
+		"replicas":    {edit: func(s *stream) { s.Config.Replicas = 5 }},
+		"consumer":    {edit: addConsumer},
+		"worker":      {retention: "workqueue", edit: addConsumer, leavesGaps: true},
+		"interest":    {retention: "interest", edit: addConsumer, changes: true, leavesGaps: true},
+		"filter": {
+			retention: "interest", edit: func(s *stream) { s.Consumers[0].Config.Filter = "x" }, changes: true, leavesGaps: true,
+		},
+	} {
+		s := stream{
+			Config:    &monitorapi.StreamConfig{Retention: tc.retention},
+			Consumers: []monitorapi.Consumer{{Name: "billing", Config: &monitorapi.ConsumerConfig{}}},
+		}
+		before := rulesOf(s)
+
+		tc.edit(&s)
+
+		if after := rulesOf(s); (after != before) != tc.changes || after.LeaveGaps != tc.leavesGaps {
+			t.Errorf("%s: got %+v after %+v", name, after, before)
+		}
+	}
+}
+
+// busyObservation has a stream whose follower is one message behind its leader.
+func busyObservation(last uint64) Observation {
+	o := Observation{JetStream: true}
+	for i, name := range []string{"a", "b"} {
+		meta := Report{Raft: true, Leader: "a", Replicas: 2, Members: []Member{{Name: "b", Current: true}}}
+		stream := meta
+		stream.Group = Group{Stream: "orders"}
+		stream.LastSeq = last - uint64(i)
+		stream.Contents = new(replicas.Sample(1, stream.LastSeq, stream.LastSeq))
+		answer := Answer{ServerFacts: ServerFacts{ID: name}, JetStreamUp: true, Reports: []Report{meta, stream}}
+		o.Servers = append(o.Servers, Server{Name: name, Answer: fact.Known(answer)})
+	}
+	return o
+}
+
+func TestSlowObservationProvesNoDifference(t *testing.T) {
+	const timeout = 20 * time.Second
+	for name, tc := range map[string]struct {
+		second    time.Duration
+		isSettled bool
+	}{
+		"the second poll is faster":      {second: 5 * time.Second, isSettled: true},
+		"the second poll is interrupted": {second: 12 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			duration := 12 * time.Second
+			last := uint64(0)
+
+			verdict := poll(ctx, func() (Observation, func()) {
+				select {
+				case <-ctx.Done():
+					return Observation{}, func() {}
+				case <-time.After(duration):
+				}
+				duration = tc.second
+				last += 100
+				return busyObservation(last), func() {}
+			})
+
+			stream := verdict.Replicas[Group{Stream: "orders"}]
+			if !verdict.Known || verdict.Settled != tc.isSettled || stream.IsProven() {
+				t.Errorf("%s: got %s with %+v", name, verdict.Message, stream.Finding)
+			}
+		})
+	}
+}

@@ -1,0 +1,251 @@
+//go:build integration
+
+package natscluster
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+	policyv1 "k8s.io/api/policy/v1"
+	k8swait "k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+)
+
+// A legalEdit is a change that each server applies at its own moment.
+type legalEdit struct {
+	before jetstream.StreamConfig
+	edit   func(*jetstream.StreamConfig)
+}
+
+var legalEdits = map[string]legalEdit{
+	"age": {
+		before: jetstream.StreamConfig{MaxAge: 5 * time.Second, Duplicates: time.Second},
+		edit:   func(c *jetstream.StreamConfig) { c.MaxAge = 168 * time.Hour },
+	},
+	"count": {
+		before: jetstream.StreamConfig{MaxMsgs: 50},
+		edit:   func(c *jetstream.StreamConfig) { c.MaxMsgs = -1 },
+	},
+	"history": {
+		before: jetstream.StreamConfig{MaxMsgsPerSubject: 1},
+		edit:   func(c *jetstream.StreamConfig) { c.MaxMsgsPerSubject = -1 },
+	},
+	"transform": {edit: func(c *jetstream.StreamConfig) {
+		c.SubjectTransform = &jetstream.SubjectTransformConfig{Source: "transform.>", Destination: "transformed.>"}
+	}},
+	"interest": {before: jetstream.StreamConfig{Retention: jetstream.InterestPolicy}}, // it gets a consumer instead
+}
+
+// publishUntil sends bursts of messages to the subjects of a stream, without waiting for the acknowledgements.
+func publishUntil(ctx context.Context, js jetstream.JetStream, stream string) {
+	k8swait.UntilWithContext(ctx, func(context.Context) {
+		for subject := range 3 {
+			_ = js.Conn().Publish(stream+"."+strconv.Itoa(subject), []byte("x"))
+		}
+	}, 5*time.Millisecond)
+}
+
+func (l *disks) allowedEvictions() int {
+	return env.Get(l, "demo", &policyv1.PodDisruptionBudget{}).Spec.MaxUnavailable.IntValue()
+}
+
+// expectNoReport checks for longer than a finding needs to be confirmed.
+func (l *disks) expectNoReport() {
+	l.Helper()
+	l.Consistently(func() []v1beta1.DamagedStream { return replicas.Entries(l.cluster("demo").Status) }).
+		WithTimeout(100 * time.Second).WithPolling(2 * time.Second).Should(gomega.BeEmpty())
+}
+
+func TestLegalEditsUnderLoadAreExplained(t *testing.T) {
+	l := startDisksUnder(t, 1, "", scrubbing)
+	js, end := connect(t, l.clientURL(trio...))
+	defer end()
+	ctx, stopLoad := context.WithCancel(t.Context())
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer stopLoad()
+
+	configs := map[string]jetstream.StreamConfig{}
+	for kind, legal := range legalEdits {
+		config := legal.before
+		config.Name = kind
+		config.Subjects = []string{kind + ".>"}
+		config.Replicas = 3
+		configs[kind] = config
+		l.ok(realnats.CreateStream(ctx, js, config))
+		load.Go(func() { publishUntil(ctx, js, kind) })
+	}
+	l.annotate(common.AnnotationVerify, "1")
+	l.until("demo", "verified", hasVerified("1"))
+	l.Eventually(js.Stream).WithArguments(ctx, "age").
+		Should(gomega.HaveField("CachedInfo().State.FirstSeq", gomega.BeNumerically(">", 1)))
+
+	for kind, legal := range legalEdits {
+		config := configs[kind]
+		if legal.edit == nil {
+			l.ok(js.CreateConsumer(ctx, kind, jetstream.ConsumerConfig{Durable: "idle"}))
+			continue
+		}
+		legal.edit(&config)
+		l.ok(js.UpdateStream(ctx, config))
+	}
+	l.Eventually(js.Stream).WithArguments(ctx, "count").
+		Should(gomega.HaveField("CachedInfo().State.Msgs", gomega.BeNumerically(">", 500)))
+	stopLoad()
+
+	l.expectNoReport()
+	tolerated := l.cluster("demo").Status.ToleratedDifferences
+	t.Logf("tolerated: %+v", tolerated)
+	l.Expect(tolerated).NotTo(gomega.BeEmpty(), "no edit has left a difference")
+	l.Expect(l.allowedEvictions()).To(gomega.Equal(1))
+	l.Expect(l.plugin("status demo")).To(gomega.MatchRegexp(`(?s)^exit 0.*Healthy`))
+
+	t.Log("The explanation outlives the controller, a rollout and a verification.")
+	l.stopControllers()
+	l.stopControllers = l.startController(scrubbing)
+	l.roll()
+	l.annotate(common.AnnotationVerify, "2")
+	l.Expect(l.until("demo", "verified", hasVerified("2")).Status.Verification.Result).To(gomega.Equal(common.Verified))
+	l.expectNoReport()
+}
+
+// dropBlock restarts the server without a block of a stream. Without the index, it then counts only what remains.
+func (l *disks) dropBlock(server, stream string, block int) {
+	from := l.mark()
+	l.stop(server)
+	files := l.stores[server] + "/$G/streams/" + stream + "/msgs/"
+	l.ok(nil, os.Remove(fmt.Sprint(files, block, ".blk")))
+	l.ok(nil, os.RemoveAll(files+"index.db"))
+	l.kubelet.MarkSchedulable(server + "-0")
+	l.Eventually(func() bool { return l.readySince(from, server) }).Should(gomega.BeTrue())
+	l.untilMeshed(trio...)
+}
+
+// untilSuspected returns the only entry once all its replicas have been scanned.
+func (l *disks) untilSuspected(lacking ...string) v1beta1.DamagedStream {
+	l.Helper()
+	l.Eventually(func() any { return l.cluster("demo").Status.SuspectedStreams }).Should(gomega.HaveExactElements(gomega.And(
+		gomega.HaveField("Damaged", gomega.ConsistOf(lacking)),
+		gomega.HaveField("Examination", gomega.Not(gomega.BeEmpty())))))
+
+	cluster := l.cluster("demo")
+	l.Expect(cluster.Status.DamagedStreams).To(gomega.BeEmpty())
+	l.Expect(cluster).To(gomega.Satisfy(reason(v1beta1.ConditionReplicasAgree, v1beta1.ReasonDamageSuspected)))
+	return cluster.Status.SuspectedStreams[0]
+}
+
+func TestDroppedFirstBlockWarnsAndIsRepairedOnRequest(t *testing.T) {
+	options := scrubbing
+	options.automaticRecovery = true
+	l := startDisksUnder(t, 0, "", options)
+	l.change("demo", recoverAutomatically)
+	l.use(func(js jetstream.JetStream) error {
+		l.ok(nil, js.DeleteStream(t.Context(), "orders"))
+		l.ok(realnats.CreateStream(t.Context(), js,
+			jetstream.StreamConfig{Name: "orders", Replicas: 3, MaxAge: 168 * time.Hour}))
+		return realnats.Publish(t.Context(), js, "orders", 1, 900)
+	})
+
+	l.dropBlock("demo-1", "orders", 1)
+	d := l.untilSuspected("demo-1")
+	l.Expect(d.Message).To(gomega.ContainSubstring("demo-1 had 482 messages (sequences 419 to 900)"))
+	l.Expect(l.allowedEvictions()).To(gomega.Equal(1))
+	l.Expect(l.plugin("status demo")).
+		To(gomega.MatchRegexp(`(?s)^exit 0.*Healthy.*Warning.*holdfast repair demo/demo-1.*accept-difference=` + d.ID))
+
+	t.Log("A fuller replica leads, the rollout finishes, and nothing is repaired automatically.")
+	l.use(func(js jetstream.JetStream) error {
+		l.ok(realnats.Lead(t.Context(), js, "orders", "demo-1"))
+		l.Eventually(js.Stream).WithArguments(t.Context(), "orders").
+			Should(gomega.HaveField("CachedInfo().Cluster.Leader", gomega.BeElementOf("demo-0", "demo-2")))
+		return nil
+	})
+	l.Expect(l.plugin("restart demo --yes --timeout=4m")).To(gomega.HavePrefix("exit 0"))
+	l.untilSuspected("demo-1")
+	l.Expect(l.cluster("demo").Status.AutomaticRecovery.Actions).To(gomega.BeEmpty())
+
+	l.stopControllers()
+	l.Expect(l.plugin("repair demo/demo-1 --yes --wait=false")).To(gomega.HavePrefix("exit 0"))
+	l.repairThroughCrashes(options, func(*v1beta1.NatsCluster) {})
+	l.expectRepaired(900)
+}
+
+func TestOnlyFullerReplicaOfABucketIsNotReplacedWithoutConsent(t *testing.T) {
+	l := startDisksUnder(t, 1, "", scrubbing)
+	const keys = 700
+	l.use(func(js jetstream.JetStream) error {
+		bucket, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b", Replicas: 3})
+		l.ok(nil, err)
+		for i := range keys + 10 {
+			l.ok(bucket.Put(t.Context(), strconv.Itoa(min(i, keys-1)), realnats.Payload(i)))
+		}
+		return nil
+	})
+
+	l.dropBlock("demo-1", "KV_b", 2)
+	first := l.untilSuspected("demo-1")
+	l.annotate(v1beta1.AnnotationAcceptDifference, first.ID)
+	l.until("demo", "accepted", isRepaired)
+
+	t.Log("The difference grows, and only demo-0 has every key.")
+	l.dropBlock("demo-2", "KV_b", 2)
+	l.dropBlock("demo-2", "KV_b", 3)
+	l.dropBlock("demo-1", "KV_b", 3)
+	l.untilSuspected("demo-1", "demo-2")
+	l.Expect(l.allowedEvictions()).To(gomega.Equal(1))
+
+	l.annotate(v1beta1.AnnotationReplaceServer, "demo-0")
+	l.untilGate("Replacement", "ReplicasRepaired")
+	l.Expect(l.cluster("demo").Status.SpareServer).To(gomega.BeEmpty())
+	repair := strings.TrimPrefix(l.command("ReplicasRepaired"), "kubectl holdfast ")
+	l.annotate(v1beta1.AnnotationReplaceServer, v1beta1.CancelRequest)
+	l.until("demo", "cancelled", func(c *v1beta1.NatsCluster) bool { return len(c.Status.Removals) == 0 })
+
+	l.Expect(l.plugin(repair + " --yes --accept-loss=demo --timeout=6m")).To(gomega.HavePrefix("exit 0"))
+	l.until("demo", "repaired", isRepaired)
+	l.untilMeshed(trio...)
+	l.use(func(js jetstream.JetStream) error {
+		for _, server := range trio {
+			l.Expect(realnats.Lead(t.Context(), js, "KV_b", server)).
+				To(gomega.HaveField("CachedInfo().State.Msgs", uint64(keys)), server)
+		}
+		return nil
+	})
+}
+
+func TestRepairEndsWhenItsStreamIsPurged(t *testing.T) {
+	l := startDisksUnder(t, 900, "", scrubbing)
+	l.flipAndVerify("demo-1", "1")
+	l.until("demo", "verified", hasVerified("1"))
+	l.untilExamined(v1beta1.ReasonMessagesMissing, trio[1:2])
+	l.change("demo", func(spec *v1beta1.NatsClusterSpec) { spec.Verification.MebibytesPerSecond = 1 })
+	l.until("demo", "observed", func(c *v1beta1.NatsCluster) bool { return c.Status.ObservedGeneration == c.Generation })
+
+	from := l.mark()
+	l.follow("")
+	l.untilGate("Repair", "ReplicasExamined")
+	l.use(func(js jetstream.JetStream) error {
+		stream, err := js.Stream(t.Context(), "orders")
+		l.ok(nil, err)
+		return stream.Purge(t.Context())
+	})
+
+	l.stopControllers()
+	l.repairThroughCrashes(scrubbing, func(*v1beta1.NatsCluster) {})
+	l.Expect(l.cluster("demo").Status.Repair).To(gomega.BeNil())
+	l.Expect(l.happened(from, kubelet.Stopping, "demo-1")).To(gomega.BeFalse())
+}
