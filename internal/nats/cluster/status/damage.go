@@ -53,7 +53,8 @@ func agreement(r Report) []metav1.Condition {
 		}
 	case len(r.Damage.Streams) > 0:
 		return []metav1.Condition{condition(kind, metav1.ConditionUnknown, v1beta1.ReasonDamageSuspected,
-			describe(r.Damage.Streams)+`. Run "kubectl holdfast status" to repair or accept the difference`)}
+			describe(r.Damage.Streams)+". To repair or accept the difference, see: kubectl holdfast status "+
+				r.Cluster.Name+" -n "+r.Cluster.Namespace)}
 	case r.Settled.Settled && (stays || !r.Damage.Unconfirmed):
 		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonCountsMatch,
 			"the message counts of the replicas show no lasting difference")}
