@@ -140,6 +140,7 @@ var featureStatuses = map[string]map[string]metav1.ConditionStatus{
 	v1beta1.ConditionReplicasAgree: {
 		v1beta1.ReasonCountsMatch:      metav1.ConditionTrue,
 		v1beta1.ReasonNotCompared:      metav1.ConditionUnknown,
+		v1beta1.ReasonDamageSuspected:  metav1.ConditionUnknown,
 		v1beta1.ReasonMessagesMissing:  metav1.ConditionFalse,
 		v1beta1.ReasonFilesDamaged:     metav1.ConditionFalse,
 		v1beta1.ReasonMessagesLost:     metav1.ConditionFalse,

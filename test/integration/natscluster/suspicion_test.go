@@ -174,12 +174,12 @@ func TestDroppedFirstBlockWarnsAndIsRepairedOnRequest(t *testing.T) {
 			Should(gomega.HaveField("CachedInfo().Cluster.Leader", gomega.BeElementOf("demo-0", "demo-2")))
 		return nil
 	})
-	l.Expect(l.plugin("restart demo --yes --timeout=4m")).To(gomega.HavePrefix("exit 0"))
+	l.roll()
 	l.untilSuspected("demo-1")
 	l.Expect(l.cluster("demo").Status.AutomaticRecovery.Actions).To(gomega.BeEmpty())
 
 	l.stopControllers()
-	l.Expect(l.plugin("repair demo/demo-1 --yes --wait=false")).To(gomega.HavePrefix("exit 0"))
+	l.Expect(l.plugin("repair demo/demo-1 --yes --wait=false --accept-loss=demo")).To(gomega.HavePrefix("exit 0"))
 	l.repairThroughCrashes(options, func(*v1beta1.NatsCluster) {})
 	l.expectRepaired(900)
 }
