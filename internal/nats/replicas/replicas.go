@@ -47,8 +47,9 @@ type Contents struct {
 	Created, LastTime time.Time
 	// Latest has the first sequence, last sequence and message count of that reply.
 	Latest [3]uint64
-	// Expiring is true if the first message is near the age limit, which each server enforces by its own clock. For an
-	// empty replica, the last message that it had counts.
+	// Age is that of the first message in that reply, or of the last one that an empty replica had.
+	Age time.Duration
+	// Expiring is true if the Age is near its limit, which each server enforces by its own clock.
 	Expiring bool
 	// Rules are those of the latest reply.
 	Rules Rules

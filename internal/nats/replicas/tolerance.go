@@ -3,6 +3,7 @@ package replicas
 import (
 	"iter"
 	"slices"
+	"time"
 
 	"k8s.io/utils/ptr"
 
@@ -15,12 +16,32 @@ import (
 // Rules stands for the settings by which one server decides what to store and to delete. They reach it through the
 // meta group, and so in no fixed order with the stream's messages.
 type Rules struct {
-	// Digest changes with those settings. It is comparable only within one process.
+	// MaxAge, MaxMessages and MaxBytes are the limits that delete the oldest messages. Zero means no limit.
+	MaxAge                time.Duration
+	MaxMessages, MaxBytes uint64
+	// Digest changes with the other settings. It is comparable only within one process.
 	Digest uint64
 	// LeaveGaps is true if they can delete a message before an older one.
 	LeaveGaps bool
 	// FollowConsumers is true for Interest retention, under which the consumers are among those settings.
 	FollowConsumers bool
+}
+
+// CanSeparate reports whether replicas can differ because some had the rules before while others had those after. A
+// limit that no replica has come near deletes nothing.
+func (g Group) CanSeparate(before, after Rules) bool {
+	return before.Digest != after.Digest || slices.ContainsFunc(g.Current(), func(r Replica) bool {
+		return isNear(uint64(max(r.Age, 0)), uint64(before.MaxAge), uint64(after.MaxAge)) ||
+			isNear(r.Messages.Max, before.MaxMessages, after.MaxMessages) ||
+			isNear(r.Bytes, before.MaxBytes, after.MaxBytes)
+	})
+}
+
+// isNear reports whether a limit has changed, and the amount is at least half of its old or its new value. A replica at
+// its limit stays up to one message below that.
+func isNear(amount, before, after uint64) bool {
+	reaches := func(limit uint64) bool { return limit > 0 && amount >= limit/2 }
+	return before != after && (reaches(before) || reaches(after))
 }
 
 // A Tolerance is how much the replicas of a stream may differ. The zero value allows no difference.
@@ -49,7 +70,7 @@ func (t Tolerance) Join(other Tolerance) Tolerance {
 // lacks reports whether other has messages that r does not, beyond the tolerance.
 func (g Group) lacks(r, other Replica) bool {
 	if !r.lacks(other.Contents) {
-		return g.Tolerance.Messages == 0 && r.mayHaveHole(other.Contents)
+		return !g.Tolerance.Gaps && r.mayHaveHole(other.Contents)
 	}
 	holes := r.holes(other.Contents)
 	isTooLarge := max(r.fewer(other.Contents), holes) > g.Tolerance.Messages

@@ -2,6 +2,7 @@ package replicas
 
 import (
 	"testing"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub"
 	"github.com/holdfast-dev/holdfast/internal/nats/seqset"
@@ -42,8 +43,13 @@ func TestDifferencesAreExplainedSuspectedOrProven(t *testing.T) {
 		"hole among deletions":    {group: of(idle(1, 100, 99), hole), want: suspected},
 		"hole and count limit":    {group: of(idle(21, 100, 80), idle(1, 100, 80)), want: proven},
 		"gap before the others":   {group: of(late, idle(1, 100, 99)), want: suspected},
-		"tolerated early gap":     {group: of(late, idle(1, 100, 99)), tolerance: Tolerance{Messages: 6}, want: none},
-		"bucket":                  {group: of(bucket, withGapRule(idle(1, 100, 40))), want: suspected},
+		"accepted early gap":      {group: of(late, idle(1, 100, 99)), tolerance: Tolerance{Messages: 6, Gaps: true}, want: none},
+		"hole in the replica that begins earlier": {
+			group:     of(idle(1, 1500, 1282), idle(300, 1500, 1201), idle(300, 1500, 1201)),
+			tolerance: Tolerance{Messages: 307},
+			want:      suspected,
+		},
+		"bucket": {group: of(bucket, withGapRule(idle(1, 100, 40))), want: suspected},
 		"bucket with one old key": {
 			group:     of(withGapRule(idle(1, 100, 2)), withGapRule(idle(100, 100, 1))),
 			tolerance: Tolerance{Messages: 1},
@@ -142,6 +148,30 @@ func TestScansProveOnlyHolesWithoutARecord(t *testing.T) {
 
 		if missing := e.Missing("b").Count(); missing != tc.missing || e.HasHole() != tc.isHole {
 			t.Errorf("%s: %d are missing, and it is a hole: %t", name, missing, e.HasHole())
+		}
+	}
+}
+
+func TestOnlyALimitThatIsNearlyReachedSeparatesReplicas(t *testing.T) {
+	stored := idle(1, 100, 100)
+	stored.Bytes = 1000
+	stored.Age = time.Hour
+	g := of(stored, stored)
+
+	for name, tc := range map[string]struct {
+		before, after Rules
+		want          bool
+	}{
+		"age":               {Rules{MaxAge: 2 * time.Hour}, Rules{}, true},
+		"distant age":       {Rules{MaxAge: 3 * time.Hour}, Rules{MaxAge: 4 * time.Hour}, false},
+		"count":             {Rules{}, Rules{MaxMessages: 200}, true},
+		"distant count":     {Rules{}, Rules{MaxMessages: 202}, false},
+		"size":              {Rules{MaxBytes: 1000}, Rules{MaxBytes: 5000}, true},
+		"beside a full one": {Rules{MaxMessages: 100, MaxBytes: 4000}, Rules{MaxMessages: 100, MaxBytes: 5000}, false},
+		"other settings":    {Rules{Digest: 1}, Rules{Digest: 2}, true},
+	} {
+		if got := g.CanSeparate(tc.before, tc.after); got != tc.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

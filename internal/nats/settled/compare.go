@@ -32,7 +32,10 @@ func contents(stream monitorapi.Stream, now time.Time) *replicas.Contents {
 	if state.Messages == 0 {
 		oldest = state.LastTime
 	}
-	c.Expiring = stream.Config.MaxAge > 0 && now.Sub(oldest) > stream.Config.MaxAge-maxSkew
+	if !oldest.IsZero() {
+		c.Age = now.Sub(oldest)
+	}
+	c.Expiring = stream.Config.MaxAge > 0 && c.Age > stream.Config.MaxAge-maxSkew
 	c.Rules = rulesOf(stream)
 	return &c
 }
@@ -45,14 +48,14 @@ func rulesOf(stream monitorapi.Stream) replicas.Rules {
 	rollsUp := config.AllowRollup && !config.DenyPurge
 	deletesAcknowledged := config.Retention == "interest" || config.Retention == "workqueue"
 	rules := replicas.Rules{
+		MaxAge:          config.MaxAge,
+		MaxMessages:     uint64(max(config.MaxMsgs, 0)),
+		MaxBytes:        uint64(max(config.MaxBytes, 0)),
 		LeaveGaps:       config.MaxMsgsPer > 0 || config.AllowMsgTTL || rollsUp || deletesAcknowledged,
 		FollowConsumers: config.Retention == "interest",
 	}
 
-	settings := [...]any{
-		config.Retention, config.MaxAge, config.MaxMsgs, config.MaxBytes, config.MaxMsgsPer, config.AllowMsgTTL, rollsUp,
-		config.Transform,
-	}
+	settings := [...]any{config.Retention, config.MaxMsgsPer, config.AllowMsgTTL, rollsUp, config.Transform}
 	rules.Digest = maphash.Comparable(rulesSeed, settings)
 	if !rules.FollowConsumers {
 		return rules

@@ -76,6 +76,14 @@ func (d Damage) Lacking(cluster, stream string, created v1beta1.Timestamp) []str
 	return nil
 }
 
+// Tolerates reports whether the named NATS cluster has an explained or accepted difference for a stream.
+func (d Damage) Tolerates(cluster, account, stream string) bool {
+	isStream := func(t clusterv1beta1.ToleratedDifference) bool { return t.Account == account && t.Stream == stream }
+	return slices.ContainsFunc(d, func(c clusterv1beta1.NatsCluster) bool {
+		return c.Name == cluster && slices.ContainsFunc(c.Status.ToleratedDifferences, isStream)
+	})
+}
+
 func entryOf(listed []clusterv1beta1.DamagedStream, stream string, created v1beta1.Timestamp) clusterv1beta1.DamagedStream {
 	return lists.FirstOrZero(listed, func(s clusterv1beta1.DamagedStream) bool {
 		return s.Stream == stream && slices.Contains(replicas.CreationTimes(s), string(created))

@@ -3,6 +3,8 @@ package access
 import (
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	clusterv1beta1 "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 )
@@ -42,5 +44,38 @@ func TestSuspicionOnlyNamesTheReplicasThatMustNotLead(t *testing.T) {
 	}
 	if got := reported.Lacking("other", "orders", "now"); got != nil {
 		t.Errorf("in another cluster: got %v", got)
+	}
+}
+
+func TestToleranceCoversOnlyItsOwnStream(t *testing.T) {
+	var cluster clusterv1beta1.NatsCluster
+	cluster.Name = "demo"
+	cluster.Status.ToleratedDifferences = []clusterv1beta1.ToleratedDifference{{Account: "shop", Stream: "orders"}}
+
+	for path, want := range map[[3]string]bool{
+		{"demo", "shop", "orders"}:  true,
+		{"other", "shop", "orders"}: false,
+		{"demo", "other", "orders"}: false,
+		{"demo", "shop", "other"}:   false,
+	} {
+		if got := (Damage{cluster}).Tolerates(path[0], path[1], path[2]); got != want {
+			t.Errorf("%v: got %t", path, got)
+		}
+	}
+}
+
+func TestSuspicionDoesNotEndTheComparisonOfOtherStreams(t *testing.T) {
+	for isSettled, want := range map[metav1.ConditionStatus]bool{metav1.ConditionTrue: true, metav1.ConditionFalse: false} {
+		status := clusterv1beta1.NatsClusterStatus{
+			SuspectedStreams: make([]clusterv1beta1.DamagedStream, 1),
+			Conditions: []metav1.Condition{
+				{Type: clusterv1beta1.ConditionReplicasAgree, Status: metav1.ConditionUnknown},
+				{Type: clusterv1beta1.ConditionSettled, Status: isSettled},
+			},
+		}
+
+		if got := comparesReplicas(status); got != want {
+			t.Errorf("with Settled=%s: got %t", isSettled, got)
+		}
 	}
 }

@@ -148,6 +148,15 @@ func (c Connector) isCompared(ctx context.Context, r managed.Resource, server st
 	clusters, _ := c.ReadDamage(ctx, conn, namespace) // there are none after an error
 	return slices.ContainsFunc(clusters, func(c clusterv1beta1.NatsCluster) bool {
 		return slices.ContainsFunc(c.Status.Servers, func(s clusterv1beta1.ServerStatus) bool { return s.Name == server }) &&
-			!meta.IsStatusConditionPresentAndEqual(c.Status.Conditions, clusterv1beta1.ConditionReplicasAgree, "Unknown")
+			comparesReplicas(c.Status)
 	})
+}
+
+// comparesReplicas reports whether all replicas are available for a comparison. A suspicion takes the place of the
+// reason NotCompared, but concerns only its own stream.
+func comparesReplicas(status clusterv1beta1.NatsClusterStatus) bool {
+	if len(status.SuspectedStreams) > 0 {
+		return meta.IsStatusConditionTrue(status.Conditions, clusterv1beta1.ConditionSettled)
+	}
+	return !meta.IsStatusConditionPresentAndEqual(status.Conditions, clusterv1beta1.ConditionReplicasAgree, "Unknown")
 }

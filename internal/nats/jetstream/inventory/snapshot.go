@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -117,9 +118,12 @@ func (s *Snapshot) finish(verdict settled.Verdict) *Snapshot {
 		}
 		if s.Account == "" { // an account can only query the leader
 			compared := verdict.Replicas[settled.Group(g.StreamID())]
-			isOnlySuspected := compared.IsComparable() && compared.IsSuspicion()
-			g.Damaged = !compared.Agrees() && !isOnlySuspected
+			onlyCountsDiffer := compared.IsComparable() && replicas.LacksMessages(compared.Reason)
+			g.Damaged = !compared.Agrees() && !onlyCountsDiffer
 			g.Lacking = compared.Damaged
+			if compared.HasHole() { // NATS can pass on the leadership during a move
+				g.Lacking = g.Members
+			}
 		}
 		if g.Moving {
 			s.Unsettled = append(s.Unsettled, fmt.Sprintf("%s is moving", g.StreamID()))

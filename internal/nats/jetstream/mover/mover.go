@@ -427,13 +427,13 @@ func (p *pass) markDamage(ctx context.Context, cluster string, groups []*placeme
 	reported, err := p.options.Access.ReadDamage(ctx, p.conn, own, connectionRef(p.object).NamespaceFrom(own))
 	p.clusters = reported
 	zones := reported.Zones(cluster)
-	isManaged := len(reported.Namespaces(cluster)) > 0
 	for _, g := range groups {
 		isSingle := !g.IsConsumer() && len(g.Members) == 1 // it has no better replica, so checkMove judges it
 		g.Damaged = g.Damaged || (!isSingle && reported.Includes(cluster, g.Stream, g.Config.Created))
-		if isManaged { // only the NatsCluster knows which differences are explained
-			g.Lacking = reported.Lacking(cluster, g.Stream, g.Config.Created)
+		if reported.Tolerates(cluster, g.Account, g.Stream) { // only the NatsCluster knows whether the difference has grown
+			g.Lacking = nil
 		}
+		g.Lacking = slices.Concat(g.Lacking, reported.Lacking(cluster, g.Stream, g.Config.Created))
 		g.Damaged = g.Damaged || (!g.IsConsumer() && slices.Contains(g.Lacking, g.Leader))
 		g.Zones = zones
 	}

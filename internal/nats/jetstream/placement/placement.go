@@ -73,7 +73,7 @@ type Group struct {
 	FixedLeader, FixedReplicas bool
 	// Damaged is true if a copy of the stream's leader may lack messages, or the system account could not compare them.
 	Damaged bool
-	// Lacking has the servers whose replica of the stream may lack messages, although nothing proves damage.
+	// Lacking has the servers that must not lead a copy of the stream, because the counts of its replicas differ.
 	Lacking []string
 	// Tried is true if the stream has had a placement move.
 	Tried bool

@@ -130,8 +130,7 @@ func sorted(entries []v1beta1.DamagedStream) []v1beta1.DamagedStream {
 // supersedes reports whether a finding differs from the entry, and does not rest on fewer replicas.
 func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream) bool {
 	isNowProven := replicas.IsSuspected(d) && g.Reason != "" && !g.IsSuspicion()
-	isKnown := g.Equals(replicas.FindingOf(d)) || d.Comparison == g.Digest()
-	if isKnown && !isNowProven {
+	if accountsFor(d, g) && !isNowProven {
 		return false
 	}
 	if observe.IsMetaGroup(d.GroupReference) {
@@ -140,6 +139,11 @@ func supersedes(snap observe.Snapshot, g replicas.Group, d v1beta1.DamagedStream
 	partial := slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.State == replicas.Unknown })
 	worse := g.Reason == v1beta1.ReasonReplicasDiverged && d.Reason != g.Reason
 	return allReport(snap, slices.Concat(d.Damaged, d.Intact)) && (!partial || worse)
+}
+
+// accountsFor reports whether the entry rests on the group's present finding.
+func accountsFor(d v1beta1.DamagedStream, g replicas.Group) bool {
+	return g.Equals(replicas.FindingOf(d)) || d.Comparison == g.Digest()
 }
 
 // findings returns the groups that show damage now, except the streams that a repair is rebuilding.

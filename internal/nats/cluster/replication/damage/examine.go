@@ -85,7 +85,7 @@ func Conclude(
 	evidence := replicas.Evidence{Group: g, Scans: scans}
 	previous := d
 	isClustered := len(snap.Known()) > 1 // a standalone server carries out no repair
-	d.Scans = scanResults(d, evidence, isClustered)
+	d.Scans = limitRepeats(scanResults(d, evidence, isClustered), outdatedScans(snap, d), evidence)
 	d.Examination = Occasion(snap, v1beta1.DamagedStream{GroupReference: d.GroupReference}) // the new scans can be outdated
 	if hasCorruptReplica(d) || (evidence.IsComplete() && evidence.HasHole()) {
 		d.Suspected = nil
@@ -120,6 +120,19 @@ func Conclude(
 	}
 	d.Message = msgfmt.Truncate(describe(d, g)+describeUnverified(evidence), maxMessage)
 	return d, len(d.Damaged) > 0
+}
+
+// limitRepeats keeps a replica from being scanned for ever, if its corrupt records outlast all its messages.
+// repeated has the scans that the new ones repeat for that reason.
+func limitRepeats(scans, repeated []v1beta1.ReplicaScan, e replicas.Evidence) []v1beta1.ReplicaScan {
+	return lists.Map(scans, func(scan v1beta1.ReplicaScan) v1beta1.ReplicaScan {
+		isRepeated := slices.ContainsFunc(repeated, func(old v1beta1.ReplicaScan) bool { return old.Server == scan.Server })
+		files := e.Scans[scan.Server].Sequences
+		if isRepeated && scan.Corrupt != nil && (files == nil || len(files.Lost) == 0) {
+			scan.LastSequence = 0
+		}
+		return scan
+	})
 }
 
 // hasNewDamage reports whether a replica is worse than when the user may have chosen it.

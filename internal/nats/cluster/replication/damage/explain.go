@@ -55,7 +55,8 @@ func (t tolerances) listed() []v1beta1.ToleratedDifference {
 
 // toleranceFor returns the tolerance for the present difference between the replicas.
 func toleranceFor(g replicas.Group) replicas.Tolerance {
-	return replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: mayHaveLeftGaps(g)}
+	hasGaps := slices.ContainsFunc(g.Current(), func(r replicas.Replica) bool { return r.Rules.LeaveGaps || r.Gaps.Max > 0 })
+	return replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: hasGaps}
 }
 
 // mayHaveLeftGaps reports whether the stream's present or earlier rules can explain different gaps.
@@ -200,7 +201,8 @@ func (h *history) explainUnseen(g replicas.Group) (tolerance replicas.Tolerance,
 	return g.Tolerance, g.Compare().Reason == ""
 }
 
-// noteChanges starts a measurement if a replica has other rules than before, or may have replayed its log under them.
+// noteChanges starts a measurement if a replica has other rules than before, and that can have had an effect. So it
+// does if a replica may have replayed its log under them.
 func (h *history) noteChanges(g replicas.Group, verdict settled.Verdict, now time.Time) {
 	hasChanged := false
 	for _, r := range g.Current() {
@@ -208,12 +210,13 @@ func (h *history) noteChanges(g replicas.Group, verdict settled.Verdict, now tim
 		seen := sighting{rules: r.Rules, process: verdict.Servers[r.Server].ID}
 		h.sightings[r.Server] = seen
 
-		if isKnown && before.rules != seen.rules {
+		if isKnown && g.CanSeparate(before.rules, seen.rules) {
 			hasChanged = true
 			h.leftGaps = (h.leftGaps && h.isRecent(now)) || before.rules.LeaveGaps
 			h.changedAt = now
+			h.measuredSince = now
 		}
-		if before != seen && h.isRecent(now) {
+		if before.process != seen.process && h.isRecent(now) {
 			h.measuredSince = now
 		}
 	}

@@ -180,6 +180,10 @@ func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
 			l.raiseAgeLimit()
 			l.leaveGaps(1, 0, 0)
 		}},
+		"a small hole in the fuller replica": {want: suspected, events: func(l *timeline) {
+			l.raiseAgeLimit()
+			l.leaveGaps(0, 1, 0)
+		}},
 		"a hole at the same time": {want: damaged, events: func(l *timeline) {
 			l.settle()
 			l.rules.Digest++
@@ -242,6 +246,24 @@ func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
 			l.poll(time.Hour)
 			l.servers["b"].isDown = false
 			l.trim(500, 1, 500)
+		}},
+		"a distant limit changes while a server loses a block": {want: suspected, events: func(l *timeline) {
+			l.settle()
+			l.servers["b"].isDown = true
+			l.rules.MaxMessages = 1e6
+			l.settle()
+			l.servers["b"].isDown = false
+			l.trim(1, 500, 1)
+		}},
+		"a server returns with its old limit": {want: healthy, events: func(l *timeline) {
+			l.rules.MaxMessages = 5000
+			l.settle()
+			l.servers["b"].isDown = true
+			l.rules.MaxMessages = 0
+			l.settle()
+			l.last = 6000
+			l.servers["b"].isDown = false
+			l.trim(1, 1001, 1)
 		}},
 		"a restart replays the log": {want: healthy, events: func(l *timeline) {
 			l.raiseAgeLimit()

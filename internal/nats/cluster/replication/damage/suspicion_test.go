@@ -190,3 +190,42 @@ func TestReplicaIsScannedAgainOnceItsDamagedMessagesAreGone(t *testing.T) {
 		g.Expect(NeedsExamination(snap, d)).To(gomega.Equal(isOutdated), "first sequence %d", first)
 	}
 }
+
+func TestCorruptRecordsOfAnEmptyStreamAreNotScannedForEver(t *testing.T) {
+	g := gomega.NewWithT(t)
+	snap, scans := examined(&v1beta1.NatsCluster{}, "!", "", "")
+	for i := range snap.Settled.Replicas[orders].Replicas {
+		snap.Settled.Replicas[orders].Replicas[i].Contents = replicas.Sample(101, 100, 0)
+	}
+
+	d, _ := Conclude(snap, v1beta1.DamagedStream{GroupReference: orders}, scans)
+	g.Expect(NeedsExamination(snap, d)).To(gomega.BeTrue())
+
+	d, remains := Conclude(snap, d, scans)
+	g.Expect(remains).To(gomega.BeTrue())
+	g.Expect(NeedsExamination(snap, d)).To(gomega.BeFalse())
+}
+
+func TestReplicaIsProtectedAsSoonAsItIsTheOnlyFullerOne(t *testing.T) {
+	g := gomega.NewWithT(t)
+	l, _ := suspect(1, 1, 200)
+	l.leader = "b"
+	g.Expect(l.checkRemoval("b")).To(gomega.BeZero())
+
+	l.trim(200, 1, 200)
+
+	snap := l.snapshot()
+	g.Expect(l.checkRemoval("b")).To(gomega.Equal(GateCompared))
+	g.Expect(CheckStop(snap, snap.Known().Get("b")).Gate).To(gomega.Equal(GateCompared), "it has no PVC")
+}
+
+func TestGapInTheOlderMessagesCanBeAccepted(t *testing.T) {
+	l, _ := suspect(1, 200, 200)
+	l.leaveGaps(1, 0, 0)
+	l.settle()
+
+	l.cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptDifference: l.result.Streams[0].ID}
+	l.settle()
+
+	gomega.NewWithT(t).Expect(l.verdict()).To(gomega.Equal(healthy))
+}

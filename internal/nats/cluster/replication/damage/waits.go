@@ -226,7 +226,7 @@ func checkDeletion(cluster *v1beta1.NatsCluster, verdict settled.Verdict, server
 	}
 
 	unconfirmed := checkFindings(verdict, func(id settled.Group, g replicas.Group) bool {
-		isListedSuspicion := g.IsSuspicion() && replicas.EntryOf(cluster.Status.SuspectedStreams, id).ID != ""
+		isListedSuspicion := g.IsSuspicion() && accountsFor(replicas.EntryOf(cluster.Status.SuspectedStreams, id), g)
 		isInFlight := g.IsSampledOnce() && !g.HasHole()
 		isDecided := isListedSuspicion || isInFlight || slices.Contains(givenUp, g.RaftGroup)
 		return !isDecided && g.BlocksRemoval(server, g.Leader)
