@@ -161,9 +161,6 @@ func (r *Result) Print(p *view.Printer) {
 		p.Field(view.Plain, "Pods", strings.Join(c.Pods, ", "))
 		for _, finding := range c.Findings {
 			affected := msgfmt.Names(finding.Affected)
-			if finding.Verdict == Unsafe {
-				affected = strings.Join(finding.Affected, ", ")
-			}
 			p.Field(colors[finding.Verdict], string(finding.Verdict), msgfmt.Because(finding.Message, affected))
 		}
 	}

@@ -100,17 +100,9 @@ func TestWantedReplicas(t *testing.T) {
 		wantStream     int
 		wantOfConsumer int
 	}{
-		"durable inherits":  {stream: three, consumer: &ConsumerConfig{Durable: "d"}, wantStream: 3, wantOfConsumer: 3},
-		"ephemeral has one": {stream: three, consumer: &ConsumerConfig{}, wantStream: 3, wantOfConsumer: 1},
-		"ephemeral of a queue inherits": {
-			stream: &StreamConfig{Replicas: 3, Retention: "workqueue"}, consumer: &ConsumerConfig{}, wantStream: 3,
-			wantOfConsumer: 3,
-		},
+		"durable inherits": {stream: three, consumer: &ConsumerConfig{Durable: "d"}, wantStream: 3, wantOfConsumer: 3},
 		"own number": {
 			stream: three, consumer: &ConsumerConfig{Durable: "d", Replicas: 1}, wantStream: 3, wantOfConsumer: 1,
-		},
-		"ephemeral with explicit replicas": {
-			stream: three, consumer: &ConsumerConfig{Replicas: 2}, wantStream: 3, wantOfConsumer: 2,
 		},
 		"never more than the stream": {
 			stream: &StreamConfig{Replicas: 1, Retention: "limits"}, consumer: &ConsumerConfig{Replicas: 3},

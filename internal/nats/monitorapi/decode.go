@@ -120,14 +120,14 @@ func (d *decoder) value(target any) error {
 	case *Stream:
 		err = d.object(Fields{
 			"name": &t.Name, "config": &t.Config, "state": &t.State, "cluster": &t.Cluster,
-			"consumer_detail": &t.Consumers, "created": &t.Created,
+			"consumer_detail": consumersOf{t}, "created": &t.Created,
 		})
 	case *[]Account:
 		err = decodeArray(d, t)
 	case *[]Stream:
 		err = decodeArray(d, t)
-	case *[]Consumer:
-		err = decodeArray(d, t)
+	case consumersOf:
+		err = d.each('[', func() error { return d.consumer(t.stream) })
 	default:
 		err = d.json.Decode(target)
 		if err == nil {
@@ -135,6 +135,24 @@ func (d *decoder) value(target any) error {
 		}
 	}
 	return err
+}
+
+// consumersOf is the target for a stream's list of consumers.
+type consumersOf struct{ stream *Stream }
+
+// consumer decodes the next consumer and adds it to the stream.
+func (d *decoder) consumer(stream *Stream) error {
+	d.commas = 0
+	var c Consumer
+	if err := d.json.Decode(&c); err != nil {
+		return err
+	}
+
+	stream.AddConsumer(c)
+	if c.isEphemeral() {
+		return d.retain(memlimit.SizeOf(&c.Name))
+	}
+	return d.retain(elementBytes + memlimit.SizeOf(&c))
 }
 
 func (d *decoder) retain(size int) error {

@@ -36,6 +36,27 @@ func TestDecodeMatchesUnmarshalOnRecordedReplies(t *testing.T) {
 	}
 }
 
+func TestDecodeKeepsOnlyTheNamesOfEphemeralConsumers(t *testing.T) {
+	const reply = `{"name":"S","consumer_detail":[
+		{"name":"watcher","config":{"num_replicas":1}},
+		{"name":"replicated","config":{"name":"replicated","num_replicas":3}},
+		{"name":"durable","config":{"durable_name":"durable"}},
+		{"name":"unknown"}]}`
+	want := Stream{
+		Name:      "S",
+		Consumers: []Consumer{{Name: "durable", Config: &ConsumerConfig{Durable: "durable"}}, {Name: "unknown"}},
+		Ephemeral: []string{"watcher", "replicated"},
+	}
+
+	var got Stream
+	if err := Decode(t.Context(), strings.NewReader(reply), 0, &got); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func replyWithConsumers(count int) string {
 	consumers := strings.Repeat(`,{"name":"c"}`, count)[1:]
 	return `{"account_details":[{"stream_detail":[{"consumer_detail":[` + consumers + `]}]}],"total":1}`

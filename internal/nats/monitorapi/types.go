@@ -137,8 +137,10 @@ type Stream struct {
 	State StreamState `json:"state"`
 	// Cluster is the stream's Raft group.
 	Cluster *Group `json:"cluster,omitempty"`
-	// Consumers lists the consumers with a replica on this server.
+	// Consumers lists the durable consumers with a replica on this server.
 	Consumers []Consumer `json:"consumer_detail,omitempty"`
+	// Ephemeral names its other consumers; see AddConsumer.
+	Ephemeral []string `json:"-"`
 }
 
 // StreamState holds the message counters of a stream replica.
@@ -235,10 +237,19 @@ type Peer struct {
 	Lag uint64 `json:"lag,omitempty"`
 }
 
-// retentionLimits is the retention policy that keeps messages regardless of consumers.
-const retentionLimits = "limits"
-
 const storageMemory = "memory"
+
+// AddConsumer adds a consumer that a server has reported. Of an ephemeral one it keeps only the name, so that no check
+// counts it as data. Clients recreate those, such as watchers and ordered consumers, and the server recreates its own.
+func (s *Stream) AddConsumer(c Consumer) {
+	if c.isEphemeral() {
+		s.Ephemeral = append(s.Ephemeral, c.Name)
+		return
+	}
+	s.Consumers = append(s.Consumers, c)
+}
+
+func (c Consumer) isEphemeral() bool { return c.Config != nil && c.Config.Durable == "" }
 
 // IsUnreplicatedFile reports whether the stream uses file storage and has one replica, or its configuration is unknown.
 // An empty stream counts too, because it still has consumers and sequence numbers.
@@ -255,14 +266,11 @@ func (s Stream) WantedReplicas() int {
 }
 
 // WantedReplicas returns the consumer's effective replica count, or 0 if either configuration is unknown. As in
-// nats-server, the default is the stream's count, or 1 for an ephemeral consumer on a stream with limits retention.
+// nats-server, the default is the stream's count.
 func (c Consumer) WantedReplicas(on Stream) int {
 	stream := on.WantedReplicas()
 	if stream == 0 || c.Config == nil {
 		return 0
-	}
-	if c.Config.Replicas == 0 && c.Config.Durable == "" && on.Config.Retention == retentionLimits {
-		return 1
 	}
 	if c.Config.Replicas == 0 || c.Config.Replicas > stream {
 		return stream

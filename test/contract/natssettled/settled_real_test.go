@@ -169,7 +169,6 @@ func TestMoreAccountsThanAPageHas(t *testing.T) {
 			want[settled.Group{Account: account, Stream: stream}] = copies
 			want[settled.Group{Account: account, Stream: stream, Consumer: "all"}] = copies
 			want[settled.Group{Account: account, Stream: stream, Consumer: "one"}] = 1
-			want[settled.Group{Account: account, Stream: stream, Consumer: "fleeting"}] = 1
 		}
 	}
 	var got map[settled.Group]int

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	mqtt "github.com/eclipse/paho.mqtt.golang"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
@@ -203,6 +204,48 @@ func TestChecksAndRestartsNATS(t *testing.T) {
 	f.stop("demo-2-0")
 	f.await(check, cli.ExitNo, "Loses quorum with 1 of 3 replicas (down or behind: demo-2)", "stream $G/ORDERS")
 	f.await("status demo", cli.ExitUnknown, "Degraded", "is not ready, run: kubectl describe pod demo-2-0")
+}
+
+func TestEphemeralConsumersMakeNoNodeUnsafe(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.startNATS(3, ", mqtt: {}")
+	js := f.jetStream()
+	f.ok(realnats.CreateStream(t.Context(), js, jetstream.StreamConfig{Name: "ORDERS", Replicas: 3}))
+	f.ok(js.OrderedConsumer(t.Context(), "ORDERS", jetstream.OrderedConsumerConfig{}))
+	origin := &jetstream.StreamSource{Name: "ORDERS"}
+	f.ok(js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "MIRROR", Mirror: origin, Replicas: 3}))
+
+	bucket, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "flags", Replicas: 3})
+	f.Must(err)
+	for range 40 {
+		f.ok(bucket.WatchAll(t.Context()))
+	}
+
+	// The server keeps its own consumer of retained messages after the client has left.
+	device := mqtt.NewClient(mqtt.NewClientOptions().AddBroker("tcp://" + f.kubelet.Addr("demo-0-0") + ":1883"))
+	f.Eventually(func() error {
+		connected := device.Connect()
+		<-connected.Done()
+		return connected.Error()
+	}).WithPolling(time.Second).Should(gomega.Succeed())
+	device.Disconnect(0)
+
+	for i := range 3 {
+		f.expect("check-node "+f.node(i), 0, "Stays available with 2 of 3 replicas")
+	}
+
+	t.Log("Durable consumers are data. Only the first few are named.")
+	for i := range 30 {
+		f.ok(js.CreateConsumer(t.Context(), "ORDERS", jetstream.ConsumerConfig{Durable: fmt.Sprint("d", i), Replicas: 1}))
+	}
+	var outputs []string
+	for i := range 3 {
+		outputs = append(outputs, f.run("check-node "+f.node(i)).String())
+	}
+	f.Expect(outputs).To(gomega.ContainElement(gomega.MatchRegexp(`only replica is on this Node: consumer .* and \d+ more`)))
+
+	f.expect("restart demo --yes", 0, "The restart is complete.")
 }
 
 func TestReplacesNATSServer(t *testing.T) {

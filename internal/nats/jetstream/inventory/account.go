@@ -71,7 +71,9 @@ func listStreams(
 			consumers[i], err = list(ctx, send, "$JS.API.CONSUMER.LIST."+streams[i].Config.Name)
 		}
 		streams[i].Name = streams[i].Config.Name
-		streams[i].Consumers = consumers[i].Consumers
+		for _, consumer := range consumers[i].Consumers {
+			streams[i].AddConsumer(consumer)
+		}
 		return err
 	})
 

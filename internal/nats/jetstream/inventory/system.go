@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/placement"
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
@@ -110,9 +111,10 @@ func (s System) CheckLoaded(ctx context.Context, servers []placement.Server, clu
 			return fmt.Errorf("the user must be allowed to publish to %s: %w", sysapi.Ping("HEALTHZ"), err)
 		}
 
-		if len(health.Errors) > 0 {
+		failed := lists.Filter(health.Errors, func(e monitorapi.HealthError) bool { return e.Consumer == "" })
+		if len(failed) > 0 {
 			byText := func(a, b monitorapi.HealthError) int { return cmp.Compare(a.Error, b.Error) }
-			return fmt.Errorf("%s reports %q", servers[i].Name, slices.MinFunc(health.Errors, byText).Error)
+			return fmt.Errorf("%s reports %q", servers[i].Name, slices.MinFunc(failed, byText).Error)
 		}
 		return audit(ctx, client, servers[i].Name)
 	})
