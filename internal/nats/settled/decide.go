@@ -81,7 +81,10 @@ func (u Unsettled) IsPartOf(title string) bool {
 var severity = []string{v1beta1.ReasonGroupsLeaderless, v1beta1.ReasonMembersOffline, v1beta1.ReasonGroupsCatchingUp}
 
 // Judge evaluates whether the observed cluster is Settled.
-func Judge(o Observation) Verdict {
+func Judge(o Observation) Verdict { return judgeAfter(o, Verdict{}) }
+
+// judgeAfter is like Judge for a later poll of the same check. earlier is the verdict of the poll before it.
+func judgeAfter(o Observation, earlier Verdict) Verdict {
 	v := Verdict{Servers: make(map[string]ServerFacts, len(o.Servers))}
 	v.recordServers(o.Servers)
 	answers := responding(o.Servers)
@@ -116,6 +119,7 @@ func Judge(o Observation) Verdict {
 
 	v.MetaPeers, v.MetaOffline = metaPeers(answers)
 	v.judgeGroups(order, answers, groups)
+	v.dropBriefProblems(earlier)
 	v.findCopies(groups, answers)
 	v.conclude(order, "every Raft group has a leader and every member is current")
 	if v.FromFollowers {

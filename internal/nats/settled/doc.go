@@ -3,7 +3,8 @@
 // balancer.
 //
 // Observe queries the servers, Judge evaluates the result, and Check does both. None of them writes or keeps state.
-// Callers observe again immediately before they act.
+// Callers observe again immediately before they act. Ephemeral consumers are not data, and package monitorapi leaves
+// them out.
 //
 // # Rules
 //
@@ -24,7 +25,9 @@
 //
 // Under load, some follower is behind at any instant, so Check merges several observations taken within about a second.
 // A member is current if the same leader saw the same process current in any of them and it has reached the leader's
-// first observed sequence. Silent servers, missing leaders and offline members come from the last observation.
+// first observed sequence. Where clients create and delete groups, one of them lacks a leader at any instant. While the
+// same processes are up, a stream or consumer therefore counts only if it was unhealthy in every observation. Silent
+// servers, offline members and a missing meta leader come from the last one.
 //
 // An observation is not atomic. A leader change between two requests appears as two leaders or none until the next
 // observation. A group is invisible if the server with its only replica has lost it, or has not loaded it. The health

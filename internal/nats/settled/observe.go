@@ -252,7 +252,7 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 				a.StandaloneConsumers = append(a.StandaloneConsumers,
 					loss.Whole("consumer", account.Name+"/"+stream.Name+"/"+consumer.Name))
 			}
-			if stream.WantedReplicas() > 1 && consumer.WantedReplicas(stream) == 1 && consumer.Config.Durable != "" {
+			if stream.WantedReplicas() > 1 && consumer.WantedReplicas(stream) == 1 {
 				a.UnreplicatedConsumers = append(a.UnreplicatedConsumers, name+"/"+consumer.Name)
 			}
 			group.Consumer = consumer.Name
@@ -378,7 +378,7 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 		observed = next.Merge(observed)
 		release()
 		release = releaseNext
-		verdict = Judge(observed)
+		verdict = judgeAfter(observed, verdict)
 	}
 	return verdict
 }

@@ -33,7 +33,13 @@ type PlacedGroup struct {
 	Offline []string
 	// Moving is true while the group changes its members.
 	Moving bool
+	// MembersUnknown is true if the group has no leader and no list of members, as while it is created or deleted.
+	// Servers then has only those that store a replica.
+	MembersUnknown bool
 }
+
+// LacksReplica reports whether the group is known to have fewer members than it should.
+func (g PlacedGroup) LacksReplica() bool { return !g.MembersUnknown && len(g.Servers) < g.Replicas }
 
 // Includes reports whether the named server is in the group.
 func (g PlacedGroup) Includes(server string) bool {
@@ -68,6 +74,7 @@ func (o Observation) Placement() Placement {
 				placed.Servers = append(placed.Servers, holder.name)
 			}
 			placed.Servers = slices.Compact(slices.Sorted(slices.Values(placed.Servers)))
+			placed.MembersUnknown = group.Replicas > 1 && group.claims == 0 && len(group.Members) == 0
 			p.Groups = append(p.Groups, placed)
 		case group.fromFollowers: // the members are unknown
 		case group.hasOneLeader(): // a server outside the meta group reports it too, so only the leader counts

@@ -190,6 +190,10 @@ func (v replicaView) raftGroups(placement settled.Placement) []redundancy.Group 
 
 	groups := []redundancy.Group{first}
 	for _, placed := range placement.Groups {
+		isUnsettled := slices.ContainsFunc(v.verdict.Groups, func(g settled.Unsettled) bool { return g.Group == placed.Name })
+		if placed.MembersUnknown && !isUnsettled {
+			continue // it is being created or deleted
+		}
 		groups = append(groups, v.group(placed))
 	}
 

@@ -45,3 +45,19 @@ func TestReplicasOnAnUncheckedServerCannotBeCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupThatIsBeingCreatedIsNotTheOnlyReplica(t *testing.T) {
+	view := uncheckedView()
+	placement := settled.Placement{
+		Complete: []string{"nats-0", "nats-1", "nats-2"},
+		Groups:   []settled.PlacedGroup{{Name: "stream A/S", Replicas: 3, Servers: []string{"nats-0"}, MembersUnknown: true}},
+	}
+	if groups := view.raftGroups(placement); len(groups) != 1 {
+		t.Errorf("got %+v, want only the meta group", groups)
+	}
+
+	view.verdict.Groups = []settled.Unsettled{{Group: "stream A/S", Servers: []string{"nats-0"}}}
+	if groups := view.raftGroups(placement); len(groups) != 2 {
+		t.Errorf("got %+v, want the stream that stays without a leader too", groups)
+	}
+}

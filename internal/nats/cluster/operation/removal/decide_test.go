@@ -555,3 +555,15 @@ func TestPlanReportsAWaitForPlacement(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupThatIsBeingCreatedDoesNotRestartAnEvacuation(t *testing.T) {
+	for membersUnknown, want := range map[bool]Action{true: RemovePeer, false: ""} {
+		in := given(phase(v1beta1.RemovalRemoved))
+		in.Placement.Groups = append(in.Placement.Groups, settled.PlacedGroup{
+			Name: "stream A/NEW", Replicas: 3, Servers: []string{"q-0"}, MembersUnknown: membersUnknown,
+		})
+		if got := Decide(in, now).Action; got != want {
+			t.Errorf("with MembersUnknown %t: got %q, want %q", membersUnknown, got, want)
+		}
+	}
+}

@@ -147,7 +147,7 @@ func (v *view) needsSpare() bool {
 	}
 	return slices.ContainsFunc(v.Placement.Groups, func(g settled.PlacedGroup) bool {
 		onEveryServer := g.Replicas >= int(v.Cluster.Spec.Replicas)
-		lacksReplica := !g.Moving && len(g.Servers) < g.Replicas
+		lacksReplica := !g.Moving && g.LacksReplica()
 		return onEveryServer || lacksReplica
 	})
 }
@@ -347,7 +347,7 @@ func (v *view) checkEvacuated() wait.Wait {
 
 // checkReplicaCounts blocks while any group is moving or lacks a replica.
 func (v *view) checkReplicaCounts() wait.Wait {
-	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || len(g.Servers) < g.Replicas })
+	groups := v.groups(func(g settled.PlacedGroup) bool { return g.Moving || g.LacksReplica() })
 	w := GatePlaced.If(len(groups) > 0, "waiting for all replicas of "+msgfmt.Names(groups)).With(checkPlacement)
 	if zones.Enforced(v.Settled) { // NATS tries a server when it joins, which can be before it has its zone
 		return w.With(wait.Do(`If a zone was added, run "nats server cluster step-down" as a system user`))

@@ -1,0 +1,46 @@
+package settled
+
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+)
+
+func TestOnlyAProblemThatEveryPollShowsUnsettlesAGroup(t *testing.T) {
+	poll := func(id string, groups ...Unsettled) Verdict {
+		return Verdict{Servers: map[string]ServerFacts{"a": {ID: id}}, Groups: groups}
+	}
+	leaderless := Unsettled{Group: "stream A/S", Reason: v1beta1.ReasonGroupsLeaderless}
+	lagging := Unsettled{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp}
+	other := Unsettled{Group: "stream A/OTHER", Reason: v1beta1.ReasonGroupsLeaderless}
+	meta := Unsettled{Group: kindMeta, Reason: v1beta1.ReasonGroupsLeaderless}
+	memberOffline := Unsettled{Group: "stream A/S", Reason: v1beta1.ReasonMembersOffline}
+	disputed := lagging
+	disputed.Disputed = []string{"a"}
+	withSilent := poll("1", leaderless)
+	withSilent.Silent = []string{"b"}
+	whileDown := poll("1")
+	whileDown.Down = []string{"a"}
+
+	for name, tc := range map[string]struct {
+		earlier, now Verdict
+		counts       bool
+	}{
+		"new election":        {poll("1", other), poll("1", leaderless), false},
+		"new lag":             {poll("1", other), poll("1", lagging), false},
+		"first poll":          {Verdict{}, poll("1", leaderless), true},
+		"lasting election":    {poll("1", leaderless), poll("1", leaderless), true},
+		"lag after election":  {poll("1", leaderless), poll("1", lagging), true},
+		"meta group":          {poll("1", other), poll("1", meta), true},
+		"offline member":      {poll("1", other), poll("1", memberOffline), true},
+		"disputed catch-up":   {poll("1", other), poll("1", disputed), true},
+		"restarted server":    {poll("1", other), poll("2", leaderless), true},
+		"silent server":       {poll("1", other), withSilent, true},
+		"server that started": {whileDown, poll("1", leaderless), true},
+	} {
+		tc.now.dropBriefProblems(tc.earlier)
+		if counts := len(tc.now.Groups) > 0; counts != tc.counts {
+			t.Errorf("%s: the problem counts: %t, want %t", name, counts, tc.counts)
+		}
+	}
+}

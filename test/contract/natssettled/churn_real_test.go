@@ -1,0 +1,89 @@
+//go:build integration
+
+package natssettled
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/onsi/gomega"
+
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
+)
+
+func TestGroupsThatComeAndGoDoNotUnsettleACluster(t *testing.T) {
+	g := gomega.NewWithT(t)
+	r := start(t, 3, 0)
+	r.wait("the meta group", healthy)
+	r.mesh()
+	conn, err := nats.Connect(r.servers[0].Client, nats.UserInfo(realnats.Accounts[0], realnats.Accounts[0]))
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+	defer conn.Close()
+	js, err := jetstream.New(conn)
+	g.Expect(err).NotTo(gomega.HaveOccurred())
+
+	for _, config := range []jetstream.StreamConfig{
+		{Name: "ORDERS", Replicas: 3},
+		{Name: "PAIR", Replicas: 2},
+		{Name: "MEMORY", Replicas: 3, Storage: jetstream.MemoryStorage},
+		{Name: "FULL", Replicas: 3, MaxMsgs: 1, Discard: jetstream.DiscardNew},
+	} {
+		g.Expect(realnats.CreateStream(t.Context(), js, config)).NotTo(gomega.BeNil())
+	}
+	paused := jetstream.ConsumerConfig{Durable: "paused", PauseUntil: new(time.Now().Add(time.Hour))}
+	g.Expect(js.CreateConsumer(t.Context(), "ORDERS", paused)).NotTo(gomega.BeNil())
+	r.wait("the streams", healthy)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer cancel()
+	var created atomic.Int64
+	repeat := func(step func(name string)) {
+		clients.Go(func() {
+			for ctx.Err() == nil {
+				step(fmt.Sprint("n", created.Add(1)))
+				time.Sleep(10 * time.Millisecond)
+			}
+		})
+	}
+
+	for range 4 {
+		repeat(func(name string) {
+			_, _ = js.CreateStream(ctx, jetstream.StreamConfig{Name: name, Replicas: 3})
+			_, _ = js.Publish(ctx, name, nil)
+			_ = js.DeleteStream(ctx, name)
+		})
+		repeat(func(name string) {
+			_, _ = js.CreateConsumer(ctx, "ORDERS", jetstream.ConsumerConfig{Durable: name})
+			_ = js.DeleteConsumer(ctx, "ORDERS", name)
+		})
+	}
+	repeat(func(string) {
+		for _, subject := range []string{"ORDERS", "PAIR", "MEMORY", "FULL"} {
+			_, _ = js.Publish(ctx, subject, nil)
+		}
+	})
+
+	var targets []settled.Target
+	for _, server := range r.servers {
+		targets = append(targets, settled.Target{Name: server.Name, At: server.URL})
+	}
+	var alarms []string
+	checks := 0
+	for begin := time.Now(); time.Since(begin) < 15*time.Second; checks++ {
+		if v := settled.Check(ctx, monitorapi.Client{}, targets, settled.WithJetStream); !v.Settled {
+			alarms = append(alarms, fmt.Sprint(v.Message, v.Groups))
+		}
+	}
+	t.Logf("%d checks, %d steps", checks, created.Load())
+	g.Expect(alarms).To(gomega.BeEmpty())
+}
