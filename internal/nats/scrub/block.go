@@ -52,7 +52,8 @@ type kind uint8
 const (
 	corrupt kind = iota
 	message
-	// oddMessage has a header length that is one bit away from the end of its headers. A client can publish that.
+	// oddMessage has headers that would end in an empty line if one bit of their length were different. A client can
+	// publish that.
 	oddMessage
 	// tombstone records a deletion. erased stands in for a message that was overwritten or never stored.
 	tombstone
@@ -196,17 +197,24 @@ func (p *parser) readRecord(data []byte, checksum hash.Hash64) (r record, size i
 	return r, size
 }
 
-// judgeHeaders compares the stated length of the headers with the empty line that ends them.
+// judgeHeaders checks that the stated length of the headers is the end of an empty line. That need not be the first
+// one, because the server writes two into the records of MQTT sessions.
 func judgeHeaders(body []byte, stated uint32) kind {
-	const emptyLine = "\r\n\r\n"
 	if stated == 0 || stated > uint32(len(body)) {
 		return corrupt
 	}
+	if endsHeaders(body, stated) {
+		return message
+	}
 
-	at := bytes.Index(body, []byte(emptyLine))
-	actual := uint32(at + len(emptyLine))
-	if at >= 0 && bits.OnesCount32(stated^actual) == 1 {
-		return oddMessage
+	for bit := range bits.Len(uint(len(body))) {
+		if endsHeaders(body, stated^(1<<bit)) {
+			return oddMessage
+		}
 	}
 	return message
+}
+
+func endsHeaders(body []byte, length uint32) bool {
+	return length <= uint32(len(body)) && bytes.HasSuffix(body[:length], []byte("\r\n\r\n"))
 }

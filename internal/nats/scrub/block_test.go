@@ -45,3 +45,25 @@ func TestRecordsInACorruptPayloadAreNotTrusted(t *testing.T) {
 		t.Errorf("got %+v", records)
 	}
 }
+
+func TestJudgeHeaders(t *testing.T) {
+	const headers = "NATS/1.0\r\nKey: 12345\r\n\r\n" // 24 bytes
+	for name, tc := range map[string]struct {
+		body   string
+		stated uint32
+		want   kind
+	}{
+		"usual":                      {headers + "payload", 24, message},
+		"MQTT session":               {headers + "\r\n{}", 26, message},
+		"no empty line":              {"NATS/1.0\r\npayload", 10, message},
+		"lower bit":                  {headers + "payload", 16, oddMessage},
+		"higher bit":                 {headers + "payload", 28, oddMessage},
+		"changed bit of MQTT record": {headers + "\r\n{}", 27, oddMessage},
+		"beyond the record":          {headers, 25, corrupt},
+		"zero":                       {headers, 0, corrupt},
+	} {
+		if got := judgeHeaders([]byte(tc.body), tc.stated); got != tc.want {
+			t.Errorf("%s: got %d, want %d", name, got, tc.want)
+		}
+	}
+}

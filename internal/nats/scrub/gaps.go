@@ -108,6 +108,9 @@ func (s *scan) resolveDoubts(ctx context.Context) error {
 		isDecided := make([]bool, len(s.doubts))
 		for i := range s.doubts {
 			isDecided[i] = s.applyIndex(ctx, &s.doubts[i])
+			if isDecided[i] {
+				s.readAgain(ctx, &s.doubts[i])
+			}
 		}
 		if err := s.refresh(ctx); err != nil { // to notice an index that belongs to a new stream of the same name
 			return err
@@ -148,6 +151,19 @@ func (s *scan) applyIndex(ctx context.Context, d *doubt) bool {
 	latest := s.readIndex(ctx, id, key)
 	d.gaps = d.gaps.Without(latest.absent)
 	return latest.isExact() && latest.reflects(d.after)
+}
+
+// readAgain removes the gaps that have a record now. A listing can miss a file while the server replaces it, and the
+// server can have copied the whole replica again.
+func (s *scan) readAgain(ctx context.Context, d *doubt) {
+	before, isLoaded := s.server.Streams[d.result.StreamID]
+	if len(d.gaps) == 0 || !isLoaded {
+		return
+	}
+
+	r := &replica{id: d.result.StreamID, before: before}
+	_ = s.readReplica(ctx, r) // the gaps in the unread files remain
+	d.gaps = d.gaps.Without(r.held.Set())
 }
 
 func isIndexed(state monitorapi.StreamState) bool {

@@ -23,6 +23,8 @@ const (
 	batchTime = 15 * time.Second
 	// maxReportedRanges limits the sequences in a report to a few megabytes.
 	maxReportedRanges = 100_000
+	// maxReads limits the reads of a stream that has another finding each time.
+	maxReads = 5
 )
 
 // A Store is the file store of a running server.
@@ -76,6 +78,7 @@ func Query(ctx context.Context, base string) (Server, error) {
 type scan struct {
 	Store
 	request Request
+	start   time.Time
 	// server is the result of the latest query.
 	server Server
 
@@ -93,7 +96,7 @@ type scan struct {
 
 // Scan checks the requested streams, and calls onProgress after each file.
 func (s Store) Scan(ctx context.Context, request Request, onProgress func(Progress)) (Report, error) {
-	run := &scan{Store: s, request: request, onProgress: onProgress}
+	run := &scan{Store: s, request: request, start: time.Now(), onProgress: onProgress}
 	if err := run.refresh(ctx); err != nil {
 		return Report{}, err
 	}
@@ -107,7 +110,7 @@ func (s Store) Scan(ctx context.Context, request Request, onProgress func(Progre
 		run.progress.Total += size
 	}
 
-	repeated := map[StreamID]bool{}
+	previous := map[StreamID]finding{}
 	for len(queue) > 0 {
 		batch := run.readBatch(ctx, queue)
 		queue = queue[len(batch):]
@@ -116,21 +119,59 @@ func (s Store) Scan(ctx context.Context, request Request, onProgress func(Progre
 		}
 
 		for _, r := range batch {
-			result := run.judge(r)
-			d := r.doubt(result, run.server)
-			mayBeUnwritten := d.gaps.Has(r.before.State.LastSeq)
-			isConfirmed := (result.IsIntact() && !mayBeUnwritten) || len(r.corruptBlocks) > 0 || repeated[r.id]
-			if isConfirmed {
-				run.record(d)
-				continue
+			found, isFinal := run.conclude(r, previous[r.id])
+			if !isFinal {
+				previous[r.id] = found
+				queue = append(queue, r.id)
 			}
-			repeated[r.id] = true
-			queue = append(queue, r.id)
 		}
 	}
 
 	err := run.resolveDoubts(ctx)
 	return run.report, err
+}
+
+// A finding is what the latest of several reads of a stream has shown.
+type finding struct {
+	reads  int
+	result Stream
+	lost   seqset.Set
+}
+
+// confirms reports whether two reads show the same problem. Two different ones can both be caused by the server's work.
+func (f finding) confirms(earlier finding) bool {
+	if f.result.Damage == "" || earlier.result.Damage == "" {
+		return f.result.Damage == earlier.result.Damage && f.result.Unverified == earlier.result.Unverified
+	}
+
+	overlaps := f.lost.Without(earlier.lost).Count() < f.lost.Count()
+	isSameStream := f.result.Created.Equal(earlier.result.Created)
+	return isSameStream && (overlaps || len(f.lost)+len(earlier.lost) == 0)
+}
+
+// conclude records the result of a read, unless it needs another one.
+func (s *scan) conclude(r *replica, earlier finding) (found finding, isFinal bool) {
+	result := s.judge(r)
+	d := r.doubt(result, s.server)
+	found = finding{reads: earlier.reads + 1, result: result, lost: r.lost}
+
+	mayBeUnwritten := d.gaps.Has(r.before.State.LastSeq) && earlier.reads == 0
+	isCorrupt := result.Damage != "" && len(r.corruptBlocks) > 0 // each of those was read twice
+	isConfirmed := isCorrupt || found.confirms(earlier)
+	if result.IsIntact() {
+		isConfirmed = !mayBeUnwritten
+	}
+
+	switch {
+	case isConfirmed:
+		s.record(d)
+	case found.reads == maxReads:
+		s.add(Stream{StreamID: r.id, Created: result.Created, Unverified: "each read of it had another result"})
+	default:
+		found.result.Sequences = nil // to free their memory
+		return found, false
+	}
+	return found, true
 }
 
 // allStreams returns the streams that the server lists or that have a directory, in order.
@@ -172,7 +213,7 @@ func (s *scan) readBatch(ctx context.Context, queue []StreamID) (batch []*replic
 	ranges := 0
 	for _, id := range queue {
 		before, isLoaded := s.server.Streams[id]
-		r := &replica{id: id, before: before}
+		r := &replica{id: id, before: before, configured: s.configured(id)}
 		batch = append(batch, r)
 		if !isLoaded {
 			continue
@@ -193,17 +234,25 @@ func (s *scan) readBatch(ctx context.Context, queue []StreamID) (batch []*replic
 // judge compares a replica's files with the server's state before and after they were read.
 func (s *scan) judge(r *replica) Stream {
 	after, isLoaded := s.server.Streams[r.id]
-	if !isLoaded {
-		if _, size, _ := s.blocks(r.id); size > 0 {
-			return Stream{StreamID: r.id, Unverified: "the server has not loaded it"}
-		}
+	isNew := isLoaded && !after.Created.Equal(r.before.Created)
+	switch {
+	case !isLoaded && s.isAbandoned(r):
+		return Stream{StreamID: r.id, Unverified: "the server has not loaded it"}
+	case !isLoaded:
 		return Stream{StreamID: r.id} // it has been deleted
-	}
-	if !after.Created.Equal(r.before.Created) || after.State.LastSeq < r.before.State.LastSeq {
+	case isNew && !s.hasSelection() && after.Created.After(s.start):
+		return Stream{StreamID: r.id} // like any other stream that was created after the scan began
+	case isNew || after.State.LastSeq < r.before.State.LastSeq:
 		return Stream{StreamID: r.id, Unverified: "it was replaced during the scan"}
 	}
-
 	return r.result(after.State)
+}
+
+// isAbandoned reports whether a stream that the server does not list still has the directory that it had before the
+// query, with messages in it.
+func (s *scan) isAbandoned(r *replica) bool {
+	_, size, _ := s.blocks(r.id)
+	return size > 0 && s.configured(r.id).Equal(r.configured)
 }
 
 // record adds a result to the report, or keeps it for resolveDoubts.

@@ -3,7 +3,7 @@
 // Three checks complement each other. Each record has a checksum. The stream's index file counts the messages of each
 // subject, which covers the subject length that the checksum omits. The server's message count shows missing and
 // truncated files, and the next index does so if deletions blur that count. The server writes meanwhile, so a finding
-// counts only if a second read has it too.
+// counts only if a second read has the same.
 //
 // The format is private to nats-server: see server/filestore.go there. A report has positions, never contents.
 package scrub

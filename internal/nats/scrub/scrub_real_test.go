@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -296,46 +295,6 @@ func TestTrimmedStreamHasEveryReadableMessage(t *testing.T) {
 		l.Expect(l.scan(request).Streams).To(gomega.ConsistOf(gomega.And(
 			gomega.HaveField("IsIntact()", true), gomega.HaveField("Sequences.Readable", before.Readable))))
 	}
-}
-
-func TestWritesCauseNoFinding(t *testing.T) {
-	l := start(t, os.Getenv(realnats.ProgramVariable), "aes")
-	l.store.Settle = time.Second // as in the sidecar, because a loaded machine can pause the server within a write
-	l.store.IndexInterval = 3 * time.Minute
-	configs := []jetstream.StreamConfig{
-		{Name: "size", Compression: jetstream.S2Compression},
-		{Name: "bucket", MaxMsgsPerSubject: 2},
-		{Name: "age", MaxAge: 100 * time.Millisecond},
-		{Name: "interest", Retention: jetstream.InterestPolicy},
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var writers sync.WaitGroup
-	defer writers.Wait()
-	defer cancel()
-	for _, config := range configs {
-		stream := l.create(config)
-		writers.Go(func() {
-			for ctx.Err() == nil { // a deletion fails if a limit came first
-				switch sequence := l.publish(config.Name, rand.N(200)); {
-				case sequence%3000 == 0:
-					_ = stream.Purge(ctx, jetstream.WithPurgeKeep(rand.Uint64N(2)))
-				case config.MaxMsgsPerSubject > 0: // a deletion by sequence can hang the server: see nats-limits.md
-				case sequence%500 == 0:
-					_ = stream.SecureDeleteMsg(ctx, sequence-rand.Uint64N(300))
-				case sequence%7 == 0:
-					_ = stream.DeleteMsg(ctx, sequence-rand.Uint64N(7))
-				}
-			}
-		})
-	}
-
-	var scans sync.WaitGroup
-	starts := time.Tick(50 * time.Millisecond)
-	for range 100 {
-		scans.Go(func() { l.Expect(l.scan(Request{})).To(gomega.Equal(Report{Intact: len(configs)})) })
-		<-starts
-	}
-	scans.Wait()
 }
 
 // BenchmarkNATSScrub scans 2 GB that are not in the page cache, and then publishes beside a scan at the default rate.

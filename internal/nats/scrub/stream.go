@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
@@ -23,7 +24,9 @@ import (
 type replica struct {
 	id     StreamID
 	before monitorapi.Stream
-	index  index
+	// configured is when the server last wrote the stream's settings, as of the read.
+	configured time.Time
+	index      index
 
 	held, deleted seqset.Builder
 	// latest is the highest sequence of a message so far. inHole is true if corrupt bytes have followed it.
@@ -34,6 +37,8 @@ type replica struct {
 	corruptBlocks []string
 	// misfiled has the messages whose subject contradicts the index.
 	misfiled seqset.Builder
+	// odd has the messages whose header length is doubtful.
+	odd seqset.Builder
 	// seams has the sequences between the last record of a block and the first of the next. reached is the highest
 	// sequence of a record so far.
 	seams       seqset.Builder
@@ -43,6 +48,8 @@ type replica struct {
 	// isPartial is true if some messages may not have been seen.
 	isPartial  bool
 	unverified string
+	// lost is Sequences.Lost of the result.
+	lost seqset.Set
 }
 
 func blockName(number int) string { return strconv.Itoa(number) + ".blk" }
@@ -70,6 +77,16 @@ func (s Store) blocks(id StreamID) (numbers []int, size int64, err error) {
 	}
 	slices.Sort(numbers)
 	return numbers, size, err
+}
+
+// configured returns when the server last wrote a stream's settings, or the zero time. It tells a directory from a new
+// one of the same name.
+func (s Store) configured(id StreamID) time.Time {
+	info, err := os.Stat(s.streamFile(id, "meta.inf"))
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }
 
 // readReplica adds the stream's files to r.
@@ -137,13 +154,33 @@ func (s *scan) readConfirmed(ctx context.Context, id StreamID, number int) ([]re
 		return records, err
 	}
 
-	sleep(ctx, s.Settle)
+	s.awaitWrite(ctx, id, number)
 	records, err = s.readBlock(ctx, id, number)
 	last := len(records) - 1
 	if last >= 0 && records[last].kind == corrupt && !slices.Contains(suspects, records[last]) {
 		records = records[:last]
 	}
 	return records, err
+}
+
+// maxWriteStall times Store.Settle is how long a busy disk may hold up a write.
+const maxWriteStall = 30
+
+// awaitWrite waits for the server to finish a record. The kernel can pause a write for long, but only between two pages.
+func (s *scan) awaitWrite(ctx context.Context, id StreamID, number int) {
+	sleep(ctx, s.Settle)
+	if numbers, _, _ := s.blocks(id); len(numbers) == 0 || number != slices.Max(numbers) {
+		return // the server appends only to the last block
+	}
+
+	path := s.streamFile(id, "msgs/"+blockName(number))
+	for range maxWriteStall {
+		info, err := os.Stat(path)
+		if err != nil || info.Size()%int64(os.Getpagesize()) != 0 {
+			return
+		}
+		sleep(ctx, s.Settle)
+	}
 }
 
 // readBlock returns the records of a block, or none if it has been removed.
@@ -211,7 +248,7 @@ func (r *replica) addBlock(number int, records []record) {
 		case tombstone:
 			r.deleted.Add(found.sequence, found.sequence)
 		case oddMessage:
-			r.unverified = fmt.Sprintf("sequence %d has a damaged header length, or was published so", found.sequence)
+			r.odd.Add(found.sequence, found.sequence)
 			r.addMessage(found)
 		case message:
 			r.addMessage(found)
@@ -270,6 +307,11 @@ func (r *replica) result(after monitorapi.StreamState) Stream {
 		lost = lost.Union(misfiled)
 	}
 
+	if odd := r.odd.Set().Within(first, last).Without(gone); len(odd) > 0 && r.unverified == "" {
+		r.unverified = fmt.Sprintf("sequence %s has a damaged header length, or was published so", odd)
+	}
+
+	r.lost = lost
 	out := Stream{StreamID: r.id, Created: r.before.Created, Unverified: r.unverified}
 	out.Damage = strings.Join(problems, " and ")
 	if len(lost) > 0 {
