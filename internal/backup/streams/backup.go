@@ -37,8 +37,12 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 	}
 
 	a, err := c.capture(ctx, draft, scope{stream: item.Name}, &item, base)
-	if consumer := unavailableConsumer(err); consumer != "" && c.outlivesConsumers(ctx, item.Name) {
+	if consumer := unavailableConsumer(err); consumer != "" {
 		of, lacking := c.scopeWithout(ctx, item.Name, consumer)
+		if lacking != "" && !c.outlivesConsumers(ctx, item.Name) {
+			return nil, err
+		}
+
 		a, err = c.capture(ctx, draft, of, &item, base)
 		if lacking != "" {
 			item.LacksConsumers = true

@@ -13,9 +13,11 @@ import (
 
 	"github.com/nats-io/jsm.go/api"
 	"github.com/nats-io/jsm.go/backup"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/holdfast-dev/holdfast/internal/backup/failure"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
@@ -68,11 +70,52 @@ func (c *Client) scopeWithout(ctx context.Context, stream, unavailable string) (
 	return of, "the copy lacks the state of consumer " + msgfmt.Names(missing) + ", which did not answer"
 }
 
-// listConsumers returns the consumers that answered, by name, and the names of the others.
+// listConsumers returns the consumers that answered, by name, and the names of the others that may be durable. It
+// ignores those that were created or deleted meanwhile.
 func (c *Client) listConsumers(
 	ctx context.Context, stream string,
 ) (answered map[string]consumerInfo, missing []string, err error) {
+	before, err := c.consumerNames(ctx, stream)
+	if err != nil {
+		return nil, nil, err
+	}
+	listed, err := c.consumerInfos(ctx, stream)
+	if err != nil {
+		return nil, nil, err
+	}
+	after, err := c.consumerNames(ctx, stream)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	// The names also reveal a consumer that was skipped because the list shifted between two pages.
+	unknown := before.Intersection(after)
 	answered = map[string]consumerInfo{}
+	unnamed := 0 // offline ephemeral consumers whose name the server chose
+	for _, consumer := range listed {
+		durable := consumer.Config.text("durable_name")
+		name := cmp.Or(consumer.Name, durable, consumer.Config.text("name"))
+		switch {
+		case consumer.Config == nil:
+			continue
+		case consumer.Name != "":
+			answered[name] = consumer
+		case durable != "":
+			missing = append(missing, name)
+		case name == "":
+			unnamed++
+		}
+		unknown.Delete(name)
+	}
+
+	if unknown.Len() > unnamed {
+		missing = append(missing, sets.List(unknown)...)
+	}
+	return answered, lists.Unique(missing), nil
+}
+
+func (c *Client) consumerInfos(ctx context.Context, stream string) ([]consumerInfo, error) {
+	var all []consumerInfo
 	offset := 0
 	for range maxPages {
 		var page struct {
@@ -80,33 +123,31 @@ func (c *Client) listConsumers(
 			Consumers []consumerInfo `json:"consumers"`
 		}
 		if err := c.call(ctx, "CONSUMER.LIST."+stream, object{"offset": offset}, &page); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		for _, consumer := range page.Consumers {
-			if consumer.Name != "" && consumer.Config != nil {
-				answered[consumer.Name] = consumer
-			}
-		}
+		all = append(all, page.Consumers...)
 
 		offset += page.Limit
 		if offset >= page.Total {
 			break
 		}
 	}
+	return all, nil
+}
 
-	// The names also reveal a consumer that was skipped because the list shifted between two pages.
+func (c *Client) consumerNames(ctx context.Context, stream string) (sets.Set[string], error) {
 	listNames := func(offset int) ([]string, int, error) {
 		var page api.JSApiConsumerNamesResponse
 		err := c.call(ctx, "CONSUMER.NAMES."+stream, object{"offset": offset}, &page)
 		return page.Consumers, page.Total, err
 	}
-	err = eachSorted(ctx, listNames, func(name string) error {
-		if _, found := answered[name]; !found {
-			missing = append(missing, name)
-		}
+
+	names := sets.New[string]()
+	err := eachSorted(ctx, listNames, func(name string) error {
+		names.Insert(name)
 		return nil
 	})
-	return answered, missing, err
+	return names, err
 }
 
 // encode returns the consumer's entry in an archive whose messages end at the given sequence.

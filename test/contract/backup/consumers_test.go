@@ -24,7 +24,7 @@ func TestUnavailableConsumerDoesNotPreventABackup(t *testing.T) {
 	var host string
 	gomega.NewWithT(t).Eventually(func() string {
 		_ = stream.DeleteConsumer(t.Context(), "lonely") // it does not exist at first
-		config := jetstream.ConsumerConfig{Name: "lonely", FilterSubject: "A", Replicas: 1, InactiveThreshold: time.Hour}
+		config := jetstream.ConsumerConfig{Durable: "lonely", FilterSubject: "A", Replicas: 1}
 		host = must(stream.CreateConsumer(t.Context(), config)).CachedInfo().Cluster.Leader
 		return host
 	}, time.Minute).ShouldNot(gomega.BeElementOf(a.servers[0].Name, a.info("A").Cluster.Leader))
@@ -60,4 +60,40 @@ func TestUnavailableConsumerDoesNotPreventABackup(t *testing.T) {
 	fail(t, s.restoreStreams(1, target, "A"), task.Differs, "consumer lonely")
 	equal(t, "messages", target.messages("A"), want)
 	equal(t, "the consumer's next message", nextSequence(t, target, "A", "healthy"), 7)
+}
+
+func TestUnavailableEphemeralConsumerLeavesABackupComplete(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	g := gomega.NewWithT(t)
+	a := startNATS(t, "", 3)[0]
+	config := jetstream.StreamConfig{Name: "A", Subjects: []string{"A"}, Replicas: 3, Retention: jetstream.InterestPolicy}
+	stream := a.fill(config, 0)
+	must(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "healthy"}))
+	a.add("A", 5)
+
+	var host string
+	g.Eventually(func() string {
+		watcher := jetstream.ConsumerConfig{Replicas: 1, InactiveThreshold: time.Hour}
+		host = must(stream.CreateConsumer(t.Context(), watcher)).CachedInfo().Cluster.Leader
+		return host
+	}, time.Minute).ShouldNot(gomega.BeElementOf(a.servers[0].Name, a.info("A").Cluster.Leader))
+	for _, server := range a.servers {
+		if server.Name == host {
+			check(server.Kill())
+		}
+	}
+
+	const offline = "" // the name under which such a consumer is listed
+	g.Eventually(func() (names []string) {
+		ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+		defer cancel()
+		for info := range stream.ListConsumers(ctx).Info() {
+			names = append(names, info.Name)
+		}
+		return names
+	}, 4*time.Minute).Should(gomega.ContainElements("healthy", offline))
+
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	equal(t, "messages", s.backUpAndVerify(t, 1).Items[0].Entries, 5)
 }
