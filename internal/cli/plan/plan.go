@@ -231,6 +231,9 @@ func (r *Result) Print(p *view.Printer) {
 	}
 }
 
+// maxTargetBytes is enough to name every member of a large cluster.
+const maxTargetBytes = 600
+
 // PrintSteps writes one field per step.
 func PrintSteps(p *view.Printer, steps preview.Steps) {
 	for _, step := range steps {
@@ -238,7 +241,7 @@ func PrintSteps(p *view.Printer, steps preview.Steps) {
 		if len(step.Loss) > 0 {
 			text = step.Loss.String() + ", because " + step.Reason
 		} else if len(step.Targets) > 0 {
-			text = msgfmt.Because(strings.Join(step.Targets, ", "), step.Reason)
+			text = msgfmt.Because(msgfmt.Within(step.Targets, maxTargetBytes), step.Reason)
 		}
 		p.Field(cmp.Or(colors[step.Action], view.Green), string(step.Action), text)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -14,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	authorization "k8s.io/client-go/kubernetes/typed/authorization/v1"
 	"k8s.io/client-go/rest"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 // namespaceAccess tracks watched namespaces that the operator cannot access. Deleting a namespace also deletes its
@@ -69,7 +70,7 @@ func (o *Options) dropDeniedNamespaces(cluster *rest.Config) (*namespaceAccess, 
 		return a, nil
 	case len(allowed) == 0:
 		return nil, fmt.Errorf("the operator has RBAC permissions in none of its namespaces: %s",
-			strings.Join(a.denied, ", "))
+			msgfmt.Names(a.denied))
 	}
 
 	slog.Error("Skipping namespaces that do not exist or where RBAC permissions are missing", "namespaces", a.denied)

@@ -216,9 +216,9 @@ func (r *run) checkServers(ctx context.Context, ready []*corev1.Pod, plan *takeo
 
 func describeMemoryStreams(verdict settled.Verdict) (notes []string) {
 	for _, name := range slices.Sorted(maps.Keys(verdict.Servers)) {
-		for _, stream := range verdict.Servers[name].InMemory.Phrases() {
+		if streams := verdict.Servers[name].InMemory; len(streams) > 0 {
 			notes = append(notes, fmt.Sprintf("A restart of %s discards %s, whose only replica is in its memory. Add "+
-				"replicas to keep it", name, stream))
+				"replicas to keep it", name, streams))
 		}
 	}
 	return notes

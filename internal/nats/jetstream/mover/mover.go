@@ -485,6 +485,6 @@ func (p *pass) warnUnverified(started ...placement.ID) {
 	}
 	if len(causes) > 0 {
 		p.Events.Warning(p.object, nil, access.EventUnverified, "Move",
-			"Did not verify all replicas of "+strings.Join(causes, "; ")+".")
+			"Did not verify all replicas of "+msgfmt.Reasons(causes)+".")
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/auth/claims"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/wildcard"
@@ -50,7 +51,7 @@ func validate(spec v1beta1.NatsClusterSpec) error {
 // Check returns why the spec's staticAuth cannot be applied in full, or nil. secrets has the data of each Secret.
 func Check(spec v1beta1.NatsClusterSpec, secrets map[string]map[string][]byte) error {
 	if problems := loginsOf(spec.StaticAuth, secrets).problems; len(problems) > 0 {
-		return errors.New(strings.Join(problems, "; "))
+		return errors.New(msgfmt.Clauses(problems))
 	}
 	return validate(spec)
 }

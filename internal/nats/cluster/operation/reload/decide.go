@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -309,7 +310,7 @@ func describeKeys(keys []string, property string) string {
 	if len(keys) > 1 {
 		verb = "are"
 	}
-	return fmt.Sprintf("%s %s %s", strings.Join(keys, ", "), verb, property)
+	return fmt.Sprintf("%s %s %s", msgfmt.Names(keys), verb, property)
 }
 
 // version returns the version that the process reports, or the image tag if it does not respond.
