@@ -221,4 +221,5 @@ nav:
       - Contributing: repository/CONTRIBUTING.md
       - design/garage-drain.md
       - design/garage-server.md
+      - design/nats-false-alarms.md
       - Decision records: adr/index.md
