@@ -4,6 +4,7 @@ package backup
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -67,8 +68,7 @@ func TestUnavailableEphemeralConsumerLeavesABackupComplete(t *testing.T) {
 	t.Parallel()
 	g := gomega.NewWithT(t)
 	a := startNATS(t, "", 3)[0]
-	config := jetstream.StreamConfig{Name: "A", Subjects: []string{"A"}, Replicas: 3, Retention: jetstream.InterestPolicy}
-	stream := a.fill(config, 0)
+	stream := a.fill(jetstream.StreamConfig{Name: "A", Subjects: []string{"A"}, Replicas: 3}, 0)
 	must(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "healthy"}))
 	a.add("A", 5)
 
@@ -93,6 +93,33 @@ func TestUnavailableEphemeralConsumerLeavesABackupComplete(t *testing.T) {
 		}
 		return names
 	}, 4*time.Minute).Should(gomega.ContainElements("healthy", offline))
+
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
+	equal(t, "messages", s.backUpAndVerify(t, 1).Items[0].Entries, 5)
+}
+
+func TestConsumersThatComeAndGoLeaveABackupComplete(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	a := startNATS(t, "", 3)[0]
+	config := jetstream.StreamConfig{Name: "A", Subjects: []string{"A"}, Replicas: 3, Retention: jetstream.InterestPolicy}
+	stream := a.fill(config, 0)
+	must(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "healthy"}))
+	a.add("A", 5)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer cancel()
+	for range 4 {
+		clients.Go(func() {
+			for ctx.Err() == nil {
+				if watcher, err := stream.CreateConsumer(ctx, jetstream.ConsumerConfig{}); err == nil {
+					_ = stream.DeleteConsumer(ctx, watcher.CachedInfo().Name)
+				}
+			}
+		})
+	}
 
 	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
 	equal(t, "messages", s.backUpAndVerify(t, 1).Items[0].Entries, 5)
