@@ -61,8 +61,12 @@ func rulesOf(stream monitorapi.Stream) replicas.Rules {
 		return rules
 	}
 
-	rules.Digest += uint64(stream.State.Consumers) // it includes those of mirrors, which are not listed
-	for _, consumer := range stream.Consumers {    // a sum does not depend on their order
+	// A sum does not depend on their order. The count includes the consumers of mirrors, which are not listed.
+	rules.Digest += uint64(stream.State.Consumers)
+	for _, name := range stream.Ephemeral {
+		rules.Digest += maphash.String(rulesSeed, name)
+	}
+	for _, consumer := range stream.Consumers {
 		filters := ptr.Deref(consumer.Config, monitorapi.ConsumerConfig{})
 		interest := [...]any{consumer.Name, consumer.Created.Unix(), filters.Filter, strings.Join(filters.Filters, " ")}
 		rules.Digest += maphash.Comparable(rulesSeed, interest)

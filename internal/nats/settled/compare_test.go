@@ -31,6 +31,9 @@ func TestRulesCoverWhatEachServerAppliesForItself(t *testing.T) {
 		"consumer":    {edit: addConsumer},
 		"worker":      {retention: "workqueue", edit: addConsumer, leavesGaps: true},
 		"interest":    {retention: "interest", edit: addConsumer, changes: true, leavesGaps: true},
+		"watcher": {
+			retention: "interest", edit: func(s *stream) { s.Ephemeral = []string{"x"} }, changes: true, leavesGaps: true,
+		},
 		"filter": {
 			retention: "interest", edit: func(s *stream) { s.Consumers[0].Config.Filter = "x" }, changes: true, leavesGaps: true,
 		},
