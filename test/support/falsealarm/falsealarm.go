@@ -220,7 +220,7 @@ func (j *Judge) hasLasted(objection Alarm) bool {
 	if !isOpen {
 		j.since[objection.Kind] = time.Now()
 	}
-	j.Logf("for now, %s", objection)
+	j.Logf("tolerated: %s", objection)
 	return false
 }
 
