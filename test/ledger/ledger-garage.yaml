@@ -13,5 +13,5 @@ metadata:
 spec:
   clusterRef: {name: garage}
   bucketPermissions:
-    - {bucketRef: {name: ledger}, read: true, write: true}
+    - {bucketRef: {name: ledger}, read: true, write: true, owner: true}
   secretTemplate: {includeBucketName: true}

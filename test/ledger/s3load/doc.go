@@ -19,6 +19,13 @@
 // such an attempt until a write is acknowledged, a missing key is therefore counted but is not a fault. If no retry
 // succeeds, that lasts for the rest of the run, and would hide another cause of losing that key.
 //
+// # Habits
+//
+// With Config.Habits, one more client behaves like an untidy application. It aborts and abandons multipart uploads to
+// the writers' keys, and cuts off PUTs to them, none of which may change an object. Under <Name>-scratch/, which is not
+// verified, it disconnects before the replies to PUTs, deletes objects in batches, and writes objects that a lifecycle
+// rule expires. Garage applies that rule once a day, so a test must move the servers' date to see objects expire.
+//
 // # Verification
 //
 // During the run, readers sample keys through each member in turn. At the end, every member must return every object

@@ -26,6 +26,7 @@ type load struct {
 	writers []*writer
 	readers []*reader
 	members []*members
+	habits  *habits // nil without Config.Habits
 }
 
 // New validates config and returns a runner. It does not connect.
@@ -56,6 +57,9 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 	if config.SDKDefaults {
 		terms.Counts = append(terms.Counts, ledger.DownloadsRepeated)
 	}
+	if config.Habits {
+		terms.Counts = append(terms.Counts, habitCounts...)
+	}
 	l := &load{
 		runner: run.New(config.Config, terms, log), config: config, access: access,
 		client: config.client(access, config.urls()...), confirm: confirmAfter, page: page,
@@ -84,30 +88,36 @@ func newLoad(config Config, log *slog.Logger) (*load, error) {
 			random: rand.NewChaCha8(seed("reader", uint64(i))),
 		})
 	}
+	if config.Habits {
+		l.habits = &habits{
+			Tracker: l.runner.UnlistedTracker("the habits"), load: l, random: rand.NewChaCha8(seed("habits", 0)),
+		}
+	}
 	return l, nil
 }
 
-// SetUp waits until the bucket is reachable and checks that the key prefix is empty.
+// SetUp waits until the bucket is reachable, checks that the key prefix is empty, and sets the habits' lifecycle rule.
 func (l *load) SetUp(ctx context.Context) error {
 	what := fmt.Sprintf("bucket %s at %s", l.config.Bucket, l.config.URL)
 	return l.runner.Until(ctx, what, func(ctx context.Context) error {
 		prefix := l.config.Name + "/"
 		listed, err := l.client.ListObjectsV2(ctx, &s3.ListObjectsV2Input{
 			Bucket: &l.config.Bucket, Prefix: &prefix, MaxKeys: aws.Int32(1),
-		}, func(o *s3.Options) {
-			o.Retryer = aws.NopRetryer{} // Until retries and reports the error
-		})
+		}, noRetries) // Until retries and reports the error
 		if err != nil {
 			return err
 		}
 		if len(listed.Contents) > 0 {
 			return &run.TakenError{What: fmt.Sprintf("bucket %s, under %s,", l.config.Bucket, prefix), Holds: "objects"}
 		}
+		if l.habits != nil {
+			return l.habits.setLifecycle(ctx)
+		}
 		return nil
 	})
 }
 
-// Writers returns the writers and also the readers, so that both stop together.
+// Writers returns the writers and also the readers and the habits, so that all stop together.
 func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	var all []func(context.Context, <-chan struct{})
 	for _, w := range l.writers {
@@ -115,6 +125,9 @@ func (l *load) Writers() []func(context.Context, <-chan struct{}) {
 	}
 	for _, r := range l.readers {
 		all = append(all, r.read)
+	}
+	if l.habits != nil {
+		all = append(all, l.habits.practise)
 	}
 	return all
 }

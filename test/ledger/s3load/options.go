@@ -48,6 +48,9 @@ type Config struct {
 	// then counts what an ordinary application would see. Otherwise reads go to each member directly, without retries,
 	// and also fail on members that are restarting or outside the Service.
 	SDKDefaults bool
+	// Habits adds unfinished uploads, batch deletions and expiring objects. It replaces the bucket's lifecycle rules,
+	// which needs the owner permission.
+	Habits bool
 }
 
 func (c Config) check() error {

@@ -82,6 +82,8 @@ func runS3(ctx context.Context, args []string) error {
 	o.flags.IntVar(&config.First, "first", 0, "number of keys that each writer creates before --rate applies")
 	o.flags.BoolVar(&config.SDKDefaults, "sdk-defaults", false,
 		"write and read through --url with the default retries and timeouts of the SDK and its download manager")
+	o.flags.BoolVar(&config.Habits, "habits", false,
+		"also leave uploads unfinished, delete in batches and expire objects; needs the owner permission")
 	return o.run(ctx, args, func(log *slog.Logger) (*run.Runner, error) { return s3load.New(config, log) })
 }
 
