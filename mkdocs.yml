@@ -220,6 +220,7 @@ nav:
       - architecture.md
       - Contributing: repository/CONTRIBUTING.md
       - design/garage-drain.md
+      - design/garage-false-alarms.md
       - design/garage-server.md
       - design/nats-false-alarms.md
       - Decision records: adr/index.md

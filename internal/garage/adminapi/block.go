@@ -15,8 +15,6 @@ type BlockReference struct {
 	Version string
 	// Deleted reports whether the reference or its version has a tombstone. It is false if the version is not found.
 	Deleted bool
-	// Part reports whether the version is a part. Completing the upload adds references from the object version.
-	Part bool
 	// BucketID and Key identify the object. They are empty for a part, and if the version is not found.
 	BucketID, Key string
 }
@@ -48,12 +46,10 @@ func readBlockReference(o *object) BlockReference {
 	}
 
 	type owner struct{ BucketID, Key string }
-	if backlink := orNull[struct{ Object, Upload *owner }](o, "backlink"); backlink != nil {
-		ref.Part = backlink.Upload != nil
-		if backlink.Object != nil {
-			ref.BucketID = backlink.Object.BucketID
-			ref.Key = backlink.Object.Key
-		}
+	backlink := orNull[struct{ Object *owner }](o, "backlink")
+	if backlink != nil && backlink.Object != nil {
+		ref.BucketID = backlink.Object.BucketID
+		ref.Key = backlink.Object.Key
 	}
 	return ref
 }

@@ -34,8 +34,7 @@ func ScrubOf(workers []Worker) Scrub {
 	_, state.Running = worker.Progress.Get()
 	state.Corruptions, _ = worker.PersistentErrors.Get()
 
-	// A block that was deleted during the scrub is not a read error.
-	if last := worker.LastError; last != nil && !strings.HasSuffix(last.Message, "not found on node") {
+	if last := worker.LastError; last != nil && !last.isMissingFile() {
 		state.ReadError = last
 	}
 
@@ -45,6 +44,11 @@ func ScrubOf(workers []Worker) Scrub {
 		}
 	}
 	return state
+}
+
+// isMissingFile reports whether the block was deleted during the scrub, before or after Garage looked up its path.
+func (e *WorkerError) isMissingFile() bool {
+	return strings.HasSuffix(e.Message, "not found on node") || strings.HasSuffix(e.Message, "(os error 2)")
 }
 
 // GetScrub is like ScrubOf, but queries CompletedAt if a scrub is running.

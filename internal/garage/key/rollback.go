@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -170,7 +169,7 @@ func (a Auditor) Check(
 	if len(report) > 0 {
 		a.Buckets.ForgetIf(target, func(adminapi.Bucket) bool { return true })
 		a.Events.Warning(target.Cluster, nil, "AccessRevokedAgain", "Revoke",
-			"Revoked access had returned, as after a rollback of Garage's metadata: "+strings.Join(report, ", "))
+			"Revoked access had returned, as after a rollback of Garage's metadata: "+msgfmt.Clauses(report))
 	}
 
 	a.Keys.ForgetIf(target, func(known adminapi.Key) bool {

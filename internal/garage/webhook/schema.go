@@ -3,7 +3,6 @@ package webhook
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync/atomic"
 
 	"k8s.io/apiextensions-apiserver/pkg/apihelpers"
@@ -18,6 +17,8 @@ import (
 	celconfig "k8s.io/apiserver/pkg/apis/cel"
 	"k8s.io/apiserver/pkg/cel/common"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
@@ -86,7 +87,7 @@ func CompileSchema(crd *apiextensionsv1.CustomResourceDefinition, name string) (
 func (r *SchemaRules) Validate(ctx context.Context, old, object map[string]any) error {
 	options := schema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}
 	if unknown := pruning.PruneWithOptions(object, r.structure, isResourceRoot, options); len(unknown) > 0 {
-		return fmt.Errorf("unsupported fields: %s", strings.Join(unknown, ", "))
+		return fmt.Errorf("unsupported fields: %s", msgfmt.Names(unknown))
 	}
 	defaulting.Default(object, r.structure)
 	if old == nil {

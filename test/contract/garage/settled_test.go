@@ -246,7 +246,7 @@ func (l fixture) onlyBlockError() adminapi.BlockError {
 func tracedBlock(l fixture) {
 	api := l.client(0)
 	refs := must[adminapi.Answer[[]adminapi.BlockReference]](l)(api.GetBlockInfo(l.Context(), l.onlyBlockError().Hash))
-	if len(refs.Value) != 1 || refs.Value[0].Deleted || refs.Value[0].Part || refs.Value[0].Key != "o0" {
+	if len(refs.Value) != 1 || refs.Value[0].Deleted || refs.Value[0].Key != "o0" {
 		l.Fatalf("got %+v, want one live reference from o0", refs.Value)
 	}
 	ref := refs.Value[0]

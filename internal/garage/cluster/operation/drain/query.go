@@ -300,7 +300,7 @@ func (q memberQuery) details(
 	}
 
 	if q.dangling != nil {
-		state.Dangling = q.dangling.Count(ctx, api, blocks, blocksync.IgnoreParts)
+		state.Dangling = q.dangling.Trace(ctx, api, blocks, blocksync.WithoutLoss).Dangling
 	}
 
 	state.Scrub, err = api.GetScrub(ctx, workers.Value)

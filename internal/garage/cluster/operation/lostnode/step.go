@@ -49,7 +49,7 @@ func Run(
 		*progress = verify.Progress{}
 	} else {
 		members := env.Admin.WithUndeclaredNodes(ctx, snap).WithoutLost().WithoutGateways()
-		task := verify.Task{Losses: plan.Resyncing, Parts: blocksync.NeedParts, EventReason: eventReason}
+		task := verify.Task{Losses: plan.Resyncing, Situation: blocksync.AfterLoss, EventReason: eventReason}
 		in.Rebuild = fact.Known(verify.Advance(ctx, env, members, progress, task))
 		plan = Decide(in)
 	}

@@ -259,7 +259,7 @@ func (m *Memory) verify(ctx context.Context, env step.Env, snap observe.Snapshot
 	}
 
 	ids := lists.Map(snap.Nodes, func(node observe.Node) adminapi.NodeID { return observe.RecordedID(node.GarageNode) })
-	task := verify.Task{Losses: ids, Parts: blocksync.IgnoreParts, EventReason: eventReason}
+	task := verify.Task{Losses: ids, Situation: blocksync.WithoutLoss, EventReason: eventReason}
 	return verify.Advance(ctx, env, snap, &m.rebuild, task)
 }
 
@@ -349,7 +349,7 @@ func (m *Memory) checkBlockErrors(
 		return layout.GateAnswers.Closedf("did not report its block errors: %v", err)
 	}
 
-	dangling := m.Resync.Dangling.Count(ctx, api, failed, blocksync.IgnoreParts)
+	dangling := m.Resync.Dangling.Trace(ctx, api, failed, blocksync.WithoutLoss).Dangling
 	if adminapi.IsTooLarge(err) || dangling < len(failed.Value) {
 		return layout.GateErrors.Closed("has blocks that fail to resync")
 	}

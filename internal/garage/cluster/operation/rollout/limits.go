@@ -31,7 +31,9 @@ func checkLimits(snap observe.Snapshot, node observe.Node) wait.Wait {
 
 	size := database.LMDBMapSize
 	used := observe.MetadataUsage(node)
-	if size != nil && size.Value() <= used {
+	// The usage includes snapshots, so it can exceed a size that fits. A Pod with the same configuration proves that.
+	isProven := node.Pod != nil && snap.HasDesiredConfig(node)
+	if size != nil && size.Value() <= used && !isProven {
 		return GateLimits.Closedf("database.lmdbMapSize is %s, but the metadata volume of %s already uses that much",
 			size, node.Name()).With(wait.EditSpec("Raise or unset database.lmdbMapSize"))
 	}

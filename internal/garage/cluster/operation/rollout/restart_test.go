@@ -109,14 +109,15 @@ func TestLimitsAreComparedWithTheRunningNode(t *testing.T) {
 		}
 		return corev1.PodSpec{Containers: []corev1.Container{container}}
 	}
-	for name, c := range map[string]struct{ buffer, spec, template, pod, mapSize, fileSystem, want string }{
+	for name, c := range map[string]struct{ buffer, spec, template, pod, mapSize, fileSystem, newConfig, want string }{
 		"buffer fits":              {buffer: "1Gi", spec: "2Gi", pod: "512Mi"},
 		"buffer exceeds the limit": {buffer: "1Gi", spec: "1Gi", want: "total 1Gi, but the memory limit of a is 1Gi"},
 		"limit from a LimitRange":  {buffer: "1Gi", pod: "512Mi", want: "the memory limit of a is 512Mi"},
 		"limit is being removed":   {buffer: "1Gi", template: "512Mi", pod: "512Mi"},
-		"map fits":                 {mapSize: "2Gi", fileSystem: "2Gi"},
-		"map is below usage":       {mapSize: "512Mi", fileSystem: "2Gi", want: "already uses that much"},
-		"file system is shared":    {mapSize: "512Mi", fileSystem: "1Ti"},
+		"map fits":                 {mapSize: "2Gi", fileSystem: "2Gi", newConfig: "b"},
+		"map is below usage":       {mapSize: "512Mi", fileSystem: "2Gi", newConfig: "b", want: "already uses that much"},
+		"snapshots exceed the map": {mapSize: "512Mi", fileSystem: "2Gi"},
+		"file system is shared":    {mapSize: "512Mi", fileSystem: "1Ti", newConfig: "b"},
 	} {
 		cluster, set, pvc := &v1beta2.GarageCluster{}, &appsv1.StatefulSet{}, corev1.PersistentVolumeClaim{}
 		cluster.Spec.Blocks.RAMBufferMax = size(c.buffer)
@@ -130,7 +131,8 @@ func TestLimitsAreComparedWithTheRunningNode(t *testing.T) {
 		if c.fileSystem != "" {
 			node.GarageNode.Status.MetadataPartition = &v1beta1.Partition{Total: size(c.fileSystem), Available: size("1Gi")}
 		}
-		got := wait.Describe(checkLimits(observe.Snapshot{Cluster: cluster}, node))
+		rendered := map[string]render.Node{"a": {ConfigHash: c.newConfig}}
+		got := wait.Describe(checkLimits(observe.Snapshot{Cluster: cluster, Rendered: rendered}, node))
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -1,6 +1,7 @@
 package blocksync
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -9,9 +10,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
-// maxLookups limits the blocks that one call of Count looks up, because each takes two requests.
+// maxLookups limits the blocks that one call of Trace looks up, because each takes two requests.
 const maxLookups = 8
 
 // A BlockReader is the part of the Admin API that traces a block to its objects.
@@ -22,63 +24,91 @@ type BlockReader interface {
 
 // Dangling recognizes the block errors that interrupted uploads leave behind. The zero value is ready to use.
 //
-// Garage writes a block and its reference concurrently. If a node stops during an upload, the reference can exist
-// without the block, which its owners then try to fetch forever.
+// Garage writes a block and its reference concurrently. If a node stops or a client disconnects during an upload, the
+// reference can exist without the block, which its owners then try to fetch forever.
 type Dangling struct {
 	// known maps each node ID to the hashes that were found to be dangling, least recently looked up first.
 	known sync.Map
 }
 
-// Parts says how to treat the parts of an open multipart upload. The Admin API does not show which were acknowledged.
-type Parts bool
+// A Situation says how to treat a reference that leads to no version of an object. Such a reference belongs to a part
+// of an open multipart upload, or has outlived its version, which Garage forgets a day after the deletion.
+type Situation bool
 
 const (
-	// NeedParts is for operations after a loss, which may have destroyed an acknowledged part.
-	NeedParts Parts = true
-	// IgnoreParts is for operations in which the old owner of a block keeps it until the new owners have it.
-	IgnoreParts Parts = false
+	// AfterLoss counts its block as needed. The loss may have destroyed an acknowledged part, or the version's row.
+	AfterLoss Situation = true
+	// WithoutLoss ignores it. The old owner of a block then keeps the block until the new owners have it.
+	WithoutLoss Situation = false
 )
 
-// Count returns how many of a node's block errors are known to be failed fetches of blocks that no complete object
-// needs. It looks up the new errors first, and then repeats the oldest lookups, because an upload can complete. It
-// stops at the first block that may be needed. Calls for different nodes may overlap.
-func (d *Dangling) Count(
-	ctx context.Context, api BlockReader, failed adminapi.Answer[[]adminapi.BlockError], parts Parts,
-) int {
-	unknown := map[string]bool{}
-	for _, block := range failed.Value {
-		if block.References > 0 { // otherwise the error may be a failed handover
-			unknown[block.Hash] = true
-		}
-	}
+// A Trace is what is known about the block errors of one node.
+type Trace struct {
+	// Dangling counts the failed fetches of blocks that no complete object needs.
+	Dangling int
+	// Unfinished is true if some errors have yet to be looked up, and none so far concerns a block that may be needed.
+	Unfinished bool
+}
 
-	stored, _ := d.known.Load(failed.Node)
-	known, _ := stored.([]string)
-	known = slices.DeleteFunc(known, func(hash string) bool { return !unknown[hash] })
-	for _, hash := range known {
-		delete(unknown, hash)
-	}
+// Trace looks up the new errors of a node first, and then repeats the oldest lookups, because an upload can complete.
+// It stops at the first block that may be needed. Calls for different nodes may overlap.
+func (d *Dangling) Trace(
+	ctx context.Context, api BlockReader, failed adminapi.Answer[[]adminapi.BlockError], situation Situation,
+) Trace {
+	known, unknown := d.split(failed)
+	queue := slices.Concat(unknown, known)
+	referenced := len(queue)
+	foundNeeded := false
 
-	queue := append(slices.Sorted(maps.Keys(unknown)), known...)
-	for _, hash := range queue[:min(len(queue), maxLookups)] {
-		known = slices.DeleteFunc(known, func(other string) bool { return other == hash })
-		needed, err := isNeeded(ctx, api, hash, parts)
+	for i, hash := range queue[:min(len(queue), maxLookups)] {
+		needed, err := isNeeded(ctx, api, hash, situation)
 		if err != nil {
 			log.FromContext(ctx).Info("Cannot trace a failed block to its objects", "block", hash, "error", err)
+			// An earlier result stays valid. A new block that keeps failing, perhaps only for lack of time, comes first
+			// in a later call.
+			foundNeeded = i == 0 && len(unknown) > 0
+			break
 		}
+
+		known = slices.DeleteFunc(known, func(other string) bool { return other == hash })
 		if needed {
+			foundNeeded = true
 			break
 		}
 		known = append(known, hash)
 	}
 
 	d.known.Store(failed.Node, known)
-	return len(known)
+	return Trace{Dangling: len(known), Unfinished: !foundNeeded && len(known) < referenced}
 }
 
-// isNeeded returns false only if every reference to the block is known to be deleted, to belong to a PutObject that
-// has not completed, or to be an ignored part.
-func isNeeded(ctx context.Context, api BlockReader, hash string, parts Parts) (bool, error) {
+// split returns the hashes of the failed fetches that were found to be dangling, and of the others. Those with the
+// fewest attempts come first, so that a new loss does not wait behind the old errors after an operator restart.
+func (d *Dangling) split(failed adminapi.Answer[[]adminapi.BlockError]) (known, unknown []string) {
+	attempts := map[string]uint64{}
+	for _, block := range failed.Value {
+		if block.References > 0 { // otherwise the error may be a failed handover
+			attempts[block.Hash] = block.Errors
+		}
+	}
+
+	stored, _ := d.known.Load(failed.Node)
+	earlier, _ := stored.([]string)
+	for _, hash := range earlier {
+		if _, stillFails := attempts[hash]; stillFails {
+			known = append(known, hash)
+			delete(attempts, hash)
+		}
+	}
+
+	unknown = slices.SortedFunc(maps.Keys(attempts), func(a, b string) int {
+		return cmp.Or(cmp.Compare(attempts[a], attempts[b]), cmp.Compare(a, b))
+	})
+	return known, unknown
+}
+
+// isNeeded reports whether a complete object may need the block.
+func isNeeded(ctx context.Context, api BlockReader, hash string, situation Situation) (bool, error) {
 	refs, err := api.GetBlockInfo(ctx, hash)
 	if err != nil {
 		return true, err
@@ -88,22 +118,25 @@ func isNeeded(ctx context.Context, api BlockReader, hash string, parts Parts) (b
 	}
 
 	for _, ref := range refs.Value {
-		ignoredPart := ref.Part && parts == IgnoreParts
-		if ref.Deleted || ignoredPart {
+		if ref.Deleted {
 			continue
 		}
-		if ref.BucketID == "" {
-			return true, nil
+
+		var versions []adminapi.ObjectVersion
+		if ref.BucketID != "" {
+			versions, err = api.InspectObject(ctx, ref.BucketID, ref.Key)
+			if err != nil {
+				return true, err
+			}
 		}
 
-		versions, err := api.InspectObject(ctx, ref.BucketID, ref.Key)
-		if err != nil {
-			return true, err
+		version, listed := lists.Lookup(versions, func(v adminapi.ObjectVersion) bool { return v.UUID == ref.Version })
+		if listed && !version.Incomplete {
+			return true, nil
 		}
-		if !slices.Contains(versions, adminapi.ObjectVersion{UUID: ref.Version, Incomplete: true}) {
+		if !listed && situation == AfterLoss {
 			return true, nil
 		}
 	}
-
 	return false, nil
 }

@@ -14,14 +14,17 @@ type references = []adminapi.BlockReference
 
 // tables gives every block the same references, or fails without any. Its only object is "photo".
 type tables struct {
-	refs    references
-	lookups int
+	refs references
+	// lookups has the requested hashes. Those beyond limit fail, unless it is 0.
+	lookups []string
+	limit   int
 }
 
-func (f *tables) GetBlockInfo(context.Context, string) (answer adminapi.Answer[references], err error) {
-	f.lookups++
+func (f *tables) GetBlockInfo(_ context.Context, hash string) (answer adminapi.Answer[references], err error) {
+	f.lookups = append(f.lookups, hash)
 	answer.Value = f.refs
-	if f.refs == nil {
+	isLate := f.limit > 0 && len(f.lookups) > f.limit
+	if f.refs == nil || isLate {
 		err = errors.New("no quorum")
 	}
 	return answer, err
@@ -38,57 +41,98 @@ func photo(version string) adminapi.BlockReference {
 	return adminapi.BlockReference{Version: version, BucketID: "b", Key: "photo"}
 }
 
-func TestOnlyBlocksOfIncompleteUploadsAreDangling(t *testing.T) {
+// blockErrors returns the errors of n referenced blocks, which are named by their numbers.
+func blockErrors(n int) (failed adminapi.Answer[[]adminapi.BlockError]) {
+	for i := range n {
+		failed.Value = append(failed.Value, adminapi.BlockError{Hash: strconv.Itoa(i), References: 1, Errors: 9})
+	}
+	return failed
+}
+
+func TestOnlyBlocksThatNoObjectNeedsAreDangling(t *testing.T) {
+	withoutObject := adminapi.BlockReference{Version: "interrupted"}
+	deleted := adminapi.BlockReference{Deleted: true}
 	for name, c := range map[string]struct {
-		refs  references
-		count uint64
-		want  int
+		refs                   references
+		isHandover             bool
+		withoutLoss, afterLoss int
 	}{
-		"interrupted upload":   {references{photo("interrupted")}, 1, 1},
-		"deleted version":      {references{{Deleted: true}}, 1, 1},
-		"part":                 {references{{Part: true}}, 1, 1},
-		"completed part":       {references{{Part: true}, photo("complete")}, 2, 0},
-		"complete object":      {references{photo("complete")}, 1, 0},
-		"shared with object":   {references{photo("interrupted"), photo("complete")}, 2, 0},
-		"unlisted version":     {references{photo("other")}, 1, 0},
-		"version not found":    {references{{Version: "interrupted"}}, 1, 0},
-		"object not found":     {references{{Version: "interrupted", BucketID: "b", Key: "other"}}, 1, 0},
-		"lookup fails":         {nil, 1, 0},
-		"no references":        {references{}, 1, 0},
-		"truncated references": {slices.Repeat(references{{Deleted: true}}, adminapi.MaxBlockReferences), 1, 0},
-		"failed handover":      {references{photo("interrupted")}, 0, 0},
+		"interrupted upload":        {refs: references{photo("interrupted")}, withoutLoss: 1, afterLoss: 1},
+		"deleted version":           {refs: references{deleted}, withoutLoss: 1, afterLoss: 1},
+		"part or forgotten version": {refs: references{withoutObject}, withoutLoss: 1},
+		"replaced version":          {refs: references{photo("other")}, withoutLoss: 1},
+		"completed part":            {refs: references{withoutObject, photo("complete")}},
+		"complete object":           {refs: references{photo("complete")}},
+		"shared with object":        {refs: references{deleted, photo("interrupted"), photo("complete")}},
+		"object not found":          {refs: references{{Version: "interrupted", BucketID: "b", Key: "other"}}},
+		"lookup fails":              {},
+		"no references":             {refs: references{}},
+		"truncated references":      {refs: slices.Repeat(references{deleted}, adminapi.MaxBlockReferences)},
+		"failed handover":           {refs: references{photo("interrupted")}, isHandover: true},
 	} {
-		failed := adminapi.Answer[[]adminapi.BlockError]{Value: []adminapi.BlockError{{Hash: "a", References: c.count}}}
-		if got := new(Dangling).Count(t.Context(), &tables{refs: c.refs}, failed, IgnoreParts); got != c.want {
-			t.Errorf("%s: %d blocks are dangling, want %d", name, got, c.want)
+		failed := blockErrors(1)
+		if c.isHandover {
+			failed.Value[0].References = 0
+		}
+
+		for situation, want := range map[Situation]int{WithoutLoss: c.withoutLoss, AfterLoss: c.afterLoss} {
+			got := new(Dangling).Trace(t.Context(), &tables{refs: c.refs}, failed, situation)
+			if got != (Trace{Dangling: want}) {
+				t.Errorf("%s, after a loss %t: got %+v, want %d dangling", name, situation, got, want)
+			}
 		}
 	}
 }
 
 func TestDanglingBlocksAreLookedUpInTurn(t *testing.T) {
-	var (
-		dangling Dangling
-		failed   adminapi.Answer[[]adminapi.BlockError]
-	)
 	const all = maxLookups + 2
-	for i := range all {
-		failed.Value = append(failed.Value, adminapi.BlockError{Hash: strconv.Itoa(i), References: 1})
-	}
+	var dangling Dangling
+	failed := blockErrors(all)
 	api := &tables{refs: references{photo("interrupted")}}
-	expect := func(count, lookups int) {
+	expect := func(want Trace, lookups int) {
 		t.Helper()
-		if got := dangling.Count(t.Context(), api, failed, NeedParts); got != count || api.lookups != lookups {
-			t.Errorf("%d are dangling after %d lookups, want %d after %d", got, api.lookups, count, lookups)
+		got := dangling.Trace(t.Context(), api, failed, AfterLoss)
+		if got != want || len(api.lookups) != lookups {
+			t.Errorf("got %+v after %d lookups, want %+v after %d", got, len(api.lookups), want, lookups)
 		}
 	}
-	expect(maxLookups, maxLookups)
-	expect(all, 2*maxLookups)
+	expect(Trace{Dangling: maxLookups, Unfinished: true}, maxLookups)
+	expect(Trace{Dangling: all}, 2*maxLookups)
 
 	failed.Value = failed.Value[1:] // Garage has found this block
-	expect(all-1, 3*maxLookups)
+	expect(Trace{Dangling: all - 1}, 3*maxLookups)
+
+	api.refs = nil // a failed lookup does not change an earlier result
+	expect(Trace{Dangling: all - 1}, 3*maxLookups+1)
 
 	api.refs = references{photo("complete")}
-	expect(all-2, 3*maxLookups+1)
-	api.refs = references{{Part: true}}
-	expect(all-2, 3*maxLookups+2)
+	expect(Trace{Dangling: all - 2}, 3*maxLookups+2)
+	api.refs = references{{Version: "part"}}
+	expect(Trace{Dangling: all - 2}, 3*maxLookups+3)
+}
+
+func TestNewestErrorIsLookedUpFirst(t *testing.T) {
+	failed := blockErrors(100)
+	failed.Value[50].Errors = 1
+	api := &tables{refs: references{photo("complete")}}
+
+	got := new(Dangling).Trace(t.Context(), api, failed, WithoutLoss)
+	if got != (Trace{}) || !slices.Equal(api.lookups, []string{"50"}) {
+		t.Errorf("got %+v after looking up %q", got, api.lookups)
+	}
+}
+
+func TestSlowLookupsLeaveTheTraceUnfinished(t *testing.T) {
+	var dangling Dangling
+	api := &tables{refs: references{photo("interrupted")}, limit: 2}
+
+	got := dangling.Trace(t.Context(), api, blockErrors(3), WithoutLoss)
+	if got != (Trace{Dangling: 2, Unfinished: true}) {
+		t.Errorf("after two lookups: %+v", got)
+	}
+
+	got = dangling.Trace(t.Context(), api, blockErrors(3), WithoutLoss)
+	if got != (Trace{Dangling: 2}) {
+		t.Errorf("after a call without any progress: %+v", got)
+	}
 }

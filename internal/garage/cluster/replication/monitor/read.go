@@ -33,8 +33,8 @@ type reading struct {
 	// silent explains why the member did not answer, or is "".
 	silent  string
 	workers []adminapi.Worker
-	// references is the number of rows in the block_ref table, if this reconcile has asked for it.
-	references          fact.Fact[int64]
+	// size is the node's count, if this reconcile has asked for it.
+	size                fact.Fact[observe.Size]
 	nextRead, nextCount time.Time
 }
 
@@ -58,7 +58,7 @@ func (n *member) read(
 		n.readPodEvents(ctx, env.Live)
 	}
 
-	n.references = fact.Unknown[int64]("not counted")
+	n.size = fact.Unknown[observe.Size]("not counted")
 	if !responds || restarted {
 		n.reading = reading{silent: response.Why()}
 	}
@@ -91,9 +91,7 @@ func (n *member) read(
 	counter := counters.Of(n.node)
 	_, _ = counter.Count(ctx, process, api.GetNodeStatistics) // the block files show a rollback even without a count
 	n.nextCount = start.Add(countPause * env.Clock.Since(start))
-	if size, known := counter.Size().Get(); known {
-		n.references = fact.Known(int64(size.BlockReferences))
-	}
+	n.size = counter.Size()
 }
 
 // readWorkers updates the member's block errors, backlog and scrub. Unless paused, it starts a scrub that is needed.
@@ -146,7 +144,12 @@ func (n *member) readBlockErrors(
 	retrying := adminapi.AwaitsRetry(workers, len(failed.Value))
 	// Every deletion fails while a peer is down, but the node lacks nothing. The verification waits for handovers.
 	failed.Value = slices.DeleteFunc(failed.Value, func(block adminapi.BlockError) bool { return block.References == 0 })
-	count := len(failed.Value) - dangling.Count(ctx, api, failed, blocksync.IgnoreParts)
+	trace := dangling.Trace(ctx, api, failed, blocksync.WithoutLoss)
+	if trace.Unfinished { // interrupted uploads add up over the years, and a new leader has looked up none of them
+		return nil
+	}
+
+	count := len(failed.Value) - trace.Dangling
 	if count > 0 || !retrying {
 		n.BlockErrors = observe.Magnitude(uint64(count))
 	}

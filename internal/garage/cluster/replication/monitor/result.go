@@ -190,11 +190,15 @@ func (m *Memory) awaitAcceptance(cluster *v1beta2.GarageCluster) wait.Wait {
 		remedies = scanner.Remedies(cluster, m.members[failed].node)
 	}
 
+	var stoppedScans []string
 	for _, n := range m.members {
 		if stopped := n.sample.stopped; n.failedCheck() && stopped.Blocks() {
-			evidence += ". " + stopped.Cause
+			stoppedScans = append(stoppedScans, stopped.Cause)
 			remedies = append(remedies, stopped.Remedies...)
 		}
+	}
+	if len(stoppedScans) > 0 {
+		evidence += ". " + msgfmt.Reasons(stoppedScans)
 	}
 
 	return gate.Closed(msgfmt.Because("the metadata database of "+msgfmt.Names(names)+" may be empty or rolled "+

@@ -34,9 +34,9 @@ type member struct {
 	node   observe.Node
 	scrub  v1beta1.NodeScrub
 	sample sample
-	// lastCount is the previous number of block references. A new process can answer before its Pod shows the restart.
+	// lastCount is the previous basis of MinBlockReferences. A new process can answer before its Pod shows the restart.
 	lastCount int64
-	// counted is true once the current process has reported that number.
+	// counted is true once the current process has reported its block references.
 	counted bool
 	// neededSince is when this leader saw the latest reason for NeedsBlockRepair, or zero.
 	neededSince time.Time
@@ -196,8 +196,8 @@ func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Pr
 	if purging || hasNoRole { // its rows are moving to other nodes
 		n.MinBlockReferences = 0
 		n.lastCount = 0
-	} else if count, known := n.references.Get(); known {
-		n.trackReferences(count)
+	} else if size, known := n.size.Get(); known {
+		n.trackReferences(size)
 	}
 }
 
@@ -232,8 +232,8 @@ func (n *member) mayHaveLostFiles(cluster *v1beta2.GarageCluster, process observ
 
 // trackReferences marks the database as incomplete if a new process starts with too few block references. Only its
 // first count shows that, because deletions also lower the later ones. Otherwise it keeps the minimum up to date.
-func (n *member) trackReferences(count int64) {
-	if n.inDoubt() && !n.counted && count < n.MinBlockReferences {
+func (n *member) trackReferences(size observe.Size) {
+	if n.inDoubt() && !n.counted && int64(size.BlockReferences) < n.MinBlockReferences {
 		n.Database = v1beta1.DatabaseIncomplete
 	}
 
@@ -242,6 +242,9 @@ func (n *member) trackReferences(count int64) {
 		return
 	}
 
+	// The references of deleted objects stay for a day, and can then vanish as soon as the node starts. Their blocks go
+	// within minutes, so the minimum relies on no more references than there are blocks.
+	count := int64(min(size.BlockReferences, size.Blocks))
 	recent := max(count, n.lastCount)
 	n.lastCount = count
 	if !isAboutHalf(n.MinBlockReferences, recent) {

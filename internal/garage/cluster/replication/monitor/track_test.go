@@ -28,6 +28,8 @@ type fixture struct {
 	snap observe.Snapshot
 	now  time.Time
 	rows map[string]int64
+	// tombstones is the number of further references on each node, whose blocks are deleted.
+	tombstones int64
 	// forgotten has the nodes whose database lacks the newest block.
 	forgotten string
 }
@@ -62,9 +64,9 @@ func newFixture(factor int32) *fixture {
 func (f *fixture) observe() {
 	f.load(f.snap)
 	for _, n := range f.members {
-		n.references = fact.Unknown[int64]("failed")
+		n.size = fact.Unknown[observe.Size]("failed")
 		if f.rows[n.node.Name()] >= 0 {
-			n.references = fact.Known(f.rows[n.node.Name()])
+			n.size = fact.Known(sizeOf(f.rows[n.node.Name()], f.tombstones))
 		}
 	}
 	f.track(f.snap, f.now)
@@ -73,6 +75,10 @@ func (f *fixture) observe() {
 	for _, node := range f.snap.Nodes {
 		node.GarageNode.Status.Replication = result.Nodes[node.Name()]
 	}
+}
+
+func sizeOf(blocks, tombstones int64) observe.Size {
+	return observe.Size{BlockReferences: uint64(blocks + tombstones), Blocks: uint64(blocks)}
 }
 
 // edit changes the responses of the nodes with these one-letter names.
@@ -342,13 +348,26 @@ func TestBlockErrorsAndSilenceEndTheReassurance(t *testing.T) {
 	g.Expect(f.result(f.snap, wait.Wait{}).Condition.Status).To(gomega.Equal(metav1.ConditionUnknown))
 }
 
+func TestCollectedTombstonesPutNoDatabaseInDoubt(t *testing.T) {
+	g := gomega.NewWithT(t)
+	f := newFixture(3)
+	f.tombstones = 10_000
+	f.observe()
+
+	f.tombstones = 0
+	f.restart("abc", 100)
+	f.observe()
+	f.checkDisks("newest")
+	g.Expect(f.names((*member).inDoubt)).To(gomega.BeEmpty())
+}
+
 func TestReferenceFloorChangesRarely(t *testing.T) {
 	var (
 		n   member
 		got []int64
 	)
 	for _, count := range []int64{1, 1, 100, 200, 75, 75, 74, 74, 149, 0, 0} {
-		n.trackReferences(count)
+		n.trackReferences(sizeOf(count, 0))
 		got = append(got, n.MinBlockReferences)
 	}
 	gomega.NewWithT(t).Expect(got).To(gomega.Equal([]int64{1, 1, 50, 50, 50, 50, 50, 37, 75, 75, 0}))

@@ -16,6 +16,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
+// steadyReadings is how often in a row a backlog must have shrunk to count as an advance. Ordinary writes and deletions
+// also raise and lower a queue, but leave its workers idle most of the time.
+const steadyReadings = 3
+
 // A Sampler reads the workers of one cluster while an operation waits for long work. The zero value is ready to use.
 type Sampler struct {
 	readAt time.Time
@@ -40,9 +44,11 @@ type nodeWork struct {
 	name string
 	// canRestart is true if the node has a Pod whose data outlives it.
 	canRestart bool
+	// shrinking counts the consecutive readings in which the resync workers were busy and their queue was shorter.
+	shrinking int
 
 	partitions, repairs, repaired, scrubbed, queued, unindexed int64
-	isScrubbing, hasErrors                                     bool
+	isScrubbing, isResyncing, hasErrors                        bool
 }
 
 // Read queries every node, at most once a minute. syncRound identifies the operator's last request for a table sync.
@@ -65,6 +71,7 @@ func (s *Sampler) Read(ctx context.Context, env step.Env, snap observe.Snapshot,
 	for i, node := range nodes {
 		reading.add(node.Name(), keepsData(node), workers[i])
 	}
+	reading.compare(s.last)
 
 	s.readAt = now
 	s.last = reading
@@ -102,6 +109,9 @@ func (r *Reading) add(name string, canRestart bool, workers []adminapi.Worker) {
 	n := nodeWork{name: name, canRestart: canRestart}
 	n.queued = int64(adminapi.ResyncQueue(workers))
 	n.unindexed = int64(adminapi.UnindexedRows(workers))
+	n.isResyncing = slices.ContainsFunc(adminapi.ResyncWorkers(workers), func(w adminapi.Worker) bool {
+		return w.State != adminapi.WorkerIdle
+	})
 	n.hasErrors = adminapi.MayHaveBlockErrors(workers)
 	for _, w := range adminapi.SyncWorkers(workers) {
 		partitions, _ := w.QueueLength.Get()
@@ -129,6 +139,16 @@ func (r *Reading) add(name string, canRestart bool, workers []adminapi.Worker) {
 	r.attempt += fmt.Sprint(" ", name, " ", newestRepair)
 }
 
+// compare finds the nodes that have worked off a part of their backlog since the previous reading.
+func (r *Reading) compare(previous Reading) {
+	for i, n := range r.nodes {
+		before := lists.FirstOrZero(previous.nodes, func(other nodeWork) bool { return other.name == n.name })
+		if n.isResyncing && n.queued < before.queued {
+			r.nodes[i].shrinking = before.shrinking + 1
+		}
+	}
+}
+
 // Measure adds the reading and its remedies to a wait for work that Garage's workers do. A scrub does not count,
 // because one can run for days beside that work.
 func (r Reading) Measure(w wait.Wait) wait.Wait {
@@ -143,8 +163,11 @@ func (r Reading) Measure(w wait.Wait) wait.Wait {
 	})
 	longestQueue := slices.Max(lists.Map(r.nodes, func(n nodeWork) int64 { return n.queued }))
 
+	// After a mass deletion or upload, a queue can need hours to get back below its lowest earlier length.
+	isClearingBacklog := slices.ContainsFunc(r.nodes, func(n nodeWork) bool { return n.shrinking >= steadyReadings })
+
 	// Table syncs and repairs fill the resync queues, so they come first.
-	return r.attach(w, slowest, slowest.position(), []int64{
+	left := []int64{
 		int64(r.Rows),
 		r.sum(func(n nodeWork) int64 { return n.partitions }),
 		r.sum(func(n nodeWork) int64 { return n.repairs }),
@@ -152,7 +175,8 @@ func (r Reading) Measure(w wait.Wait) wait.Wait {
 		longestQueue,
 		r.sum(func(n nodeWork) int64 { return n.queued }),
 		r.sum(func(n nodeWork) int64 { return n.unindexed }),
-	})
+	}
+	return r.attach(w, slowest, wait.Measure{Position: slowest.position(), Left: left, Active: isClearingBacklog})
 }
 
 // MeasureScrub is Measure for a wait for scrubs.
@@ -164,19 +188,22 @@ func (r Reading) MeasureScrub(w wait.Wait) wait.Wait {
 
 	slowest := slices.MinFunc(scrubbing, func(a, b nodeWork) int { return cmp.Compare(a.scrubbed, b.scrubbed) })
 	position := fmt.Sprintf("%.2f%% of its scrub", float64(slowest.scrubbed)/adminapi.PositionsPerPercent)
-	w = r.attach(w, slowest, position,
-		[]int64{int64(len(scrubbing)), -r.sum(func(n nodeWork) int64 { return n.scrubbed })})
+	left := []int64{int64(len(scrubbing)), -r.sum(func(n nodeWork) int64 { return n.scrubbed })}
+	w = r.attach(w, slowest, wait.Measure{Position: position, Left: left})
 	resume := r.advisor.Garage("If the scrub is paused, resume it", slowest.name, "repair", "--yes", "scrub", "resume")
 	w.Remedies = slices.Insert(w.Remedies, 0, resume)
 	return w
 }
 
-func (r Reading) attach(w wait.Wait, slowest nodeWork, position string, left []int64) wait.Wait {
+func (r Reading) attach(w wait.Wait, slowest nodeWork, m wait.Measure) wait.Wait {
 	w.Remedies = slices.Concat(r.remedies(slowest), w.Remedies)
 	if r.isStale {
 		return w
 	}
-	return w.Measuring(wait.Measure{Item: slowest.name, Position: position, Left: left, Attempt: r.attempt})
+
+	m.Item = slowest.name
+	m.Attempt = r.attempt
+	return w.Measuring(m)
 }
 
 func (r Reading) sum(amount func(nodeWork) int64) (total int64) {

@@ -54,6 +54,15 @@ func TestWorkersShowWhetherWorkAdvances(t *testing.T) {
 		"a table sync fills it first": {node: func(m uint64) workers {
 			return busy(1000*min(m, 64)+9000-m, syncing(256-4*min(m, 64)))
 		}},
+		"a mass deletion adds a backlog": {node: func(m uint64) workers {
+			return busy(9000 + 500_000*min(m/20, 1) - 100*m)
+		}},
+		"the worker hangs after that": {
+			node: func(m uint64) workers { return busy(9000 + 500_000*min(m/20, 1) - 100*min(m, 40)) }, want: "50 b is at",
+		},
+		"clients keep up with the worker": {
+			node: func(m uint64) workers { return busy(9000 - 100*(m%steadyReadings)) }, want: "b is at",
+		},
 		"a worker hangs":          {node: func(m uint64) workers { return busy(9000 + m) }, want: "12 b is at 9003 queued"},
 		"it hangs beside a scrub": {node: func(m uint64) workers { return busy(9000, scrubbing(m)) }, want: "12 b is at"},
 		"a repair hangs": {
@@ -66,11 +75,15 @@ func TestWorkersShowWhetherWorkAdvances(t *testing.T) {
 		},
 	} {
 		var waits common.Waits
+		var previous Reading
 		got := ""
 		for minute := uint64(0); minute < 120 && got == ""; minute++ {
 			reading := Reading{advisor: layout.Advisor{Namespace: "ns", Pods: map[string]string{"b": "b-0"}}}
 			reading.add("a", true, busy(500+30*(minute%2)))
 			reading.add("b", true, c.node(minute))
+			reading.compare(previous)
+			previous = reading
+
 			w := reading.Measure(layout.GateBlocks.Closed("moving"))
 			if c.isScrub {
 				w = reading.MeasureScrub(layout.GateBlocks.Closed("scrubbing"))

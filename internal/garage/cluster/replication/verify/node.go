@@ -38,7 +38,7 @@ type NodeCheck struct {
 	longestQueue uint64
 	// failingSince is when the current errors began, or zero.
 	failingSince time.Time
-	// fewestErrors is the lowest number of failed blocks since then.
+	// fewestErrors is the lowest number of failed blocks since then, without the dangling ones.
 	fewestErrors int
 	// retriedBy is when Garage has retried the blocks that failed during the last pause.
 	retriedBy time.Time
@@ -78,7 +78,8 @@ func (n *NodeCheck) Advance(ctx context.Context, env step.Env, snap observe.Snap
 
 	now := env.Clock.Now()
 	c := caller{
-		admin: env.Admin, snap: snap, repair: adminapi.RepairBlocks, parts: blocksync.IgnoreParts, dangling: &n.dangling,
+		admin: env.Admin, snap: snap, repair: adminapi.RepairBlocks,
+		situation: blocksync.WithoutLoss, dangling: &n.dangling,
 	}
 	member := c.query(ctx, id)
 	n.resume(member, now)
@@ -175,9 +176,11 @@ func (n *NodeCheck) observeQueue(m Member, workers []adminapi.Worker, now time.T
 
 // judgeErrors ends the check once its errors have lasted, and the node has checked the other blocks or cannot.
 func (n *NodeCheck) judgeErrors(m Member, workers []adminapi.Worker, now time.Time) Verdict {
-	if n.failingSince.IsZero() || m.FailedBlocks < n.fewestErrors { // retries that succeed are progress
+	// Retries that succeed are progress, and so are lookups that trace errors to interrupted uploads.
+	unexplained := m.FailedBlocks - m.DanglingBlocks
+	if n.failingSince.IsZero() || unexplained < n.fewestErrors {
 		n.failingSince = now
-		n.fewestErrors = m.FailedBlocks
+		n.fewestErrors = unexplained
 	}
 
 	verdict := n.failIfLasting(now, "Blocks fail to resync. Follow the runbook of GarageBlockResyncErrors")

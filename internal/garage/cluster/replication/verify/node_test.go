@@ -109,3 +109,24 @@ func TestDecliningErrorsAreNoDamage(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsThatAreStillBeingTracedAreNoDamage(t *testing.T) {
+	const failed = 1000
+	check := NodeCheck{repair: newRepair(Member{}, start)}
+	now := start
+
+	var got Verdict
+	for traced := 0; got.Result == "" && traced <= failed; traced += 8 {
+		workers := finished()
+		workers[1].QueueLength = fact.Known[uint64](failed)
+		member := Member{
+			Workers: fact.Known(workers), FailedBlocks: failed, DanglingBlocks: traced, MissingBlocks: failed - traced,
+		}
+		got = check.observe(member, now)
+		now = now.Add(10 * time.Second)
+	}
+
+	if got.Result != common.Verified {
+		t.Errorf("got %+v after %s", got, now.Sub(start))
+	}
+}
