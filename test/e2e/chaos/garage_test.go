@@ -57,6 +57,9 @@ func garageSystem() system {
 			f.UntilWritesProgress(r.load)
 			report := f.VerifyLoad(r.load)
 			f.ExpectReadThrough(report, uint64(r.spec.Replicas))
+			if !*faults && report.Whole.Count("objects expired") == 0 {
+				r.Errorf("no object has expired, although the rollout changed the date: %+v", report.Whole.Counts)
+			}
 			return report
 		},
 		replace: func(node string) []string {

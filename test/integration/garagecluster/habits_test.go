@@ -91,7 +91,7 @@ func TestHabitsOfApplicationsRaiseNoAlarm(t *testing.T) {
 		"objects overwritten", "objects deleted", "objects deleted in batches", "objects expired",
 		"multipart uploads aborted", "multipart uploads abandoned", "uploads cut off", "replies not awaited",
 	} {
-		l.Eventually(load.Counts).Should(gomega.HaveKeyWithValue(habit, gomega.BeNumerically(">", 0)))
+		l.Eventually(load.Count).WithArguments(habit).ShouldNot(gomega.BeZero(), habit)
 	}
 	load.Finish()
 }
@@ -101,14 +101,14 @@ func TestOnlyReplicaRestartsUnderTheHabitsOfApplications(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	l, load := startHabits(t, 1)
-	l.Eventually(load.Counts).Should(gomega.HaveKeyWithValue("objects deleted in batches", gomega.BeNumerically(">", 10)))
+	l.Eventually(load.Count).WithArguments("objects deleted in batches").Should(gomega.BeNumerically(">", 10))
 
 	l.edit(l.cluster, inTimeZone(tomorrow))
 	l.observeUntil("the node has caught up", func() bool {
 		l.expectNoAlarm()
 		return l.isReady() && l.fullyReplicated(l).Status == metav1.ConditionTrue
 	})
-	l.Expect(load.Counts()).To(gomega.HaveKeyWithValue("objects expired", gomega.BeNumerically(">", 0)))
+	l.Expect(load.Count("objects expired")).NotTo(gomega.BeZero())
 
 	l.requestVerification()
 	l.awaitVerification(common.Verified)
