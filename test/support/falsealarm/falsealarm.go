@@ -234,12 +234,17 @@ func (j *Judge) checkBudgets(ctx context.Context) (alarms []Alarm, err error) {
 		return nil, errors.New("the cluster has no PodDisruptionBudget")
 	}
 
+	servers, err := j.nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	generations := map[string]int64{}
 	for _, budget := range budgets.Items {
 		generations[budget.Name] = budget.Generation
 		before, isKnown := j.generations[budget.Name]
-		switch limit := budget.Spec.MaxUnavailable; {
-		case limit != nil && limit.String() == "0":
+		switch {
+		case isClosed(budget.Spec, len(servers)):
 			detail := fmt.Sprintf("%s allows no eviction in generation %d", budget.Name, budget.Generation)
 			alarms = append(alarms, Alarm{ClosedBudget, detail})
 		case isKnown && budget.Generation > before+1:
@@ -249,6 +254,14 @@ func (j *Judge) checkBudgets(ctx context.Context) (alarms []Alarm, err error) {
 	}
 	j.generations = generations
 	return alarms, nil
+}
+
+// isClosed reports whether a budget allows no eviction. Garage's requires a minimum, and that of NATS a maximum.
+func isClosed(spec policyv1.PodDisruptionBudgetSpec, servers int) bool {
+	if spec.MinAvailable != nil {
+		return spec.MinAvailable.IntValue() >= servers
+	}
+	return spec.MaxUnavailable != nil && spec.MaxUnavailable.String() == "0"
 }
 
 // checkHealth returns what the status command objects to, or "".
