@@ -65,6 +65,7 @@ func TestSuspectedStreamsAreMarked(t *testing.T) {
 	}
 	full := make([]clusterv1beta1.DamagedStream, clusterv1beta1.MaxDamagedStreams)
 
-	g.Expect(suspectedIDs([]clusterv1beta1.DamagedStream{orders})).To(gomega.ConsistOf(task.StreamID("orders", time.Unix(1, 0))))
+	g.Expect(suspectedIDs([]clusterv1beta1.DamagedStream{orders})).
+		To(gomega.ConsistOf(task.StreamID("orders", time.Unix(1, 0))))
 	g.Expect(suspectedIDs(full)).To(gomega.ConsistOf(task.Any))
 }

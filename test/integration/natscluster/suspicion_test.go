@@ -138,9 +138,10 @@ func (l *disks) dropBlock(server, stream string, block int) {
 // untilSuspected returns the only entry once all its replicas have been scanned.
 func (l *disks) untilSuspected(lacking ...string) v1beta1.DamagedStream {
 	l.Helper()
-	l.Eventually(func() any { return l.cluster("demo").Status.SuspectedStreams }).Should(gomega.HaveExactElements(gomega.And(
-		gomega.HaveField("Damaged", gomega.ConsistOf(lacking)),
-		gomega.HaveField("Examination", gomega.Not(gomega.BeEmpty())))))
+	l.Eventually(func() any { return l.cluster("demo").Status.SuspectedStreams }).
+		Should(gomega.HaveExactElements(gomega.And(
+			gomega.HaveField("Damaged", gomega.ConsistOf(lacking)),
+			gomega.HaveField("Examination", gomega.Not(gomega.BeEmpty())))))
 
 	cluster := l.cluster("demo")
 	l.Expect(cluster.Status.DamagedStreams).To(gomega.BeEmpty())

@@ -84,7 +84,11 @@ func (d Damage) Tolerates(cluster, account, stream string) bool {
 	})
 }
 
-func entryOf(listed []clusterv1beta1.DamagedStream, stream string, created v1beta1.Timestamp) clusterv1beta1.DamagedStream {
+func entryOf(
+	listed []clusterv1beta1.DamagedStream,
+	stream string,
+	created v1beta1.Timestamp,
+) clusterv1beta1.DamagedStream {
 	return lists.FirstOrZero(listed, func(s clusterv1beta1.DamagedStream) bool {
 		return s.Stream == stream && slices.Contains(replicas.CreationTimes(s), string(created))
 	})

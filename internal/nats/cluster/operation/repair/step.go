@@ -65,7 +65,13 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	if removal.IsGivenUp(cluster, journal.Server) {
 		return a.abandon(ctx, snap)
 	}
-	if next := repairplan.WithoutEnded(journal, replicas.Entries(cluster.Status)); !equality.Semantic.DeepEqual(next, journal) {
+	if next := repairplan.WithoutEnded(
+		journal,
+		replicas.Entries(cluster.Status),
+	); !equality.Semantic.DeepEqual(
+		next,
+		journal,
+	) {
 		return a.shorten(ctx, snap, next)
 	}
 	if int(journal.Restarts) >= len(repairplan.Steps(journal)) {
@@ -196,7 +202,11 @@ func (a Actor) abandon(ctx context.Context, snap observe.Snapshot) (*Result, out
 }
 
 // shorten replaces the journal of a repair after some of its damage has ended by itself. next may be nil.
-func (a Actor) shorten(ctx context.Context, snap observe.Snapshot, next *v1beta1.RepairStatus) (*Result, outcome.Outcome) {
+func (a Actor) shorten(
+	ctx context.Context,
+	snap observe.Snapshot,
+	next *v1beta1.RepairStatus,
+) (*Result, outcome.Outcome) {
 	server := snap.Cluster.Status.Repair.Server
 	if err := a.Journal(ctx, next); err != nil {
 		return nil, step.Fail(snap.Cluster, err)

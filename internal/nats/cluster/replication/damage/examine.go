@@ -86,7 +86,10 @@ func Conclude(
 	previous := d
 	isClustered := len(snap.Known()) > 1 // a standalone server carries out no repair
 	d.Scans = limitRepeats(scanResults(d, evidence, isClustered), outdatedScans(snap, d), evidence)
-	d.Examination = Occasion(snap, v1beta1.DamagedStream{GroupReference: d.GroupReference}) // the new scans can be outdated
+	d.Examination = Occasion(
+		snap,
+		v1beta1.DamagedStream{GroupReference: d.GroupReference},
+	) // the new scans can be outdated
 	if hasCorruptReplica(d) || (evidence.IsComplete() && evidence.HasHole()) {
 		d.Suspected = nil
 	}

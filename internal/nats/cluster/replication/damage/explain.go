@@ -55,7 +55,10 @@ func (t tolerances) listed() []v1beta1.ToleratedDifference {
 
 // toleranceFor returns the tolerance for the present difference between the replicas.
 func toleranceFor(g replicas.Group) replicas.Tolerance {
-	hasGaps := slices.ContainsFunc(g.Current(), func(r replicas.Replica) bool { return r.Rules.LeaveGaps || r.Gaps.Max > 0 })
+	hasGaps := slices.ContainsFunc(
+		g.Current(),
+		func(r replicas.Replica) bool { return r.Rules.LeaveGaps || r.Gaps.Max > 0 },
+	)
 	return replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: hasGaps}
 }
 
@@ -78,7 +81,8 @@ type history struct {
 	// position is that of the previous observation, and differed is true if that had a finding.
 	position position
 	differed bool
-	// unseen has the difference that a change could have left unnoticed, in each of the two intervals before a finding.
+	// unseen has the difference that an unseen change can have left by the observation that began a finding, and by the
+	// one before, in which load can have hidden it.
 	unseen [2]replicas.Tolerance
 }
 
@@ -174,10 +178,11 @@ func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
 	wasTrimmed := h.position.first > max(before.first, 1)
 
 	var unseen replicas.Tolerance
-	if !before.at.IsZero() && (isNew || wasTrimmed) {
+	if !before.at.IsZero() && (isNew || wasTrimmed) && !g.HasEqualReplies() {
 		published := float64(h.position.last - min(before.last, h.position.last))
 		share := raceTime.Seconds() / max(now.Sub(before.at), raceTime).Seconds()
-		unseen = replicas.Tolerance{Messages: uint64(published*share) + inFlight, Gaps: isNew && mayHaveLeftGaps(g)}
+		unseen.Messages = min(uint64(published*share), g.Spread()) + inFlight
+		unseen.Gaps = isNew && mayHaveLeftGaps(g)
 	}
 	if !h.differed {
 		h.unseen = [2]replicas.Tolerance{h.unseen[1], unseen}
@@ -195,9 +200,7 @@ func (h *history) explainUnseen(g replicas.Group) (tolerance replicas.Tolerance,
 		return replicas.Tolerance{}, false
 	}
 
-	limit := h.unseen[0].Join(h.unseen[1])
-	limit.Messages = min(limit.Messages, toleranceFor(g).Messages)
-	g.Tolerance = g.Tolerance.Join(limit)
+	g.Tolerance = g.Tolerance.Join(h.unseen[0]).Join(h.unseen[1])
 	return g.Tolerance, g.Compare().Reason == ""
 }
 

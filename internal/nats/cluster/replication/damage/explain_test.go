@@ -25,6 +25,8 @@ type timeline struct {
 	leader  string
 	rules   replicas.Rules
 	last    uint64
+	// blur is how many of the first messages each replica has deleted between its two replies.
+	blur    uint64
 	servers map[string]*stored
 	// result is that of the latest observation.
 	result Result
@@ -64,7 +66,8 @@ func (l *timeline) snapshot() observe.Snapshot {
 		meta := settled.Report{Raft: true, Leader: l.leader, Replicas: 3, AccountName: "shop", Members: members}
 		stream := meta
 		stream.Group = orders
-		stream.Contents = new(contents.Join(contents))
+		earlier := replicas.Sample(s.first-l.blur, l.last, contents.Messages.Max+l.blur)
+		stream.Contents = new(contents.Join(earlier))
 		answer := fact.Known(settled.Answer{
 			ServerFacts: settled.ServerFacts{ID: s.process}, JetStreamUp: true, Reports: []settled.Report{meta, stream},
 		})
@@ -316,6 +319,11 @@ func TestUnseenChangeExplainsOnlyAMomentOfTraffic(t *testing.T) {
 			l.leaveGaps(0, 1, 0)
 			observeNewStream(l)
 		}},
+		"a block after the first observation": {want: suspected, events: func(l *timeline) {
+			l.created = l.now
+			l.poll(time.Second)
+			l.trim(1, 200, 1)
+		}},
 		"a new bucket": {want: healthy, events: func(l *timeline) {
 			l.leaveGaps(100, 103, 100)
 			observeNewStream(l)
@@ -333,14 +341,14 @@ func TestUnseenChangeExplainsOnlyAMomentOfTraffic(t *testing.T) {
 		}},
 		"load hides that at first": {want: healthy, events: func(l *timeline) {
 			l.settle()
-			l.trim(500, 500, 500)
-			publishForAnInterval(l)
 			l.trim(500, 520, 500)
+			l.blur = 20
+			publishForAnInterval(l)
+			l.blur = 0
 		}},
 		"a later difference": {want: suspected, events: func(l *timeline) {
 			l.settle()
 			l.trim(500, 500, 500)
-			publishForAnInterval(l)
 			publishForAnInterval(l)
 			l.trim(500, 501, 500)
 		}},

@@ -86,7 +86,8 @@ func checkFullerLeads(cluster *v1beta1.NatsCluster, verdict settled.Verdict, ser
 		fuller := lists.Filter(d.Intact, func(name string) bool { return g.On(name).State == replicas.Current })
 		if len(fuller) > 0 && slices.Contains(d.Damaged, g.Leader) {
 			return repairplan.GateLeader.Closed("a new replica would copy " + g.Leader + ", which may lack messages of " + g.Title).
-				With(StepDown(d.GroupReference, fuller[0])).With(SuspicionRemedies(cluster, d)...)
+				With(StepDown(d.GroupReference, fuller[0])).
+				With(SuspicionRemedies(cluster, d)...)
 		}
 	}
 	return wait.Wait{}
