@@ -82,6 +82,9 @@ func (a *app) importNACK(objects []*unstructured.Unstructured, options nack.Opti
 	for _, omitted := range result.Omitted {
 		fmt.Fprintln(a.ErrOut, "Not converted:", view.Printable(omitted))
 	}
+	if len(result.Manifests) > 0 {
+		a.warn(markerWarning)
+	}
 	if len(result.Omitted) > 0 {
 		a.answerNo()
 	}

@@ -95,7 +95,9 @@ func (a *app) exportCommand() *cobra.Command {
 		Short:   "Print manifests that adopt existing streams, consumers and buckets",
 		Long: `Print manifests for the streams, durable consumers, key-value buckets and object stores in the account of a
 NatsConnection, or for the buckets of a GarageCluster. Applying them adopts the objects with their current settings.
-Deleting them keeps the data. With --all, an existing JetStream resource is printed as it is, including its policies.`,
+Deleting them keeps the data. With --all, an existing JetStream resource is printed as it is, including its policies.
+
+An application that creates an adopted stream, bucket or consumer itself fails at its next start. See release.`,
 		Example: `  kubectl holdfast export natsconnection/demo > streams.yaml
   kubectl holdfast export garagecluster/garage | kubectl apply -f -`,
 		ValidArgsFunction: a.complete(namesOf(
@@ -117,6 +119,8 @@ Deleting them keeps the data. With --all, an existing JetStream resource is prin
 			}
 			if len(exporter.Manifests) == 0 {
 				a.warn("found nothing to export")
+			} else if kind == "natsconnection" {
+				a.warn(markerWarning)
 			}
 			return a.printManifests(exporter.Manifests)
 		}),

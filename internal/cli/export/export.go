@@ -1,5 +1,5 @@
 // Package export builds manifests that adopt the streams, consumers and buckets of a running server. Applying them
-// changes nothing. A manifest that adopts has deletionPolicy Retain, so deleting it again deletes no data.
+// only adds a marker. A manifest that adopts has deletionPolicy Retain, so deleting it again deletes no data.
 package export
 
 import (

@@ -17,7 +17,10 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/managed"
 )
+
+const released = "it was handed back to its application"
 
 // JetStream exports the account of a NatsConnection.
 func (e *Exporter) JetStream(ctx context.Context, name string) error {
@@ -42,7 +45,9 @@ func (e *Exporter) JetStream(ctx context.Context, name string) error {
 		if strings.HasPrefix(stream.Name(), "$MQTT_") {
 			return nil // internal to the server
 		}
-		if !e.addManaged("stream "+stream.Name(), stream, owners) {
+		if managed.IsReleased(connection, managed.Path(stream.Name())) {
+			e.Skip("stream "+stream.Name(), released)
+		} else if !e.addManaged("stream "+stream.Name(), stream, owners) {
 			e.addStream(ref, stream.Name(), stream.Config)
 		}
 
@@ -54,6 +59,8 @@ func (e *Exporter) JetStream(ctx context.Context, name string) error {
 				e.Skip(what, "it is not durable")
 			case consumer.Config["sourcing"] == true:
 				e.Skip(what, "the server manages it for a mirror or source")
+			case managed.IsReleased(connection, managed.PathOf(stream.Name(), consumer.Name())):
+				e.Skip(what, released)
 			default:
 				if !e.addManaged(what, consumer, owners) {
 					e.addConsumer(ref, stream.Name(), consumer.Name(), consumer.Config)

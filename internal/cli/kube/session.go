@@ -37,6 +37,9 @@ const (
 	requestBurst      = 300
 )
 
+// Lasting is the field manager of an annotation that must stay. Flux removes those that kubectl has set.
+const Lasting = client.FieldOwner("flux-client-side-apply")
+
 // Scheme has the built-in kinds and Holdfast's.
 var Scheme = func() *runtime.Scheme {
 	scheme := runtime.NewScheme()

@@ -199,6 +199,7 @@ var colors = map[preview.Action]view.Color{
 	preview.Wait:      view.Yellow,
 	preview.Unknown:   view.Yellow,
 	preview.Skipped:   view.Cyan,
+	preview.Caution:   view.Yellow,
 	preview.Keep:      view.Yellow,
 	preview.Migrate:   view.Red,
 	preview.Blocked:   view.Red,

@@ -128,9 +128,6 @@ func (r *Recovery) createPrerequisites(ctx context.Context, schedule *v1alpha1.H
 // manager is the field manager of kubectl apply, from which Flux and later applies take over.
 const manager = client.FieldOwner("kubectl")
 
-// lasting is a field manager whose edits Flux keeps.
-const lasting = client.FieldOwner("flux-client-side-apply")
-
 // apply applies the manifests of the stages, in order.
 func (r *Recovery) apply(ctx context.Context, stages ...stage) error {
 	for _, stage := range stages {
@@ -152,7 +149,7 @@ func (r *Recovery) applyManifest(ctx context.Context, manifest *unstructured.Uns
 	live := manifest.DeepCopy()
 	if stageOf(manifest) == finished { // GitOps would otherwise create it, and it would run again
 		live.SetAnnotations(map[string]string{v1alpha1.AnnotationRanAs: r.Previous})
-		return client.IgnoreAlreadyExists(r.Session.Create(ctx, live, lasting))
+		return client.IgnoreAlreadyExists(r.Session.Create(ctx, live, kube.Lasting))
 	}
 
 	err := r.Session.Apply(ctx, client.ApplyConfigurationFromUnstructured(live), manager, client.ForceOwnership)
@@ -167,7 +164,7 @@ func (r *Recovery) applyManifest(ctx context.Context, manifest *unstructured.Uns
 
 	previous := union(r.Previous, consent.Value(live, owner.AnnotationPreviousCluster))
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, owner.AnnotationPreviousCluster, previous)
-	return r.Session.Patch(ctx, live, client.RawPatch(types.MergePatchType, patch), lasting)
+	return r.Session.Patch(ctx, live, client.RawPatch(types.MergePatchType, patch), kube.Lasting)
 }
 
 // startServers applies the resources, and waits until none makes progress. The restore reports those that it lacks.

@@ -42,6 +42,9 @@ func Preview(
 			key.Status.AccessKeyID = id
 			key.Status.RotationRevision = marker.OfKey(own[i]).Revision
 			steps.Add(preview.Adopt, "an earlier GarageKey with this name left key "+id, key.Name)
+		} else if key.Spec.ImportKey != nil {
+			steps.Note(preview.Caution, "If Garage already has this key, it is renamed. Its credentials keep working, but a "+
+				"script that looks it up by name must use its ID.")
 		}
 	}
 

@@ -30,6 +30,9 @@ const (
 	Discard   Action = "Discard"
 )
 
+// Caution is no action of the operator. It names a consequence for clients, or for what the user may do next.
+const Caution Action = "Caution"
+
 // Actions that delay or prevent the change, or its prediction.
 const (
 	Keep     Action = "Keep"
@@ -98,7 +101,7 @@ func (s Steps) Despite(before Steps) Steps {
 			return old.Action == step.Action && old.Reason == step.Reason && slices.Equal(old.Targets, step.Targets)
 		})
 	}
-	passive := []Action{None, Keep, Wait, Blocked, Rejected, Unknown, Skipped}
+	passive := []Action{None, Caution, Keep, Wait, Blocked, Rejected, Unknown, Skipped}
 	isNewAction := func(step Step) bool { return !isOld(step) && !slices.Contains(passive, step.Action) }
 	if !slices.ContainsFunc(s, isNewAction) {
 		return s

@@ -304,6 +304,24 @@ func TestKeySecretAndSettings(t *testing.T) {
 	f.Expect(f.secret("token")).To(gomega.HaveLen(1))
 }
 
+// An application requests CreateBucket at every start, with a key that a script has created.
+func TestAdoptionChangesOnlyTheNameOfAKey(t *testing.T) {
+	t.Parallel()
+	f := startHandle(t, 0)
+	bucket, err := realgarage.NewBucket(t.Context(), f.server, "photos")
+	f.Must(err)
+	app := s3Client{bucket, f}
+	createBucket := func() error { return app.put("", "") }
+	f.Expect(createBucket()).To(failWith("BucketAlreadyOwnedByYou"))
+
+	f.ready(bucketKind, "photos", "bucketId: %s", f.observed("photos").ID)
+	f.ready(keyKind, "app", inlineKey, bucket.AccessKey, bucket.SecretKey)
+	f.Expect(createBucket()).To(failWith("BucketAlreadyOwnedByYou"))
+	f.Must(app.write())
+	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.ContainElement(gomega.And(
+		gomega.HaveField("ID", bucket.AccessKey), gomega.HaveField("Name", gomega.ContainSubstring(" [holdfast ")))))
+}
+
 func TestKeyImport(t *testing.T) {
 	t.Parallel()
 	f := startHandle(t, 0)

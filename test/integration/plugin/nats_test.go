@@ -128,7 +128,7 @@ func TestInspectsAndExportsNATS(t *testing.T) {
 	// The plugin resolves Service names itself. In this test, the controller needs the Pod's IP.
 	f.Must(f.apply(manifest("NatsConnection", "demo", `servers: ["nats://demo.`+f.Namespace+`.svc:4222"]`)))
 	exported := f.expect("export natsconnection/demo", 0, "maxMsgs: 77", "maxDeliver: 5", "history: 3").stdout
-	f.plan(exported, "Adopt")
+	f.plan(exported, "Adopt Caution")
 	f.plan(manifest("NatsStream", "new-orders", "connectionRef: {name: demo}"), "Blocked")
 	f.Must(f.apply(manifest("NatsConnection", "demo", `servers: ["nats://`+f.kubelet.Addr("demo-0-0")+`:4222"]`) +
 		exported))

@@ -17,6 +17,12 @@ const (
 	//   - On: NatsStream, NatsKeyValue
 	//   - Value: The value that the status gives, or in the same edit the name of an unreachable or external origin
 	AnnotationAcceptMirrorLag = "jetstream.nats.mikluko.io/accept-mirror-lag"
+	// AnnotationReleased lists the streams and consumers that no resource may create, mark, change or delete through a
+	// NatsConnection. `kubectl holdfast release` sets it, and also removes their markers.
+	//   - On: NatsConnection
+	//   - Value: Names on the server, as `STREAM` or `STREAM/CONSUMER`, separated by spaces
+	//   - Cancel: Remove the name
+	AnnotationReleased = "jetstream.nats.mikluko.io/released"
 	// AnnotationHadMessages is set by the controller, to status.server.created, once a stream has stored a message. It
 	// keeps loss detection working after a restore that drops the status.
 	AnnotationHadMessages = "jetstream.nats.mikluko.io/had-messages"
@@ -66,6 +72,8 @@ const (
 	ReasonDataLossSuspected = "DataLossSuspected"
 	// ReasonWouldDiscard means that the change would discard data without consent.
 	ReasonWouldDiscard = "WouldDiscard"
+	// ReasonReleased means that the server object was handed back to its application. See AnnotationReleased.
+	ReasonReleased = "Released"
 	// ReasonDisplaced means that a copy of the resource in another Kubernetes cluster has taken the object.
 	ReasonDisplaced = "Displaced"
 	// ReasonConflict means that the configuration conflicts with another stream or consumer.

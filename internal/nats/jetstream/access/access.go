@@ -123,7 +123,7 @@ func IsMomentary(err error) bool {
 func (c Connector) MayAbandon(ctx context.Context, namespace string, cause error) bool {
 	switch resource.ReasonOf(cause) {
 	case v1beta1.ReasonConnectionNotFound, v1beta1.ReasonStreamNotFound, v1beta1.ReasonReferenceNotPermitted,
-		v1beta1.ReasonRejected, v1beta1.ReasonWouldDiscard:
+		v1beta1.ReasonRejected, v1beta1.ReasonWouldDiscard, v1beta1.ReasonReleased:
 		return true
 	}
 	if IsMomentary(cause) {

@@ -39,6 +39,14 @@ func (c Config) Owner() Marker {
 	return marker
 }
 
+// IsMarked reports whether c has any part of a marker.
+func (c Config) IsMarked() bool { return !Same(c, c.Unmarked(), "metadata") }
+
+// Unmarked returns a copy of c without the marker.
+func (c Config) Unmarked() Config {
+	return c.With(Config{"metadata": c.metadataWithout(serverPrefix, markerPrefix)})
+}
+
 // OwnedBy returns a copy of c with the given marker. It drops every other key with the marker's prefix, so a spec
 // cannot set one.
 func (c Config) OwnedBy(marker Marker) Config {

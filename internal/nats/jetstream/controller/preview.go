@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -89,8 +90,23 @@ func (s *session) preview(ctx context.Context) (steps preview.Steps, err error) 
 		}
 	}
 
+	if state.Current == nil || !state.Current.Config.IsMarked() {
+		steps.Note(preview.Caution, s.markerWarning())
+	}
+
 	steps.Discard(next.Cause, next.Loss)
 	return steps, nil
+}
+
+// markerWarning says what the ownership marker changes for clients.
+func (s *session) markerWarning() string {
+	code := "10058"
+	if s.IsConsumer() {
+		code = "10148"
+	}
+	return fmt.Sprintf("An application that creates this %s itself will get error %s, because of the ownership marker. "+
+		"To hand it back: kubectl holdfast release %s/%s -n %s",
+		s.Noun, code, strings.ToLower(s.Kind()), s.key.Name, s.key.Namespace)
 }
 
 // promotionWarning returns the warning for an update that removes a mirror, or "".

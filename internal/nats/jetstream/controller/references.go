@@ -52,12 +52,33 @@ func (s *session) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkNotReleased(ctx); err != nil {
+		return err
+	}
 
 	lane := fairqueue.Lane{Group: ref.NamespaceFrom(s.key.Namespace), Name: ref.Name, Tenant: s.key.Namespace}
 	if entered := s.queue.Enter(reconcile.Request{NamespacedName: s.key}, lane); !entered {
 		return resource.Skip(0, "waiting for other reconciles on this connection")
 	}
 	return nil
+}
+
+// checkNotReleased returns a problem if the server object was handed back to its application.
+func (s *session) checkNotReleased(ctx context.Context) error {
+	connection := &natsv1beta1.NatsConnection{}
+	if err := s.access.Client.Get(ctx, s.connection, connection); err != nil {
+		return err
+	}
+
+	path := managed.PathOf(s.api.Stream, s.Spec.ServerName())
+	if !managed.IsReleased(connection, path) {
+		return nil
+	}
+
+	return resource.Stalled(v1beta1.ReasonReleased, "The %s was handed back to its application.", s.Title()).With(
+		wait.Do("Remove this resource from Git, and delete it. That deletes nothing on the server"),
+		wait.Do("Or manage it again", "kubectl", "holdfast", "release", "natsconnection/"+connection.Name, string(path),
+			"-n", connection.Namespace, "--cancel"))
 }
 
 // resolveStream returns the name of a consumer's stream, and the connection to use.
@@ -97,11 +118,11 @@ func streamNotReady(stream *v1beta1.NatsStream) error {
 
 // wasUsable reports whether the last reconcile of a stream found it working. A stream whose update is blocked still
 // counts. Its consumers must not wait, because an Interest stream drops messages while a consumer is missing, and
-// because the stream's update may itself be waiting for the update of a consumer.
+// because the stream's update may itself be waiting for the update of a consumer. A released stream counts too.
 func wasUsable(stream managed.Resource) bool {
 	reason := stream.Ready().Reason
 	waits := reason == v1beta1.ReasonConflict || reason == v1beta1.ReasonUnsupportedByServer
-	return stream.WasApplied() || reason == v1beta1.ReasonWouldDiscard ||
+	return stream.WasApplied() || reason == v1beta1.ReasonWouldDiscard || reason == v1beta1.ReasonReleased ||
 		waits && stream.Status.Ownership.UID == stream.UID()
 }
 

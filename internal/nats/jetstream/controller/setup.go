@@ -179,6 +179,9 @@ func indexKeys(object client.Object) []string {
 	if r.Stream != "" {
 		keys = append(keys, serverKey(r, r.Stream))
 	}
+	if r.StreamRef.Name != "" {
+		keys = append(keys, "consumer/"+r.Spec.Name)
+	}
 	return keys
 }
 
@@ -188,12 +191,17 @@ func serverKey(r managed.Resource, stream string) string {
 }
 
 // dependents returns the resources that depend on a NatsConnection, a grant, a stream or a bucket. A consumer with
-// an inherited connection is reached through its NatsStream, or by its next resync.
+// an inherited connection is reached through its NatsStream, by its release, or by its next resync.
 func (r *reconciler) dependents(ctx context.Context, object client.Object) (all []reconcile.Request) {
 	keys := []string{"grant/" + object.GetNamespace()}
 	switch object.(type) {
 	case *natsv1beta1.NatsConnection:
 		keys = []string{"connection/" + client.ObjectKeyFromObject(object).String()}
+		for _, path := range managed.Released(object) {
+			if parent, name := path.Split(); parent != "" {
+				keys = append(keys, "consumer/"+name)
+			}
+		}
 	case *v1beta1.NatsStream, *v1beta1.NatsKeyValue, *v1beta1.NatsObjectStore:
 		stream := managed.View(object)
 		keys = []string{"stream/" + client.ObjectKeyFromObject(object).String(), serverKey(stream, stream.Spec.ServerName())}
