@@ -1687,6 +1687,19 @@ spec:
                     - message: set exactly one of secretRef and certManager
                       rule: has(self.secretRef) != has(self.certManager)
                 type: object
+              maintenance:
+                description: |-
+                  maintenance suspends changes to the servers and their automatic recovery, so that you can stop them by hand. The
+                  controller still updates status, revokes access, renews certificates and handles deletion. A suspension cannot
+                  begin during a repair, removal or replacement.
+                minProperties: 1
+                properties:
+                  suspended:
+                    description: |-
+                      suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
+                      Mutable.
+                    type: boolean
+                type: object
               maxPayload:
                 anyOf:
                 - type: integer
@@ -2134,6 +2147,49 @@ spec:
                     - message: set exactly one of secretRef and certManager
                       rule: has(self.secretRef) != has(self.certManager)
                 type: object
+              podDisruptionBudget:
+                description: |-
+                  podDisruptionBudget limits concurrent evictions. By default it allows one at a time, and protects the healthy
+                  JetStream servers while another is unhealthy. Setting minAvailable or maxUnavailable makes it a fixed budget.
+                  Mutable.
+                properties:
+                  enabled:
+                    default: true
+                    description: enabled creates a PodDisruptionBudget. Defaults to
+                      true. Mutable.
+                    type: boolean
+                  maxUnavailable:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: |-
+                      maxUnavailable is the number (1) or percentage (25%) of Pods that can be unavailable, as an alternative to
+                      minAvailable. Mutable.
+                    x-kubernetes-int-or-string: true
+                    maximum: 2147483647
+                    minimum: -2147483648
+                    x-kubernetes-validations:
+                    - message: must be a non-negative integer or a percentage such
+                        as 50%
+                      rule: 'type(self) == int ? self >= 0 : self.matches(''^([0-9]|[1-9][0-9]|100)%$'')'
+                  minAvailable:
+                    anyOf:
+                    - type: integer
+                    - type: string
+                    description: |-
+                      minAvailable is the number (2) or percentage (50%) of Pods that must stay available. Defaults to all but one in a
+                      cluster with several Pods. Mutable.
+                    x-kubernetes-int-or-string: true
+                    maximum: 2147483647
+                    minimum: -2147483648
+                    x-kubernetes-validations:
+                    - message: must be a non-negative integer or a percentage such
+                        as 50%
+                      rule: 'type(self) == int ? self >= 0 : self.matches(''^([0-9]|[1-9][0-9]|100)%$'')'
+                type: object
+                x-kubernetes-validations:
+                - message: minAvailable and maxUnavailable are mutually exclusive
+                  rule: '!(has(self.minAvailable) && has(self.maxUnavailable))'
               podTemplate:
                 description: podTemplate is merged into the generated Pod template.
                   Changing it restarts the servers one at a time.
@@ -3854,7 +3910,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 16
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -5375,6 +5431,16 @@ spec:
             ? has(oldSelf.spec.staticAuth) && has(oldSelf.spec.staticAuth.systemAccount)
             && self.spec.staticAuth.systemAccount == oldSelf.spec.staticAuth.systemAccount
             : !has(oldSelf.spec.staticAuth) || !has(oldSelf.spec.staticAuth.systemAccount))'
+        - fieldPath: .spec.maintenance
+          message: a cluster cannot be suspended during a repair, or while a server
+            is removed or replaced; finish or cancel it with the steps in status.waits,
+            and use podDisruptionBudget if a Pod must be evicted before that
+          reason: FieldValueForbidden
+          rule: '!(has(self.spec.maintenance) && has(self.spec.maintenance.suspended)
+            && self.spec.maintenance.suspended) || (has(oldSelf.spec.maintenance)
+            && has(oldSelf.spec.maintenance.suspended) && oldSelf.spec.maintenance.suspended)
+            || !has(oldSelf.status) || !has(oldSelf.status.repair) && (!has(oldSelf.status.removals)
+            || size(oldSelf.status.removals) == 0)'
     served: true
     storage: true
     subresources:

@@ -1336,7 +1336,7 @@ spec:
                         - type: string
                         description: |-
                           minAvailable is the number (2) or percentage (50%) of Pods that must stay available. Defaults to all but one in a
-                          cluster with several nodes. Mutable.
+                          cluster with several Pods. Mutable.
                         x-kubernetes-int-or-string: true
                         maximum: 2147483647
                         minimum: -2147483648
@@ -1869,8 +1869,8 @@ spec:
                 type: object
               maintenance:
                 description: |-
-                  maintenance suspends changes to the cluster. The operator still updates status and handles deletion. Mutable,
-                  except during a drain.
+                  maintenance suspends changes to the cluster and its automatic recovery. The operator still updates status and
+                  handles deletion. A suspension cannot begin during a drain, a metadata repair or the recovery from a loss.
                 minProperties: 1
                 properties:
                   suspended:
@@ -5269,7 +5269,7 @@ spec:
                         - type: string
                         description: |-
                           minAvailable is the number (2) or percentage (50%) of Pods that must stay available. Defaults to all but one in a
-                          cluster with several nodes. Mutable.
+                          cluster with several Pods. Mutable.
                         x-kubernetes-int-or-string: true
                         maximum: 2147483647
                         minimum: -2147483648
@@ -7754,6 +7754,15 @@ spec:
             == ''consistent'' && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c,
             c.type == ''StorageRolloutReady'' && c.status == ''True'') && has(oldSelf.status.health)
             && has(oldSelf.status.health.healthy) && oldSelf.status.health.healthy)'
+        - message: a cluster cannot be suspended during a metadata repair or the recovery
+            from a loss; finish it with the steps in status.waits, and use storage.podDisruptionBudget
+            if a Pod must be evicted before that
+          rule: '!(has(self.spec.maintenance) && has(self.spec.maintenance.suspended)
+            && self.spec.maintenance.suspended) || (has(oldSelf.spec.maintenance)
+            && has(oldSelf.spec.maintenance.suspended) && oldSelf.spec.maintenance.suspended)
+            || !has(oldSelf.status) || (!has(oldSelf.status.lostNodes) || oldSelf.status.lostNodes.all(n,
+            n.step == ''Completed'')) && (!has(oldSelf.status.conditions) || !oldSelf.status.conditions.exists(c,
+            c.reason in [''Recovering'', ''RepairingMetadata'']))'
     served: true
     storage: true
     subresources:

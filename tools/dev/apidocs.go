@@ -43,6 +43,8 @@ func tidyReference(page string) string {
 		"(#recreations)", "(waits.md#recreations-that-do-not-help)",
 		"(#automaticrecoveryspec)", "(kubectl-holdfast.md#automatic-recovery-fields)",
 		"(#automaticrecoverystatus)", "(kubectl-holdfast.md#automatic-recovery-fields)",
+		"(#maintenance)", "(kubectl-holdfast.md#maintenance-fields)",
+		"(#poddisruptionbudget)", "(kubectl-holdfast.md#maintenance-fields)",
 		// Keep the breaks between validation rules, and drop those that come from wrapped comments.
 		" <br />", "<br />", "<br />", " ",
 	).Replace(page)

@@ -5,6 +5,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 )
 
@@ -219,7 +220,7 @@ type GarageNodeSpec struct {
 	// its PVCs, change its role or worker settings, or start draining it. A drain in progress continues, and other
 	// nodes are not affected. Mutable.
 	// +optional
-	Maintenance v1beta2.Maintenance `json:"maintenance,omitzero"`
+	Maintenance common.Maintenance `json:"maintenance,omitzero"`
 }
 
 // Backing is the kind of workload that runs a node.

@@ -38,6 +38,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z][-a-z0-9]*$')",message="name must start with a letter and contain no dots, because it is used as a Service name"
 // +kubebuilder:validation:XValidation:rule="!(has(oldSelf.status) && has(oldSelf.status.storageDrain)) || self.spec.replication.consistencyMode == oldSelf.spec.replication.consistencyMode && (has(self.spec.network) && has(self.spec.network.rpcTimeout) ? self.spec.network.rpcTimeout : '5m') == (has(oldSelf.spec.network) && has(oldSelf.spec.network.rpcTimeout) ? oldSelf.spec.network.rpcTimeout : '5m') && (has(self.spec.storage) && has(self.spec.storage.layoutPolicy) ? self.spec.storage.layoutPolicy : self.spec.layoutPolicy) == (has(oldSelf.spec.storage) && has(oldSelf.spec.storage.layoutPolicy) ? oldSelf.spec.storage.layoutPolicy : oldSelf.spec.layoutPolicy) && (has(self.spec.remoteClusters) && has(self.spec.zone) && self.spec.remoteClusters.exists(r, r.zone != self.spec.zone)) == (has(oldSelf.spec.remoteClusters) && has(oldSelf.spec.zone) && oldSelf.spec.remoteClusters.exists(r, r.zone != oldSelf.spec.zone)) && (!(has(self.spec.maintenance) && has(self.spec.maintenance.suspended) && self.spec.maintenance.suspended) || (has(oldSelf.spec.maintenance) && has(oldSelf.spec.maintenance.suspended) && oldSelf.spec.maintenance.suspended))",message="during a drain, a cluster cannot be suspended, join or leave a federation, or change its consistencyMode, layoutPolicy or rpcTimeout; wait until status.storageDrain is cleared, or cancel the drain by restoring storage.replicas, by selecting the Node for its pool again, or by removing the garage.rajsingh.info/drain annotation"
 // +kubebuilder:validation:XValidation:rule="!has(self.spec.storage) || self.spec.storage.replicas >= oldSelf.spec.storage.replicas || !has(oldSelf.status) || !has(oldSelf.status.layoutVersion) || has(oldSelf.status.storageDrain) || has(oldSelf.status.readyMembership) && self.spec.storage.replicas >= oldSelf.status.readyMembership.replicas || (self.spec.replication.consistencyMode == 'consistent' && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c, c.type == 'StorageRolloutReady' && c.status == 'True') && has(oldSelf.status.health) && has(oldSelf.status.health.healthy) && oldSelf.status.health.healthy)",message="storage.replicas can decrease only when StorageRolloutReady is True, status.health.healthy is true and replication.consistencyMode is consistent, unless it returns to status.readyMembership.replicas"
+// +kubebuilder:validation:XValidation:rule="!(has(self.spec.maintenance) && has(self.spec.maintenance.suspended) && self.spec.maintenance.suspended) || (has(oldSelf.spec.maintenance) && has(oldSelf.spec.maintenance.suspended) && oldSelf.spec.maintenance.suspended) || !has(oldSelf.status) || (!has(oldSelf.status.lostNodes) || oldSelf.status.lostNodes.all(n, n.step == 'Completed')) && (!has(oldSelf.status.conditions) || !oldSelf.status.conditions.exists(c, c.reason in ['Recovering', 'RepairingMetadata']))",message="a cluster cannot be suspended during a metadata repair or the recovery from a loss; finish it with the steps in status.waits, and use storage.podDisruptionBudget if a Pod must be evicted before that"
 type GarageCluster struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata.
@@ -231,10 +232,10 @@ type GarageClusterSpec struct {
 	// +optional
 	Workers WorkersSpec `json:"workers,omitzero"`
 
-	// maintenance suspends changes to the cluster. The operator still updates status and handles deletion. Mutable,
-	// except during a drain.
+	// maintenance suspends changes to the cluster and its automatic recovery. The operator still updates status and
+	// handles deletion. A suspension cannot begin during a drain, a metadata repair or the recovery from a loss.
 	// +optional
-	Maintenance Maintenance `json:"maintenance,omitzero"`
+	Maintenance common.Maintenance `json:"maintenance,omitzero"`
 
 	// layoutManagement configures how the operator changes the layout.
 	// +optional

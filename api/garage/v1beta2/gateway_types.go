@@ -1,6 +1,10 @@
 package v1beta2
 
-import corev1 "k8s.io/api/core/v1"
+import (
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/holdfast-dev/holdfast/api/common"
+)
 
 // TierGateway is the LabelTier value of gateways.
 const TierGateway = "gateway"
@@ -64,7 +68,7 @@ type GatewaySpec struct {
 	ReadinessProbe *corev1.Probe `json:"readinessProbe,omitempty"`
 	// podDisruptionBudget limits concurrent evictions of gateways. By default it allows one at a time. Mutable.
 	// +optional
-	PodDisruptionBudget *PodDisruptionBudget `json:"podDisruptionBudget,omitempty"`
+	PodDisruptionBudget *common.PodDisruptionBudget `json:"podDisruptionBudget,omitempty"`
 	// rpcPublicAddr is the host:port that each gateway advertises, with {ordinal} replaced by its ordinal. Defaults to
 	// the Pod's address. Changing it restarts the gateways one at a time.
 	// +optional

@@ -93,15 +93,6 @@ type Logging struct {
 	Journald *bool `json:"journald,omitempty"`
 }
 
-// Maintenance suspends the operator's changes to a resource.
-// +kubebuilder:validation:MinProperties=1
-type Maintenance struct {
-	// suspended stops the operator from changing the resource, except to handle its deletion. Defaults to false.
-	// Mutable.
-	// +optional
-	Suspended *bool `json:"suspended,omitempty"`
-}
-
 // SecretKeyRef is a key of a Secret in the same namespace.
 type SecretKeyRef struct {
 	// name is the Secret's name.

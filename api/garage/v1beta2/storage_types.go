@@ -4,7 +4,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/holdfast-dev/holdfast/api/common"
 )
 
 // SnapshotsNever is the metadataAutoSnapshotInterval that disables automatic snapshots.
@@ -102,7 +103,7 @@ type StorageSpec struct {
 	// podDisruptionBudget limits concurrent evictions. By default it allows one at a time, and protects the healthy
 	// nodes while another is unhealthy. Setting minAvailable or maxUnavailable makes it a fixed budget. Mutable.
 	// +optional
-	PodDisruptionBudget *PodDisruptionBudget `json:"podDisruptionBudget,omitempty"`
+	PodDisruptionBudget *common.PodDisruptionBudget `json:"podDisruptionBudget,omitempty"`
 
 	// pvcRetentionPolicy selects whether the PVCs of removed nodes are kept or deleted. They are kept by default.
 	// Mutable.
@@ -285,25 +286,6 @@ type DataPath struct {
 	// +required
 	// +kubebuilder:validation:XValidation:rule="has(self.size)",message="volume.size is required"
 	Volume VolumeConfig `json:"volume,omitzero"`
-}
-
-// PodDisruptionBudget limits concurrent evictions of Garage Pods.
-// +kubebuilder:validation:XValidation:rule="!(has(self.minAvailable) && has(self.maxUnavailable))",message="minAvailable and maxUnavailable are mutually exclusive"
-type PodDisruptionBudget struct {
-	// enabled creates a PodDisruptionBudget. Defaults to true. Mutable.
-	// +optional
-	// +kubebuilder:default=true
-	Enabled *bool `json:"enabled,omitempty"`
-	// minAvailable is the number (2) or percentage (50%) of Pods that must stay available. Defaults to all but one in a
-	// cluster with several nodes. Mutable.
-	// +optional
-	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : self.matches('^([0-9]|[1-9][0-9]|100)%$')",message="must be a non-negative integer or a percentage such as 50%"
-	MinAvailable *intstr.IntOrString `json:"minAvailable,omitempty"`
-	// maxUnavailable is the number (1) or percentage (25%) of Pods that can be unavailable, as an alternative to
-	// minAvailable. Mutable.
-	// +optional
-	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 0 : self.matches('^([0-9]|[1-9][0-9]|100)%$')",message="must be a non-negative integer or a percentage such as 50%"
-	MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
 }
 
 // RetentionPolicy selects whether a PVC is kept or deleted.

@@ -14,8 +14,12 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	natscluster "github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
 )
@@ -74,11 +78,25 @@ func (c *Cluster) judgeBudget(budget string, allowed int, evicted []string) {
 	switch {
 	case allowed == 0:
 		c.add(Unsafe, fmt.Sprintf("PodDisruptionBudget %s allows no eviction now (see kubectl events -n %s)",
-			budget, c.Namespace), evicted...)
+			budget, c.Namespace)+c.wayOut(budget), evicted...)
 	case c.Kind != rookapi.ClusterKind.Kind: // after the first eviction, Rook opens the budget for the failure domain
 		c.add(Safe, fmt.Sprintf("PodDisruptionBudget %s allows %d at a time, so the drain ends only if the evicted "+
-			"Pods can start on other Nodes", budget, allowed), evicted...)
+			"Pods can start on other Nodes", budget, allowed)+c.wayOut(budget), evicted...)
 	}
+}
+
+// wayOut returns the sentences to append to a finding about a budget, or "" if the cluster's spec does not control it.
+func (c *Cluster) wayOut(budget string) string {
+	isGarage := c.Kind == v1beta2.KindGarageCluster
+	switch {
+	case c.Kind == natscluster.KindNatsCluster && budget == c.Name:
+		return ". " + pdb.WayOut("spec.podDisruptionBudget")
+	case isGarage && budget == render.BudgetName(c.Name):
+		return ". " + pdb.WayOut("spec.storage.podDisruptionBudget")
+	case isGarage && budget == render.GatewayName(c.Name):
+		return ". " + pdb.WayOut("spec.gateway.podDisruptionBudget")
+	}
+	return ""
 }
 
 func selectPods(budget *policyv1.PodDisruptionBudget, all []corev1.Pod) []corev1.Pod {

@@ -9,6 +9,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
 
@@ -52,6 +53,26 @@ func TestVerdictAgreesWithTheEvictionGate(t *testing.T) {
 		c.checkBudgets(budgets, all)
 		if got := decide("n", []Cluster{c}); got.Verdict != tc.want || !strings.Contains(fmt.Sprint(got), tc.message) {
 			t.Errorf("%s: got %+v, want %s with %q", name, got, tc.want, tc.message)
+		}
+	}
+}
+
+func TestRefusalNamesTheFieldOfItsBudget(t *testing.T) {
+	for _, tc := range []struct{ kind, budget, field string }{
+		{kind: "NatsCluster", budget: "demo", field: "spec.podDisruptionBudget"},
+		{kind: "GarageCluster", budget: render.BudgetName("demo"), field: "spec.storage.podDisruptionBudget"},
+		{kind: "GarageCluster", budget: render.GatewayName("demo"), field: "spec.gateway.podDisruptionBudget"},
+		{kind: "NatsCluster", budget: "of-the-user"},
+	} {
+		for allowed := range 2 {
+			c := Cluster{Kind: tc.kind, Name: "demo"}
+			c.judgeBudget(tc.budget, allowed, []string{"a", "b"})
+
+			message := c.Findings[0].Message
+			namesRisk := strings.Contains(message, "can cost the quorum")
+			if !strings.Contains(message, tc.field) || namesRisk != (tc.field != "") {
+				t.Errorf("budget %s: got %q, want a way out through %q", tc.budget, message, tc.field)
+			}
 		}
 	}
 }

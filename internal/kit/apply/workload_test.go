@@ -3,10 +3,14 @@
 package apply_test
 
 import (
+	"testing"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 )
 
 // statefulSet covers each merge and comparison case: pointers to zero and false, non-canonical quantities, empty
@@ -54,4 +58,39 @@ func (b *fixture) statefulSet() *appsv1.StatefulSet {
 			},
 		},
 	}}
+}
+
+func TestRestoredReplicasAreNoDrift(t *testing.T) {
+	for name, counts := range map[string][]int32{
+		"scaled to zero": {0},
+		// This is also the state after a crash between the two writes of RestoreReplicas.
+		"scaled back by hand": {0, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newFixture(t)
+			desired := b.statefulSet()
+			desired.Spec.Replicas = new(int32(1))
+			b.apply(desired, true)
+			if b.WasScaled(live(b, desired)) {
+				t.Fatal("a StatefulSet that no client has changed counts as scaled")
+			}
+
+			for _, count := range counts {
+				scale := func(set *appsv1.StatefulSet) { set.Spec.Replicas = &count }
+				_, err := apply.Patch(t.Context(), b.user, live(b, desired), scale)
+				b.must(err)
+			}
+
+			scaled := live(b, desired)
+			if !b.WasScaled(scaled) {
+				t.Fatal("the scaling was not noticed")
+			}
+
+			b.must(b.RestoreReplicas(t.Context(), scaled))
+			if got := *live(b, desired).Spec.Replicas; got != 1 {
+				t.Errorf("%d replicas, want 1", got)
+			}
+			b.expectNoOp(desired)
+		})
+	}
 }

@@ -42,6 +42,9 @@ type Input struct {
 	Status Status
 	// Permitted is true if the operator was installed with automatic recovery.
 	Permitted bool
+	// Suspended is true while the cluster is. Lost members are then only reported, and their grace period starts again
+	// afterwards.
+	Suspended bool
 	// Members must have every member that stores data, and may have Empty ones.
 	Members []Member
 	// Busy names the members whose replacement, removal or repair is requested or running, by anyone.
@@ -101,6 +104,10 @@ type Plan struct {
 
 // Decide returns the next status, and at most one request. It does not modify its input.
 func Decide(in Input) Plan {
+	if in.Suspended {
+		in.Spec.Enabled = false
+	}
+
 	needs := findNeeds(in)
 	actions, planned := followActions(in, needs)
 	plan := Plan{Status: Status{Actions: actions}}

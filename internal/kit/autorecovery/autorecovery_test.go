@@ -211,6 +211,20 @@ func TestGracePeriodStartsAgain(t *testing.T) {
 	}
 }
 
+func TestSuspensionOnlyReportsAndRestartsTheGracePeriod(t *testing.T) {
+	c := newCluster(t)
+	c.lose(1)
+	c.Expect(c.run(DefaultGracePeriod - time.Minute)).To(gomega.BeEmpty())
+
+	c.Suspended = true
+	c.Expect(c.run(24 * time.Hour)).To(gomega.BeEmpty())
+	c.Expect(c.gates()).To(gomega.Equal(GateNodeGone.Name))
+
+	c.Suspended = false
+	c.Expect(c.run(DefaultGracePeriod - time.Minute)).To(gomega.BeEmpty())
+	c.Expect(c.run(2 * time.Minute)).To(gomega.Equal("Replace m1"))
+}
+
 func TestRequestIsCountedAfterACrash(t *testing.T) {
 	c := newCluster(t)
 	c.Members[1].Damaged = "stream"

@@ -63,6 +63,13 @@ func Restrict(budget *policyv1.PodDisruptionBudget, label string, members []Memb
 	return true
 }
 
+// WayOut returns the sentences that tell a user how to get past a budget, and what that risks. field is the path of the
+// cluster's podDisruptionBudget setting.
+func WayOut(field string) string {
+	return "To evict anyway, set " + field + " to {enabled: false} or a fixed limit. To stop all Pods, set " +
+		"spec.maintenance.suspended and scale them to zero. Either can cost the quorum, and data that is only in a Pod"
+}
+
 // LagTolerance is how long a previously healthy member may lag before it counts as Impaired.
 const LagTolerance = 10 * time.Second
 

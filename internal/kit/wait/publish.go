@@ -40,14 +40,19 @@ const (
 func Publish(
 	object Object, previous common.Waits, now time.Time, waits []Wait, skipped func(operation string) bool,
 ) common.Waits {
+	history := previous
+	if endsSuspension(previous, waits) {
+		history = nil // the time that the user kept members down does not count against their start
+	}
+
 	var next common.Waits
 	for _, w := range merge(waits) {
 		entry := w.entry(object)
-		entry.Since = startOf(entry, previous, waits, now)
+		entry.Since = startOf(entry, history, waits, now)
 		if w.Gate.HasDeadline() {
 			entry.Deadline = new(metav1.NewTime(entry.Since.Add(w.Gate.Patience).Truncate(time.Second)))
 		}
-		entry.Progress = progressOf(w, entry, previous, waits, now)
+		entry.Progress = progressOf(w, entry, history, waits, now)
 		next = append(next, entry)
 	}
 
@@ -67,6 +72,11 @@ func Publish(
 	// The order must not depend on which operations were skipped.
 	slices.SortStableFunc(next, func(a, b common.Wait) int { return cmp.Compare(a.Operation, b.Operation) })
 	return next
+}
+
+func endsSuspension(previous common.Waits, current []Wait) bool {
+	isSuspended := slices.ContainsFunc(current, func(w Wait) bool { return w.Operation.Name == Maintenance })
+	return len(Of(previous, Maintenance)) > 0 && !isSuspended
 }
 
 // limit drops the waits with the latest deadlines until the list fits, and then the last remedies of the one

@@ -38,6 +38,12 @@ func InspectPod(namespace, name string) Remedy {
 	return Do("Check the state and events of Pod "+name, "kubectl", "describe", "pod", name, "-n", namespace)
 }
 
+// Resume returns the remedy of ending the suspension of a cluster.
+func Resume(cluster Object) Remedy {
+	return Do("Resume the reconciliation",
+		Kubectl("patch", cluster, "--type", "merge", "-p", `{"spec":{"maintenance":{"suspended":false}}}`)...)
+}
+
 // Discarding returns a copy of the remedy that can discard the items.
 func (r Remedy) Discarding(items ...loss.Item) Remedy {
 	r.Loss = slices.Concat(r.Loss, items)

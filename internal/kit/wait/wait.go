@@ -95,6 +95,8 @@ const (
 	Reconcile = "Reconcile"
 	// Health is the operation of a wait for members or a quorum to recover.
 	Health = "Health"
+	// Maintenance is the operation of a cluster's wait for the end of its suspension.
+	Maintenance = "Maintenance"
 )
 
 // An Operation is a change and its progress.

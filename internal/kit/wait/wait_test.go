@@ -57,6 +57,21 @@ func TestPatienceStartsAgainOnlyWithANewStep(t *testing.T) {
 	g.Expect(Names(Operation{}.Running(ready.If(false, "").On("a")))).To(gomega.ConsistOf(GateProgress.Name))
 }
 
+func TestPatienceStartsAgainAfterASuspension(t *testing.T) {
+	g := gomega.NewWithT(t)
+	down := Operation{Name: Health}.Waits(ready.Closed("down"))
+	suspended := append(Operation{Name: Maintenance}.Waits(refused.Closed("suspended")), down...)
+	morning := start.Add(12 * time.Hour)
+
+	night := Publish(object, nil, start, suspended, nil)
+	night = Publish(object, night, morning, suspended, nil)
+	g.Expect(NeedsUser(Of(night, Health))).To(gomega.BeTrue())
+
+	resumed := Publish(object, night, morning, down, nil)
+	g.Expect(NeedsUser(resumed)).To(gomega.BeFalse())
+	g.Expect(NeedsUser(Publish(object, resumed, morning.Add(Startup), down, nil))).To(gomega.BeTrue())
+}
+
 func TestFailureThatAlternatesBetweenGatesBecomesOverdue(t *testing.T) {
 	for other, want := range map[Gate]bool{{Name: "Answers", Patience: Startup}: true, copied: false} {
 		var stored common.Waits

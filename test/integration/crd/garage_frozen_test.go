@@ -16,6 +16,7 @@ import (
 
 const (
 	drainFreezes         = "during a drain, a cluster cannot be suspended"
+	recoveryFreezes      = "cannot be suspended during a metadata repair or the recovery from a loss"
 	scaleDownNeedsHealth = "storage.replicas can decrease only when StorageRolloutReady is True, " +
 		"status.health.healthy is true and replication.consistencyMode is consistent"
 )
@@ -54,6 +55,21 @@ func drainingStatus(node string) fields {
 	}})
 }
 
+// losing returns a status in which the recovery from a lost node is at the step.
+func losing(step string) fields {
+	return at(fields{"lostNodes": []any{
+		map[string]any{"nodeId": strings.Repeat("0a", 32), "garageNodeName": "x-storage-0", "step": step},
+	}})
+}
+
+// reporting returns a status in which StorageRecoveryReady has the reason.
+func reporting(reason string) fields {
+	return at(fields{"conditions": []any{map[string]any{
+		"type": "StorageRecoveryReady", "status": "False", "reason": reason, "message": "",
+		"lastTransitionTime": "2030-01-01T00:00:00Z",
+	}}})
+}
+
 // rollingStatus returns a status in which a Pod is being replaced.
 func rollingStatus() fields {
 	hash := strings.Repeat("0", 64)
@@ -85,8 +101,16 @@ func TestGarageFrozen(t *testing.T) {
 				"layoutManagement.drain.unverifiedPeersPolicy": "AssumeConsistent",
 			}, "",
 		},
-		"drain: suspend": {drainingStatus("x-storage-3"), nil, fields{"maintenance.suspended": true}, drainFreezes},
-		"drain: resume":  {drainingStatus("x-storage-3"), fields{"maintenance.suspended": true}, nil, ""},
+		"drain: suspend":    {drainingStatus("x-storage-3"), nil, fields{"maintenance.suspended": true}, drainFreezes},
+		"drain: resume":     {drainingStatus("x-storage-3"), fields{"maintenance.suspended": true}, nil, ""},
+		"recovery: suspend": {losing("Resyncing"), nil, fields{"maintenance.suspended": true}, recoveryFreezes},
+		"recovery: resume":  {losing("Resyncing"), fields{"maintenance.suspended": true}, nil, ""},
+		"recovery: disable the budget": {
+			losing("Resyncing"), nil, fields{"storage.podDisruptionBudget.enabled": false}, "",
+		},
+		"after a recovery: suspend":  {losing("Completed"), nil, fields{"maintenance.suspended": true}, ""},
+		"repair: suspend":            {reporting("RepairingMetadata"), nil, fields{"maintenance.suspended": true}, recoveryFreezes},
+		"unrepaired damage: suspend": {reporting("MetadataDamaged"), nil, fields{"maintenance.suspended": true}, ""},
 		"drain: change consistency mode": {
 			drainingStatus("x-storage-3"), nil, fields{"replication.consistencyMode": "degraded"}, drainFreezes,
 		},

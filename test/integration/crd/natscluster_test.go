@@ -454,6 +454,40 @@ func TestNATSUpdate(t *testing.T) {
 	}
 }
 
+func TestNATSSuspension(t *testing.T) {
+	e := start(t)
+	ns := e.Namespace(t)
+	const (
+		refused = "cannot be suspended during a repair, or while a server is removed or replaced"
+		since   = "2030-01-01T00:00:00Z"
+	)
+	suspended := fields{"maintenance": map[string]any{"suspended": true}}
+	withoutBudget := fields{"podDisruptionBudget": map[string]any{"enabled": false}}
+	removing := fields{"removals": []any{map[string]any{"name": "x-2", "phase": "Evacuating", "since": since}}}
+	repairing := fields{"repair": map[string]any{"server": "x-2", "since": since}}
+
+	for name, c := range map[string]struct {
+		status, from, to fields
+		wantErr          string
+	}{
+		"idle":                  {to: suspended},
+		"removal":               {status: removing, to: suspended, wantErr: refused},
+		"repair":                {status: repairing, to: suspended, wantErr: refused},
+		"budget-during-repair":  {status: repairing, to: withoutBudget},
+		"resume-during-removal": {status: removing, from: suspended},
+		"edit-during-removal":   {status: removing, from: suspended, to: and(suspended, withoutBudget)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			object := cluster(ns, name, c.from)
+			withStatus(t, e, object, c.status)
+
+			next := cluster(ns, name, c.to)
+			next.SetResourceVersion(object.GetResourceVersion())
+			checkValidation(t, e.Client.Update(t.Context(), next, client.DryRunAll), c.wantErr)
+		})
+	}
+}
+
 // TestNATSSpecIsStoredAsSent checks that no defaults are added and that unknown fields are pruned, except in the Pod
 // spec.
 func TestNATSSpecIsStoredAsSent(t *testing.T) {

@@ -140,6 +140,8 @@ var defaults = map[string]any{
 	adminTokenFile + " .status":          map[string]any{"observedGeneration": float64(0)},
 	garageGrantFile + " .status":         map[string]any{"observedGeneration": float64(0)},
 
+	clusterFile + " .spec.podDisruptionBudget.enabled": true,
+
 	garageFile + " .spec.layoutPolicy":                                 "Auto",
 	garageFile + " .spec.imagePullPolicy":                              "IfNotPresent",
 	garageFile + " .spec.replication":                                  map[string]any{"factor": float64(3)},

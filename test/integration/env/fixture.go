@@ -2,6 +2,7 @@ package env
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
+	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -210,4 +213,13 @@ func ChartRole(tb testing.TB, chart string, controllers ...string) *rbacv1.Clust
 		role.Rules = slices.Concat(role.Rules, namespaced, clusterWide)
 	}
 	return role
+}
+
+// ScaleStatefulSet does what kubectl scale does.
+func (f *Fixture) ScaleStatefulSet(name string, replicas int) {
+	f.Helper()
+	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: name}}
+	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas))
+	f.Must(f.Client.SubResource("scale").Patch(f.Context(), set, patch, client.WithSubResourceBody(&autoscalingv1.Scale{}),
+		client.FieldOwner("kubectl")))
 }

@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -161,7 +162,7 @@ func TestSteadyStateWritesNothing(t *testing.T) {
 	}
 	l.Expect(l.Client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget)).To(gomega.Succeed())
 	without := cluster.DeepCopy()
-	without.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
+	without.Spec.Storage.PodDisruptionBudget = &common.PodDisruptionBudget{Enabled: new(false)}
 	l.Expect(l.Client.Patch(t.Context(), without, client.MergeFrom(cluster))).To(gomega.Succeed())
 	l.Eventually(func() bool {
 		return apierrors.IsNotFound(l.Client.Get(t.Context(), client.ObjectKeyFromObject(budget), budget))

@@ -154,7 +154,7 @@ func TestFullyReplicatedAgreesWithTheDisks(t *testing.T) {
 	t.Parallel()
 	l, stop := startDrains(t, func(cluster *v1beta2.GarageCluster) {
 		cluster.Spec.Storage.Replicas = new(int32(3))
-		cluster.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
+		cluster.Spec.Storage.PodDisruptionBudget = &common.PodDisruptionBudget{Enabled: new(false)}
 	})
 	l.awaitReplication(v1beta2.ReasonReplicasVerified)
 	kept := l.churn()

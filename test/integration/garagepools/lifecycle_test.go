@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
@@ -33,7 +34,7 @@ func TestPoolBootstrapsAndIsDeleted(t *testing.T) {
 	f.unschedulable = ""
 	edit(f, f.cluster, func(c *v1beta2.GarageCluster) {
 		c.Spec.Storage.LayoutPolicy = v1beta2.LayoutPolicyManual // pool members stay with the operator
-		c.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{MaxUnavailable: new(intstr.FromString("25%"))}
+		c.Spec.Storage.PodDisruptionBudget = &common.PodDisruptionBudget{MaxUnavailable: new(intstr.FromString("25%"))}
 	})
 	f.untilReady()
 	f.expectMembers(0, 1, 2, 3)

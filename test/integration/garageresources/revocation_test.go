@@ -305,3 +305,19 @@ func TestNamespaceDeletionRevokesKeys(t *testing.T) {
 	}
 	f.Expect(f.unrevoked()).To(gomega.ConsistOf(token))
 }
+
+func TestSuspendedClusterRevokesKeys(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, 0)
+	f.startOperator(nil, nil)
+	f.startCluster(1)
+	f.ready(bucketKind, "photos", "")
+	f.ready(keyKind, "app", readWrite)
+	app := f.s3("app", "photos")
+	f.Must(app.write())
+
+	f.Patch(f.Object(clusterKind, "garage"), `{"spec":{"maintenance":{"suspended":true}}}`)
+	f.Await(clusterKind, "garage", v1beta2.ConditionSuspended, v1beta2.ReasonMaintenanceSuspended)
+	f.deleteAndWait(keyKind, "app")
+	f.Expect(app.write()).To(beForbidden())
+}

@@ -95,6 +95,7 @@ var statuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonLimitBelowUsage: metav1.ConditionFalse, v1beta1.ReasonExpansionBlocked: metav1.ConditionFalse,
 		v1beta1.ReasonExpandingVolumes: metav1.ConditionTrue, v1beta1.ReasonReplacingServer: metav1.ConditionTrue,
 
+		v1beta1.ReasonMaintenanceSuspended:         metav1.ConditionFalse,
 		v1beta1.ReasonGatewayWithoutTLS:            metav1.ConditionFalse,
 		v1beta1.ReasonWaitingForMembers:            metav1.ConditionTrue,
 		v1beta1.ReasonEncryptionKeyNotReady:        metav1.ConditionFalse,
@@ -150,6 +151,7 @@ var featureStatuses = map[string]map[string]metav1.ConditionStatus{
 		v1beta1.ReasonConsumerAhead:    metav1.ConditionFalse,
 	},
 	v1beta1.ConditionSettingsIgnored: {v1beta1.ReasonNoEffect: metav1.ConditionTrue},
+	v1beta1.ConditionSuspended:       {v1beta1.ReasonMaintenanceSuspended: metav1.ConditionTrue},
 	v1beta1.ConditionPodMonitorReady: {
 		v1beta1.ReasonPodMonitorApplied:     metav1.ConditionTrue,
 		v1beta1.ReasonPodMonitorUnavailable: metav1.ConditionFalse,

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 )
 
 // eventLog collects the lines that the controller logs for its events.
@@ -45,6 +46,12 @@ func (e *eventLog) reasons() (reasons []string) {
 		reasons = append(reasons, line.Reason)
 	}
 	return reasons
+}
+
+func (e *eventLog) messages() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return lists.Map(e.lines, func(line logLine) string { return line.Msg })
 }
 
 // summary returns one string per line. It omits health changes and gate details, which depend on timing.

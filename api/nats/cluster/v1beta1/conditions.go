@@ -31,6 +31,8 @@ const (
 	ConditionCARotation = "CARotation"
 	// ConditionSettingsIgnored names the settings that have no effect. It is absent if there are none.
 	ConditionSettingsIgnored = "SettingsIgnored"
+	// ConditionSuspended is True while spec.maintenance.suspended is. It is absent otherwise.
+	ConditionSuspended = "Suspended"
 	// ConditionDeleting explains why deletion of the NatsCluster is blocked. It is absent otherwise.
 	ConditionDeleting = "Deleting"
 )
@@ -95,6 +97,8 @@ const (
 // Reasons for the Progressing condition, in order of precedence. ReconcileFailed precedes all of them, and
 // ObservationFailed precedes the certificate reasons.
 const (
+	// ReasonMaintenanceSuspended (False) means that spec.maintenance.suspended is true. Suspended also uses it.
+	ReasonMaintenanceSuspended = "MaintenanceSuspended"
 	// ReasonNoGrant (False) means that no NatsReferenceGrant allows a cross-namespace reference.
 	ReasonNoGrant = "NoGrant"
 	// ReasonTrustNotFound (False) means that the NatsOperatorTrust named by spec.auth.trustRef does not exist.

@@ -14,7 +14,7 @@ type NatsClusterStatus struct {
 	// +optional
 	// +listType=map
 	// +listMapKey=type
-	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:MaxItems=32
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 	// waits lists what the resource is waiting for, and whether the user must act.
 	// +optional

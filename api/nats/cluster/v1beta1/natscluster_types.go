@@ -32,6 +32,7 @@ import (
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || !self.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || !oldSelf.spec.version.matches('^[0-9]{1,9}[.][0-9]{1,9}[.]') || (int(self.spec.version.split('.')[0]) == int(oldSelf.spec.version.split('.')[0]) && (int(self.spec.version.split('.')[1]) - int(oldSelf.spec.version.split('.')[1])) in [-1, 0, 1])",fieldPath=".spec.version",reason=FieldValueForbidden,message="version can change by at most one minor version at a time and must keep its major version; apply each intermediate minor version in turn"
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || self.spec.replicas == 1 || oldSelf.spec.replicas == 1 || (has(self.spec.routes) && has(self.spec.routes.tls) && has(self.spec.routes.tls.certManager)) == (has(oldSelf.spec.routes) && has(oldSelf.spec.routes.tls) && has(oldSelf.spec.routes.tls.certManager))",fieldPath=".spec.routes",reason=FieldValueForbidden,message="routes.tls.certManager cannot be added or removed with more than one server, because restarted servers could not connect to the others"
 // +kubebuilder:validation:XValidation:rule="(has(oldSelf.status) && has(oldSelf.status.neverReady) && oldSelf.status.neverReady) || (has(self.spec.staticAuth) && has(self.spec.staticAuth.systemAccount) ? has(oldSelf.spec.staticAuth) && has(oldSelf.spec.staticAuth.systemAccount) && self.spec.staticAuth.systemAccount == oldSelf.spec.staticAuth.systemAccount : !has(oldSelf.spec.staticAuth) || !has(oldSelf.spec.staticAuth.systemAccount))",fieldPath=".spec.staticAuth",reason=FieldValueForbidden,message="systemAccount cannot be set, changed or removed after creation, because the servers would delete their streams; list $SYS in accounts to add system users"
+// +kubebuilder:validation:XValidation:rule="!(has(self.spec.maintenance) && has(self.spec.maintenance.suspended) && self.spec.maintenance.suspended) || (has(oldSelf.spec.maintenance) && has(oldSelf.spec.maintenance.suspended) && oldSelf.spec.maintenance.suspended) || !has(oldSelf.status) || !has(oldSelf.status.repair) && (!has(oldSelf.status.removals) || size(oldSelf.status.removals) == 0)",fieldPath=".spec.maintenance",reason=FieldValueForbidden,message="a cluster cannot be suspended during a repair, or while a server is removed or replaced; finish or cancel it with the steps in status.waits, and use podDisruptionBudget if a Pod must be evicted before that"
 type NatsCluster struct {
 	metav1.TypeMeta `json:",inline"`
 	// metadata is the standard object metadata; its name is also the NATS cluster's name.
@@ -136,6 +137,18 @@ type NatsClusterSpec struct {
 	// rollout controls rolling restarts.
 	// +optional
 	Rollout Rollout `json:"rollout,omitzero"`
+
+	// maintenance suspends changes to the servers and their automatic recovery, so that you can stop them by hand. The
+	// controller still updates status, revokes access, renews certificates and handles deletion. A suspension cannot
+	// begin during a repair, removal or replacement.
+	// +optional
+	Maintenance common.Maintenance `json:"maintenance,omitzero"`
+
+	// podDisruptionBudget limits concurrent evictions. By default it allows one at a time, and protects the healthy
+	// JetStream servers while another is unhealthy. Setting minAvailable or maxUnavailable makes it a fixed budget.
+	// Mutable.
+	// +optional
+	PodDisruptionBudget *common.PodDisruptionBudget `json:"podDisruptionBudget,omitempty"`
 
 	// lameDuck sets how fast a stopping server disconnects its clients, which determines the duration of a rollout or
 	// an eviction. Changing it restarts the servers one at a time, and that restart still uses the previous times.

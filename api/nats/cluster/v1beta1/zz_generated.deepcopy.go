@@ -834,6 +834,12 @@ func (in *NatsClusterSpec) DeepCopyInto(out *NatsClusterSpec) {
 	}
 	in.Routes.DeepCopyInto(&out.Routes)
 	in.Rollout.DeepCopyInto(&out.Rollout)
+	in.Maintenance.DeepCopyInto(&out.Maintenance)
+	if in.PodDisruptionBudget != nil {
+		in, out := &in.PodDisruptionBudget, &out.PodDisruptionBudget
+		*out = new(common.PodDisruptionBudget)
+		(*in).DeepCopyInto(*out)
+	}
 	out.LameDuck = in.LameDuck
 	if in.Auth != nil {
 		in, out := &in.Auth, &out.Auth

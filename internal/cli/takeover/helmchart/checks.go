@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover"
 	"github.com/holdfast-dev/holdfast/internal/cli/takeover/helmrelease"
@@ -188,7 +188,7 @@ func (r *run) checkSelectors(ctx context.Context, c *conversion) error {
 
 	for _, budget := range budgets.Items {
 		if takeover.Matches(budget.Spec.Selector, c.newLabels()) { // Kubernetes evicts no Pod that has two budgets
-			c.spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{Enabled: new(false)}
+			c.spec.Storage.PodDisruptionBudget = &common.PodDisruptionBudget{Enabled: new(false)}
 			c.plan.Note("PodDisruptionBudget %s stays, so the operator's own is disabled", budget.Name)
 		}
 	}

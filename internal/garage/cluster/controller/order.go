@@ -40,7 +40,7 @@ func (r *reconciliation) runCluster(ctx context.Context) {
 	)
 	if !reclaimed.Stops() && !read.Stops() {
 		if r.isSuspended() {
-			r.runUntilStop(ctx, append(r.servingSteps(), r.awaitResume)...)
+			r.runUntilStop(ctx, append(r.servingSteps(), r.reportLostNodes, r.awaitResume)...)
 		} else {
 			r.converge(ctx)
 		}
@@ -66,6 +66,7 @@ func (r *reconciliation) runCluster(ctx context.Context) {
 func (r *reconciliation) converge(ctx context.Context) {
 	rendered := r.runUntilStop(ctx,
 		r.restoreLabels,
+		r.startScaledNodes,
 		r.ensureCredentials,
 		r.checkPodExtras,
 		r.renderSpec,

@@ -8,7 +8,6 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -52,8 +51,8 @@ func (r *Reconciler) Preview(
 	switch {
 	case cluster.IsHandle():
 		return preview.Only(preview.Skipped, "The manifest is valid. Changes to an external cluster are not predicted.")
-	case ptr.Deref(cluster.Spec.Maintenance.Suspended, false):
-		return preview.Only(preview.Wait, "spec.maintenance.suspended is true")
+	case cluster.Spec.Maintenance.IsSuspended():
+		return previewSuspension(ctx, r.env(), cluster)
 	case cluster.Status.FactorMigration.Running():
 		return preview.Only(preview.Wait, replicationfactor.Summary(cluster.Status.FactorMigration))
 	}
@@ -80,6 +79,21 @@ func (r *Reconciler) Preview(
 	snap.Sites = sites.Observe(ctx, env, cluster)
 	snap.Processes = env.Admin.Observe(ctx, snap.Nodes)
 	return append(previewDecisions(ctx, env, snap, state.pools), steps...)
+}
+
+// previewSuspension names the nodes whose data the user would lose by stopping them.
+func previewSuspension(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) preview.Steps {
+	steps := preview.Only(preview.Wait, "spec.maintenance.suspended is true")
+	nodes, err := observe.Read(ctx, env.Client, env.Backing, cluster)
+	if err != nil {
+		steps.Note(preview.Unknown, err.Error())
+	}
+
+	ephemeral := nodes.NamesWhere(func(node observe.Node) bool {
+		return !node.Gateway() && node.Pod != nil && render.EphemeralVolume(node.Pod.Spec) != ""
+	})
+	steps.Add(preview.Caution, "the data on an EmptyDir is lost if you stop the node", ephemeral...)
+	return steps
 }
 
 // previewDecisions runs the decisions of the steps that follow the rendering.

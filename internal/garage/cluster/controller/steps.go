@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"k8s.io/utils/ptr"
-
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/credentials"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/layout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/evictions"
@@ -65,7 +63,7 @@ type reconciliation struct {
 }
 
 func (r *reconciliation) isSuspended() bool {
-	return ptr.Deref(r.snap.Cluster.Spec.Maintenance.Suspended, false)
+	return r.snap.Cluster.Spec.Maintenance.IsSuspended()
 }
 
 func (r *reconciliation) hasQueriedMembers() bool { return r.snap.Processes != nil }
@@ -119,6 +117,10 @@ func (r *reconciliation) readNodesAndPVCs(ctx context.Context) error {
 
 func (r *reconciliation) restoreLabels(ctx context.Context) outcome.Outcome {
 	return workload.RestoreLabels(ctx, r.env, r.snap)
+}
+
+func (r *reconciliation) startScaledNodes(ctx context.Context) outcome.Outcome {
+	return workload.StartScaled(ctx, r.env, r.snap)
 }
 
 func (r *reconciliation) ensureCredentials(ctx context.Context) outcome.Outcome {
@@ -333,6 +335,12 @@ func (r *reconciliation) syncServiceMembership(ctx context.Context) outcome.Outc
 
 	r.out.record(templates)
 	return members
+}
+
+// reportLostNodes stands in for recoverLostNodes during a suspension. It changes nothing.
+func (r *reconciliation) reportLostNodes(ctx context.Context) outcome.Outcome {
+	r.out.report.Recovery = lostnode.Report(ctx, r.env, r.snap)
+	return outcome.Continue()
 }
 
 // awaitResume ends the reconcile of a suspended cluster.

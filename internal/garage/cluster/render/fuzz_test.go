@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -127,7 +128,7 @@ func TestMalformedFields(t *testing.T) {
 func fullCluster() v1beta2.GarageClusterSpec {
 	spec := everything().Cluster.Spec
 	spec.Storage.Replicas, spec.Storage.PodTemplate = new(int32(1)), fullTemplate()
-	spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{MaxUnavailable: new(intstr.FromString("50%"))}
+	spec.Storage.PodDisruptionBudget = &common.PodDisruptionBudget{MaxUnavailable: new(intstr.FromString("50%"))}
 	spec.Network.Service = &v1beta2.ServiceSpec{
 		Type: v1beta2.ServiceTypeLoadBalancer, Labels: map[string]string{"a": "b"}, Annotations: map[string]string{"a": "b"},
 		LoadBalancerIP: "192.0.2.7", LoadBalancerSourceRanges: []string{"192.0.2.0/24"},

@@ -89,7 +89,7 @@ func (p *Plan) GatewayObjects(gateways int32) []client.Object {
 		objects = append(objects, service)
 	}
 
-	if spec := deref(p.cluster.Spec.Gateway).PodDisruptionBudget; trueOrUnset(deref(spec).Enabled) {
+	if spec := deref(p.cluster.Spec.Gateway).PodDisruptionBudget; spec.IsEnabled() {
 		const allServe = true
 		budget := p.budgetFor(spec, gateways, allServe)
 		budget.Name = name

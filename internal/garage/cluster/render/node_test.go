@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -314,7 +315,7 @@ func TestDeletesPVCs(t *testing.T) {
 func TestBudget(t *testing.T) {
 	percent, two := intstr.FromString("50%"), intstr.FromInt32(2)
 	for name, c := range map[string]struct {
-		budget      *v1beta2.PodDisruptionBudget
+		budget      *common.PodDisruptionBudget
 		replicas    int32
 		manual      bool
 		nodes       int32
@@ -329,12 +330,12 @@ func TestBudget(t *testing.T) {
 		"manual nodes":            {replicas: 9, manual: true, nodes: 3, least: &two},
 		"single node":             {replicas: 1, nodes: 1, most: new(intstr.FromInt32(1)), serve: true},
 		"explicit minAvailable": {
-			budget: &v1beta2.PodDisruptionBudget{MinAvailable: &percent}, replicas: 3, least: &percent,
+			budget: &common.PodDisruptionBudget{MinAvailable: &percent}, replicas: 3, least: &percent,
 		},
 		"explicit maxUnavailable": {
-			budget: &v1beta2.PodDisruptionBudget{MaxUnavailable: &percent}, replicas: 3, most: &percent,
+			budget: &common.PodDisruptionBudget{MaxUnavailable: &percent}, replicas: 3, most: &percent,
 		},
-		"turned off": {budget: &v1beta2.PodDisruptionBudget{Enabled: new(false)}, replicas: 3, none: true},
+		"turned off": {budget: &common.PodDisruptionBudget{Enabled: new(false)}, replicas: 3, none: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := plan(t, with(func(_ *render.Input, spec *v1beta2.GarageClusterSpec) {

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -17,7 +18,7 @@ import (
 // desired or still existing managed storage nodes. serve is true if all of them should receive S3 requests.
 func (p *Plan) Shared(nodes int32, serve bool) []client.Object {
 	out := []client.Object{p.service(), p.headless()}
-	if budget := p.cluster.Spec.Storage.PodDisruptionBudget; trueOrUnset(deref(budget).Enabled) && !p.cluster.IsEdge() {
+	if p.cluster.Spec.Storage.PodDisruptionBudget.IsEnabled() && !p.cluster.IsEdge() {
 		out = append(out, p.budget(max(nodes, Replicas(p.cluster)), serve))
 	}
 	return out
@@ -134,7 +135,7 @@ func (p *Plan) budget(nodes int32, serve bool) *policyv1.PodDisruptionBudget {
 	return out
 }
 
-func (p *Plan) budgetFor(spec *v1beta2.PodDisruptionBudget, nodes int32, serve bool) *policyv1.PodDisruptionBudget {
+func (p *Plan) budgetFor(spec *common.PodDisruptionBudget, nodes int32, serve bool) *policyv1.PodDisruptionBudget {
 	out := &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
 		ObjectMeta: p.meta(BudgetName(p.cluster.Name)),

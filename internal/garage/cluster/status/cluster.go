@@ -125,6 +125,8 @@ func (r Report) fillOperations(next *v1beta2.GarageClusterStatus) {
 	if r.Recovery != nil {
 		next.LostNodes = r.Recovery.Lost
 		next.AutomaticRecovery = r.Recovery.Automatic.Status
+	} else if r.suspended() {
+		next.AutomaticRecovery.Needs = nil // no grace period runs, even if the nodes could not be queried
 	}
 
 	r.fillFactor(next)

@@ -5,7 +5,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -15,7 +14,7 @@ import (
 
 const suspendedMessage = "Reconciliation is paused until spec.maintenance.suspended is unset."
 
-func (r Report) suspended() bool { return ptr.Deref(r.Cluster.Spec.Maintenance.Suspended, false) }
+func (r Report) suspended() bool { return r.Cluster.Spec.Maintenance.IsSuspended() }
 
 // readiness builds the Ready condition. For a suspended cluster it reflects node health only, because the user has
 // chosen to leave differences from the spec unreconciled.

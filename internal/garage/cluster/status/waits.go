@@ -40,7 +40,7 @@ import (
 const (
 	operationHealth      = wait.Health
 	operationScaling     = "Scaling"
-	operationMaintenance = "Maintenance"
+	operationMaintenance = wait.Maintenance
 )
 
 var (
@@ -207,9 +207,7 @@ func (r Report) warnings(ready metav1.Condition) (warnings []string) {
 }
 
 func (r Report) maintenanceWaits() []wait.Wait {
-	resume := wait.Do("Resume the reconciliation",
-		wait.Kubectl("patch", r.Cluster, "--type", "merge", "-p", `{"spec":{"maintenance":{"suspended":false}}}`)...)
-	suspended := gateResumed.If(r.suspended(), "spec.maintenance.suspended is true").With(resume)
+	suspended := gateResumed.If(r.suspended(), "spec.maintenance.suspended is true").With(wait.Resume(r.Cluster))
 	return wait.Operation{Name: operationMaintenance}.Waits(suspended)
 }
 

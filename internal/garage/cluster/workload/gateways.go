@@ -39,13 +39,8 @@ func syncGateways(ctx context.Context, env step.Env, snap observe.Snapshot) erro
 	}
 
 	shared := metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.GatewayName(snap.Cluster.Name)}
-	optional := []client.Object{&corev1.Service{ObjectMeta: shared}}
-	if GatewayBudget(snap) == nil {
-		optional = append(optional, &policyv1.PodDisruptionBudget{ObjectMeta: shared})
-	}
-
 	services := slices.DeleteFunc(gatewayObjects(snap), isBudget) // package evictions applies the budget
-	errs = append(errs, env.Applier.ApplyAll(ctx, snap.Cluster, services, optional...))
+	errs = append(errs, env.Applier.ApplyAll(ctx, snap.Cluster, services, &corev1.Service{ObjectMeta: shared}))
 	return errors.Join(errs...)
 }
 

@@ -288,11 +288,15 @@ func Run(
 func startableNodes(snap observe.Snapshot) map[string]render.Node {
 	rendered := maps.Clone(snap.Rendered)
 	for _, node := range snap.Nodes {
-		if node.IsSuspended() || snap.IsLost(node) || node.StoppedForRepair() || len(node.OutdatedPVCs()) > 0 {
+		if !isStartable(snap, node) {
 			delete(rendered, node.Name())
 		}
 	}
 	return rendered
+}
+
+func isStartable(snap observe.Snapshot, node observe.Node) bool {
+	return !node.IsSuspended() && !snap.IsLost(node) && !node.StoppedForRepair() && len(node.OutdatedPVCs()) == 0
 }
 
 // nodesInLayout returns the set of nodes that report a role for themselves. It returns nil only if no member and

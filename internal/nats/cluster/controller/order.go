@@ -31,9 +31,24 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 		return out
 	}
 
-	out := r.runUntilStop(ctx,
+	steps := r.convergingSteps()
+	if r.cluster.Spec.Maintenance.IsSuspended() {
+		steps = r.suspendedSteps()
+	}
+	out := r.runUntilStop(ctx, steps...)
+
+	// These run however those steps ended, because certificates also expire and Nodes vanish while a cluster is blocked.
+	r.renewCertificates(ctx, out)
+	r.reportLostServers(ctx)
+	return out
+}
+
+// convergingSteps returns the steps that move a cluster towards its spec.
+func (r *reconciliation) convergingSteps() []stepFunc {
+	return []stepFunc{
 		// These steps come before the checks of the spec, which can block for a long time.
 		r.reclaimObjects,
+		r.startScaledServers,
 		r.syncBudget,
 		r.recordEncryptionKeys,
 		r.syncAccounts, // it revokes access
@@ -68,12 +83,20 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 		r.removeServer,
 		r.rollOut,
 		r.restartStuckServer,
-	)
+	}
+}
 
-	// These run however those steps ended, because certificates also expire and Nodes vanish while a cluster is blocked.
-	r.renewCertificates(ctx, out)
-	r.reportLostServers(ctx)
-	return out
+// suspendedSteps returns the steps that continue during a suspension. None of them starts or stops a server.
+func (r *reconciliation) suspendedSteps() []stepFunc {
+	return []stepFunc{
+		r.reclaimObjects,
+		r.syncBudget,
+		r.recordEncryptionKeys,
+		r.syncAccounts,
+		r.verifyFiles,
+		r.observeLinks,
+		r.awaitResume,
+	}
 }
 
 // runUntilStop runs the steps in order until one stops, and returns the outcome of the last one that ran.

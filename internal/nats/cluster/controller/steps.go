@@ -121,6 +121,17 @@ func (r *reconciliation) reclaimObjects(ctx context.Context) outcome.Outcome {
 	return reclaim.Run(ctx, r.env, r.snap)
 }
 
+func (r *reconciliation) startScaledServers(ctx context.Context) outcome.Outcome {
+	started, out := workload.StartScaled(ctx, r.env, r.snap)
+	r.report.Started = started
+	r.noteFailure(out)
+	return out
+}
+
+func (r *reconciliation) awaitResume(context.Context) outcome.Outcome {
+	return step.Block(step.Suspended(r.cluster))
+}
+
 // syncBudget updates the PodDisruptionBudget. Evictions do not wait for a valid spec.
 func (r *reconciliation) syncBudget(ctx context.Context) outcome.Outcome {
 	if r.env.DryRun {

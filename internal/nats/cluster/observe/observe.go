@@ -443,6 +443,8 @@ func (s Server) PVCUnbound() bool {
 // WhyNotServing returns why the Pod is not ready, or "". Unlike WhyNotReady, it accepts an outdated template.
 func (s Server) WhyNotServing() string {
 	switch pod := s.Pod; {
+	case pod == nil && s.ScaledToZero():
+		return fmt.Sprintf("StatefulSet %s is scaled to zero", s.Name)
 	case s.PodRefused():
 		return fmt.Sprintf("Pod %s-0 cannot be created: %s", s.Name, s.Cause)
 	case pod == nil:
@@ -486,6 +488,11 @@ func (s Server) Stopped() bool {
 	return s.Pod == nil || status == nil || status.State.Running == nil
 }
 
+// ScaledToZero reports whether another client has stopped the server through its StatefulSet.
+func (s Server) ScaledToZero() bool {
+	return s.StatefulSet != nil && ptr.Deref(s.StatefulSet.Spec.Replicas, 1) == 0
+}
+
 // Stuck reports whether the server is stopped and cannot start without a change: the kubelet or scheduler reports a
 // persistent failure, the StatefulSet is scaled to zero, or a mounted ConfigMap or Secret is missing.
 func (s Server) Stuck() bool {
@@ -493,7 +500,7 @@ func (s Server) Stuck() bool {
 	if !s.Stopped() || shuttingDown {
 		return false
 	}
-	if set := s.StatefulSet; set != nil && set.Spec.Replicas != nil && *set.Spec.Replicas == 0 {
+	if s.ScaledToZero() {
 		return true
 	}
 	if s.Pod != nil && (s.ConfigMap == nil || s.MissingSecret != "" || pods.Unschedulable(s.Pod)) {

@@ -150,7 +150,10 @@ func Render(in Input) (Output, error) {
 		}
 	}
 
-	shared := []client.Object{clientService(p), headlessService(p), DisruptionBudget(p.cluster)}
+	shared := []client.Object{clientService(p), headlessService(p)}
+	if p.cluster.Spec.PodDisruptionBudget.IsEnabled() {
+		shared = append(shared, DisruptionBudget(p.cluster))
+	}
 	if defaultTrue(p.cluster.Spec.Monitor.NetworkPolicy) {
 		shared = append(shared, networkPolicy(p))
 	}

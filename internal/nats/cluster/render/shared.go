@@ -89,9 +89,9 @@ func servicePort(name string, port int32) corev1.ServicePort {
 	}
 }
 
-// DisruptionBudget returns the budget of a healthy cluster, which allows one unavailable server.
+// DisruptionBudget returns the budget of a healthy cluster, which by default allows one unavailable server.
 func DisruptionBudget(cluster *v1beta1.NatsCluster) *policyv1.PodDisruptionBudget {
-	return &policyv1.PodDisruptionBudget{
+	budget := &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
 		ObjectMeta: meta(cluster, cluster.Name),
 		Spec: policyv1.PodDisruptionBudgetSpec{
@@ -99,6 +99,12 @@ func DisruptionBudget(cluster *v1beta1.NatsCluster) *policyv1.PodDisruptionBudge
 			Selector:       &metav1.LabelSelector{MatchLabels: selectServers(cluster.Name)},
 		},
 	}
+
+	if spec := cluster.Spec.PodDisruptionBudget.DeepCopy(); spec.IsFixed() {
+		budget.Spec.MinAvailable = spec.MinAvailable
+		budget.Spec.MaxUnavailable = spec.MaxUnavailable
+	}
+	return budget
 }
 
 // networkPolicy admits routes from the servers, and clients from the peers that the spec lists or else from anywhere.

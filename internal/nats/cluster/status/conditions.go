@@ -78,6 +78,8 @@ func progressing(r Report, waits common.Waits, now time.Time) metav1.Condition {
 	switch {
 	case len(failed) > 0:
 		return fromWaits(kind, metav1.ConditionFalse, failed)
+	case r.Cluster.Spec.Maintenance.IsSuspended():
+		return fromWaits(kind, metav1.ConditionFalse, wait.Of(waits, wait.Maintenance))
 	case r.Blocker.Blocks():
 		return fromWaits(kind, metav1.ConditionFalse, wait.Of(waits, opValidation))
 	case r.Deletion.Wait.Blocks() && r.Rendered == nil:

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
@@ -25,9 +26,12 @@ import (
 func Preview(r Report, failed bool) (steps preview.Steps) {
 	snap := r.snapshot()
 	_, known := r.Servers.Get()
+	steps.Add(preview.Update, "starts again after it was scaled to zero", r.Started...)
 	switch {
+	case r.Blocker.Gate == step.GateResumed:
+		return previewSuspension(r)
 	case r.Blocker.Blocks():
-		steps = previewBlocker(r.Blocker)
+		steps = append(steps, previewBlocker(r.Blocker)...)
 		steps.Add(preview.Reload, "changed logins apply, and removed users are disconnected, even so", r.Accounts.Pending...)
 	case failed || !known:
 		return preview.Only(preview.Unknown,

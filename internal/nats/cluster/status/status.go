@@ -61,6 +61,8 @@ type Report struct {
 	Stranded fact.Fact[settled.Stranded]
 	// Zones has the zone of each server.
 	Zones zones.Result
+	// Started lists the servers that had been scaled to zero.
+	Started []string
 	// Workload lists the servers to create.
 	Workload workload.Plan
 	// Expansion lists the PVCs that have yet to grow.
@@ -156,7 +158,7 @@ func Build(r Report, now time.Time) v1beta1.NatsClusterStatus {
 		kstatusConditions(progress, next.Waits)...)
 	wanted = append(wanted, fillOptionalStatus(r, &next)...)
 	wanted = append(wanted, fillZoneStatus(r, &next)...)
-	wanted = slices.Concat(wanted, agreement(r), colocation(r, servers), notices(r, next.Waits))
+	wanted = slices.Concat(wanted, agreement(r), colocation(r, servers), notices(r, next.Waits), suspension(r))
 
 	previous := meta.FindStatusCondition(next.Conditions, v1beta1.ConditionStoragePressure)
 	if pressure := storage.Pressure(servers, r.Settled, previous); pressure != nil {

@@ -49,11 +49,16 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 	}
 	changes = withMeasures(r, changes)
 	unissued := slices.DeleteFunc(slices.Clone(r.Waiting), step.IsFailure)
+	rejection := r.Blocker
+	if rejection.Gate == step.GateResumed {
+		rejection = wait.Wait{}
+	}
 	reloads := append(r.Accounts.Waits(r.snapshot()), r.Reload.Wait(r.Cluster.Namespace))
 
 	waits := slices.Concat(changes, damageWaits(r, next.Repair),
 		of(wait.Reconcile, r.Failure),
-		of(opValidation, step.First(r.Blocker, unknown)),
+		of(wait.Maintenance, step.Suspended(r.Cluster)),
+		of(opValidation, step.First(rejection, unknown)),
 		of(opCertificates, unissued...),
 		of(opReload, reloads...),
 		of(opExpansion, r.Expansion.Wait(r.Cluster)),
@@ -89,7 +94,7 @@ func (r Report) skipped(operation string) bool {
 		return r.Repair == nil
 	case autorecovery.Operation:
 		return r.Recovery == nil
-	case damage.Operation, opValidation, opWithdrawal, opCleanup, opDeletion:
+	case damage.Operation, wait.Maintenance, opValidation, opWithdrawal, opCleanup, opDeletion:
 		return false
 	}
 

@@ -16,6 +16,8 @@ var (
 	GateUsage = wait.Gate{Name: "LimitCoversUsage", Reason: v1beta1.ReasonLimitBelowUsage}
 	// GatePaused waits for spec.rollout.paused to be set to false.
 	GatePaused = wait.Gate{Name: "RolloutResumed", Reason: v1beta1.ReasonRolloutPaused}
+	// GateResumed waits for the user to unset spec.maintenance.suspended of the NatsCluster.
+	GateResumed = wait.Gate{Name: "ClusterResumed", Reason: v1beta1.ReasonMaintenanceSuspended}
 	// GateQueued waits for another operation of the NatsCluster, which has its own waits.
 	GateQueued = wait.Gate{Name: "OtherOperation", Patience: wait.Delegated}
 )
@@ -56,4 +58,10 @@ func Denied(cause string) wait.Wait {
 func Paused(cluster *v1beta1.NatsCluster) wait.Wait {
 	return GatePaused.Closed("the rollout is paused").With(wait.Do("Set spec.rollout.paused to false to resume",
 		wait.Kubectl("patch", cluster, "--type", "merge", "-p", `{"spec":{"rollout":{"paused":false}}}`)...))
+}
+
+// Suspended blocks while spec.maintenance.suspended is true.
+func Suspended(cluster *v1beta1.NatsCluster) wait.Wait {
+	return GateResumed.If(cluster.Spec.Maintenance.IsSuspended(), "spec.maintenance.suspended is true").
+		With(wait.Resume(cluster))
 }

@@ -40,45 +40,48 @@ func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, restarted []string,
 ) error {
 	if budget == nil {
-		return env.Applier.ApplyAll(ctx, snap.Cluster, nil, &policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: render.BudgetName(snap.Cluster.Name)},
-		})
+		return deleteBudget(ctx, env, snap, render.BudgetName(snap.Cluster.Name))
 	}
 	reasons := restrict(budget, snap, restarted)
-	return applyRestricted(ctx, env, snap, budget, reasons)
+	return applyRestricted(ctx, env, snap, budget, "spec.storage.podDisruptionBudget", reasons)
 }
 
-// GuardGateways applies the gateways' budget, unless it is nil. Like Run, it modifies budget.
+// GuardGateways is Run for the gateways' budget.
 func GuardGateways(
 	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget,
 ) outcome.Outcome {
 	if budget == nil {
-		return outcome.Continue()
+		return step.Fail(snap.Cluster, deleteBudget(ctx, env, snap, render.GatewayName(snap.Cluster.Name)))
 	}
 	reasons := restrictGateways(budget, snap)
-	if err := applyRestricted(ctx, env, snap, budget, reasons); err != nil {
-		return step.Fail(snap.Cluster, err)
-	}
-	return outcome.Continue()
+	err := applyRestricted(ctx, env, snap, budget, "spec.gateway.podDisruptionBudget", reasons)
+	return step.Fail(snap.Cluster, err)
+}
+
+func deleteBudget(ctx context.Context, env step.Env, snap observe.Snapshot, name string) error {
+	budget := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: snap.Cluster.Namespace, Name: name}}
+	return env.Applier.ApplyAll(ctx, snap.Cluster, nil, budget)
 }
 
 // applyRestricted applies the budget, and emits an event if it changed and there are reasons to block evictions.
+// field is the path of its settings.
 func applyRestricted(
-	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, reasons []string,
+	ctx context.Context, env step.Env, snap observe.Snapshot, budget *policyv1.PodDisruptionBudget, field string,
+	reasons []string,
 ) error {
 	changed, err := env.Applier.Apply(ctx, snap.Cluster, budget)
 	if err == nil && changed && len(reasons) > 0 {
 		env.Events.Action(snap.Cluster, budget, "EvictionsBlocked", "Restrict",
-			"Evictions of healthy Pods are blocked until every node has recovered: "+msgfmt.Reasons(reasons))
+			"Evictions of healthy Pods are blocked until every node has recovered: "+msgfmt.Reasons(reasons)+". "+
+				pdb.WayOut(field))
 	}
 	return err
 }
 
 // restrict closes the default budget if a member is unhealthy, and returns the reasons.
 func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, restarted []string) (reasons []string) {
-	spec := ptr.Deref(snap.Cluster.Spec.Storage.PodDisruptionBudget, v1beta2.PodDisruptionBudget{})
 	nodes := members(snap)
-	if spec.MinAvailable != nil || spec.MaxUnavailable != nil || len(nodes) < 2 {
+	if snap.Cluster.Spec.Storage.PodDisruptionBudget.IsFixed() || len(nodes) < 2 {
 		return nil
 	}
 
@@ -106,9 +109,8 @@ func restrict(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot, resta
 // restrictGateways closes the gateways' default budget for those that the majority needs, and returns the reasons.
 func restrictGateways(budget *policyv1.PodDisruptionBudget, snap observe.Snapshot) (reasons []string) {
 	gateway := ptr.Deref(snap.Cluster.Spec.Gateway, v1beta2.GatewaySpec{})
-	spec := ptr.Deref(gateway.PodDisruptionBudget, v1beta2.PodDisruptionBudget{})
 	down := missingForMajority(snap)
-	if spec.MinAvailable != nil || spec.MaxUnavailable != nil || len(down) == 0 {
+	if gateway.PodDisruptionBudget.IsFixed() || len(down) == 0 {
 		return nil
 	}
 

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -78,7 +79,7 @@ func TestBudgetProtectsHealthyNodes(t *testing.T) {
 		"joining node": {func(s observe.Snapshot) { s.Nodes[0].Pod, s.Nodes[0].GarageNode.Status.InLayout = nil, nil }, ""},
 		"fixed budget": {func(s observe.Snapshot) {
 			s.Nodes[0].Pod = nil
-			s.Cluster.Spec.Storage.PodDisruptionBudget = &v1beta2.PodDisruptionBudget{MinAvailable: new(intstr.FromInt32(2))}
+			s.Cluster.Spec.Storage.PodDisruptionBudget = &common.PodDisruptionBudget{MinAvailable: new(intstr.FromInt32(2))}
 		}, ""},
 	} {
 		snap := healthyCluster()
@@ -114,7 +115,7 @@ func TestGatewayBudgetProtectsTheMajority(t *testing.T) {
 		"fixed budget": {func(s observe.Snapshot) {
 			s.Nodes[1].Pod = nil
 			s.Cluster.Spec.Gateway = &v1beta2.GatewaySpec{
-				PodDisruptionBudget: &v1beta2.PodDisruptionBudget{MaxUnavailable: new(intstr.FromInt32(1))},
+				PodDisruptionBudget: &common.PodDisruptionBudget{MaxUnavailable: new(intstr.FromInt32(1))},
 			}
 		}, open},
 	} {

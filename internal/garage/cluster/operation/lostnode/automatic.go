@@ -38,6 +38,7 @@ func (d *decision) planAutomaticRecovery() {
 		Spec:      d.Cluster.Spec.AutomaticRecovery,
 		Status:    d.Cluster.Status.AutomaticRecovery,
 		Permitted: d.Permitted,
+		Suspended: d.Cluster.Spec.Maintenance.IsSuspended(),
 		Started:   d.Started,
 		Members:   append(lists.Map(holders, d.describeMember), d.emptyMembers()...),
 		Busy:      d.recoveringNodes(),

@@ -127,11 +127,9 @@ type decision struct {
 	witnesses []observe.Process
 }
 
-// Decide returns the next recovery actions and the findings to report.
-func Decide(in Input) Plan {
+func newDecision(in Input) *decision {
 	d := &decision{Input: in}
-	live := in.WithoutLost().WithoutGateways().Nodes
-	for _, node := range live {
+	for _, node := range in.WithoutLost().WithoutGateways().Nodes {
 		p, known := in.Processes.Verified(node).Get()
 		if known && adminapi.HasRole(p.Layout.Roles, p.ID) {
 			d.witnesses = append(d.witnesses, p)
@@ -147,13 +145,18 @@ func Decide(in Input) Plan {
 		view, _ := response.Get()
 		d.witnesses = append(d.witnesses, view)
 	}
+	return d
+}
 
+// Decide returns the next recovery actions and the findings to report.
+func Decide(in Input) Plan {
+	d := newDecision(in)
 	for _, lost := range in.Cluster.Status.LostNodes {
 		d.plan.Lost = append(d.plan.Lost, d.advance(lost))
 	}
 
 	d.planAutomaticRecovery()
-	for _, node := range live {
+	for _, node := range in.WithoutLost().WithoutGateways().Nodes {
 		switch {
 		case len(node.OutdatedPVCs()) > 0:
 			d.report(node, d.releaseInheritedPVCs(node))
@@ -173,6 +176,20 @@ func Decide(in Input) Plan {
 	d.planDependentNodes()
 	d.reportRepairs()
 	d.planRoles()
+	slices.SortStableFunc(d.plan.Findings, func(a, b Finding) int { return priority(a) - priority(b) })
+	return d.plan
+}
+
+// findLosses is Decide for a suspended cluster. It plans no action, and leaves the user's requests for later.
+func findLosses(in Input) Plan {
+	d := newDecision(in)
+	d.plan.Lost = in.Cluster.Status.LostNodes
+	d.planAutomaticRecovery()
+	for _, node := range in.WithoutLost().WithoutGateways().Nodes {
+		d.diagnose(node)
+	}
+
+	d.reportRepairs()
 	slices.SortStableFunc(d.plan.Findings, func(a, b Finding) int { return priority(a) - priority(b) })
 	return d.plan
 }

@@ -94,6 +94,11 @@ func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot, layout
 	}, nil
 }
 
+// Report is Run during a suspension. It only reads.
+func Report(ctx context.Context, env step.Env, snap observe.Snapshot) *Plan {
+	return new(findLosses(Input{Snapshot: snap, Volumes: locateVolumes(ctx, env.Live, snap), Now: env.Clock.Now()}))
+}
+
 // RunRepairs is Run during a change of the replication factor, which waits for a node with a damaged database.
 func RunRepairs(ctx context.Context, env step.Env, snap observe.Snapshot) (*Plan, outcome.Outcome) {
 	d := decision{Input: Input{Snapshot: snap, Now: env.Clock.Now()}, plan: Plan{Lost: snap.Cluster.Status.LostNodes}}

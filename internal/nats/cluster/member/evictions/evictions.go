@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
@@ -34,44 +35,72 @@ type Budget struct {
 	Managed, Stale bool
 }
 
-// SyncBudget makes the PodDisruptionBudget follow the servers' health. Package workload creates the budget.
+// SyncBudget makes the PodDisruptionBudget follow spec.podDisruptionBudget and the servers' health, even while the rest
+// of the spec is suspended or blocked. Package workload creates the budget of a new cluster.
 func SyncBudget(
 	ctx context.Context, env step.Env, snap observe.Snapshot, debouncer *pdb.Debouncer,
 ) (Budget, outcome.Outcome) {
-	var result Budget
 	cluster := snap.Cluster
 	live := &policyv1.PodDisruptionBudget{}
 	if err := env.Client.Get(ctx, client.ObjectKeyFromObject(cluster), live); client.IgnoreNotFound(err) != nil {
-		return result, outcome.Failed(err)
+		return Budget{}, outcome.Failed(err)
 	}
 
-	// Without Raft groups there is no quorum to protect, and the rendered budget applies.
-	result.Managed = metav1.IsControlledBy(live, cluster) && cluster.Spec.JetStream != nil && !snap.NeverReady()
-	if _, known := snap.Servers.Get(); !known || !result.Managed {
-		return result, outcome.Continue()
+	result := Budget{Managed: !snap.NeverReady()}
+	_, known := snap.Servers.Get()
+	var err error
+	switch {
+	case cluster.Spec.PodDisruptionBudget.IsEnabled():
+		if known && result.Managed {
+			err = applyBudget(ctx, env, snap, live, debouncer)
+		}
+	case metav1.IsControlledBy(live, cluster) && live.DeletionTimestamp == nil:
+		err = env.Delete(ctx, cluster, "PodDisruptionBudget", live)
 	}
 
-	budget := render.DisruptionBudget(cluster)
-	members := debouncer.Observe(budgetMembers(snap), env.Clock.Now())
-	restricted := pdb.Restrict(budget, v1beta1.LabelServer, members)
-
-	reason := "EvictionsAllowed"
-	note := "One server at a time can be evicted"
-	if restricted {
-		reason = "EvictionsRestricted"
-		note = "Healthy servers cannot be evicted until every server is ready and current"
-	}
-
-	_, err := env.Applier.Apply(ctx, cluster, budget)
 	switch {
 	case apierrors.IsConflict(err): // Kubernetes updates the budget's status whenever a Pod changes
 		result.Stale = true
+	case err != nil && live.UID == "", len(apply.Foreign(err)) > 0:
+		result.Managed = false // package workload tries too and reports the cause, after the revocations
 	case err != nil:
 		return result, step.Fail(cluster, err)
-	case live.Spec.MaxUnavailable.String() != budget.Spec.MaxUnavailable.String():
-		env.Events.Action(cluster, budget, reason, "Apply", note)
 	}
 	return result, outcome.Continue()
+}
+
+// applyBudget writes the budget, and emits an event if its limit changes. live is empty if there is none.
+func applyBudget(
+	ctx context.Context, env step.Env, snap observe.Snapshot, live *policyv1.PodDisruptionBudget,
+	debouncer *pdb.Debouncer,
+) error {
+	cluster := snap.Cluster
+	budget := render.DisruptionBudget(cluster)
+	members := debouncer.Observe(budgetMembers(snap), env.Clock.Now())
+
+	reason := "EvictionsAllowed"
+	note := "One server at a time can be evicted"
+	if cluster.Spec.PodDisruptionBudget.IsFixed() {
+		reason = "EvictionsFixed"
+		note = "Evictions follow spec.podDisruptionBudget, whatever the health of the servers"
+	} else if cluster.Spec.JetStream != nil { // without Raft groups there is no quorum to protect
+		if restricted := pdb.Restrict(budget, v1beta1.LabelServer, members); restricted {
+			reason = "EvictionsRestricted"
+			note = "Healthy servers cannot be evicted until every server is ready and current. " +
+				pdb.WayOut("spec.podDisruptionBudget")
+		}
+	}
+
+	if _, err := env.Applier.Apply(ctx, cluster, budget); err != nil {
+		return err
+	}
+
+	keepsLimit := live.Spec.MaxUnavailable.String() == budget.Spec.MaxUnavailable.String() &&
+		live.Spec.MinAvailable.String() == budget.Spec.MinAvailable.String()
+	if !keepsLimit {
+		env.Events.Action(cluster, budget, reason, "Apply", note)
+	}
+	return nil
 }
 
 // budgetMembers returns the health of every planned or running server.

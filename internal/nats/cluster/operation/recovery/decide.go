@@ -49,6 +49,7 @@ func Decide(in Input, now metav1.Time) Plan {
 		Spec:      in.Cluster.Spec.AutomaticRecovery,
 		Status:    in.Cluster.Status.AutomaticRecovery,
 		Permitted: in.Permitted,
+		Suspended: in.Cluster.Spec.Maintenance.IsSuspended(),
 		Started:   in.Started,
 		Now:       now.Time,
 	}

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -49,6 +50,37 @@ func TotalLoss(snap observe.Snapshot, ungated bool, names ...string) loss.Loss {
 		}
 	}
 	return lost
+}
+
+// ShutdownLoss returns what stopping all servers at once discards, sorted by name: every memory stream, and the
+// streams whose replicas are all on ephemeral storage.
+func ShutdownLoss(snap observe.Snapshot) loss.Loss {
+	if snap.Cluster.Spec.JetStream == nil {
+		return nil
+	}
+
+	var lost loss.Loss
+	var kept loss.Loss
+	for _, server := range snap.Known() {
+		if !server.Stopped() && !snap.Reports(server.Name) {
+			lost = append(lost, loss.Unknown("server", server.Name, "memory stream"))
+		}
+
+		for _, stream := range snap.Settled.Servers[server.Name].Streams {
+			name := stream.Account + "/" + stream.Name
+			switch {
+			case stream.Memory:
+				lost = append(lost, loss.Whole("memory stream", name))
+			case server.Ephemeral():
+				lost = append(lost, loss.Whole("stream", name))
+			default:
+				kept = append(kept, loss.Whole("stream", name))
+			}
+		}
+	}
+
+	slices.SortFunc(lost, func(a, b loss.Item) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.Compact(lost.Without(kept))
 }
 
 // Force returns the consent to restart the server through every gate.

@@ -1,0 +1,49 @@
+package workload
+
+import (
+	"context"
+	"errors"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/statefulset"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+)
+
+// StartScaled returns the nodes that were scaled by hand to one replica, and updates snap in place. They start
+// together, because each needs the others for a quorum. They keep their templates, so that neither an invalid spec nor
+// a pending change can keep them down.
+func StartScaled(ctx context.Context, env step.Env, snap observe.Snapshot) outcome.Outcome {
+	var errs []error
+	for _, node := range snap.Nodes {
+		scaled, isStatefulSet := node.Workload.(statefulset.Workload)
+		if !isStatefulSet || !env.Applier.WasScaled(scaled.Set) || !mayStart(snap, node, scaled) {
+			continue
+		}
+
+		wasStopped := ptr.Deref(scaled.Set.Spec.Replicas, 1) == 0
+		err := env.Applier.RestoreReplicas(ctx, scaled.Set)
+		if err == nil && wasStopped {
+			env.Events.Action(node.GarageNode, scaled.Set, "NodeStarted", "Scale",
+				"Started node "+node.Name()+", which was scaled to zero")
+		}
+		errs = append(errs, err)
+	}
+	return step.Fail(snap.Cluster, errors.Join(errs...))
+}
+
+// mayStart reports whether the node would start on its own volumes, and no operation needs it to stay down. The rollout
+// reports why one of the others does not start.
+func mayStart(snap observe.Snapshot, node observe.Node, scaled statefulset.Workload) bool {
+	hasPVCs := lists.All(scaled.Set.Spec.VolumeClaimTemplates, func(template corev1.PersistentVolumeClaim) bool {
+		pvc := node.PVC(template.Name + "-" + render.PodName(node.Name()))
+		return pvc != nil && pvc.DeletionTimestamp == nil
+	})
+	isBusy := node.Recovering() || snap.Cluster.Status.FactorMigration.Running()
+	return hasPVCs && !isBusy && isStartable(snap, node)
+}

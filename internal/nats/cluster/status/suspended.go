@@ -1,0 +1,29 @@
+package status
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+)
+
+// suspension returns the Suspended condition, which is present only while True.
+func suspension(r Report) []metav1.Condition {
+	if !r.Cluster.Spec.Maintenance.IsSuspended() {
+		return nil
+	}
+	return []metav1.Condition{condition(v1beta1.ConditionSuspended, metav1.ConditionTrue,
+		v1beta1.ReasonMaintenanceSuspended, "Reconciliation is paused until spec.maintenance.suspended is unset.")}
+}
+
+// previewSuspension names everything that the user would lose by stopping all servers. That is no Discard step,
+// because the suspension itself discards nothing.
+func previewSuspension(r Report) preview.Steps {
+	steps := preview.Only(preview.Wait, "spec.maintenance.suspended is true")
+	steps.Add(preview.Reload, "the users or accounts change even so", r.Accounts.Pending...)
+
+	lost := rollout.ShutdownLoss(r.snapshot())
+	steps.Add(preview.Caution, "lost if you stop all servers", lost.Phrases()...)
+	return steps
+}
