@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -110,7 +111,11 @@ func nameConflict(foreign []*ForeignError, owner metav1.OwnerReference) wait.Wai
 	var names []string
 	var objects []client.Object
 	for _, object := range foreign {
-		names = append(names, object.Kind+" "+object.Name)
+		name := object.Kind + " " + object.Name
+		if slices.Contains(names, name) {
+			continue // several checks can find the same object
+		}
+		names = append(names, name)
 		objects = append(objects, consent.Object(object.Kind, object.Namespace, object.Name, nil))
 	}
 

@@ -42,7 +42,7 @@ type Location struct {
 // Locate reads the PVC's volume and, if that is pinned to one Node, the labels of all Nodes. live must not be a cache,
 // so call it only for a member that is down. pvc may be nil.
 func Locate(ctx context.Context, live client.Reader, pvc *corev1.PersistentVolumeClaim) fact.Fact[Location] {
-	volume, err := volumeOf(ctx, live, pvc)
+	volume, err := VolumeOf(ctx, live, pvc)
 	if err != nil || volume == nil {
 		return fact.Of(Location{}, err)
 	}
@@ -70,8 +70,8 @@ func Locate(ctx context.Context, live client.Reader, pvc *corev1.PersistentVolum
 	return fact.Of(location, err)
 }
 
-// volumeOf returns the PersistentVolume that is bound to the PVC, or nil if there is none.
-func volumeOf(
+// VolumeOf returns the PersistentVolume that is bound to the PVC, or nil if there is none.
+func VolumeOf(
 	ctx context.Context, live client.Reader, pvc *corev1.PersistentVolumeClaim,
 ) (*corev1.PersistentVolume, error) {
 	if pvc == nil || pvc.Spec.VolumeName == "" {
@@ -141,7 +141,7 @@ func isRetained(volume *corev1.PersistentVolume) bool {
 func Retain(
 	ctx context.Context, c client.Client, live client.Reader, pvc *corev1.PersistentVolumeClaim,
 ) (wait.Wait, error) {
-	volume, err := volumeOf(ctx, live, pvc)
+	volume, err := VolumeOf(ctx, live, pvc)
 	if apierrors.IsForbidden(err) && pvc.DeletionTimestamp != nil {
 		return wait.Wait{}, nil // the user has followed the remedies below, and a finalizer may be waiting for this
 	}

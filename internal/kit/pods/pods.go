@@ -16,6 +16,12 @@ func Ready(pod *corev1.Pod) bool {
 	})
 }
 
+// IsActive reports whether the Pod has neither finished nor been deleted.
+func IsActive(pod *corev1.Pod) bool {
+	hasFinished := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+	return !hasFinished && pod.DeletionTimestamp == nil
+}
+
 // Container returns the status of the named container, or nil if pod is nil or has no such status.
 func Container(pod *corev1.Pod, name string) *corev1.ContainerStatus {
 	if pod == nil {

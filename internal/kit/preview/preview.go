@@ -3,6 +3,7 @@
 package preview
 
 import (
+	"context"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -114,3 +115,14 @@ func (s Steps) Despite(before Steps) Steps {
 		return step
 	})
 }
+
+type optionalKey struct{}
+
+// Optional returns a context for reads without which a check stays open. If the user may not make them, the rest of the
+// preview is still valid.
+func Optional(ctx context.Context) context.Context {
+	return context.WithValue(ctx, optionalKey{}, true)
+}
+
+// IsOptional reports whether ctx comes from Optional.
+func IsOptional(ctx context.Context) bool { return ctx.Value(optionalKey{}) != nil }
