@@ -30,6 +30,6 @@ rules:
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [list]}
   - {apiGroups: [jetstream.nats.io], resources: [accounts, consumers, keyvalues, objectstores, streams], verbs: [list]}
   - {apiGroups: [monitoring.coreos.com], resources: [prometheusrules, servicemonitors], verbs: [list]}
-  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list]}
-  - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
+  - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [get, list]}
+  - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list]}
   - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [get]}

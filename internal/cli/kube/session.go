@@ -29,6 +29,7 @@ import (
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	natsv1beta1 "github.com/holdfast-dev/holdfast/api/nats/nats/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
+	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 )
 
 // The client-side rate limit for requests to the API server.
@@ -115,7 +116,7 @@ func New(config *rest.Config, namespace string) (*Session, error) {
 // as a problem of the cluster.
 type DryRun struct {
 	client.Client
-	denied atomic.Pointer[error]
+	denied, skipped atomic.Pointer[error]
 }
 
 // DryRun returns a new DryRun client.
@@ -123,20 +124,29 @@ func (s *Session) DryRun() *DryRun { return &DryRun{Client: client.NewDryRunClie
 
 // Get implements client.Reader.
 func (d *DryRun) Get(ctx context.Context, key client.ObjectKey, into client.Object, options ...client.GetOption) error {
-	return d.record(d.Client.Get(ctx, key, into, options...))
+	return d.record(ctx, d.Client.Get(ctx, key, into, options...))
 }
 
 // List implements client.Reader.
 func (d *DryRun) List(ctx context.Context, into client.ObjectList, options ...client.ListOption) error {
-	return d.record(d.Client.List(ctx, into, options...))
+	return d.record(ctx, d.Client.List(ctx, into, options...))
 }
 
-func (d *DryRun) record(err error) error {
-	if apierrors.IsForbidden(err) {
-		d.denied.CompareAndSwap(nil, &err)
+func (d *DryRun) record(ctx context.Context, err error) error {
+	if !apierrors.IsForbidden(err) {
+		return err
 	}
+
+	first := &d.denied
+	if preview.IsOptional(ctx) {
+		first = &d.skipped
+	}
+	first.CompareAndSwap(nil, &err)
 	return err
 }
+
+// Skipped is like Denied, for the reads that a preview can do without.
+func (d *DryRun) Skipped() error { return ptr.Deref(d.skipped.Load(), nil) }
 
 // Denied returns the error of the first read that RBAC denied, or nil.
 func (d *DryRun) Denied() error { return ptr.Deref(d.denied.Load(), nil) }

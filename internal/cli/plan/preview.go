@@ -97,6 +97,10 @@ func (p Planner) Preview(ctx context.Context, object client.Object) (steps previ
 		id := p.Session.OwnerID(ctx, jetstreamcontroller.Owner, object.GetNamespace())
 		steps = jetstreamcontroller.Preview(ctx, c, pool, id, p.site(ctx), object)
 	}
+
+	if skipped := c.Skipped(); skipped != nil {
+		p.Warn("the operator makes a check that this prediction leaves out: " + skipped.Error())
+	}
 	return withDistinctTargets(steps), cmp.Or(c.Denied(), err)
 }
 

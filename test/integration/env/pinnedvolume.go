@@ -5,6 +5,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// AddNode creates a Node that accepts Pods. No controller here would remove the taint that a new Node gets.
+func (f *Fixture) AddNode(node *corev1.Node) {
+	f.Helper()
+	f.Must(f.Client.Create(f.Context(), node))
+	f.Patch(node, `{"spec":{"taints":null}}`)
+}
+
 // PinVolume binds a PVC to a PersistentVolume that only the Node can mount, and returns the volume's name. Its reclaim
 // policy is Delete.
 func (f *Fixture) PinVolume(pvcName, node string) string {

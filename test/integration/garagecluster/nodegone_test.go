@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/lostnode"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
@@ -204,6 +205,29 @@ func TestEveryNodeIsReplacedAutomatically(t *testing.T) {
 	l.Expect(events.Items).To(gomega.HaveLen(3))
 	l.expectLayoutVersion(4, 3)
 	l.expectRebuilt()
+}
+
+// Another owner takes the name of the S3 Service of a running cluster, which then loses a node.
+func TestRunningClusterRecoversBesideAForeignService(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const node = "garage-storage-2"
+	l, _, _ := startAutomatic(t)
+	l.pin(node, bothVolumes...)
+	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: clusterName}}
+	l.Patch(service, `{"metadata":{"ownerReferences":null,"annotations":null,"labels":null}}`)
+	l.AwaitGate(v1beta2.KindGarageCluster, clusterName, apply.GateNames.Name, "0s")
+
+	l.destroyHost(node)
+	l.Eventually(l.hasNewPVCs(node)).Should(gomega.Succeed())
+	l.restoreHost(node)
+	l.Eventually(func(g gomega.Gomega) {
+		g.Expect(l.getCluster(g).Status.AutomaticRecovery.Actions).
+			To(gomega.ConsistOf(gomega.HaveField("FinishedAt", gomega.Not(gomega.BeNil()))))
+	}).Should(gomega.Succeed())
+
+	l.expectRebuilt()
+	l.AwaitGate(v1beta2.KindGarageCluster, clusterName, apply.GateNames.Name, "0s")
 }
 
 // The layout cannot settle while a gateway's role is dead.

@@ -84,9 +84,9 @@ func newFixture(t *testing.T) *fixture {
 	for i := range hostCount {
 		f.garage.Stop(i)
 		f.hosts = append(f.hosts, fmt.Sprintf("%s-%d", f.Namespace, i))
-		f.Must(f.Client.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{
+		f.AddNode(&corev1.Node{ObjectMeta: metav1.ObjectMeta{
 			Name: f.hosts[i], Labels: map[string]string{"rack": fmt.Sprint("r", i)}, Annotations: map[string]string{"a": "b"},
-		}}))
+		}})
 	}
 	f.CreateSecret("token", map[string]string{render.KeyAdminToken: garagefake.Token})
 	f.user = f.Env.UserWithRole(t, &rbacv1.ClusterRole{Rules: f.shippedRules()})

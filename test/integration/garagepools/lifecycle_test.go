@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/hostpath"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
@@ -203,4 +204,27 @@ func TestRecreatedClusterRecoversItsIdentities(t *testing.T) {
 	f.Expect(members[0].Status.NodeID).To(gomega.Equal(f.garage.ID(0)))
 	f.Expect(members[2].Status.NodeID).To(gomega.BeEmpty())
 	f.Expect(strings.Join(members[0].Status.Tags, " ")).To(gomega.ContainSubstring("node-local-pool:a"))
+}
+
+// The members share one template, so none restarts while it does not fit the Node of one.
+func TestPoolKeepsItsTemplateWhileAMemberCouldNotReturn(t *testing.T) {
+	tier.FullOnly(t)
+	f := newFixture(t)
+	f.bootstrap()
+	before := f.pods()
+	f.Patch(f.host(2), `{"spec":{"taints":[{"key":"storage","effect":"NoSchedule"}]}}`)
+	pool := f.pool(poolName)
+	pool.PodTemplate = &v1beta2.PodTemplate{PodAnnotations: map[string]string{"changed": "true"}}
+
+	f.editPools(pool)
+	f.rounds(10)
+	f.Expect(f.cluster.Status.Waits).To(gomega.ContainElement(gomega.HaveField("Gate", scheduling.GateFits.Name)))
+	for i, pod := range f.pods() {
+		f.Expect(pod.UID).To(gomega.Equal(before[i].UID))
+	}
+
+	pool.PodTemplate.Tolerations = []corev1.Toleration{{Key: "storage", Operator: corev1.TolerationOpExists}}
+	f.editPools(pool)
+	f.untilReady()
+	f.Expect(f.pods()).To(gomega.HaveEach(gomega.HaveField("Annotations", gomega.HaveKey("changed"))))
 }

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -18,6 +20,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 )
 
@@ -89,6 +93,26 @@ func TestForeignObjects(t *testing.T) {
 		l.delete(objects[called])
 	}
 	l.untilSteady("demo")
+}
+
+// Another owner takes the name of the client Service of a running cluster, which then loses a server.
+func TestRunningClusterRecoversBesideAForeignService(t *testing.T) {
+	l := startLocalDisks(t, true)
+	disown := `{"metadata":{"ownerReferences":null,"annotations":null,"labels":null}}`
+	l.Patch(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: l.Namespace, Name: "demo"}}, disown)
+	l.untilGate(kitwait.Reconcile, apply.GateNames.Name)
+
+	l.drain("demo-1")
+	l.deleteNode("demo-1")
+	l.until("demo", "rejoining", inPhase(v1beta1.RemovalRejoining))
+	l.addNode("demo-1")
+	l.kubelet.MarkSchedulable("demo-1-0")
+	removals := func() []v1beta1.RemovalStatus { return l.cluster("demo").Status.Removals }
+	l.Eventually(removals, replacementWait, time.Second).Should(gomega.BeEmpty())
+
+	l.expectOrders()
+	l.Expect(l.pvc("demo-1").UID).NotTo(gomega.Equal(l.pvcs["demo-1"]))
+	l.untilGate(kitwait.Reconcile, apply.GateNames.Name)
 }
 
 // versionsOf fingerprints each object by its UID and managed fields, ignoring status.

@@ -81,7 +81,10 @@ func newFixture(t *testing.T) *fixture {
 	f.servers, err = realgarage.New(program, t.TempDir(), realgarage.Options{Nodes: len(f.Nodes())})
 	f.Must(err)
 	t.Cleanup(func() { _ = f.servers.Close() })
-	f.Must(f.Client.Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.Host}}))
+	host := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: f.Host}}
+	f.Must(f.Client.Create(t.Context(), host))
+	host.Spec.Taints = nil // the API server marks a new Node as not ready
+	f.Must(f.Client.Update(t.Context(), host))
 	f.Must(f.InstallOperator(t.Context()))
 	f.Must(f.Create(t.Context()))
 	ids := map[string]string{}

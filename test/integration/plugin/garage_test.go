@@ -31,6 +31,15 @@ import (
 // startGarage creates the GarageCluster garage and returns its manifest.
 func (f *fixture) startGarage(replicas, factor int) string {
 	realgarage.NeedsTestBuild(f.TB) // the fast clock matches its delays
+	text := f.startGarageOperator(replicas, factor)
+	f.Expect(f.plan(text, "Create")[0].Targets).To(gomega.HaveLen(replicas))
+	f.Must(f.apply(text))
+	f.awaitIdle("garage")
+	return text
+}
+
+// startGarageOperator is startGarage without applying the manifest.
+func (f *fixture) startGarageOperator(replicas, factor int) string {
 	f.startNodes(kubelet.DefaultGarageFromEnv(f.TB))
 	f.install("holdfast-garage", "operator.image.repository=a,operator.garageImage="+garageImage)
 	garageenv.Run(f.TB, f.ChartUser("holdfast-garage", ""), garageenv.Operator{
@@ -38,13 +47,9 @@ func (f *fixture) startGarage(replicas, factor int) string {
 		DriftPeriod: time.Hour,
 	}, f.Namespace)
 	f.CreateSecret("token", map[string]string{"admin-token": realgarage.Token})
-	text := manifest("GarageCluster", "garage", fmt.Sprintf(`replication: {factor: %d}, network: {rpcTimeout: 10s},
+	return manifest("GarageCluster", "garage", fmt.Sprintf(`replication: {factor: %d}, network: {rpcTimeout: 10s},
 		storage: {replicas: %d, metadata: {size: 1Gi}, data: {size: 2Gi, storageClassName: %s}},
 		admin: {adminTokenSecretRef: {name: token}}`, factor, replicas, f.Namespace))
-	f.Expect(f.plan(text, "Create")[0].Targets).To(gomega.HaveLen(replicas))
-	f.Must(f.apply(text))
-	f.awaitIdle("garage")
-	return text
 }
 
 func (f *fixture) admin() *adminapi.Client {

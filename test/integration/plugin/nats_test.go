@@ -48,6 +48,15 @@ import (
 
 // startNATS creates the NatsCluster demo and returns its manifest.
 func (f *fixture) startNATS(replicas int, more string) string {
+	text := f.startNATSController(replicas, more)
+	f.Expect(f.plan(text, "Create")[0].Targets).To(gomega.HaveLen(replicas))
+	f.Must(f.apply(text))
+	f.awaitIdle("demo")
+	return text
+}
+
+// startNATSController is startNATS without applying the manifest.
+func (f *fixture) startNATSController(replicas int, more string) string {
 	f.startNodes(kubelet.ServersFromEnv(f.TB))
 	f.install("holdfast-nats", "cluster.image.repository=a,auth.image.repository=a,jetstream.image.repository=a,"+
 		"cluster.exporter.image.repository=exporter,cluster.exporter.image.tag=custom")
@@ -64,13 +73,9 @@ func (f *fixture) startNATS(replicas int, more string) string {
 			Exporter: render.ExporterDefaults{Repository: "exporter", Tag: "custom"},
 		}).Setup(mgr, o)
 	})
-	text := manifest("NatsCluster", "demo", fmt.Sprintf(`version: 2.15.3, replicas: %d, jetstream: {
+	return manifest("NatsCluster", "demo", fmt.Sprintf(`version: 2.15.3, replicas: %d, jetstream: {
 		volumeClaimTemplate: {spec: {storageClassName: %s, resources: {requests: {storage: 1Gi}}}}}%s`,
 		replicas, f.Namespace, more))
-	f.Expect(f.plan(text, "Create")[0].Targets).To(gomega.HaveLen(replicas))
-	f.Must(f.apply(text))
-	f.awaitIdle("demo")
-	return text
 }
 
 func (f *fixture) withSystemAccount() string {

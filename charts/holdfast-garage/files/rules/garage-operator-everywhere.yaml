@@ -2,7 +2,7 @@
 - apiGroups: [storage.k8s.io]
   resources: [storageclasses]
   verbs: [get]
-# A drain restarts its source only if the Kubernetes node would accept the new Pod.
+# A running node restarts only if the Kubernetes node of its volumes would accept the new Pod.
 # While a Garage node is down, the operator checks whether the Kubernetes node of its volumes still exists.
 - apiGroups: [""]
   resources: [nodes]

@@ -98,7 +98,7 @@ func (d LayoutDemand) yieldsToRollout() bool { return d.Rejected || d.AwaitsBloc
 
 // RolloutDemand summarizes the rollout plan.
 type RolloutDemand struct {
-	// Pending means that at least one Pod is outdated.
+	// Pending means that at least one Pod is outdated, and could return from a restart.
 	Pending bool
 	// Starting names the node whose Pod the rollout is ready to replace, if any.
 	Starting string

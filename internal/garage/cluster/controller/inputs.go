@@ -125,7 +125,7 @@ func (b inputBuilder) drainVerdict(
 
 	plan := rollout.Decide(in, b.Env.Clock.Now())
 	state := b.demand(snap, layoutPlan)
-	state.Rollout.Pending = len(plan.Behind) > 0
+	state.Rollout.Pending = in.HasRestartsDue()
 	state.Rollout.Disconnecting = in.Disconnecting()
 	if plan.Journal != nil {
 		state.Rollout.Starting = plan.Journal.GarageNodeName

@@ -84,8 +84,14 @@ func (r *reconciliation) finalizeNodes(ctx context.Context) outcome.Outcome {
 // syncWorkloads creates the missing GarageNodes and their objects.
 func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 	plan, out := workload.Run(ctx, r.env, r.snap, r.desired, r.layoutPlan.Idle(), r.keepRunning)
+	r.nameConflicts = out.Waits
 	r.out.setWorkload(plan)
 	return out
+}
+
+// awaitNames keeps healthy nodes from restarting while a Service has another owner. A recovery continues meanwhile.
+func (r *reconciliation) awaitNames(context.Context) outcome.Outcome {
+	return step.Block(r.nameConflicts...)
 }
 
 func (r *reconciliation) connectPeersInSpareTime(ctx context.Context) outcome.Outcome {

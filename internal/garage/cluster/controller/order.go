@@ -24,14 +24,11 @@ func (r *reconciliation) run(ctx context.Context) {
 
 // runCluster reconciles a GarageCluster that runs its own Pods.
 func (r *reconciliation) runCluster(ctx context.Context) {
-	reclaimed := r.runUntilStop(ctx,
-		r.syncServiceMonitor,
-		r.syncS3Exposure,
-		r.reclaimObjects,
-	)
+	reclaimed := r.runUntilStop(ctx, r.reclaimObjects)
 	if r.out.failed() && !r.snap.Cluster.Status.HasLayout() {
-		return // the Pods may belong to another installation
+		return // the Pods and Services may belong to another installation
 	}
+	r.runAll(ctx, r.syncServiceMonitor, r.syncS3Exposure)
 
 	// The objects are read even after a stop, because the last two parts of this function need them.
 	read := r.runUntilStop(ctx,
@@ -137,6 +134,7 @@ func (r *reconciliation) operationSteps() []stepFunc {
 		r.changeLayout,
 		r.syncServiceMembership,
 		r.tuneWorkers,
+		r.awaitNames,
 		r.rollOut,
 		r.migrateFactor,
 	}

@@ -327,6 +327,10 @@ func previewRollout(
 		switch {
 		case problem != "":
 			steps.Add(preview.Blocked, problem, node.Name)
+		case node.Unschedulable.Blocks() && node.Unschedulable.Gate.NeedsUser():
+			steps.Add(preview.Blocked, wait.Describe(node.Unschedulable), node.Name)
+		case node.Unschedulable.Blocks():
+			steps.Add(preview.Wait, wait.Describe(node.Unschedulable), node.Name)
 		case node.Suspended != "":
 			steps.Add(preview.Wait, node.Suspended, node.Name)
 		case node.Pod != nil && node.Pod.Revision.Config != node.Rendered.Config:

@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/exposure"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A reconciliation is the state of one reconcile or preview. Its steps only call other packages. They keep the results
@@ -58,6 +59,7 @@ type reconciliation struct {
 	layoutPlan    layout.Plan           // planLayout, changeLayout
 	leaving       string                // drainNode: the node that must leave the S3 Service
 	keepRunning   map[string]bool       // finalizeNodes: the deleted nodes that must keep running
+	nameConflicts []wait.Wait           // syncWorkloads
 	serviceSynced bool                  // syncServiceMembership
 	managesNodes  bool                  // observeEndpoint: a handle has nodes, or an operation on one
 }

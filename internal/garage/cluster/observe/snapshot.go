@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // A Snapshot is the desired and observed state of one cluster. Steps receive it by value. They do not modify it,
@@ -36,6 +37,8 @@ type Snapshot struct {
 	Zones map[string]string
 	// Addresses contains the host:port of the nodes with their own publicEndpoint Service, by GarageNode name.
 	Addresses map[string]string
+	// Unschedulable has the nodes that a requested metadata repair must not stop, because they could not start again.
+	Unschedulable map[string]wait.Wait
 }
 
 // Pools is what the other steps know about node-local pools, beyond their GarageNodes.

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render/podextras"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
+	"github.com/holdfast-dev/holdfast/internal/kit/neighbours"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/podspec"
 )
@@ -237,6 +238,7 @@ func isBudget(object client.Object) bool {
 
 // Run applies the shared objects and creates the nodes and workloads that may be created now. settled is true if no
 // layout change is pending or syncing. keepRunning is the set of deleted nodes that must run until they are drained.
+// A running cluster continues beside a foreign Service, and the outcome then has the wait for it.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, objects Objects, settled bool, keepRunning map[string]bool,
 ) (Plan, outcome.Outcome) {
@@ -257,8 +259,11 @@ func Run(
 
 	storageErr := act(ctx, env, snap, objects, plan)
 	gatewayErr := syncGateways(ctx, env, snap)
-	if err := errors.Join(storageErr, gatewayErr); err != nil {
-		return plan, step.Fail(snap.Cluster, err)
+	err := errors.Join(storageErr, gatewayErr)
+	failure := step.Fail(snap.Cluster, err)
+	mayRecover := snap.Cluster.Status.HasLayout() && neighbours.AreAroundPods(err)
+	if failure.Stops() && !mayRecover {
+		return plan, failure
 	}
 
 	uncreated, err := syncDisks(ctx, env, snap)
@@ -277,6 +282,7 @@ func Run(
 	}
 
 	return plan, outcome.Outcome{
+		Waits:      failure.Waits,
 		Acted:      len(plan.Add)+len(plan.Create) > 0,
 		Incomplete: len(plan.Later) > 0,
 		Warnings:   slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), uncreated, rejected, unapplied),

@@ -52,6 +52,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 func (r *reconciliation) setRollout(result rollout.Result) {
 	r.report.Rollout = result.Plan
 	r.report.Restarts = result.Restarts
+	r.report.Unschedulable = result.Unschedulable
 	if result.Plan != nil && result.Plan.Next != nil {
 		r.report.RestartReason = result.Restarts[result.Plan.Next.Server]
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/pdb"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/accounts"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/certificates"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/credentials/encryption"
@@ -59,6 +60,7 @@ type reconciliation struct {
 	generatesUsers bool                  // checkSpec
 	certs          certificates.Result   // ensureCertificates
 	rendered       *render.Output        // renderSpec
+	nameConflict   wait.Wait             // syncWorkloads
 	volumes        storage.Expansion     // expandPVCs
 	monitored      observe.Snapshot      // reloadServers: like snap, but also if the system user is refused
 	changes        reload.Plan           // reloadServers
@@ -327,6 +329,8 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 		r.certs = applied.Certificates // for renewCertificates
 	}
 
+	r.nameConflict = applied.Conflict
+	r.noteFailure(outcome.Continue().With(applied.Conflict))
 	r.report.Rendered = r.rendered
 	r.report.Workload = plan
 	r.report.Waiting = applied.Certificates.Waiting
@@ -337,6 +341,11 @@ func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 
 func (r *reconciliation) awaitTakeover(context.Context) outcome.Outcome {
 	return step.Block(workload.CheckTakeover(r.snap))
+}
+
+// awaitNames keeps healthy servers from restarting while an object has another owner. A recovery continues meanwhile.
+func (r *reconciliation) awaitNames(context.Context) outcome.Outcome {
+	return step.Block(r.nameConflict)
 }
 
 // renewCertificates renews the certificates if the steps have stopped. end is the outcome of the last one.

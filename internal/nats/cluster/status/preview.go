@@ -92,6 +92,10 @@ func previewRollout(r Report) (steps preview.Steps) {
 		if !restarts {
 			continue
 		}
+		if closed := r.Unschedulable[name]; closed.Blocks() {
+			steps = append(steps, previewUnschedulable(r, closed))
+			continue
+		}
 		if reason == reload.TemplateChanged {
 			reason = "the Pod template changes"
 		}
@@ -108,9 +112,25 @@ func previewRollout(r Report) (steps preview.Steps) {
 		steps.Note(preview.Wait, "spec.rollout.paused is true")
 	}
 	for _, w := range r.Rollout.Gates {
-		steps.Note(preview.Wait, msgfmt.Because(w.Gate.Name, wait.Describe(w)))
+		if !rollout.IsUnschedulable(w) {
+			steps.Note(preview.Wait, msgfmt.Because(w.Gate.Name, wait.Describe(w)))
+		}
 	}
 	return steps
+}
+
+// previewUnschedulable describes a restart that does not happen. It needs no edit if the server is replaced or the
+// Node recovers.
+func previewUnschedulable(r Report, closed wait.Wait) preview.Step {
+	server := closed.Members[0]
+	isRequested := r.Removal != nil && removal.Find(r.Removal.Journal, server) != nil
+	switch {
+	case isRequested || slices.Contains(r.Expansion.Outdated, server):
+		return preview.Step{Action: preview.Wait, Reason: "The replacement comes first, because " + closed.Cause}
+	case closed.Gate.NeedsUser():
+		return preview.Step{Action: preview.Blocked, Reason: wait.Describe(closed)}
+	}
+	return preview.Step{Action: preview.Wait, Reason: wait.Describe(closed)}
 }
 
 // newRefusals returns a clause about the clients that a change of tls.clientAuth locks out, or "".

@@ -75,6 +75,9 @@ func forceRemedies(r Report) []wait.Remedy {
 			return force(sole, "If the pending change fixes %s, restart it now without affecting other servers")
 		}
 	}
+	if r.Unschedulable[next.Server].Blocks() {
+		return nil // it would not come back
+	}
 	return force(next.Server, "Or restart %s anyway, which takes it offline")
 }
 

@@ -85,7 +85,9 @@ type Report struct {
 	// Recovery describes the lost and the damaged servers. nil preserves status.automaticRecovery.
 	Recovery *recovery.Plan
 	// Restarts maps each server with a pending restart to the reason. RestartReason is that of the next one, or "".
-	Restarts      map[string]string
+	Restarts map[string]string
+	// Unschedulable has the pending restarts whose new Pod could not be scheduled.
+	Unschedulable map[string]wait.Wait
 	RestartReason string
 	// BudgetStale is true if the PodDisruptionBudget must be written again.
 	BudgetStale bool

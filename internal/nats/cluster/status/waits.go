@@ -142,7 +142,8 @@ func queueBehindRepair(w wait.Wait) wait.Wait {
 
 // queue reports w as waiting for the leading operation, if there is one and finishing it can open w's gate.
 func queue(w wait.Wait, yieldsTo string) wait.Wait {
-	canEnd := !w.Gate.NeedsUser() || w.Gate == rollout.GateEvacuated // a replacement moves the streams
+	endsWithMove := w.Gate == rollout.GateEvacuated || rollout.IsUnschedulable(w)
+	canEnd := !w.Gate.NeedsUser() || endsWithMove
 	if yieldsTo == "" || !canEnd {
 		return w
 	}

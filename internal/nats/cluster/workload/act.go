@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/neighbours"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/recreate"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -30,6 +31,8 @@ type Result struct {
 	PodMonitor *metav1.Condition
 	// Certificates is the argument of Run, with what cert-manager still has to issue.
 	Certificates certificates.Result
+	// Conflict blocks if a running cluster continues beside foreign objects, which must still keep it from restarting.
+	Conflict wait.Wait
 }
 
 // Run carries out the plan. It stops the reconcile unless the servers are ready to be updated.
@@ -37,30 +40,35 @@ func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, rendered render.Output, plan Plan, certs certificates.Result,
 ) (Result, outcome.Outcome) {
 	result := Result{Certificates: certs}
-	foreign := apply.ForeignErrors("PersistentVolumeClaim", snap.Cluster.Namespace, plan.ForeignPVCs)
 	switch {
 	case plan.Blocker.Blocks():
 		return result, step.Block(plan.Blocker)
 	case plan.Unknown != "":
 		return result, outcome.Retry(step.WhenBusy, plan.Unknown)
-	case env.DryRun && foreign != nil:
-		failure := withSystemAccount(step.Fail(snap.Cluster, foreign), rendered, snap.Known())
+	}
+
+	conflicts, err := findNeighbours(ctx, env, snap, rendered)
+	if err != nil {
+		return result, step.Fail(snap.Cluster, err)
+	}
+
+	foreignPVCs := apply.ForeignErrors("PersistentVolumeClaim", snap.Cluster.Namespace, plan.ForeignPVCs)
+	err = errors.Join(foreignPVCs, conflicts.Names)
+	if !env.DryRun && !conflicts.Installation.Blocks() {
+		err = errors.Join(certs.Conflict, act(ctx, env, snap, rendered, plan, err, &result))
+	}
+
+	failure := withSystemAccount(step.Fail(snap.Cluster, err), rendered, snap.Known())
+	if conflicts.Installation.Blocks() {
+		failure = step.Block(conflicts.Installation)
+	}
+	switch {
+	case failure.Stops() && env.DryRun:
 		return result, step.Block(step.GateSupported.Closed(wait.Describe(failure.Waits...)))
+	case conflicts.Installation.Blocks() || preventsServers(snap, err):
+		return result, failure
 	}
-
-	if !env.DryRun {
-		optional := &inventory{Env: env, Cluster: snap.Cluster, Servers: snap.Known()}
-		syncErr := optional.sync(ctx, rendered, &result)
-		prepareErr := errors.Join(foreign, syncErr)
-		if prepareErr != nil {
-			plan.Create = nil // a server could mount a foreign PVC or Secret
-		}
-
-		actErr := act(ctx, env, snap, rendered, plan)
-		if err := errors.Join(certs.Conflict, prepareErr, actErr); err != nil {
-			return result, withSystemAccount(step.Fail(snap.Cluster, err), rendered, snap.Known())
-		}
-	}
+	result.Conflict = step.First(failure.Waits...)
 
 	if len(plan.Discard) > 0 || plan.Held.Blocks() {
 		return result, outcome.Retry(step.WhenBusy, "creating servers")
@@ -71,28 +79,41 @@ func Run(
 	return result, outcome.Continue()
 }
 
-// act applies the shared objects and creates the servers in the plan. It checks every object first and reports all
-// ownership conflicts together. After any such error it creates no server, which could otherwise load a foreign
-// ConfigMap or wait for peers that cannot start.
-func act(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Output, plan Plan) error {
-	applier := env.Applier
-	cluster := snap.Cluster
-	sharedErr := applyShared(ctx, env, cluster, out.Shared)
-	relabelErr := relabelSurplus(ctx, applier, snap, out)
+// preventsServers reports whether the error keeps servers from being created, which could otherwise load a foreign
+// ConfigMap or wait for peers that cannot start. A foreign Service does not keep a running cluster from recovering.
+func preventsServers(snap observe.Snapshot, err error) bool {
+	return err != nil && (len(snap.Known().Running()) == 0 || !neighbours.AreAroundPods(err))
+}
 
-	// The first slot is for the errors so far, and each server has one of its own.
-	errs := make([]error, 1+len(out.Servers))
-	errs[0] = errors.Join(sharedErr, relabelErr)
+// act applies the optional and shared objects, and creates the servers in the plan. It checks every object first, and
+// reports all ownership conflicts together with those in foreign.
+func act(
+	ctx context.Context, env step.Env, snap observe.Snapshot, out render.Output, plan Plan, foreign error, into *Result,
+) error {
+	optional := &inventory{Env: env, Cluster: snap.Cluster, Servers: snap.Known()}
+	optionalErr := optional.sync(ctx, out, into)
+	sharedErr := applyShared(ctx, env, snap.Cluster, out.Shared)
+	relabelErr := relabelSurplus(ctx, env.Applier, snap, out)
+
+	serverErrs := make([]error, len(out.Servers))
 	observe.Concurrently(ctx, len(out.Servers), func(i int) {
 		server := out.Servers[i]
-		configErr := applier.Check(ctx, cluster, server.ConfigMap)
-		setErr := applier.Check(ctx, cluster, server.StatefulSet)
-		errs[1+i] = errors.Join(configErr, setErr)
+		configErr := env.Applier.Check(ctx, snap.Cluster, server.ConfigMap)
+		setErr := env.Applier.Check(ctx, snap.Cluster, server.StatefulSet)
+		serverErrs[i] = errors.Join(configErr, setErr)
 	})
-	if err := errors.Join(errs...); err != nil {
+
+	err := errors.Join(foreign, optionalErr, sharedErr, relabelErr, errors.Join(serverErrs...))
+	if preventsServers(snap, err) {
 		return err
 	}
+	return errors.Join(err, createServers(ctx, env, snap, out, plan))
+}
 
+// createServers deletes the objects that the plan discards, and creates its servers.
+func createServers(ctx context.Context, env step.Env, snap observe.Snapshot, out render.Output, plan Plan) error {
+	applier := env.Applier
+	cluster := snap.Cluster
 	for _, object := range plan.Discard {
 		if err := env.Recreations.Count(recreate.Of(object, out.Revision, "it differs from the spec")); err != nil {
 			return err

@@ -45,7 +45,7 @@ func TestSurplusStatefulSetIsRelabelledUnlessForeign(t *testing.T) {
 	snap := observe.Snapshot{Cluster: cluster, Servers: fact.Known(observe.Servers{
 		{Name: "demo-3", Pod: &corev1.Pod{}}, {Name: "demo-4", Pod: &corev1.Pod{}}, {Name: "demo-5", Pod: &corev1.Pod{}},
 	})}
-	if err := act(t.Context(), env, snap, render.Output{}, Plan{}); err != nil {
+	if err := relabelSurplus(t.Context(), env.Applier, snap, render.Output{}); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"demo-3": "", "demo-4": "demo"} {

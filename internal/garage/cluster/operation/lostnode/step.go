@@ -39,6 +39,7 @@ func Run(
 		return nil, step.Fail(snap.Cluster, err)
 	}
 
+	snap = metadatarepair.WithUnschedulable(ctx, env.Live, snap)
 	in, err := buildInput(ctx, env, snap, layoutPlan)
 	if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
@@ -101,6 +102,7 @@ func Report(ctx context.Context, env step.Env, snap observe.Snapshot) *Plan {
 
 // RunRepairs is Run during a change of the replication factor, which waits for a node with a damaged database.
 func RunRepairs(ctx context.Context, env step.Env, snap observe.Snapshot) (*Plan, outcome.Outcome) {
+	snap = metadatarepair.WithUnschedulable(ctx, env.Live, snap)
 	d := decision{Input: Input{Snapshot: snap, Now: env.Clock.Now()}, plan: Plan{Lost: snap.Cluster.Status.LostNodes}}
 	d.plan.Automatic.Status.Actions = snap.Cluster.Status.AutomaticRecovery.Actions
 	d.reportRepairs()

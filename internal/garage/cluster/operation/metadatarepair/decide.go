@@ -50,6 +50,8 @@ type Input struct {
 	// Stopped is true if no Garage process runs or can start. CaughtUp is true if the current one has its peers' tables.
 	Stopped, CaughtUp bool
 	Task              TaskState
+	// Unschedulable is true if a new Pod could not be scheduled where the node's volumes are.
+	Unschedulable bool
 
 	Zone  string
 	Peers []Peer
@@ -92,6 +94,7 @@ const (
 	AwaitRequest Next = "AwaitRequest"
 	AwaitPeers   Next = "AwaitPeers"
 	AwaitClients Next = "AwaitClients"
+	AwaitNode    Next = "AwaitNode"
 	AwaitTask    Next = "AwaitTask"
 	AwaitConsent Next = "AwaitConsent"
 	AwaitCatchUp Next = "AwaitCatchUp"
@@ -125,6 +128,8 @@ func (in Input) begin() Next {
 		return AwaitPeers
 	case in.CausesStaleReads() && !in.AllowsStaleReads:
 		return AwaitClients
+	case in.Unschedulable && !in.Crashing:
+		return AwaitNode
 	}
 	return Begin
 }

@@ -130,3 +130,15 @@ func TestOnlyTimesAreSnapshots(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestRepairStopsNoRunningNodeThatCouldNotReturn(t *testing.T) {
+	in := Input{Requested: true, Factor: 1, Unschedulable: true}
+	if got := Decide(in); got != AwaitNode {
+		t.Errorf("running node: got %s, want %s", got, AwaitNode)
+	}
+
+	in.Crashing = true
+	if got := Decide(in); got != Begin {
+		t.Errorf("crashing node: got %s, want %s", got, Begin)
+	}
+}

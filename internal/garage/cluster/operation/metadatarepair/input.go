@@ -79,6 +79,7 @@ func examine(snap observe.Snapshot, node observe.Node, now time.Time) subject {
 		Damaged:          isDamaged(snap, node),
 		Stopped:          isStopped(node),
 		CaughtUp:         responds && node.CaughtUp() && !hasUncheckedKeys(snap, node),
+		Unschedulable:    snap.Unschedulable[node.Name()].Blocks(),
 		Zone:             node.GarageNode.Status.Zone,
 		Factor:           int(render.Factor(snap.Cluster)),
 		Now:              now,

@@ -18,14 +18,18 @@ import (
 	"errors"
 	"fmt"
 
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta1"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // notes has the event of each action.
@@ -39,6 +43,17 @@ var notes = map[Next]string{
 	Restart:    "The node starts again, outside the S3 Service",
 	Finish:     "The node has caught up, which ends the repair",
 	Abandon:    "The repair ended without success",
+}
+
+// WithUnschedulable returns the snapshot with Unschedulable. It sends no request unless a repair is about to begin.
+func WithUnschedulable(ctx context.Context, live client.Reader, snap observe.Snapshot) observe.Snapshot {
+	snap.Unschedulable = map[string]wait.Wait{}
+	for _, node := range snap.Nodes {
+		if node.RepairRequest().Given() && !node.Repairing() {
+			snap.Unschedulable[node.Name()] = rollout.CheckSchedulable(ctx, live, snap, node)
+		}
+	}
+	return snap
 }
 
 // Run takes the next action of at most one repair.

@@ -23,6 +23,8 @@ var (
 	gatePeers = wait.Gate{Name: "RepairPeersReady", Patience: wait.Startup, Reason: v1beta2.ReasonRepairingMetadata}
 	// gateClients waits for the user to accept that objects can appear missing while a database is refilled.
 	gateClients = wait.Gate{Name: "StaleReadsAllowed", Reason: v1beta2.ReasonRecoveryBlocked}
+	// gateNode waits until a running node could be scheduled again, before a metadata repair stops it.
+	gateNode = wait.Gate{Name: "RepairedNodeSchedulable", Reason: v1beta2.ReasonRecoveryBlocked}
 	// gateSource waits for the user to choose a snapshot, because no intact replica of some metadata may remain.
 	gateSource = wait.Gate{Name: "SnapshotChosen", Reason: v1beta2.ReasonNoIntactMetadata}
 	// gatePods waits for the Pods of a metadata repair to stop, start or connect.
@@ -50,6 +52,9 @@ func Wait(snap observe.Snapshot, node observe.Node, now time.Time) wait.Wait {
 		return w.With(cancel)
 	case AwaitClients:
 		return gateClients.Closed("Reads could use only empty replicas during the repair of "+name).With(s.remedy(), cancel)
+	case AwaitNode:
+		closed := snap.Unschedulable[name]
+		return gateNode.Closed("The repair has not begun, because " + closed.Cause).With(closed.Remedies...).With(cancel)
 	case AwaitConsent:
 		return s.awaitConsent().With(cancel)
 	case AwaitTask:

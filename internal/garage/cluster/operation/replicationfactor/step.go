@@ -224,6 +224,9 @@ func pvcProblems(ctx context.Context, live client.Reader, snap observe.Snapshot)
 		if mayStop := !running || !isWorking(snap, node); mayStop && !node.Unscheduled() {
 			problems[node.Name()] = rollout.CheckPVCs(ctx, live, snap, node)
 		}
+		if !running && !problems[node.Name()].Blocks() {
+			problems[node.Name()] = rollout.CheckSchedulable(ctx, live, snap, node)
+		}
 	}
 	return problems
 }

@@ -118,14 +118,14 @@ func (in Input) driftedDuringStep(n Node) bool {
 
 // candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
 // or full (the others would wait for it), is about to drain or was downgraded, and then the first by name. Suspended
-// nodes and nodes that fail with a proven revision come last.
+// nodes, nodes that fail with a proven revision and nodes that could not return come last.
 func (in Input) candidate() (Node, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(in.Nodes), func(n Node) bool { return !n.behind() })
 	if len(waiting) == 0 {
 		return Node{}, false
 	}
 
-	comesLast := func(n Node) bool { return n.Suspended != "" || n.RevisionProven }
+	comesLast := func(n Node) bool { return n.Suspended != "" || n.RevisionProven || n.mustStay() }
 	if free := slices.DeleteFunc(slices.Clone(waiting), comesLast); len(free) > 0 {
 		waiting = free
 	}
@@ -249,7 +249,7 @@ func recordRecreatedWorkload(journal *v1beta2.StorageRollout, node Node) string 
 // planForOldPod plans the step while the Pod to be replaced still exists.
 func (in Input) planForOldPod(plan Plan, node Node, now time.Time) Plan {
 	switch {
-	case node.Suspended != "": // keep the Pod and let the other nodes proceed
+	case node.Suspended != "" || node.mustStay(): // keep the Pod and let the other nodes proceed
 		plan.Action = &Action{Kind: Cancel, Node: node.Name}
 		plan.EndsStep = true
 	case node.behind() || node.down(): // replacing a down Pod is harmless, and the user may have requested it
@@ -266,7 +266,8 @@ func (in Input) planForOldPod(plan Plan, node Node, now time.Time) Plan {
 
 // planForNewPod plans the step once a replacement Pod exists.
 func (in Input) planForNewPod(plan Plan, node Node, now time.Time) Plan {
-	if node.behind() || in.recoveryRequested(node) {
+	restartsAgain := node.behind() && !node.mustStay()
+	if restartsAgain || in.recoveryRequested(node) {
 		journal := plan.Journal.DeepCopy()
 		journal.PreviousPodUID = node.Pod.UID
 		journal.RecoveryRequest = in.Recover
@@ -323,7 +324,7 @@ func (in Input) checkNewPod(node Node, journal *v1beta2.StorageRollout) wait.Wai
 		return in.checkNoDowngrade(node)
 	case !node.Workload.Rendered && node.Suspended != "":
 		return in.CheckSuspended(node.Name, node.Suspended)
-	case !node.Workload.Rendered:
+	case !node.Workload.Rendered && !node.mustStay():
 		return in.awaitRestart(node, "its workload differs from the desired state")
 	case in.yieldTarget(node) != "":
 		return wait.Wait{} // the cluster cannot become healthy until that node has had its step
@@ -354,7 +355,7 @@ func (in Input) noLayoutReported() bool {
 // yieldTarget returns the name of another node that is unready and waiting for its rollout step, or "".
 func (in Input) yieldTarget(node Node) string {
 	for _, other := range in.Nodes {
-		awaitsStep := other.ID != "" && other.behind() && other.Suspended == ""
+		awaitsStep := other.ID != "" && other.behind() && other.Suspended == "" && !other.mustStay()
 		if other.Name != node.Name && other.unready() && awaitsStep {
 			return other.Name
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/arbiter"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/health"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -74,6 +75,12 @@ func (in *Input) fail(name string) {
 func (in *Input) scaleToZero(name string) {
 	in.fail(name)
 	in.node(name).Pod, in.node(name).Workload.Rendered = nil, false
+}
+
+// strand gives the node a revision whose Pod could not be scheduled.
+func (in *Input) strand(name string) {
+	in.outdate(name)
+	in.node(name).Unschedulable = scheduling.GateFits.Closed("no room").With(wait.EditSpec("Revert"))
 }
 
 func (in *Input) suspend(name string) { in.node(name).Suspended = "suspended" }
@@ -157,6 +164,14 @@ func TestDecide(t *testing.T) {
 			func(in *Input) { in.outdate("b"); in.node("b").Workload = nil }, "its workload does not exist yet", "",
 		},
 		"no workload or Pod": {func(in *Input) { in.node("b").Workload, in.node("b").Pod = nil, nil }, "", ""},
+
+		"node that could not return":    {func(in *Input) { in.strand("a") }, "PodFitsNode", ""},
+		"node that can return is first": {func(in *Input) { in.strand("a"); in.outdate("b") }, "Replace b", "pod-b"},
+		"unschedulable node is down":    {func(in *Input) { in.strand("a"); in.fail("a") }, "Replace a", "pod-a"},
+		"unschedulable during its step": {func(in *Input) { in.strand("a"); in.begun("a") }, "Cancel a over", "pod-a"},
+		"unschedulable after its step": {
+			func(in *Input) { in.replaced("a"); in.strand("a") }, "Release a over", "pod-a",
+		},
 
 		"pending layout change":  {func(in *Input) { in.outdate("b"); in.arbitrate(layoutPending) }, "LayoutSettled", ""},
 		"foreign staged changes": {func(in *Input) { in.outdate("b"); in.arbitrate(foreignStaging) }, "LayoutSettled", ""},

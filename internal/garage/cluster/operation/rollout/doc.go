@@ -8,7 +8,8 @@
 //   - every member reports every node of the layout as up, in two observations a few seconds apart;
 //   - no layout change is in progress, and none was pending when the step began;
 //   - every node has confirmed its recorded node ID;
-//   - the Pod's PVCs exist and will outlive it.
+//   - the Pod's PVCs exist and will outlive it;
+//   - the new Pod is not known to be unschedulable where those PVCs are. Such a node comes last, and can be drained.
 //
 // Unknown state blocks, and no gate times out. The next step begins when the new Pod is ready, has confirmed its node
 // ID and has its role, the cluster is healthy again, and the node has received the writes that it missed (package

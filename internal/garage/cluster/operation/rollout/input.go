@@ -91,6 +91,8 @@ type Node struct {
 	Full bool
 	// LimitProblem explains why a limit in the desired configuration does not fit the node. It is empty if all fit.
 	LimitProblem wait.Wait
+	// Unschedulable explains why a new Pod could not be scheduled where the node's volumes are. See mustStay.
+	Unschedulable wait.Wait
 	// PVCProblem explains why the node's PVCs would not outlive its Pod. It is empty if they would.
 	PVCProblem wait.Wait
 	// PVCs are the node's PVCs, which a step protects with a finalizer.
@@ -124,6 +126,9 @@ func (n Node) unready() bool { return n.Pod == nil || !n.Pod.Ready }
 
 // down reports whether the node serves neither clients nor peers, so that replacing its Pod costs no availability.
 func (n Node) down() bool { return n.unready() && !n.Reachable && !n.Seen }
+
+// mustStay reports whether the node runs, and could not return from a restart.
+func (n Node) mustStay() bool { return n.Unschedulable.Blocks() && !n.down() && !n.fresh() }
 
 // fresh reports whether the node has never had a Garage node ID.
 func (n Node) fresh() bool { return n.ID == "" && !n.Reachable && !n.Predecessor }

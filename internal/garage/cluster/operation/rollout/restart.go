@@ -4,11 +4,7 @@ import (
 	"context"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/adminapi"
@@ -17,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
@@ -30,7 +27,8 @@ func withRestartState(ctx context.Context, env step.Env, snap observe.Snapshot, 
 	// An edit to a field that the operator renders is reverted instead.
 	built.RestartRequested = built.Workload != nil && built.Workload.Rendered && node.Workload.Outdated(node.Pod)
 	if hasClientsToMove(snap, node) {
-		built.Disconnect = canReschedule(ctx, env.Live, node.Pod)
+		// Users often cordon a Kubernetes node before they drain the Garage node on it.
+		built.Disconnect = scheduling.FitsOwnNode(ctx, env.Live, restartOf(snap, node))
 	}
 
 	built.Predecessor = node.Pod.Annotations[v1beta2.AnnotationPredecessor] == "true"
@@ -57,26 +55,6 @@ func hasClientsToMove(snap observe.Snapshot, node observe.Node) bool {
 	hasRole := responds && adminapi.HasRole(process.Layout.Roles, process.ID)
 	leaving := snap.DrainingNode() == node.Name() && !ptr.Deref(snap.Cluster.Status.StorageDrain.Cancelled, false)
 	return leaving && hasRole && serving.MayHaveClients(node.Pod)
-}
-
-// canReschedule reports whether the Pod's Kubernetes node is known to accept a replacement. Users often cordon a
-// Kubernetes node before they drain the Garage node on it, and a Pod with a local volume could then not return.
-func canReschedule(ctx context.Context, live client.Reader, pod *corev1.Pod) bool {
-	var host corev1.Node
-	if err := live.Get(ctx, client.ObjectKey{Name: pod.Spec.NodeName}, &host); err != nil {
-		return false
-	}
-
-	const comparisonOperators = false // tolerations with Lt or Gt do not count
-	for _, taint := range host.Spec.Taints {
-		tolerates := func(t corev1.Toleration) bool {
-			return t.ToleratesTaint(log.FromContext(ctx), &taint, comparisonOperators)
-		}
-		if taint.Effect != corev1.TaintEffectPreferNoSchedule && !slices.ContainsFunc(pod.Spec.Tolerations, tolerates) {
-			return false
-		}
-	}
-	return labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(host.Labels))
 }
 
 // checkNoEmptyDir blocks if replacing the Pod would lose the data on an EmptyDir.

@@ -50,6 +50,7 @@ func TestDrainSourceRestartsOnlyIfItCanReturn(t *testing.T) {
 	type state struct {
 		host    corev1.Node
 		pod     corev1.Pod
+		next    corev1.PodSpec
 		drain   v1beta2.StorageDrain
 		process observe.Process
 		built   Node
@@ -69,11 +70,11 @@ func TestDrainSourceRestartsOnlyIfItCanReturn(t *testing.T) {
 		"PVC is deleted":  {func(s *state) { s.built.PVCProblem = GatePVCs.Closed("terminating") }, false},
 		"suspended":       {func(s *state) { s.built.Suspended = "suspended" }, false},
 		"host is unknown": {func(s *state) { s.host.Name = "other" }, false},
-		"host deselected": {func(s *state) { s.pod.Spec.NodeSelector = map[string]string{"disk": "ssd"} }, false},
+		"host deselected": {func(s *state) { s.next.NodeSelector = map[string]string{"disk": "ssd"} }, false},
 		"host cordoned":   {cordon, false},
 		"cordon tolerated": {func(s *state) {
 			cordon(s)
-			s.pod.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+			s.next.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 		}, true},
 	} {
 		s := state{drain: v1beta2.StorageDrain{GarageNodeName: "a"}, built: Node{Pod: &Pod{}}}
@@ -81,8 +82,10 @@ func TestDrainSourceRestartsOnlyIfItCanReturn(t *testing.T) {
 		s.pod.Annotations = map[string]string{v1beta2.AnnotationFormerS3Member: "true"}
 		s.process.ID, s.process.Layout.Roles = id(0), []adminapi.NodeRole{{ID: id(0)}}
 		c.change(&s)
+		set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Template: corev1.PodTemplateSpec{Spec: s.next}}}
 		snap := observe.Snapshot{
 			Cluster:   &v1beta2.GarageCluster{Status: v1beta2.GarageClusterStatus{StorageDrain: s.drain}},
+			Rendered:  map[string]render.Node{"a": {StatefulSet: set}},
 			Processes: observe.Processes{"a": fact.Known(s.process)},
 		}
 		node := observe.Node{Pod: &s.pod, GarageNode: &v1beta1.GarageNode{

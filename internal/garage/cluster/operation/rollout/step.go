@@ -156,6 +156,7 @@ func BuildInput(ctx context.Context, env step.Env, snap observe.Snapshot, identi
 		in.Nodes = append(in.Nodes, built)
 	}
 
+	findUnschedulable(ctx, env.Live, snap, in.Nodes)
 	return in, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/neighbours"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
 )
 
@@ -32,6 +33,8 @@ type Input struct {
 	Children []client.Object
 	// PVCs include those with the cluster's label, and may include any others in the namespace.
 	PVCs []corev1.PersistentVolumeClaim
+	// Neighbours is what a cluster without Pods would collide with.
+	Neighbours neighbours.Conflicts
 }
 
 // An Action takes back or marks one object.
@@ -91,6 +94,9 @@ func Decide(in Input) Plan {
 	}
 
 	in.planNodes(&plan)
+	for _, taken := range apply.Foreign(in.Neighbours.Names) {
+		plan.Foreign = append(plan.Foreign, taken)
+	}
 	slices.SortFunc(plan.Foreign, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return plan
 }

@@ -5,7 +5,8 @@
 //
 // Only metadata changes, so no Pod restarts. An object is taken if it carries the identity of the GarageCluster or of
 // one of its GarageNodes, or if a user has annotated it for adoption. A PVC that has lost its marker is recognized by
-// its labels. Objects that need a user's decision are all reported together, before anything is created.
+// its labels. Objects that need a user's decision are all reported together, before anything is created. Until the
+// cluster has a Pod, these include the objects with its names, and the Services of other installations that select it.
 //
 // # Crash safety
 //
@@ -44,8 +45,8 @@ func Run(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) outc
 	}
 
 	plan := Decide(in)
-	if len(plan.Foreign) > 0 {
-		return step.Fail(cluster, errors.Join(plan.Foreign...))
+	if conflict := checkConflicts(in, plan); conflict.Stops() {
+		return conflict
 	}
 
 	var taken []string
@@ -82,9 +83,8 @@ func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) 
 	}
 
 	plan := Decide(in)
-	if len(plan.Foreign) > 0 {
-		failure := step.Fail(cluster, errors.Join(plan.Foreign...))
-		return preview.Only(preview.Blocked, wait.Describe(failure.Waits...))
+	if conflict := checkConflicts(in, plan); conflict.Stops() {
+		return preview.Only(preview.Blocked, wait.Describe(conflict.Waits...))
 	}
 
 	for _, action := range plan.Actions {
@@ -94,6 +94,14 @@ func Preview(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) 
 		}
 	}
 	return steps
+}
+
+// checkConflicts stops if a user must decide on any object. It offers no adoption of another installation's.
+func checkConflicts(in Input, plan Plan) outcome.Outcome {
+	if in.Neighbours.Installation.Blocks() {
+		return step.Block(in.Neighbours.Installation)
+	}
+	return step.Fail(in.Cluster, errors.Join(plan.Foreign...))
 }
 
 func act(ctx context.Context, env step.Env, in Input, action Action) error {
@@ -138,7 +146,9 @@ func read(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) (In
 	if err != nil {
 		return in, fmt.Errorf("listing PVCs: %w", err)
 	}
-	return in, nil
+
+	in.Neighbours, err = findNeighbours(ctx, env, in)
+	return in, err
 }
 
 func listChildren(ctx context.Context, env step.Env, cluster *v1beta2.GarageCluster) ([]client.Object, error) {

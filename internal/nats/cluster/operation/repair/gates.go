@@ -38,6 +38,8 @@ type view struct {
 	observe.Snapshot
 	journal *v1beta1.RepairStatus
 	step    repairplan.Step
+	// unschedulable blocks if the step's server could not return from its restart.
+	unschedulable wait.Wait
 }
 
 func (v view) server() observe.Server { return v.Known().Get(v.step.Server) }
@@ -84,7 +86,7 @@ func (v view) next() repairplan.Plan {
 		Rescanned: !damage.SkipScans(v.Cluster, v.journal).Given(),
 		Extended:  server.HasExtendedRepairs(),
 		Unsafe: step.First(v.checkSupported(), v.checkServers(), v.checkGroups(), v.checkMetaLog(), v.checkTrim(),
-			v.checkOtherDamage()),
+			v.checkOtherDamage(), v.unschedulable),
 	}
 
 	if server.Pod != nil && server.Pod.DeletionTimestamp == nil {

@@ -83,6 +83,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) (*Result, outcome
 	}
 
 	v := view{Snapshot: snap, journal: journal, step: repairplan.Steps(journal)[journal.Restarts]}
+	v.unschedulable = rollout.CheckSchedulable(ctx, a.Live, v.server())
 	plan := v.next()
 	result := v.result(plan)
 	if !equality.Semantic.DeepEqual(result.Journal, journal) {

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -243,7 +244,10 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 		func(s Step) bool { return v.servers.Get(s.Server).MarkedForRestart() },
 		func(s Step) bool { return v.blocksRemoval(s.Server) },
 		func(s Step) bool { return s.Server == v.current() },
-		func(s Step) bool { return s.Server != v.Removing && !slices.Contains(lasting, v.Damage[s.Server].Gate) },
+		func(s Step) bool {
+			mustStay := slices.Contains(lasting, v.Damage[s.Server].Gate) || v.Unschedulable[s.Server].Blocks()
+			return s.Server != v.Removing && !mustStay
+		},
 	}
 
 	for _, isPreferred := range preferences {
@@ -260,6 +264,9 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 	if in.Journal != nil {
 		next.Current = in.Journal.Current
 		next.Minors = in.Journal.Minors
+	}
+	if onlySchedulingBlocks(plan) && plan.Next.Server != next.Current {
+		next.Current = "" // the other gates have confirmed that step, and this wait can last
 	}
 	if plan.Step != nil {
 		next.Current = plan.Step.Server
@@ -285,6 +292,10 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 		next.Gate = &v1beta1.GateStatus{WaitingFor: journalName(plan.Gates[0].Gate), Since: since}
 	}
 	return next
+}
+
+func onlySchedulingBlocks(plan Plan) bool {
+	return len(plan.Gates) == 1 && IsUnschedulable(plan.Gates[0])
 }
 
 // minors adds the server's old and new minor versions to the journalled ones. A process can start and exit between two
@@ -317,13 +328,14 @@ var (
 // closedGates returns the waits in reporting order.
 func (v view) closedGates() []wait.Wait {
 	return wait.Check(v, checkSettled, checkReadyAndLogins, checkTargetRevision, checkStreamsKept,
-		func(v view) wait.Wait { return v.Damage[v.next] })
+		func(v view) wait.Wait { return v.Damage[v.next] },
+		func(v view) wait.Wait { return v.Unschedulable[v.next] })
 }
 
 // journalName returns status.rollout.gate.waitingFor, which has one name for each check.
 func journalName(gate wait.Gate) v1beta1.GateName {
 	switch gate {
-	case observe.GateLockout, observe.GateAdmitted, step.GateQueued:
+	case observe.GateLockout, observe.GateAdmitted, step.GateQueued, scheduling.GateFits, scheduling.GateNode:
 		return v1beta1.GateReady
 	case damage.GateCompared, observe.GateChecked:
 		return v1beta1.GateSettled

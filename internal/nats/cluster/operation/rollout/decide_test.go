@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -1122,5 +1123,26 @@ func TestPlanReportsARestartThatOnlyARemovalBlocks(t *testing.T) {
 			plan.AwaitsRemoval != test.want {
 			t.Errorf("%s: %+v before %+v", name, plan, plan.Next)
 		}
+	}
+}
+
+func TestServerThatCouldNotReturnIsNotRestarted(t *testing.T) {
+	unschedulable := func(name string) func(*Input) {
+		return func(in *Input) { in.Unschedulable = map[string]wait.Wait{name: scheduling.GateFits.Closed("no room")} }
+	}
+
+	first := Decide(newInput(unschedulable("demo-2")), now)
+	if diff := cmp.Diff(&Step{Restart, "demo-0"}, first.Step); diff != "" {
+		t.Errorf("the other servers go first: %s", diff)
+	}
+
+	othersAreDone := with(server(0, revisionNew), server(1, revisionNew), server(2, revisionOld))
+	last := Decide(newInput(unschedulable("demo-2"), othersAreDone,
+		journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})), now)
+	if last.Step != nil || !wait.Has(last.Gates, scheduling.GateFits) {
+		t.Errorf("got step %v and gates %v, want it to wait for a Pod that fits", last.Step, wait.Names(last.Gates))
+	}
+	if last.Journal.Current != "" {
+		t.Errorf("%s still counts as restarting", last.Journal.Current)
 	}
 }

@@ -11,6 +11,9 @@
 // unknown. Gates never time out. A server is also not restarted while it has the only replica of a file stream on
 // ephemeral storage. Memory streams do not block a restart; Loss names them.
 //
+// A running server is not restarted if its new Pod could not be scheduled on its volume's Node. The others go first,
+// and a replacement can then move it.
+//
 // The controller logs in to each restarted server before the next step, so no setting can lock it out of a second one.
 //
 // A stopped server can skip the gates, or a mistyped image could never be corrected. It does so if it has never run, if

@@ -52,6 +52,8 @@ type Input struct {
 	Removing string
 	// Damage blocks the restart of each server that may have the only intact replica of a stream.
 	Damage map[string]wait.Wait
+	// Unschedulable blocks the restart of each running server whose new Pod could not be scheduled.
+	Unschedulable map[string]wait.Wait
 	// Repairing is true while a repair restarts servers.
 	Repairing bool
 	// Paused is spec.rollout.paused.
@@ -84,6 +86,7 @@ func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 		Leaving:         append(snap.Surplus(), snap.ServerInPhase(v1beta1.RemovalDeleting)),
 		Lockout:         a.Lockout,
 		Admitted:        a.Admitted,
+		Unschedulable:   a.Unschedulable,
 	}
 
 	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {

@@ -29,8 +29,9 @@ type Actor struct {
 	// Outdated lists the servers that wait for a new volume, and Removal is the result of the removal step.
 	Outdated []string
 	Removal  *removal.Plan
-	// Lockout and Admitted are those of Input.
+	// Lockout, Admitted and Unschedulable are those of Input.
 	Lockout, Admitted wait.Wait
+	Unschedulable     map[string]wait.Wait
 	// Reread takes a snapshot from the API server.
 	Reread func(context.Context) observe.Snapshot
 	// Journal writes the result to the cluster's status.
@@ -43,6 +44,8 @@ type Result struct {
 	Plan *Plan
 	// Restarts maps each server with a pending restart to the reason.
 	Restarts map[string]string
+	// Unschedulable is that of Input.
+	Unschedulable map[string]wait.Wait
 	// Skipped is true if the state changed before the step could be performed.
 	Skipped bool
 }
@@ -57,7 +60,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot, changes reload.Pl
 	cluster := snap.Cluster
 	in := a.input(snap, changes)
 	plan := Decide(in, metav1.NewTime(a.Clock.Now()))
-	result := Result{Plan: &plan, Restarts: in.pendingRestarts()}
+	result := Result{Plan: &plan, Restarts: in.pendingRestarts(), Unschedulable: in.Unschedulable}
 	if a.DryRun {
 		return result, outcome.Continue()
 	}
@@ -124,6 +127,7 @@ func (a Actor) countRestart(snap observe.Snapshot, plan Plan, reasons map[string
 func (a Actor) perform(ctx context.Context, journal *v1beta1.RolloutStatus, next Step) (stale bool, err error) {
 	fresh := a.Reread(ctx)
 	changes := reload.Decide(reload.NewInput(a.Env, fresh, a.Rendered), a.Clock.Now())
+	a.Unschedulable = a.FindUnschedulable(ctx, fresh, changes)
 	in := a.input(fresh, changes)
 	in.Journal = journal
 	if again := Decide(in, metav1.Time{}); again.Step == nil || *again.Step != next {

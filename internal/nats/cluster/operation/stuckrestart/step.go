@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
@@ -51,6 +52,9 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
 	fresh := a.NATS.Reread(ctx)
 	if Decide(fresh, volumes) != name {
 		return outcome.Continue()
+	}
+	if rollout.CheckSchedulable(ctx, a.Live, fresh.Known().Get(name)).Blocks() {
+		return outcome.Continue() // it still counts for its other groups, and its own wait calls the user
 	}
 	return step.Fail(snap.Cluster, restart(ctx, a.Env, fresh, fresh.Known().Get(name)))
 }

@@ -1,0 +1,73 @@
+package rollout
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
+)
+
+// FindUnschedulable returns Actor.Unschedulable. It sends no request unless a restart is pending.
+func (a Actor) FindUnschedulable(ctx context.Context, snap observe.Snapshot, changes reload.Plan) map[string]wait.Wait {
+	restarts := a.input(snap, changes).pendingRestarts()
+	pending := lists.Filter(snap.Known(), func(server observe.Server) bool {
+		_, isPending := restarts[server.Name]
+		return isPending
+	})
+
+	waits := make([]wait.Wait, len(pending))
+	observe.Concurrently(ctx, len(pending), func(i int) {
+		wanted, _ := a.Rendered.Server(pending[i].Name)
+		waits[i] = checkTemplate(ctx, a.Live, pending[i], wanted.StatefulSet.Spec.Template)
+	})
+
+	found := map[string]wait.Wait{}
+	for i, server := range pending {
+		if waits[i].Blocks() {
+			found[server.Name] = waits[i].With(a.moveRemedy(snap, server.Name))
+		}
+	}
+	return found
+}
+
+// moveRemedy returns the way to get a server onto a Node that accepts its Pod.
+func (a Actor) moveRemedy(snap observe.Snapshot, server string) wait.Remedy {
+	cluster := snap.Cluster
+	if why := removal.WhyNotReplaceable(cluster, a.Rendered); why != "" {
+		return wait.Do("The server cannot move to another Node yet: " + why)
+	}
+	return wait.Do("Or, if another Node can run the Pod, move "+server+" and its streams to a new volume",
+		"kubectl", "holdfast", "replace", cluster.Name+"/"+server, "-n", cluster.Namespace)
+}
+
+// CheckSchedulable blocks if the server runs, and could not return from a restart that keeps its Pod template.
+func CheckSchedulable(ctx context.Context, live client.Reader, server observe.Server) wait.Wait {
+	if server.StatefulSet == nil {
+		return wait.Wait{}
+	}
+	return checkTemplate(ctx, live, server, server.StatefulSet.Spec.Template)
+}
+
+// checkTemplate exempts a server that is stopped, or counts as stopped because its restart has begun.
+func checkTemplate(
+	ctx context.Context, live client.Reader, server observe.Server, next corev1.PodTemplateSpec,
+) wait.Wait {
+	current := server.RequestedTemplate()
+	if current == nil || server.Stopped() || server.MarkedForRestart() {
+		return wait.Wait{}
+	}
+	return scheduling.Check(ctx, live,
+		scheduling.Restart{Member: server.Name, Pod: server.Pod, Current: current.Spec, Next: next})
+}
+
+// IsUnschedulable reports whether the wait is for a Pod that could not be scheduled.
+func IsUnschedulable(w wait.Wait) bool {
+	return w.Gate == scheduling.GateFits || w.Gate == scheduling.GateNode
+}
