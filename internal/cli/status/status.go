@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/pods"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	natscontroller "github.com/holdfast-dev/holdfast/internal/nats/cluster/controller"
 	"github.com/holdfast-dev/holdfast/internal/rook/rookapi"
@@ -95,17 +96,22 @@ func (c *Cluster) Ref() string { return strings.ToLower(c.Kind) + "/" + c.Name }
 // Idle reports whether the cluster is healthy and no operation is running.
 func (c *Cluster) Idle() bool { return c.Health == Healthy && len(c.Operations) == 0 }
 
-// IdleSince is like Idle, but ignores the waits for the user that the earlier state already had.
+// IdleSince is like Idle, but ignores the waits for the user that the earlier state already had, and the members
+// that cannot restart on their Node. Those are moved one at a time, and each move reveals the next.
 func (c *Cluster) IdleSince(earlier *Cluster) bool {
+	isUnschedulable := func(w common.Wait) bool {
+		return w.Gate == scheduling.GateFits.Name || w.Gate == scheduling.GateNode.Name
+	}
 	isNew := func(w common.Wait) bool {
-		return !slices.ContainsFunc(wait.Of(earlier.Waits, w.Operation), func(old common.Wait) bool {
+		return !isUnschedulable(w) && !slices.ContainsFunc(wait.Of(earlier.Waits, w.Operation), func(old common.Wait) bool {
 			return w.NeedsUser && old.Gate == w.Gate && old.Step == w.Step && slices.Equal(old.Members, w.Members)
 		})
 	}
 
 	isDown := func(m Member) bool { return !m.Ready }
 	isKnown := c.Health == Healthy || c.Health == Degraded
-	asBefore := c.Blocked() && !slices.ContainsFunc(c.Waits, isNew) && !slices.ContainsFunc(c.Members, isDown)
+	standsStill := c.Blocked() || slices.ContainsFunc(c.Waits, isUnschedulable)
+	asBefore := standsStill && !slices.ContainsFunc(c.Waits, isNew) && !slices.ContainsFunc(c.Members, isDown)
 	hasOnlyOldProblems := isKnown && asBefore && !c.outdated
 	return c.Idle() || hasOnlyOldProblems
 }
