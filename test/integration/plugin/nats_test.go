@@ -248,7 +248,8 @@ func TestEphemeralConsumersMakeNoNodeUnsafe(t *testing.T) {
 	for i := range 3 {
 		outputs = append(outputs, f.run("check-node "+f.node(i)).String())
 	}
-	f.Expect(outputs).To(gomega.ContainElement(gomega.MatchRegexp(`only replica is on this Node: consumer .* and \d+ more`)))
+	f.Expect(outputs).
+		To(gomega.ContainElement(gomega.MatchRegexp(`only replica is on this Node: consumer .* and \d+ more`)))
 
 	f.expect("restart demo --yes", 0, "The restart is complete.")
 }
