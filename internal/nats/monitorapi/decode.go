@@ -150,7 +150,7 @@ func (d *decoder) consumer(stream *Stream) error {
 
 	stream.AddConsumer(c)
 	if c.isEphemeral() {
-		return d.retain(memlimit.SizeOf(&c.Name))
+		return d.retain(memlimit.SizeOf(&stream.Ephemeral[len(stream.Ephemeral)-1]))
 	}
 	return d.retain(elementBytes + memlimit.SizeOf(&c))
 }

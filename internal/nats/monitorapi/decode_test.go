@@ -36,16 +36,17 @@ func TestDecodeMatchesUnmarshalOnRecordedReplies(t *testing.T) {
 	}
 }
 
-func TestDecodeKeepsOnlyTheNamesOfEphemeralConsumers(t *testing.T) {
+func TestDecodeKeepsEphemeralConsumersApart(t *testing.T) {
 	const reply = `{"name":"S","consumer_detail":[
 		{"name":"watcher","config":{"num_replicas":1}},
-		{"name":"replicated","config":{"name":"replicated","num_replicas":3}},
+		{"name":"replicated","config":{"name":"replicated","num_replicas":3},
+		 "cluster":{"leader":"a"},"delivered":{"stream_seq":7}},
 		{"name":"durable","config":{"durable_name":"durable"}},
 		{"name":"unknown"}]}`
 	want := Stream{
 		Name:      "S",
 		Consumers: []Consumer{{Name: "durable", Config: &ConsumerConfig{Durable: "durable"}}, {Name: "unknown"}},
-		Ephemeral: []string{"watcher", "replicated"},
+		Ephemeral: []EphemeralConsumer{{Name: "watcher"}, {Name: "replicated", Leader: "a", Passed: 7}},
 	}
 
 	var got Stream

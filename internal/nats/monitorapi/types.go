@@ -139,8 +139,16 @@ type Stream struct {
 	Cluster *Group `json:"cluster,omitempty"`
 	// Consumers lists the durable consumers with a replica on this server.
 	Consumers []Consumer `json:"consumer_detail,omitempty"`
-	// Ephemeral names its other consumers; see AddConsumer.
-	Ephemeral []string `json:"-"`
+	// Ephemeral has its other consumers; see AddConsumer.
+	Ephemeral []EphemeralConsumer `json:"-"`
+}
+
+// An EphemeralConsumer is what matters of a consumer that is not data: its acknowledgements can delete messages.
+type EphemeralConsumer struct {
+	// Leader is that of Group, or "".
+	Name, Leader string
+	// Passed is the stream sequence of its last delivery.
+	Passed uint64
 }
 
 // StreamState holds the message counters of a stream replica.
@@ -239,11 +247,15 @@ type Peer struct {
 
 const storageMemory = "memory"
 
-// AddConsumer adds a consumer that a server has reported. Of an ephemeral one it keeps only the name, so that no check
+// AddConsumer adds a consumer that a server has reported. It keeps an ephemeral one apart, so that no check
 // counts it as data. Clients recreate those, such as watchers and ordered consumers, and the server recreates its own.
 func (s *Stream) AddConsumer(c Consumer) {
 	if c.isEphemeral() {
-		s.Ephemeral = append(s.Ephemeral, c.Name)
+		kept := EphemeralConsumer{Name: c.Name, Passed: c.Delivered.Sequence}
+		if c.Cluster != nil {
+			kept.Leader = c.Cluster.Leader
+		}
+		s.Ephemeral = append(s.Ephemeral, kept)
 		return
 	}
 	s.Consumers = append(s.Consumers, c)

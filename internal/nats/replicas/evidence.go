@@ -138,8 +138,7 @@ func (g Group) Ignoring(servers []string) Finding {
 	if len(servers) == 0 {
 		return g.Finding
 	}
-	g.Replicas = lists.Filter(g.Replicas, func(r Replica) bool { return !slices.Contains(servers, r.Server) })
-	return g.Compare()
+	return g.Without(servers).Compare()
 }
 
 // Equals reports whether both findings have the same reason and sides.

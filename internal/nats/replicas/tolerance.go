@@ -72,9 +72,11 @@ func (g Group) lacks(r, other Replica) bool {
 	if !r.lacks(other.Contents) {
 		return !g.Tolerance.Gaps && r.mayHaveHole(other.Contents)
 	}
+
 	holes := r.holes(other.Contents)
-	isTooLarge := max(r.fewer(other.Contents), holes) > g.Tolerance.Messages
-	return isTooLarge || (holes > 0 && !g.Tolerance.Gaps)
+	fewer := r.fewer(other.Contents)
+	isAtBeginning := holes == 0 && fewer <= excess(r.First.Max, other.First.Min)
+	return max(fewer, holes) > g.Tolerance.Messages || (!isAtBeginning && !g.Tolerance.Gaps)
 }
 
 // hasOtherSize reports whether two replicas store different bytes under the same sequences, without a tolerance. Each
@@ -86,6 +88,12 @@ func (g Group) hasOtherSize(r, other Replica) bool {
 // Current returns the replicas with that state.
 func (g Group) Current() []Replica {
 	return lists.Filter(g.Replicas, func(r Replica) bool { return r.State == Current })
+}
+
+// Without returns the group as if the servers had no replica. It keeps the finding.
+func (g Group) Without(servers []string) Group {
+	g.Replicas = lists.Filter(g.Replicas, func(r Replica) bool { return !slices.Contains(servers, r.Server) })
+	return g
 }
 
 // pairs yields each ordered pair of current replicas that have passed through a common sequence.
@@ -152,7 +160,10 @@ func (g Group) IsSampledOnce() bool {
 }
 
 // IsSuspicion reports whether the finding would not prove damage even if it lasted.
-func (g Group) IsSuspicion() bool { return LacksMessages(g.Reason) && !g.HasHole() }
+func (g Group) IsSuspicion() bool {
+	hasLostRaftState := slices.ContainsFunc(g.Replicas, func(r Replica) bool { return r.State == Unloaded })
+	return LacksMessages(g.Reason) && !g.HasHole() && !hasLostRaftState
+}
 
 // IsProven reports whether this observation shows damage.
 func (g Group) IsProven() bool { return g.Reason != "" && !g.IsSuspicion() && !g.IsSampledOnce() }

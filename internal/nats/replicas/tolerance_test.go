@@ -55,6 +55,12 @@ func TestDifferencesAreExplainedSuspectedOrProven(t *testing.T) {
 			tolerance: Tolerance{Messages: 1},
 			want:      none,
 		},
+		"a suspicion beside lost Raft state": {group: of(full, in(Unloaded, full), late), want: proven},
+		"gaps that load hides": {
+			group:     of(withGapRule(has(1, 1000, 500, 1, 2000, 500)), withGapRule(has(1, 1000, 200, 1, 2000, 200))),
+			tolerance: Tolerance{Messages: 300},
+			want:      suspected,
+		},
 		"other subjects":           {group: of(full, larger), want: suspected},
 		"tolerated other subjects": {group: of(full, larger), tolerance: Tolerance{Messages: 1}, want: none},
 		"standing still":           {group: of(full, idle(1, 50, 50)), tolerance: Tolerance{Messages: 99}, want: proven},

@@ -40,18 +40,21 @@ func contents(stream monitorapi.Stream, now time.Time) *replicas.Contents {
 	return &c
 }
 
+func deletesAcknowledged(stream monitorapi.Stream) bool {
+	return stream.Config != nil && (stream.Config.Retention == "interest" || stream.Config.Retention == "workqueue")
+}
+
 var rulesSeed = maphash.MakeSeed()
 
 // rulesOf returns the settings that each server applies for itself. The leader alone applies all others.
 func rulesOf(stream monitorapi.Stream) replicas.Rules {
 	config := stream.Config
 	rollsUp := config.AllowRollup && !config.DenyPurge
-	deletesAcknowledged := config.Retention == "interest" || config.Retention == "workqueue"
 	rules := replicas.Rules{
 		MaxAge:          config.MaxAge,
 		MaxMessages:     uint64(max(config.MaxMsgs, 0)),
 		MaxBytes:        uint64(max(config.MaxBytes, 0)),
-		LeaveGaps:       config.MaxMsgsPer > 0 || config.AllowMsgTTL || rollsUp || deletesAcknowledged,
+		LeaveGaps:       config.MaxMsgsPer > 0 || config.AllowMsgTTL || rollsUp || deletesAcknowledged(stream),
 		FollowConsumers: config.Retention == "interest",
 	}
 
@@ -63,8 +66,8 @@ func rulesOf(stream monitorapi.Stream) replicas.Rules {
 
 	// A sum does not depend on their order. The count includes the consumers of mirrors, which are not listed.
 	rules.Digest += uint64(stream.State.Consumers)
-	for _, name := range stream.Ephemeral {
-		rules.Digest += maphash.String(rulesSeed, name)
+	for _, consumer := range stream.Ephemeral {
+		rules.Digest += maphash.String(rulesSeed, consumer.Name)
 	}
 	for _, consumer := range stream.Consumers {
 		filters := ptr.Deref(consumer.Config, monitorapi.ConsumerConfig{})
@@ -132,8 +135,24 @@ func (v *Verdict) compareGroup(g merged, tolerance replicas.Tolerance) replicas.
 	if g.Group.Consumer == "" {
 		group.Positions = map[string]uint64{}
 		group.Consumers = map[string]string{}
+		addEphemeral(group, g.holders)
 	}
 	return group
+}
+
+// addEphemeral adds the leaders and positions of a stream's ephemeral consumers, which a repair must respect.
+func addEphemeral(stream replicas.Group, holders []holder) {
+	for _, h := range holders {
+		for _, consumer := range h.Ephemeral {
+			switch {
+			case consumer.Leader == h.name:
+				stream.Consumers[consumer.Name] = h.name
+				stream.Positions[consumer.Name] = consumer.Passed
+			case stream.Consumers[consumer.Name] == "": // without a leader, any replica can become it
+				stream.Positions[consumer.Name] = max(stream.Positions[consumer.Name], consumer.Passed)
+			}
+		}
+	}
 }
 
 // stateOf returns the part that a server's replica plays in its group.

@@ -32,7 +32,7 @@ func TestRulesCoverWhatEachServerAppliesForItself(t *testing.T) {
 		"worker":      {retention: "workqueue", edit: addConsumer, leavesGaps: true},
 		"interest":    {retention: "interest", edit: addConsumer, changes: true, leavesGaps: true},
 		"watcher": {
-			retention: "interest", edit: func(s *stream) { s.Ephemeral = []string{"x"} }, changes: true, leavesGaps: true,
+			retention: "interest", edit: func(s *stream) { s.Ephemeral = []monitorapi.EphemeralConsumer{{Name: "x"}} }, changes: true, leavesGaps: true,
 		},
 		"filter": {
 			retention: "interest", edit: func(s *stream) { s.Consumers[0].Config.Filter = "x" }, changes: true, leavesGaps: true,

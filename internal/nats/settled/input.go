@@ -143,6 +143,8 @@ type Report struct {
 	Contents *replicas.Contents
 	// Position is the stream sequence of a consumer's last delivery, or 0. Passed also covers skipped messages.
 	Position, Passed uint64
+	// Ephemeral has the ephemeral consumers of a stream in which acknowledgements delete messages.
+	Ephemeral []monitorapi.EphemeralConsumer
 }
 
 // Member is one member of a group in another member's list.

@@ -238,6 +238,10 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 		report.LastSeq = stream.State.LastSeq
 		report.Empty = stream.State.Messages == 0
 		report.Contents = contents(stream, a.Start.Add(a.Uptime))
+		if deletesAcknowledged(stream) {
+			report.Ephemeral = stream.Ephemeral
+		}
+
 		name := account.Name + "/" + stream.Name
 		count := stream.State.Messages
 		switch {

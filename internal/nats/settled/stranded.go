@@ -137,7 +137,8 @@ func (c Census) readReplicas(ctx context.Context) (map[string]accountReplicas, e
 func (a accountReplicas) add(streams []monitorapi.Stream) {
 	for _, stream := range streams {
 		names := lists.Map(stream.Consumers, func(consumer monitorapi.Consumer) string { return consumer.Name })
-		a.consumers[stream.Name] = slices.Concat(a.consumers[stream.Name], names, stream.Ephemeral)
+		ephemeral := lists.Map(stream.Ephemeral, func(consumer monitorapi.EphemeralConsumer) string { return consumer.Name })
+		a.consumers[stream.Name] = slices.Concat(a.consumers[stream.Name], names, ephemeral)
 
 		if group := stream.Cluster; group != nil && group.Desired != nil && group.Leader == "" {
 			a.copying[stream.Name] = peerNames(group.Replicas)

@@ -294,3 +294,35 @@ func TestCopyFromAnUnreadableLeavingServerHasAWayOut(t *testing.T) {
 	others := slices.DeleteFunc(slices.Clone(trio), func(name string) bool { return name == pair[1] })
 	l.expectComplete(js, "two", others)
 }
+
+// The acknowledgements of an ephemeral consumer delete messages like any others.
+func TestRepairWaitsForAnEphemeralConsumerOfAWorkQueue(t *testing.T) {
+	l := startDisks(t, 20)
+	l.use(func(js jetstream.JetStream) error {
+		l.ok(nil, js.DeleteStream(t.Context(), "orders"))
+		l.ok(realnats.CreateStream(t.Context(), js,
+			jetstream.StreamConfig{Name: "orders", Replicas: 3, Retention: jetstream.WorkQueuePolicy}))
+		l.ok(realnats.Lead(t.Context(), js, "orders", "demo-0"))
+		return realnats.Publish(t.Context(), js, "orders", 1, 20)
+	})
+	l.diverge()
+
+	l.use(func(js jetstream.JetStream) error {
+		l.ok(nil, js.DeleteConsumer(t.Context(), "orders", "billing"))
+		l.ok(nil, realnats.Publish(t.Context(), js, "orders", 1021, 1030))
+		worker, err := js.CreateConsumer(t.Context(), "orders",
+			jetstream.ConsumerConfig{Name: "worker", InactiveThreshold: time.Hour})
+		l.ok(nil, err)
+		for range 30 {
+			message, err := worker.Next()
+			l.ok(nil, err)
+			l.ok(nil, message.DoubleAck(t.Context()))
+		}
+		return nil
+	})
+
+	from := l.mark()
+	l.follow("demo-0")
+	l.Expect(l.command("ConsumersRewound")).To(gomega.HaveSuffix("orders worker"))
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+}

@@ -52,6 +52,12 @@ func (a Alarm) String() string { return string(a.Kind) + ": " + a.Detail }
 // electing its leader or copying a replica. Neither blocks anything.
 const patience = 20 * time.Second
 
+// Brief objections are an alarm too once they are in more than one of objectionDivisor checks, out of minSamples or more.
+const (
+	objectionDivisor = 3
+	minSamples       = 20
+)
+
 // A Judge watches one cluster, which must be the only one in its namespace.
 type Judge struct {
 	Client client.Client
@@ -196,6 +202,9 @@ func (j *Judge) checkIdle(ctx context.Context) ([]Alarm, error) {
 	j.Samples++
 	if unhealthy != "" || refusal != "" {
 		j.Objections++
+	}
+	if j.Samples >= minSamples && j.Objections > j.Samples/objectionDivisor {
+		alarms = append(alarms, Alarm{Unhealthy, "the status or check-node objects too often"})
 	}
 	for _, objection := range []Alarm{{Unhealthy, unhealthy}, {UnsafeNode, refusal}} {
 		if j.hasLasted(objection) {

@@ -141,8 +141,8 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 			all[id] = replicas.Tolerance{Messages: inFlight, Gaps: g.Tolerance.Gaps}
 		}
 
-		isReported := replicas.EntryOf(entries, id).ID != "" // that difference did not begin with the change
-		if needed, isNeeded := h.measure(g, isReported, now); isNeeded {
+		reported := replicas.EntryOf(entries, id).Damaged // their difference did not begin with the change
+		if needed, isNeeded := h.measure(g.Without(reported), now); isNeeded {
 			all.widen(id, needed)
 		}
 		unmeasured = unmeasured || !h.measuredSince.IsZero()
@@ -200,7 +200,7 @@ func (h *history) explainUnseen(g replicas.Group) (tolerance replicas.Tolerance,
 		return replicas.Tolerance{}, false
 	}
 
-	g.Tolerance = g.Tolerance.Join(h.unseen[0]).Join(h.unseen[1])
+	g.Tolerance = h.unseen[0].Join(h.unseen[1]) // the gaps of a recorded tolerance must not apply to this many messages
 	return g.Tolerance, g.Compare().Reason == ""
 }
 
@@ -237,18 +237,19 @@ func (h *history) isRecent(now time.Time) bool { return now.Sub(h.changedAt) < r
 
 // measure returns the tolerance that the latest change needs, unless the status already has it. The measurement ends
 // only then, so that a failed status write loses nothing.
-func (h *history) measure(g replicas.Group, isReported bool, now time.Time) (needed replicas.Tolerance, isNeeded bool) {
+func (h *history) measure(g replicas.Group, now time.Time) (needed replicas.Tolerance, isNeeded bool) {
 	if h.measuredSince.IsZero() {
 		return replicas.Tolerance{}, false
 	}
 
-	needed = replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: h.leftGaps || g.Current()[0].Rules.LeaveGaps}
+	leavesGaps := slices.ContainsFunc(g.Current(), func(r replicas.Replica) bool { return r.Rules.LeaveGaps })
+	needed = replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: h.leftGaps || leavesGaps}
 	if needed.Gaps { // the counts show less if each replica lacks other messages, as after several changes
 		needed.Messages += g.Spread()
 	}
 
 	isRecorded := g.Tolerance.Messages > g.Spread() && (g.Tolerance.Gaps || !needed.Gaps)
-	isNeeded = !isRecorded && !isReported && !g.HasEqualReplies()
+	isNeeded = !isRecorded && !g.HasEqualReplies()
 	if !isNeeded && g.IsAligned() && now.Sub(h.measuredSince) >= applyTime {
 		h.measuredSince = time.Time{}
 	}

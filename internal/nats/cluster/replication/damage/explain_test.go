@@ -357,6 +357,17 @@ func TestUnseenChangeExplainsOnlyAMomentOfTraffic(t *testing.T) {
 			l.trim(1, 2, 1)
 			publishForAnInterval(l)
 		}},
+		"a gap beyond the recorded ones": {want: suspected, events: func(l *timeline) {
+			l.rules.LeaveGaps = true
+			l.leaveGaps(100, 100, 100)
+			l.cluster.Status.ToleratedDifferences = []v1beta1.ToleratedDifference{
+				{Stream: orders.Stream, Messages: inFlight, Gaps: new(true)},
+			}
+			l.settle()
+			l.trim(500, 500, 500)
+			l.leaveGaps(100, 130, 100)
+			publishForAnInterval(l)
+		}},
 		"a gap in a bucket that was trimmed": {want: suspected, events: func(l *timeline) {
 			l.rules.LeaveGaps = true
 			l.settle()
@@ -428,4 +439,20 @@ func TestLargestTolerancesFitInTheStatus(t *testing.T) {
 	g := gomega.NewWithT(t)
 	g.Expect(got).To(gomega.HaveLen(v1beta1.MaxToleratedDifferences))
 	g.Expect(got).NotTo(gomega.ContainElement(gomega.HaveField("Messages", int64(1))))
+}
+
+func TestChangeIsExplainedAmongTheIntactReplicasOfADamagedStream(t *testing.T) {
+	g := gomega.NewWithT(t)
+	l := newTimeline()
+	l.leaveGaps(0, 0, 200)
+	l.settle()
+
+	l.rules.Digest++
+	l.trim(105, 98, 105)
+	l.settle()
+	g.Expect(l.cluster.Status.DamagedStreams).To(gomega.ConsistOf(gomega.HaveField("Damaged", gomega.ConsistOf("c"))))
+
+	l.leaveGaps(0, 0, 0)
+	l.settle()
+	g.Expect(l.verdict()).To(gomega.Equal(healthy))
 }

@@ -42,7 +42,8 @@ func (r Result) WithLoss(snap observe.Snapshot) Result {
 	// A suspicion cannot turn into a loss. It stays instead, so that the earlier backups do.
 	for _, previous := range status.SuspectedStreams {
 		hasEnded := replicas.EntryOf(r.Streams, previous.GroupReference).ID == ""
-		if hasEnded && !isAccepted(snap, previous) && hasLostItsSource(snap, previous) {
+		hadFullerReplica := len(previous.IntactProcesses) > 0
+		if hasEnded && hadFullerReplica && !isAccepted(snap, previous) && hasLostItsSource(snap, previous) {
 			r.Streams = listed(snap, append(r.Streams, withoutFullerReplica(previous)))
 		}
 	}

@@ -229,3 +229,13 @@ func TestGapInTheOlderMessagesCanBeAccepted(t *testing.T) {
 
 	gomega.NewWithT(t).Expect(l.verdict()).To(gomega.Equal(healthy))
 }
+
+func TestSuspicionWithoutAFullerReplicaEndsWithAPurge(t *testing.T) {
+	l, _ := suspect(200, 1, 200)
+	l.cluster.Status.SuspectedStreams[0].IntactProcesses = nil
+
+	l.trim(1001, 1001, 1001)
+	l.settle()
+
+	gomega.NewWithT(t).Expect(l.verdict()).To(gomega.Equal(healthy))
+}

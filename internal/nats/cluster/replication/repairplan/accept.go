@@ -86,7 +86,8 @@ func WithoutEnded(j *v1beta1.RepairStatus, reported []v1beta1.DamagedStream) *v1
 
 	next := *j
 	next.Groups = lists.Filter(j.Groups, func(g v1beta1.RepairedGroup) bool {
-		return replicas.EntryOf(reported, g.GroupReference).ID != ""
+		d := replicas.EntryOf(reported, g.GroupReference)
+		return d.ID != "" && d.Reason != v1beta1.ReasonMessagesLost // nothing is left to copy then
 	})
 	if len(next.Groups) == 0 && j.ContinueAfter == nil {
 		return nil

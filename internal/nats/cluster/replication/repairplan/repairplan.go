@@ -406,6 +406,11 @@ func (in Input) consumersPast(stream v1beta1.GroupReference, sequence uint64) []
 			names = append(names, id.Consumer)
 		}
 	}
-	slices.Sort(names)
-	return names
+
+	for name, position := range in.Groups[stream].Positions { // only these include the ephemeral consumers
+		if position >= sequence {
+			names = append(names, name)
+		}
+	}
+	return lists.Unique(names)
 }
