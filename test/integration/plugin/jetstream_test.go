@@ -30,9 +30,15 @@ func (f *fixture) runJetStreamController() {
 }
 
 // connectToExternalNATS starts a server outside Kubernetes, the NatsConnection demo and the JetStream controller.
-func (f *fixture) connectToExternalNATS() jetstream.JetStream {
-	servers := natsenv.NewServers(f.Test, 1, func(string) map[string]any { return map[string]any{} })
-	natsenv.Start(f.Test, servers[0])
+func (f *fixture) connectToExternalNATS() jetstream.JetStream { return f.connectToExternalCluster(1) }
+
+// connectToExternalCluster is connectToExternalNATS for any number of servers.
+func (f *fixture) connectToExternalCluster(size int) jetstream.JetStream {
+	servers := natsenv.NewServers(f.Test, size, func(string) map[string]any { return map[string]any{} })
+	for _, server := range servers {
+		natsenv.Start(f.Test, server)
+	}
+
 	var conn *nats.Conn
 	f.Eventually(func() (err error) {
 		conn, err = nats.Connect(servers[0].Client)

@@ -13,13 +13,18 @@ import (
 
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
-// An application creates its objects at every start, and returns the server's refusals.
+// An application creates its replicated objects at every start, and returns the server's refusals.
 type application struct{ js jetstream.JetStream }
 
+func ordersConfig() jetstream.StreamConfig {
+	return jetstream.StreamConfig{Name: "ORDERS", Replicas: 3, Metadata: map[string]string{"team": "shop"}}
+}
+
 func (a application) createStream(ctx context.Context) error {
-	_, err := a.js.CreateStream(ctx, jetstream.StreamConfig{Name: "ORDERS", Metadata: map[string]string{"team": "shop"}})
+	_, err := a.js.CreateStream(ctx, ordersConfig())
 	return err
 }
 
@@ -29,12 +34,12 @@ func (a application) createConsumer(ctx context.Context) error {
 }
 
 func (a application) createKeyValue(ctx context.Context) error {
-	_, err := a.js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "flags", History: 3})
+	_, err := a.js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "flags", History: 3, Replicas: 3})
 	return err
 }
 
 func (a application) createObjectStore(ctx context.Context) error {
-	_, err := a.js.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: "files"})
+	_, err := a.js.CreateObjectStore(ctx, jetstream.ObjectStoreConfig{Bucket: "files", Replicas: 3})
 	return err
 }
 
@@ -97,7 +102,8 @@ func (f *fixture) expectData(js jetstream.JetStream) {
 func TestAdoptionWarnsAndReleaseHandsBack(t *testing.T) {
 	f := newFixture(t)
 	ctx := t.Context()
-	app := application{js: f.connectToExternalNATS()}
+	app := application{js: f.connectToExternalCluster(3)}
+	f.ok(realnats.CreateStream(ctx, app.js, ordersConfig())) // it waits for the cluster to form
 	f.Must(app.start(ctx))
 	f.writeData(app.js)
 
@@ -183,4 +189,26 @@ func TestReleaseRefusesToExpireAConsumer(t *testing.T) {
 	config.ConsumerLimits.InactiveThreshold = 0
 	f.ok(js.UpdateStream(ctx, config))
 	f.expect("release natsconsumer/worker", 0, "Released")
+}
+
+func TestSealedStreamAndMirrorAreReleased(t *testing.T) {
+	f := newFixture(t)
+	ctx := t.Context()
+	js := f.connectToExternalNATS()
+	f.ok(js.CreateStream(ctx, jetstream.StreamConfig{Name: "audit"}))
+	f.ok(js.Publish(ctx, "audit", nil))
+	f.ok(js.UpdateStream(ctx, jetstream.StreamConfig{Name: "audit", Sealed: true}))
+	mirror := jetstream.StreamConfig{Name: "copy", Mirror: &jetstream.StreamSource{Name: "audit"}}
+	f.ok(js.CreateStream(ctx, mirror))
+
+	f.Must(f.apply(f.expect("export natsconnection/demo", 0).stdout))
+	f.await("status", 0, "NatsStream 2/2")
+	f.expect("release natsstream/audit natsstream/copy", 0)
+	f.ok(js.CreateStream(ctx, mirror))
+
+	sealed, err := js.Stream(ctx, "audit")
+	f.Must(err)
+	f.Expect(sealed.CachedInfo().State.Msgs).To(gomega.BeEquivalentTo(1))
+	f.Expect(sealed.CachedInfo().Config.Sealed).To(gomega.BeTrue())
+	f.Expect(sealed.CachedInfo().Config.Metadata).NotTo(gomega.HaveKey(natsjetstream.MetadataOwner))
 }
