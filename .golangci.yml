@@ -262,10 +262,11 @@ linters:
       - path: ^api/garage/
         linters: [kubeapilinter]
         text: field (BackendReference\.(Group|Kind)|IPFamilySpec\.IPFamilyPolicy|NodeStorage\.ClaimNames) .*zero value
-      # An empty verification or recovery, and an empty status, mean the same as none.
+      # An empty verification or recovery, and an empty status, mean the same as none. The linter does not see the
+      # validation of maintenance, whose type is in another package.
       - path: ^api/
         linters: [kubeapilinter]
-        text: field (\w+\.(Verification|AutomaticRecovery)|GarageCluster\.Status) has a valid zero value
+        text: field (\w+\.(Verification|AutomaticRecovery|Maintenance)|GarageCluster\.Status) has a valid zero value
       # The linter asks for omitempty on the structs exempted above. It has no effect on a struct, and omitzero does.
       - path: ^api/
         linters: [kubeapilinter]

@@ -221,7 +221,11 @@ func (r Releaser) withOwner(ctx context.Context, target Target, info *jsapi.Info
 	}
 
 	object := kind.NewObject()
-	if err := r.Session.Get(ctx, client.ObjectKey{Namespace: identity.Namespace, Name: identity.Name}, object); err != nil {
+	if err := r.Session.Get(
+		ctx,
+		client.ObjectKey{Namespace: identity.Namespace, Name: identity.Name},
+		object,
+	); err != nil {
 		return targets, client.IgnoreNotFound(err)
 	}
 

@@ -108,8 +108,10 @@ func TestGarageFrozen(t *testing.T) {
 		"recovery: disable the budget": {
 			losing("Resyncing"), nil, fields{"storage.podDisruptionBudget.enabled": false}, "",
 		},
-		"after a recovery: suspend":  {losing("Completed"), nil, fields{"maintenance.suspended": true}, ""},
-		"repair: suspend":            {reporting("RepairingMetadata"), nil, fields{"maintenance.suspended": true}, recoveryFreezes},
+		"after a recovery: suspend": {losing("Completed"), nil, fields{"maintenance.suspended": true}, ""},
+		"repair: suspend": {
+			reporting("RepairingMetadata"), nil, fields{"maintenance.suspended": true}, recoveryFreezes,
+		},
 		"unrepaired damage: suspend": {reporting("MetadataDamaged"), nil, fields{"maintenance.suspended": true}, ""},
 		"drain: change consistency mode": {
 			drainingStatus("x-storage-3"), nil, fields{"replication.consistencyMode": "degraded"}, drainFreezes,
