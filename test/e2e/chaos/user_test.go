@@ -170,11 +170,15 @@ func (r *run) trackWaits(resources []resource) {
 }
 
 // isPremature reports whether a wait needs the user only because the operator's clock is accelerated. Pods and most of
-// Garage's timers are not, so such a wait gets the time until its deadline in real minutes, up to ten.
+// Garage's timers are not, so such a wait gets the time until its deadline in real minutes, up to ten. A known
+// delay adds another ten.
 func (r *run) isPremature(key waitKey, w common.Wait) bool {
 	patience := wait.Standstill
 	if w.Deadline != nil {
 		patience = min(patience, w.Deadline.Sub(w.Since.Time))
+	}
+	if w.Progress != nil && w.Progress.Timer != nil { // Garage offloads multipart uploads only every ten minutes
+		patience += wait.Standstill
 	}
 	if !*shortDelay || !w.NeedsUser || patience == 0 || r.waits[key] != nil {
 		return false
