@@ -18,9 +18,8 @@ import (
 	"k8s.io/apiserver/pkg/cel/common"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
-
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
+	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 )
 
 var clusterCRD = client.ObjectKey{Name: "garageclusters.garage.rajsingh.info"}

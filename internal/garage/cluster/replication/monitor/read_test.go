@@ -48,9 +48,13 @@ func TestNewLeaderReportsOnlyTheErrorsOfCompleteObjects(t *testing.T) {
 		complete = `{"versionId": "v", "refDeleted": false, "versionDeleted": false, "garbageCollected": false,
 			"backlink": {"object": {"bucketId": "b", "key": "k"}}}`
 	)
-	workers := []adminapi.Worker{{
-		Name: adminapi.ResyncWorker + "1", QueueLength: fact.Known[uint64](count), PersistentErrors: fact.Known[uint64](count),
-	}}
+	workers := []adminapi.Worker{
+		{
+			Name:             adminapi.ResyncWorker + "1",
+			QueueLength:      fact.Known[uint64](count),
+			PersistentErrors: fact.Known[uint64](count),
+		},
+	}
 
 	for reference, want := range map[string]int64{forgotten: 0, complete: 100} {
 		g := gomega.NewWithT(t)
