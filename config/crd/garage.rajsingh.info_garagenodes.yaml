@@ -2385,8 +2385,8 @@ spec:
                       writes that it missed. A restart then needs a verification.
                     type: boolean
                   minBlockReferences:
-                    description: minBlockReferences is about half the number of blocks
-                      that the database refers to, while it is not in doubt.
+                    description: minBlockReferences is about half the number of live
+                      block references, while the database is not in doubt.
                     format: int64
                     minimum: 1
                     type: integer

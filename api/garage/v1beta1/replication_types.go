@@ -75,7 +75,7 @@ type NodeReplication struct {
 	// +kubebuilder:validation:items:MinLength=3
 	// +kubebuilder:validation:items:MaxLength=48
 	UncheckedOutages []string `json:"uncheckedOutages,omitempty"`
-	// minBlockReferences is about half the number of blocks that the database refers to, while it is not in doubt.
+	// minBlockReferences is about half the number of live block references, while the database is not in doubt.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	MinBlockReferences int64 `json:"minBlockReferences,omitempty"` //nolint:kubeapilinter // a count, not a reference

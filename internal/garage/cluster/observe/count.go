@@ -29,7 +29,12 @@ var ErrSlowCount = errors.New("the node is slow to count its rows")
 type Statistics = adminapi.Answer[adminapi.NodeStatistics]
 
 // A Size is what a node has counted at some time. It serves for estimates, and proves nothing about the present.
-type Size struct{ Rows, BlockReferences, Blocks uint64 }
+type Size struct {
+	Rows, BlockReferences, Blocks uint64
+	// Tombstones is the number of deleted block references that the node is going to remove from all of their replicas.
+	// Only the first node of each partition queues them.
+	Tombstones uint64
+}
 
 // SizeOf sums up the statistics. The result is unknown before Garage 2.3.
 func SizeOf(statistics adminapi.NodeStatistics) fact.Fact[Size] {
@@ -39,7 +44,8 @@ func SizeOf(statistics adminapi.NodeStatistics) fact.Fact[Size] {
 		return fact.Unknown[Size]("the node reported no counts")
 	}
 
-	size := Size{BlockReferences: tables["block_ref"].Items, Blocks: blocks.RCEntries}
+	references := tables["block_ref"]
+	size := Size{BlockReferences: references.Items, Blocks: blocks.RCEntries, Tombstones: references.GCQueue}
 	for _, table := range tables {
 		size.Rows += table.Items
 	}

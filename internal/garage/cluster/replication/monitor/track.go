@@ -3,6 +3,7 @@ package monitor
 import (
 	"crypto/sha256"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/redundancy"
 )
@@ -36,6 +38,8 @@ type member struct {
 	sample sample
 	// lastCount is the previous basis of MinBlockReferences. A new process can answer before its Pod shows the restart.
 	lastCount int64
+	// tombstones has the Tombstones of the member's last two counts, or fewer if this leader has not seen as many.
+	tombstones []uint64
 	// counted is true once the current process has reported its block references.
 	counted bool
 	// neededSince is when this leader saw the latest reason for NeedsBlockRepair, or zero.
@@ -147,6 +151,11 @@ func (m *Memory) track(snap observe.Snapshot, now time.Time) {
 	moved := current.Version > 0 && placement(current) != m.cluster.LayoutHash
 	partitioned := len(down) > 0
 	for _, n := range m.members {
+		n.trackTombstones()
+	}
+
+	allTombstones := m.estimateTombstones(snap)
+	for _, n := range m.members {
 		n.trackState(moved, slices.Contains(down, n.node.Name()))
 		n.trackPod()
 
@@ -156,7 +165,7 @@ func (m *Memory) track(snap observe.Snapshot, now time.Time) {
 		}
 
 		partitioned = partitioned || process.Health.StorageNodesUp < process.Health.StorageNodes
-		n.trackProcess(snap.Cluster, process)
+		n.trackProcess(snap.Cluster, process, allTombstones)
 	}
 	m.trackFetching(snap, now)
 
@@ -179,7 +188,7 @@ func (n *member) trackState(layoutChanged, isDown bool) {
 }
 
 // trackProcess records a restart, which puts the database in doubt, and then the number of block references.
-func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Process) {
+func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Process, all tombstoneEstimate) {
 	migrating := cluster.Status.FactorMigration.Running()
 	purging := migrating && cluster.Status.FactorMigration.Phase != v1beta2.FactorConverging
 	if n.Process != process.Incarnation() {
@@ -196,8 +205,10 @@ func (n *member) trackProcess(cluster *v1beta2.GarageCluster, process observe.Pr
 	if purging || hasNoRole { // its rows are moving to other nodes
 		n.MinBlockReferences = 0
 		n.lastCount = 0
-	} else if size, known := n.size.Get(); known {
-		n.trackReferences(size)
+	} else if size, known := n.size.Get(); known && render.Factor(cluster) == 1 { // no peer removes its rows
+		n.trackReferences(size, tombstoneEstimate{count: size.Tombstones})
+	} else if known {
+		n.trackReferences(size, all)
 	}
 }
 
@@ -230,9 +241,41 @@ func (n *member) mayHaveLostFiles(cluster *v1beta2.GarageCluster, process observ
 	return lostUnflushed || n.hasReadError() || n.node.Repairing()
 }
 
+// A tombstoneEstimate is how many of a member's block references may be deleted ones. Garage removes those a day after
+// the deletion, perhaps just as the node starts. It removes no other row, unless the layout changes.
+type tombstoneEstimate struct {
+	count uint64
+	// isPartial is true if count lacks the share of a member that has yet to report it.
+	isPartial bool
+}
+
+// trackTombstones keeps the previous count too, because the members are not counted at the same instant.
+func (n *member) trackTombstones() {
+	if size, known := n.size.Get(); known {
+		previous := n.tombstones[max(len(n.tombstones)-1, 0):]
+		n.tombstones = slices.Concat(previous, []uint64{size.Tombstones})
+	}
+}
+
+// estimateTombstones sums up the tombstones of all storage nodes, since any of them can remove rows from its peers.
+func (m *Memory) estimateTombstones(snap observe.Snapshot) (estimate tombstoneEstimate) {
+	if m.countUnmanaged(snap) > 0 {
+		return tombstoneEstimate{count: math.MaxUint64}
+	}
+
+	for _, n := range m.members {
+		if len(n.tombstones) == 0 {
+			estimate.isPartial = true
+		} else {
+			estimate.count += slices.Max(n.tombstones)
+		}
+	}
+	return estimate
+}
+
 // trackReferences marks the database as incomplete if a new process starts with too few block references. Only its
 // first count shows that, because deletions also lower the later ones. Otherwise it keeps the minimum up to date.
-func (n *member) trackReferences(size observe.Size) {
+func (n *member) trackReferences(size observe.Size, tombstones tombstoneEstimate) {
 	if n.inDoubt() && !n.counted && int64(size.BlockReferences) < n.MinBlockReferences {
 		n.Database = v1beta1.DatabaseIncomplete
 	}
@@ -242,9 +285,14 @@ func (n *member) trackReferences(size observe.Size) {
 		return
 	}
 
-	// The references of deleted objects stay for a day, and can then vanish as soon as the node starts. Their blocks go
-	// within minutes, so the minimum relies on no more references than there are blocks.
-	count := int64(min(size.BlockReferences, size.Blocks))
+	live := int64(size.BlockReferences - min(tombstones.count, size.BlockReferences))
+	if tombstones.isPartial { // enough to keep the minimum, but not to raise it
+		live = min(live, 2*n.MinBlockReferences)
+	}
+
+	// The estimate includes the tombstones of other partitions. A block that is still there has a live reference, or had
+	// one minutes ago.
+	count := max(live, int64(min(size.BlockReferences, size.Blocks)))
 	recent := max(count, n.lastCount)
 	n.lastCount = count
 	if !isAboutHalf(n.MinBlockReferences, recent) {
@@ -260,16 +308,20 @@ func isAboutHalf(minimum, count int64) bool {
 	return atLeastAQuarter && atMostTwoThirds
 }
 
+// countUnmanaged returns the number of storage roles that belong to no member, such as those of other sites.
+func (m *Memory) countUnmanaged(snap observe.Snapshot) int {
+	return lists.Count(health.Replicas(snap).Members, func(holder redundancy.Member) bool {
+		return !slices.ContainsFunc(m.members, func(n *member) bool { return string(n.id()) == holder.ID })
+	})
+}
+
 // canRefill reports whether every row had a replica on a member that is not in doubt: any write quorum, or any set of
 // replicas, must include one.
 func (m *Memory) canRefill(snap observe.Snapshot) bool {
-	// The database of a node that the operator does not run is no more known to be intact than a lost one.
-	unmanaged := slices.DeleteFunc(health.Replicas(snap).Members, func(holder redundancy.Member) bool {
-		return slices.ContainsFunc(m.members, func(n *member) bool { return string(n.id()) == holder.ID })
-	})
 	factor := int(render.Factor(snap.Cluster))
 
-	lost := len(unmanaged)
+	// The database of a node that the operator does not run is no more known to be intact than a lost one.
+	lost := m.countUnmanaged(snap)
 	for _, node := range snap.Cluster.Status.LostNodes {
 		if node.Step != v1beta2.RecoveryCompleted {
 			lost++

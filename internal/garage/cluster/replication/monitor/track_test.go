@@ -30,6 +30,8 @@ type fixture struct {
 	rows map[string]int64
 	// tombstones is the number of further references on each node, whose blocks are deleted.
 	tombstones int64
+	// copies is the number of further references on each node, which share the blocks of the others.
+	copies int64
 	// forgotten has the nodes whose database lacks the newest block.
 	forgotten string
 }
@@ -66,7 +68,7 @@ func (f *fixture) observe() {
 	for _, n := range f.members {
 		n.size = fact.Unknown[observe.Size]("failed")
 		if f.rows[n.node.Name()] >= 0 {
-			n.size = fact.Known(sizeOf(f.rows[n.node.Name()], f.tombstones))
+			n.size = fact.Known(f.sizeOf(n.node.Name()))
 		}
 	}
 	f.track(f.snap, f.now)
@@ -77,8 +79,14 @@ func (f *fixture) observe() {
 	}
 }
 
-func sizeOf(blocks, tombstones int64) observe.Size {
-	return observe.Size{BlockReferences: uint64(blocks + tombstones), Blocks: uint64(blocks)}
+// sizeOf returns the count of a node. With several replicas, node c is the first of every partition.
+func (f *fixture) sizeOf(name string) observe.Size {
+	blocks := f.rows[name]
+	size := observe.Size{BlockReferences: uint64(blocks + f.copies + f.tombstones), Blocks: uint64(blocks)}
+	if name == "c" || f.snap.Cluster.Spec.Replication.Factor == 1 {
+		size.Tombstones = uint64(f.tombstones)
+	}
+	return size
 }
 
 // edit changes the responses of the nodes with these one-letter names.
@@ -361,13 +369,83 @@ func TestCollectedTombstonesPutNoDatabaseInDoubt(t *testing.T) {
 	g.Expect(f.names((*member).inDoubt)).To(gomega.BeEmpty())
 }
 
+func TestRollbackOfSharedBlocksIsIncomplete(t *testing.T) {
+	for name, c := range map[string]struct {
+		factor int32
+		before func(*fixture)
+	}{
+		"only replica":   {factor: 1, before: func(*fixture) {}},
+		"three replicas": {factor: 3, before: func(*fixture) {}},
+		"with tombstones": {factor: 1, before: func(f *fixture) {
+			f.tombstones = 600_000
+		}},
+		"a new leader cannot count a peer": {factor: 3, before: func(f *fixture) {
+			f.newLeader()
+			f.rows["c"] = -1
+		}},
+	} {
+		f := newFixture(c.factor)
+		f.copies = 1_000_000
+		f.observe()
+		c.before(f)
+		f.observe()
+		f.observe()
+
+		f.copies = 10_000
+		f.tombstones = 0
+		f.restart("a", 100)
+		f.observe()
+		f.checkDisks("newest")
+		if got := f.members[0].Database; got != v1beta1.DatabaseIncomplete {
+			t.Errorf("%s: the database is %q", name, got)
+		}
+	}
+}
+
+func TestDeletedCopiesPutNoDatabaseInDoubt(t *testing.T) {
+	for _, factor := range []int32{1, 3} {
+		f := newFixture(factor)
+		f.copies = 1_000_000
+		f.observe()
+
+		f.tombstones = f.copies
+		f.copies = 0
+		f.observe()
+		f.observe()
+
+		f.tombstones = 0
+		f.restart("abc", 100)
+		f.observe()
+		f.checkDisks("newest")
+		if doubted := f.names((*member).inDoubt); len(doubted) > 0 {
+			t.Errorf("with factor %d, %q are in doubt", factor, doubted)
+		}
+	}
+}
+
+func TestUnreportedTombstonesDoNotRaiseTheMinimum(t *testing.T) {
+	for name, hideNodeC := range map[string]func(*fixture){
+		"it is not counted":     func(f *fixture) { f.rows["c"] = -1 },
+		"it is at another site": func(f *fixture) { f.snap.Nodes = f.snap.Nodes[:2] },
+	} {
+		f := newFixture(3)
+		f.newLeader()
+		hideNodeC(f)
+		f.tombstones = 10_000
+		f.observe()
+		if got := f.members[0].MinBlockReferences; got != 50 {
+			t.Errorf("%s: the minimum is %d, want 50", name, got)
+		}
+	}
+}
+
 func TestReferenceFloorChangesRarely(t *testing.T) {
 	var (
 		n   member
 		got []int64
 	)
 	for _, count := range []int64{1, 1, 100, 200, 75, 75, 74, 74, 149, 0, 0} {
-		n.trackReferences(sizeOf(count, 0))
+		n.trackReferences(observe.Size{BlockReferences: uint64(count), Blocks: uint64(count)}, tombstoneEstimate{})
 		got = append(got, n.MinBlockReferences)
 	}
 	gomega.NewWithT(t).Expect(got).To(gomega.Equal([]int64{1, 1, 50, 50, 50, 50, 50, 37, 75, 75, 0}))
