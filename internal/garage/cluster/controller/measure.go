@@ -32,7 +32,7 @@ func (r *reconciliation) measureWork(ctx context.Context) outcome.Outcome {
 	if moving := r.layoutPlan.PendingResync; moving.Gate == layout.GateBlocks {
 		work = append(work, moving)
 	}
-	routine := wait.Operation{Name: monitor.RoutineOperation}.Waits(lists.Map(work, reading.Measure)...)
+	routine := wait.Operation{Name: monitor.RoutineOperation}.Waits(lists.Map(work, reading.MeasureResync)...)
 	previous := slices.Concat(r.memory.background, published)
 	r.memory.background = wait.Publish(r.snap.Cluster, previous, now, routine, nil)
 	r.out.report.Routine = new(wait.ForUser(r.memory.background))

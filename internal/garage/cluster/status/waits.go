@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/blocksync"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/monitor"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/replication/verify"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/disksettings"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool/membership"
@@ -135,6 +136,11 @@ func (r Report) publish(now time.Time, problems ...wait.Wait) common.Waits {
 // longestBackoff is the longest time after which Garage retries a block.
 const longestBackoff = 64 * time.Minute
 
+// resyncGates wait for the resync queues of the members that they name.
+var resyncGates = []wait.Gate{
+	layout.GateBlocks, drain.GateCopied, drain.GateChecked, drain.GateQueue, verify.GateRepairs,
+}
+
 // measured adds the reading of the nodes' workers to a wait for long work.
 func (r Report) measured(w wait.Wait) wait.Wait {
 	switch {
@@ -152,6 +158,9 @@ func (r Report) measured(w wait.Wait) wait.Wait {
 	work := r.Work
 	if r.Drain != nil {
 		work.Rows = r.Drain.Progress.Rows
+	}
+	if slices.Contains(resyncGates, w.Gate) {
+		return work.MeasureResync(w)
 	}
 	return work.Measure(w)
 }

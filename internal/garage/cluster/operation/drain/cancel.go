@@ -197,7 +197,7 @@ func (p *proof) declareLost(m *Member) wait.Remedy {
 
 // awaitHandover blocks until the former owners have handed over all of their blocks.
 func (p *proof) awaitHandover() stepResult {
-	var why []string
+	var why, senders []string
 	for _, m := range p.formerOwners() {
 		state, _ := m.State.Get() // known, or awaitFormerOwners would have blocked
 		failures := blockErrors(m.Name, state)
@@ -206,11 +206,12 @@ func (p *proof) awaitHandover() stepResult {
 			why = append(why, failures...)
 		case !p.hasHandedOver(state):
 			why = append(why, m.Name+" still has blocks to send")
+			senders = append(senders, m.Name)
 		}
 	}
 
 	return blocked(GateQueue.If(len(why) > 0, "the nodes without a role must first hand their blocks over to the other "+
-		"storage nodes, which must be up and have free space: "+msgfmt.Reasons(why)))
+		"storage nodes, which must be up and have free space: "+msgfmt.Reasons(why)).On(senders...))
 }
 
 // hasHandedOver reports whether a node without block errors has no deletion queued. If its counts are not exact, its

@@ -142,7 +142,8 @@ func (m *Memory) routineWork(pending wait.Wait) wait.Wait {
 		w = pending
 	}
 	if m.run != nil && !w.Blocks() {
-		w = verify.GateRepairs.Closed(m.run.member.node.Name() + " is checking its block files")
+		name := m.run.member.node.Name()
+		w = verify.GateRepairs.Closed(name + " is checking its block files").On(name)
 	}
 	if m.run != nil {
 		w = w.Until(m.run.QuietUntil())

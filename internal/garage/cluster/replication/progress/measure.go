@@ -46,6 +46,8 @@ type nodeWork struct {
 	canRestart bool
 	// shrinking counts the consecutive readings in which the resync workers were busy and their queue was shorter.
 	shrinking int
+	// hangs is true if a table sync or a repair is where it was in the previous reading.
+	hangs bool
 
 	partitions, repairs, repaired, scrubbed, queued, unindexed int64
 	isScrubbing, isResyncing, hasErrors                        bool
@@ -139,19 +141,38 @@ func (r *Reading) add(name string, canRestart bool, workers []adminapi.Worker) {
 	r.attempt += fmt.Sprint(" ", name, " ", newestRepair)
 }
 
-// compare finds the nodes that have worked off a part of their backlog since the previous reading.
+// compare records how the work of each node has changed since the previous reading.
 func (r *Reading) compare(previous Reading) {
 	for i, n := range r.nodes {
 		before := lists.FirstOrZero(previous.nodes, func(other nodeWork) bool { return other.name == n.name })
 		if n.isResyncing && n.queued < before.queued {
 			r.nodes[i].shrinking = before.shrinking + 1
 		}
+
+		syncHangs := n.partitions > 0 && n.partitions == before.partitions
+		repairHangs := n.repairs > 0 && n.repaired == before.repaired
+		r.nodes[i].hangs = syncHangs || repairHangs
 	}
+}
+
+// isClearingBacklog reports whether the named node keeps shortening its resync queue, and none of its other work hangs.
+func (r Reading) isClearingBacklog(name string) bool {
+	n := lists.FirstOrZero(r.nodes, func(n nodeWork) bool { return n.name == name })
+	return n.shrinking >= steadyReadings && !n.hangs
 }
 
 // Measure adds the reading and its remedies to a wait for work that Garage's workers do. A scrub does not count,
 // because one can run for days beside that work.
-func (r Reading) Measure(w wait.Wait) wait.Wait {
+func (r Reading) Measure(w wait.Wait) wait.Wait { return r.measure(w, false) }
+
+// MeasureResync is Measure for a wait for the resync queues of its Members. After a mass deletion or upload, a queue
+// can need hours to get back below its lowest earlier length, so the work also advances while they all keep shrinking.
+// One of them is not enough, because clients can refill it for ever while another node hangs.
+func (r Reading) MeasureResync(w wait.Wait) wait.Wait {
+	return r.measure(w, len(w.Members) > 0 && lists.All(w.Members, r.isClearingBacklog))
+}
+
+func (r Reading) measure(w wait.Wait, isActive bool) wait.Wait {
 	if len(r.nodes) == 0 {
 		return w
 	}
@@ -163,9 +184,6 @@ func (r Reading) Measure(w wait.Wait) wait.Wait {
 	})
 	longestQueue := slices.Max(lists.Map(r.nodes, func(n nodeWork) int64 { return n.queued }))
 
-	// After a mass deletion or upload, a queue can need hours to get back below its lowest earlier length.
-	isClearingBacklog := slices.ContainsFunc(r.nodes, func(n nodeWork) bool { return n.shrinking >= steadyReadings })
-
 	// Table syncs and repairs fill the resync queues, so they come first.
 	left := []int64{
 		int64(r.Rows),
@@ -176,7 +194,7 @@ func (r Reading) Measure(w wait.Wait) wait.Wait {
 		r.sum(func(n nodeWork) int64 { return n.queued }),
 		r.sum(func(n nodeWork) int64 { return n.unindexed }),
 	}
-	return r.attach(w, slowest, wait.Measure{Position: slowest.position(), Left: left, Active: isClearingBacklog})
+	return r.attach(w, slowest, wait.Measure{Position: slowest.position(), Left: left, Active: isActive})
 }
 
 // MeasureScrub is Measure for a wait for scrubs.

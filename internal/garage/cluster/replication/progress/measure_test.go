@@ -84,7 +84,7 @@ func TestWorkersShowWhetherWorkAdvances(t *testing.T) {
 			reading.compare(previous)
 			previous = reading
 
-			w := reading.Measure(layout.GateBlocks.Closed("moving"))
+			w := reading.MeasureResync(layout.GateBlocks.Closed("moving").On("b"))
 			if c.isScrub {
 				w = reading.MeasureScrub(layout.GateBlocks.Closed("scrubbing"))
 			}
@@ -100,6 +100,72 @@ func TestWorkersShowWhetherWorkAdvances(t *testing.T) {
 		}
 		if got != "" && !strings.Contains(wait.Message(waits), "kubectl delete pod b-0 -n ns") {
 			t.Errorf("%s: %s", name, wait.Message(waits))
+		}
+	}
+}
+
+// deleting returns the workers of a node whose queue clients fill with deletions every four minutes.
+func deleting(minute uint64, others ...adminapi.Worker) workers {
+	return busy(4000-1000*(minute%4), others...)
+}
+
+func TestOnlyTheAwaitedBacklogIsProgress(t *testing.T) {
+	hanging := func(uint64) workers { return busy(500) }
+	clearing := func(m uint64) workers { return busy(9000 + 500_000*min(m/20, 1) - 100*m) }
+	for name, c := range map[string]struct {
+		// a has the workers of node a. Node b is always deleting.
+		a          func(minute uint64) workers
+		awaited    []string
+		isForRows  bool
+		wantsStall bool
+	}{
+		"rows stay on a": {
+			a: func(uint64) workers { return busy(0, syncing(1)) }, awaited: []string{"a"}, isForRows: true, wantsStall: true,
+		},
+		"rows stay while its own queue cycles": {
+			a: func(m uint64) workers { return deleting(m) }, awaited: []string{"a"}, isForRows: true, wantsStall: true,
+		},
+		"its table sync hangs while its own queue cycles": {
+			a: func(m uint64) workers { return deleting(m, syncing(1)) }, awaited: []string{"a"}, wantsStall: true,
+		},
+		"its repair hangs while its own queue cycles": {
+			a: func(m uint64) workers { return deleting(m, repairing(5)) }, awaited: []string{"a"}, wantsStall: true,
+		},
+		"the queue of a hangs":       {a: hanging, awaited: []string{"a"}, wantsStall: true},
+		"both queues are awaited":    {a: hanging, awaited: []string{"a", "b"}, wantsStall: true},
+		"no queue is awaited":        {a: hanging, wantsStall: true},
+		"a does not respond":         {a: func(uint64) workers { return nil }, awaited: []string{"a"}, wantsStall: true},
+		"a clears a backlog":         {a: clearing, awaited: []string{"a"}},
+		"both nodes clear a backlog": {a: clearing, awaited: []string{"a", "b"}},
+	} {
+		var waits common.Waits
+		var previous Reading
+		stalledMinutes := 0
+		for minute := range uint64(120) {
+			reading := Reading{Rows: 100}
+			reading.add("a", true, c.a(minute))
+			reading.add("b", true, deleting(minute))
+			reading.compare(previous)
+			previous = reading
+
+			closed := layout.GateBlocks.Closed("moving").On(c.awaited...)
+			w := reading.MeasureResync(closed)
+			if c.isForRows {
+				w = reading.Measure(closed)
+			}
+
+			waits = wait.Publish(nil, waits, time.Unix(int64(60*minute), 0), []wait.Wait{w}, nil)
+			if minute >= 20 && wait.NeedsUser(waits) {
+				stalledMinutes++
+			}
+		}
+
+		want := 0
+		if c.wantsStall {
+			want = 100
+		}
+		if stalledMinutes != want {
+			t.Errorf("%s: stalled for %d of the last 100 minutes, want %d", name, stalledMinutes, want)
 		}
 	}
 }

@@ -243,7 +243,16 @@ func TestVerificationWhoseMembersFinishInTurnDoesNotStall(t *testing.T) {
 			continue
 		}
 
-		waits = wait.Publish(nil, waits, at, []wait.Wait{p.await(members, waiting)}, nil)
+		closed := p.await(members, waiting)
+		awaitedQueues := 0
+		if rounds[p.round] == adminapi.RepairBlocks {
+			awaitedQueues = len(waiting)
+		}
+		if len(closed.Members) != awaitedQueues {
+			t.Fatalf("round %d waits for %d queues, want %d", p.round, len(closed.Members), awaitedQueues)
+		}
+
+		waits = wait.Publish(nil, waits, at, []wait.Wait{closed}, nil)
 		if wait.NeedsUser(waits) {
 			t.Fatalf("after %s: %s", at.Sub(start), wait.Message(waits))
 		}

@@ -101,8 +101,10 @@ type Progress struct {
 	// lossless means that the task has no Losses.
 	lossless bool
 	// fetched has the members that had finished the last round when they were last observed.
-	fetched  []adminapi.NodeID
-	dangling blocksync.Dangling
+	fetched []adminapi.NodeID
+	// resyncing names the members that had not finished a blocks round when they were last observed.
+	resyncing []string
+	dangling  blocksync.Dangling
 }
 
 // Fetched reports whether a member has finished, even if others have not.
@@ -168,8 +170,12 @@ func (p *Progress) observe(members []Member, now time.Time) (
 	launch []Member, waiting []string, failing layout.Findings,
 ) {
 	p.fetched = nil
+	p.resyncing = nil
 	for _, m := range members {
 		why, start := p.check(m, now)
+		if why != "" && rounds[p.round] == adminapi.RepairBlocks {
+			p.resyncing = append(p.resyncing, m.Name)
+		}
 		if why != "" {
 			waiting = append(waiting, m.Name+" "+why)
 		} else if p.round == lastRound {
@@ -374,7 +380,8 @@ func Advance(ctx context.Context, env step.Env, snap observe.Snapshot, p *Progre
 
 // await returns the wait for the members that have not finished the current round.
 func (p *Progress) await(members []Member, waiting []string) wait.Wait {
-	return GateRepairs.Closed(msgfmt.Reasons(waiting)).Measuring(p.measure(len(members) - len(waiting)))
+	closed := GateRepairs.Closed(msgfmt.Reasons(waiting)).On(p.resyncing...)
+	return closed.Measuring(p.measure(len(members) - len(waiting)))
 }
 
 // measure returns how far the verification has come, given how many members have finished the current round. Its start
