@@ -302,6 +302,7 @@ func TestRepairWaitsForAnEphemeralConsumerOfAWorkQueue(t *testing.T) {
 		l.ok(nil, js.DeleteStream(t.Context(), "orders"))
 		l.ok(realnats.CreateStream(t.Context(), js,
 			jetstream.StreamConfig{Name: "orders", Replicas: 3, Retention: jetstream.WorkQueuePolicy}))
+		l.ok(js.CreateConsumer(t.Context(), "orders", jetstream.ConsumerConfig{Durable: "billing"}))
 		l.ok(realnats.Lead(t.Context(), js, "orders", "demo-0"))
 		return realnats.Publish(t.Context(), js, "orders", 1, 20)
 	})
