@@ -3,6 +3,7 @@
 package scrub
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -19,6 +20,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
+	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
 
 // An application uses one stream in random legal ways. It ignores refusals, such as that of a missing message.
@@ -27,9 +29,11 @@ type application struct {
 	config jetstream.StreamConfig
 	// lifetime is the average number of steps after which it recreates its stream, or 0.
 	lifetime int
-	stream   jetstream.Stream
-	last     uint64
-	stored   atomic.Int64
+	// isLarge makes it keep its messages for long, and fill blocks that are large enough for the server to compact.
+	isLarge bool
+	stream  jetstream.Stream
+	last    uint64
+	stored  atomic.Int64
 }
 
 func (a *application) run(ctx context.Context) {
@@ -43,7 +47,7 @@ func (a *application) run(ctx context.Context) {
 		case a.lifetime > 0 && rand.N(a.lifetime) == 0:
 			_ = a.js.DeleteStream(ctx, a.config.Name)
 			a.stream = nil
-		case roll < 2:
+		case roll < 2 && !a.isLarge:
 			a.purge(ctx)
 		case roll < 6:
 			a.reconfigure(ctx)
@@ -65,6 +69,9 @@ func (a *application) message() *nats.Msg {
 	payloads := []string{"", "\r\n", "GET / HTTP/1.1\r\n\r\n", "cmp\x01", strings.Repeat("x", rand.N(400))}
 	m := nats.NewMsg(a.subject())
 	m.Data = []byte(payloads[min(rand.N(12), len(payloads)-1)])
+	if a.isLarge {
+		m.Data = bytes.Repeat(m.Data, 50)
+	}
 
 	switch roll := rand.N(20); {
 	case roll == 0 && a.config.AllowRollup:
@@ -125,8 +132,10 @@ func (a *application) delete(ctx context.Context) {
 
 func (a *application) reconfigure(ctx context.Context) {
 	a.config.Compression = jetstream.StoreCompression(rand.N(2))
-	a.config.MaxMsgs = []int64{-1, 50, 2000}[rand.N(3)]
-	a.config.MaxAge = []time.Duration{0, time.Second, time.Hour}[rand.N(3)]
+	if !a.isLarge {
+		a.config.MaxMsgs = []int64{-1, 50, 2000}[rand.N(3)]
+		a.config.MaxAge = []time.Duration{0, time.Second, time.Hour}[rand.N(3)]
+	}
 	if a.config.MaxMsgsPerSubject > 0 {
 		a.config.MaxMsgsPerSubject = 1 + rand.Int64N(3)
 	}
@@ -154,7 +163,7 @@ func (a *application) consume(ctx context.Context) {
 	}
 }
 
-func applications(js jetstream.JetStream) []*application {
+func applications(js jetstream.JetStream, isLarge bool) []*application {
 	all := []*application{
 		{config: jetstream.StreamConfig{Name: "log", FirstSeq: 1000}},
 		{config: jetstream.StreamConfig{Name: "async", PersistMode: jetstream.AsyncPersistMode}},
@@ -169,6 +178,10 @@ func applications(js jetstream.JetStream) []*application {
 		a.js = js
 		a.config.Subjects = []string{a.config.Name + ".>"}
 		a.config.MaxBytes = 120_000 // for the smallest blocks
+		a.isLarge = isLarge
+		if isLarge {
+			a.config.MaxBytes = 12 << 20
+		}
 		a.config.Duplicates = time.Second
 		a.config.AllowAtomicPublish = a.config.PersistMode != jetstream.AsyncPersistMode
 	}
@@ -179,12 +192,18 @@ func TestLegalUseCausesNoFinding(t *testing.T) {
 	for _, cipher := range []string{"", "aes"} {
 		t.Run("cipher "+cipher, func(t *testing.T) {
 			t.Parallel()
-			start(t, os.Getenv(realnats.ProgramVariable), cipher).scanUnderLegalUse()
+			start(t, os.Getenv(realnats.ProgramVariable), cipher).scanUnderLegalUse(false, 100)
 		})
 	}
 }
 
-func (l *lab) scanUnderLegalUse() {
+func TestLegalUseOfLargeStreamsCausesNoFinding(t *testing.T) {
+	tier.FullOnly(t) // without purges, the scans wait for the next index
+	start(t, os.Getenv(realnats.ProgramVariable), "chacha").scanUnderLegalUse(true, 15)
+}
+
+// scanUnderLegalUse starts scans for 15 seconds while the applications run.
+func (l *lab) scanUnderLegalUse(isLarge bool, count int) {
 	l.store.Settle = time.Second // as in the sidecar, because a loaded machine can pause the server within a write
 	l.store.IndexInterval = 3 * time.Minute
 
@@ -193,7 +212,7 @@ func (l *lab) scanUnderLegalUse() {
 	defer running.Wait()
 	defer cancel()
 
-	all := applications(l.js)
+	all := applications(l.js, isLarge)
 	for _, a := range all {
 		running.Go(func() { a.run(ctx) })
 	}
@@ -209,10 +228,10 @@ func (l *lab) scanUnderLegalUse() {
 		l.ok(l.js.CreateStream(ctx, config))
 	}
 
-	reports := make([]Report, 100)
+	reports := make([]Report, count)
 	errs := make([]error, len(reports))
 	var scans sync.WaitGroup
-	starts := time.Tick(150 * time.Millisecond)
+	starts := time.Tick(15 * time.Second / time.Duration(count))
 	for i := range reports {
 		scans.Go(func() { reports[i], errs[i] = l.store.Scan(ctx, Request{}, func(Progress) {}) })
 		<-starts
@@ -223,6 +242,12 @@ func (l *lab) scanUnderLegalUse() {
 	for _, report := range reports {
 		l.Expect(report.Streams).To(gomega.BeEmpty())
 		l.Expect(report.Intact).To(gomega.BeNumerically(">=", len(all)))
+	}
+
+	if isLarge { // the counts of an idle stream must be exact
+		cancel()
+		running.Wait()
+		l.Expect(l.scan(Request{}).Streams).To(gomega.BeEmpty())
 	}
 }
 
