@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 )
 
 func TestOnlyAProblemThatEveryPollShowsUnsettlesAGroup(t *testing.T) {
@@ -41,6 +42,25 @@ func TestOnlyAProblemThatEveryPollShowsUnsettlesAGroup(t *testing.T) {
 		tc.now.dropBriefProblems(tc.earlier)
 		if counts := len(tc.now.Groups) > 0; counts != tc.counts {
 			t.Errorf("%s: the problem counts: %t, want %t", name, counts, tc.counts)
+		}
+	}
+}
+
+func TestCheckWaitsLongerOnlyForNewGroups(t *testing.T) {
+	answer := Answer{Reports: []Report{
+		{Group: Group{Account: "A", Stream: "NEW"}, AccountName: "A", IsNew: true},
+		{Group: Group{Account: "A", Stream: "OLD"}, AccountName: "A"},
+	}}
+	o := Observation{Servers: []Server{{Name: "a", Answer: fact.Known(answer)}}}
+	forming := Unsettled{Group: "stream A/NEW"}
+	established := Unsettled{Group: "stream A/OLD"}
+
+	if got := pollLimit(o, Verdict{Groups: []Unsettled{forming}}); got <= maxPolls {
+		t.Errorf("a new group gets %d polls", got)
+	}
+	for _, groups := range [][]Unsettled{nil, {forming, established}} {
+		if got := pollLimit(o, Verdict{Groups: groups}); got != maxPolls {
+			t.Errorf("%v gets %d polls, want %d", groups, got, maxPolls)
 		}
 	}
 }

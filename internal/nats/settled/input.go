@@ -135,6 +135,8 @@ type Report struct {
 	LastSeq uint64
 	// Empty is true if the stream replica currently has no messages.
 	Empty bool
+	// IsNew is true for a few seconds after the group was created.
+	IsNew bool
 	// Moving is true while the group changes its members.
 	Moving bool
 	// RaftGroup is the name of the Raft group of a stream or consumer, if Raft is true.

@@ -235,6 +235,7 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 		a.Streams = append(a.Streams, storedStream(account.ID, stream))
 		a.addGroup(group, account.Name, stream.WantedReplicas(), stream.Cluster)
 		report := &a.Reports[len(a.Reports)-1]
+		report.IsNew = a.isNew(stream.Created)
 		report.LastSeq = stream.State.LastSeq
 		report.Empty = stream.State.Messages == 0
 		report.Contents = contents(stream, a.Start.Add(a.Uptime))
@@ -261,6 +262,7 @@ func (a *Answer) addAccount(account monitorapi.Account) {
 			}
 			group.Consumer = consumer.Name
 			a.addGroup(group, account.Name, consumer.WantedReplicas(stream), consumer.Cluster)
+			a.Reports[len(a.Reports)-1].IsNew = a.isNew(consumer.Created)
 			a.Reports[len(a.Reports)-1].Passed = consumer.Delivered.Sequence
 			if consumer.Delivered.Count > 0 { // a new consumer can start at any sequence
 				a.Reports[len(a.Reports)-1].Position = consumer.Delivered.Sequence
@@ -363,7 +365,7 @@ func poll(ctx context.Context, observe func() (Observation, func())) Verdict {
 
 	pollTime := time.Since(start) + pollInterval
 	verdict := Judge(observed)
-	for polls := 1; polls < maxPolls && verdict.mayClearSoon(); polls++ {
+	for polls := 1; verdict.mayClearSoon() && polls < pollLimit(observed, verdict); polls++ {
 		// The second poll is always tried, because one shows no busy stream as current. It also skips the health checks.
 		if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < pollTime && polls > 1 {
 			break
