@@ -41,11 +41,7 @@ func (r Restart) untolerated(
 	ctx context.Context, taints []corev1.Taint, selects func(*corev1.Taint) bool,
 ) (corev1.Taint, bool) {
 	// Admission and the DaemonSet controller add tolerations to each Pod, and will do so again.
-	added := lists.Filter(r.Pod.Spec.Tolerations, func(t corev1.Toleration) bool {
-		return !slices.ContainsFunc(r.Current.Tolerations, func(own corev1.Toleration) bool {
-			return own.MatchToleration(&t)
-		})
-	})
+	added := without(r.Pod.Spec.Tolerations, r.Current.Tolerations)
 	tolerations := slices.Concat(r.Next.Spec.Tolerations, added)
 
 	const comparisonOperators = true // an API server without that feature rejects them
@@ -54,6 +50,13 @@ func (r Restart) untolerated(
 	}
 	return schedulinghelpers.FindMatchingUntoleratedTaint(
 		log.FromContext(ctx), taints, tolerations, repels, comparisonOperators)
+}
+
+// without returns the tolerations that are not among the others.
+func without(tolerations, others []corev1.Toleration) []corev1.Toleration {
+	return lists.Filter(tolerations, func(t corev1.Toleration) bool {
+		return !slices.ContainsFunc(others, func(other corev1.Toleration) bool { return other.MatchToleration(&t) })
+	})
 }
 
 // whyTooLarge returns a request that has grown beyond what the Node has left, or "". Any other request is met today.

@@ -34,7 +34,7 @@ type Restart struct {
 	Member string
 	// Pod is the present Pod, or nil.
 	Pod *corev1.Pod
-	// Current is the present template, as the operator requested it. What Pod has beyond that came from admission.
+	// Current is the template of Pod, as the operator requested it. What Pod has beyond that came from admission.
 	Current corev1.PodSpec
 	// Next is the template of the next Pod.
 	Next corev1.PodTemplateSpec
@@ -55,6 +55,44 @@ func Check(ctx context.Context, live client.Reader, restart Restart) wait.Wait {
 			With(wait.Do("Check the Kubernetes API server"))
 	}
 	return closed.On(restart.Member)
+}
+
+// CheckDaemonSet blocks if replacing a DaemonSet's present template with Next would harm the member, even without a
+// restart: the DaemonSet would delete the Pod, or could no longer recreate it.
+func CheckDaemonSet(ctx context.Context, live client.Reader, restart Restart, present corev1.PodTemplateSpec) wait.Wait {
+	closed := Check(ctx, live, restart)
+	if closed.Blocks() && restart.isNoWorseThan(preview.Optional(ctx), live, present) {
+		return wait.Wait{}
+	}
+	return closed
+}
+
+// isNoWorseThan reports whether the Pod is known to outlast the change, on a Node that refuses the present template too.
+func (r Restart) isNoWorseThan(ctx context.Context, live client.Reader, present corev1.PodTemplateSpec) bool {
+	var node corev1.Node
+	if err := live.Get(ctx, client.ObjectKey{Name: r.Pod.Spec.NodeName}, &node); err != nil {
+		return false
+	}
+
+	evicts := func(taint *corev1.Taint) bool { return taint.Effect == corev1.TaintEffectNoExecute }
+	if _, found := r.untolerated(ctx, node.Spec.Taints, evicts); found {
+		return false
+	}
+
+	r.Next = present
+	unfit, err := r.whyUnfit(ctx, live, &node)
+	return err == nil && (unfit != "" || r.whyUnavailable(ctx, &node) != "")
+}
+
+// Origin returns Restart.Current for a Pod that is older than the present template. newer is a Pod of that template, or
+// nil. Only such a Pod tells the tolerations that admission adds from those that the template has lost.
+func Origin(pod *corev1.Pod, present corev1.PodSpec, newer *corev1.Pod) corev1.PodSpec {
+	origin := pod.Spec
+	origin.Tolerations = present.Tolerations
+	if newer != nil {
+		origin.Tolerations = slices.Concat(present.Tolerations, without(pod.Spec.Tolerations, newer.Spec.Tolerations))
+	}
+	return origin
 }
 
 // FitsOwnNode reports whether the Node of the present Pod is known to accept the next one.
@@ -115,9 +153,14 @@ func (r Restart) whyUnfit(ctx context.Context, live client.Reader, node *corev1.
 		return "it does not tolerate the taint " + taint.ToString(), nil
 	}
 
-	checks := []func(context.Context, client.Reader, *corev1.Node) (string, error){
-		r.whyTooLarge, r.whyRepelled, r.whyAlone, r.whySkewed,
-	}
+	return firstReason(ctx, live, node, r.whyTooLarge, r.whyRepelled, r.whyAlone, r.whySkewed)
+}
+
+// A nodeCheck returns why a Node does not accept the next Pod, or "".
+type nodeCheck func(context.Context, client.Reader, *corev1.Node) (string, error)
+
+// firstReason returns the first finding of the checks. It skips those that may not read what they need.
+func firstReason(ctx context.Context, live client.Reader, node *corev1.Node, checks ...nodeCheck) (string, error) {
 	for _, check := range checks {
 		why, err := check(ctx, live, node)
 		if why != "" || (err != nil && !apierrors.IsForbidden(err)) {

@@ -105,6 +105,10 @@ func podRule(kind, app string) string {
 		{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: ` + app + `}}}]}}}`
 }
 
+func zoneRule(kind, app string) string {
+	return strings.Replace(podRule(kind, app), corev1.LabelHostname, zone, 1)
+}
+
 func spread(key, when string) string {
 	return `{topologySpreadConstraints: [
 		{maxSkew: 1, topologyKey: ` + key + `, whenUnsatisfiable: ` + when + `, labelSelector: {matchLabels: {app: db}}}]}`
@@ -125,7 +129,11 @@ const (
 	onSSD     = `{nodeSelector: {disk: ssd}}`
 )
 
-var notOnA = nodeAffinity(corev1.LabelHostname, "NotIn", "a")
+var (
+	notOnA = nodeAffinity(corev1.LabelHostname, "NotIn", "a")
+	zonal  = volumeIn("csi/zone", "x")
+	onB    = spec("{nodeName: b}")
+)
 
 func TestCheckFindsPodsThatCouldNotReturn(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -154,9 +162,14 @@ func TestCheckFindsPodsThatCouldNotReturn(t *testing.T) {
 		"another zone": {
 			scene{next: nodeAffinity(zone, "In", "z"), volume: volumeIn("csi/zone", "x")}, GateFits, "any Node",
 		},
-		"cordon":         {scene{node: cordoned}, GateNode, "cordoned"},
-		"spec and Node":  {scene{next: onSSD, node: cordoned}, GateFits, "node selector"},
-		"failed request": {scene{readErr: errors.New("timeout")}, GateNode, "cannot check"},
+		"peer in the zone": {
+			scene{next: zoneRule("podAntiAffinity", "db"), volume: zonal, other: onB}, GateFits, "of Pod other",
+		},
+		"alone in the zone": {scene{next: zoneRule("podAffinity", "cache"), volume: zonal}, GateFits, "matches no Pod"},
+		"crowded zone":      {scene{next: spread(zone, "DoNotSchedule"), volume: zonal, other: onB}, GateFits, "maxSkew"},
+		"cordon":            {scene{node: cordoned}, GateNode, "cordoned"},
+		"spec and Node":     {scene{next: onSSD, node: cordoned}, GateFits, "node selector"},
+		"failed request":    {scene{readErr: errors.New("timeout")}, GateNode, "cannot check"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := c.check(t)
@@ -179,6 +192,11 @@ func TestCheckStaysQuietUnderLegalUse(t *testing.T) {
 		"other Node of a zone": {next: notOnA, volume: volumeIn(zone, "x")},
 		"regional volume":      {next: nodeAffinity(zone, "In", "z"), volume: volumeIn(zone, "x, z")},
 		"volume on two Nodes":  {next: notOnA, volume: volumeIn(corev1.LabelHostname, "a, b")},
+		"peer in another zone": {
+			next: zoneRule("podAntiAffinity", "db"), node: cordoned, volume: zonal, other: spec("{nodeName: c}"),
+		},
+		"free second zone":     {next: zoneRule("podAntiAffinity", "db"), volume: volumeIn(zone, "x, z"), other: onB},
+		"new Node in the zone": {next: podRule("podAntiAffinity", "db"), volume: zonal, other: "{}"},
 		"tolerated taint":      {next: tolerates, node: tainted},
 		"injected toleration":  {pod: spec(tolerates), node: tainted},
 		"preference":           {node: `{spec: {taints: [{key: db, effect: PreferNoSchedule}]}}`},

@@ -68,7 +68,7 @@ func (v volume) admits(node *corev1.Node) bool {
 	return matches
 }
 
-// checkTopology blocks if the Pod asks for another zone than its volumes are in. It considers only the labels that a
+// checkTopology blocks if the Pod could not run in any zone that its volumes are in. It considers only the labels that a
 // new Node would have to share with the present ones to mount them.
 func (r Restart) checkTopology(ctx context.Context, live client.Reader, volumes []volume) (wait.Wait, error) {
 	if len(volumes) == 0 {
@@ -80,15 +80,24 @@ func (r Restart) checkTopology(ctx context.Context, live client.Reader, volumes 
 		return wait.Wait{}, err
 	}
 
-	spec := restrictedTo(r.Next.Spec, topologyKeys(volumes))
+	keys := topologyKeys(volumes)
+	spec := restrictedTo(r.Next.Spec, keys)
+	r.Next.Spec = withPodRulesFor(r.Next.Spec, keys)
+	checked := sets.New[string]()
 	why := ""
 	for _, node := range nodes {
-		if !lists.All(volumes, func(v volume) bool { return v.admits(node) }) {
+		domain := domainOf(node, keys)
+		if checked.Has(domain) || !lists.All(volumes, func(v volume) bool { return v.admits(node) }) {
 			continue
 		}
+		checked.Insert(domain)
+
 		why = whyUnselected(spec, node)
 		if why == "" {
-			break
+			why, err = firstReason(ctx, live, node, r.whyRepelled, r.whyAlone, r.whySkewed)
+		}
+		if why == "" || err != nil {
+			return wait.Wait{}, err
 		}
 	}
 
@@ -137,6 +146,32 @@ func restrictedTo(spec corev1.PodSpec, keys sets.Set[string]) corev1.PodSpec {
 		NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: required},
 	}
 	return restricted
+}
+
+// withPodRulesFor returns the spec without the Pod affinities and spread constraints for other topology keys.
+func withPodRulesFor(spec corev1.PodSpec, keys sets.Set[string]) corev1.PodSpec {
+	spec = *spec.DeepCopy()
+	spec.TopologySpreadConstraints = lists.Filter(spec.TopologySpreadConstraints,
+		func(constraint corev1.TopologySpreadConstraint) bool { return keys.Has(constraint.TopologyKey) })
+	if spec.Affinity == nil {
+		return spec
+	}
+
+	restrict := func(terms *[]corev1.PodAffinityTerm) {
+		*terms = lists.Filter(*terms, func(term corev1.PodAffinityTerm) bool { return keys.Has(term.TopologyKey) })
+	}
+	if rules := spec.Affinity.PodAffinity; rules != nil {
+		restrict(&rules.RequiredDuringSchedulingIgnoredDuringExecution)
+	}
+	if rules := spec.Affinity.PodAntiAffinity; rules != nil {
+		restrict(&rules.RequiredDuringSchedulingIgnoredDuringExecution)
+	}
+	return spec
+}
+
+// domainOf returns a text that is the same for all Nodes that agree on the keys.
+func domainOf(node *corev1.Node, keys sets.Set[string]) string {
+	return strings.Join(lists.Map(sets.List(keys), func(key string) string { return node.Labels[key] }), ",")
 }
 
 // listNodes returns Nodes that have only their metadata.
