@@ -78,6 +78,7 @@ func (r *reconciliation) prepareRollout(ctx context.Context) outcome.Outcome {
 		Journal:  r.journalRollout,
 	}
 	r.restarter.Unschedulable = r.restarter.FindUnschedulable(ctx, r.monitored, r.changes)
+	r.restarter.NameConflict = r.nameConflict
 	r.restarter.Lockout = r.env.NATS.CheckLockout(ctx, r.snap, *r.rendered)
 	if !r.env.DryRun {
 		r.restarter.Admitted = r.env.NATS.CheckAdmitted(ctx, r.monitored, *r.rendered)

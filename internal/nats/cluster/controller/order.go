@@ -81,7 +81,6 @@ func (r *reconciliation) convergingSteps() []stepFunc {
 		r.prepareRollout,
 		r.recoverServers, // directly before the step that takes up its request
 		r.removeServer,
-		r.awaitNames,
 		r.rollOut,
 		r.restartStuckServer,
 	}

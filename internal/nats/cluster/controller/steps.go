@@ -343,11 +343,6 @@ func (r *reconciliation) awaitTakeover(context.Context) outcome.Outcome {
 	return step.Block(workload.CheckTakeover(r.snap))
 }
 
-// awaitNames keeps healthy servers from restarting while an object has another owner. A recovery continues meanwhile.
-func (r *reconciliation) awaitNames(context.Context) outcome.Outcome {
-	return step.Block(r.nameConflict)
-}
-
 // renewCertificates renews the certificates if the steps have stopped. end is the outcome of the last one.
 func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outcome) {
 	r.report.Rotations = certificates.RenewIfStopped(ctx, r.env, r.snap, r.certs, end)

@@ -7,6 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
@@ -82,7 +84,7 @@ func next(in Input, servers observe.Servers, waiting []Step) Plan {
 		plan.Paused = in.Paused && !plan.Forced && !removalStarted(servers, *plan.Next)
 		v.next = plan.Next.Server
 		v.removes = plan.Next.Kind == Remove
-		v.inProgress = v.next == in.current()
+		v.inProgress = v.continuesStep(v.next)
 	}
 
 	if plan.Next == nil || plan.Next.Kind == Remove || !v.canSkipGates(v.next) {
@@ -119,6 +121,32 @@ func (in Input) current() string {
 		return ""
 	}
 	return in.Journal.Current
+}
+
+// continuesStep reports whether the server has the journalled step, and does not give it up for a wait that can last.
+func (v view) continuesStep(name string) bool {
+	givesUp := v.isHealthy(name) && v.mustStay(name)
+	return name == v.current() && !givesUp
+}
+
+// isHealthy reports whether the server serves and responds, and its restart has not begun.
+func (v view) isHealthy(name string) bool {
+	_, answers := v.Settled.Servers[name]
+	server := v.servers.Get(name)
+	return answers && server.IsServing() && !server.MarkedForRestart()
+}
+
+// mustStay reports whether the server's Node or a foreign object keeps it from restarting.
+func (v view) mustStay(name string) bool {
+	return v.Unschedulable[name].Blocks() || v.checkNames(name).Blocks()
+}
+
+// checkNames returns NameConflict if the server is healthy. A restart may be what any other server needs.
+func (v view) checkNames(name string) wait.Wait {
+	if !v.isHealthy(name) {
+		return wait.Wait{}
+	}
+	return v.NameConflict
 }
 
 // stepPerformed reports whether the server has the journalled template and its previous Pod was deleted.
@@ -243,10 +271,9 @@ func choose(v view, waiting []Step) (next *Step, forced bool) {
 		func(s Step) bool { return s.Kind == Restart && v.canSkipGates(s.Server) },
 		func(s Step) bool { return v.servers.Get(s.Server).MarkedForRestart() },
 		func(s Step) bool { return v.blocksRemoval(s.Server) },
-		func(s Step) bool { return s.Server == v.current() },
+		func(s Step) bool { return v.continuesStep(s.Server) },
 		func(s Step) bool {
-			mustStay := slices.Contains(lasting, v.Damage[s.Server].Gate) || v.Unschedulable[s.Server].Blocks()
-			return s.Server != v.Removing && !mustStay
+			return s.Server != v.Removing && !slices.Contains(lasting, v.Damage[s.Server].Gate) && !v.mustStay(s.Server)
 		},
 	}
 
@@ -265,7 +292,7 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 		next.Current = in.Journal.Current
 		next.Minors = in.Journal.Minors
 	}
-	if onlySchedulingBlocks(plan) && plan.Next.Server != next.Current {
+	if v := (view{Input: in, servers: servers}); onlyStays(plan) && !v.continuesStep(plan.Next.Server) {
 		next.Current = "" // the other gates have confirmed that step, and this wait can last
 	}
 	if plan.Step != nil {
@@ -294,8 +321,10 @@ func journal(in Input, servers observe.Servers, waiting []Step, plan Plan, now m
 	return next
 }
 
-func onlySchedulingBlocks(plan Plan) bool {
-	return len(plan.Gates) == 1 && IsUnschedulable(plan.Gates[0])
+// onlyStays reports whether the next step waits, and only for the reasons of mustStay.
+func onlyStays(plan Plan) bool {
+	isReason := func(w wait.Wait) bool { return IsUnschedulable(w) || w.Gate == apply.GateNames }
+	return len(plan.Gates) > 0 && lists.All(plan.Gates, isReason)
 }
 
 // minors adds the server's old and new minor versions to the journalled ones. A process can start and exit between two
@@ -329,13 +358,15 @@ var (
 func (v view) closedGates() []wait.Wait {
 	return wait.Check(v, checkSettled, checkReadyAndLogins, checkTargetRevision, checkStreamsKept,
 		func(v view) wait.Wait { return v.Damage[v.next] },
-		func(v view) wait.Wait { return v.Unschedulable[v.next] })
+		func(v view) wait.Wait { return v.Unschedulable[v.next] },
+		func(v view) wait.Wait { return v.checkNames(v.next) })
 }
 
 // journalName returns status.rollout.gate.waitingFor, which has one name for each check.
 func journalName(gate wait.Gate) v1beta1.GateName {
 	switch gate {
-	case observe.GateLockout, observe.GateAdmitted, step.GateQueued, scheduling.GateFits, scheduling.GateNode:
+	case observe.GateLockout, observe.GateAdmitted, step.GateQueued, scheduling.GateFits, scheduling.GateNode,
+		apply.GateNames:
 		return v1beta1.GateReady
 	case damage.GateCompared, observe.GateChecked:
 		return v1beta1.GateSettled

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
@@ -1144,5 +1145,50 @@ func TestServerThatCouldNotReturnIsNotRestarted(t *testing.T) {
 	}
 	if last.Journal.Current != "" {
 		t.Errorf("%s still counts as restarting", last.Journal.Current)
+	}
+}
+
+func TestJournalledServerThatCouldNotReturnGivesUpItsStep(t *testing.T) {
+	interrupted := func(in *Input) {
+		in.Journal = &v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"}
+		in.Unschedulable = map[string]wait.Wait{"demo-2": scheduling.GateFits.Closed("no room")}
+	}
+
+	first := Decide(newInput(interrupted), now)
+	if diff := cmp.Diff(&Step{Restart, "demo-0"}, first.Step); diff != "" {
+		t.Errorf("the other servers go first: %s", diff)
+	}
+
+	last := Decide(newInput(interrupted, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionOld))), now)
+	if last.Step != nil || last.Journal.Current != "" || last.Fence != "demo-2" {
+		t.Errorf("got step %v, journal %+v and fence %q, want a cancelled step", last.Step, last.Journal, last.Fence)
+	}
+
+	unready := with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, down))
+	if failed := Decide(newInput(interrupted, unready), now); failed.Step != nil || failed.Journal.Current != "demo-2" {
+		t.Errorf("got step %v and journal %+v, want an unready server to keep its step", failed.Step, failed.Journal)
+	}
+}
+
+func TestNameConflictBlocksOnlyHealthyServers(t *testing.T) {
+	conflict := func(in *Input) { in.NameConflict = apply.GateNames.Closed("taken") }
+	begun := journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-2"})
+
+	healthy := Decide(newInput(conflict, begun), now)
+	if diff := cmp.Diff([]gate{{string(v1beta1.GateReady), "taken"}}, closed(healthy)); diff != "" {
+		t.Errorf("gates of a healthy server: %s", diff)
+	}
+	if healthy.Step != nil || healthy.Journal.Current != "" {
+		t.Errorf("got step %v and journal %+v, want no restart", healthy.Step, healthy.Journal)
+	}
+
+	crashed := with(server(0, revisionOld, crashes), server(1, revisionOld), server(2, revisionOld))
+	if diff := cmp.Diff(&Step{Restart, "demo-0"}, Decide(newInput(conflict, crashed), now).Step); diff != "" {
+		t.Errorf("a crashed server gets the corrected template: %s", diff)
+	}
+
+	updated := with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew))
+	if done := Decide(newInput(conflict, begun, updated), now); done.Journal != nil {
+		t.Errorf("the last step does not end: %+v", done.Journal)
 	}
 }

@@ -54,6 +54,8 @@ type Input struct {
 	Damage map[string]wait.Wait
 	// Unschedulable blocks the restart of each running server whose new Pod could not be scheduled.
 	Unschedulable map[string]wait.Wait
+	// NameConflict blocks the step of each healthy server while an object such as a Service has another owner.
+	NameConflict wait.Wait
 	// Repairing is true while a repair restarts servers.
 	Repairing bool
 	// Paused is spec.rollout.paused.
@@ -87,6 +89,7 @@ func (a Actor) input(observed observe.Snapshot, changes reload.Plan) Input {
 		Lockout:         a.Lockout,
 		Admitted:        a.Admitted,
 		Unschedulable:   a.Unschedulable,
+		NameConflict:    a.NameConflict,
 	}
 
 	if a.Removal != nil && removal.Active(a.Removal.Journal) != nil {

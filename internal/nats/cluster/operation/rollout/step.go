@@ -29,9 +29,9 @@ type Actor struct {
 	// Outdated lists the servers that wait for a new volume, and Removal is the result of the removal step.
 	Outdated []string
 	Removal  *removal.Plan
-	// Lockout, Admitted and Unschedulable are those of Input.
-	Lockout, Admitted wait.Wait
-	Unschedulable     map[string]wait.Wait
+	// Lockout, Admitted, NameConflict and Unschedulable are those of Input.
+	Lockout, Admitted, NameConflict wait.Wait
+	Unschedulable                   map[string]wait.Wait
 	// Reread takes a snapshot from the API server.
 	Reread func(context.Context) observe.Snapshot
 	// Journal writes the result to the cluster's status.
