@@ -206,24 +206,29 @@ func TestRecreatedClusterRecoversItsIdentities(t *testing.T) {
 	f.Expect(strings.Join(members[0].Status.Tags, " ")).To(gomega.ContainSubstring("node-local-pool:a"))
 }
 
-// The members share one template, so none restarts while it does not fit the Node of one.
+// The members share one template, and a DaemonSet deletes each Pod whose template does not tolerate a NoExecute taint.
 func TestPoolKeepsItsTemplateWhileAMemberCouldNotReturn(t *testing.T) {
 	tier.FullOnly(t)
 	f := newFixture(t)
-	f.bootstrap()
-	before := f.pods()
-	f.Patch(f.host(2), `{"spec":{"taints":[{"key":"storage","effect":"NoSchedule"}]}}`)
+	tolerations := []corev1.Toleration{{Key: "storage", Operator: corev1.TolerationOpExists}}
 	pool := f.pool(poolName)
+	pool.PodTemplate = &v1beta2.PodTemplate{Tolerations: tolerations}
+	f.selectHosts(poolName, true, 0, 1, 2)
+	f.create(pool)
+	f.untilReady()
+	before := f.pods()
+	f.Patch(f.host(2), `{"spec":{"taints":[{"key":"storage","effect":"NoExecute"}]}}`)
 	pool.PodTemplate = &v1beta2.PodTemplate{PodAnnotations: map[string]string{"changed": "true"}}
 
 	f.editPools(pool)
 	f.rounds(10)
 	f.Expect(f.cluster.Status.Waits).To(gomega.ContainElement(gomega.HaveField("Gate", scheduling.GateFits.Name)))
+	f.Expect(f.daemonSets()[0].Spec.Template.Spec.Tolerations).To(gomega.Equal(tolerations))
 	for i, pod := range f.pods() {
 		f.Expect(pod.UID).To(gomega.Equal(before[i].UID))
 	}
 
-	pool.PodTemplate.Tolerations = []corev1.Toleration{{Key: "storage", Operator: corev1.TolerationOpExists}}
+	pool.PodTemplate.Tolerations = tolerations
 	f.editPools(pool)
 	f.untilReady()
 	f.Expect(f.pods()).To(gomega.HaveEach(gomega.HaveField("Annotations", gomega.HaveKey("changed"))))

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/expansion"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // observations span several reconciles. Losing them is safe, because the operator repeats them.
@@ -35,6 +36,8 @@ type inputBuilder struct {
 	Memory *observations
 	// Volumes is the result of the PVC expansion step.
 	Volumes expansion.Result
+	// NameConflict blocks if the workload step has found an object with another owner.
+	NameConflict wait.Wait
 }
 
 // Layout returns the input of the layout decision.
@@ -85,7 +88,7 @@ func (b inputBuilder) Rollout(
 	state.Rollout.Disconnecting = in.Disconnecting()
 	in.Blocked = arbiter.Decide(state).Rollout
 	in.Syncing = layoutPlan.Syncing
-	return in, nil
+	return in.WithNameConflict(b.NameConflict), nil
 }
 
 // Drain returns the input of the drain decision. layoutPlan must be derived from the same snapshot.

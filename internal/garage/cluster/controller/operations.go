@@ -19,12 +19,14 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/configgc"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // inputs returns the builder of the operations' inputs. They call it again on live state before they act.
 func (r *reconciliation) inputs() inputBuilder {
-	return inputBuilder{Env: r.env, Memory: &r.memory.observations, Volumes: r.volumes}
+	return inputBuilder{Env: r.env, Memory: &r.memory.observations, Volumes: r.volumes, NameConflict: r.nameConflict}
 }
 
 // planLayout decides the next layout change without applying it. The operations before changeLayout consult the plan.
@@ -84,14 +86,9 @@ func (r *reconciliation) finalizeNodes(ctx context.Context) outcome.Outcome {
 // syncWorkloads creates the missing GarageNodes and their objects.
 func (r *reconciliation) syncWorkloads(ctx context.Context) outcome.Outcome {
 	plan, out := workload.Run(ctx, r.env, r.snap, r.desired, r.layoutPlan.Idle(), r.keepRunning)
-	r.nameConflicts = out.Waits
+	r.nameConflict, _ = lists.Lookup(out.Waits, wait.Wait.Blocks)
 	r.out.setWorkload(plan)
 	return out
-}
-
-// awaitNames keeps healthy nodes from restarting while a Service has another owner. A recovery continues meanwhile.
-func (r *reconciliation) awaitNames(context.Context) outcome.Outcome {
-	return step.Block(r.nameConflicts...)
 }
 
 func (r *reconciliation) connectPeersInSpareTime(ctx context.Context) outcome.Outcome {
@@ -170,6 +167,10 @@ func (r *reconciliation) rollOut(ctx context.Context) outcome.Outcome {
 }
 
 func (r *reconciliation) migrateFactor(ctx context.Context) outcome.Outcome {
+	if r.nameConflict.Blocks() && !r.snap.Cluster.Status.FactorMigration.Running() {
+		return outcome.Continue() // a migration stops every healthy node
+	}
+
 	plan, out := replicationfactor.Run(
 		ctx, r.env, r.snap, r.inputs().Layout, &r.memory.factor, journal(r.out, r.out.setFactor))
 	r.out.report.Factor = plan

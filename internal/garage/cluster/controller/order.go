@@ -134,7 +134,6 @@ func (r *reconciliation) operationSteps() []stepFunc {
 		r.changeLayout,
 		r.syncServiceMembership,
 		r.tuneWorkers,
-		r.awaitNames,
 		r.rollOut,
 		r.migrateFactor,
 	}

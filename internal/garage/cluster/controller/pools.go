@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/deletion"
+	"github.com/holdfast-dev/holdfast/internal/garage/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/workload/nodepool"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
@@ -48,6 +49,7 @@ func usesZoneFrom(snap observe.Snapshot) bool {
 
 func (r *reconciliation) syncPools(ctx context.Context) outcome.Outcome {
 	others := nodepool.Others{Layout: r.layoutPlan, Conflicts: r.identities.Conflicts}
+	others.Unschedulable = rollout.CheckPools(ctx, r.env.Live, r.snap.WithoutLost())
 	plan, out := nodepool.Run(ctx, r.env, r.snap, r.pools, others, &r.memory.pools)
 	r.out.report.Pools = plan
 	return out

@@ -59,7 +59,7 @@ type reconciliation struct {
 	layoutPlan    layout.Plan           // planLayout, changeLayout
 	leaving       string                // drainNode: the node that must leave the S3 Service
 	keepRunning   map[string]bool       // finalizeNodes: the deleted nodes that must keep running
-	nameConflicts []wait.Wait           // syncWorkloads
+	nameConflict  wait.Wait             // syncWorkloads
 	serviceSynced bool                  // syncServiceMembership
 	managesNodes  bool                  // observeEndpoint: a handle has nodes, or an operation on one
 }

@@ -284,7 +284,7 @@ func Run(
 	return plan, outcome.Outcome{
 		Waits:      failure.Waits,
 		Acted:      len(plan.Add)+len(plan.Create) > 0,
-		Incomplete: len(plan.Later) > 0,
+		Incomplete: len(plan.Later) > 0 || failure.Stops(),
 		Warnings:   slices.Concat(immutableWarnings(snap), gatewayWarnings(snap), uncreated, rejected, unapplied),
 	}
 }

@@ -95,7 +95,7 @@ func Decide(in Input, now time.Time) Plan {
 // the Pod and any missing PVCs, and only a node without an ID may start on empty PVCs. An ephemeral node gets its
 // template early, so that it applies when the user deletes the Pod.
 func (n Node) drifted() bool {
-	if n.Suspended != "" || n.Workload == nil || n.Workload.Rendered {
+	if n.Suspended != "" || n.Workload == nil || n.Workload.Rendered || n.Unschedulable.Blocks() {
 		return false
 	}
 	neverStarted := n.Pod == nil && n.fresh()
@@ -118,7 +118,7 @@ func (in Input) driftedDuringStep(n Node) bool {
 
 // candidate returns the outdated node to replace next. It prefers, in order, a node that has no ID, is down, is unready
 // or full (the others would wait for it), is about to drain or was downgraded, and then the first by name. Suspended
-// nodes, nodes that fail with a proven revision and nodes that could not return come last.
+// nodes, nodes that fail with a proven revision and nodes that must stay come last.
 func (in Input) candidate() (Node, bool) {
 	waiting := slices.DeleteFunc(slices.Clone(in.Nodes), func(n Node) bool { return !n.behind() })
 	if len(waiting) == 0 {
@@ -215,6 +215,8 @@ func (in Input) continueStep(plan Plan, now time.Time) Plan {
 		plan.WaitingFor = in.awaitRestart(node, "its workload does not exist, or has lost its labels")
 	case node.Pod == nil && !node.Workload.Rendered && node.Suspended != "":
 		plan.WaitingFor = in.CheckSuspended(node.Name, node.Suspended)
+	case node.Pod == nil && !node.Workload.Rendered && node.mustStay():
+		plan.WaitingFor = node.Unschedulable
 	case node.Pod == nil && !node.Workload.Rendered:
 		plan.Action = &Action{Kind: Replace, Node: node.Name}
 	case node.Pod == nil:
@@ -272,6 +274,10 @@ func (in Input) planForNewPod(plan Plan, node Node, now time.Time) Plan {
 		journal.PreviousPodUID = node.Pod.UID
 		journal.RecoveryRequest = in.Recover
 		return in.yieldIfBlocked(in.replace(plan, node, journal, now), node, Release)
+	}
+
+	if node.unready() {
+		plan.Gates = wait.Closed(node.Unschedulable) // it explains why a corrected spec has no effect
 	}
 
 	plan.WaitingFor = in.checkNewPod(node, plan.Journal)

@@ -167,7 +167,6 @@ func TestDecide(t *testing.T) {
 
 		"node that could not return":    {func(in *Input) { in.strand("a") }, "PodFitsNode", ""},
 		"node that can return is first": {func(in *Input) { in.strand("a"); in.outdate("b") }, "Replace b", "pod-b"},
-		"unschedulable node is down":    {func(in *Input) { in.strand("b"); in.fail("b") }, "Replace b", "pod-b"},
 		"unschedulable during its step": {func(in *Input) { in.strand("a"); in.begun("a") }, "Cancel a over", "pod-a"},
 		"unschedulable after its step": {
 			func(in *Input) { in.replaced("a"); in.strand("a") }, "Release a over", "pod-a",

@@ -9,7 +9,10 @@
 //   - no layout change is in progress, and none was pending when the step began;
 //   - every node has confirmed its recorded node ID;
 //   - the Pod's PVCs exist and will outlive it;
-//   - the new Pod is not known to be unschedulable where those PVCs are. Such a node comes last, and can be drained.
+//   - the new Pod is not known to be unschedulable where those PVCs are. Such a node comes last, and can be drained;
+//   - no other owner has taken the name of one of the cluster's Services. This gate applies only to a healthy node.
+//
+// The members of a pool share a template. While CheckPools blocks it, no member gets it, not even one that is down.
 //
 // Unknown state blocks, and no gate times out. The next step begins when the new Pod is ready, has confirmed its node
 // ID and has its role, the cluster is healthy again, and the node has received the writes that it missed (package

@@ -98,21 +98,21 @@ func (in Input) viewFor(node Node, now time.Time) view {
 	return v
 }
 
-// checks returns the gates that apply to the node. Suspension always applies, and is the only gate for a node without
-// an ID. If the node is down or no layout exists, only its own PVCs and Pod are checked in addition. That includes
+// checks returns the gates that apply to the node. Suspension and scheduling always apply, and are the only gates for a
+// node without an ID. If the node is down or no layout exists, only its own PVCs are checked in addition. That includes
 // during a drain, which would otherwise deadlock with the rollout. In all other cases every gate applies.
 func (v view) checks() []func(view) wait.Wait {
 	storesNothing := v.noLayoutConfirmed() && !v.node.Predecessor
 	switch {
 	case v.node.fresh():
-		return []func(view) wait.Wait{checkNotSuspended}
+		return []func(view) wait.Wait{checkNotSuspended, checkSchedulable}
 	case v.node.down() || storesNothing:
 		return []func(view) wait.Wait{checkNotSuspended, checkPVCsRetained, checkSchedulable}
 	}
 
 	return []func(view) wait.Wait{
 		checkNotSuspended, checkNoOtherOperation, checkPVCsRetained, checkLimitsFit, checkSchedulable,
-		checkIdentified, checkPodsReady, checkPeersWritable, checkHealthyTwice,
+		checkNamesAvailable, checkIdentified, checkPodsReady, checkPeersWritable, checkHealthyTwice,
 	}
 }
 
@@ -142,13 +142,9 @@ func checkPVCsRetained(v view) wait.Wait { return v.node.PVCProblem.On(v.node.Na
 
 func checkLimitsFit(v view) wait.Wait { return v.node.LimitProblem.On(v.node.Name) }
 
-// checkSchedulable blocks if the node runs, and its new Pod could not be scheduled.
-func checkSchedulable(v view) wait.Wait {
-	if !v.node.mustStay() {
-		return wait.Wait{}
-	}
-	return v.node.Unschedulable
-}
+func checkSchedulable(v view) wait.Wait { return v.node.Unschedulable }
+
+func checkNamesAvailable(v view) wait.Wait { return v.node.checkNames() }
 
 // checkIdentified blocks while any node has an identity conflict or has not confirmed its node ID.
 func checkIdentified(v view) wait.Wait {

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -35,6 +36,15 @@ type Input struct {
 	Recover string
 	// Journal is status.storageRollout. It is nil when no step is in progress.
 	Journal *v1beta2.StorageRollout
+}
+
+// WithNameConflict returns the input for a cluster in which another owner has the name of an object, if conflict blocks.
+func (in Input) WithNameConflict(conflict wait.Wait) Input {
+	in.Nodes = slices.Clone(in.Nodes)
+	for i := range in.Nodes {
+		in.Nodes[i].NameConflict = conflict
+	}
+	return in
 }
 
 // Revision identifies a Pod template by the hashes of its Garage configuration and its Pod spec.
@@ -91,8 +101,11 @@ type Node struct {
 	Full bool
 	// LimitProblem explains why a limit in the desired configuration does not fit the node. It is empty if all fit.
 	LimitProblem wait.Wait
-	// Unschedulable explains why a new Pod could not be scheduled where the node's volumes are. See mustStay.
+	// Unschedulable blocks the node's next template, because a running node could not return to its volumes with it.
+	// That is this node, or another member of its pool.
 	Unschedulable wait.Wait
+	// NameConflict blocks the restart of a healthy node while an object such as a Service has another owner.
+	NameConflict wait.Wait
 	// PVCProblem explains why the node's PVCs would not outlive its Pod. It is empty if they would.
 	PVCProblem wait.Wait
 	// PVCs are the node's PVCs, which a step protects with a finalizer.
@@ -127,8 +140,16 @@ func (n Node) unready() bool { return n.Pod == nil || !n.Pod.Ready }
 // down reports whether the node serves neither clients nor peers, so that replacing its Pod costs no availability.
 func (n Node) down() bool { return n.unready() && !n.Reachable && !n.Seen }
 
-// mustStay reports whether the node runs, and could not return from a restart.
-func (n Node) mustStay() bool { return n.Unschedulable.Blocks() && !n.down() && !n.fresh() }
+// mustStay reports whether the node keeps its Pod for a reason that can last, so that nothing may wait for its restart.
+func (n Node) mustStay() bool { return n.Unschedulable.Blocks() || n.checkNames().Blocks() }
+
+// checkNames returns NameConflict if the node is healthy. A new Pod may be what any other node needs.
+func (n Node) checkNames() wait.Wait {
+	if n.unready() || !n.Reachable {
+		return wait.Wait{}
+	}
+	return n.NameConflict
+}
 
 // fresh reports whether the node has never had a Garage node ID.
 func (n Node) fresh() bool { return n.ID == "" && !n.Reachable && !n.Predecessor }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
@@ -36,35 +38,84 @@ func restartOf(snap observe.Snapshot, node observe.Node) scheduling.Restart {
 	}
 
 	restart.Pod = node.Pod
-	restart.Current = node.Pod.Spec
-	if node.Workload != nil {
-		restart.Current = node.Workload.RequestedPodSpec()
-	}
+	restart.Current = originOf(snap, node)
 	return restart
+}
+
+// originOf returns the template of the node's Pod. That of a pool changes before most of its Pods do.
+func originOf(snap observe.Snapshot, node observe.Node) corev1.PodSpec {
+	if node.Workload == nil {
+		return node.Pod.Spec
+	}
+
+	present := annotatedRevision(node.Workload.Template().Annotations)
+	hasPresentSpec := func(n observe.Node) bool {
+		return n.Pod != nil && annotatedRevision(n.Pod.Annotations).PodSpec == present.PodSpec
+	}
+	if hasPresentSpec(node) {
+		return node.Workload.RequestedPodSpec()
+	}
+
+	newer, _ := lists.Lookup(snap.Nodes, func(other observe.Node) bool {
+		return poolOf(node) != "" && poolOf(other) == poolOf(node) && hasPresentSpec(other)
+	})
+	return scheduling.Origin(node.Pod, node.Workload.RequestedPodSpec(), newer.Pod)
+}
+
+// poolOf returns the name of the node's pool, or "".
+func poolOf(node observe.Node) string { return node.GarageNode.Spec.NodeLocalPoolName }
+
+// CheckPools returns, by pool name, why the rendered template must not be written to the pool's DaemonSet. It sends no
+// request unless a pool has a new revision. A revert passes, because it concerns no Pod that still has that revision.
+func CheckPools(ctx context.Context, live client.Reader, snap observe.Snapshot) map[string]wait.Wait {
+	affected := lists.Filter(snap.Nodes, func(node observe.Node) bool {
+		desired := snap.Rendered[node.Name()]
+		if desired.DaemonSet == nil || node.Workload == nil || node.Pod == nil || !isUp(snap, node) {
+			return false
+		}
+		next := desiredRevision(desired)
+		return annotatedRevision(node.Workload.Template().Annotations) != next &&
+			annotatedRevision(node.Pod.Annotations) != next
+	})
+
+	waits := observe.Concurrently(affected, func(node observe.Node) wait.Wait {
+		present := corev1.PodTemplateSpec{ObjectMeta: node.Workload.Template().ObjectMeta}
+		present.Spec = node.Workload.RequestedPodSpec()
+		present.Spec.NodeSelector = nil // as in restartOf
+		return withWayOut(snap, node, scheduling.CheckDaemonSet(ctx, live, restartOf(snap, node), present))
+	})
+
+	byPool := map[string]wait.Wait{}
+	for i, node := range affected {
+		if waits[i].Blocks() {
+			byPool[poolOf(node)] = waits[i]
+		}
+	}
+	return byPool
+}
+
+// isUp is the opposite of Node.down.
+func isUp(snap observe.Snapshot, node observe.Node) bool {
+	_, responds := snap.Processes.Of(node.Name()).Get()
+	return node.Ready() || responds || snap.Processes.SeenByPeer(node)
 }
 
 // findUnschedulable sets Node.Unschedulable. It sends no request unless a restart is pending.
 func findUnschedulable(ctx context.Context, live client.Reader, snap observe.Snapshot, nodes []Node) {
+	byPool := CheckPools(ctx, live, snap)
 	waits := observe.Concurrently(nodes, func(built Node) wait.Wait {
+		node, _ := snap.Nodes.Get(built.Name)
+		if shared, blocks := byPool[poolOf(node)]; blocks {
+			return shared // every action on a member writes the template of all
+		}
 		if !built.behind() || built.down() || built.fresh() {
 			return wait.Wait{}
 		}
-		node, _ := snap.Nodes.Get(built.Name)
 		return withWayOut(snap, node, CheckSchedulable(ctx, live, snap, node))
 	})
 
-	// Replacing one Pod of a pool writes the template of all, and a DaemonSet deletes the Pods that no longer fit.
-	byPool := map[string]wait.Wait{}
-	for i, built := range nodes {
+	for i := range nodes {
 		nodes[i].Unschedulable = waits[i]
-		if pool := snap.Rendered[built.Name].DaemonSet; pool != nil && waits[i].Blocks() {
-			byPool[pool.Name] = waits[i]
-		}
-	}
-	for i, built := range nodes {
-		if pool := snap.Rendered[built.Name].DaemonSet; pool != nil && !waits[i].Blocks() {
-			nodes[i].Unschedulable = byPool[pool.Name]
-		}
 	}
 }
 

@@ -84,6 +84,8 @@ type Others struct {
 	// Layout is the layout plan, and Conflicts are the failures of the identity check by GarageNode name.
 	Layout    layout.Plan
 	Conflicts map[string]string
+	// Unschedulable has the pools whose rendered template would harm a running member. The rollout reports them.
+	Unschedulable map[string]wait.Wait
 	// checked has the result of checkDirectories.
 	checked map[slotKey]wait.Wait
 }
@@ -137,6 +139,7 @@ func Run(
 // decide completes the state with the rendering and Garage's responses. Call it once per State.
 func decide(env step.Env, snap observe.Snapshot, state *State, others Others) (membership.Plan, error) {
 	for name, pool := range state.pools {
+		pool.KeepsTemplate = others.Unschedulable[name].Blocks()
 		desired, rendered := snap.Plan.Pool(name)
 		if !rendered || pool.set == nil {
 			continue

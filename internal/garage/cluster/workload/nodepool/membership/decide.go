@@ -351,7 +351,7 @@ func (d *decision) planObjects(pool *Pool) {
 	case pool.Disks == nil:
 		d.report(gateRepaired.Closedf("Pool %s has members but no DaemonSet", pool.Name),
 			wait.EditSpec("Restore its previous entry in spec.storage.nodeLocalPools"))
-	case !pool.Published:
+	case !pool.Published && !pool.KeepsTemplate:
 		if !pool.HasDaemonSet {
 			if remaining := d.awaitRetiredPods(pool); remaining {
 				return

@@ -45,6 +45,8 @@ type Pool struct {
 	HasDaemonSet, HasObjects bool
 	// Published is true if the DaemonSet and its ConfigMap match their rendering.
 	Published bool
+	// KeepsTemplate is true if the rendering must not be published, because a running member could not run with it.
+	KeepsTemplate bool
 	// CreateFailure explains why the DaemonSet cannot create Pods, if that is known.
 	CreateFailure string
 	// Slots are sorted by Node name.
