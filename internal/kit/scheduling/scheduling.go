@@ -59,7 +59,12 @@ func Check(ctx context.Context, live client.Reader, restart Restart) wait.Wait {
 
 // CheckDaemonSet blocks if replacing a DaemonSet's present template with Next would harm the member, even without a
 // restart: the DaemonSet would delete the Pod, or could no longer recreate it.
-func CheckDaemonSet(ctx context.Context, live client.Reader, restart Restart, present corev1.PodTemplateSpec) wait.Wait {
+func CheckDaemonSet(
+	ctx context.Context,
+	live client.Reader,
+	restart Restart,
+	present corev1.PodTemplateSpec,
+) wait.Wait {
 	closed := Check(ctx, live, restart)
 	if closed.Blocks() && restart.isNoWorseThan(preview.Optional(ctx), live, present) {
 		return wait.Wait{}
@@ -67,7 +72,7 @@ func CheckDaemonSet(ctx context.Context, live client.Reader, restart Restart, pr
 	return closed
 }
 
-// isNoWorseThan reports whether the Pod is known to outlast the change, on a Node that refuses the present template too.
+// isNoWorseThan reports whether the Pod is known to keep running, on a Node that refuses the present template too.
 func (r Restart) isNoWorseThan(ctx context.Context, live client.Reader, present corev1.PodTemplateSpec) bool {
 	var node corev1.Node
 	if err := live.Get(ctx, client.ObjectKey{Name: r.Pod.Spec.NodeName}, &node); err != nil {

@@ -68,7 +68,7 @@ func (v volume) admits(node *corev1.Node) bool {
 	return matches
 }
 
-// checkTopology blocks if the Pod could not run in any zone that its volumes are in. It considers only the labels that a
+// checkTopology blocks if the Pod could not run in any zone of its volumes. It considers only the labels that a
 // new Node would have to share with the present ones to mount them.
 func (r Restart) checkTopology(ctx context.Context, live client.Reader, volumes []volume) (wait.Wait, error) {
 	if len(volumes) == 0 {

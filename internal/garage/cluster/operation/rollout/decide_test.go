@@ -165,7 +165,7 @@ func TestDecide(t *testing.T) {
 		},
 		"no workload or Pod": {func(in *Input) { in.node("b").Workload, in.node("b").Pod = nil, nil }, "", ""},
 
-		"node that could not return":    {func(in *Input) { in.strand("a") }, "PodFitsNode", ""},
+		"node that could not return":    {func(in *Input) { in.strand("b") }, "PodFitsNode", ""},
 		"node that can return is first": {func(in *Input) { in.strand("a"); in.outdate("b") }, "Replace b", "pod-b"},
 		"unschedulable during its step": {func(in *Input) { in.strand("a"); in.begun("a") }, "Cancel a over", "pod-a"},
 		"unschedulable after its step": {

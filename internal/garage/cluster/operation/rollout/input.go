@@ -38,7 +38,7 @@ type Input struct {
 	Journal *v1beta2.StorageRollout
 }
 
-// WithNameConflict returns the input for a cluster in which another owner has the name of an object, if conflict blocks.
+// WithNameConflict returns the input with Node.NameConflict set for every node.
 func (in Input) WithNameConflict(conflict wait.Wait) Input {
 	in.Nodes = slices.Clone(in.Nodes)
 	for i := range in.Nodes {

@@ -1159,7 +1159,10 @@ func TestJournalledServerThatCouldNotReturnGivesUpItsStep(t *testing.T) {
 		t.Errorf("the other servers go first: %s", diff)
 	}
 
-	last := Decide(newInput(interrupted, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionOld))), now)
+	last := Decide(
+		newInput(interrupted, with(server(0, revisionNew), server(1, revisionNew), server(2, revisionOld))),
+		now,
+	)
 	if last.Step != nil || last.Journal.Current != "" || last.Fence != "demo-2" {
 		t.Errorf("got step %v, journal %+v and fence %q, want a cancelled step", last.Step, last.Journal, last.Fence)
 	}

@@ -12,7 +12,7 @@
 // ephemeral storage. Memory streams do not block a restart; Loss names them.
 //
 // A running server is not restarted if its new Pod could not be scheduled on its volume's Node. The others go first,
-// and a replacement can then move it. No healthy server is restarted while another owner has one of the cluster's names.
+// and a replacement can then move it. No healthy server is restarted while another owner has a name of the cluster.
 // A healthy server that waits for either reason gives up its journalled step.
 //
 // The controller logs in to each restarted server before the next step, so no setting can lock it out of a second one.
