@@ -3,6 +3,9 @@
 // nats-server compares the metadata when a client creates an object that exists, so the server can keep no trace of the
 // release. It is recorded on the NatsConnection instead, where it also stops a resource that GitOps creates again.
 //
+// Only the NatsConnection that the user names, directly or through a resource, gets the record, so that one command
+// cancels it. A backup or a copy of the files also has the marker, so the marker never decides what to change.
+//
 // The record comes before the removal of the marker, and the controller confirms it in between. An interrupted command
 // therefore leaves an object that no resource changes or deletes, and can be repeated.
 package release
@@ -53,8 +56,8 @@ type Releaser struct {
 type Target struct {
 	Connection client.ObjectKey
 	Path       managed.Path
-	// resource is the one that the user named, or nil.
-	resource client.Object
+	// resources are those that are known to manage the object through that NatsConnection.
+	resources []client.Object
 }
 
 // TargetOf returns the server object of a resource. kind is in lower case.
@@ -73,7 +76,13 @@ func (r Releaser) TargetOf(ctx context.Context, kind, name string) (Target, erro
 	if err != nil {
 		return Target{}, err
 	}
-	return r.resolve(ctx, object)
+
+	target, err := r.resolve(ctx, object)
+	if apierrors.IsNotFound(err) {
+		return Target{}, fmt.Errorf("%w; without its NatsStream, specify natsconnection/NAME and STREAM/%s", err,
+			managed.View(object).Spec.ServerName())
+	}
+	return target, err
 }
 
 func findKind(name string) (managed.Kind, bool) {
@@ -96,7 +105,9 @@ func (r Releaser) resolve(ctx context.Context, object client.Object) (Target, er
 			connection = keyOf(stream.Spec.ConnectionRef, stream)
 		}
 	}
-	return Target{Connection: connection, Path: managed.PathOf(parent, resource.Spec.ServerName()), resource: object}, nil
+
+	path := managed.PathOf(parent, resource.Spec.ServerName())
+	return Target{Connection: connection, Path: path, resources: []client.Object{object}}, nil
 }
 
 func keyOf(ref natsv1beta1.ObjectReference, from client.Object) client.ObjectKey {
@@ -150,27 +161,43 @@ func (r Releaser) Release(ctx context.Context, target Target) error {
 	if err != nil {
 		return err
 	}
-	if before == nil && target.resource == nil {
+	if before == nil && len(target.resources) == 0 {
 		return fmt.Errorf("%s does not exist; the stream of a bucket is named KV_BUCKET or OBJ_BUCKET", target.Path)
 	}
 
-	owners, err := r.withOwner(ctx, target, before)
+	owned, err := r.findOwner(ctx, target, before)
 	if err != nil {
 		return err
 	}
 
+	var elsewhere *Target
+	switch {
+	case owned == nil:
+	case owned.Connection == target.Connection:
+		target.resources = append(target.resources, owned.resources...)
+	case r.reachesSameObject(ctx, pool, *owned, conn, before):
+		return fmt.Errorf("%w: %s manages %s through another NatsConnection, and would mark it again; "+
+			"run kubectl holdfast release natsconnection/%s %s -n %s", operate.ErrRefused, describe(owned.resources[0]),
+			target.Path, owned.Connection.Name, target.Path, owned.Connection.Namespace)
+	default:
+		elsewhere = owned
+	}
+
 	r.Printer.Heading(title(target.Path))
-	for _, one := range owners {
-		if err := r.stopManaging(ctx, one); err != nil {
-			return err
-		}
+	if err := r.stopManaging(ctx, target); err != nil {
+		return err
 	}
 	if err := unmark(ctx, api, name); err != nil {
 		return fmt.Errorf("%s is no longer managed, but still has its marker; repeat the command: %w", target.Path, err)
 	}
 
 	r.Printer.Field(view.Green, "Released", "It has no marker, and keeps its data and its other settings.")
-	r.printNextSteps(ctx, api, owners, before)
+	if elsewhere != nil {
+		r.Printer.Field(view.Yellow, "Warning", fmt.Sprintf("The marker named %s, which stays as it is, because its "+
+			"NatsConnection %s did not lead to this object. That is expected for a restored copy.",
+			describe(elsewhere.resources[0]), elsewhere.Connection))
+	}
+	r.printNextSteps(ctx, api, target, before)
 	return nil
 }
 
@@ -206,59 +233,29 @@ func readIfHarmless(ctx context.Context, api jsapi.Client, name string) (*jsapi.
 	return info, nil
 }
 
-// withOwner returns the target, followed by that of the resource in the marker if the user has not named it. That
-// resource can use another NatsConnection to the same account.
-func (r Releaser) withOwner(ctx context.Context, target Target, info *jsapi.Info) ([]Target, error) {
-	targets := []Target{target}
-	if info == nil {
-		return targets, nil
-	}
-
-	identity, _ := owner.Parse(info.Config.Owner().Identity)
-	kind, isValid := findKind(identity.Kind)
-	if !isValid {
-		return targets, nil
-	}
-
-	object := kind.NewObject()
-	if err := r.Session.Get(
-		ctx,
-		client.ObjectKey{Namespace: identity.Namespace, Name: identity.Name},
-		object,
-	); err != nil {
-		return targets, client.IgnoreNotFound(err)
-	}
-
-	// Any client can write a marker, and a resource of the same name can be for another object by now.
-	isNamed := target.resource != nil && target.resource.GetUID() == object.GetUID()
-	if isNamed || managed.View(object).Status.Ownership.UID != info.Config.Owner().UID {
-		return targets, nil
-	}
-
-	owned, err := r.resolve(ctx, object)
-	if err != nil || owned.Path != target.Path {
-		return targets, client.IgnoreNotFound(err)
-	}
-	return append(targets, owned), nil
-}
-
-// stopManaging records the release, and waits until the resource has no update in flight that would restore the marker.
+// stopManaging records the release, and waits until no resource has an update in flight that would restore the marker.
 func (r Releaser) stopManaging(ctx context.Context, target Target) error {
 	const released = true
 	if err := r.record(ctx, target, released); err != nil {
 		return err
 	}
-	if target.resource == nil {
-		return nil
-	}
 
+	for _, object := range target.resources {
+		if err := r.awaitStop(ctx, object); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r Releaser) awaitStop(ctx context.Context, object client.Object) error {
 	const immediate = true
 	err := wait.PollUntilContextTimeout(ctx, pollInterval, confirmTime, immediate, func(context.Context) (bool, error) {
-		return r.hasStopped(ctx, target.resource)
+		return r.hasStopped(ctx, object)
 	})
 	if wait.Interrupted(err) && ctx.Err() == nil {
 		r.Printer.Field(view.Yellow, "Warning", "The controller has not confirmed the release. If it is running, repeat "+
-			"the command once "+describe(target.resource)+" reports Released.")
+			"the command once "+describe(object)+" reports Released.")
 		return nil
 	}
 	return err
@@ -273,7 +270,7 @@ func (r Releaser) hasStopped(ctx context.Context, object client.Object) (bool, e
 	}
 
 	resource := managed.View(live)
-	return resource.Ready().Reason == v1beta1.ReasonReleased || resource.Has(v1beta1.ConditionTerminal), nil
+	return resource.WasReleased() || resource.Has(v1beta1.ConditionTerminal), nil
 }
 
 // record adds the target to the annotation of its NatsConnection, or removes it.
@@ -312,11 +309,12 @@ func unmark(ctx context.Context, api jsapi.Client, name string) error {
 }
 
 // printNextSteps names the resources to delete, and what the release has not covered. before may be nil.
-func (r Releaser) printNextSteps(ctx context.Context, api jsapi.Client, targets []Target, before *jsapi.Info) {
-	for _, target := range targets {
-		if target.resource != nil {
-			r.Printer.Field(view.Plain, "Next", "Remove "+describe(target.resource)+" from Git, and delete it. That "+
-				"deletes nothing on the server.")
+func (r Releaser) printNextSteps(ctx context.Context, api jsapi.Client, target Target, before *jsapi.Info) {
+	for _, object := range target.resources {
+		r.Printer.Field(view.Plain, "Next", "Remove "+describe(object)+" from Git, and delete it. That deletes nothing "+
+			"on the server.")
+		if stream, isStream := object.(*v1beta1.NatsStream); isStream {
+			r.printDependents(ctx, stream)
 		}
 	}
 	if before == nil {
@@ -330,6 +328,30 @@ func (r Releaser) printNextSteps(ctx context.Context, api jsapi.Client, targets 
 	}
 	if api.Stream == "" {
 		r.printMarkedConsumers(ctx, jsapi.Client{Transport: api.Transport, Stream: before.Name()})
+	}
+}
+
+// printDependents names the NatsConsumers that stop working without the NatsStream. They can be in any namespace.
+func (r Releaser) printDependents(ctx context.Context, stream *v1beta1.NatsStream) {
+	const advice = " Release and delete those first, or recreate them with stream and connectionRef, after setting " +
+		"deletionPolicy to Retain."
+
+	consumers := &v1beta1.NatsConsumerList{}
+	if err := r.Session.List(ctx, consumers); err != nil {
+		r.Printer.Field(view.Yellow, "Warning", "Cannot list the NatsConsumers that have it as their streamRef: "+
+			err.Error()+"."+advice)
+		return
+	}
+
+	var names []string
+	for _, consumer := range consumers.Items {
+		if keyOf(consumer.Spec.StreamRef, &consumer) == client.ObjectKeyFromObject(stream) {
+			names = append(names, client.ObjectKeyFromObject(&consumer).String())
+		}
+	}
+	if len(names) > 0 {
+		r.Printer.Field(view.Yellow, "Keep it for now",
+			"It is the streamRef of NatsConsumer "+msgfmt.Names(names)+"."+advice)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	jetstreamcontroller "github.com/holdfast-dev/holdfast/internal/nats/jetstream/controller"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
+	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
 func (f *fixture) runJetStreamController() {
@@ -39,16 +40,21 @@ func (f *fixture) connectToExternalCluster(size int) jetstream.JetStream {
 		natsenv.Start(f.Test, server)
 	}
 
+	js := f.connectTo(servers[0])
+	f.Must(f.apply(manifest("NatsConnection", "demo", fmt.Sprintf("servers: [%q]", servers[0].Client))))
+	f.runJetStreamController()
+	return js
+}
+
+func (f *fixture) connectTo(server *realnats.Server) jetstream.JetStream {
 	var conn *nats.Conn
 	f.Eventually(func() (err error) {
-		conn, err = nats.Connect(servers[0].Client)
+		conn, err = nats.Connect(server.Client)
 		return err
 	}).Should(gomega.Succeed())
 	f.Cleanup(conn.Close)
 	js, err := jetstream.New(conn, jetstream.WithDefaultTimeout(time.Minute))
 	f.Must(err)
-	f.Must(f.apply(manifest("NatsConnection", "demo", fmt.Sprintf("servers: [%q]", servers[0].Client))))
-	f.runJetStreamController()
 	return js
 }
 

@@ -5,6 +5,7 @@ package plugin
 import (
 	"context"
 	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	natsjetstream "github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/cli"
+	"github.com/holdfast-dev/holdfast/test/integration/env/natsenv"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 )
 
@@ -148,7 +150,7 @@ func TestAdoptionWarnsAndReleaseHandsBack(t *testing.T) {
 	f.Must(app.createKeyValue(ctx))
 }
 
-// The resources would delete their objects, and use another NatsConnection than the command.
+// The resources would delete their objects, and the account has a second NatsConnection.
 func TestReleasedObjectsOutliveTheirResources(t *testing.T) {
 	f := newFixture(t)
 	ctx := t.Context()
@@ -160,7 +162,13 @@ func TestReleasedObjectsOutliveTheirResources(t *testing.T) {
 	f.Await("NatsConsumer", "worker", natsjetstream.ConditionReady, natsjetstream.ReasonSynced)
 	f.ok(js.Publish(ctx, "jobs", nil))
 
-	released := f.expect("release natsconnection/other jobs jobs/worker", 0, "Remove NatsStream", "Remove NatsConsumer")
+	for _, path := range []string{"jobs", "jobs/worker"} {
+		f.expect("release natsconnection/other "+path, cli.ExitNo, "release natsconnection/demo "+path)
+		f.expect("release natsconnection/other --cancel "+path, cli.ExitNo, "does not list")
+	}
+
+	released := f.expect("release natsconnection/demo jobs jobs/worker", 0, "Remove NatsStream", "Remove NatsConsumer",
+		"Keep it for now", "streamRef of NatsConsumer "+f.Namespace+"/worker")
 	f.Expect(released.stdout).NotTo(gomega.ContainSubstring("Warning"))
 	f.Delete("NatsConsumer", "worker")
 	f.AwaitGone("NatsConsumer", "worker")
@@ -171,6 +179,51 @@ func TestReleasedObjectsOutliveTheirResources(t *testing.T) {
 	f.Must(err)
 	f.Expect(consumer.CachedInfo().NumPending).To(gomega.BeEquivalentTo(1))
 	f.Expect(consumer.CachedInfo().Config.Metadata).NotTo(gomega.HaveKey(natsjetstream.MetadataOwner))
+}
+
+func TestConsumerIsReleasedAfterItsNatsStreamIsGone(t *testing.T) {
+	f := newFixture(t)
+	f.connectToExternalNATS()
+	f.Must(f.apply(manifest("NatsStream", "jobs", "connectionRef: {name: demo}") +
+		manifest("NatsConsumer", "worker", "streamRef: {name: jobs}")))
+	f.Await("NatsConsumer", "worker", natsjetstream.ConditionReady, natsjetstream.ReasonSynced)
+	f.Delete("NatsStream", "jobs")
+	f.AwaitGone("NatsStream", "jobs")
+
+	f.expect("release natsconsumer/worker", cli.ExitError, "specify natsconnection/NAME and STREAM/worker")
+	f.expect("release natsconnection/demo jobs/worker", 0, "Released")
+}
+
+// A copy of the files has the marker and the creation time of the original.
+func TestReleaseOfACopyLeavesTheOriginalManaged(t *testing.T) {
+	f := newFixture(t)
+	ctx := t.Context()
+	stores := []string{t.TempDir(), t.TempDir()}
+	start := func(name, store string) jetstream.JetStream {
+		server := natsenv.NewServers(f.Test, 1, func(string) map[string]any {
+			return map[string]any{"jetstream": map[string]any{"store_dir": store}}
+		})[0]
+		natsenv.Start(f.Test, server)
+		f.Must(f.apply(manifest("NatsConnection", name, `servers: ["`+server.Client+`"]`)))
+		return f.connectTo(server)
+	}
+
+	production := start("production", stores[0])
+	f.runJetStreamController()
+	f.Must(f.apply(manifest("NatsStream", "jobs", "connectionRef: {name: production}")))
+	f.Await("NatsStream", "jobs", natsjetstream.ConditionReady, natsjetstream.ReasonSynced)
+	f.Must(os.CopyFS(stores[1], os.DirFS(stores[0])))
+	staging := start("staging", stores[1])
+	f.Eventually(func() (jetstream.Stream, error) { return staging.Stream(ctx, "jobs") }).ShouldNot(gomega.BeNil())
+
+	released := f.expect("release natsconnection/staging jobs", 0, "Released")
+	f.expect("release natsconnection/production jobs --cancel", cli.ExitNo, "does not list")
+	f.Expect(released.stdout).NotTo(gomega.ContainSubstring("Remove NatsStream"))
+	f.Expect(released.stdout).To(gomega.ContainSubstring("NatsStream " + f.Namespace + "/jobs"))
+
+	marked := gomega.HaveField("CachedInfo().Config.Metadata", gomega.HaveKey(natsjetstream.MetadataOwner))
+	f.Expect(production.Stream(ctx, "jobs")).To(marked)
+	f.Expect(staging.Stream(ctx, "jobs")).NotTo(marked)
 }
 
 func TestReleaseRefusesToExpireAConsumer(t *testing.T) {

@@ -75,8 +75,13 @@ func (s *session) checkNotReleased(ctx context.Context) error {
 		return nil
 	}
 
+	remove := "Remove this resource from Git, and delete it"
+	if s.kind.Name == v1beta1.KindNatsStream {
+		remove += ", once no NatsConsumer has it as its streamRef"
+	}
+
 	return resource.Stalled(v1beta1.ReasonReleased, "The %s was handed back to its application.", s.Title()).With(
-		wait.Do("Remove this resource from Git, and delete it. That deletes nothing on the server"),
+		wait.Do(remove+". That deletes nothing on the server"),
 		wait.Do("Or manage it again", "kubectl", "holdfast", "release", "natsconnection/"+connection.Name, string(path),
 			"-n", connection.Namespace, "--cancel"))
 }

@@ -42,3 +42,6 @@ func Released(connection metav1.Object) (paths []Path) {
 func IsReleased(connection metav1.Object, path Path) bool {
 	return slices.Contains(Released(connection), path)
 }
+
+// WasReleased reports whether the last reconcile found that the resource's object was handed back.
+func (r Resource) WasReleased() bool { return r.Ready().Reason == v1beta1.ReasonReleased }

@@ -305,6 +305,10 @@ func (p *pass) resolveOwners(ctx context.Context, groups []*placement.Group) err
 
 		err := p.visit(ctx, k, func(o client.Object) {
 			r := managed.View(o)
+			if r.WasReleased() {
+				return // it will not move the stream, although its status still describes it
+			}
+
 			owner := placement.Owner{
 				PinnedObject: v1beta1.PinnedObject{Kind: k.Name, Namespace: o.GetNamespace(), Name: o.GetName()},
 				Labels:       o.GetLabels(),

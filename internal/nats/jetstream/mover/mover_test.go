@@ -19,6 +19,7 @@ func TestOwnerIsFoundByRaftGroup(t *testing.T) {
 
 	for name, test := range map[string]struct {
 		recordedGroup string
+		readyReason   string
 		onServer      placement.Config
 		wantOwner     string
 	}{
@@ -26,11 +27,15 @@ func TestOwnerIsFoundByRaftGroup(t *testing.T) {
 		"another group":      {recordedGroup: "a", onServer: placement.Config{RaftGroup: "b"}},
 		"another marker":     {recordedGroup: "a", onServer: placement.Config{RaftGroup: "a", OwnerUID: "other"}},
 		"no group on either": {},
+		"released": {
+			recordedGroup: "a", readyReason: v1beta1.ReasonReleased, onServer: placement.Config{RaftGroup: "a"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := gomega.NewWithT(t)
 			stream := &v1beta1.NatsStream{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "orders", UID: "uid"}}
 			stream.Status.Server.RaftGroup = test.recordedGroup
+			stream.Status.Conditions = []metav1.Condition{{Type: v1beta1.ConditionReady, Reason: test.readyReason}}
 			env := resource.Env{Client: fake.NewClientBuilder().WithScheme(scheme).WithObjects(stream).Build()}
 			p := pass{Session: &resource.Session{Env: env}, reconciler: &reconciler{options: Options{Env: env}}}
 			group := &placement.Group{ID: placement.ID{Stream: "orders"}, Config: &test.onServer}
