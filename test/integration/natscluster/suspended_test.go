@@ -175,6 +175,89 @@ func TestSuspendedClusterRevokesAndRenews(t *testing.T) {
 	l.Expect(l.processes()).To(gomega.Equal(before))
 }
 
+const loginToken = `tokenSecretRef: {name: logins, key: app}`
+
+// untilTokenRefused allows for the restart of the server.
+func (l *lab) untilTokenRefused(server string) {
+	l.Helper()
+	l.Eventually(func() error {
+		conn, err := nats.Connect(l.clientURL(server), nats.Token(oldPassword))
+		if err == nil {
+			conn.Close()
+		}
+		return err
+	}).Should(gomega.MatchError(nats.ErrAuthorization))
+}
+
+func TestSuspendedClusterWithoutSystemUserRestartsForCredentials(t *testing.T) {
+	t.Parallel()
+	l := newLab(t)
+	l.startKubelet()
+	now := time.Now()
+	clock := clocktesting.NewFakePassiveClock(now.AddDate(0, 0, -244))
+	l.startController(controllerOptions{clock: clock})
+	cluster := withJetStream("demo", 3)
+	cluster.Spec.StaticAuth = l.staticAuth(loginToken)
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+	expiry := l.varz("demo-0").Cluster.CertificateNotAfter
+
+	from := l.mark()
+	l.suspendCluster()
+	l.Expect(l.previewChange(suspend)).NotTo(gomega.ContainElement(gomega.HaveField("Action", preview.Restart)))
+	planned := l.previewChange(func(spec *v1beta1.NatsClusterSpec) { spec.StaticAuth.TokenSecretRef.Key = "other" })
+	l.Expect(l.stops(from)).To(gomega.BeEmpty())
+
+	l.setLogin("app", []byte(newPassword))
+	for _, server := range trio {
+		l.untilTokenRefused(server)
+	}
+	l.Expect(l.stops(from)).To(gomega.ConsistOf(trio))
+	l.Expect(planned).To(gomega.ContainElement(gomega.And(
+		gomega.HaveField("Action", preview.Restart), gomega.HaveField("Targets", gomega.ConsistOf(trio)))))
+
+	t.Log("The route certificate is due")
+	clock.SetTime(now)
+	l.poke("demo")
+	l.Eventually(func() []string { return l.stops(from) }).Should(gomega.HaveLen(2 * len(trio)))
+	l.until("demo", "only suspended", func(c *v1beta1.NatsCluster) bool { return len(c.Status.Waits) == 1 })
+	for _, server := range trio {
+		l.Expect(l.varz(server).Cluster.CertificateNotAfter).To(gomega.BeTemporally(">", expiry))
+	}
+	l.Expect(l.stops(from)).To(gomega.HaveLen(2 * len(trio)))
+	l.oneAtATime(from)
+}
+
+func TestBlockedClusterReportsALoginThatOnlyALossWouldRevoke(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := withJetStream("demo", 1)
+	cluster.Spec.StaticAuth = l.staticAuth(loginToken)
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+	before := l.processes()
+
+	conn := l.mustLogin(nats.Token(oldPassword))
+	defer conn.Close()
+	js, err := jetstream.New(conn)
+	l.Must(err)
+	_, err = js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "CACHE", Storage: jetstream.MemoryStorage})
+	l.Must(err)
+
+	l.change("demo", func(spec *v1beta1.NatsClusterSpec) {
+		spec.PodTemplate.Spec = &runtime.RawExtension{Raw: []byte(`{"mistyped":true}`)}
+	})
+	l.until("demo", "blocked", reason(v1beta1.ConditionProgressing, v1beta1.ReasonUnsupportedSpec))
+	l.setLogin("app", []byte(newPassword))
+	l.Eventually(func() common.Waits { return l.cluster("demo").Status.Waits }).Should(gomega.ContainElement(
+		gomega.HaveField("Cause", gomega.MatchRegexp(`previous logins.*CACHE`))))
+	l.Expect(l.processes()).To(gomega.Equal(before))
+
+	l.Must(js.DeleteStream(t.Context(), "CACHE"))
+	l.poke("demo")
+	l.untilTokenRefused("demo-0")
+}
+
 func TestSuspensionPausesAutomaticRecovery(t *testing.T) {
 	l := startLocalDisks(t, true)
 	l.drain("demo-1")

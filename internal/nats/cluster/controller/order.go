@@ -39,6 +39,7 @@ func (r *reconciliation) run(ctx context.Context) outcome.Outcome {
 
 	// These run however those steps ended, because certificates also expire and Nodes vanish while a cluster is blocked.
 	r.renewCertificates(ctx, out)
+	r.restartForCredentials(ctx, out)
 	r.reportLostServers(ctx)
 	return out
 }

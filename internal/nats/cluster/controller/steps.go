@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/credentialrestart"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
@@ -345,5 +346,17 @@ func (r *reconciliation) awaitTakeover(context.Context) outcome.Outcome {
 
 // renewCertificates renews the certificates if the steps have stopped. end is the outcome of the last one.
 func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outcome) {
-	r.report.Rotations = certificates.RenewIfStopped(ctx, r.env, r.snap, r.certs, end)
+	r.certs = certificates.RenewIfStopped(ctx, r.env, r.snap, r.certs, end)
+	r.report.Rotations = r.certs.Rotations
+}
+
+// restartForCredentials stands in for the rollout if the steps are blocked. end is the outcome of the last one.
+func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.Outcome) {
+	blocker := step.First(end.Waits...)
+	if !blocker.Blocks() || step.IsFailure(blocker) {
+		return
+	}
+
+	wanted := credentialrestart.Credentials{AccountsRevision: r.accounts.Revision, Certificates: r.certs.Usable()}
+	r.report.Credentials = credentialrestart.Run(ctx, r.env, r.snap, wanted)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/workload/storage"
 )
 
@@ -28,11 +27,10 @@ func Preview(r Report, failed bool) (steps preview.Steps) {
 	_, known := r.Servers.Get()
 	steps.Add(preview.Update, "starts again after it was scaled to zero", r.Started...)
 	switch {
-	case r.Blocker.Gate == step.GateResumed:
+	case r.Cluster.Spec.Maintenance.IsSuspended() && (r.Blocker.Blocks() || failed): // otherwise it is being deleted
 		return previewSuspension(r)
 	case r.Blocker.Blocks():
-		steps = append(steps, previewBlocker(r.Blocker)...)
-		steps.Add(preview.Reload, "changed logins apply, and removed users are disconnected, even so", r.Accounts.Pending...)
+		return slices.Concat(steps, previewBlocker(r.Blocker), previewCredentials(r))
 	case failed || !known:
 		return preview.Only(preview.Unknown,
 			cmp.Or(wait.Describe(r.Failure), r.Servers.Why(), "A request to the API server failed. Try again."))
@@ -63,6 +61,19 @@ func previewBlocker(w wait.Wait) preview.Steps {
 		return preview.Only(preview.Unknown, wait.Describe(w))
 	}
 	return preview.Only(preview.Blocked, wait.Describe(w))
+}
+
+// previewCredentials describes the changes that apply even to a blocked or suspended cluster.
+func previewCredentials(r Report) (steps preview.Steps) {
+	steps.Add(preview.Reload, "changed logins apply, and removed users are disconnected, even so", r.Accounts.Pending...)
+	steps.Add(preview.Restart, "a changed login or certificate applies even so, and cannot be reloaded",
+		r.Credentials.Pending...)
+	for _, w := range r.Credentials.Waits {
+		if w.Gate.NeedsUser() {
+			steps.Note(preview.Blocked, wait.Describe(w))
+		}
+	}
+	return steps
 }
 
 func previewVolumes(volumes storage.Expansion) (steps preview.Steps) {

@@ -3,6 +3,7 @@ package status
 import (
 	"testing"
 
+	"github.com/onsi/gomega"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -46,4 +48,21 @@ func TestPreviewStatesEveryLoss(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
+}
+
+func TestPreviewOfASuspensionNamesMemoryStreamsDespiteABlocker(t *testing.T) {
+	cluster := &v1beta1.NatsCluster{}
+	cluster.Spec.JetStream = &v1beta1.JetStream{}
+	cluster.Spec.Maintenance.Suspended = new(true)
+	process := settled.ServerFacts{Streams: []settled.StoredStream{{Account: "A", Name: "M", Memory: true}}}
+	r := Report{
+		Cluster: cluster,
+		Blocker: step.Invalid("the token is missing"),
+		Servers: fact.Known(observe.Servers{{Name: "q-0"}}),
+		Settled: settled.Verdict{Servers: map[string]settled.ServerFacts{"q-0": process}},
+	}
+
+	gomega.NewWithT(t).Expect(Preview(r, false)).To(gomega.ContainElements(
+		gomega.HaveField("Targets", []string{"memory stream A/M"}),
+		gomega.HaveField("Reason", gomega.ContainSubstring("the token is missing"))))
 }

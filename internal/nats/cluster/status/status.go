@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/links"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/member/zones"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/credentialrestart"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/deletion"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/recovery"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
@@ -61,6 +62,8 @@ type Report struct {
 	Stranded fact.Fact[settled.Stranded]
 	// Zones has the zone of each server.
 	Zones zones.Result
+	// Credentials lists the servers that need a restart for a login or certificate while the steps are blocked.
+	Credentials credentialrestart.Plan
 	// Started lists the servers that had been scaled to zero.
 	Started []string
 	// Workload lists the servers to create.

@@ -1,11 +1,15 @@
 package status
 
 import (
+	"cmp"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
 )
 
 // suspension returns the Suspended condition, which is present only while True.
@@ -21,7 +25,11 @@ func suspension(r Report) []metav1.Condition {
 // because the suspension itself discards nothing.
 func previewSuspension(r Report) preview.Steps {
 	steps := preview.Only(preview.Wait, "spec.maintenance.suspended is true")
-	steps.Add(preview.Reload, "the users or accounts change even so", r.Accounts.Pending...)
+	if r.Blocker.Blocks() && r.Blocker.Gate != step.GateResumed {
+		steps = append(steps, previewBlocker(r.Blocker)...)
+	}
+	steps.Note(preview.Unknown, cmp.Or(wait.Describe(r.Failure), r.Servers.Why()))
+	steps = append(steps, previewCredentials(r)...)
 
 	lost := rollout.ShutdownLoss(r.snapshot())
 	steps.Add(preview.Caution, "lost if you stop all servers", lost.Phrases()...)

@@ -54,6 +54,7 @@ func publish(r Report, next v1beta1.NatsClusterStatus, now time.Time) common.Wai
 		rejection = wait.Wait{}
 	}
 	reloads := append(r.Accounts.Waits(r.snapshot()), r.Reload.Wait(r.Cluster.Namespace))
+	reloads = append(reloads, r.Credentials.Waits...)
 
 	waits := slices.Concat(changes, damageWaits(r, next.Repair),
 		of(wait.Reconcile, r.Failure),

@@ -302,8 +302,8 @@ func (r *Result) awaitLeaves(snap observe.Snapshot, record leaves) {
 	}
 }
 
-// reload sends a request to each server with an older file. A server without a system user is left to the rollout, and
-// one that does not respond at all is reloaded when it does.
+// reload sends a request to each server with an older file. A server without a system user is left to the rollout or
+// to package credentialrestart, and one that does not respond at all is reloaded when it does.
 func (r *Result) reload(ctx context.Context, env step.Env, snap observe.Snapshot) {
 	reloader := env.NATS.Reloader(len(snap.Known()))
 	for _, server := range snap.Known() {
@@ -342,6 +342,9 @@ func (r *Result) Waits(snap observe.Snapshot) []wait.Wait {
 
 // restartRemedy returns the remedy that applies the file without a reload.
 func restartRemedy(snap observe.Snapshot) wait.Remedy {
+	if snap.Cluster.Spec.Maintenance.IsSuspended() { // no rollout would follow the request
+		return wait.Do("Otherwise delete the Pods, one at a time").Discarding(rollout.TotalLoss(snap, rollout.Ungated)...)
+	}
 	return wait.Do("Otherwise restart the servers", "kubectl", "rollout", "restart", "statefulset",
 		"-l", v1beta1.LabelCluster+"="+snap.Cluster.Name, "-n", snap.Cluster.Namespace,
 	).Discarding(rollout.TotalLoss(snap, rollout.Gated)...)

@@ -21,7 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
-	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	kitpreview "github.com/holdfast-dev/holdfast/internal/kit/preview"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/reload"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
@@ -77,14 +77,18 @@ func preview(ctx context.Context, copies copier) (Result, outcome.Outcome) {
 }
 
 // RenewIfStopped renews and reloads the mounted certificates if the reconcile ended, with out, before it could. A
-// cluster can stay blocked for longer than they are valid. It returns the CA changes in progress.
+// cluster can stay blocked for longer than they are valid. It returns the present certificates.
 func RenewIfStopped(
 	ctx context.Context, env step.Env, snap observe.Snapshot, certs Result, out outcome.Outcome,
-) []wait.Wait {
+) Result {
 	servers := snap.Known()
 	stopped := len(out.Waits) > 0 || len(certs.Waiting) > 0
-	if env.DryRun || len(servers.Existing()) == 0 || !stopped {
-		return certs.Rotations
+	if len(servers.Existing()) == 0 || !stopped {
+		return certs
+	}
+	if env.DryRun {
+		previewed, _ := preview(kitpreview.Optional(ctx), copier{Env: env, snap: snap}) // out already explains the stop
+		return previewed
 	}
 	if w := step.First(out.Waits...); w.Blocks() && !step.IsFailure(w) {
 		cluster := snap.Cluster.DeepCopy()
@@ -104,12 +108,17 @@ func RenewIfStopped(
 
 	actor := reload.Actor{Reloader: env.NATS.Reloader(len(servers))}
 	actor.Renew(ctx, reload.Input{
-		Rendered:    render.Output{ClientTLS: certs.Client, RoutesTLS: certs.Routes, ListenerTLS: certs.Listeners},
+		Rendered:    certs.Usable(),
 		Servers:     servers,
 		Processes:   snap.Settled.Servers,
 		Credentials: true,
 	})
-	return certs.Rotations
+	return certs
+}
+
+// Usable returns an Output that has only the usable certificates.
+func (r Result) Usable() render.Output {
+	return render.Output{ClientTLS: r.Client, RoutesTLS: r.Routes, ListenerTLS: r.Listeners}
 }
 
 // ensure creates or renews the self-signed route certificate, and returns the Secrets and the usable certificates. It

@@ -45,7 +45,7 @@ func TestGatewayCertificateWhileTheSpecIsBlocked(t *testing.T) {
 	if err := b.store.Update(t.Context(), source); err != nil {
 		t.Fatal(err)
 	}
-	rotations := RenewIfStopped(t.Context(), env, snap, Result{}, step.Block(step.Invalid("blocked")))
+	rotations := RenewIfStopped(t.Context(), env, snap, Result{}, step.Block(step.Invalid("blocked"))).Rotations
 	if len(rotations) != 1 || rotations[0].Gate.Reason != v1beta1.ReasonAwaitingConfirmation {
 		t.Errorf("the CA change is not reported: %+v", rotations)
 	}

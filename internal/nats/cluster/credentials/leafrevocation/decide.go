@@ -1,7 +1,6 @@
 package leafrevocation
 
 import (
-	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -11,11 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
-
-// patience limits how long a restart waits for the cluster to recover from the previous one. All restarts
-// together wait that long per server, so that the owner of the NatsCluster cannot keep a connection by keeping the
-// cluster unhealthy.
-const patience = 5 * time.Minute
 
 // plan groups the servers whose ConfigMap is marked by what they still need.
 type plan struct {
@@ -43,19 +37,20 @@ func decide(
 		}
 
 		p.open = append(p.open, server)
-		mayReload := hasSystemUser(cluster, server) && now.Sub(since) <= reload.Window
+		mayReload := reload.HasSystemUser(cluster, server) && now.Sub(since) <= reload.Window
 		if mayReload || server.Stopped() {
 			continue
 		}
 
-		overdue := now.Sub(since) > reload.Window+time.Duration(len(servers))*patience
+		// The owner of the NatsCluster must not keep a connection by keeping the cluster unhealthy.
+		overdue := now.Sub(since) > reload.Window+time.Duration(len(servers))*rollout.UrgentPatience
 		if overdue {
 			p.overdue = &server
 		}
-		if recovering(servers, verdict, now, overdue) {
+		if rollout.Recovering(servers, verdict, now, overdue) {
 			continue
 		}
-		if lost := restartLoss(cluster, server, verdict); len(lost) > 0 {
+		if lost := rollout.UrgentLoss(cluster, server, verdict); len(lost) > 0 {
 			p.blocked = &server
 			p.lost = lost
 		} else if server.Pod.DeletionTimestamp == nil {
@@ -72,31 +67,4 @@ func isClosed(server observe.Server, verdict settled.Verdict, since time.Time) b
 	}
 	process, answers := verdict.Servers[server.Name]
 	return answers && process.ConfigRevision == server.ConfigMap.Annotations[v1beta1.AnnotationConfigRevision]
-}
-
-// recovering reports whether a Pod is being replaced, or was replaced recently and the cluster is not healthy yet. If
-// overdue is true, only a Pod that is shutting down counts.
-func recovering(servers observe.Servers, verdict settled.Verdict, now time.Time, overdue bool) bool {
-	return slices.ContainsFunc(servers.Existing(), func(server observe.Server) bool {
-		switch pod := server.Pod; {
-		case pod == nil:
-			return !overdue && !server.Stuck()
-		case pod.DeletionTimestamp != nil:
-			return now.Sub(pod.DeletionTimestamp.Time) < patience
-		default:
-			recent := !overdue && now.Sub(pod.CreationTimestamp.Time) < patience
-			return recent && (!verdict.Settled || !server.IsServing())
-		}
-	})
-}
-
-// restartLoss returns what deleting the Pod may discard. Replicas in the Pod count unless the others are current.
-func restartLoss(cluster *v1beta1.NatsCluster, server observe.Server, verdict settled.Verdict) loss.Loss {
-	lost := rollout.Loss(cluster, server, verdict, rollout.Ungated)
-	process := verdict.Servers[server.Name]
-	inPod := process.Memory.Used > 0 || (server.Ephemeral() && process.File.Used > 0)
-	if len(lost) == 0 && inPod && !verdict.Settled {
-		return loss.Loss{loss.Unknown("server", server.Name, "stream")}
-	}
-	return lost
 }

@@ -187,7 +187,7 @@ func (s Step) removeRemotes(
 	if len(removed) == 0 {
 		return nil
 	}
-	if hasSystemUser(s.Cluster, server) {
+	if reload.HasSystemUser(s.Cluster, server) {
 		next = reload.ToReload(next, now)
 	}
 
@@ -217,11 +217,6 @@ func parseMark(config *corev1.ConfigMap) (since time.Time, remotes []string) {
 	stamp, rest, _ := strings.Cut(config.Annotations[v1beta1.AnnotationWithdrawn], " ")
 	since, _ = time.Parse(time.RFC3339, stamp)
 	return since, strings.Fields(rest)
-}
-
-func hasSystemUser(cluster *v1beta1.NatsCluster, server observe.Server) bool {
-	hasCredentials := cluster.Spec.Auth != nil && cluster.Spec.Auth.SystemCredentials != nil
-	return hasCredentials || render.SystemUserOf(server.Pod) != ""
 }
 
 // closeConnections reloads or restarts the marked servers, and returns Result.Open.

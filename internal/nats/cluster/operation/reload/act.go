@@ -28,19 +28,44 @@ type Actor struct {
 	Reloader observe.Reloader
 }
 
+// HasSystemUser reports whether the server has a user with which the controller can request a reload.
+func HasSystemUser(cluster *v1beta1.NatsCluster, server observe.Server) bool {
+	hasCredentials := cluster.Spec.Auth != nil && cluster.Spec.Auth.SystemCredentials != nil
+	return hasCredentials || render.SystemUserOf(server.Pod) != ""
+}
+
 // Renew reloads the servers whose mounted certificates were renewed, and writes no object. in.Rendered needs only the
 // usable certificates. A reload reads all certificate files, so a server with an unusable one is skipped.
 func (a Actor) Renew(ctx context.Context, in Input) {
-	authorities := ptr.Deref(in.Rendered.RoutesTLS, render.Certificate{}).Authorities
 	for _, server := range in.Servers {
-		if in.canRenewEarly(server, authorities) && in.coversListeners(server) {
+		if in.canRenewEarly(server, in.routeAuthorities()) && in.CoversListeners(server) {
 			_ = a.requestReload(ctx, in, server.Name) // repeated until the server presents the certificate
 		}
 	}
 }
 
-// coversListeners reports whether in.Rendered has a certificate for the server's client and optional TLS listeners.
-func (in Input) coversListeners(server observe.Server) bool {
+func (in Input) routeAuthorities() string {
+	return ptr.Deref(in.Rendered.RoutesTLS, render.Certificate{}).Authorities
+}
+
+// UnreloadableExpiry returns the earliest expiry among the certificates that the server presents although their mounted
+// Secret has another. It is zero if there is none, or if Renew can reload them. The server must have a Pod.
+func (in Input) UnreloadableExpiry(server observe.Server) time.Time {
+	if in.canRenewEarly(server, in.routeAuthorities()) {
+		return time.Time{}
+	}
+
+	var earliest time.Time
+	for _, l := range in.listeners(in.Processes[server.Name]) {
+		if l.isRenewedIn(server.Pod) && (earliest.IsZero() || l.presented.Before(earliest)) {
+			earliest = l.presented
+		}
+	}
+	return earliest
+}
+
+// CoversListeners reports whether in.Rendered has a certificate for the server's client and optional TLS listeners.
+func (in Input) CoversListeners(server observe.Server) bool {
 	process := in.Processes[server.Name]
 	for name := range process.ListenerCertNotAfter {
 		if in.Rendered.ListenerTLS[name] == nil {

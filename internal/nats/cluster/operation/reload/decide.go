@@ -51,9 +51,7 @@ func (in Input) canRenewEarly(server observe.Server, routeAuthorities string) bo
 	}
 
 	return slices.ContainsFunc(in.listeners(process), func(l listener) bool {
-		isMounted := l.secret == l.mounted(server.Pod)
-		isOutdated := !l.presented.IsZero() && !l.isCurrent()
-		return isMounted && isOutdated && l.reloadableIn(in.version(server))
+		return l.isRenewedIn(server.Pod) && l.reloadableIn(in.version(server))
 	})
 }
 
@@ -235,6 +233,11 @@ type listener struct {
 func (l listener) reloadableIn(version string) bool { return CanReload(version, l.path, nil, nil) }
 
 func (l listener) isCurrent() bool { return l.presented.Equal(l.wanted) }
+
+// isRenewedIn reports whether the Pod mounts the desired certificate, but its server presents another.
+func (l listener) isRenewedIn(pod *corev1.Pod) bool {
+	return l.secret == l.mounted(pod) && !l.presented.IsZero() && !l.isCurrent()
+}
 
 func (in Input) listeners(process settled.ServerFacts) []listener {
 	var found []listener
