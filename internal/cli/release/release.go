@@ -350,7 +350,7 @@ func (r Releaser) printDependents(ctx context.Context, stream *v1beta1.NatsStrea
 		}
 	}
 	if len(names) > 0 {
-		r.Printer.Field(view.Yellow, "Keep it for now",
+		r.Printer.Field(view.Yellow, "Still needed",
 			"It is the streamRef of NatsConsumer "+msgfmt.Names(names)+"."+advice)
 	}
 }

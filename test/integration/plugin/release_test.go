@@ -168,7 +168,7 @@ func TestReleasedObjectsOutliveTheirResources(t *testing.T) {
 	}
 
 	released := f.expect("release natsconnection/demo jobs jobs/worker", 0, "Remove NatsStream", "Remove NatsConsumer",
-		"Keep it for now", "streamRef of NatsConsumer "+f.Namespace+"/worker")
+		"Still needed", "streamRef of NatsConsumer "+f.Namespace+"/worker")
 	f.Expect(released.stdout).NotTo(gomega.ContainSubstring("Warning"))
 	f.Delete("NatsConsumer", "worker")
 	f.AwaitGone("NatsConsumer", "worker")
