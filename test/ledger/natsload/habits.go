@@ -107,6 +107,12 @@ func newHabits(l *load) *habits {
 func (l *load) habitPrefix() string { return l.config.Name + "_" }
 
 func (h *habits) setUp(ctx context.Context) (err error) {
+	for _, d := range h.devices {
+		if err := h.load.runner.Until(ctx, "MQTT client "+d.id, d.setUp); err != nil {
+			return err
+		}
+	}
+
 	for _, stream := range h.streams {
 		stream.js, err = h.load.dial()
 		if err != nil {

@@ -36,18 +36,27 @@ func newDevices(l *load) (all []*device) {
 	return all
 }
 
+// setUp creates the session. The first also makes the server create its MQTT streams, which times out under load.
+func (d *device) setUp(ctx context.Context) error {
+	err := d.connectOnce(ctx, false, 0)
+	if err == nil {
+		d.Counted(used)
+	}
+	return err
+}
+
 func (d *device) run(ctx context.Context) {
-	for isFirst := true; ctx.Err() == nil; isFirst = false {
-		isClean := !isFirst && d.random.oneIn(5)
-		if err := d.connectOnce(ctx, isClean); err != nil {
+	for ctx.Err() == nil {
+		isClean := d.random.oneIn(5)
+		if err := d.connectOnce(ctx, isClean, 10+d.random.IntN(40)); err != nil {
 			d.load.runner.Log.Info("an MQTT connection failed", "client", d.id, "error", err)
 		}
 		run.Pause(ctx, d.random.between(time.Second, 10*time.Second))
 	}
 }
 
-// connectOnce subscribes, publishes for a while with each quality of service, and disconnects.
-func (d *device) connectOnce(ctx context.Context, isClean bool) error {
+// connectOnce subscribes, publishes one message a second with each quality of service, and disconnects.
+func (d *device) connectOnce(ctx context.Context, isClean bool, messages int) error {
 	options := mqtt.NewClientOptions().SetClientID(d.id).SetCleanSession(isClean).SetAutoReconnect(false)
 	options.AddBroker(pick(d.random, strings.Split(d.load.config.Habits.MQTT, ",")...))
 	options.SetProtocolVersion(4).SetConnectTimeout(requestTimeout).SetCredentialsProvider(d.credentials)
@@ -64,15 +73,13 @@ func (d *device) connectOnce(ctx context.Context, isClean bool) error {
 		return err
 	}
 
-	for n := 10 + d.random.IntN(40); n > 0 && ctx.Err() == nil; n-- {
+	for n := messages; n > 0 && ctx.Err() == nil; n-- {
 		topic := fmt.Sprint(topics, d.random.IntN(5))
 		isRetained := d.random.oneIn(4)
 		payload := pick(d.random, "21.5", "22", "") // an empty one deletes a retained message
 		if err := await(client.Publish(topic, pick[byte](d.random, 0, 1, 2), isRetained, payload)); err != nil {
 			return err
 		}
-
-		d.Counted(used)
 		run.Pause(ctx, time.Second)
 	}
 	return nil
