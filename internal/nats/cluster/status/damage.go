@@ -1,6 +1,8 @@
 package status
 
 import (
+	"fmt"
+
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -52,9 +54,9 @@ func agreement(r Report) []metav1.Condition {
 			condition(kind, metav1.ConditionFalse, v1beta1.ReasonMessagesLost, damage.DescribeLoss(r.Damage.Loss)),
 		}
 	case len(r.Damage.Streams) > 0:
-		return []metav1.Condition{condition(kind, metav1.ConditionUnknown, v1beta1.ReasonDamageSuspected,
-			describe(r.Damage.Streams)+". To repair or accept the difference, see: kubectl holdfast status "+
-				r.Cluster.Name+" -n "+r.Cluster.Namespace)}
+		message := fmt.Sprintf("%s. To repair or accept the difference, see: kubectl holdfast status %s -n %s",
+			describe(r.Damage.Streams), r.Cluster.Name, r.Cluster.Namespace)
+		return []metav1.Condition{condition(kind, metav1.ConditionUnknown, v1beta1.ReasonDamageSuspected, message)}
 	case r.Settled.Settled && (stays || !r.Damage.Unconfirmed):
 		return []metav1.Condition{condition(kind, metav1.ConditionTrue, v1beta1.ReasonCountsMatch,
 			"the message counts of the replicas show no lasting difference")}
