@@ -40,7 +40,9 @@ var (
 		Name: "ReplicasRestored", Patience: wait.Measured, Reason: string(v1beta2.RecoveryResyncing),
 	}
 	// gateErrors waits for a failed repair, or the blocks that a repair could not fetch, to succeed when retried.
-	gateErrors = wait.Gate{Name: "RepairsSucceed", Patience: time.Hour, Reason: string(v1beta2.RecoveryResyncing)}
+	gateErrors = wait.Gate{
+		Name: "RepairsSucceed", Patience: longestBackoff + errorPatience, Reason: string(v1beta2.RecoveryResyncing),
+	}
 	// gateMembers waits for all members to be healthy, so that the repairs can continue.
 	gateMembers = wait.Gate{
 		Name: "RepairMembersHealthy", Patience: wait.Startup, Reason: string(v1beta2.RecoveryResyncing),
