@@ -194,7 +194,8 @@ func (r Releaser) Release(ctx context.Context, target Target) error {
 	r.Printer.Field(view.Green, "Released", "It has no marker, and keeps its data and its other settings.")
 	if elsewhere != nil {
 		r.Printer.Field(view.Yellow, "Warning", fmt.Sprintf("The marker named %s, which stays as it is, because its "+
-			"NatsConnection %s did not lead to this object. That is expected for a restored copy.",
+			"NatsConnection %s was not shown to lead to this object. That is expected for a restored copy. If it does "+
+			"lead here, that resource marks the object again, so release it through that NatsConnection.",
 			describe(elsewhere.resources[0]), elsewhere.Connection))
 	}
 	r.printNextSteps(ctx, api, target, before)

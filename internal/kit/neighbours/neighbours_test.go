@@ -101,6 +101,8 @@ func TestFindStaysQuietUnderLegalUse(t *testing.T) {
 	adopted.Annotations = labelMap{"adopted": "true"}
 	finished := pod("old-test", chartLabels)
 	finished.Status.Phase = corev1.PodSucceeded
+	twoPorts := service("metrics", product, "metrics")
+	twoPorts.Spec.Ports = append(twoPorts.Spec.Ports, corev1.ServicePort{TargetPort: intstr.FromString("exporter")})
 	theirs := pod("old-0", chartLabels)
 	theirs.Spec = corev1.PodSpec{Containers: []corev1.Container{{Ports: []corev1.ContainerPort{{Name: "api"}}}}}
 
@@ -112,6 +114,7 @@ func TestFindStaysQuietUnderLegalUse(t *testing.T) {
 		"a finished Pod":         {service("extra", product, "1000"), finished},
 		"an adopted Service":     {adopted, pod("old-0", chartLabels)},
 		"a takeover":             {service("extra", product, "1000"), pod("old-0", ownLabels), pod("box", chartLabels)},
+		"metrics that we lack":   {twoPorts, pod("second-0", secondLabels)},
 		"shared metrics":         {service("metrics", product, "2000"), pod("second-0", secondLabels)},
 	} {
 		t.Run(name, func(t *testing.T) {

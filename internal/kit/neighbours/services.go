@@ -101,10 +101,12 @@ func reaches(service *corev1.Service, pod corev1.PodTemplateSpec) bool {
 	})
 }
 
-// onlyMonitors reports whether every port of the Service leads to a monitoring port of the Pod.
+// onlyMonitors reports whether every port of the Service leads to a monitoring port of the Pod, or nowhere.
 func (c Cluster) onlyMonitors(service *corev1.Service, pod corev1.PodSpec) bool {
 	return len(service.Spec.Ports) > 0 && lists.All(service.Spec.Ports, func(port corev1.ServicePort) bool {
-		return slices.Contains(c.MonitoringPorts, targetOf(port, pod))
+		target := targetOf(port, pod)
+		leadsNowhere := target == "" && port.TargetPort.Type == intstr.String
+		return leadsNowhere || slices.Contains(c.MonitoringPorts, target)
 	})
 }
 

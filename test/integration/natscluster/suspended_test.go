@@ -23,6 +23,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/preview"
 	kitwait "github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -225,6 +226,26 @@ func TestSuspendedClusterWithoutSystemUserRestartsForCredentials(t *testing.T) {
 		l.Expect(l.varz(server).Cluster.CertificateNotAfter).To(gomega.BeTemporally(">", expiry))
 	}
 	l.Expect(l.stops(from)).To(gomega.HaveLen(2 * len(trio)))
+	l.oneAtATime(from)
+}
+
+func TestTokenIsRevokedBesideAForeignService(t *testing.T) {
+	t.Parallel()
+	l := start(t)
+	cluster := withJetStream("demo", 3)
+	cluster.Spec.StaticAuth = l.staticAuth(loginToken)
+	l.Add(loginSecret(), cluster)
+	l.untilSteady("demo")
+	l.Patch(env.Get(l, "demo", &corev1.Service{}), `{"metadata":{"ownerReferences":null,"annotations":null,"labels":null}}`)
+	l.untilGate(kitwait.Reconcile, apply.GateNames.Name)
+
+	from := l.mark()
+	l.setLogin("app", []byte(newPassword))
+
+	for _, server := range trio {
+		l.untilTokenRefused(server)
+	}
+	l.Expect(l.stops(from)).To(gomega.ConsistOf(trio))
 	l.oneAtATime(from)
 }
 

@@ -350,10 +350,11 @@ func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outc
 	r.report.Rotations = r.certs.Rotations
 }
 
-// restartForCredentials stands in for the rollout if the steps are blocked. end is the outcome of the last one.
+// restartForCredentials stands in for the rollout if that or the steps are blocked. end is the outcome of the last one.
 func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.Outcome) {
 	blocker := step.First(end.Waits...)
-	if !blocker.Blocks() || step.IsFailure(blocker) {
+	areStepsBlocked := blocker.Blocks() && !step.IsFailure(blocker)
+	if !areStepsBlocked && !r.restarter.IsHeld(r.report.Rollout) {
 		return
 	}
 

@@ -29,6 +29,8 @@ type BlockReader interface {
 type Dangling struct {
 	// known maps each node ID to the hashes that were found to be dangling, least recently looked up first.
 	known sync.Map
+	// stalled has the IDs of the nodes for which the last call of Trace could not look up any new error.
+	stalled sync.Map
 }
 
 // A Situation says how to treat a reference that leads to no version of an object. Such a reference belongs to a part
@@ -59,14 +61,18 @@ func (d *Dangling) Trace(
 	queue := slices.Concat(unknown, known)
 	referenced := len(queue)
 	foundNeeded := false
+	_, wasStalled := d.stalled.LoadAndDelete(failed.Node)
 
 	for i, hash := range queue[:min(len(queue), maxLookups)] {
 		needed, err := isNeeded(ctx, api, hash, situation)
 		if err != nil {
 			log.FromContext(ctx).Info("Cannot trace a failed block to its objects", "block", hash, "error", err)
 			// An earlier result stays valid. A new block that keeps failing, perhaps only for lack of time, comes first
-			// in a later call.
-			foundNeeded = i == 0 && len(unknown) > 0
+			// in a later call. One failure there can be a slow reply, so only a second one counts.
+			if i == 0 && len(unknown) > 0 {
+				d.stalled.Store(failed.Node, true)
+				foundNeeded = wasStalled
+			}
 			break
 		}
 

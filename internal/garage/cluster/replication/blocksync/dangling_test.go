@@ -76,7 +76,9 @@ func TestOnlyBlocksThatNoObjectNeedsAreDangling(t *testing.T) {
 		}
 
 		for situation, want := range map[Situation]int{WithoutLoss: c.withoutLoss, AfterLoss: c.afterLoss} {
-			got := new(Dangling).Trace(t.Context(), &tables{refs: c.refs}, failed, situation)
+			var dangling Dangling
+			dangling.Trace(t.Context(), &tables{refs: c.refs}, failed, situation) // only a second failure counts
+			got := dangling.Trace(t.Context(), &tables{refs: c.refs}, failed, situation)
 			if got != (Trace{Dangling: want}) {
 				t.Errorf("%s, after a loss %t: got %+v, want %d dangling", name, situation, got, want)
 			}
@@ -132,7 +134,12 @@ func TestSlowLookupsLeaveTheTraceUnfinished(t *testing.T) {
 	}
 
 	got = dangling.Trace(t.Context(), api, blockErrors(3), WithoutLoss)
+	if got != (Trace{Dangling: 2, Unfinished: true}) {
+		t.Errorf("after one call without any progress: %+v", got)
+	}
+
+	got = dangling.Trace(t.Context(), api, blockErrors(3), WithoutLoss)
 	if got != (Trace{Dangling: 2}) {
-		t.Errorf("after a call without any progress: %+v", got)
+		t.Errorf("after two calls without any progress: %+v", got)
 	}
 }

@@ -3,6 +3,8 @@ package credentialrestart
 import (
 	"time"
 
+	"k8s.io/utils/ptr"
+
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
@@ -21,8 +23,7 @@ var (
 	gateAllowed = wait.Gate{Name: "CredentialRestartAllowed", Reason: v1beta1.ReasonReloadPending}
 )
 
-// lastDay is how long before its expiry a certificate stops waiting for a healthy cluster. It leaves time for every
-// restart to use up rollout.UrgentPatience.
+// lastDay is how long before its expiry a certificate restarts a server that could otherwise be reloaded later.
 const lastDay = 24 * time.Hour
 
 // Credentials are what the servers' Secrets contain.
@@ -44,38 +45,32 @@ type Plan struct {
 	next, why string
 }
 
-// A need is the reason for the restart of one server. The zero value means that there is none.
-type need struct {
-	// why is a predicate for the server's name.
-	why    string
-	urgent bool
-}
-
 // decide finds the running servers with outdated credentials, and chooses at most one of them for a restart.
-func decide(snap observe.Snapshot, wanted Credentials, now time.Time) Plan {
-	const overdue = false
-	mustWait := snap.Repairing() || rollout.Recovering(snap.Known(), snap.Settled, now, overdue)
+// unschedulable blocks for each server whose next Pod could not be scheduled.
+func decide(snap observe.Snapshot, wanted Credentials, unschedulable map[string]wait.Wait, now time.Time) Plan {
 	isHealthy := snap.Settled.Settled && len(snap.Serving()) == len(snap.Known().Existing())
+	const overdue = false
+	isBusy := snap.Repairing() || rollout.Recovering(snap.Known(), snap.Settled, now, overdue)
+	mayRestart := isHealthy && !isBusy && !ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false)
 
 	var plan Plan
 	var causes []string
 	var unsafe wait.Wait
 	for _, server := range snap.Known().Existing() {
-		n := needOf(snap, server, wanted, now)
-		if n.why == "" {
+		why := whyOutdated(snap, server, wanted, now)
+		if why == "" {
 			continue
 		}
-		if w := checkSafe(snap, server, wanted, n); w.Blocks() {
+		if w := checkSafe(snap, server, wanted, why, unschedulable[server.Name]); w.Blocks() && mayRestart {
 			unsafe = step.First(unsafe, w)
 			continue
 		}
 
 		plan.Pending = append(plan.Pending, server.Name)
-		causes = append(causes, server.Name+" "+n.why)
-		mayRestart := !mustWait && (n.urgent || isHealthy)
+		causes = append(causes, server.Name+" "+why)
 		if mayRestart && plan.next == "" {
 			plan.next = server.Name
-			plan.why = n.why
+			plan.why = why
 		}
 	}
 
@@ -83,33 +78,33 @@ func decide(snap observe.Snapshot, wanted Credentials, now time.Time) Plan {
 	if len(plan.Pending) > 0 {
 		first := snap.Known().Get(plan.Pending[0])
 		pending = gateLoaded.Closedf("Restarting one server at a time: %s", msgfmt.Reasons(causes)).On(plan.Pending...).
-			With(wait.Do("Make the other servers healthy, or delete the Pod yourself", wait.Kubectl("delete", first.Pod)...))
+			With(wait.Do("Make every server healthy, and unset spec.rollout.paused"),
+				wait.Do("Or delete the Pod yourself, which can cost the quorum", wait.Kubectl("delete", first.Pod)...))
 	}
 	plan.Waits = wait.Closed(unsafe, pending)
 	return plan
 }
 
-// needOf returns what the server's process has yet to load, and cannot reload.
-func needOf(snap observe.Snapshot, server observe.Server, wanted Credentials, now time.Time) need {
+// whyOutdated returns a predicate for the server's name if its process has yet to load what it cannot reload, or "".
+func whyOutdated(snap observe.Snapshot, server observe.Server, wanted Credentials, now time.Time) string {
 	process, answers := snap.Settled.Servers[server.Name]
 	if !answers || server.Stopped() || server.ScaledToZero() {
-		return need{}
+		return ""
 	}
 
+	canReload := reload.HasSystemUser(snap.Cluster, server)
 	hasOldLogins := render.MountsAccounts(server.Pod.Spec) && wanted.AccountsRevision != "" &&
 		process.AccountsRevision != wanted.AccountsRevision
-	if hasOldLogins && !reload.HasSystemUser(snap.Cluster, server) {
-		return need{why: "still accepts the previous logins", urgent: true}
+	if hasOldLogins && !canReload {
+		return "still accepts the previous logins"
 	}
 
+	// What prevents a reload, such as a ConfigMap that the user is editing, can end before the certificate does.
 	expiry := reloadInput(snap, server, wanted).UnreloadableExpiry(server)
-	if expiry.IsZero() {
-		return need{}
+	if expiry.IsZero() || (canReload && expiry.Sub(now) >= lastDay) {
+		return ""
 	}
-	return need{
-		why:    "still presents a certificate that expires on " + expiry.UTC().Format(time.DateOnly),
-		urgent: expiry.Sub(now) < lastDay,
-	}
+	return "still presents a certificate that expires on " + expiry.UTC().Format(time.DateOnly)
 }
 
 func reloadInput(snap observe.Snapshot, server observe.Server, wanted Credentials) reload.Input {
@@ -121,9 +116,9 @@ func reloadInput(snap observe.Snapshot, server observe.Server, wanted Credential
 }
 
 // checkSafe blocks if the restart could lose data, or the server might not start again.
-func checkSafe(snap observe.Snapshot, server observe.Server, wanted Credentials, n need) wait.Wait {
+func checkSafe(snap observe.Snapshot, server observe.Server, wanted Credentials, why string, unschedulable wait.Wait) wait.Wait {
 	closed := func(risk string) wait.Wait {
-		return gateAllowed.Closedf("%s %s, and needs a restart, but %s", server.Name, n.why, risk).On(server.Name)
+		return gateAllowed.Closedf("%s %s, and needs a restart, but %s", server.Name, why, risk).On(server.Name)
 	}
 	restart := wait.Do("To restart it anyway, delete the Pod", wait.Kubectl("delete", server.Pod)...)
 
@@ -132,6 +127,9 @@ func checkSafe(snap observe.Snapshot, server observe.Server, wanted Credentials,
 	}
 	if damaged := damage.CheckStop(snap, server); damaged.Blocks() {
 		return closed(damaged.Cause).With(damaged.Remedies...).With(restart)
+	}
+	if unschedulable.Blocks() {
+		return closed(unschedulable.Cause).With(unschedulable.Remedies...).With(restart)
 	}
 	if !reloadInput(snap, server, wanted).CoversListeners(server) {
 		return closed("one of its listeners has no usable certificate").With(wait.Do("Correct the TLS Secret"), restart)

@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
 	"github.com/holdfast-dev/holdfast/internal/kit/loss"
+	"github.com/holdfast-dev/holdfast/internal/kit/scheduling"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/render"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -20,10 +22,12 @@ var now = time.Date(2030, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // A scene has two healthy servers without a system user, whose credentials are current.
 type scene struct {
-	servers   observe.Servers
-	processes [2]settled.ServerFacts
-	unsettled bool
-	wanted    Credentials
+	servers       observe.Servers
+	processes     [2]settled.ServerFacts
+	paused        bool
+	unsettled     bool
+	wanted        Credentials
+	unschedulable map[string]wait.Wait
 }
 
 func newScene() *scene {
@@ -61,12 +65,13 @@ func (s *scene) stopFirstServer() {
 func (s *scene) decide() Plan {
 	cluster := &v1beta1.NatsCluster{}
 	cluster.Spec.JetStream = &v1beta1.JetStream{}
+	cluster.Spec.Rollout.Paused = &s.paused
 	verdict := settled.Verdict{
 		Known:   true,
 		Settled: !s.unsettled,
 		Servers: map[string]settled.ServerFacts{"q-0": s.processes[0], "q-1": s.processes[1]},
 	}
-	return decide(observe.Snapshot{Cluster: cluster, Servers: fact.Known(s.servers), Settled: verdict}, s.wanted, now)
+	return decide(observe.Snapshot{Cluster: cluster, Servers: fact.Known(s.servers), Settled: verdict}, s.wanted, s.unschedulable, now)
 }
 
 func TestDecide(t *testing.T) {
@@ -89,7 +94,6 @@ func TestDecide(t *testing.T) {
 				s.changeLogin()
 				s.stopFirstServer()
 			},
-			wantNext:  "q-1",
 			wantGates: []string{gateLoaded.Name},
 		},
 		"changed login during a restart": {
@@ -98,6 +102,14 @@ func TestDecide(t *testing.T) {
 				s.servers[0].Pod = nil
 			},
 			wantGates: []string{gateLoaded.Name},
+		},
+		"changed login and a cordoned Node": {
+			change: func(s *scene) {
+				s.changeLogin()
+				s.unschedulable = map[string]wait.Wait{"q-0": scheduling.GateNode.Closed("the Node is cordoned")}
+			},
+			wantNext:  "q-1",
+			wantGates: []string{gateAllowed.Name, gateLoaded.Name},
 		},
 		"changed login and a memory stream": {
 			change: func(s *scene) {
@@ -114,6 +126,34 @@ func TestDecide(t *testing.T) {
 				s.processes[1].ClientCertNotAfter = now
 			},
 			wantGates: []string{gateAllowed.Name},
+		},
+		"changed login while the rollout is paused": {
+			change: func(s *scene) {
+				s.changeLogin()
+				s.paused = true
+			},
+			wantGates: []string{gateLoaded.Name},
+		},
+		"a memory stream during another server's restart": {
+			change: func(s *scene) {
+				s.changeLogin()
+				s.servers[0].Pod = nil
+				s.unsettled = true
+				s.processes[1].Memory.Used = 1
+			},
+			wantGates: []string{gateLoaded.Name},
+		},
+		"renewed certificate that can be reloaded later": {change: func(s *scene) {
+			s.servers[1].Pod.Annotations = map[string]string{v1beta1.AnnotationSystemUser: "key"}
+			s.processes[1].RouteCertNotAfter = now.Add(lastDay)
+		}},
+		"certificate that could not be reloaded until its last day": {
+			change: func(s *scene) {
+				s.servers[1].Pod.Annotations = map[string]string{v1beta1.AnnotationSystemUser: "key"}
+				s.processes[1].RouteCertNotAfter = now.Add(time.Hour)
+			},
+			wantNext:  "q-1",
+			wantGates: []string{gateLoaded.Name},
 		},
 		"renewed certificate": {
 			change:    func(s *scene) { s.processes[1].RouteCertNotAfter = now.AddDate(0, 1, 0) },
@@ -135,7 +175,6 @@ func TestDecide(t *testing.T) {
 				s.processes[1].RouteCertNotAfter = now.Add(time.Hour)
 				s.stopFirstServer()
 			},
-			wantNext:  "q-1",
 			wantGates: []string{gateLoaded.Name},
 		},
 	} {

@@ -1,9 +1,9 @@
 // Package credentialrestart restarts the servers that cannot reload a changed login or certificate, while the rollout
-// does not run because the cluster is suspended or its spec is blocked.
+// cannot run: the cluster is suspended, its spec is blocked, a name is taken, or the new Pod template fits no Node.
 //
-// It deletes one running Pod at a time, which returns with the template that its StatefulSet has. A server that the
-// user has stopped therefore stays down. Like a withdrawn leaf remote, a changed login does not wait for a healthy
-// cluster. A certificate does until its last day. A restart that would lose data is reported instead.
+// It deletes one running Pod at a time, which returns with the template that its StatefulSet has. Like a rollout, it
+// needs every server to be healthy, so a restart that fails ends the series. A restart that would lose data, or from
+// which the server could not return, is reported instead.
 //
 // # Safety
 //

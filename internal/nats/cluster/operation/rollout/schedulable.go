@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -52,7 +53,12 @@ func CheckSchedulable(ctx context.Context, live client.Reader, server observe.Se
 	if server.StatefulSet == nil {
 		return wait.Wait{}
 	}
-	return checkTemplate(ctx, live, server, server.StatefulSet.Spec.Template)
+
+	closed := checkTemplate(ctx, live, server, server.StatefulSet.Spec.Template)
+	if closed.Gate == scheduling.GateFits { // an edit of the spec would not reach this restart
+		closed.Remedies = []wait.Remedy{wait.Do("Change the Node so that the Pod fits")}
+	}
+	return closed
 }
 
 // checkTemplate exempts a server that is stopped, or counts as stopped because its restart has begun.
@@ -65,6 +71,13 @@ func checkTemplate(
 	}
 	return scheduling.Check(ctx, live,
 		scheduling.Restart{Member: server.Name, Pod: server.Pod, Current: current.Spec, Next: next})
+}
+
+// IsHeld reports whether the plan, which may be nil, waits for a Node or a name. That can last in a healthy cluster.
+func (a Actor) IsHeld(plan *Plan) bool {
+	return plan != nil && plan.Step == nil && slices.ContainsFunc(plan.Gates, func(w wait.Wait) bool {
+		return IsUnschedulable(w) || (a.NameConflict.Blocks() && w.Gate == a.NameConflict.Gate)
+	})
 }
 
 // IsUnschedulable reports whether the wait is for a Pod that could not be scheduled.
