@@ -38,9 +38,8 @@ func (c *Client) Backup(ctx context.Context, draft *repository.Draft, item repos
 
 	a, err := c.capture(ctx, draft, scope{stream: item.Name}, &item, base)
 	if consumer := unavailableConsumer(err); consumer != "" {
-		needsConsumers := !c.outlivesConsumers(ctx, item.Name)
-		of, lacking := c.scopeWithout(ctx, item.Name, consumer, needsConsumers)
-		if lacking != "" && needsConsumers {
+		of, lacking := c.scopeWithout(ctx, item.Name, consumer)
+		if lacking != "" && !c.outlivesConsumers(ctx, item.Name) {
 			return nil, err
 		}
 

@@ -53,12 +53,10 @@ type position struct {
 }
 
 // scopeWithout returns the scope of a snapshot with the consumers that answer, and a description of what it lacks, if
-// anything. A server's own snapshot has either all consumers or none. needsEphemeral is that of listConsumers.
-func (c *Client) scopeWithout(
-	ctx context.Context, stream, unavailable string, needsEphemeral bool,
-) (of scope, lacking string) {
+// anything. A server's own snapshot has either all consumers or none.
+func (c *Client) scopeWithout(ctx context.Context, stream, unavailable string) (of scope, lacking string) {
 	of = scope{stream: stream, omitsConsumers: true}
-	answered, missing, err := c.listConsumers(ctx, stream, needsEphemeral)
+	answered, missing, err := c.listConsumers(ctx, stream)
 	if err != nil {
 		slog.Warn("Cannot list the consumers", "stream", stream, "error", err)
 		return of, "the copy has the state of no consumer, because consumer " + unavailable +
@@ -73,10 +71,9 @@ func (c *Client) scopeWithout(
 }
 
 // listConsumers returns the consumers that answered, by name, and the names of the others that may be durable. It
-// ignores those that were created or deleted meanwhile. If needsEphemeral is true, it names the ephemeral ones too: a
-// restored Interest stream deletes the messages that only they had yet to acknowledge.
+// ignores those that were created or deleted meanwhile.
 func (c *Client) listConsumers(
-	ctx context.Context, stream string, needsEphemeral bool,
+	ctx context.Context, stream string,
 ) (answered map[string]consumerInfo, missing []string, err error) {
 	before, err := c.consumerNames(ctx, stream)
 	if err != nil {
@@ -103,8 +100,6 @@ func (c *Client) listConsumers(
 			continue
 		case consumer.Name != "":
 			answered[name] = consumer
-		case needsEphemeral: // it stays unknown
-			continue
 		case durable != "":
 			missing = append(missing, name)
 		case name == "":

@@ -63,14 +63,12 @@ func TestUnavailableConsumerDoesNotPreventABackup(t *testing.T) {
 	equal(t, "the consumer's next message", nextSequence(t, target, "A", "healthy"), 7)
 }
 
-// withOfflineWatcher returns a schedule for a stream with five messages, one of whose ephemeral consumers is offline.
-func withOfflineWatcher(t *testing.T, retention jetstream.RetentionPolicy) schedule {
-	t.Helper()
+func TestUnavailableEphemeralConsumerLeavesABackupComplete(t *testing.T) {
 	tier.FullOnly(t)
 	t.Parallel()
 	g := gomega.NewWithT(t)
 	a := startNATS(t, "", 3)[0]
-	stream := a.fill(jetstream.StreamConfig{Name: "A", Subjects: []string{"A"}, Replicas: 3, Retention: retention}, 0)
+	stream := a.fill(jetstream.StreamConfig{Name: "A", Subjects: []string{"A"}, Replicas: 3}, 0)
 	must(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "healthy"}))
 	a.add("A", 5)
 
@@ -96,21 +94,8 @@ func withOfflineWatcher(t *testing.T, retention jetstream.RetentionPolicy) sched
 		return names
 	}, 4*time.Minute).Should(gomega.ContainElements("healthy", offline))
 
-	return schedule{Destination: directory(t, ""), nats: a.asSource()}
-}
-
-func TestUnavailableEphemeralConsumerLeavesABackupComplete(t *testing.T) {
-	s := withOfflineWatcher(t, jetstream.LimitsPolicy)
-
+	s := schedule{Destination: directory(t, ""), nats: a.asSource()}
 	equal(t, "messages", s.backUpAndVerify(t, 1).Items[0].Entries, 5)
-}
-
-func TestInterestStreamIsNotCopiedWithoutItsEphemeralConsumer(t *testing.T) {
-	s := withOfflineWatcher(t, jetstream.InterestPolicy)
-
-	result := fail(t, s.task(task.Backup, 1), task.SourceFailed, "consumer")
-
-	equal(t, "copies", len(result.Items), 0)
 }
 
 func TestConsumersThatComeAndGoLeaveABackupComplete(t *testing.T) {
