@@ -174,6 +174,7 @@ type StreamConfig struct {
 	MaxAge       time.Duration `json:"max_age,omitempty"`
 	MaxConsumers int           `json:"max_consumers,omitempty"`
 	MaxMsgs      int64         `json:"max_msgs,omitempty"`
+	Discard      string        `json:"discard,omitempty"`
 	MaxMsgsPer   int64         `json:"max_msgs_per_subject,omitempty"`
 	AllowMsgTTL  bool          `json:"allow_msg_ttl,omitempty"`
 	AllowRollup  bool          `json:"allow_rollup_hdrs,omitempty"`

@@ -52,10 +52,12 @@ func rulesOf(stream monitorapi.Stream) replicas.Rules {
 	rollsUp := config.AllowRollup && !config.DenyPurge
 	rules := replicas.Rules{
 		MaxAge:          config.MaxAge,
-		MaxMessages:     uint64(max(config.MaxMsgs, 0)),
-		MaxBytes:        uint64(max(config.MaxBytes, 0)),
 		LeaveGaps:       config.MaxMsgsPer > 0 || config.AllowMsgTTL || rollsUp || deletesAcknowledged(stream),
 		FollowConsumers: config.Retention == "interest",
+	}
+	if config.Discard != "new" { // otherwise the leader refuses messages, and no server deletes one for these limits
+		rules.MaxMessages = uint64(max(config.MaxMsgs, 0))
+		rules.MaxBytes = uint64(max(config.MaxBytes, 0))
 	}
 
 	settings := [...]any{config.Retention, config.MaxMsgsPer, config.AllowMsgTTL, rollsUp, config.Transform}

@@ -100,3 +100,19 @@ func TestSlowObservationProvesNoDifference(t *testing.T) {
 		})
 	}
 }
+
+func TestDiscardPolicySeparatesOnlyFullReplicas(t *testing.T) {
+	rules := func(discard string) replicas.Rules {
+		return rulesOf(monitorapi.Stream{Config: &monitorapi.StreamConfig{MaxMsgs: 100, Discard: discard}})
+	}
+
+	for messages, want := range map[uint64]bool{10: false, 100: true} {
+		replica := replicas.Replica{State: replicas.Current}
+		replica.Messages.Max = messages
+		group := replicas.Group{Replicas: []replicas.Replica{replica}}
+
+		if group.CanSeparate(rules("old"), rules("new")) != want || group.CanSeparate(rules("new"), rules("old")) != want {
+			t.Errorf("with %d messages, a changed policy separates the replicas: want %t", messages, want)
+		}
+	}
+}

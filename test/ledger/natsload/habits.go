@@ -54,7 +54,7 @@ func profiles(prefix string, isFragile bool) []profile {
 	type config = jetstream.StreamConfig
 	all := []profile{
 		{name: "age", config: config{MaxAge: 3 * time.Second}, opening: (*editedStream).keepForAWeek},
-		{name: "count", config: config{MaxMsgs: 100}},
+		{name: "count", config: config{MaxMsgs: 100}, opening: (*editedStream).discardNew},
 		{name: "bytes", config: config{MaxBytes: 16 << 10, Compression: jetstream.S2Compression}},
 		{name: "full", config: config{MaxMsgs: 100, MaxAge: 5 * time.Second, Discard: jetstream.DiscardNew}},
 		{name: "latest", config: config{MaxMsgsPerSubject: 3}},

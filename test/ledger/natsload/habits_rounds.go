@@ -185,6 +185,11 @@ func (s *editedStream) keepForAWeek(ctx context.Context) {
 	s.updateStream(ctx, "maxAge", func(c *jetstream.StreamConfig) { c.MaxAge = week })
 }
 
+// discardNew changes the discard policy of a full stream. Each server stops deleting old messages at its own moment.
+func (s *editedStream) discardNew(ctx context.Context) {
+	s.updateStream(ctx, "discard", func(c *jetstream.StreamConfig) { c.Discard = jetstream.DiscardNew })
+}
+
 // addIdleConsumer gives an Interest stream its first consumer. Each server decides from when on it keeps messages.
 func (s *editedStream) addIdleConsumer(ctx context.Context) {
 	s.change(ctx, "consumer "+idle, func(ctx context.Context) (string, error) {
