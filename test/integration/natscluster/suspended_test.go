@@ -236,7 +236,10 @@ func TestTokenIsRevokedBesideAForeignService(t *testing.T) {
 	cluster.Spec.StaticAuth = l.staticAuth(loginToken)
 	l.Add(loginSecret(), cluster)
 	l.untilSteady("demo")
-	l.Patch(env.Get(l, "demo", &corev1.Service{}), `{"metadata":{"ownerReferences":null,"annotations":null,"labels":null}}`)
+	l.Patch(
+		env.Get(l, "demo", &corev1.Service{}),
+		`{"metadata":{"ownerReferences":null,"annotations":null,"labels":null}}`,
+	)
 	l.untilGate(kitwait.Reconcile, apply.GateNames.Name)
 
 	from := l.mark()

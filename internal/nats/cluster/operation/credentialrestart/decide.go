@@ -116,7 +116,13 @@ func reloadInput(snap observe.Snapshot, server observe.Server, wanted Credential
 }
 
 // checkSafe blocks if the restart could lose data, or the server might not start again.
-func checkSafe(snap observe.Snapshot, server observe.Server, wanted Credentials, why string, unschedulable wait.Wait) wait.Wait {
+func checkSafe(
+	snap observe.Snapshot,
+	server observe.Server,
+	wanted Credentials,
+	why string,
+	unschedulable wait.Wait,
+) wait.Wait {
 	closed := func(risk string) wait.Wait {
 		return gateAllowed.Closedf("%s %s, and needs a restart, but %s", server.Name, why, risk).On(server.Name)
 	}

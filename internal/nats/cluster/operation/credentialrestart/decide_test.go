@@ -71,7 +71,12 @@ func (s *scene) decide() Plan {
 		Settled: !s.unsettled,
 		Servers: map[string]settled.ServerFacts{"q-0": s.processes[0], "q-1": s.processes[1]},
 	}
-	return decide(observe.Snapshot{Cluster: cluster, Servers: fact.Known(s.servers), Settled: verdict}, s.wanted, s.unschedulable, now)
+	return decide(
+		observe.Snapshot{Cluster: cluster, Servers: fact.Known(s.servers), Settled: verdict},
+		s.wanted,
+		s.unschedulable,
+		now,
+	)
 }
 
 func TestDecide(t *testing.T) {

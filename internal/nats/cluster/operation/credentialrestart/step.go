@@ -44,7 +44,12 @@ func Run(ctx context.Context, env step.Env, snap observe.Snapshot, wanted Creden
 }
 
 // findUnschedulable sends no request unless a server needs a restart.
-func findUnschedulable(ctx context.Context, env step.Env, snap observe.Snapshot, wanted Credentials) map[string]wait.Wait {
+func findUnschedulable(
+	ctx context.Context,
+	env step.Env,
+	snap observe.Snapshot,
+	wanted Credentials,
+) map[string]wait.Wait {
 	found := map[string]wait.Wait{}
 	for _, server := range snap.Known().Existing() {
 		if whyOutdated(snap, server, wanted, env.Clock.Now()) != "" {
