@@ -181,3 +181,66 @@ func TestOnlyALimitThatIsNearlyReachedSeparatesReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinedToleranceAllowsWhatEitherDoes(t *testing.T) {
+	start, gaps := Tolerance{Messages: 7}, Tolerance{Messages: 2, Gaps: true}
+	want := Tolerance{Messages: 7, Gaps: true}
+	if start.Join(gaps) != want || gaps.Join(start) != want || start.Join(start) != start {
+		t.Errorf("got %v, %v and %v", start.Join(gaps), gaps.Join(start), start.Join(start))
+	}
+}
+
+func TestDegreesOfEquality(t *testing.T) {
+	full, bucket := idle(1, 100, 100), idle(1, 100, 50)
+	larger := full
+	larger.Bytes = 1
+	busy, busier := has(1, 100, 50, 1, 110, 52), has(1, 100, 50, 1, 111, 53)
+
+	// Matches, HasEqualReplies, IsIdentical, and HasCopied of b from a.
+	type result struct{ matches, equal, identical, copied bool }
+	for name, tc := range map[string]struct {
+		group     Group
+		tolerance uint64
+		want      result
+	}{
+		"equal":              {of(full, full), 0, result{true, true, true, true}},
+		"equal with gaps":    {of(bucket, bucket), 0, result{true, true, false, true}},
+		"other size":         {of(full, larger), 1, result{true, false, false, true}},
+		"later start":        {of(full, idle(8, 100, 93)), 0, result{}},
+		"tolerated start":    {of(full, idle(8, 100, 93)), 7, result{true, false, false, true}},
+		"lagging copy":       {of(full, in(Lagging, full)), 0, result{equal: true}},
+		"lagging source":     {of(in(Lagging, full), full), 0, result{equal: true}},
+		"copy that ends low": {of(full, has(1, 10, 10, 1, 20, 20)), 0, result{}},
+		"busy bucket":        {of(busy, busier), 0, result{copied: true}},
+		"within the spread":  {of(busy, busier), 3, result{matches: true, copied: true}},
+		"beyond the spread":  {of(busy, busier), 2, result{copied: true}},
+	} {
+		g := tc.group
+		g.Tolerance.Messages = tc.tolerance
+		g.Finding = g.Compare()
+
+		if got := (result{g.Matches(), g.HasEqualReplies(), g.IsIdentical(), g.HasCopied("b", "a")}); got != tc.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, tc.want)
+		}
+	}
+}
+
+func TestSizesAreComparedOnlyUnderTheSameSequences(t *testing.T) {
+	full, growing := idle(1, 100, 100), has(1, 90, 90, 1, 100, 100)
+	for name, tc := range map[string]struct {
+		one, other Replica
+		want       bool
+	}{
+		"same":        {full, full, true},
+		"other start": {full, idle(2, 100, 99), false},
+		"other end":   {full, idle(1, 99, 99), false},
+		"one gap":     {full, idle(1, 100, 99), false},
+		"growing":     {growing, growing, false},
+		"expiring":    {has(1, 100, 100, 5, 100, 96), has(1, 100, 100, 5, 100, 96), false},
+	} {
+		tc.other.Bytes = 1
+		if g := (Group{}); g.hasOtherSize(tc.one, tc.other) != tc.want || g.hasOtherSize(tc.other, tc.one) != tc.want {
+			t.Errorf("%s: want %t", name, tc.want)
+		}
+	}
+}
