@@ -40,6 +40,10 @@ var legalEdits = map[string]legalEdit{
 		before: jetstream.StreamConfig{MaxMsgs: 50},
 		edit:   func(c *jetstream.StreamConfig) { c.MaxMsgs = -1 },
 	},
+	"discard": {
+		before: jetstream.StreamConfig{MaxMsgs: 50},
+		edit:   func(c *jetstream.StreamConfig) { c.Discard = jetstream.DiscardNew },
+	},
 	"history": {
 		before: jetstream.StreamConfig{MaxMsgsPerSubject: 1},
 		edit:   func(c *jetstream.StreamConfig) { c.MaxMsgsPerSubject = -1 },

@@ -55,17 +55,13 @@ func (t tolerances) listed() []v1beta1.ToleratedDifference {
 
 // toleranceFor returns the tolerance for the present difference between the replicas.
 func toleranceFor(g replicas.Group) replicas.Tolerance {
-	hasGaps := slices.ContainsFunc(
-		g.Current(),
-		func(r replicas.Replica) bool { return r.Rules.LeaveGaps || r.Gaps.Max > 0 },
-	)
-	return replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: hasGaps}
+	return replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: slices.ContainsFunc(g.Current(), canHaveGaps)}
 }
 
-// mayHaveLeftGaps reports whether the stream's present or earlier rules can explain different gaps.
-func mayHaveLeftGaps(g replicas.Group) bool {
-	return lists.All(g.Current(), func(r replicas.Replica) bool { return r.Rules.LeaveGaps || r.Gaps.Max > 0 })
-}
+func hasGaps(r replicas.Replica) bool { return r.Gaps.Max > 0 }
+
+// canHaveGaps reports whether the replica's present rules can leave gaps, or earlier ones seem to have.
+func canHaveGaps(r replicas.Replica) bool { return r.Rules.LeaveGaps || hasGaps(r) }
 
 // A history is what the earlier observations have shown of one replicated stream.
 type history struct {
@@ -170,7 +166,8 @@ func newHistory(g replicas.Group, now time.Time) *history {
 // advance records the stream's position, and reports whether that is unchanged.
 //
 // A change is unseen if it came before the first observation of a new stream. So is a limit that was lowered and raised
-// again between two observations, which shows only in that every replica has lost its oldest messages.
+// again between two observations, which shows only in that every replica has lost its oldest messages. Either explains
+// a moment of traffic. That is unknown for a new stream, whose limits may have changed during one burst.
 func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
 	before := h.position
 	h.position = positionOf(g, now)
@@ -181,8 +178,12 @@ func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
 	if !before.at.IsZero() && (isNew || wasTrimmed) && !g.HasEqualReplies() {
 		published := float64(h.position.last - min(before.last, h.position.last))
 		share := raceTime.Seconds() / max(now.Sub(before.at), raceTime).Seconds()
+		unseen.Gaps = isNew && lists.All(g.Current(), canHaveGaps)
+		if isNew && wasTrimmed && !slices.ContainsFunc(g.Current(), hasGaps) {
+			share = 1
+			unseen.Gaps = false
+		}
 		unseen.Messages = min(uint64(published*share), g.Spread()) + inFlight
-		unseen.Gaps = isNew && mayHaveLeftGaps(g)
 	}
 	if !h.differed {
 		h.unseen = [2]replicas.Tolerance{h.unseen[1], unseen}

@@ -315,6 +315,15 @@ func TestUnseenChangeExplainsOnlyAMomentOfTraffic(t *testing.T) {
 			l.trim(1, 2+explainable, 1)
 			observeNewStream(l)
 		}},
+		"a new stream at its limit": {want: healthy, events: func(l *timeline) {
+			l.trim(200, 800, 500)
+			observeNewStream(l)
+		}},
+		"a block of a new bucket": {want: suspected, events: func(l *timeline) {
+			l.trim(200, 800, 200)
+			l.leaveGaps(100, 100, 100)
+			observeNewStream(l)
+		}},
 		"a hole in a new stream": {want: damaged, events: func(l *timeline) {
 			l.leaveGaps(0, 1, 0)
 			observeNewStream(l)
