@@ -63,9 +63,10 @@ func hasGaps(r replicas.Replica) bool { return r.Gaps.Max > 0 }
 // canHaveGaps reports whether the replica's present rules can leave gaps, or earlier ones seem to have.
 func canHaveGaps(r replicas.Replica) bool { return r.Rules.LeaveGaps || hasGaps(r) }
 
-// A history is what the earlier observations have shown of one replicated stream.
+// A history is what the earlier observations have shown of one stream. A stream with one replica has one too, because
+// it can gain replicas and change its rules between two observations.
 type history struct {
-	raftGroup string
+	created time.Time
 	// sightings has each replica as it was when it was last current.
 	sightings map[string]sighting
 	// changedAt is when the rules last changed. leftGaps is true if those before or after that could leave gaps.
@@ -81,6 +82,9 @@ type history struct {
 	// one before, in which load can have hidden it.
 	unseen [2]replicas.Tolerance
 }
+
+// describes reports whether the replica belongs to this stream, and not to a later one with its name.
+func (h *history) describes(r replicas.Replica) bool { return r.Created.Equal(h.created) }
 
 type sighting struct {
 	rules   replicas.Rules
@@ -108,9 +112,9 @@ func positionOf(g replicas.Group, now time.Time) position {
 func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances, unmeasured bool) {
 	all = replicas.Tolerances(snap.Cluster.Status.ToleratedDifferences)
 	if allReport(snap, snap.Known().Names()) {
-		isGone := func(id settled.Group) bool { return len(snap.Settled.Replicas[id].Replicas) < 2 }
-		maps.DeleteFunc(all, func(id settled.Group, _ replicas.Tolerance) bool { return isGone(id) })
-		maps.DeleteFunc(t.histories, func(id settled.Group, _ *history) bool { return isGone(id) })
+		copies := func(id settled.Group) int { return len(snap.Settled.Replicas[id].Replicas) }
+		maps.DeleteFunc(all, func(id settled.Group, _ replicas.Tolerance) bool { return copies(id) < 2 })
+		maps.DeleteFunc(t.histories, func(id settled.Group, _ *history) bool { return copies(id) == 0 })
 	}
 	if t.histories == nil {
 		t.histories = map[settled.Group]*history{}
@@ -118,17 +122,20 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 
 	entries := replicas.Entries(snap.Cluster.Status)
 	for id, g := range snap.Settled.Replicas {
-		if id.Consumer != "" || len(g.Current()) < 2 {
+		if id.Consumer != "" || len(g.Current()) == 0 {
 			continue
 		}
 
 		h := t.histories[id]
-		if h == nil || h.raftGroup != g.RaftGroup {
+		if h == nil || !slices.ContainsFunc(g.Replicas, h.describes) {
 			h = newHistory(g, now)
 			t.histories[id] = h
 		}
 		isIdle := h.advance(g, now)
 		h.noteChanges(g, snap.Settled, now)
+		if len(g.Current()) == 1 {
+			continue
+		}
 
 		switch {
 		case g.IsIdentical():
@@ -149,8 +156,8 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 // newHistory returns the history of a stream that is observed for the first time. That of a new stream begins at its
 // creation, since when its consumers have been added.
 func newHistory(g replicas.Group, now time.Time) *history {
-	h := &history{raftGroup: g.RaftGroup, sightings: map[string]sighting{}}
 	replica := g.Current()[0]
+	h := &history{created: replica.Created, sightings: map[string]sighting{}}
 	if now.Sub(replica.Created) > youth {
 		return h
 	}

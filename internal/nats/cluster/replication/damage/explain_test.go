@@ -25,6 +25,8 @@ type timeline struct {
 	leader  string
 	rules   replicas.Rules
 	last    uint64
+	// isSingle is true while only the leader has a replica.
+	isSingle bool
 	// blur is how many of the first messages each replica has deleted between its two replies.
 	blur    uint64
 	servers map[string]*stored
@@ -68,8 +70,16 @@ func (l *timeline) snapshot() observe.Snapshot {
 		stream.Group = orders
 		earlier := replicas.Sample(s.first-l.blur, l.last, contents.Messages.Max+l.blur)
 		stream.Contents = new(contents.Join(earlier))
+		reports := []settled.Report{meta, stream}
+		switch {
+		case l.isSingle && name == l.leader:
+			reports[1] = settled.Report{Group: orders, Leader: name, Replicas: 1, Contents: stream.Contents}
+		case l.isSingle:
+			reports = reports[:1]
+		}
+
 		answer := fact.Known(settled.Answer{
-			ServerFacts: settled.ServerFacts{ID: s.process}, JetStreamUp: true, Reports: []settled.Report{meta, stream},
+			ServerFacts: settled.ServerFacts{ID: s.process}, JetStreamUp: true, Reports: reports,
 		})
 		if s.isDown {
 			answer = fact.Unknown[settled.Answer]("silent")
@@ -268,6 +278,19 @@ func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
 			l.servers["b"].isDown = false
 			l.trim(1, 1001, 1)
 		}},
+		"more replicas and a change at once": {want: healthy, events: func(l *timeline) {
+			l.isSingle = true
+			l.settle()
+			l.isSingle = false
+			l.rules.Digest++
+			l.trim(1, 400, 1)
+		}},
+		"more replicas without a change": {want: suspected, events: func(l *timeline) {
+			l.isSingle = true
+			l.settle()
+			l.isSingle = false
+			l.trim(1, 400, 1)
+		}},
 		"a restart replays the log": {want: healthy, events: func(l *timeline) {
 			l.raiseAgeLimit()
 			l.servers["c"].process = "new"
@@ -313,6 +336,11 @@ func TestUnseenChangeExplainsOnlyAMomentOfTraffic(t *testing.T) {
 		}},
 		"a block of a new stream": {want: suspected, events: func(l *timeline) {
 			l.trim(1, 2+explainable, 1)
+			observeNewStream(l)
+		}},
+		"a stream that was created again": {want: healthy, events: func(l *timeline) {
+			l.settle()
+			l.trim(1, 1+explainable, 1)
 			observeNewStream(l)
 		}},
 		"a new stream at its limit": {want: healthy, events: func(l *timeline) {
