@@ -103,6 +103,24 @@ func TestAcknowledgementEndsASuspicionUntilItGrows(t *testing.T) {
 	g.Expect(l.verdict()).To(gomega.Equal(suspected))
 }
 
+func TestAcknowledgementCoversGapsOnlyIfTheStreamHasThem(t *testing.T) {
+	for gaps, want := range map[uint64]string{0: damaged, 10: healthy} {
+		l := newTimeline()
+		l.trim(1, 200, 1)
+		l.leaveGaps(gaps, gaps, gaps)
+		l.settle()
+		l.cluster.Annotations = map[string]string{v1beta1.AnnotationAcceptDifference: l.result.Streams[0].ID}
+		l.settle()
+
+		l.leaveGaps(gaps, gaps+1, gaps)
+		l.settle()
+
+		if got := l.verdict(); got != want {
+			t.Errorf("with %d gaps: got %s, want %s", gaps, got, want)
+		}
+	}
+}
+
 func TestProofEndsASuspicionAndCannotBeAcknowledged(t *testing.T) {
 	for name, prove := range map[string]func(*timeline){
 		"a hole": func(l *timeline) { l.leaveGaps(0, 1, 0) },
