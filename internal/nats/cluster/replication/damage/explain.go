@@ -58,17 +58,17 @@ func toleranceFor(g replicas.Group) replicas.Tolerance {
 	return replicas.Tolerance{Messages: g.Spread() + inFlight, Gaps: slices.ContainsFunc(g.Current(), canHaveGaps)}
 }
 
-func hasGaps(r replicas.Replica) bool { return r.Gaps.Max > 0 }
-
 // canHaveGaps reports whether the replica's present rules can leave gaps, or earlier ones seem to have.
-func canHaveGaps(r replicas.Replica) bool { return r.Rules.LeaveGaps || hasGaps(r) }
+func canHaveGaps(r replicas.Replica) bool { return r.Rules.LeaveGaps || r.Gaps.Max > 0 }
 
 // A history is what the earlier observations have shown of one stream. A stream with one replica has one too, because
 // it can gain replicas and change its rules between two observations.
 type history struct {
-	created time.Time
-	// sightings has each replica as it was when it was last current.
+	raftGroup string
+	created   time.Time
+	// sightings has each replica as it was when it was last current. latest stands in for one that never was.
 	sightings map[string]sighting
+	latest    sighting
 	// changedAt is when the rules last changed. leftGaps is true if those before or after that could leave gaps.
 	changedAt time.Time
 	leftGaps  bool
@@ -78,13 +78,19 @@ type history struct {
 	// position is that of the previous observation, and differed is true if that had a finding.
 	position position
 	differed bool
+	// wasCompared is true once two replicas have been current.
+	wasCompared bool
 	// unseen has the difference that an unseen change can have left by the observation that began a finding, and by the
 	// one before, in which load can have hidden it.
 	unseen [2]replicas.Tolerance
 }
 
-// describes reports whether the replica belongs to this stream, and not to a later one with its name.
-func (h *history) describes(r replicas.Replica) bool { return r.Created.Equal(h.created) }
+// describes reports whether g is this stream, and not a later one with its name. Its Raft group changes when a single
+// replica gets peers, and its creation time at the first restart after a restore.
+func (h *history) describes(g replicas.Group) bool {
+	return (g.RaftGroup != "" && g.RaftGroup == h.raftGroup) ||
+		slices.ContainsFunc(g.Replicas, func(r replicas.Replica) bool { return r.Created.Equal(h.created) })
+}
 
 type sighting struct {
 	rules   replicas.Rules
@@ -127,16 +133,21 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 		}
 
 		h := t.histories[id]
-		if h == nil || !slices.ContainsFunc(g.Replicas, h.describes) {
+		if h == nil || !h.describes(g) {
 			h = newHistory(g, now)
 			t.histories[id] = h
 		}
-		isIdle := h.advance(g, now)
+		h.raftGroup = g.RaftGroup
+		h.created = g.Current()[0].Created
 		h.noteChanges(g, snap.Settled, now)
+		if g.Size == 1 && !h.isRecent(now) {
+			h.measuredSince = time.Time{}
+		}
 		if len(g.Current()) == 1 {
 			continue
 		}
 
+		isIdle := h.advance(g, now)
 		switch {
 		case g.IsIdentical():
 			delete(all, id)
@@ -157,7 +168,7 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 // creation, since when its consumers have been added.
 func newHistory(g replicas.Group, now time.Time) *history {
 	replica := g.Current()[0]
-	h := &history{created: replica.Created, sightings: map[string]sighting{}}
+	h := &history{sightings: map[string]sighting{}}
 	if now.Sub(replica.Created) > youth {
 		return h
 	}
@@ -178,7 +189,9 @@ func newHistory(g replicas.Group, now time.Time) *history {
 func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
 	before := h.position
 	h.position = positionOf(g, now)
-	isNew := len(h.sightings) == 0
+	age := now.Sub(h.created)
+	isNew := !h.wasCompared && age <= youth
+	h.wasCompared = true
 	wasTrimmed := h.position.first > max(before.first, 1)
 
 	var unseen replicas.Tolerance
@@ -186,7 +199,8 @@ func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
 		published := float64(h.position.last - min(before.last, h.position.last))
 		share := raceTime.Seconds() / max(now.Sub(before.at), raceTime).Seconds()
 		unseen.Gaps = isNew && lists.All(g.Current(), canHaveGaps)
-		if isNew && wasTrimmed && !slices.ContainsFunc(g.Current(), hasGaps) {
+		isFreshRun := func(r replicas.Replica) bool { return r.Gaps.Max == 0 && r.Age <= age } // a restored one is older
+		if isNew && wasTrimmed && lists.All(g.Current(), isFreshRun) {
 			share = 1
 			unseen.Gaps = false
 		}
@@ -216,12 +230,14 @@ func (h *history) explainUnseen(g replicas.Group) (tolerance replicas.Tolerance,
 // does if a replica may have replayed its log under them.
 func (h *history) noteChanges(g replicas.Group, verdict settled.Verdict, now time.Time) {
 	hasChanged := false
+	previous := h.latest
 	for _, r := range g.Current() {
-		before, isKnown := h.sightings[r.Server]
+		before := cmp.Or(h.sightings[r.Server], previous)
 		seen := sighting{rules: r.Rules, process: verdict.Servers[r.Server].ID}
 		h.sightings[r.Server] = seen
+		h.latest = seen
 
-		if isKnown && g.CanSeparate(before.rules, seen.rules) {
+		if before != (sighting{}) && g.CanSeparate(before.rules, seen.rules) {
 			hasChanged = true
 			h.leftGaps = (h.leftGaps && h.isRecent(now)) || before.rules.LeaveGaps
 			h.changedAt = now

@@ -27,6 +27,9 @@ type timeline struct {
 	last    uint64
 	// isSingle is true while only the leader has a replica.
 	isSingle bool
+	// age is that of the first message.
+	age       time.Duration
+	raftGroup string
 	// blur is how many of the first messages each replica has deleted between its two replies.
 	blur    uint64
 	servers map[string]*stored
@@ -64,10 +67,12 @@ func (l *timeline) snapshot() observe.Snapshot {
 		contents := replicas.Sample(s.first, l.last, l.last+1-s.first-s.gaps)
 		contents.Rules = l.rules
 		contents.Created = l.created
+		contents.Age = l.age
 
 		meta := settled.Report{Raft: true, Leader: l.leader, Replicas: 3, AccountName: "shop", Members: members}
 		stream := meta
 		stream.Group = orders
+		stream.RaftGroup = l.raftGroup
 		earlier := replicas.Sample(s.first-l.blur, l.last, contents.Messages.Max+l.blur)
 		stream.Contents = new(contents.Join(earlier))
 		reports := []settled.Report{meta, stream}
@@ -285,9 +290,25 @@ func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
 			l.rules.Digest++
 			l.trim(1, 400, 1)
 		}},
-		"more replicas without a change": {want: suspected, events: func(l *timeline) {
+		"a move to other servers": {want: healthy, events: func(l *timeline) {
+			l.settle()
+			clear(l.tracker.histories[orders].sightings)
+			l.rules.Digest++
+			l.trim(1, 400, 1)
+		}},
+		"a restored stream changes its creation time": {want: healthy, events: func(l *timeline) {
+			l.raftGroup = "S-R3F"
+			l.settle()
+			l.created = l.created.Add(-time.Hour)
+			l.rules.Digest++
+			l.trim(1, 400, 1)
+		}},
+		"more replicas long after a change": {want: suspected, events: func(l *timeline) {
 			l.isSingle = true
 			l.settle()
+			l.rules.Digest++
+			l.settle()
+			l.poll(replayTime)
 			l.isSingle = false
 			l.trim(1, 400, 1)
 		}},
@@ -345,6 +366,17 @@ func TestUnseenChangeExplainsOnlyAMomentOfTraffic(t *testing.T) {
 		}},
 		"a new stream at its limit": {want: healthy, events: func(l *timeline) {
 			l.trim(200, 800, 500)
+			observeNewStream(l)
+		}},
+		"followers that join a new stream late": {want: healthy, events: func(l *timeline) {
+			l.trim(200, 800, 500)
+			l.isSingle = true
+			observeNewStream(l)
+			l.isSingle = false
+		}},
+		"a block of a restored stream": {want: suspected, events: func(l *timeline) {
+			l.age = time.Hour
+			l.trim(200, 800, 200)
 			observeNewStream(l)
 		}},
 		"a block of a new bucket": {want: suspected, events: func(l *timeline) {
