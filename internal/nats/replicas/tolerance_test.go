@@ -43,7 +43,9 @@ func TestDifferencesAreExplainedSuspectedOrProven(t *testing.T) {
 		"hole among deletions":    {group: of(idle(1, 100, 99), hole), want: suspected},
 		"hole and count limit":    {group: of(idle(21, 100, 80), idle(1, 100, 80)), want: proven},
 		"gap before the others":   {group: of(late, idle(1, 100, 99)), want: suspected},
-		"accepted early gap":      {group: of(late, idle(1, 100, 99)), tolerance: Tolerance{Messages: 6, Gaps: true}, want: none},
+		"accepted early gap": {
+			group: of(late, idle(1, 100, 99)), tolerance: Tolerance{Messages: 6, Gaps: true}, want: none,
+		},
 		"hole in the replica that begins earlier": {
 			group:     of(idle(1, 1500, 1282), idle(300, 1500, 1201), idle(300, 1500, 1201)),
 			tolerance: Tolerance{Messages: 307},

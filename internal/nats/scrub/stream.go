@@ -166,7 +166,7 @@ func (s *scan) readConfirmed(ctx context.Context, id StreamID, number int) ([]re
 // maxWriteStall times Store.Settle is how long a busy disk may hold up a write.
 const maxWriteStall = 30
 
-// awaitWrite waits for the server to finish a record. The kernel can pause a write for long, but only between two pages.
+// awaitWrite waits for the server to finish a record. The kernel can pause a write for long, but only between pages.
 func (s *scan) awaitWrite(ctx context.Context, id StreamID, number int) {
 	sleep(ctx, s.Settle)
 	if numbers, _, _ := s.blocks(id); len(numbers) == 0 || number != slices.Max(numbers) {

@@ -32,7 +32,8 @@ func TestRulesCoverWhatEachServerAppliesForItself(t *testing.T) {
 		"worker":      {retention: "workqueue", edit: addConsumer, leavesGaps: true},
 		"interest":    {retention: "interest", edit: addConsumer, changes: true, leavesGaps: true},
 		"watcher": {
-			retention: "interest", edit: func(s *stream) { s.Ephemeral = []monitorapi.EphemeralConsumer{{Name: "x"}} }, changes: true, leavesGaps: true,
+			retention: "interest", changes: true, leavesGaps: true,
+			edit: func(s *stream) { s.Ephemeral = []monitorapi.EphemeralConsumer{{Name: "x"}} },
 		},
 		"filter": {
 			retention: "interest", edit: func(s *stream) { s.Consumers[0].Config.Filter = "x" }, changes: true, leavesGaps: true,

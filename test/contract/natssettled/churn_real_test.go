@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -49,10 +50,7 @@ func TestGroupsThatComeAndGoDoNotUnsettleACluster(t *testing.T) {
 	var created atomic.Int64
 	repeat := func(step func(name string)) {
 		clients.Go(func() {
-			for ctx.Err() == nil {
-				step(fmt.Sprint("n", created.Add(1)))
-				time.Sleep(10 * time.Millisecond)
-			}
+			wait.UntilWithContext(ctx, func(context.Context) { step(fmt.Sprint("n", created.Add(1))) }, 10*time.Millisecond)
 		})
 	}
 

@@ -52,7 +52,7 @@ func (a Alarm) String() string { return string(a.Kind) + ": " + a.Detail }
 // electing its leader or copying a replica. Neither blocks anything.
 const patience = 20 * time.Second
 
-// Brief objections are an alarm too once they are in more than one of objectionDivisor checks, out of minSamples or more.
+// Brief objections are an alarm once they are in more than one of objectionDivisor checks, out of minSamples or more.
 const (
 	objectionDivisor = 3
 	minSamples       = 20

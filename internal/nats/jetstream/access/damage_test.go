@@ -65,7 +65,7 @@ func TestToleranceCoversOnlyItsOwnStream(t *testing.T) {
 }
 
 func TestSuspicionDoesNotEndTheComparisonOfOtherStreams(t *testing.T) {
-	for isSettled, want := range map[metav1.ConditionStatus]bool{metav1.ConditionTrue: true, metav1.ConditionFalse: false} {
+	for _, isSettled := range []metav1.ConditionStatus{metav1.ConditionTrue, metav1.ConditionFalse} {
 		status := clusterv1beta1.NatsClusterStatus{
 			SuspectedStreams: make([]clusterv1beta1.DamagedStream, 1),
 			Conditions: []metav1.Condition{
@@ -74,7 +74,7 @@ func TestSuspicionDoesNotEndTheComparisonOfOtherStreams(t *testing.T) {
 			},
 		}
 
-		if got := comparesReplicas(status); got != want {
+		if got := comparesReplicas(status); got != (isSettled == metav1.ConditionTrue) {
 			t.Errorf("with Settled=%s: got %t", isSettled, got)
 		}
 	}

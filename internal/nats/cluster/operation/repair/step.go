@@ -175,9 +175,9 @@ func (a Actor) consumeRequest(ctx context.Context, snap observe.Snapshot) error 
 }
 
 // Refusal explains why a request starts no repair.
-const Refusal = "A repair needs damage that the status reports and the running servers still show, a kept replica that " +
-	"has loaded its Raft state, and no other repair in progress. A suspected stream, and any for which status.waits " +
-	"asks, also needs the choice of a replica."
+const Refusal = "A repair needs damage that the status reports and the running servers still show, a kept replica " +
+	"that has loaded its Raft state, and no other repair in progress. A suspected stream, and any for which " +
+	"status.waits asks, also needs the choice of a replica."
 
 // announce emits the event that answers a repair request.
 func (a Actor) announce(cluster *v1beta1.NatsCluster, requested string) {

@@ -62,8 +62,8 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 	entries := map[settled.Group]v1beta1.DamagedStream{}
 	for _, d := range replicas.Entries(snap.Cluster.Status) {
 		id := d.GroupReference
-		if g := snap.Settled.Replicas[id]; isAccepted(snap, d) {
-			tolerated.widen(id, toleranceFor(g))
+		if isAccepted(snap, d) {
+			tolerated.widen(id, toleranceFor(snap.Settled.Replicas[id]))
 			continue
 		}
 

@@ -85,7 +85,8 @@ func checkFullerLeads(cluster *v1beta1.NatsCluster, verdict settled.Verdict, ser
 		g := verdict.Replicas[d.GroupReference]
 		fuller := lists.Filter(d.Intact, func(name string) bool { return g.On(name).State == replicas.Current })
 		if len(fuller) > 0 && slices.Contains(d.Damaged, g.Leader) {
-			return repairplan.GateLeader.Closed("a new replica would copy " + g.Leader + ", which may lack messages of " + g.Title).
+			return repairplan.GateLeader.
+				Closedf("a new replica would copy %s, which may lack messages of %s", g.Leader, g.Title).
 				With(StepDown(d.GroupReference, fuller[0])).
 				With(SuspicionRemedies(cluster, d)...)
 		}

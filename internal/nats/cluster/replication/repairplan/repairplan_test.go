@@ -500,7 +500,8 @@ func TestRepairEndsWithItsDamageUntilTheFirstRestart(t *testing.T) {
 		"one remains":  {reported: r.Damage[1:], groups: 1},
 		"none remains": {ends: true},
 		"nothing to copy": {
-			reported: []v1beta1.DamagedStream{{GroupReference: orders, ID: "id", Reason: v1beta1.ReasonMessagesLost}}, ends: true,
+			reported: []v1beta1.DamagedStream{{GroupReference: orders, ID: "id", Reason: v1beta1.ReasonMessagesLost}},
+			ends:     true,
 		},
 		"restarting":   {change: func(j *v1beta1.RepairStatus) { j.PodUID = "pod" }, groups: 2},
 		"restarted":    {change: func(j *v1beta1.RepairStatus) { j.Restarts = 1 }, groups: 2},
