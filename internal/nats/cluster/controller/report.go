@@ -50,6 +50,7 @@ var kind = kitstatus.Kind[v1beta1.NatsClusterStatus]{
 }
 
 func (r *reconciliation) setRollout(result rollout.Result) {
+	r.rollout = result.Plan
 	r.report.Rollout = result.Plan
 	r.report.Restarts = result.Restarts
 	r.report.Unschedulable = result.Unschedulable

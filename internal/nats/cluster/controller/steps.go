@@ -66,6 +66,7 @@ type reconciliation struct {
 	monitored      observe.Snapshot      // reloadServers: like snap, but also if the system user is refused
 	changes        reload.Plan           // reloadServers
 	restarter      rollout.Actor         // prepareRollout
+	rollout        *rollout.Plan         // setRollout
 	recovery       *recovery.Plan        // recoverServers
 }
 
@@ -354,7 +355,7 @@ func (r *reconciliation) renewCertificates(ctx context.Context, end outcome.Outc
 func (r *reconciliation) restartForCredentials(ctx context.Context, end outcome.Outcome) {
 	blocker := step.First(end.Waits...)
 	areStepsBlocked := blocker.Blocks() && !step.IsFailure(blocker)
-	if !areStepsBlocked && !r.restarter.IsHeld(r.report.Rollout) {
+	if !areStepsBlocked && !r.restarter.IsHeld(r.rollout) {
 		return
 	}
 
