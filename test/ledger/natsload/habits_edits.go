@@ -175,7 +175,8 @@ var oneWayEdits = []edit[streamConfig]{
 		c.DenyPurge = true
 		c.AllowRollup = false
 	}},
-	{"sealed", func(c *streamConfig, _ chooser) { c.Sealed = true }},
+	// nats-server 2.15 seals a stream with schedules, but cannot load it after a restart.
+	{"sealed", func(c *streamConfig, _ chooser) { c.Sealed = c.Sealed || !c.AllowMsgSchedules }},
 }
 
 // consumerEdits apply to pull and push consumers.
