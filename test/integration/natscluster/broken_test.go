@@ -138,10 +138,8 @@ func TestScaledToZeroIsRestored(t *testing.T) {
 	l.startController(controllerOptions{})
 	l.Eventually(func() int32 { return *env.Get(l, "demo-2", &appsv1.StatefulSet{}).Spec.Replicas }).
 		Should(gomega.Equal(int32(1)))
+	l.Eventually(l.processes).Should(gomega.HaveLen(3)) // until then, the status can be that from before the stop
 	l.untilSteady("demo")
-	if got := l.processes(); len(got) != 3 {
-		t.Errorf("processes %v", got)
-	}
 }
 
 // An unlabelled StatefulSet gets its labels back. It is not treated as missing, which would bypass the gates.
