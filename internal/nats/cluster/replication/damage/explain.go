@@ -198,7 +198,10 @@ func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
 	if !before.at.IsZero() && (isNew || wasTrimmed) && !g.HasEqualReplies() {
 		published := float64(h.position.last - min(before.last, h.position.last))
 		share := raceTime.Seconds() / max(now.Sub(before.at), raceTime).Seconds()
-		unseen.Gaps = isNew && lists.All(g.Current(), canHaveGaps)
+		unseen.Gaps = isNew && lists.All(g.Current(), func(r replicas.Replica) bool {
+			// An earlier rule would have deleted messages on every replica.
+			return r.Rules.LeaveGaps || (r.Gaps.Max > 0 && r.Removed.Max+inFlight >= g.Spread())
+		})
 		isFreshRun := func(r replicas.Replica) bool { return r.Gaps.Max == 0 && r.Age <= age } // a restored one is older
 		if isNew && wasTrimmed && lists.All(g.Current(), isFreshRun) {
 			share = 1

@@ -393,6 +393,10 @@ func TestUnseenChangeExplainsOnlyAMomentOfTraffic(t *testing.T) {
 			l.poll(time.Second)
 			l.trim(1, 200, 1)
 		}},
+		"a hole beside one deletion": {want: suspected, events: func(l *timeline) {
+			l.leaveGaps(1, 30, 1)
+			observeNewStream(l)
+		}},
 		"a new bucket": {want: healthy, events: func(l *timeline) {
 			l.leaveGaps(100, 103, 100)
 			observeNewStream(l)
