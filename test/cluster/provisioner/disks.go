@@ -1,6 +1,7 @@
 package provisioner
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,9 @@ import (
 const (
 	// VolumesDir is the directory of a node's volumes, relative to its /var/lib.
 	VolumesDir = "holdfast-volumes"
+	// ParameterTopologyKey is the StorageClass parameter that names the Node label in the affinity of its volumes, as a
+	// CSI driver has one of its own. The default is the hostname label.
+	ParameterTopologyKey = "topologyKey"
 	// annotationNode records the node name, which may differ from the hostname label in the volume's affinity.
 	annotationNode = "holdfast.dev/node"
 )
@@ -95,6 +99,7 @@ func flush(path string) error {
 }
 
 func volume(o controller.ProvisionOptions, node *corev1.Node) *corev1.PersistentVolume {
+	key := cmp.Or(o.StorageClass.Parameters[ParameterTopologyKey], corev1.LabelHostname)
 	return &corev1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{Name: o.PVName, Annotations: map[string]string{annotationNode: node.Name}},
 		Spec: corev1.PersistentVolumeSpec{
@@ -109,7 +114,7 @@ func volume(o controller.ProvisionOptions, node *corev1.Node) *corev1.Persistent
 			},
 			NodeAffinity: &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{
 				NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{{
-					Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{node.Labels[corev1.LabelHostname]},
+					Key: key, Operator: corev1.NodeSelectorOpIn, Values: []string{node.Labels[key]},
 				}}}},
 			}},
 		},

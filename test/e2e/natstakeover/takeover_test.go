@@ -56,9 +56,12 @@ func TestNATSHelmTakeover(t *testing.T) {
 	tier.FullOnly(t)
 	t.Run("open", func(t *testing.T) {
 		r := start(t, "nats", "nats")
-		r.install(natschart.Open(t))
+		variant := natschart.Open(t)
+		variant.Flags = append(variant.Flags, "--set=config.jetstream.fileStore.pvc.storageClassName="+r.addDriverClass())
+		r.install(variant)
 		r.measure("rollback after two servers", r.rollBackAfterTwoServers)
 		r.takeOver()
+		r.expectAutomaticRecoveryApplies()
 		r.expectNothingLost()
 	})
 
@@ -82,7 +85,8 @@ func TestNATSHelmTakeover(t *testing.T) {
 
 func start(t *testing.T, name, cluster string) *release {
 	t.Helper()
-	r := &release{Test: shard.StartConcurrent(t, framework.NATS()), name: name, cluster: cluster}
+	system := framework.NATS().WithValues("automaticRecovery.enabled=true")
+	r := &release{Test: shard.StartConcurrent(t, system), name: name, cluster: cluster}
 	r.AllowPods(framework.Baseline) // the chart's Pods run as root
 
 	var err error
