@@ -115,8 +115,10 @@ type run struct {
 	// not recovered from that yet.
 	nodes, lost []string
 	// lostPVC is on the destroyed node, and lostAt is when that happened.
-	lostPVC   *corev1.PersistentVolumeClaim
-	lostAt    time.Time
+	lostPVC *corev1.PersistentVolumeClaim
+	lostAt  time.Time
+	// erased are the IDs of the containers that ran on a node when it was reinstalled.
+	erased    []string
 	flips     []flip
 	scannedAt time.Time
 	rescans   int

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
 	"github.com/holdfast-dev/holdfast/test/e2e/framework"
 )
 
@@ -186,6 +187,12 @@ func (r *run) reinstallNode(step Step) {
 	}
 
 	node := nodeOf(data)
+	pods, err := r.servers(r.Context())
+	r.Must(err)
+	for _, pod := range lists.Filter(pods, func(pod corev1.Pod) bool { return pod.Spec.NodeName == node }) {
+		r.erased = append(r.erased, r.containerID(pod))
+	}
+
 	start := func() error { return r.Cluster.StartNode(r.Context(), node) }
 	r.begin(&disturbance{Step: step, nodes: []string{node}, undo: start}, Fault, member+" on "+node)
 	r.Must(r.Cluster.EraseNode(r.Context(), node))
@@ -193,6 +200,17 @@ func (r *run) reinstallNode(step Step) {
 	r.lost = append(r.lost, member)
 	r.lostPVC = nil
 	r.flips = slices.DeleteFunc(r.flips, func(f flip) bool { return f.pvc == data.UID })
+}
+
+func (r *run) containerID(pod corev1.Pod) string {
+	isServer := func(status corev1.ContainerStatus) bool { return status.Name == r.container }
+	return lists.FirstOrZero(pod.Status.ContainerStatuses, isServer).ContainerID
+}
+
+// predatesReinstall reports whether the Pod's status is from before its node was reinstalled. It looks ready until the
+// kubelet has started again, and so does the cluster until the operator's next poll.
+func (r *run) predatesReinstall(pod corev1.Pod) bool {
+	return framework.PodReady(&pod) && slices.Contains(r.erased, r.containerID(pod))
 }
 
 // hasOtherMember reports whether the node has a volume of another member. The retained PVCs of a replaced Garage node

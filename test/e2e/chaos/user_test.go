@@ -101,6 +101,9 @@ func (r *run) problems(resources []resource) (problems []string) {
 		if slices.ContainsFunc(r.pvcsOf(&pod), func(uid types.UID) bool { return r.replaced[uid] != "" }) {
 			problems = append(problems, pod.Name+" is not replaced")
 		}
+		if r.predatesReinstall(pod) {
+			problems = append(problems, pod.Name+" has not started on its reinstalled node")
+		}
 	}
 	return problems
 }
