@@ -5,17 +5,14 @@ package unattended_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -122,24 +119,14 @@ func (s *site) untilNATS(what string, holds func(v1beta1.NatsClusterStatus) bool
 	return cluster.Status
 }
 
-// Dial implements nats.CustomDialer.
-func (s *site) Dial(network, address string) (net.Conn, error) {
-	return s.Cluster.Dial(s.Context(), network, address)
-}
-
 // addBucket creates a key-value bucket with the default of one replica.
 func (s *site) addBucket() {
 	s.Helper()
-	var pod corev1.Pod
-	s.Must(s.Client.Get(s.Context(), client.ObjectKey{Namespace: s.Namespace, Name: "demo-0-0"}, &pod))
-	connection, err := nats.Connect(pod.Status.PodIP, nats.SetCustomDialer(s), nats.Timeout(time.Minute))
-	s.Must(err)
-	defer connection.Close()
+	js := s.connect("demo-0")
+	defer js.Conn().Close()
 
 	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
-	js, err := jetstream.New(connection)
-	s.Must(err)
 	bucket, err := js.CreateKeyValue(ctx, jetstream.KeyValueConfig{Bucket: "settings"})
 	s.Must(err)
 	_, err = bucket.PutString(ctx, "a", "b")

@@ -7,12 +7,15 @@ package unattended_test
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -130,6 +133,29 @@ func (s *site) removeNode(name string) {
 	s.kubectl("delete", "node", name)
 }
 
+// Dial implements nats.CustomDialer.
+func (s *site) Dial(network, address string) (net.Conn, error) {
+	return s.Cluster.Dial(s.Context(), network, address)
+}
+
+// podOf returns the Pod of a NATS server.
+func (s *site) podOf(server string) *corev1.Pod {
+	s.Helper()
+	pod := &corev1.Pod{}
+	s.Must(s.Client.Get(s.Context(), client.ObjectKey{Namespace: s.Namespace, Name: server + "-0"}, pod))
+	return pod
+}
+
+// connect connects to a NATS server. The caller closes the connection.
+func (s *site) connect(server string) jetstream.JetStream {
+	s.Helper()
+	connection, err := nats.Connect(s.podOf(server).Status.PodIP, nats.SetCustomDialer(s), nats.Timeout(time.Minute))
+	s.Must(err)
+	js, err := jetstream.New(connection, jetstream.WithDefaultTimeout(time.Minute))
+	s.Must(err)
+	return js
+}
+
 // A report is the part of a status that both kinds share.
 type report struct {
 	waits    common.Waits
@@ -217,10 +243,19 @@ func (s *site) expectKept(pvcs []corev1.PersistentVolumeClaim) {
 // verifyLoad checks that both systems still accept writes, and have lost none.
 func (s *site) verifyLoad() {
 	s.Helper()
-	s.UntilWritesProgress(s.natsLoad)
-	s.garage.UntilWritesProgress(s.s3Load)
-	s.logf("NATS acknowledged %d writes", s.ExpectLoadIntact(s.natsLoad).Acknowledged)
+	s.verifyNATSLoad()
+	s.verifyS3Load()
+}
 
+func (s *site) verifyNATSLoad() {
+	s.Helper()
+	s.UntilWritesProgress(s.natsLoad)
+	s.logf("NATS acknowledged %d writes", s.ExpectLoadIntact(s.natsLoad).Acknowledged)
+}
+
+func (s *site) verifyS3Load() {
+	s.Helper()
+	s.garage.UntilWritesProgress(s.s3Load)
 	objects := s.garage.ExpectLoadIntact(s.s3Load)
 	s.garage.ExpectReadThrough(objects, 3)
 	s.logf("Garage acknowledged %d writes", objects.Acknowledged)

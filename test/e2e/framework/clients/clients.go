@@ -59,14 +59,14 @@ func (c *Clients) serviceHost(name string) string {
 	return name + "." + c.Namespace + ".svc.cluster.local"
 }
 
-// UseS3 writes the next object through the Service, and reads all of them.
-func (c *Clients) UseS3(ctx context.Context) error {
+// S3 returns a client of the Service, and the name of the key's bucket.
+func (c *Clients) S3(ctx context.Context) (api *s3.Client, bucket *string, err error) {
 	var secret corev1.Secret
 	if err := c.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: c.KeySecret}, &secret); err != nil {
-		return err
+		return nil, nil, err
 	}
 
-	api := s3.New(s3.Options{
+	api = s3.New(s3.Options{
 		Region: string(secret.Data["region"]), UsePathStyle: true, RetryMaxAttempts: 1,
 		BaseEndpoint: new("http://" + c.serviceHost(garageenv.Name) + ":3900"),
 		HTTPClient: awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
@@ -77,8 +77,16 @@ func (c *Clients) UseS3(ctx context.Context) error {
 		Credentials: credentials.NewStaticCredentialsProvider(
 			string(secret.Data["access-key-id"]), string(secret.Data["secret-access-key"]), ""),
 	})
+	return api, new(string(secret.Data["bucket"])), nil
+}
 
-	bucket := new(string(secret.Data["bucket"]))
+// UseS3 writes the next object through the Service, and reads all of them.
+func (c *Clients) UseS3(ctx context.Context) error {
+	api, bucket, err := c.S3(ctx)
+	if err != nil {
+		return err
+	}
+
 	key := func(i int) *string { return new(fmt.Sprint("object-", i)) }
 	content := func(i int) string { return strings.Repeat(*key(i), 1000) } // too large for the metadata
 

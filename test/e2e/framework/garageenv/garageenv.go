@@ -124,6 +124,24 @@ func (e Env) Blocks(ctx context.Context, namespace, node string) (int, error) {
 	return 0, fmt.Errorf("%s reported no block statistics", node)
 }
 
+// FailedBlocks returns the hashes of the blocks that a node has failed to fetch or to hand over.
+func (e Env) FailedBlocks(ctx context.Context, namespace, node string) ([]string, error) {
+	var reported struct {
+		Success map[string][]struct {
+			Hash string `json:"blockHash"`
+		} `json:"success"`
+	}
+	err := e.callAdmin(ctx, namespace, node, "ListBlockErrors", `{"node":"self","body":null}`, &reported)
+
+	var hashes []string
+	for _, blocks := range reported.Success {
+		for _, block := range blocks {
+			hashes = append(hashes, block.Hash)
+		}
+	}
+	return hashes, err
+}
+
 // ValidKeys returns the sorted IDs of the access keys that a node accepts. It needs Garage 2.5 or later.
 func (e Env) ValidKeys(ctx context.Context, namespace, node string) ([]string, error) {
 	var keys []struct {
