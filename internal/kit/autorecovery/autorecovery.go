@@ -29,8 +29,8 @@ const (
 	Operation = "Recovery"
 	// DefaultGracePeriod is longer than a reboot, and than a cloud provider takes to register a Node again.
 	DefaultGracePeriod = 15 * time.Minute
-	// SuccessorWait is how much longer a member is kept while no Node could run its successor. It is limited, because
-	// an autoscaler adds a Node only once the successor's Pod exists.
+	// SuccessorWait is how much longer a member whose Node is gone is kept while no Node could run its successor. It is
+	// limited, because an autoscaler adds a Node only once the successor's Pod exists.
 	SuccessorWait = time.Hour
 
 	// poll is the delay between reconciles while a member needs an action. Nodes are not watched.
@@ -80,6 +80,8 @@ type Member struct {
 	Down fact.Fact[bool]
 	// NoSuccessor is true if its Node is gone, and no other is known that could run a new member.
 	NoSuccessor bool
+	// NoSpareVolume is true if it needs a successor, for which no static volumes are known.
+	NoSpareVolume bool
 	// EmptyDisk, if set, is the action for the empty disk that the Pod with PodUID has found.
 	EmptyDisk common.RecoveryAction
 	PodUID    string

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 )
 
 // startOnEmptyDisk gives the member a Pod that has found its disk empty.
@@ -114,4 +115,46 @@ func TestReplacementWaitsForANodeThatCouldRunTheSuccessor(t *testing.T) {
 	c.Members[0].NoSuccessor = false
 
 	c.Expect(c.run(time.Minute)).To(gomega.Equal("Replace m0"))
+}
+
+func TestWaitNamesTheMissingVolumesOfASuccessor(t *testing.T) {
+	c := newCluster(t)
+	c.lose(0)
+	c.Members[0].NoSuccessor = true
+	c.Members[0].NoSpareVolume = true
+
+	c.Expect(c.run(DefaultGracePeriod + SuccessorWait/2)).To(gomega.BeEmpty())
+	c.Expect(wait.Describe(c.plan.Waits[0])).To(gomega.MatchRegexp("for PersistentVolumes.*Create an empty"))
+	c.Expect(c.run(SuccessorWait)).To(gomega.Equal("Replace m0"))
+}
+
+func TestEmptyDiskIsKeptUntilItsSuccessorHasVolumes(t *testing.T) {
+	for name, tc := range map[string]struct {
+		pvcDeleted bool
+		restart    string
+	}{
+		"empty disk":  {restart: "m0"},
+		"deleted PVC": {pvcDeleted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.startOnEmptyDisk(0, common.RecoveryReplace, "first")
+			c.Members[0].PVCDeleted = tc.pvcDeleted
+			c.Members[0].NoSpareVolume = true
+			c.Expect(c.run(DefaultGracePeriod)).To(gomega.BeEmpty())
+			c.Expect(c.gates()).To(gomega.Equal(GateGracePeriod.Name))
+			c.Expect(wait.Describe(c.plan.Waits[0])).To(gomega.ContainSubstring("on its own or a spare Node"))
+
+			c.Expect(c.run(time.Minute)).To(gomega.BeEmpty())
+			c.Expect(c.plan.Restart).To(gomega.Equal(tc.restart), "a late mount must not wait for a volume")
+
+			c.Members[0].PodUID = "second"
+			c.Expect(c.run(48 * time.Hour)).To(gomega.BeEmpty())
+			c.Expect(c.gates()).To(gomega.Equal(GateSpareVolume.Name))
+			c.Expect(c.plan.Restart).To(gomega.BeEmpty())
+
+			c.Members[0].NoSpareVolume = false
+			c.Expect(c.run(time.Minute)).To(gomega.Equal("Replace m0"))
+		})
+	}
 }

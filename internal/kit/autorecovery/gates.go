@@ -39,6 +39,9 @@ var (
 	GateOneLost = wait.Gate{Name: "OnlyOneMemberLost"}
 	// GateAttempts waits for the user, because three automatic actions in one day have not recovered a member for good.
 	GateAttempts = wait.Gate{Name: "RecoveryAttempts"}
+	// GateSpareVolume waits for the user to create the PersistentVolumes for the successor of a member with an empty
+	// disk. Automatic recovery then continues.
+	GateSpareVolume = wait.Gate{Name: "SpareVolumeAvailable"}
 )
 
 // A candidate is a member that needs an action.
@@ -80,7 +83,7 @@ func (c candidate) closedGates() []wait.Wait {
 		return nil
 	}
 
-	closed := wait.Check(c, checkMemberDown, checkOthers, checkAttempts)
+	closed := wait.Check(c, checkMemberDown, checkOthers, checkAttempts, checkSpareVolume)
 	return append(closed, wait.Closed(c.member.Blockers...)...)
 }
 
@@ -140,6 +143,34 @@ func checkAttempts(c candidate) wait.Wait {
 		fmt.Sprintf("automatic recovery of %s has stopped after %d attempts", c.member.Name, failures))
 }
 
+// checkSpareVolume has no time limit, unlike the wait for a Node: the member's Node exists, and a pending successor
+// makes nothing create a static volume. It closes only once the disk is known to be empty, so that the restart still
+// finds a disk that was mounted late.
+func checkSpareVolume(c candidate) wait.Wait {
+	wasRestarted := c.need.PodUID != "" && c.need.PodUID != c.member.PodUID
+	isConfirmed := c.need.EmptyDisk && !c.in.Now.Before(c.due()) && (c.member.PVCDeleted || wasRestarted)
+	if !isConfirmed || !c.member.NoSpareVolume {
+		return wait.Wait{}
+	}
+
+	closed := GateSpareVolume.
+		Closed(c.member.Name + " is not replaced, because no available PersistentVolumes are known for its successor").
+		With(c.createVolumes())
+	if c.member.PVCDeleted {
+		return closed
+	}
+	return closed.With(wait.Do("If its disk is intact, mount it and delete the Pod"))
+}
+
+// createVolumes returns the remedy for Member.NoSpareVolume.
+func (c candidate) createVolumes() wait.Remedy {
+	where := "its own or a spare Node"
+	if c.member.isNodeGone() {
+		where = "a Node that can run the successor"
+	}
+	return wait.Do("Create an empty PersistentVolume for each PVC of " + c.member.Name + " on " + where)
+}
+
 // due returns the earliest time of the action. A request that failed, or that a user cancelled, is repeated only after
 // another grace period.
 func (c candidate) due() time.Time {
@@ -168,11 +199,8 @@ func (c candidate) waits(closed []wait.Wait, covered bool) []wait.Wait {
 	switch {
 	case c.member.isNodeGone():
 		waits = append(waits, c.nodeGone(closed, covered))
-	case c.member.PVCDeleted && covered:
-		waits = append(waits, c.awaitDue(closed, "A PVC of "+c.member.Name+" was deleted", "recovers it from %s"))
 	case c.need.EmptyDisk && covered:
-		waits = append(waits, c.awaitDue(closed, c.member.Name+" has started on an empty disk",
-			"restarts its Pod at %s, and recovers it if the disk is still empty"))
+		waits = append(waits, c.emptyDisk(closed))
 	}
 	waits = append(waits, closed...)
 
@@ -188,10 +216,28 @@ func (c candidate) nodeGone(closed []wait.Wait, covered bool) wait.Wait {
 		return GateNodeGone.Closed(cause)
 	}
 
-	if c.member.NoSuccessor {
-		return c.awaitDue(closed, cause, "waits until %s at most for volumes and a Node that could run the successor")
+	switch {
+	case c.member.NoSpareVolume:
+		return c.awaitDue(closed, cause, "waits until %s at most for PersistentVolumes that the successor could use").
+			With(c.createVolumes())
+	case c.member.NoSuccessor:
+		return c.awaitDue(closed, cause, "waits until %s at most for a Node that could run the successor")
 	}
 	return c.awaitDue(closed, cause, "replaces the member from %s unless the Node returns")
+}
+
+func (c candidate) emptyDisk(closed []wait.Wait) wait.Wait {
+	cause := c.member.Name + " has started on an empty disk"
+	outlook := "restarts its Pod at %s, and recovers it if the disk is still empty"
+	if c.member.PVCDeleted {
+		cause = "A PVC of " + c.member.Name + " was deleted"
+		outlook = "recovers it from %s"
+	}
+
+	if c.member.NoSpareVolume {
+		return c.awaitDue(closed, cause, outlook+", once its successor has PersistentVolumes").With(c.createVolumes())
+	}
+	return c.awaitDue(closed, cause, outlook)
 }
 
 // awaitDue returns the wait for the time of the action. outlook is a format that says what happens at that time.

@@ -173,5 +173,8 @@ func TestPolicyNamesAStaticVolumeWithoutASpare(t *testing.T) {
 	l.Must(l.Client.Create(l.Context(), spare))
 	spare.Status.Phase = corev1.VolumeAvailable
 	l.Must(l.Client.Status().Update(l.Context(), spare))
+
+	// A healthy cluster reads the volumes again only after ten minutes, or when a PVC changes.
+	l.Patch(l.pvc("demo-1"), `{"metadata":{"annotations":{"example.com/changed":"true"}}}`)
 	l.Eventually(obstacles).Should(gomega.BeEmpty())
 }

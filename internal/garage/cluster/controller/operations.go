@@ -43,8 +43,8 @@ func (r *reconciliation) recordGrownVolumes(ctx context.Context) outcome.Outcome
 }
 
 func (r *reconciliation) recoverLostNodes(ctx context.Context) outcome.Outcome {
-	plan, out := lostnode.Run(
-		ctx, r.env, r.snap, r.layoutPlan, r.inputs().Layout, &r.memory.Rebuild, journal(r.out, r.out.setRecovery))
+	plan, out := lostnode.Run(ctx, r.env, r.snap, r.layoutPlan, r.inputs().Layout,
+		&r.memory.Rebuild, &r.memory.spares, journal(r.out, r.out.setRecovery))
 	r.out.report.Recovery = plan
 	return out
 }

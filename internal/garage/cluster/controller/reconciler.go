@@ -36,6 +36,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/apply"
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/events"
+	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/metrics"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/owner"
@@ -218,6 +219,7 @@ type clusterMemory struct {
 	replicas  monitor.Memory
 	audit     serving.Audit
 	snapshots housekeeping.Snapshots
+	spares    localvolume.Spares
 	// background has the wait for the routine work of the replication monitor, published or not.
 	background common.Waits
 	// unfinished is when the first reconcile after the last complete one began, or zero.

@@ -5,6 +5,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
@@ -88,13 +89,10 @@ func (r *reconciliation) prepareRollout(ctx context.Context) outcome.Outcome {
 
 // recoverServers reports the servers whose Node is gone, and makes the requests of automatic recovery.
 func (r *reconciliation) recoverServers(ctx context.Context) outcome.Outcome {
-	recoverer := recovery.Actor{
-		Env:          r.env,
-		Permitted:    r.AutomaticRecovery,
-		Start:        r.RecoveryStart,
-		NoSystemUser: r.rendered.NoSystemUser,
-		Reread:       r.reread,
-	}
+	recoverer := r.recoverer()
+	recoverer.NoSystemUser = r.rendered.NoSystemUser
+	recoverer.Reread = r.reread
+
 	plan, out := recoverer.Run(ctx, r.snap)
 	r.recovery = plan
 	r.report.Recovery = plan
@@ -104,8 +102,16 @@ func (r *reconciliation) recoverServers(ctx context.Context) outcome.Outcome {
 // reportLostServers stands in for recoverServers if the steps have stopped before it. It requests nothing.
 func (r *reconciliation) reportLostServers(ctx context.Context) {
 	if r.recovery == nil && ctx.Err() == nil {
-		reporter := recovery.Actor{Env: r.env, Permitted: r.AutomaticRecovery, Start: r.RecoveryStart, Stopped: true}
+		reporter := r.recoverer()
+		reporter.Stopped = true
 		r.report.Recovery, _ = reporter.Run(ctx, r.snap)
+	}
+}
+
+func (r *reconciliation) recoverer() recovery.Actor {
+	spares, _ := r.spares.LoadOrStore(client.ObjectKeyFromObject(r.cluster), &localvolume.Spares{})
+	return recovery.Actor{
+		Env: r.env, Permitted: r.AutomaticRecovery, Start: r.RecoveryStart, Spares: spares.(*localvolume.Spares),
 	}
 }
 

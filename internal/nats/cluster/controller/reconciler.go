@@ -70,8 +70,8 @@ type Reconciler struct {
 	RecoveryStart *autorecovery.Start
 
 	// debouncers maps each cluster's key to its *pdb.Debouncer, trackers to its *damage.Tracker, scans to its
-	// *verify.Memory, and copies to its *catchup.Memory.
-	debouncers, trackers, scans, copies sync.Map
+	// *verify.Memory, copies to its *catchup.Memory, and spares to its *localvolume.Spares.
+	debouncers, trackers, scans, copies, spares sync.Map
 
 	outages apply.Outages
 }

@@ -76,6 +76,7 @@ func (r *Reconciler) forget(_ context.Context, request reconcile.Request) (recon
 	r.trackers.Delete(request.NamespacedName)
 	r.scans.Delete(request.NamespacedName)
 	r.copies.Delete(request.NamespacedName)
+	r.spares.Delete(request.NamespacedName)
 	if r.Disconnect != nil {
 		r.Disconnect(observe.ConnectionPrefix(request.NamespacedName))
 	}

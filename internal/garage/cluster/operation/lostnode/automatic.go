@@ -188,6 +188,7 @@ func (d *decision) describeMember(node observe.Node) autorecovery.Member {
 	}
 	if d.isNodeGone(node) {
 		member.NoSuccessor = slices.Contains(d.Unplaceable, node.Name())
+		member.NoSpareVolume = d.lacksSpareVolume(node)
 		member.Blockers = d.checkAutomatic(node)
 		member.Remedy = d.replaceRemedy(node, ifNodeStaysAway)
 		return member
@@ -196,6 +197,7 @@ func (d *decision) describeMember(node observe.Node) autorecovery.Member {
 	member.EmptyDisk = d.actionForEmptyDisk(node)
 	switch member.EmptyDisk {
 	case common.RecoveryReplace:
+		member.NoSpareVolume = d.lacksSpareVolume(node)
 		member.Remedy = d.replaceRemedy(node, ifMetadataIsLost)
 	case common.RecoveryRefill:
 		member.Remedy = d.refillRemedy(node)
@@ -285,8 +287,8 @@ func isRequestedAutomatically(node observe.Node) bool { return isRequestedAs(nod
 
 // mayAcceptAutomatically reports whether the conditions of an automatic request still hold.
 func (d *decision) mayAcceptAutomatically(node observe.Node) bool {
-	lacksDisk := d.isNodeGone(node) || d.actionForEmptyDisk(node) == common.RecoveryReplace
-	isStillLost := lacksDisk && !isRefused(node) && d.whyNotProvedDown(node) == ""
+	isEmptyWithSpare := d.actionForEmptyDisk(node) == common.RecoveryReplace && !d.lacksSpareVolume(node)
+	isStillLost := (d.isNodeGone(node) || isEmptyWithSpare) && !isRefused(node) && d.whyNotProvedDown(node) == ""
 	return d.isAutomatic() && isStillLost && len(d.checkAutomatic(node)) == 0
 }
 

@@ -36,6 +36,7 @@ var (
 	dataErased  = all(intact, crashed(missingMarker), generated, inPod("first"))
 	mountedOnce = func(in *Input) { in.Cluster.Spec.Storage.DiskScan = v1beta2.DiskScanSidecar }
 	graceEnded  = all(enabled, after(autorecovery.DefaultGracePeriod))
+	noSpare     = func(in *Input) { in.WithoutSpareVolume = []string{"g-storage-2"} }
 	stillEmpty  = all(graceEnded, inPod("second"), after(time.Second))
 )
 
@@ -53,6 +54,15 @@ func TestEmptyDiskIsRecoveredOnlyIfThatNeedsNoChoice(t *testing.T) {
 		"two are empty":      {change: all(reinstalled, reportsID("n1", 8), stillEmpty), want: nothing + "disk too.*"},
 		"found in a refill":  {change: all(reinstalled, lostData, stillEmpty), want: `\[Request\] .*`},
 		"another node's key": {change: all(reinstalled, reportsID("g-storage-2", 1), stillEmpty), want: nothing},
+
+		"no spare, due":  {change: all(reinstalled, noSpare, graceEnded), want: `\[Restart\] .*`},
+		"no spare, data": {change: all(dataErased, noSpare, stillEmpty), want: `\[RequestRefill\] .*`},
+		"no spare, again": {
+			change: all(reinstalled, noSpare, stillEmpty, after(2*autorecovery.SuccessorWait)),
+			want:   `\[\] \[\] MetadataVolumeLost: .*Create an empty PersistentVolume.*replace g-storage-2 --lost.*`,
+		},
+		"no spare, Node gone": {change: all(vanished, noSpare, enabled), want: nothing + "Create an empty Persistent.*"},
+		"no spare, requested": {change: all(reinstalled, enabled, requested(automatic), noSpare), want: `\[Withdraw\] .*`},
 
 		"requested": {change: all(reinstalled, enabled, requested(automatic)), want: `\[Accept\] \[\]`},
 		"requested, then mounted": {
@@ -99,6 +109,7 @@ func TestDeletedPVCIsRecoveredOnceTheNodeHasStopped(t *testing.T) {
 		"policy is off":  {change: metadata, want: nothing + "replace g-storage-2 --lost.*"},
 		"still responds": {change: all(deleting("metadata"), graceEnded), want: nothing + "was deleted.*"},
 		"may be running": {change: all(down, deleting("metadata"), located, unreachable, graceEnded), want: nothing},
+		"no spare":       {change: all(metadata, noSpare, graceEnded), want: nothing + "Create an empty Persistent.*"},
 		"late metadata":  {change: all(lateMount, graceEnded), want: `\[Restart\] .*`},
 	}
 	for name, obstacle := range obstacles() {

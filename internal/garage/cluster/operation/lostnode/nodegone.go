@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/garage/cluster/render"
@@ -120,19 +121,25 @@ func findUnplaceable(ctx context.Context, live client.Reader, in Input) []string
 		}
 
 		successor := scheduling.Successor{Namespace: in.Cluster.Namespace, Predecessor: node.Pod, Template: template}
-		return d.isNodeGone(node) && (slices.Contains(in.WithoutSpareVolume, node.Name()) || !successor.HasNode(ctx, live))
+		return d.isNodeGone(node) && (d.lacksSpareVolume(node) || !successor.HasNode(ctx, live))
 	})
 }
 
 // findWithoutSpareVolume returns Input.WithoutSpareVolume. It sends requests only about static volumes.
-func findWithoutSpareVolume(ctx context.Context, live client.Reader, in Input) []string {
+func findWithoutSpareVolume(ctx context.Context, live client.Reader, spares *localvolume.Spares, in Input) []string {
 	d := decision{Input: in}
 	if !d.isAutomatic() {
 		return nil
 	}
 
-	spares := localvolume.NewSpares(live)
-	return in.WithoutLost().WithoutGateways().Nodes.NamesWhere(func(node observe.Node) bool {
-		return spares.AreMissing(ctx, node.ManagedPVCs()...)
+	members := lists.Map(in.WithoutLost().WithoutGateways().Nodes, func(node observe.Node) localvolume.Member {
+		member := localvolume.Member{Name: node.Name(), PVCs: node.ManagedPVCs(), NodeGone: d.isNodeGone(node)}
+		member.EmptyDisk = !member.NodeGone && mayStoreData(node) && d.actionForEmptyDisk(node) == common.RecoveryReplace
+		return member
 	})
+	return spares.MissingFor(ctx, live, members, in.Now)
+}
+
+func (d *decision) lacksSpareVolume(node observe.Node) bool {
+	return slices.Contains(d.WithoutSpareVolume, node.Name())
 }

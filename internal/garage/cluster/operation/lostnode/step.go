@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/autorecovery"
 	"github.com/holdfast-dev/holdfast/internal/kit/consent"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/localvolume"
 	"github.com/holdfast-dev/holdfast/internal/kit/outcome"
 	"github.com/holdfast-dev/holdfast/internal/kit/transaction"
 )
@@ -32,14 +33,14 @@ const eventReason = "StorageRecovery"
 // Run advances every recovery. It takes at most one irreversible action.
 func Run(
 	ctx context.Context, env step.Env, snap observe.Snapshot, layoutPlan layout.Plan, build layout.Builder,
-	progress *verify.Progress, journal step.Journal[Plan],
+	progress *verify.Progress, spares *localvolume.Spares, journal step.Journal[Plan],
 ) (*Plan, outcome.Outcome) {
 	if err := prepare(ctx, env, snap); err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
 
 	snap = metadatarepair.WithUnschedulable(ctx, env.Live, snap)
-	in, err := buildInput(ctx, env, snap, layoutPlan)
+	in, err := buildInput(ctx, env, snap, layoutPlan, spares)
 	if err != nil {
 		return nil, step.Fail(snap.Cluster, err)
 	}
@@ -81,7 +82,9 @@ func Run(
 }
 
 // buildInput reads where the volumes of the nodes that are down are, and retains those that a replacement releases.
-func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot, layoutPlan layout.Plan) (Input, error) {
+func buildInput(
+	ctx context.Context, env step.Env, snap observe.Snapshot, layoutPlan layout.Plan, spares *localvolume.Spares,
+) (Input, error) {
 	retention, err := retainVolumes(ctx, env, snap)
 	if err != nil {
 		return Input{}, err
@@ -97,7 +100,7 @@ func buildInput(ctx context.Context, env step.Env, snap observe.Snapshot, layout
 		Started:         env.RecoveryStart.Time(env.Clock.Now()),
 		Now:             env.Clock.Now(),
 	}
-	in.WithoutSpareVolume = findWithoutSpareVolume(ctx, env.Live, in)
+	in.WithoutSpareVolume = findWithoutSpareVolume(ctx, env.Live, spares, in)
 	in.Unplaceable = findUnplaceable(ctx, env.Live, in)
 	return in, nil
 }
@@ -195,7 +198,7 @@ func confirmAndAct(
 		Name:   "recovery action " + string(action.Kind),
 		Action: action,
 		Reread: step.Reread(env, snap, func(ctx context.Context, live observe.Snapshot) (Input, error) {
-			return buildInput(ctx, env, live, layout.Decide(build(ctx, live)))
+			return buildInput(ctx, env, live, layout.Decide(build(ctx, live)), &localvolume.Spares{})
 		}),
 		Decide: func(live step.Live[Input]) []Action { return Decide(live.Input).Actions },
 		Act: func(ctx context.Context, live step.Live[Input]) error {

@@ -104,7 +104,8 @@ func (in Input) member(name string, now metav1.Time) autorecovery.Member {
 	}
 
 	if in.isGone(name) {
-		member.NoSuccessor = slices.Contains(in.Unplaceable, name) || slices.Contains(in.WithoutSpareVolume, name)
+		member.NoSpareVolume = slices.Contains(in.WithoutSpareVolume, name)
+		member.NoSuccessor = member.NoSpareVolume || slices.Contains(in.Unplaceable, name)
 		member.Blockers = in.checkReplacement(server, now)
 		member.Remedy = removal.LostRemedy(in.Cluster, server, "If the Node is powered off for good")
 	} else if damage := in.repairableDamage(name); damage != "" {

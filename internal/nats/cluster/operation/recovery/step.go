@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/common"
@@ -33,6 +34,8 @@ type Actor struct {
 	NoSystemUser       string
 	// Start provides Input.Started.
 	Start *autorecovery.Start
+	// Spares provides Input.WithoutSpareVolume. It must last from one reconcile to the next.
+	Spares *localvolume.Spares
 	// Reread takes a snapshot from the API server. It is not called if Stopped is true.
 	Reread observe.Rereader
 }
@@ -79,8 +82,8 @@ func (a Actor) observeLive(ctx context.Context) (Input, error) {
 	return a.observe(ctx, fresh), nil
 }
 
-// observe completes the snapshot. While every server is up and no damage is reported, it sends requests only about
-// static volumes.
+// observe completes the snapshot. While every server is up and no damage is reported, it sends only rare requests
+// about static volumes.
 func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
 	in := Input{
 		Input:     removal.NewInput(snap, a.NoSystemUser),
@@ -103,9 +106,7 @@ func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
 	}
 
 	if snap.Cluster.Spec.AutomaticRecovery.Enabled && a.Permitted {
-		spares := localvolume.NewSpares(a.Live)
-		lacksSpare := func(server observe.Server) bool { return server.PVC != nil && spares.AreMissing(ctx, *server.PVC) }
-		in.WithoutSpareVolume = lists.Filter(servers, lacksSpare).Names()
+		in.WithoutSpareVolume = a.Spares.MissingFor(ctx, a.Live, in.volumeHolders(), a.Clock.Now())
 	}
 
 	hasNeed := func(server string) bool { return in.isGone(server) || in.repairableDamage(server) != "" }
@@ -126,6 +127,17 @@ func (a Actor) observe(ctx context.Context, snap observe.Snapshot) Input {
 	}
 	in.Input = in.WithPlacement(ctx, a.NATS)
 	return in
+}
+
+// volumeHolders returns the servers that have a PVC.
+func (in Input) volumeHolders() (members []localvolume.Member) {
+	for _, server := range in.Servers.Existing() {
+		if server.PVC != nil {
+			pvcs := []corev1.PersistentVolumeClaim{*server.PVC}
+			members = append(members, localvolume.Member{Name: server.Name, PVCs: pvcs, NodeGone: in.isGone(server.Name)})
+		}
+	}
+	return members
 }
 
 // confirmLag returns Input.Lagging. It checks the responding servers alone, because only repeated polls tell a replica
