@@ -3,6 +3,7 @@
 package metrics
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"sync"
@@ -114,7 +115,7 @@ func (r *Recorder) Progress(kind string, key types.NamespacedName, remaining int
 	})
 }
 
-// Verification replaces the verification results of an object's members. A member without a result has no series.
+// Verification replaces the verification results of an object's members. A member without one is Pending.
 func (r *Recorder) Verification(kind string, key types.NamespacedName, status common.VerificationStatus) {
 	r.change(kind, key, func(s *state) { s.verifications = status.DeepCopy().Members })
 }
@@ -196,8 +197,8 @@ func (r *Recorder) Collect(found chan<- prometheus.Metric) {
 		}
 
 		for _, member := range s.verifications {
+			gauge(r.verificationResult, 1, member.Name, cmp.Or(string(member.Result), "Pending"))
 			if member.VerifiedAt != nil {
-				gauge(r.verificationResult, 1, member.Name, string(member.Result))
 				gauge(r.verifiedAt, float64(member.VerifiedAt.Unix()), member.Name)
 			}
 		}

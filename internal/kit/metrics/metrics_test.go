@@ -123,13 +123,14 @@ func TestProgress(t *testing.T) {
 	expectSeries(t, registry)
 }
 
-func TestVerificationExportsOnlyMembersWithAResult(t *testing.T) {
+func TestMemberWithoutAVerificationIsPending(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	metrics.New(registry, "x").Verification("K", a, common.VerificationStatus{Members: []common.MemberVerification{
 		{Name: "m", Result: common.Damaged, VerifiedAt: new(metav1.Unix(7, 0))}, {Name: "new"},
 	}})
 	expectSeries(t, registry,
 		`x_verification_result{kind="K",member="m",name="a",namespace="one",result="Damaged"} 1`,
+		`x_verification_result{kind="K",member="new",name="a",namespace="one",result="Pending"} 1`,
 		`x_verification_timestamp_seconds{kind="K",member="m",name="a",namespace="one"} 7`)
 }
 

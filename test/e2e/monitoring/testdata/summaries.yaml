@@ -103,6 +103,15 @@ tests:
         values: 1+0x2
       - series: garage_operator_verification_result{namespace="n", name="damaged", member="1", result="Damaged"}
         values: 1+0x2
+      - series: garage_operator_verification_result{namespace="n", name="damaged", member="2", result="Pending"}
+        values: 1+0x2
+      - series: garage_operator_verification_result{namespace="n", name="grown", member="0", result="Verified"}
+        values: 1+0x2
+      - series: garage_operator_verification_result{namespace="n", name="grown", member="1", result="Pending"}
+        values: 1+0x2
+      - series: garage_operator_condition{namespace="n", name="grown", kind="GarageCluster", type="Ready",
+          status="True"}
+        values: 1 1 1
       - series: garage_operator_verification_timestamp_seconds{namespace="n", name="ok", member="0"}
         values: 20+0x2
       - series: garage_operator_verification_timestamp_seconds{namespace="n", name="ok", member="1"}
@@ -112,6 +121,7 @@ tests:
         eval_time: 2m
         exp_samples:
           - {labels: 'garage:verification_result{namespace="n", name="new"}', value: 0}
+          - {labels: 'garage:verification_result{namespace="n", name="grown"}', value: 0}
           - {labels: 'garage:verification_result{namespace="n", name="ok"}', value: 1}
           - {labels: 'garage:verification_result{namespace="n", name="partly"}', value: 2}
           - {labels: 'garage:verification_result{namespace="n", name="damaged"}', value: 3}
@@ -137,6 +147,15 @@ tests:
         values: 1+0x2
       - series: nats_operator_verification_result{namespace="n", name="damaged", member="1", result="Damaged"}
         values: 1+0x2
+      - series: nats_operator_verification_result{namespace="n", name="damaged", member="2", result="Pending"}
+        values: 1+0x2
+      - series: nats_operator_verification_result{namespace="n", name="grown", member="0", result="Verified"}
+        values: 1+0x2
+      - series: nats_operator_verification_result{namespace="n", name="grown", member="1", result="Pending"}
+        values: 1+0x2
+      - series: nats_operator_condition{namespace="n", name="grown", kind="NatsCluster", type="Ready",
+          status="True"}
+        values: 1 1 1
       - series: nats_operator_verification_timestamp_seconds{namespace="n", name="ok", member="0"}
         values: 20+0x2
       - series: nats_operator_verification_timestamp_seconds{namespace="n", name="ok", member="1"}
@@ -146,6 +165,7 @@ tests:
         eval_time: 2m
         exp_samples:
           - {labels: 'nats:verification_result{namespace="n", name="new"}', value: 0}
+          - {labels: 'nats:verification_result{namespace="n", name="grown"}', value: 0}
           - {labels: 'nats:verification_result{namespace="n", name="ok"}', value: 1}
           - {labels: 'nats:verification_result{namespace="n", name="partly"}', value: 2}
           - {labels: 'nats:verification_result{namespace="n", name="damaged"}', value: 3}
