@@ -97,21 +97,36 @@ func MaxAge(interval time.Duration) time.Duration { return interval + interval/2
 // OverdueAt returns when the first member exceeds MaxAge, apart from the exempt members, or zero if none can.
 //
 // A large disk delays the others, so a running verification excuses its member and those that come after it. It does
-// not excuse a member that it has passed over, or one whose last attempt failed.
+// not excuse a member that it has passed over, or one that has failed repeatedly. After a first failure, a member is
+// not overdue before its retry is due.
 func OverdueAt(s Status, interval time.Duration, exempt ...string) time.Time {
-	var since []time.Time
+	var deadlines []time.Time
 	for _, m := range s.Members {
-		read := lastRead(m, interval)
-		isQueued := s.Current != nil && !read.Before(lastRead(Of(s, s.Current.Member), interval))
-		if !slices.Contains(exempt, m.Name) && (!isQueued || hasFailed(m, interval)) {
-			since = append(since, read)
+		isQueued := s.Current != nil && !queuedAt(m, interval).Before(queuedAt(Of(s, s.Current.Member), interval))
+		failsRepeatedly := hasFailed(m, interval) && !hasFailedOnce(m, interval)
+		if slices.Contains(exempt, m.Name) || (isQueued && !failsRepeatedly) {
+			continue
 		}
+
+		deadline := lastRead(m, interval).Add(MaxAge(interval))
+		if hasFailedOnce(m, interval) && m.RetryAt.After(deadline) {
+			deadline = m.RetryAt.Time
+		}
+		deadlines = append(deadlines, deadline)
 	}
 
-	if interval == 0 || len(since) == 0 {
+	if interval == 0 || len(deadlines) == 0 {
 		return time.Time{}
 	}
-	return slices.MinFunc(since, time.Time.Compare).Add(MaxAge(interval))
+	return slices.MinFunc(deadlines, time.Time.Compare)
+}
+
+// queuedAt returns the time by which the schedule orders the member.
+func queuedAt(m common.MemberVerification, interval time.Duration) time.Time {
+	if hasFailed(m, interval) {
+		return m.RetryAt.Time
+	}
+	return lastRead(m, interval).Add(interval)
 }
 
 // lastRead returns the end of the member's last verification, or its creation if that one failed or there is none.
@@ -126,6 +141,10 @@ func lastRead(m common.MemberVerification, interval time.Duration) time.Time {
 // busy stream, waits for a whole interval.
 func hasFailed(m common.MemberVerification, interval time.Duration) bool {
 	return m.RetryAt != nil && m.VerifiedAt != nil && m.RetryAt.Sub(m.VerifiedAt.Time) < interval
+}
+
+func hasFailedOnce(m common.MemberVerification, interval time.Duration) bool {
+	return hasFailed(m, interval) && m.RetryAt.Sub(m.VerifiedAt.Time) < minRetryDelay
 }
 
 // Pending returns the members for which the request has no result yet.

@@ -20,10 +20,12 @@ import (
 )
 
 const (
-	// An inconclusive verification is retried after retryFactor times its duration, and at least minRetryDelay, so that
-	// a lasting failure does not keep a disk busy.
-	minRetryDelay = time.Hour
-	retryFactor   = 4
+	// An inconclusive verification is retried after firstRetryDelay. Each further one is retried after retryFactor times
+	// its duration, and at least minRetryDelay, so that a lasting failure does not keep a disk busy. The delay in the
+	// status therefore tells a first failure from a repeated one.
+	firstRetryDelay = time.Hour
+	minRetryDelay   = 2 * firstRetryDelay
+	retryFactor     = 4
 
 	percentStep = 10
 	// These are the limits of the CRD.
@@ -151,11 +153,16 @@ func Finish(s Status, result common.VerificationResult, message string, now time
 		return s
 	}
 
+	retryDelay := firstRetryDelay
+	if record.RetryAt != nil {
+		retryDelay = max(minRetryDelay, retryFactor*now.Sub(current.StartedAt.Time))
+	}
+
 	record.StartedAt = &current.StartedAt
 	record.VerifiedAt = stamp(now)
 	record.RetryAt = nil
 	if result == common.Unverified {
-		record.RetryAt = stamp(now.Add(max(minRetryDelay, retryFactor*now.Sub(current.StartedAt.Time))))
+		record.RetryAt = stamp(now.Add(retryDelay))
 	}
 	if result != common.Unverified || record.Result != common.Damaged {
 		record.Result = result

@@ -100,6 +100,12 @@ func TestNext(t *testing.T) {
 		},
 		"slow failure": {
 			cluster: newCluster().start("a").pass(time.Hour).finish(common.Unverified).pass(time.Hour),
+			member:  "a",
+			reason:  Scheduled,
+		},
+		"repeated failure": {cluster: newCluster().fail("a").fail("a").pass(time.Hour), reason: 0},
+		"repeated slow failure": {
+			cluster: newCluster().fail("a").start("a").pass(time.Hour).finish(common.Unverified).pass(3 * time.Hour),
 			reason:  0,
 		},
 	} {
@@ -207,9 +213,24 @@ func TestOverdueAt(t *testing.T) {
 		"one member left behind": {cluster: newCluster().pass(day).verify("a"), want: firstDeadline},
 		"all verified":           {cluster: newCluster().pass(day).verify("a").verify("b"), want: secondDeadline},
 		"failed attempt":         {cluster: newCluster().pass(day).verify("a").fail("b"), want: firstDeadline},
-		"retry is running":       {cluster: newCluster().pass(day).verify("a").fail("b").start("b"), want: firstDeadline},
+		"retry is running":       {cluster: newCluster().pass(day).verify("a").fail("b").start("b")},
 		"passed over":            {cluster: newCluster().pass(day).verify("a").pass(day).start("a"), want: firstDeadline},
 		"inconclusive result":    {cluster: inconclusive, want: secondDeadline},
+		"slow failure": {
+			cluster: newCluster().pass(day).verify("a").start("b").pass(day).finish(common.Unverified),
+			want:    created.Add(2*day + time.Minute + firstRetryDelay),
+		},
+		"retry waits for its turn": {cluster: newCluster().pass(day).fail("a").start("b").pass(day)},
+		"retry is passed over": {
+			cluster: newCluster().pass(day).verify("a").fail("b").pass(day).start("a"),
+			want:    firstDeadline,
+		},
+		"repeated failure": {cluster: newCluster().pass(2 * day).verify("a").fail("b").fail("b"), want: firstDeadline},
+		"second retry is running": {
+			cluster: newCluster().pass(day).verify("a").fail("b").fail("b").start("b"),
+			want:    firstDeadline,
+		},
+		"failure after a recovery": {cluster: newCluster().pass(day).fail("b").verify("b").verify("a").fail("b").start("b")},
 		"exempt member": {
 			cluster: newCluster().pass(day).verify("a"),
 			exempt:  []string{"b"},

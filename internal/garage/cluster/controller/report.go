@@ -301,7 +301,8 @@ func (r *reporter) recordMetrics() {
 	r.recorder.Waits(kind, key, r.report.Cluster.Status.Waits)
 	r.recorder.Verification(kind, key, r.report.Cluster.Status.Verification)
 	nodes := ptr.Deref(r.report.Nodes, nil)
-	r.recorder.VerificationOverdue(kind, key, monitor.VerificationOverdueAt(r.report.Cluster, nodes))
+	advancing := ptr.Deref(r.report.Replication, monitor.Result{}).Advancing
+	r.recorder.VerificationOverdue(kind, key, monitor.VerificationOverdueAt(r.report.Cluster, nodes, advancing))
 	r.recorder.Recovery(kind, key, r.report.Cluster.Status.AutomaticRecovery)
 	work := r.report.Cluster.Status.Progress
 	r.recorder.Progress(kind, key, work.RemainingBlocks, work.EstimatedEnd)

@@ -127,6 +127,7 @@ func (m *Memory) Restore(
 
 	result := m.result(snap, pending)
 	result.Verifying = verifying
+	result.Advancing = m.isAdvancing(obstacle)
 	switch {
 	case len(result.Waits) > 0: // a failure has its own wait
 	case !obstacle.Blocks():

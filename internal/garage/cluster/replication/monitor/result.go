@@ -46,6 +46,8 @@ type Result struct {
 	Verification common.VerificationStatus
 	// Verifying is true while a verification runs or is about to start.
 	Verifying bool
+	// Advancing is true while a verification runs and is not paused.
+	Advancing bool
 	// Nodes and Scrubs are keyed by GarageNode name.
 	Nodes  map[string]v1beta1.NodeReplication
 	Scrubs map[string]v1beta1.NodeScrub

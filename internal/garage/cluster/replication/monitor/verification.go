@@ -76,6 +76,11 @@ func (m *Memory) verifyNodes(ctx context.Context, env step.Env, snap observe.Sna
 	return true
 }
 
+// isAdvancing reports whether a verification is running, and nothing pauses it.
+func (m *Memory) isAdvancing(obstacle wait.Wait) bool {
+	return m.run != nil && !obstacle.Blocks() && m.hasSyncedTables()
+}
+
 // hasSyncedTables reports whether the members have exchanged their rows since the last outage or layout change.
 func (m *Memory) hasSyncedTables() bool {
 	tables, _ := m.progress.Copied()
@@ -116,14 +121,19 @@ func verificationInterval(cluster *v1beta2.GarageCluster) time.Duration {
 }
 
 // VerificationOverdueAt returns when the verification is overdue, or zero if it cannot be. A suspended cluster or node
-// is exempt.
-func VerificationOverdueAt(cluster *v1beta2.GarageCluster, nodes observe.Nodes) time.Time {
+// is exempt. advancing is Result.Advancing, because a paused verification excuses no node.
+func VerificationOverdueAt(cluster *v1beta2.GarageCluster, nodes observe.Nodes, advancing bool) time.Time {
 	if isSuspended(observe.Snapshot{Cluster: cluster}) {
 		return time.Time{}
 	}
 
+	status := cluster.Status.Verification
+	if !advancing {
+		status = verification.Abandon(status)
+	}
+
 	suspended := nodes.NamesWhere(observe.Node.IsSuspended)
-	return verification.OverdueAt(cluster.Status.Verification, verificationInterval(cluster), suspended...)
+	return verification.OverdueAt(status, verificationInterval(cluster), suspended...)
 }
 
 // neededAfter returns when a needed verification is due. A new reason does not shorten the delay after a failed one.

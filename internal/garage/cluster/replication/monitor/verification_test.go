@@ -251,6 +251,31 @@ func TestScheduleKeepsFinishedNodesAndYields(t *testing.T) {
 	}
 }
 
+func TestPausedVerificationExcusesNoNode(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change    func(schedule)
+		isOverdue bool
+	}{
+		"running":   {change: func(schedule) {}},
+		"unhealthy": {change: func(s schedule) { s.unhealthy = "c is down" }, isOverdue: true},
+		"rollout": {
+			change:    func(s schedule) { s.snap.Cluster.Status.StorageRollout.GarageNodeName = "c" },
+			isOverdue: true,
+		},
+		"suspended": {change: func(s schedule) { s.snap.Cluster.Spec.Maintenance.Suspended = new(true) }},
+	} {
+		g := gomega.NewWithT(t)
+		s := newSchedule()
+		g.Expect(s.after(t, 2*v1beta2.DefaultVerificationInterval(3))).To(gomega.Equal("a"))
+		tc.change(s)
+
+		advancing := s.isAdvancing(s.checkCanVerify(s.snap))
+		deadline := VerificationOverdueAt(s.snap.Cluster, s.snap.Nodes, advancing)
+
+		g.Expect(!deadline.IsZero() && deadline.Before(s.clock.Now())).To(gomega.Equal(tc.isOverdue), name)
+	}
+}
+
 func TestOnlyReplicaHasNoDefaultSchedule(t *testing.T) {
 	g := gomega.NewWithT(t)
 	s := newSchedule()
