@@ -10,6 +10,7 @@ import (
 	"github.com/onsi/gomega"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/garage/v1beta2"
@@ -91,6 +92,43 @@ func TestDeletedPVCsAreRecoveredAutomatically(t *testing.T) {
 		gomega.HaveField("Action", common.RecoveryRefill), gomega.HaveField("Action", common.RecoveryReplace)))
 	l.expectLayoutVersion(2, 3)
 	l.expectRebuilt()
+}
+
+func TestEmptyNodeOnStaticVolumesIsKeptUntilItsNodeHasSpares(t *testing.T) {
+	tier.FullOnly(t)
+	t.Parallel()
+	const node = "garage-storage-2"
+	l, _, _ := startAutomatic(t)
+	l.pin(node, bothVolumes...)
+
+	var spares []*corev1.PersistentVolume
+	for _, volume := range bothVolumes {
+		pvc := &corev1.PersistentVolumeClaim{}
+		l.Must(l.Client.Get(t.Context(), l.Key(render.PVCName(volume, node)), pvc))
+		l.Patch(pvc, `{"spec":{"storageClassName":"`+l.Namespace+`"}}`)
+
+		bound := &corev1.PersistentVolume{}
+		l.Must(l.Client.Get(t.Context(), client.ObjectKey{Name: pvc.Spec.VolumeName}, bound))
+		spare := &corev1.PersistentVolume{Spec: bound.Spec}
+		spare.Name = bound.Name + "-spare"
+		spare.Spec.ClaimRef = nil
+		spare.Spec.StorageClassName = l.Namespace
+		spares = append(spares, spare)
+	}
+	pvcs := l.pvcs()
+
+	l.loseVolumes(node, bothVolumes...)
+	isBlocked := l.waitsAt(autorecovery.GateSpareVolume.Name, "no available PersistentVolumes")
+	l.Eventually(isBlocked, 2*wait).Should(gomega.Succeed())
+	l.Expect(l.cluster.Status.AutomaticRecovery.Actions).To(gomega.BeEmpty())
+	l.expectSamePVCs(pvcs)
+
+	for _, spare := range spares {
+		l.Must(l.Client.Create(t.Context(), spare))
+		spare.Status.Phase = corev1.VolumeAvailable
+		l.Must(l.Client.Status().Update(t.Context(), spare))
+	}
+	l.Eventually(l.hasNewPVCs(node), 2*wait).Should(gomega.Succeed())
 }
 
 func TestReplacementOfAnEmptyNodeKilledAtEveryWrite(t *testing.T) {
