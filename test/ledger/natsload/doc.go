@@ -45,5 +45,6 @@
 //
 // Each stream alternates between a round of random edits under heavy load and a rest, in which a lasting difference
 // between its replicas would be reported. The seed fixes the choices, but not what the server answers. The log has each
-// edit with its old and new values, and the report counts those that the server accepted.
+// edit with its old and new values, and the report counts those that the server accepted. Edits that would trigger a
+// known defect of nats-server are skipped.
 package natsload

@@ -45,6 +45,8 @@ type profile struct {
 	isUnread bool
 	// isPurged is true if the application also purges, deletes and rolls up messages.
 	isPurged bool
+	// isMirrored is true if another stream mirrors it.
+	isMirrored bool
 	// isScaled is true if each round also changes the stream from one replica to all, or back.
 	isScaled bool
 }
@@ -66,7 +68,10 @@ func profiles(prefix string, isFragile bool) []profile {
 		{name: "queue", config: config{Retention: jetstream.WorkQueuePolicy}},
 		{name: "ttl", config: config{AllowMsgTTL: true, AllowRollup: true, SubjectDeleteMarkerTTL: 2 * time.Second}},
 		{name: "purged", config: config{AllowRollup: true}, isPurged: true},
-		{name: "mirror", config: config{Mirror: &jetstream.StreamSource{Name: prefix + "count"}, MaxMsgs: 500}},
+		{name: "archive", isMirrored: true},
+		{name: "mirror", config: config{
+			Mirror: &jetstream.StreamSource{Name: prefix + "archive", FilterSubject: prefix + "archive.a.*"}, MaxMsgs: 500,
+		}},
 		{name: "sourced", config: config{
 			Sources: []*jetstream.StreamSource{{Name: prefix + "age"}, {Name: prefix + "latest"}}, MaxAge: 5 * time.Second,
 		}},

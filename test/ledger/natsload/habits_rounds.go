@@ -39,8 +39,9 @@ type editedStream struct {
 	js   jetstream.JetStream
 	// name is that of the stream on the server, and subject the prefix of its subjects.
 	name, subject string
-	// random belongs to editInRounds.
-	random generator
+	// random and defects belong to editInRounds.
+	random  generator
+	defects defectGuard
 
 	keys              atomic.Pointer[jetstream.KeyValue]
 	isBusy, allowsTTL atomic.Bool
@@ -177,6 +178,7 @@ func (s *editedStream) recreate(ctx context.Context) (string, error) {
 	if err := s.js.DeleteStream(ctx, s.name); err != nil && !errors.Is(err, jetstream.ErrStreamNotFound) {
 		return "", err
 	}
+	s.defects = defectGuard{}
 	return "as at first", s.create(ctx)
 }
 
@@ -228,7 +230,11 @@ func (s *editedStream) updateStream(ctx context.Context, setting string, edit fu
 		}
 		config := stream.CachedInfo().Config
 		before := fieldsOf(config)
+		s.defects.record(s.profile, config)
 		edit(&config)
+		if !s.defects.allows(s.profile, config) {
+			return "", nil
+		}
 		if setting == placement && config.Placement != nil && stream.CachedInfo().Cluster != nil {
 			config.Placement.Cluster = stream.CachedInfo().Cluster.Name
 		}

@@ -1,0 +1,40 @@
+package natsload
+
+import "github.com/nats-io/nats.go/jetstream"
+
+// A defectGuard keeps one stream away from the settings that break nats-server 2.15, so that a run judges the operator.
+// See "Defects of nats-server" in docs/reference/nats-limits.md. The zero value is that of a new stream.
+type defectGuard struct {
+	// hasRemovedNewest is true if earlier settings could remove the newest of several messages of a subject. The server's
+	// index stays wrong after those settings have changed.
+	hasRemovedNewest bool
+}
+
+// record notes the settings that the stream has now.
+func (d *defectGuard) record(p profile, c streamConfig) {
+	d.hasRemovedNewest = d.hasRemovedNewest || removesNewest(p, c)
+}
+
+// allows reports whether the stream can change to the settings.
+func (d *defectGuard) allows(p profile, c streamConfig) bool {
+	// The server loops for ever when it enforces a limit per subject with the wrong index.
+	canHang := c.MaxMsgsPerSubject > 0 && (d.hasRemovedNewest || removesNewest(p, c))
+	// An empty mirror's leader skips to the origin's first message without its followers, which fail at the next gap. Any
+	// mirror is empty at times, and a busy origin that removes messages makes such gaps.
+	canBreakMirror := p.isMirrored && removesOldest(c)
+
+	return !canHang && !canBreakMirror
+}
+
+// removesNewest reports whether a file store can remove a message while an older one of its subject stays.
+func removesNewest(p profile, c streamConfig) bool {
+	isOutOfOrder := p.isPurged || c.AllowMsgTTL || c.Retention != jetstream.LimitsPolicy
+	return isOutOfOrder && c.MaxMsgsPerSubject != 1 && c.Storage == jetstream.FileStorage
+}
+
+// removesOldest reports whether the settings can remove the first message of a stream during a run.
+func removesOldest(c streamConfig) bool {
+	expires := c.AllowMsgTTL || (c.MaxAge > 0 && c.MaxAge < week)
+	isLimited := c.MaxMsgs > 0 || c.MaxBytes > 0 || c.MaxMsgsPerSubject > 0
+	return expires || isLimited || c.Retention != jetstream.LimitsPolicy
+}

@@ -1,0 +1,54 @@
+package natsload
+
+import (
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+func TestOnlyEditsThatTriggerADefectAreSkipped(t *testing.T) {
+	const interest = jetstream.InterestPolicy
+	mirrored := profile{isMirrored: true}
+
+	for name, test := range map[string]struct {
+		profile  profile
+		from, to streamConfig
+		want     bool
+	}{
+		"limit per subject":    {to: streamConfig{MaxMsgsPerSubject: 5, MaxAge: time.Second}, want: true},
+		"TTLs and Interest":    {to: streamConfig{AllowMsgTTL: true, Retention: interest}, want: true},
+		"limit with TTLs":      {to: streamConfig{MaxMsgsPerSubject: 5, AllowMsgTTL: true}, want: false},
+		"limit with Interest":  {to: streamConfig{MaxMsgsPerSubject: 5, Retention: interest}, want: false},
+		"limit with deletions": {profile: profile{isPurged: true}, to: streamConfig{MaxMsgsPerSubject: 5}, want: false},
+		"limit after Interest": {
+			from: streamConfig{Retention: interest}, to: streamConfig{MaxMsgsPerSubject: 1}, want: false,
+		},
+		"limit of one and TTLs": {to: streamConfig{MaxMsgsPerSubject: 1, AllowMsgTTL: true}, want: true},
+		"limit in memory": {
+			to:   streamConfig{MaxMsgsPerSubject: 5, AllowMsgTTL: true, Storage: jetstream.MemoryStorage},
+			want: true,
+		},
+
+		"origin keeps all":     {profile: mirrored, to: streamConfig{MaxAge: week, MaxMsgs: unlimited}, want: true},
+		"origin expires":       {profile: mirrored, to: streamConfig{MaxAge: time.Second}, want: false},
+		"origin with a limit":  {profile: mirrored, to: streamConfig{MaxMsgs: 20}, want: false},
+		"origin with Interest": {profile: mirrored, to: streamConfig{Retention: interest}, want: false},
+	} {
+		var guard defectGuard
+		guard.record(test.profile, test.from)
+
+		if got := guard.allows(test.profile, test.to); got != test.want {
+			t.Errorf("%s: allows = %v, want %v", name, got, test.want)
+		}
+	}
+}
+
+func TestNoStreamBeginsWithADefect(t *testing.T) {
+	for _, p := range profiles("ledger_", true) {
+		var guard defectGuard
+		if !guard.allows(p, p.config) {
+			t.Errorf("the first settings of %s trigger a defect", p.name)
+		}
+	}
+}
