@@ -1,7 +1,9 @@
 package status
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
@@ -47,9 +49,44 @@ func restartRemediesUnlessStopping(r Report, server observe.Server) []wait.Remed
 	return restartRemedies(r, server)
 }
 
-// clearWriteError returns the restart that ends a write error. The server still counts for the quorum of its other
-// groups, so the restart has to wait for the absent peers that can return.
+// clearWriteError returns the restart that ends a write error, and what to do if a stream then fails again.
 func clearWriteError(r Report, server string) wait.Remedy {
+	remedy := restartAfterWriteError(r, server)
+	if stream, ok := unwritableStream(r, server); ok {
+		remedy.Text += ". If the error returns after one restart, too few replicas of " + r.Settled.Replicas[stream].Title +
+			" can apply its log, and more restarts do not help. Then delete that stream as a user of its account, " +
+			"which discards its messages and consumers"
+	}
+	return remedy
+}
+
+// unwritableStream returns a replicated stream that has lost its quorum to write errors, on this server among others,
+// which a full disk does not explain. A server replays the log when it starts, and can fail at the same entry.
+func unwritableStream(r Report, server string) (settled.Group, bool) {
+	var streams []settled.Group
+	for id := range r.Settled.Servers[server].Health.Groups {
+		failed := lists.Filter(r.Settled.WriteFailed, func(name string) bool {
+			health := r.Settled.Servers[name].Health
+			return strings.Contains(health.Groups[id], "write error") && !health.RanOutOfSpace()
+		})
+		isStream := id.Stream != "" && id.Consumer == ""
+		size := r.Settled.Replicas[id].Size
+		if isStream && size > 1 && 2*len(failed) >= size && slices.Contains(failed, server) {
+			streams = append(streams, id)
+		}
+	}
+
+	if len(streams) == 0 {
+		return settled.Group{}, false
+	}
+	return slices.MinFunc(streams, func(a, b settled.Group) int {
+		return cmp.Or(cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream))
+	}), true
+}
+
+// restartAfterWriteError returns the restart of a server that cannot write. It still counts for the quorum of its other
+// groups, so the restart has to wait for the absent peers that can return.
+func restartAfterWriteError(r Report, server string) wait.Remedy {
 	fix := "Fix the cause of the error"
 	if r.Settled.Servers[server].Health.RanOutOfSpace() {
 		fix = "Free space or expand the volume"

@@ -164,7 +164,8 @@ func Pressure(servers observe.Servers, verdict settled.Verdict, previous *metav1
 	switch {
 	case len(verdict.WriteFailed) > 0:
 		return condition(metav1.ConditionTrue, v1beta1.ReasonWriteFailed, verdict.Message+
-			". Free space or expand the volume. Only a restart clears the error, and without a PVC that loses its data.")
+			". If the volume is full, free space or expand it. See status.waits before a restart, which without a PVC "+
+			"loses the server's data.")
 	case len(full) > 0:
 		return condition(metav1.ConditionTrue, v1beta1.ReasonAlmostFull,
 			msgfmt.Reasons(full)+". Delete messages or add capacity before writes fail.")
