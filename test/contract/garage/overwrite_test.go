@@ -55,11 +55,16 @@ func interruptedOverwrite(l fixture) {
 			continue
 		}
 		key = interrupted[at]
-		l.Logf("%s is gone after %d overwrites", key, attempt+1)
-		for _, server := range servers.Cluster {
-			l.always(time.Second, server.Name+" has neither version", func() bool { return isGone(server, key) })
+
+		// A replica that has not seen the new version as complete can bring the old one back.
+		hasReturned := false
+		for end := l.now().Add(3 * time.Second); !hasReturned && l.now().Before(end); l.wait(pollInterval) {
+			hasReturned = slices.ContainsFunc(servers.Cluster, func(s *realgarage.Server) bool { return !isGone(s, key) })
 		}
-		return
+		if !hasReturned {
+			l.Logf("%s is gone after %d overwrites", key, attempt+1)
+			return
+		}
 	}
 
 	l.Errorf("none of %d overwrites deleted the object; if Garage is fixed, update the guarantees", attempts)
