@@ -51,6 +51,8 @@ type Contents struct {
 	Age time.Duration
 	// Expiring is true if the Age is near its limit, which each server enforces by its own clock.
 	Expiring bool
+	// InMemory is true for a memory stream.
+	InMemory bool
 	// Rules are those of the latest reply.
 	Rules Rules
 	// Samples counts the replies.

@@ -152,6 +152,16 @@ func (g Group) HasHole() bool {
 	return false
 }
 
+// HasSurplusOnlyOn reports whether no replica lacks a message, unless only those servers have it.
+func (g Group) HasSurplusOnlyOn(servers []string) bool {
+	for r, other := range g.pairs() {
+		if g.lacks(r, other) && !slices.Contains(servers, other.Server) {
+			return false
+		}
+	}
+	return true
+}
+
 // IsSampledOnce reports whether the finding compares single replies, which differ whenever a message is in flight.
 func (g Group) IsSampledOnce() bool {
 	return len(g.Damaged) > 0 && lists.All(lists.Map(g.Damaged, g.On), func(r Replica) bool {

@@ -36,6 +36,7 @@ func contents(stream monitorapi.Stream, now time.Time) *replicas.Contents {
 		c.Age = now.Sub(oldest)
 	}
 	c.Expiring = stream.Config.MaxAge > 0 && c.Age > stream.Config.MaxAge-maxSkew
+	c.InMemory = stream.Config.Storage == "memory"
 	c.Rules = rulesOf(stream)
 	return &c
 }

@@ -33,8 +33,6 @@ import (
 const (
 	// readmission is how long NATS keeps a removed server from joining again.
 	readmission = 5 * time.Minute
-	// logCompaction is how long a Raft log keeps expired messages, which a new replica would store after a raised maxAge.
-	logCompaction = 150 * time.Second
 	// operationTimeout is far beyond every goal.
 	operationTimeout = 25 * time.Minute
 	// warmUpEdits is the number of edits that the clients make first, however long they rest.
@@ -81,11 +79,6 @@ func BenchmarkNATSReplace(b *testing.B) {
 	l, load := startInUse(b, "--rest=240h")
 	const count = 3500
 	l.addStream("archive", 3, count)
-
-	select {
-	case <-time.After(logCompaction):
-	case <-b.Context().Done():
-	}
 
 	begin := time.Now()
 	l.annotate(v1beta1.AnnotationReplaceServer, "demo-1")

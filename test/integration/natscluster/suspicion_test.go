@@ -130,6 +130,39 @@ func TestLegalEditsUnderLoadAreExplained(t *testing.T) {
 	l.expectNoReport()
 }
 
+// A new replica replays the Raft log under the present age limit, and so stores what the others have expired.
+func TestExpiredMessagesOnASpareAreExplained(t *testing.T) {
+	l := startDisksUnder(t, 1, "", controllerOptions{})
+	js, end := connect(t, l.clientURL(trio...))
+	defer end()
+
+	t.Log("The limit is raised while no controller runs.")
+	const expired = 200
+	l.stopControllers()
+	config := jetstream.StreamConfig{Name: "age", Replicas: 3, MaxAge: time.Second}
+	l.ok(realnats.CreateStream(t.Context(), js, config))
+	for _, count := range []int{expired, 1} { // the followers have expired the first batch once the second is gone
+		l.Must(realnats.Publish(t.Context(), js, "age", 1, count))
+		l.Eventually(js.Stream).WithArguments(t.Context(), "age").
+			Should(gomega.HaveField("CachedInfo().State.Msgs", gomega.BeZero()))
+	}
+
+	config.MaxAge = time.Hour
+	l.ok(js.UpdateStream(t.Context(), config))
+	l.Must(realnats.Publish(t.Context(), js, "age", 1, 10))
+
+	l.startController(controllerOptions{})
+	l.annotate(v1beta1.AnnotationReplaceServer, "demo-1")
+	status := l.until("demo", "aware of the difference", func(c *v1beta1.NatsCluster) bool {
+		return len(c.Status.ToleratedDifferences) > 0 || len(c.Status.SuspectedStreams) > 0
+	}).Status
+
+	l.Expect(status.SuspectedStreams).To(gomega.BeEmpty())
+	l.Expect(status.ToleratedDifferences).
+		To(gomega.ConsistOf(gomega.HaveField("Messages", gomega.BeNumerically(">=", expired))))
+	l.expectNoReport()
+}
+
 // dropBlock restarts the server without a block of a stream. Without the index, it then counts only what remains.
 func (l *disks) dropBlock(server, stream string, block int) {
 	from := l.mark()

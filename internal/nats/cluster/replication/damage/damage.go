@@ -89,7 +89,7 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 		}
 
 		previous, isListed := entries[id]
-		if tolerance, isExplained := t.histories[id].explainUnseen(g); isExplained && !isListed {
+		if tolerance, isExplained := t.histories[id].explainUnseen(g, now); isExplained && !isListed {
 			tolerated.widen(id, tolerance)
 		} else {
 			entries[id] = inherit(entry(id, g, since[key]), previous, g)

@@ -2,6 +2,7 @@ package damage
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -78,8 +79,8 @@ type history struct {
 	// position is that of the previous observation, and differed is true if that had a finding.
 	position position
 	differed bool
-	// wasCompared is true once two replicas have been current.
-	wasCompared bool
+	// wasCompared is true once two replicas have been current, and wasComplete once all have been.
+	wasCompared, wasComplete bool
 	// unseen has the difference that an unseen change can have left by the observation that began a finding, and by the
 	// one before, in which load can have hidden it.
 	unseen [2]replicas.Tolerance
@@ -95,6 +96,10 @@ func (h *history) describes(g replicas.Group) bool {
 type sighting struct {
 	rules   replicas.Rules
 	process string
+	// store identifies the replica's disk, or its process if it is in memory.
+	store string
+	// copiedAt is when the replica appeared on that store. It is zero for the replicas that were there from the start.
+	copiedAt time.Time
 }
 
 // A position has the lowest first sequence, the highest last sequence and the lowest count of the current replicas.
@@ -139,7 +144,8 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 		}
 		h.raftGroup = g.RaftGroup
 		h.created = g.Current()[0].Created
-		h.noteChanges(g, snap.Settled, now)
+		h.noteChanges(g, snap, now)
+		h.noteMembers(g)
 		if g.Size == 1 && !h.isRecent(now) {
 			h.measuredSince = time.Time{}
 		}
@@ -218,10 +224,15 @@ func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
 	return before == h.position
 }
 
-// explainUnseen returns the tolerance for a confirmed finding that is small enough to stem from an unseen change. The
-// history may be nil.
-func (h *history) explainUnseen(g replicas.Group) (tolerance replicas.Tolerance, isExplained bool) {
-	if h == nil || !g.IsSuspicion() {
+// explainUnseen returns the tolerance for a confirmed finding that can stem from an unseen change, because it is small
+// or has come with a new replica. The history may be nil.
+func (h *history) explainUnseen(g replicas.Group, now time.Time) (tolerance replicas.Tolerance, isExplained bool) {
+	switch {
+	case h == nil:
+		return replicas.Tolerance{}, false
+	case h.isReplayed(g, now):
+		return toleranceFor(g), true
+	case !g.IsSuspicion():
 		return replicas.Tolerance{}, false
 	}
 
@@ -231,12 +242,12 @@ func (h *history) explainUnseen(g replicas.Group) (tolerance replicas.Tolerance,
 
 // noteChanges starts a measurement if a replica has other rules than before, and that can have had an effect. So it
 // does if a replica may have replayed its log under them.
-func (h *history) noteChanges(g replicas.Group, verdict settled.Verdict, now time.Time) {
+func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.Time) {
 	hasChanged := false
 	previous := h.latest
 	for _, r := range g.Current() {
 		before := cmp.Or(h.sightings[r.Server], previous)
-		seen := sighting{rules: r.Rules, process: verdict.Servers[r.Server].ID}
+		seen := h.sight(r, snap, now)
 		h.sightings[r.Server] = seen
 		h.latest = seen
 
@@ -258,6 +269,51 @@ func (h *history) noteChanges(g replicas.Group, verdict settled.Verdict, now tim
 			h.sightings[server] = before
 		}
 	}
+}
+
+// sight returns the sighting of a current replica.
+func (h *history) sight(r replicas.Replica, snap observe.Snapshot, now time.Time) sighting {
+	before := h.sightings[r.Server]
+	seen := sighting{rules: r.Rules, process: snap.Settled.Servers[r.Server].ID, copiedAt: before.copiedAt}
+
+	disk := observe.LastSeen(snap.Cluster, r.Server).Disk
+	seen.store = fmt.Sprint(disk.VolumeUID, disk.ChangedAt)
+	if r.InMemory {
+		seen.store = seen.process
+	}
+
+	if h.wasComplete && seen.store != before.store {
+		seen.copiedAt = now
+	}
+	return seen
+}
+
+// noteMembers forgets the servers that no longer have a replica.
+func (h *history) noteMembers(g replicas.Group) {
+	if len(g.Current()) >= g.Size {
+		h.wasComplete = true
+		maps.DeleteFunc(h.sightings, func(server string, _ sighting) bool { return g.On(server).Server == "" })
+	}
+}
+
+// isReplayed reports whether the finding is only that new replicas have more messages than those that they have copied.
+// They can have those only from the Raft log, which they have replayed under later rules than the others. This needs no
+// observed change. Damage to a single older replica looks the same, so that excuses no hole.
+func (h *history) isReplayed(g replicas.Group, now time.Time) bool {
+	if !g.IsComparable() || !replicas.LacksMessages(g.Reason) {
+		return false
+	}
+
+	var copies []string
+	for _, r := range g.Replicas {
+		if now.Sub(h.sightings[r.Server].copiedAt) < replayTime {
+			copies = append(copies, r.Server)
+		}
+	}
+
+	older := g.Without(copies)
+	hasWitness := len(older.Replicas) > 1 || (len(older.Replicas) == 1 && g.IsSuspicion())
+	return len(copies) > 0 && hasWitness && older.Compare().Reason == "" && g.HasSurplusOnlyOn(copies)
 }
 
 func (h *history) isRecent(now time.Time) bool { return now.Sub(h.changedAt) < replayTime }

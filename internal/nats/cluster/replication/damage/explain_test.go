@@ -27,6 +27,7 @@ type timeline struct {
 	last    uint64
 	// isSingle is true while only the leader has a replica.
 	isSingle bool
+	inMemory bool
 	// age is that of the first message.
 	age       time.Duration
 	raftGroup string
@@ -68,6 +69,7 @@ func (l *timeline) snapshot() observe.Snapshot {
 		contents.Rules = l.rules
 		contents.Created = l.created
 		contents.Age = l.age
+		contents.InMemory = l.inMemory
 
 		meta := settled.Report{Raft: true, Leader: l.leader, Replicas: 3, AccountName: "shop", Members: members}
 		stream := meta
@@ -326,6 +328,95 @@ func TestOnlyDifferencesThatBeganWithAChangeAreExplained(t *testing.T) {
 		}},
 	} {
 		l := newTimeline()
+
+		tc.events(l)
+		l.settle()
+
+		if got := l.verdict(); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+// No change of the rules is observed in these cases.
+func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
+	refill := func(l *timeline, servers ...string) {
+		l.cluster.Status.Servers = lists.Map(servers, func(name string) v1beta1.ServerStatus {
+			return v1beta1.ServerStatus{Name: name, Disk: v1beta1.DiskStatus{VolumeUID: "new"}}
+		})
+	}
+	addReplicas := func(l *timeline) {
+		l.isSingle = true
+		l.settle()
+		l.isSingle = false
+	}
+
+	for name, tc := range map[string]struct {
+		events func(*timeline)
+		want   string
+	}{
+		"a refilled disk has older messages": {want: healthy, events: func(l *timeline) {
+			refill(l, "c")
+			l.trim(500, 500, 1)
+		}},
+		"a refilled disk has no gaps": {want: healthy, events: func(l *timeline) {
+			refill(l, "c")
+			l.leaveGaps(100, 100, 0)
+		}},
+		"two added replicas have older messages": {want: healthy, events: func(l *timeline) {
+			addReplicas(l)
+			l.trim(500, 1, 200)
+		}},
+		"a memory replica restarts": {want: healthy, events: func(l *timeline) {
+			l.inMemory = true
+			l.poll(replayTime)
+			l.poll(replayTime)
+			l.servers["c"].process = "new"
+			l.trim(500, 500, 1)
+		}},
+
+		"a file replica restarts": {want: suspected, events: func(l *timeline) {
+			l.servers["c"].process = "new"
+			l.trim(500, 500, 1)
+		}},
+		"the new replica has fewer": {want: suspected, events: func(l *timeline) {
+			refill(l, "c")
+			l.trim(500, 500, 700)
+		}},
+		"the older replicas differ too": {want: suspected, events: func(l *timeline) {
+			refill(l, "c")
+			l.trim(500, 700, 1)
+		}},
+		"the replica is no longer new": {want: suspected, events: func(l *timeline) {
+			refill(l, "c")
+			l.poll(time.Second)
+			l.poll(replayTime - confirmTime)
+			l.trim(700, 700, 500)
+		}},
+		"no replica is older": {want: suspected, events: func(l *timeline) {
+			refill(l, "a", "b", "c")
+			l.trim(500, 700, 500)
+		}},
+		"an older replica is down": {want: suspected, events: func(l *timeline) {
+			refill(l, "c")
+			l.servers["b"].isDown = true
+			l.trim(700, 500, 500)
+		}},
+		"the only older replica has a hole": {want: damaged, events: func(l *timeline) {
+			addReplicas(l)
+			l.leaveGaps(100, 0, 0)
+		}},
+		"a server was down when the controller started": {want: suspected, events: func(l *timeline) {
+			l.tracker = &Tracker{}
+			l.servers["c"].isDown = true
+			l.settle()
+			l.servers["c"].isDown = false
+			l.trim(500, 500, 1)
+		}},
+	} {
+		l := newTimeline()
+		l.trim(500, 500, 500)
+		l.settle()
 
 		tc.events(l)
 		l.settle()
