@@ -4,17 +4,18 @@ package natscluster
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/test/integration/env"
+	"github.com/holdfast-dev/holdfast/test/sim/kubelet"
 )
 
 // A server starts before its disk is mounted, while no controller runs. The disk is there at its next start.
@@ -100,35 +101,58 @@ func TestEmptyDiskIsReportedWithoutADiskID(t *testing.T) {
 }
 
 // The init container does not run again when only the nats container restarts.
-func TestDiskThatChangesUnderItsPodIsNoticed(t *testing.T) {
-	l := pinVolumes(startDisksUnder(t, orderCount, "", controllerOptions{storeCheckImage: "controller:1"}))
+func TestServerDoesNotStartOnADiskThatChangedUnderItsPod(t *testing.T) {
+	options := controllerOptions{storeCheckImage: "controller:1"}
+	l := pinVolumes(startDisksUnder(t, orderCount, "", options))
 	holder := l.addSingleReplicaStream()
-	l.untilMarked(holder, "")
-	pod := env.Get(l, holder+"-0", &corev1.Pod{})
-	disk := func() v1beta1.DiskStatus { return observe.LastSeen(l.cluster("demo"), holder).Disk }
+	l.untilRecorded(holder)
+	pod := func() *corev1.Pod { return env.Get(l, holder+"-0", &corev1.Pod{}) }
+	first := pod()
 
-	l.kubelet.Halt(pod.Name)
-	for _, name := range []string{"/data/disk-id", "/data/jetstream"} {
-		l.Must(os.RemoveAll(l.kubelet.Dir(pod.Name, name)))
+	// mount crashes the server, and exchanges the contents of its volume with those of another disk.
+	mount := func(disk string) (previous string) {
+		previous = t.TempDir()
+		volume := l.kubelet.Dir(first.Name, "/data")
+		l.kubelet.Halt(first.Name)
+		l.moveContents(volume, previous)
+		l.moveContents(disk, volume)
+		l.kubelet.Kill(first.Name)
+		return previous
 	}
-	l.kubelet.Kill(pod.Name)
-	l.Eventually(disk).Should(gomega.HaveField("ChangedAt", gomega.Not(gomega.BeNil())))
-	l.Expect(env.Get(l, pod.Name, &corev1.Pod{}).UID).To(gomega.Equal(pod.UID))
-	changedAt := disk().ChangedAt
 
-	t.Log("The controller replaces the Pod, which gives the disk an ID. That is no further loss")
-	l.Eventually(func() map[string]string { return l.pvc(holder).Annotations }).
-		Should(gomega.HaveKey(v1beta1.AnnotationRetiredDisks))
+	t.Log("A crash on the same disk needs no controller, and no new Pod")
+	l.stopControllers()
+	from := l.mark()
+	l.kubelet.Kill(first.Name)
+	l.Eventually(l.since).WithArguments(from).Should(gomega.ContainElement(gomega.HaveField("Kind", kubelet.Ready)))
+
+	t.Log("The server waits for its disk")
+	volume := l.kubelet.Dir(first.Name, "/data")
+	earlier := mount(t.TempDir())
+	l.Eventually(func() bool { return observe.Server{Pod: pod()}.FoundOtherDisk() }).Should(gomega.BeTrue())
+	l.Expect(os.ReadDir(volume)).To(gomega.BeEmpty())
+
+	t.Log("The controller replaces the Pod, which checks the disk")
+	l.startController(options)
 	l.untilSingleReplicaStreamIsLost(holder)
-	l.Expect(disk().ChangedAt).To(gomega.Equal(changedAt))
+	l.Expect(pod().UID).NotTo(gomega.Equal(first.UID))
+	l.Eventually(func() map[string][]byte { return env.Get(l, holder+"-config", &corev1.ConfigMap{}).BinaryData }).
+		Should(gomega.HaveKey(storecheck.RetiredKey))
 
-	t.Log("After the probation of that restart, the earlier disk is mounted under the Pod, and the container restarts")
-	l.Patch(env.Get(l, holder, &appsv1.StatefulSet{}),
-		`{"metadata":{"annotations":{"`+v1beta1.AnnotationRecoveryRestart+`":null}}}`)
-	idFile := l.kubelet.Dir(pod.Name, "/data/disk-id")
-	l.Must(os.WriteFile(idFile, []byte(l.pvc(holder).Annotations[v1beta1.AnnotationRetiredDisks]), 0o600))
-	l.kubelet.Kill(pod.Name)
+	t.Log("The server does not start on its earlier disk, in this Pod or in the next")
+	mount(earlier)
+	l.remedy(observe.GateSettled.Name, "kubectl delete pod")
+	l.delete(pod())
 	l.Expect(l.remedy(observe.GateSettled.Name, "kubectl annotate pvc").Discards).To(gomega.BeTrue())
+}
+
+func (l *localDisks) moveContents(from, to string) {
+	l.Helper()
+	entries, err := os.ReadDir(from)
+	l.Must(err)
+	for _, entry := range entries {
+		l.Must(os.Rename(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name())))
+	}
 }
 
 func TestPolicyNamesUnreplicatedDataBeforeAndAfterItsLoss(t *testing.T) {

@@ -174,13 +174,13 @@ func (w *worker) start(ctx context.Context) *process {
 
 var errInit = errors.New("an init container failed")
 
-// initialize runs the init containers until one fails.
+// initialize runs the init containers until one fails. They do not run again when the main container restarts.
 func (w *worker) initialize() error {
-	w.inits = nil
-	if w.k.init == nil {
+	if w.k.init == nil || w.restarts > 0 {
 		return nil
 	}
 
+	w.inits = nil
 	for _, container := range w.pod.Spec.InitContainers {
 		status := corev1.ContainerStatus{Name: container.Name, Image: container.Image, ImageID: container.Image}
 		if err := w.k.init(container, w.box.root); err != nil {

@@ -144,6 +144,10 @@ func (r *reconciliation) rollOut(ctx context.Context) outcome.Outcome {
 	return out
 }
 
+func (r *reconciliation) restartUncheckedServer(ctx context.Context) outcome.Outcome {
+	return stuckrestart.Actor{Env: r.env}.RestartUnchecked(ctx, r.snap)
+}
+
 func (r *reconciliation) restartStuckServer(ctx context.Context) outcome.Outcome {
 	return stuckrestart.Actor{Env: r.env, Transport: r.ScrubTransport}.Run(ctx, r.snap)
 }

@@ -53,6 +53,7 @@ func (r *reconciliation) convergingSteps() []stepFunc {
 		r.syncBudget,
 		r.recordEncryptionKeys,
 		r.syncAccounts, // it revokes access
+		r.restartUncheckedServer,
 		r.moveLeaders,
 		r.repairReplicas,
 		r.verifyFiles,

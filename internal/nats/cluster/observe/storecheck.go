@@ -56,14 +56,15 @@ func (s Server) FoundUsedDisk() bool {
 	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.UsedRecord)
 }
 
-// RestartedSinceStoreCheck reports whether the nats container has restarted since the Pod checked its disk. The kubelet
-// runs init containers again after a reboot, but not for a restart of one container, which mounts a host path anew.
-func (s Server) RestartedSinceStoreCheck() bool {
+// FoundOtherDisk reports whether the nats container does not start, because its disk is not the one that the Pod has
+// checked. Only a new Pod checks it.
+func (s Server) FoundOtherDisk() bool {
 	status := s.container()
-	if !s.AcceptedStore() || status == nil || status.LastTerminationState.Terminated == nil {
+	if !s.AcceptedStore() || status == nil || status.State.Running != nil {
 		return false
 	}
-	return !status.LastTerminationState.Terminated.StartedAt.Before(&s.storeCheck().State.Terminated.FinishedAt)
+	exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
+	return exit != nil && storecheck.FoundOtherDisk(exit.Message)
 }
 
 // RefusedRetiredDisk reports whether the Pod does not start, because it has found an earlier disk of the server.

@@ -28,6 +28,18 @@ func AddStoreCheck(pod *corev1.PodSpec, image string) {
 	})
 }
 
+// MountPIDFile lets the init container of AddStoreCheck bind the Pod to the disk that it has checked.
+func MountPIDFile(pod *corev1.PodSpec) {
+	check := &pod.InitContainers[len(pod.InitContainers)-1]
+	check.VolumeMounts = append(check.VolumeMounts, corev1.VolumeMount{Name: volumePID, MountPath: dirPID})
+}
+
+// MountsPIDFile reports whether the Pod has the mount of MountPIDFile.
+func MountsPIDFile(pod corev1.PodSpec) bool {
+	mounts := podspec.Container(pod.InitContainers, storecheck.Command).VolumeMounts
+	return slices.ContainsFunc(mounts, func(mount corev1.VolumeMount) bool { return mount.Name == volumePID })
+}
+
 // MountChartResolver lets the init container of AddStoreCheck copy the account JWTs from the Helm chart's PVC.
 func MountChartResolver(pod *corev1.PodSpec, claim string) {
 	const volume = "chart-resolver"

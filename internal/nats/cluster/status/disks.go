@@ -20,8 +20,7 @@ import (
 // This file notices that, and names those streams. Two sources complete each other: the status has listed them while
 // the old disk was in use, and the new process reports those that are older than it, however briefly they had existed.
 //
-// The ID of the disk decides whether it has changed. Where no check has read the ID for the running process, the
-// marker does; see marker.go.
+// The ID of the disk decides whether it has changed. For a disk without one, the marker does; see marker.go.
 
 // withDisk records the disk that the server has now. If that is another one, it forgets what was on the old disk.
 func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now time.Time) v1beta1.ServerStatus {
@@ -43,8 +42,10 @@ func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now t
 	if isSameDisk(previous, found, hasLostMarker(r.Cluster, process, previous.Marker)) {
 		entry.Disk.ID = cmp.Or(found.ID, previous.ID)
 		entry.Disk.VolumeUID = found.VolumeUID
-		if server.PVC != nil && r.snapshot().Reports(server.Name) {
-			entry.Disk.Marker = nextMarker(r.Cluster, process, previous.Marker)
+		if found.ID != "" {
+			entry.Disk.Marker = v1beta1.DiskMarker{}
+		} else if server.PVC != nil && r.snapshot().Reports(server.Name) {
+			entry.Disk.Marker = nextMarker(process, previous.Marker)
 		}
 		return entry
 	}
@@ -73,10 +74,7 @@ func observeDisk(r Report, server observe.Server) (disk v1beta1.DiskStatus, know
 	case disk.VolumeUID == "":
 		return disk, false
 	case r.snapshot().Reports(server.Name):
-		isOutdated := server.RestartedSinceStoreCheck() && server.DiskID() == server.History().Disk
-		if !isOutdated {
-			disk.ID = server.DiskID()
-		}
+		disk.ID = server.DiskID()
 		return disk, true
 	}
 	return disk, r.snapshot().HasNewVolume(server)

@@ -210,6 +210,9 @@ func serverRemedies(r Report, names []string) []wait.Remedy {
 			"kubectl", "describe", "statefulset", server.Name, "-n", namespace)}
 	case server.RefusedRetiredDisk() && server.PVC != nil:
 		return retiredDiskRemedies(r, server)
+	case server.FoundOtherDisk():
+		return []wait.Remedy{wait.Do("Its disk has changed since the Pod started. Mount the previous one again, or "+
+			"let a new Pod check this one", wait.Kubectl("delete", server.Pod)...)}
 	case server.AwaitsSetup() && server.MissingSecret == "" && r.snapshot().HasUnusedVolume(server):
 		return []wait.Remedy{inspect, discardVolume(r, server)}
 	case stuck >= 0 && blocksFirstElection(r, server):

@@ -6,12 +6,9 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
-	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -39,16 +36,6 @@ func inProcess(id string, streams ...settled.StreamProgress) reportEdit {
 		process.ID = id
 		process.Progress = streams
 	})
-}
-
-// afterContainerRestart follows onDisk. The PVC has recorded oldDisk.
-func afterContainerRestart(r *Report) {
-	server := firstServer(r)
-	server.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
-		Name: observe.Container, Ready: true,
-		LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}},
-	}}
-	withRecordedDisk(r)
 }
 
 func withRecordedDisk(r *Report) {
@@ -112,35 +99,16 @@ func TestErasedDiskIsNoticedWithoutAnID(t *testing.T) {
 	}
 }
 
-func TestDiskThatIsErasedUnderItsPodIsReportedOnce(t *testing.T) {
+func TestDiskWithAnIDNeedsNoMarker(t *testing.T) {
 	g := gomega.NewWithT(t)
-	checked := onDisk("pvc", oldDisk+" "+storecheck.UsedRecord)
-	status := Build(healthy(checked, inProcess("old", fiveValues)), now)
-
-	status = Build(healthy(following(status), checked, inProcess("new", recreated)), now)
-	g.Expect(status.MessageLoss).To(gomega.BeZero(), "the Pod does not show the restart yet")
-
-	restarted := []reportEdit{checked, afterContainerRestart, inProcess("new", recreated), recreating("A/ONE")}
-	for range 2 {
-		status = Build(healthy(append(restarted, following(status))...), now)
-	}
-	g.Expect(status.MessageLoss.Disks).To(gomega.ConsistOf(v1beta1.LostDisk{Server: "demo-0", Streams: []string{"A/ONE"}}))
-
-	nextPod := onDisk("pvc", newDisk+" "+storecheck.UsedRecord)
-	status = Build(healthy(following(status), nextPod, withRecordedDisk, inProcess("next")), now.Add(time.Hour))
-	g.Expect(status.Servers[0].Disk).To(gomega.Equal(
-		v1beta1.DiskStatus{ID: newDisk, VolumeUID: "pvc", ChangedAt: new(metav1.NewTime(now))}))
-}
-
-func TestCheckedDiskIsNotLostWithOneStream(t *testing.T) {
 	checked := onDisk("pvc", oldDisk)
-	longUp := editProcess(func(process *settled.ServerFacts) { process.Uptime = podStatusDelay })
-	status := Build(healthy(checked, storingStreamOne, inProcess("old", fiveValues)), now)
+	status := Build(healthy(onDisk("pvc", ""), storingStreamOne, inProcess("old", fiveValues)), now)
 
-	status = Build(healthy(following(status), checked, inProcess("new", recreated), longUp), now)
-	status = Build(healthy(following(status), checked, afterContainerRestart, inProcess("next", recreated)), now)
+	status = Build(healthy(following(status), checked, storingStreamOne, inProcess("new", fiveValues)), now)
+	g.Expect(status.Servers[0].Disk).To(gomega.Equal(v1beta1.DiskStatus{ID: oldDisk, VolumeUID: "pvc"}))
 
-	gomega.NewWithT(t).Expect(status.MessageLoss).To(gomega.BeZero())
+	status = Build(healthy(following(status), checked, inProcess("next", recreated)), now)
+	g.Expect(status.MessageLoss).To(gomega.BeZero(), "one stream has started over, and not the disk")
 }
 
 func TestMarkerChangesRarely(t *testing.T) {

@@ -29,6 +29,9 @@ func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 		}
 
 		render.AddStoreCheck(&spec.Template.Spec, image)
+		if !keepsUnboundCheck(server, image) {
+			render.MountPIDFile(&spec.Template.Spec)
+		}
 		if wanted.ChartResolver != "" {
 			render.MountChartResolver(&spec.Template.Spec, wanted.ChartResolver)
 		}
@@ -58,6 +61,12 @@ func storeCheckImage(server observe.Server, version, current string) string {
 		return ""
 	}
 	return current
+}
+
+// keepsUnboundCheck reports whether the server has the image already, without the mount that would restart it now.
+func keepsUnboundCheck(server observe.Server, image string) bool {
+	template := server.RequestedTemplate()
+	return template != nil && render.StoreCheckImage(template.Spec) == image && !render.MountsPIDFile(template.Spec)
 }
 
 // storeCheckFails reports whether the check in the server's template may be what keeps it from starting. An admission

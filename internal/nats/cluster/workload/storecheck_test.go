@@ -97,6 +97,36 @@ func TestStoreCheckRestartsNoServer(t *testing.T) {
 	}
 }
 
+func TestOnlyANewStoreCheckGetsThePIDFile(t *testing.T) {
+	running := func(version string, edits ...func(*corev1.PodSpec)) func(*observe.Server) {
+		return func(s *observe.Server) {
+			setVersion(version, s.StatefulSet)
+			render.AddStoreCheck(&s.StatefulSet.Spec.Template.Spec, "old")
+			for _, edit := range edits {
+				edit(&s.StatefulSet.Spec.Template.Spec)
+			}
+		}
+	}
+
+	for name, tc := range map[string]struct {
+		server observe.Server
+		want   bool
+	}{
+		"new server":      {server: server(0, bare), want: true},
+		"has the mount":   {server: server(0, running("2.15.3", render.MountPIDFile)), want: true},
+		"lacks the mount": {server: server(0, running("2.15.3")), want: false},
+		"another version": {server: server(0, running("2.15.2")), want: true},
+	} {
+		out := rendered(1)
+		setVersion("2.15.3", out.Servers[0].StatefulSet)
+
+		addStoreChecks(out, observe.Servers{tc.server}, "new")
+		if got := render.MountsPIDFile(out.Servers[0].StatefulSet.Spec.Template.Spec); got != tc.want {
+			t.Errorf("%s: mounts the PID file = %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
 func TestStoreCheckStaysUntilThePVCIsReplaced(t *testing.T) {
 	out := rendered(2)
 	old := server(1)

@@ -41,7 +41,15 @@ func (v Volumes) awaitsRoom(server string) bool {
 	return isMeasured && !v.hasRoom(server)
 }
 
-// Decide returns the server to restart now, or "". No other server may be down, stopping or starting.
+// DecideUnchecked returns a server that needs a new Pod to check its disk, or "". Nothing can block that, because the
+// server does not run.
+func DecideUnchecked(snap observe.Snapshot) string {
+	return lists.FirstOrZero(snap.Known().Existing(), func(server observe.Server) bool {
+		return server.FoundOtherDisk() && !hadRestart(server)
+	}).Name
+}
+
+// Decide returns the running server to restart now, or "". No other server may be down, stopping or starting.
 func Decide(snap observe.Snapshot, volumes Volumes) string {
 	paused := ptr.Deref(snap.Cluster.Spec.Rollout.Paused, false)
 	repairing := snap.Cluster.Status.Repair != nil
@@ -60,8 +68,7 @@ func Decide(snap observe.Snapshot, volumes Volumes) string {
 	}
 
 	for _, server := range servers {
-		helps := mayLoadStreams(snap, server, volumes) || mayWriteAgain(snap, server, volumes) ||
-			needsDiskCheck(snap, server)
+		helps := mayLoadStreams(snap, server, volumes) || mayWriteAgain(snap, server, volumes)
 		if helps && !hadRestart(server) && keepsData(snap, server) {
 			return server.Name
 		}
@@ -81,16 +88,6 @@ func mayLoadStreams(snap observe.Snapshot, server observe.Server, volumes Volume
 func mayWriteAgain(snap observe.Snapshot, server observe.Server, volumes Volumes) bool {
 	ranOutOfSpace := snap.Settled.Servers[server.Name].Health.RanOutOfSpace()
 	return ranOutOfSpace && volumes.hasRoom(server.Name) && arePeersHealthy(snap, server)
-}
-
-// needsDiskCheck reports whether only a new Pod can keep the server off an earlier disk, because its container has
-// restarted without a check. The server may run on a retired disk. Or it has lost its disk, which is retired only once
-// the new one has an ID.
-func needsDiskCheck(snap observe.Snapshot, server observe.Server) bool {
-	disk := observe.LastSeen(snap.Cluster, server.Name).Disk
-	awaitsID := disk.ChangedAt != nil && disk.ID == "" && server.DiskID() != "" && snap.Cluster.Spec.Replicas > 1
-	hasRetiredDisk := server.PVC != nil && server.PVC.Annotations[v1beta1.AnnotationRetiredDisks] != ""
-	return (awaitsID || hasRetiredDisk) && server.RestartedSinceStoreCheck() && arePeersHealthy(snap, server)
 }
 
 func arePeersHealthy(snap observe.Snapshot, server observe.Server) bool {

@@ -69,35 +69,27 @@ func startedOn(space agent.Space) func(*state) {
 	}
 }
 
-// afterCrash makes both servers healthy. The first has a retired disk, and its previous container started at the offset
-// from the check of its disk.
-func afterCrash(offset time.Duration, changes ...func(*state)) func(*state) {
-	return withRoom(func(s *state) {
-		s.processes[0].Health = settled.Health{}
-		s.verdict = settled.Verdict{Known: true, Settled: true}
-		s.servers[0].PVC.Annotations = map[string]string{v1beta1.AnnotationRetiredDisks: "earlier"}
-
-		checkedAt := time.Unix(1e9, 0)
+// afterExit leaves the first server in a crash loop with the last output, while its peer is stopping.
+func afterExit(output string, changes ...func(*state)) func(*state) {
+	return func(s *state) {
 		check := corev1.ContainerStatus{Name: storecheck.Command}
-		check.State.Terminated = &corev1.ContainerStateTerminated{FinishedAt: metav1.NewTime(checkedAt)}
-		status := &s.servers[0].Pod.Status
-		status.InitContainerStatuses = []corev1.ContainerStatus{check}
-		status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
-			StartedAt: metav1.NewTime(checkedAt.Add(offset)),
-		}
+		check.State.Terminated = &corev1.ContainerStateTerminated{}
+		nats := corev1.ContainerStatus{Name: observe.Container}
+		nats.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Message: output}
 
+		s.servers[0].Pod.Status.InitContainerStatuses = []corev1.ContainerStatus{check}
+		s.servers[0].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{nats}
+		s.servers[1].Pod.DeletionTimestamp = &metav1.Time{}
 		for _, change := range changes {
 			change(s)
 		}
-	})
+	}
 }
 
-// onErasedDisk follows afterCrash. The status has noticed the change of disk, which is not retired yet.
-func onErasedDisk(s *state) {
-	s.cluster.Spec.Replicas = 3
-	s.cluster.Status.Servers = []v1beta1.ServerStatus{{Name: "a", Disk: v1beta1.DiskStatus{ChangedAt: &metav1.Time{}}}}
-	s.servers[0].PVC.Annotations = nil
-	s.servers[0].Pod.Status.InitContainerStatuses[0].State.Terminated.Message = "disk=AAAAAAAAAAAAAAAA"
+const otherDisk = "[FTL] Could not write pidfile: open /var/run/nats/nats.pid: no such file or directory"
+
+func runningAgain(s *state) {
+	s.servers[0].Pod.Status.ContainerStatuses[0].State.Running = &corev1.ContainerStateRunning{}
 }
 
 func newState() *state {
@@ -127,6 +119,27 @@ func (s *state) snapshot() observe.Snapshot {
 func recorded(uid string) func(*state) {
 	return func(s *state) {
 		s.servers[0].StatefulSet.Annotations = map[string]string{v1beta1.AnnotationRecoveryRestart: uid}
+	}
+}
+
+func TestDecideUnchecked(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*state)
+		want   string
+	}{
+		"another disk":                  {change: afterExit(otherDisk), want: "a"},
+		"interrupted":                   {change: afterExit(otherDisk, recorded("pod")), want: "a"},
+		"another disk in the next Pod":  {change: afterExit(otherDisk, recorded("earlier")), want: ""},
+		"the checked disk has returned": {change: afterExit(otherDisk, runningAgain), want: ""},
+		"another crash":                 {change: afterExit("panic: out of memory"), want: ""},
+		"no crash":                      {change: func(*state) {}, want: ""},
+	} {
+		s := newState()
+		test.change(s)
+
+		if got := DecideUnchecked(s.snapshot()); got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
 	}
 }
 
@@ -168,21 +181,6 @@ func TestDecide(t *testing.T) {
 			want:   "a",
 		},
 		"started, and the sidecar is silent": {change: startedOn(agent.Space{}), want: "b"},
-
-		"crash with a retired disk": {change: afterCrash(0), want: "a"},
-		"reboot":                    {change: afterCrash(-time.Second), want: ""},
-		"crash without one": {
-			change: afterCrash(0, func(s *state) { s.servers[0].PVC.Annotations = nil }), want: "",
-		},
-		"crash after the new Pod": {change: afterCrash(0, recorded("earlier")), want: ""},
-		"crash on an erased disk": {change: afterCrash(0, onErasedDisk), want: "a"},
-		"standalone on one": {
-			change: afterCrash(0, onErasedDisk, func(s *state) { s.cluster.Spec.Replicas = 1 }), want: "",
-		},
-		"crash while a peer is silent": {
-			change: afterCrash(0, func(s *state) { s.verdict = settled.Verdict{Known: true, Silent: []string{"b"}} }),
-			want:   "",
-		},
 
 		"a tenth is free":    {change: afterFullDisk(1000, 100), want: "a"},
 		"less is free":       {change: afterFullDisk(1000, 99), want: ""},

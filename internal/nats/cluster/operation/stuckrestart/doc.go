@@ -6,7 +6,7 @@
 //   - A server whose disk is full while it starts disables JetStream, and the liveness probe does not run before the
 //     startup probe has passed.
 //   - A running server whose disk fills up stops writing to the affected streams for good.
-//   - A server whose container restarts can find a retired disk under its Pod, which only a new Pod refuses.
+//   - A server whose container restarts on another disk than the one that its Pod has checked does not start.
 //
 // The sidecar reports when the disk has room again.
 //

@@ -45,8 +45,19 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
 	}
 
 	volumes := a.measure(ctx, snap)
-	name := Decide(snap, volumes)
-	if name == "" {
+	return a.restartOne(ctx, snap, func(snap observe.Snapshot) string { return Decide(snap, volumes) })
+}
+
+// RestartUnchecked replaces at most one Pod whose disk has changed.
+func (a Actor) RestartUnchecked(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
+	return a.restartOne(ctx, snap, DecideUnchecked)
+}
+
+func (a Actor) restartOne(
+	ctx context.Context, snap observe.Snapshot, decide func(observe.Snapshot) string,
+) outcome.Outcome {
+	name := decide(snap)
+	if name == "" || a.DryRun {
 		return outcome.Continue()
 	}
 
@@ -55,7 +66,7 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
 		Name:   "the restart of " + name,
 		Action: name,
 		Reread: a.NATS.Reread,
-		Decide: func(live observe.Snapshot) []string { return []string{Decide(live, volumes)} },
+		Decide: func(live observe.Snapshot) []string { return []string{decide(live)} },
 		Act: func(ctx context.Context, live observe.Snapshot) error {
 			server := live.Known().Get(name)
 			if rollout.CheckSchedulable(ctx, a.Live, server).Blocks() {
@@ -103,8 +114,8 @@ func restart(ctx context.Context, env step.Env, snap observe.Snapshot, server ob
 	}
 
 	cause := "it reports: " + snap.Settled.Servers[server.Name].Health.Problem
-	if needsDiskCheck(snap, server) {
-		cause = "its container has restarted, and only a new Pod checks its disk"
+	if server.FoundOtherDisk() {
+		cause = "its disk has changed, and only a new Pod checks it"
 	}
 	env.Events.Action(snap.Cluster, pod, "RecoveryRestart", "Restart",
 		fmt.Sprintf("Restarting server %s once, because %s", server.Name, cause))

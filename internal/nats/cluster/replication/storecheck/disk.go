@@ -6,8 +6,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -27,11 +29,14 @@ const (
 	// idFile is in VolumeDir. nats-server would take it for an account if it were in the store.
 	idFile   = "disk-id"
 	idLength = 16
+	// boundPrefix begins the name of an empty directory in store_dir. The ID of the disk follows.
+	boundPrefix = "checked-"
 )
 
 var (
 	validID    = regexp.MustCompile(`^[A-Z2-7]{16}$`)
 	diskRecord = regexp.MustCompile(`\bdisk=([A-Z2-7]{16})\b`)
+	unbound    = regexp.MustCompile(`\[FTL\] Could not write pidfile: .*: no such file or directory`)
 )
 
 // ParseDiskID returns the ID of the disk in the termination message of the init container, or "".
@@ -65,6 +70,53 @@ func identifyDisk(ctx context.Context, volume string, isUsed bool) string {
 	}
 	return id
 }
+
+// bindToDisk keeps the Pod's server from starting on any disk but the one with the ID. The kubelet mounts a host path
+// anew when it restarts a container, and does not run the init containers again.
+//
+// nats-server exits before it opens its store if it cannot write its PID file. That file therefore becomes a link to
+// its neighbor, by a detour through a directory that only this disk has. Nothing is written to that directory.
+func bindToDisk(root, pidFile, storeDir, id string) error {
+	if pidFile == "" {
+		return nil
+	}
+
+	link := filepath.Join(root, pidFile)
+	if err := ignoreMissing(os.Remove(link)); err != nil || id == "" { // it outlives a reboot
+		return err
+	}
+
+	if err := createLikeParent(filepath.Join(root, storeDir)); err != nil {
+		return err
+	}
+	detour := path.Join(storeDir, boundPrefix+id)
+	if err := createLikeParent(filepath.Join(root, detour)); err != nil {
+		return err
+	}
+
+	back := strings.Repeat("/..", strings.Count(detour, "/"))
+	return os.Symlink(detour+back+pidFile+".bound", link)
+}
+
+// createLikeParent creates a missing directory with the mode of its parent, because the server can be another user.
+func createLikeParent(dir string) error {
+	parent, err := os.Stat(filepath.Dir(dir))
+	if err != nil {
+		return err
+	}
+
+	err = os.Mkdir(dir, 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return os.Chmod(dir, parent.Mode())
+}
+
+// FoundOtherDisk reports whether the last output of a server shows that it has not started because of bindToDisk.
+func FoundOtherDisk(output string) bool { return unbound.MatchString(output) }
 
 // replaceFile writes a file, so that a power cut leaves either the old text or the new.
 func replaceFile(ctx context.Context, file, text string) error {

@@ -8,6 +8,7 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
+	"github.com/holdfast-dev/holdfast/test/support/must"
 )
 
 func TestDiskKeepsItsIDUntilItIsErasedAndIsRefusedOnceRetired(t *testing.T) {
@@ -46,4 +47,37 @@ func TestDiskKeepsItsIDUntilItIsErasedAndIsRefusedOnceRetired(t *testing.T) {
 	write(storecheck.RetiredKey, first+","+second)
 	g.Expect(storecheck.Check(t.Context(), root, "/nats.conf")).
 		To(gomega.MatchError(gomega.ContainSubstring(storecheck.RetiredRecord)))
+}
+
+func TestPIDFileCanBeWrittenOnlyOnTheCheckedDisk(t *testing.T) {
+	g := gomega.NewWithT(t)
+	root := t.TempDir()
+	at := func(name string) string { return filepath.Join(root, name) }
+	config := `{"pid_file":"/run/nats.pid","jetstream":{"store_dir":"/data/jetstream"}}`
+	g.Expect(os.WriteFile(at("nats.conf"), []byte(config), 0o600)).To(gomega.Succeed())
+	g.Expect(os.Mkdir(at("run"), 0o700)).To(gomega.Succeed())
+
+	checkNewDisk := func() {
+		g.Expect(os.Mkdir(at("data"), 0o700)).To(gomega.Succeed())
+		g.Expect(os.Chmod(at("data"), 0o777)).To(gomega.Succeed())
+		g.Expect(storecheck.Check(t.Context(), root, "/nats.conf")).To(gomega.Succeed())
+	}
+	writePID := func(target string) error { return os.WriteFile(root+target, nil, 0o600) } // as in a chroot
+
+	checkNewDisk()
+	first := must.Return(os.Readlink(at("run/nats.pid")))(t)
+	g.Expect(writePID(first)).To(gomega.Succeed())
+	g.Expect(at("run/nats.pid.bound")).To(gomega.BeARegularFile())
+	g.Expect(os.Stat(at("data/jetstream"))).To(gomega.HaveField("Mode()", os.ModeDir|0o777))
+
+	g.Expect(os.Rename(at("data"), at("earlier"))).To(gomega.Succeed())
+	checkNewDisk()
+	second := must.Return(os.Readlink(at("run/nats.pid")))(t)
+	g.Expect(writePID(second)).To(gomega.Succeed())
+	g.Expect(writePID(first)).To(gomega.MatchError(os.ErrNotExist))
+
+	t.Log("A disk that cannot get an ID does not keep the server from starting")
+	g.Expect(os.RemoveAll(at("data"))).To(gomega.Succeed())
+	g.Expect(storecheck.Check(t.Context(), root, "/nats.conf")).To(gomega.Succeed())
+	g.Expect(os.WriteFile(at("run/nats.pid"), nil, 0o600)).To(gomega.Succeed())
 }

@@ -1,6 +1,6 @@
 // Package storecheck keeps a clustered nats-server from starting on a JetStream directory whose streams it would
 // delete. It runs in an init container, because a PVC does not show what is on its volume. It also gives
-// each disk an ID, and moves the accounts on a volume of the Helm chart, and the files of a repair.
+// each disk an ID, binds the Pod to that disk, and moves the accounts of the Helm chart and the files of a repair.
 //
 // nats-server stores the meta group under the name of the system account. If that directory is missing, it founds an
 // empty group, and deletes each stream that it loads as an orphan.
@@ -66,6 +66,7 @@ func Check(ctx context.Context, root, configFile string) error {
 
 	var config struct {
 		SystemAccount string    `json:"system_account"`
+		PIDFile       string    `json:"pid_file"`
 		Cluster       *struct{} `json:"cluster"`
 		JetStream     struct {
 			StoreDir string `json:"store_dir"`
@@ -129,6 +130,10 @@ func Check(ctx context.Context, root, configFile string) error {
 	request, err := repair(ctx, filepath.Join(configDir, RequestKey), dir, system)
 	if err != nil {
 		return err
+	}
+
+	if err := bindToDisk(root, config.PIDFile, config.JetStream.StoreDir, disk); err != nil { // as on a full disk
+		slog.WarnContext(ctx, "A restart of the container will not notice another disk", "error", err)
 	}
 
 	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), request.Receipt(), Extended, "disk="+disk)
