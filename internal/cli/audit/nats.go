@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/backup/task"
 	"github.com/holdfast-dev/holdfast/internal/cli/kube"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -44,7 +46,7 @@ var natsChecks = []check[natsCluster]{
 		find:    natsCluster.diskIDs,
 		verdict: Warning,
 		fix: "A server gets the current init container check-store with the next change of spec.version. " +
-			"That container must be able to write to the volume.",
+			"That container must be able to write to the volume, and the server must not log to a file or to syslog.",
 	},
 	{
 		name:    "memory-limit",
@@ -99,15 +101,14 @@ var natsChecks = []check[natsCluster]{
 
 type natsCluster struct {
 	cluster
-	spec    v1beta1.NatsClusterSpec
-	servers []v1beta1.ServerStatus
+	spec v1beta1.NatsClusterSpec
 	// streams returns what the servers store, by ACCOUNT/NAME. That includes streams without a resource.
 	streams func() (map[string]settled.StoredStream, error)
 }
 
 func newNATS(ctx context.Context, c cluster, object *v1beta1.NatsCluster) natsCluster {
 	streams := sync.OnceValues(func() (map[string]settled.StoredStream, error) { return readStreams(ctx, c, object) })
-	return natsCluster{cluster: c, spec: object.Spec, servers: object.Status.Servers, streams: streams}
+	return natsCluster{cluster: c, spec: object.Spec, streams: streams}
 }
 
 // readStreams queries the servers for their streams, and returns them by ACCOUNT/NAME.
@@ -162,16 +163,12 @@ func (c natsCluster) persistence(context.Context) (string, error) {
 }
 
 func (c natsCluster) diskIDs(context.Context) (string, error) {
-	var unidentified []string
-	for _, entry := range c.servers {
-		if entry.Disk.VolumeUID != "" && entry.Disk.ID == "" {
-			unidentified = append(unidentified, entry.Name)
-		}
-	}
-	return affecting(
-		"These servers have no disk ID, so only the loss of messages would reveal an erased disk",
-		unidentified,
-	), nil
+	const problem = "These servers can start on another disk unchecked, so only a loss of messages would reveal it"
+	return c.podsWith(problem, func(pod *corev1.Pod) bool {
+		hasPVC := slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil })
+		isRunning := pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil
+		return hasPVC && isRunning && !observe.Server{Pod: pod}.IsBoundToDisk()
+	})
 }
 
 func (c natsCluster) memoryLimit(context.Context) (string, error) {

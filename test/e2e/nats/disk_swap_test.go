@@ -3,8 +3,10 @@
 package nats_test
 
 import (
+	"context"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,21 +27,18 @@ func TestDiskThatChangesUnderAPodIsChecked(t *testing.T) {
 	load := f.StartLoad(f.Create("cluster.yaml"))
 	processes := f.Running()
 	server := slices.Min(slices.Collect(maps.Keys(f.AwayFromLedger())))
-	waits := "get natscluster demo -o jsonpath={.status.waits}"
 
 	f.Must(load.Mark(f.Context(), "an empty disk"))
 	swapDiskAndCrash(f, server)
+	untilStatus(f, "changedAt")
 	untilOutput(f, "get events", server+" once, because its disk has changed")
-	untilOutput(f, "get events --field-selector=reason=DiskLost", server)
 	f.UpToDate(3 * time.Minute)
 	f.Must(load.EndAfterMinimumWrites(f.Context()))
 	untilOutput(f, "get configmap "+server+"-config -o jsonpath={.binaryData}", "retired-disks")
 
 	f.Must(load.Mark(f.Context(), "the earlier disk"))
 	swapDiskAndCrash(f, server)
-	untilOutput(f, waits, "Its disk has changed since the Pod started")
-	kubectl(f, "delete pod "+server+"-0")
-	untilOutput(f, waits, "copy any streams that you need from this disk")
+	untilStatus(f, "copy any streams that you need from this disk")
 
 	f.Log("The server gets a third disk")
 	swapDisk(f, server)
@@ -49,6 +48,15 @@ func TestDiskThatChangesUnderAPodIsChecked(t *testing.T) {
 	f.Must(load.EndAfterMinimumWrites(f.Context()))
 	f.ExpectRestarted(processes, server)
 	f.ExpectLoadIntact(load)
+}
+
+// untilStatus allows the two minutes in which a change of disk must be noticed.
+func untilStatus(f *framework.Test, text string) {
+	f.Helper()
+	f.Must(framework.Until(f.Context(), 2*time.Minute, "the status to show "+text, func(context.Context) (bool, string) {
+		status := kubectl(f, "get natscluster demo -o jsonpath={.status}")
+		return strings.Contains(status, text), status
+	}))
 }
 
 // swapDisk mounts an empty disk for the server's next container, or the earlier one again. It returns the Pod.

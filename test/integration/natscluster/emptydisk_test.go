@@ -141,8 +141,6 @@ func TestServerDoesNotStartOnADiskThatChangedUnderItsPod(t *testing.T) {
 
 	t.Log("The server does not start on its earlier disk, in this Pod or in the next")
 	mount(earlier)
-	l.remedy(observe.GateSettled.Name, "kubectl delete pod")
-	l.delete(pod())
 	l.Expect(l.remedy(observe.GateSettled.Name, "kubectl annotate pvc").Discards).To(gomega.BeTrue())
 }
 

@@ -191,7 +191,7 @@ func (w *worker) initialize() error {
 		}
 		message, _ := os.ReadFile(filepath.Join(w.box.root, container.TerminationMessagePath))
 		status.Ready = true
-		status.State.Terminated = &corev1.ContainerStateTerminated{Reason: "Completed"}
+		status.State.Terminated = &corev1.ContainerStateTerminated{Reason: "Completed", FinishedAt: metav1.Now()}
 		status.State.Terminated.Message = string(message)
 		w.inits = append(w.inits, status)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -56,15 +57,33 @@ func (s Server) FoundUsedDisk() bool {
 	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.UsedRecord)
 }
 
+// IsBoundToDisk reports whether the Pod's server can run only on the disk with the DiskID. Otherwise a restart of its
+// container can have mounted another.
+func (s Server) IsBoundToDisk() bool {
+	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.BoundRecord)
+}
+
 // FoundOtherDisk reports whether the nats container does not start, because its disk is not the one that the Pod has
 // checked. Only a new Pod checks it.
-func (s Server) FoundOtherDisk() bool {
+func (s Server) FoundOtherDisk() bool { return s.lastExitOnOtherDisk() != nil }
+
+// FoundOtherDiskAfter is like FoundOtherDisk, but the container must have exited at least that long after the check.
+func (s Server) FoundOtherDiskAfter(delay time.Duration) bool {
+	exit := s.lastExitOnOtherDisk()
+	return exit != nil && exit.FinishedAt.Sub(s.storeCheck().State.Terminated.FinishedAt.Time) >= delay
+}
+
+func (s Server) lastExitOnOtherDisk() *corev1.ContainerStateTerminated {
 	status := s.container()
 	if !s.AcceptedStore() || status == nil || status.State.Running != nil {
-		return false
+		return nil
 	}
+
 	exit := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
-	return exit != nil && storecheck.FoundOtherDisk(exit.Message)
+	if exit == nil || !storecheck.FoundOtherDisk(exit.Message) {
+		return nil
+	}
+	return exit
 }
 
 // RefusedRetiredDisk reports whether the Pod does not start, because it has found an earlier disk of the server.

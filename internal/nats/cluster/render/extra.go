@@ -39,6 +39,8 @@ var (
 		lame_duck_duration lame_duck_grace_period operator operators root roots root_operator root_operators
 		trusted trusted_keys resolver account_resolver accounts_resolver resolver_preload
 		system system_account no_system no_system_account no_sys_acc no_header_support leaf ws`)
+	// logKeys send the log to another place than the container's output.
+	logKeys = []string{"log_file", "logfile", "syslog", "remote_syslog"}
 	// sections can be extended, but only the spec enables them.
 	sections = []string{"tls", "cluster", "jetstream", Gateway, Leafnodes, WebSocket, MQTT}
 	// managedSectionKeys are managed in every section.
@@ -86,6 +88,10 @@ func (p *plan) planSections(in Input) error {
 			return err
 		}
 	}
+
+	p.logsElsewhere = slices.ContainsFunc(logKeys, func(key string) bool {
+		return inline[key] != nil || secret[key] != nil
+	})
 
 	p.planSystemUsers(in.SystemUsers, secret)
 	if err := checkExtraTLS(spec, inline, secret); err != nil {

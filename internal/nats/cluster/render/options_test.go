@@ -71,6 +71,30 @@ func TestExtraConfigRejectsManagedKeysByName(t *testing.T) {
 	}
 }
 
+func TestLogsElsewhere(t *testing.T) {
+	for _, tc := range []struct {
+		inline, secret string
+		want           bool
+	}{
+		{inline: `{"debug":true}`, secret: `{}`, want: false},
+		{inline: `{"log_file":"/data/log"}`, secret: `{}`, want: true},
+		{inline: `{}`, secret: `remote_syslog: udp://logs:514`, want: true},
+	} {
+		out, err := render.Render(quickstartWith(func(in *render.Input, spec *v1beta1.NatsClusterSpec) {
+			spec.ExtraConfig.Inline = patch(tc.inline)
+			spec.ExtraConfig.SecretKeyRef.Name = "extra"
+			in.SecretConfig = []byte(tc.secret)
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if got := out.Servers[0].LogsElsewhere; got != tc.want {
+			t.Errorf("%+v: LogsElsewhere = %t, want %t", tc, got, tc.want)
+		}
+	}
+}
+
 func TestResolverOfALeafNode(t *testing.T) {
 	preload := map[string]string{"A": "jwt"}
 	for name, tc := range map[string]struct {

@@ -53,6 +53,8 @@ type plan struct {
 	// configuration, or "".
 	secrets  []client.Object
 	extraKey string
+	// logsElsewhere is true if the extra configuration has one of logKeys.
+	logsElsewhere bool
 	// extraFiles is Input.ExtraFiles.
 	extraFiles map[string][]byte
 	// files are further keys of each ConfigMap. clientCAs has the path of each listener's CAs among them.
@@ -121,6 +123,7 @@ func Render(in Input) (Output, error) {
 			ClaimSizes:  p.claimSizes(name),
 
 			ChartResolver: p.predecessors[name],
+			LogsElsewhere: p.logsElsewhere,
 		}
 	}
 

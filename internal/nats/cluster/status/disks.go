@@ -20,7 +20,8 @@ import (
 // This file notices that, and names those streams. Two sources complete each other: the status has listed them while
 // the old disk was in use, and the new process reports those that are older than it, however briefly they had existed.
 //
-// The ID of the disk decides whether it has changed. For a disk without one, the marker does; see marker.go.
+// The ID of the disk decides whether it has changed. For a Pod that is not bound to an ID, the marker does too;
+// see marker.go.
 
 // withDisk records the disk that the server has now. If that is another one, it forgets what was on the old disk.
 func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now time.Time) v1beta1.ServerStatus {
@@ -39,10 +40,16 @@ func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now t
 	}
 
 	process := r.Settled.Servers[server.Name]
-	if isSameDisk(previous, found, hasLostMarker(r.Cluster, process, previous.Marker)) {
+	isMarkerLost := hasLostMarker(r.Cluster, process, previous.Marker)
+	wasErasedBefore := previous.ID == "" && previous.ChangedAt != nil
+	if !server.IsBoundToDisk() && found.ID == server.History().Disk && (isMarkerLost || wasErasedBefore) {
+		found.ID = "" // the Pod has read it from the disk that the container had before
+	}
+
+	if isSameDisk(previous, found, isMarkerLost) {
 		entry.Disk.ID = cmp.Or(found.ID, previous.ID)
 		entry.Disk.VolumeUID = found.VolumeUID
-		if found.ID != "" {
+		if server.IsBoundToDisk() {
 			entry.Disk.Marker = v1beta1.DiskMarker{}
 		} else if server.PVC != nil && r.snapshot().Reports(server.Name) {
 			entry.Disk.Marker = nextMarker(process, previous.Marker)

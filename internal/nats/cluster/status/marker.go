@@ -16,7 +16,7 @@ import (
 
 // A marker is a message that exists only on one disk. Deletions, purges and limits never lower a stream's sequence, or
 // give a sequence to another message. A new process that shows either has therefore started on an empty disk. This
-// needs nothing in the Pod, so it covers the servers that have no disk ID.
+// needs nothing in the Pod, so it covers the servers that are not bound to a disk ID.
 
 const (
 	// markerGrowth is the factor by which a sequence grows before the marker follows. It limits the writes of the status.

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/storecheck"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
@@ -99,9 +101,26 @@ func TestErasedDiskIsNoticedWithoutAnID(t *testing.T) {
 	}
 }
 
-func TestDiskWithAnIDNeedsNoMarker(t *testing.T) {
+func TestDiskThatIsErasedUnderAnUnboundPodIsReportedOnce(t *testing.T) {
 	g := gomega.NewWithT(t)
-	checked := onDisk("pvc", oldDisk)
+	unbound := onDisk("pvc", oldDisk+" "+storecheck.UsedRecord)
+	status := Build(healthy(unbound, withRecordedDisk, inProcess("old", fiveValues)), now)
+
+	restarted := []reportEdit{unbound, withRecordedDisk, inProcess("new", recreated), recreating("A/ONE")}
+	for range 2 {
+		status = Build(healthy(append(restarted, following(status))...), now)
+	}
+	g.Expect(status.MessageLoss.Disks).To(gomega.ConsistOf(v1beta1.LostDisk{Server: "demo-0", Streams: []string{"A/ONE"}}))
+
+	nextPod := onDisk("pvc", newDisk+" "+storecheck.UsedRecord)
+	status = Build(healthy(following(status), nextPod, withRecordedDisk, inProcess("next")), now.Add(time.Hour))
+	g.Expect(status.Servers[0].Disk).To(gomega.Equal(
+		v1beta1.DiskStatus{ID: newDisk, VolumeUID: "pvc", ChangedAt: new(metav1.NewTime(now))}))
+}
+
+func TestBoundPodNeedsNoMarker(t *testing.T) {
+	g := gomega.NewWithT(t)
+	checked := onDisk("pvc", oldDisk+" "+storecheck.BoundRecord)
 	status := Build(healthy(onDisk("pvc", ""), storingStreamOne, inProcess("old", fiveValues)), now)
 
 	status = Build(healthy(following(status), checked, storingStreamOne, inProcess("new", fiveValues)), now)

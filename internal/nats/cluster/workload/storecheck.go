@@ -29,7 +29,8 @@ func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 		}
 
 		render.AddStoreCheck(&spec.Template.Spec, image)
-		if !keepsUnboundCheck(server, image) {
+		// The controller must be able to see that a bound server has found another disk.
+		if !wanted.LogsElsewhere && !keepsUnboundCheck(server, image) {
 			render.MountPIDFile(&spec.Template.Spec)
 		}
 		if wanted.ChartResolver != "" {

@@ -109,9 +109,11 @@ func TestOnlyANewStoreCheckGetsThePIDFile(t *testing.T) {
 	}
 
 	for name, tc := range map[string]struct {
-		server observe.Server
-		want   bool
+		server        observe.Server
+		logsElsewhere bool
+		want          bool
 	}{
+		"has a log file":  {server: server(0, bare), logsElsewhere: true, want: false},
 		"new server":      {server: server(0, bare), want: true},
 		"has the mount":   {server: server(0, running("2.15.3", render.MountPIDFile)), want: true},
 		"lacks the mount": {server: server(0, running("2.15.3")), want: false},
@@ -119,6 +121,7 @@ func TestOnlyANewStoreCheckGetsThePIDFile(t *testing.T) {
 	} {
 		out := rendered(1)
 		setVersion("2.15.3", out.Servers[0].StatefulSet)
+		out.Servers[0].LogsElsewhere = tc.logsElsewhere
 
 		addStoreChecks(out, observe.Servers{tc.server}, "new")
 		if got := render.MountsPIDFile(out.Servers[0].StatefulSet.Spec.Template.Spec); got != tc.want {

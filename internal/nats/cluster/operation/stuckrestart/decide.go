@@ -42,10 +42,10 @@ func (v Volumes) awaitsRoom(server string) bool {
 }
 
 // DecideUnchecked returns a server that needs a new Pod to check its disk, or "". Nothing can block that, because the
-// server does not run.
+// server does not run. A Pod that fails from the start has some time, so that it is not replaced in a tight loop.
 func DecideUnchecked(snap observe.Snapshot) string {
 	return lists.FirstOrZero(snap.Known().Existing(), func(server observe.Server) bool {
-		return server.FoundOtherDisk() && !hadRestart(server)
+		return server.FoundOtherDiskAfter(startTime)
 	}).Name
 }
 

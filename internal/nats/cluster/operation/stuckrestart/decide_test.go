@@ -75,7 +75,9 @@ func afterExit(output string, changes ...func(*state)) func(*state) {
 		check := corev1.ContainerStatus{Name: storecheck.Command}
 		check.State.Terminated = &corev1.ContainerStateTerminated{}
 		nats := corev1.ContainerStatus{Name: observe.Container}
-		nats.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, Message: output}
+		nats.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+			Message: output, FinishedAt: metav1.NewTime(time.Time{}.Add(startTime)),
+		}
 
 		s.servers[0].Pod.Status.InitContainerStatuses = []corev1.ContainerStatus{check}
 		s.servers[0].Pod.Status.ContainerStatuses = []corev1.ContainerStatus{nats}
@@ -87,6 +89,10 @@ func afterExit(output string, changes ...func(*state)) func(*state) {
 }
 
 const otherDisk = "[FTL] Could not write pidfile: open /var/run/nats/nats.pid: no such file or directory"
+
+func justChecked(s *state) {
+	s.servers[0].Pod.Status.InitContainerStatuses[0].State.Terminated.FinishedAt.Time = time.Time{}.Add(time.Second)
+}
 
 func runningAgain(s *state) {
 	s.servers[0].Pod.Status.ContainerStatuses[0].State.Running = &corev1.ContainerStateRunning{}
@@ -128,8 +134,8 @@ func TestDecideUnchecked(t *testing.T) {
 		want   string
 	}{
 		"another disk":                  {change: afterExit(otherDisk), want: "a"},
-		"interrupted":                   {change: afterExit(otherDisk, recorded("pod")), want: "a"},
-		"another disk in the next Pod":  {change: afterExit(otherDisk, recorded("earlier")), want: ""},
+		"after another restart":         {change: afterExit(otherDisk, recorded("earlier")), want: "a"},
+		"the Pod is new":                {change: afterExit(otherDisk, justChecked), want: ""},
 		"the checked disk has returned": {change: afterExit(otherDisk, runningAgain), want: ""},
 		"another crash":                 {change: afterExit("panic: out of memory"), want: ""},
 		"no crash":                      {change: func(*state) {}, want: ""},

@@ -13,7 +13,7 @@
 // # Safety
 //
 // Crash: the Pod's UID is recorded on its StatefulSet before the Pod is deleted. The same Pod can be deleted again, but
-// no other until the server has run for ten minutes and is ready.
+// no other until the server has run for ten minutes and is ready. A Pod whose disk has changed is always replaced.
 //
 // Stale cache or two leaders: the record has a resourceVersion precondition and the deletion a UID precondition. Both
 // leaders choose the lowest ordinal.

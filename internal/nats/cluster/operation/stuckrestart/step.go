@@ -45,19 +45,8 @@ func (a Actor) Run(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
 	}
 
 	volumes := a.measure(ctx, snap)
-	return a.restartOne(ctx, snap, func(snap observe.Snapshot) string { return Decide(snap, volumes) })
-}
-
-// RestartUnchecked replaces at most one Pod whose disk has changed.
-func (a Actor) RestartUnchecked(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
-	return a.restartOne(ctx, snap, DecideUnchecked)
-}
-
-func (a Actor) restartOne(
-	ctx context.Context, snap observe.Snapshot, decide func(observe.Snapshot) string,
-) outcome.Outcome {
-	name := decide(snap)
-	if name == "" || a.DryRun {
+	name := Decide(snap, volumes)
+	if name == "" {
 		return outcome.Continue()
 	}
 
@@ -66,13 +55,33 @@ func (a Actor) restartOne(
 		Name:   "the restart of " + name,
 		Action: name,
 		Reread: a.NATS.Reread,
-		Decide: func(live observe.Snapshot) []string { return []string{decide(live)} },
+		Decide: func(live observe.Snapshot) []string { return []string{Decide(live, volumes)} },
 		Act: func(ctx context.Context, live observe.Snapshot) error {
 			server := live.Known().Get(name)
 			if rollout.CheckSchedulable(ctx, a.Live, server).Blocks() {
 				return nil // it still counts for its other groups, and its own wait calls the user
 			}
 			return restart(ctx, a.Env, live, server)
+		},
+	})
+	return step.Fail(snap.Cluster, err)
+}
+
+// RestartUnchecked replaces at most one Pod whose disk has changed. It needs no record, because the next Pod starts on
+// the disk that it finds, or refuses it in its init container.
+func (a Actor) RestartUnchecked(ctx context.Context, snap observe.Snapshot) outcome.Outcome {
+	name := DecideUnchecked(snap)
+	if name == "" || a.DryRun {
+		return outcome.Continue()
+	}
+
+	err := transaction.Run(ctx, transaction.Steps[observe.Snapshot, string]{
+		Name:   "the restart of " + name,
+		Action: name,
+		Reread: a.NATS.Reread,
+		Decide: func(live observe.Snapshot) []string { return []string{DecideUnchecked(live)} },
+		Act: func(ctx context.Context, live observe.Snapshot) error {
+			return deletePod(ctx, a.Env, live, name, "its disk has changed, and only a new Pod checks it")
 		},
 	})
 	return step.Fail(snap.Cluster, err)
@@ -109,16 +118,17 @@ func restart(ctx context.Context, env step.Env, snap observe.Snapshot, server ob
 	if err != nil {
 		return err
 	}
+	return deletePod(ctx, env, snap, server.Name, "it reports: "+snap.Settled.Servers[server.Name].Health.Problem)
+}
+
+func deletePod(ctx context.Context, env step.Env, snap observe.Snapshot, server, cause string) error {
+	pod := snap.Known().Get(server).Pod
 	if err := env.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID}); err != nil {
-		return client.IgnoreNotFound(fmt.Errorf("restarting %s: %w", server.Name, err))
+		return client.IgnoreNotFound(fmt.Errorf("restarting %s: %w", server, err))
 	}
 
-	cause := "it reports: " + snap.Settled.Servers[server.Name].Health.Problem
-	if server.FoundOtherDisk() {
-		cause = "its disk has changed, and only a new Pod checks it"
-	}
 	env.Events.Action(snap.Cluster, pod, "RecoveryRestart", "Restart",
-		fmt.Sprintf("Restarting server %s once, because %s", server.Name, cause))
+		fmt.Sprintf("Restarting server %s once, because %s", server, cause))
 	return nil
 }
 

@@ -89,10 +89,15 @@ func (t *Tracker) Observe(snap observe.Snapshot, now time.Time) Result {
 		}
 
 		previous, isListed := entries[id]
-		if tolerance, isExplained := t.histories[id].explainUnseen(g, now); isExplained && !isListed {
-			tolerated.widen(id, tolerance)
-		} else {
+		h := t.histories[id]
+		unseen, isUnseen := h.explainUnseen(g)
+		switch {
+		case isUnseen && !isListed:
+			tolerated.widen(id, unseen)
+		case isListed || !h.isReplayed(g):
 			entries[id] = inherit(entry(id, g, since[key]), previous, g)
+		case g.IsComparable(): // a replica that is away may be the one that has been copied
+			tolerated.widen(id, h.surplus)
 		}
 	}
 

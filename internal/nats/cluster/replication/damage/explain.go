@@ -84,6 +84,11 @@ type history struct {
 	// unseen has the difference that an unseen change can have left by the observation that began a finding, and by the
 	// one before, in which load can have hidden it.
 	unseen [2]replicas.Tolerance
+
+	// copies are the servers of the newest replicas, and surplus is the most by which those differed from the others when
+	// they had caught up. It is zero until then.
+	copies  []string
+	surplus replicas.Tolerance
 }
 
 // describes reports whether g is this stream, and not a later one with its name. Its Raft group changes when a single
@@ -98,8 +103,6 @@ type sighting struct {
 	process string
 	// store identifies the replica's disk, or its process if it is in memory.
 	store string
-	// copiedAt is when the replica appeared on that store. It is zero for the replicas that were there from the start.
-	copiedAt time.Time
 }
 
 // A position has the lowest first sequence, the highest last sequence and the lowest count of the current replicas.
@@ -144,8 +147,8 @@ func (t *Tracker) explain(snap observe.Snapshot, now time.Time) (all tolerances,
 		}
 		h.raftGroup = g.RaftGroup
 		h.created = g.Current()[0].Created
+		h.noteCopies(g, snap)
 		h.noteChanges(g, snap, now)
-		h.noteMembers(g)
 		if g.Size == 1 && !h.isRecent(now) {
 			h.measuredSince = time.Time{}
 		}
@@ -224,15 +227,10 @@ func (h *history) advance(g replicas.Group, now time.Time) (isIdle bool) {
 	return before == h.position
 }
 
-// explainUnseen returns the tolerance for a confirmed finding that can stem from an unseen change, because it is small
-// or has come with a new replica. The history may be nil.
-func (h *history) explainUnseen(g replicas.Group, now time.Time) (tolerance replicas.Tolerance, isExplained bool) {
-	switch {
-	case h == nil:
-		return replicas.Tolerance{}, false
-	case h.isReplayed(g, now):
-		return toleranceFor(g), true
-	case !g.IsSuspicion():
+// explainUnseen returns the tolerance for a confirmed finding that is small enough to stem from an unseen change. The
+// history may be nil.
+func (h *history) explainUnseen(g replicas.Group) (tolerance replicas.Tolerance, isExplained bool) {
+	if h == nil || !g.IsSuspicion() {
 		return replicas.Tolerance{}, false
 	}
 
@@ -247,7 +245,7 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 	previous := h.latest
 	for _, r := range g.Current() {
 		before := cmp.Or(h.sightings[r.Server], previous)
-		seen := h.sight(r, snap, now)
+		seen := sighting{rules: r.Rules, process: snap.Settled.Servers[r.Server].ID, store: storeOf(r, snap)}
 		h.sightings[r.Server] = seen
 		h.latest = seen
 
@@ -271,49 +269,58 @@ func (h *history) noteChanges(g replicas.Group, snap observe.Snapshot, now time.
 	}
 }
 
-// sight returns the sighting of a current replica.
-func (h *history) sight(r replicas.Replica, snap observe.Snapshot, now time.Time) sighting {
-	before := h.sightings[r.Server]
-	seen := sighting{rules: r.Rules, process: snap.Settled.Servers[r.Server].ID, copiedAt: before.copiedAt}
-
-	disk := observe.LastSeen(snap.Cluster, r.Server).Disk
-	seen.store = fmt.Sprint(disk.VolumeUID, disk.ChangedAt)
+func storeOf(r replicas.Replica, snap observe.Snapshot) string {
 	if r.InMemory {
-		seen.store = seen.process
+		return snap.Settled.Servers[r.Server].ID
 	}
-
-	if h.wasComplete && seen.store != before.store {
-		seen.copiedAt = now
-	}
-	return seen
+	disk := observe.LastSeen(snap.Cluster, r.Server).Disk
+	return fmt.Sprint(disk.VolumeUID, disk.ChangedAt)
 }
 
-// noteMembers forgets the servers that no longer have a replica.
-func (h *history) noteMembers(g replicas.Group) {
-	if len(g.Current()) >= g.Size {
+// noteCopies records the replicas that have appeared on another server or store, and measures their difference once.
+func (h *history) noteCopies(g replicas.Group, snap observe.Snapshot) {
+	current := g.Current()
+	for _, r := range current {
+		if !h.wasComplete || h.sightings[r.Server].store == storeOf(r, snap) {
+			continue
+		}
+		if h.surplus.Messages > 0 && !h.differed { // the earlier copies are like any other replica by now
+			h.copies = nil
+		}
+		h.copies = lists.Unique(append(h.copies, r.Server))
+		h.surplus = replicas.Tolerance{}
+	}
+
+	if len(current) >= g.Size {
 		h.wasComplete = true
 		maps.DeleteFunc(h.sightings, func(server string, _ sighting) bool { return g.On(server).Server == "" })
 	}
+
+	switch {
+	case len(h.copies) == 0:
+	case g.IsComparable() && g.HasEqualReplies():
+		h.copies = nil
+	case h.surplus.Messages == 0 && len(current) > 1 && g.IsAligned():
+		h.surplus = toleranceFor(g)
+	}
 }
 
-// isReplayed reports whether the finding is only that new replicas have more messages than those that they have copied.
-// They can have those only from the Raft log, which they have replayed under later rules than the others. This needs no
-// observed change. Damage to a single older replica looks the same, so that excuses no hole.
-func (h *history) isReplayed(g replicas.Group, now time.Time) bool {
-	if !g.IsComparable() || !replicas.LacksMessages(g.Reason) {
+// isReplayed reports whether the finding is only that the copies have had more messages from the start. They can have
+// those only from the Raft log, which they have replayed under later rules than the others. This needs no observed
+// change. The history may be nil.
+func (h *history) isReplayed(g replicas.Group) bool {
+	if h == nil || len(h.copies) == 0 || !replicas.LacksMessages(g.Reason) {
 		return false
 	}
 
-	var copies []string
-	for _, r := range g.Replicas {
-		if now.Sub(h.sightings[r.Server].copiedAt) < replayTime {
-			copies = append(copies, r.Server)
-		}
+	older := len(g.Without(h.copies).Current())
+	hasWitness := older > 1 || (older == 1 && g.IsSuspicion()) // one hole alone is likelier to be damage
+	if !hasWitness || !g.HasSurplusOnlyOn(h.copies) {
+		return false
 	}
 
-	older := g.Without(copies)
-	hasWitness := len(older.Replicas) > 1 || (len(older.Replicas) == 1 && g.IsSuspicion())
-	return len(copies) > 0 && hasWitness && older.Compare().Reason == "" && g.HasSurplusOnlyOn(copies)
+	g.Tolerance = h.surplus
+	return g.Compare().Reason == ""
 }
 
 func (h *history) isRecent(now time.Time) bool { return now.Sub(h.changedAt) < replayTime }

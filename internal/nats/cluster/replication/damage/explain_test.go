@@ -345,6 +345,13 @@ func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
 			return v1beta1.ServerStatus{Name: name, Disk: v1beta1.DiskStatus{VolumeUID: "new"}}
 		})
 	}
+	refillWhileBIsDown := func(l *timeline) {
+		refill(l, "c")
+		l.servers["b"].isDown = true
+		l.trim(500, 500, 1)
+		l.settle()
+		l.servers["b"].isDown = false
+	}
 	addReplicas := func(l *timeline) {
 		l.isSingle = true
 		l.settle()
@@ -367,10 +374,10 @@ func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
 			addReplicas(l)
 			l.trim(500, 1, 200)
 		}},
+		"another replica is away at first": {want: healthy, events: refillWhileBIsDown},
 		"a memory replica restarts": {want: healthy, events: func(l *timeline) {
 			l.inMemory = true
-			l.poll(replayTime)
-			l.poll(replayTime)
+			l.settle()
 			l.servers["c"].process = "new"
 			l.trim(500, 500, 1)
 		}},
@@ -387,20 +394,19 @@ func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
 			refill(l, "c")
 			l.trim(500, 700, 1)
 		}},
-		"the replica is no longer new": {want: suspected, events: func(l *timeline) {
-			refill(l, "c")
+		"the only older replica drops a block later": {want: suspected, events: func(l *timeline) {
+			l.blur = 20
+			addReplicas(l)
 			l.poll(time.Second)
-			l.poll(replayTime - confirmTime)
-			l.trim(700, 700, 500)
+			l.trim(900, 500, 500)
 		}},
 		"no replica is older": {want: suspected, events: func(l *timeline) {
 			refill(l, "a", "b", "c")
 			l.trim(500, 700, 500)
 		}},
-		"an older replica is down": {want: suspected, events: func(l *timeline) {
-			refill(l, "c")
-			l.servers["b"].isDown = true
-			l.trim(700, 500, 500)
+		"it has copied the replica that was away": {want: suspected, events: func(l *timeline) {
+			refillWhileBIsDown(l)
+			l.trim(500, 1, 1)
 		}},
 		"the only older replica has a hole": {want: damaged, events: func(l *timeline) {
 			addReplicas(l)

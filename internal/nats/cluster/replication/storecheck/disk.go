@@ -25,6 +25,8 @@ const (
 	RetiredRecord = "[retired-disk]"
 	// UsedRecord is in the termination message of the init container if a server has run on the disk before.
 	UsedRecord = "[used-disk]"
+	// BoundRecord is in that message if the Pod's server cannot start on another disk.
+	BoundRecord = "[bound]"
 
 	// idFile is in VolumeDir. nats-server would take it for an account if it were in the store.
 	idFile   = "disk-id"
@@ -78,12 +80,15 @@ func identifyDisk(ctx context.Context, volume string, isUsed bool) string {
 // its neighbor, by a detour through a directory that only this disk has. Nothing is written to that directory.
 func bindToDisk(root, pidFile, storeDir, id string) error {
 	if pidFile == "" {
-		return nil
+		return errors.New("the server has no PID file")
 	}
 
 	link := filepath.Join(root, pidFile)
-	if err := ignoreMissing(os.Remove(link)); err != nil || id == "" { // it outlives a reboot
+	if err := ignoreMissing(os.Remove(link)); err != nil { // it outlives a reboot
 		return err
+	}
+	if id == "" {
+		return errors.New("the disk has no ID")
 	}
 
 	if err := createLikeParent(filepath.Join(root, storeDir)); err != nil {

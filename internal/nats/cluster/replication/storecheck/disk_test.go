@@ -56,6 +56,7 @@ func TestPIDFileCanBeWrittenOnlyOnTheCheckedDisk(t *testing.T) {
 	config := `{"pid_file":"/run/nats.pid","jetstream":{"store_dir":"/data/jetstream"}}`
 	g.Expect(os.WriteFile(at("nats.conf"), []byte(config), 0o600)).To(gomega.Succeed())
 	g.Expect(os.Mkdir(at("run"), 0o700)).To(gomega.Succeed())
+	g.Expect(os.Mkdir(at("dev"), 0o700)).To(gomega.Succeed())
 
 	checkNewDisk := func() {
 		g.Expect(os.Mkdir(at("data"), 0o700)).To(gomega.Succeed())
@@ -67,6 +68,7 @@ func TestPIDFileCanBeWrittenOnlyOnTheCheckedDisk(t *testing.T) {
 	checkNewDisk()
 	first := must.Return(os.Readlink(at("run/nats.pid")))(t)
 	g.Expect(writePID(first)).To(gomega.Succeed())
+	g.Expect(os.ReadFile(at(storecheck.ReceiptFile))).To(gomega.ContainSubstring(storecheck.BoundRecord))
 	g.Expect(at("run/nats.pid.bound")).To(gomega.BeARegularFile())
 	g.Expect(os.Stat(at("data/jetstream"))).To(gomega.HaveField("Mode()", os.ModeDir|0o777))
 
@@ -80,4 +82,5 @@ func TestPIDFileCanBeWrittenOnlyOnTheCheckedDisk(t *testing.T) {
 	g.Expect(os.RemoveAll(at("data"))).To(gomega.Succeed())
 	g.Expect(storecheck.Check(t.Context(), root, "/nats.conf")).To(gomega.Succeed())
 	g.Expect(os.WriteFile(at("run/nats.pid"), nil, 0o600)).To(gomega.Succeed())
+	g.Expect(os.ReadFile(at(storecheck.ReceiptFile))).NotTo(gomega.ContainSubstring(storecheck.BoundRecord))
 }

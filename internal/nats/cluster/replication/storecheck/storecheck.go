@@ -132,14 +132,17 @@ func Check(ctx context.Context, root, configFile string) error {
 		return err
 	}
 
-	if err := bindToDisk(root, config.PIDFile, config.JetStream.StoreDir, disk); err != nil { // as on a full disk
-		slog.WarnContext(ctx, "A restart of the container will not notice another disk", "error", err)
-	}
-
 	receipt := fmt.Appendln(nil, sizeOf(filepath.Join(dir, AsideDir)), request.Receipt(), Extended, "disk="+disk)
 	if disk != "" && isUsed {
 		receipt = fmt.Appendln(receipt, UsedRecord)
 	}
+
+	if err := bindToDisk(root, config.PIDFile, config.JetStream.StoreDir, disk); err != nil {
+		slog.WarnContext(ctx, "A restart of the container will not check the disk", "error", err)
+	} else {
+		receipt = fmt.Appendln(receipt, BoundRecord)
+	}
+
 	_ = os.WriteFile(filepath.Join(root, ReceiptFile), receipt, 0o600) // the controller reports a missing receipt
 	return nil
 }
