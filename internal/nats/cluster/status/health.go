@@ -97,7 +97,7 @@ func diagnose(r Report, w wait.Wait, now time.Time) wait.Wait {
 		if misled := damage.UnderDamagedLeaders(r.snapshot(), failed[0]); len(misled) > 0 {
 			w = w.With(damage.StepDown(misled[0].GroupReference, failed[0]))
 		}
-		return w.With(clearWriteError(r, failed[0]))
+		return w.With(writeErrorRemedies(r, failed[0])...)
 	case all(func(s observe.Server) bool { return isLameDuck(s, now) }):
 		graceEnd := r.snapshot().Known().Get(names[0]).Pod.DeletionTimestamp.Time
 		return gateShutdown.Closed(joinCauses(causes)).On(names...).Until(graceEnd)

@@ -28,7 +28,7 @@ func restartRemedies(r Report, server observe.Server) []wait.Remedy {
 	health := r.Settled.Servers[server.Name].Health
 	switch {
 	case health.WriteFailed:
-		return []wait.Remedy{clearWriteError(r, server.Name)}
+		return writeErrorRemedies(r, server.Name)
 	case health.JetStreamDisabled():
 		return []wait.Remedy{deletePod(r, server.Name,
 			"JetStream has shut down. Fix the cause in the server's log, usually a full volume, then delete the Pod")}
@@ -49,25 +49,25 @@ func restartRemediesUnlessStopping(r Report, server observe.Server) []wait.Remed
 	return restartRemedies(r, server)
 }
 
-// clearWriteError returns the restart that ends a write error, and what to do if a stream then fails again.
-func clearWriteError(r Report, server string) wait.Remedy {
-	remedy := restartAfterWriteError(r, server)
-	if stream, ok := unwritableStream(r, server); ok {
-		remedy.Text += ". If the error returns after one restart, too few replicas of " + r.Settled.Replicas[stream].Title +
-			" can apply its log, and more restarts do not help. Then delete that stream as a user of its account, " +
-			"which discards its messages and consumers"
+// writeErrorRemedies returns the restart that ends a write error, and the way out if no restart can.
+func writeErrorRemedies(r Report, server string) []wait.Remedy {
+	remedies := []wait.Remedy{clearWriteError(r, server)}
+	if id, exists := unappliedStream(r, server); exists {
+		deletion := wait.Do("If the error returns after one restart, too few replicas of "+r.Settled.Replicas[id].Title+
+			" can apply its log. Copy any messages that you need, and delete it as a user of its account",
+			"nats", "stream", "rm", id.Stream)
+		remedies = append(remedies, deletion.Discarding(loss.Whole("the messages and consumers of stream", id.Stream)))
 	}
-	return remedy
+	return remedies
 }
 
-// unwritableStream returns a replicated stream that has lost its quorum to write errors, on this server among others,
-// which a full disk does not explain. A server replays the log when it starts, and can fail at the same entry.
-func unwritableStream(r Report, server string) (settled.Group, bool) {
+// unappliedStream returns a replicated stream that has lost its quorum, because this server and others cannot apply an
+// entry of its log. They replay that entry at each start. An error of the disk does not count, since it can be fixed.
+func unappliedStream(r Report, server string) (settled.Group, bool) {
 	var streams []settled.Group
 	for id := range r.Settled.Servers[server].Health.Groups {
 		failed := lists.Filter(r.Settled.WriteFailed, func(name string) bool {
-			health := r.Settled.Servers[name].Health
-			return strings.Contains(health.Groups[id], "write error") && !health.RanOutOfSpace()
+			return strings.HasSuffix(r.Settled.Servers[name].Health.Groups[id], "expected sequence does not match store")
 		})
 		isStream := id.Stream != "" && id.Consumer == ""
 		size := r.Settled.Replicas[id].Size
@@ -84,9 +84,9 @@ func unwritableStream(r Report, server string) (settled.Group, bool) {
 	}), true
 }
 
-// restartAfterWriteError returns the restart of a server that cannot write. It still counts for the quorum of its other
+// clearWriteError returns the restart of a server that cannot write. It still counts for the quorum of its other
 // groups, so the restart has to wait for the absent peers that can return.
-func restartAfterWriteError(r Report, server string) wait.Remedy {
+func clearWriteError(r Report, server string) wait.Remedy {
 	fix := "Fix the cause of the error"
 	if r.Settled.Servers[server].Health.RanOutOfSpace() {
 		fix = "Free space or expand the volume"

@@ -13,6 +13,7 @@ import (
 func TestAdviceNamesAStreamThatLostItsQuorumToWriteErrors(t *testing.T) {
 	const (
 		mismatch = "stream write error: expected sequence does not match store"
+		failing  = "stream write error: input/output error"
 		full     = "stream write error: no space left on device"
 	)
 	stream := settled.Group{Account: "A", Stream: "S"}
@@ -26,7 +27,7 @@ func TestAdviceNamesAStreamThatLostItsQuorumToWriteErrors(t *testing.T) {
 	}{
 		"two of three":   {group: stream, size: 3, problems: []string{mismatch, mismatch}, want: true},
 		"one of two":     {group: stream, size: 2, problems: []string{mismatch}, want: true},
-		"another error":  {group: stream, size: 3, problems: []string{"write error: a", "write error: b"}, want: true},
+		"failing disks":  {group: stream, size: 3, problems: []string{failing, failing}, want: false},
 		"one of three":   {group: stream, size: 3, problems: []string{mismatch}, want: false},
 		"two of five":    {group: stream, size: 5, problems: []string{mismatch, mismatch}, want: false},
 		"single replica": {group: stream, size: 1, problems: []string{mismatch}, want: false},
@@ -48,9 +49,10 @@ func TestAdviceNamesAStreamThatLostItsQuorumToWriteErrors(t *testing.T) {
 			report.Settled.WriteFailed = append(report.Settled.WriteFailed, peer)
 		}
 
-		got := clearWriteError(report, "demo-0")
-		if strings.Contains(got.Text, "too few replicas of stream A/S") != test.want {
-			t.Errorf("%s: %q", name, got.Text)
+		last := writeErrorRemedies(report, "demo-0")[1:]
+		advisesDeletion := len(last) == 1 && strings.Contains(last[0].Text, "stream A/S") && len(last[0].Loss) > 0
+		if advisesDeletion != test.want {
+			t.Errorf("%s: %+v", name, last)
 		}
 	}
 }
