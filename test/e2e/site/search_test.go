@@ -44,6 +44,8 @@ var questions = map[string]string{
 	"does it work with argocd":                   "how-to/gitops",
 	"moving from minio":                          "how-to/migrate-from-minio",
 	"replace a failed ceph disk":                 "how-to/rook-replace-osd",
+	"supported Kubernetes versions":              "install",
+	"does deleting a resource delete data":       "reference/destructive-actions",
 	"how to uninstall":                           "install",
 	"where do I report a bug or ask a question?": "help",
 }
