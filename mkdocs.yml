@@ -150,6 +150,7 @@ nav:
           - how-to/node-maintenance.md
           - how-to/monitoring.md
           - how-to/preview-changes.md
+          - how-to/delete.md
           - how-to/restart.md
       - Fix a problem:
           - how-to/lost-node.md

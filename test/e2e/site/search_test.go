@@ -45,7 +45,7 @@ var questions = map[string]string{
 	"moving from minio":                          "how-to/migrate-from-minio",
 	"replace a failed ceph disk":                 "how-to/rook-replace-osd",
 	"supported Kubernetes versions":              "install",
-	"does deleting a resource delete data":       "reference/destructive-actions",
+	"does deleting a resource delete data":       "how-to/delete",
 	"how to uninstall":                           "install",
 	"where do I report a bug or ask a question?": "help",
 }
