@@ -46,7 +46,8 @@ var natsChecks = []check[natsCluster]{
 		find:    natsCluster.diskIDs,
 		verdict: Warning,
 		fix: "A server gets the current init container check-store with the next change of spec.version. " +
-			"That container must be able to write to the volume, and the server must not log to a file or to syslog.",
+			"That container must be able to write to the volume. The server must log to its output, and keep its " +
+			"terminationMessagePolicy.",
 	},
 	{
 		name:    "memory-limit",

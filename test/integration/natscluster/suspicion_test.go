@@ -137,11 +137,16 @@ func TestExpiredMessagesOnASpareAreExplained(t *testing.T) {
 	js, end := connect(t, l.clientURL(trio...))
 	defer end()
 
+	// A server takes its first snapshot when it first leads. The log must begin while the stream is still empty.
+	config := jetstream.StreamConfig{Name: "age", Replicas: 3, MaxAge: time.Second}
+	l.ok(realnats.CreateStream(t.Context(), js, config))
+	for _, server := range slices.Concat(trio, trio[:1]) {
+		l.ok(realnats.Lead(t.Context(), js, "age", server))
+	}
+
 	t.Log("The limit is raised while no controller runs.")
 	const expired = 200
 	l.stopControllers()
-	config := jetstream.StreamConfig{Name: "age", Replicas: 3, MaxAge: time.Second}
-	l.ok(realnats.CreateStream(t.Context(), js, config))
 	for _, count := range []int{expired, 1} { // the followers have expired the first batch once the second is gone
 		l.Must(realnats.Publish(t.Context(), js, "age", 1, count))
 		l.Eventually(js.Stream).WithArguments(t.Context(), "age").

@@ -57,6 +57,16 @@ func (s Server) FoundUsedDisk() bool {
 	return s.AcceptedStore() && strings.Contains(s.storeCheck().State.Terminated.Message, storecheck.UsedRecord)
 }
 
+// RestartedSinceStoreCheck reports whether the nats container has restarted since the Pod checked its disk. The kubelet
+// runs init containers again after a reboot, but not for a restart of one container, which mounts a host path anew.
+func (s Server) RestartedSinceStoreCheck() bool {
+	status := s.container()
+	if !s.AcceptedStore() || status == nil || status.LastTerminationState.Terminated == nil {
+		return false
+	}
+	return !status.LastTerminationState.Terminated.StartedAt.Before(&s.storeCheck().State.Terminated.FinishedAt)
+}
+
 // IsBoundToDisk reports whether the Pod's server can run only on the disk with the DiskID. Otherwise a restart of its
 // container can have mounted another.
 func (s Server) IsBoundToDisk() bool {

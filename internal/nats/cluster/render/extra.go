@@ -90,7 +90,7 @@ func (p *plan) planSections(in Input) error {
 	}
 
 	p.logsElsewhere = slices.ContainsFunc(logKeys, func(key string) bool {
-		return inline[key] != nil || secret[key] != nil
+		return isEnabled(inline[key]) || isEnabled(secret[key])
 	})
 
 	p.planSystemUsers(in.SystemUsers, secret)
@@ -105,6 +105,8 @@ func (p *plan) planSections(in Input) error {
 	}
 	return nil
 }
+
+func isEnabled(setting any) bool { return setting != nil && setting != false && setting != "" }
 
 // addSecretConfig adds the settings from the user's Secret to secret.
 func (p *plan) addSecretConfig(secret object, text []byte) error {

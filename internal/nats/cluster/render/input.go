@@ -167,7 +167,7 @@ type Server struct {
 	ClaimSizes apply.ClaimSizes
 	// ChartResolver is the server's value in Input.Predecessors, for MountChartResolver.
 	ChartResolver string
-	// LogsElsewhere is true if the container's output does not show why the server exits.
+	// LogsElsewhere is true if the Pod's status does not show why the server exits.
 	LogsElsewhere bool
 	// Declared is the Pod spec of the revision, whose images are as the spec names them.
 	Declared corev1.PodSpec

@@ -76,7 +76,7 @@ func TestLogsElsewhere(t *testing.T) {
 		inline, secret string
 		want           bool
 	}{
-		{inline: `{"debug":true}`, secret: `{}`, want: false},
+		{inline: `{"syslog":false,"log_file":""}`, secret: `{}`, want: false},
 		{inline: `{"log_file":"/data/log"}`, secret: `{}`, want: true},
 		{inline: `{}`, secret: `remote_syslog: udp://logs:514`, want: true},
 	} {

@@ -123,7 +123,7 @@ func Render(in Input) (Output, error) {
 			ClaimSizes:  p.claimSizes(name),
 
 			ChartResolver: p.predecessors[name],
-			LogsElsewhere: p.logsElsewhere,
+			LogsElsewhere: p.logsElsewhere || !reportsLastOutput(set.Spec.Template.Spec),
 		}
 	}
 

@@ -34,6 +34,11 @@ func MountPIDFile(pod *corev1.PodSpec) {
 	check.VolumeMounts = append(check.VolumeMounts, corev1.VolumeMount{Name: volumePID, MountPath: dirPID})
 }
 
+// reportsLastOutput reports whether the Pod's status quotes the output of a server that has failed.
+func reportsLastOutput(pod corev1.PodSpec) bool {
+	return containerNamed(pod, containerNATS).TerminationMessagePolicy == corev1.TerminationMessageFallbackToLogsOnError
+}
+
 // MountsPIDFile reports whether the Pod has the mount of MountPIDFile.
 func MountsPIDFile(pod corev1.PodSpec) bool {
 	mounts := podspec.Container(pod.InitContainers, storecheck.Command).VolumeMounts

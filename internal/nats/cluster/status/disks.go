@@ -20,8 +20,8 @@ import (
 // This file notices that, and names those streams. Two sources complete each other: the status has listed them while
 // the old disk was in use, and the new process reports those that are older than it, however briefly they had existed.
 //
-// The ID of the disk decides whether it has changed. For a Pod that is not bound to an ID, the marker does too;
-// see marker.go.
+// The ID of the disk decides whether it has changed. Where no check has looked at the disk for the running process, the
+// marker does too; see marker.go.
 
 // withDisk records the disk that the server has now. If that is another one, it forgets what was on the old disk.
 func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now time.Time) v1beta1.ServerStatus {
@@ -40,19 +40,11 @@ func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now t
 	}
 
 	process := r.Settled.Servers[server.Name]
-	isMarkerLost := hasLostMarker(r.Cluster, process, previous.Marker)
-	wasErasedBefore := previous.ID == "" && previous.ChangedAt != nil
-	if !server.IsBoundToDisk() && found.ID == server.History().Disk && (isMarkerLost || wasErasedBefore) {
-		found.ID = "" // the Pod has read it from the disk that the container had before
-	}
-
-	if isSameDisk(previous, found, isMarkerLost) {
+	if isSameDisk(r, server, previous, found) {
 		entry.Disk.ID = cmp.Or(found.ID, previous.ID)
 		entry.Disk.VolumeUID = found.VolumeUID
-		if server.IsBoundToDisk() {
-			entry.Disk.Marker = v1beta1.DiskMarker{}
-		} else if server.PVC != nil && r.snapshot().Reports(server.Name) {
-			entry.Disk.Marker = nextMarker(process, previous.Marker)
+		if server.PVC != nil && r.snapshot().Reports(server.Name) {
+			entry.Disk.Marker = nextMarker(r.Cluster, process, previous.Marker)
 		}
 		return entry
 	}
@@ -71,7 +63,12 @@ func isRefilling(entry v1beta1.ServerStatus) bool { return entry.Disk.Refilling 
 
 // wasEmpty reports whether a disk that has taken the place of another was empty, as opposed to one that has returned.
 func wasEmpty(server observe.Server, disk v1beta1.DiskStatus) bool {
-	return disk.ID == "" || !server.FoundUsedDisk()
+	return disk.ID == "" || !server.FoundUsedDisk() || hasOutdatedCheck(server)
+}
+
+// hasOutdatedCheck reports whether the container has restarted since the Pod found the disk that the PVC records.
+func hasOutdatedCheck(server observe.Server) bool {
+	return server.RestartedSinceStoreCheck() && server.DiskID() == server.History().Disk
 }
 
 // observeDisk returns the server's disk once JetStream runs on it, or if its PVC was provisioned empty.
@@ -81,7 +78,9 @@ func observeDisk(r Report, server observe.Server) (disk v1beta1.DiskStatus, know
 	case disk.VolumeUID == "":
 		return disk, false
 	case r.snapshot().Reports(server.Name):
-		disk.ID = server.DiskID()
+		if server.IsBoundToDisk() || !hasOutdatedCheck(server) {
+			disk.ID = server.DiskID()
+		}
 		return disk, true
 	}
 	return disk, r.snapshot().HasNewVolume(server)
@@ -89,9 +88,16 @@ func observeDisk(r Report, server observe.Server) (disk v1beta1.DiskStatus, know
 
 // isSameDisk compares the IDs, and without those the volumes and the marker. A disk that is seen for the first time is
 // not new.
-func isSameDisk(previous, found v1beta1.DiskStatus, isMarkerLost bool) bool {
-	if previous.ID != "" && found.ID != "" {
-		return previous.ID == found.ID
+func isSameDisk(r Report, server observe.Server, previous, found v1beta1.DiskStatus) bool {
+	isMarkerLost := hasLostMarker(r.Cluster, r.Settled.Servers[server.Name], previous.Marker)
+	switch {
+	case found.ID == "":
+	case previous.ID != "":
+		// The store can be erased around the ID. On a standalone server, that looks like the deletion of its streams.
+		isErased := isMarkerLost && hasOutdatedCheck(server) && r.Cluster.Spec.Replicas > 1
+		return previous.ID == found.ID && !isErased
+	case previous.ChangedAt != nil && found.ID == server.History().Disk: // it is back before its successor has got an ID
+		return false
 	}
 	return previous.VolumeUID == "" || (previous.VolumeUID == found.VolumeUID && !isMarkerLost)
 }

@@ -101,6 +101,10 @@ func TestOnlyAnUnplannedChangeOfDiskIsReported(t *testing.T) {
 		"erased in a rollout": {
 			before: identified, after: []reportEdit{onDisk("pvc", newDisk), restarting}, hasChanged: true, isLost: true,
 		},
+		"erased, and restarted at once": {
+			before: identified, after: []reportEdit{onDisk("pvc", newDisk), afterContainerRestart},
+			hasChanged: true, isLost: true,
+		},
 		"erased without a status": {
 			before: identified, after: []reportEdit{onDisk("pvc", newDisk), withoutStatus, recreating("A/ONE")},
 			hasChanged: true, isLost: true,

@@ -16,12 +16,14 @@ import (
 
 // A marker is a message that exists only on one disk. Deletions, purges and limits never lower a stream's sequence, or
 // give a sequence to another message. A new process that shows either has therefore started on an empty disk. This
-// needs nothing in the Pod, so it covers the servers that are not bound to a disk ID.
+// needs nothing in the Pod, so it covers the servers that have no disk ID, and a restart of the container.
 
 const (
 	// markerGrowth is the factor by which a sequence grows before the marker follows. It limits the writes of the status.
 	// A stream that starts over takes about that fraction of its age to reach the marker again.
 	markerGrowth = 16
+	// podStatusDelay is how long the status of a Pod may still describe the previous container.
+	podStatusDelay = time.Minute
 
 	streamDigestLength = 16
 )
@@ -51,10 +53,13 @@ func hasLostMarker(cluster *v1beta1.NatsCluster, process settled.ServerFacts, ma
 }
 
 // nextMarker returns the marker of a disk that has not changed. It is zero if no message exists only there.
-func nextMarker(process settled.ServerFacts, marker v1beta1.DiskMarker) v1beta1.DiskMarker {
+func nextMarker(
+	cluster *v1beta1.NatsCluster, process settled.ServerFacts, marker v1beta1.DiskMarker,
+) v1beta1.DiskMarker {
 	_, exists := findMarked(process, marker)
 	mayBeLoading := marker.Stream != "" && !exists && process.Health.Unlisted != ""
-	if mayBeLoading {
+	mayBeUnchecked := process.Uptime < podStatusDelay && hasLostMarker(cluster, process, marker)
+	if mayBeLoading || mayBeUnchecked {
 		return marker
 	}
 

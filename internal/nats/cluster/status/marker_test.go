@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
@@ -38,6 +39,16 @@ func inProcess(id string, streams ...settled.StreamProgress) reportEdit {
 		process.ID = id
 		process.Progress = streams
 	})
+}
+
+// afterContainerRestart follows onDisk. The PVC has recorded oldDisk.
+func afterContainerRestart(r *Report) {
+	server := firstServer(r)
+	server.Pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		Name: observe.Container, Ready: true,
+		LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}},
+	}}
+	withRecordedDisk(r)
 }
 
 func withRecordedDisk(r *Report) {
@@ -101,12 +112,15 @@ func TestErasedDiskIsNoticedWithoutAnID(t *testing.T) {
 	}
 }
 
-func TestDiskThatIsErasedUnderAnUnboundPodIsReportedOnce(t *testing.T) {
+func TestDiskThatIsErasedUnderItsPodIsReportedOnce(t *testing.T) {
 	g := gomega.NewWithT(t)
-	unbound := onDisk("pvc", oldDisk+" "+storecheck.UsedRecord)
-	status := Build(healthy(unbound, withRecordedDisk, inProcess("old", fiveValues)), now)
+	checked := onDisk("pvc", oldDisk+" "+storecheck.UsedRecord)
+	status := Build(healthy(checked, inProcess("old", fiveValues)), now)
 
-	restarted := []reportEdit{unbound, withRecordedDisk, inProcess("new", recreated), recreating("A/ONE")}
+	status = Build(healthy(following(status), checked, inProcess("new", recreated)), now)
+	g.Expect(status.MessageLoss).To(gomega.BeZero(), "the Pod does not show the restart yet")
+
+	restarted := []reportEdit{checked, afterContainerRestart, inProcess("new", recreated), recreating("A/ONE")}
 	for range 2 {
 		status = Build(healthy(append(restarted, following(status))...), now)
 	}
@@ -118,16 +132,49 @@ func TestDiskThatIsErasedUnderAnUnboundPodIsReportedOnce(t *testing.T) {
 		v1beta1.DiskStatus{ID: newDisk, VolumeUID: "pvc", ChangedAt: new(metav1.NewTime(now))}))
 }
 
-func TestBoundPodNeedsNoMarker(t *testing.T) {
-	g := gomega.NewWithT(t)
-	checked := onDisk("pvc", oldDisk+" "+storecheck.BoundRecord)
-	status := Build(healthy(onDisk("pvc", ""), storingStreamOne, inProcess("old", fiveValues)), now)
+func TestReturnOfADiskBeforeItsSuccessorHasAnIDIsReported(t *testing.T) {
+	checked := onDisk("pvc", oldDisk+" "+storecheck.UsedRecord)
+	status := Build(healthy(checked, inProcess("old", fiveValues)), now)
+	status = Build(healthy(following(status), checked, afterContainerRestart, inProcess("new", recreated)), now)
 
-	status = Build(healthy(following(status), checked, storingStreamOne, inProcess("new", fiveValues)), now)
-	g.Expect(status.Servers[0].Disk).To(gomega.Equal(v1beta1.DiskStatus{ID: oldDisk, VolumeUID: "pvc"}))
+	later := now.Add(time.Hour)
+	status = Build(healthy(following(status), checked, withRecordedDisk, inProcess("next", fiveValues)), later)
 
-	status = Build(healthy(following(status), checked, inProcess("next", recreated)), now)
-	g.Expect(status.MessageLoss).To(gomega.BeZero(), "one stream has started over, and not the disk")
+	gomega.NewWithT(t).Expect(status.Servers[0].Disk).To(gomega.Equal(
+		v1beta1.DiskStatus{ID: oldDisk, VolumeUID: "pvc", ChangedAt: new(metav1.NewTime(later))}))
+}
+
+func TestStoreThatIsErasedAroundItsID(t *testing.T) {
+	bound := onDisk("pvc", oldDisk+" "+storecheck.UsedRecord+" "+storecheck.BoundRecord)
+	standalone := func(r *Report) { r.Cluster.Spec.Replicas = 1 }
+
+	for name, tc := range map[string]struct {
+		after  []reportEdit
+		isLost bool
+	}{
+		"crash":               {after: []reportEdit{inProcess("new", fiveValues)}},
+		"standalone, deleted": {after: []reportEdit{inProcess("new"), standalone}},
+		"erased":              {after: []reportEdit{inProcess("new", recreated), recreating("A/ONE")}, isLost: true},
+	} {
+		g := gomega.NewWithT(t)
+		before := Build(healthy(bound, inProcess("old", fiveValues)), now)
+
+		after := Build(healthy(append([]reportEdit{following(before), bound, afterContainerRestart}, tc.after...)...), now)
+
+		g.Expect(after.MessageLoss.Disks != nil).To(gomega.Equal(tc.isLost), name)
+		g.Expect(after.Servers[0].Disk.ID).To(gomega.Equal(oldDisk), name)
+	}
+}
+
+func TestCheckedDiskIsNotLostWithOneStream(t *testing.T) {
+	checked := onDisk("pvc", oldDisk)
+	longUp := editProcess(func(process *settled.ServerFacts) { process.Uptime = podStatusDelay })
+	status := Build(healthy(checked, storingStreamOne, inProcess("old", fiveValues)), now)
+
+	status = Build(healthy(following(status), checked, inProcess("new", recreated), longUp), now)
+	status = Build(healthy(following(status), checked, afterContainerRestart, inProcess("next", recreated)), now)
+
+	gomega.NewWithT(t).Expect(status.MessageLoss).To(gomega.BeZero())
 }
 
 func TestMarkerChangesRarely(t *testing.T) {

@@ -23,14 +23,15 @@ func addStoreChecks(out render.Output, servers observe.Servers, image string) {
 			continue
 		}
 
-		image := storeCheckImage(server, observe.ImageTag(wanted.StatefulSet), image)
+		version := observe.ImageTag(wanted.StatefulSet)
+		image := storeCheckImage(server, version, image)
 		if image == "" {
 			continue
 		}
 
 		render.AddStoreCheck(&spec.Template.Spec, image)
 		// The controller must be able to see that a bound server has found another disk.
-		if !wanted.LogsElsewhere && !keepsUnboundCheck(server, image) {
+		if !wanted.LogsElsewhere && !keepsUnboundCheck(server, version, image) {
 			render.MountPIDFile(&spec.Template.Spec)
 		}
 		if wanted.ChartResolver != "" {
@@ -64,10 +65,14 @@ func storeCheckImage(server observe.Server, version, current string) string {
 	return current
 }
 
-// keepsUnboundCheck reports whether the server has the image already, without the mount that would restart it now.
-func keepsUnboundCheck(server observe.Server, image string) bool {
+// keepsUnboundCheck reports whether the server lacks the mount of the PID file, and would restart only to get it.
+func keepsUnboundCheck(server observe.Server, version, image string) bool {
 	template := server.RequestedTemplate()
-	return template != nil && render.StoreCheckImage(template.Spec) == image && !render.MountsPIDFile(template.Spec)
+	if template == nil || render.MountsPIDFile(template.Spec) {
+		return false
+	}
+	hasNewVersion := server.StatefulSet != nil && observe.RequestedImageTag(server.StatefulSet) != version
+	return render.StoreCheckImage(template.Spec) == image && !hasNewVersion
 }
 
 // storeCheckFails reports whether the check in the server's template may be what keeps it from starting. An admission

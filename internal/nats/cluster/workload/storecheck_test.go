@@ -123,7 +123,7 @@ func TestOnlyANewStoreCheckGetsThePIDFile(t *testing.T) {
 		setVersion("2.15.3", out.Servers[0].StatefulSet)
 		out.Servers[0].LogsElsewhere = tc.logsElsewhere
 
-		addStoreChecks(out, observe.Servers{tc.server}, "new")
+		addStoreChecks(out, observe.Servers{tc.server}, "old")
 		if got := render.MountsPIDFile(out.Servers[0].StatefulSet.Spec.Template.Spec); got != tc.want {
 			t.Errorf("%s: mounts the PID file = %v, want %v", name, got, tc.want)
 		}

@@ -68,7 +68,8 @@ func Decide(snap observe.Snapshot, volumes Volumes) string {
 	}
 
 	for _, server := range servers {
-		helps := mayLoadStreams(snap, server, volumes) || mayWriteAgain(snap, server, volumes)
+		helps := mayLoadStreams(snap, server, volumes) || mayWriteAgain(snap, server, volumes) ||
+			awaitsDiskID(snap, server)
 		if helps && !hadRestart(server) && keepsData(snap, server) {
 			return server.Name
 		}
@@ -88,6 +89,14 @@ func mayLoadStreams(snap observe.Snapshot, server observe.Server, volumes Volume
 func mayWriteAgain(snap observe.Snapshot, server observe.Server, volumes Volumes) bool {
 	ranOutOfSpace := snap.Settled.Servers[server.Name].Health.RanOutOfSpace()
 	return ranOutOfSpace && volumes.hasRoom(server.Name) && arePeersHealthy(snap, server)
+}
+
+// awaitsDiskID reports whether a server that is not bound to its disk has started on an empty one. The earlier disk is
+// retired only once a new Pod has given that one an ID.
+func awaitsDiskID(snap observe.Snapshot, server observe.Server) bool {
+	disk := observe.LastSeen(snap.Cluster, server.Name).Disk
+	lacksID := disk.ChangedAt != nil && disk.ID == "" && server.DiskID() != "" && snap.Cluster.Spec.Replicas > 1
+	return lacksID && server.RestartedSinceStoreCheck() && arePeersHealthy(snap, server)
 }
 
 func arePeersHealthy(snap observe.Snapshot, server observe.Server) bool {

@@ -69,6 +69,32 @@ func startedOn(space agent.Space) func(*state) {
 	}
 }
 
+// onErasedDisk makes both servers healthy. The status has noticed a change of the first one's disk, whose previous
+// container started at the offset from the check of its disk.
+func onErasedDisk(offset time.Duration, changes ...func(*state)) func(*state) {
+	return withRoom(func(s *state) {
+		s.processes[0].Health = settled.Health{}
+		s.verdict = settled.Verdict{Known: true, Settled: true}
+		s.cluster.Spec.Replicas = 3
+		s.cluster.Status.Servers = []v1beta1.ServerStatus{{Name: "a", Disk: v1beta1.DiskStatus{ChangedAt: &metav1.Time{}}}}
+
+		checkedAt := time.Unix(1e9, 0)
+		check := corev1.ContainerStatus{Name: storecheck.Command}
+		check.State.Terminated = &corev1.ContainerStateTerminated{
+			FinishedAt: metav1.NewTime(checkedAt), Message: "disk=AAAAAAAAAAAAAAAA",
+		}
+		status := &s.servers[0].Pod.Status
+		status.InitContainerStatuses = []corev1.ContainerStatus{check}
+		status.ContainerStatuses[0].LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+			StartedAt: metav1.NewTime(checkedAt.Add(offset)),
+		}
+
+		for _, change := range changes {
+			change(s)
+		}
+	})
+}
+
 // afterExit leaves the first server in a crash loop with the last output, while its peer is stopping.
 func afterExit(output string, changes ...func(*state)) func(*state) {
 	return func(s *state) {
@@ -187,6 +213,17 @@ func TestDecide(t *testing.T) {
 			want:   "a",
 		},
 		"started, and the sidecar is silent": {change: startedOn(agent.Space{}), want: "b"},
+
+		"crash on an erased disk": {change: onErasedDisk(0), want: "a"},
+		"reboot on one":           {change: onErasedDisk(-time.Second), want: ""},
+		"standalone on one":       {change: onErasedDisk(0, func(s *state) { s.cluster.Spec.Replicas = 1 }), want: ""},
+		"crash once it has an ID": {
+			change: onErasedDisk(0, func(s *state) { s.cluster.Status.Servers[0].Disk.ID = "new" }), want: "",
+		},
+		"crash while a peer is silent": {
+			change: onErasedDisk(0, func(s *state) { s.verdict = settled.Verdict{Known: true, Silent: []string{"b"}} }),
+			want:   "",
+		},
 
 		"a tenth is free":    {change: afterFullDisk(1000, 100), want: "a"},
 		"less is free":       {change: afterFullDisk(1000, 99), want: ""},

@@ -7,6 +7,7 @@
 //     startup probe has passed.
 //   - A running server whose disk fills up stops writing to the affected streams for good.
 //   - A server whose container restarts on another disk than the one that its Pod has checked does not start.
+//     If the Pod is not bound to its disk, the server runs, but that disk has no ID.
 //
 // The sidecar reports when the disk has room again.
 //

@@ -21,6 +21,8 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/scrub/agent"
 )
 
+const changedDisk = "its disk has changed, and only a new Pod checks it"
+
 // An Actor restarts stuck servers.
 type Actor struct {
 	step.Env
@@ -81,7 +83,7 @@ func (a Actor) RestartUnchecked(ctx context.Context, snap observe.Snapshot) outc
 		Reread: a.NATS.Reread,
 		Decide: func(live observe.Snapshot) []string { return []string{DecideUnchecked(live)} },
 		Act: func(ctx context.Context, live observe.Snapshot) error {
-			return deletePod(ctx, a.Env, live, name, "its disk has changed, and only a new Pod checks it")
+			return deletePod(ctx, a.Env, live, name, changedDisk)
 		},
 	})
 	return step.Fail(snap.Cluster, err)
@@ -117,6 +119,10 @@ func restart(ctx context.Context, env step.Env, snap observe.Snapshot, server ob
 	})
 	if err != nil {
 		return err
+	}
+
+	if awaitsDiskID(snap, server) {
+		return deletePod(ctx, env, snap, server.Name, changedDisk)
 	}
 	return deletePod(ctx, env, snap, server.Name, "it reports: "+snap.Settled.Servers[server.Name].Health.Problem)
 }

@@ -294,13 +294,15 @@ func (h *history) noteCopies(g replicas.Group, snap observe.Snapshot) {
 	if len(current) >= g.Size {
 		h.wasComplete = true
 		maps.DeleteFunc(h.sightings, func(server string, _ sighting) bool { return g.On(server).Server == "" })
+		h.copies = lists.Filter(h.copies, func(server string) bool { return g.On(server).Server != "" })
 	}
 
+	haveCaughtUp := lists.All(h.copies, func(server string) bool { return g.On(server).State == replicas.Current })
 	switch {
 	case len(h.copies) == 0:
 	case g.IsComparable() && g.HasEqualReplies():
 		h.copies = nil
-	case h.surplus.Messages == 0 && len(current) > 1 && g.IsAligned():
+	case h.surplus.Messages == 0 && haveCaughtUp && len(current) > 1 && g.IsAligned():
 		h.surplus = toleranceFor(g)
 	}
 }

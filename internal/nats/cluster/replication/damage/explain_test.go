@@ -41,8 +41,10 @@ type timeline struct {
 // stored describes the replica on one server.
 type stored struct {
 	first, gaps uint64
-	process     string
-	isDown      bool
+	// behind is the number of the last messages that it has yet to apply.
+	behind  uint64
+	process string
+	isDown  bool
 }
 
 // newTimeline returns an old stream with the sequences 1 to 1000 on each server. Nothing has observed it yet.
@@ -65,7 +67,8 @@ func (l *timeline) snapshot() observe.Snapshot {
 	var servers observe.Servers
 	for _, name := range names {
 		s := l.servers[name]
-		contents := replicas.Sample(s.first, l.last, l.last+1-s.first-s.gaps)
+		last := l.last - s.behind
+		contents := replicas.Sample(s.first, last, last+1-s.first-s.gaps)
 		contents.Rules = l.rules
 		contents.Created = l.created
 		contents.Age = l.age
@@ -75,7 +78,7 @@ func (l *timeline) snapshot() observe.Snapshot {
 		stream := meta
 		stream.Group = orders
 		stream.RaftGroup = l.raftGroup
-		earlier := replicas.Sample(s.first-l.blur, l.last, contents.Messages.Max+l.blur)
+		earlier := replicas.Sample(s.first-l.blur, last, contents.Messages.Max+l.blur)
 		stream.Contents = new(contents.Join(earlier))
 
 		reports := []settled.Report{meta, stream}
@@ -373,6 +376,15 @@ func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
 		"two added replicas have older messages": {want: healthy, events: func(l *timeline) {
 			addReplicas(l)
 			l.trim(500, 1, 200)
+		}},
+		"the copy is interrupted": {want: healthy, events: func(l *timeline) {
+			refill(l, "c")
+			l.trim(500, 500, 1)
+			l.servers["c"].behind = 100
+			l.poll(time.Second)
+			l.servers["c"].isDown = true
+			l.poll(time.Second)
+			l.servers["c"] = &stored{first: 1, process: "c"}
 		}},
 		"another replica is away at first": {want: healthy, events: refillWhileBIsDown},
 		"a memory replica restarts": {want: healthy, events: func(l *timeline) {

@@ -38,7 +38,7 @@ const (
 var (
 	validID    = regexp.MustCompile(`^[A-Z2-7]{16}$`)
 	diskRecord = regexp.MustCompile(`\bdisk=([A-Z2-7]{16})\b`)
-	unbound    = regexp.MustCompile(`\[FTL\] Could not write pidfile: .*: no such file or directory`)
+	unbound    = regexp.MustCompile(`Could not write pidfile: .*: no such file or directory`)
 )
 
 // ParseDiskID returns the ID of the disk in the termination message of the init container, or "".
