@@ -47,6 +47,15 @@ func afterFullDisk(size, free uint64, changes ...func(*state)) func(*state) {
 
 func withRoom(change func(*state)) func(*state) { return afterFullDisk(gibibyte, gibibyte, change) }
 
+// withMemoryReplica gives the server that has had a full disk a replica in memory, and sets both servers' readiness.
+func withMemoryReplica(isReady, isPeerReady bool) func(*state) {
+	return withRoom(func(s *state) {
+		s.processes[0].Memory.Used = 1
+		s.servers[0].Pod.Status.ContainerStatuses[0].Ready = isReady
+		s.servers[1].Pod.Status.ContainerStatuses[0].Ready = isPeerReady
+	})
+}
+
 func inSupercluster(offline ...string) func(*state) {
 	return func(s *state) {
 		s.verdict.MetaPeers = []string{"a", "b", "c", "d", "e"}
@@ -207,6 +216,11 @@ func TestDecide(t *testing.T) {
 		"peer is stopping":    {change: func(s *state) { s.servers[1].Pod.DeletionTimestamp = &metav1.Time{} }, want: ""},
 		"paused":              {change: func(s *state) { s.cluster.Spec.Rollout.Paused = new(true) }, want: ""},
 
+		"memory replica beside a serving peer": {change: withMemoryReplica(true, true), want: "a"},
+		"the same on an unready server":        {change: withMemoryReplica(false, true), want: "a"},
+		"the same beside an unready peer":      {change: withMemoryReplica(true, false), want: ""},
+		"peer has just started":                {change: func(s *state) { s.processes[1].Uptime = startTime }, want: "a"},
+
 		"started on a disk that is still full": {change: startedOn(agent.Space{Size: gibibyte, Free: 1 << 20}), want: "b"},
 		"started on a disk that has space now": {
 			change: startedOn(agent.Space{Size: gibibyte, Free: gibibyte / 2}),
@@ -237,6 +251,13 @@ func TestDecide(t *testing.T) {
 		"peer is not a member": {change: withRoom(func(s *state) { s.verdict.OutsideMeta = []string{"b"} }), want: ""},
 		"remote peer is down":  {change: withRoom(inSupercluster("d")), want: "a"},
 		"two of them are down": {change: withRoom(inSupercluster("d", "e")), want: ""},
+		"half would be online": {
+			change: withRoom(func(s *state) {
+				s.verdict.MetaPeers = []string{"a", "b", "c", "d"}
+				s.verdict.MetaOffline = []string{"d"}
+			}),
+			want: "",
+		},
 		"damaged leader":       {change: withRoom(followingADamagedLeader), want: ""},
 		"peer is silent":       {change: withRoom(func(s *state) { s.verdict.Silent = []string{"b"} }), want: ""},
 		"full after a restart": {change: withRoom(recorded("earlier")), want: ""},
@@ -260,9 +281,10 @@ func TestRecordStaysUntilTheRestartHasHelped(t *testing.T) {
 		serves  bool
 		want    bool
 	}{
-		"recovered":    {process: settled.ServerFacts{Uptime: probation}, serves: true, want: true},
-		"just started": {process: settled.ServerFacts{Uptime: probation - time.Second}, serves: true, want: false},
-		"not ready":    {process: settled.ServerFacts{Uptime: probation}, serves: false, want: false},
+		"recovered":         {process: settled.ServerFacts{Uptime: probation}, serves: true, want: true},
+		"runs for a minute": {process: settled.ServerFacts{Uptime: time.Minute}, serves: true, want: false},
+		"just started":      {process: settled.ServerFacts{Uptime: probation - time.Second}, serves: true, want: false},
+		"not ready":         {process: settled.ServerFacts{Uptime: probation}, serves: false, want: false},
 		"full again": {
 			process: settled.ServerFacts{Uptime: probation, Health: settled.Health{WriteFailed: true}},
 			serves:  true,
