@@ -377,6 +377,16 @@ func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
 			addReplicas(l)
 			l.trim(500, 1, 200)
 		}},
+		"the copy is alone at first": {want: healthy, events: func(l *timeline) {
+			refill(l, "c")
+			l.trim(500, 500, 1)
+			l.leader = "c"
+			l.servers["a"].isDown = true
+			l.servers["b"].isDown = true
+			l.poll(time.Second)
+			l.servers["a"].isDown = false
+			l.servers["b"].isDown = false
+		}},
 		"the copy is interrupted": {want: healthy, events: func(l *timeline) {
 			refill(l, "c")
 			l.trim(500, 500, 1)
@@ -407,10 +417,10 @@ func TestOnlyTheSurplusOfANewReplicaIsExplained(t *testing.T) {
 			l.trim(500, 700, 1)
 		}},
 		"the only older replica drops a block later": {want: suspected, events: func(l *timeline) {
-			l.blur = 20
 			addReplicas(l)
+			l.trim(500, 495, 495)
 			l.poll(time.Second)
-			l.trim(900, 500, 500)
+			l.trim(900, 495, 495)
 		}},
 		"no replica is older": {want: suspected, events: func(l *timeline) {
 			refill(l, "a", "b", "c")
