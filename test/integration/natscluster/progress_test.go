@@ -146,12 +146,13 @@ func TestRestartThatDoesNotHelpStopsAtTheThirdTime(t *testing.T) {
 	ctx, stopMeddling := context.WithCancel(t.Context())
 	defer stopMeddling()
 	go func() {
-		pod := &corev1.Pod{}
-		pod.Namespace = l.Namespace
-		pod.Name = "demo-2-0"
-		relabel := []byte(`{"metadata":{"labels":{"` + appsv1.ControllerRevisionHashLabelKey + `":"other"}}}`)
 		for ctx.Err() == nil {
-			_ = l.Client.Patch(ctx, pod, client.RawPatch(types.MergePatchType, relabel)) // it is missing at times
+			// Only a running server's restart counts as a stop.
+			pod := &corev1.Pod{}
+			if l.Client.Get(ctx, l.Key("demo-2-0"), pod) == nil && pod.Status.Phase == corev1.PodRunning {
+				pod.Labels[appsv1.ControllerRevisionHashLabelKey] = "other"
+				_ = l.Client.Update(ctx, pod) // it can have changed meanwhile
+			}
 			<-time.After(200 * time.Millisecond)
 		}
 	}()
