@@ -18,9 +18,10 @@ type Usage struct {
 	// Memory and Storage are the stored bytes of all replicas.
 	Memory  int64 `json:"memory"`
 	Storage int64 `json:"storage"`
-	// ReservedMemory and ReservedStorage sum the max_bytes of the streams, once for each stream.
-	ReservedMemory  int64  `json:"reserved_memory"`
-	ReservedStorage int64  `json:"reserved_storage"`
+	// ReservedMemory and ReservedStorage sum the max_bytes of the streams, once for each stream. Convert them to int64,
+	// because nats-server 2.10 adds -1 for each stream without a limit.
+	ReservedMemory  uint64 `json:"reserved_memory"`
+	ReservedStorage uint64 `json:"reserved_storage"`
 	Limits          Limits `json:"limits"`
 }
 

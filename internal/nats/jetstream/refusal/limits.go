@@ -24,14 +24,16 @@ func mediumOf(stream config.Config, usage jsapi.Usage) medium {
 		return medium{
 			noun: "memory", accountField: "memoryStorage", streamField: "memoryMaxStreamBytes",
 			serverAdvice: "raise the NatsCluster's memory limit or spec.jetstream.limits.maxMemoryStore",
-			limit:        usage.Limits.MaxMemory, streamLimit: usage.Limits.MaxMemoryStream, reserved: usage.ReservedMemory,
+			limit:        usage.Limits.MaxMemory, streamLimit: usage.Limits.MaxMemoryStream,
+			reserved: int64(usage.ReservedMemory),
 		}
 	}
 
 	return medium{
 		noun: "file storage", accountField: "diskStorage", streamField: "diskMaxStreamBytes",
 		serverAdvice: "raise the NatsCluster's volume size or spec.jetstream.limits.maxFileStore",
-		limit:        usage.Limits.MaxStorage, streamLimit: usage.Limits.MaxFileStream, reserved: usage.ReservedStorage,
+		limit:        usage.Limits.MaxStorage, streamLimit: usage.Limits.MaxFileStream,
+		reserved: int64(usage.ReservedStorage),
 	}
 }
 
