@@ -114,7 +114,7 @@ func TestFullDiskIsReportedAndBlocksEvictions(t *testing.T) {
 	}
 
 	f.Must(evict(f, full))
-	untilOutput(f, "get events --field-selector=type=Warning", full+" started on a new volume")
+	untilOutput(f, "get events --field-selector=type=Warning", full+" has lost its disk")
 
 	f.UpToDate(3 * time.Minute)
 	untilOutput(f, "get pdb demo -o jsonpath={.status.disruptionsAllowed}", "^1$")

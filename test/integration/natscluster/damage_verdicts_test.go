@@ -273,7 +273,13 @@ func TestRepairEndsIfTheCopiesHaveMoreThanTheKeptReplica(t *testing.T) {
 	t.Logf("the copies have regained messages: %t", hasRegained)
 	if hasRegained {
 		l.annotate(common.AnnotationVerify, "2")
-		d := l.until("demo", "verified", hasVerified("2")).Status.DamagedStreams[0]
+		l.until("demo", "verified", hasVerified("2"))
+
+		// The examination can give the entry another ID, which voids an earlier choice.
+		d := l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
+			entry := c.Status.DamagedStreams[0]
+			return entry.Examination != "" && len(entry.Scans) > 0
+		}).Status.DamagedStreams[0]
 		l.Expect(l.plugin("repair demo-1 --yes --accept-loss=demo --timeout=4m --keep " + d.Intact[0])).
 			To(gomega.HavePrefix("exit 0"))
 	}

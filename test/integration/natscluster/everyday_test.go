@@ -101,7 +101,7 @@ func TestStorageChanges(t *testing.T) {
 	// The StatefulSet creates the next PVC with the original size.
 	l.Expect(l.Client.Delete(t.Context(), grown)).To(gomega.Succeed())
 	l.delete(env.Get(l, "demo-0-0", &corev1.Pod{}))
-	l.Eventually(l.log.summary).Should(gomega.ContainElement(gomega.HavePrefix("demo-0 started on a new volume")))
+	l.Eventually(l.log.summary).Should(gomega.ContainElement(gomega.HavePrefix("demo-0 has lost its disk")))
 	l.Eventually(func() string { return env.Get(l, pvc.Name, grown).Status.Capacity.Storage().String() }).
 		Should(gomega.Equal("40Gi"))
 }
