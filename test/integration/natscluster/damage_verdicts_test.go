@@ -275,7 +275,7 @@ func TestRepairEndsIfTheCopiesHaveMoreThanTheKeptReplica(t *testing.T) {
 		l.annotate(common.AnnotationVerify, "2")
 		l.until("demo", "verified", hasVerified("2"))
 
-		// The examination can give the entry another ID, which voids an earlier choice.
+		// A request is refused while the entry still describes the replicas as they were before the repair.
 		d := l.until("demo", "examined", func(c *v1beta1.NatsCluster) bool {
 			entry := c.Status.DamagedStreams[0]
 			return entry.Examination != "" && len(entry.Scans) > 0

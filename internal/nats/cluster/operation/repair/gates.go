@@ -144,7 +144,9 @@ func (v view) checkServers() wait.Wait {
 	for _, server := range v.Known().Running() {
 		why := server.WithoutSidecars().WhyUnavailable()
 		runs := !server.Stopped() && server.Pod.DeletionTimestamp == nil && !server.MarkedForRestart()
-		isExcused := runs && slices.Contains(excused, server.Name)
+		process, answers := v.Settled.Servers[server.Name]
+		isAboutToBeReady := answers && !process.Health.Unknown && process.Health.Problem == ""
+		isExcused := runs && !isAboutToBeReady && slices.Contains(excused, server.Name)
 		if why != "" && !v.isExempt(server.Name) && !isExcused {
 			return observe.GateReady.Closed(why).With(wait.InspectPod(v.Cluster.Namespace, render.PodName(server.Name)))
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/damage"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/replication/repairplan"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
 )
 
 func readyServer(name string) observe.Server {
@@ -50,6 +51,31 @@ func TestJournalledRestartIsCheckedAgainUnlessItWasForced(t *testing.T) {
 		}
 
 		if got := v.checkOtherDamage().Gate; got != tc.want {
+			t.Errorf("%s: gate = %q, want %q", name, got.Name, tc.want.Name)
+		}
+	}
+}
+
+func TestDamagedPeerMayBeUnreadyOnlyWhileItsHealthCheckFails(t *testing.T) {
+	for name, tc := range map[string]struct {
+		health settled.Health
+		want   wait.Gate
+	}{
+		"the check fails":     {health: settled.Health{Problem: "group node missing"}},
+		"it is not known":     {health: settled.Health{Unknown: true}},
+		"the kubelet is late": {want: observe.GateReady},
+	} {
+		peer := readyServer("b")
+		peer.Pod.Status.Conditions = nil
+		peer.Pod.Status.ContainerStatuses[0].Ready = false
+
+		groups := []v1beta1.RepairedGroup{{Keep: []string{"c"}, Rebuild: []string{"a", "b"}}}
+		v := view{journal: &v1beta1.RepairStatus{Server: "a", Groups: groups}, step: repairplan.Step{Server: "a"}}
+		v.Cluster = &v1beta1.NatsCluster{}
+		v.Servers = fact.Known(observe.Servers{readyServer("a"), peer})
+		v.Settled.Servers = map[string]settled.ServerFacts{"b": {Health: tc.health}}
+
+		if got := v.checkServers().Gate; got != tc.want {
 			t.Errorf("%s: gate = %q, want %q", name, got.Name, tc.want.Name)
 		}
 	}
