@@ -139,6 +139,8 @@ var natsSteps = map[string]coverage{
 	"restartStuckServer": {exempt: "it follows a fault of the server, whatever the edit"},
 	"renewCertificates":  {exempt: "it follows the clock, and restartForCredentials reports the restart"},
 
+	"restartUncheckedServer": {exempt: "it follows a change of the disk, whatever the edit"},
+
 	"observeLinks":         onlyReads,
 	"reportLostServers":    onlyReads,
 	"recordEncryptionKeys": onlyRecords,
