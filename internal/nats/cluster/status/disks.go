@@ -20,8 +20,8 @@ import (
 // This file notices that, and names those streams. Two sources complete each other: the status has listed them while
 // the old disk was in use, and the new process reports those that are older than it, however briefly they had existed.
 //
-// The ID of the disk decides whether it has changed. Where no check has looked at the disk for the running process, the
-// marker does too; see marker.go.
+// The ID of the disk decides whether it has changed. The marker is also compared if the disk has no ID, or if the
+// container has restarted since the init container ran; see marker.go.
 
 // withDisk records the disk that the server has now. If that is another one, it forgets what was on the old disk.
 func withDisk(r Report, server observe.Server, entry v1beta1.ServerStatus, now time.Time) v1beta1.ServerStatus {
