@@ -180,6 +180,32 @@ func (v *Verdict) SettledExcept(exempt func(server string) bool) bool {
 	})
 }
 
+// DescribeExcept returns the most severe problem that makes SettledExcept false, or "" if there is none.
+func (v *Verdict) DescribeExcept(exempt func(server string) bool) string {
+	if !v.Known {
+		return v.Message
+	}
+
+	other := func(server string) bool { return !exempt(server) }
+	rest := *v
+	rest.Silent = lists.Filter(v.Silent, other)
+	rest.Down = lists.Filter(v.Down, other)
+	rest.WriteFailed = lists.Filter(v.WriteFailed, other)
+	rest.Groups = nil
+	for _, group := range v.Groups {
+		group.Servers = lists.Filter(group.Servers, other)
+		if group.Reason == v1beta1.ReasonGroupsLeaderless || len(group.Servers) > 0 {
+			rest.Groups = append(rest.Groups, group)
+		}
+	}
+
+	_, message := rest.worst(roster{})
+	if unchecked := lists.Filter(v.Unchecked, other); message == "" && len(unchecked) > 0 {
+		return v.DescribeUnchecked(unchecked)
+	}
+	return message
+}
+
 // MissingRoutes returns a message for each responding server with too few routes, ignoring the server named except.
 // Without JetStream this is the only sign of a partition.
 func (v *Verdict) MissingRoutes(except string) []string {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -54,6 +55,37 @@ func (h Health) JetStreamDisabled() bool {
 // RanOutOfSpace reports whether Problem is a write error that was caused by a full disk.
 func (h Health) RanOutOfSpace() bool {
 	return h.WriteFailed && strings.Contains(h.Problem, "no space left")
+}
+
+// refusal matches the failed check of a consumer that the server has rejected with an error of the JetStream API.
+// Storage errors have no such code. nats-server reports the reason from 2.12 on.
+var refusal = regexp.MustCompile(`consumer assignment error: (.+) \((\d+)\)$`)
+
+// notAboutSettings has the error codes for a consumer that was withdrawn, or whose stream is missing.
+var notAboutSettings = []string{"10007", "10059", "10096"}
+
+// A Refusal is a consumer that a server does not load, because of settings that the cluster has accepted. A server
+// checks more when it loads a consumer than when it updates one. It tries again only after a restart, or an update of
+// that consumer.
+type Refusal struct {
+	Group
+	// Reason quotes the server.
+	Reason string
+}
+
+// Refusals returns the consumers that the server has refused, sorted by account, stream and name.
+func (h Health) Refusals() (refusals []Refusal) {
+	for id, problem := range h.Groups {
+		match := refusal.FindStringSubmatch(problem)
+		if match != nil && !slices.Contains(notAboutSettings, match[2]) {
+			refusals = append(refusals, Refusal{Group: id, Reason: msgfmt.Truncate(match[1], maxProblemBytes)})
+		}
+	}
+
+	slices.SortFunc(refusals, func(a, b Refusal) int {
+		return cmp.Or(cmp.Compare(a.Account, b.Account), cmp.Compare(a.Stream, b.Stream), cmp.Compare(a.Consumer, b.Consumer))
+	})
+	return refusals
 }
 
 // DescribeUnlisted returns Unlisted as a sentence about the named server, or "".

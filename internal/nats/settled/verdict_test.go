@@ -93,3 +93,24 @@ func TestMissingRoutes(t *testing.T) {
 		}
 	}
 }
+
+func TestDescribeExceptLeavesOutTheExemptServer(t *testing.T) {
+	lags := func(servers ...string) []Unsettled {
+		return []Unsettled{{Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: servers}}
+	}
+	leaderless := []Unsettled{{Group: "stream A/S", Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"a"}}}
+
+	for want, verdict := range map[string]Verdict{
+		"":                           {Silent: []string{"a"}, Groups: lags("a")},
+		"b does not answer":          {Silent: []string{"a", "b"}},
+		"1 Raft group has no leader": {Silent: []string{"a"}, Groups: leaderless},
+
+		"b did not answer the health check":                  {Silent: []string{"a"}, Unchecked: []string{"b"}},
+		"1 Raft group has a member on b that is not current": {Silent: []string{"a"}, Groups: lags("a", "b")},
+	} {
+		verdict.Known = true
+		if got := verdict.DescribeExcept(func(server string) bool { return server == "a" }); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -12,8 +12,10 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
+	"github.com/holdfast-dev/holdfast/test/integration/env"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -130,4 +132,79 @@ func TestRolloutDoesNotHideARefusedPod(t *testing.T) {
 
 	lift()
 	l.Expect(l.untilSteady("demo").Status.Waits).NotTo(gomega.ContainElement(gomega.HaveField("Gate", "PodAdmitted")))
+}
+
+// filterJobs creates or updates a consumer of the work queue, and keeps its position.
+func (l *disks) filterJobs(consumer, filter string) {
+	l.Helper()
+	l.use(func(js jetstream.JetStream) error {
+		config := jetstream.ConsumerConfig{Durable: consumer, FilterSubject: filter}
+		_, err := js.CreateOrUpdateConsumer(l.Context(), "jobs", config)
+		return err
+	})
+}
+
+// startOverlappingQueue removes the filter of the consumer "wide" of a work queue, which the servers accept.
+func startOverlappingQueue(t *testing.T) *disks {
+	t.Helper()
+	l := startDisksUnder(t, 20, "", scrubbing)
+	l.use(func(js jetstream.JetStream) error {
+		l.ok(js.CreateStream(l.Context(), jetstream.StreamConfig{
+			Name: "jobs", Subjects: []string{"jobs.*"}, Retention: jetstream.WorkQueuePolicy, Replicas: 3,
+		}))
+		l.ok(js.Publish(l.Context(), "jobs.eu", []byte("pending")))
+		return nil
+	})
+
+	l.filterJobs("eu", "jobs.eu")
+	l.filterJobs("wide", "jobs.us")
+	l.filterJobs("wide", "")
+	l.untilSteady("demo")
+	return l
+}
+
+func (l *disks) expectPendingJob() {
+	l.Helper()
+	js, end := connect(l.TB, l.clientURL("demo-0"))
+	defer end()
+
+	consumer, err := js.Consumer(l.Context(), "jobs", "eu")
+	l.Must(err)
+	message, err := consumer.Next()
+	l.Must(err)
+	l.Expect(message.Data()).To(gomega.BeEquivalentTo("pending"))
+}
+
+func TestRefusedConsumerIsNamedAndItsCorrectionEndsARollout(t *testing.T) {
+	l := startOverlappingQueue(t)
+
+	from := l.mark()
+	l.change("demo", moreMemory)
+	l.Expect(l.command("ConsumersLoaded")).To(gomega.Equal("nats consumer report -- jobs"))
+	waits := l.cluster("demo").Status.Waits
+	l.Expect(waits).To(gomega.ContainElement(
+		gomega.HaveField("Cause", gomega.ContainSubstring("does not load consumer $G/jobs/wide: multiple non-filtered"))))
+	l.Expect(fmt.Sprint(waits)).NotTo(gomega.ContainSubstring("anyway"), "a forced restart would stop a second server")
+	l.Expect(l.stops(from)).To(gomega.HaveLen(1))
+
+	l.filterJobs("wide", "jobs.us")
+	l.untilSteady("demo")
+	l.Expect(l.stops(from)).To(gomega.ConsistOf(trio))
+	l.expectPendingJob()
+}
+
+// The spare refuses whichever of the two consumers it receives second.
+func TestRefusedConsumerIsNamedAndItsCorrectionEndsAReplacement(t *testing.T) {
+	l := startOverlappingQueue(t)
+
+	l.annotate(v1beta1.AnnotationReplaceServer, "demo-2")
+	l.remedy("ConsumersLoaded", "kubectl delete pod demo-3-0")
+	t.Log(l.cluster("demo").Status.Waits)
+
+	l.filterJobs("wide", "jobs.us")
+	l.delete(env.Get(l, "demo-3-0", &corev1.Pod{}))
+	l.until("demo", "replaced", func(c *v1beta1.NatsCluster) bool {
+		return len(c.Status.Removals) == 1 && c.Status.Removals[0].Phase == v1beta1.RemovalRejoining
+	})
+	l.expectPendingJob()
 }

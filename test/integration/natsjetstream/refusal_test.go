@@ -137,3 +137,35 @@ func TestStreamOfAnotherKubernetesClusterIsNotCalledRetained(t *testing.T) {
 	f.await(rival, "overlaps with stream orders")
 	f.Expect(f.conditions(rival)).NotTo(gomega.ContainSubstring("retained"))
 }
+
+// Clustered servers accept each of these updates.
+func TestEditCannotMakeWorkQueueFiltersOverlap(t *testing.T) {
+	f := newFixture(t, 1)
+	f.serve(3, nil)
+	f.connect()
+	f.run(f.user, f.intercept)
+	f.createSynced("Stream", "jobs", "subjects: [jobs.*], retention: WorkQueue")
+	eu := f.createSynced("Consumer", "eu", "streamRef: {name: jobs}, filterSubject: jobs.eu")
+	us := f.createSynced("Consumer", "us", "streamRef: {name: jobs}, filterSubject: jobs.us")
+
+	f.edit(us, "filterSubject: null", "Ready=False/Conflict", "overlaps with consumer eu (NatsConsumer eu).")
+	consumer, err := f.js.Consumer(t.Context(), "jobs", "us")
+	f.Must(err)
+	f.Expect(consumer.CachedInfo().Config.FilterSubject).To(gomega.Equal("jobs.us"))
+
+	// One commit passes a subject from one consumer to the other.
+	f.edit(us, "filterSubject: jobs.eu", "Ready=False/Conflict")
+	f.edit(eu, "filterSubject: jobs.de", synced)
+	f.await(us, synced)
+
+	// An overlap that a client has made is corrected in steps.
+	f.ok(f.js.CreateConsumer(t.Context(), "jobs", jetstream.ConsumerConfig{Durable: "own", FilterSubject: "jobs.own"}))
+	f.ok(f.js.UpdateConsumer(t.Context(), "jobs", jetstream.ConsumerConfig{Durable: "own"}))
+	f.edit(eu, "filterSubject: jobs.fr", synced)
+
+	// In other streams, filters may overlap.
+	f.createSynced("Stream", "events", "subjects: [events.*]")
+	f.createSynced("Consumer", "all", "streamRef: {name: events}")
+	some := f.createSynced("Consumer", "some", "streamRef: {name: events}, filterSubject: events.eu")
+	f.edit(some, "filterSubject: null", synced)
+}

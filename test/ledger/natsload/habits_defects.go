@@ -38,3 +38,9 @@ func removesOldest(c streamConfig) bool {
 	isLimited := c.MaxMsgs > 0 || c.MaxBytes > 0 || c.MaxMsgsPerSubject > 0
 	return expires || isLimited || c.Retention != jetstream.LimitsPolicy
 }
+
+// filtersWithin reports whether a work queue's consumer selects nothing but its share of the subjects. Clustered
+// servers accept an update that overlaps with another consumer, and refuse one of the two when they next load them.
+func filtersWithin(c consumerConfig, share string) bool {
+	return c.FilterSubject == share && len(c.FilterSubjects) == 0
+}

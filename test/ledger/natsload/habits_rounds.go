@@ -279,6 +279,9 @@ func (s *editedStream) changeConsumer(ctx context.Context, name string, choices 
 		edits = append(edits, consumerReplicas)
 	}
 	pick(choices.generator, edits...).apply(&config, choices)
+	if s.config.Retention == jetstream.WorkQueuePolicy && !filtersWithin(config, s.consumerConfig(name).FilterSubject) {
+		return "", nil
+	}
 	return describe(before, fieldsOf(config)), s.putConsumer(ctx, config)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/msgfmt"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/removal"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/operation/rollout"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/step"
@@ -86,6 +87,9 @@ func removing(r Report, waits common.Waits) metav1.Condition {
 		reason = v1beta1.ReasonRolloutPaused
 	case wait.NeedsUser(waits):
 		reason = v1beta1.ReasonGateBlocked
+		if waits[0].Gate == observe.GateSettled.Name {
+			waits[0].Cause += describeGroups(r)
+		}
 	}
 	if plan.Wait.Blocks() {
 		message += ": " + wait.Message(waits)

@@ -57,6 +57,9 @@ func forceRemedies(r Report) []wait.Remedy {
 	if next == nil || next.Kind != rollout.Restart || len(r.Settled.WriteFailed) > 0 {
 		return nil
 	}
+	if checkConsumersLoaded(r).Blocks() { // the next server would refuse it too
+		return nil
+	}
 
 	force := func(server, format string) []wait.Remedy {
 		return []wait.Remedy{rollout.Force(snap, server).Remedy(fmt.Sprintf(format, server))}
@@ -114,7 +117,9 @@ func rolling(r Report, waits common.Waits, now time.Time) metav1.Condition {
 	case gate != nil && r.Rollout.Step == nil:
 		if now.Sub(gate.Since.Time) >= blockedAfter {
 			reason = v1beta1.ReasonGateBlocked
-			waits[0].Cause += describeGroups(r)
+			if wait.Has(r.Rollout.Gates, observe.GateSettled) {
+				waits[0].Cause += describeGroups(r)
+			}
 		}
 		message += fmt.Sprintf("; waiting for %s: %s", gate.WaitingFor, wait.Message(waits))
 	}
@@ -126,7 +131,7 @@ const maxGroupListBytes = 1000
 
 // describeGroups lists the Raft groups that block the Settled gate, grouped by problem, worst first.
 func describeGroups(r Report) string {
-	if !wait.Has(r.Rollout.Gates, observe.GateSettled) || len(r.Settled.Groups) == 0 {
+	if len(r.Settled.Groups) == 0 {
 		return ""
 	}
 

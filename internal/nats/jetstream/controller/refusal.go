@@ -17,6 +17,10 @@ var gateRetained = wait.Gate{Name: "RetainedObjectResolved", Reason: v1beta1.Rea
 
 // explainRefusal adds the conflicting object or the exceeded limit to the error of a request. current may be nil.
 func (s *session) explainRefusal(ctx context.Context, current, request config.Config, err error) error {
+	return s.describeRequest(ctx, current, request).Explain(ctx, err)
+}
+
+func (s *session) describeRequest(ctx context.Context, current, request config.Config) refusal.Request {
 	return refusal.Request{
 		API:           s.api,
 		Name:          s.Spec.ServerName(),
@@ -30,18 +34,22 @@ func (s *session) explainRefusal(ctx context.Context, current, request config.Co
 			mayExistElsewhere := seen.marker.Cluster != s.site.Cluster
 			return exists || mayExistElsewhere || err != nil
 		},
-	}.Explain(ctx, err)
+	}
 }
 
 // refused returns the problem of an explained refusal. A change of another object can end it.
 func (s *session) refused(err *refusal.Error) *resource.Problem {
-	const format = "%s. The server replied: %v."
+	message := err.Cause + "."
+	if err.Reply != nil {
+		message += " The server replied: " + err.Reply.Error() + "."
+	}
+
 	delay := retryDelay(s.Resource, v1beta1.ConditionSynced, s.Clock.Now())
 	if err.IsRetained {
-		return resource.Blocked(gateRetained.Closedf(format, err.Cause, err)).With(err.Remedies...).After(delay)
+		return resource.Blocked(gateRetained.Closed(message)).With(err.Remedies...).After(delay)
 	}
-	if jsapi.IsConflict(err) {
-		return resource.Waiting(v1beta1.ReasonConflict, format, err.Cause, err).With(err.Remedies...).After(delay)
+	if err.Reply == nil || jsapi.IsConflict(err) {
+		return resource.Waiting(v1beta1.ReasonConflict, "%s", message).With(err.Remedies...).After(delay)
 	}
-	return resource.Waiting(v1beta1.ReasonReconcileFailed, format, err.Cause, err).With(err.Remedies...).Because(err)
+	return resource.Waiting(v1beta1.ReasonReconcileFailed, "%s", message).With(err.Remedies...).Because(err)
 }

@@ -24,6 +24,7 @@ import (
 
 // An Error is a server's refusal with its explanation.
 type Error struct {
+	// Reply is nil if the request was not sent.
 	Reply *jsapi.Error
 	// Cause is a sentence without a final period.
 	Cause    string
@@ -32,8 +33,19 @@ type Error struct {
 	IsRetained bool
 }
 
-func (e *Error) Error() string { return e.Reply.Error() }
-func (e *Error) Unwrap() error { return e.Reply }
+func (e *Error) Error() string {
+	if e.Reply == nil {
+		return e.Cause
+	}
+	return e.Reply.Error()
+}
+
+func (e *Error) Unwrap() error {
+	if e.Reply == nil {
+		return nil
+	}
+	return e.Reply
+}
 
 // A Request is a configuration that a resource has sent.
 type Request struct {
@@ -181,35 +193,70 @@ func (r Request) explainSubject(subject string, streams []jsapi.Info) Error {
 	}}
 }
 
-func (r Request) filterOverlap(ctx context.Context) Error {
-	var others []string
-	retained := ""
-	err := r.API.List(ctx, func(name string, other *jsapi.Info) {
-		sharesSubjects := slices.ContainsFunc(filtersOf(r.Config), func(own string) bool {
-			return slices.ContainsFunc(filtersOf(other.Config), func(s string) bool { return wildcard.Overlap(own, s) })
-		})
-		if !sharesSubjects || name == r.Name {
-			return
-		}
+// CheckFilters returns an *Error if the update of a work queue's consumer would make it overlap with another. Clustered
+// servers accept that, but no longer load both consumers after a restart. An update that only keeps or reduces an
+// existing overlap passes, so that it can be corrected one consumer at a time.
+func (r Request) CheckFilters(ctx context.Context) error {
+	if slices.Equal(filtersOf(r.Current), filtersOf(r.Config)) {
+		return nil
+	}
 
-		others = append(others, r.describe("consumer", other))
-		if retained == "" && r.isRetained(other) {
-			retained = name
-		}
-	})
+	stream, err := r.API.Parent(ctx)
+	if err != nil || stream.Config.Text("retention") != "workqueue" {
+		return err
+	}
+
+	others, err := r.overlapping(ctx)
+	others = slices.DeleteFunc(others, func(other *jsapi.Info) bool { return sharesSubjects(r.Current, other.Config) })
+	if err != nil || len(others) == 0 {
+		return err
+	}
+
+	explained := r.describeOverlap(others)
+	explained.Remedies = append(explained.Remedies,
+		wait.Do("To exchange the filters of two consumers, first give one of them a subject that neither has"))
+	return &explained
+}
+
+func (r Request) filterOverlap(ctx context.Context) Error {
+	others, err := r.overlapping(ctx)
 	if err != nil || len(others) == 0 {
 		return Error{}
 	}
+	return r.describeOverlap(others)
+}
 
+// overlapping returns the other consumers that share a subject with the request. Those of mirrors and sources do not
+// count for the server.
+func (r Request) overlapping(ctx context.Context) (others []*jsapi.Info, err error) {
+	err = r.API.List(ctx, func(name string, other *jsapi.Info) {
+		isInternal := other.Config["direct"] == true || other.Config["sourcing"] == true
+		if name != r.Name && !isInternal && sharesSubjects(r.Config, other.Config) {
+			others = append(others, other)
+		}
+	})
+	return others, err
+}
+
+func sharesSubjects(a, b config.Config) bool {
+	return slices.ContainsFunc(filtersOf(a), func(own string) bool {
+		return slices.ContainsFunc(filtersOf(b), func(other string) bool { return wildcard.Overlap(own, other) })
+	})
+}
+
+func (r Request) describeOverlap(others []*jsapi.Info) Error {
+	names := lists.Map(others, func(other *jsapi.Info) string { return r.describe("consumer", other) })
 	cause := "A work queue gives each subject to one consumer, and this one overlaps with " +
-		msgfmt.Names(lists.Unique(others))
-	if retained == "" {
+		msgfmt.Names(lists.Unique(names))
+	first := slices.IndexFunc(others, r.isRetained)
+	if first < 0 {
 		return Error{
 			Cause:    cause,
 			Remedies: []wait.Remedy{wait.Do("Give both consumers filter subjects that do not overlap")},
 		}
 	}
 
+	retained := others[first].Name()
 	remove := wait.Do("Or delete it", "nats", "consumer", "rm", "--", r.API.Stream, retained)
 	return Error{Cause: cause, IsRetained: true, Remedies: []wait.Remedy{
 		r.adoption(retained), remove.Discarding(loss.Whole("consumer", retained)),

@@ -141,8 +141,9 @@ func (in Input) checkMajority(server string) wait.Wait {
 // checkCurrent blocks until the other servers are healthy, and their replicas of the server's groups agree.
 func (in Input) checkCurrent(server string) wait.Wait {
 	verdict := in.Settled.Excusing(in.Cluster.Status.DamagedStreams)
-	if !verdict.SettledExcept(func(name string) bool { return name == server }) {
-		return gateCurrent.Closed("the other servers are not all current: " + verdict.Message)
+	isSelf := func(name string) bool { return name == server }
+	if !verdict.SettledExcept(isSelf) {
+		return gateCurrent.Closed("the other servers are not all current: " + verdict.DescribeExcept(isSelf))
 	}
 	if in.Lagging != "" {
 		return gateCurrent.Closed(in.Lagging)

@@ -93,6 +93,18 @@ func lastResult(status verification.Status) (at time.Time) {
 	return at
 }
 
+// withoutRegularRetry removes the retry of a scan that ran to its end, so that the next failure counts as a first one.
+func withoutRegularRetry(status verification.Status, server string, period time.Duration) verification.Status {
+	status.Members = slices.Clone(status.Members)
+	record := lists.Find(status.Members, func(m common.MemberVerification) bool { return m.Name == server })
+	if record != nil && record.RetryAt != nil && record.VerifiedAt != nil {
+		if record.RetryAt.Sub(record.VerifiedAt.Time) == period {
+			record.RetryAt = nil
+		}
+	}
+	return status
+}
+
 // finish records the result of the running verification.
 func (a Actor) finish(snap observe.Snapshot, r *Result, state agent.State, now time.Time) {
 	server := r.Status.Current.Member
@@ -101,14 +113,15 @@ func (a Actor) finish(snap observe.Snapshot, r *Result, state agent.State, now t
 	}
 	result, message := summarize(state, damagedOn(r.Damage, server))
 	ended := slices.MaxFunc([]time.Time{r.Status.Current.StartedAt.Time, endOf(state, now)}, time.Time.Compare)
-	r.Status = verification.Finish(r.Status, result, message, ended)
+	period := cmp.Or(interval(snap.Cluster), v1beta1.DefaultVerificationInterval)
+	r.Status = verification.Finish(withoutRegularRetry(r.Status, server, period), result, message, ended)
 
 	// A scan that ran to its end replaces earlier damage that is no longer listed. Repeating it soon would show the same.
 	if result == common.Unverified && state.Report != nil {
 		record := lists.Find(r.Status.Members, func(m common.MemberVerification) bool { return m.Name == server })
 		record.Result = result
 		record.Message = msgfmt.Truncate(message, maxMessage)
-		record.RetryAt.Time = record.VerifiedAt.Add(cmp.Or(interval(snap.Cluster), v1beta1.DefaultVerificationInterval))
+		record.RetryAt.Time = record.VerifiedAt.Add(period)
 	}
 
 	emit := a.Events.Warning

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/api/common"
 	"github.com/holdfast-dev/holdfast/api/nats/cluster/v1beta1"
 	"github.com/holdfast-dev/holdfast/internal/kit/fact"
+	"github.com/holdfast-dev/holdfast/internal/kit/verification"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 )
 
@@ -66,6 +67,26 @@ func TestOnlyAScheduledVerificationCanBeOverdue(t *testing.T) {
 
 		if got := OverdueAt(cluster, !tc.withoutImage); !got.Equal(tc.want) {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestFailureAfterAnInconclusiveScanIsAFirstFailure(t *testing.T) {
+	const week = v1beta1.DefaultVerificationInterval
+	earlier := metav1.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	now := metav1.NewTime(earlier.Add(week))
+
+	for previousDelay, want := range map[time.Duration]time.Duration{week: time.Hour, time.Hour: 2 * time.Hour} {
+		record := common.MemberVerification{
+			Name: "q-0", Result: common.Unverified, VerifiedAt: &earlier,
+			RetryAt: new(metav1.NewTime(earlier.Add(previousDelay))),
+		}
+		status := verification.Status{Members: []common.MemberVerification{record}}
+
+		status = withoutRegularRetry(verification.Start(status, "q-0", now.Time), "q-0", week)
+		status = verification.Finish(status, common.Unverified, "failed", now.Time)
+		if got := status.Members[0].RetryAt.Sub(now.Time); got != want {
+			t.Errorf("after a delay of %s, the next is %s, want %s", previousDelay, got, want)
 		}
 	}
 }

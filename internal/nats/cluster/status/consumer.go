@@ -1,0 +1,60 @@
+package status
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
+	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
+	"github.com/holdfast-dev/holdfast/internal/nats/settled"
+)
+
+// gateConsumerLoaded waits for the user to correct the settings of a consumer that a server refuses to load.
+var gateConsumerLoaded = wait.Gate{Name: "ConsumersLoaded"}
+
+// checkConsumersLoaded blocks if a server has refused a consumer, whichever operation that holds up. A server that is
+// down comes first, because the remedy ends with a restart.
+func checkConsumersLoaded(r Report) wait.Wait {
+	servers := r.snapshot().Known().Running()
+	isAway := func(s observe.Server) bool {
+		return s.Stopped() || s.Pod.DeletionTimestamp != nil || !r.snapshot().Reports(s.Name)
+	}
+	if slices.ContainsFunc(servers, isAway) {
+		return wait.Wait{}
+	}
+
+	refusing := lists.Filter(servers, func(s observe.Server) bool { return len(harmfulRefusals(r, s)) > 0 })
+	if len(refusing) == 0 {
+		return wait.Wait{}
+	}
+
+	server := refusing[0]
+	refused := harmfulRefusals(r, server)[0]
+	w := gateConsumerLoaded.Closedf("%s does not load consumer %s: %s", server.Name, nameOf(r, refused), refused.Reason).
+		On(observe.Servers(refusing).Names()...).
+		With(wait.Do("Correct the settings as a user of that account. In a work queue, the cause can be another consumer "+
+			"whose filter overlaps, or that has none", "nats", "consumer", "report", "--", refused.Stream))
+	if server.PVC == nil || server.PVCTerminating() {
+		return w.With(wait.Do("Then change any setting of that consumer, which makes the server try again"))
+	}
+	return w.With(deletePod(r, server.Name, "If the server still refuses the consumer after that, delete the Pod"))
+}
+
+// harmfulRefusals omits those that block nothing, such as an ephemeral consumer on a ready server.
+func harmfulRefusals(r Report, server observe.Server) []settled.Refusal {
+	return lists.Filter(r.Settled.Servers[server.Name].Health.Refusals(), func(refused settled.Refusal) bool {
+		title := "consumer " + nameOf(r, refused)
+		isUnsettled := slices.ContainsFunc(r.Settled.Groups, func(g settled.Unsettled) bool { return g.Group == title })
+		return isUnsettled || !server.WithoutSidecars().IsServing()
+	})
+}
+
+// nameOf returns account/stream/consumer, with the account's display name if a server reports the stream.
+func nameOf(r Report, refused settled.Refusal) string {
+	stream := r.Settled.Replicas[settled.Group{Account: refused.Account, Stream: refused.Stream}]
+	if name, isReported := strings.CutPrefix(stream.Title, "stream "); isReported {
+		return name + "/" + refused.Consumer
+	}
+	return refused.Account + "/" + refused.Stream + "/" + refused.Consumer
+}
