@@ -208,3 +208,26 @@ func TestRefusedConsumerIsNamedAndItsCorrectionEndsAReplacement(t *testing.T) {
 	})
 	l.expectPendingJob()
 }
+
+// The meta leader assigns the consumer, and keeps it although every server refuses it.
+func TestConsumerWhoseCreationFailedIsNamedAndCanBeDeleted(t *testing.T) {
+	l := startOverlappingQueue(t)
+	l.use(func(js jetstream.JetStream) error {
+		l.Must(js.DeleteConsumer(l.Context(), "jobs", "eu"))
+		_, err := js.CreateConsumer(l.Context(), "jobs", jetstream.ConsumerConfig{Durable: "zz", FilterSubject: "jobs.zz"})
+		l.Expect(err).To(gomega.MatchError(gomega.ContainSubstring("not unique")))
+		return nil
+	})
+
+	from := l.mark()
+	l.change("demo", moreMemory)
+	l.remedy("ConsumersLoaded", "nats consumer rm -- jobs zz")
+	t.Log(l.cluster("demo").Status.Waits)
+
+	l.use(func(js jetstream.JetStream) error { // the consumer has no leader that could reply
+		l.Must(js.Conn().PublishRequest("$JS.API.CONSUMER.DELETE.jobs.zz", nats.NewInbox(), nil))
+		return js.Conn().Flush()
+	})
+	l.untilSteady("demo")
+	l.Expect(l.stops(from)).To(gomega.ConsistOf(trio))
+}

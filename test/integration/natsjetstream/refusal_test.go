@@ -3,7 +3,12 @@
 package natsjetstream
 
 import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/onsi/gomega"
@@ -138,15 +143,23 @@ func TestStreamOfAnotherKubernetesClusterIsNotCalledRetained(t *testing.T) {
 	f.Expect(f.conditions(rival)).NotTo(gomega.ContainSubstring("retained"))
 }
 
-// Clustered servers accept each of these updates.
-func TestEditCannotMakeWorkQueueFiltersOverlap(t *testing.T) {
-	f := newFixture(t, 1)
+// startWorkQueue starts three servers, and a work queue with the consumers eu and us.
+func startWorkQueue(t *testing.T) (f *fixture, eu, us object) {
+	t.Helper()
+	f = newFixture(t, 1)
 	f.serve(3, nil)
 	f.connect()
 	f.run(f.user, f.intercept)
-	f.createSynced("Stream", "jobs", "subjects: [jobs.*], retention: WorkQueue")
-	eu := f.createSynced("Consumer", "eu", "streamRef: {name: jobs}, filterSubject: jobs.eu")
-	us := f.createSynced("Consumer", "us", "streamRef: {name: jobs}, filterSubject: jobs.us")
+
+	f.createSynced("Stream", "jobs", "subjects: [jobs.>], retention: WorkQueue")
+	eu = f.createSynced("Consumer", "eu", "streamRef: {name: jobs}, filterSubject: jobs.eu")
+	us = f.createSynced("Consumer", "us", "streamRef: {name: jobs}, filterSubject: jobs.us")
+	return f, eu, us
+}
+
+// A meta leader accepts each of the refused requests.
+func TestWorkQueueFiltersCannotBeMadeToOverlap(t *testing.T) {
+	f, eu, us := startWorkQueue(t)
 
 	f.edit(us, "filterSubject: null", "Ready=False/Conflict", "overlaps with consumer eu (NatsConsumer eu).")
 	consumer, err := f.js.Consumer(t.Context(), "jobs", "us")
@@ -155,17 +168,53 @@ func TestEditCannotMakeWorkQueueFiltersOverlap(t *testing.T) {
 
 	// One commit passes a subject from one consumer to the other.
 	f.edit(us, "filterSubject: jobs.eu", "Ready=False/Conflict")
-	f.edit(eu, "filterSubject: jobs.de", synced)
+	f.edit(eu, "filterSubject: jobs.de.*", synced)
 	f.await(us, synced)
 
-	// An overlap that a client has made is corrected in steps.
+	// After a client has removed a filter, consumers can still give up subjects, but none is added.
 	f.ok(f.js.CreateConsumer(t.Context(), "jobs", jetstream.ConsumerConfig{Durable: "own", FilterSubject: "jobs.own"}))
 	f.ok(f.js.UpdateConsumer(t.Context(), "jobs", jetstream.ConsumerConfig{Durable: "own"}))
-	f.edit(eu, "filterSubject: jobs.fr", synced)
+	f.edit(eu, "filterSubject: jobs.de.north", synced)
+	created := f.sent("CONSUMER.CREATE")
+	f.await(f.create("Consumer", "fr", "streamRef: {name: jobs}, filterSubject: jobs.fr"), "overlaps with consumer own.")
+	f.Expect(f.sent("CONSUMER.CREATE")).To(gomega.Equal(created))
 
 	// In other streams, filters may overlap.
 	f.createSynced("Stream", "events", "subjects: [events.*]")
 	f.createSynced("Consumer", "all", "streamRef: {name: events}")
 	some := f.createSynced("Consumer", "some", "streamRef: {name: events}, filterSubject: events.eu")
 	f.edit(some, "filterSubject: null", synced)
+}
+
+func TestOnlyOneOfTwoConcurrentEditsTakesASubject(t *testing.T) {
+	f, eu, us := startWorkQueue(t)
+
+	// The first update is held back until the other reconcile could have listed the consumers too.
+	var first sync.Once
+	f.inject(func(_ context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {
+		if strings.Contains(subject, "CONSUMER.CREATE") {
+			first.Do(func() { <-time.After(time.Second) })
+		}
+		return send()
+	})
+	f.patch(eu, "spec: {filterSubject: jobs.new.*}")
+	f.patch(us, "spec: {filterSubject: jobs.new.us}")
+
+	f.Eventually(func() string { return fmt.Sprint(f.status(eu).Conditions, f.status(us).Conditions) }).
+		Should(gomega.ContainSubstring("overlaps with consumer"))
+}
+
+func TestFilterIsNotWidenedWhileAnotherConsumerIsSilent(t *testing.T) {
+	f, _, us := startWorkQueue(t)
+
+	f.inject(func(_ context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {
+		if strings.Contains(subject, "CONSUMER.LIST") {
+			return []byte(`{"total": 2, "limit": 256, "consumers": [], "missing": ["eu", "us"]}`), nil
+		}
+		return send()
+	})
+	f.edit(us, "filterSubject: jobs.us.*", "Ready=False/Conflict", "Another consumer of the work queue does not answer")
+
+	f.inject(nil)
+	f.await(us, synced)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/kit/loss"
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -13,17 +14,9 @@ import (
 // gateConsumerLoaded waits for the user to correct the settings of a consumer that a server refuses to load.
 var gateConsumerLoaded = wait.Gate{Name: "ConsumersLoaded"}
 
-// checkConsumersLoaded blocks if a server has refused a consumer, whichever operation that holds up. A server that is
-// down comes first, because the remedy ends with a restart.
+// checkConsumersLoaded blocks if a server has refused a consumer, whichever operation that holds up.
 func checkConsumersLoaded(r Report) wait.Wait {
 	servers := r.snapshot().Known().Running()
-	isAway := func(s observe.Server) bool {
-		return s.Stopped() || s.Pod.DeletionTimestamp != nil || !r.snapshot().Reports(s.Name)
-	}
-	if slices.ContainsFunc(servers, isAway) {
-		return wait.Wait{}
-	}
-
 	refusing := lists.Filter(servers, func(s observe.Server) bool { return len(harmfulRefusals(r, s)) > 0 })
 	if len(refusing) == 0 {
 		return wait.Wait{}
@@ -31,14 +24,26 @@ func checkConsumersLoaded(r Report) wait.Wait {
 
 	server := refusing[0]
 	refused := harmfulRefusals(r, server)[0]
-	w := gateConsumerLoaded.Closedf("%s does not load consumer %s: %s", server.Name, nameOf(r, refused), refused.Reason).
+	name := nameOf(r, refused)
+	correct := wait.Do("Correct the settings as a user of that account. In a work queue, the cause can be another "+
+		"consumer whose filter overlaps, or that has none", "nats", "consumer", "report", "--", refused.Stream)
+	remove := wait.Do("Or delete the consumer, as you must if its creation failed. The command then times out, but works",
+		"nats", "consumer", "rm", "--", refused.Stream, refused.Consumer).Discarding(loss.Whole("consumer", name))
+
+	return gateConsumerLoaded.Closedf("%s does not load consumer %s: %s", server.Name, name, refused.Reason).
 		On(observe.Servers(refusing).Names()...).
-		With(wait.Do("Correct the settings as a user of that account. In a work queue, the cause can be another consumer "+
-			"whose filter overlaps, or that has none", "nats", "consumer", "report", "--", refused.Stream))
-	if server.PVC == nil || server.PVCTerminating() {
-		return w.With(wait.Do("Then change any setting of that consumer, which makes the server try again"))
+		With(correct, loadAgain(r, server), remove)
+}
+
+// loadAgain returns the way to make the server try again. That is a restart, if the other servers can cover for it.
+func loadAgain(r Report, server observe.Server) wait.Remedy {
+	peerIsUnready := slices.ContainsFunc(r.snapshot().Known().Running(), func(peer observe.Server) bool {
+		return peer.Name != server.Name && !peer.WithoutSidecars().IsServing()
+	})
+	if server.Ephemeral() || peerIsUnready || len(absentPeers(r, server.Name)) > 0 {
+		return wait.Do("If the server still refuses the consumer after that, change any setting of that consumer")
 	}
-	return w.With(deletePod(r, server.Name, "If the server still refuses the consumer after that, delete the Pod"))
+	return deletePod(r, server.Name, "If the server still refuses the consumer after that, delete the Pod")
 }
 
 // harmfulRefusals omits those that block nothing, such as an ephemeral consumer on a ready server.

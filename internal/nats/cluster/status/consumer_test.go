@@ -1,10 +1,12 @@
 package status
 
 import (
+	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/cluster/observe"
 	"github.com/holdfast-dev/holdfast/internal/nats/replicas"
 	"github.com/holdfast-dev/holdfast/internal/nats/settled"
@@ -26,7 +28,7 @@ func TestRefusedConsumerAsksForTheUserOnlyIfItHoldsSomethingUp(t *testing.T) {
 		"new replica":      {problem: overlap, isUnsettled: true, want: named},
 		"restarted server": {problem: overlap, isUnready: true, want: named},
 		"blocks nothing":   {problem: overlap},
-		"a peer is down":   {problem: overlap, isUnsettled: true, peerIsDown: true},
+		"a peer is down":   {problem: overlap, isUnsettled: true, peerIsDown: true, want: named},
 		"still starting":   {problem: prefix + "consumer not found", isUnready: true},
 		"missing stream":   {problem: prefix + "consumer assignment error: stream not found (10059)", isUnready: true},
 		"storage error":    {problem: prefix + "consumer assignment error: error creating store", isUnready: true},
@@ -36,6 +38,7 @@ func TestRefusedConsumerAsksForTheUserOnlyIfItHoldsSomethingUp(t *testing.T) {
 		if test.isUnready {
 			refusing = server("demo-0", podNotReady)
 		}
+		refusing.StatefulSet.Spec.VolumeClaimTemplates = make([]corev1.PersistentVolumeClaim, 1)
 		refusing.PVC = &corev1.PersistentVolumeClaim{}
 		all := observe.Servers{refusing, server("demo-1", podReady)}
 		for i := range all {
@@ -53,8 +56,13 @@ func TestRefusedConsumerAsksForTheUserOnlyIfItHoldsSomethingUp(t *testing.T) {
 			delete(report.Settled.Servers, "demo-1")
 		}
 
-		if got := checkConsumersLoaded(report).Cause; got != test.want {
-			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		got := checkConsumersLoaded(report)
+		if got.Cause != test.want {
+			t.Errorf("%s: got %q, want %q", name, got.Cause, test.want)
+		}
+		restarts := slices.ContainsFunc(got.Remedies, func(r wait.Remedy) bool { return slices.Contains(r.Command, "pod") })
+		if restarts != (test.want != "" && !test.peerIsDown) {
+			t.Errorf("%s: the remedies are %+v", name, got.Remedies)
 		}
 	}
 }

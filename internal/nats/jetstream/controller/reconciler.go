@@ -8,6 +8,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/keymutex"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -40,6 +41,8 @@ const (
 	connectGrace = 5 * time.Second
 	// catchUpWindow is how long after a change the controller polls for replicas to become current.
 	catchUpWindow = 30 * time.Second
+	// workQueueLocks is the number of mutexes that all work queues share.
+	workQueueLocks = 256
 )
 
 // gateReconfigured waits for the servers to finish moving or scaling a stream before its next change.
@@ -63,6 +66,8 @@ type reconciler struct {
 	kind  managed.Kind
 	queue *fairqueue.Queue[reconcile.Request]
 	memos sync.Map // client.ObjectKey to memo
+	// workQueues serializes the changes that give subjects to the consumers of one work queue.
+	workQueues keymutex.KeyMutex
 }
 
 // A memo records the last successful sync of a resource. It only saves requests, so losing it is harmless.

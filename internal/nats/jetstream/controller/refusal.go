@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/internal/kit/wait"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/config"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/jsapi"
+	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/lifecycle"
 	"github.com/holdfast-dev/holdfast/internal/nats/jetstream/refusal"
 )
 
@@ -35,6 +36,29 @@ func (s *session) describeRequest(ctx context.Context, current, request config.C
 			return exists || mayExistElsewhere || err != nil
 		},
 	}
+}
+
+// reserveSubjects checks that a step gives a work queue's consumer no subject of another. No other reconcile can do the
+// same for that stream until release is called, which the caller must do after an error too.
+func (s *session) reserveSubjects(
+	ctx context.Context, current *jsapi.Info, next lifecycle.Step,
+) (release func(), err error) {
+	request := s.describeRequest(ctx, nil, next.Desired)
+	if current != nil && next.Action != lifecycle.Recreate {
+		request.Current = current.Config
+	}
+	if !s.IsConsumer() || next.Desired == nil || !request.AddsSubjects() {
+		return func() {}, nil
+	}
+
+	stream, err := s.api.Parent(ctx)
+	if err != nil || stream.Config.Text("retention") != "workqueue" {
+		return func() {}, err
+	}
+
+	key := stream.Name() + " " + stream.Created.String() // the same for every connection to its account
+	s.workQueues.LockKey(key)
+	return func() { _ = s.workQueues.UnlockKey(key) }, request.CheckFilters(ctx)
 }
 
 // refused returns the problem of an explained refusal. A change of another object can end it.

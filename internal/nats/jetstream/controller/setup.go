@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/utils/clock"
+	"k8s.io/utils/keymutex"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -126,12 +127,13 @@ func (c *Controller) Setup(ctx context.Context, mgr ctrlmanager.Manager, options
 
 func (c *Controller) setupKind(mgr ctrlmanager.Manager, options controller.Options, k managed.Kind) error {
 	r := &reconciler{
-		access:   c.access,
-		listings: &c.listings,
-		accounts: &c.accounts,
-		lag:      c.lag,
-		quotas:   &c.quotas,
-		kind:     k,
+		workQueues: keymutex.NewHashed(workQueueLocks),
+		access:     c.access,
+		listings:   &c.listings,
+		accounts:   &c.accounts,
+		lag:        c.lag,
+		quotas:     &c.quotas,
+		kind:       k,
 	}
 	options.RateLimiter = manager.RateLimiter()
 	r.queue = fairqueue.New(options, nil)

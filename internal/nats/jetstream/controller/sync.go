@@ -205,8 +205,8 @@ func decide[T any](
 // nextStep returns the next step of the lifecycle, or a problem if it is blocked or the server is too old for it.
 func (s *session) nextStep(ctx context.Context, state lifecycle.State) (lifecycle.Step, error) {
 	next, err := decide(ctx, s.api, state, lifecycle.State.Next)
-	if err == nil && state.Current != nil && next.Desired != nil {
-		err = s.checkUpdate(ctx, state.Current, next.Desired)
+	if err == nil && state.Current != nil && next.Desired != nil && !s.IsConsumer() {
+		err = s.checkReplicas(ctx, state.Current, next.Desired)
 	}
 	if err != nil {
 		return next, err
@@ -229,6 +229,13 @@ func (s *session) converge(ctx context.Context) (*jsapi.Info, error) {
 	next, err := s.nextStep(ctx, state)
 	if next.Reclaims { // a cached earlier incarnation must not displace its successor
 		if err := s.CheckCurrent(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if err == nil && next.Repair == nil {
+		release, err := s.reserveSubjects(ctx, state.Current, next)
+		defer release()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -108,14 +108,6 @@ func (s *session) verifyRemoval(ctx context.Context, current *jsapi.Info) error 
 	return nil
 }
 
-// checkUpdate blocks an update that the server would accept, although it endangers data.
-func (s *session) checkUpdate(ctx context.Context, current *jsapi.Info, desired config.Config) error {
-	if s.IsConsumer() {
-		return s.describeRequest(ctx, current.Config, desired).CheckFilters(ctx)
-	}
-	return s.checkReplicas(ctx, current, desired)
-}
-
 // checkReplicas blocks an update that adds, moves or removes replicas of a damaged stream. NATS keeps and copies the
 // leader's replica, even if that is the damaged one.
 func (s *session) checkReplicas(ctx context.Context, current *jsapi.Info, desired config.Config) error {

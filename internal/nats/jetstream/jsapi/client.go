@@ -188,6 +188,8 @@ type reply struct {
 	Limit     int    `json:"limit"`
 	Streams   []Info `json:"streams"`
 	Consumers []Info `json:"consumers"`
+	// Missing names the objects of a list whose leaders did not answer.
+	Missing []string `json:"missing"`
 }
 
 // A Client manages either the streams of an account or the consumers of one stream.
@@ -289,21 +291,30 @@ func (c Client) Parent(ctx context.Context) (*Info, error) {
 
 // List calls visit for each object. It can miss objects that are offline or that shift between pages.
 func (c Client) List(ctx context.Context, visit func(name string, info *Info)) error {
+	_, err := c.ListAndFindMissing(ctx, visit)
+	return err
+}
+
+// ListAndFindMissing is like List, and returns the names of the objects whose leaders did not answer.
+func (c Client) ListAndFindMissing(
+	ctx context.Context, visit func(name string, info *Info),
+) (missing []string, err error) {
 	for offset := 0; offset < maxListed; {
 		page, err := c.request(ctx, "LIST", "", map[string]int{"offset": offset})
 		if err != nil {
-			return err
+			return nil, err
 		}
 
 		for _, info := range slices.Concat(page.Streams, page.Consumers) {
 			visit(info.Name(), &info)
 		}
+		missing = append(missing, page.Missing...)
 		offset += page.Limit
 		if page.Limit <= 0 || offset >= page.Total {
 			break
 		}
 	}
-	return nil
+	return missing, nil
 }
 
 // Create creates an object. It fails if one exists with a different configuration.

@@ -84,13 +84,6 @@ var explainers = map[int]explainer{
 	10134: Request.consumerReplicas,
 }
 
-// overlaps is like explainers, for the errors that another object causes.
-var overlaps = map[int]func(Request, context.Context) Error{
-	10065: Request.subjectOverlap,
-	10099: Request.filterOverlap,
-	10100: Request.filterOverlap,
-}
-
 // Explain returns an *Error if it can explain err, and otherwise err, which may be nil.
 func (r Request) Explain(ctx context.Context, err error) error {
 	reply, isReply := errors.AsType[*jsapi.Error](err)
@@ -99,8 +92,8 @@ func (r Request) Explain(ctx context.Context, err error) error {
 	}
 
 	var explained Error
-	if find := overlaps[reply.Code]; find != nil {
-		explained = find(r, ctx)
+	if jsapi.IsSubjectOverlap(reply) {
+		explained = r.subjectOverlap(ctx)
 	} else if explain := explainers[reply.Code]; explain != nil {
 		cause, advice := explain(r, ctx, reply)
 		explained = Error{Cause: cause, Remedies: []wait.Remedy{wait.Do(advice)}}
@@ -193,49 +186,46 @@ func (r Request) explainSubject(subject string, streams []jsapi.Info) Error {
 	}}
 }
 
-// CheckFilters returns an *Error if the update of a work queue's consumer would make it overlap with another. Clustered
-// servers accept that, but no longer load both consumers after a restart. An update that only keeps or reduces an
-// existing overlap passes, so that it can be corrected one consumer at a time.
+// AddsSubjects reports whether a consumer is new, or is to select a subject that it does not select now.
+func (r Request) AddsSubjects() bool {
+	isSelected := func(subject string) bool {
+		return slices.ContainsFunc(filtersOf(r.Current), func(old string) bool { return wildcard.Covers(old, subject) })
+	}
+	return r.Current == nil || !lists.All(filtersOf(r.Config), isSelected)
+}
+
+// CheckFilters returns an *Error if a consumer of a work queue would share a subject with another. A meta leader checks
+// no update for that, and overlooks a consumer without a filter. Its servers then fail to load one of the two.
 func (r Request) CheckFilters(ctx context.Context) error {
-	if slices.Equal(filtersOf(r.Current), filtersOf(r.Config)) {
-		return nil
-	}
-
-	stream, err := r.API.Parent(ctx)
-	if err != nil || stream.Config.Text("retention") != "workqueue" {
-		return err
-	}
-
-	others, err := r.overlapping(ctx)
-	others = slices.DeleteFunc(others, func(other *jsapi.Info) bool { return sharesSubjects(r.Current, other.Config) })
-	if err != nil || len(others) == 0 {
-		return err
-	}
-
-	explained := r.describeOverlap(others)
-	explained.Remedies = append(explained.Remedies,
-		wait.Do("To exchange the filters of two consumers, first give one of them a subject that neither has"))
-	return &explained
-}
-
-func (r Request) filterOverlap(ctx context.Context) Error {
-	others, err := r.overlapping(ctx)
-	if err != nil || len(others) == 0 {
-		return Error{}
-	}
-	return r.describeOverlap(others)
-}
-
-// overlapping returns the other consumers that share a subject with the request. Those of mirrors and sources do not
-// count for the server.
-func (r Request) overlapping(ctx context.Context) (others []*jsapi.Info, err error) {
-	err = r.API.List(ctx, func(name string, other *jsapi.Info) {
-		isInternal := other.Config["direct"] == true || other.Config["sourcing"] == true
-		if name != r.Name && !isInternal && sharesSubjects(r.Config, other.Config) {
+	var others []*jsapi.Info
+	missing, err := r.API.ListAndFindMissing(ctx, func(name string, other *jsapi.Info) {
+		servesAStream := other.Config["direct"] == true || other.Config["sourcing"] == true // the server exempts those
+		if name != r.Name && !servesAStream && sharesSubjects(r.Config, other.Config) {
 			others = append(others, other)
 		}
 	})
-	return others, err
+	if err != nil {
+		return err
+	}
+
+	if len(others) > 0 {
+		explained := r.describeOverlap(others)
+		if r.Current != nil {
+			explained.Remedies = append(explained.Remedies,
+				wait.Do("To exchange the filters of two consumers, first give one of them a subject that neither has"))
+		}
+		return &explained
+	}
+
+	isOther := func(name string) bool { return name != r.Name }
+	if r.Current != nil && slices.ContainsFunc(missing, isOther) {
+		const cause = "Another consumer of the work queue does not answer, so it is unknown whether the filters overlap"
+		return &Error{Cause: cause, Remedies: []wait.Remedy{
+			wait.Do("If this lasts, restore that consumer's servers, or delete it", "nats", "consumer", "report", "--",
+				r.API.Stream),
+		}}
+	}
+	return nil
 }
 
 func sharesSubjects(a, b config.Config) bool {
