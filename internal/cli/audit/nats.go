@@ -164,11 +164,14 @@ func (c natsCluster) persistence(context.Context) (string, error) {
 }
 
 func (c natsCluster) diskIDs(context.Context) (string, error) {
+	if c.spec.JetStream == nil || c.spec.JetStream.VolumeClaimTemplate == nil {
+		return "", nil // any PVC of its Pods has no streams
+	}
+
 	const problem = "These servers can start on another disk unchecked, so only a loss of messages would reveal it"
 	return c.podsWith(problem, func(pod *corev1.Pod) bool {
-		hasPVC := slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil })
 		isRunning := pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil
-		return hasPVC && isRunning && !observe.Server{Pod: pod}.IsBoundToDisk()
+		return isRunning && !observe.Server{Pod: pod}.IsBoundToDisk()
 	})
 }
 

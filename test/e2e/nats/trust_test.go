@@ -78,6 +78,11 @@ func (t *trustFixture) PushAccount(servers int) {
 	system := t.connect()
 	defer system.Close()
 	t.Must(testjwt.Push(t.Context(), system, servers, t.account))
+
+	// A server loads an account when it first needs it, and can refuse a JetStream request that arrives meanwhile.
+	for _, url := range t.urls() {
+		t.connectTo(url, t.account.User("first")).Close()
+	}
 }
 
 // untilMeshed waits for a full route mesh and returns the processes. Requests sent before that can be lost.
@@ -115,13 +120,22 @@ func (t *trustFixture) connect() *nats.Conn { return t.connectAs(t.operator.Syst
 
 func (t *trustFixture) connectAs(credentials []byte) *nats.Conn {
 	t.Helper()
+	return t.connectTo(strings.Join(t.urls(), ","), credentials)
+}
+
+func (t *trustFixture) urls() (urls []string) {
+	t.Helper()
 	pods, err := t.Pods(t.Context(), t.Namespace, "demo")
 	t.Must(err)
-	var urls []string
 	for _, pod := range pods {
 		urls = append(urls, "nats://"+net.JoinHostPort(pod.Status.PodIP, "4222"))
 	}
-	connection, err := nats.Connect(strings.Join(urls, ","), nats.UserCredentialBytes(credentials),
+	return urls
+}
+
+func (t *trustFixture) connectTo(url string, credentials []byte) *nats.Conn {
+	t.Helper()
+	connection, err := nats.Connect(url, nats.UserCredentialBytes(credentials),
 		nats.Secure(t.TLS()), nats.SetCustomDialer(dialer{t.Context(), t.Env}), nats.Timeout(5*time.Second))
 	t.Must(err)
 	return connection
