@@ -189,6 +189,9 @@ func (v *Verdict) DescribeExcept(exempt func(server string) bool) string {
 	other := func(server string) bool { return !exempt(server) }
 	rest := *v
 	rest.Silent = lists.Filter(v.Silent, other)
+	if !slices.ContainsFunc(rest.Silent, func(name string) bool { return strings.HasPrefix(v.Cause, "; "+name+": ") }) {
+		rest.Cause = ""
+	}
 	rest.Down = lists.Filter(v.Down, other)
 	rest.WriteFailed = lists.Filter(v.WriteFailed, other)
 	rest.Groups = nil

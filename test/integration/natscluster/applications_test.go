@@ -163,16 +163,16 @@ func startOverlappingQueue(t *testing.T) *disks {
 	return l
 }
 
-func (l *disks) expectPendingJob() {
+func (l *disks) expectJob(name, payload string) {
 	l.Helper()
 	js, end := connect(l.TB, l.clientURL("demo-0"))
 	defer end()
 
-	consumer, err := js.Consumer(l.Context(), "jobs", "eu")
+	consumer, err := js.Consumer(l.Context(), "jobs", name)
 	l.Must(err)
 	message, err := consumer.Next()
 	l.Must(err)
-	l.Expect(message.Data()).To(gomega.BeEquivalentTo("pending"))
+	l.Expect(message.Data()).To(gomega.BeEquivalentTo(payload))
 }
 
 func TestRefusedConsumerIsNamedAndItsCorrectionEndsARollout(t *testing.T) {
@@ -190,7 +190,7 @@ func TestRefusedConsumerIsNamedAndItsCorrectionEndsARollout(t *testing.T) {
 	l.filterJobs("wide", "jobs.us")
 	l.untilSteady("demo")
 	l.Expect(l.stops(from)).To(gomega.ConsistOf(trio))
-	l.expectPendingJob()
+	l.expectJob("eu", "pending")
 }
 
 // The spare refuses whichever of the two consumers it receives second.
@@ -206,7 +206,7 @@ func TestRefusedConsumerIsNamedAndItsCorrectionEndsAReplacement(t *testing.T) {
 	l.until("demo", "replaced", func(c *v1beta1.NatsCluster) bool {
 		return len(c.Status.Removals) == 1 && c.Status.Removals[0].Phase == v1beta1.RemovalRejoining
 	})
-	l.expectPendingJob()
+	l.expectJob("eu", "pending")
 }
 
 // The meta leader assigns the consumer, and keeps it although every server refuses it.
@@ -224,10 +224,39 @@ func TestConsumerWhoseCreationFailedIsNamedAndCanBeDeleted(t *testing.T) {
 	l.remedy("ConsumersLoaded", "nats consumer rm -- jobs zz")
 	t.Log(l.cluster("demo").Status.Waits)
 
-	l.use(func(js jetstream.JetStream) error { // the consumer has no leader that could reply
-		l.Must(js.Conn().PublishRequest("$JS.API.CONSUMER.DELETE.jobs.zz", nats.NewInbox(), nil))
-		return js.Conn().Flush()
-	})
+	l.deleteLeaderless("zz")
 	l.untilSteady("demo")
 	l.Expect(l.stops(from)).To(gomega.ConsistOf(trio))
+}
+
+// deleteLeaderless deletes a consumer of the work queue, and does not wait for the reply, which only a leader sends.
+func (l *disks) deleteLeaderless(consumer string) {
+	l.use(func(js jetstream.JetStream) error {
+		l.Must(js.Conn().PublishRequest("$JS.API.CONSUMER.DELETE.jobs."+consumer, nats.NewInbox(), nil))
+		return js.Conn().Flush()
+	})
+}
+
+func TestConsumerThatEveryServerRefusesIsCreatedAgainWithoutLoss(t *testing.T) {
+	l := startOverlappingQueue(t)
+	l.use(func(js jetstream.JetStream) error {
+		_, err := js.Publish(l.Context(), "jobs.us", []byte("for wide"))
+		return err
+	})
+
+	for _, server := range trio {
+		l.stop(server)
+	}
+	for _, server := range trio {
+		l.kubelet.MarkSchedulable(server + "-0")
+	}
+	l.remedy("ConsumersLoaded", "nats consumer rm -- jobs wide")
+	l.untilMeshed(trio...)
+	l.until("demo", "led", func(c *v1beta1.NatsCluster) bool { return c.Status.JetStream.MetaLeader != "" })
+
+	l.deleteLeaderless("wide")
+	l.untilSteady("demo")
+	l.filterJobs("wide", "jobs.us")
+	l.expectJob("eu", "pending")
+	l.expectJob("wide", "for wide")
 }

@@ -204,7 +204,7 @@ func TestOnlyOneOfTwoConcurrentEditsTakesASubject(t *testing.T) {
 		Should(gomega.ContainSubstring("overlaps with consumer"))
 }
 
-func TestFilterIsNotWidenedWhileAnotherConsumerIsSilent(t *testing.T) {
+func TestNoSubjectIsTakenWhileAnotherConsumerIsSilent(t *testing.T) {
 	f, _, us := startWorkQueue(t)
 
 	f.inject(func(_ context.Context, subject string, send func() ([]byte, error)) ([]byte, error) {
@@ -213,8 +213,11 @@ func TestFilterIsNotWidenedWhileAnotherConsumerIsSilent(t *testing.T) {
 		}
 		return send()
 	})
-	f.edit(us, "filterSubject: jobs.us.*", "Ready=False/Conflict", "Another consumer of the work queue does not answer")
+	f.edit(us, "filterSubject: jobs.us.*", "Ready=False/Conflict", "consumer eu, which does not answer")
+	fr := f.create("Consumer", "fr", "streamRef: {name: jobs}, filterSubject: jobs.fr")
+	f.await(fr, "consumer eu, which does not answer")
 
 	f.inject(nil)
 	f.await(us, synced)
+	f.await(fr, synced)
 }

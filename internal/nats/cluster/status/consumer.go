@@ -27,7 +27,8 @@ func checkConsumersLoaded(r Report) wait.Wait {
 	name := nameOf(r, refused)
 	correct := wait.Do("Correct the settings as a user of that account. In a work queue, the cause can be another "+
 		"consumer whose filter overlaps, or that has none", "nats", "consumer", "report", "--", refused.Stream)
-	remove := wait.Do("Or delete the consumer, as you must if its creation failed. The command then times out, but works",
+	remove := wait.Do("If no server runs the consumer, it cannot be edited. Delete it, which works although it times "+
+		"out, and create it again. A work queue keeps its unacknowledged messages",
 		"nats", "consumer", "rm", "--", refused.Stream, refused.Consumer).Discarding(loss.Whole("consumer", name))
 
 	return gateConsumerLoaded.Closedf("%s does not load consumer %s: %s", server.Name, name, refused.Reason).

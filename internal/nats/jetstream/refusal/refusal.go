@@ -217,15 +217,25 @@ func (r Request) CheckFilters(ctx context.Context) error {
 		return &explained
 	}
 
-	isOther := func(name string) bool { return name != r.Name }
-	if r.Current != nil && slices.ContainsFunc(missing, isOther) {
-		const cause = "Another consumer of the work queue does not answer, so it is unknown whether the filters overlap"
-		return &Error{Cause: cause, Remedies: []wait.Remedy{
-			wait.Do("If this lasts, restore that consumer's servers, or delete it", "nats", "consumer", "report", "--",
-				r.API.Stream),
-		}}
+	return r.checkAnswered(slices.DeleteFunc(missing, func(name string) bool { return name == r.Name }))
+}
+
+// checkAnswered returns an *Error if the filters of some consumers are unknown.
+func (r Request) checkAnswered(silent []string) error {
+	if len(silent) == 0 {
+		return nil
 	}
-	return nil
+
+	const cause = "It is unknown whether the filter overlaps with that of %s, which does not answer"
+	restore := wait.Do("If this lasts, check that consumer's servers")
+	if r.SharesAccount {
+		return &Error{Cause: fmt.Sprintf(cause, "another consumer of the work queue"), Remedies: []wait.Remedy{restore}}
+	}
+
+	name := slices.Min(silent)
+	remove := wait.Do("If they are healthy, its creation has failed. Delete it, which works although it times out",
+		"nats", "consumer", "rm", "--", r.API.Stream, name).Discarding(loss.Whole("consumer", name))
+	return &Error{Cause: fmt.Sprintf(cause, "consumer "+name), Remedies: []wait.Remedy{restore, remove}}
 }
 
 func sharesSubjects(a, b config.Config) bool {

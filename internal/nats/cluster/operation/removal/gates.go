@@ -258,7 +258,7 @@ func (v *view) checkHealth() wait.Wait {
 	}
 
 	if !verdict.SettledExcept(v.exempt) {
-		return observe.GateSettled.Closed(verdict.Message)
+		return observe.GateSettled.Closed(verdict.DescribeExcept(v.exempt))
 	}
 	return step.First(v.checkOtherServers(), v.checkQuorum())
 }

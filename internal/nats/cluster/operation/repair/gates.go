@@ -178,7 +178,7 @@ func (v view) checkGroups() wait.Wait {
 		return slices.ContainsFunc(stopped, g.IsPartOf) || (down && g.Reason == v1beta1.ReasonGroupsLeaderless)
 	})
 	if !verdict.SettledExcept(v.isExempt) {
-		return observe.GateSettled.Closed(verdict.Message).With(v.unsettledRemedy())
+		return observe.GateSettled.Closed(verdict.DescribeExcept(v.isExempt)).With(v.unsettledRemedy())
 	}
 	if outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.isExempt); len(outside) > 0 {
 		return observe.GateSettled.

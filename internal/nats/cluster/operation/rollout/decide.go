@@ -456,7 +456,7 @@ func checkEvacuated(v view) wait.Wait {
 func checkSettled(v view) wait.Wait {
 	verdict := v.Settled
 	if !verdict.IgnoringUnchecked().SettledExcept(v.exempt) {
-		return observe.GateSettled.Closed(verdict.Message)
+		return observe.GateSettled.Closed(verdict.DescribeExcept(v.exempt))
 	}
 	outside := slices.DeleteFunc(slices.Clone(verdict.OutsideMeta), v.exempt)
 	if len(outside) > 0 {

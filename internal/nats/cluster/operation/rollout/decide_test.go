@@ -284,10 +284,11 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
 				unsettled("behind", nil, settled.Unsettled{Servers: []string{"demo-1"}}),
 				journalled(v1beta1.RolloutStatus{TargetRevision: revisionNew, Current: "demo-1"})),
-			want: want{gates: []gate{{Name: "Settled", Why: "behind"}}, journal: &v1beta1.RolloutStatus{
-				TargetRevision: revisionNew, Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
-				Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
-			}},
+			want: want{gates: []gate{{Name: "Settled", Why: "1 Raft group has a member on demo-1 that is not current"}},
+				journal: &v1beta1.RolloutStatus{
+					TargetRevision: revisionNew, Current: "demo-1", Updated: []string{"demo-0", "demo-2"},
+					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
+				}},
 		},
 		"last server confirmed": {
 			world: newInput(with(server(0, revisionNew), server(1, revisionNew), server(2, revisionNew)),
@@ -312,7 +313,9 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-2"}, settled.Unsettled{Servers: []string{"demo-2", "demo-0"}})),
 			want: want{
-				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				next:  restart("demo-2"),
+				gates: []gate{{Name: "Settled", Why: "1 Raft group has a member on demo-0 that is not current"}},
+				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -323,7 +326,9 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", nil, settled.Unsettled{Reason: v1beta1.ReasonGroupsLeaderless, Servers: []string{"demo-2"}})),
 			want: want{
-				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				next:  restart("demo-2"),
+				gates: []gate{{Name: "Settled", Why: "1 Raft group has no leader"}},
+				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -334,7 +339,9 @@ func TestDecide(t *testing.T) {
 				journalled(v1beta1.RolloutStatus{TargetRevision: "cccccccccc", Current: "demo-2"}),
 				unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{
-				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				next:  restart("demo-2"),
+				gates: []gate{{Name: "Settled", Why: "demo-0 does not answer"}},
+				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -344,7 +351,10 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, down)),
 				unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
-				gates: []gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				gates: []gate{
+					{Name: "Settled", Why: "demo-2 does not answer"},
+					{Name: "Ready", Why: "Pod demo-2-0 is not Ready"},
+				},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -386,7 +396,10 @@ func TestDecide(t *testing.T) {
 			world: newInput(with(server(0, revisionOld), server(1, revisionOld), server(2, revisionOld, evicted)),
 				unsettled("m", []string{"demo-2"})),
 			want: want{next: restart("demo-2"),
-				gates: []gate{{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready"}},
+				gates: []gate{
+					{Name: "Settled", Why: "demo-2 does not answer"},
+					{Name: "Ready", Why: "Pod demo-2-0 is not Ready"},
+				},
 				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -416,7 +429,9 @@ func TestDecide(t *testing.T) {
 					Group: "stream A/S", Reason: v1beta1.ReasonGroupsCatchingUp, Servers: []string{"demo-2", "demo-1"},
 				})),
 			want: want{
-				next: restart("demo-2"), gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				next:  restart("demo-2"),
+				gates: []gate{{Name: "Settled", Why: "1 Raft group has a member on demo-1 that is not current"}},
+				journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -429,7 +444,7 @@ func TestDecide(t *testing.T) {
 			want: want{
 				next: restart("demo-0"), gates: []gate{
 					{
-						Name: "Settled", Why: "m",
+						Name: "Settled", Why: "demo-0, demo-2 do not answer",
 					}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready; Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
 					{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew},
 				},
@@ -446,7 +461,7 @@ func TestDecide(t *testing.T) {
 			want: want{
 				next: restart("demo-0"), gates: []gate{
 					{
-						Name: "Settled", Why: "m",
+						Name: "Settled", Why: "demo-0, demo-2 do not answer",
 					}, {
 						Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; " +
 							"Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff",
@@ -467,7 +482,7 @@ func TestDecide(t *testing.T) {
 			want: want{
 				next: restart("demo-0"), gates: []gate{
 					{
-						Name: "Settled", Why: "m",
+						Name: "Settled", Why: "demo-0, demo-2 do not answer",
 					}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff; Pod demo-2-0 is not Ready"},
 					{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew},
 				},
@@ -483,7 +498,8 @@ func TestDecide(t *testing.T) {
 				unsettled("m", []string{"demo-0", "demo-2"})),
 			want: want{
 				next: restart("demo-0"), gates: []gate{
-					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
+					{Name: "Settled", Why: "demo-2 does not answer"},
+					{Name: "Ready", Why: "Pod demo-2-0 is not Ready: container nats, CrashLoopBackOff"},
 					{Name: "TargetRevision", Why: "demo-2 does not report revision " + revisionNew},
 				},
 				journal: &v1beta1.RolloutStatus{
@@ -538,7 +554,8 @@ func TestDecide(t *testing.T) {
 				}, unsettled("m", nil, settled.Unsettled{Group: "meta", Reason: v1beta1.ReasonGroupsLeaderless})),
 			want: want{
 				next: restart("demo-2"), gates: []gate{
-					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff"},
+					{Name: "Settled", Why: "1 Raft group has no leader"},
+					{Name: "Ready", Why: "Pod demo-0-0 is not Ready: container nats, CrashLoopBackOff"},
 				}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -808,7 +825,7 @@ func TestDecide(t *testing.T) {
 				func(in *Input) { delete(in.Settled.Servers, "demo-1") }),
 			want: want{
 				next: restart("demo-2"), gates: []gate{
-					{Name: "Settled", Why: "m"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready"},
+					{Name: "Settled", Why: "demo-1 does not answer"}, {Name: "Ready", Why: "Pod demo-0-0 is not Ready"},
 				}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Pending: []string{"demo-2", "demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
@@ -819,7 +836,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(force("demo-0"), unsettled("m", []string{"demo-1"})),
 			want: want{
 				forced: true, step: restart("demo-0"), next: restart("demo-0"),
-				gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				gates: []gate{{Name: "Settled", Why: "demo-1 does not answer"}}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-0", Pending: []string{"demo-2", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
@@ -829,7 +846,7 @@ func TestDecide(t *testing.T) {
 			world: newInput(force("demo-2"), unsettled("m", []string{"demo-1"})),
 			want: want{
 				forced: true, step: restart("demo-2"), next: restart("demo-2"),
-				gates: []gate{{Name: "Settled", Why: "m"}}, journal: &v1beta1.RolloutStatus{
+				gates: []gate{{Name: "Settled", Why: "demo-1 does not answer"}}, journal: &v1beta1.RolloutStatus{
 					TargetRevision: revisionNew, Current: "demo-2", Pending: []string{"demo-0", "demo-1"},
 					Gate: &v1beta1.GateStatus{WaitingFor: v1beta1.GateSettled, Since: now},
 				},
