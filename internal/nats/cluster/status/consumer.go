@@ -32,7 +32,7 @@ func checkConsumersLoaded(r Report) wait.Wait {
 		"nats", "consumer", "rm", "--", refused.Stream, refused.Consumer).Discarding(loss.Whole("consumer", name))
 
 	return gateConsumerLoaded.Closedf("%s does not load consumer %s: %s", server.Name, name, refused.Reason).
-		On(observe.Servers(refusing).Names()...).
+		On(refusing.Names()...).
 		With(correct, loadAgain(r, server), remove)
 }
 
