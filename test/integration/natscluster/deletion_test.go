@@ -50,7 +50,8 @@ func TestDeletionGuard(t *testing.T) {
 	}
 	blocked := l.until("demo", "blocked", reason(v1beta1.ConditionDeleting, v1beta1.ReasonJetStreamDataRemains))
 
-	want := "1 stream is on NATS cluster demo: $G/KEEP. Move the streams to another NATS cluster. " +
+	want := "1 stream is on NATS cluster demo: $G/KEEP. " +
+		"Delete the streams, or move them to another NATS cluster. " +
 		"To keep the cluster, apply its manifest again; with a tool other than Flux or kubectl, first orphan the servers: " +
 		"kubectl delete natscluster demo -n " + l.Namespace + " --cascade=orphan. Or delete the cluster anyway " +
 		"(can discard the streams without a PVC of NATS cluster demo): kubectl annotate natscluster demo -n " +

@@ -221,3 +221,32 @@ func TestNoSubjectIsTakenWhileAnotherConsumerIsSilent(t *testing.T) {
 	f.await(us, synced)
 	f.await(fr, synced)
 }
+
+// After an update, the server would remove the first message, because it is below the ack floor of the consumer.
+func TestWiderFilterSkipsNoMessageOfAWorkQueue(t *testing.T) {
+	f, _, us := startWorkQueue(t)
+	take := func() string {
+		consumer, err := f.js.Consumer(t.Context(), "jobs", "us")
+		f.Must(err)
+		message, err := consumer.Next()
+		f.Must(err)
+		f.Must(message.DoubleAck(t.Context()))
+		return message.Subject()
+	}
+
+	f.ok(f.js.Publish(t.Context(), "jobs.ca.west", nil))
+	f.ok(f.js.Publish(t.Context(), "jobs.us", nil))
+	f.ok(f.js.Publish(t.Context(), "jobs.us", nil))
+	f.Expect(take()).To(gomega.Equal("jobs.us"))
+
+	// Neither its own messages nor those of other subjects hold up a subject that has none.
+	f.edit(us, "filterSubject: null, filterSubjects: [jobs.us, jobs.mx.*]", synced)
+
+	status := f.edit(us, "filterSubjects: [jobs.us, jobs.ca.*]", "Ready=False/Conflict", "without delivering them")
+	f.Expect(fmt.Sprint(status.Waits)).To(gomega.ContainSubstring("nats consumer rm -- jobs us"))
+
+	f.Must(f.js.DeleteConsumer(t.Context(), "jobs", "us"))
+	f.await(us, synced)
+	f.Expect(take()).To(gomega.Equal("jobs.ca.west"))
+	f.Expect(take()).To(gomega.Equal("jobs.us"))
+}

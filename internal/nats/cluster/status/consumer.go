@@ -25,8 +25,8 @@ func checkConsumersLoaded(r Report) wait.Wait {
 	server := refusing[0]
 	refused := harmfulRefusals(r, server)[0]
 	name := nameOf(r, refused)
-	correct := wait.Do("Correct the settings as a user of that account. In a work queue, the cause can be another "+
-		"consumer whose filter overlaps, or that has none", "nats", "consumer", "report", "--", refused.Stream)
+	correct := wait.Do("Correct the settings as a user of that account. In a work queue, narrow the filters until no "+
+		"two overlap, and add no subject", "nats", "consumer", "report", "--", refused.Stream)
 	remove := wait.Do("If no server runs the consumer, it cannot be edited. Delete it, which works although it times "+
 		"out, and create it again. A work queue keeps its unacknowledged messages",
 		"nats", "consumer", "rm", "--", refused.Stream, refused.Consumer).Discarding(loss.Whole("consumer", name))

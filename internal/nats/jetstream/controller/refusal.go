@@ -16,6 +16,10 @@ import (
 // has left on the server.
 var gateRetained = wait.Gate{Name: "RetainedObjectResolved", Reason: v1beta1.ReasonConflict}
 
+// gateNothingSkipped waits for the user to delete a work queue's consumer whose new filter selects stored messages. An
+// update would skip them, and the server would then remove them as acknowledged.
+var gateNothingSkipped = wait.Gate{Name: "NoMessagesSkipped", Reason: v1beta1.ReasonConflict}
+
 // explainRefusal adds the conflicting object or the exceeded limit to the error of a request. current may be nil.
 func (s *session) explainRefusal(ctx context.Context, current, request config.Config, err error) error {
 	return s.describeRequest(ctx, current, request).Explain(ctx, err)
@@ -38,8 +42,8 @@ func (s *session) describeRequest(ctx context.Context, current, request config.C
 	}
 }
 
-// reserveSubjects checks that a step gives a work queue's consumer no subject of another. No other reconcile can do the
-// same for that stream until release is called, which the caller must do after an error too.
+// reserveSubjects checks the subjects that a step adds to a work queue's consumer. No other reconcile can do the same
+// for that stream until release is called, which the caller must do after an error too.
 func (s *session) reserveSubjects(
 	ctx context.Context, current *jsapi.Info, next lifecycle.Step,
 ) (release func(), err error) {
@@ -58,7 +62,24 @@ func (s *session) reserveSubjects(
 
 	key := stream.Name() + " " + stream.Created.String() // the same for every connection to its account
 	s.workQueues.LockKey(key)
-	return func() { _ = s.workQueues.UnlockKey(key) }, request.CheckFilters(ctx)
+	return func() { _ = s.workQueues.UnlockKey(key) }, s.checkNewSubjects(ctx, request)
+}
+
+// checkNewSubjects blocks if they belong to another consumer, or if this one may have passed messages that they have.
+func (s *session) checkNewSubjects(ctx context.Context, request refusal.Request) error {
+	if err := request.CheckFilters(ctx); err != nil || request.Current == nil {
+		return err
+	}
+
+	addsStored, err := request.AddsStoredSubjects(ctx)
+	if err != nil || !addsStored {
+		return err
+	}
+
+	w := gateNothingSkipped.Closedf("The new filter selects messages that work queue %s may already have. NATS would "+
+		"remove those that %s has passed without delivering them, so the old filter stays.", s.api.Stream, s.Title())
+	delay := retryDelay(s.Resource, v1beta1.ConditionSynced, s.Clock.Now())
+	return resource.Blocked(w).With(request.Recreation("Delete the consumer")).After(delay)
 }
 
 // refused returns the problem of an explained refusal. A change of another object can end it.

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -394,4 +395,28 @@ func (c Client) Delete(ctx context.Context, name string) error {
 		return nil
 	}
 	return err
+}
+
+// StoredSubjects returns the subjects of the parent stream that match filter and have messages. The server limits their
+// number, so isComplete can be false. It is also false without a leader.
+func (c Client) StoredSubjects(ctx context.Context, filter string) (subjects []string, isComplete bool, err error) {
+	var out struct {
+		Error   *Error  `json:"error"`
+		Total   int     `json:"total"`
+		Cluster Cluster `json:"cluster"`
+		State   struct {
+			Subjects map[string]uint64 `json:"subjects"`
+		} `json:"state"`
+	}
+
+	request := map[string]string{"subjects_filter": filter}
+	if err := c.Transport.Request(ctx, "$JS.API.STREAM.INFO."+c.Stream, request, &out); err != nil {
+		return nil, false, err
+	}
+	if out.Error != nil {
+		return nil, false, out.Error
+	}
+
+	isAuthoritative := (&Info{Cluster: out.Cluster}).IsAuthoritative()
+	return slices.Sorted(maps.Keys(out.State.Subjects)), isAuthoritative && len(out.State.Subjects) >= out.Total, nil
 }

@@ -188,10 +188,30 @@ func (r Request) explainSubject(subject string, streams []jsapi.Info) Error {
 
 // AddsSubjects reports whether a consumer is new, or is to select a subject that it does not select now.
 func (r Request) AddsSubjects() bool {
-	isSelected := func(subject string) bool {
-		return slices.ContainsFunc(filtersOf(r.Current), func(old string) bool { return wildcard.Covers(old, subject) })
+	return r.Current == nil || !lists.All(filtersOf(r.Config), r.isSelected)
+}
+
+func (r Request) isSelected(subject string) bool {
+	return slices.ContainsFunc(filtersOf(r.Current), func(old string) bool { return wildcard.Covers(old, subject) })
+}
+
+// AddsStoredSubjects reports whether an update selects messages that the stream may already have, and that the consumer
+// does not select now.
+func (r Request) AddsStoredSubjects(ctx context.Context) (bool, error) {
+	for _, filter := range filtersOf(r.Config) {
+		if r.isSelected(filter) {
+			continue
+		}
+
+		stored, isComplete, err := r.API.StoredSubjects(ctx, filter)
+		if err != nil {
+			return false, err
+		}
+		if !isComplete || !lists.All(stored, r.isSelected) {
+			return true, nil
+		}
 	}
-	return r.Current == nil || !lists.All(filtersOf(r.Config), isSelected)
+	return false, nil
 }
 
 // CheckFilters returns an *Error if a consumer of a work queue would share a subject with another. A meta leader checks
@@ -212,12 +232,19 @@ func (r Request) CheckFilters(ctx context.Context) error {
 		explained := r.describeOverlap(others)
 		if r.Current != nil {
 			explained.Remedies = append(explained.Remedies,
-				wait.Do("To exchange the filters of two consumers, first give one of them a subject that neither has"))
+				r.Recreation("To exchange the filters of two consumers, delete one of them"))
 		}
 		return &explained
 	}
 
 	return r.checkAnswered(slices.DeleteFunc(missing, func(name string) bool { return name == r.Name }))
+}
+
+// Recreation returns the remedy of deleting a work queue's consumer, so that the controller creates it from the spec.
+func (r Request) Recreation(text string) wait.Remedy {
+	text += ". The controller creates it again unless adoptionPolicy is Adopt, and it then receives all messages of its " +
+		"subjects that were not acknowledged"
+	return wait.Do(text, "nats", "consumer", "rm", "--", r.API.Stream, r.Name)
 }
 
 // checkAnswered returns an *Error if the filters of some consumers are unknown.

@@ -166,7 +166,7 @@ func (in Input) checkStreams() Plan {
 	}
 
 	return in.block(gateEmpty.Closedf("%s on NATS cluster %s: %s", count, in.Cluster, msgfmt.Names(streams)).With(
-		wait.Do("Move the streams to another NATS cluster")))
+		wait.Do("Delete the streams, or move them to another NATS cluster")))
 }
 
 func (in Input) notObserved(why string, remedies ...wait.Remedy) Plan {

@@ -66,7 +66,8 @@ func TestDecide(t *testing.T) {
 	stays := func(in *Input) { in.Deleting = false }
 	release := Plan{Action: RemoveFinalizer}
 	remains := func(message string) Plan {
-		return Plan{Wait: gateEmpty.Closed(message + ". Move the streams to another NATS cluster. " + order)}
+		return Plan{Wait: gateEmpty.Closed(message + ". Delete the streams, or move them to another NATS cluster. " +
+			order)}
 	}
 	unknown := func(why string) Plan {
 		return Plan{Wait: gateObserved.Closed("Cannot list the streams on NATS cluster demo: " + why + ". " + order)}
