@@ -15,6 +15,8 @@ import (
 	"github.com/onsi/gomega"
 
 	"github.com/holdfast-dev/holdfast/api/nats/jetstream/v1beta1"
+	"github.com/holdfast-dev/holdfast/internal/kit/lists"
+	"github.com/holdfast-dev/holdfast/internal/nats/monitorapi"
 	"github.com/holdfast-dev/holdfast/test/support/realnats"
 	"github.com/holdfast-dev/holdfast/test/support/tier"
 )
@@ -38,12 +40,44 @@ func onOlderServers(t *testing.T, size int, test func(f *fixture, minor string))
 			f := newFixture(t, 1)
 			f.program = program
 			f.serve(size, nil)
+			if size > 1 && strings.HasPrefix(version, "2.10.") {
+				f.completeMetaGroup()
+			}
 			f.Expect(f.js.Conn().ConnectedServerVersion()).To(gomega.Equal(version))
 			f.connect()
 			f.run(f.user, f.intercept)
 			test(f, version[:strings.LastIndex(version, ".")])
 		})
 	}
+}
+
+// completeMetaGroup restarts a server that the first meta leader has left out. nats-server 2.10 can omit one that was
+// its rival in that election.
+func (f *fixture) completeMetaGroup() {
+	f.Helper()
+	var members []string
+	findMembers := func() []string {
+		for _, server := range f.servers {
+			page, err := monitorapi.Client{}.Jsz(f.Context(), server.URL, 0, 1)
+			if err == nil && page.Meta != nil && page.Meta.Leader == server.Name {
+				members = append(lists.Map(page.Meta.Replicas, func(p monitorapi.Peer) string { return p.Name }), server.Name)
+			}
+		}
+		return members
+	}
+	f.Eventually(findMembers).ShouldNot(gomega.BeEmpty())
+
+	for _, server := range f.servers {
+		if !slices.Contains(members, server.Name) {
+			f.Must(server.Kill())
+			f.Must(server.Start())
+		}
+	}
+
+	f.Eventually(findMembers).Should(gomega.HaveLen(len(f.servers)))
+	monitors := lists.Map(f.servers, func(server *realnats.Server) string { return server.URL })
+	f.Eventually(func() bool { return realnats.Meshed(f.Context(), monitors...) }).Should(gomega.BeTrue())
+	f.js = f.dial()
 }
 
 // TestOlderServersStoreOrNameEveryField applies specs that together set every field. Without the fields that the
