@@ -343,11 +343,12 @@ func TestAdoptionChangesOnlyTheNameOfAKey(t *testing.T) {
 	f.Must(err)
 	app := s3Client{bucket, f}
 	createBucket := func() error { return app.put("", "") }
-	f.Expect(createBucket()).To(failWith("BucketAlreadyOwnedByYou"))
+	beItsOwn := gomega.Or(gomega.Succeed(), failWith("BucketAlreadyOwnedByYou")) // Garage 2.2 reports success
+	f.Expect(createBucket()).To(beItsOwn)
 
 	f.ready(bucketKind, "photos", "bucketId: %s", f.observed("photos").ID)
 	f.ready(keyKind, "app", inlineKey, bucket.AccessKey, bucket.SecretKey)
-	f.Expect(createBucket()).To(failWith("BucketAlreadyOwnedByYou"))
+	f.Expect(createBucket()).To(beItsOwn)
 	f.Must(app.write())
 	f.Expect(f.admin.ListKeys(t.Context())).To(gomega.ContainElement(gomega.And(
 		gomega.HaveField("ID", bucket.AccessKey), gomega.HaveField("Name", gomega.ContainSubstring(" [holdfast ")))))
