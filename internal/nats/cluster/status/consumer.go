@@ -29,7 +29,9 @@ func checkConsumersLoaded(r Report) wait.Wait {
 		"two overlap, and add no subject", "nats", "consumer", "report", "--", refused.Stream)
 	remove := wait.Do("If no server runs the consumer, it cannot be edited. Delete it, which works although it times "+
 		"out, and create it again. A work queue keeps its unacknowledged messages",
-		"nats", "consumer", "rm", "--", refused.Stream, refused.Consumer).Discarding(loss.Whole("consumer", name))
+		"nats", "consumer", "rm", "--", refused.Stream, refused.Consumer).
+		Discarding(loss.Whole("the position of consumer", name),
+			loss.Whole("any messages that an Interest stream keeps only for consumer", name))
 
 	return gateConsumerLoaded.Closedf("%s does not load consumer %s: %s", server.Name, name, refused.Reason).
 		On(refusing.Names()...).
